@@ -229,7 +229,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 		"MD5":             {func(j *joiner) { j.says.OAEP = "MD5" }, fault.Malformed, "SHA-256"},
 		"strange method":  {func(j *joiner) { j.says.Method = "mail" }, fault.Malformed, "method"},
 		"another's key":   {func(j *joiner) { j.key = stranger }, fault.Forbidden, "not signed by the node key that it announces"},
-		"old program":     {func(j *joiner) { j.says.CommandVersion = command.Newest() - 1 }, fault.Conflict, "commands of version 3"},
+		"old program":     {func(j *joiner) { j.says.CommandVersion = command.Newest() - 1 }, fault.Conflict, "commands of version 4"},
 		"no address":      {func(j *joiner) { j.says.Address = "" }, fault.Malformed, "no valid address"},
 		"id of a member":  {func(j *joiner) { j.says.Node = "node_1" }, fault.Conflict, "with this id"},
 		"much too long":   {func(j *joiner) { j.says.Program = strings.Repeat("p", 70_000) }, fault.TooLarge, "too long"},

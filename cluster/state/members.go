@@ -38,6 +38,11 @@ func since3(txn *memdb.Txn) bool {
 	return first[directory.Cluster](txn, tableCluster, indexID, "").Since3()
 }
 
+// since4 reports whether the rules and fields of cluster protocol version 4 apply.
+func since4(txn *memdb.Txn) bool {
+	return first[directory.Cluster](txn, tableCluster, indexID, "").Since4()
+}
+
 // checkSelf holds what is true of what a member says of itself.
 func checkSelf(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
 	switch {

@@ -4,7 +4,7 @@ import "reflect"
 
 // newest is the newest version of commands that this program writes and reads.
 // A test lowers it to be an older program.
-var newest uint32 = 3
+var newest uint32 = 4
 
 // Newest returns the newest version of commands that this program knows. A cluster writes commands up to the version that was
 // finalised, which every active member knows.

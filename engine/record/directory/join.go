@@ -76,6 +76,10 @@ func (c *Cluster) Commands() uint32 {
 // all nodes must make of a command what the released program makes of it.
 func (c *Cluster) Since3() bool { return c.Commands() >= 3 }
 
+// Since4 reports whether cluster protocol version 4 is finalized. Until then a node of the version 3 release may be a
+// member, so no command may store a new field or produce a result that differs from that release's.
+func (c *Cluster) Since4() bool { return c.Commands() >= 4 }
+
 // ParseNodeKey reads the public half of a node key: an ECDSA key on P-256, as SubjectPublicKeyInfo in DER.
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	public, err := x509.ParsePKIXPublicKey(spki)
