@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/hsm"
 )
 
@@ -19,6 +20,9 @@ var ErrPIN = hsm.ErrPIN
 
 // Version is the version of this build, set by the linker.
 var Version = "development"
+
+// A member record with a longer version is rejected, which would keep the node out of its cluster.
+func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 
 // now is the clock of the engine and of all tokens. The tests that open the directory of a released node turn it back to the time of it.
 var now = time.Now

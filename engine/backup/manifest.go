@@ -108,8 +108,16 @@ func (m *Manifest) FileBytes() int64 { return m.Bytes + trailerBytes }
 var (
 	idPattern      = regexp.MustCompile(`^backup_[0-9]{8}t[0-9]{6}z_[0-9a-f]{16}$`)
 	wordPattern    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:+-]{0,127}$`)
-	programPattern = regexp.MustCompile(`"program_version": "([A-Za-z0-9][A-Za-z0-9._:+-]{0,127})"`)
+	versionPattern = regexp.MustCompile(`^[ -~]{1,128}$`)
+	programPattern = regexp.MustCompile(`"program_version": "([ !#-~]{1,128})"`)
+	nonWordPattern = regexp.MustCompile(`[^A-Za-z0-9._:+-]`)
 )
+
+// PortableVersion returns a program version in the form that releases before cluster protocol version 4 accept in a
+// manifest. They report a backup as damaged if its version contains, for example, the tilde of a Debian version.
+func PortableVersion(version string) string {
+	return strings.TrimLeft(nonWordPattern.ReplaceAllString(version, "-"), "._:+-")
+}
 
 const idTime = "20060102t150405z"
 
@@ -143,7 +151,7 @@ func (m *Manifest) validate() error {
 		return fmt.Errorf("its format is %d, not %d", m.Format, Format)
 	case !ValidID(m.ID):
 		return errors.New("its id has not the form backup_<time>_<16 hex>")
-	case !wordPattern.MatchString(m.Cluster) || !wordPattern.MatchString(m.Node) || !wordPattern.MatchString(m.Program):
+	case !wordPattern.MatchString(m.Cluster) || !wordPattern.MatchString(m.Node) || !versionPattern.MatchString(m.Program):
 		return errors.New("its cluster id, node id or program version is missing or has signs that none has")
 	case m.CreatedAt.IsZero() || m.CreatedAt.Location() != time.UTC || !m.CreatedAt.Equal(m.CreatedAt.Truncate(time.Millisecond)):
 		return errors.New("its time is missing, not in UTC or not in whole milliseconds")

@@ -286,6 +286,9 @@ func (f *Fleet) write(ctx context.Context, place *BackupTarget, id string) (back
 		Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: cluster.MasterKCV, Program: f.config.Program,
 		Commands: cluster.Commands(),
 	}
+	if !cluster.Since4() { // the previous release must be able to restore this backup after a rollback
+		m.Program = backup.PortableVersion(m.Program)
+	}
 	if m.Recovery, err = f.recoveryBlobs(); err != nil {
 		return backup.Manifest{}, err
 	}
