@@ -40,6 +40,7 @@ func (n *node) take(next *Config) error {
 	rest := *next
 	rest.Log, rest.Names, rest.Audit.Searchable, rest.Audit.Keep = n.config.Log, n.config.Names, n.config.Audit.Searchable, n.config.Audit.Keep
 	rest.TLS.CertificateFile, rest.TLS.KeyFile = n.config.TLS.CertificateFile, n.config.TLS.KeyFile
+	rest.HSM.owner = n.config.HSM.owner // not a setting: it is unknown until setup has written the identity file
 	if changed := differences(&n.config, &rest); len(changed) > 0 {
 		return fmt.Errorf("these settings take a restart, so nothing was changed: %s", strings.Join(changed, ", "))
 	}
