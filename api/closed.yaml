@@ -190,6 +190,10 @@ components:
           type: array
           items: { type: string }
         custodians: { type: string }
+        retention:
+          type: array
+          items: { type: string }
+          description: The retention and waiting periods of the node, one setting per entry.
         shares:
           type: array
           items: { type: string }

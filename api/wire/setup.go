@@ -44,6 +44,8 @@ type FirstRunRecord struct {
 	FIPS       string   `json:"fips"`
 	Backups    []string `json:"backups"` // where they go
 	Custodians string   `json:"custodians"`
+	// Retention lists the retention and waiting periods of the node, one setting per entry.
+	Retention []string `json:"retention,omitempty"`
 	// Shares are the papers of the custodians, one for each, if the first run made them. They are secret.
 	Shares []string     `json:"shares,omitempty"`
 	Owners []FirstOwner `json:"owners"`

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"regexp"
 	"strings"
 	"time"
@@ -22,23 +21,32 @@ import (
 const setupWait = 10 * time.Minute
 
 func (a *app) initCommand() *cobra.Command {
-	var answers, setup, out string
+	var answers, setup, out, outDir string
 	cmd := &cobra.Command{
-		Use: "init [--file FILE]", Short: "Set up a new node",
-		Long: `Make the first node of a cluster: its keys, its first owners and its settings. Run it on
-the machine of a node that was started with 'cryptoserved serve' and says "unprovisioned",
-as a user who may read its data directory, such as root.
+		Use: "init [--file FILE] [--out-dir DIR]", Short: "Set up a new node",
+		Long: `Set up the first node of a cluster: its keys, its first owners and its settings. Run it on
+the host of an unprovisioned node, as root or the service account. Without --file it
+prompts for the settings. The node validates all of them before it saves anything.
 
-Every answer is tried before it is taken, and nothing is kept until the record is written.
-Cut off at any point, run the same command again. Print the record and put it away: it has
-the first passwords and the invitation for the next node, and it is not shown again.`,
-		Example: `  cryptoserve init
-  cryptoserve init --file first-run.yaml
-  cryptoserve init --file first-run.yaml -o record.txt
-  cryptoserve init --file first-run.yaml --setup /srv/node-1/setup.json`,
+--out-dir writes one file per recipient and never overwrites a file:
+
+  ca.pem, record.txt    the CA certificate and the setup record; not secret
+  password-USER.txt     the initial password of each owner
+  share-N.txt           the recovery share of each custodian
+  invitation.txt        the invitation for the second node
+
+Without --out-dir all of this goes to standard output or to the file of --out, so one
+reader sees every secret. The secrets are never shown again. If init is interrupted,
+run it again.`,
+		Example: `  cryptoserve init --out-dir /root/cryptoserve-setup
+  cryptoserve init --file first-run.yaml --out-dir /root/cryptoserve-setup
+  cryptoserve init --file first-run.yaml --out-dir setup --setup /srv/node-1/setup.json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if answers == "" && !terminal(a.stdin) {
 				return wrongUse(cmd, "--file FILE is required without a terminal")
+			}
+			if out != "" && outDir != "" {
+				return wrongUse(cmd, "--out and --out-dir cannot be used together")
 			}
 			access, err := readSetup(cmd.Context(), setup)
 			if err != nil {
@@ -50,6 +58,13 @@ the first passwords and the invitation for the next node, and it is not shown ag
 			case access.Code == "":
 				a.note("this node was set up before; nothing was changed")
 				return a.awaitNode(cmd.Context(), access.Server, access.Certificate)
+			}
+			if answers == "" && out == "" && outDir == "" {
+				a.note("all passwords and shares will be printed here; use --out-dir DIR to get a separate file for each")
+			} else if answers == "" && outDir != "" { // fail before the first prompt
+				if _, err := a.openRecordDir(outDir, &wire.FirstRun{}); err != nil {
+					return err
+				}
 			}
 			in, err := a.answers(cmd.Context(), access, answers)
 			if err != nil {
@@ -66,18 +81,26 @@ the first passwords and the invitation for the next node, and it is not shown ag
 			if err := readCeremony(cmd.Context(), &in); err != nil {
 				return err
 			}
-			sink, err := a.openSink(out)
+			output, err := a.openRecordOutput(out, outDir, &in)
 			if err != nil {
 				return err
 			}
-			defer sink.Discard()
-			return a.setUp(cmd.Context(), access, in, typed, sink)
+			return a.setUp(cmd.Context(), access, in, typed, output)
 		},
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (asked for where there is a terminal)")
 	cmd.Flags().StringVar(&setup, "setup", setupPlace, "`file` in which the node shows its setup code")
-	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the record (default: standard output)")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the whole record, with all secrets (default: standard output)")
+	cmd.Flags().StringVar(&outDir, "out-dir", "", "`directory` for the CA certificate, the record and each secret")
 	return cmd
+}
+
+func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutput, error) {
+	if dir != "" {
+		return a.openRecordDir(dir, in)
+	}
+	out, err := a.openSink(file)
+	return recordFile{a, out}, err
 }
 
 // answers returns the answers of a first run: from a file, or asked for on the terminal.
@@ -103,7 +126,7 @@ func (a *app) answers(ctx context.Context, access wire.SetupAccess, file string)
 }
 
 // sharesMade is the answer that the first run makes shares for custodians, such as "3 of 5".
-var sharesMade = regexp.MustCompile(`^\d+ of \d+$`)
+var sharesMade = regexp.MustCompile(`^\d+ of (\d+)$`)
 
 // readCeremony puts the text of the file that custodians names in its place.
 func readCeremony(ctx context.Context, in *wire.FirstRun) error {
@@ -141,65 +164,30 @@ func readAnswers(ctx context.Context, name string) (in wire.FirstRun, err error)
 	return in, nil
 }
 
-// setUp makes the node. It says that the record is kept when it is. Typed are the answers for the record, empty for those of a file.
-func (a *app) setUp(ctx context.Context, access wire.SetupAccess, in wire.FirstRun, typed string, record sink) error {
+// setUp provisions the node, and confirms it only after the record is stored.
+func (a *app) setUp(ctx context.Context, access wire.SetupAccess, in wire.FirstRun, typed string, out recordOutput) error {
 	c, err := closedClient(&access)
-	if err != nil {
-		return err
+	var made wire.FirstRunRecord
+	if err == nil {
+		made, err = c.FirstRun(ctx, in)
 	}
-	made, err := c.FirstRun(ctx, in)
 	if code(err) == "unauthenticated" {
 		err = &hintError{err: err, hint: "the node may have a new setup code by now: run the same command again"}
 	}
+	if err == nil {
+		err = out.Write(&made, typed)
+	}
 	if err != nil {
+		out.Discard()
 		return err
 	}
-	if err := a.show(record, made, func(w io.Writer) error { return writeRecord(w, &made, typed) }); err != nil {
-		return err
+	// Keep the record even if this fails: the node may have committed before the response was lost.
+	if err := c.ConfirmRecord(ctx, made); err != nil {
+		return &hintError{err: err, hint: "run 'cryptoserve status': if the node is still unprovisioned, discard the " +
+			"record and run init again; otherwise the record is valid"}
 	}
-	if err := c.ConfirmFirstRun(ctx, made.Node); err != nil {
+	if err := out.Done(&made); err != nil {
 		return err
 	}
 	return a.awaitNode(ctx, made.Server, made.CA)
-}
-
-// writeRecord writes the record of a first run for people, to be printed, with the answers that they typed.
-func writeRecord(w io.Writer, r *wire.FirstRunRecord, typed string) error {
-	view := table{
-		{"node", r.Name, r.Node}, {"cluster", r.Cluster}, {"made", r.MadeAt}, {"server", r.Server}, {"master key", "check value " + r.MasterKCV},
-		{"FIPS", r.FIPS}, {"custodians", r.Custodians},
-	}.each("backups", r.Backups)
-	for _, o := range r.Owners {
-		view = append(view, []any{"owner", o.Name, "first password " + o.Password})
-	}
-	if r.Invitation != "" {
-		view = append(view, []any{"next node", "until " + r.InvitationEnds, "cryptoserve join " + r.Invitation + " --file first-run.yaml"})
-	}
-	if _, err := fmt.Fprintf(w, "RECORD OF A FIRST RUN: print it, put it away, destroy this copy\n\n"); err != nil {
-		return err
-	}
-	if err := view.write(w); err != nil {
-		return err
-	}
-	for _, f := range r.Notes {
-		if _, err := fmt.Fprintf(w, "\nNote on %s: %s\n", printable(f.Answer), printable(f.Detail)); err != nil {
-			return err
-		}
-	}
-	if typed != "" {
-		_, err := fmt.Fprintf(w, "\nYour answers, as first-run.yaml has them (each node needs its own name, address and token)\n\n  %s\n",
-			strings.ReplaceAll(strings.TrimSpace(typed), "\n", "\n  "))
-		if err != nil {
-			return err
-		}
-	}
-	_, err := fmt.Fprintf(w, "\nThe first steps: save the certificate below as ca.pem, sign in, change the password\n\n"+
-		"  cryptoserve login --user '%s' --server %s --ca ca.pem\n  cryptoserve passwd\n\n%s\n",
-		printable(r.Owners[0].Name), printable(r.Server), strings.TrimSpace(r.CA))
-	for _, paper := range r.Shares { // a sheet for each custodian
-		if err == nil {
-			_, err = fmt.Fprintf(w, "\f\n%s", paper)
-		}
-	}
-	return err
 }

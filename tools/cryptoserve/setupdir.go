@@ -1,0 +1,142 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/durable"
+)
+
+// recordDir writes the setup record as one file per recipient. It never overwrites a file.
+type recordDir struct {
+	app     *app
+	dir     string
+	created []string // paths that Discard removes
+}
+
+// recordPart is one file of a recordDir.
+type recordPart struct {
+	name, content, purpose string
+	mode                   fs.FileMode
+}
+
+const (
+	publicMode = 0o644
+	secretMode = 0o600
+	// probeBytes is more than any part needs.
+	probeBytes = 8 << 10
+	// mostShares bounds the probe. The node rejects larger ceremonies.
+	mostShares = 255
+)
+
+// openRecordDir verifies that every file for these answers can be created in dir, by writing and removing placeholders.
+func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("create the directory %s: %w", dir, withoutPath(err))
+	}
+	expected := wire.FirstRunRecord{Invitation: "placeholder"}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Owners))) { // the node reports duplicates
+		expected.Owners = append(expected.Owners, wire.FirstOwner{Name: name})
+	}
+	if numbers := sharesMade.FindStringSubmatch(in.Custodians); numbers != nil {
+		count, _ := strconv.Atoi(numbers[1]) // only digits; an overflow returns the maximum
+		expected.Shares = make([]string, min(count, mostShares))
+	}
+	parts := recordParts(&expected, "")
+	for i := range parts {
+		parts[i].content = strings.Repeat("\n", probeBytes)
+	}
+	d := &recordDir{app: a, dir: dir}
+	defer d.Discard()
+	return d, d.create(parts)
+}
+
+// recordParts splits a setup record into files.
+func recordParts(r *wire.FirstRunRecord, typed string) []recordPart {
+	public := withoutRecordSecrets(r)
+	parts := []recordPart{
+		{"ca.pem", strings.TrimSpace(r.CA) + "\n", "CA certificate for all clients; not secret", publicMode},
+		{
+			"record.txt", "SETUP RECORD: contains no secrets; keep it with your runbooks\n\n" + recordText(&public, typed),
+			"settings and check values; not secret", publicMode,
+		},
+	}
+	for _, o := range r.Owners {
+		name := "password-" + unsafeInFileName.ReplaceAllStringFunc(o.Name, percentEncode) + ".txt"
+		parts = append(parts, recordPart{name, o.Password + "\n", "initial password, for " + o.Name + " only", secretMode})
+	}
+	for i, paper := range r.Shares {
+		parts = append(parts, recordPart{fmt.Sprintf("share-%d.txt", i+1), paper, "for one custodian only", secretMode})
+	}
+	if r.Invitation != "" {
+		purpose := "lets one node request to join, until " + r.InvitationEnds
+		parts = append(parts, recordPart{"invitation.txt", r.Invitation + "\n", purpose, secretMode})
+	}
+	return parts
+}
+
+// unsafeInFileName matches the characters of a user name that Linux or FAT file names cannot hold, and the escape.
+var unsafeInFileName = regexp.MustCompile(`[%/\\:*?"<>|\x00-\x1f]`)
+
+func percentEncode(character string) string { return fmt.Sprintf("%%%02X", character) }
+
+func (d *recordDir) create(parts []recordPart) error {
+	for _, part := range parts {
+		path := filepath.Join(d.dir, part.name)
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, part.mode) // #nosec G304 -- the user names it
+		if errors.Is(err, fs.ErrExist) {
+			return &hintError{
+				err:  fmt.Errorf("%s already exists and was not overwritten; the node is not set up yet", path),
+				hint: "name another --out-dir, or delete the files if an interrupted init of this node left them",
+			}
+		}
+		if err == nil {
+			d.created = append(d.created, path)
+			_, err = f.WriteString(part.content)
+			err = errors.Join(err, f.Sync(), f.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("write %s: %w", path, withoutPath(err))
+		}
+	}
+	if err := durable.SyncDir(d.dir); err != nil {
+		return fmt.Errorf("sync %s: %w", d.dir, withoutPath(err))
+	}
+	// The directory itself may be new. Its parent need not be readable, so this is best effort.
+	_ = durable.SyncDir(filepath.Join(d.dir, ".."))
+	return nil
+}
+
+func (d *recordDir) Write(r *wire.FirstRunRecord, typed string) error {
+	return d.create(recordParts(r, typed))
+}
+
+func (d *recordDir) Done(r *wire.FirstRunRecord) error {
+	view := table{{"FILE", "CONTENTS"}}
+	for _, part := range recordParts(r, "") {
+		view = append(view, []any{filepath.Join(d.dir, part.name), part.purpose})
+	}
+	if err := d.app.print(withoutRecordSecrets(r), view); err != nil {
+		return err
+	}
+	for _, n := range r.Notes {
+		d.app.note("%s: %s", printable(n.Answer), printable(n.Detail))
+	}
+	d.app.note("give each password and share to its holder only, then delete those files from this host")
+	return nil
+}
+
+func (d *recordDir) Discard() {
+	for _, path := range d.created {
+		_ = os.Remove(path) // the next init reports a file that is left
+	}
+	d.created = nil
+}

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/wire"
+)
+
+// recordOutput is where init delivers the setup record. It is opened before the node is provisioned.
+type recordOutput interface {
+	// Write stores the record durably. typed holds the answers of an interactive setup as YAML, or is empty.
+	Write(r *wire.FirstRunRecord, typed string) error
+	// Done tells the operator what to do next, once the node has accepted the record.
+	Done(r *wire.FirstRunRecord) error
+	// Discard removes a record that belongs to no node.
+	Discard()
+}
+
+// recordFile writes the whole record, including its secrets, to one file or to standard output.
+type recordFile struct {
+	app *app
+	out sink
+}
+
+func (f recordFile) Write(r *wire.FirstRunRecord, typed string) error {
+	return f.app.show(f.out, r, func(w io.Writer) error { return writeRecord(w, r, typed) })
+}
+
+func (recordFile) Done(*wire.FirstRunRecord) error { return nil }
+
+func (f recordFile) Discard() { f.out.Discard() }
+
+// withoutRecordSecrets returns the part of a setup record that anyone may read.
+func withoutRecordSecrets(r *wire.FirstRunRecord) wire.FirstRunRecord {
+	public := *r
+	public.Shares, public.Invitation, public.Owners = nil, "", slices.Clone(r.Owners)
+	for i := range public.Owners {
+		public.Owners[i].Password = ""
+	}
+	return public
+}
+
+// recordText describes the new node. It includes the passwords and the invitation if r has them.
+func recordText(r *wire.FirstRunRecord, typed string) string {
+	view := table{
+		{"node", r.Name, r.Node}, {"cluster", r.Cluster}, {"made", r.MadeAt}, {"server", r.Server},
+		{"master key", "check value " + r.MasterKCV}, {"FIPS", r.FIPS}, {"custodians", r.Custodians},
+	}.each("backups", r.Backups).each("retention", r.Retention)
+	for _, o := range r.Owners {
+		row := []any{"owner", o.Name}
+		if o.Password != "" {
+			row = append(row, "first password "+o.Password)
+		}
+		view = append(view, row)
+	}
+	if r.Invitation != "" {
+		view = append(view, []any{"next node", "until " + r.InvitationEnds, "cryptoserve join " + r.Invitation})
+	}
+	var text strings.Builder
+	_ = view.write(&text) // a Builder does not fail
+	for _, n := range r.Notes {
+		fmt.Fprintf(&text, "\nNote on %s: %s\n", printable(n.Answer), printable(n.Detail))
+	}
+	if typed != "" {
+		fmt.Fprintf(&text, "\nYour answers, as first-run.yaml has them (each node needs its own name, address and HSM)"+
+			"\n\n  %s\n", strings.ReplaceAll(strings.TrimSpace(typed), "\n", "\n  "))
+	}
+	return text.String()
+}
+
+// writeRecord writes the whole record for printing, with each share on its own page.
+func writeRecord(w io.Writer, r *wire.FirstRunRecord, typed string) error {
+	_, err := fmt.Fprintf(w, "RECORD OF A FIRST RUN: print it, put it away, destroy this copy\n\n%s\n"+
+		"Next, log in on this host as root and change the password:\n\n"+
+		"  cryptoserve login --user '%s'\n  cryptoserve passwd\n\n"+
+		"On other hosts add --server %s --ca ca.pem. Save only the certificate below as ca.pem.\n\n%s\n",
+		recordText(r, typed), printable(r.Owners[0].Name), printable(r.Server), strings.TrimSpace(r.CA))
+	for _, paper := range r.Shares {
+		if err == nil {
+			_, err = fmt.Fprintf(w, "\f\n%s", paper)
+		}
+	}
+	return err
+}
