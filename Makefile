@@ -146,7 +146,7 @@ drills: deps ## Go through the bad days of the manual on three real nodes
 	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) -run 'TestDrills' ./appliance/drills
 
 e2e-install: image ## Install the packages and the image on Debian machines with a systemd, in containers; needs root
-	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian
+	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
 	VERSION='$(VERSION)' $(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/installtest -args -packages '$(abspath $(PACKAGES))'
 
 PICTURES ?= dist/pictures
@@ -154,7 +154,7 @@ PICTURES ?= dist/pictures
 e2e: deps ## Go through the console with a browser, and leave pictures of all pages in dist/pictures (PICTURES)
 	@tools/package/deps.sh chromium
 	@tools/axe.sh .cache/axe
-	@rm -rf '$(PICTURES)' && mkdir -p '$(PICTURES)'
+	@mkdir -p '$(PICTURES)'
 	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
 sinks: ## Send audit records to a real rsyslog that restarts meanwhile; installs it

@@ -6,11 +6,13 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-dir=${1:-.cache/bigfile}
+parent=${1:-.cache/bigfile}
 address=${2:-127.0.0.1:18543}
 bytes=${3:-5368709120}
 most=$((200 * 1024)) # KiB
 
+mkdir -p "$parent"
+dir=$(mktemp -d -p "$parent")
 export GOMEMLIMIT=150MiB CRYPTOSERVE_SERVER=https://$address CRYPTOSERVE_CA=$dir/node/ca.pem CRYPTOSERVE_TOKEN_FILE=$dir/node/app.token
 
 pid=
@@ -26,8 +28,6 @@ cleanup() {
 }
 trap cleanup EXIT
 
-rm -rf "$dir"
-mkdir -p "$dir"
 bin/cryptoserved dev --dir "$dir/node" --listen "$address" >"$dir/out" 2>"$dir/log" &
 pid=$!
 until grep -q '^ready' "$dir/out"; do

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks, builds and tests the Python SDK with Debian's own packages, against a node of bin: tools/python.sh DIR
 #
-# The wheel is left in DIR, beside the virtual environment that it is installed in. More arguments go to pytest.
+# The wheel and the mypy cache are left in DIR. More arguments go to pytest.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -20,10 +20,12 @@ flake8
 mypy --cache-dir "$dir/mypy"
 
 # What a build leaves beside its sources stays out of the work tree.
-rm -rf "$dir"/{venv,source,*.whl}
-mkdir "$dir/source"
-cp -r pyproject.toml src "$dir/source"
-$python -m pip wheel --quiet --no-build-isolation --no-deps --wheel-dir "$dir" "$dir/source"
-$python -m venv --without-pip --system-site-packages "$dir/venv"
-"$dir/venv/bin/python" -m pip install --quiet --no-index --no-deps "$dir"/*.whl
-"$dir/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}"
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/source"
+cp -r pyproject.toml src "$work/source"
+$python -m pip wheel --quiet --no-build-isolation --no-deps --wheel-dir "$work" "$work/source"
+cp "$work"/*.whl "$dir"
+$python -m venv --without-pip --system-site-packages "$work/venv"
+"$work/venv/bin/python" -m pip install --quiet --no-index --no-deps "$work"/*.whl
+"$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}"

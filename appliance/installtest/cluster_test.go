@@ -113,10 +113,10 @@ func (c *cluster) newer() (path string) {
 	if _, err := programs.Build(dir, programs.Daemon, "-ldflags", "-s -w -X cryptoserve/appliance.Version="+newerVersion); err != nil {
 		c.t.Fatal(err)
 	}
-	build := exec.Command("sh", "-ec", `dpkg-deb --raw-extract "$1"/cryptoserve_*_amd64.deb tree
+	build := exec.Command("sh", "-ec", `dpkg-deb --raw-extract "$1" tree
 mv cryptoserved tree/usr/bin/cryptoserved
 sed -i 's/^Version: .*/Version: '$2'-1/' tree/DEBIAN/control
-dpkg-deb --build -Zgzip -z1 tree newer.deb`, "sh", *packages, newerVersion)
+dpkg-deb --build -Zgzip -z1 tree newer.deb`, "sh", built(c.t, "amd64.deb")[0], newerVersion)
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
 		c.t.Fatalf("%v\n%s", err, out)

@@ -25,6 +25,10 @@ func TestImage(t *testing.T) {
 		return string(out)
 	}
 	command("tar", "-C", dir, "-xf", archive)
+	// Both archive formats must load under the name that the manual gives.
+	tag := strings.NewReplacer("~", "-", "+", "-").Replace(version(t)) + "-1"
+	command("skopeo", "inspect", "--config", "oci:"+dir+":"+tag)
+	command("skopeo", "inspect", "--config", "docker-archive:"+archive+":cryptoserve:"+tag)
 	type blob struct{ Digest string }
 	read := func(into any, path string) {
 		t.Helper()

@@ -2,9 +2,11 @@ package installtest
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -17,6 +19,27 @@ func needPackages(t *testing.T) {
 	}
 }
 
+// version returns the version of the latest build, without the package revision.
+func version(t *testing.T) string {
+	t.Helper()
+	index, err := os.ReadFile(filepath.Join(*packages, "Packages"))
+	found := regexp.MustCompile(`(?m)^Version: (.*)-1$`).FindSubmatch(index)
+	if found == nil {
+		t.Fatalf("%s has no package index: %v", *packages, err)
+	}
+	return string(found[1])
+}
+
+// built returns the packages of the latest build whose names end in suffix. The directory may also hold earlier builds.
+func built(t *testing.T, suffix string) []string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(*packages, "cryptoserve*"+version(t)+"-1[_.]*"+suffix))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no packages in %s: %v", *packages, err)
+	}
+	return files
+}
+
 // quietly keeps the tools of Debian from asking questions.
 const quietly = "export DEBIAN_FRONTEND=noninteractive\n"
 
@@ -24,10 +47,7 @@ const quietly = "export DEBIAN_FRONTEND=noninteractive\n"
 func TestLintian(t *testing.T) {
 	t.Parallel()
 	needPackages(t)
-	files, err := filepath.Glob(filepath.Join(*packages, "*.deb"))
-	if err != nil || len(files) < 2 {
-		t.Fatalf("the packages are not in %s: %v, %v", *packages, files, err)
-	}
+	files := built(t, ".deb")
 	// initial-upload-closes-no-bugs is about uploads to Debian.
 	args := []string{"--allow-root", "--fail-on", "error,warning", "--suppress-tags", "initial-upload-closes-no-bugs"}
 	if out, err := exec.Command("lintian", append(args, files...)...).CombinedOutput(); err != nil {
@@ -36,9 +56,17 @@ func TestLintian(t *testing.T) {
 }
 
 // TestReproducible builds the packages again, elsewhere and under other settings, and wants the same bytes.
+// The output directory already holds other files, which must be neither changed nor indexed.
 func TestReproducible(t *testing.T) {
 	needPackages(t)
 	again := t.TempDir()
+	existing := []string{"index.html", "stage/usr/notes", "keyring/notes", "cryptoserve_0~1-1_amd64.deb", "other_1_all.deb"}
+	for _, name := range existing {
+		path := filepath.Join(again, "dist", name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(name), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	build := exec.Command("bash", "-ec", `umask 077
 export SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) SIGNING=${SIGNING:-$PWD/.signing}
 git ls-files -z --cached --others --exclude-standard | tar --null --files-from=- --ignore-failed-read -c | tar -x -C "$0"
@@ -48,11 +76,16 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	files, err := filepath.Glob(filepath.Join(*packages, "*.[dr][ep][bm]"))
-	if err != nil || len(files) != 3 {
-		t.Fatalf("%v, %v", files, err)
+	for _, name := range existing {
+		if content, err := os.ReadFile(filepath.Join(again, "dist", name)); err != nil || string(content) != name {
+			t.Errorf("the build changed %s: %v", name, err)
+		}
 	}
-	for _, file := range files {
+	files := built(t, "")
+	if len(files) != 3 {
+		t.Fatalf("want two debs and an rpm, got %v", files)
+	}
+	for _, file := range append(files, filepath.Join(*packages, "Packages")) {
 		first, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

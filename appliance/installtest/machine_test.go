@@ -1,11 +1,10 @@
 package installtest
 
 import (
-	"archive/tar"
+	"bytes"
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,8 +19,8 @@ var packages = flag.String("packages", "", "the folder of the packages and their
 // needs are the packages of Debian that the machines have from the start; later is what apt can install there without a network.
 const (
 	needs = "procps iproute2 curl ca-certificates"
-	later = "softhsm2 rpm"
-	tree  = "bookworm-2" // has another number when these change
+	later = "softhsm2 rpm gpg"
+	tree  = "bookworm-3" // has another number when these change
 )
 
 // lab has the machines of a test.
@@ -108,17 +107,17 @@ func (l *lab) start(name, address string) *machine {
 
 func (m *machine) copyPackages() {
 	m.t.Helper()
-	reader, writer := io.Pipe()
-	go func() {
-		archive := tar.NewWriter(writer)
-		err := archive.AddFS(os.DirFS(*packages))
-		if err == nil {
-			err = archive.Close()
-		}
-		writer.CloseWithError(err)
-	}()
+	archive := []string{"-c", "-C", *packages, "Packages", "Packages.gz", "Release", "InRelease"}
+	archive = append(archive, "cryptoserve-archive-keyring.gpg")
+	for _, file := range built(m.t, "") {
+		archive = append(archive, filepath.Base(file))
+	}
+	content, err := exec.Command("tar", archive...).Output()
+	if err != nil {
+		m.t.Fatal(err)
+	}
 	cmd := m.command(m.t.Context(), "exec", m.name, "sh", "-ec", "mkdir -p /srv/cryptoserve; tar -x --no-same-owner -C /srv/cryptoserve")
-	cmd.Stdin = reader
+	cmd.Stdin = bytes.NewReader(content)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		m.t.Fatalf("%s: copy the packages: %v\n%s", m.name, err, out)
 	}

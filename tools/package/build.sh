@@ -2,6 +2,7 @@
 # Builds the packages and their apt repository into a folder: tools/package/build.sh VERSION OUT
 #
 # The same commit gives the same bytes, whatever the folder, the time and the umask. `make deb` calls it.
+# A successful build adds its packages to OUT and replaces the repository index. Nothing else in OUT changes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -18,15 +19,32 @@ fi
 export MAINTAINER
 umask 022
 
-# Versions of packages begin with a digit and sort by age: 1.4.0, 1.4.0+12.g0a1b2c3, and without any tag 0~20261223162445.0a1b2c3.
+# Convert the output of git describe to a version that dpkg and rpm sort by age. In ascending order:
+# 0~20261223162445.0a1b2c3 (no tag), 1.4.0~rc1, 1.4.0~rc1+3.g0a1b2c3, 1.4.0, 1.4.0+0.dirty, 1.4.0+12.g0a1b2c3.
 case $version in
-v[0-9]*) version=${version#v} version=${version/-/+} version=${version//-/.} ;;
-*) version=0~$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${version//-/.} ;;
+v[0-9]*)
+	version=$(sed -E 's/-dirty$/+0.dirty/
+		s/-([0-9]+)-(g[0-9a-f]+)(\+0)?(\.dirty)?$/+\1.\2\4/
+		s/^([0-9.]*[0-9])(-|[._]?(alpha|beta|pre|rc))/\1~\3/I
+		s/[^A-Za-z0-9.+~]/./g' <<<"${version#v}")
+	;;
+*) version=0~$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${version//[^A-Za-z0-9]/.} ;;
 esac
 
-rm -rf "$out"
-mkdir -p "$out/stage/usr"
-stage=$(realpath "$out/stage")
+# The index files are the only outputs whose names another apt repository could use.
+for index in Packages Packages.gz Release InRelease; do
+	if [ -e "$out/$index" ] && ! grep -qsx 'Origin: CryptoServe' "$out/Release"; then
+		echo "package: $out/$index is not part of a CryptoServe repository; set PACKAGES to another directory" >&2
+		exit 1
+	fi
+done
+
+work=$(mktemp -d) incoming=
+trap 'rm -rf "$work" ${incoming:+"$incoming"}' EXIT
+mkdir -p "$out"
+incoming=$(mktemp -d -p "$out" .incoming.XXXXXX)
+stage=$work/stage repository=$work/repository
+mkdir -p "$stage/usr" "$repository"
 share=$stage/usr/share
 put() { install -D -m 644 "$1" "$2"; }
 
@@ -75,7 +93,11 @@ GLIBC=$(objdump -T "$stage/usr/bin/cryptoserved" | grep -o 'GLIBC_[0-9.]*' | sor
 GLIBC=${GLIBC#GLIBC_}
 export ARCH GLIBC
 for kind in deb rpm; do
-	tool nfpm package --config tools/package/cryptoserve.yaml --packager "$kind" --target "$out"
+	tool nfpm package --config tools/package/cryptoserve.yaml --packager "$kind" --target "$repository"
 done
-rm -r "$stage"
-tools/package/repository.sh "$version" "$out"
+tools/package/repository.sh "$version" "$repository"
+
+# Copy first, so that a full disk replaces nothing. Then rename, packages before the index that lists them.
+cp "$repository"/* "$incoming"
+mv -f -t "$out" "$incoming"/cryptoserve* "$incoming"/{Release,Packages,Packages.gz,InRelease}
+echo "package: wrote the packages and their apt repository to $out"

@@ -9,7 +9,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export VERSION=$1 GNUPGHOME=${SIGNING:-$PWD/.signing}
 dir=$(realpath "$2")
 gpg=(gpg --batch --quiet --no-tty --pinentry-mode loopback --passphrase '')
-trap 'gpgconf --kill all' EXIT
+work=$(mktemp -d)
+trap 'gpgconf --kill all; rm -rf "$work"' EXIT
 
 keys() { "${gpg[@]}" --list-secret-keys --with-colons | awk -F: '$1 == "sec" { main = 1 } $1 == "fpr" && main { print $10; main = 0 }'; }
 mkdir -p -m 700 "$GNUPGHOME"
@@ -22,7 +23,7 @@ for key in $(keys); do
 	users+=(--local-user "$key")
 done
 
-export STAGE=$dir/keyring
+export STAGE=$work/keyring
 "${gpg[@]}" --export >"$dir/cryptoserve-archive-keyring.gpg"
 install -D -m 644 "$dir/cryptoserve-archive-keyring.gpg" "$STAGE/usr/share/keyrings/cryptoserve-archive-keyring.gpg"
 doc=$STAGE/usr/share/doc/cryptoserve-archive-keyring
@@ -30,11 +31,10 @@ install -D -m 644 tools/package/files/copyright-keyring "$doc/copyright"
 tools/package/changelog.sh cryptoserve-archive-keyring "$VERSION" | gzip -9n >"$doc/changelog.Debian.gz"
 find "$STAGE" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 "${GO:-go}" tool -modfile=tools/package/go.mod nfpm package --config tools/package/keyring.yaml --packager deb --target "$dir"
-rm -r "$STAGE"
 
 cd "$dir"
 apt-ftparchive packages . >Packages
 gzip -9nk Packages
-apt-ftparchive -o APT::FTPArchive::Release::Origin=CryptoServe -o APT::FTPArchive::Release::Label=CryptoServe release . >../Release.$$
-mv "../Release.$$" Release
+apt-ftparchive -o APT::FTPArchive::Release::Origin=CryptoServe -o APT::FTPArchive::Release::Label=CryptoServe release . >"$work/Release"
+mv "$work/Release" Release
 "${gpg[@]}" "${users[@]}" --clear-sign --output InRelease Release

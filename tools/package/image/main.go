@@ -2,8 +2,10 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime"
 	"strconv"
 	"time"
@@ -64,10 +66,53 @@ func write(version, tree, dir string) error {
 	if image, err = mutate.ConfigFile(image, file); err != nil {
 		return err
 	}
+	return writeLayout(image, tagOf(version), dir)
+}
+
+// separators matches the text between the alphanumeric parts of a version.
+var separators = regexp.MustCompile(`[^A-Za-z0-9]+`)
+
+// tagOf converts a package version to a valid Docker tag and OCI reference: 1.4.0~rc1-1 becomes 1.4.0-rc1-1.
+func tagOf(version string) string {
+	return separators.ReplaceAllStringFunc(version, func(separator string) string {
+		if separator == "." {
+			return separator
+		}
+		return "-"
+	})
+}
+
+// writeLayout writes an OCI image layout to an empty or new directory. It adds the manifest.json that docker load needs
+// with the classic image store.
+func writeLayout(image v1.Image, tag, dir string) error {
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		return fmt.Errorf("%s is not empty; name a new directory", dir)
+	}
 	path, err := layout.Write(dir, empty.Index)
 	if err != nil {
 		return err
 	}
-	return path.AppendImage(image, layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": version}),
-		layout.WithPlatform(v1.Platform{OS: "linux", Architecture: runtime.GOARCH}))
+	name := "cryptoserve:" + tag
+	err = path.AppendImage(image, layout.WithPlatform(v1.Platform{OS: "linux", Architecture: runtime.GOARCH}),
+		layout.WithAnnotations(map[string]string{
+			"org.opencontainers.image.ref.name": tag,
+			"io.containerd.image.name":          "docker.io/library/" + name,
+		}))
+	if err != nil {
+		return err
+	}
+	manifest, err := image.Manifest()
+	if err != nil {
+		return err
+	}
+	blob := func(d v1.Descriptor) string { return "blobs/" + d.Digest.Algorithm + "/" + d.Digest.Hex }
+	entry := tarball.Descriptor{Config: blob(manifest.Config), RepoTags: []string{name}}
+	for _, layer := range manifest.Layers {
+		entry.Layers = append(entry.Layers, blob(layer))
+	}
+	encoded, err := json.Marshal(tarball.Manifest{entry})
+	if err != nil {
+		return err
+	}
+	return path.WriteFile("manifest.json", encoded, 0o644)
 }

@@ -1,0 +1,126 @@
+package appliance_test
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// failBuild runs the package build up to its first compilation, which fails, and returns its output.
+func failBuild(t *testing.T, version, dir string) string {
+	t.Helper()
+	cmd := exec.Command("../tools/package/build.sh", version, dir)
+	cmd.Env = append(os.Environ(), "GO=false", "SOURCE_DATE_EPOCH=1700000000")
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		t.Fatalf("the build succeeded without a compiler:\n%s", out)
+	}
+	return string(out)
+}
+
+func TestPackageVersionsSortByAge(t *testing.T) {
+	reported := regexp.MustCompile(`(?m)^package: cryptoserve (.*)$`)
+	previous := "0~0"
+	for _, tt := range []struct{ described, want string }{
+		{"0a1b2c3", "0~20231114221320.0a1b2c3"},
+		{"0a1b2c3-dirty", "0~20231114221320.0a1b2c3.dirty"},
+		{"release/next_1", "0~20231114221320.release.next.1"},
+		{"v1.3.9", "1.3.9"},
+		{"v1.4.0-alpha.1", "1.4.0~alpha.1"},
+		{"v1.4.0-beta-2", "1.4.0~beta.2"},
+		{"v1.4.0-rc1", "1.4.0~rc1"},
+		{"v1.4.0-rc1-dirty", "1.4.0~rc1+0.dirty"},
+		{"v1.4.0-rc1-3-g0a1b2c3", "1.4.0~rc1+3.g0a1b2c3"},
+		{"v1.4.0rc2", "1.4.0~rc2"},
+		{"v1.4.0-rc10", "1.4.0~rc10"},
+		{"v1.4.0", "1.4.0"},
+		{"v1.4.0-dirty", "1.4.0+0.dirty"},
+		{"v1.4.0-2-gfa1b2c3", "1.4.0+2.gfa1b2c3"},
+		{"v1.4.0-12-g0a1b2c3", "1.4.0+12.g0a1b2c3"},
+		{"v1.4.0-12-g0a1b2c3-dirty", "1.4.0+12.g0a1b2c3.dirty"},
+		{"v1.4.1+build-5", "1.4.1+build.5"},
+	} {
+		out := failBuild(t, tt.described, t.TempDir())
+		if found := reported.FindStringSubmatch(out); found == nil || found[1] != tt.want {
+			t.Errorf("%s: want version %s, got:\n%s", tt.described, tt.want, out)
+		}
+		if err := exec.Command("dpkg", "--compare-versions", previous+"-1", "lt", tt.want+"-1").Run(); err != nil {
+			t.Errorf("dpkg does not sort %s before %s: %v", previous, tt.want, err)
+		}
+		previous = tt.want
+	}
+}
+
+// populated returns a directory with the given files, and a function that fails the test if any were added or changed.
+func populated(t *testing.T, files map[string]string) (dir string, checkUnchanged func()) {
+	t.Helper()
+	dir = t.TempDir()
+	for name, content := range files {
+		path := filepath.Join(dir, name)
+		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir, func() {
+		t.Helper()
+		got := map[string]string{}
+		err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			content, err := os.ReadFile(filepath.Join(dir, name))
+			got[name] = string(content)
+			return err
+		})
+		if err != nil || !maps.Equal(got, files) {
+			t.Errorf("the directory holds %q, want %q: %v", got, files, err)
+		}
+	}
+}
+
+// A successful build is covered by appliance/installtest.TestReproducible.
+func TestPackageBuildKeepsExistingFiles(t *testing.T) {
+	for name, tt := range map[string]struct {
+		files    map[string]string
+		rejected bool
+	}{
+		"web root":      {files: map[string]string{"index.html": "a", "stage/usr/notes": "b", "keyring/notes": "c"}},
+		"earlier build": {files: map[string]string{"Release": "Origin: CryptoServe\n", "cryptoserve_1.0.0-1_amd64.deb": "a"}},
+		"other repo":    {files: map[string]string{"Release": "Origin: Example\n", "Packages": "a"}, rejected: true},
+		"unsigned repo": {files: map[string]string{"Packages.gz": "a"}, rejected: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, checkUnchanged := populated(t, tt.files)
+			if out := failBuild(t, "v1.0.0", dir); strings.Contains(out, "package: cryptoserve 1.0.0") == tt.rejected {
+				t.Errorf("want rejected=%t, got:\n%s", tt.rejected, out)
+			}
+			checkUnchanged()
+		})
+	}
+}
+
+func TestBigfileKeepsExistingFiles(t *testing.T) {
+	dir, checkUnchanged := populated(t, map[string]string{"notes": "a", "node/ca.pem": "b", "plain": "c"})
+	if out, err := exec.Command("../tools/bigfile.sh", dir, "not an address").CombinedOutput(); err == nil {
+		t.Fatalf("the script accepted an invalid address:\n%s", out)
+	}
+	checkUnchanged()
+}
+
+// Users can override every variable, so no recipe may pass one to rm.
+func TestMakeRemovesNoNamedDirectory(t *testing.T) {
+	text, err := os.ReadFile("../Makefile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range regexp.MustCompile(`(?m)^\t.*\brm [^;&|\n]*\$.*$`).FindAll(text, -1) {
+		t.Errorf("a recipe removes a path that the user can name: %s", line)
+	}
+}
