@@ -171,6 +171,18 @@ func describe(op string, err error) error {
 	return fault.Wrap(row.kind, op, details[row.kind], &cause{row.name, code, err})
 }
 
+// explain returns err as a fault whose detail names the failed step and its cause, including the CKR code. It is for
+// steps that only operators start; other callers learn no more than describe tells them.
+func explain(op, step string, err error) error {
+	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" && f.Detail != details[f.Kind] {
+		return fault.Wrap(f.Kind, op, step+": "+f.Detail, err)
+	}
+	if _, row, ok := lookUp(err); ok {
+		return fault.Wrap(row.kind, op, step+": "+row.name, err)
+	}
+	return fault.Wrap(fault.Of(err), op, step, err)
+}
+
 // cause is a module error under the name of its CKR code, because the library knows only some of the names.
 type cause struct {
 	name string

@@ -26,6 +26,9 @@ type masterKeys struct {
 	wrapSecret  pkcs11.ObjectHandle
 }
 
+// masterPrefix is the label of a master key without its generation.
+const masterPrefix = "cs-master-"
+
 // LabelOf returns the label of a shared key, one of the constants for the first generation, in another generation.
 func LabelOf(label string, generation uint32) string {
 	return strings.TrimSuffix(label, "1") + strconv.FormatUint(uint64(generation), 10)
@@ -137,13 +140,12 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	if err != nil {
 		return nil, err
 	}
-	prefix := strings.TrimSuffix(LabelMaster, "1")
 	for _, h := range found {
 		label, err := read(t.module, s, h, pkcs11.CKA_LABEL)
 		if class := classOf(err); err != nil && class != classRequest && class != classObject {
 			return nil, err
 		}
-		number, is := strings.CutPrefix(string(label), prefix)
+		number, is := strings.CutPrefix(string(label), masterPrefix)
 		if generation, err := strconv.ParseUint(number, 10, 32); is && err == nil && generation > 1 {
 			list = append(list, uint32(generation))
 		}
@@ -220,12 +222,8 @@ func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, er
 	return t.addGeneration(ctx, op, generation, nil, func(s *session) error {
 		rows := t.generationSpecs(generation)
 		for i := range rows {
-			if !t.module.profile.makes(LabelOf(rows[i].label, 1)) {
-				return fault.Wrap(fault.Unavailable, op, "the token has no "+rows[i].label+", and its module cannot make one: "+
-					t.module.profile.Mend, ErrNotProvisioned)
-			}
 			if _, err := t.generate(s, &rows[i]); err != nil {
-				return fmt.Errorf("make %s: %w", rows[i].label, t.blame(s, &rows[i], err))
+				return explain(op, "the HSM did not generate "+rows[i].label, err)
 			}
 		}
 		return nil

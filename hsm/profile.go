@@ -237,6 +237,9 @@ func (p *Profile) makes(label string) bool {
 	if strings.HasPrefix(label, LabelNode) {
 		label = LabelNode
 	}
+	if strings.HasPrefix(label, masterPrefix) { // the profile names generation 1 for every generation
+		label = LabelMaster
+	}
 	return !slices.Contains(p.Made, label)
 }
 

@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,8 +109,7 @@ func (t *Token) generate(s *session, sp *spec) ([]pkcs11.ObjectHandle, error) {
 	if p := t.module.profile; !p.makes(sp.label) {
 		found, err := t.findLabel(s, sp.label)
 		if err == nil && len(found) == 0 {
-			err = fault.Wrap(fault.Unavailable, "hsm.Provision", "the token has no "+sp.label+", and its module cannot make one: "+p.Mend,
-				ErrNotProvisioned)
+			err = p.needsVendorKey(sp.label)
 		}
 		return nil, err
 	}
@@ -127,4 +127,14 @@ func (t *Token) generate(s *session, sp *spec) ([]pkcs11.ObjectHandle, error) {
 		return nil, err
 	}
 	return []pkcs11.ObjectHandle{pub, priv}, nil
+}
+
+// needsVendorKey is the error for a missing key that the profile reserves for the vendor utility.
+func (p *Profile) needsVendorKey(label string) error {
+	fix := cmp.Or(p.Mend, "create it with the vendor utility")
+	if strings.HasPrefix(label, masterPrefix) {
+		fix = strings.ReplaceAll(fix, LabelMaster, label)
+	}
+	detail := "the token has no " + label + ", and its module cannot make one: " + fix
+	return fault.Wrap(fault.Unavailable, "hsm.Provision", detail, ErrNotProvisioned)
 }
