@@ -141,7 +141,7 @@ const stillKnows = "its token still has the keys of the cluster: whoever has it 
 
 func wireMember(m *directory.Member) wire.ClusterMember {
 	out := wire.ClusterMember{
-		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.Address, API: m.API, KeyFingerprint: hex.EncodeToString(m.Key[:]),
+		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.ClusterAddress(), API: m.API, KeyFingerprint: hex.EncodeToString(m.Key[:]),
 		JoinedAt: milliseconds(m.JoinedAt), RemovedAt: optionalTime(m.RemovedAt), CommandVersion: m.CommandVersion, Program: m.Program,
 	}
 	if m.Status == directory.MemberRemoved {

@@ -31,11 +31,21 @@ func (n *node) self() directory.Member {
 	}
 	if n.network != nil {
 		m.Address = n.config.Cluster.advertised(n.network.Addr())
+	} else {
+		m.Address, m.API = directory.StandaloneAddress, "" // clients have no other node to fail over to
 	}
 	if der, err := x509.MarshalPKIXPublicKey(n.token.NodeSigner().Public()); err == nil {
 		m.Key = sha256.Sum256(der)
 	}
 	return m
+}
+
+// standalone returns engine.Config.Standalone.
+func (n *node) standalone() func() directory.Member {
+	if n.network != nil {
+		return nil
+	}
+	return n.self
 }
 
 func (n *node) nodeName() string {
@@ -55,8 +65,8 @@ func hostName() string {
 
 // announce brings this node's record up to date, and tries until that succeeds.
 func (n *node) announce(ctx context.Context) {
-	if n.network == nil {
-		return
+	if n.network == nil && len(n.cluster.View().ActiveMembers()) != 1 {
+		return // a standalone node registers on demand
 	}
 	n.awaitOthers(ctx)
 	for ctx.Err() == nil {

@@ -297,7 +297,7 @@ func (n *node) openEngine() error {
 		Signed: signedLogs{n}, Witnesses: witnessKeys(n.config.Audit.Witnesses),
 		TokenCalls: max(1, n.token.Sessions()*3/4),
 		CachedKeys: n.config.Keys.Cached, CacheIdle: n.config.Keys.Idle, DestroyMinimum: leastWait(n.config.Keys.destroyMinimum()),
-		RelyingParty: n.config.SignIn.relyingParty(),
+		RelyingParty: n.config.SignIn.relyingParty(), Standalone: n.standalone(),
 	})
 	if err != nil {
 		return err

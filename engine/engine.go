@@ -73,6 +73,8 @@ type Config struct {
 	NodeID string
 	Nodes  fleet.Nodes
 	Keys   fleet.KeyGiver
+	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
+	Standalone func() directory.Member
 	// Masters is needed to replace the master key.
 	Masters fleet.MasterKeeper
 	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the program.
@@ -187,7 +189,8 @@ func New(c Config) (*Engine, error) {
 		vault: vault, fips: c.FIPS, plans: plans, rulebooks: books, leastWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}
 	e.Fleet = fleet.New(base, fleet.Config{
-		Token: vault, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive, Targets: c.Targets, Program: c.Program,
+		Standalone: c.Standalone,
+		Token:      vault, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive, Targets: c.Targets, Program: c.Program,
 		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority, NewAuthority: c.NewAuthority, Restored: e.dropKeys, Trails: c.Trails, Work: c.Work, Extents: c.Extents, Lines: c.Lines,
 		Signed: c.Signed, Witnesses: c.Witnesses,
 	})

@@ -35,3 +35,16 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 		}, nil
 	})
 }
+
+// registerStandalone creates the member record of a node without a cluster port. Such a node has none until an
+// operation counts members: master key rotation and finalizing a protocol version.
+func (f *Fleet) registerStandalone(ctx context.Context) error {
+	if f.config.Standalone == nil || len(f.ledger.View().Members()) > 0 {
+		return nil
+	}
+	err := f.AnnounceMember(ctx, f.base.DutyCall(""), f.config.Standalone())
+	if f.ledger.View().Member(f.config.NodeID) != nil { // possibly by a concurrent call
+		return nil
+	}
+	return err
+}

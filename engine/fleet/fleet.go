@@ -39,6 +39,8 @@ type Config struct {
 	// Nodes and Keys are needed for a cluster that others can join.
 	Nodes Nodes
 	Keys  KeyGiver
+	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
+	Standalone func() directory.Member
 	// Masters is needed to replace the master key.
 	Masters MasterKeeper
 	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the program.

@@ -69,6 +69,9 @@ func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, tenant str
 			}
 			of = found.ID
 		}
+		if err := f.registerStandalone(ctx); err != nil {
+			return nil, err
+		}
 		next := uint32(2)
 		if list := view.MasterKeys(); len(list) > 0 {
 			next = list[len(list)-1].Generation
@@ -109,6 +112,11 @@ func (f *Fleet) KeepMasterKeys(ctx context.Context) {
 	view := f.ledger.View()
 	list := view.MasterKeys()
 	self := view.Member(f.config.NodeID)
+	if self == nil && len(list) > 0 { // restored from a backup
+		if err := f.registerStandalone(ctx); err != nil {
+			f.log.Warn("the member record of this node could not be created; retrying", "error", err)
+		}
+	}
 	if len(list) == 0 || f.config.Masters == nil || self == nil || self.Status != directory.MemberActive || f.now().Before(f.masters.rest) {
 		return
 	}

@@ -265,7 +265,7 @@ func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 	record := f.cluster()
 	code := &joincode.Code{}
 	self := view.Member(f.config.NodeID)
-	if self != nil && self.Address != "" {
+	if self != nil && self.ClusterAddress() != "" {
 		code.Addresses = append(code.Addresses, self.Address)
 	}
 	for _, m := range view.Members() {
@@ -509,6 +509,9 @@ func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version ui
 	r := c.Begin(rights.FinaliseVersion)
 	r.Resource = fmt.Sprint(version)
 	err := f.base.ChangeAs(ctx, c, &r, rights.FinaliseVersion, func(*directory.User) (command.Command, error) {
+		if err := f.registerStandalone(ctx); err != nil {
+			return nil, err
+		}
 		view := f.ledger.View()
 		now := view.Cluster().Commands()
 		if version <= now {

@@ -51,6 +51,18 @@ func ValidNodeName(name string) bool {
 	return name != "" && len(name) <= NodeNameMax
 }
 
+// StandaloneAddress is the address in the member record of a node without a cluster port. Every protocol version
+// requires a valid address; this one never resolves (RFC 6761 section 6.4).
+const StandaloneAddress = "standalone.invalid:1"
+
+// ClusterAddress returns the address of the member's cluster port, or "" if it has none.
+func (m *Member) ClusterAddress() string {
+	if m.Address == StandaloneAddress {
+		return ""
+	}
+	return m.Address
+}
+
 // ValidNodeAddress reports whether a text is host:port, with both.
 func ValidNodeAddress(address string) bool {
 	if len(address) > NodeAddressMax || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r > '~' }) {
