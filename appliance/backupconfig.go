@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"cryptoserve/durable"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/secret"
@@ -132,6 +133,9 @@ func (c *BackupConfig) open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the place %q for backups: %w", t.Name, err)
+		}
+		if err := durable.CheckWritable(t.Directory); err != nil {
+			log.Error("a backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
 		}
 		targets = append(targets, fleet.BackupTarget{Name: t.Name, Place: place})
 	}

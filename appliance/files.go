@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cryptoserve/durable"
 	"cryptoserve/engine/secret"
 	"cryptoserve/userfile"
 )
@@ -128,7 +129,7 @@ func advised(err error, dir string) error {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		next = "free space on the disk of " + dir
 	case errors.Is(err, unix.EROFS):
-		next = "mount the disk of " + dir + " so that the node may write, and look at the system's log: a failing disk becomes read-only"
+		return fmt.Errorf("%w, then run the same command again", durable.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
 		next = fmt.Sprintf("give %s, and all that is in it, to the user that runs the node: chown -R %d:%d %s", dir, os.Geteuid(), os.Getegid(), dir)
 	case errors.Is(err, unix.EADDRINUSE):

@@ -69,11 +69,11 @@ var layers = []layer{
 	{path: "engine/format/original", only: []string{"engine/crypto/algs", "engine/format/envelope", "engine/crypto/kem"}},
 	{path: "engine/format/stream", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/format/seal", never: []string{"api/wire"}},
-	{path: "engine/backup", only: []string{"engine/fault", "engine/secret", "engine/format/lp", "engine/format/seal"}},
+	{path: "engine/backup", only: []string{"durable", "engine/fault", "engine/secret", "engine/format/lp", "engine/format/seal"}},
 	{path: "engine/audit/checkpoint", alone: true},
 	{path: "engine/audit/witness", only: []string{"durable", "engine/audit/checkpoint"}},
 	{path: "engine/audit", never: []string{"api/wire"}},
-	{path: "engine/audit/sink", only: []string{"engine/access/rights", "engine/audit", "engine/redact", "engine/secret"}},
+	{path: "engine/audit/sink", only: []string{"durable", "engine/access/rights", "engine/audit", "engine/redact", "engine/secret"}},
 	{path: "engine/audit/tree", only: []string{"durable", "engine/audit", "engine/audit/checkpoint"}},
 	{path: "engine/audit/notary", only: []string{"engine/fault", "engine/audit", "engine/audit/..."}},
 	{path: "engine/format/joincode", only: []string{"engine/record/directory", "engine/format/lp"}},
@@ -84,7 +84,7 @@ var layers = []layer{
 	{path: "engine/custodian", only: append([]string{"engine/record/command"}, values...)},
 
 	// The device.
-	{path: "softhsm", alone: true},
+	{path: "softhsm", only: []string{"durable"}},
 	{path: "softhsm/cmd/softhsm-install", only: []string{"softhsm"}},
 	{path: "hsm/internal/hkdf", alone: true},
 	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/secret"}},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"cryptoserve/durable"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
@@ -37,6 +38,9 @@ func (c *HSMConfig) token() (hsm.Config, *softhsm.Store, error) {
 // module returns the PKCS#11 library and, for a directory of SoftHSM2 tokens, points the library to it and returns it.
 func (c *HSMConfig) module() (library string, store *softhsm.Store, err error) {
 	if c.SoftHSMDir != "" {
+		if err := durable.CheckWritable(c.SoftHSMDir); err != nil { // SoftHSM2 would only report a general error
+			return "", nil, fmt.Errorf("hsm.softhsm_dir: %w", err)
+		}
 		store, err = softhsm.Open(c.SoftHSMDir)
 		if err != nil {
 			return "", nil, fmt.Errorf("the SoftHSM2 token directory %s cannot be used: %w; without its token this node cannot start", c.SoftHSMDir, err)

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"cryptoserve/durable"
 )
 
 const (
@@ -31,7 +33,7 @@ func (s *Store) Sync() error {
 			err = fmt.Errorf("%w: %w", ErrCopy, err)
 		}
 	}
-	if failed := syncPath(s.dir); failed != nil {
+	if failed := durable.SyncDir(s.dir); failed != nil {
 		err = failed
 	}
 	if err != nil {
@@ -47,9 +49,11 @@ func syncTree(root string, pass ...error) error {
 		return err
 	}
 	pass = append(pass, fs.ErrNotExist)
-	return filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-		if err == nil {
-			err = syncPath(path)
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() {
+			err = durable.SyncDir(path)
+		} else if err == nil {
+			err = syncFile(path)
 		}
 		if path != root && slices.ContainsFunc(pass, func(passed error) bool { return errors.Is(err, passed) }) {
 			return nil
@@ -125,10 +129,10 @@ func replace(path string, raw []byte) error {
 	if err := os.Rename(path+".new", path); err != nil {
 		return err
 	}
-	return syncPath(filepath.Dir(path))
+	return durable.SyncDir(filepath.Dir(path))
 }
 
-func syncPath(path string) error {
+func syncFile(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

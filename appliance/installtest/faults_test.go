@@ -77,7 +77,7 @@ dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 			"chown cryptoserve: /var/lib/cryptoserve/node.json",
 		},
 		"a disk that cannot be written to": {
-			"mount --bind /var/lib/cryptoserve /var/lib/cryptoserve; mount -o remount,bind,ro /var/lib/cryptoserve", "read-only file system; mount the disk",
+			"mount --bind /var/lib/cryptoserve /var/lib/cryptoserve; mount -o remount,bind,ro /var/lib/cryptoserve", "ReadWritePaths=/var/lib/cryptoserve",
 			"umount /var/lib/cryptoserve",
 		},
 		"a port that is taken": {

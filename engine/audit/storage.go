@@ -135,7 +135,7 @@ func (d *disk) syncNames(dir string) error {
 		}
 		d.dir = f
 	}
-	return d.dir.Sync()
+	return durable.SyncOpenDir(d.dir)
 }
 
 func (d *disk) close() error {
@@ -153,6 +153,9 @@ func (d *disk) close() error {
 func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
+	}
+	if durable.CheckWritable(filepath.Dir(dir)) != nil {
+		return nil // a mount point in a read-only directory: its name was not created here
 	}
 	return durable.SyncDir(filepath.Dir(dir))
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cryptoserve/durable"
 )
 
 func datasync(f *os.File) error {
@@ -27,7 +29,7 @@ func allocate(f *os.File, size int64) error {
 		switch {
 		case errors.Is(err, unix.EINTR):
 			continue
-		case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS):
+		case durable.Unsupported(err):
 			return nil
 		}
 		return os.NewSyscallError("fallocate", err)
@@ -37,7 +39,11 @@ func allocate(f *os.File, size int64) error {
 // dropCache makes the next read come from the disk. After a failed sync the kernel may keep pages in memory, marked
 // clean, that never reached the disk: a restart must not take them for the truth.
 func dropCache(f *os.File) error {
-	return os.NewSyscallError("fadvise", unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)) // #nosec G115 -- as above
+	err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // #nosec G115 -- as above
+	if durable.Unsupported(err) {
+		return nil
+	}
+	return os.NewSyscallError("fadvise", err)
 }
 
 // Space returns the size of a folder's file system, and what of it this process may still take, in bytes.

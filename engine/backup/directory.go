@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"cryptoserve/durable"
 )
 
 const (
@@ -189,11 +191,7 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 
 // sync makes the names in the directory durable.
 func (d *Directory) sync() error {
-	f, err := os.Open(d.path)
-	if err == nil {
-		err = errors.Join(f.Sync(), f.Close())
-	}
-	if err != nil {
+	if err := durable.SyncDir(d.path); err != nil {
 		return d.say("write into", err)
 	}
 	return nil
@@ -204,7 +202,10 @@ func (d *Directory) say(what string, err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
 		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups: %w", ErrFull, d.path, err)
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, syscall.EROFS): // without the name of the temporary file, which differs on every attempt
+		err = &fs.PathError{Op: what, Path: d.path, Err: syscall.EROFS}
+		return fmt.Errorf("backup: %w: %w", ErrCredentials, durable.Explain(err))
+	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("backup: %w: give the daemon's user the right to %s %s: %w", ErrCredentials, what, d.path, err)
 	}
 	return fmt.Errorf("backup: %s %s: %w", what, d.path, err)

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"cryptoserve/durable"
 )
 
 // fileSink writes a new file and puts it in the place of the old one in one step. It gets the mode and owner of the old one, or
@@ -51,7 +53,7 @@ func (s *fileSink) Commit() error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", s.name, withoutPath(err))
 	}
-	if err := syncFolder(filepath.Dir(s.name)); err != nil {
+	if err := durable.SyncDir(filepath.Dir(s.name)); err != nil {
 		return fmt.Errorf("sync the folder of %s: %w", s.name, withoutPath(err))
 	}
 	return nil
@@ -108,12 +110,4 @@ func (s *fileSink) Discard() {
 		_ = os.Remove(s.staged)
 	}
 	s.temp = nil
-}
-
-func syncFolder(name string) error {
-	folder, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
 }

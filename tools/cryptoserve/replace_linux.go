@@ -6,6 +6,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"cryptoserve/durable"
 )
 
 // createUnnamed makes a file in a folder that vanishes with its last descriptor.
@@ -34,7 +36,7 @@ func adopt(f *os.File, other os.FileInfo) error {
 // reserve makes sure that there is room for so many bytes, where the file system can tell.
 func reserve(f *os.File, size int64) error {
 	err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, max(size, 1))
-	if err == unix.EOPNOTSUPP {
+	if durable.Unsupported(err) {
 		return nil
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"cryptoserve/appliance"
+	"cryptoserve/durable"
 	"cryptoserve/ending"
 	"cryptoserve/manual"
 )
@@ -44,7 +45,7 @@ func main() {
 	if err == nil {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "cryptoserved:", err)
+	fmt.Fprintln(os.Stderr, "cryptoserved:", durable.Explain(err))
 	os.Exit(exitCode(err))
 }
 
