@@ -30,14 +30,14 @@ func (x *exchange) answerApproval(a *directory.Approval, err error) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wireApproval(a, x.call.Start))
+	return x.answer(wireApproval(a, x.server.config.Now()))
 }
 
 // waits answers that an act waits for approval: accepted, and not carried out yet.
 func (x *exchange) waits(a *directory.Approval) error {
 	x.created(approvalsPath + "/" + a.ID)
 	x.status = http.StatusAccepted
-	return x.answer(wireApproval(a, x.call.Start))
+	return x.answer(wireApproval(a, x.server.config.Now()))
 }
 
 // optionalTime is empty for a time that has not come.

@@ -128,6 +128,8 @@ type Config struct {
 	Pages func(api http.Handler) (http.Handler, error)
 	// LogFiles reads files of the signed audit logs, which everybody may read below LogFilesPath. Nil is nobody.
 	LogFiles func(ctx context.Context, node, path string) ([]byte, error)
+	// Now is the engine's clock, which decides whether a record is shown as expired. If nil, time.Now is used.
+	Now func() time.Time
 }
 
 // spoolKeeps is what the spool leaves free of its disk, in bytes: the audit log may be on it.
@@ -185,6 +187,9 @@ func New(c Config) (*Server, error) {
 	}
 	if c.TLS == nil || c.TLS.MinVersion < tls.VersionTLS12 {
 		return nil, errors.New("api: Config.TLS must be set and begin at TLS 1.2; TLSConfig makes one")
+	}
+	if c.Now == nil {
+		c.Now = time.Now
 	}
 	c.Limits = c.Limits.withDefaults()
 	if l := c.Limits; min(l.CryptoBodyBytes, l.ImportBodyBytes, l.BodyBytes) < 0 ||

@@ -104,7 +104,9 @@ func (s *Server) changeSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 }
 
 func (s *Server) approvals(x *exchange) error {
-	return answerList(x, "approvals", s.config.Engine.Approvals, func(a *directory.Approval) wire.Approval { return wireApproval(a, x.call.Start) })
+	return answerList(x, "approvals", s.config.Engine.Approvals, func(a *directory.Approval) wire.Approval {
+		return wireApproval(a, s.config.Now())
+	})
 }
 
 func (s *Server) approval(x *exchange) error {

@@ -361,6 +361,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	config := api.Config{
 		Proxies: proxies,
+		Now:     now,
 		Engine:  n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state, Health: n.health, Ready: n.ready, Log: n.log.With("part", "api"),
 		TLS:   api.TLSConfig(n.config.TLS.Allow12, n.config.TLS.ClientCertificates == requestCertificates, n.certs.get),
 		Rules: n.config.SignIn.rules(), BaseURL: n.config.SignIn.BaseURL, Passkeys: n.passkeys, SpoolDir: filepath.Join(n.config.DataDir, "spool"),
