@@ -1,0 +1,116 @@
+package state
+
+import (
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+var addRejections = flag.Bool("add-rejections", false, "add new rejection texts to "+rejectionsFile)
+
+const rejectionsFile = "testdata/rejections.golden"
+
+// TestRejectionTextsAreFrozen pins the kind, cause and text of every rejection. Outcomes are stored in the replicated
+// state, so two releases that word one differently compute different state digests.
+func TestRejectionTextsAreFrozen(t *testing.T) {
+	raw, err := os.ReadFile(rejectionsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pinned := strings.FieldsFunc(string(raw), func(r rune) bool { return r == '\n' })
+	current := append(rejectionsInSource(t), interpolatedWords()...)
+	for _, line := range pinned {
+		if !slices.Contains(current, line) {
+			t.Errorf("a pinned rejection was changed or removed; restore it: %s", line)
+		}
+	}
+	for _, line := range current {
+		if slices.Contains(pinned, line) {
+			continue
+		}
+		pinned = append(pinned, line)
+		if !*addRejections {
+			t.Errorf("a new rejection is not pinned; run this test with -add-rejections: %s", line)
+		}
+	}
+	if *addRejections {
+		slices.Sort(pinned)
+		if err := os.WriteFile(rejectionsFile, []byte(strings.Join(pinned, "\n")+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// rejectionsInSource returns the arguments of each call of refused and unauthenticated in this package.
+func rejectionsInSource(t *testing.T) (lines []string) {
+	names, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			call, ok := node.(*ast.CallExpr)
+			if !ok {
+				continue
+			}
+			if f, ok := call.Fun.(*ast.Ident); ok && (f.Name == "refused" || f.Name == "unauthenticated") {
+				lines = append(lines, fmt.Sprintf("%s %s: %s", f.Name, template(call.Args[0]), template(call.Args[1])))
+			}
+		}
+	}
+	return lines
+}
+
+// template renders the constant parts of a string expression, with %s for each variable part.
+func template(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		if text, err := strconv.Unquote(e.Value); err == nil {
+			return text
+		}
+	case *ast.BinaryExpr:
+		return template(e.X) + template(e.Y)
+	case *ast.SelectorExpr:
+		if p, ok := e.X.(*ast.Ident); ok && p.Name == "fault" {
+			return e.Sel.Name
+		}
+	case *ast.CallExpr:
+		if f, ok := e.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "Sprintf" {
+			return template(e.Args[0])
+		}
+	}
+	return "%s"
+}
+
+// interpolatedWords returns the values that rejections insert into their texts.
+func interpolatedWords() []string {
+	lines := []string{"word for a reused refresh token: " + string(CauseReuse)}
+	for _, q := range quotas {
+		lines = append(lines, fmt.Sprintf("word for table %s: %s", q.table, q.what))
+	}
+	for s := keys.PreActivation; s <= keys.Destroyed; s++ {
+		lines = append(lines, fmt.Sprintf("word for key state %d: %s", s, s))
+	}
+	for s := directory.ApprovalPending; s <= directory.ApprovalFailed; s++ {
+		lines = append(lines, fmt.Sprintf("word for approval state %d: %s", s, s))
+	}
+	return lines
+}
