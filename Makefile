@@ -130,6 +130,7 @@ race: deps netdeps ## Run all tests, each with the race detector
 	$(GO) test -race -timeout 20m ./...
 
 compat: deps netdeps ## Compare with the released programs: API, SDK, command lines, stored data, an upgrade; needs root
+	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
 	@$(GO) run ./compat/cmd/compat
 
 python: deps build ## Check the Python SDK, build its wheel in .cache/python and test it on a node

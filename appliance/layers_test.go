@@ -141,6 +141,7 @@ var layers = []layer{
 	{path: "compat", tests: true},
 	{path: "compat/cmd/release-data", tests: true},
 	{path: "compat/cmd/compat", tests: true},
+	{path: "compat/clients/sdkuser", tests: true},
 	{path: "engine/crypto/vectortest", tests: true},
 	{path: "engine/audit/treetest", tests: true},
 	{path: "softhsm/softhsmtest", tests: true},

@@ -35,15 +35,24 @@ func Facts(t *testing.T, name, kind string, today []string) {
 			t.Fatal(err)
 		}
 		released := strings.Split(strings.TrimSpace(string(raw)), "\n")
-		gone, err := Undeclared(missing(released, today))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, fact := range gone {
-			t.Errorf("%s had, and lacks now: %s", v, fact)
-		}
-		Report(t, strings.TrimSuffix(name, ".txt")+" of "+v, kind, len(released))
+		requireAll(t, strings.TrimSuffix(name, ".txt")+" of "+v, kind, released, today)
 	}
+}
+
+// requireAll fails the test for each released fact that no longer holds and is not listed in breaks.txt.
+func requireAll(t *testing.T, what, kind string, released, today []string) {
+	t.Helper()
+	if len(released) == 0 {
+		t.Fatalf("%s: nothing to compare", what)
+	}
+	gone, err := Undeclared(missing(released, today))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, fact := range gone {
+		t.Errorf("%s: no longer true: %s", what, fact)
+	}
+	Report(t, what, kind, len(released))
 }
 
 func missing(released, today []string) []string {

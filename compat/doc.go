@@ -1,17 +1,20 @@
-// Package compat holds what released programs wrote and offered, and compares today's with it.
+// Package compat checks the current programs against the interfaces and stored data of each release.
 //
-// testdata has a folder for each released version of the commands (engine/record/command, Newest):
+// testdata has one directory per released cluster protocol version (command.Newest at that release):
 //
-//   - node.tar.gz: the directory of a node, its token included, and a manifest of requests with what they answered
-//   - cryptoserve.txt and cryptoserved.txt: what their command lines take, and the exit codes
-//   - config.yaml: a config file that sets every key
-//   - commit: where the history of the repository has its source
+//   - commit: the release's commit, from which tests build its daemon, CLI and SDKs
+//   - node.tar.gz: a node's data directory with its SoftHSM2 store, and a manifest of requests and responses. From v3
+//     on, the node was killed rather than stopped, and has rotated and tenant master keys, custodians and their shares,
+//     a signed audit log and an export of it.
+//   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes
+//   - config.yaml: a configuration file that sets every key
 //
-// The manifest is a list of requests rather than of records: each asks for one thing that was stored, or has one ciphertext opened,
-// in the words of the released API. What the released program itself answers differently from one start to the next, such as
-// times and random values, is not expected of later ones.
+// Each request in the manifest reads one stored object or decrypts one ciphertext through the released API. Values
+// that differ between two runs of the release itself, such as times and random values, are not compared.
 //
-// breaks.txt lists what was broken on purpose, each with its reason. `make compat` prints it.
+// The programs in clients are applications written against the released SDKs. They run with released and current SDKs,
+// on credential files that either version wrote.
 //
-// When a version is released, tools/release-data.sh makes its folder; the folders before stay as they are.
+// breaks.txt lists the deliberate incompatibilities with their reasons; `make compat` prints it. To add a release, run
+// tools/release-data.sh. Existing directories never change.
 package compat

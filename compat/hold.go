@@ -14,6 +14,9 @@ var wording = []string{
 	"why_not", "message", "token",
 }
 
+// buildDependent is the field whose value depends on GOFIPS140 at build time, not on stored data.
+const buildDependent = "validated_module"
+
 // Lacks returns what a JSON answer lacks of an older one: each field, with its value, and each element of a list, in any order. More
 // fields and elements are no difference.
 func Lacks(answer, older []byte) ([]string, error) {
@@ -40,7 +43,7 @@ func lacks(at string, got, want any) (list []string) {
 				list = append(list, fmt.Sprintf("%s.%s is missing", at, name))
 				continue
 			}
-			if !slices.Contains(wording, name) {
+			if !slices.Contains(wording, name) && name != buildDependent {
 				list = append(list, lacks(at+"."+name, value, want[name])...)
 			}
 		}

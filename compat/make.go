@@ -54,7 +54,10 @@ func (m *maker) everything() {
 	m.people()
 	m.applications()
 	m.rules()
+	m.masterKeys()
+	m.auditEvidence()
 	m.backups()
+	m.lastWrite()
 	m.lists()
 	m.acts()
 }

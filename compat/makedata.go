@@ -66,6 +66,11 @@ func (m *maker) application(contexts []string) {
 	}
 	app := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "everything", "team": "release", "grants": grants})
 	m.manifest.Tokens["application"] = str(app, "access_token")
+	// Once a second tenant exists, registering a public key requires proof of possession.
+	m.do("owner", http.MethodPost, "/api/v1/applications", object{
+		"name": "own-key", "public_key": "A6EHv/POEL4dcN0Y50vAmWfk1jCbpQ1fHdyGZBJVMbg=",
+		"grants": []object{{"context": "general", "decrypt": true, "budget": object{"records": 100, "seconds": 60}}},
+	})
 }
 
 // decrypts keeps a ciphertext.

@@ -37,7 +37,7 @@ func (m *maker) accept(code, name string) (session string) {
 	return str(m.do("", http.MethodPost, "/api/v1/auth/invitations/accept", object{"code": code, "name": name, "password": password}), "token")
 }
 
-// applications makes some in the second tenant: one that registered itself, one with a key of its own and one that was disabled.
+// applications creates a self-registered application in the second tenant and a disabled one in the first.
 func (m *maker) applications() {
 	m.do("olga", http.MethodPost, contextsPath, object{"name": "records", "self_service": true})
 	ward := m.do("olga", http.MethodPost, "/api/v1/applications/sdk/register", object{"app_name": "ward", "team": "night", "contexts": []string{"records"}})
@@ -46,10 +46,6 @@ func (m *maker) applications() {
 	m.keep("ciphertext", "of another tenant", "ward", http.MethodPost, cryptoPath+"decrypt",
 		object{"context": "records", "ciphertext": made["ciphertext"]}, object{"plaintext": b64("dear bob")})
 
-	m.do("owner", http.MethodPost, "/api/v1/applications", object{
-		"name": "own-key", "public_key": "A6EHv/POEL4dcN0Y50vAmWfk1jCbpQ1fHdyGZBJVMbg=",
-		"grants": []object{{"context": "general", "decrypt": true, "budget": object{"records": 100, "seconds": 60}}},
-	})
 	off := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "off"})
 	m.do("owner", http.MethodPost, "/api/v1/applications/"+str(off, "application", "id")+"/disable", nil)
 }
@@ -143,7 +139,8 @@ func (m *maker) lists() {
 	}
 	look("algorithm", "owner", "/api/v1/algorithms")
 	look("tenant", "owner", "/api/v1/tenants")
-	look("cluster", "owner", "/api/v1/cluster")
+	m.keepOnly("cluster", "owner", "/api/v1/cluster",
+		pick(m.do("owner", http.MethodGet, "/api/v1/cluster", nil), "id", "created_at", "command_version", "voters"))
 	look("backup", "owner", "/api/v1/backups")
 	look("backup", "owner", "/api/v1/backup-schedule")
 }

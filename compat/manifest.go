@@ -17,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cryptoserve/appliance/programs"
 )
 
 //go:embed testdata breaks.txt
@@ -44,6 +46,8 @@ type Request struct {
 	// Answer is what the answer must hold at least, see Lacks; Bytes is all of an answer that is no JSON.
 	Answer json.RawMessage `json:"answer,omitempty"`
 	Bytes  []byte          `json:"bytes,omitempty"`
+
+	partial bool // the recorder must not extend Answer with the fields that it saw
 }
 
 const (
@@ -52,7 +56,18 @@ const (
 	configFile   = "config.yaml"
 	// dirMark stands for the node's directory in its config file, which holds absolute paths.
 	dirMark = "@DIR@"
+	// apiMark and clusterMark stand for its addresses. A cluster member cannot listen on port 0.
+	apiMark     = "@API@"
+	clusterMark = "@CLUSTER@"
 )
+
+// addresses are where a node listens.
+type addresses struct{ api, cluster string }
+
+func freeAddresses() (addresses, error) {
+	port, err := programs.FreePorts(2)
+	return addresses{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)}, err
+}
 
 // Versions returns the names of the released versions, such as v2.
 func Versions() ([]string, error) {
@@ -73,7 +88,7 @@ func File(version, name string) ([]byte, error) {
 }
 
 // Unpack puts the node of a released version into a directory that is not there yet. Its config file then is DIR/config.yaml, and
-// listens on any port.
+// names free ports.
 func Unpack(version, dir string) (*Manifest, error) {
 	raw, err := File(version, nodeArchive)
 	if err != nil {
@@ -125,7 +140,11 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 			}
 			continue
 		case configFile:
-			data = bytes.ReplaceAll(data, []byte(dirMark), []byte(dir))
+			at, err := freeAddresses()
+			if err != nil {
+				return nil, err
+			}
+			data = []byte(strings.NewReplacer(dirMark, dir, apiMark, at.api, clusterMark, at.cluster).Replace(string(data)))
 		}
 		if err := root.WriteFile(h.Name, data, 0o600); err != nil {
 			return nil, err
@@ -133,8 +152,8 @@ func unpack(raw []byte, dir string) (*Manifest, error) {
 	}
 }
 
-// pack is the inverse of unpack. The address in the config file becomes one with any port.
-func pack(dir, address string, m *Manifest) ([]byte, error) {
+// pack is the inverse of unpack.
+func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
 	var out bytes.Buffer
 	packed, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
 	if err != nil {
@@ -164,7 +183,7 @@ func pack(dir, address string, m *Manifest) ([]byte, error) {
 			return err
 		}
 		if name == configFile {
-			data = []byte(strings.NewReplacer(dir, dirMark, address, "127.0.0.1:0").Replace(string(data)))
+			data = []byte(strings.NewReplacer(dir, dirMark, at.api, apiMark, at.cluster, clusterMark).Replace(string(data)))
 		}
 		return add(name, data)
 	})

@@ -32,17 +32,21 @@ type Recorder struct {
 // answers differently then is left out.
 func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	dir := filepath.Join(r.Work, "made")
-	n, err := r.start(ctx, "dev", "--dir", dir, "--listen", "127.0.0.1:0")
+	at, err := freeAddresses()
+	if err != nil {
+		return nil, err
+	}
+	n, err := r.provision(ctx, dir, at)
 	if err != nil {
 		return nil, err
 	}
 	m := &maker{Recorder: r, ctx: ctx, node: n, dir: dir, manifest: &Manifest{Tokens: map[string]string{}}}
 	m.everything()
-	if err := errors.Join(m.err, n.stop()); err != nil {
+	if err := errors.Join(m.err, n.crash()); err != nil {
 		return nil, err
 	}
 	m.manifest.MadeAt = time.Now().UTC().Truncate(time.Second)
-	raw, err := pack(dir, "127.0.0.1:0", m.manifest)
+	raw, err := pack(dir, at, m.manifest)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +63,30 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
-	return pack(dir, "127.0.0.1:0", m.manifest)
+	return pack(dir, at, m.manifest)
+}
+
+// provision starts a development node that has a cluster port and custodians.
+func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*running, error) {
+	dev := []string{"dev", "--dir", dir, "--listen", at.api, "--cluster", at.cluster, "--name", "node-1", "--log-level", "error"}
+	n, err := r.start(ctx, dev...)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.stop(); err != nil {
+		return nil, err
+	}
+	ceremony := filepath.Join(dir, ceremonyDir)
+	for _, args := range [][]string{
+		{"custodians", "new", "--shares", "5", "--needed", "3", ceremony},
+		{"custodians", "set", "--config", filepath.Join(dir, configFile), filepath.Join(ceremony, "ceremony.pem")},
+	} {
+		out, err := exec.CommandContext(ctx, r.Daemon, args...).CombinedOutput() // #nosec G204 -- the released daemon
+		if err != nil {
+			return nil, fmt.Errorf("cryptoserved %v: %w: %s", args, err, out)
+		}
+	}
+	return r.start(ctx, dev...)
 }
 
 // settle has a request expect what two answers have in common. It must hold what the maker wants.
@@ -90,7 +117,9 @@ func settle(q *Request, a, b reply) error {
 	if len(lacks) > 0 {
 		return fmt.Errorf("%s %s: %s", q.Kind, q.Name, strings.Join(lacks, "; "))
 	}
-	q.Answer = all
+	if !q.partial {
+		q.Answer = all
+	}
 	return nil
 }
 
@@ -152,6 +181,13 @@ func (r Recorder) start(ctx context.Context, args ...string) (*running, error) {
 
 func (n *running) stop() error {
 	return errors.Join(n.cmd.Process.Signal(syscall.SIGTERM), n.cmd.Wait())
+}
+
+// crash kills the daemon, so that its directory is archived as a power failure would leave it.
+func (n *running) crash() error {
+	err := n.cmd.Process.Kill()
+	_ = n.cmd.Wait() // reports the signal
+	return err
 }
 
 func (n *running) trust(dir string) (err error) {

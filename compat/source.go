@@ -47,11 +47,16 @@ func Daemon(ctx context.Context, version, path string) (err error) {
 	if err := Source(ctx, version, source); err != nil {
 		return err
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-o", path, "./appliance/cmd/cryptoserved") // #nosec G204 -- of a test
-	build.Dir = source
-	build.Env = append(os.Environ(), "GOFIPS140=v1.0.0") // as the release was built
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the released daemon: %w\n%s", err, out)
+	return build(ctx, source, "./appliance/cmd/cryptoserved", path)
+}
+
+// build compiles a main package of the source tree in dir with the flags of a release.
+func build(ctx context.Context, dir, pkg, path string) error {
+	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-o", path, pkg) // #nosec G204 -- tests only
+	c.Dir = dir
+	c.Env = append(os.Environ(), "GOFIPS140=v1.0.0")
+	if out, err := c.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s in %s: %w\n%s", pkg, dir, err, out)
 	}
 	return nil
 }

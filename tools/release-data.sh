@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Make the data of a released version that later programs are tested with: tools/release-data.sh COMMIT VERSION
 #
-# VERSION is v and the newest version of commands that the release knows (engine/record/command/since.go). Both programs are built from the
+# VERSION is v and the newest version of commands that the release knows (engine/record/command/kinds.go). Both programs are built from the
 # commit and make a node that holds one of everything, which takes some minutes. The result is compat/testdata/VERSION.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -16,7 +16,7 @@ mkdir -p "$work/source" "$out"
 git archive "$commit" | tar -x -C "$work/source"
 (
 	cd "$work/source"
-	CGO_ENABLED=1 go build -trimpath -buildvcs=false -o "$work/" ./appliance/cmd/cryptoserved ./tools/cryptoserve
+	GOFIPS140=v1.0.0 CGO_ENABLED=1 go build -trimpath -buildvcs=false -o "$work/" ./appliance/cmd/cryptoserved ./tools/cryptoserve
 	RELEASE_DATA=$out go test -count=1 -run TestCompatCommandLine ./tools/cryptoserve ./appliance/cmd/cryptoserved
 )
 go run ./compat/cmd/release-data -daemon "$work/cryptoserved" -command "$work/cryptoserve" -out "$out/node.tar.gz"

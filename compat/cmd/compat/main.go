@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,7 +25,7 @@ var packages = []string{
 }
 
 // sdk are the packages that programs import.
-var sdk = []string{"cryptoserve/api/client", "cryptoserve/api/wire"}
+var sdk = []string{"api/client", "api/wire", "api/sdk", "api/evidence"}
 
 func main() {
 	if err := run(context.Background(), os.Stdout); err != nil {
@@ -84,7 +85,7 @@ func api(ctx context.Context, version string) (lines []compat.Line, differences 
 		return nil, nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := compat.Source(ctx, version, dir, "go.mod", "go.sum", "api"); err != nil {
+	if err := compat.Source(ctx, version, dir); err != nil {
 		return nil, nil, err
 	}
 	found, err := contract(ctx, filepath.Join(dir, "api", "openapi.yaml"), "api/openapi.yaml")
@@ -97,12 +98,15 @@ func api(ctx context.Context, version string) (lines []compat.Line, differences 
 	}
 	lines = append(lines, compat.Line{What: "api/openapi.yaml of " + version, Kind: "operations", Count: bytes.Count(released, []byte("operationId:"))})
 	for _, path := range sdk {
-		changes, names, err := exported(ctx, dir, path)
+		if _, err := os.Stat(filepath.Join(dir, path)); errors.Is(err, fs.ErrNotExist) {
+			continue // added by a later release
+		}
+		changes, names, err := exported(ctx, dir, "cryptoserve/"+path)
 		if err != nil {
 			return nil, nil, err
 		}
 		found = append(found, changes...)
-		lines = append(lines, compat.Line{What: strings.TrimPrefix(path, "cryptoserve/") + " of " + version, Kind: "exported names", Count: names})
+		lines = append(lines, compat.Line{What: path + " of " + version, Kind: "exported names", Count: names})
 	}
 	return lines, found, nil
 }

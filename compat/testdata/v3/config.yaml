@@ -24,8 +24,12 @@ backup:
 tls:
   allow_tls12: true
   client_certificates: request
+  certificate_file: /etc/cryptoserve/chain.pem
+  key_file: /etc/cryptoserve/key.pem
 hsm:
   module: /usr/lib/vendor/pkcs11.so
+  profile: softhsm2
+  parameters: configdir='/srv/nss'
   token_label: production
   pin_file: /etc/cryptoserve/pin
   so_pin_file: /etc/cryptoserve/so-pin
@@ -38,6 +42,35 @@ audit:
   dir: /srv/audit
   durability: relaxed
   segment_bytes: 33554432
+  searchable: 720h0m0s
+  keep: 17520h0m0s
+  public: true
+  witnesses:
+    - key: outside.example/w+1907b39e+BMYgxzcS+PLjvWpPGBGekivcVVlf/DuJ94s6kmvu6QP3
+      url: https://witness.example
+      ca_file: /etc/cryptoserve/witness-ca.pem
+  sinks:
+    - name: siem
+      kind: relp
+      address: logs.example.com:2514
+      ca_file: /etc/cryptoserve/logs-ca.pem
+      certificate_file: /etc/cryptoserve/logs.pem
+      key_file: /etc/cryptoserve/logs.key
+    - name: local
+      kind: syslog
+      address: 127.0.0.1:514
+      unencrypted: true
+    - name: search
+      kind: https
+      format: ecs
+      url: https://search.example.com/audit/_bulk
+      body: elasticsearch
+      token_file: /etc/cryptoserve/search-token
+      token_scheme: ApiKey
+      hmac_key_file: /etc/cryptoserve/search-hmac
+    - name: agent
+      kind: file
+      path: /var/log/cryptoserve/audit.ndjson
 keys:
   cached: 500
   idle: 5m0s
@@ -78,3 +111,11 @@ sign_in:
       organisations: [example]
       tenant: default
 shutdown_timeout: 45s
+proxies: [192.0.2.10, 198.51.100.0/24]
+metrics:
+  listen: 192.0.2.1:9443
+  token_file: /etc/cryptoserve/metrics-token
+limits:
+  connections: 2048
+  streams: 128
+  request_memory_bytes: 268435456

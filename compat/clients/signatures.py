@@ -1,0 +1,46 @@
+"""Prints the public interface of the Python SDK on the module path, one fact per line."""
+
+import importlib
+import inspect
+import pkgutil
+from typing import Any, Iterator
+
+import cryptoserve_appliance
+
+# The documented modules. The others are internal, except for what the package exports from them.
+MODULES = ("calls", "errors", "fastapi", "wire")
+
+
+def facts(path: str, value: Any) -> Iterator[str]:
+    """Yields the name, and the members of a class or the parameters of a function."""
+    yield path
+    if inspect.isclass(value):
+        for field in getattr(value, "__annotations__", {}):
+            if not field.startswith("_"):
+                yield f"{path}.{field}"
+        for name, member in inspect.getmembers(value):
+            ours = str(getattr(member, "__module__", "")).startswith("cryptoserve_appliance")
+            if name == "__init__" and ours or not name.startswith("_") and (ours or isinstance(member, property)):
+                yield from facts(f"{path}.{name}", member if inspect.isfunction(member) else None)
+    elif inspect.isfunction(value):
+        for position, p in enumerate(inspect.signature(value).parameters.values()):
+            yield f"{path} takes {p.name}"
+            if p.kind is p.POSITIONAL_OR_KEYWORD:
+                yield f"{path} takes {p.name} at position {position}"
+            if p.default is not p.empty:
+                yield f"{path} does not require {p.name}"
+
+
+def main() -> None:
+    """Prints the facts of the package's exports and of each documented module."""
+    for name in cryptoserve_appliance.__all__:
+        print(*facts(name, getattr(cryptoserve_appliance, name)), sep="\n")
+    for found in pkgutil.iter_modules(cryptoserve_appliance.__path__):
+        if found.name in MODULES:
+            module = importlib.import_module(f"cryptoserve_appliance.{found.name}")
+            for name, value in vars(module).items():
+                if not name.startswith("_") and getattr(value, "__module__", "") == module.__name__:
+                    print(*facts(f"{found.name}.{name}", value), sep="\n")
+
+
+main()

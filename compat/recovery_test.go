@@ -1,0 +1,81 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func unpacked(t *testing.T, version string) (string, *Manifest) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "node")
+	m, err := Unpack(version, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir, m
+}
+
+// TestCompatCustodianRecovery recovers a release's backup into a new HSM with three of that release's shares, and
+// decrypts the ciphertexts of its main application.
+func TestCompatCustodianRecovery(t *testing.T) {
+	daemon, cli := current(t)
+	eachRelease(t, "v3", func(t *testing.T, version string) {
+		lost, m := unpacked(t, version)
+		backups, err := filepath.Glob(filepath.Join(lost, "backups", "*"))
+		if err != nil || len(backups) != 1 {
+			t.Fatalf("backups: %v, %v", backups, err)
+		}
+		dir := t.TempDir()
+		config := filepath.Join(t.TempDir(), configFile)
+		if err := os.WriteFile(config, []byte(strings.ReplaceAll(read(t, lost, configFile), lost, dir)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var shares string
+		for _, n := range []int{5, 1, 3} {
+			shares += read(t, lost, ceremonyDir, fmt.Sprintf("share-%d.txt", n))
+		}
+		u := newUser(t)
+		u.run(shares, daemon, "recover", "--config", config, backups[0])
+		u.run("", daemon, "restore", "--config", config, backups[0])
+		url := serve(t, daemon, "serve", "--config", config)
+
+		u.login(cli, url, lost, "user-owner")
+		m.Tokens["application"] = accessToken(t, u.run("", cli, "app", "rotate", "everything", "--output", "json"))
+		client, err := Client(lost)
+		if err != nil {
+			t.Fatal(err)
+		}
+		decrypted := 0
+		for i := range m.Requests {
+			if q := &m.Requests[i]; q.As == "application" && q.Kind == "ciphertext" && strings.Contains(q.Path, "decrypt") {
+				decrypted++
+				if err := m.Check(t.Context(), client, url, q); err != nil {
+					t.Errorf("%s: %v", q.Name, err)
+				}
+			}
+		}
+		if decrypted == 0 {
+			t.Fatal("the manifest has no ciphertexts")
+		}
+		Report(t, "backup and shares of "+version, "ciphertexts after custodian recovery", decrypted)
+	})
+}
+
+// TestCompatAuditEvidence verifies a release's export. It then lets the current daemon continue that release's signed
+// log, and verifies the whole log against the trust policy that an auditor saved before the upgrade.
+func TestCompatAuditEvidence(t *testing.T) {
+	daemon, cli := current(t)
+	eachRelease(t, "v3", func(t *testing.T, version string) {
+		dir, _ := unpacked(t, version)
+		u, policy, export := newUser(t), filepath.Join(dir, policyFile), filepath.Join(t.TempDir(), "export")
+		u.run("", cli, "audit", "verify", filepath.Join(dir, evidenceDir), "--policy", policy)
+
+		u.login(cli, serve(t, daemon, "serve", "--config", filepath.Join(dir, configFile)), dir, "user-auditor")
+		u.run("", cli, "audit", "export", "--out", export)
+		u.run("", cli, "audit", "verify", export, "--policy", policy)
+		Report(t, "signed audit log of "+version, "exports verified", 2)
+	})
+}
