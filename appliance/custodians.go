@@ -1,7 +1,6 @@
 package appliance
 
 import (
-	"bufio"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -154,7 +153,7 @@ func ceremonyOf(m *backup.Manifest) (*directory.Custodians, error) {
 
 // CheckShare reads one share from in and says whether it is right. File is the description of the ceremony or a backup; without it only the
 // digits are checked.
-func CheckShare(file string, in io.Reader, out io.Writer) error {
+func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) error {
 	if err := forbidCoreDumps(); err != nil {
 		return err
 	}
@@ -165,10 +164,9 @@ func CheckShare(file string, in io.Reader, out io.Writer) error {
 			return err
 		}
 	}
-	typed := &shareReader{lines: bufio.NewScanner(in), out: out}
-	s, err := typed.next()
+	s, err := readShare(ctx, in, out)
 	if err != nil {
-		return errors.Join(append([]error{err}, typed.wrong...)...)
+		return err
 	}
 	said := "no digit is wrong; name the ceremony's file or a backup to see whether it opens that"
 	if c != nil {
@@ -179,73 +177,4 @@ func CheckShare(file string, in io.Reader, out io.Writer) error {
 	}
 	_, err = fmt.Fprintf(out, "share %d of ceremony %s, which needs %d: %s\n", s.Number, s.Ceremony, s.Needed, said)
 	return err
-}
-
-// errNoShare is the end of the input before the end of a share.
-var errNoShare = errors.New("no whole share was typed")
-
-// shareReader reads shares that people type.
-type shareReader struct {
-	lines *bufio.Scanner
-	out   io.Writer
-	wrong []error // what was refused, of each share the first
-}
-
-// tell says what was wrong and what to do.
-func (r *shareReader) tell(err error, next string) error {
-	_, err = fmt.Fprintf(r.out, "%v: %s\n", err, next)
-	return err
-}
-
-// next reads one share. A line with a wrong group is to be typed again.
-func (r *shareReader) next() (*custodian.Share, error) {
-	var e custodian.Entry
-	good := true
-	for r.lines.Scan() {
-		done, err := e.Line(r.lines.Text())
-		if err != nil {
-			if good {
-				r.wrong = append(r.wrong, err)
-			}
-			good = false
-			if err := r.tell(err, "type the line again"); err != nil {
-				return nil, err
-			}
-		}
-		if done {
-			return e.Share()
-		}
-	}
-	return nil, errors.Join(errNoShare, r.lines.Err())
-}
-
-// readShares reads as many different shares of a ceremony as it needs.
-func readShares(c *directory.Custodians, in io.Reader, out io.Writer) ([]custodian.Share, error) {
-	r := &shareReader{lines: bufio.NewScanner(in), out: out}
-	var shares []custodian.Share
-	for len(shares) < int(c.Needed) {
-		if _, err := fmt.Fprintf(out, "share %d of the %d that are needed: type its lines\n", len(shares)+1, c.Needed); err != nil {
-			return nil, err
-		}
-		s, err := r.next()
-		if errors.Is(err, errNoShare) {
-			return nil, errors.Join(append([]error{fmt.Errorf("%d different shares were given and ceremony %s needs %d, so nothing was opened", len(shares),
-				c.ID, c.Needed)}, r.wrong...)...)
-		}
-		if err == nil {
-			err = custodian.Verify(c, s)
-		}
-		if err == nil && slices.ContainsFunc(shares, func(o custodian.Share) bool { return o.Number == s.Number }) {
-			err = fmt.Errorf("share %d was given already", s.Number)
-		}
-		if err == nil {
-			shares = append(shares, *s)
-			continue
-		}
-		r.wrong = append(r.wrong, err)
-		if err := r.tell(err, "give another share"); err != nil {
-			return nil, err
-		}
-	}
-	return shares, nil
 }

@@ -209,7 +209,11 @@ func (n *node) firstRun(ctx context.Context) error {
 	case err != nil:
 		return err
 	case id == nil:
-		if err := n.checkEmpty(filepath.Join(dir, configFile)); err != nil {
+		created := []string{filepath.Join(dir, configFile)}
+		if !n.adopt {
+			created = append(n.config.HSM.madeFiles(), created...)
+		}
+		if err := n.checkEmpty(created...); err != nil {
 			return err
 		}
 		id = newIdentity()

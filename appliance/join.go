@@ -78,6 +78,9 @@ func Join(ctx context.Context, config Config, method, code string, out io.Writer
 	if !errors.Is(err, errUnprovisioned) {
 		return err
 	}
+	if err := n.applySetupDefaults("hsm."); err != nil {
+		return err
+	}
 	return n.join(ctx, directory.JoinMethod(method), code, out)
 }
 
@@ -367,8 +370,11 @@ func (j *joining) finish(ctx context.Context, a *join.Approved) error {
 	if err := j.client.Complete(ctx, j.progress.Request, j.code.Secret, check, asNode{ctx, j.token}); err != nil {
 		return fmt.Errorf("tell the cluster that the keys are here: %w", err)
 	}
-	if err := j.config.write(filepath.Join(dir, configFile)); err != nil {
-		return err
+	path := filepath.Join(dir, configFile)
+	if there, _ := exists(path); !there { // an existing file may be the operator's
+		if err := j.config.write(path); err != nil {
+			return err
+		}
 	}
 	if err := j.identity.write(dir, identityFile); err != nil {
 		return err

@@ -1,13 +1,17 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 
 	"cryptoserve/durable"
 	"cryptoserve/engine/secret"
@@ -70,9 +74,12 @@ func (n *node) firstKeys(ctx context.Context) error {
 	return nil
 }
 
-// makeToken makes a SoftHSM2 token with random PINs, kept in files beside it.
+// makeToken creates a SoftHSM2 token. It uses the PIN files that exist and writes random PINs to those that don't.
 func (n *node) makeToken() error {
 	c := n.config.HSM
+	if err := c.checkNewToken(); err != nil {
+		return err
+	}
 	store, err := softhsm.Create(c.SoftHSMDir)
 	if err != nil {
 		return err
@@ -80,15 +87,16 @@ func (n *node) makeToken() error {
 	if err := store.Use(); err != nil {
 		return err
 	}
-	pin, soPIN := newPIN(), newPIN()
+	pin, err := readOrCreatePIN(c.pinFile())
+	if err != nil {
+		return err
+	}
 	defer pin.Destroy()
+	soPIN, err := readOrCreatePIN(c.newSOPINFile())
+	if err != nil {
+		return err
+	}
 	defer soPIN.Destroy()
-	if err := durable.Replace(c.PINFile, pin.Reveal()); err != nil {
-		return err
-	}
-	if err := durable.Replace(soPINFile(c.PINFile), soPIN.Reveal()); err != nil {
-		return err
-	}
 	module, _, err := c.module()
 	if err != nil {
 		return err
@@ -96,22 +104,98 @@ func (n *node) makeToken() error {
 	return hsm.InitToken(module, c.TokenLabel, soPIN, pin)
 }
 
-// openOrMakeToken opens the token, and makes one first where the config names a directory of SoftHSM2 tokens that does not exist. CutOff says
-// that an earlier try had begun to: what it left is no token. Making keeps whether one is being made.
-func (n *node) openOrMakeToken(ctx context.Context, cutOff bool, making func(bool) error) error {
-	dir := n.config.HSM.SoftHSMDir
-	if dir == "" {
-		return n.openToken(ctx)
-	}
-	if cutOff {
-		if err := os.RemoveAll(dir); err != nil {
+// newSOPINFile returns the file for the SO PIN of a SoftHSM2 token that the node creates.
+func (c *HSMConfig) newSOPINFile() string { return cmp.Or(c.soPINFile(), soPINFile(c.pinFile())) }
+
+// checkNewToken reports what would make makeToken fail. It changes nothing.
+func (c *HSMConfig) checkNewToken() error {
+	if c.Module == "" {
+		if _, err := softhsm.Library(); err != nil {
 			return err
 		}
 	}
-	if there, err := exists(dir); err != nil {
+	return errors.Join(checkCreatable(c.SoftHSMDir), checkPINFile(c.pinFile()), checkPINFile(c.newSOPINFile()))
+}
+
+// checkPINFile verifies that path holds a PIN that SoftHSM2 accepts, or can be created.
+func checkPINFile(path string) error {
+	const shortest, longest = 4, 255
+	if there, _ := exists(path); !there {
+		return checkCreatable(path)
+	}
+	pin, err := readPIN(path)
+	if err != nil {
+		return fmt.Errorf("%w; existing PIN files are never overwritten, so fix %s or move it away", err, path)
+	}
+	defer pin.Destroy()
+	if pin.Len() < shortest || pin.Len() > longest {
+		return fmt.Errorf("the PIN in %s must have %d to %d characters: fix the file or move it away",
+			path, shortest, longest)
+	}
+	return nil
+}
+
+// checkCreatable verifies that this process can write to path, or to its closest existing ancestor.
+func checkCreatable(path string) error {
+	for dir := path; ; dir = filepath.Dir(dir) {
+		err := unix.Access(dir, unix.W_OK)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return fmt.Errorf("cannot create %s: %s: %w; choose a location that the service account can write to",
+				path, dir, err)
+		}
+	}
+}
+
+// readOrCreatePIN returns the PIN in path, after generating one if the file does not exist.
+func readOrCreatePIN(path string) (secret.Bytes, error) {
+	there, err := exists(path)
+	if err == nil && !there {
+		pin := newPIN()
+		defer pin.Destroy()
+		if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
+			err = durable.Create(path, pin.Reveal())
+		}
+	}
+	if err != nil {
+		return secret.Bytes{}, err
+	}
+	return readPIN(path)
+}
+
+// needsNewToken reports whether the SoftHSM2 token has yet to be created. interrupted means that an earlier attempt
+// started to create it. Such a token has no keys, so one with keys is a copy that the operator has put there since.
+func (c *HSMConfig) needsNewToken(interrupted bool) (bool, error) {
+	if c.ownToken() {
+		return false, nil
+	}
+	inUse := holds
+	if interrupted {
+		inUse = softhsm.HasObjects
+	}
+	used, err := inUse(c.SoftHSMDir)
+	return !used, err
+}
+
+// openOrMakeToken opens the HSM, creating a SoftHSM2 token first if needsNewToken says so. making persists whether a
+// token is being created; its last value is passed as interrupted.
+func (n *node) openOrMakeToken(ctx context.Context, interrupted bool, making func(bool) error) error {
+	create, err := n.config.HSM.needsNewToken(interrupted)
+	if err != nil {
 		return err
-	} else if there {
+	}
+	if !create {
+		if interrupted {
+			if err := making(false); err != nil {
+				return err
+			}
+		}
 		return n.openToken(ctx)
+	}
+	if err := softhsm.Remove(n.config.HSM.SoftHSMDir); err != nil {
+		return err
 	}
 	if err := making(true); err != nil {
 		return err
@@ -153,7 +237,7 @@ func (c *HSMConfig) madeFiles() []string {
 	if c.ownToken() {
 		return nil
 	}
-	return []string{c.SoftHSMDir, c.PINFile, soPINFile(c.PINFile)}
+	return []string{c.SoftHSMDir, c.PINFile, cmp.Or(c.SOPINFile, soPINFile(c.PINFile))}
 }
 
 func soPINFile(pinFile string) string {

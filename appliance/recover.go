@@ -24,10 +24,9 @@ import (
 // keys are in the memory of this process meanwhile, so the machine must be off line and hold no node. Restore then brings the site back. It may
 // be repeated.
 func Recover(ctx context.Context, config Config, from string, in io.Reader, out io.Writer, log *slog.Logger) (err error) {
-	if err := config.Validate(); err != nil {
-		return err
-	}
-	if err := forbidCoreDumps(); err != nil {
+	n := &node{config: config, log: log, identity: &identity{}}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := n.prepareRecovery(); err != nil {
 		return err
 	}
 	m, err := readManifest(from)
@@ -38,8 +37,9 @@ func Recover(ctx context.Context, config Config, from string, in io.Reader, out 
 	if err != nil {
 		return err
 	}
-	n := &node{config: config, log: log, identity: &identity{}}
-	defer func() { err = errors.Join(err, n.Close()) }()
+	if c.Wrapped(1) == nil {
+		return errors.New("the backup has no keys for the custodians: use another one")
+	}
 	if err := n.lock(); err != nil {
 		return err
 	}
@@ -51,22 +51,44 @@ func Recover(ctx context.Context, config Config, from string, in io.Reader, out 
 	if err != nil {
 		return err
 	}
-	if err := n.openNewToken(ctx); err != nil {
+	recoveryKey := sync.OnceValues(func() (*rsa.PrivateKey, error) { // only needed if the HSM lacks a key
+		shares, err := readShares(ctx, c, in, out)
+		if err != nil {
+			return nil, err
+		}
+		return custodian.Open(c, shares)
+	})
+	if err := n.openNewToken(ctx, recoveryKey); err != nil {
 		return err
 	}
-	if err := n.recoverKeys(ctx, c, in, out); err != nil {
+	if err := n.recoverKeys(ctx, c, recoveryKey); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "the token has the keys of %s\nbring the site back: cryptoserved restore --config FILE %s\n", m.Cluster, from)
 	return err
 }
 
-// openNewToken opens the token that gets the keys, and makes it first where there is none.
-func (n *node) openNewToken(ctx context.Context) error {
+// recoveryKeyFunc returns the recovery key, prompting for the shares on its first call.
+type recoveryKeyFunc func() (*rsa.PrivateKey, error)
+
+// openNewToken opens the HSM that receives the keys. A SoftHSM2 token is created only after the shares are verified.
+func (n *node) openNewToken(ctx context.Context, recoveryKey recoveryKeyFunc) error {
 	mark := filepath.Join(n.config.DataDir, "token.unfinished")
 	cutOff, err := exists(mark)
 	if err != nil {
 		return err
+	}
+	create, err := n.config.HSM.needsNewToken(cutOff)
+	if err != nil {
+		return err
+	}
+	if create {
+		if err := n.config.HSM.checkNewToken(); err != nil {
+			return err
+		}
+		if _, err := recoveryKey(); err != nil {
+			return err
+		}
 	}
 	return n.openOrMakeToken(ctx, cutOff, func(making bool) error {
 		if making {
@@ -77,31 +99,27 @@ func (n *node) openNewToken(ctx context.Context) error {
 }
 
 // recoverKeys brings the keys of every generation into the token, unless it has them.
-func (n *node) recoverKeys(ctx context.Context, c *directory.Custodians, in io.Reader, out io.Writer) error {
+func (n *node) recoverKeys(ctx context.Context, c *directory.Custodians, recoveryKey recoveryKeyFunc) error {
 	first := c.Wrapped(1)
-	if first == nil {
-		return errors.New("the backup has no keys for the custodians: use another one")
-	}
-	recoveryKey := sync.OnceValues(func() (*rsa.PrivateKey, error) { // asked for only where the token lacks something
-		shares, err := readShares(c, in, out)
-		if err != nil {
-			return nil, err
-		}
-		return custodian.Open(c, shares)
-	})
 	rewrapped := func(wrapped *directory.KeyTransfer, prepare func(context.Context) (hsm.JoinKeys, error)) (t hsm.Transfer, err error) {
-		keys, err := prepare(ctx)
-		if err != nil {
-			return t, fmt.Errorf("the token cannot take the keys: %w", err)
+		if err := n.token.CanReceiveKeys(); err != nil {
+			return t, fmt.Errorf("this HSM cannot import the keys; use one with a full profile: %w", err)
 		}
 		key, err := recoveryKey()
 		if err != nil {
 			return t, err
 		}
+		keys, err := prepare(ctx)
+		if err != nil {
+			return t, fmt.Errorf("the token cannot take the keys: %w", err)
+		}
 		t = transferOf(wrapped)
 		return t.Rewrap(key, &keys)
 	}
 	there, err := n.token.Provisioned(ctx)
+	if errors.Is(err, hsm.ErrNotProvisioned) { // the HSM of a node that joined with shared or preloaded keys
+		there, err = true, n.token.AdoptKeys(ctx, hsm.KCVs(first.Check))
+	}
 	if err != nil {
 		return fmt.Errorf("token: %w", err)
 	}

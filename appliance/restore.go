@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/hsm"
 )
 
 // restoreTimeout bounds how long a site may take to come back from its backup.
@@ -24,15 +26,16 @@ const restoreTimeout = 30 * time.Minute
 // file, the id of a backup in the targets of the configuration, or empty for the newest one there. The data directory must hold no node.
 // Cut off, it starts over. The new cluster keeps the CA of the old one, so that programs go on trusting it.
 func Restore(ctx context.Context, config Config, from string, out io.Writer, log *slog.Logger) (err error) {
-	if err := config.Validate(); err != nil {
-		return err
-	}
-	if err := forbidCoreDumps(); err != nil {
-		return err
-	}
-	config.Cluster = ClusterConfig{} // nobody joins before the node is served
 	n := &node{config: config, log: log, adopt: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := n.prepareRecovery(); err != nil {
+		return err
+	}
+	n.config.Cluster = ClusterConfig{} // nobody joins before the node is served
+	id, file, err := backupSource(from)
+	if err != nil {
+		return err
+	}
 	if err := n.lock(); err != nil {
 		return err
 	}
@@ -50,7 +53,7 @@ func Restore(ctx context.Context, config Config, from string, out io.Writer, log
 	if err := n.openSite(ctx); err != nil {
 		return err
 	}
-	s, err := n.siteBackup(ctx, from)
+	s, err := n.engine.ReadSiteBackup(ctx, id, file)
 	if err != nil {
 		return err
 	}
@@ -105,6 +108,10 @@ func (n *node) beginSite() error {
 		if err := n.checkNoLog(); err != nil {
 			return err
 		}
+		credential := filepath.Join(dir, forceNewFile)
+		if there, err := exists(credential); err != nil || there {
+			return cmp.Or(err, fmt.Errorf("%s exists and would be overwritten: move it away", credential))
+		}
 		id = newIdentity()
 		id.TokenAdopted = true
 	case err != nil:
@@ -116,7 +123,7 @@ func (n *node) beginSite() error {
 			return err
 		}
 	}
-	n.identity = id
+	id.Settings, n.identity = n.settings, id
 	return id.write(dir, unfinishedFile)
 }
 
@@ -128,7 +135,12 @@ func (n *node) openSite(ctx context.Context) error {
 	if err := n.openToken(ctx); err != nil {
 		return err
 	}
-	if err := n.token.Load(ctx); err != nil {
+	err := n.token.Load(ctx)
+	if errors.Is(err, hsm.ErrNotProvisioned) {
+		// Nodes that joined with shared or preloaded keys label their node key differently. Generate a new one.
+		err = n.token.AdoptKeys(ctx, hsm.KCVs{})
+	}
+	if err != nil {
 		return fmt.Errorf("the token does not have the keys of a cluster: connect a copy of a token of the one that is gone: %w", err)
 	}
 	if err := n.openCluster(ctx); err != nil {
@@ -138,20 +150,18 @@ func (n *node) openSite(ctx context.Context) error {
 	return n.openEngine()
 }
 
-// siteBackup reads the backup that from names.
-func (n *node) siteBackup(ctx context.Context, from string) (*fleet.SiteBackup, error) {
+// backupSource resolves the BACKUP argument to an ID, which is empty for the newest backup, and to a target if it
+// names a file.
+func backupSource(from string) (id string, file *fleet.BackupTarget, err error) {
 	if from == "" || backup.ValidID(from) {
-		return n.engine.ReadSiteBackup(ctx, from, nil)
+		return from, nil, nil
 	}
-	file, err := os.Open(from) // #nosec G304 -- the operator's own file
+	m, err := readManifest(from)
 	if err != nil {
-		return nil, fmt.Errorf("%w; name a file, or the id of a backup in the targets of the configuration", err)
+		return "", nil, fmt.Errorf("%w; name a backup file that this user can read, or the ID of a backup in "+
+			"backup.targets", err)
 	}
-	m, err := backup.ReadManifest(file)
-	if err = errors.Join(err, file.Close()); err != nil {
-		return nil, err
-	}
-	return n.engine.ReadSiteBackup(ctx, m.ID, &fleet.BackupTarget{Name: "file", Place: backupFile{path: from}})
+	return m.ID, &fleet.BackupTarget{Name: "file", Place: backupFile{path: from}}, nil
 }
 
 // backupFile is a backup in a file of any name.

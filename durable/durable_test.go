@@ -55,3 +55,16 @@ func leftAlone(t *testing.T, dir, want string) {
 		t.Errorf("%s has %v, %v; want %s alone", dir, entries, err, want)
 	}
 }
+
+func TestCreateNeverOverwrites(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := Create(path, []byte("first")); err != nil {
+		t.Fatal(err)
+	}
+	if err := Create(path, []byte("second")); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("got %v, want %v", err, fs.ErrExist)
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != "first" {
+		t.Errorf("the file holds %q: %v", got, err)
+	}
+}

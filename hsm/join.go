@@ -100,6 +100,9 @@ func (t *Token) PrepareJoin(ctx context.Context) (JoinKeys, error) {
 // ErrNoTransfer means that keys cannot go from this token to another one, or come from there.
 var ErrNoTransfer = errors.New("the module does not transfer keys")
 
+// CanReceiveKeys fails with ErrNoTransfer if the HSM's profile does not support key transfer. It changes nothing.
+func (t *Token) CanReceiveKeys() error { return t.transfers("hsm.CanReceiveKeys") }
+
 // transfers refuses to move the keys of a cluster where the token cannot protect them on their way.
 func (t *Token) transfers(op string) error {
 	p := t.module.profile

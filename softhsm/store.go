@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -80,6 +81,22 @@ func Open(dir string) (*Store, error) {
 		return nil, fmt.Errorf("open SoftHSM2 store: %w", err)
 	}
 	return s, nil
+}
+
+// HasObjects reports whether any token in the store at dir holds an object, such as a key.
+func HasObjects(dir string) (bool, error) {
+	found, err := fs.Glob(os.DirFS(dir), tokensName+"/*/*.object")
+	return slices.ContainsFunc(found, func(name string) bool { return filepath.Base(name) != tokenObject }), err
+}
+
+// Remove deletes the store at dir. The directory itself and any other files in it stay.
+func Remove(dir string) error {
+	for _, name := range []string{confName, tokensName, copiesName} {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return fmt.Errorf("remove SoftHSM2 store: %w", err)
+		}
+	}
+	return nil
 }
 
 // Mended returns the files that Open put back from their copies.

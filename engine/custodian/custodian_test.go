@@ -106,7 +106,9 @@ func TestMistypedGroupsAreNamed(t *testing.T) {
 	words := strings.Fields(digits)
 	refused := func(place int, words []string) {
 		t.Helper()
-		if _, err := typed(t, strings.Join(words, " ")); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("group %d, %q", place, words[place-1])) {
+		_, err := typed(t, strings.Join(words, " "))
+		where := fmt.Sprintf("line %d, group %d ", (place-1)/lineGroups+1, (place-1)%lineGroups+1)
+		if err == nil || !strings.Contains(err.Error(), where) || strings.Contains(err.Error(), words[place-1]) {
 			t.Errorf("%s for %s: %v", words[place-1], strings.Fields(digits)[place-1], err)
 		}
 	}

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 const (
@@ -19,6 +22,9 @@ const (
 	groupDigits = 7
 	groups      = shareBytes / 2
 	lineGroups  = 4
+
+	// Lines is the number of lines of digits in a printed share.
+	Lines = groups / lineGroups
 )
 
 // Share is one share of the secret that opens a recovery key.
@@ -57,29 +63,106 @@ func digitsOf(place, value int) string {
 // Entry is a share that somebody types, line by line. The zero value is an empty one.
 type Entry struct{ values []uint16 }
 
-// Line takes a line of the paper: groups of digits. Lines that begin with a letter are headings and count for nothing. When a group is wrong
-// none of the line is taken, and the error names the group. Done reports that the share is whole.
+// Line adds a line of groups to the share and reports whether it is complete. Headings are ignored. If a group is
+// wrong, none of the line is added, and the error names its position but never its digits.
 func (e *Entry) Line(line string) (done bool, err error) {
-	words := strings.Fields(line)
-	if len(words) == 0 || strings.Trim(words[0][:1], "0123456789") != "" {
-		return false, nil
+	words := groupsIn(line)
+	values, err := parseGroups(words, len(e.values)+1)
+	if err != nil {
+		if at := lineNumber(words); at != 0 {
+			return false, fmt.Errorf("this is line %d of a share, but line %d is next", at, e.NextLine())
+		}
+		return false, err
 	}
+	e.values = append(e.values, values...)
+	return len(values) > 0 && len(e.values) == groups, nil
+}
+
+// NextLine returns the number of the printed line, from 1, that holds the next group.
+func (e *Entry) NextLine() int { return len(e.values)/lineGroups + 1 }
+
+// StartsShare reports whether line is a valid first line of a share.
+func StartsShare(line string) bool { return lineNumber(groupsIn(line)) == 1 }
+
+// lineNumber returns the line of a share on which words are valid, or 0. Check digits depend on the position.
+func lineNumber(words []string) int {
+	for line := 0; line < Lines && len(words) >= lineGroups; line++ {
+		if _, err := parseGroups(words, line*lineGroups+1); err == nil {
+			return line + 1
+		}
+	}
+	return 0
+}
+
+// parseGroups verifies consecutive groups, the first of which is at position first, counted from 1.
+func parseGroups(words []string, first int) ([]uint16, error) {
 	var values []uint16
-	for _, word := range words {
-		place := len(e.values) + len(values) + 1
+	for i, word := range words {
+		place := first + i
+		where := fmt.Sprintf("line %d, group %d", (place-1)/lineGroups+1, (place-1)%lineGroups+1)
 		value, err := strconv.ParseUint(word[:min(len(word), groupDigits-2)], 10, 16)
 		switch {
 		case place > groups:
-			return false, fmt.Errorf("a share has %d groups, and %q is one more", groups, word)
+			return nil, fmt.Errorf("a share has %d groups, and this line has extra ones", groups)
+		case countDigits(word) != len(word):
+			return nil, fmt.Errorf("%s contains a character that is not a digit", where)
 		case len(word) != groupDigits:
-			return false, fmt.Errorf("group %d, %q, has %d digits, not %d", place, word, len(word), groupDigits)
+			return nil, fmt.Errorf("%s has %d digits, not %d", where, len(word), groupDigits)
 		case err != nil || digitsOf(place, int(value)) != word:
-			return false, fmt.Errorf("group %d, %q, is mistyped, or is not the next one on the paper", place, word)
+			return nil, fmt.Errorf("%s is mistyped or out of order", where)
 		}
 		values = append(values, uint16(value))
 	}
-	e.values = append(e.values, values...)
-	return len(e.values) == groups, nil
+	return values, nil
+}
+
+// lookalikes replaces letters that readers and OCR mistake for digits. The check digits catch a wrong guess.
+var lookalikes = strings.NewReplacer("O", "0", "o", "0", "I", "1", "l", "1")
+
+// groupsIn splits a line into groups, whatever separates them. It returns nil for a blank line or a heading.
+func groupsIn(line string) []string {
+	words := strings.FieldsFunc(norm.NFKC.String(line), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	})
+	if isHeading(words) {
+		return nil
+	}
+	for i := range words {
+		words[i] = lookalikes.Replace(words[i])
+	}
+	all := strings.Join(words, "")
+	if len(all)%groupDigits != 0 || countDigits(all) != len(all) {
+		return words
+	}
+	words = nil
+	for ; all != ""; all = all[groupDigits:] {
+		words = append(words, all[:groupDigits])
+	}
+	return words
+}
+
+// isHeading reports whether a line is text: its first word is not mostly digits, and no two words look like groups.
+func isHeading(words []string) bool {
+	found := 0
+	for i, word := range words {
+		n := countDigits(word)
+		if i == 0 && 2*n > len(word) {
+			return false
+		}
+		if n == groupDigits && n == len(word) {
+			found++
+		}
+	}
+	return found < 2
+}
+
+func countDigits(word string) (n int) {
+	for _, r := range word {
+		if '0' <= r && r <= '9' {
+			n++
+		}
+	}
+	return n
 }
 
 // Begun reports whether the share has lines already.
@@ -88,7 +171,7 @@ func (e *Entry) Begun() bool { return len(e.values) > 0 }
 // Share returns the share once Line has reported that it is whole.
 func (e *Entry) Share() (*Share, error) {
 	if len(e.values) != groups {
-		return nil, fmt.Errorf("the share has %d of %d groups: type the lines that are missing", len(e.values), groups)
+		return nil, fmt.Errorf("the share ends after %d of %d groups", len(e.values), groups)
 	}
 	var b []byte
 	for _, v := range e.values {

@@ -98,7 +98,7 @@ only when it is, and 1 when it is not.
 
 // password asks a person, or reads a file or standard input.
 func (a *app) password(ctx context.Context, file string, repeat bool) (string, error) {
-	if file == "" && terminal(a.stdin) {
+	if (file == "" || isStdin(file)) && terminal(a.stdin) {
 		return a.promptPassword(ctx, repeat)
 	}
 	if file == "" {
@@ -124,8 +124,15 @@ func (a *app) newPassword(ctx context.Context, file string) (string, error) {
 	return password, nil
 }
 
+// isStdin reports whether a file argument names standard input.
+func isStdin(file string) bool { return file == "-" || file == "/dev/stdin" || file == "/dev/tty" }
+
 // secretText reads a password or another secret that is text, without the line breaks after it.
 func (a *app) secretText(ctx context.Context, file string, limit int) ([]byte, error) {
+	if isStdin(file) && terminal(a.stdin) {
+		text, err := a.prompt(ctx, "Secret: ")
+		return []byte(text), err
+	}
 	data, err := a.read(ctx, file, limit)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,120 @@
+package appliance
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/softhsm"
+)
+
+// backUpAndClose returns the file of a new backup of n, and stops n.
+func backUpAndClose(t *testing.T, n *node) string {
+	t.Helper()
+	run, err := n.engine.CreateBackup(t.Context(), n.engine.ApplianceCall("test", ""), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(n.config.Backup.Targets[0].Directory, backup.FileName(run.Backup))
+}
+
+func writeTestFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestCustodianRecovery follows tokens-gone.md with a minimal configuration and a PIN file left from the old node.
+func TestCustodianRecovery(t *testing.T) {
+	ceremonyDir, shares := papers(t, 2, 2)
+	ceremony, err := readCeremony(filepath.Join(ceremonyDir, ceremonyFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := firstRunNode(t)
+	if _, err := old.setCustodians(t.Context(), ceremony); err != nil {
+		t.Fatal(err)
+	}
+	file := backUpAndClose(t, old)
+
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	path, pinFile := filepath.Join(t.TempDir(), "config.yaml"), filepath.Join(dir, "token.pin")
+	writeTestFile(t, path, "version: 1\nlisten: 127.0.0.1:0\ndata_dir: "+dir+"\nhsm: {softhsm_dir: "+dir+"/token}\n"+
+		"audit: {segment_bytes: 4194304}\n")
+	writeTestFile(t, pinFile, "the-old-pin\n")
+	config, err := Load(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := Recover(t.Context(), config, file, strings.NewReader(shares[0]), io.Discard, log); err == nil {
+		t.Fatal("one of two shares was enough")
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 2 {
+		t.Errorf("a failed recovery left %v, want only the lock and the PIN file: %v", entries, err)
+	}
+
+	if err := Recover(t.Context(), config, file, strings.NewReader(shares[0]+shares[1]), io.Discard, log); err != nil {
+		t.Fatal(err)
+	}
+	if pin, err := os.ReadFile(pinFile); err != nil || string(pin) != "the-old-pin\n" {
+		t.Errorf("the PIN file was overwritten: %v", err)
+	}
+
+	// The marker of an interrupted attempt must not cost an HSM that has keys.
+	writeTestFile(t, filepath.Join(dir, "token.unfinished"), "")
+	if err := Recover(t.Context(), config, file, &bytes.Buffer{}, io.Discard, log); err != nil {
+		t.Fatal(err)
+	}
+	if kept, err := softhsm.HasObjects(config.HSM.SoftHSMDir); err != nil || !kept {
+		t.Fatalf("the HSM lost its keys: %v", err)
+	}
+
+	if err := Restore(t.Context(), config, file, io.Discard, log); err != nil {
+		t.Fatal(err)
+	}
+	if config, err = Load(path); err != nil {
+		t.Fatal(err)
+	}
+	n := &node{config: config, log: log}
+	if err := n.start(t.Context()); err != nil {
+		t.Errorf("the restored node does not start: %v", err)
+	}
+	if err := n.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestRestoreWithoutNodeKey restores with an HSM whose node key has another label, as on a node that joined with
+// preloaded keys.
+func TestRestoreWithoutNodeKey(t *testing.T) {
+	for name, profile := range map[string]string{"full": "", "derive-only": "luna"} {
+		t.Run(name, func(t *testing.T) {
+			config, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.config()
+			if err != nil {
+				t.Fatal(err)
+			}
+			config.HSM.Profile = profile
+			old := &node{config: config, log: slog.New(slog.DiscardHandler), identity: newIdentity()}
+			t.Cleanup(func() { _ = old.Close() })
+			old.identity.NodeLabel = "cs-node-other"
+			if err := old.makeNode(t.Context(), old.populate); err != nil {
+				t.Fatal(err)
+			}
+			file := backUpAndClose(t, old)
+			config.DataDir = t.TempDir()
+			if err := Restore(t.Context(), config, file, io.Discard, old.log); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
