@@ -8,6 +8,10 @@ import (
 	"testing"
 )
 
+// unpackaged rewrites commands for the installed package into their equivalents for a node that a drill runs itself.
+var unpackaged = strings.NewReplacer("runuser -u cryptoserve -- ", "", "/etc/cryptoserve/config.yaml", "FILE",
+	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")
+
 // commands returns the lines of the block that a page of docs/bad-days begins with, without comments.
 func commands(t *testing.T, page string) []string {
 	t.Helper()
@@ -21,7 +25,7 @@ func commands(t *testing.T, page string) []string {
 		switch {
 		case indented:
 			code, _, _ = strings.Cut(code, "  #")
-			list = append(list, strings.TrimSpace(code))
+			list = append(list, unpackaged.Replace(strings.TrimSpace(code)))
 		case len(list) > 0:
 			return list
 		case strings.TrimSpace(line) != "" && !strings.HasPrefix(line, "#"):
