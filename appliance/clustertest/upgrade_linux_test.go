@@ -164,11 +164,53 @@ func (r *rolling) persists(ctx context.Context, first int, send func(*Node) Answ
 	}
 }
 
-// TestCompatRollingUpgrade replaces the released program of one node after the other by today's while clients work, takes one of them
-// back, finalises, and then tries the released program again.
+// mixedWrites sends writes whose rules or stored fields differ between protocol versions through an upgraded node.
+// Released nodes must reach the same state digest, whether a write is applied or rejected.
+func (r *rolling) mixedWrites(upgraded *Node) {
+	r.Helper()
+	ctx := r.Context()
+	for _, w := range []struct {
+		method, path string
+		body         any
+	}{
+		{http.MethodPost, "contexts", map[string]any{"name": "mixed"}},
+		{http.MethodPost, "contexts/mixed/rotate", nil},
+		{http.MethodPost, "keys", map[string]any{"name": "mixed", "context": "general", "algorithm": "Ed25519"}},
+		{http.MethodPost, "contexts/mixed/disable", nil},
+		{http.MethodDelete, "contexts/mixed", nil},
+		{http.MethodPost, "tenants", map[string]any{"name": "mixed"}},
+		{http.MethodDelete, "tenants/mixed", nil},
+		{http.MethodPut, "backup-schedule", map[string]any{
+			"every_minutes": 60, "target": "local", "keep": 3, "days": 0, "weeks": 0, "months": 0,
+			"rehearse_minutes": 0, "revision": 0,
+		}},
+		{http.MethodPost, "backups", map[string]any{"target": "local"}},
+		{http.MethodPost, "cluster/master-keys", map[string]any{"rotate_keys": true}},
+		{http.MethodPost, "cluster/master-keys", map[string]any{"tenant": "default"}},
+	} {
+		r.does(w.method+" "+w.path, func() (string, bool) {
+			reply := r.send(ctx, upgraded, w.method, "/api/v1/"+w.path, r.Admin, w.body)
+			decided := reply.Status < http.StatusMultipleChoices || reply.Status == http.StatusConflict
+			return reply.detail(), reply.Err == nil && decided
+		})
+	}
+	r.serves()
+	if err := converged(ctx, r.realCluster); err != nil {
+		r.Fatal(err)
+	}
+}
+
+// TestCompatRollingUpgrade upgrades three nodes of each release one at a time under load, rolls one back, finalizes the
+// upgrade, and checks that the released daemon then refuses to start.
 func TestCompatRollingUpgrade(t *testing.T) {
+	const firstRelease = 2
+	for version := uint32(firstRelease); version < command.Newest(); version++ {
+		t.Run(fmt.Sprint("v", version), func(t *testing.T) { rollingUpgrade(t, version) })
+	}
+}
+
+func rollingUpgrade(t *testing.T, before uint32) {
 	newest := command.Newest()
-	before := newest - 1
 	c := prepareCluster(t, 3)
 	released := filepath.Join(t.TempDir(), "cryptoserved")
 	if err := compat.Daemon(t.Context(), fmt.Sprint("v", before), released); err != nil {
@@ -194,11 +236,12 @@ func TestCompatRollingUpgrade(t *testing.T) {
 	r.serves()
 	r.known(before, before, before)
 
-	end := r.load("three released nodes, upgraded one by one")
+	end := r.load(fmt.Sprintf("rolling upgrade from v%d", before))
 	defer end()
 	r.run(c.nodes[0], c.binary)
 	r.run(c.nodes[1], c.binary)
 	r.known(newest, newest, before)
+	r.mixedWrites(c.nodes[0])
 	r.refused(r.finalise(newest), fmt.Sprintf("n3 knows commands up to version %d", before))
 	r.run(c.nodes[1], released) // the way back
 	r.known(newest, before, before)
@@ -238,7 +281,7 @@ func TestCompatRollingUpgrade(t *testing.T) {
 			t.Fatal("a program that does not know the commands of the cluster goes on")
 		}
 	}
-	// It opens the audit log first, whose records have a field that it does not know once version 3 is finalised.
+	// The v2 daemon opens the audit log first, and rejects a field that records have from version 3 on.
 	if tail := last.Process.LogTail(32 << 10); !strings.Contains(tail, "install the program that the other nodes have") &&
 		!strings.Contains(tail, "not a line of this log, or not the line that was written; the log was changed") {
 		t.Errorf("the released program does not say what to do: %s", tail)

@@ -15,7 +15,7 @@ func released(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "cryptoserved")
 	if err := compat.Daemon(t.Context(), fmt.Sprint("v", command.Newest()-1), path); err != nil {
-		t.Skip(err) // continuous integration has the history
+		t.Fatal(err)
 	}
 	return path
 }
