@@ -33,6 +33,7 @@ type ClusterEngine interface {
 	RemoveMember(ctx context.Context, call *usecase.Call, id string, in fleet.RemovalSpec) (*directory.Member, error)
 	TransferLeadership(ctx context.Context, call *usecase.Call, to string) error
 	Seal(ctx context.Context, call *usecase.Call, id string, all bool) ([]fleet.SealedNode, error)
+	ShutdownCluster(ctx context.Context, call *usecase.Call) ([]fleet.StoppedNode, error)
 	UpgradeNode(ctx context.Context, call *usecase.Call, id string, interrupt bool) (*fleet.NodeUpgrade, error)
 	Digests(ctx context.Context, call *usecase.Call) ([]directory.NodeDigest, fleet.Agreement, error)
 	FinaliseVersion(ctx context.Context, call *usecase.Call, version uint32) (*directory.Cluster, error)
@@ -70,6 +71,7 @@ func clusterRoutes(l Limits) []route {
 		changing(l, http.MethodDelete, clusterPath+"/members/:member", rights.RemoveMember, optionalBody((*Server).removeMember)),
 		changing(l, http.MethodPost, clusterPath+"/transfer", rights.TransferLeadership, optionalBody((*Server).transferLeadership)),
 		changing(l, http.MethodPost, clusterPath+"/seal", rights.SealNode, optionalBody((*Server).seal)),
+		changing(l, http.MethodPost, clusterPath+"/shutdown", rights.ShutdownCluster, noBody((*Server).shutdownCluster)),
 		changing(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode, optionalBody((*Server).upgradeNode)),
 		reading(l, clusterPath+"/digest", rights.ReadDigest, (*Server).clusterDigest),
 		changing(l, http.MethodPost, clusterPath+"/finalise", rights.FinaliseVersion, body((*Server).finaliseVersion)),
@@ -233,6 +235,18 @@ func (s *Server) seal(x *exchange, in *wire.SealRequest) error {
 		answer.Nodes[i] = wire.SealedNode{ID: n.ID, Name: n.Name, Sealed: n.Reason == "", Reason: n.Reason}
 	}
 	return x.answer(answer)
+}
+
+func (s *Server) shutdownCluster(x *exchange) error {
+	nodes, err := s.config.Engine.ShutdownCluster(x.r.Context(), &x.call)
+	if err != nil {
+		return err
+	}
+	response := wire.ShutdownResponse{Nodes: make([]wire.StoppedNode, len(nodes))}
+	for i, n := range nodes {
+		response.Nodes[i] = wire.StoppedNode{ID: n.ID, Name: n.Name, Stopping: n.Reason == "", Reason: n.Reason}
+	}
+	return x.answer(response)
 }
 
 func (s *Server) upgradeNode(x *exchange, in *wire.UpgradeNodeRequest) error {

@@ -86,6 +86,12 @@ func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]f
 			"POST", clusterPath + "/seal", wire.SealRequest{Node: "node_2", All: true}, []any{"node_2", true}, 200, "",
 			wire.SealResponse{Nodes: []wire.SealedNode{{ID: "node_1", Name: "host-1", Sealed: true}, {ID: "node_2", Reason: "it is away"}}},
 		},
+		"shutdownCluster": {
+			"POST", clusterPath + "/shutdown", nil, nil, 200, "",
+			wire.ShutdownResponse{Nodes: []wire.StoppedNode{
+				{ID: "node_1", Stopping: true}, {ID: "node_2", Reason: "down"},
+			}},
+		},
 		"upgradeNode": {
 			"POST", clusterPath + "/upgrade", wire.UpgradeNodeRequest{Node: "node_2", Interrupt: true}, []any{"node_2", true}, 200, "",
 			wire.UpgradedNode{ID: "node_2", From: "1.0", To: "1.1"},
@@ -109,7 +115,7 @@ func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]f
 	fail = map[string]map[int]fault.Kind{
 		"cluster": reading, "inviteMember": changing, "listJoinInvitations": reading, "dropJoinInvitation": changingOne, "listJoins": reading,
 		"approveJoin": changingOne, "denyJoin": changingOne, "removeMember": changingOne, "transferLeadership": changingOne, "seal": changingOne,
-		"upgradeNode":   changingOne,
+		"upgradeNode": changingOne, "shutdownCluster": changing,
 		"clusterDigest": reading, "finaliseVersion": changing, "listMasterKeys": reading, "rotateCA": changing, "rotateMasterKey": changing,
 		"retireMasterKey": changingOne,
 	}

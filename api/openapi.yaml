@@ -5057,6 +5057,40 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/shutdown:
+    post:
+      operationId: shutdownCluster
+      summary: Stops all nodes so that any quorum can restart
+      description: >-
+        Every reachable node finishes its requests, records the shutdown and exits. The request is rejected with 409,
+        and no node stops, if a running node has a version without this operation.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Empty" }
+      responses:
+        "200":
+          description: The nodes and whether each one is stopping.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/ShutdownResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/upgrade:
     post:
       operationId: upgradeNode
@@ -7028,6 +7062,7 @@ components:
         - cluster.remove
         - node.seal
         - cluster.seal
+        - cluster.shutdown
         - node.upgrade
         - cluster.transfer
         - cluster.finalise
@@ -8382,6 +8417,22 @@ components:
               name: { type: string }
               sealed: { type: boolean }
               reason: { type: string, description: Why it is not sealed. }
+    ShutdownResponse:
+      type: object
+      additionalProperties: false
+      required: [nodes]
+      properties:
+        nodes:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [id, name, stopping]
+            properties:
+              id: { type: string }
+              name: { type: string }
+              stopping: { type: boolean }
+              reason: { type: string, description: Why the node did not acknowledge the shutdown. }
     UpgradeNodeRequest:
       type: object
       additionalProperties: false

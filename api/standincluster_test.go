@@ -101,6 +101,10 @@ func (s *standIn) Seal(_ context.Context, c *usecase.Call, id string, all bool) 
 	return with(s, c, []any{id, all}, []fleet.SealedNode{{ID: "node_1", Name: "host-1"}, {ID: "node_2", Reason: "it is away"}})
 }
 
+func (s *standIn) ShutdownCluster(_ context.Context, c *usecase.Call) ([]fleet.StoppedNode, error) {
+	return with(s, c, nil, []fleet.StoppedNode{{ID: "node_1"}, {ID: "node_2", Reason: "down"}})
+}
+
 func (s *standIn) UpgradeNode(_ context.Context, c *usecase.Call, id string, interrupt bool) (*fleet.NodeUpgrade, error) {
 	return with(s, c, []any{id, interrupt}, &fleet.NodeUpgrade{ID: "node_2", From: "1.0", To: "1.1"})
 }

@@ -76,6 +76,9 @@ func ForceNew(ctx context.Context, config Config, credentialFile string, out io.
 			if err := n.mayGoOnAlone(ctx, view, credential); err != nil {
 				return err
 			}
+			if err := n.savePreviousCluster(view); err != nil {
+				return err
+			}
 			return begin()
 		})
 	})
@@ -152,13 +155,20 @@ func (n *node) reachable(ctx context.Context, view *cluster.View) (alive, member
 func (n *node) answers(ctx context.Context, m *directory.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	port, err := transport.Listen(transport.Config{
-		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Listen: "127.0.0.1:0",
-		Certificate: n.peerCertificate.get, Authority: n.authorityCertificate, Member: n.members.Member, Log: n.log,
-	})
+	port, err := n.temporaryPort(n.peerCertificate, n.members.Member, n.log)
 	if err != nil {
 		return err
 	}
 	_, err = port.Call(ctx, transport.Peer{ID: m.ID, Address: m.Address}, methodMembers, nil)
 	return errors.Join(err, port.Close())
+}
+
+// temporaryPort opens a transport for outgoing calls to the nodes that member accepts.
+func (n *node) temporaryPort(
+	certificate *peerCertificate, member func(id string) ([32]byte, bool), log *slog.Logger,
+) (*transport.Transport, error) {
+	return transport.Listen(transport.Config{
+		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Listen: "127.0.0.1:0",
+		Certificate: certificate.get, Authority: n.authorityCertificate, Member: member, Log: log,
+	})
 }

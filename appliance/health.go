@@ -51,6 +51,7 @@ func (j *judgement) trouble(t *fleet.Trouble) {
 }
 
 // judge says what the node is, why, and what to do. Anybody may ask, so no text of the system, such as a path, is in it.
+// The exception is the local socket of a blocked node, which the operator must pass to a command.
 func judge(token hsm.Status, grace time.Duration, records audit.Status, ledger cluster.Status, others others, now time.Time) judgement {
 	j := judgement{state: wire.StateOperational, reasons: []wire.Reason{}}
 	j.token(token, grace, now)
@@ -60,8 +61,8 @@ func judge(token hsm.Status, grace time.Duration, records audit.Status, ledger c
 		j.add(wire.StateFailed, fault.StaleReplica, lostOthers+" Other nodes do not accept it as a member.", "Look at 'cryptoserve cluster members' on "+
 			"another node. If this one was removed, stop it; to use the machine again clear its data directory and token and join as a new node.")
 	case !others.current && ledger.Voteless != "":
-		j.add(wire.StateFailed, fault.StaleReplica, "The node does not serve yet: "+ledger.Voteless+".", "Start the nodes that are named; nothing else has "+
-			"to be done. If they are gone for good, follow the manual's page 'Most nodes are gone for good'.")
+		j.add(wire.StateFailed, fault.StaleReplica, "The node does not serve yet: "+ledger.Voteless+".",
+			votelessNextStep(ledger, others.socket))
 	case !others.current:
 		j.add(wire.StateFailed, fault.StaleReplica, lostOthers, "Look at the network between the nodes, at the other nodes and at the disk of this "+
 			"one; the node resumes automatically when it reaches a majority.")
@@ -70,11 +71,17 @@ func judge(token hsm.Status, grace time.Duration, records audit.Status, ledger c
 			"Look at the disk of the data directory: space, health and speed. The node's log says why.")
 	}
 	if ledger.PutBack && ledger.Voteless == "" {
+		outcome := "Other nodes gave it what was missing."
+		if ledger.Resumed {
+			outcome = "An operator resumed the cluster without all nodes, so writes may be lost."
+		}
 		j.reasons = append(j.reasons, wire.Reason{
-			Code: "records-put-back", Detail: "When this node started, its records were those of an older copy. Other nodes gave it what was missing.",
+			Code:     "records-put-back",
+			Detail:   "When this node started, its records were those of an older copy. " + outcome,
 			NextStep: "Find out who put back its disk, folder or virtual machine: two nodes at a time lose changes. A restart ends this notice.",
 		})
 	}
+	j.trouble(others.splitBrain)
 	j.trouble(others.backups)
 	j.trouble(others.certificates)
 	j.trouble(others.masterKey)
@@ -100,12 +107,14 @@ func judge(token hsm.Status, grace time.Duration, records audit.Status, ledger c
 
 // others is how this node stands with the rest of the cluster.
 type others struct {
-	current bool // it may answer from its records
-	refuse  int  // how many nodes do not accept it as a member
+	current bool   // it may answer from its records
+	refuse  int    // how many nodes do not accept it as a member
+	socket  string // path of the local socket; empty for none
 	upgrade *fleet.Upgrade
 	notices []fleet.Notice
 	backups *fleet.Trouble
 
+	splitBrain   *fleet.Trouble
 	certificates *fleet.Trouble
 	masterKey    *fleet.Trouble
 	notTaken     *fleet.Trouble // the configuration that was read again
@@ -216,6 +225,10 @@ func (n *node) others() others {
 		current: n.engine.Current(), upgrade: n.engine.Upgrade(), notices: n.engine.Notices(), backups: n.engine.BackupTrouble(),
 		certificates: n.certificateTrouble(now()), masterKey: n.engine.MissingMasterKey(), former: n.formerEnds(now()),
 		notTaken: n.notTaken.Load(), auditLog: n.logTrouble(), unsigned: n.unsigned.Load(), sinks: sinkTroubles(n.sinks.Status(), now()),
+	}
+	o.splitBrain = n.split.Load().trouble(time.Now())
+	if socket := n.socket.Load(); socket != nil {
+		o.socket = *socket
 	}
 	if n.network != nil {
 		o.refuse = n.network.RefusedBy()

@@ -22,12 +22,16 @@ const (
 	machineBytes  = 4 << 10
 )
 
-// serveMachine lets root and the user of the node upgrade it without a session. Only they can reach the socket.
+// serveMachine lets root and the service account upgrade or resume the node without a session. Only they can reach the
+// socket.
 func (n *node) serveMachine() (stop func()) {
-	dir := os.Getenv("RUNTIME_DIRECTORY")
-	if dir == "" {
-		return func() {}
+	if dir := os.Getenv("RUNTIME_DIRECTORY"); dir != "" {
+		return n.serveMachineIn(dir)
 	}
+	return n.serveMachineIfBlocked()
+}
+
+func (n *node) serveMachineIn(dir string) (stop func()) {
 	path := filepath.Join(dir, machineSocket)
 	_ = os.Remove(path) // of a node that was killed
 	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", path)
@@ -35,10 +39,12 @@ func (n *node) serveMachine() (stop func()) {
 		err = os.Chmod(path, 0o600)
 	}
 	if err != nil {
-		n.log.Warn("'cryptoserve upgrade' does not work on this machine", "error", err)
+		n.log.Warn("no local socket for 'cryptoserve upgrade' and 'cryptoserve cluster resume'", "error", err)
 		return func() {}
 	}
+	n.socket.Store(&path)
 	mux := http.NewServeMux()
+	mux.HandleFunc("POST /resume", n.serveResume)
 	mux.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) { answerMachine(w, http.StatusOK, n.state()) })
 	mux.HandleFunc("POST /upgrade", func(w http.ResponseWriter, r *http.Request) {
 		var in wire.UpgradeNodeRequest

@@ -153,6 +153,11 @@ func (o ownCalls) Handle(handle func(ctx context.Context, from, method string, r
 			return o.node.ownLines(ctx, request)
 		case methodSeal:
 			return o.node.handleSeal(from, request)
+		case methodShutdown:
+			return nil, o.node.handleShutdown(from, request)
+		case methodSplitBrain:
+			o.node.handleSplitBrain(from)
+			return nil, nil
 		case methodUpgrade:
 			return o.node.handleUpgrade(ctx, from, request)
 		case methodSpent:

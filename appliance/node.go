@@ -66,6 +66,7 @@ type node struct {
 	adopt    bool         // a first run takes the token that is there
 	pin      secret.Bytes // that somebody typed; empty is the one of the configuration
 	seal     endOnce
+	shutdown endOnce
 	upgrades upgrades
 	settings json.RawMessage                // of the first run, for the identity of a node that joins
 	asked    func(join, fingerprint string) // hears what an operator is to approve; nil for nobody
@@ -74,6 +75,8 @@ type node struct {
 	keepers  chan *audit.Keeper            // with other settings than the one that runs
 	notTaken atomic.Pointer[fleet.Trouble] // why the last reading changed nothing
 	unsigned atomic.Pointer[fleet.Trouble] // an audit log that is not signed any more
+	split    atomic.Pointer[splitBrain]    // the latest observation; nil for none
+	socket   atomic.Pointer[string]        // path of the local socket; nil for none
 
 	door *door // open already; nil for none
 
@@ -246,7 +249,7 @@ func (n *node) openCluster(ctx context.Context) error {
 	}
 	config := cluster.Config{
 		Dir: n.raftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key, Covers: maps.Clone(n.covers), Log: n.log.With("part", "cluster"),
-		Program: Version, Outside: n.config.DataDir, Unfit: n.unfit,
+		Program: Version, Outside: n.config.DataDir, Unfit: n.unfit, Resuming: n.resumedBy,
 	}
 	if n.network == nil {
 		config.ElectionTimeout = aloneElection
@@ -291,7 +294,7 @@ func (n *node) openEngine() error {
 	n.logAway = rate.Sometimes{First: 1, Interval: time.Minute}
 	n.engine, err = engine.New(engine.Config{
 		Archive: archive{n.cluster}, Targets: n.targets, Elsewhere: n.elsewhere, Program: Version, Now: now,
-		FIPS: mode, Seal: n.sealNodes, Upgrade: n.upgradeNode,
+		FIPS: mode, Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode,
 		Vault: n.token, Ledger: ledger{n.cluster}, Audit: n.audit, Log: n.log.With("part", "engine"), Grace: n.config.HSM.grace(),
 		NodeID: n.identity.NodeID, Nodes: n.cluster, Keys: keyGiver{n}, Masters: masterKeeper{n}, Facts: n.allFacts, Trails: n.trails, Work: n.work, Extents: n.extents, Lines: n.lines, Authority: n.authorityBytes, NewAuthority: n.newAPIAuthority,
 		Signed: signedLogs{n}, Witnesses: witnessKeys(n.config.Audit.Witnesses),
@@ -420,6 +423,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { n.keepAudit(background, keeper) })
 	loops.Go(func() { n.keepNotary(background) })
 	loops.Go(func() { n.lookAtCluster(background) })
+	loops.Go(func() { n.watchPreviousCluster(background) })
 	loops.Go(func() { n.watchSigning(background) })
 	loops.Go(func() { n.tellSpent(background) })
 	served := make(chan error, len(listeners))
@@ -477,6 +481,10 @@ func (n *node) await(ctx context.Context, served <-chan error, ready func() erro
 		case <-n.seal.done():
 			n.log.Warn("the node is sealed: it logs out of the token and forgets its keys")
 			return ErrSealed
+		case <-n.shutdown.done():
+			n.log.Info("cluster shutdown: stopping after the running requests")
+			n.cluster.PlanShutdown()
+			return nil
 		case <-n.upgrades.ended.done():
 			n.log.Info("restarting: requests that run are answered first")
 			return ErrUpgrade

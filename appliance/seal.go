@@ -59,9 +59,17 @@ func (s *endOnce) end() { s.sealed.Do(func() { close(s.done()) }) }
 // sealNodes seals nodes at once, this one last: others must still trust its certificate. It returns an error for each that is not sealed.
 func (n *node) sealNodes(ctx context.Context, ids []string, by string) []error {
 	order := sealOrder{By: by}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	return n.orderNodes(ctx, ids, methodSeal, order, func() error { return n.sealSelf(order) })
+}
+
+// orderNodes sends an order to the other nodes in ids concurrently, then calls self if this node is in ids. It returns
+// the error of each node.
+func (n *node) orderNodes(ctx context.Context, ids []string, method string, order any, self func() error) []error {
 	request, err := json.Marshal(order)
 	if err != nil {
-		panic(err) // two strings
+		panic(err) // orders consist of strings
 	}
 	errs := make([]error, len(ids))
 	var others sync.WaitGroup
@@ -75,9 +83,7 @@ func (n *node) sealNodes(ctx context.Context, ids []string, by string) []error {
 				errs[i] = errors.New("this node does not know where it is")
 				return
 			}
-			ctx, cancel := context.WithTimeout(ctx, askTimeout)
-			defer cancel()
-			if _, err := n.request(ctx, m, methodSeal, request); err != nil {
+			if _, err := n.request(ctx, m, method, request); err != nil {
 				errs[i] = fmt.Errorf("it does not answer, or has an older program: stop it on its machine: %w", err)
 			}
 		})
@@ -85,7 +91,7 @@ func (n *node) sealNodes(ctx context.Context, ids []string, by string) []error {
 	others.Wait()
 	for _, id := range ids {
 		if id == n.identity.NodeID {
-			errs[slices.Index(ids, id)] = n.sealSelf(order)
+			errs[slices.Index(ids, id)] = self()
 		}
 	}
 	return errs

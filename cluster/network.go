@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -142,6 +143,8 @@ const (
 	methodTransfer = "transfer"
 	methodRecall   = "recall"
 	methodNodes    = "nodes"
+	methodGuard    = "guard"
+	methodResume   = "resume"
 )
 
 // code is how a call ended on the other node.
@@ -250,6 +253,12 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 		response, err = answerCall(request, func(struct{}) (nodesReply, error) { return nodesReply{n.lookAtNodes(ctx)}, nil })
 	case methodRecall:
 		response, err = answerCall(request, func(c recallCall) (recallReply, error) { return n.serveRecall(ctx, from, c) })
+	case methodGuard:
+		response, err = answerCall(request, func(struct{}) (guardReply, error) { return n.guardState(), nil })
+	case methodResume:
+		response, err = answerCall(request, func(c resumeCall) (struct{}, error) {
+			return struct{}{}, n.serveResume(from, c)
+		})
 	default:
 		return nil, fmt.Errorf("the method %q is not known; the node may need a newer program", method)
 	}
@@ -265,6 +274,11 @@ func answerCall[Q, A any](request []byte, answer func(Q) (A, error)) (any, error
 		return nil, err
 	}
 	return answer(q)
+}
+
+// unknownMethod reports whether a call failed because the other node runs a version without the method.
+func unknownMethod(err error, method string) bool {
+	return strings.Contains(err.Error(), fmt.Sprintf("the method %q is not known", method))
 }
 
 // unreached reports whether a call surely did not reach the other node.

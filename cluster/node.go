@@ -81,6 +81,8 @@ type Config struct {
 	// Unfit tells why this node could not take the place of another one although its replicated state is well, such as a lost token;
 	// empty when it could. Nil is never.
 	Unfit func() string
+	// Resuming is called before Resume on another member unblocks this node; an error prevents that. May be nil.
+	Resuming func(from string, acceptLoss bool) error
 
 	forgetful bool                                                                    // for tests: without the guard of package rollback
 	voteAfter time.Duration                                                           // for tests: in place of caughtUpFor
@@ -157,6 +159,11 @@ type Node struct {
 	putBack   atomic.Bool                        // it found that it did not when it started
 	told      atomic.Pointer[[]directory.Member] // the active members that another node knows, until this one has a lease
 	moved     sync.Map                           // id of a member to a move
+
+	recallVoters atomic.Pointer[[]string] // the voters in the latest round of recall
+	blockage     atomic.Pointer[Blockage] // of this node or another voter in that round
+	resumed      atomic.Bool              // an operator unblocked this node
+	shutdown     atomic.Bool              // see PlanShutdown
 
 	// solo is set while this node is the only one in Raft's configuration: it needs no ticks then.
 	solo       atomic.Bool
@@ -428,6 +435,10 @@ type Status struct {
 	Reason    string // why not, when not healthy
 	PutBack   bool   // when it started, its records were those of an older copy
 	Voteless  string // why it takes part in no election since it started, and which nodes it needs; empty when it does
+	Waits     bool   // it is voteless because it needs more voters, not because it is catching up
+	Resumed   bool   // an operator has unblocked it since it started
+	// Blocked is set while this node is voteless and Resume would let its quorum continue.
+	Blocked *Blockage
 	// LogWrite is the slowest recent write to the Raft log. From a quarter of the leader lease on (50 ms) an operator should look
 	// at the disk; from half of it on leaders change.
 	LogWrite time.Duration
@@ -439,6 +450,10 @@ func (n *Node) Status() Status {
 		Leader: n.leads(), Voter: n.votes(n.cfg.NodeID), PutBack: n.putBack.Load(), Voteless: n.voteless(),
 		Term: n.raft.CurrentTerm(), Applied: n.View().Applied(),
 		LastIndex: n.raft.LastIndex(), LogWrite: n.storage.SlowestWrite(),
+	}
+	s.Waits, s.Resumed = n.guard.Waits(), n.resumed.Load()
+	if s.Voteless != "" {
+		s.Blocked = n.blockage.Load()
 	}
 	s.Reason = n.trouble(s.Leader)
 	s.Healthy = s.Reason == ""
@@ -481,6 +496,7 @@ func (n *Node) Close() error {
 // close hands the leadership over, then ends Raft before its transport, and the transport before the stores: Raft panics when it
 // meets a closed store.
 func (n *Node) close() error {
+	verified := n.raft != nil && !n.recalling.Load() && n.fsm.failure() == nil
 	if n.raft != nil && n.ended() == nil && n.leads() && voters(n.servers()) > 1 {
 		ctx, cancel := context.WithTimeout(context.Background(), handOverLimit)
 		_ = n.transfer(ctx, "") // without, the others elect one
@@ -505,7 +521,7 @@ func (n *Node) close() error {
 		return fmt.Errorf("cluster: the data directory is still written to: %w", err)
 	}
 	defer release()
-	return errors.Join(n.trans.Close(), n.storage.Close())
+	return errors.Join(n.trans.Close(), n.markShutdown(verified), n.storage.Close())
 }
 
 func (n *Node) stopRaft() error {

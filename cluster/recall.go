@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -73,6 +72,7 @@ func (n *Node) recall() {
 			return
 		}
 		if slices.Equal(asked, voters) {
+			n.reviewQuorum(voters, answers)
 			if _, putBack = n.guard.Decide(n.cfg.NodeID, voters, answers, putBack); putBack && !n.putBack.Swap(true) {
 				n.cfg.raftLog().Error("the records of this node were put back to an older copy: it has no vote until it has caught up")
 			}
@@ -110,7 +110,11 @@ func (n *Node) voteless() string {
 	if !n.recalling.Load() {
 		return ""
 	}
-	reason := n.guard.Reason(n.end())
+	return n.withNames(n.guard.Reason(n.end()))
+}
+
+// withNames adds the name of each known member to its ID in a text.
+func (n *Node) withNames(text string) string {
 	names := map[string]string{} // there may be no state yet, here or where the members were learned
 	for _, m := range n.cfg.Seeds {
 		names[m.ID] = m.Name
@@ -122,10 +126,10 @@ func (n *Node) voteless() string {
 	}
 	for id, name := range names {
 		if name != "" {
-			reason = strings.ReplaceAll(reason, id, name+" ("+id+")")
+			text = strings.ReplaceAll(text, id, name+" ("+id+")")
 		}
 	}
-	return reason
+	return text
 }
 
 func votersOf(servers []raft.Server) []string {
@@ -176,7 +180,7 @@ func (n *Node) askVoters(voters []string, each func(recallReply)) (answers map[s
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				older = older || strings.Contains(err.Error(), fmt.Sprintf("the method %q is not known", methodRecall))
+				older = older || unknownMethod(err, methodRecall)
 				return
 			}
 			each(r)

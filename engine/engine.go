@@ -81,8 +81,9 @@ type Config struct {
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
 	Program string
-	// Seal, Upgrade, Facts, Elsewhere and Authority are those of fleet.Config.
+	// Seal, Shutdown, Upgrade, Facts, Elsewhere and Authority are those of fleet.Config.
 	Seal      func(ctx context.Context, ids []string, by string) []error
+	Shutdown  func(ctx context.Context, ids []string, by string) []error
 	Upgrade   func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	Facts     func(ctx context.Context) []fleet.NodeFacts
 	Elsewhere func(ctx context.Context) []fleet.BackupTarget
@@ -192,7 +193,7 @@ func New(c Config) (*Engine, error) {
 		Standalone: c.Standalone,
 		Token:      vault, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive, Targets: c.Targets, Program: c.Program,
 		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority, NewAuthority: c.NewAuthority, Restored: e.dropKeys, Trails: c.Trails, Work: c.Work, Extents: c.Extents, Lines: c.Lines,
-		Signed: c.Signed, Witnesses: c.Witnesses,
+		Signed: c.Signed, Witnesses: c.Witnesses, Shutdown: c.Shutdown,
 	})
 	e.duties.rest, e.duties.dropped = map[string]time.Time{}, map[uint32]bool{}
 	e.tick()

@@ -326,7 +326,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"SetTenantStatus", "SetUserDisabled", "ShowPasskey", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
 		"MayBring",                                                               // the use case decides again, after the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans ask the log
-		"UpgradeNode",
+		"UpgradeNode", "ShutdownCluster",
 		"Seal",     // ends nodes, and says only which
 		"Approval", // reads as Policy does: there is none without settings that ask for it
 	}

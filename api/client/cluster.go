@@ -62,6 +62,12 @@ func (c *Client) Seal(ctx context.Context, req wire.SealRequest) ([]wire.SealedN
 	return answer.Nodes, err
 }
 
+// ShutdownCluster stops all reachable nodes so that any quorum can restart without operator action.
+func (c *Client) ShutdownCluster(ctx context.Context) ([]wire.StoppedNode, error) {
+	response, err := change[wire.ShutdownResponse](ctx, c, at("cluster/shutdown"), nil)
+	return response.Nodes, err
+}
+
 // UpgradeNode has a node restart into the program that is installed on its machine. It is refused when no node may fail.
 func (c *Client) UpgradeNode(ctx context.Context, req wire.UpgradeNodeRequest) (wire.UpgradedNode, error) {
 	return change[wire.UpgradedNode](ctx, c, at("cluster/upgrade"), req)

@@ -274,6 +274,32 @@ type SealResponse struct {
 	Nodes []SealedNode `json:"nodes"`
 }
 
+// ShutdownResponse is the result of a cluster shutdown.
+type ShutdownResponse struct {
+	Nodes []StoppedNode `json:"nodes"`
+}
+
+// StoppedNode is the result for one node.
+type StoppedNode struct {
+	ID       string `json:"id"`
+	Name     string `json:"name"`
+	Stopping bool   `json:"stopping"`
+	Reason   string `json:"reason,omitempty"` // why it did not acknowledge
+}
+
+// NodeSocket is the local socket of a node installed from the package. Only root and the service account can open it.
+const NodeSocket = "/run/cryptoserve/node.sock"
+
+// ResumeRequest unblocks a quorum that cannot rule out a rollback. It is accepted on the local socket only.
+type ResumeRequest struct {
+	AcceptDataLoss bool `json:"accept_data_loss,omitempty"` // even if a node is known to be rolled back
+}
+
+// ResumeResponse names the nodes that were unblocked.
+type ResumeResponse struct {
+	Nodes []string `json:"nodes"`
+}
+
 // UpgradeNodeRequest says which node restarts into the program that is installed on its machine.
 type UpgradeNodeRequest struct {
 	Node string `json:"node,omitempty"` // its id; absent is the one that answers

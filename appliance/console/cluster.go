@@ -66,7 +66,7 @@ func nodesPage(v *visit) (*page, error) {
 	}
 	p := &page{
 		Title: "Nodes", Alert: &alert{Level: "good", Lines: []string{sentence(c.FaultTolerance)}},
-		Acts: v.offer("", "invite-node", "transfer", "seal-all"),
+		Acts: v.offer("", "invite-node", "transfer", "seal-all", "shutdown"),
 	}
 	if c.CanFail <= 0 && c.Voters > 1 {
 		p.Alert.Level = "warn"

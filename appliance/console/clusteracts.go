@@ -142,6 +142,23 @@ var clusterActs = []*act{
 		},
 	},
 	{
+		name: "shutdown", needs: rights.ShutdownCluster, label: "Shut down the cluster", title: "Stop every node",
+		whole: "all nodes", takes: "cluster.shutdown", back: toNodes,
+		command: "cryptoserve cluster shutdown --yes", done: "The cluster is shutting down",
+		do: func(v *visit, _ string, _ form) (outcome, error) {
+			nodes, err := v.api.ShutdownCluster(v.ctx)
+			t := &table{Columns: []string{"Node", "State", "Reason"}}
+			for _, n := range nodes {
+				now := "stopping"
+				if !n.Stopping {
+					now = "not confirmed"
+				}
+				t.Rows = append(t.Rows, []cell{text(n.Name), text(now), text(n.Reason)})
+			}
+			return outcome{parts: []part{{Table: t}}}, err
+		},
+	},
+	{
 		name: "upgrade-node", needs: rights.UpgradeNode, beside: "seal-node", label: "Change over", title: "Have {} run the program that is installed",
 		button: "Restart it", about: nodeName, takes: "node.upgrade", back: toNodes, command: "cryptoserve upgrade {}", done: "The node restarts.",
 		plan: func(v *visit, id string) ([]string, error) {

@@ -31,18 +31,20 @@ type outcome struct {
 
 // drills are the pages of docs/bad-days, each with its disaster.
 var drills = map[string]drill{
-	"certificates":    certificates,
-	"dead-node":       deadNode,
-	"disk-full":       diskFull,
-	"locked-out":      lockedOut,
-	"lost-token":      lostToken,
-	"most-nodes-gone": mostNodesGone,
-	"old-copy":        oldCopy,
-	"removed-node":    removedNode,
-	"restore-undone":  restoreUndone,
-	"site-gone":       siteGone,
-	"tokens-gone":     tokensGone,
-	"upgrade-undone":  upgradeUndone,
+	"certificates":     certificates,
+	"dead-node":        deadNode,
+	"disk-full":        diskFull,
+	"locked-out":       lockedOut,
+	"lost-token":       lostToken,
+	"most-nodes-gone":  mostNodesGone,
+	"old-copy":         oldCopy,
+	"planned-shutdown": plannedShutdown,
+	"quorum-blocked":   quorumBlocked,
+	"removed-node":     removedNode,
+	"restore-undone":   restoreUndone,
+	"site-gone":        siteGone,
+	"tokens-gone":      tokensGone,
+	"upgrade-undone":   upgradeUndone,
 }
 
 // TestDrills has each bad day once.
@@ -260,7 +262,7 @@ func (s *site) cosigned(m *machine) bool {
 // ticks waits until the log has gone on for some seconds: by less a node cannot tell an older copy.
 func (s *site) ticks() {
 	s.t.Helper()
-	applied := regexp.MustCompile(`"applied": (\d+)`)
+	applied := regexp.MustCompile(`"applied": ([1-9]\d*)`) // an unreachable node has 0
 	var first int
 	s.until(func() bool {
 		if s.tries("cryptoserve cluster status --output json") != nil {

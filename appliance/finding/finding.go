@@ -37,6 +37,7 @@ var Kinds = []Kind{
 	{"audit-unavailable", Page},
 	{"stale-replica", Page},
 	{"ledger-unavailable", Page},
+	{"split-brain", Page},
 	{"audit-log-changed", Page},
 	{"audit-log-unsigned", Ticket},
 	{"audit-disk-filling", Ticket},

@@ -82,6 +82,9 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 		}
 		for i := range walkers {
 			w := &walkers[i]
+			if op.ID == "shutdownCluster" && w.may(&op) {
+				continue // it would stop the node: the planned-shutdown drill covers it
+			}
 			if op.ID == "logout" && w.may(&op) {
 				continue // it would end the walk: TestSessionsEnd is about it
 			}

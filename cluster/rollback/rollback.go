@@ -35,11 +35,16 @@ type Answer struct {
 func (a Answer) vouches() bool { return a.Missed+a.Gap <= slack && a.Lacks+a.Gap <= slack }
 
 // Guard says what a node may do in elections. Goroutines may share it. The zero value allows everything.
-type Guard struct{ limits atomic.Pointer[limits] }
+type Guard struct {
+	limits atomic.Pointer[limits]
+	// Set by Trust.
+	trusted, acceptLoss atomic.Bool
+}
 
 // limits hold from the start of a node on.
 type limits struct {
 	waits  bool   // it takes part in nothing
+	quorum bool   // a quorum of voters responded, this node included
 	term   uint64 // it may have voted in any up to here
 	best   Place  // it may have stored what is before
 	reason string // why it has no vote until its log reaches best
@@ -53,14 +58,22 @@ func (g *Guard) Start() {
 // Release has the node take part in everything.
 func (g *Guard) Release() { g.limits.Store(nil) }
 
+// Trust lets Decide accept any quorum of voters, even if their logs are too far apart to rule out a rollback. A
+// detected rollback still blocks the node unless acceptLoss is set. The limits on voting stay, so the newest log wins.
+func (g *Guard) Trust(acceptLoss bool) {
+	g.acceptLoss.CompareAndSwap(false, acceptLoss)
+	g.trusted.Store(true)
+}
+
 // Decide judges by the answers of other voters, and returns whether they were enough. Voters are all of them, this node too, and PutBack
 // says that the node knows it already. Forgot tells that the records of this node were put back to an older copy.
 //
 // Either a majority, this node included, has logs that fit together; or so many others answer that one of them was part of every
 // majority that this node ever was in, which is all others of three.
 func (g *Guard) Decide(self string, voters []string, answers map[string]Answer, putBack bool) (decided, forgot bool) {
-	l := &limits{reason: "this node has just started and catches up; it has no vote before"}
+	l := &limits{}
 	var silent []string
+	var newest string // the voter whose log ends at l.best
 	vouch, forgot := 1, putBack
 	for _, id := range voters {
 		a, ok := answers[id]
@@ -76,22 +89,26 @@ func (g *Guard) Decide(self string, voters []string, answers map[string]Answer, 
 		forgot = forgot || a.Missed > slack
 		l.term = max(l.term, a.Term)
 		if l.best.Before(a.End) {
-			l.best = a.End
+			l.best, newest = a.End, id
 		}
 	}
+	l.reason = "this node has just started and cannot vote until it has caught up with " + newest
 	if forgot {
 		l.reason = "the records of this node were put back to an older copy: it catches up, and has no vote before"
 	}
 	majority := len(voters)/2 + 1
 	decided = len(silent) < majority-1 || !forgot && vouch >= majority
+	l.quorum = len(voters)-len(silent) >= majority
+	decided = decided || l.quorum && g.trusted.Load() && (!forgot || g.acceptLoss.Load())
 	if !decided {
 		slices.Sort(silent)
 		what := "it is not sure that the records of this node are the newest that it had"
 		if forgot {
 			what = "the records of this node were put back to an older copy"
 		}
-		l.waits, l.reason = true, fmt.Sprintf("%s, and the nodes that answer cannot tell what is missing: start %s, or have one node go on "+
-			"alone, which may lose what only the others have", what, strings.Join(silent, " or "))
+		l.waits = true
+		l.reason = fmt.Sprintf("%s, and the nodes that answer cannot tell what is missing: start %s",
+			what, strings.Join(silent, " or "))
 	}
 	g.limits.Store(l)
 	return decided, forgot
@@ -101,6 +118,12 @@ func (g *Guard) Decide(self string, voters []string, answers map[string]Answer, 
 func (g *Guard) Waits() bool {
 	l := g.limits.Load()
 	return l != nil && l.waits
+}
+
+// Blocked reports whether the node waits although a quorum of voters responded.
+func (g *Guard) Blocked() bool {
+	l := g.limits.Load()
+	return l != nil && l.waits && l.quorum
 }
 
 // Reason tells why the node whose log ends at a place has no vote; empty when it has one.

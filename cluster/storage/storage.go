@@ -69,6 +69,8 @@ type Store struct {
 	witness *mark // nil without a folder outside
 	putBack bool
 
+	shutdown shutdownMarker
+
 	leftovers bool
 }
 
@@ -85,7 +87,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the directory of the Raft log: %w", err)
 	}
-	s := &Store{}
+	s := &Store{shutdown: shutdownMarker{filepath.Join(cfg.Dir, shutdownFile), cfg.Keys}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Close())

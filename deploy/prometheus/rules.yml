@@ -113,6 +113,13 @@ groups:
           summary: "A node has no contact with the majority"
           description: "It refuses nearly everything, since rights may have been taken away meanwhile."
           runbook_url: appliance/docs/alerts.md#cryptoservenodestale
+      - alert: CryptoServeSplitBrain
+        expr: cryptoserve_finding{code="split-brain"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "The previous cluster is still active after force-new"
+          description: "Two clusters accept writes, so keys and revocations diverge."
+          runbook_url: appliance/docs/alerts.md#cryptoservesplitbrain
       - alert: CryptoServeNoWrites
         expr: cryptoserve_finding{code="ledger-unavailable"} == 1
         for: 30s

@@ -8,6 +8,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="stale-replica"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '1x15'}
@@ -34,6 +35,7 @@ tests:
           - {labels: '{alertname="CryptoServeTokenDown"}', value: 1}
           - {labels: '{alertname="CryptoServeAuditBlocked"}', value: 1}
           - {labels: '{alertname="CryptoServeNodeStale"}', value: 1}
+          - {labels: '{alertname="CryptoServeSplitBrain"}', value: 1}
           - {labels: '{alertname="CryptoServeNoWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeMasterKeyMissing"}', value: 1}
           - {labels: '{alertname="CryptoServeNoMajority"}', value: 1}
@@ -59,6 +61,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="stale-replica"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '0x60'}

@@ -57,6 +57,8 @@ type Config struct {
 	Elsewhere func(ctx context.Context) []BackupTarget
 	// Seal seals nodes and returns an error for each that it could not. By is the id of the user who wants it.
 	Seal func(ctx context.Context, ids []string, by string) []error
+	// Shutdown stops nodes as part of a cluster shutdown. It has the same arguments and results as Seal.
+	Shutdown func(ctx context.Context, ids []string, by string) []error
 	// Upgrade restarts a node into the program that is installed on its machine, and returns the versions from and to which it changes.
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	// Trails searches the audit logs of the nodes, each from its place, or that of one node alone. Nil cannot.

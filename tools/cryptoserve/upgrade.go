@@ -20,7 +20,7 @@ import (
 )
 
 // machineSocket is where a node from the package answers root on its machine.
-const machineSocket = "/run/cryptoserve/node.sock"
+const machineSocket = wire.NodeSocket
 
 // noteEvery is how often it says why it waits. Most restarts take less.
 const noteEvery = 10 * time.Second

@@ -28,6 +28,10 @@ var clusterActs = []Act{
 		return about("all nodes", say("Every node (%d now) logs out of its token and forgets every key. No program is served and nobody can sign in, until somebody "+
 			"runs 'cryptoserve unseal' on the machine of each node.", len(f.Nodes()))), nil
 	}},
+	{Name: "cluster.shutdown", Needs: rights.ShutdownCluster, Level: Named, plan: func(f *Facts, _ string) (*Plan, error) {
+		return about("all nodes", say("Every node (%d now) finishes its requests and exits. No application is served "+
+			"until an operator starts a quorum of nodes on their hosts.", len(f.Nodes()))), nil
+	}},
 	{Name: "node.upgrade", Needs: rights.UpgradeNode, Level: Shown, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
 			say("It hands over the lead and answers what it has begun. Then it is gone for some seconds, and so is a page that comes from it."), f.without(m.ID, false),

@@ -165,12 +165,15 @@ const (
 	ReplaceAuthority Action = "cluster.ca-rotate"
 	SealNode         Action = "node.seal"
 	UpgradeNode      Action = "node.upgrade" // restarts it into the program that is installed
+	ShutdownCluster  Action = "cluster.shutdown"
 	// A node that asks to join has a code, and is no subject.
 	RequestJoin  Action = "cluster.join"
 	ReadJoin     Action = "cluster.join-read"
 	CompleteJoin Action = "cluster.join-complete"
 	// ForceNew makes a cluster of one node out of one that has lost its quorum for good.
 	ForceNew Action = "cluster.force-new"
+	// ResumeCluster unblocks a quorum that cannot rule out a rollback. It is requested on the host of a node.
+	ResumeCluster Action = "cluster.resume"
 
 	// Holds keep audit records past their time.
 	ListAuditHolds   Action = "audit.hold-list"

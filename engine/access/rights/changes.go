@@ -14,6 +14,7 @@ var (
 		CreateInvitation, DropInvitation, AcceptInvitation, DecideApproval, CancelApproval,
 		InviteMember, DropJoinInvitation, RequestJoin, DecideJoin, CompleteJoin, RemoveMember, TransferLeadership, FinaliseVersion, RotateMasterKey,
 		RetireMasterKey, ActivateMasterKey, ReplaceAuthority, SealNode, UnsealNode, UpgradeNode, ChangePIN, ForceNew, CreateCluster, SetCustodians, RecoverAccess,
+		ShutdownCluster, ResumeCluster,
 		ContainApplication, ContainPerson, ContainNode, ContainRecovered, RestoreBackup, SetBackupSchedule, RemoveAudit,
 		SetAuditHold, ReleaseAuditHold,
 	}

@@ -898,6 +898,11 @@ def seal(body: wire.SealRequest) -> Request[wire.SealResponse]:
     return Request("POST", "/api/v1/cluster/seal", body)
 
 
+def shutdown_cluster() -> Request[wire.ShutdownResponse]:
+    """Stops all nodes so that any quorum can restart."""
+    return Request("POST", "/api/v1/cluster/shutdown", {})
+
+
 def upgrade_node(body: wire.UpgradeNodeRequest) -> Request[wire.UpgradedNode]:
     """Has a node restart into the program that is installed on its machine."""
     return Request("POST", "/api/v1/cluster/upgrade", body)

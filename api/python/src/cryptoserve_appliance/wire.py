@@ -1726,6 +1726,17 @@ class SealResponse(TypedDict):
     nodes: list[SealResponseNodes]
 
 
+class ShutdownResponseNodes(TypedDict):
+    id: str
+    name: str
+    stopping: bool
+    reason: NotRequired[str]
+
+
+class ShutdownResponse(TypedDict):
+    nodes: list[ShutdownResponseNodes]
+
+
 class UpgradeNodeRequest(TypedDict):
     node: NotRequired[str]
     interrupt: NotRequired[bool]

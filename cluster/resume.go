@@ -1,0 +1,201 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cryptoserve/cluster/rollback"
+	"cryptoserve/engine/fault"
+)
+
+// This file holds the two exceptions to the rollback guard: a cluster shutdown and an operator's confirmation. See
+// DESIGN.md, "Shutdown and resume".
+
+const (
+	opResume = "cluster.Resume"
+	// resumeLimit bounds each round of peer RPCs in Resume.
+	resumeLimit = 5 * time.Second
+)
+
+// Blockage describes a quorum that is present but that the rollback guard keeps from electing a leader.
+type Blockage struct {
+	// RolledBack is set when a blocked node is known to have been restored from an older copy.
+	RolledBack bool `cbor:"1,keyasint,omitempty"`
+}
+
+// guardReply is the state of a voter's rollback guard. It is separate from recallReply, which protocol version 3
+// decodes strictly.
+type guardReply struct {
+	Term     uint64    `cbor:"1,keyasint"` // of the last log entry
+	Index    uint64    `cbor:"2,keyasint"`
+	Shutdown bool      `cbor:"3,keyasint,omitempty"` // the log ends at a cluster shutdown
+	Blocked  *Blockage `cbor:"4,keyasint,omitempty"`
+}
+
+func (r guardReply) end() rollback.Place { return rollback.Place{Term: r.Term, Index: r.Index} }
+
+type resumeCall struct {
+	AcceptLoss bool `cbor:"1,keyasint,omitempty"`
+}
+
+// PlanShutdown declares that the whole cluster is stopping, so that Close writes the shutdown marker. A node that has
+// not passed the rollback guard since it started writes none.
+func (n *Node) PlanShutdown() { n.shutdown.Store(true) }
+
+// markShutdown runs after Raft has stopped. verified is whether the node had passed the rollback guard.
+func (n *Node) markShutdown(verified bool) error {
+	if !n.shutdown.Load() || !verified {
+		return nil
+	}
+	if err := n.storage.MarkShutdown(); err != nil {
+		return fmt.Errorf("cluster: write the shutdown marker: %w", err)
+	}
+	return nil
+}
+
+func (n *Node) guardState() guardReply {
+	end := n.end()
+	r := guardReply{Term: end.Term, Index: end.Index, Shutdown: n.storage.ShutDownAt(end)}
+	if n.guard.Blocked() {
+		r.Blocked = &Blockage{RolledBack: n.putBack.Load()}
+	}
+	return r
+}
+
+// guardStates returns the guard state of each voter that responds, including this node. A voter that runs a previous
+// version has the zero state.
+func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guardReply {
+	states := map[string]guardReply{n.cfg.NodeID: n.guardState()}
+	var mu sync.Mutex
+	var wait sync.WaitGroup
+	for _, id := range voters {
+		if id == n.cfg.NodeID {
+			continue
+		}
+		wait.Go(func() {
+			var r guardReply
+			if err := n.call(ctx, id, methodGuard, struct{}{}, &r); err == nil || unknownMethod(err, methodGuard) {
+				mu.Lock()
+				defer mu.Unlock()
+				states[id] = r
+			}
+		})
+	}
+	wait.Wait()
+	return states
+}
+
+// reviewQuorum looks at the voters that answered a recall. If they form a quorum whose newest log ends at a cluster
+// shutdown, the guard trusts that quorum. It also records whether one of them is blocked, for Status.
+func (n *Node) reviewQuorum(voters []string, answers map[string]rollback.Answer) {
+	n.recallVoters.Store(&voters)
+	if len(answers)+1 <= len(voters)/2 {
+		n.blockage.Store(nil)
+		return
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, recallLimit)
+	defer cancel()
+	states := n.guardStates(ctx, slices.Collect(maps.Keys(answers)))
+	newest := n.end()
+	for _, a := range answers {
+		if newest.Before(a.End) {
+			newest = a.End
+		}
+	}
+	for _, s := range states {
+		if s.Shutdown && s.end() == newest {
+			n.guard.Trust(false)
+		}
+	}
+	_, blockage := blockedNodes(states)
+	n.blockage.Store(blockage)
+}
+
+// blockedNodes returns the sorted IDs of the blocked nodes and their combined blockage, nil if there are none.
+func blockedNodes(states map[string]guardReply) (ids []string, all *Blockage) {
+	rolledBack := false
+	for id, s := range states {
+		if s.Blocked != nil {
+			ids, rolledBack = append(ids, id), rolledBack || s.Blocked.RolledBack
+		}
+	}
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	slices.Sort(ids)
+	return ids, &Blockage{RolledBack: rolledBack}
+}
+
+// Resume lets a quorum that the rollback guard blocks elect a leader, and returns the names of the nodes it unblocked.
+// Membership is unchanged, and only a node with the newest log among those present can win the election. Committed
+// entries are lost only if one of the present nodes was rolled back. If that is known, acceptLoss is required.
+//
+// begin is called after all checks and before anything changes; its error aborts the operation. Other errors are
+// fault.Conflict (nothing changed) and fault.Unavailable (safe to retry).
+func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) ([]string, error) {
+	voters := votersOf(n.servers())
+	if known := n.recallVoters.Load(); known != nil && n.recalling.Load() {
+		voters = *known
+	}
+	survey, cancel := context.WithTimeout(ctx, resumeLimit)
+	defer cancel()
+	states := n.guardStates(survey, voters)
+	absent := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { _, ok := states[id]; return ok })
+	blocked, blockage := blockedNodes(states)
+	switch present := len(voters) - len(absent); {
+	case present <= len(voters)/2:
+		return nil, fault.New(fault.Unavailable, opResume, fmt.Sprintf(
+			"only %d of %d voters are reachable, which is not a quorum: start %s",
+			present, len(voters), n.withNames(strings.Join(absent, " or "))))
+	case blockage == nil:
+		return nil, fault.New(fault.Conflict, opResume, "no reachable node is blocked, so there is nothing to resume")
+	case blockage.RolledBack && !acceptLoss:
+		return nil, fault.New(fault.Conflict, opResume, n.withNames(fmt.Sprintf(
+			"a node was rolled back to an older copy, so writes that only %s has would be lost: "+
+				"start it, or add --accept-data-loss", strings.Join(absent, " or "))))
+	}
+	if err := begin(); err != nil {
+		return nil, err
+	}
+	ctx, cancel = context.WithTimeout(ctx, resumeLimit)
+	defer cancel()
+	for i, id := range blocked {
+		var err error
+		if id == n.cfg.NodeID {
+			err = n.unblock(acceptLoss)
+		} else {
+			err = n.call(ctx, id, methodResume, resumeCall{acceptLoss}, nil)
+		}
+		if blocked[i] = n.withNames(id); err != nil {
+			return nil, fault.Wrap(fault.Unavailable, opResume,
+				blocked[i]+" could not be resumed: check its log and run the command again", err)
+		}
+	}
+	return blocked, nil
+}
+
+func (n *Node) serveResume(from string, c resumeCall) error {
+	if n.cfg.Resuming != nil {
+		if err := n.cfg.Resuming(from, c.AcceptLoss); err != nil {
+			return err
+		}
+	}
+	return n.unblock(c.AcceptLoss)
+}
+
+// unblock takes effect in the next round of recall, which checks again that a quorum is present.
+func (n *Node) unblock(acceptLoss bool) error {
+	if acceptLoss && n.storage.PutBack() { // otherwise the next start would report the same rollback again
+		if err := n.storage.Accept(n.end().Index); err != nil {
+			return err
+		}
+	}
+	n.resumed.Store(true)
+	n.guard.Trust(acceptLoss)
+	return nil
+}

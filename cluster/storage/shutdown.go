@@ -1,0 +1,40 @@
+package storage
+
+import (
+	"crypto/hmac"
+	"encoding/binary"
+	"os"
+
+	"cryptoserve/cluster/rollback"
+	"cryptoserve/durable"
+)
+
+// shutdownFile holds HMAC(term(8) || index(8)) of the last log entry at the latest cluster shutdown. It is never
+// removed: the next entry invalidates it.
+const shutdownFile = "shutdown"
+
+// shutdownMarker is that file.
+type shutdownMarker struct {
+	path string
+	keys *Keys
+}
+
+func (m shutdownMarker) mac(end rollback.Place) []byte {
+	return m.keys.code(shutdownFile, binary.BigEndian.AppendUint64(encodeUint64(end.Term), end.Index))
+}
+
+// MarkShutdown durably records that the log ends at a cluster shutdown. Raft must have stopped.
+func (s *Store) MarkShutdown() error {
+	end, err := s.End()
+	if err != nil {
+		return err
+	}
+	return durable.Replace(s.shutdown.path, s.shutdown.mac(end))
+}
+
+// ShutDownAt reports whether MarkShutdown was last called with the log ending at end. A missing or damaged marker
+// proves nothing and yields false.
+func (s *Store) ShutDownAt(end rollback.Place) bool {
+	mac, err := os.ReadFile(s.shutdown.path)
+	return err == nil && hmac.Equal(mac, s.shutdown.mac(end))
+}

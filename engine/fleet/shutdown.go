@@ -1,0 +1,72 @@
+package fleet
+
+import (
+	"context"
+	"strings"
+
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// shutdownVersion is the first cluster protocol version whose nodes understand a shutdown order. The order changes no
+// replicated state, so the version does not have to be finalized.
+const shutdownVersion = 4
+
+// StoppedNode is the result of a cluster shutdown for one node.
+type StoppedNode struct {
+	ID, Name string
+	// Reason is why the node did not acknowledge the shutdown; empty if it is stopping.
+	Reason string
+}
+
+// ShutdownCluster stops every reachable node so that any quorum can restart without operator action. It returns once
+// the nodes have acknowledged; they then drain their requests and exit.
+func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]StoppedNode, error) {
+	r := c.Begin(rights.ShutdownCluster)
+	user, err := f.base.AuthorizeUser(c, rights.ShutdownCluster)
+	if err == nil {
+		err = f.mayShutDown(ctx)
+	}
+	if err != nil {
+		return nil, f.base.Finish(c, &r, err)
+	}
+	var nodes []StoppedNode
+	ids := []string{f.config.NodeID} // a node without a cluster port may have no member record
+	view := f.ledger.View()
+	for _, m := range view.Members() {
+		if m.Status == directory.MemberActive && m.ID != f.config.NodeID {
+			ids = append(ids, m.ID)
+		}
+	}
+	r.Administrative = true
+	err = f.base.RecordAround(c, &r, func() error {
+		for i, err := range f.config.Shutdown(ctx, ids, user.ID) {
+			nodes = append(nodes, StoppedNode{ID: ids[i], Name: nameOf(view.Member(ids[i]), ids[i])})
+			if err != nil {
+				nodes[i].Reason = err.Error()
+			}
+		}
+		return nil
+	})
+	return nodes, err
+}
+
+// mayShutDown rejects a shutdown that would leave a running node behind because it has a previous version.
+func (f *Fleet) mayShutDown(ctx context.Context) error {
+	if f.config.Shutdown == nil {
+		return errNoFleet
+	}
+	var old []string
+	for _, n := range f.NodeStates(ctx) {
+		if n.Reachable && n.CommandVersion < shutdownVersion {
+			old = append(old, nameOf(f.ledger.View().Member(n.ID), n.ID))
+		}
+	}
+	if len(old) > 0 {
+		return fault.New(fault.Conflict, "engine.cluster",
+			"a previous version does not support cluster shutdown: upgrade or stop "+strings.Join(old, ", ")+" first")
+	}
+	return nil
+}

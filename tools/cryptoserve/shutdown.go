@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+// resumePoll is how often 'cluster resume' checks whether the node serves.
+const resumePoll = 200 * time.Millisecond
+
+func (a *app) clusterShutdownCommand() *cobra.Command {
+	return a.careful("cluster.shutdown", true, noTarget, &cobra.Command{
+		Use: "shutdown --yes", Short: "Stop all nodes so that any quorum can restart",
+		Long: `Stop all nodes for planned maintenance. Each node finishes its requests and exits, and
+systemd leaves it stopped. Afterward any quorum can restart, in any order.
+
+Wait until the service has exited before you power off a host. The exit code is 1 if a
+node was unreachable; the others still stop.`,
+		Example: "  cryptoserve cluster shutdown --yes",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			nodes, err := ask(cmd.Context(), a, (*client.Client).ShutdownCluster)
+			if err != nil {
+				return err
+			}
+			view, missed := table{{"NODE", "ID", "STATE"}}, 0
+			for _, n := range nodes {
+				state := "stopping"
+				if !n.Stopping {
+					state, missed = "NOT CONFIRMED: "+n.Reason, missed+1
+				}
+				view = append(view, []any{n.Name, n.ID, state})
+			}
+			if err := a.print(nodes, view); err != nil || missed == 0 {
+				return err
+			}
+			return &hintError{
+				err:  fmt.Errorf("%d of %d nodes did not confirm the shutdown", missed, len(nodes)),
+				hint: "the others are stopping; run 'systemctl stop cryptoserve' on the remaining hosts if they are up",
+			}
+		},
+	})
+}
+
+func (a *app) clusterResumeCommand() *cobra.Command {
+	var socket string
+	var request wire.ResumeRequest
+	cmd := &cobra.Command{
+		Use: "resume", Short: "Resume a quorum that waits for a stopped node",
+		Long: `Resume a quorum that waits for a stopped node because it cannot rule out a rollback, for
+example after nodes were stopped one by one. 'cryptoserve status' shows the exact
+command. Run it on the host of a waiting node, as root or the service account.
+
+A quorum of voters must be running. The node with the newest log becomes the leader, and
+no member is removed. Nothing is lost unless a running node was restored from an older
+copy of its disk.`,
+		Example: "  cryptoserve cluster resume",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var resumed wire.ResumeResponse
+			err := askMachine(cmd.Context(), socket, http.MethodPost, "/resume", request, &resumed)
+			switch {
+			case errors.Is(err, fs.ErrPermission):
+				return &hintError{
+					err:  fmt.Errorf("no access to %s", socket),
+					hint: "run this as root or the service account",
+				}
+			case errors.Is(err, fs.ErrNotExist):
+				return &hintError{
+					err:  fmt.Errorf("no node is listening on %s", socket),
+					hint: "run the command exactly as 'cryptoserve status' shows it, on the host of that node",
+				}
+			case err != nil:
+				return &hintError{err: err, hint: "'cryptoserve status' shows what each node is waiting for"}
+			}
+			view := table{}
+			for _, name := range resumed.Nodes {
+				view = append(view, []any{"resumed", name})
+			}
+			if err := a.print(resumed, view); err != nil {
+				return err
+			}
+			return a.awaitResumed(cmd.Context(), socket)
+		},
+	}
+	cmd.Flags().StringVar(&socket, "socket", machineSocket, "`file` of the node's local socket")
+	cmd.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "even if a node is known to be rolled back")
+	return cmd
+}
+
+// awaitResumed waits until the local node serves.
+func (a *app) awaitResumed(ctx context.Context, socket string) error {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	for {
+		var s wire.State
+		err := askMachine(ctx, socket, http.MethodGet, "/state", nil, &s)
+		if err == nil && (s.State == wire.StateOperational || s.State == wire.StateDegraded) {
+			a.note("the node is %s", s.State)
+			return nil
+		}
+		select {
+		case <-time.After(resumePoll):
+		case <-ctx.Done():
+			return &hintError{
+				err:  fmt.Errorf("%w yet", errNotReady),
+				hint: "run 'cryptoserve status' on each node; one that runs a previous version must be upgraded first",
+			}
+		}
+	}
+}
