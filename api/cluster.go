@@ -32,6 +32,7 @@ type ClusterEngine interface {
 	DenyJoin(ctx context.Context, call *usecase.Call, id string) (fleet.JoinInfo, error)
 	RemoveMember(ctx context.Context, call *usecase.Call, id string, in fleet.RemovalSpec) (*directory.Member, error)
 	TransferLeadership(ctx context.Context, call *usecase.Call, to string) error
+	ConfirmClock(ctx context.Context, call *usecase.Call) error
 	Seal(ctx context.Context, call *usecase.Call, id string, all bool) ([]fleet.SealedNode, error)
 	ShutdownCluster(ctx context.Context, call *usecase.Call) ([]fleet.StoppedNode, error)
 	UpgradeNode(ctx context.Context, call *usecase.Call, id string, interrupt bool) (*fleet.NodeUpgrade, error)
@@ -70,6 +71,7 @@ func clusterRoutes(l Limits) []route {
 		changing(l, http.MethodPost, joinsPath+"/:join/deny", rights.DecideJoin, noBody((*Server).denyJoin)),
 		changing(l, http.MethodDelete, clusterPath+"/members/:member", rights.RemoveMember, optionalBody((*Server).removeMember)),
 		changing(l, http.MethodPost, clusterPath+"/transfer", rights.TransferLeadership, optionalBody((*Server).transferLeadership)),
+		changing(l, http.MethodPost, clusterPath+"/confirm-clock", rights.ConfirmClock, noBody((*Server).confirmClock)),
 		changing(l, http.MethodPost, clusterPath+"/seal", rights.SealNode, optionalBody((*Server).seal)),
 		changing(l, http.MethodPost, clusterPath+"/shutdown", rights.ShutdownCluster, noBody((*Server).shutdownCluster)),
 		changing(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode, optionalBody((*Server).upgradeNode)),
@@ -223,6 +225,10 @@ func (s *Server) removeMember(x *exchange, in *wire.RemoveMemberRequest) error {
 
 func (s *Server) transferLeadership(x *exchange, in *wire.TransferRequest) error {
 	return x.done(s.config.Engine.TransferLeadership(x.r.Context(), &x.call, in.To))
+}
+
+func (s *Server) confirmClock(x *exchange) error {
+	return x.done(s.config.Engine.ConfirmClock(x.r.Context(), &x.call))
 }
 
 func (s *Server) seal(x *exchange, in *wire.SealRequest) error {

@@ -81,6 +81,7 @@ func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]f
 			"DELETE", member, wire.RemoveMemberRequest{Force: true, Reason: "dead"},
 			[]any{"node_2", fleet.RemovalSpec{Force: true, Reason: "dead"}}, 200, "", removed,
 		},
+		"confirmClock":       {"POST", clusterPath + "/confirm-clock", struct{}{}, "clock", 200, "", struct{}{}},
 		"transferLeadership": {"POST", clusterPath + "/transfer", wire.TransferRequest{To: "node_1"}, "to node_1", 200, "", struct{}{}},
 		"seal": {
 			"POST", clusterPath + "/seal", wire.SealRequest{Node: "node_2", All: true}, []any{"node_2", true}, 200, "",
@@ -115,7 +116,7 @@ func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]f
 	fail = map[string]map[int]fault.Kind{
 		"cluster": reading, "inviteMember": changing, "listJoinInvitations": reading, "dropJoinInvitation": changingOne, "listJoins": reading,
 		"approveJoin": changingOne, "denyJoin": changingOne, "removeMember": changingOne, "transferLeadership": changingOne, "seal": changingOne,
-		"upgradeNode": changingOne, "shutdownCluster": changing,
+		"upgradeNode": changingOne, "shutdownCluster": changing, "confirmClock": changingOne,
 		"clusterDigest": reading, "finaliseVersion": changing, "listMasterKeys": reading, "rotateCA": changing, "rotateMasterKey": changing,
 		"retireMasterKey": changingOne,
 	}

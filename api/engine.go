@@ -103,6 +103,7 @@ type KeyEngine interface {
 	ImportLegacy(ctx context.Context, call *usecase.Call, in *engine.LegacyRequest) (engine.LegacyResult, error)
 	Legacies(ctx context.Context, call *usecase.Call) ([]engine.LegacyInfo, error)
 	DestroyLegacy(ctx context.Context, call *usecase.Call, master uint32, reason string) (*directory.Approval, error)
+	CancelLegacyDestruction(ctx context.Context, call *usecase.Call, master uint32) error
 }
 
 // SystemEngine says what the node can do.

@@ -90,6 +90,7 @@ func (s *Server) legacies(x *exchange) error {
 	for _, info := range list {
 		one := wire.LegacyImport{
 			Master: info.Master.Number, CreatedAt: milliseconds(info.Master.CreatedAt), Contexts: make([]wire.LegacyContext, 0, len(info.Contexts)),
+			DestroyAt: optionalTime(info.Master.DestroyAt),
 		}
 		for _, c := range info.Contexts {
 			one.Contexts = append(one.Contexts, wire.LegacyContext{
@@ -101,12 +102,29 @@ func (s *Server) legacies(x *exchange) error {
 	return x.answer(answer)
 }
 
-func (s *Server) destroyLegacy(x *exchange, in *wire.CompromiseRequest) error {
+// legacyNumber returns the number of the imported master key in the request path.
+func legacyNumber(x *exchange) (uint32, error) {
 	number, err := strconv.ParseUint(x.params.ByName("master"), 10, 32)
 	if err != nil {
-		return fault.New(fault.NotFound, "api.legacy", "there is no imported master key with this number")
+		return 0, fault.New(fault.NotFound, "api.legacy", "there is no imported master key with this number")
 	}
-	approval, err := s.config.Engine.DestroyLegacy(x.r.Context(), &x.call, uint32(number), in.Reason)
+	return uint32(number), nil
+}
+
+func (s *Server) cancelLegacyDestruction(x *exchange) error {
+	number, err := legacyNumber(x)
+	if err != nil {
+		return err
+	}
+	return x.done(s.config.Engine.CancelLegacyDestruction(x.r.Context(), &x.call, number))
+}
+
+func (s *Server) destroyLegacy(x *exchange, in *wire.CompromiseRequest) error {
+	number, err := legacyNumber(x)
+	if err != nil {
+		return err
+	}
+	approval, err := s.config.Engine.DestroyLegacy(x.r.Context(), &x.call, number, in.Reason)
 	if err == nil && approval != nil {
 		return x.waits(approval)
 	}

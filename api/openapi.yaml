@@ -1809,14 +1809,50 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/legacy-imports/{master}/cancel-destroy:
+    post:
+      operationId: cancelLegacyDestruction
+      summary: Cancels the scheduled destruction of an imported master key
+      tags: [keys]
+      x-roles: [admin, owner]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+        - name: master
+          in: path
+          required: true
+          description: The number of the master key.
+          schema: { type: integer, minimum: 1 }
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Empty" }
+      responses:
+        "200":
+          description: The imported keys decrypt again.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Empty" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/legacy-imports/{master}/destroy:
     post:
       operationId: destroyLegacyImport
-      summary: Destroys an imported master key with all of its key versions
+      summary: Schedules the destruction of an imported master key with all of its key versions
       description: >-
-        It is refused while one of them opened something within the waiting period for destructions. Keys that never opened
-        anything, such as those of an import with a wrong salt, go at once; those from before an upgrade to version 3 wait for that
-        period after it.
+        The keys stop working immediately and are destroyed after the tenant's waiting period. The request is rejected if one of
+        them decrypted anything within the last waiting period, or until cluster protocol version 4 is finalized.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1834,7 +1870,7 @@ paths:
             schema: { $ref: "#/components/schemas/CompromiseRequest" }
       responses:
         "200":
-          description: They are destroyed.
+          description: The destruction is scheduled.
           headers: *audited
           content:
             application/json:
@@ -4991,6 +5027,41 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/confirm-clock:
+    post:
+      operationId: confirmClock
+      summary: Confirms that the node's clock is correct
+      description: >-
+        Clears the finding `clock-untrusted` on the node that responds and on every node whose clock agrees with it. Scheduled
+        deletions keep their remaining waiting time. Returns 409 if the nodes' clocks differ by more than five minutes.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Empty" }
+      responses:
+        "200":
+          description: The clock is trusted.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Empty" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/transfer:
     post:
       operationId: transferLeadership
@@ -6662,6 +6733,7 @@ components:
             properties:
               master: { type: integer, minimum: 1 }
               created_at: { type: string, format: date-time }
+              destroy_at: { type: string, format: date-time, description: When it will be destroyed. Absent unless that is scheduled. }
               contexts:
                 type: array
                 items:
@@ -7065,6 +7137,7 @@ components:
         - cluster.shutdown
         - node.upgrade
         - cluster.transfer
+        - cluster.confirm-clock
         - cluster.finalise
         - cluster.master-key-rotate
         - cluster.master-key-retire

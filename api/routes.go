@@ -168,6 +168,7 @@ func managementRoutes(l Limits) []route {
 		imports(withKey(l, legacyPath, rights.ImportLegacy, body((*Server).importLegacy))),
 		reading(l, legacyPath, rights.ListVersions, (*Server).legacies),
 		withKey(l, legacyPath+"/:master/destroy", rights.DestroyVersion, body((*Server).destroyLegacy)),
+		withKey(l, legacyPath+"/:master/cancel-destroy", rights.CancelDestruction, noBody((*Server).cancelLegacyDestruction)),
 	}
 }
 

@@ -97,6 +97,8 @@ func (s *standIn) TransferLeadership(_ context.Context, c *usecase.Call, to stri
 	return s.note(c, "to "+to)
 }
 
+func (s *standIn) ConfirmClock(_ context.Context, c *usecase.Call) error { return s.note(c, "clock") }
+
 func (s *standIn) Seal(_ context.Context, c *usecase.Call, id string, all bool) ([]fleet.SealedNode, error) {
 	return with(s, c, []any{id, all}, []fleet.SealedNode{{ID: "node_1", Name: "host-1"}, {ID: "node_2", Reason: "it is away"}})
 }

@@ -449,6 +449,10 @@ func (s *standIn) Legacies(_ context.Context, c *usecase.Call) ([]engine.LegacyI
 	}})
 }
 
+func (s *standIn) CancelLegacyDestruction(_ context.Context, c *usecase.Call, master uint32) error {
+	return s.note(c, master)
+}
+
 func (s *standIn) DestroyLegacy(_ context.Context, c *usecase.Call, master uint32, reason string) (*directory.Approval, error) {
 	var approval *directory.Approval
 	if reason == "ask" {

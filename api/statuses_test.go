@@ -54,7 +54,7 @@ var failures = map[string]map[int]fault.Kind{
 	"verifyPassword": computing, "algorithms": reading, "fips": reading, "overview": reading, "searchAudit": reading, "auditUsage": reading, "proveRecord": finding, "auditPolicy": reading, "auditFile": finding, "auditLogs": reading, "auditLines": reading, "createContext": changing, "listKeys": reading,
 	"createKey": changingOne, "readKey": finding, "publicKey": finding, "rotateKey": changingOne, "disableKey": changingOne,
 	"enableKey": changingOne, "createImport": making, "listImports": reading, "dropImport": changingOne, "importKey": changingOne, "importLegacy": changingOne,
-	"listLegacyImports": reading, "destroyLegacyImport": changingOne,
+	"listLegacyImports": reading, "destroyLegacyImport": changingOne, "cancelLegacyDestruction": changingOne,
 }
 
 // otherwise are the statuses of operations that tests of their own look at.

@@ -306,6 +306,7 @@ func keyAndDataCases(f *fixture) map[string]useCase {
 			Master: 3, CreatedAt: newYearText("00"),
 			Contexts: []wire.LegacyContext{{Context: "user-pii", Keys: 2, HybridKeys: 5, Opened: 7, LastOpenedAt: newYearText("00")}},
 		}}}},
+		"cancelLegacyDestruction": {"POST", "/api/v1/legacy-imports/3/cancel-destroy", struct{}{}, uint32(3), 200, "", struct{}{}},
 		"destroyLegacyImport": {
 			"POST", "/api/v1/legacy-imports/3/destroy", wire.CompromiseRequest{Reason: "why"}, []any{uint32(3), "why"}, 200, "", struct{}{},
 		},

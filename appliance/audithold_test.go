@@ -35,6 +35,9 @@ func TestHoldOutlivesKeep(t *testing.T) {
 	}
 	now = func() time.Time { return time.Now().Add(100 * 24 * time.Hour) }
 	defer func() { now = time.Now }()
+	if err := n.clock.Confirm(n.clock.Read()); err != nil {
+		t.Fatal(err)
+	}
 	firstIsThere := func() bool { // also packed, which a disk with little room has it be
 		found, err := filepath.Glob(filepath.Join(n.config.auditDir(), "audit-00000000000000000001.log*"))
 		return err == nil && len(found) > 0

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/hsm"
@@ -30,6 +31,8 @@ type nodeFacts struct {
 	State     *fleet.TokenState `json:"state,omitempty"`
 	// Activity is that of fleet.NodeFacts.
 	Activity []fleet.Minute `json:"activity,omitempty"`
+	// Clock is that of fleet.NodeFacts.
+	Clock *clock.Reading `json:"clock,omitempty"`
 }
 
 type certificateDates struct {
@@ -50,6 +53,7 @@ func (n *node) facts(ctx context.Context) nodeFacts {
 	if n.shown.Load() != nil {                      // the engine is there before it
 		f.MasterTrouble = n.engine.MasterTrouble()
 	}
+	f.Clock = new(n.clock.Read())
 	return f
 }
 
@@ -125,6 +129,7 @@ func (n *node) allFacts(ctx context.Context) []fleet.NodeFacts {
 
 func (f nodeFacts) of(id string) fleet.NodeFacts {
 	facts := fleet.NodeFacts{ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterTrouble, Installed: f.Installed, State: f.State, Activity: f.Activity}
+	facts.Clock = f.Clock
 	for _, c := range f.Certificates {
 		facts.Certificates = append(facts.Certificates, fleet.Certificate(c))
 	}

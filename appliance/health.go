@@ -91,6 +91,9 @@ func judge(token hsm.Status, grace time.Duration, records audit.Status, ledger c
 	for _, t := range others.sinks {
 		j.trouble(t)
 	}
+	if t := others.clock; t != nil { // the node serves normally, so its state stays
+		j.reasons = append(j.reasons, wire.Reason{Code: t.Code, Detail: t.Detail, NextStep: t.NextStep})
+	}
 	if others.former != "" { // nothing is wrong with the node either
 		j.reasons = append(j.reasons, wire.Reason{
 			Code: "certificate-ends", Detail: others.former, NextStep: "Give them the certificate that 'cryptoserve cluster ca' prints.",
@@ -116,6 +119,7 @@ type others struct {
 
 	splitBrain   *fleet.Trouble
 	certificates *fleet.Trouble
+	clock        *fleet.Trouble
 	masterKey    *fleet.Trouble
 	notTaken     *fleet.Trouble // the configuration that was read again
 	auditLog     *fleet.Trouble // a signed log that was changed
@@ -230,6 +234,7 @@ func (n *node) others() others {
 	if socket := n.socket.Load(); socket != nil {
 		o.socket = *socket
 	}
+	o.clock = n.clockTrouble()
 	if n.network != nil {
 		o.refuse = n.network.RefusedBy()
 	}

@@ -49,6 +49,7 @@ var layers = []layer{
 
 	// Pure values and functions, each knowing those before it.
 	{path: "engine/crypto/algs"},
+	{path: "engine/clock", std: true, only: []string{"durable"}},
 	{path: "engine/record/keys", never: []string{"api/wire"}},
 	{path: "engine/record/classify", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/record/directory", never: []string{"api/wire"}},

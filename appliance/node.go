@@ -32,6 +32,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/notary"
 	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/secret"
@@ -81,6 +82,7 @@ type node struct {
 	door *door // open already; nil for none
 
 	audit    *audit.Log
+	clock    *clock.Guard
 	sinks    sink.Group
 	token    *hsm.Token
 	cluster  *cluster.Node
@@ -113,6 +115,8 @@ type node struct {
 	logAway  rate.Sometimes // lines about logs of other nodes that could not be read
 	activity activity
 	counted  metrics.Counted
+
+	clockSynced atomic.Bool // the clock guard has been compared with the other nodes
 
 	closers []io.Closer
 }
@@ -164,6 +168,7 @@ func (n *node) openAudit() error {
 		return fmt.Errorf("audit log: %w", err)
 	}
 	n.onClose(n.audit)
+	n.openClock()
 	return nil
 }
 
@@ -293,7 +298,7 @@ func (n *node) openEngine() error {
 	}
 	n.logAway = rate.Sometimes{First: 1, Interval: time.Minute}
 	n.engine, err = engine.New(engine.Config{
-		Archive: archive{n.cluster}, Targets: n.targets, Elsewhere: n.elsewhere, Program: Version, Now: now,
+		Archive: archive{n.cluster}, Targets: n.targets, Elsewhere: n.elsewhere, Program: Version, Now: now, Clock: n.clock,
 		FIPS: mode, Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode,
 		Vault: n.token, Ledger: ledger{n.cluster}, Audit: n.audit, Log: n.log.With("part", "engine"), Grace: n.config.HSM.grace(),
 		NodeID: n.identity.NodeID, Nodes: n.cluster, Keys: keyGiver{n}, Masters: masterKeeper{n}, Facts: n.allFacts, Trails: n.trails, Work: n.work, Extents: n.extents, Lines: n.lines, Authority: n.authorityBytes, NewAuthority: n.newAPIAuthority,
@@ -415,6 +420,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	loops.Go(func() { _ = n.token.Run(background) }) // it returns nil
 	loops.Go(func() { n.certs.run(background, certificateLook) })
 	loops.Go(func() { n.tend(background) })
+	loops.Go(func() { n.keepClock(background) })
 	duties := time.NewTicker(dutyInterval)
 	defer duties.Stop()
 	loops.Go(func() { n.duties(background, duties.C) })
@@ -471,6 +477,8 @@ func (n *node) await(ctx context.Context, served <-chan error, ready func() erro
 	go func() {
 		defer close(leased)
 		n.awaitOthers(waiting)
+		n.syncClock(waiting)
+		n.clockSynced.Store(true)
 		n.awaitMasterKeys(waiting)
 	}()
 	for {

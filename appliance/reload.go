@@ -82,6 +82,7 @@ func differences(a, b *Config) (names []string) {
 func (n *node) keeper(c *AuditConfig) (*audit.Keeper, error) {
 	return audit.NewKeeper(audit.KeeperConfig{
 		Log: n.audit, Key: n.token.NodeSigner(), Searchable: c.Searchable, Keep: c.Keep, Needed: n.auditNeeded, Now: now,
+		Clock: n.clock.Read,
 	})
 }
 

@@ -175,6 +175,9 @@ func (f backupFile) Get(context.Context, string) (io.ReadCloser, error) { return
 
 // restoreSite makes the cluster, gives it the state, and lets the node be started.
 func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
+	if err := n.clock.Rewind(s.Manifest.CreatedAt); err != nil {
+		return err
+	}
 	id, old := n.identity, s.Cluster
 	id.MasterKCV = hex.EncodeToString(n.token.MasterKCV())
 	id.CACertificate, id.CAKey = old.CACertificate, old.CAKey

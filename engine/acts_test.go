@@ -66,7 +66,7 @@ func TestActPlans(t *testing.T) {
 		"user.password-reset": {bob.Subject.ID, "1 session"}, "user.passkeys-remove": {bob.Subject.ID, "0 passkeys"}, "passkey.remove": {"", "with it end"},
 		"tenant.disable": {"acme", "0 people"}, "tenant.delete": {"acme", "0 messages"},
 		"cluster.remove": {member(1), "nobody can encrypt"}, "node.seal": {"", "nobody can encrypt"}, "cluster.seal": {"", "(1 now)"}, "node.upgrade": {"", "hands over"},
-		"cluster.shutdown": {"", "(1 now)"},
+		"cluster.shutdown": {"", "(1 now)"}, "cluster.confirm-clock": {"", "past retention"},
 		"cluster.transfer": {"", "go on"}, "cluster.finalise": {"", "no way back"}, "cluster.master-key-rotate": {"", "keeps serving"},
 		"cluster.master-key-retire": {"2", "for good"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "Nothing brings it back"}, "backup.restore": {"backup_1", "is undone"}, "settings.change": {"", "application"},
 	}

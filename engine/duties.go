@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -47,7 +48,7 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 	var errs []error
 	now, leads := e.now(), e.ledger.Leads()
 	if leads {
-		r := &round{engine: e, now: now, left: maxDuties}
+		r := &round{engine: e, now: now, clock: e.base.Clock(), left: maxDuties}
 		r.wake()
 		for _, t := range e.ledger.View().Tenants() {
 			r.destroyDue(ctx, t.ID)
@@ -70,6 +71,7 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 type round struct {
 	engine *Engine
 	now    time.Time
+	clock  clock.Reading
 	left   int // acts
 	errs   []error
 }
@@ -78,7 +80,7 @@ type round struct {
 func (r *round) wake() {
 	rest := r.engine.duties.rest
 	for what, until := range rest {
-		if r.now.Sub(until) > dutyPause {
+		if r.now.Sub(until).Abs() > dutyPause {
 			delete(rest, what)
 		}
 	}
@@ -102,12 +104,17 @@ func (r *round) do(what string, act func() error) {
 	}
 }
 
-// destroyDue destroys the versions of a tenant whose waiting period is over.
+// destroyDue destroys the versions and imported master keys of a tenant whose waiting period is over.
 func (r *round) destroyDue(ctx context.Context, tenant string) {
-	e, now := r.engine, r.now.UnixMilli()
+	e, now := r.engine, r.clock.Earliest().UnixMilli()
 	for _, v := range e.ledger.View().Tenant(tenant).Versions() {
 		if v.DestroyAt != 0 && v.DestroyAt <= now {
 			r.do("destroy "+v.ID, func() error { return e.shred(ctx, v, now) })
+		}
+	}
+	for _, m := range e.ledger.View().Tenant(tenant).LegacyMasters() {
+		if m.DestroyAt != 0 && m.DestroyAt <= now {
+			r.do("destroy "+legacyLabel(m.Number), func() error { return e.shredLegacy(ctx, m, now) })
 		}
 	}
 }
@@ -154,10 +161,11 @@ func (r *round) rotateDue(ctx context.Context, tenantID string) {
 	}
 }
 
-// old reports whether a version has been active for so many days; 0 means never.
+// old reports whether a version has been active for so many days; 0 means never. A version dated in the future has an
+// unknown age and counts as old.
 func (r *round) old(active *keys.Version, days uint16) bool {
 	return days > 0 && active != nil && active.Allows(keys.Protect, false) &&
-		r.now.UnixMilli()-active.CreatedAt >= int64(days)*dayMillis
+		(r.now.UnixMilli()-active.CreatedAt >= int64(days)*dayMillis || r.clock.Future(time.UnixMilli(active.CreatedAt)))
 }
 
 // replacedMasterKeys returns what reports whether a version of a tenant protects under a master key that was replaced together with the keys. A

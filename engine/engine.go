@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/signature"
@@ -113,6 +114,8 @@ type Config struct {
 	TokenCalls int
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
+	// Clock guards Now for irreversible operations and must read the same clock. Nil trusts Now.
+	Clock *clock.Guard
 	// RelyingParty is the DNS name that passkeys are made for; empty means that there are none.
 	RelyingParty string
 	// VerifyPassword compares the passwords of people; nil means password.Verify.
@@ -184,6 +187,7 @@ func New(c Config) (*Engine, error) {
 		return nil, err
 	}
 	base := usecase.New(c.Ledger, c.Audit, c.Log, c.Now, c.RelyingParty)
+	base.Guard = c.Clock
 	vault := sharedVault{c.Vault, quota.NewQueue(quota.TokenWork(), 0, int64(cmp.Or(c.TokenCalls, defaultTokenCalls)))}
 	e := &Engine{
 		Admission: usecase.NewAdmission(base), base: base, ledger: c.Ledger, log: c.Log, now: c.Now, People: people.New(base, vault, c.FIPS, c.DestroyMinimum, c.VerifyPassword),

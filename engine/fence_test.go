@@ -327,8 +327,10 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"MayBring",                                                               // the use case decides again, after the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans ask the log
 		"UpgradeNode", "ShutdownCluster",
-		"Seal",     // ends nodes, and says only which
-		"Approval", // reads as Policy does: there is none without settings that ask for it
+		"ConfirmClock", "CancelLegacyDestruction",
+		"SyncClock", // reads no records
+		"Seal",      // ends nodes, and says only which
+		"Approval",  // reads as Policy does: there is none without settings that ask for it
 	}
 	known := slices.Concat(changes, withoutRight, applianceOnly)
 	of := reflect.TypeFor[*engine.Engine]()

@@ -208,7 +208,8 @@ func (e *Engine) sweep() {
 	ended := func(of owner) bool {
 		tenant := view.Tenant(of.tenant)
 		if of.legacy != 0 {
-			return tenant.LegacyMaster(of.legacy) == nil // with which all its keys end, and none ends alone
+			m := tenant.LegacyMaster(of.legacy)
+			return m == nil || m.Scheduled() // with which all its keys end, and none ends alone
 		}
 		v := tenant.Version(of.keyID)
 		return v == nil || !mayCache(v) || v.Number < minimumOf(tenant, v)

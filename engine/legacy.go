@@ -23,7 +23,7 @@ func unusableLegacyCause(k *keys.LegacyKey, p *plan) fault.Cause {
 	switch {
 	case k == nil || k.Context != p.context.Name:
 		return causeKey
-	case !k.State.Allows(keys.Process):
+	case !k.State.Allows(keys.Process), p.tenant.LegacyMaster(k.Master).Scheduled():
 		return causeKeyState
 	default:
 		return ""
@@ -143,7 +143,11 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 		if err != nil {
 			return nil, err
 		}
-		r.Resource = fmt.Sprintf("cs-legacy-%d", master.Number)
+		r.Resource = legacyLabel(master.Number)
+		if master.Scheduled() {
+			return nil, fault.New(fault.Conflict, "engine.legacy", fmt.Sprintf(
+				"this master key is scheduled for destruction: run 'cryptoserve legacy cancel-destroy %d' first", master.Number))
+		}
 		pairs, known, err := e.legacyPairs(ctx, tenant, c.Subject.Tenant, master, in.Pairs)
 		if err != nil {
 			return nil, err

@@ -67,11 +67,12 @@ func (e *Engine) legacies(tenant usecase.TenantView) []LegacyInfo {
 	return list
 }
 
-// DestroyLegacy destroys an imported master key with all its key versions. If that needs approval, it returns the request. It
-// refuses if a key was used within the waiting period for destructions. The reason is required.
+// DestroyLegacy destroys an imported master key with all its key versions after the tenant's waiting period, during
+// which they cannot be used. If that needs approval, it returns the request. It is rejected if a key was used within
+// the last waiting period. The reason is required.
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
 	r := c.Begin(rights.DestroyVersion)
-	r.Resource = fmt.Sprintf("cs-legacy-%d", number)
+	r.Resource = legacyLabel(number)
 	about := usecase.Approvable{Act: directory.ActDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
 	return e.base.ChangeWithApproval(ctx, c, &r, rights.DestroyVersion, about, func(*directory.User) (command.Command, error) {
 		if reason == "" {
@@ -89,7 +90,37 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 		if err != nil {
 			return nil, err
 		}
-		return command.DestroyLegacy{Tenant: c.Subject.Tenant, Master: number, At: e.now().UnixMilli(), Wait: wait, Reason: reason}, nil
+		if !e.ledger.View().Cluster().Since4() { // the previous version would destroy the keys immediately
+			return nil, errLegacyNotFinalized
+		}
+		return command.DestroyLegacy{
+			Tenant: c.Subject.Tenant, Master: number, At: e.waitStart(wait), Wait: wait, Reason: reason,
+		}, nil
+	})
+}
+
+var errLegacyNotFinalized = fault.New(fault.Conflict, "engine.legacy",
+	"scheduling the destruction of imported keys needs cluster protocol version 4: "+
+		"upgrade every node, then run 'cryptoserve cluster finalise 4'")
+
+// legacyLabel names an imported master key in the HSM and in audit records.
+func legacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", number) }
+
+// CancelLegacyDestruction cancels the scheduled destruction of an imported master key and makes its keys usable again.
+func (e *Engine) CancelLegacyDestruction(ctx context.Context, c *usecase.Call, number uint32) error {
+	return e.base.ChangeResource(ctx, c, rights.CancelDestruction, legacyLabel(number), func() (command.Command, error) {
+		if !e.ledger.View().Cluster().Since4() {
+			return nil, errLegacyNotFinalized
+		}
+		return command.CancelLegacyDestruction{Tenant: c.Subject.Tenant, Master: number}, nil
+	})
+}
+
+// shredLegacy destroys an imported master key whose waiting period is over.
+func (e *Engine) shredLegacy(ctx context.Context, m *keys.LegacyMaster, now int64) error {
+	c := e.base.DutyCall(m.Tenant)
+	return e.base.ChangeResource(ctx, c, rights.ShredVersion, legacyLabel(m.Number), func() (command.Command, error) {
+		return command.ShredLegacy{Tenant: m.Tenant, Master: m.Number, At: now}, nil
 	})
 }
 

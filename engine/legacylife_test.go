@@ -77,9 +77,13 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	if _, err := w.engine.DestroyLegacy(ctx, w.owner(), right.Master, "over"); err != nil || !errors.Is(opens(), fault.DecryptFailed) {
 		t.Errorf("one that is not needed any more: %v, %v", err, opens())
 	}
-	if _, err := w.engine.DestroyLegacy(ctx, w.owner(), right.Master, "over"); !errors.Is(err, fault.NotFound) {
+	if _, err := w.engine.DestroyLegacy(ctx, w.owner(), right.Master, "over"); !errors.Is(err, fault.Conflict) {
 		t.Errorf("again: %v", err)
 	}
+	if _, err := importAs(o.prk()); !errors.Is(err, fault.Conflict) {
+		t.Errorf("imported while scheduled: %v", err)
+	}
+	w.clock.Add(int64(8 * day))
 	for range 2 {
 		if err := w.engine.RunDuties(ctx); err != nil || w.vault.dropped.Load() != 2 {
 			t.Errorf("%v, %d objects of destroyed master keys were removed from the token", err, w.vault.dropped.Load())

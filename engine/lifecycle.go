@@ -177,7 +177,7 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 		}
 		out.Version = e.versionInfo(tenant, v)
 		return command.ScheduleDestruction{
-			Tenant: v.Tenant, Key: v.ID, At: e.now().UnixMilli(), Wait: wait, Reason: reason,
+			Tenant: v.Tenant, Key: v.ID, At: e.waitStart(wait), Wait: wait, Reason: reason,
 		}, nil
 	})
 	if err != nil {
@@ -202,6 +202,11 @@ func destroyable(v *keys.Version) error {
 			"a version that is "+v.State.String()+" cannot be destroyed: rotate, deactivate or mark it as compromised first")
 	}
 	return nil
+}
+
+// waitStart returns when a waiting period begins. Both are in milliseconds.
+func (e *Engine) waitStart(wait int64) int64 {
+	return e.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli()
 }
 
 // destroyWait returns the waiting period of a destruction in milliseconds.

@@ -56,6 +56,11 @@ func (c *Client) TransferLeadership(ctx context.Context, to string) error {
 	return done(change[struct{}](ctx, c, at("cluster/transfer"), wire.TransferRequest{To: to}))
 }
 
+// ConfirmClock accepts the clock of the node that responds, and of every node whose clock agrees with it.
+func (c *Client) ConfirmClock(ctx context.Context) error {
+	return done(change[struct{}](ctx, c, at("cluster/confirm-clock"), nil))
+}
+
 // Seal has nodes log out of their tokens and forget every key. Each is unsealed on its machine.
 func (c *Client) Seal(ctx context.Context, req wire.SealRequest) ([]wire.SealedNode, error) {
 	answer, err := change[wire.SealResponse](ctx, c, at("cluster/seal"), req)

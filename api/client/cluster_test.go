@@ -28,6 +28,10 @@ var clusterRoutes = []routeTest{
 	{"remove a node", func(ctx context.Context, c *Client) (any, error) {
 		return c.RemoveMember(ctx, "n", wire.RemoveMemberRequest{Force: true, Reason: "r"})
 	}, `DELETE /api/v1/cluster/members/n {"force":true,"reason":"r"}`, `{}`, false},
+	{"confirm clock", func(ctx context.Context, c *Client) (any, error) { return nil, c.ConfirmClock(ctx) },
+		`POST /api/v1/cluster/confirm-clock `, `{}`, false},
+	{"cancel legacy destruction", func(ctx context.Context, c *Client) (any, error) { return nil, c.CancelLegacyDestruction(ctx, 3) },
+		`POST /api/v1/legacy-imports/3/cancel-destroy `, `{}`, false},
 	{"transfer", func(ctx context.Context, c *Client) (any, error) { return nil, c.TransferLeadership(ctx, "") },
 		`POST /api/v1/cluster/transfer {}`, `{}`, false},
 	{"upgrade", func(ctx context.Context, c *Client) (any, error) {

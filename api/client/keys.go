@@ -78,7 +78,14 @@ func (c *Client) LegacyImports(ctx context.Context) ([]wire.LegacyImport, error)
 	return answer.Imports, err
 }
 
-// DestroyLegacyImport destroys an imported master key with all of its key versions, which may need approval.
+// CancelLegacyDestruction cancels the scheduled destruction of an imported master key.
+func (c *Client) CancelLegacyDestruction(ctx context.Context, master uint32) error {
+	to := at("legacy-imports", strconv.FormatUint(uint64(master), 10), "cancel-destroy")
+	return done(change[struct{}](ctx, c, to, nil))
+}
+
+// DestroyLegacyImport schedules the destruction of an imported master key with all of its key versions, which may need
+// approval.
 func (c *Client) DestroyLegacyImport(ctx context.Context, master uint32, reason string) (Changed[struct{}], error) {
 	to := at("legacy-imports", strconv.FormatUint(uint64(master), 10), "destroy")
 	return approvable[struct{}](ctx, c, http.MethodPost, to, wire.CompromiseRequest{Reason: reason})

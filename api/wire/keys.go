@@ -322,6 +322,8 @@ type LegacyImport struct {
 	Master    uint32          `json:"master"`
 	CreatedAt string          `json:"created_at"`
 	Contexts  []LegacyContext `json:"contexts"`
+	// DestroyAt is when it will be destroyed, if that is scheduled. Its keys are not used meanwhile.
+	DestroyAt string `json:"destroy_at,omitempty"`
 }
 
 // LegacyContext counts the uses of imported keys. One that is still used opens data that was not rewrapped.

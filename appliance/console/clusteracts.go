@@ -105,6 +105,12 @@ var clusterActs = []*act{
 		},
 	},
 	{
+		name: "confirm-clock", needs: rights.ConfirmClock, beside: "transfer", label: "Confirm the clock",
+		title: "Confirm that the clock is correct", takes: "cluster.confirm-clock", back: toNodes,
+		command: "cryptoserve cluster confirm-clock", done: "The clock is trusted.",
+		do: func(v *visit, _ string, _ form) (outcome, error) { return outcome{}, v.api.ConfirmClock(v.ctx) },
+	},
+	{
 		name: "lead", needs: rights.TransferLeadership, label: "Have it lead", title: "Have {} lead", takes: "cluster.transfer", about: nodeName, back: toNodes,
 		command: "cryptoserve cluster transfer {}", done: "The node leads.",
 		do: func(v *visit, id string, _ form) (outcome, error) {

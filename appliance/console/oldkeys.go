@@ -39,14 +39,21 @@ func addLegacies(v *visit, p *page) error {
 	if err != nil || len(legacies) == 0 {
 		return err
 	}
-	t := &table{Columns: []string{"Master key", "Imported", "Contexts", "Opened", ""}}
+	t := &table{Columns: []string{"Master key", "Imported", "Contexts", "Opened", "Destroy at", ""}}
 	for _, l := range legacies {
 		opened, contexts := uint64(0), make([]string, 0, len(l.Contexts))
 		for _, c := range l.Contexts {
 			opened, contexts = opened+c.Opened, append(contexts, c.Context)
 		}
 		number := strconv.FormatUint(uint64(l.Master), 10)
-		t.Rows = append(t.Rows, []cell{text(number), when(l.CreatedAt), list(contexts, "none"), count(opened), {Acts: v.offer(number, "destroy-legacy")}})
+		offered := "destroy-legacy"
+		if l.DestroyAt != "" {
+			offered = "keep-legacy"
+		}
+		t.Rows = append(t.Rows, []cell{
+			text(number), when(l.CreatedAt), list(contexts, "none"), count(opened), when(l.DestroyAt),
+			{Acts: v.offer(number, offered)},
+		})
 	}
 	p.Parts = append(p.Parts, part{Title: "Imported deployments", Table: t})
 	return nil
@@ -72,7 +79,7 @@ func toOldKeys(string) string { return at("old-keys") }
 var oldKeyActs = []*act{
 	{
 		name: "destroy-legacy", needs: rights.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", takes: "legacy.destroy", back: toOldKeys,
-		command: "cryptoserve legacy destroy {} --reason TEXT", done: "The master key is destroyed, with all of its keys.",
+		command: "cryptoserve legacy destroy {} --reason TEXT", done: "The master key is scheduled for destruction.",
 		fields: func(*visit, string) ([]field, error) { return []field{reason(true)}, nil },
 		do: func(v *visit, number string, f form) (outcome, error) {
 			n, err := strconv.ParseUint(number, 10, 32)
@@ -81,6 +88,18 @@ var oldKeyActs = []*act{
 			}
 			changed, err := v.api.DestroyLegacyImport(v.ctx, uint32(n), f.text("reason"))
 			return outcome{waiting: changed.Approval}, err
+		},
+	},
+	{
+		name: "keep-legacy", needs: rights.CancelDestruction, label: "Cancel destruction", back: toOldKeys,
+		title: "Keep the imported master key {}", command: "cryptoserve legacy cancel-destroy {}",
+		done: "The destruction is canceled. The imported keys decrypt again.",
+		do: func(v *visit, number string, _ form) (outcome, error) {
+			n, err := strconv.ParseUint(number, 10, 32)
+			if err != nil {
+				return outcome{}, errNoPage
+			}
+			return outcome{}, v.api.CancelLegacyDestruction(v.ctx, uint32(n))
 		},
 	},
 	{

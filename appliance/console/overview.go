@@ -44,6 +44,8 @@ func (v *visit) remedies(code string) []link {
 		return page("Certificates", "certificates")
 	case "master-key-missing":
 		return page("Master keys", "master-keys")
+	case "clock-untrusted":
+		return v.offer("", "confirm-clock")
 	case "hsm-unavailable":
 		return page("Tokens", "tokens")
 	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "restart-needed", "records-put-back":

@@ -47,6 +47,7 @@ var Kinds = []Kind{
 	{"backup-failed", Ticket},
 	{"backup-late", Ticket},
 	{"certificate-ends", Ticket},
+	{"clock-untrusted", Ticket},
 	{"configuration-not-taken", Ticket},
 	{"master-key-missing", Ticket},
 	{"restart-needed", Ticket},

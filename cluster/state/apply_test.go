@@ -140,6 +140,7 @@ func oneOfEachType() []command.Command {
 		command.CancelApproval{}, command.Tick{}, command.Once{ID: [16]byte{1}, Command: statetest.Encoded(command.LeaseUsage{})}, statetest.NewMember("node-1"),
 		command.UpdateMember{}, command.RemoveMember{}, command.FinaliseVersion{}, command.ResetMembers{},
 		command.AddPasskey{}, command.UsePasskey{}, command.RemovePasskey{}, command.SetBackupSchedule{}, command.RecordBackup{}, command.DestroyLegacy{},
+		command.CancelLegacyDestruction{}, command.ShredLegacy{}, command.PostponeDeletions{},
 		command.RevokeAccess{}, command.ContainApplication{}, command.ContainPerson{}, command.ContainNode{}, command.SetCustodians{},
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.ResealKeys{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{}, command.RecordCheckpoint{},

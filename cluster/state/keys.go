@@ -234,11 +234,18 @@ func everOpened(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	return k.Algorithm != "" || u != nil && u.Processed > 0
 }
 
-// destroyLegacy destroys an imported master key with its key versions.
+// destroyLegacy destroys an imported master key with its key versions, or since version 4 schedules that.
 func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	m := first[keys.LegacyMaster](txn, tableMasters, indexID, digits(c.Master))
 	if m == nil || m.Tenant != c.Tenant || m.Destroyed() {
 		return refused(fault.NotFound, "there is no imported master key with this number")
+	}
+	schedule := since4(txn) && c.Wait != 0
+	switch {
+	case m.Scheduled():
+		return refused(fault.Conflict, "the imported master key is already scheduled for destruction")
+	case schedule && !validWait(c.At, c.Wait):
+		return refused(fault.Malformed, "the deletion has no valid time")
 	}
 	since := first[directory.Cluster](txn, tableCluster, indexID, "").LegacyUsesSince
 	if m.CreatedAt < since && since+c.Wait > c.At {
@@ -248,10 +255,16 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", c.Tenant)
 	for _, one := range contexts {
 		u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(c.Master, one.Name))
+		if u != nil && schedule && u.LastProcess > c.At+c.Wait {
+			continue // recorded by a clock that was ahead; the waiting period reveals any real use
+		}
 		if u != nil && u.LastProcess+c.Wait > c.At {
 			return refused(fault.KeyState, "the imported keys opened something within the waiting period for destructions: "+
 				"rewrap what they encrypted first")
 		}
+	}
+	if schedule {
+		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = c.At + c.Wait })
 	}
 	dropLegacy(txn, c.Tenant, c.Master)
 	forgetMaster(txn, m, contexts, c.Tenant)
@@ -264,7 +277,7 @@ func forgetMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Co
 	for _, one := range contexts {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))
 	}
-	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped = tenant, nil })
+	replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.Tenant, n.Wrapped, n.DestroyAt = tenant, nil, 0 })
 }
 
 // sameLegacyKey reports whether two records mean the same key: what a repeated import differs in is its time, and the bytes

@@ -95,6 +95,7 @@ func (m *merger) merge(record any) any {
 			m.keep("master key %d of an imported deployment, which was destroyed", r.Number)
 			return now
 		}
+		return m.legacyMaster(r)
 	case *keys.LegacyKey:
 		if m.destroyedMaster(r.Tenant, r.Master) != nil {
 			return nil
@@ -141,6 +142,18 @@ func (m *merger) tenant(r *directory.Tenant) *directory.Tenant {
 	}
 	settings.Revision = max(r.Of().Revision, now.Of().Revision) + 1 // readers of either revision read again
 	next.Settings = settings
+	return &next
+}
+
+// legacyMaster keeps the present schedule of an imported master key's destruction, as version does.
+func (m *merger) legacyMaster(r *keys.LegacyMaster) *keys.LegacyMaster {
+	next := *r
+	next.DestroyAt = m.later(r.DestroyAt)
+	for _, now := range m.current.Tenant(r.Tenant).LegacyMasters() {
+		if slices.Equal(now.KCV, r.KCV) {
+			next.DestroyAt = now.DestroyAt
+		}
+	}
 	return &next
 }
 

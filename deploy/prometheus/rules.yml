@@ -257,6 +257,14 @@ groups:
           summary: "Writing to the log of the cluster is slow"
           description: "When a write takes a second, the leader changes, and changes wait."
           runbook_url: appliance/docs/alerts.md#cryptoserveslowdisk
+      - alert: CryptoServeClockUntrusted
+        expr: cryptoserve_finding{code="clock-untrusted"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The clock of a node is not trusted"
+          description: "Deletions follow running time only, and backups are not pruned. Correct or confirm the clock."
+          runbook_url: appliance/docs/alerts.md#cryptoserveclockuntrusted
       - alert: CryptoServeClockSkew
         expr: cryptoserve_finding{code="clock-skew"} == 1
         for: 5m

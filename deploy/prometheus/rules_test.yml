@@ -28,6 +28,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-untrusted"}', values: '1x15'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -55,6 +56,7 @@ tests:
           - {labels: '{alertname="CryptoServeAccessRecovered"}', value: 1}
           - {labels: '{alertname="CryptoServeSlowDisk"}', value: 1}
           - {labels: '{alertname="CryptoServeClockSkew"}', value: 1}
+          - {labels: '{alertname="CryptoServeClockUntrusted"}', value: 1}
   - name: nothing found, nothing wrong
     interval: 1m
     input_series:
@@ -81,6 +83,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="access-recovered"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="slow-disk"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-skew"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="clock-untrusted"}', values: '0x60'}
       - {series: 'up{job="cryptoserve", instance="a"}', values: '1x60'}
       - {series: 'cryptoserve_raft_is_leader{job="cryptoserve", instance="a"}', values: '1x60'}
       - {series: 'cryptoserve_raft_is_leader{job="cryptoserve", instance="b"}', values: '0x60'}

@@ -135,20 +135,6 @@ func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 	}
 }
 
-// Steps of the clock that are each small add up.
-func TestClockIsNotTrustedAfterSmallSteps(t *testing.T) {
-	c, now := clock{}, begun
-	for i := range 4 {
-		ok, jumped := c.steady(now.Add(time.Duration(i)*time.Minute), day, 3*day)
-		if last := i == 3; ok == last || jumped != last {
-			t.Errorf("after %d steps of a day: trusted %v, jumped %v", i+1, ok, jumped)
-		}
-	}
-	if ok, _ := c.steady(now.Add(2*day), 0, 3*day); !ok {
-		t.Error("it is not trusted after two quiet days")
-	}
-}
-
 // What a changed file has cannot steer the terminal that shows it.
 func TestPrintShowsNoControlCharacters(t *testing.T) {
 	cfg := smallConfig(t)

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 )
 
@@ -47,6 +48,8 @@ type KeeperConfig struct {
 	Needed func(s Span, nearlyFull bool) bool
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
+	// Clock decides whether a segment is old enough to remove. Nil trusts Now.
+	Clock func() clock.Reading
 
 	// Tests replace these: before fails as if the process had ended before a step, space is what a folder's disk has, and rests is
 	// restFactor.
@@ -75,6 +78,9 @@ func (c *KeeperConfig) validate() error {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
+	if now := c.Now; c.Clock == nil {
+		c.Clock = func() clock.Reading { return clock.Exact(now()) }
+	}
 	if c.before == nil {
 		c.before = func(string) error { return nil }
 	}
@@ -97,7 +103,6 @@ type Keeper struct {
 	statement   *Statement // the newest; nil before the first
 	signed      []byte
 	begins      map[uint64]time.Time // when the first record of a segment was written
-	clock       clock
 	lookAgain   time.Time            // when the oldest segment is read again, which had to stay
 	keptBecause error                // why it had to
 	held        bool                 // somebody needs the oldest segment, whose time has passed
@@ -352,44 +357,4 @@ func (c *pacedReader) ReadAt(b []byte, off int64) (int, error) {
 	since := c.worked
 	c.worked = threadTime() // what resting itself takes counts for the next rest
 	return n, c.keeper.rest(c.ctx, c.worked-since)
-}
-
-// clock tells whether the time is good enough to remove records by: one that was a year ahead for an hour would empty the log.
-type clock struct {
-	seen  time.Time     // when it was looked at last
-	trust time.Time     // not before this
-	sum   time.Duration // of its steps ahead since from
-	from  time.Time
-}
-
-const (
-	// maxJump is how far the clock may step ahead within proveFor, or the longest time without a record, after which it is trusted at
-	// once. After more it has to run for proveFor.
-	maxJump  = 7 * 24 * time.Hour
-	proveFor = 24 * time.Hour
-)
-
-// step returns how far the clock went ahead since the last look, beyond the time that passed. At the first look it is the time since
-// the log was written last.
-func (c *clock) step(now, last time.Time) time.Duration {
-	seen := c.seen
-	c.seen = now
-	switch {
-	case !seen.IsZero():
-		return now.Round(0).Sub(seen.Round(0)) - now.Sub(seen) // what the monotonic clock does not know of
-	case last.IsZero():
-		return 0
-	}
-	return now.Round(0).Sub(last)
-}
-
-// steady reports whether the clock may be trusted after a step, and whether its steps have just come to more than limit.
-func (c *clock) steady(now time.Time, step, limit time.Duration) (ok, jumped bool) {
-	if now.Sub(c.from) > proveFor {
-		c.sum, c.from = 0, now
-	}
-	if c.sum += max(step, 0); c.sum > limit {
-		c.sum, jumped, c.trust = 0, true, now.Add(proveFor)
-	}
-	return now.Sub(c.trust) >= 0, jumped
 }

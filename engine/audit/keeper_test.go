@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cryptoserve/engine/clock"
 )
 
 // begun is the time of the first record in these tests. A record follows each hour.
@@ -372,23 +374,46 @@ func TestLateRecordKeepsItsSegment(t *testing.T) {
 	}
 }
 
-// A clock that jumps ahead removes nothing for a day.
+// A clock that jumps ahead removes nothing until the guard accepts it.
 func TestClockThatJumpsRemovesNothing(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
-	appendHours(t, l, 20*24)
-	mustClose(t, l)
-	l = mustOpen(t, cfg)
-	days := 365
-	k := keeperAt(t, l, newKey(t), 0, func(c *KeeperConfig) { c.Now = func() time.Time { return begun.Add(time.Duration(days) * day) } })
+	appendHours(t, l, 9*24)
+	reading := clock.Reading{Wall: begun.Add(365 * day), Reference: begun.Add(9 * day)}
+	k := keeperAt(t, l, newKey(t), 365, func(c *KeeperConfig) { c.Clock = func() clock.Reading { return reading } })
 	check(t, k.round(t.Context()))
-	if r := verified(t, cfg.Dir, 20*24); r.Statement.Removed != nil {
+	if r := verified(t, cfg.Dir, 9*24); r.Statement.Removed != nil {
 		t.Fatalf("removed by a clock a year ahead:\n%s", r)
 	}
-	days++
+	reading = clock.Exact(reading.Wall)
 	check(t, k.round(t.Context()))
 	if k.statement.Removed == nil {
-		t.Error("nothing was removed after a day")
+		t.Error("nothing was removed after the clock was accepted")
+	}
+}
+
+// Segments written while the clock was ahead do not block retention once it is corrected.
+func TestFutureRecordsDoNotBlockRetention(t *testing.T) {
+	l := mustOpen(t, smallConfig(t))
+	var last Receipt
+	for range 5 * 24 {
+		r := sample()
+		r.Time = begun.Add(730 * day)
+		var err error
+		last, err = l.Append(r)
+		check(t, err)
+	}
+	appendHours(t, l, 20*24)
+	key := newKey(t)
+	k := keeperAt(t, l, key, 9, nil)
+	check(t, k.round(t.Context()))
+	if k.statement.Removed != nil {
+		t.Fatal("future-dated records were removed before the retention period ended")
+	}
+	k = keeperAt(t, l, key, 25, nil)
+	check(t, k.round(t.Context()))
+	if r := k.statement.Removed; r == nil || r.Sequence < last.Sequence {
+		t.Errorf("removed %+v, want at least %d records", r, last.Sequence)
 	}
 }
 

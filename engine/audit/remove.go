@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/durable"
 	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/clock"
 )
 
 // lookAgainAfter is how long the oldest segment is left alone once it was read and something is wrong with it.
@@ -29,14 +30,10 @@ func (k *Keeper) removeFirst(ctx context.Context, refs []segmentRef, n int) (boo
 	if k.Keep == 0 {
 		return false, nil
 	}
-	now := k.Now()
-	limit := min(maxJump, k.Keep/4)
-	steady, jumped := k.clock.steady(now, k.clock.step(now, k.Log.begun), limit)
-	if jumped {
-		k.log.Warn("the clock stepped ahead: no audit segment is removed for a day; check the clock", "time", now, "more_than", limit)
-	}
-	end, err := k.begin(refs[1])
-	if err != nil || !steady || now.Sub(end) <= k.Keep {
+	reading := k.Clock()
+	now := reading.Earliest()
+	end, err := k.end(refs[1:], reading)
+	if err != nil || now.Sub(end) <= k.Keep {
 		return false, err
 	}
 	begin, err := k.begin(ref)
@@ -47,14 +44,10 @@ func (k *Keeper) removeFirst(ctx context.Context, refs []segmentRef, n int) (boo
 	if k.held = k.Needed(span, k.hurried()); k.held {
 		return false, nil
 	}
-	if now.Before(k.lookAgain) {
+	if now.Before(k.lookAgain) && k.lookAgain.Sub(now) <= max(k.Keep+clock.MaxSkew, lookAgainAfter) {
 		return false, k.keptBecause
 	}
-	word, err := k.lastWord(ctx, ref, from, &span)
-	if err == nil && word.To.After(now) {
-		err = fmt.Errorf("%s has a record of %s, which is yet to come: it is kept until that is past its time; check the clock", ref.name(),
-			word.To.Format(time.RFC3339))
-	}
+	word, err := k.lastWord(ctx, ref, from, &span, reading)
 	if err != nil {
 		k.lookAgain, k.keptBecause = now.Add(lookAgainAfter), err
 		return false, err
@@ -78,9 +71,22 @@ func (k *Keeper) removeFirst(ctx context.Context, refs []segmentRef, n int) (boo
 	return err == nil, err
 }
 
+// end returns an upper bound for the time of a segment: the first record of the next segment that is not dated in the
+// future.
+func (k *Keeper) end(later []segmentRef, now clock.Reading) (at time.Time, err error) {
+	for _, ref := range later {
+		if at, err = k.begin(ref); err != nil || !now.Future(at) {
+			break
+		}
+	}
+	return at, err
+}
+
 // lastWord reads the oldest segment for the last time, and widens its span to the times of all its records. A segment that is not as written
-// stays.
-func (k *Keeper) lastWord(ctx context.Context, ref segmentRef, from place, span *Span) (*Removal, error) {
+// stays. A record dated in the future counts as written at the end of the span.
+func (k *Keeper) lastWord(
+	ctx context.Context, ref segmentRef, from place, span *Span, now clock.Reading,
+) (*Removal, error) {
 	word := &Removal{At: k.Now().UTC().Truncate(time.Millisecond), By: rights.KindAppliance.String(), Rule: "audit.keep: " + k.Keep.String()}
 	grown := &tree{}
 	if before := k.statement.Removed; before != nil {
@@ -96,6 +102,9 @@ func (k *Keeper) lastWord(ctx context.Context, ref segmentRef, from place, span 
 		at, err := time.Parse(time.RFC3339Nano, string(l.time))
 		if err != nil {
 			bad = err
+		}
+		if now.Future(at) {
+			at = span.To
 		}
 		if at.Before(span.From) {
 			span.From = at

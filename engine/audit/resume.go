@@ -215,3 +215,6 @@ func (l *Log) writeHeader() error {
 	l.off = int64(len(b))
 	return nil
 }
+
+// LastWritten returns the time of the last record before the log was opened, or the zero time if there was none.
+func (l *Log) LastWritten() time.Time { return l.begun }

@@ -192,6 +192,10 @@ func (f *Fleet) scheduledRehearsal(ctx context.Context, place *BackupTarget) {
 
 // prune deletes the backups that the schedule does not keep. Failed deletions are retried later.
 func (f *Fleet) prune(ctx context.Context, place *BackupTarget, s *directory.BackupSchedule) {
+	if !f.base.Clock().Trusted() {
+		f.log.Warn("old backups are kept because the clock is not trusted", "target", place.Name)
+		return
+	}
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
 		f.log.Warn("old backups were not deleted", "error", err)

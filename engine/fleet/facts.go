@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -24,6 +25,8 @@ type NodeFacts struct {
 	State *TokenState
 	// Activity is what it did with data in each minute of the last hour, the oldest first.
 	Activity []Minute
+	// Clock is the reading of its clock guard; nil if the node runs an older version.
+	Clock *clock.Reading
 }
 
 // TokenState is how the token of a node is.

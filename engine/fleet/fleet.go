@@ -4,6 +4,7 @@ package fleet
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"cryptoserve/engine/access/limit"
@@ -91,6 +92,8 @@ type Fleet struct {
 	proving   *usecase.KeyedLock // one proof for each subject at a time
 	readings  readings
 	started   time.Time
+
+	confirming sync.Mutex // held by ConfirmClock
 }
 
 // maxJoining is how many nodes that ask to join the limits remember.

@@ -24,6 +24,8 @@ func ApprovalDetails(a *directory.Approval) []string {
 	switch c := cmd.(type) {
 	case command.ScheduleDestruction:
 		return []string{wait(c.Wait)}
+	case command.DestroyLegacy:
+		return []string{wait(c.Wait)}
 	case command.ScheduleTenantDeletion:
 		return []string{wait(c.Wait)}
 	case command.ChangeSettings:
@@ -101,7 +103,8 @@ func (p *People) DecideApproval(ctx context.Context, c *usecase.Call, id string,
 			r.Cause += ", rejected" // requests are forgotten before their records are
 		}
 		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: directory.Decision{
-			User: user.ID, At: p.now().UnixMilli(), Approve: approve, Reason: reason,
+			// The last approval starts the waiting period.
+			User: user.ID, At: p.base.Clock().Latest().UnixMilli(), Approve: approve, Reason: reason,
 		}}, nil
 	})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // PurgeTenants deletes the tenants whose waiting period is over, with everything that belongs to them. Several nodes may run it at
 // once.
 func (p *People) PurgeTenants(ctx context.Context) error {
-	now := p.now()
+	now := p.base.Clock().Earliest()
 	var errs []error
 	for _, t := range p.ledger.View().Tenants() {
 		if t.DeleteAt == 0 || t.DeleteAt > now.UnixMilli() {

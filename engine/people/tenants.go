@@ -188,14 +188,14 @@ func (p *People) DeleteTenant(
 		if err != nil {
 			return nil, err
 		}
-		wait, err := p.deletionWait(in.WaitDays)
+		wait, err := p.deletionWait(tenant.Of(), in.WaitDays)
 		if err != nil {
 			return nil, err
 		}
 		if tenant.ID != about.Tenant { // another tenant has the name by now
 			return nil, errNoTenant
 		}
-		now := p.now().UnixMilli()
+		now := p.base.Clock().Start(wait).UnixMilli()
 		next = *tenant
 		next.Status, next.DeleteAt = directory.Disabled, now+wait.Milliseconds()
 		return command.ScheduleTenantDeletion{Tenant: tenant.ID, At: now, Wait: wait.Milliseconds()}, nil
@@ -209,11 +209,13 @@ func (p *People) DeleteTenant(
 	return &next, nil, nil
 }
 
-func (p *People) deletionWait(days *uint32) (time.Duration, error) {
-	least := max(0, p.deletionMinimum)
+// deletionWait returns the waiting period before a tenant is deleted. That destroys its keys, so the period is no
+// shorter than the tenant requires for a single key version.
+func (p *People) deletionWait(s *directory.Settings, days *uint32) (time.Duration, error) {
+	least := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
 	wait := max(tenantWait, least)
 	if days != nil {
-		wait = time.Duration(*days) * day
+		wait = time.Duration(min(*days, uint32(tenantWaitMost/day)+1)) * day // a larger product could overflow
 	}
 	if wait < least || wait > tenantWaitMost {
 		return 0, fault.BadField("wait_days", fmt.Sprintf("is not between %d and %d", (least+day-1)/day, tenantWaitMost/day))

@@ -48,7 +48,7 @@ func (b *Base) ChangeWithApproval(
 		if err != nil {
 			return nil, fault.Wrap(fault.Internal, "engine.approval", "", err)
 		}
-		now := b.Now()
+		now := b.Clock().Latest()
 		waiting = &directory.Approval{
 			ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Act, Resource: about.Resource, Command: encoded,
 			Required: uint8(needed), Requester: user.ID, Revision: user.Revision, Reason: about.Reason, //nolint:gosec // MaxApprovers

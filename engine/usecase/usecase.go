@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cryptoserve/engine/clock"
 )
 
 // Base carries out these steps. The types with use cases share one, and so may goroutines.
@@ -14,6 +16,8 @@ type Base struct {
 	Ledger Ledger
 	Log    *slog.Logger
 	Now    func() time.Time
+	// Guard checks Now for irreversible operations. Nil trusts it.
+	Guard *clock.Guard
 	// RelyingParty is the DNS name that passkeys are made for. Empty means that this node takes none, and requires none.
 	RelyingParty string
 
@@ -29,4 +33,12 @@ type Base struct {
 // New returns a Base.
 func New(ledger Ledger, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
 	return &Base{Ledger: ledger, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(), guests: newGuests(), rotations: NewKeyedLock()}
+}
+
+// Clock returns the time for starting a waiting period or deciding that one is over.
+func (b *Base) Clock() clock.Reading {
+	if b.Guard == nil {
+		return clock.Exact(b.Now())
+	}
+	return b.Guard.Read()
 }

@@ -106,6 +106,7 @@ date. Do it before work on the node that leads; a clean stop does it by itself.`
 		},
 		a.clusterShutdownCommand(),
 		a.clusterResumeCommand(),
+		a.confirmClockCommand(),
 		a.clusterDigestCommand(),
 		a.careful("cluster.finalise", false, noTarget, &cobra.Command{
 			Use: "finalise VERSION", Short: "Let the cluster write commands of a new version after an upgrade",

@@ -388,37 +388,62 @@ and how many ciphertexts these have opened. What they open was not rewrapped yet
 'cryptoserve rewrap'. Nodes tell of their use once a minute.`,
 			Example: "  cryptoserve legacy list",
 			RunE: shows(a, (*client.Client).LegacyImports, func(list []wire.LegacyImport) table {
-				view := table{{"MASTER", "CONTEXT", "KEYS", "HYBRID KEYS", "OPENED", "LAST"}}
+				view := table{{"MASTER", "CONTEXT", "KEYS", "HYBRID KEYS", "OPENED", "LAST", "DESTROY AT"}}
 				for _, one := range list {
 					if len(one.Contexts) == 0 {
-						view = append(view, []any{one.Master, "-", 0, 0, 0, "never"})
+						view = append(view, []any{one.Master, "-", 0, 0, 0, "never", one.DestroyAt})
 					}
 					for _, c := range one.Contexts {
-						view = append(view, []any{one.Master, c.Context, c.Keys, c.HybridKeys, c.Opened, cmp.Or(c.LastOpenedAt, "never")})
+						view = append(view, []any{
+							one.Master, c.Context, c.Keys, c.HybridKeys, c.Opened, cmp.Or(c.LastOpenedAt, "never"), one.DestroyAt,
+						})
 					}
 				}
 				return view
 			}),
 		},
 		a.legacyDestroyCommand(),
+		{
+			Use: "cancel-destroy MASTER-NUMBER", Short: "Cancel the scheduled destruction of an imported master key",
+			Long:    ".\nIts keys decrypt again immediately.",
+			Example: "  cryptoserve legacy cancel-destroy 1",
+			RunE: func(cmd *cobra.Command, args []string) error {
+				number, err := legacyNumber(cmd, args[0])
+				if err != nil {
+					return err
+				}
+				return inquire(cmd.Context(), a, with(act((*client.Client).CancelLegacyDestruction), number), done("canceled"))
+			},
+		},
 	})
+}
+
+// legacyNumber parses the number of an imported master key.
+func legacyNumber(cmd *cobra.Command, text string) (uint32, error) {
+	number, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || number == 0 {
+		return 0, wrongUse(cmd, "MASTER-NUMBER is a number that 'cryptoserve legacy list' shows")
+	}
+	return uint32(number), nil
 }
 
 func (a *app) legacyDestroyCommand() *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use: "destroy MASTER-NUMBER --reason TEXT", Short: "Destroy an imported master key with all of its keys",
-		Long: `. What only they can decrypt is lost.
-It is refused while they opened something within the waiting period for destructions; keys
-that never opened anything, such as those of an import with a wrong salt, go at once. Where
-the tenant's settings want approval, it waits for that.`,
+		Long: ` after the tenant's
+waiting period. The keys stop working immediately; 'cryptoserve legacy cancel-destroy' restores
+them until the period ends. After that, data that only they can decrypt is lost. The request is
+rejected if the keys decrypted anything within the last waiting period. It waits for approval
+if the tenant's settings require that.`,
 		Example: "  cryptoserve legacy destroy 1 --reason 'all was rewrapped'",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			number, err := strconv.ParseUint(args[0], 10, 32)
-			if err != nil || number == 0 {
-				return wrongUse(cmd, "MASTER-NUMBER is a number that 'cryptoserve legacy list' shows")
+			number, err := legacyNumber(cmd, args[0])
+			if err != nil {
+				return err
 			}
-			return inquireChange(cmd.Context(), a, withBoth((*client.Client).DestroyLegacyImport, uint32(number), reason), done("destroyed"))
+			return inquireChange(cmd.Context(), a, withBoth((*client.Client).DestroyLegacyImport, number, reason),
+				done("scheduled for destruction; 'cryptoserve legacy list' shows the date"))
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text` (required)")

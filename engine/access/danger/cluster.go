@@ -48,6 +48,14 @@ var clusterActs = []Act{
 		}
 		return about(name, say("Changes wait for a moment while the nodes agree. Encryption and decryption go on.")), nil
 	}},
+	{Name: "cluster.confirm-clock", Needs: rights.ConfirmClock, Level: Shown, plan: func(f *Facts, _ string) (*Plan, error) {
+		return about("the clock",
+			moving(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm it only if that is correct.",
+				f.Now.UTC().Format(time.RFC3339)),
+			say("Audit records and backups that are past retention by this clock are deleted. "+
+				"Scheduled key and tenant deletions keep their remaining waiting time."),
+		), nil
+	}},
 	{Name: "cluster.finalise", Needs: rights.FinaliseVersion, Level: Shown, plan: func(*Facts, string) (*Plan, error) {
 		return about("the upgrade", say("The nodes write in the new form from then on. The former program cannot read that: there is no way back.")), nil
 	}},

@@ -208,7 +208,9 @@ func destroyedLegacy(f *Facts, target string) (*Plan, error) {
 		}
 	}
 	return about("master key "+target,
-		say("Nobody can ever open again what its keys protected and nobody has rewrapped, in %s.", several(contexts, "context", "contexts")),
+		say("Its keys decrypt nothing from now on. It is destroyed after %s; until then you can cancel that.",
+			days(f.Tenant.Record().Of().Wait())),
+		say("After that nobody can ever open again what its keys protected and nobody has rewrapped, in %s.", several(contexts, "context", "contexts")),
 		moving("used "+f.period(use.LastProcess), "Since the import it opened %s.%s", plural(use.Processed, "message", "messages"), f.opened(use.LastProcess)),
 	), nil
 }

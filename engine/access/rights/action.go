@@ -153,6 +153,7 @@ const (
 	DecideJoin         Action = "cluster.join-decide"
 	RemoveMember       Action = "cluster.remove"
 	TransferLeadership Action = "cluster.transfer"
+	ConfirmClock       Action = "cluster.confirm-clock"
 	ReadDigest         Action = "cluster.digest"
 	// SearchAudit is reading the audit logs of all nodes.
 	SearchAudit Action = "audit.search"

@@ -12,7 +12,7 @@ var (
 		CreateApplication, RegisterApplication, ChangeApplication, DisableApplication, EnableApplication, DeleteApplication, RotateTokens, RevokeTokens, RevokeToken,
 		CreateUser, ChangeRoles, DisableUser, EnableUser, DeleteUser, ResetPassword, EndUserSessions, ChangePassword, AddPasskey, RemovePasskey, RemovePasskeys,
 		CreateInvitation, DropInvitation, AcceptInvitation, DecideApproval, CancelApproval,
-		InviteMember, DropJoinInvitation, RequestJoin, DecideJoin, CompleteJoin, RemoveMember, TransferLeadership, FinaliseVersion, RotateMasterKey,
+		InviteMember, DropJoinInvitation, RequestJoin, DecideJoin, CompleteJoin, RemoveMember, TransferLeadership, ConfirmClock, FinaliseVersion, RotateMasterKey,
 		RetireMasterKey, ActivateMasterKey, ReplaceAuthority, SealNode, UnsealNode, UpgradeNode, ChangePIN, ForceNew, CreateCluster, SetCustodians, RecoverAccess,
 		ShutdownCluster, ResumeCluster,
 		ContainApplication, ContainPerson, ContainNode, ContainRecovered, RestoreBackup, SetBackupSchedule, RemoveAudit,

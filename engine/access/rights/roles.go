@@ -48,7 +48,7 @@ var roleActions = map[directory.Role][]Action{
 	directory.Operator: slices.Concat(selfActions, []Action{
 		ListTenants, CreateTenant, DisableTenant, EnableTenant, DeleteTenant, RestoreTenant, CancelApproval,
 		InviteMember, DropJoinInvitation, DecideJoin, RemoveMember, TransferLeadership, FinaliseVersion, SealNode, UpgradeNode, ContainNode, ContainRecovered,
-		ShutdownCluster,
+		ShutdownCluster, ConfirmClock,
 		RotateMasterKey, RetireMasterKey, ReplaceAuthority,
 		RehearseBackup, RestoreBackup, SetBackupSchedule, CreateBackup,
 	}, clusterReadActions, []Action{ListBackups, SearchAudit, ListAuditHolds}),

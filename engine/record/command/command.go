@@ -121,7 +121,7 @@ type DropImport struct {
 }
 
 // DestroyLegacy destroys an imported master key with its key versions, unless one of them opened something within Wait before At.
-// The outcome's Total is how many are left: the same command destroys more.
+// Since cluster protocol version 4, a Wait other than 0 only schedules the destruction for At+Wait.
 type DestroyLegacy struct {
 	Tenant string `cbor:"1,keyasint"`
 	Master uint32 `cbor:"2,keyasint"`

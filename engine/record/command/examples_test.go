@@ -56,6 +56,9 @@ var examples = [len(kinds)]Command{
 	69: DestroyLegacy{
 		Tenant: "ten_0123456789abcdef", Master: 2, At: 1760000000009, Wait: 86400000, Reason: "all of it was rewrapped",
 	},
+	92: CancelLegacyDestruction{Tenant: tenantID, Master: 2},
+	93: ShredLegacy{Tenant: tenantID, Master: 2, At: 1760086400009},
+	94: PostponeDeletions{Until: 1791622400000, By: 864000000},
 	10: LeaseUsage{Key: "key_user-pii_0123456789abcdef", Count: 1 << 20},
 	11: CreateKey{
 		Object: keys.Object{
@@ -279,7 +282,8 @@ var examples = [len(kinds)]Command{
 
 // wider are commands whose records had fewer fields when their type's example was written.
 var wider = map[string]Command{
-	"BeginMasterKey-tenant": BeginMasterKey{Generation: 3, Maker: "node-1", RotateKeys: true, At: 1760000000055, Tenant: tenantID},
+	"ImportLegacy-scheduled": ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
+	"BeginMasterKey-tenant":  BeginMasterKey{Generation: 3, Maker: "node-1", RotateKeys: true, At: 1760000000055, Tenant: tenantID},
 	"ResealKeys-at": ResealKeys{At: 1760000000056, Keys: []ResealedKey{{
 		Of: InApplication, Tenant: tenantID, ID: "app_0123456789abcdef", Was: [32]byte(fill(32, 68)), Sealed: fill(98, 69),
 	}}},

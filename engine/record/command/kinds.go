@@ -104,6 +104,9 @@ var kinds = [...]kind{
 	89: kindOf[RecordCheckpoint](3),
 	90: kindOf[SetAuditHold](3),
 	91: kindOf[ReleaseAuditHold](3),
+	92: kindOf[CancelLegacyDestruction](4),
+	93: kindOf[ShredLegacy](4),
+	94: kindOf[PostponeDeletions](4),
 }
 
 // kind is one type of command.

@@ -51,3 +51,23 @@ type SetKeyRotation struct {
 	Name   string `cbor:"2,keyasint"`
 	Days   uint16 `cbor:"3,keyasint"`
 }
+
+// CancelLegacyDestruction cancels the destruction that DestroyLegacy scheduled.
+type CancelLegacyDestruction struct {
+	Tenant string `cbor:"1,keyasint"`
+	Master uint32 `cbor:"2,keyasint"`
+}
+
+// ShredLegacy destroys an imported master key with its key versions. It is rejected unless the key is due at At.
+type ShredLegacy struct {
+	Tenant string `cbor:"1,keyasint"`
+	Master uint32 `cbor:"2,keyasint"`
+	At     int64  `cbor:"3,keyasint"`
+}
+
+// PostponeDeletions delays by By milliseconds every scheduled destruction and tenant deletion that is due no later than
+// Until. It preserves the remaining waiting periods when an operator accepts a clock that moved forward.
+type PostponeDeletions struct {
+	Until int64 `cbor:"1,keyasint"`
+	By    int64 `cbor:"2,keyasint"`
+}

@@ -52,7 +52,12 @@ type LegacyMaster struct {
 	KCV       []byte `cbor:"3,keyasint"` // key check value, 8 bytes
 	Wrapped   []byte `cbor:"4,keyasint"` // for tokens that do not have the object
 	CreatedAt int64  `cbor:"5,keyasint"`
+	// DestroyAt is when it will be destroyed; 0 means not scheduled. Since cluster protocol version 4.
+	DestroyAt int64 `cbor:"6,keyasint,omitempty"`
 }
+
+// Scheduled reports whether the master key exists and awaits destruction. Its keys are not used meanwhile.
+func (m *LegacyMaster) Scheduled() bool { return m != nil && m.DestroyAt != 0 }
 
 // Destroyed reports whether only the record of the master key is left.
 func (m *LegacyMaster) Destroyed() bool { return len(m.Wrapped) == 0 }

@@ -336,11 +336,16 @@ def list_legacy_imports() -> Request[wire.LegacyImportsResponse]:
     return Request("GET", "/api/v1/legacy-imports", repeatable=True)
 
 
+def cancel_legacy_destruction(master: str) -> Request[dict[str, object]]:
+    """Cancels the scheduled destruction of an imported master key."""
+    return Request("POST", f"/api/v1/legacy-imports/{one(master)}/cancel-destroy", {})
+
+
 def destroy_legacy_import(
     master: str,
     body: wire.CompromiseRequest,
 ) -> Request[Union[dict[str, object], wire.Approval]]:
-    """Destroys an imported master key with all of its key versions."""
+    """Schedules the destruction of an imported master key with all of its key versions."""
     return Request("POST", f"/api/v1/legacy-imports/{one(master)}/destroy", body)
 
 
@@ -886,6 +891,11 @@ def deny_join(join: str) -> Request[wire.Join]:
 def remove_member(member: str, body: wire.RemoveMemberRequest) -> Request[wire.ClusterMember]:
     """Removes a node for good."""
     return Request("DELETE", f"/api/v1/cluster/members/{one(member)}", body)
+
+
+def confirm_clock() -> Request[dict[str, object]]:
+    """Confirms that the node's clock is correct."""
+    return Request("POST", "/api/v1/cluster/confirm-clock", {})
 
 
 def transfer_leadership(body: wire.TransferRequest) -> Request[dict[str, object]]:

@@ -541,6 +541,7 @@ class LegacyImportsResponseImportsContexts(TypedDict):
 class LegacyImportsResponseImports(TypedDict):
     master: int
     created_at: str
+    destroy_at: NotRequired[str]
     contexts: list[LegacyImportsResponseImportsContexts]
 
 

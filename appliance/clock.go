@@ -1,0 +1,103 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/fleet"
+)
+
+const (
+	// clockFile holds the state of the clock guard in the data directory.
+	clockFile = "clock.json"
+	// clockInterval is how often the guard is checked. It is saved every dutyInterval.
+	clockInterval = 5 * time.Second
+)
+
+// uptime is the monotonic clock of the guard; nil is the real one. Tests advance it together with now to let time pass.
+var uptime func() time.Duration
+
+// openClock opens the clock guard. It must run before this process writes an audit record: a node without guard state
+// takes its reference from the last one. A node that has just joined has neither and learns it from the other nodes.
+func (n *node) openClock() {
+	config := clock.Config{
+		File: filepath.Join(n.config.DataDir, clockFile), Anchor: n.audit.LastWritten(),
+		Wall: func() time.Time { return now() }, Monotonic: uptime,
+	}
+	if config.Anchor.IsZero() {
+		config.Anchor = clock.Unknown
+	}
+	var err error
+	n.clock, err = clock.Open(config)
+	if n.identity.MasterKCV == "" && !n.identity.Joined { // initial setup: nothing is scheduled yet
+		err = n.clock.Confirm(n.clock.Read())
+	}
+	n.logClockFile(err)
+	n.onClose(closer(func() error {
+		n.logClockFile(n.clock.Save())
+		return nil
+	}))
+}
+
+// logClockFile logs a failure to read or save the guard's state. It is not fatal: stale state only delays deletions.
+func (n *node) logClockFile(err error) {
+	if n.begins("clock file", err) {
+		n.log.Warn("the state of the clock guard could not be read or saved", "error", err)
+	}
+}
+
+// syncClock lets the guard catch up from the other nodes if it lags behind the system clock.
+func (n *node) syncClock(ctx context.Context) {
+	if n.network != nil && n.clock.Read().Gap().Abs() > clock.MaxSkew {
+		n.engine.SyncClock(ctx)
+	}
+}
+
+// keepClock saves the guard, synchronizes it and logs when the clock loses or regains trust, until ctx is canceled.
+func (n *node) keepClock(ctx context.Context) {
+	tick := time.NewTicker(clockInterval)
+	defer tick.Stop()
+	for trusted, saved := true, time.Now(); ; {
+		due := time.Since(saved) >= dutyInterval
+		if due || !trusted {
+			n.syncClock(ctx)
+		}
+		problem := n.clockTrouble()
+		changed := trusted != (problem == nil)
+		switch trusted = problem == nil; {
+		case changed && trusted:
+			n.log.Info("the clock is trusted again")
+		case changed:
+			n.log.Warn("the clock is not trusted", "detail", problem.Detail, "next_step", problem.NextStep)
+		}
+		if due || changed {
+			n.logClockFile(n.clock.Save())
+			saved = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// clockTrouble returns the finding for an untrusted clock, or nil.
+func (n *node) clockTrouble() *fleet.Trouble {
+	r := n.clock.Read()
+	// A member that was down, or has just joined, first asks the others whether the time has really passed.
+	if r.Trusted() || n.identity.Joined && !n.clockSynced.Load() {
+		return nil
+	}
+	return &fleet.Trouble{
+		Code: "clock-untrusted",
+		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node can only verify %s. Until this is "+
+			"resolved, keys, tenants and audit records are deleted by running time only, and no backups are pruned.",
+			minute(r.Wall), minute(r.Reference)),
+		NextStep: "Correct the host's clock. If it is already correct, for example after a long outage or a restore, " +
+			"run 'cryptoserve cluster confirm-clock'.",
+	}
+}

@@ -1,0 +1,48 @@
+package appliance
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"cryptoserve/api/wire"
+)
+
+// A wrong clock shows in the status on every start, including the first one without guard state, until it is corrected.
+func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
+	n := firstRunNode(t, func(*Config) {})
+	config := n.config
+	reported := func(n *node) bool {
+		return slices.ContainsFunc(n.health().Reasons, func(r wire.Reason) bool { return r.Code == "clock-untrusted" })
+	}
+	if reported(n) {
+		t.Error("a new node does not trust its clock")
+	}
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(config.DataDir, clockFile)); err != nil { // as after an upgrade
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { now = time.Now })
+	for i, offset := range []time.Duration{60 * 24 * time.Hour, 60 * 24 * time.Hour, 0} {
+		now = func() time.Time { return time.Now().Add(offset) }
+		next := &node{config: config, log: n.log}
+		if err := next.start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := reported(next); got != (offset != 0) {
+			t.Errorf("start %d with an offset of %v: reported %v", i, offset, got)
+		}
+		record := onMachine()
+		record.Time = now() // must not become the reference of the next start
+		if err := next.note("test.clock", record, nil); err != nil {
+			t.Error(err)
+		}
+		if err := next.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,296 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+const year = 365 * day
+
+// guardedWorld is a world with a clock guard. Changing world.clock is a jump; pass lets time go by.
+type guardedWorld struct {
+	*world
+
+	guard  *clock.Guard
+	passed atomic.Int64
+	peers  []fleet.NodeFacts
+}
+
+func newGuardedWorld(t *testing.T, options ...option) *guardedWorld {
+	t.Helper()
+	g, start := &guardedWorld{}, time.Now()
+	g.world = newWorld(t, append(options, noWait, func(c *engine.Config) {
+		var err error
+		g.guard, err = clock.Open(clock.Config{
+			Wall: c.Now, Monotonic: func() time.Duration { return time.Since(start) + time.Duration(g.passed.Load()) },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Clock, c.NodeID = g.guard, "node_1"
+		c.Facts = func(context.Context) []fleet.NodeFacts { return g.peers }
+	})...)
+	return g
+}
+
+func (g *guardedWorld) jump(by time.Duration) { g.clock.Add(int64(by)) }
+
+func (g *guardedWorld) pass(d time.Duration) {
+	g.jump(d)
+	g.passed.Add(int64(d))
+}
+
+func (g *guardedWorld) operator() *usecase.Call { return g.userCall(g.tenant, directory.Operator) }
+
+func (g *guardedWorld) confirm() error { return g.engine.ConfirmClock(g.t.Context(), g.operator()) }
+
+// schedule schedules the deletion of a key version and a tenant, and returns a check of whether they are gone.
+func (g *guardedWorld) schedule(days int) func(gone bool) {
+	g.t.Helper()
+	id, other := g.activeKey("user-pii"), g.newTenant("other")
+	g.rotate("user-pii")
+	if _, err := g.engine.DestroyVersion(g.t.Context(), g.owner(), id, "test", &days); err != nil {
+		g.t.Fatal(err)
+	}
+	deletion := people.TenantDeletion{WaitDays: new(uint32(days))}
+	if _, _, err := g.engine.DeleteTenant(g.t.Context(), g.operator(), other, deletion); err != nil {
+		g.t.Fatal(err)
+	}
+	return func(gone bool) {
+		g.t.Helper()
+		g.mustDo()
+		destroyed, deleted := g.version(id).State == keys.Destroyed, g.ledger.View().Tenant(other).Record() == nil
+		if destroyed != gone || deleted != gone {
+			g.t.Fatalf("version destroyed: %v, tenant deleted: %v, want %v", destroyed, deleted, gone)
+		}
+	}
+}
+
+// unfinalizedLedger creates the cluster at protocol version 3.
+type unfinalizedLedger struct{ usecase.Ledger }
+
+func (l unfinalizedLedger) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+	if create, ok := c.(command.CreateCluster); ok {
+		create.Cluster.CommandVersion = 3
+		c = create
+	}
+	return l.Ledger.Propose(ctx, c)
+}
+
+func unfinalized(c *engine.Config) { c.Ledger = unfinalizedLedger{c.Ledger} }
+
+// Whatever the clock does, a 30-day waiting period lasts 30 days.
+func TestWaitingPeriodsSurviveClockErrors(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after time.Duration // jumps before and after the deletions are scheduled
+		confirm       bool
+	}{
+		"jump ahead":                      {after: year},
+		"jump ahead, confirmed":           {after: year, confirm: true},
+		"short jump ahead, confirmed":     {after: 20 * day, confirm: true},
+		"scheduled behind, then restored": {before: -year, after: year},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newGuardedWorld(t)
+			g.jump(c.before)
+			expect := g.schedule(30)
+			g.jump(c.after)
+			expect(false)
+			for i := 0; c.confirm && i < 2; i++ { // repeating it changes nothing
+				if err := g.confirm(); err != nil || !g.guard.Read().Trusted() {
+					t.Fatalf("confirm: %v, %+v", err, g.guard.Read())
+				}
+			}
+			g.pass(30*day - time.Hour)
+			expect(false)
+			g.pass(2 * time.Hour)
+			expect(true)
+		})
+	}
+}
+
+func TestZeroWaitWorksWithAnUntrustedClock(t *testing.T) {
+	for _, jump := range []time.Duration{year, -year} {
+		g := newGuardedWorld(t)
+		g.jump(jump)
+		g.schedule(0)(true)
+	}
+}
+
+func TestConfirmClock(t *testing.T) {
+	g := newGuardedWorld(t)
+	g.jump(year)
+	if err := g.engine.ConfirmClock(t.Context(), g.owner()); !errors.Is(err, fault.Forbidden) {
+		t.Errorf("as an owner: %v", err)
+	}
+	g.peers = []fleet.NodeFacts{{ID: "node_2", Clock: new(clock.Exact(time.Now()))}}
+	if err := g.confirm(); !errors.Is(err, fault.Conflict) || g.guard.Read().Trusted() {
+		t.Errorf("against another node's clock: %v", err)
+	}
+	g.peers = []fleet.NodeFacts{{ID: "node_2"}} // an older version
+	if err := g.confirm(); err != nil || !g.guard.Read().Trusted() {
+		t.Fatal(err)
+	}
+	if r := g.audit.last.Load(); r.Action != string(rights.ConfirmClock) || r.Result != audit.Success {
+		t.Errorf("recorded %+v", r)
+	}
+	g.jump(year)
+	g.peers = []fleet.NodeFacts{{ID: "node_2", Clock: new(clock.Exact(g.now()))}}
+	if g.engine.SyncClock(t.Context()); !g.guard.Read().Trusted() {
+		t.Error("a confirmation on another node was not adopted")
+	}
+}
+
+func TestClockGuardBeforeFinalization(t *testing.T) {
+	g := newGuardedWorld(t, unfinalized)
+	expect := g.schedule(30)
+	g.jump(year)
+	if err := g.confirm(); !errors.Is(err, fault.Conflict) {
+		t.Errorf("confirm with scheduled deletions: %v", err)
+	}
+	expect(false)
+	g.pass(31 * day)
+	expect(true)
+	if err := g.confirm(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFutureVersionDoesNotStopRotation(t *testing.T) {
+	g := newGuardedWorld(t)
+	g.edit("user-pii", func(c *directory.Context) { c.RotationDays = 30 })
+	for i, step := range []struct {
+		jump     time.Duration
+		versions uint32
+	}{{year, 2}, {-year, 3}, {0, 3}, {-year, 3}} {
+		g.jump(step.jump)
+		g.mustDo()
+		if n := g.ledger.View().Tenant(g.tenant).Context("user-pii").Versions; n != step.versions {
+			t.Errorf("step %d: %d versions, want %d", i, n, step.versions)
+		}
+	}
+}
+
+func TestUntrustedClockPrunesNoBackups(t *testing.T) {
+	targets, path := newTargets(t)
+	g := newGuardedWorld(t, func(c *engine.Config) {
+		c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*ledger)}, targets, "1.0"
+	})
+	schedule := directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 1}
+	if _, err := g.engine.SetBackupSchedule(t.Context(), g.operator(), schedule); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(want int) {
+		t.Helper()
+		g.mustDo()
+		g.engine.WaitBackground()
+		if names, err := filepath.Glob(filepath.Join(path, "*"+backup.Extension)); err != nil || len(names) != want {
+			t.Fatalf("backups %v, want %d: %v", names, want, err)
+		}
+	}
+	expect(1)
+	g.jump(year)
+	expect(2)
+	if err := g.confirm(); err != nil {
+		t.Fatal(err)
+	}
+	g.pass(2 * time.Hour)
+	expect(1)
+}
+
+func TestTenantDeletionHonorsTheTenantsWaitingPeriod(t *testing.T) {
+	g := newGuardedWorld(t)
+	other := g.newTenant("other")
+	settings := directory.Settings{DestroyWait: (90 * day).Milliseconds(), Revision: 1}
+	g.propose(command.ChangeSettings{Tenant: other, Settings: settings})
+	for _, days := range []uint32{89, 213_600} { // the second overflows to 96 days
+		_, _, err := g.engine.DeleteTenant(t.Context(), g.operator(), other, people.TenantDeletion{WaitDays: &days})
+		if !errors.Is(err, fault.Malformed) {
+			t.Errorf("%d days: %v", days, err)
+		}
+	}
+	tenant, _, err := g.engine.DeleteTenant(t.Context(), g.operator(), other, people.TenantDeletion{})
+	if err != nil || tenant.DeleteAt < g.now().Add(89*day).UnixMilli() {
+		t.Errorf("by default: %+v, %v", tenant, err)
+	}
+}
+
+// importDeployment imports the upstream test deployment and returns its number and a check that decrypts with it.
+func (w *world) importDeployment(t *testing.T) (master uint32, decrypt func() error) {
+	t.Helper()
+	o := readOriginal(t)
+	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
+	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
+	pair, err := w.engine.CreateImport(t.Context(), w.owner(), keys.Token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := o.request()
+	in.Pairs, in.Import, in.Wrapped = nil, pair.ID, wrapFor(t, pair, o.prk())
+	out, err := w.engine.ImportLegacy(t.Context(), w.owner(), &in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := o.Ciphertexts[0]
+	return out.Master, func() error { return errorOf(w.decrypt(first.Context, first.Packed, string(first.AAD))) }
+}
+
+func TestLegacyDestructionWaits(t *testing.T) {
+	g, ctx := newGuardedWorld(t), t.Context()
+	master, decrypt := g.importDeployment(t)
+	destroy := func() error { return errorOf(g.engine.DestroyLegacy(ctx, g.owner(), master, "test")) }
+	exists := func() bool {
+		g.mustDo()
+		return g.ledger.View().Tenant(g.tenant).LegacyMaster(master) != nil
+	}
+	if err := destroy(); err != nil || !exists() || !errors.Is(decrypt(), fault.DecryptFailed) {
+		t.Fatalf("scheduled: %v, exists: %v", err, exists())
+	}
+	if err := g.engine.CancelLegacyDestruction(ctx, g.owner(), master); err != nil || decrypt() != nil {
+		t.Fatalf("canceled: %v, %v", err, decrypt())
+	}
+	if g.pass(8 * day); !exists() {
+		t.Fatal("destroyed although that was canceled")
+	}
+	if err := destroy(); err != nil {
+		t.Fatal(err)
+	}
+	if g.jump(year); !exists() {
+		t.Fatal("destroyed by a clock jump")
+	}
+	if err := g.confirm(); err != nil {
+		t.Fatal(err)
+	}
+	if g.pass(6 * day); !exists() {
+		t.Fatal("destroyed within the waiting period")
+	}
+	if g.pass(2 * day); exists() {
+		t.Fatal("not destroyed after the waiting period")
+	}
+}
+
+func TestLegacyDestructionNeedsFinalization(t *testing.T) {
+	w := newWorld(t, unfinalized)
+	master, decrypt := w.importDeployment(t)
+	_, err := w.engine.DestroyLegacy(t.Context(), w.owner(), master, "test")
+	if !errors.Is(err, fault.Conflict) || decrypt() != nil {
+		t.Errorf("destroy: %v, decrypt: %v", err, decrypt())
+	}
+}

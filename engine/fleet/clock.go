@@ -1,0 +1,107 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+const (
+	opClock = "engine.clock"
+	// longestWait bounds every waiting period. A deletion due later than that after the reference time was scheduled by
+	// a clock that had already moved.
+	longestWait = 366*24*time.Hour + clock.MaxGap
+)
+
+// SyncClock lets the clock guard catch up from the other nodes and returns the IDs of those whose clocks disagree with
+// this node's.
+func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
+	if f.base.Guard == nil || f.config.Facts == nil {
+		return nil
+	}
+	facts := f.config.Facts(ctx)
+	for i := range facts {
+		if n := &facts[i]; n.ID != f.config.NodeID && n.Clock != nil {
+			f.base.Guard.Adopt(*n.Clock)
+			if !f.base.Clock().Agrees(*n.Clock) {
+				disagree = append(disagree, n.ID)
+			}
+		}
+	}
+	return disagree
+}
+
+// ConfirmClock accepts this node's system clock. Other nodes whose clocks agree follow through SyncClock. Scheduled
+// deletions keep the waiting time they had left, because a clock that moved forward may have been behind when they were
+// scheduled. If the clock is already trusted, nothing changes.
+func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
+	r := c.Begin(rights.ConfirmClock)
+	r.Resource = f.config.NodeID
+	user, err := f.base.AuthorizeUser(c, rights.ConfirmClock)
+	if err != nil {
+		return f.base.Finish(c, &r, err)
+	}
+	f.confirming.Lock() // concurrent confirmations would postpone deletions twice
+	defer f.confirming.Unlock()
+	disagree := f.SyncClock(ctx)
+	now := f.base.Clock()
+	r.Administrative, r.Cause = true, "gap "+now.Gap().Round(time.Second).String()
+	return f.base.RecordAround(c, &r, func() error {
+		switch {
+		case len(disagree) > 0:
+			return fault.New(fault.Conflict, opClock, fmt.Sprintf(
+				"the clocks of %s and %s differ by more than %v: synchronize the clocks of all nodes first",
+				f.config.NodeID, disagree[0], clock.MaxSkew))
+		case now.Trusted():
+			return nil
+		}
+		if err := f.postponeDeletions(ctx, c, user, now); err != nil {
+			return err
+		}
+		if err := f.base.Guard.Confirm(now); err != nil {
+			return fault.Wrap(fault.Unavailable, opClock,
+				"the confirmation could not be saved and lasts only until a restart: check the data directory's disk", err)
+		}
+		return nil
+	})
+}
+
+// postponeDeletions delays the scheduled deletions by as much as the clock is ahead of the reference.
+func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *directory.User, now clock.Reading) error {
+	if err := f.ledger.Barrier(ctx); err != nil {
+		return err
+	}
+	view, until := f.ledger.View(), now.Reference.Add(longestWait).UnixMilli()
+	if now.Gap() < 0 || !deletionDueBy(view, until) {
+		return nil
+	}
+	if !view.Cluster().Since4() {
+		return fault.New(fault.Conflict, opClock, "scheduled deletions must be postponed, which needs cluster protocol "+
+			"version 4: upgrade every node and run 'cryptoserve cluster finalise 4', or cancel the deletions")
+	}
+	cmd, err := f.base.GuardCommand(c.Subject, user, command.PostponeDeletions{Until: until, By: now.Gap().Milliseconds()})
+	if err != nil {
+		return err
+	}
+	return f.base.Commit(ctx, c, cmd)
+}
+
+// deletionDueBy reports whether any deletion is scheduled for a time, in Unix milliseconds, or earlier.
+func deletionDueBy(view usecase.View, until int64) bool {
+	due := func(at int64) bool { return at != 0 && at <= until }
+	return slices.ContainsFunc(view.Tenants(), func(t *directory.Tenant) bool {
+		tenant := view.Tenant(t.ID)
+		return due(t.DeleteAt) ||
+			slices.ContainsFunc(tenant.Versions(), func(v *keys.Version) bool { return due(v.DestroyAt) }) ||
+			slices.ContainsFunc(tenant.LegacyMasters(), func(m *keys.LegacyMaster) bool { return due(m.DestroyAt) })
+	})
+}
