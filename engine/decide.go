@@ -95,8 +95,8 @@ func newConditions(
 ) *conditions {
 	c := &conditions{}
 	for _, s := range book {
-		switch {
-		case !s.Concerns(context.Name, string(action), className(class)):
+		switch s := s.scoped(context.Name, action, class); {
+		case s == nil:
 		case s.dynamic():
 			c.dynamic = append(c.dynamic, s)
 		default:

@@ -181,8 +181,17 @@ func without(names []string, known ...string) []string {
 	return slices.DeleteFunc(names, func(n string) bool { return slices.Contains(known, n) })
 }
 
-func (u *pastUse) concerns(p *directory.Policy) bool {
-	return p.Concerns(u.Context.Name, string(u.action), className(u.class))
+// under returns the uses as a policy sees them: one for each operation name that it evaluates.
+func under(p *directory.Policy, uses []pastUse) (seen []pastUse) {
+	for _, u := range uses {
+		for _, name := range policyOperations(p, u.Context.Name, u.action, u.class) {
+			in := *u.pastInput
+			in.Operation = name
+			u.pastInput = &in
+			seen = append(seen, u)
+		}
+	}
+	return seen
 }
 
 // judge is the judgement of checkPolicies, or the names of what is not known and decides.
@@ -221,7 +230,7 @@ func (u *pastUse) refusedBy(policies []*compiledPolicy, at time.Time) bool {
 	in := u.Input
 	in.Algorithm, in.Bytes, in.Time = rules.AlgorithmOf(u.algorithms[0]), u.size, at
 	return slices.ContainsFunc(policies, func(s *compiledPolicy) bool {
-		if !u.concerns(s.Policy) || s.dynamic() && u.size == sizeUnknown {
+		if s = s.scoped(u.Context.Name, u.action, u.class); s == nil || s.dynamic() && u.size == sizeUnknown {
 			return false
 		}
 		pass, err := s.judge(&in)

@@ -158,11 +158,7 @@ func (p *replay) judge(r *audit.Entry) {
 
 // judgeUses judges what is refused together, and adds what it lacks for that. The error says why the rule has no answer.
 func (p *replay) judgeUses(uses []pastUse, at time.Time, lacks map[string]bool) (verdict pastVerdict, err error) {
-	for i := range uses {
-		u := &uses[i]
-		if !u.concerns(p.policy) {
-			continue
-		}
+	for _, u := range under(p.policy, uses) {
 		pass, missing, failure := u.judge(p.rule, at)
 		switch {
 		case len(missing) > 0:

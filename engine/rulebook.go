@@ -28,6 +28,8 @@ type compiledPolicy struct {
 	rule *rules.Rule
 	// broken is the compiler's error: a newer version may have accepted a rule that this node does not know.
 	broken error
+	// operations are the names under which the rule is evaluated; nil means that of the input. See scoped.
+	operations []string
 }
 
 // dynamic reports whether the rule depends on the size or time of a call.
@@ -38,7 +40,16 @@ func (s *compiledPolicy) judge(in *rules.Input) (bool, error) {
 	if s.broken != nil {
 		return false, s.broken
 	}
-	return s.rule.Eval(in)
+	if s.operations == nil {
+		return s.rule.Eval(in)
+	}
+	as := *in
+	for _, as.Operation = range s.operations {
+		if met, err := s.rule.Eval(&as); !met || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // message is the text for the caller when the policy is not met.

@@ -23,7 +23,7 @@
 //	identity.id, .name, .team          string
 //	identity.type                      string     "application", "user"
 //	identity.environment               string
-//	operation                          string     the last word of the action: "encrypt"
+//	operation                          string     the last word of the action: "encrypt"; a batch or stream also counts as its plain form
 //	operation_class                    string     "protect", "process"
 //	data.size                          int        bytes
 //	now                                timestamp  UTC

@@ -1,0 +1,40 @@
+package engine_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/fault"
+)
+
+// A policy on an operation denies every use case that performs it, and no other.
+func TestPolicyCoversEveryPathOfAnOperation(t *testing.T) {
+	w := newWorld(t)
+	uses := w.keyUses()
+	rewraps := []string{"rewrap", "rewrap a batch"}
+	decrypts := []string{"decrypt", "decrypt a batch", "decrypt a stream", "key of a message"}
+	encrypts := []string{"encrypt", "encrypt a batch", "encrypt a stream", "message key", "key of a message"}
+	for _, c := range []struct {
+		operation, expression string
+		denied                []string
+	}{
+		{"crypto.decrypt", "false", slices.Concat(decrypts, rewraps)},
+		{"crypto.decrypt", "operation != 'decrypt'", slices.Concat(decrypts, rewraps)},
+		{"crypto.decrypt", "data.size < 0", slices.Concat(decrypts, rewraps)},
+		{"crypto.encrypt", "false", slices.Concat(encrypts, rewraps, []string{"data key", "wrapped data key"})},
+		{"crypto.rewrap", "false", rewraps},
+		{"crypto.decrypt-batch", "false", []string{"decrypt a batch"}},
+		{"process", "operation != 'decrypt'", decrypts},
+		{"protect", "operation != 'encrypt'", encrypts},
+	} {
+		w.rule(engine.PolicySpec{Expression: c.expression, Operations: []string{c.operation}})
+		for _, u := range uses {
+			_, err := u.run()
+			if want := slices.Contains(c.denied, u.name); errors.Is(err, fault.Forbidden) != want {
+				t.Errorf("%s on %s: %s: %v, want denied: %v", c.expression, c.operation, u.name, err, want)
+			}
+		}
+	}
+}
