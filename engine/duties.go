@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,8 +53,8 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 		r.wake()
 		for _, t := range e.ledger.View().Tenants() {
 			r.destroyDue(ctx, t.ID)
-			if t.Status == directory.Enabled {
-				r.rotateDue(ctx, t.ID)
+			if t.DeleteAt == 0 {
+				r.rotateDue(ctx, t)
 			}
 		}
 		r.do("seal stored keys under the active master key", func() error { return e.resealDue(ctx) })
@@ -131,17 +132,19 @@ func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
 	return err
 }
 
-// rotateDue rotates the contexts and keys of a tenant that are due. It skips disabled ones and those whose active version an
-// administrator has suspended.
-func (r *round) rotateDue(ctx context.Context, tenantID string) {
-	e := r.engine
+// rotateDue rotates the contexts and keys of a tenant that are due. Disabled ones are rotated only with their master
+// key, so that they are safe when they are enabled again. A suspended version is rotated only after it is resumed,
+// because a new version would end the suspension.
+func (r *round) rotateDue(ctx context.Context, t *directory.Tenant) {
+	e, tenantID := r.engine, t.ID
 	tenant := e.ledger.View().Tenant(tenantID)
 	enabled := map[string]bool{}
-	replaced := replacedMasterKeys(e.ledger.View(), tenantID)
+	replaced := replacedMasterKeys(e.ledger.View(), tenantID, r.now.UnixMilli())
 	for _, c := range tenant.Contexts() {
-		enabled[c.Name] = c.Status == directory.Enabled
+		enabled[c.Name] = t.Status == directory.Enabled && c.Status == directory.Enabled
 		active := tenant.Version(c.ActiveKey)
-		if !enabled[c.Name] || !r.old(active, c.RotationDays) && !e.worn(tenant, active, c.RotateAfter) && !replaced(active) {
+		due := enabled[c.Name] && (r.old(active, c.RotationDays) || e.worn(tenant, active, c.RotateAfter))
+		if !due && !replaced(active) {
 			continue
 		}
 		r.do("rotate the context "+c.Name+" of "+tenantID, func() error {
@@ -151,7 +154,8 @@ func (r *round) rotateDue(ctx context.Context, tenantID string) {
 	}
 	for _, o := range tenant.Objects() {
 		active := tenant.Version(o.ActiveKey)
-		if o.Disabled || !enabled[o.Context] || !r.old(active, o.RotationDays) && !replaced(active) {
+		due := !o.Disabled && enabled[o.Context] && r.old(active, o.RotationDays)
+		if !due && !replaced(active) {
 			continue
 		}
 		r.do("rotate the key "+o.Name+" of "+tenantID, func() error {
@@ -171,18 +175,39 @@ func (r *round) old(active *keys.Version, days uint16) bool {
 // replacedMasterKeys returns what reports whether a version of a tenant protects under a master key that was replaced together with the keys. A
 // new one of the cluster replaces those of the cluster, one of the tenant every earlier one. A version that was imported stays: others use it
 // too.
-func replacedMasterKeys(view usecase.View, tenant string) func(active *keys.Version) bool {
+func replacedMasterKeys(view usecase.View, tenant string, now int64) func(active *keys.Version) bool {
 	list, current := view.MasterKeys(), view.Generation(tenant)
 	return func(active *keys.Version) bool {
-		if active == nil || active.Imported || !active.Allows(keys.Protect, false) || active.MasterKey() == current {
+		if active == nil || active.Imported || !active.Allows(keys.Protect, false) {
 			return false
 		}
-		under := active.MasterKey()
+		under := createdUnder(list, active, now)
+		if under == current {
+			return false
+		}
 		own := slices.ContainsFunc(list, func(m *directory.MasterKey) bool { return m.Generation == under && m.Tenant != "" })
 		return slices.ContainsFunc(list, func(m *directory.MasterKey) bool {
 			return m.ActiveAt != 0 && m.RotateKeys && m.Generation > under && (m.Tenant == tenant || m.Tenant == "" && !own)
 		})
 	}
+}
+
+// createdUnder returns the generation of the master key that a version was created under. Resealing a stored key does
+// not change that: whoever had the earlier master key may still have the key itself.
+func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) uint32 {
+	if len(v.Sealed) == 0 {
+		return v.MasterKey()
+	}
+	// A key resealed before cluster protocol version 4 has no Origin, so the creation time counts too. An activation
+	// dated in the future is no evidence: it would make every new version look older.
+	byTime, own := uint32(1), false
+	for _, m := range masters {
+		activeThen := m.ActiveAt != 0 && (m.ActiveAt <= v.CreatedAt || m.ActiveAt > now)
+		if activeThen && (m.Tenant == v.Tenant || m.Tenant == "" && !own) {
+			byTime, own = m.Generation, m.Tenant != ""
+		}
+	}
+	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
 }
 
 // worn reports whether a version has protected about so many messages; 0 means never. The counts of other nodes lag behind.

@@ -175,7 +175,7 @@ func (e *Engine) nextVersion(
 		if err != nil {
 			return nil, err
 		}
-		if o.Disabled {
+		if o.Disabled && c.Subject.Kind != rights.KindAppliance { // see rotateDue
 			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled: enable it first")
 		}
 		v = e.newObjectVersion(o, o.Versions+1)

@@ -46,7 +46,13 @@ func sealedIn(txn *memdb.Txn, k *command.ResealedKey) (now []byte, set func()) {
 	switch k.Of {
 	case command.InVersion:
 		if v := first[keys.Version](txn, tableVersions, indexID, k.ID); v != nil && v.Tenant == k.Tenant && len(v.Sealed) > 0 {
-			return v.Sealed, func() { replace(txn, tableVersions, v, func(n *keys.Version) { n.Sealed = k.Sealed }) }
+			origin := v.Origin
+			if origin == 0 && since4(txn) {
+				origin = v.MasterKey()
+			}
+			return v.Sealed, func() {
+				replace(txn, tableVersions, v, func(n *keys.Version) { n.Sealed, n.Origin = k.Sealed, origin })
+			}
 		}
 	case command.InApplication:
 		if a := applicationOf(txn, k.Tenant, k.ID); a != nil && len(a.SealedKey) > 0 {

@@ -312,7 +312,7 @@ func (m *merger) version(r *keys.Version) *keys.Version {
 			m.keep("key version %s is %s", r.ID, now.State)
 		}
 		next.Leased = max(r.Leased, now.Leased)
-		next.Sealed = now.Sealed // the same key, which may have been sealed anew since
+		next.Sealed, next.Origin = now.Sealed, now.Origin // the same key, which may have been sealed anew since
 	}
 	c := m.backup.Tenant(r.Tenant).Context(r.Context)
 	if r.Object == "" && (r.Leased > 0 || c != nil && c.Format == countedFormat) {

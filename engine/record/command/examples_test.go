@@ -385,6 +385,13 @@ var wider = map[string]Command{
 		},
 		Version: example[ChangeContext]().Version,
 	},
+	"ChangeContext-resealed": func() Command {
+		c := example[ChangeContext]()
+		version := *c.Version
+		version.Hash, version.Generation, version.Origin = algs.SHA256, 2, 1
+		c.Version, c.Context.Consistency, c.Context.ClientKeySeconds = &version, directory.Strict, 300
+		return c
+	}(),
 	"ChangeContext-lent": func() Command {
 		c := example[ChangeContext]()
 		version := *c.Version

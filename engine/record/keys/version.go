@@ -60,6 +60,9 @@ type Version struct {
 	Hash algs.Name `cbor:"20,keyasint,omitempty"`
 	// Generation is that of the master key which a derived key comes from; 0 is the first. What is sealed or wrapped says so itself.
 	Generation uint32 `cbor:"21,keyasint,omitempty"`
+	// Origin is the generation of the master key that a stored key was first sealed under. It is set when the key is
+	// resealed, since cluster protocol version 4.
+	Origin uint32 `cbor:"22,keyasint,omitempty"`
 }
 
 // The longest material of a version, in bytes, with room over the largest: a sealed SLH-DSA or RSA-4096 private key.

@@ -1,0 +1,74 @@
+package engine_test
+
+import (
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// Replacing the master key together with the keys replaces, exactly once, the stored keys that are out of use then.
+func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		created   time.Duration // the clock's error when the keys are created
+		finalized bool
+	}{
+		"finalized":             {finalized: true},
+		"created in the future": {finalized: true, created: year},
+		"not finalized":         {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			options := []option{func(cfg *engine.Config) { cfg.Masters = &keeper{} }}
+			if !c.finalized {
+				options = append(options, unfinalized)
+			}
+			w, ctx := newClustered(t, options...), t.Context()
+			w.rotatesMasterKeys()
+			w.later(c.created)
+			hybrid := engine.ContextSpec{Name: "hybrid", Algorithm: "X25519MLKEM768+AES-256-GCM"}
+			other := w.newTenant("other")
+			w.newContext(w.tenant, hybrid)
+			w.newContext(other, hybrid)
+			disabled, suspended := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host)
+			w.later(-c.created)
+			version := w.ledger.View().Tenant(w.tenant).Object(suspended).ActiveKey
+			w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "hybrid", Status: directory.Disabled})
+			w.propose(command.SetKeyDisabled{Tenant: w.tenant, Name: disabled, Disabled: true})
+			w.propose(command.SetTenantStatus{Tenant: other, Status: directory.Disabled})
+			w.propose(command.SetVersionState{Tenant: w.tenant, Key: version, State: keys.Suspended, At: 1})
+
+			if _, err := w.engine.RotateMasterKey(ctx, w.operator, "", true); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 { // generated, then activated
+				w.later(time.Minute)
+				w.engine.KeepMasterKeys(ctx)
+			}
+			expect := func(want [4]uint32) {
+				t.Helper()
+				w.mustDo()
+				w.mustDo()
+				own, theirs := w.ledger.View().Tenant(w.tenant), w.ledger.View().Tenant(other)
+				got := [4]uint32{
+					own.Context("hybrid").Versions, theirs.Context("hybrid").Versions,
+					own.Object(disabled).Versions, own.Object(suspended).Versions,
+				}
+				if got != want {
+					t.Errorf("versions %v, want %v", got, want)
+				}
+			}
+			expect([4]uint32{2, 2, 2, 1})
+			if v := w.version(version); v.MasterKey() != 2 || (v.Origin != 0) != c.finalized {
+				t.Errorf("sealed under %d with origin %d", v.MasterKey(), v.Origin)
+			}
+			if _, err := w.engine.ResumeVersion(ctx, w.owner(), version, ""); err != nil {
+				t.Fatal(err)
+			}
+			expect([4]uint32{2, 2, 2, 2})
+		})
+	}
+}
