@@ -351,6 +351,9 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 	}
 	next := *d
 	next.State, next.User, next.Tenant, next.Passkey = directory.DeviceDenied, u.ID, u.Tenant, c.Passkey
+	if since4(txn) {
+		next.SessionEnds = c.SessionEnds
+	}
 	if c.Approve {
 		next.State = directory.DeviceApproved
 	}

@@ -140,9 +140,14 @@ func (p *People) DecideDevice(ctx context.Context, c *usecase.Call, code string,
 		if approve {
 			r.Cause = "approved"
 		}
-		return command.DecideDevice{
+		cmd := command.DecideDevice{
 			UserCode: d.UserCode, Tenant: u.Tenant, User: u.ID, Approve: approve, At: p.now().UnixMilli(), Passkey: p.shownIn(c.Subject.Session),
-		}, nil
+		}
+		view := p.ledger.View()
+		if s := view.Session(c.Subject.Session); s != nil && view.Cluster().Since4() {
+			cmd.SessionEnds = s.ExpiresAt
+		}
+		return cmd, nil
 	})
 	if err != nil {
 		return nil, err
@@ -163,7 +168,8 @@ func (p *People) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessio
 	}
 	r.Tenant, r.Subject, r.Kind = d.Tenant, d.User, rights.KindUser.String()
 	before := p.ledger.View().Tenant(d.Tenant).User(d.User)
-	if before == nil {
+	ends := p.endOfDeviceSession(d)
+	if before == nil || ends <= p.now().UnixMilli() {
 		return SessionInfo{}, p.base.Finish(c, &r, ErrDeviceExpired)
 	}
 	var info SessionInfo
@@ -173,7 +179,7 @@ func (p *People) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessio
 		}
 		now := p.now()
 		err := p.base.Commit(ctx, c, command.RedeemDevice{Hash: hash, Session: directory.Session{
-			Hash: session, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(usecase.SessionLifetime).UnixMilli(), Provider: providerDevice,
+			Hash: session, CreatedAt: now.UnixMilli(), ExpiresAt: ends, Provider: providerDevice,
 			Source: c.Source,
 		}})
 		if fault.Of(err) == fault.Unauthenticated {
@@ -188,6 +194,19 @@ func (p *People) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessio
 		return SessionInfo{}, err
 	}
 	return info, nil
+}
+
+// endOfDeviceSession returns when the session of an approved device login expires: no later than the session that
+// approved it, so that a user cannot stay logged in without authenticating again. Before cluster protocol version 4
+// that session is not recorded, and the user's longest-lived session is the limit.
+func (p *People) endOfDeviceSession(d *directory.Device) int64 {
+	ends := d.SessionEnds
+	if ends == 0 {
+		for _, s := range p.ledger.View().Tenant(d.Tenant).Sessions(d.User) {
+			ends = max(ends, s.ExpiresAt)
+		}
+	}
+	return min(ends, p.now().Add(usecase.SessionLifetime).UnixMilli())
 }
 
 // mayRedeem checks whether a sign-in can become a session now. An unknown device code is charged to the address.

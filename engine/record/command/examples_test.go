@@ -313,6 +313,16 @@ var wider = map[string]Command{
 		c.Device.Passkey = fullPasskey.ID
 		return c
 	}(),
+	"CreateDevice-bounded": func() Command {
+		c := example[CreateDevice]()
+		c.Device.Passkey, c.Device.SessionEnds = fullPasskey.ID, 1760604800000
+		return c
+	}(),
+	"DecideDevice-bounded": func() Command {
+		c := example[DecideDevice]()
+		c.Passkey, c.SessionEnds = fullPasskey.ID, 1760604800000
+		return c
+	}(),
 	"DecideDevice-passkey": func() Command {
 		c := example[DecideDevice]()
 		c.Passkey = fullPasskey.ID

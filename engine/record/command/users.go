@@ -87,6 +87,8 @@ type DecideDevice struct {
 	Approve  bool   `cbor:"4,keyasint"`
 	At       int64  `cbor:"5,keyasint"`
 	Passkey  string `cbor:"6,keyasint,omitempty"` // that of the session it is decided in
+	// SessionEnds is when that session expires. Since cluster protocol version 4.
+	SessionEnds int64 `cbor:"7,keyasint,omitempty"`
 }
 
 // RedeemDevice turns an approved sign-in into a session of the user who approved it, once.

@@ -135,4 +135,6 @@ type Device struct {
 	User      string      `cbor:"8,keyasint,omitempty"` // who approved or denied it
 	Tenant    string      `cbor:"9,keyasint,omitempty"`
 	Passkey   string      `cbor:"10,keyasint,omitempty"` // of the session that approved it
+	// SessionEnds is when the approving session expires; 0 if it was approved before cluster protocol version 4.
+	SessionEnds int64 `cbor:"11,keyasint,omitempty"`
 }
