@@ -221,18 +221,19 @@ func TestRequestJoinRefuses(t *testing.T) {
 		kind   fault.Kind
 		says   string
 	}{
-		"no key":          {func(j *joiner) { j.says.NodeKey = nil }, fault.Malformed, "node_key"},
-		"another curve":   {func(j *joiner) { j.says.NodeKey = spki(t, &p384.PublicKey) }, fault.Malformed, "P-256"},
-		"not DER":         {func(j *joiner) { j.says.NodeKey = append(j.says.NodeKey, 0) }, fault.Malformed, "node_key"},
-		"a short RSA key": {func(j *joiner) { j.says.JoinKey = spki(t, &small.PublicKey) }, fault.Malformed, "4096 bits"},
-		"no RSA key":      {func(j *joiner) { j.says.JoinKey = j.says.NodeKey }, fault.Malformed, "4096 bits"},
-		"MD5":             {func(j *joiner) { j.says.OAEP = "MD5" }, fault.Malformed, "SHA-256"},
-		"strange method":  {func(j *joiner) { j.says.Method = "mail" }, fault.Malformed, "method"},
-		"another's key":   {func(j *joiner) { j.key = stranger }, fault.Forbidden, "not signed by the node key that it announces"},
-		"old program":     {func(j *joiner) { j.says.CommandVersion = command.Newest() - 1 }, fault.Conflict, "commands of version 4"},
-		"no address":      {func(j *joiner) { j.says.Address = "" }, fault.Malformed, "no valid address"},
-		"id of a member":  {func(j *joiner) { j.says.Node = "node_1" }, fault.Conflict, "with this id"},
-		"much too long":   {func(j *joiner) { j.says.Program = strings.Repeat("p", 70_000) }, fault.TooLarge, "too long"},
+		"no key":           {func(j *joiner) { j.says.NodeKey = nil }, fault.Malformed, "node_key"},
+		"another curve":    {func(j *joiner) { j.says.NodeKey = spki(t, &p384.PublicKey) }, fault.Malformed, "P-256"},
+		"not DER":          {func(j *joiner) { j.says.NodeKey = append(j.says.NodeKey, 0) }, fault.Malformed, "node_key"},
+		"a short RSA key":  {func(j *joiner) { j.says.JoinKey = spki(t, &small.PublicKey) }, fault.Malformed, "4096 bits"},
+		"no RSA key":       {func(j *joiner) { j.says.JoinKey = j.says.NodeKey }, fault.Malformed, "4096 bits"},
+		"MD5":              {func(j *joiner) { j.says.OAEP = "MD5" }, fault.Malformed, "SHA-256"},
+		"strange method":   {func(j *joiner) { j.says.Method = "mail" }, fault.Malformed, "method"},
+		"another's key":    {func(j *joiner) { j.key = stranger }, fault.Forbidden, "not signed by the node key that it announces"},
+		"old program":      {func(j *joiner) { j.says.CommandVersion = command.Newest() - 1 }, fault.Conflict, "commands of version 4"},
+		"named like an ID": {func(j *joiner) { j.says.Name = "node_0123456789abcdef" }, fault.Malformed, "form of an ID"},
+		"no address":       {func(j *joiner) { j.says.Address = "" }, fault.Malformed, "no valid address"},
+		"id of a member":   {func(j *joiner) { j.says.Node = "node_1" }, fault.Conflict, "with this id"},
+		"much too long":    {func(j *joiner) { j.says.Program = strings.Repeat("p", 70_000) }, fault.TooLarge, "too long"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := c.newJoiner(5)

@@ -30,7 +30,7 @@ type act struct {
 	takes string
 	// button is what the person presses; empty is label.
 	button string
-	// command does the same on the command line; {} is what it is about.
+	// command does the same on the command line; {} is the target. It is never the name, which may match something else.
 	command string
 	// about is what people call the target; nil is the target itself.
 	about func(v *visit, target string) (string, error)
@@ -140,8 +140,8 @@ func (a *act) page(v *visit, target string, sent *form, why *alert) (*page, erro
 		f.Fields = filled(f.Fields, *sent)
 	}
 	p.Parts = append(p.Parts, part{Form: f})
-	if a.command != "" && !strings.HasPrefix(name, "-") { // which a command would take for an option
-		p.Parts = append(p.Parts, part{Code: &code{Label: "The same on the command line", Text: strings.ReplaceAll(a.command, "{}", shellWord(name))}})
+	if a.command != "" && !strings.HasPrefix(target, "-") { // which a command would take for an option
+		p.Parts = append(p.Parts, part{Code: &code{Label: "The same on the command line", Text: strings.ReplaceAll(a.command, "{}", shellWord(target))}})
 	}
 	return p, nil
 }

@@ -104,6 +104,9 @@ func TestConsoleLifeActs(t *testing.T) {
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed", "--listen", fmt.Sprint("127.0.0.1:", port), "--cluster", fmt.Sprint("127.0.0.1:", port+1))
 	b := browse(t, d, d.file("owner.token"))
 	id := ask[wire.Cluster](d.as("owner.token"), http.MethodGet, "/api/v1/cluster", nil).Members[0].ID
+	if _, text := b.open("/console/do/remove-node/"+id, nil); !strings.Contains(text, "cryptoserve cluster remove "+id) {
+		t.Errorf("the displayed command does not identify the node by its ID: %s", text)
+	}
 	for _, c := range []struct {
 		page, act string
 		form      url.Values

@@ -55,6 +55,9 @@ func (f *Fleet) SetAuditHold(ctx context.Context, c *usecase.Call, spec *AuditHo
 		if spec.From.IsZero() {
 			return nil, fault.BadField("from", "is required: the time of the first record that the case needs")
 		}
+		if directory.LooksLikeID(spec.Name) {
+			return nil, usecase.ErrNameIsID
+		}
 		if err := f.base.CheckReason(spec.Reason); err != nil {
 			return nil, err
 		}

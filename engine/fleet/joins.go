@@ -147,6 +147,9 @@ func signedBy(j *directory.Join, digest [32]byte, signature []byte) bool {
 
 // checkJoin validates the keys in a request and the signature by the node key. The ledger checks the rest.
 func checkJoin(j *directory.Join, signature []byte) error {
+	if directory.LooksLikeID(j.Name) && j.Name != j.Node {
+		return usecase.ErrNameIsID
+	}
 	if _, err := directory.ParseNodeKey(j.NodeKey); err != nil {
 		return fault.BadField("node_key", err.Error())
 	}

@@ -73,7 +73,9 @@ func validName(name string, most int) bool {
 }
 
 // ValidUserName reports whether a user can have a name.
-func ValidUserName(name string) bool { return validName(name, directory.UserNameMax) }
+func ValidUserName(name string) bool {
+	return validName(name, directory.UserNameMax) && !directory.LooksLikeID(name)
+}
 
 // userNamed finds a user by name. Names are stored in Unicode form C, except for some older ones.
 func userNamed(tenant usecase.TenantView, name string) *directory.User {
@@ -92,6 +94,8 @@ func validEmail(email string) bool {
 // checkUser validates the fields of a user.
 func checkUser(name, email string, roles []directory.Role) error {
 	switch {
+	case directory.LooksLikeID(name):
+		return usecase.ErrNameIsID
 	case !ValidUserName(name):
 		return fault.BadField("name", "1 to 64 bytes of text, without control characters and blanks at its ends")
 	case !validEmail(email):

@@ -87,6 +87,9 @@ func (s *ApplicationSpec) check() error {
 	if s.Name == "" {
 		return fault.BadField("name", "is empty")
 	}
+	if directory.LooksLikeID(s.Name) {
+		return usecase.ErrNameIsID
+	}
 	return errors.Join(
 		usecase.CheckText("name", s.Name, directory.ApplicationNameMax), usecase.CheckText("team", s.Team, directory.TeamMax),
 		usecase.CheckText("environment", s.Environment, directory.EnvironmentMax), usecase.CheckText("description", s.Description, ApplicationDescriptionMax),

@@ -134,7 +134,7 @@ func (p *People) newcomer(view usecase.View, tenant *directory.Tenant, who *Iden
 // freeName finds an unused name in the tenant. A user who already has the person's name is somebody else.
 func (p *People) freeName(tenant usecase.TenantView, who *Identity) string {
 	for _, name := range []string{who.Email, who.Name} {
-		if validName(name, directory.UserNameMax) && tenant.UserNamed(name) == nil {
+		if ValidUserName(name) && tenant.UserNamed(name) == nil {
 			return name
 		}
 	}

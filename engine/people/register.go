@@ -173,6 +173,9 @@ func (p *People) apiAddresses() []string {
 func (p *People) registration(
 	ctx context.Context, s *rights.Subject, user *directory.User, spec *RegisterSpec,
 ) (*directory.Application, command.Command, error) {
+	if directory.LooksLikeID(spec.Name) {
+		return nil, nil, usecase.ErrNameIsID
+	}
 	of := ApplicationSpec{Name: spec.Name, Team: spec.Team, Environment: spec.Environment, Description: spec.Description}
 	for _, name := range spec.Contexts {
 		of.Grants = append(of.Grants, directory.Grant{Context: name, Encrypt: true, Decrypt: true})

@@ -81,3 +81,6 @@ func (b *Base) Since3() bool {
 	}
 	return b.since3.Load()
 }
+
+// ErrNameIsID rejects a name for which directory.LooksLikeID is true.
+var ErrNameIsID = fault.BadField("name", "has the form of an ID: choose another name")

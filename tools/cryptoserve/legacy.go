@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -294,7 +295,11 @@ func (a *app) legacyContexts(ctx context.Context, c *client.Client, found *legac
 	}
 	missing := slices.Sorted(maps.Keys(found.contexts))
 	for _, name := range missing {
-		a.note("missing: the context %s of %d keys; run 'cryptoserve context create %s'", printable(name), found.contexts[name], printable(name))
+		word := name
+		if !plainWord.MatchString(name) { // it comes from a file, and the command gets pasted into a shell
+			word = "NAME"
+		}
+		a.note("missing: the context %s of %d keys; run 'cryptoserve context create %s'", printable(name), found.contexts[name], word)
 	}
 	return &hintError{
 		err:  fmt.Errorf("%d contexts of the keys do not exist here: %s", len(missing), firstOfMany(missing)),
@@ -417,6 +422,9 @@ and how many ciphertexts these have opened. What they open was not rewrapped yet
 		},
 	})
 }
+
+// plainWord matches text that a shell and the flag parser take literally.
+var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
 
 // legacyNumber parses the number of an imported master key.
 func legacyNumber(cmd *cobra.Command, text string) (uint32, error) {

@@ -1,0 +1,33 @@
+package engine_test
+
+import (
+	"errors"
+	"testing"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/directory"
+)
+
+// No new record can be named like an ID, which a command would resolve to a different record.
+func TestNamesCannotLookLikeIDs(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	owner := w.owner().Subject.ID
+	user := people.UserSpec{Name: owner, Roles: []directory.Role{directory.Viewer}}
+	hold := &fleet.AuditHoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.now()}
+	for what, err := range map[string]error{
+		"application":  errorOf(w.engine.CreateApplication(ctx, w.owner(), people.ApplicationSpec{Name: w.app.ID})),
+		"registration": errorOf(w.engine.RegisterApplication(ctx, w.owner(), people.RegisterSpec{Name: w.app.ID})),
+		"user":         errorOf(w.engine.CreateUser(ctx, w.owner(), user)),
+		"audit hold":   errorOf(w.engine.SetAuditHold(ctx, w.owner(), hold)),
+	} {
+		if !errors.Is(err, fault.Malformed) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	info, err := w.signIn(func(i *people.Identity) { i.Email, i.Name, i.Roles = "", owner, user.Roles })
+	if err != nil || info.User.Name == owner {
+		t.Errorf("user of an identity provider: %+v, %v", info.User, err)
+	}
+}
