@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
+import logging
 import os
-from contextlib import suppress
+import stat
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Callable, Dict, List, Mapping, Optional, Union
+from typing import Any, Callable, Dict, List, Mapping, Optional, Set, Union
 from urllib.parse import urlsplit
 
+from .authority import certificates, is_setup_record
 from .errors import CryptoServeError
 from .protocol import Pause, Steps
 from .streams import replacing
@@ -20,6 +23,11 @@ except ImportError:  # not on Windows: there two programs may renew at once, whi
     fcntl = None  # type: ignore[assignment]
 
 LOCK_STEP = 0.02
+# Replaces a CA that holds no certificate. An empty one would silently select the system's CAs.
+NO_CERTIFICATE = "no certificate"
+
+log = logging.getLogger("cryptoserve_appliance")
+_reported: Set[Path] = set()  # files whose setup record this process has warned about
 
 
 def home() -> Path:
@@ -28,7 +36,61 @@ def home() -> Path:
 
 
 def read(path: Path) -> Dict[str, Any]:
-    """The members of a JSON file, or an access token that stands alone; none if there is no such file."""
+    """The members of a JSON file, or an access token that stands alone; none if there is no such file.
+
+    The member ``ca`` is reduced to its certificates. If it held a setup record, the file is scrubbed too.
+    """
+    members = _parse(path)
+    if _reduce_ca(members):
+        outcome = "The record was removed from this file" if _scrub(path) else "Remove the record from this file"
+        if path not in _reported:
+            _reported.add(path)
+            log.warning(
+                "%s held the appliance's setup record, with custodian shares and initial passwords. %s; copies of the "
+                "file still have it. Ask an operator to rotate the master key, hold a new custodian ceremony and "
+                "change the owners' passwords.",
+                path,
+                outcome,
+            )
+    return members
+
+
+def _reduce_ca(members: Dict[str, Any]) -> bool:
+    """Keeps only the certificates of the member ``ca``, and reports whether it was a setup record."""
+    text = str(members.get("ca") or "")
+    if text:
+        members["ca"] = certificates(text) or NO_CERTIFICATE
+    return is_setup_record(text)
+
+
+def _scrub(path: Path) -> bool:
+    """Rewrites a file without its setup record, keeping its owner and mode. Reports whether that worked."""
+    with closing(lock(lock_of(path))) as locking:
+        try:
+            next(locking)
+            return False  # its tokens are being renewed, which this write must not undo
+        except StopIteration as locked:
+            unlock = locked.value
+    try:
+        members, before = _parse(path), path.stat()
+        if _reduce_ca(members):
+            with replacing(path) as file:
+                if os.name == "posix":
+                    os.fchown(file.fileno(), before.st_uid, before.st_gid)
+                    os.fchmod(file.fileno(), stat.S_IMODE(before.st_mode))
+                file.write(_encode(members))
+    except OSError:
+        return False
+    finally:
+        unlock()
+    return True
+
+
+def _encode(members: Mapping[str, Any]) -> bytes:
+    return json.dumps(members, indent=2).encode() + b"\n"
+
+
+def _parse(path: Path) -> Dict[str, Any]:
     try:
         text = path.read_text("utf-8-sig").strip()
     except (OSError, ValueError):
@@ -46,7 +108,12 @@ def write(path: Path, members: Mapping[str, Any]) -> None:
     """Replaces a file in one step. Nobody else can read it."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     with replacing(path) as file:
-        file.write(json.dumps(members, indent=2).encode() + b"\n")
+        file.write(_encode(members))
+
+
+def lock_of(path: Path) -> Path:
+    """The lock file of a credential file. All links to a file have the same one."""
+    return Path(f"{os.path.realpath(path)}.lock")
 
 
 def lock(path: Path) -> Steps[Callable[[], None]]:

@@ -146,9 +146,8 @@ class ApplicationTokens(Tokens):
         self.file = self.file or self._find()
         if self._load():
             return
-        # All links to a file have the same lock.
         unlock = yield from files.lock(
-            Path(f"{os.path.realpath(self.file)}.lock") if self.file else files.home() / "apps" / "register.lock"
+            files.lock_of(self.file) if self.file else files.home() / "apps" / "register.lock"
         )
         try:
             self.file = self.file or self._find()
@@ -201,7 +200,7 @@ class ApplicationTokens(Tokens):
         kept = ("app_id", "app_name", "environment", "access_token", "refresh_token")
         members: Dict[str, Any] = {key: answer[key] for key in kept}  # type: ignore[literal-required]
         members["server"] = ",".join(nodes)
-        if session.ca:
+        if session.ca and session.ca != files.NO_CERTIFICATE:
             members["ca"] = session.ca
         self.file = self.file or files.home() / "apps" / f"{answer['app_id']}.json"
         self._keep(members)
