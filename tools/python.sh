@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks, builds and tests the Python SDK with Debian's own packages, against a node of bin: tools/python.sh DIR
 #
+# Debian has Pydantic 1 and SQLAlchemy 1.4. The tests then run again with version 2 of both, from conda-forge.
 # The wheel and the mypy cache are left in DIR. More arguments go to pytest.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -29,3 +30,13 @@ cp "$work"/*.whl "$dir"
 $python -m venv --without-pip --system-site-packages "$work/venv"
 "$work/venv/bin/python" -m pip install --quiet --no-index --no-deps "$work"/*.whl
 "$work/venv/bin/python" -m pytest -p no:cacheprovider "${@:2}"
+
+if ! command -v micromamba >/dev/null; then
+	echo "micromamba is not in PATH, so Pydantic 2 and SQLAlchemy 2 were NOT tested" >&2
+	[ "${CI:-}" != true ]
+	exit
+fi
+micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
+	python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml
+"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
+"$work/conda/bin/python" -m pytest -p no:cacheprovider "${@:2}"

@@ -1,0 +1,213 @@
+"""Keeps plaintext out of the encrypted fields of Pydantic 1 and 2 models.
+
+A field's validator does not run for defaults, assignment, ``construct`` or ``copy``, and a field type cannot configure
+its model. So ``install`` hooks the creation of model classes, and ``protect`` wraps those paths in the classes that
+have an encrypted field. Other models are left unchanged.
+"""
+
+from __future__ import annotations
+
+import functools
+import sys
+import types
+from collections import deque
+from typing import Annotated, Any, Callable, Dict, ForwardRef, Iterable, Mapping, Tuple, Union, get_args, get_origin
+
+DECLARED = "__encrypted_fields__"  # class attribute: the fields that a decorator declared, and their types
+_NAMES = "__encrypted_names__"  # class attribute: the names of all encrypted fields
+_WRAPPED = "__encrypts_fields__"  # marks our wrappers
+# The class methods that run when a model is defined and when its forward references have been resolved.
+_V1_HOOKS = ("__init_subclass__", "update_forward_refs")
+_V2_HOOKS = ("__pydantic_init_subclass__", "__pydantic_on_complete__")
+_UNIONS = (Union, getattr(types, "UnionType", Union))
+_COLLECTIONS = (list, tuple, set, frozenset, deque)
+
+
+class EncryptedType(str):
+    """The base of the field types that encrypt."""
+
+    @classmethod
+    def _seal(cls, value: object) -> str:
+        raise NotImplementedError
+
+
+def _is_v2(model: Any) -> bool:
+    return hasattr(model, "model_fields")
+
+
+def fields_of(model: Any) -> Mapping[str, Any]:
+    """Returns the fields of a model class by name."""
+    fields = model.model_fields if _is_v2(model) else getattr(model, "__fields__", None)
+    if not isinstance(fields, Mapping):
+        raise TypeError(f"{model.__name__} is not a Pydantic model")
+    return fields
+
+
+def _annotation(field: Any) -> Any:
+    return field.outer_type_ if hasattr(field, "outer_type_") else field.annotation
+
+
+def _unwrap(annotation: Any) -> Any:
+    """Removes Annotated, NewType and type aliases."""
+    if get_origin(annotation) is Annotated:
+        return _unwrap(get_args(annotation)[0])
+    if type(annotation).__name__ == "TypeAliasType":
+        try:
+            return _unwrap(annotation.__value__)
+        except NameError:  # it refers to a class that is not defined yet
+            return annotation
+    return _unwrap(annotation.__supertype__) if hasattr(annotation, "__supertype__") else annotation
+
+
+def _is_encrypted(annotation: Any) -> bool:
+    return get_origin(annotation) is None and isinstance(annotation, type) and issubclass(annotation, EncryptedType)
+
+
+def _contains_encrypted(annotation: Any, parents: Tuple[Any, ...] = ()) -> bool:
+    if any(annotation is parent for parent in parents):  # a recursive alias
+        return False
+    inner = _unwrap(annotation)
+    if isinstance(inner, ForwardRef):
+        return any(name in inner.__forward_arg__ for name in ("EncryptedStr", "encrypted_field"))
+    return _is_encrypted(inner) or any(_contains_encrypted(arg, (*parents, annotation)) for arg in get_args(inner))
+
+
+def _accepts(annotation: Any, value: object) -> bool:
+    annotation = _unwrap(annotation)
+    kind = str if _is_encrypted(annotation) else get_origin(annotation) or annotation
+    return isinstance(kind, type) and isinstance(value, kind)
+
+
+def _encrypt(annotation: Any, value: Any) -> Any:
+    """Encrypts the parts of a value that its annotation declares encrypted. Raises TypeError if it cannot."""
+    if value is None or not _contains_encrypted(annotation):
+        return value
+    annotation = _unwrap(annotation)
+    origin, args = get_origin(annotation), get_args(annotation)
+    if _is_encrypted(annotation):
+        if hasattr(value, "get_secret_value"):
+            return type(value)(annotation._seal(value.get_secret_value()))
+        return annotation._seal(value)
+    if origin in _UNIONS:
+        for member in sorted(args, key=_contains_encrypted, reverse=True):
+            if _accepts(member, value):
+                return _encrypt(member, value)
+        if not isinstance(value, (str, bytes, Mapping, *_COLLECTIONS)) and len(set(args) - {type(None)}) > 1:
+            return value  # it belongs to a member that is not a plain class, such as a Literal
+    elif isinstance(value, dict) and len(args) == 2:
+        items = [(_encrypt(args[0], key), _encrypt(args[1], item)) for key, item in value.items()]
+        return value if items == list(value.items()) else dict(items)
+    elif type(value) in _COLLECTIONS:
+        kinds = args if origin is tuple and args[-1] is not Ellipsis else args[:1] * len(value)
+        if len(kinds) == len(value):
+            encrypted = [_encrypt(kind, item) for kind, item in zip(kinds, value)]
+            return value if encrypted == list(value) else type(value)(encrypted)
+    raise TypeError(f"an encrypted field cannot hold this {type(value).__name__}")
+
+
+def _encrypt_field(model: Any, name: str, value: Any) -> Any:
+    return _encrypt(getattr(model, DECLARED).get(name) or _annotation(fields_of(model)[name]), value)
+
+
+def _encrypt_values(model: Any, values: Dict[str, Any]) -> Dict[str, Any]:
+    for name in getattr(model, _NAMES):
+        if name in values:
+            values[name] = _encrypt_field(model, name, values[name])
+    return values
+
+
+def _encrypt_before(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
+    _encrypt_values(type(self), self.__dict__)
+    return method(self, *args, **kwargs)
+
+
+def _encrypt_result(method: Any, *args: Any, **kwargs: Any) -> Any:
+    result = method(*args, **kwargs)
+    _encrypt_values(type(result), result.__dict__)
+    return result
+
+
+def _assign(method: Any, self: Any, name: str, value: Any) -> None:
+    model = type(self)
+    if name not in getattr(model, _NAMES):
+        method(self, name, value)
+    elif not (model.model_config.get("validate_assignment") if _is_v2(model) else model.__config__.validate_assignment):
+        method(self, name, _encrypt_field(model, name, value))
+    else:  # the validators must see the plaintext
+        before = dict(self.__dict__)
+        try:
+            method(self, name, value)
+            _encrypt_values(model, self.__dict__)
+        except BaseException:
+            object.__setattr__(self, "__dict__", before)
+            raise
+
+
+def _wrap(model: Any, names: Iterable[str], around: Callable[..., Any]) -> None:
+    """Replaces each method or class method by ``around(method, ...)``, unless an inherited wrapper does that."""
+
+    def wrapper_of(method: Any) -> Any:
+        @functools.wraps(method)
+        def wrapper(*args: Any, **kwargs: Any) -> Any:
+            return around(method, *args, **kwargs)
+
+        vars(wrapper).pop("__pydantic_base_init__", None)  # Pydantic 2 skips a model_post_init that has it
+        setattr(wrapper, _WRAPPED, True)
+        return wrapper
+
+    for name in names:
+        method = getattr(model, name)
+        if getattr(method, _WRAPPED, False):
+            continue
+        bound = isinstance(method, types.MethodType)
+        setattr(model, name, classmethod(wrapper_of(method.__func__)) if bound else wrapper_of(method))
+
+
+def protect(model: Any) -> None:
+    """Makes every way of setting an encrypted field of a model class encrypt the value or raise."""
+    declared: Dict[str, Any] = {}
+    for base in reversed(model.__mro__):
+        declared.update(vars(base).get(DECLARED, {}))
+    names = [name for name, f in fields_of(model).items() if name in declared or _contains_encrypted(_annotation(f))]
+    if not names and not hasattr(model, _NAMES):
+        return
+    setattr(model, DECLARED, declared)
+    setattr(model, _NAMES, names)
+    _wrap(model, ["__setattr__"], _assign)
+    if _is_v2(model):
+        _wrap(model, ["model_copy", "copy"], _encrypt_result)
+        _wrap(model, ["model_post_init"], _encrypt_before)  # runs after validation and in model_construct
+        if not model.__pydantic_post_init__:
+            model.__pydantic_post_init__ = "model_post_init"
+            if model.__pydantic_complete__:
+                model.model_rebuild(force=True)
+    else:
+        _wrap(model, ["construct", "copy"], _encrypt_result)
+        _wrap(model, ["_iter"], _encrypt_before)  # behind dict and json; a list may have been changed in place
+        # Not bound through its argument, which is the dataclass when the model validates for one.
+        validator = functools.wraps(_encrypt_values)(lambda _, values: _encrypt_values(model, values))
+        others = [v for v in model.__post_root_validators__ if getattr(v[1], "__wrapped__", 0) is not _encrypt_values]
+        model.__post_root_validators__ = [*others, (True, validator)]
+
+
+def _hook(base: Any, name: str) -> None:
+    """Has a class method of BaseModel call protect when it is done."""
+    previous = vars(base).get(name)
+    if not hasattr(base, name) or getattr(getattr(base, name), _WRAPPED, False):
+        return
+
+    def hook(model: Any, /, **kwargs: Any) -> None:
+        (previous.__get__(None, model) if previous else getattr(super(base, model), name))(**kwargs)
+        protect(model)
+
+    setattr(hook, _WRAPPED, True)
+    setattr(base, name, classmethod(hook))
+
+
+def install() -> None:
+    """Protects every model class that is defined from now on, in each version of Pydantic that is imported."""
+    for module in ("pydantic", "pydantic.v1"):
+        if module in sys.modules:
+            base = sys.modules[module].BaseModel
+            for name in _V2_HOOKS if hasattr(base, "model_validate") else _V1_HOOKS:
+                _hook(base, name)

@@ -1,0 +1,237 @@
+"""Rejects SQLAlchemy statements and schemas that would misuse an encrypted column.
+
+Encryption is randomized and happens in the client. The database therefore cannot compare, sort or deduplicate the
+values, and anything it computes itself would be stored as plaintext. A column type sees only part of that, so
+``install`` also checks each compiled statement and each constraint. Textual SQL is not checked.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Iterable, Iterator, List, NoReturn, Optional, Tuple
+
+import sqlalchemy
+from sqlalchemy import event, exc
+from sqlalchemy.engine import Engine
+from sqlalchemy.sql import elements, expression, functions, operators, visitors
+
+from .errors import CryptoServeError
+
+_NULL_TESTS = (operators.is_, operators.is_not, operators.is_distinct_from, operators.is_not_distinct_from)
+_SAFE_FUNCTIONS = ("count", "coalesce")
+_CHECKED = "_encrypted_columns_checked"
+
+
+class EncryptedColumnError(CryptoServeError, exc.DontWrapMixin):  # type: ignore[misc]  # untyped in version 1.4
+    """An encrypted column was misused, or a value could not be encrypted (``orig`` is then the cause).
+
+    SQLAlchemy does not wrap it in a StatementError, whose text would include the plaintext parameters.
+    """
+
+    orig: Optional[Exception] = None
+
+
+def _reject(use: str) -> NoReturn:
+    raise EncryptedColumnError(
+        f"an encrypted column cannot be used in {use}, because the database sees only randomized ciphertext",
+        hint="use another column, or load the rows and do it in Python",
+    )
+
+
+class Encrypted(sqlalchemy.TypeDecorator):  # type: ignore[misc]
+    """The base of the column types that store ciphertext."""
+
+    impl = sqlalchemy.String
+    cache_ok = True
+
+    class Comparator(sqlalchemy.TypeDecorator.Comparator, sqlalchemy.String.Comparator):  # type: ignore[misc]
+        """Rejects Python operands early. SQLAlchemy itself compares columns, so those wait until execution."""
+
+        def operate(self, op: Any, *other: Any, **kwargs: Any) -> Any:
+            if any(isinstance(operand, (str, bytes, int, float, list, tuple, set)) for operand in other):
+                _reject("a comparison or expression")
+            return super().operate(op, *other, **kwargs)
+
+    comparator_factory = Comparator
+
+    def __init__(self, length: int = 1024) -> None:
+        install()
+        super().__init__(length)
+
+    def encoding(self) -> Tuple[object, ...]:
+        """Returns a value that is equal for two types only if a ciphertext of one is valid in the other."""
+        return ()
+
+
+def encrypted_type(element: Any) -> Optional[Encrypted]:
+    """Returns the encrypted type of a column or expression, looking through variants and other decorators."""
+    kind = getattr(element, "type", None)
+    while isinstance(kind, sqlalchemy.TypeDecorator):
+        if isinstance(kind, Encrypted):
+            return kind
+        kind = kind.impl
+    return None
+
+
+def _operands(element: Any) -> Iterator[Any]:
+    """Yields the expressions in a list, tuple, label, subquery or sort key."""
+    if element is None:
+        return
+    if isinstance(element, (list, tuple)):
+        for item in element:
+            yield from _operands(item)
+    elif isinstance(element, elements.ClauseList):
+        yield from _operands(element.clauses)
+    elif isinstance(element, expression.SelectBase):
+        yield from _operands(list(element.selected_columns))
+    elif isinstance(element, (elements.Grouping, elements.Label, elements._label_reference, expression.ScalarSelect)):
+        yield from _operands(element.element)
+    else:
+        yield element
+
+
+def _forbid(use: str, *operands: Any) -> None:
+    if any(encrypted_type(operand) for operand in _operands(operands)):
+        _reject(use)
+
+
+def _forbid_without_key(use: str, columns: Iterable[Any]) -> None:
+    """Deduplication is correct if a primary key, and not the ciphertext, tells the rows apart."""
+    operands = list(_operands(list(columns)))
+    keyed = {c.table for c in operands if getattr(c, "primary_key", False)}
+    _forbid(use, [c for c in operands if getattr(c, "table", None) not in keyed])
+
+
+def _resolve(select: Any, clauses: Any) -> List[Any]:
+    """Replaces column names, as in ``order_by("email")``, by the columns."""
+    resolved = []
+    for clause in _operands(clauses):
+        named = clause.element if isinstance(clause, elements.UnaryExpression) else clause
+        if isinstance(named, elements._textual_label_reference):
+            tables = select.get_final_froms() if isinstance(select, expression.Select) else []
+            columns = [*select.selected_columns, *(column for table in tables for column in table.columns)]
+            clause = next((c for c in columns if getattr(c, "name", None) == named.element), None)
+        resolved.append(clause)
+    return resolved
+
+
+def _check_select(select: Any) -> None:
+    _forbid("ORDER BY", _resolve(select, select._order_by_clauses))
+    _forbid_without_key("GROUP BY", _resolve(select, select._group_by_clauses))
+    if isinstance(select, expression.CompoundSelect):
+        if select.keyword.name not in ("UNION ALL", "UNION_ALL"):  # as spelled in versions 1.4 and 2
+            for part in select.selects:
+                _forbid_without_key("UNION, INTERSECT or EXCEPT", part.selected_columns)
+    elif select._distinct:
+        _forbid_without_key("DISTINCT", _resolve(select, select._distinct_on) or select.selected_columns)
+
+
+def _check_value(column: Any, value: Any) -> None:
+    """Accepts only values that the column's type encrypts, and copies of ciphertext that it can decrypt."""
+    target = encrypted_type(column)
+    if target is None:
+        return
+    for part in _operands(value.__clause_element__() if hasattr(value, "__clause_element__") else value):
+        if not isinstance(part, elements.ClauseElement) or isinstance(part, elements.Null):
+            continue
+        if isinstance(part, elements.BindParameter) and isinstance(part.type, sqlalchemy.types.NullType):
+            if part is value:  # only a direct parameter takes the type of the column
+                continue
+        source = encrypted_type(part)
+        if isinstance(part, functions.coalesce):
+            _check_value(column, part.clauses)
+        elif isinstance(part, (elements.Case, elements.Cast)) or not source or source.encoding() != target.encoding():
+            raise EncryptedColumnError(
+                f"the encrypted column {column.name} cannot be set to an SQL expression, which would not be encrypted",
+                hint="pass the value as a Python string",
+            )
+
+
+def _check_write(statement: Any) -> None:
+    columns = statement.table.columns
+    assignments = [*(statement._values or {}).items(), *(getattr(statement, "_ordered_values", None) or ())]
+    for rows in statement._multi_values:
+        for row in rows:
+            assignments += row.items() if isinstance(row, dict) else zip(columns, row)
+    if statement._select_names:
+        assignments += zip(statement._select_names, statement.select.selected_columns)
+    upsert = statement._post_values_clause
+    for clause in getattr(upsert, "clauses", [upsert]):
+        assignments += dict(getattr(clause, "update_values_to_set", None) or getattr(clause, "update", {})).items()
+        if getattr(clause, "update_whereclause", None) is not None:  # version 1.4 does not visit it
+            _check_tree(clause.update_whereclause)
+    for key, value in assignments:
+        _check_value(columns.get(key) if isinstance(key, str) else key, value)
+
+
+def _check_element(element: Any) -> None:
+    if isinstance(element, elements.BinaryExpression):
+        if element.operator not in _NULL_TESTS or not isinstance(element.right, elements.Null):
+            _forbid("a comparison or expression", element.left, element.right)
+    elif isinstance(element, elements.UnaryExpression):
+        if element.operator is not operators.exists:
+            _forbid("ordering, DISTINCT or negation", element.element)
+    elif isinstance(element, functions.FunctionElement):
+        if getattr(element, "name", "").lower() not in _SAFE_FUNCTIONS:
+            _forbid("an SQL function", element.clauses)
+    elif isinstance(element, elements.Cast):
+        _forbid("CAST", element.clause)
+    elif isinstance(element, elements.Case):
+        _forbid("a comparison", element.value)
+    elif isinstance(element, (elements.Over, elements.WithinGroup)):
+        _forbid("a window", element.order_by, getattr(element, "partition_by", None))
+    elif isinstance(element, (expression.Select, expression.CompoundSelect)):
+        _check_select(element)
+    elif isinstance(element, (expression.Insert, expression.Update)):
+        _check_write(element)
+    elif hasattr(element, "operator") and hasattr(element, "clauses") and element.operator is not operators.comma_op:
+        _forbid("an expression", element.clauses)  # AND, OR and, in version 2, concatenation
+
+
+def _check_tree(root: Any) -> None:
+    for element in visitors.iterate(root):
+        _check_element(element)
+
+
+def _before_execute(_conn: Any, _cursor: Any, _sql: str, _parameters: Any, context: Any, _many: bool) -> None:
+    compiled = getattr(context, "compiled", None)
+    state = getattr(compiled, "compile_state", None)
+    if state is None or getattr(compiled, _CHECKED, False):  # compiled statements are cached
+        return
+    _check_tree(state.statement)  # the Core statement that the ORM produced
+    setattr(compiled, _CHECKED, True)
+
+
+def _hide_parameters(context: Any) -> None:
+    """An error before parameter processing has finished, in any column, holds the unencrypted parameters."""
+    error = context.sqlalchemy_exception
+    if context.execution_context is None and isinstance(error, exc.StatementError):
+        error.params, error.hide_parameters = None, True
+
+
+def _check_column(column: Any, _table: Any) -> None:
+    if not encrypted_type(column):
+        return
+    if column.primary_key:
+        _reject("a primary key")
+    for default in (column.default, column.onupdate):
+        if getattr(default, "is_clause_element", False):
+            _check_value(column, default.arg)
+    if isinstance(column.server_default, sqlalchemy.DefaultClause):
+        value = column.server_default.arg
+        _check_value(column, sqlalchemy.literal(value) if isinstance(value, str) else value)
+
+
+def _check_constraint(constraint: Any, _table: Any) -> None:
+    if not isinstance(constraint, sqlalchemy.Index) or constraint.unique:
+        _forbid("a unique, primary key or foreign key constraint", list(constraint.columns))
+
+
+def install() -> None:
+    """Enables the checks for all engines and tables. It is idempotent."""
+    if event.contains(Engine, "before_cursor_execute", _before_execute):
+        return
+    event.listen(Engine, "before_cursor_execute", _before_execute)
+    event.listen(Engine, "handle_error", _hide_parameters)
+    event.listen(sqlalchemy.Column, "after_parent_attach", _check_column)
+    for kind in ("UniqueConstraint", "PrimaryKeyConstraint", "ForeignKeyConstraint", "Index"):
+        event.listen(getattr(sqlalchemy, kind), "after_parent_attach", _check_constraint)
