@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -92,6 +93,8 @@ func New(cfg Config) (*Client, error) {
 			MaxIdleConnsPerHost: 64,
 			IdleConnTimeout:     60 * time.Second,
 			DisableCompression:  true,
+
+			OnProxyConnectResponse: proxyRejection,
 		}
 	}
 	c.http = &http.Client{
@@ -100,6 +103,15 @@ func New(cfg Config) (*Client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c, nil
+}
+
+// proxyRejection names the proxy when it rejects a tunnel. net/http would report only the status text.
+func proxyRejection(_ context.Context, proxy *url.URL, _ *http.Request, response *http.Response) error {
+	if response.StatusCode == http.StatusOK {
+		return nil
+	}
+	return fmt.Errorf("the proxy %s (HTTPS_PROXY) returned status %d; add the node to NO_PROXY to connect directly",
+		proxy.Host, response.StatusCode)
 }
 
 // WithToken returns a Client that differs only in its TokenSource and shares the connections of c.

@@ -5,6 +5,7 @@ package client
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"syscall"
 	"time"
@@ -37,4 +38,13 @@ func whileHeld(ctx context.Context, try func() error) error {
 		}
 	}
 	return nil
+}
+
+// copyOwner gives a file the owner and group of another one.
+func copyOwner(path string, from fs.FileInfo) error {
+	stat, ok := from.Sys().(*syscall.Stat_t)
+	if !ok {
+		return nil
+	}
+	return os.Lchown(path, int(stat.Uid), int(stat.Gid))
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -24,11 +25,16 @@ const tokenFileBytes = 64 << 10
 // New tokens replace the file in one step. When they cannot be written they are used all the same, and the refresh token in the file stays
 // good, since the server ends it only when its successor is shown.
 type TokenFile struct {
+	// Warn receives the warning of ScrubCredentials, which runs before the file is first used. The default logs it with
+	// slog. Set it before the first call of Token.
+	Warn func(warning string)
+
 	client *Client
 	path   string
 	now    func() time.Time
 
 	mu       sync.Mutex
+	scrubbed bool
 	access   string
 	ends     time.Time
 	notAgain time.Time // no refresh before this moment while the access token holds
@@ -40,7 +46,7 @@ func NewTokenFile(c *Client, path string) (*TokenFile, error) {
 	if c == nil || path == "" {
 		return nil, errors.New("client: a TokenFile needs a Client and a path")
 	}
-	return &TokenFile{client: c, path: path, now: time.Now}, nil
+	return &TokenFile{Warn: func(warning string) { slog.Warn(warning) }, client: c, path: path, now: time.Now}, nil
 }
 
 // Token returns an access token that holds for some time yet.
@@ -71,6 +77,12 @@ func (f *TokenFile) reject(credential [32]byte) bool {
 
 // renew takes the tokens of the file, and replaces them when they are about to end and nobody else has done so.
 func (f *TokenFile) renew(ctx context.Context) error {
+	if !f.scrubbed {
+		f.scrubbed = true
+		if warning := ScrubCredentials(ctx, f.path); warning != "" && f.Warn != nil {
+			f.Warn(warning)
+		}
+	}
 	if fresh, err := f.read(nil); fresh || err != nil {
 		return err
 	}
@@ -131,7 +143,7 @@ func (f *TokenFile) read(members *map[string]json.RawMessage) (fresh bool, err e
 	return f.now().Before(f.ends.Add(-refreshBefore)), nil
 }
 
-// write replaces the tokens in the file and leaves everything else in it.
+// write replaces the tokens in the file and leaves the other members in it.
 func (f *TokenFile) write(members map[string]json.RawMessage, answer wire.RefreshResponse) error {
 	for name, token := range map[string]string{"access_token": answer.AccessToken, "refresh_token": answer.RefreshToken} {
 		text, err := json.Marshal(token)
@@ -140,24 +152,10 @@ func (f *TokenFile) write(members map[string]json.RawMessage, answer wire.Refres
 		}
 		members[name] = text
 	}
-	text, err := json.MarshalIndent(members, "", "  ")
-	if err != nil {
-		return err
-	}
+	keepCertificates(members)
 	path, err := filepath.EvalSymlinks(f.path)
 	if err != nil {
 		return err
 	}
-	next, err := os.CreateTemp(filepath.Dir(path), ".tokens-") // mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = next.Write(append(text, '\n'))
-	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		err = os.Rename(next.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(next.Name())
-	}
-	return err
+	return replaceJSON(path, members, func(string) error { return nil })
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -66,12 +68,17 @@ func (c *Config) findTokens(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read the file of CRYPTOSERVE_CA: %w", err)
 		}
-		c.Client.CA = pem
+		c.Client.CA = client.Certificates(pem)
 	}
 	path, ca := cmp.Or(c.TokenFile, os.Getenv("CRYPTOSERVE_TOKEN_FILE")), c.Client.CA
 	named := path != ""
 	if !named {
 		path = findTokens(dir, c.Client.Server, c)
+	}
+	if dir != "" {
+		if warning := client.ScrubCredentials(ctx, filepath.Join(dir, sessionFile)); warning != "" {
+			slog.Warn(warning)
+		}
 	}
 	login, err := readSession(dir)
 	if err != nil && path == "" {
@@ -125,7 +132,7 @@ func (c *Config) reach(server, ca string) {
 		c.Client.Server = server
 	}
 	if ca != "" && c.Client.CA == nil && c.Client.Roots == nil && sameCluster(c.Client.Server, server) {
-		c.Client.CA = []byte(ca)
+		c.Client.CA = client.Certificates([]byte(ca))
 	}
 }
 
@@ -166,7 +173,7 @@ func (c *Config) register(ctx context.Context, dir string, login *session) error
 	}
 	s := saved{
 		AppID: made.AppID, AppName: c.Name, Environment: c.Environment, AccessToken: made.AccessToken, RefreshToken: made.RefreshToken,
-		Server: withNodes(c.Client.Server, made.Servers), CA: string(c.Client.CA),
+		Server: withNodes(c.Client.Server, made.Servers), CA: string(client.Certificates(c.Client.CA)),
 	}
 	path, err := s.save(dir)
 	if err != nil {

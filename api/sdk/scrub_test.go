@@ -1,0 +1,37 @@
+package sdk
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestSetupRecordIsNeverStored opens an application whose session and CRYPTOSERVE_CA both hold a setup record.
+func TestSetupRecordIsNeverStored(t *testing.T) {
+	var log bytes.Buffer
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+	n := newNode(t)
+	record := "owner  alice  first password SECRET\n\n" + n.ca()
+	n.login(func(s *session) { s.CA = record })
+	file := filepath.Join(t.TempDir(), "record.txt")
+	if err := os.WriteFile(file, []byte(record), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("CRYPTOSERVE_CA", file)
+	if _, err := Open(t.Context(), Config{Name: "shop"}); err != nil {
+		t.Fatal(err)
+	}
+	apps, _ := filepath.Glob(filepath.Join(home(), appsFolder, "*.json"))
+	for _, path := range append(apps, filepath.Join(home(), sessionFile)) {
+		if text, err := os.ReadFile(path); err != nil || bytes.Contains(text, []byte("SECRET")) || len(apps) != 1 {
+			t.Errorf("%s of %v: %v\n%s", path, apps, err, text)
+		}
+	}
+	if strings.Count(log.String(), "custodian ceremony") != 1 {
+		t.Errorf("want one warning, got\n%s", &log)
+	}
+}
