@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -87,12 +86,7 @@ func (s *setup) try(ctx context.Context, in *wire.FirstRun) (Config, json.RawMes
 		t.problem("config", err.Error())
 		return c, nil, nil, t.err()
 	}
-	if t.wrong(c.Validate()); len(t.problems) > 0 { // the rest would fail for the same reasons
-		return c, nil, nil, t.err()
-	}
-	s.tryAddresses(ctx, t, &c)
-	t.wrong(prefixed("fips.mode", fipsPossible(&c)))
-	s.tryBackups(ctx, t, &c)
+	s.trySettings(ctx, t, &c, in.Config)
 	if len(t.problems) == 0 { // each trial of a token takes a login
 		t.token(ctx, &c, custodians.wanted())
 	}
@@ -160,6 +154,10 @@ func (s *setup) merge(answers map[string]any) (c Config, settings json.RawMessag
 	for name, value := range c.missing() {
 		set(answers, strings.Split(name, "."), value)
 	}
+	if !setsAuditRetention(answers, said) {
+		set(answers, []string{"audit", "searchable"}, defaultSearchable.String())
+		set(answers, []string{"audit", "keep"}, defaultKeep.String())
+	}
 	c, err = read()
 	return c, settings, err
 }
@@ -200,9 +198,6 @@ func (c *Config) missing() map[string]any {
 	if len(c.Backup.Targets) == 0 {
 		more["backup.targets"] = []any{map[string]any{"name": "local", "directory": filepath.Join(c.DataDir, "backups")}}
 	}
-	if c.Audit.Searchable == 0 && c.Audit.Keep == 0 {
-		more["audit.searchable"], more["audit.keep"] = defaultSearchable.String(), defaultKeep.String()
-	}
 	return more
 }
 
@@ -239,36 +234,6 @@ func contradiction(place string, answers, said map[string]any) string {
 		}
 	}
 	return ""
-}
-
-// tryAddresses opens the ports for a moment.
-func (s *setup) tryAddresses(ctx context.Context, t *trial, c *Config) {
-	if c.Listen != s.config.Listen { // which is in use now
-		listeners, _, err := c.listen(ctx)
-		t.wrong(prefixed("listen", advised(err, c.DataDir)))
-		for _, l := range listeners {
-			_ = l.Close() // nobody has connected
-		}
-	}
-	if c.Cluster.Listen == "" {
-		t.note("config.cluster", "There is no cluster port, so no other node can join. Add cluster.listen to the configuration file when you want one.")
-		return
-	}
-	if s.made == nil || s.made.config.Cluster.Listen != c.Cluster.Listen { // which a first run that waits for its confirmation has open
-		l, err := listenTCP(ctx, c.Cluster.Listen)
-		if err != nil {
-			t.problem("config.cluster.listen", advised(err, c.DataDir).Error())
-			return
-		}
-		_ = l.Close() // nobody has connected
-	}
-	host, _, err := net.SplitHostPort(c.Cluster.advertised(c.Cluster.Listen))
-	if err != nil {
-		return // Validate has said so
-	}
-	if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
-		t.note("config.cluster", "The other nodes are to find this one as %s, which this machine cannot look up: %v.", host, err)
-	}
 }
 
 // tryBackups writes a file to each place for backups and removes it.

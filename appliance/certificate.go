@@ -62,7 +62,7 @@ type certificates struct {
 	tokenDown func() (time.Time, bool)
 	log       *slog.Logger
 	company   *companyCertificate // nil for none
-	changed   func()              // hears that company has another certificate
+	changed   func()              // called when the corporate certificate or the issuing CA may have changed
 
 	mu      sync.Mutex // one issues at a time
 	node    atomic.Pointer[tls.Certificate]
@@ -179,7 +179,9 @@ func (c *certificates) run(ctx context.Context, interval time.Duration) {
 		case err == nil && failed:
 			c.log.Info("certificates were renewed after all")
 		}
-		failed = err != nil
+		if failed = err != nil; !failed && c.changed != nil {
+			c.changed() // the issuer may be a new one
+		}
 	}
 }
 
@@ -187,11 +189,13 @@ func (c *certificates) caPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.authority().certificate.Raw})
 }
 
-// localPEM is for programs of this machine: they trust the certificate of another CA, too, whichever issued it.
+// localPEM returns what a client must trust under any of the node's names: the cluster CA, then the corporate chain.
 func (c *certificates) localPEM() []byte {
 	text := c.caPEM()
 	if company := c.company.shown.Load(); company != nil {
-		text = append(text, certificatePEM(company.Leaf)...)
+		for _, der := range company.Certificate {
+			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+		}
 	}
 	return text
 }

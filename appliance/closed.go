@@ -74,7 +74,7 @@ func (n *node) serveClosed(ctx context.Context, out io.Writer, why closedState) 
 		accepting.Go(func() { ended <- server.Serve(l) })
 	}
 	showing, stop := context.WithCancel(ctx)
-	serving.Go(func() { ended <- n.showCodes(showing, code, "https://"+door.reached, certificate.Leaf, out, why) })
+	serving.Go(func() { ended <- n.showCodes(showing, code, door.access(), certificate.Leaf, out, why) })
 	n.systemd().ready(why.state.State + ": run '" + why.next + "'")
 	serving.Go(func() { n.systemd().watch(showing, func() {}) })
 	select {
@@ -105,13 +105,12 @@ func (s *closedState) pages(certificate *x509.Certificate, log *slog.Logger) fun
 
 // showCodes makes setup codes until ctx ends, a new one each day.
 func (n *node) showCodes(
-	ctx context.Context, codes *api.SetupCode, server string, certificate *x509.Certificate, out io.Writer, why closedState,
+	ctx context.Context, codes *api.SetupCode, access wire.SetupAccess, certificate *x509.Certificate, out io.Writer,
+	why closedState,
 ) error {
-	sum := sha256.Sum256(certificate.Raw)
-	access := wire.SetupAccess{
-		Server: server, Certificate: certificatePEM(certificate), Fingerprint: directory.FormatFingerprint(sum),
-		State: why.state.State, PIN: why.unseal != nil && n.config.HSM.pinFile() != "",
-	}
+	access.Certificate = certificatePEM(certificate)
+	access.Fingerprint = directory.FormatFingerprint(sha256.Sum256(certificate.Raw))
+	access.State, access.PIN = why.state.State, why.unseal != nil && n.config.HSM.pinFile() != ""
 	for {
 		access.Code = codes.Renew()
 		if err := writeSetup(&access, n.config.DataDir); err != nil {
@@ -123,7 +122,7 @@ func (n *node) showCodes(
 		}
 		_, err := fmt.Fprintf(out, "%s %s\n%scertificate fingerprint %s\n"+
 			"next: %s (on this machine, as root or the user of the node: the setup code is in %s)\n",
-			why.state.State, server, shown, access.Fingerprint, why.next, filepath.Join(n.config.DataDir, setupFile))
+			why.state.State, access.Server, shown, access.Fingerprint, why.next, filepath.Join(n.config.DataDir, setupFile))
 		if err != nil {
 			return err
 		}
@@ -141,12 +140,9 @@ func isTerminal(out io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd())) // #nosec G115 -- a descriptor
 }
 
-// showOpen says in setupFile, if there is one, that the node is open.
-func (n *node) showOpen(address string) error {
-	if there, err := exists(filepath.Join(n.config.DataDir, setupFile)); err != nil || !there {
-		return err
-	}
-	access := wire.SetupAccess{Server: "https://" + address, Certificate: string(n.certs.localPEM())}
+// showOpen records in setupFile how local commands reach the open node.
+func (n *node) showOpen(access wire.SetupAccess) error {
+	access.Certificate = string(n.certs.localPEM())
 	return writeSetup(&access, n.config.DataDir)
 }
 

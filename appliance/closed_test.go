@@ -30,7 +30,7 @@ func TestSetupCodeInNoLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	why := closedState{state: unprovisioned, setup: &setup{}, next: "cryptoserve init"}
-	if err := n.showCodes(ctx, new(api.SetupCode), "https://node", certificate.Leaf, journal, why); err != nil {
+	if err := n.showCodes(ctx, new(api.SetupCode), wire.SetupAccess{Server: "https://node"}, certificate.Leaf, journal, why); err != nil {
 		t.Fatal(err)
 	}
 	said, err := os.ReadFile(journal.Name())

@@ -9,6 +9,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/goccy/go-yaml"
@@ -36,8 +38,8 @@ type Config struct {
 	// X-Forwarded-For is taken for the client's address; empty is nobody. Name only proxies that end TLS and add the client's address
 	// themselves: behind one that passes connections through, or in a network with clients in it, everybody chooses their address.
 	Proxies []string `yaml:"proxies,omitempty"`
-	// Names are the DNS names and addresses that the API certificate is good for. Empty means localhost and the host part
-	// of Listen.
+	// Names are the DNS names and addresses that the API certificate is good for, besides the host part of
+	// Listen. Empty means localhost.
 	Names []string `yaml:"names"`
 	// Cluster is how this node works with others; empty is a cluster of one that nobody can join.
 	Cluster ClusterConfig `yaml:"cluster"`
@@ -279,7 +281,7 @@ func withSettings(settings []byte, path string, raw []byte) (Config, error) {
 
 // decode reads a text over c. What names it in errors.
 func (c Config) decode(what string, raw []byte) (Config, error) {
-	d := yaml.NewDecoder(bytes.NewReader(raw), yaml.Strict(), yaml.DisallowUnknownField())
+	d := yaml.NewDecoder(bytes.NewReader(raw), yaml.Strict(), yaml.DisallowUnknownField(), durationsWithDays(raw))
 	if err := d.Decode(&c); errors.Is(err, io.EOF) {
 		return c, fmt.Errorf("%s: it is empty: check that it is the right file", what)
 	} else if err != nil {
@@ -460,20 +462,20 @@ const localhost = "localhost"
 
 // names returns what the API certificate is good for.
 func (c *Config) names() []string {
-	if len(c.Names) > 0 {
-		return c.Names
+	names := slices.Clone(c.Names)
+	if len(names) == 0 {
+		names = []string{localhost}
 	}
-	names := []string{localhost}
 	host, _, err := net.SplitHostPort(c.Listen)
-	ip := net.ParseIP(host)
+	host, _, _ = strings.Cut(host, "%") // a certificate cannot name an IPv6 zone
 	switch {
-	case err != nil, host == "", ip != nil && ip.IsUnspecified():
-		return names
-	case host == localhost:
-		return append(names, "127.0.0.1", "::1")
-	default:
-		return append(names, host)
+	case err != nil, unspecified(host):
+	case host == localhost && len(c.Names) == 0:
+		names = append(names, "127.0.0.1", "::1")
+	case !slices.Contains(names, host):
+		names = append(names, host)
 	}
+	return names
 }
 
 // reached returns the host:port under which programs reach the API.

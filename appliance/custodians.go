@@ -33,12 +33,22 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	if err := forbidCoreDumps(); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	if err := custodian.CheckNumbers(needed, shares); err != nil {
+		return err
+	}
+	used, err := holds(dir)
+	switch {
+	case used:
+		return fmt.Errorf("%s is not empty: the shares get a new directory, or an empty one", dir)
+	case err == nil:
+		err = os.MkdirAll(dir, 0o700)
+	}
+	if err != nil {
 		return fmt.Errorf("the shares get a new directory: %w", err)
 	}
 	c, list, err := custodian.New(needed, shares, now())
 	if err != nil {
-		return errors.Join(err, os.Remove(dir))
+		return err
 	}
 	for i := range list {
 		if err := durable.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)), []byte(sharePaper(c, &list[i]))); err != nil {

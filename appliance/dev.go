@@ -172,8 +172,12 @@ func (d DevConfig) config() (Config, error) {
 	if err != nil {
 		return c, err
 	}
+	var written map[string]any // tells a retention of zero from none
 	if d.Config != "" {
 		if c, err = parse(d.Config); err != nil {
+			return c, err
+		}
+		if _, written, err = (&setup{config: c}).said(); err != nil {
 			return c, err
 		}
 	}
@@ -183,14 +187,16 @@ func (d DevConfig) config() (Config, error) {
 		c.HSM.SoftHSMDir = filepath.Join(dir, "token")
 		c.HSM.PINFile = filepath.Join(dir, "token.pin")
 		c.HSM.SOPINFile = soPINFile(c.HSM.PINFile)
-		c.Keys.DestroyMinimum = new(time.Duration) // none
+		c.Keys.DestroyMinimum = cmp.Or(c.Keys.DestroyMinimum, new(time.Duration)) // none
 	}
 	c.Cluster.Listen, c.Cluster.Name = cmp.Or(d.Cluster, c.Cluster.Listen), cmp.Or(d.Name, c.Cluster.Name)
 	if len(c.Backup.Targets) == 0 {
 		c.Backup = devBackups(dir)
 	}
 	c.Audit.SegmentBytes = cmp.Or(c.Audit.SegmentBytes, devSegment)
-	c.Audit.Searchable, c.Audit.Keep = cmp.Or(c.Audit.Searchable, defaultSearchable), cmp.Or(c.Audit.Keep, defaultKeep)
+	if !setsAuditRetention(written) {
+		c.Audit.Searchable, c.Audit.Keep = defaultSearchable, defaultKeep
+	}
 	if d.Audit != "" {
 		c.Audit.Durability = d.Audit
 	}

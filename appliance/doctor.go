@@ -1,20 +1,20 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/finding"
 	"cryptoserve/engine/audit"
@@ -107,7 +107,7 @@ func (e *examination) disks(c *Config) {
 func (e *examination) node(ctx context.Context, c *Config) {
 	id, err := readIdentity(c.DataDir, identityFile)
 	if errors.Is(err, errUnprovisioned) {
-		e.bad("node", err.Error(), "Start it, then run 'cryptoserve init', or 'cryptoserve join CODE --file first-run.yaml' for a cluster that there is.")
+		e.bad("node", err.Error(), "Start it, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
 		return
 	} else if err != nil {
 		e.bad("node", err.Error(), "Look at the file and who may read it.")
@@ -151,31 +151,21 @@ func (e *examination) node(ctx context.Context, c *Config) {
 
 // askState asks the node of this machine how it is.
 func askState(ctx context.Context, c *Config, id *identity, ca *x509.Certificate) (s wire.State, err error) {
-	host, port, err := net.SplitHostPort(c.Listen)
-	if err != nil {
-		return s, err
+	// The running node has written the file. It knows the address and the CA in use, which the configuration may not.
+	var access wire.SetupAccess
+	if raw, err := os.ReadFile(filepath.Join(c.DataDir, setupFile)); err != nil || json.Unmarshal(raw, &access) != nil {
+		access = wire.SetupAccess{}
 	}
-	if unspecified(host) {
-		host = localhost
-	}
-	roots := x509.NewCertPool()
-	roots.AddCert(ca)
+	access.Address = cmp.Or(access.Address, localnode.Address(c.Listen))
+	access.Certificate += certificatePEM(ca)
 	for _, der := range id.APITrusted {
 		if other, err := x509.ParseCertificate(der); err == nil {
-			roots.AddCert(other)
+			access.Certificate += certificatePEM(other)
 		}
 	}
-	if text, err := readPEM(c.certificateFiles().certificate); err == nil { // of another CA
-		roots.AppendCertsFromPEM(text)
-	}
-	var access wire.SetupAccess // a node that is sealed has a certificate of its own
-	if raw, err := os.ReadFile(filepath.Join(c.DataDir, setupFile)); err == nil && json.Unmarshal(raw, &access) == nil {
-		roots.AppendCertsFromPEM([]byte(access.Certificate))
-	}
-	client := &http.Client{Timeout: doctorWait, Transport: &http.Transport{
-		DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: c.names()[0], MinVersion: tls.VersionTLS12},
-	}}
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+net.JoinHostPort(host, port)+"/health/state", http.NoBody)
+	client := &http.Client{Timeout: doctorWait, Transport: localnode.Transport(&access)}
+	defer client.CloseIdleConnections()
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://localhost/health/state", http.NoBody)
 	if err != nil {
 		return s, err
 	}

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"cryptoserve/api/localnode"
+	"cryptoserve/api/wire"
 )
 
 // door is the address of the API, which stays open while a node that was closed becomes one that serves: whoever connects meanwhile, such as a
@@ -32,6 +35,11 @@ func (n *node) openDoor(ctx context.Context) (*door, error) {
 		return nil, err
 	}
 	return &door{listen: n.config.Listen, listeners: listeners, reached: reached}, nil
+}
+
+// access returns the addresses of the API for setupFile.
+func (d *door) access() wire.SetupAccess {
+	return wire.SetupAccess{Server: "https://" + d.reached, Address: localnode.Address(d.listeners[0].Addr().String())}
 }
 
 // Close closes what the next server did not close.

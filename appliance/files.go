@@ -46,7 +46,34 @@ func holds(path string) (bool, error) {
 	case errors.Is(err, syscall.ENOTDIR):
 		return true, nil
 	}
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }), err
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lostAndFound }), err
+}
+
+// lostAndFound is in the root of most file systems. It belongs to root, and does not count as content.
+const lostAndFound = "lost+found"
+
+// removeCreated removes a file or directory whose content the node created. A directory that is a mount point or a
+// symbolic link is emptied instead, except for lost+found.
+func removeCreated(path string) error {
+	entries, err := os.ReadDir(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case errors.Is(err, syscall.ENOTDIR):
+		return os.Remove(path)
+	case err != nil:
+		return err
+	}
+	for _, e := range entries {
+		if e.Name() == lostAndFound {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(path, e.Name())); err != nil {
+			return err
+		}
+	}
+	_ = unix.Rmdir(path) // fails for a mount point or a link, which then stays
+	return nil
 }
 
 // fileBytes bounds what people write for a node: configuration, certificates, PINs.

@@ -16,7 +16,7 @@ import (
 // unprovisioned is what a node says before its first run: nothing about its machine.
 var unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.Reason{{
 	Code: wire.StateUnprovisioned, Detail: "This node has not been set up.",
-	NextStep: "Run 'cryptoserve init' on its machine, or let it join a cluster with 'cryptoserve join CODE --file first-run.yaml'.",
+	NextStep: "Run 'cryptoserve init' on its machine, or let it join a cluster with 'cryptoserve join CODE'.",
 }}}
 
 // auditRecordRoom is more than the audit record of one operation needs, in bytes. With less left and no next segment the

@@ -81,6 +81,12 @@ func Join(ctx context.Context, config Config, method, code string, out io.Writer
 	if err := n.applySetupDefaults("hsm."); err != nil {
 		return err
 	}
+	if err := n.config.checkNewNode(); err != nil {
+		return err
+	}
+	if _, err := n.config.Backup.open(config.DataDir, log); err != nil {
+		return err
+	}
 	return n.join(ctx, directory.JoinMethod(method), code, out)
 }
 

@@ -42,6 +42,7 @@ var layers = []layer{
 	{path: "engine/redact", alone: true, std: true},
 	{path: "engine/latency", alone: true, std: true},
 	{path: "api/wire", alone: true, std: true},
+	{path: "api/localnode", std: true, only: []string{"api/wire"}},
 	{path: "userfile", alone: true},
 	{path: "ending", alone: true, std: true},
 	{path: "durable", alone: true, std: true},
@@ -132,7 +133,7 @@ var layers = []layer{
 
 	// Programs around it, which know only the API.
 	{path: "tools/cryptoserve", only: []string{
-		"durable", "api/client", "api/evidence", "api/interview", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "userfile", "ending", "manual",
+		"durable", "api/client", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "userfile", "ending", "manual",
 	}},
 	{path: "tools/bench", only: []string{"api/client", "api/wire"}},
 	{path: "tools/abuse", std: true},

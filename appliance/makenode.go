@@ -106,7 +106,7 @@ func (n *node) unfinished() (*identity, error) {
 func (n *node) clearUnfinished(made []string) error {
 	n.log.Warn("what was begun here was cut off; it starts over")
 	for _, path := range append([]string{n.raftDir()}, made...) {
-		if err := os.RemoveAll(path); err != nil {
+		if err := removeCreated(path); err != nil {
 			return err
 		}
 	}
@@ -115,7 +115,7 @@ func (n *node) clearUnfinished(made []string) error {
 
 // checkNoLog refuses a directory that holds the records of a node without its identity: they may be somebody's only ones.
 func (n *node) checkNoLog() error {
-	there, err := exists(n.raftDir())
+	there, err := holds(n.raftDir())
 	if err != nil || !there {
 		return err
 	}

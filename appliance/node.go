@@ -237,7 +237,7 @@ func (n *node) deriveCovers(ctx context.Context) (err error) {
 
 func (n *node) openCluster(ctx context.Context) error {
 	if n.identity.LogMade {
-		if there, err := exists(n.raftDir()); err != nil || !there {
+		if there, err := holds(n.raftDir()); err != nil || !there {
 			return errors.Join(err, fmt.Errorf("%s is missing: this node joined a cluster, which must not meet it with an empty log: remove "+
 				"this node from the cluster and join again as a new one", n.raftDir()))
 		}
@@ -410,10 +410,11 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	defer stopMetrics()
 
 	n.certs.changed = func() {
-		if err := n.showOpen(address); err != nil {
+		if err := n.showOpen(door.access()); err != nil {
 			n.log.Warn("how the node is reached could not be written down", "error", err)
 		}
 	}
+	n.certs.changed() // before the first connection, so that local commands can verify it
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var loops sync.WaitGroup
@@ -438,7 +439,6 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 		serving.Go(func() { served <- server.Serve(l) })
 	}
 
-	n.certs.changed()
 	stopMachine := n.serveMachine()
 	defer stopMachine()
 	n.systemd().ready("serving https://" + address)

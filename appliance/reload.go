@@ -58,12 +58,17 @@ func (n *node) take(next *Config) error {
 	certificate()
 	n.certs.changed()
 	n.keepRequest(next)
-	if h, ok := n.log.Handler().(leveled); ok {
-		level, _ := logLevel(next.Log.Level) // Load has checked it
-		h.level.Set(level)
-	}
+	n.setLogLevel(next.Log.Level)
 	n.keepers <- keeper
 	return nil
+}
+
+// setLogLevel applies a validated log.level.
+func (n *node) setLogLevel(name string) {
+	if h, ok := n.log.Handler().(leveled); ok {
+		level, _ := logLevel(name)
+		h.level.Set(level)
+	}
 }
 
 // differences returns the names of the settings that differ, those of the outermost level.

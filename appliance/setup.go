@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/api"
+	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
@@ -50,7 +51,8 @@ func (n *node) awaitFirstRun(ctx context.Context, out io.Writer) (*node, error) 
 	}
 	s := &setup{config: n.config, ctx: ctx, node: n, served: make(chan struct{})}
 	err := n.serveClosed(ctx, out, closedState{
-		state: unprovisioned, setup: s, done: s.served, accepting: &s.accepting, next: "cryptoserve init --file first-run.yaml, or cryptoserve join CODE --file first-run.yaml",
+		state: unprovisioned, setup: s, done: s.served, accepting: &s.accepting,
+		next: "cryptoserve init --out-dir DIR, or cryptoserve join CODE; both prompt for settings unless you add --file",
 	})
 	s.joins.Wait()
 	s.mu.Lock()
@@ -60,6 +62,7 @@ func (n *node) awaitFirstRun(ctx context.Context, out io.Writer) (*node, error) 
 	}
 	if s.made != nil {
 		s.made.door = n.door
+		s.made.setLogLevel(s.made.config.Log.Level)
 	}
 	return s.made, err
 }
@@ -117,9 +120,26 @@ func (s *setup) FirstRun(_ context.Context, in *wire.FirstRun) (wire.FirstRunRec
 	if err != nil {
 		return wire.FirstRunRecord{}, errors.Join(told(err, s.config.DataDir), n.Close())
 	}
-	record.Notes = notes
+	if n, err = n.restarted(ctx); err != nil {
+		return wire.FirstRunRecord{}, told(err, s.config.DataDir)
+	}
+	record.Notes = append(notes, record.Notes...)
 	s.made, s.answers, s.record = n, answers, record
 	return record, nil
+}
+
+// restarted closes a node that was just provisioned and opens it again as a restart would. So it serves with everything
+// that a restart gives it, and a setting that it cannot start with is never saved.
+func (n *node) restarted(ctx context.Context) (*node, error) {
+	if err := n.Close(); err != nil {
+		return nil, err
+	}
+	next := &node{config: n.config, log: n.log, identity: n.identity}
+	if err := next.open(ctx); err != nil {
+		return nil, errors.Join(err, next.Close())
+	}
+	next.awaitOthers(ctx)
+	return next, nil
 }
 
 // ConfirmFirstRun implements api.Setup. From here on the node exists.
@@ -135,7 +155,7 @@ func (s *setup) ConfirmFirstRun(_ context.Context, in *wire.ConfirmFirstRun) err
 		return fault.New(fault.Conflict, "setup.confirm", "another first run was made since: send the answers again")
 	}
 	n := s.made
-	access := wire.SetupAccess{Server: s.record.Server, Certificate: s.record.CA}
+	access := wire.SetupAccess{Server: s.record.Server, Address: localnode.Address(n.config.Listen), Certificate: s.record.CA}
 	if err := writeSetup(&access, n.config.DataDir); err != nil {
 		return told(err, s.config.DataDir)
 	}
@@ -182,7 +202,7 @@ func (n *node) makeFirst(ctx context.Context, in *wire.FirstRun, settings json.R
 		return record, err
 	}
 	record.Node, record.Name, record.Cluster, record.MadeAt = n.identity.NodeID, n.nodeName(), n.identity.ClusterID, n.identity.CreatedAt
-	record.Server, record.CA, record.MasterKCV = "https://"+n.config.reached(), string(n.certs.caPEM()), n.identity.MasterKCV
+	record.Server, record.CA, record.MasterKCV = "https://"+n.config.reached(), string(n.certs.localPEM()), n.identity.MasterKCV
 	record.FIPS, record.Custodians = cmp.Or(n.config.FIPS.Mode, "disabled"), wire.NoCustodians
 	if custodians != nil {
 		record.Custodians = fmt.Sprintf("ceremony %s: %d of its %d shares bring the keys back; ", custodians.ID, custodians.Needed, custodians.Shares)
@@ -191,7 +211,7 @@ func (n *node) makeFirst(ctx context.Context, in *wire.FirstRun, settings json.R
 		}
 		record.Custodians += "recovery key " + recoveryText(custodians)
 	}
-	record.Backups = []string{}
+	record.Retention, record.Notes, record.Backups = n.config.retention(), n.setupNotes(), []string{}
 	for _, t := range n.targets {
 		record.Backups = append(record.Backups, t.Name+": "+t.Place.String())
 	}
@@ -205,6 +225,18 @@ func (n *node) makeFirst(ctx context.Context, in *wire.FirstRun, settings json.R
 	record.InvitationEnds = time.UnixMilli(invitation.ExpiresAt).UTC().Format(time.RFC3339)
 	record.Invitation, err = code.Encode()
 	return record, err
+}
+
+// setupNotes returns what the operator must know about files of the new node.
+func (n *node) setupNotes() []wire.AnswerNote {
+	notes := []wire.AnswerNote{{Answer: forceNewFile, Detail: "Move " + filepath.Join(n.config.DataDir, forceNewFile) +
+		" off this host and store it offline, like a password. After a permanent quorum loss it lets one surviving " +
+		"node force a new cluster ('cryptoserved cluster force-new'); without it you must restore a backup."}}
+	if company := n.certs.company.shown.Load(); company != nil {
+		notes = append(notes, wire.AnswerNote{Answer: "config.tls", Detail: "The API presents a certificate issued by " +
+			company.Leaf.Issuer.String() + ". Clients must trust that CA to keep working after the certificate is renewed."})
+	}
+	return notes
 }
 
 // beginFirst makes the identity of a first run. What one that was cut off has made is removed, by its own settings.
@@ -235,7 +267,7 @@ func (n *node) beginFirst(settings json.RawMessage) error {
 	}
 	id.Made = n.config.HSM.madeFiles()
 	for _, path := range id.Made {
-		if there, err := exists(path); err != nil || there {
+		if there, err := holds(path); err != nil || there {
 			return errors.Join(err, fmt.Errorf("%s is there already: name other places for the new token and its PIN", path))
 		}
 	}

@@ -99,12 +99,10 @@ func (s *setup) joinFor(ctx context.Context, in *wire.JoinCluster) (*joinRun, er
 	config, settings, err := s.merge(in.Config)
 	if err != nil {
 		t.problem("config", err.Error())
-	} else if t.wrong(config.Validate()); len(t.problems) == 0 {
-		s.tryAddresses(ctx, t, &config)
-		t.wrong(prefixed("fips.mode", fipsPossible(&config)))
-		s.tryBackups(ctx, t, &config)
+	} else {
+		s.trySettings(ctx, t, &config, in.Config)
 	}
-	if config.Cluster.Listen == "" {
+	if err == nil && config.Cluster.Listen == "" {
 		t.problem("config.cluster.listen", "is needed: the other nodes could not reach this one")
 	}
 	if err := t.err(); err != nil {

@@ -10,6 +10,7 @@
 //	Password  Text without the line breaks at its end
 //	PIN       one line, refused when blanks or invisible characters make it doubtful: a wrong one uses up an attempt
 //	Token     one word, which may have been wrapped
+//	Duration  a Go duration, or a number of days such as 400d
 //	Base64    the bytes that text stands for, in any alphabet, wrapped or not
 //
 // A legacy code page such as Windows-1252 cannot be told from another one, so it is refused. Data to encrypt or to sign is

@@ -93,7 +93,8 @@ type JoinProgress struct {
 // SetupAccess is what a node writes into setup.json of its data directory, for those who may read the files of its machine.
 type SetupAccess struct {
 	Server      string `json:"server"`
-	Certificate string `json:"certificate"` // PEM, of the node or its CA
+	Address     string `json:"address,omitempty"` // host:port of the listener, as reached from the node's own host
+	Certificate string `json:"certificate"`       // PEM, of the node or its CA
 	Fingerprint string `json:"fingerprint,omitempty"`
 	Code        string `json:"code,omitempty"`  // the setup code; absent while the node is open
 	State       string `json:"state,omitempty"` // StateUnprovisioned or StateSealed, with a code

@@ -48,7 +48,7 @@ var clusterActs = []*act{
 			invited, err := v.api.InviteMember(v.ctx, wire.InviteMemberRequest{ExpiresMinutes: minutes})
 			return outcome{parts: []part{{
 				Text: []string{"Run this on the machine of the new node. The code is good until " + when(invited.ExpiresAt).Text + " and is not shown again."},
-				Code: &code{Label: "On the new node", Text: "cryptoserve join " + invited.Code + " --file first-run.yaml"},
+				Code: &code{Label: "On the new node", Text: "cryptoserve join " + invited.Code},
 			}}}, err
 		},
 	},

@@ -55,9 +55,15 @@ func TestWrongAnswers(t *testing.T) {
 		"no module":                 {token, "hsm: {module: /nowhere.so, pin_file: " + pin + "}\n", []string{"config.hsm", "/nowhere.so"}},
 		"no PIN":                    {token, "hsm: {pin_file: /nowhere.pin}\n", []string{"config.hsm", "/nowhere.pin"}},
 		"an open PIN file":          {token, "hsm: {pin_file: " + open + "}\n", []string{"config.hsm", "chmod 600"}},
-		"a token in a file":         {token, "hsm: {softhsm_dir: " + file + "}\n", []string{file, "there already"}},
-		"a place without backups":   {"config:", "config:\n  backup: {targets: [{name: a, directory: /nowhere}]}", []string{"config.backup.targets[0]", "/nowhere", "mount"}},
-		"a backup into a file":      {"config:", "config:\n  backup: {targets: [{name: a, directory: " + file + "}]}", []string{"config.backup.targets[0]", "no directory"}},
+		"a token in a file":         {token, "hsm: {softhsm_dir: " + file + "}\n", []string{"config.hsm.softhsm_dir", file}},
+		"a missing client secret": {"config:", "config:\n  sign_in: {base_url: 'https://localhost', providers: [{name: a, preset: google, " +
+			"client_id: c, client_secret_file: /nowhere, tenant: default}]}", []string{"config.sign_in.providers[0]", "/nowhere"}},
+		"a missing certificate":   {"config:", "config:\n  tls: {certificate_file: /nowhere}", []string{"config.tls.certificate_file"}},
+		"a metrics port in use":   {"config:", "config:\n  metrics: {listen: \"" + taken.Addr().String() + "\"}", []string{"config.metrics.listen"}},
+		"an audit log in a file":  {"config:", "config:\n  audit: {dir: " + file + "}", []string{"config.audit.dir"}},
+		"minutes for months":      {"config:", "config:\n  audit: {keep: 13m}", []string{"config.audit.keep", "13 minutes"}},
+		"a place without backups": {"config:", "config:\n  backup: {targets: [{name: a, directory: /nowhere}]}", []string{"config.backup.targets[0]", "/nowhere", "mount"}},
+		"a backup into a file":    {"config:", "config:\n  backup: {targets: [{name: a, directory: " + file + "}]}", []string{"config.backup.targets[0]", "no directory"}},
 	} {
 		if !strings.Contains(good, c.from) {
 			t.Fatalf("%s: %q is not in the answers", name, c.from)

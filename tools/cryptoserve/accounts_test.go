@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"cryptoserve/api/client"
@@ -126,7 +127,7 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 	home := t.TempDir()
 	env := map[string]string{"CRYPTOSERVE_HOME": home}
 	a := &app{getenv: func(name string) string { return env[name] }}
-	if err := a.keep("https://node-1:8443", "PEM", wire.SessionResponse{Token: goodToken}); err != nil {
+	if err := a.keep(connection{server: "https://node-1:8443", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
 		t.Fatal(err)
 	}
 	for server, want := range map[string]bool{
@@ -135,7 +136,7 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 	} {
 		a.server = server
 		c, err := a.connection(true)
-		if got := err == nil && c.saved && c.token == client.StaticToken(goodToken) && string(c.ca) == "PEM"; got != want {
+		if got := err == nil && c.saved && c.token == client.StaticToken(goodToken) && string(c.ca) == savedCA(); got != want {
 			t.Errorf("%q: the token goes there: %v", server, got)
 		}
 	}
@@ -157,7 +158,7 @@ func TestCredentialsOfTheOriginal(t *testing.T) {
 	home := t.TempDir()
 	name := filepath.Join(home, "credentials.json")
 	a := &app{getenv: func(name string) string { return map[string]string{"CRYPTOSERVE_HOME": home}[name] }}
-	if err := a.keep("https://node-1:8443/", "PEM", wire.SessionResponse{Token: goodToken}); err != nil {
+	if err := a.keep(connection{server: "https://node-1:8443/", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
 		t.Fatal(err)
 	}
 	file := map[string]any{}
@@ -183,7 +184,7 @@ func TestCredentialsOfTheOriginal(t *testing.T) {
 	}
 	file["session_cookie"] = "newer"
 	write()
-	if c, err := a.connection(true); err != nil || c.token != client.StaticToken("newer") || string(c.ca) != "PEM" {
+	if c, err := a.connection(true); err != nil || c.token != client.StaticToken("newer") || string(c.ca) != savedCA() {
 		t.Errorf("after another login there: %v, %v", c.server, err)
 	}
 	file = map[string]any{"server_url": "https://node-2:8443", "session_cookie": "theirs", "user": "alice"}
@@ -192,3 +193,10 @@ func TestCredentialsOfTheOriginal(t *testing.T) {
 		t.Errorf("after a first login there: %v, %v", c.server, err)
 	}
 }
+
+// savedCA is a real certificate, because the command line keeps nothing else of a CA text.
+var savedCA = sync.OnceValue(func() string {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+})

@@ -3,8 +3,9 @@ package main
 import (
 	"errors"
 	"strconv"
-	"strings"
 	"time"
+
+	"cryptoserve/userfile"
 )
 
 // timeAgo is the value of an option for how long ago something begins: 7d, or as Go writes it, 48h.
@@ -27,15 +28,7 @@ func (*timeAgo) Type() string { return "duration" }
 
 // Set reads it.
 func (p *timeAgo) Set(text string) error {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 15)
-		if err != nil {
-			return errors.New("it is no number of days such as 7d")
-		}
-		*p = timeAgo(time.Duration(n) * 24 * time.Hour)
-		return nil
-	}
-	d, err := time.ParseDuration(text)
+	d, err := userfile.Duration(text)
 	if err != nil || d < 0 {
 		return errors.New("it is no time such as 7d, 48h or 30m")
 	}

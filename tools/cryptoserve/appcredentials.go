@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -263,17 +264,19 @@ type ownKey struct {
 
 func (o *ownKeyOption) read() (key ownKey, err error) {
 	for _, f := range []struct {
-		name, what string
-		to         *string
-	}{{o.public, "public key", &key.PublicKey}, {o.certificate, "certificate", &key.ClientCertificate}, {o.proof, "proof", &key.Proof}} {
+		name, what, label string
+		to                *string
+	}{
+		{o.public, "public key", "PUBLIC KEY", &key.PublicKey},
+		{o.certificate, "certificate", "CERTIFICATE", &key.ClientCertificate},
+		{o.proof, "proof", "CERTIFICATE REQUEST", &key.Proof},
+	} {
 		if f.name == "" {
 			continue
 		}
-		text, err := readFile(f.what, f.name, caFileBytes)
-		if err != nil {
+		if *f.to, err = readPublicPEM(f.what, f.name, f.label); err != nil {
 			return key, err
 		}
-		*f.to = string(userfile.PEM(text))
 	}
 	if o.private == "" {
 		return key, nil
@@ -297,6 +300,32 @@ func (o *ownKeyOption) read() (key ownKey, err error) {
 		return key, errors.New("a private key that is not Ed25519 needs its --certificate too")
 	}
 	return key, nil
+}
+
+// rawPublicKey matches an Ed25519 public key in base64, which the API accepts in place of PEM.
+var rawPublicKey = regexp.MustCompile(`^[A-Za-z0-9+/]{43}=\s*$`)
+
+// readPublicPEM returns the PEM blocks of a file whose type ends in label. The rest of the file may hold a private key
+// or other secrets, so it is never sent to the server.
+func readPublicPEM(what, name, label string) (string, error) {
+	text, err := readFile(what, name, caFileBytes)
+	if err != nil {
+		return "", err
+	}
+	defer clear(text)
+	if label == "PUBLIC KEY" && rawPublicKey.Match(text) {
+		return string(text), nil
+	}
+	var blocks []byte
+	for block, rest := pem.Decode(userfile.PEM(text)); block != nil; block, rest = pem.Decode(rest) {
+		if strings.HasSuffix(block.Type, label) {
+			blocks = append(blocks, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
+		}
+	}
+	if blocks == nil {
+		return "", fmt.Errorf("read the %s from %s: it holds no PEM block %s", what, name, label)
+	}
+	return string(blocks), nil
 }
 
 // parseSigner reads a private key in PEM: PKCS#8, SEC 1 or PKCS#1.

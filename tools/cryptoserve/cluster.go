@@ -263,8 +263,8 @@ func (a *app) clusterInviteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "invite", Short: "Print a code with which one node may ask to join",
 		Long: `. It is good once, for an hour or
---expires-minutes, and is not shown again. On the new machine: cryptoserve join CODE --file
-first-run.yaml. Whoever has the code can ask; nobody joins before 'cryptoserve cluster
+--expires-minutes, and is not shown again. On the new machine: cryptoserve join CODE.
+Whoever has the code can ask; nobody joins before 'cryptoserve cluster
 approve'.`,
 		Example: "  cryptoserve cluster invite --expires-minutes 15",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -278,7 +278,7 @@ approve'.`,
 			// The code stands alone on its line: people copy lines.
 			err = a.print(i, table{{i.Code}})
 			if err == nil && a.output != outputJSON {
-				a.note("invitation %s, good until %s; on the new node: cryptoserve join CODE --file first-run.yaml", printable(i.ID), printable(i.ExpiresAt))
+				a.note("invitation %s, good until %s; on the new node: cryptoserve join CODE", printable(i.ID), printable(i.ExpiresAt))
 			}
 			return err
 		},

@@ -43,6 +43,8 @@ func complete(cmd *cobra.Command) {
 		cmd.Long = cmd.Short + cmd.Long
 	}
 	cmd.SuggestionsMinimumDistance = 2
+	acceptDays(cmd.Flags())
+	acceptDays(cmd.PersistentFlags())
 }
 
 // arguments returns the check of the arguments that a Use names: [FILE] can be left out, ROLE... can be repeated, and a word after an

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/localnode"
+	"cryptoserve/api/wire"
 	"cryptoserve/userfile"
 )
 
@@ -26,13 +28,19 @@ type connection struct {
 	saved  bool               // the token is that of the last login
 	// tokens is a file in which tokens of an application are kept fresh, in the place of token.
 	tokens string
+	// local is set when the server is the node on this host, which is then reached directly.
+	local *wire.SetupAccess
 }
 
-// connection finds it in the options, the environment and the credentials of the last login, in this order. The saved token and
-// CA are for the saved server only.
+// connection finds it in the options, the environment and the credentials of the last login, in this order, and otherwise uses the
+// local node. The saved token and CA are for the saved server only.
 func (a *app) connection(withToken bool) (connection, error) {
+	a.scrubHome()
 	c := connection{server: cmp.Or(a.server, a.getenv("CRYPTOSERVE_SERVER"))}
 	caFile := cmp.Or(a.caFile, a.getenv("CRYPTOSERVE_CA"))
+	if a.setup != "" {
+		c.server, caFile = "", ""
+	}
 	var saved *credentials
 	if c.server == "" || caFile == "" || withToken && !a.namesToken() {
 		var err error
@@ -40,14 +48,19 @@ func (a *app) connection(withToken bool) (connection, error) {
 			return c, err
 		}
 	}
-	if c.server == "" && saved != nil {
-		c.server = saved.Server
+	if c.server == "" && (a.setup != "" || saved == nil || saved.Local) {
+		local, err := a.localConnection()
+		switch {
+		case err == nil && (a.setup != "" || saved == nil || sameServer(saved.Server, local.server)):
+			c = local
+		case a.setup != "":
+			return c, err
+		case saved == nil:
+			return c, noServer(err)
+		}
 	}
 	if c.server == "" {
-		return c, &hintError{
-			err:  usagef("no server is named"),
-			hint: "add --server https://HOST:8443, or set CRYPTOSERVE_SERVER",
-		}
+		c.server = saved.Server
 	}
 	if saved != nil && !sameServer(saved.Server, c.server) {
 		saved = nil
@@ -58,9 +71,9 @@ func (a *app) connection(withToken bool) (connection, error) {
 		if err != nil {
 			return c, fmt.Errorf("read the CA file %s: %w", caFile, err)
 		}
-		c.ca = userfile.PEM(pem)
-	case saved != nil && saved.CA != "":
-		c.ca = []byte(saved.CA)
+		c.ca = client.Certificates(userfile.PEM(pem))
+	case c.local == nil && saved != nil && saved.CA != "":
+		c.ca = client.Certificates([]byte(saved.CA))
 	}
 	if !withToken {
 		return c, nil
@@ -85,6 +98,9 @@ func (a *app) client(withToken bool) (*client.Client, error) {
 
 func (a *app) connect(to connection) (*client.Client, error) {
 	cfg := client.Config{Server: to.server, CA: to.ca, UserAgent: "cryptoserve/" + version, Timeout: a.timeout, Token: to.token}
+	if to.local != nil {
+		cfg.Transport = localnode.Transport(to.local)
+	}
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, &usageError{err: errors.New(strings.TrimPrefix(err.Error(), "client: "))}
@@ -96,6 +112,7 @@ func (a *app) connect(to connection) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	tokens.Warn = a.warnOnce
 	return c.WithToken(tokens), nil
 }
 

@@ -27,6 +27,8 @@ type credentials struct {
 	Token     string `json:"token"`
 	User      string `json:"user"`
 	ExpiresAt string `json:"expires_at"`
+	// Local is set by a login that defaulted to the node on this host. Later commands then reach it the same way.
+	Local bool `json:"local,omitempty"`
 	// What the public original calls Server and Token: see reconcile.
 	ServerURL     string `json:"server_url,omitempty"`
 	SessionCookie string `json:"session_cookie,omitempty"`
@@ -82,8 +84,36 @@ func (a *app) saved() (*credentials, error) {
 	return &c, nil
 }
 
+// scrubHome removes secrets from the CA member of the saved session and application files, once per process. Previous
+// versions stored the whole file that --ca named there.
+func (a *app) scrubHome() {
+	dir := a.home()
+	if dir == "" || a.scrubbed.Swap(true) {
+		return
+	}
+	paths := []string{filepath.Join(dir, credentialsName)}
+	apps, _ := os.ReadDir(filepath.Join(dir, "apps")) // there may be none
+	for _, entry := range apps {
+		if filepath.Ext(entry.Name()) == ".json" {
+			paths = append(paths, filepath.Join(dir, "apps", entry.Name()))
+		}
+	}
+	for _, path := range paths {
+		if warning := client.ScrubCredentials(context.Background(), path); warning != "" {
+			a.warnOnce(warning)
+		}
+	}
+}
+
+// warnOnce prints a warning unless this process has printed it before.
+func (a *app) warnOnce(warning string) {
+	if _, repeated := a.warned.LoadOrStore(warning, true); !repeated {
+		a.note("WARNING: %s", warning)
+	}
+}
+
 // keep stores a new session in the place of the last one. Nobody else can read it.
-func (a *app) keep(server, ca string, s wire.SessionResponse) error {
+func (a *app) keep(to connection, s wire.SessionResponse) error {
 	dir := a.home()
 	if dir == "" {
 		return errNoHome
@@ -100,8 +130,8 @@ func (a *app) keep(server, ca string, s wire.SessionResponse) error {
 	}
 	defer out.Discard()
 	c := credentials{
-		Server: server, CA: ca, Token: s.Token, User: s.User.Name, ExpiresAt: s.ExpiresAt,
-		ServerURL: strings.TrimSuffix(server, "/"), SessionCookie: s.Token,
+		Server: to.server, CA: string(to.ca), Token: s.Token, User: s.User.Name, ExpiresAt: s.ExpiresAt,
+		Local: to.local != nil, ServerURL: strings.TrimSuffix(to.server, "/"), SessionCookie: s.Token,
 	}
 	if err := writeJSON(out, c); err != nil {
 		return fmt.Errorf("write the credentials: %w", withoutPath(err))

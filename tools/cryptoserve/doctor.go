@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 )
 
@@ -41,11 +40,11 @@ not serve or cannot be reached.`,
 			if config != "" {
 				return a.examineMachine(cmd.Context(), config)
 			}
-			c, err := a.client(false)
+			to, err := a.connection(false)
 			if err != nil {
 				return err
 			}
-			state, err := limited(cmd.Context(), a, c, (*client.Client).State)
+			state, err := a.nodeState(cmd.Context(), to)
 			if err != nil {
 				return &hintError{err: err, hint: "on the machine of the node, run 'cryptoserve doctor --config " + daemonConfig + "'"}
 			}
@@ -62,7 +61,7 @@ not serve or cannot be reached.`,
 		},
 	}
 	cmd.Flags().StringVar(&config, "config", "", "look at this machine too, whose node has this configuration `file`")
-	return cmd
+	return a.localFlag(cmd)
 }
 
 // examineMachine has the daemon's program look, which can read what a node has on its machine.

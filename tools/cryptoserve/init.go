@@ -48,6 +48,7 @@ run it again.`,
 			if out != "" && outDir != "" {
 				return wrongUse(cmd, "--out and --out-dir cannot be used together")
 			}
+			setup = a.setupPath(cmd.Context(), setup)
 			access, err := readSetup(cmd.Context(), setup)
 			if err != nil {
 				return err
@@ -57,7 +58,7 @@ run it again.`,
 				return &hintError{err: fmt.Errorf("%w: this node was set up before, and is sealed", errNotReady), hint: "run 'cryptoserve unseal'"}
 			case access.Code == "":
 				a.note("this node was set up before; nothing was changed")
-				return a.awaitNode(cmd.Context(), access.Server, access.Certificate)
+				return a.awaitOpen(cmd.Context(), setup, nil)
 			}
 			if answers == "" && out == "" && outDir == "" {
 				a.note("all passwords and shares will be printed here; use --out-dir DIR to get a separate file for each")
@@ -66,7 +67,11 @@ run it again.`,
 					return err
 				}
 			}
-			in, err := a.answers(cmd.Context(), access, answers)
+			c, err := a.setupClient(cmd.Context(), &access)
+			if err != nil {
+				return err
+			}
+			in, err := a.answers(cmd.Context(), c, answers)
 			if err != nil {
 				return err
 			}
@@ -85,7 +90,13 @@ run it again.`,
 			if err != nil {
 				return err
 			}
-			return a.setUp(cmd.Context(), access, in, typed, output)
+			made, err := setUp(cmd.Context(), c, in, typed, output)
+			if err != nil {
+				return err
+			}
+			return a.awaitOpen(cmd.Context(), setup, &wire.SetupAccess{
+				Server: made.Server, Address: access.Address, Certificate: made.CA,
+			})
 		},
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (asked for where there is a terminal)")
@@ -104,13 +115,9 @@ func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutpu
 }
 
 // answers returns the answers of a first run: from a file, or asked for on the terminal.
-func (a *app) answers(ctx context.Context, access wire.SetupAccess, file string) (wire.FirstRun, error) {
+func (a *app) answers(ctx context.Context, c *client.Client, file string) (wire.FirstRun, error) {
 	if file != "" {
 		return readAnswers(ctx, file)
-	}
-	c, err := closedClient(&access)
-	if err != nil {
-		return wire.FirstRun{}, err
 	}
 	place, err := c.SetupPlace(ctx)
 	if err != nil {
@@ -165,12 +172,10 @@ func readAnswers(ctx context.Context, name string) (in wire.FirstRun, err error)
 }
 
 // setUp provisions the node, and confirms it only after the record is stored.
-func (a *app) setUp(ctx context.Context, access wire.SetupAccess, in wire.FirstRun, typed string, out recordOutput) error {
-	c, err := closedClient(&access)
-	var made wire.FirstRunRecord
-	if err == nil {
-		made, err = c.FirstRun(ctx, in)
-	}
+func setUp(
+	ctx context.Context, c *client.Client, in wire.FirstRun, typed string, out recordOutput,
+) (wire.FirstRunRecord, error) {
+	made, err := c.FirstRun(ctx, in)
 	if code(err) == "unauthenticated" {
 		err = &hintError{err: err, hint: "the node may have a new setup code by now: run the same command again"}
 	}
@@ -179,15 +184,12 @@ func (a *app) setUp(ctx context.Context, access wire.SetupAccess, in wire.FirstR
 	}
 	if err != nil {
 		out.Discard()
-		return err
+		return made, err
 	}
 	// Keep the record even if this fails: the node may have committed before the response was lost.
 	if err := c.ConfirmRecord(ctx, made); err != nil {
-		return &hintError{err: err, hint: "run 'cryptoserve status': if the node is still unprovisioned, discard the " +
-			"record and run init again; otherwise the record is valid"}
+		return made, &hintError{err: err, hint: "run 'cryptoserve status': if the node is still unprovisioned, " +
+			"discard the record and run init again; otherwise the record is valid"}
 	}
-	if err := out.Done(&made); err != nil {
-		return err
-	}
-	return a.awaitNode(ctx, made.Server, made.CA)
+	return made, out.Done(&made)
 }

@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 )
 
@@ -15,19 +17,18 @@ func (a *app) joinCommand() *cobra.Command {
 	var answers, setup string
 	req := wire.JoinCluster{Version: 1}
 	cmd := &cobra.Command{
-		Use: "join CODE --file FILE", Short: "Make a new node one of a cluster that there is",
-		Long: `Make the node of this machine one of the cluster that an invitation is of, which
-'cryptoserve cluster invite' prints there. Run it as 'cryptoserve init' is run; of the
-answers in the file only "config" counts.
+		Use: "join CODE [--file FILE]", Short: "Join this node to an existing cluster",
+		Long: `, using an invitation from
+'cryptoserve cluster invite'. Run it on the host of an unprovisioned node, as root or the
+service account. It prompts for the settings that the configuration file does not have, or
+reads them from the "config" section of --file.
 
-It prints a fingerprint and waits until an operator has compared and approved it, with
-'cryptoserve cluster approve' on another node. Cut off, run the same command again.`,
-		Example: "  cryptoserve join csj1_... --file first-run.yaml",
+It then prints a fingerprint and waits until an operator has compared it and run
+'cryptoserve cluster approve'. If it is interrupted, run the same command again.`,
+		Example: `  cryptoserve join csj1_...
+  cryptoserve join csj1_... --file first-run.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := readAnswers(cmd.Context(), answers)
-			if err != nil {
-				return err
-			}
+			setup = a.setupPath(cmd.Context(), setup)
 			access, err := readSetup(cmd.Context(), setup)
 			if err != nil {
 				return err
@@ -35,22 +36,52 @@ It prints a fingerprint and waits until an operator has compared and approved it
 			if access.State != wire.StateUnprovisioned {
 				return &hintError{err: errors.New("this node was set up before"), hint: "run 'cryptoserve status' to see how it is"}
 			}
-			c, err := closedClient(&access)
+			c, err := a.setupClient(cmd.Context(), &access)
 			if err != nil {
 				return err
 			}
-			req.Code, req.Config = args[0], in.Config
+			req.Code = args[0]
+			if req.Config, err = a.joinSettings(cmd, c, req, answers); err != nil {
+				return err
+			}
 			if err := a.awaitJoin(cmd.Context(), c, req, setup); err != nil {
 				return err
 			}
-			return a.awaitOpen(cmd.Context(), setup)
+			return a.awaitOpen(cmd.Context(), setup, nil)
 		},
 	}
-	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML")
+	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (default: prompt)")
 	cmd.Flags().StringVar(&setup, "setup", setupPlace, "`file` in which the node shows its setup code")
 	cmd.Flags().StringVar(&req.Method, "method", "", "`how` the keys come into the token: wrap (the default), shared or preloaded")
-	required(cmd, "file")
 	return cmd
+}
+
+// joinSettings reads the settings of the new node from a file, or prompts for those that it still needs.
+func (a *app) joinSettings(
+	cmd *cobra.Command, c *client.Client, req wire.JoinCluster, file string,
+) (map[string]any, error) {
+	if file != "" {
+		in, err := readAnswers(cmd.Context(), file)
+		return in.Config, err
+	}
+	place, err := c.SetupPlace(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	questions := interview.Settings(place)
+	switch {
+	case len(questions) == 0:
+		return map[string]any{}, nil
+	case !terminal(a.stdin):
+		return nil, wrongUse(cmd, "--file FILE is required without a terminal: the configuration file does not set %s",
+			strings.TrimPrefix(questions[0].Answer, "config."))
+	}
+	in, err := a.interview(cmd.Context(), questions, func(ctx context.Context, in wire.FirstRun) error {
+		req.Config = in.Config
+		_, err := c.JoinCluster(ctx, req) // validates before it starts; awaitJoin then follows the same join
+		return err
+	})
+	return in.Config, err
 }
 
 // awaitJoin begins to join and waits until the node has its keys.
@@ -59,7 +90,7 @@ func (a *app) awaitJoin(ctx context.Context, c *client.Client, req wire.JoinClus
 	for {
 		now, err := c.JoinCluster(ctx, req)
 		var gone *client.ConnectError
-		if told && errors.As(err, &gone) { // it may have joined, and opened its API
+		if errors.As(err, &gone) { // it may have joined, and opened its API
 			if access, err := readSetup(ctx, setup); err == nil && access.Code == "" {
 				return nil
 			}

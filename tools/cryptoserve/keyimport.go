@@ -48,15 +48,15 @@ from --public. An RSA key that was made for one hash function only signs with th
 				return err
 			}
 			o.Name = args[0]
-			var public []byte
+			var public string
 			if publicFile != "" {
 				var err error
-				if public, err = readFile("public key", publicFile, keyFileBytes); err != nil {
+				if public, err = readPublicPEM("public key", publicFile, "PUBLIC KEY"); err != nil {
 					return err
 				}
 			}
 			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Key, error) {
-				return a.importKey(ctx, c, o.CreateKeyRequest, args[1], string(userfile.PEM(public)))
+				return a.importKey(ctx, c, o.CreateKeyRequest, args[1], public)
 			}, keyView)
 		},
 	}

@@ -76,7 +76,7 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 	if err != nil {
 		return err
 	}
-	if err := a.keep(to.server, string(to.ca), s); err != nil {
+	if err := a.keep(to, s); err != nil {
 		return err
 	}
 	if s.PasskeyNeeded != "" {

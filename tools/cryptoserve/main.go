@@ -9,6 +9,8 @@ import (
 	"context"
 	"io"
 	"os"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +41,9 @@ The file of a token may also be one that 'cryptoserve app create --save' wrote: 
 are kept fresh, also when several programs use it at once.
 
 What neither names comes from the last 'cryptoserve login', which is kept in
-~/.cryptoserve, or in the folder that CRYPTOSERVE_HOME names.
+~/.cryptoserve, or in the folder that CRYPTOSERVE_HOME names. Without a login, root and the
+service account use the node on this host; CRYPTOSERVE_SETUP names its setup.json if the
+node is not configured in /etc/cryptoserve/config.yaml.
 
 Exit codes: 0 done, 1 error, 2 wrong use of the command line, 3 denied,
 4 sealed, not ready or not reachable, 5 conflict.`
@@ -65,6 +69,10 @@ type app struct {
 	server, caFile, tokenFile string
 	output                    string
 	timeout                   time.Duration
+	setup                     string // --setup of status and doctor
+
+	scrubbed atomic.Bool // see scrubHome
+	warned   sync.Map    // see warnOnce
 }
 
 // run carries out one command line and returns the exit code of the process.

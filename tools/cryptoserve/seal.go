@@ -76,6 +76,7 @@ wrong ones in a row, and then locks.`,
 		Example: `  cryptoserve unseal
   cryptoserve unseal --setup /srv/node-1/setup.json --pin-file - < pin`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			setup = a.setupPath(cmd.Context(), setup)
 			access, err := readSetup(cmd.Context(), setup)
 			if err != nil {
 				return err
@@ -83,7 +84,7 @@ wrong ones in a row, and then locks.`,
 			switch {
 			case access.Code == "":
 				a.note("this node is not sealed")
-				return a.awaitNode(cmd.Context(), access.Server, access.Certificate)
+				return a.awaitOpen(cmd.Context(), setup, nil)
 			case access.State != wire.StateSealed:
 				return &hintError{err: errors.New("this node has not been set up, so it has no token to open"), hint: "run 'cryptoserve init'"}
 			}
@@ -99,7 +100,7 @@ wrong ones in a row, and then locks.`,
 				}
 				req.PIN = string(clean)
 			}
-			c, err := closedClient(&access)
+			c, err := a.setupClient(cmd.Context(), &access)
 			if err != nil {
 				return err
 			}
@@ -109,7 +110,7 @@ wrong ones in a row, and then locks.`,
 				}
 				return err
 			}
-			return a.awaitOpen(cmd.Context(), setup)
+			return a.awaitOpen(cmd.Context(), setup, nil)
 		},
 	}
 	cmd.Flags().StringVar(&setup, "setup", setupPlace, "`file` in which the node shows its setup code")

@@ -16,21 +16,23 @@ import (
 )
 
 func (a *app) statusCommand() *cobra.Command {
-	return &cobra.Command{
+	return a.localFlag(&cobra.Command{
 		Use: "status", Short: "Show what state a node is in, and what to do about it",
 		Long: `Show what state a node is in, why, and what to do about it. It needs no token. After
-'cryptoserve login' it also shows what waits for your decision.
+'cryptoserve login' it also shows what waits for your decision. Without a server or a
+login it queries the node on this host; run it as root or the service account for that.
 
 The exit code is 0 when the node serves (operational or degraded) and 4 when it does
 not serve or cannot be reached.`,
-		Example: `  cryptoserve status --server https://node-1:8443 --ca ca.pem
+		Example: `  cryptoserve status
+  cryptoserve status --server https://node-1:8443 --ca ca.pem
   cryptoserve status --output json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.client(false)
+			to, err := a.connection(false)
 			if err != nil {
 				return err
 			}
-			state, err := limited(cmd.Context(), a, c, (*client.Client).State)
+			state, err := a.nodeState(cmd.Context(), to)
 			if err != nil {
 				return err
 			}
@@ -54,7 +56,7 @@ not serve or cannot be reached.`,
 				hint: "follow the next step of each reason above, or read the node's log",
 			}
 		},
-	}
+	})
 }
 
 // waiting returns what waits for the person who has signed in; nothing without a session, and when the node cannot say.

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"github.com/spf13/pflag"
+
+	"cryptoserve/userfile"
+)
+
+// durationValue gives a duration flag the syntax of the configuration file, which includes days.
+type durationValue struct{ pflag.Value }
+
+// Set implements pflag.Value.
+func (v durationValue) Set(text string) error {
+	d, err := userfile.Duration(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(d.String())
+}
+
+// acceptDays wraps every duration flag of a set.
+func acceptDays(flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() == "duration" {
+			f.Value = durationValue{f.Value}
+		}
+	})
+}

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"github.com/goccy/go-yaml"
+	"github.com/spf13/cobra"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/localnode"
+	"cryptoserve/api/wire"
+	"cryptoserve/userfile"
+)
+
+// setupPath returns the setup.json of the local node. named is the value of --setup, which counts unless it is the
+// default; next come CRYPTOSERVE_SETUP and the data directory in the packaged configuration file.
+func (a *app) setupPath(ctx context.Context, named string) string {
+	if named != "" && named != setupPlace {
+		return named
+	}
+	if path := a.getenv("CRYPTOSERVE_SETUP"); path != "" {
+		return path
+	}
+	var config struct {
+		DataDir string `yaml:"data_dir"`
+	}
+	text, err := userfile.Read(ctx, daemonConfig, caFileBytes)
+	if err == nil {
+		text, err = userfile.Config(text)
+	}
+	if err != nil || yaml.Unmarshal(text, &config) != nil || config.DataDir == "" {
+		return setupPlace
+	}
+	return filepath.Join(config.DataDir, filepath.Base(setupPlace))
+}
+
+// localFlag adds --setup to a command that otherwise connects to --server.
+func (a *app) localFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&a.setup, "setup", "", "query the local node with this setup.json `file`, not --server")
+	return cmd
+}
+
+// localConnection returns the connection to the node on this host, without a token.
+func (a *app) localConnection() (connection, error) {
+	ctx := context.Background()
+	access, err := readSetup(ctx, a.setupPath(ctx, a.setup))
+	if err != nil {
+		return connection{}, err
+	}
+	return connection{server: access.Server, ca: client.Certificates([]byte(access.Certificate)), local: &access}, nil
+}
+
+// noServer explains why a command without a server could not use the local node either.
+func noServer(local error) error {
+	hint := "add --server https://HOST:8443, or set CRYPTOSERVE_SERVER"
+	if errors.Is(local, fs.ErrPermission) {
+		hint += "; to use the node on this host, run this as root or the service account"
+	}
+	return &hintError{err: usagef("no server is named"), hint: hint}
+}
+
+// nodeState returns the state of the selected node. An unprovisioned or sealed node has a temporary certificate that no
+// CA file covers, so the local node is queried directly if it is the selected one.
+func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) {
+	c, err := a.connect(to)
+	if err != nil {
+		return wire.State{}, err
+	}
+	state, err := limited(ctx, a, c, (*client.Client).State)
+	if _, unreachable := errors.AsType[*client.ConnectError](err); unreachable && to.local == nil {
+		if local, err := a.localConnection(); err == nil && local.local.Code != "" && sameServer(local.server, to.server) {
+			return a.nodeState(ctx, local)
+		}
+	}
+	return state, err
+}
+
+// setupClient returns a client for the node of a setup.json, with its setup code as the token. It connects directly if
+// it can; otherwise the file may have been copied from another host, so it uses the node's URL.
+func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*client.Client, error) {
+	config := client.Config{
+		Server: access.Server, CA: []byte(access.Certificate), UserAgent: "cryptoserve/" + version, Timeout: setupWait,
+	}
+	if access.Code != "" {
+		config.Token = client.StaticToken(access.Code)
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	if conn, err := localnode.Dial(ctx, access); err == nil {
+		_ = conn.Close() // it was only a probe
+		config.Transport = localnode.Transport(access)
+	}
+	return client.New(config)
+}
+
+// awaitOpen waits until the node of a setup.json serves. known says how to reach the open node for as long as the file
+// does not, because a copied file is never updated; it may be nil.
+func (a *app) awaitOpen(ctx context.Context, setup string, known *wire.SetupAccess) error {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	tick := time.NewTicker(200 * time.Millisecond)
+	defer tick.Stop()
+	var why error = &hintError{err: fmt.Errorf("%w: it has not opened yet", errNotReady), hint: "read the node's log"}
+	for {
+		open := known
+		if access, err := readSetup(ctx, setup); err == nil && access.Code == "" {
+			open = &access
+		}
+		if open != nil {
+			err := a.checkServing(ctx, open)
+			if err == nil {
+				return nil
+			}
+			if ctx.Err() == nil {
+				why = err
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return why
+		}
+	}
+}
+
+// checkServing reports that a node serves, or returns why it does not.
+func (a *app) checkServing(ctx context.Context, access *wire.SetupAccess) error {
+	c, err := a.setupClient(ctx, access)
+	if err != nil {
+		return err
+	}
+	defer c.CloseIdleConnections()
+	state, err := c.State(ctx)
+	if err != nil {
+		return &hintError{err: err, hint: "check that the node is running, and read its log"}
+	}
+	is := printable(access.Server + " is " + cmp.Or(state.State, "in an unknown state"))
+	if state.State != wire.StateOperational && state.State != wire.StateDegraded {
+		return &hintError{err: fmt.Errorf("%w: %s", errNotReady, is), hint: "run 'cryptoserve status' to see why"}
+	}
+	a.note("%s", is)
+	return nil
+}

@@ -1,0 +1,22 @@
+package userfile
+
+import (
+	"testing"
+	"time"
+)
+
+func TestDuration(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"0": 0, "0d": 0, "400d": 400 * day, "1d12h": 36 * time.Hour, "1.5d": 36 * time.Hour, "-1d1h": -25 * time.Hour,
+		"13m": 13 * time.Minute, "9600h0m0s": 400 * day,
+	} {
+		if got, err := Duration(text); err != nil || got != want {
+			t.Errorf("%s: got %v, %v; want %v", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"", "d", "400", "13mo", "1y", "7days", "1h1d", "1d-1h", "--1d", "1d1d", "106752d"} {
+		if got, err := Duration(text); err == nil {
+			t.Errorf("%q was read as %v", text, got)
+		}
+	}
+}
