@@ -75,12 +75,15 @@ func (n *node) serveClosed(ctx context.Context, out io.Writer, why closedState) 
 	}
 	showing, stop := context.WithCancel(ctx)
 	serving.Go(func() { ended <- n.showCodes(showing, code, door.access(), certificate.Leaf, out, why) })
+	defer n.serveClosedMachine(why.state)()
 	n.systemd().ready(why.state.State + ": run '" + why.next + "'")
 	serving.Go(func() { n.systemd().watch(showing, func() {}) })
 	select {
 	case <-ctx.Done():
 		n.systemd().stopping()
 	case err = <-ended:
+	case <-n.upgrades.ended.done():
+		err = ErrUpgrade
 	case <-why.done:
 	}
 	stop()

@@ -98,7 +98,12 @@ func (n *node) mayTakeOver(ctx context.Context, version string) error {
 	case wrong != nil:
 		return fault.Wrap(fault.Conflict, op, "the installed program does not say which commands it knows", wrong)
 	}
-	if record := n.cluster.View().Cluster(); record != nil && uint64(record.Commands()) > newest {
+	if n.cluster == nil { // the node is closed
+		if n.identity != nil && newest < uint64(command.Newest()) {
+			return fault.New(fault.Conflict, op, fmt.Sprintf("version %s supports an older cluster protocol, and a sealed "+
+				"node cannot check whether the cluster still uses it: run 'cryptoserve unseal' first", version))
+		}
+	} else if record := n.cluster.View().Cluster(); record != nil && uint64(record.Commands()) > newest {
 		return fault.New(fault.Conflict, op, fmt.Sprintf("the installed program, %s, knows commands up to version %d, and the cluster writes "+
 			"version %d since an upgrade was finalised: install the version that runs, or a newer one", version, newest, record.Commands()))
 	}

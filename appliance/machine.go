@@ -32,17 +32,6 @@ func (n *node) serveMachine() (stop func()) {
 }
 
 func (n *node) serveMachineIn(dir string) (stop func()) {
-	path := filepath.Join(dir, machineSocket)
-	_ = os.Remove(path) // of a node that was killed
-	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", path)
-	if err == nil {
-		err = os.Chmod(path, 0o600)
-	}
-	if err != nil {
-		n.log.Warn("no local socket for 'cryptoserve upgrade' and 'cryptoserve cluster resume'", "error", err)
-		return func() {}
-	}
-	n.socket.Store(&path)
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /resume", n.serveResume)
 	mux.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) { answerMachine(w, http.StatusOK, n.state()) })
@@ -63,6 +52,22 @@ func (n *node) serveMachineIn(dir string) (stop func()) {
 			answerMachine(w, http.StatusConflict, wire.Problem{Code: fault.Of(err).Code(), Detail: faultText(err)})
 		}
 	})
+	return n.serveSocket(dir, mux)
+}
+
+// serveSocket serves mux on machineSocket in dir.
+func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
+	path := filepath.Join(dir, machineSocket)
+	_ = os.Remove(path) // of a node that was killed
+	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", path)
+	if err == nil {
+		err = os.Chmod(path, 0o600)
+	}
+	if err != nil {
+		n.log.Warn("no local socket for 'cryptoserve upgrade' and 'cryptoserve cluster resume'", "error", err)
+		return func() {}
+	}
+	n.socket.Store(&path)
 	server := &http.Server{Handler: mux, ReadTimeout: machineIdle, IdleTimeout: machineIdle, ErrorLog: api.ServerLog(n.log)}
 	go func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

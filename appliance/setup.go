@@ -49,11 +49,16 @@ func (n *node) awaitFirstRun(ctx context.Context, out io.Writer) (*node, error) 
 	} else if err != nil {
 		return nil, err
 	}
-	s := &setup{config: n.config, ctx: ctx, node: n, served: make(chan struct{})}
+	setupCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s := &setup{config: n.config, ctx: setupCtx, node: n, served: make(chan struct{})}
 	err := n.serveClosed(ctx, out, closedState{
 		state: unprovisioned, setup: s, done: s.served, accepting: &s.accepting,
 		next: "cryptoserve init --out-dir DIR, or cryptoserve join CODE; both prompt for settings unless you add --file",
 	})
+	if err != nil {
+		cancel() // a join that waits for its approval resumes after the restart
+	}
 	s.joins.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()

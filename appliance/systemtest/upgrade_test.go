@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -68,5 +69,43 @@ esac
 	verifyAudit(t, d.dir)
 	if !strings.Contains(auditText(t, d.dir), `"node.upgrade"`) {
 		t.Error("the audit log does not have it")
+	}
+}
+
+// TestUpgradeClosedNode upgrades a node before its setup, and again while it is sealed.
+func TestUpgradeClosedNode(t *testing.T) {
+	for _, state := range []string{"unprovisioned", "sealed"} {
+		f := newFresh(t)
+		program := filepath.Join(f.dir, "cryptoserved")
+		install := func(content string) {
+			f.write(program+".new", content)
+			err := os.Chmod(program+".new", 0o755) // #nosec G302 -- a program
+			if err = errors.Join(err, os.Rename(program+".new", program)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		newer := func(protocol int) string {
+			return fmt.Sprintf("#!/bin/sh\ncase \"$*\" in\nversion) echo cryptoserved 9.9 ;;\n"+
+				"'version --commands') echo %d ;;\n*) exec %s \"$@\" ;;\nesac\n", protocol, binary)
+		}
+		install(f.read(binary))
+		t.Setenv("RUNTIME_DIRECTORY", f.dir)
+		if state == "sealed" {
+			d, _ := f.serve("unprovisioned")
+			f.init()
+			d.stop()
+			f.write(d.dir+"/sealed.json", "{}")
+		}
+		d, lines := launchProgram(t, program, nil, "serve", "--config", f.config)
+		f.awaits(d, lines, state)
+		upgrade := []string{"upgrade", "--socket", filepath.Join(f.dir, "node.sock")}
+		if state == "sealed" {
+			install(newer(1))
+			f.expect(5, "unseal", "", upgrade...)
+		}
+		install(newer(99))
+		f.expect(0, "to 9.9", "", upgrade...)
+		f.awaits(d, lines, state)
+		d.stop()
 	}
 }

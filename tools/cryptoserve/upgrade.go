@@ -163,6 +163,9 @@ func behind(s *wire.Cluster, only string) (next *wire.ClusterMember) {
 
 // here upgrades the node of this machine.
 func (u *upgrade) here(ctx context.Context, socket string) error {
+	var before wire.State
+	_ = askMachine(ctx, socket, http.MethodGet, "/state", nil, &before) // the next request reports a failure
+	closed := before.State == wire.StateSealed || before.State == wire.StateUnprovisioned
 	reached := false
 	for {
 		var done wire.UpgradedNode
@@ -178,7 +181,7 @@ func (u *upgrade) here(ctx context.Context, socket string) error {
 		case errors.Is(err, fs.ErrNotExist) && !reached:
 			return &hintError{
 				err: errors.New("no node from the package serves on this machine"),
-				hint: "one that is sealed, or runs an older program, changes over with 'systemctl restart cryptoserve'; for another machine " +
+				hint: "one that is stopped, or runs a previous version, changes over with 'systemctl restart cryptoserve'; for another machine " +
 					"add the name of its node, or --all",
 			}
 		case err != nil:
@@ -188,6 +191,8 @@ func (u *upgrade) here(ctx context.Context, socket string) error {
 			}
 		case state.State == "operational" || state.State == "degraded":
 			return u.finish("")
+		case closed && state.State == before.State:
+			return u.finish("the node is still " + state.State)
 		default:
 			why = "the node is " + state.State
 			if len(state.Reasons) > 0 {
