@@ -239,7 +239,11 @@ func Check(path string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(c.Validate(), c.checkFiles()); err != nil {
+	files := c
+	if _, err := readIdentity(c.DataDir, identityFile); errors.Is(err, errUnprovisioned) && c.HSM.PINFile == "" {
+		files.HSM.SoftHSMDir = "" // initial setup creates it
+	}
+	if err := errors.Join(c.Validate(), files.checkFiles()); err != nil {
 		return fmt.Errorf("config %s: %w", path, err)
 	}
 	return nil

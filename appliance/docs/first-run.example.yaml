@@ -1,4 +1,5 @@
-# The answers to 'cryptoserve init'. Each is tried before it is taken.
+# Answers for 'cryptoserve init --file FILE --out-dir DIR' and 'cryptoserve join CODE --file FILE'.
+# The node validates all of them before it saves any.
 version: 1
 
 # Settings of the node, with the names that they have in its configuration file. What that file says need not be here.
@@ -17,6 +18,9 @@ config:
     softhsm_dir: /var/lib/cryptoserve/token
   fips:
     mode: disabled                      # enabled refuses algorithms that are not FIPS-approved
+  audit:
+    searchable: 90d                     # then compressed
+    keep: 400d                          # then deleted; 0 keeps records indefinitely. "m" means minutes
   backup:
     targets:                            # without one, backups lie on the disk that they are to save
       - {name: safe, directory: /var/lib/cryptoserve/backups}
@@ -24,7 +28,7 @@ config:
 # Who manages the appliance. With one owner nobody can approve what needs two people.
 owners: [alice, bob]
 
-# Custodians hold shares of a recovery key. "3 of 5" makes them now: the record ends with a paper for each of five people. Or name the ceremony.pem
+# Custodians hold shares of a recovery key. "3 of 5" makes them now: init writes a file for each of five people. Or name the ceremony.pem
 # that 'cryptoserved custodians new' makes on a machine without a network. Without custodians, whoever loses all tokens loses all data.
 #   custodians: /root/ceremony/ceremony.pem
 custodians: none, I accept the loss

@@ -33,135 +33,120 @@ func codeBlocks(t *testing.T, page, section string) (blocks [][]string) {
 	return blocks
 }
 
-// threeMachines type what operations.md says.
+// threeMachines runs the blocks of operations.md in a shell. All three hosts are directories and ports on this one.
 type threeMachines struct {
 	t      *testing.T
 	nodes  []*fresh
-	blanks map[string]string // what the reader fills in
-	joins  *exec.Cmd         // that wait for approval
-	said   *lockedBuffer
-	joined int
+	port   int
+	share  string
+	blanks []string // pairs of a placeholder and what the reader fills in
 }
 
-// at returns a line as the reader of one machine types it. All three are on this one here.
-func (m *threeMachines) at(node int, line string) string {
-	port := m.blanks["PORT"]
-	var first int
-	if _, err := fmt.Sscan(port, &first); err != nil {
-		m.t.Fatal(err)
+// shell returns a block as a user runs it on a host. Owners work in the directory that init wrote.
+func (m *threeMachines) shell(node int, user string, block ...string) *exec.Cmd {
+	f, first := m.nodes[node], m.nodes[0]
+	api, peer := fmt.Sprintf("127.0.0.1:%d", m.port+2*node), fmt.Sprintf("127.0.0.1:%d", m.port+2*node+1)
+	script := strings.NewReplacer(append([]string{
+		"NODE=node-1.example.com", fmt.Sprintf("NODE=node-%d.invalid", node+1), "node-1.example.com:8443", api,
+		"listen: 0.0.0.0:8443", "listen: " + api + "\ndata_dir: " + f.dir + "/data", "0.0.0.0:8444", peer, "$NODE:8444", peer,
+		"/etc/cryptoserve/config.yaml", f.config, "/var/lib/cryptoserve", f.dir + "/data", "/root", f.dir,
+		"/mnt/backups", m.share, "systemctl enable --now cryptoserve", "",
+	}, m.blanks...)...).Replace(strings.Join(block, "\n"))
+	c := exec.Command("sh", "-ec", script)
+	if c.Dir = f.dir; user != "root" {
+		c.Dir = first.dir + "/setup"
 	}
-	f := m.nodes[node]
-	return strings.NewReplacer(
-		"node-1.example.com:8443", fmt.Sprintf("127.0.0.1:%d", first+2*node), "node-1.example.com:8444", fmt.Sprintf("127.0.0.1:%d", first+2*node+1),
-		"0.0.0.0:8444", fmt.Sprintf("127.0.0.1:%d", first+2*node+1), "name: node-1", fmt.Sprintf("name: node-%d", node+1),
-		"/etc/cryptoserve/config.yaml", f.config, "/var/lib/cryptoserve", f.dir+"/data", "first-run.yaml", f.answers, "record.txt", f.out,
-	).Replace(line)
-}
-
-// command returns a line of the manual as a command on a machine.
-func (m *threeMachines) command(node int, line string) *exec.Cmd {
-	words := strings.Fields(m.at(node, line))
-	for i, word := range words {
-		if value, ok := m.blanks[word]; ok {
-			words[i] = value
-		}
-	}
-	f := m.nodes[node]
-	if words[1] == "init" || words[1] == "join" { // the default is the data directory of the package
-		words = append(words, "--setup", f.dir+"/data/setup.json")
-	}
-	c := exec.Command(f.cli, words[1:]...)
-	c.Env = append(os.Environ(), "CRYPTOSERVE_HOME="+m.nodes[0].home)
+	c.Env = append(os.Environ(), "PATH="+filepath.Dir(f.cli)+":"+os.Getenv("PATH"),
+		"CRYPTOSERVE_HOME="+filepath.Join(f.home, user), "CRYPTOSERVE_SETUP="+f.dir+"/data/setup.json")
 	return c
 }
 
-func (m *threeMachines) types(line string) {
+func (m *threeMachines) run(node int, user string, block ...string) string {
 	m.t.Helper()
-	words := strings.Fields(line)
-	if words[1] == "join" {
-		m.joined++
-		m.joins, m.said = m.command(m.joined, line), new(lockedBuffer)
-		m.joins.Stdout, m.joins.Stderr = m.said, m.said
-		if err := m.joins.Start(); err != nil {
-			m.t.Fatal(err)
-		}
-		asks := regexp.MustCompile(`approve (join_\w+) '([0-9a-f ]+)'`)
-		waitFor(m.t, "the fingerprint", func() bool { return asks.MatchString(m.said.String()) })
-		found := asks.FindStringSubmatch(m.said.String())
-		m.blanks["JOIN"], m.blanks["FINGERPRINT"] = found[1], found[2]
-		return
-	}
-	c := m.command(0, line)
-	if words[1] == "login" {
-		c.Stdin = strings.NewReader(m.blanks["password of "+words[3]])
-	}
-	out, err := c.CombinedOutput()
+	out, err := m.shell(node, user, block...).CombinedOutput()
 	if err != nil {
-		m.t.Fatalf("%s: %v\n%s", line, err, out)
+		m.t.Fatalf("%s: %v\n%s", strings.Join(block, "\n"), err, out)
 	}
-	switch strings.Join(words[1:min(3, len(words))], " ") {
-	case "init --file":
-		record, err := os.ReadFile(m.nodes[0].out)
-		if err != nil {
-			m.t.Fatal(err)
-		}
-		for _, owner := range regexp.MustCompile(`owner +(\w+) +first password (\S+)`).FindAllStringSubmatch(string(record), -1) {
-			m.blanks["password of "+owner[1]] = owner[2]
-		}
-		m.blanks["CODE"] = regexp.MustCompile(`csj1_\S+`).FindString(string(record))
-	case "cluster invite":
-		m.blanks["CODE"] = regexp.MustCompile(`csj1_\S+`).FindString(string(out))
-	case "cluster approve":
-		if err := m.joins.Wait(); err != nil {
-			m.t.Fatalf("join: %v\n%s", err, m.said)
-		}
-	case "cluster status":
-		waitFor(m.t, "three nodes of which one can fail", func() bool {
-			out, err := m.command(0, line).CombinedOutput()
-			return err == nil && strings.Contains(string(out), "1 of 3 nodes can fail")
-		})
+	return string(out)
+}
+
+// join runs the three blocks that invite, join and approve a node.
+func (m *threeMachines) join(node int, invite, join, approve []string) {
+	m.t.Helper()
+	m.blanks = []string{"CODE", regexp.MustCompile(`csj1_\S+`).FindString(m.run(0, "alice", invite...))}
+	joining, printed := m.shell(node, "root", join...), new(lockedBuffer)
+	joining.Stdout, joining.Stderr = printed, printed
+	if err := joining.Start(); err != nil {
+		m.t.Fatal(err)
+	}
+	waitFor(m.t, "the fingerprint", func() bool { return strings.Contains(printed.String(), "\n") })
+	found := regexp.MustCompile(`approve (join_\w+) '([0-9a-f ]+)'`).FindStringSubmatch(printed.String())
+	if found == nil {
+		m.t.Fatalf("join printed\n%s", printed)
+	}
+	m.blanks = []string{"JOIN", found[1], "FINGERPRINT", found[2]}
+	m.run(0, "bob", approve...)
+	if err := joining.Wait(); err != nil {
+		m.t.Fatalf("join: %v\n%s", err, printed)
 	}
 }
 
-// TestFromNothingToThreeNodes types what operations.md says, and then seals the whole cluster.
+// TestFromNothingToThreeNodes follows operations.md, and then seals the whole cluster.
 func TestFromNothingToThreeNodes(t *testing.T) {
+	const (
+		_ = iota // the systemd drop-in
+		configure
+		initialize
+		loginAlice
+		loginBob
+		passwd
+		invite
+		join
+		approve
+		clusterStatus
+		backup
+		rehearse
+		cleanUp
+		blockCount
+	)
 	blocks := codeBlocks(t, "operations.md", "From nothing to three nodes")
-	if len(blocks) < 6 {
+	if len(blocks) != blockCount {
 		t.Fatalf("%d blocks", len(blocks))
 	}
-	m := &threeMachines{t: t, blanks: map[string]string{"PORT": fmt.Sprint(freePorts(t))}}
+	m := &threeMachines{t: t, port: freePorts(t), share: t.TempDir()}
 	cli := commandLine(t)
 	var daemons []*daemon
 	var lines []<-chan string
 	for i := range 3 {
 		dir := t.TempDir()
-		f := &fresh{
-			t: t, cli: cli, dir: dir, config: filepath.Join(dir, "config.yaml"), answers: filepath.Join(dir, "answers.yaml"),
-			out: filepath.Join(dir, "record.txt"), home: filepath.Join(dir, "home"),
-		}
+		f := &fresh{t: t, cli: cli, dir: dir, config: filepath.Join(dir, "config.yaml"), home: filepath.Join(dir, "home")}
 		m.nodes = append(m.nodes, f)
-		f.write(f.config, m.at(i, strings.Join(blocks[0], "\n"))+"\ndata_dir: "+dir+"/data\n")
-		f.write(f.answers, m.at(i, strings.Join(blocks[2], "\n")))
-		if serve := m.at(i, blocks[1][0]); serve != "cryptoserved serve --config "+f.config {
-			t.Fatal(serve)
-		}
+		m.run(i, "root", blocks[configure]...)
+		m.run(i, "root", "cryptoserved config check /etc/cryptoserve/config.yaml")
 		d, out := f.serve("unprovisioned")
-		d.dir = dir + "/data"
 		daemons, lines = append(daemons, d), append(lines, out)
 	}
-	for _, block := range blocks[3:] {
-		for _, line := range block {
-			m.types(line)
-		}
+	m.run(0, "root", blocks[initialize]...)
+	m.run(0, "alice", blocks[loginAlice]...)
+	m.run(0, "bob", blocks[loginBob]...)
+	m.run(0, "alice", "echo a new long password | "+blocks[passwd][0]+" --current-file password-alice.txt --password-file -")
+	m.join(1, blocks[invite], blocks[join], blocks[approve])
+	m.join(2, blocks[invite], blocks[join], blocks[approve])
+	waitFor(t, "three nodes of which one can fail", func() bool {
+		out, err := m.shell(0, "alice", blocks[clusterStatus]...).CombinedOutput()
+		return err == nil && strings.Contains(string(out), "1 of 3 nodes can fail")
+	})
+	m.blanks = []string{"BACKUP", regexp.MustCompile(`backup_[\w-]+`).FindString(m.run(0, "alice", blocks[backup]...))}
+	m.run(0, "alice", blocks[rehearse]...)
+	m.run(0, "root", blocks[cleanUp]...)
+	if left := m.run(0, "root", "ls /root/setup"); left != "ca.pem\nrecord.txt\n" {
+		t.Errorf("the setup directory still holds\n%s", left)
 	}
 	for i, d := range daemons {
 		m.nodes[i].awaits(d, lines[i], "ready")
 	}
 
-	out, err := m.command(0, "cryptoserve seal --all --yes").CombinedOutput()
-	if err != nil {
-		t.Fatalf("seal: %v\n%s", err, out)
-	}
+	m.run(0, "alice", "cryptoserve seal --all --yes")
 	for i, d := range daemons {
 		m.nodes[i].awaits(d, lines[i], "sealed")
 	}

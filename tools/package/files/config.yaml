@@ -1,9 +1,10 @@
-# Configuration of this node. /usr/share/doc/cryptoserve/manual/operations.md leads from here to a cluster. After a change:
-#   cryptoserved config check /etc/cryptoserve/config.yaml
+# Configuration of this node. The manual starts at /usr/share/doc/cryptoserve/manual/README.md. After a change, run:
+#   runuser -u cryptoserve -- cryptoserved config check /etc/cryptoserve/config.yaml
 version: 1
 
-# Where applications reach this node. Its certificate is good for the name, and for those in names.
+# The address of the API. To accept clients from other hosts, change it to 0.0.0.0:8443 and set names.
 listen: 127.0.0.1:8443
-#names: [cryptoserve.example.com]
+# The DNS names under which clients reach this host, its own first. The certificate covers them and the host in listen.
+#names: [node-1.example.com]
 
-# Everything else can be answered by the first run: cryptoserve init --file first-run.yaml. What stands here counts instead.
+# 'cryptoserve init' and 'cryptoserve join' prompt for the other settings. A setting in this file overrides the answer.
