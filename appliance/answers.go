@@ -247,7 +247,7 @@ func (s *setup) tryBackups(ctx context.Context, t *trial, c *Config) {
 		name := fmt.Sprintf("config.backup.targets[%d]", i)
 		var random [8]byte
 		rand.Read(random[:])
-		file := backup.FileName(backup.NewID(now(), random))
+		file := backup.FileName(backup.NewID(time.Unix(0, 0), random)) // never taken for the latest backup
 		err := target.Place.Put(ctx, file, strings.NewReader("a trial of the first run\n"))
 		if err == nil {
 			err = target.Place.Delete(ctx, file)

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 )
 
 // archive is the replicated state as engine.Archive has it.
@@ -21,6 +22,7 @@ func (a archive) Take() (*fleet.StateBackup, error) {
 	}
 	return &fleet.StateBackup{
 		Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records, Write: b.Write,
+		KeyInventory: b.View().KeyInventory,
 	}, nil
 }
 
@@ -56,6 +58,8 @@ func (b backedState) Losses() (names []string, count int) { return b.state.Losse
 func (b backedState) Cluster() *directory.Cluster { return b.state.View().Cluster() }
 
 func (b backedState) MasterKeys() []*directory.MasterKey { return b.state.View().MasterKeys() }
+
+func (b backedState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
 
 func (b backedState) Restore(ctx context.Context, at int64) error {
 	return b.node.Restore(ctx, b.state, at)

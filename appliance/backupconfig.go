@@ -23,7 +23,7 @@ type BackupConfig struct {
 // BackupTargetConfig is one place for backups: a directory or a bucket.
 type BackupTargetConfig struct {
 	Name string `yaml:"name"`
-	// Directory is an absolute path. It must exist: a share that is not mounted is to be noticed.
+	// Directory is an absolute path. It must exist, and keep its marker file once it is in use: see backup.Marker.
 	Directory string    `yaml:"directory,omitempty"`
 	S3        *S3Config `yaml:"s3,omitempty"`
 }
@@ -121,7 +121,7 @@ func (c *BackupConfig) open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 	targets := make([]fleet.BackupTarget, 0, len(c.Targets))
 	for i := range c.Targets {
 		t := &c.Targets[i]
-		if below, err := filepath.Rel(dataDir, t.Directory); t.Directory != "" && err == nil && filepath.IsLocal(below) {
+		if t.inside(dataDir) {
 			if err := os.MkdirAll(t.Directory, 0o700); err != nil {
 				return nil, fmt.Errorf("the place %q for backups: %w", t.Name, err)
 			}
@@ -133,6 +133,9 @@ func (c *BackupConfig) open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the place %q for backups: %w", t.Name, err)
+		}
+		if d, ok := place.(*backup.Directory); ok {
+			d.Track(dataDir, t.Name)
 		}
 		if err := durable.CheckWritable(t.Directory); err != nil {
 			log.Error("a backup target is read-only; backups to it will fail", "target", t.Name, "error", err)

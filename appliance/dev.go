@@ -83,7 +83,7 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 	if d.AdoptToken && d.Join != "" {
 		return errors.New("a node that joins gets the keys of its cluster: give an invitation or adopt a token, not both")
 	}
-	n := &node{config: config, log: log, adopt: d.AdoptToken}
+	n := &node{config: config, log: log, adopt: d.AdoptToken, dev: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
 		return err
@@ -207,6 +207,7 @@ func (d DevConfig) config() (Config, error) {
 // node.json.unfinished in place of node.json: a first run that was cut off has protected nothing yet, so the next one
 // starts over.
 func (n *node) firstRun(ctx context.Context) error {
+	n.dev = true
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	dir := n.config.DataDir

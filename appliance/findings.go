@@ -25,12 +25,14 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	if free, _, err := audit.Space(n.config.DataDir); err == nil {
 		list = append(list, finding.OfDisk(uint64(max(free, 0)))...)
 	}
+	list = append(list, n.backupFindings()...)
 	finding.Sort(list)
 	return list
 }
 
 // health is the state with all findings as its reasons, and one sentence about them.
 func (n *node) health() wire.State {
+	n.engine.RefreshBackupStatus()
 	state := n.state()
 	list := n.findings(&state)
 	state.Reasons = make([]wire.Reason, 0, len(list))
@@ -48,7 +50,11 @@ func (n *node) wellInWords() string {
 	if seen := n.seen.Load(); seen != nil && seen.Quorum.Voters > 1 {
 		words = fmt.Sprintf("%d nodes serve, %d may fail.", seen.Quorum.Healthy, max(seen.Quorum.Spare(), 0))
 	}
-	made, rehearsed := lastBackups(n.cluster.View().BackupRuns())
+	backups := n.engine.BackupStatus()
+	if !backups.Checked {
+		return words + " This node has not checked the latest backup."
+	}
+	made, rehearsed := n.backupTimes(backups)
 	if made.IsZero() {
 		return words + " There is no backup."
 	}

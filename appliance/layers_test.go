@@ -129,7 +129,7 @@ var layers = []layer{
 		"appliance/console/openapi", "api/client", "api/interview", "api/wire", "engine/access/danger", "engine/access/rights", "engine/record/directory", "engine/record/classify",
 	}},
 	{path: "appliance", never: []string{"api/client"}},
-	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "ending", "manual", "engine/audit", "engine/fault"}},
+	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "durable", "ending", "manual", "engine/audit", "engine/fault"}},
 
 	// Programs around it, which know only the API.
 	{path: "tools/cryptoserve", only: []string{

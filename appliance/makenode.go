@@ -56,6 +56,9 @@ func (n *node) makeCluster(ctx context.Context) error {
 		ID: n.identity.ClusterID, MasterKCV: n.token.MasterKCV(), CACertificate: n.identity.CACertificate, CAKey: n.identity.CAKey,
 		CommandVersion: command.Newest(), Credential: credential, TwoPeople: true,
 	}
+	if !n.dev {
+		cluster.Backups = n.config.defaultSchedule()
+	}
 	if err := n.engine.CreateCluster(ctx, n.engine.ApplianceCall("first-run", ""), cluster); err != nil {
 		return err
 	}

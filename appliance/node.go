@@ -65,6 +65,7 @@ type node struct {
 	identity *identity
 	log      *slog.Logger
 	adopt    bool         // a first run takes the token that is there
+	dev      bool         // a development node
 	pin      secret.Bytes // that somebody typed; empty is the one of the configuration
 	seal     endOnce
 	shutdown endOnce

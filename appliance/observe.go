@@ -111,7 +111,7 @@ func (n *node) reading(server *api.Server) *metrics.Reading {
 		counted.DecryptUsed = n.engine.BudgetUsed()
 		return counted
 	})
-	r.Backups.Made, r.Backups.Rehearsed = lastBackups(view.BackupRuns())
+	r.Backups.Made, r.Backups.Rehearsed = n.backupTimes(n.engine.BackupStatus())
 	for _, j := range view.Joins() {
 		if j.State == directory.JoinWaiting && j.ExpiresAt > now.UnixMilli() {
 			r.JoinsWaiting++

@@ -148,7 +148,7 @@ func (n *node) restarted(ctx context.Context) (*node, error) {
 }
 
 // ConfirmFirstRun implements api.Setup. From here on the node exists.
-func (s *setup) ConfirmFirstRun(_ context.Context, in *wire.ConfirmFirstRun) error {
+func (s *setup) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirstRun) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -171,6 +171,7 @@ func (s *setup) ConfirmFirstRun(_ context.Context, in *wire.ConfirmFirstRun) err
 		return told(err, s.config.DataDir)
 	}
 	s.confirmed = true
+	n.firstBackup(ctx)
 	s.leave()
 	return nil
 }
@@ -218,7 +219,11 @@ func (n *node) makeFirst(ctx context.Context, in *wire.FirstRun, settings json.R
 	}
 	record.Retention, record.Notes, record.Backups = n.config.retention(), n.setupNotes(), []string{}
 	for _, t := range n.targets {
-		record.Backups = append(record.Backups, t.Name+": "+t.Place.String())
+		line := t.Name + ": " + t.Place.String()
+		if t.Name == n.config.defaultSchedule().Target {
+			line += " (hourly; see 'cryptoserve backup schedule')"
+		}
+		record.Backups = append(record.Backups, line)
 	}
 	if n.network == nil {
 		return record, nil

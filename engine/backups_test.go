@@ -26,6 +26,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
 )
@@ -51,7 +52,10 @@ func (a *archive) Take() (*fleet.StateBackup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fleet.StateBackup{Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records, Write: b.Write}, nil
+	return &fleet.StateBackup{
+		Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records, Write: b.Write,
+		KeyInventory: b.View().KeyInventory,
+	}, nil
 }
 
 func (a *archive) Read(r io.Reader) (fleet.BackedState, error) {
@@ -76,6 +80,7 @@ func (b *backed) Report() fleet.StateReport {
 }
 func (b *backed) Losses() (names []string, count int) { return b.state.Losses(b.ledger.Node.View()) }
 func (b *backed) Cluster() *directory.Cluster         { return b.state.View().Cluster() }
+func (b *backed) KeyInventory() keys.Inventory        { return b.state.View().KeyInventory() }
 func (b *backed) MasterKeys() []*directory.MasterKey {
 	list := b.state.View().MasterKeys()
 	for i, m := range list {

@@ -32,7 +32,7 @@ func (v *visit) remedies(code string) []link {
 		return []link{{Text: name, To: at(path)}}
 	}
 	switch code {
-	case "backup-late", "backup-failed":
+	case "backup-late", "backup-failed", "backup-missing", "keys-not-backed-up":
 		return v.offer("", "create-backup")
 	case "one-operator", "one-owner":
 		return v.offer("", "invite-user")

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/hashicorp/go-memdb"
 
 	"cryptoserve/engine/fault"
@@ -29,7 +31,8 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 	switch {
 	case !validKey(r.ID) || r.At <= 0 || len(r.ID) > directory.BackupNameMax || len(r.Failed) > directory.BackupTextMax:
 		return refused(fault.Malformed, "the run has no valid id, time or reason")
-	case len(r.Backup) > directory.BackupNameMax || len(r.Target) > directory.BackupNameMax:
+	case len(r.Backup) > directory.BackupNameMax || len(r.Target) > directory.BackupNameMax,
+		(r.Triggered || r.Mounted) && !since4(txn):
 		return refused(fault.Malformed, "the run has no valid backup or target")
 	case before != nil && (!before.Pending || r.Pending || r.Rehearse != before.Rehearse):
 		return refused(fault.Conflict, "the run was recorded already")
@@ -39,7 +42,17 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 		return refused(fault.Conflict, "another node has begun with it")
 	}
 	put(txn, tableBackupRuns, &r)
-	if before == nil {
+	if cluster := first[directory.Cluster](txn, tableCluster, indexID, ""); r.Mounted && r.Good() &&
+		!slices.Contains(cluster.MountedTargets, r.Target) {
+		replace(txn, tableCluster, cluster, func(n *directory.Cluster) {
+			n.MountedTargets = append(slices.Clone(n.MountedTargets), r.Target)
+		})
+	}
+	// Triggered runs replace each other, so that they do not evict the runs that the schedule depends on.
+	triggered := slices.DeleteFunc(slices.Clone(runs), func(o *directory.BackupRun) bool { return !o.Triggered })
+	if before == nil && r.Triggered && len(triggered) >= directory.TriggeredRunsKept {
+		drop(txn, tableBackupRuns, triggered[0])
+	} else if before == nil {
 		for _, old := range runs[:max(0, len(runs)+1-directory.BackupRunsKept)] {
 			drop(txn, tableBackupRuns, old)
 		}

@@ -90,3 +90,27 @@ func TestScheduledRunOnce(t *testing.T) {
 		t.Fatalf("%+v", runs)
 	}
 }
+
+func TestTriggeredAndMountedRuns(t *testing.T) {
+	triggered, mounted := newRun(2), newRun(1)
+	triggered.Run.Triggered, mounted.Run.Mounted = true, true
+	for _, out := range applyAll(t, finalisedAt(t, 3), triggered, mounted) {
+		if out.Refused != fault.Malformed {
+			t.Errorf("before version 4: %+v", out)
+		}
+	}
+	db := finalisedAt(t, 4)
+	mustApply(t, db, mounted)
+	for n := range directory.BackupRunsKept {
+		triggered = newRun(n + 2)
+		triggered.Run.Triggered = true
+		mustApply(t, db, triggered)
+	}
+	view := NewView(db, 0)
+	if runs := view.BackupRuns(); len(runs) != directory.TriggeredRunsKept+1 || runs[0].ID != mounted.Run.ID {
+		t.Errorf("%d runs from %s", len(runs), runs[0].ID)
+	}
+	if got := view.Cluster().MountedTargets; len(got) != 1 || got[0] != "local" {
+		t.Errorf("mounted targets: %v", got)
+	}
+}

@@ -203,6 +203,29 @@ groups:
           summary: "The last scheduled backup or rehearsal failed"
           description: "A restore would lose what came after the last good one."
           runbook_url: appliance/docs/alerts.md#cryptoservebackupfailed
+      - alert: CryptoServeBackupMissing
+        expr: cryptoserve_finding{code="backup-missing"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The latest backup cannot be retrieved"
+          description: "It was deleted, damaged or hidden, or its target is unreachable."
+          runbook_url: appliance/docs/alerts.md#cryptoservebackupmissing
+      - alert: CryptoServeKeysNotBackedUp
+        expr: cryptoserve_finding{code="keys-not-backed-up"} == 1
+        for: 20m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Keys in use are in no backup"
+          description: "Data encrypted with them is unrecoverable if the cluster is lost."
+          runbook_url: appliance/docs/alerts.md#cryptoservekeysnotbackedup
+      - alert: CryptoServeBackupFutureDated
+        expr: cryptoserve_finding{code="backup-future-dated"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "A backup is dated in the future"
+          description: "A node's clock is or was wrong."
+          runbook_url: appliance/docs/alerts.md#cryptoservebackupfuturedated
       - alert: CryptoServeBackupLate
         expr: cryptoserve_finding{code="backup-late"} == 1
         labels: {severity: ticket}

@@ -21,6 +21,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-sink-gap"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="records-put-back"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-failed"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-missing"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '1x15'}
@@ -49,6 +51,8 @@ tests:
           - {labels: '{alertname="CryptoServeAuditSinkGap"}', value: 1}
           - {labels: '{alertname="CryptoServeRecordsPutBack"}', value: 1}
           - {labels: '{alertname="CryptoServeBackupFailed"}', value: 1}
+          - {labels: '{alertname="CryptoServeBackupMissing"}', value: 1}
+          - {labels: '{alertname="CryptoServeBackupFutureDated"}', value: 1}
           - {labels: '{alertname="CryptoServeBackupLate"}', value: 1}
           - {labels: '{alertname="CryptoServeCertificateEnds"}', value: 1}
           - {labels: '{alertname="CryptoServeConfigurationNotTaken"}', value: 1}
@@ -57,6 +61,18 @@ tests:
           - {labels: '{alertname="CryptoServeSlowDisk"}', value: 1}
           - {labels: '{alertname="CryptoServeClockSkew"}', value: 1}
           - {labels: '{alertname="CryptoServeClockUntrusted"}', value: 1}
+  - name: new keys get time for their triggered backup
+    interval: 1m
+    input_series:
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="keys-not-backed-up"}', values: '1x25'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 17m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="CryptoServeKeysNotBackedUp"}', value: 1}
   - name: nothing found, nothing wrong
     interval: 1m
     input_series:
@@ -76,6 +92,9 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-sink-gap"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="records-put-back"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-failed"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-missing"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="keys-not-backed-up"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-future-dated"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="backup-late"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="certificate-ends"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="configuration-not-taken"}', values: '0x60'}

@@ -22,14 +22,18 @@ const (
 )
 
 // Directory keeps backups as files of mode 0600 in one directory, on a disk or a share. It is a Target.
-type Directory struct{ path string }
+type Directory struct {
+	path string
+	// Set by Track: the node's data directory, and the file in it that records that the marker has been seen.
+	dataDir, record, recordPrefix string
+}
 
 // NewDirectory returns a target over a directory that exists: it makes none, so that a share that is not mounted is noticed.
 func NewDirectory(path string) (*Directory, error) {
 	if !filepath.IsAbs(path) {
 		return nil, fmt.Errorf("backup: the directory %q must be given with its whole path", path)
 	}
-	d := &Directory{filepath.Clean(path)}
+	d := &Directory{path: filepath.Clean(path)}
 	return d, d.check()
 }
 
@@ -46,7 +50,8 @@ func (d *Directory) check() error {
 	case !info.IsDir():
 		return fmt.Errorf("backup: %w: %s is no directory", ErrNoTarget, d.path)
 	}
-	return nil
+	_, err = d.checkMarker()
+	return err
 }
 
 // Put implements Target.

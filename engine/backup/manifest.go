@@ -86,6 +86,10 @@ type Manifest struct {
 	Program  string `json:"program_version"`
 	Commands uint32 `json:"command_version"`
 	Recovery []Blob `json:"recovery,omitempty"`
+	// Triggered marks an automatic backup outside the schedule, which is retained separately. RestoredFrom lists the backups
+	// of the site restores that led to its cluster. Releases before cluster protocol version 4 reject both.
+	Triggered    bool     `json:"triggered,omitempty"`
+	RestoredFrom []string `json:"restored_from,omitempty"`
 
 	// Bytes and SHA256 are of the whole file but its trailer, once it was written or read to its end.
 	Bytes  int64 `json:"-"`

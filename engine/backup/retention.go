@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -27,34 +26,36 @@ type Stored struct {
 // Prune returns the names of the backups that may be deleted, oldest first. It counts, and names, only good ones of this
 // cluster: one that cannot be read, or is of another cluster, may be all that somebody has. The newest good one is kept
 // whatever the retention says, by time and by place in the log, which differ when a clock was wrong.
-func Prune(cluster string, list []Stored, keep Retention) []string {
+//
+// Triggered backups and backups dated after now are counted separately, so they never evict the others. Up to Newest
+// triggered backups are kept, each until Newest regular backups have followed it.
+func Prune(cluster string, list []Stored, keep Retention, now time.Time) []string {
 	if keep == (Retention{}) {
 		return nil
 	}
-	var good []Stored
-	for _, s := range list {
-		if s.Good && s.Manifest != nil && s.Manifest.Authentic && s.Manifest.Cluster == cluster && IDOf(s.Name) == s.Manifest.ID {
-			good = append(good, s)
+	good := slices.DeleteFunc(slices.Clone(list), func(s Stored) bool {
+		m := s.Manifest
+		return !s.Good || m == nil || !m.Authentic || m.Cluster != cluster || IDOf(s.Name) != m.ID
+	})
+	slices.SortFunc(good, func(a, b Stored) int { return Compare(b.Manifest, a.Manifest) })
+	kept, newest := map[string]bool{}, max(keep.Newest, 1)
+	var past, future []Stored
+	triggered := 0
+	for i, s := range good {
+		group := &past
+		if FutureDated(s.Manifest.CreatedAt, now) {
+			group = &future
 		}
+		if s.Manifest.Triggered {
+			kept[s.Name] = triggered < newest && len(past) < newest
+			triggered++
+			continue
+		}
+		kept[s.Name] = i == 0 || len(past) < newest && len(*group) < newest
+		*group = append(*group, s)
 	}
-	if len(good) == 0 {
-		return nil
-	}
-	slices.SortFunc(good, func(a, b Stored) int { // newest first
-		return cmp.Or(b.Manifest.CreatedAt.Compare(a.Manifest.CreatedAt), cmp.Compare(b.Manifest.Index, a.Manifest.Index),
-			cmp.Compare(b.Name, a.Name))
-	})
-	furthest := slices.MaxFunc(good, func(a, b Stored) int {
-		return cmp.Or(cmp.Compare(a.Manifest.Term, b.Manifest.Term), cmp.Compare(a.Manifest.Index, b.Manifest.Index))
-	})
-	kept := map[string]bool{good[0].Name: true, furthest.Name: true}
-	keepNewestOf(kept, good, keep.Newest, func(s Stored) string { return s.Name })
-	keepNewestOf(kept, good, keep.Daily, dated(func(t time.Time) string { return t.Format(time.DateOnly) }))
-	keepNewestOf(kept, good, keep.Weekly, dated(func(t time.Time) string {
-		year, week := t.ISOWeek()
-		return fmt.Sprint(year, "-", week)
-	}))
-	keepNewestOf(kept, good, keep.Monthly, dated(func(t time.Time) string { return t.Format("2006-01") }))
+	keepByDate(kept, past, keep)
+	keepByDate(kept, future, keep) // it may be the present clock that is wrong
 	var gone []string
 	for _, s := range slices.Backward(good) {
 		if !kept[s.Name] {
@@ -62,6 +63,17 @@ func Prune(cluster string, list []Stored, keep Retention) []string {
 		}
 	}
 	return gone
+}
+
+// keepByDate applies the daily, weekly and monthly rules.
+func keepByDate(kept map[string]bool, list []Stored, keep Retention) {
+	slices.SortStableFunc(list, func(a, b Stored) int { return b.Manifest.CreatedAt.Compare(a.Manifest.CreatedAt) })
+	keepNewestOf(kept, list, max(keep.Daily, 1), dated(func(t time.Time) string { return t.Format(time.DateOnly) }))
+	keepNewestOf(kept, list, keep.Weekly, dated(func(t time.Time) string {
+		year, week := t.ISOWeek()
+		return fmt.Sprint(year, "-", week)
+	}))
+	keepNewestOf(kept, list, keep.Monthly, dated(func(t time.Time) string { return t.Format("2006-01") }))
 }
 
 func dated(period func(time.Time) string) func(Stored) string {

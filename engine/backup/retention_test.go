@@ -19,6 +19,8 @@ func stored(at time.Time, n uint64) Stored {
 
 const cluster = "cluster_0123456789abcdef"
 
+var today = at("2027-01-01 00:00")
+
 func at(text string) time.Time {
 	t, err := time.Parse("2006-01-02 15:04", text)
 	if err != nil {
@@ -67,7 +69,7 @@ func TestPrune(t *testing.T) {
 				want = append(want, list[i].Name)
 			}
 			slices.Reverse(list) // the order of the list means nothing
-			if got := Prune(cluster, list, c.keep); !slices.Equal(got, want) {
+			if got := Prune(cluster, list, c.keep, today); !slices.Equal(got, want) {
 				t.Errorf("deletes %v, not %v", got, want)
 			}
 		})
@@ -84,18 +86,18 @@ func TestPruneLeavesWhatItDoesNotKnow(t *testing.T) {
 	renamed.Name = FileName(NewID(base, [8]byte{77}))
 	old, newest := stored(base.Add(time.Hour), 6), stored(base.Add(2*time.Hour), 7)
 	list := []Stored{bad, unread, foreign, claimed, renamed, old, newest}
-	if got := Prune(cluster, list, Retention{Newest: 1}); !slices.Equal(got, []string{old.Name}) {
+	if got := Prune(cluster, list, Retention{Newest: 1}, today); !slices.Equal(got, []string{old.Name}) {
 		t.Fatalf("deletes %v", got)
 	}
 	// Newer ones that are no good do not push out the last good one.
 	bad.Manifest.CreatedAt = base.Add(9 * time.Hour)
-	if got := Prune(cluster, []Stored{old, bad, unread}, Retention{Newest: 1}); len(got) != 0 {
+	if got := Prune(cluster, []Stored{old, bad, unread}, Retention{Newest: 1}, today); len(got) != 0 {
 		t.Fatalf("deletes %v", got)
 	}
 	// A clock that was wrong: what is furthest in the log is kept as well.
 	wrong := stored(base.Add(-time.Hour), 99)
 	for _, keep := range []Retention{{Newest: 1}, {Newest: -1}} {
-		if got := Prune(cluster, []Stored{old, wrong, newest}, keep); !slices.Equal(got, []string{old.Name}) {
+		if got := Prune(cluster, []Stored{old, wrong, newest}, keep, today); !slices.Equal(got, []string{old.Name}) {
 			t.Fatalf("%+v deletes %v", keep, got)
 		}
 	}
@@ -115,7 +117,7 @@ func TestPruneProperties(t *testing.T) {
 			Newest: rapid.IntRange(-1, 5).Draw(t, "newest"), Daily: rapid.IntRange(0, 5).Draw(t, "daily"),
 			Weekly: rapid.IntRange(0, 5).Draw(t, "weekly"), Monthly: rapid.IntRange(0, 5).Draw(t, "monthly"),
 		}
-		gone := Prune(cluster, list, keep)
+		gone := Prune(cluster, list, keep, today)
 		var newest *Stored
 		var rest []Stored
 		good := 0
@@ -145,7 +147,7 @@ func TestPruneProperties(t *testing.T) {
 		if good-len(gone) < min(good, keep.Newest) {
 			t.Fatalf("%d good ones are left", good-len(gone))
 		}
-		if again := Prune(cluster, rest, keep); len(again) != 0 {
+		if again := Prune(cluster, rest, keep, today); len(again) != 0 {
 			t.Fatalf("the second time deletes %v", again)
 		}
 	})

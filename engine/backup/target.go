@@ -21,7 +21,7 @@ type Target interface {
 	Put(ctx context.Context, name string, r io.Reader) error
 	// Get returns a reader of a backup, which the caller closes. It obeys ctx until then.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// List returns all backups in order of name, which is that of time. Other files are not mentioned.
+	// List returns all backups in order of name, which is that of their timestamps: see Compare. Other files are not mentioned.
 	List(ctx context.Context) ([]Item, error)
 	// Delete removes a backup. ErrNotFound when there is none of this name.
 	Delete(ctx context.Context, name string) error

@@ -24,44 +24,58 @@ const (
 	takeOver = 2 * time.Minute
 )
 
-// BackupDuties starts the scheduled backup or rehearsal that is due and does not wait for it. Every node calls it once a minute. The one that
-// leads comes first; others take a run over that it leaves undone, because it lacks the target or failed with it.
-func (f *Fleet) BackupDuties(now time.Time, leads bool) {
-	s := f.schedule()
-	if f.config.Archive == nil || s == nil {
-		return
-	}
-	place, err := f.target(s.Target)
-	backUp, rehearse := f.turn(false, s.EveryMinutes, now, leads, err == nil), f.turn(true, s.RehearseMinutes, now, leads, err == nil)
-	if !backUp && !rehearse || !f.backups.busy.TryLock() { // a busy node tries again later
-		return
+// BackupDuties checks the latest backup and starts the backup or rehearsal that is due. It does not wait; the returned
+// channel is closed when the round has finished or was skipped. Every node calls it once a minute. The leader comes first;
+// others take over a run that it leaves undone, because it lacks the target or failed with it.
+func (f *Fleet) BackupDuties(now time.Time, leads bool) <-chan struct{} {
+	done := make(chan struct{})
+	if f.config.Archive == nil || !f.backups.onDuty.CompareAndSwap(false, true) {
+		close(done)
+		return done
 	}
 	f.base.InBackground(func() {
-		defer f.backups.busy.Unlock()
-		ctx, cancel := context.WithTimeout(f.backups.ctx, backupLimit)
-		defer cancel()
-		switch {
-		case err != nil:
-			f.homeless(ctx, s.Target, !backUp)
-			return
-		case backUp:
-			f.scheduledBackup(ctx, place, s)
-		}
-		if rehearse {
-			f.scheduledRehearsal(ctx, place)
+		defer close(done)
+		defer f.backups.onDuty.Store(false)
+		f.checkBackups(f.backups.ctx, checkLimit)
+		if s := f.schedule(); s != nil && f.backups.ctx.Err() == nil {
+			f.runSchedule(s, now, leads)
 		}
 	})
+	return done
+}
+
+func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bool) {
+	place, err := f.target(s.Target)
+	backups, rehearsals := f.history(false, now), f.history(true, now)
+	scheduled := backups.due(s.EveryMinutes, now)
+	backUp := f.turn(false, scheduled || f.triggerDue(backups, now), backups, now, leads, err == nil)
+	rehearse := f.turn(true, rehearsals.due(s.RehearseMinutes, now), rehearsals, now, leads, err == nil)
+	if !backUp && !rehearse || !f.backups.acquire(0) { // a busy node tries again later
+		return
+	}
+	defer f.backups.release()
+	ctx, cancel := context.WithTimeout(f.backups.ctx, backupLimit)
+	defer cancel()
+	switch {
+	case err != nil:
+		f.homeless(ctx, s.Target, !backUp)
+		return
+	case backUp:
+		f.scheduledBackup(ctx, place, s, !scheduled)
+	}
+	if rehearse {
+		f.scheduledRehearsal(ctx, place)
+	}
 }
 
 // turn reports whether a run is due and it is this node's turn to begin it, or, without the target, to say that nobody does.
-func (f *Fleet) turn(rehearse bool, minutes uint32, now time.Time, leads, hasTarget bool) bool {
+func (f *Fleet) turn(rehearse, due bool, h history, now time.Time, leads, hasTarget bool) bool {
 	view := f.ledger.View()
-	runs := view.BackupRuns()
-	if !due(runs, rehearse, minutes, now) {
+	if !due {
 		delete(f.backups.due, rehearse)
 		return false
 	}
-	if f.backups.due[rehearse].IsZero() {
+	if seen := f.backups.due[rehearse]; seen.IsZero() || seen.After(now) {
 		f.backups.due[rehearse] = now
 	}
 	patience := time.Duration(0)
@@ -71,7 +85,7 @@ func (f *Fleet) turn(rehearse bool, minutes uint32, now time.Time, leads, hasTar
 		if !leads {
 			patience = takeOver
 		}
-		if last := lastRun(runs, rehearse); !hasTarget || last != nil && !last.Good() && last.Node == f.config.NodeID {
+		if !hasTarget || h.failed != nil && h.failed.Node == f.config.NodeID {
 			patience += 2 * takeOver // the others first
 		}
 	}
@@ -91,44 +105,6 @@ func (f *Fleet) homeless(ctx context.Context, target string, rehearse bool) {
 	})
 }
 
-// isRun reports whether a run is a rehearsal, or a backup.
-func isRun(r *directory.BackupRun, rehearse bool) bool { return r.Rehearse == rehearse && !r.Restore }
-
-// lastRun returns the newest scheduled run of a kind that has ended, or nil.
-func lastRun(runs []*directory.BackupRun, rehearse bool) (last *directory.BackupRun) {
-	for _, r := range runs {
-		if isRun(r, rehearse) && r.Scheduled && !r.Pending {
-			last = r
-		}
-	}
-	return last
-}
-
-// due reports whether a run is due: the interval has passed since the last successful one, and a pause since a failed one.
-func due(runs []*directory.BackupRun, rehearse bool, minutes uint32, now time.Time) bool {
-	if minutes == 0 {
-		return false
-	}
-	var good, tried, pending int64
-	rest := backupRetry / 2
-	for _, r := range runs {
-		if !isRun(r, rehearse) {
-			continue
-		}
-		tried = max(tried, r.At)
-		switch {
-		case r.Pending:
-			pending = max(pending, r.At)
-		case r.Good():
-			good, rest = max(good, r.At), backupRetry/2
-		default:
-			rest = min(2*rest, backupRetryMost)
-		}
-	}
-	at, every := now.UnixMilli(), time.Duration(minutes)*time.Minute
-	return at-good >= every.Milliseconds() && at-tried >= min(max(rest, backupRetry), every).Milliseconds() && at-pending >= backupLimit.Milliseconds()
-}
-
 // claim records the start of a scheduled run. It fails if another node has started it.
 func (f *Fleet) claim(ctx context.Context, run *directory.BackupRun) error {
 	follows := ""
@@ -138,6 +114,7 @@ func (f *Fleet) claim(ctx context.Context, run *directory.BackupRun) error {
 		}
 	}
 	run.Pending, run.Scheduled = true, true
+	f.backups.claimed.Store(run.ID)
 	_, err := f.ledger.Propose(ctx, command.RecordBackup{Run: *run, Follows: follows})
 	return err
 }
@@ -159,8 +136,9 @@ func (f *Fleet) duty(ctx context.Context, action rights.Action, run *directory.B
 	}
 }
 
-func (f *Fleet) scheduledBackup(ctx context.Context, place *BackupTarget, s *directory.BackupSchedule) {
+func (f *Fleet) scheduledBackup(ctx context.Context, place *BackupTarget, s *directory.BackupSchedule, triggered bool) {
 	run := f.newRun(place)
+	run.Triggered = triggered
 	f.duty(ctx, rights.CreateBackup, run, func(r *audit.Record) error {
 		_, err := f.backUp(ctx, place, run)
 		r.Resource = run.Backup
@@ -176,14 +154,10 @@ func (f *Fleet) scheduledRehearsal(ctx context.Context, place *BackupTarget) {
 	run := f.newRun(place)
 	run.Rehearse = true
 	f.duty(ctx, rights.RehearseBackup, run, func(r *audit.Record) error {
-		items, err := place.Place.List(ctx)
-		if err == nil && len(items) == 0 {
-			err = errNoBackup
-		}
+		id, err := f.latestIn(ctx, place)
 		if err != nil {
 			return f.ended(ctx, run, err)
 		}
-		id := backup.IDOf(items[len(items)-1].Name)
 		r.Resource = id
 		_, err = f.rehearse(ctx, place, id, run)
 		return err
@@ -217,7 +191,7 @@ func (f *Fleet) prune(ctx context.Context, place *BackupTarget, s *directory.Bac
 		})
 	}
 	keep := backup.Retention{Newest: int(s.Keep), Daily: int(s.Days), Weekly: int(s.Weeks), Monthly: int(s.Months)}
-	for _, name := range backup.Prune(view.Cluster().ID, list, keep) {
+	for _, name := range backup.Prune(view.Cluster().ID, list, keep, f.now()) {
 		if err := place.Place.Delete(ctx, name); err != nil && !errors.Is(err, backup.ErrNotFound) {
 			f.log.Warn("an old backup could not be deleted", "backup", backup.IDOf(name), "target", place.Name, "error", err)
 			continue

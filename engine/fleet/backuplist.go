@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 
 	"cryptoserve/engine/access/rights"
@@ -25,6 +24,7 @@ func (f *Fleet) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList, 
 	}
 	list := &BackupList{}
 	if err == nil {
+		f.checkBackups(ctx, recordLimit)
 		err = cmp.Or(f.listBackups(ctx, list), f.base.RecheckUser(c, rights.ListBackups))
 	}
 	if err := f.base.Finish(c, &r, err); err != nil {
@@ -62,7 +62,7 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 	for i := range list.Backups {
 		list.Backups[i].Rehearsed = rehearsalOf(list.Runs, list.Backups[i].ID)
 	}
-	slices.SortStableFunc(list.Backups, func(a, b BackupInfo) int { return strings.Compare(b.ID, a.ID) })
+	f.sortBackups(list.Backups)
 	return nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/engine/access/rights"
@@ -19,6 +19,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
 )
@@ -33,12 +34,13 @@ type Archive interface {
 
 // StateBackup is a state that is to be written.
 type StateBackup struct {
-	Cluster string
-	Index   uint64 // of the newest entry in it
-	Term    uint64
-	Digest  [32]byte
-	Records uint64
-	Write   func(io.Writer) error
+	Cluster      string
+	Index        uint64 // of the newest entry in it
+	Term         uint64
+	Digest       [32]byte
+	Records      uint64
+	Write        func(io.Writer) error
+	KeyInventory func() keys.Inventory
 }
 
 // BackedState is a state that was read from a backup, whole and with its digest proved.
@@ -51,6 +53,8 @@ type BackedState interface {
 	Cluster() *directory.Cluster
 	// MasterKeys are the generations of the master key that it knows, from the second on.
 	MasterKeys() []*directory.MasterKey
+	// KeyInventory lists the key material in it.
+	KeyInventory() keys.Inventory
 	// Restore replaces the current state, on the leader. At is in Unix milliseconds.
 	Restore(ctx context.Context, at int64) error
 }
@@ -127,13 +131,17 @@ var errNoArchive = fault.New(fault.Unavailable, opBackup,
 const (
 	recordLimit  = 15 * time.Second
 	listParallel = 8
+	// dutyWait is how long a request waits for an automatic backup or rehearsal to finish.
+	dutyWait = 30 * time.Second
 )
 
 // backupWork is the state of running backups: one at a time on this node.
 type backupWork struct {
-	busy   sync.Mutex // held during a backup, rehearsal or restore
-	ctx    context.Context
-	cancel context.CancelFunc
+	busy    chan struct{} // held during a backup, rehearsal or restore
+	onDuty  atomic.Bool   // set during a round of BackupDuties
+	claimed atomic.Value  // the ID of the automatic run that this process started last
+	ctx     context.Context
+	cancel  context.CancelFunc
 	// due has since when this node has seen a scheduled backup (false) or rehearsal (true) due. Only the duties use it, one round at a time.
 	due map[bool]time.Time
 }
@@ -168,17 +176,46 @@ func (f *Fleet) schedule() *directory.BackupSchedule {
 	return nil
 }
 
-// exclusively runs work unless a backup, rehearsal or restore is running on this node.
+// activeSchedule returns the schedule if it creates backups, and otherwise nil.
+func (f *Fleet) activeSchedule() *directory.BackupSchedule {
+	if s := f.schedule(); s != nil && s.EveryMinutes > 0 {
+		return s
+	}
+	return nil
+}
+
+// exclusively runs work unless a backup, rehearsal or restore is running on this node. It waits for an automatic one,
+// which the caller could not foresee.
 func (f *Fleet) exclusively(work func() error) error {
-	if !f.backups.busy.TryLock() {
+	var wait time.Duration
+	if f.backups.onDuty.Load() {
+		wait = dutyWait
+	}
+	if !f.backups.acquire(wait) {
 		return &fault.Error{
 			Kind: fault.Conflict, Op: opBackup, Detail: "this node makes, rehearses or restores a backup already: try again when it is done",
 			RetryAfter: 5 * time.Second,
 		}
 	}
-	defer f.backups.busy.Unlock()
+	defer f.backups.release()
 	return work()
 }
+
+func (w *backupWork) acquire(wait time.Duration) bool {
+	select {
+	case w.busy <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case w.busy <- struct{}{}:
+		return true
+	case <-time.After(wait):
+		return false
+	}
+}
+
+func (w *backupWork) release() { <-w.busy }
 
 // CreateBackup writes the state to a target.
 func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string) (*directory.BackupRun, error) {
@@ -206,24 +243,18 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 	return run, nil
 }
 
-// newRun returns a run that starts now. The ids of runs sort by time.
-func (f *Fleet) newRun(place *BackupTarget) *directory.BackupRun {
-	now := f.now().UTC()
-	return &directory.BackupRun{
-		ID: "run_" + now.Format("20060102t150405.000z") + "_" + usecase.RandomID(), Target: place.Name, Node: f.config.NodeID, At: now.UnixMilli(),
-	}
-}
-
 // backUp makes a backup and records the run.
 func (f *Fleet) backUp(ctx context.Context, place *BackupTarget, run *directory.BackupRun) (*directory.BackupRun, error) {
 	var random [8]byte
 	rand.Read(random[:])
 	run.Backup = backup.NewID(f.now(), random)
-	m, err := f.write(ctx, place, run.Backup)
+	m, err := f.write(ctx, place, run)
 	if err == nil {
 		run.Bytes, run.Index, run.Digest = m.FileBytes(), m.Index, [32]byte(m.StateDigest)
 	}
-	return run, f.ended(ctx, run, err)
+	err = f.ended(ctx, run, err)
+	f.checkBackups(ctx, recordLimit)
+	return run, err
 }
 
 // ended records the end of a run. Failing to record it does not undo the run.
@@ -260,13 +291,17 @@ func (f *Fleet) backupKeys(ctx context.Context) (list []secret.Bytes, err error)
 	return list, nil
 }
 
-func destroyAll(keys []secret.Bytes) {
-	for _, key := range keys {
+func destroyAll(list []secret.Bytes) {
+	for _, key := range list {
 		key.Destroy()
 	}
 }
 
-func (f *Fleet) write(ctx context.Context, place *BackupTarget, id string) (backup.Manifest, error) {
+func (f *Fleet) write(ctx context.Context, place *BackupTarget, run *directory.BackupRun) (backup.Manifest, error) {
+	if err := f.claimDirectory(ctx, place, run); err != nil {
+		return backup.Manifest{}, err
+	}
+	id := run.Backup
 	state, err := f.config.Archive.Take()
 	if err != nil {
 		return backup.Manifest{}, err
@@ -284,7 +319,7 @@ func (f *Fleet) write(ctx context.Context, place *BackupTarget, id string) (back
 	m := backup.Manifest{
 		ID: id, Cluster: state.Cluster, Node: f.config.NodeID, CreatedAt: f.now().UTC().Truncate(time.Millisecond), Index: state.Index,
 		Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: cluster.MasterKCV, Program: f.config.Program,
-		Commands: cluster.Commands(),
+		Commands: cluster.Commands(), Triggered: run.Triggered, RestoredFrom: cluster.RestoredFrom,
 	}
 	if !cluster.Since4() { // the previous release must be able to restore this backup after a rollback
 		m.Program = backup.PortableVersion(m.Program)
@@ -309,6 +344,9 @@ func (f *Fleet) write(ctx context.Context, place *BackupTarget, id string) (back
 	_ = from.CloseWithError(errors.Join(err, io.ErrClosedPipe)) // it returns nil
 	if wrote := <-written; err == nil {
 		err = wrote
+	}
+	if err == nil {
+		f.checker.written.Store(&writtenBackup{backup.FileName(id), m.FileBytes(), state.KeyInventory()})
 	}
 	return m, err
 }

@@ -1,10 +1,9 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"time"
-
-	"cryptoserve/engine/record/directory"
 )
 
 // backupLate is how long after its time a scheduled run counts as late.
@@ -25,21 +24,21 @@ func (t *Trouble) String() string {
 	return text + " " + t.NextStep
 }
 
-// BackupTrouble returns what is wrong with the scheduled backups and rehearsals: the last one failed, or the next one is late. Nil is nothing.
-// It makes no call to another node or a target.
+// BackupTrouble returns what is wrong with backups and rehearsals: the last automatic one failed, the latest backup is
+// lost, or the next one is late. Nil is nothing. It makes no call to another node or a target.
 func (f *Fleet) BackupTrouble() *Trouble {
+	var lost *Trouble
+	if result := f.checker.result.Load(); result != nil && unusable(result.problem) {
+		lost = f.missingBackup()
+	}
 	s := f.schedule()
 	if s == nil {
-		return nil
+		return lost
 	}
-	runs := f.ledger.View().BackupRuns()
-	if t := f.runTrouble(runs, false, s.EveryMinutes); t != nil {
-		return t
-	}
-	return f.runTrouble(runs, true, s.RehearseMinutes)
+	return cmp.Or(f.runTrouble(false, s.EveryMinutes), lost, f.runTrouble(true, s.RehearseMinutes))
 }
 
-func (f *Fleet) runTrouble(runs []*directory.BackupRun, rehearse bool, minutes uint32) *Trouble {
+func (f *Fleet) runTrouble(rehearse bool, minutes uint32) *Trouble {
 	const next = "Run 'cryptoserve backup list --runs' to see what was tried and why it failed."
 	if minutes == 0 {
 		return nil
@@ -48,35 +47,22 @@ func (f *Fleet) runTrouble(runs []*directory.BackupRun, rehearse bool, minutes u
 	if rehearse {
 		what = "rehearsal of a backup"
 	}
-	var begun, good, pending int64
-	for _, r := range runs {
-		switch {
-		case !isRun(r, rehearse):
-			continue
-		case r.Pending:
-			pending = r.At
-		case r.Good():
-			good = r.At
-		}
-		if begun == 0 {
-			begun = r.At
-		}
-	}
-	if last := lastRun(runs, rehearse); last != nil && !last.Good() && last.At > good {
-		return &Trouble{
-			Code: "backup-failed", Detail: fmt.Sprintf("The last scheduled %s failed, at %s; %s.", what, at(last.At), lastGood(good)), NextStep: next,
-			Reason: last.Failed,
-		}
-	}
 	now := f.now()
-	expected := time.UnixMilli(max(good, begun)).Add(time.Duration(minutes) * time.Minute)
-	if expected.Before(f.started) {
+	h := f.history(rehearse, now)
+	if h.failed != nil {
+		return &Trouble{
+			Code: "backup-failed", Detail: fmt.Sprintf("The last scheduled %s failed, at %s; %s.", what, at(h.failed.At), lastGood(h.good)), NextStep: next,
+			Reason: h.failed.Failed,
+		}
+	}
+	expected := time.UnixMilli(cmp.Or(h.good, h.first)).Add(time.Duration(minutes) * time.Minute)
+	if expected.Before(f.started) && f.started.UnixMilli() <= now.UnixMilli() {
 		expected = f.started // a node that was off gives the others, or itself, the time to catch up
 	}
-	if begun == 0 || now.Sub(expected) < backupLate || now.UnixMilli()-pending < backupLimit.Milliseconds() {
+	if h.first == 0 || now.Sub(expected) < backupLate || since(h.pending, now) < backupLimit {
 		return nil
 	}
-	return &Trouble{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is late; %s.", what, lastGood(good)), NextStep: next}
+	return &Trouble{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is late; %s.", what, lastGood(h.good)), NextStep: next}
 }
 
 func lastGood(good int64) string {
@@ -90,18 +76,19 @@ func at(milliseconds int64) string { return time.UnixMilli(milliseconds).UTC().F
 
 // backupsInWords says how the scheduled backups are, for the status of the cluster.
 func (f *Fleet) backupsInWords() string {
-	s := f.schedule()
-	if s == nil || s.EveryMinutes == 0 {
-		return "none are made by themselves: see 'cryptoserve backup schedule --help'"
-	}
 	if t := f.BackupTrouble(); t != nil {
 		return t.String()
 	}
-	var good int64
-	for _, r := range f.ledger.View().BackupRuns() {
-		if isRun(r, false) && r.Good() {
-			good = r.At
-		}
+	switch s := f.BackupStatus(); {
+	case !s.Scheduled && (!s.Expected || len(s.Warnings) == 0):
+		return "none are made by themselves: see 'cryptoserve backup schedule --help'"
+	case len(s.Warnings) > 0:
+		return s.Warnings[0].String()
+	case !s.Checked:
+		return "scheduled; this node has not checked the target"
+	case s.Latest.IsZero():
+		return "as scheduled; " + lastGood(0)
+	default:
+		return "as scheduled; " + lastGood(s.Latest.UnixMilli())
 	}
-	return "as scheduled; " + lastGood(good)
 }

@@ -85,6 +85,8 @@ type Fleet struct {
 	now       func() time.Time
 	config    Config
 	backups   backupWork
+	checker   backupChecker
+	keyCount  keyCount
 	joinPolls *limit.Buckets[[32]byte]
 	notices   notices
 	masters   masterWork
@@ -103,6 +105,7 @@ const maxJoining = 100_000
 func New(base *usecase.Base, c Config) *Fleet {
 	f := &Fleet{base: base, ledger: base.Ledger, log: base.Log, now: base.Now, config: c, joinPolls: limit.NewBuckets[[32]byte](maxJoining), searches: newSearches(), proving: usecase.NewKeyedLock()}
 	f.started, f.backups.due = f.now(), map[bool]time.Time{}
+	f.backups.busy, f.checker.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	f.backups.ctx, f.backups.cancel = context.WithCancel(context.Background())
 	return f
 }

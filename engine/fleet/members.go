@@ -104,6 +104,7 @@ func (q Quorum) Spare() int { return q.Healthy - q.Majority }
 // ClusterStatus says how the cluster and each of its nodes are.
 func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterStatus, error) {
 	return usecase.Read(f.base, c, rights.ReadCluster, "", func() (*ClusterStatus, error) {
+		f.RefreshBackupStatus()
 		s, err := f.clusterStatus(ctx)
 		if err != nil || f.config.Facts == nil {
 			return s, err

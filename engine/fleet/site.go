@@ -3,7 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"cryptoserve/engine/access/rights"
@@ -13,6 +13,9 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
+
+// maxAncestors bounds directory.Cluster.RestoredFrom.
+const maxAncestors = 16
 
 // SiteBackup is a backup from which a new cluster is made in the place of one that is gone.
 type SiteBackup struct {
@@ -53,29 +56,10 @@ func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, place *BackupTarg
 	return s, nil
 }
 
-// newestBackup returns the newest backup in all targets, whose names sort by time. All of them have to answer: the newest may be in any.
-func (f *Fleet) newestBackup(ctx context.Context) (place *BackupTarget, id string, err error) {
-	if len(f.config.Targets) == 0 {
-		return nil, "", errNoArchive
-	}
-	for i := range f.config.Targets {
-		items, err := f.config.Targets[i].Place.List(ctx)
-		if err != nil {
-			return nil, "", fault.Wrap(fault.Unavailable, opBackup, fmt.Sprintf("the target %s does not answer, and may have the newest backup: mend it, "+
-				"or name the backup to restore", f.config.Targets[i].Name), err)
-		}
-		if len(items) > 0 && strings.Compare(backup.IDOf(items[len(items)-1].Name), id) > 0 {
-			place, id = &f.config.Targets[i], backup.IDOf(items[len(items)-1].Name)
-		}
-	}
-	if id == "" {
-		return nil, "", errNoBackup
-	}
-	return place, id, nil
-}
-
 // RestoreSite makes the cluster and gives it the state of the backup. The node must be alone and without a cluster.
 func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup, cluster directory.Cluster) error {
+	ancestors := append(slices.Clone(s.Cluster.RestoredFrom), s.Manifest.ID)
+	cluster.RestoredFrom, cluster.MountedTargets = ancestors[max(0, len(ancestors)-maxAncestors):], s.Cluster.MountedTargets
 	if err := f.CreateCluster(ctx, c, cluster); err != nil {
 		return err
 	}

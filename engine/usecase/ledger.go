@@ -59,6 +59,8 @@ type View interface {
 	Protects(m *directory.MasterKey) bool
 	// MasterNeeds counts what needs each generation at a time, in Unix milliseconds. It reads every key.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
+	// KeyInventory lists the key material in use. It reads every key version.
+	KeyInventory() keys.Inventory
 	// Unreadable returns why records that lie on the disk could not be read, nil when all could.
 	Unreadable() error
 }

@@ -49,6 +49,10 @@ type Cluster struct {
 	// APIAuthority issues the certificates of the API since the first CA was replaced there; NextAuthority will, once programs trust it.
 	APIAuthority  *Authority `cbor:"12,keyasint,omitempty"`
 	NextAuthority *Authority `cbor:"13,keyasint,omitempty"`
+	// MountedTargets names the backup targets that have been used on a file system of their own. Since version 4.
+	MountedTargets []string `cbor:"20,keyasint,omitempty"`
+	// RestoredFrom lists the backups of the site restores that led to this cluster, oldest first. Since version 4.
+	RestoredFrom []string `cbor:"21,keyasint,omitempty"`
 }
 
 // Authority is a CA: its certificate, DER, and its key as Cluster.CAKey has it.

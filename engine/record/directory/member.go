@@ -224,6 +224,10 @@ type BackupRun struct {
 	// AskedBy is the operator who wants a restore that another one must want too; Forced says that it would drop what is newer.
 	AskedBy string `cbor:"15,keyasint,omitempty"`
 	Forced  bool   `cbor:"16,keyasint,omitempty"`
+	// Triggered marks an automatic backup outside the schedule, and Mounted one that was written to a directory on a file
+	// system of its own. Since version 4.
+	Triggered bool `cbor:"17,keyasint,omitempty"`
+	Mounted   bool `cbor:"18,keyasint,omitempty"`
 }
 
 // Good reports whether the run ended well.
@@ -231,11 +235,12 @@ func (r *BackupRun) Good() bool { return !r.Pending && r.Failed == "" }
 
 // The limits of schedules and runs.
 const (
-	BackupRunsKept   = 200
-	BackupMinutesMax = 366 * 24 * 60
-	BackupKeepMax    = 10000 // of each kind of retention
-	BackupTextMax    = 500   // bytes of why a run failed
-	BackupNameMax    = 64    // bytes of the name of a target
+	BackupRunsKept    = 200
+	TriggeredRunsKept = 50 // of BackupRunsKept
+	BackupMinutesMax  = 366 * 24 * 60
+	BackupKeepMax     = 10000 // of each kind of retention
+	BackupTextMax     = 500   // bytes of why a run failed
+	BackupNameMax     = 64    // bytes of the name of a target
 )
 
 // Validate reports what is wrong with a schedule.

@@ -1,0 +1,50 @@
+package appliance
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/record/command"
+)
+
+func TestBackupFindingsOfANode(t *testing.T) {
+	share := t.TempDir()
+	n := firstRunNode(t, func(c *Config) {
+		c.Backup.Targets = append(c.Backup.Targets, BackupTargetConfig{Name: "share", Directory: share})
+	})
+	want := func(state string, codes ...string) {
+		t.Helper()
+		var got []string
+		health := n.health()
+		for _, r := range health.Reasons {
+			if strings.Contains(r.Code, "back") {
+				got = append(got, r.Code)
+			}
+		}
+		if health.State != state || !slices.Equal(got, codes) || n.ready() != nil {
+			t.Fatalf("%s with %v, want %s with %v; readiness: %v", health.State, got, state, codes, n.ready())
+		}
+	}
+	want("operational") // a development node that does not use backups
+	n.dev = false
+	want("operational", "keys-not-backed-up", "backup-unscheduled")
+
+	schedule := n.config.defaultSchedule()
+	if _, err := n.cluster.Propose(t.Context(), command.SetBackupSchedule{Schedule: *schedule}); err != nil || schedule.Target != "share" {
+		t.Fatalf("%+v, %v", schedule, err)
+	}
+	<-n.engine.BackupDuties(now(), true)
+	want("operational", "backup-on-host")
+
+	if err := errors.Join(os.RemoveAll(share), os.Mkdir(share, 0o700)); err != nil { // as if it were unmounted
+		t.Fatal(err)
+	}
+	<-n.engine.BackupDuties(now(), true)
+	want("degraded", "backup-failed", "keys-not-backed-up")
+	if left, err := os.ReadDir(share); err != nil || len(left) != 0 {
+		t.Errorf("the mount point holds %v: %v", left, err)
+	}
+}

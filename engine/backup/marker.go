@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"cryptoserve/durable"
+)
+
+// Marker is the file that identifies a directory as a backup target. The mount point of an unmounted share lacks it.
+const Marker = ".cryptoserve-backup-target"
+
+const markerText = "CryptoServe writes backups to this directory only while this file exists.\n"
+
+// Track makes the directory require its marker from the moment this node has seen it. The node records that in an empty
+// file in dataDir, per target name and path. Call it before the directory is shared between goroutines.
+func (d *Directory) Track(dataDir, name string) {
+	sum := sha256.Sum256([]byte(d.path))
+	d.dataDir, d.recordPrefix = dataDir, "backup-target."+name+"."
+	d.record = filepath.Join(dataDir, fmt.Sprintf("%s%x", d.recordPrefix, sum[:8]))
+}
+
+// Mounted reports whether the directory is on a file system of its own: neither the root file system nor that of the
+// data directory.
+func (d *Directory) Mounted() bool {
+	own, ok := device(d.path)
+	root, _ := device("/")
+	data, _ := device(d.dataDir)
+	return ok && d.dataDir != "" && own != root && own != data
+}
+
+func device(path string) (id uint64, ok bool) {
+	var stat syscall.Stat_t
+	err := syscall.Stat(path, &stat)
+	return uint64(stat.Dev), err == nil //nolint:unconvert,gosec // the type depends on the platform
+}
+
+// needsMarker is false for a plain subdirectory of the data directory, which the node creates itself.
+func (d *Directory) needsMarker() bool {
+	below, err := filepath.Rel(d.dataDir, d.path)
+	return err != nil || !filepath.IsLocal(below) || d.Mounted()
+}
+
+// checkMarker fails if the marker is gone after this node has seen it, and otherwise reports whether it exists.
+func (d *Directory) checkMarker() (marked bool, err error) {
+	if d.record == "" {
+		return false, nil
+	}
+	_, err = os.Lstat(d.record)
+	seen := err == nil
+	switch _, err := os.Lstat(filepath.Join(d.path, Marker)); {
+	case err == nil:
+		if !seen {
+			_ = durable.Replace(d.record, nil) // a full data disk must not block backups; the next call retries
+		}
+		return true, nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return false, d.say("read from", err)
+	case seen:
+		return false, d.notMounted()
+	}
+	return false, nil
+}
+
+func (d *Directory) notMounted() error {
+	return fmt.Errorf("backup: %w: %s has no marker file, so its share is probably not mounted: mount it and restart "+
+		"the service, or, if this is the intended directory, run 'touch %s'", ErrNoTarget, d.path, filepath.Join(d.path, Marker))
+}
+
+// History is what the cluster knows about earlier backups to a target name.
+type History struct {
+	UsedHere bool // this node has written a backup to it
+	Mounted  bool // some node has written a backup to it on a file system of its own
+}
+
+// Claim prepares a tracked directory for a backup. It creates the marker if the directory holds backups of an earlier
+// release or the target has never been used. An empty directory in place of a target that was in use is an error.
+func (d *Directory) Claim(ctx context.Context, h History) (created bool, err error) {
+	if d.record == "" || !d.needsMarker() {
+		return false, nil
+	}
+	items, err := d.List(ctx)
+	if err != nil {
+		return false, err
+	}
+	if marked, err := d.checkMarker(); marked || err != nil {
+		return false, err
+	}
+	if h.Mounted && !d.Mounted() || len(items) == 0 && h.UsedHere && !d.moved() {
+		return false, d.notMounted()
+	}
+	if err := durable.Replace(filepath.Join(d.path, Marker), []byte(markerText)); err != nil {
+		return false, d.say("write into", err)
+	}
+	_, err = d.checkMarker()
+	return true, err
+}
+
+// moved reports whether the operator has configured another path for this target name since it was last used.
+func (d *Directory) moved() bool {
+	entries, _ := os.ReadDir(d.dataDir) // if it cannot be listed, nothing is known to have moved
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), d.recordPrefix) })
+}

@@ -1,0 +1,59 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// clockTolerance is how far ahead of the local clock a timestamp may be before it counts as wrong.
+const clockTolerance = 5 * time.Minute
+
+// FutureDated reports whether a timestamp is too far ahead of now to be explained by ordinary clock skew.
+func FutureDated(t, now time.Time) bool { return t.Sub(now) > clockTolerance }
+
+// Compare orders two backups of one cluster, oldest first, by Raft term and index. Timestamps only break ties between
+// backups of the same state, because a clock can be wrong.
+func Compare(a, b *Manifest) int {
+	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.CreatedAt.Compare(b.CreatedAt),
+		strings.Compare(a.ID, b.ID))
+}
+
+// ErrAmbiguous means that backups of several clusters could each be the latest.
+var ErrAmbiguous = errors.New("the latest backup cannot be determined")
+
+// span is the oldest and the latest backup of one cluster.
+type span struct{ first, last *Manifest }
+
+// Latest returns the most recent of some backups, or nil if there are none. A site restore starts a new cluster with a
+// new Raft log, so between clusters it follows Manifest.RestoredFrom, and then timestamps. It returns ErrAmbiguous
+// where those cannot be trusted: one is in the future, or the younger cluster ran alongside the older, as in a drill.
+func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
+	var spans []span
+	var superseded []string
+	for _, m := range slices.SortedFunc(slices.Values(list), Compare) {
+		if i := slices.IndexFunc(spans, func(s span) bool { return s.last.Cluster == m.Cluster }); i >= 0 {
+			spans[i].last = m
+		} else {
+			spans = append(spans, span{m, m})
+			superseded = append(superseded, m.RestoredFrom...)
+		}
+	}
+	spans = slices.DeleteFunc(spans, func(s span) bool { return slices.Contains(superseded, s.last.ID) })
+	if len(spans) == 0 {
+		return nil, nil //nolint:nilnil // there is none
+	}
+	slices.SortFunc(spans, func(a, b span) int { return b.last.CreatedAt.Compare(a.last.CreatedAt) })
+	top := spans[0]
+	for _, other := range spans[1:] {
+		began := top.first.CreatedAt
+		if FutureDated(top.last.CreatedAt, now) || began.After(other.first.CreatedAt) && began.Before(other.last.CreatedAt) {
+			return nil, fmt.Errorf("%w: it is %s for cluster %s and %s for cluster %s; name the backup to restore",
+				ErrAmbiguous, top.last.ID, top.last.Cluster, other.last.ID, other.last.Cluster)
+		}
+	}
+	return top.last, nil
+}

@@ -1,0 +1,314 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+const (
+	checkLimit = 10 * time.Minute // for one check, which may read a whole backup
+	listLimit  = 30 * time.Second // for listing one target
+	// maxCheckReads is how many backups one check tries to read before it gives up.
+	maxCheckReads = 3
+	// refreshEvery limits the checks that status requests start, and refreshWait how long a request waits for one.
+	refreshEvery = time.Second
+	refreshWait  = time.Second
+)
+
+// checkResult is what this node last found in the targets. It is immutable.
+type checkResult struct {
+	expected *directory.BackupRun // the latest backup according to the recorded runs
+	problem  error                // why expected cannot be retrieved
+	latest   *directory.BackupRun // the latest backup that can be retrieved; nil if there is none
+	keys     keys.Inventory       // in latest
+	// skipped is set if only other nodes can reach the target, and onHost if it is a directory on the host's own disk.
+	skipped, onHost bool
+}
+
+// fileVersion identifies a backup file and the conditions under which it was read. While it stays the same, the file is
+// not read again.
+type fileVersion struct {
+	name            string
+	bytes, modified int64
+	generations     string // of the master key in the HSM
+	failedRehearsal string
+}
+
+// contents is the outcome of reading a backup.
+type contents struct {
+	keys keys.Inventory
+	err  error
+}
+
+// writtenBackup is a backup that this node has just written, and so does not need to read.
+type writtenBackup struct {
+	name  string
+	bytes int64
+	keys  keys.Inventory
+}
+
+// backupChecker verifies that the latest recorded backup is really in its target.
+type backupChecker struct {
+	result  atomic.Pointer[checkResult]
+	written atomic.Pointer[writtenBackup]
+	listing sync.Map // names of the targets with a List call that has not returned
+
+	turn chan struct{} // held during a check
+	read map[fileVersion]contents
+
+	mu        sync.Mutex
+	refreshed time.Time     // when the last refresh started
+	refresh   chan struct{} // closed when it has finished
+}
+
+// expectedBackups returns the successful runs whose backup should be retrievable, the latest first. With a schedule,
+// only its target counts. The backup that this cluster was restored from comes last.
+func (f *Fleet) expectedBackups() []*directory.BackupRun {
+	var created, restored []*directory.BackupRun
+	s := f.activeSchedule()
+	for _, r := range slices.Backward(f.ledger.View().BackupRuns()) {
+		switch {
+		case !r.Good() || r.Rehearse || s != nil && r.Target != s.Target:
+		case r.Restore:
+			restored = append(restored, r)
+		default:
+			created = append(created, r)
+		}
+	}
+	return append(created, restored...)
+}
+
+// RefreshBackupStatus checks the targets for a status request, so that status does not lag by a round of duties. It
+// returns after refreshWait at the latest; the check then continues in the background.
+func (f *Fleet) RefreshBackupStatus() {
+	if len(f.expectedBackups()) == 0 {
+		return
+	}
+	c := &f.checker
+	c.mu.Lock()
+	if c.refresh == nil || isClosed(c.refresh) && time.Since(c.refreshed) >= refreshEvery {
+		done := make(chan struct{})
+		c.refresh, c.refreshed = done, time.Now()
+		f.base.InBackground(func() {
+			defer close(done)
+			f.checkBackups(f.backups.ctx, checkLimit)
+		})
+	}
+	done, wait := c.refresh, refreshWait-time.Since(c.refreshed)
+	c.mu.Unlock()
+	select {
+	case <-done:
+	case <-time.After(wait):
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// checkBackups finds the latest backup that can be retrieved, and the keys in it.
+func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
+	if f.config.Archive == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c := &f.checker
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return
+	}
+	p := &checkPass{f: f, listed: map[string]listing{}, read: map[fileVersion]contents{}}
+	p.elsewhere = sync.OnceValue(func() []BackupTarget { return f.elsewhere(ctx) })
+	result, err := p.run(ctx)
+	if err != nil || f.backups.ctx.Err() != nil || ctx.Err() != nil && limit < checkLimit {
+		return // nothing was learned about the target; an HSM outage has its own finding
+	}
+	c.read = p.read
+	if before := c.result.Swap(result); result.problem != nil && (before == nil || before.problem == nil) {
+		f.log.Error("the latest backup cannot be retrieved", "backup", result.expected.Backup,
+			"target", result.expected.Target, "error", result.problem)
+	}
+}
+
+// checkPass is one check. It lists each target at most once.
+type checkPass struct {
+	f         *Fleet
+	elsewhere func() []BackupTarget
+	listed    map[string]listing
+	read      map[fileVersion]contents
+	reads     int
+}
+
+type listing struct {
+	items  []backup.Item
+	onHost bool
+	err    error
+}
+
+var (
+	errBackupGone  = errors.New("it was deleted, moved or hidden by a delete marker")
+	errOtherTarget = errors.New("only other nodes have the target")
+)
+
+func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
+	result := &checkResult{}
+	for _, run := range p.f.expectedBackups() {
+		found, err := p.retrieve(ctx, run)
+		if errors.Is(err, fault.HSMUnavailable) {
+			return nil, err
+		}
+		if result.expected == nil {
+			result.expected, result.onHost = run, p.listed[run.Target].onHost
+			if result.skipped = errors.Is(err, errOtherTarget); result.skipped {
+				break
+			}
+			if !run.Restore { // which may have come from a file
+				result.problem = err
+			}
+		}
+		if err == nil {
+			result.latest, result.keys = run, found
+			break
+		}
+		if p.reads >= maxCheckReads {
+			break
+		}
+	}
+	return result, nil
+}
+
+// retrieve returns the keys in a run's backup, from this node's target or from the directory of another node.
+func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (keys.Inventory, error) {
+	var failed error
+	own, err := p.f.target(run.Target)
+	known := err == nil
+	if known {
+		l := p.list(ctx, own)
+		if i := indexOf(l.items, run.Backup); i >= 0 {
+			return p.open(ctx, own, l.items[i])
+		}
+		failed = l.err
+	}
+	writer := p.f.ledger.View().Member(run.Node)
+	if run.Node == p.f.config.NodeID || writer == nil || writer.Status != directory.MemberActive {
+		return nil, cmp.Or(failed, errBackupGone)
+	}
+	for _, t := range p.elsewhere() {
+		switch {
+		case t.Node != run.Node || t.Name != "" && t.Name != run.Target:
+		case t.Problem != "":
+			return nil, cmp.Or(failed, fmt.Errorf("node %s, which wrote it, cannot be checked: %s", writer.Name, t.Problem))
+		default:
+			known = true
+			items, _ := t.Place.List(ctx) // it returns the node's earlier response
+			if i := indexOf(items, run.Backup); i >= 0 {
+				return p.open(ctx, &t, items[i])
+			}
+		}
+	}
+	if !known {
+		return nil, errOtherTarget
+	}
+	return nil, cmp.Or(failed, errBackupGone)
+}
+
+func indexOf(items []backup.Item, id string) int {
+	name := backup.FileName(id)
+	return slices.IndexFunc(items, func(item backup.Item) bool { return item.Name == name })
+}
+
+// list lists a target in a goroutine of its own, because calls to an unresponsive share cannot be canceled.
+func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
+	l, ok := p.listed[t.Name]
+	if ok {
+		return l
+	}
+	ctx, cancel := context.WithTimeout(ctx, listLimit)
+	defer cancel()
+	l = listing{err: errors.New("the target does not respond")}
+	if _, stuck := p.f.checker.listing.LoadOrStore(t.Name, true); !stuck {
+		done := make(chan listing, 1)
+		go func() {
+			items, err := t.Place.List(ctx)
+			d, isDirectory := t.Place.(*backup.Directory)
+			onHost := isDirectory && err == nil && !d.Mounted()
+			p.f.checker.listing.Delete(t.Name)
+			done <- listing{items, onHost, err}
+		}()
+		select {
+		case l = <-done:
+		case <-ctx.Done():
+		}
+	}
+	p.listed[t.Name] = l
+	return l
+}
+
+// open returns the keys in a backup. It reads and authenticates the whole file unless it has done so before.
+func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backup.Item) (keys.Inventory, error) {
+	f, id := p.f, backup.IDOf(item.Name)
+	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.config.Token.Held()), ""}
+	if r := rehearsalOf(f.ledger.View().BackupRuns(), id); r != nil && !r.Good() {
+		version.failedRehearsal = r.ID
+	}
+	found, cached := f.checker.read[version]
+	if w := f.checker.written.Load(); w != nil && w.name == item.Name {
+		if f.checker.written.CompareAndSwap(w, nil); w.bytes == item.Bytes {
+			found, cached = contents{keys: w.keys}, true
+		}
+	}
+	if !cached {
+		found.keys, found.err = f.readKeys(ctx, t, id)
+	}
+	if p.reads++; found.err == nil || unusable(found.err) || errors.Is(found.err, backup.ErrWrongKey) {
+		p.read[version] = found
+	}
+	return found.keys, found.err
+}
+
+// unusable reports whether a backup is certainly lost, as opposed to unreachable for the moment.
+func unusable(err error) bool {
+	return slices.ContainsFunc([]error{errBackupGone, backup.ErrNoTarget, backup.ErrDamaged, backup.ErrNotBackup},
+		func(target error) bool { return errors.Is(err, target) })
+}
+
+func (f *Fleet) readKeys(ctx context.Context, t *BackupTarget, id string) (keys.Inventory, error) {
+	sealing, err := f.backupKeys(ctx)
+	if err != nil {
+		return nil, fault.Wrap(fault.HSMUnavailable, opBackup, "the backup keys are unavailable", err)
+	}
+	defer destroyAll(sealing)
+	return withBackup(ctx, t.Place, backup.FileName(id), func(from *backupFile) (keys.Inventory, error) {
+		m, body, err := backup.Open(from, sealing...)
+		if err != nil {
+			return nil, err
+		}
+		if m.ID != id {
+			return nil, fmt.Errorf("%w: the file holds %s", backup.ErrDamaged, m.ID)
+		}
+		state, err := f.config.Archive.Read(body)
+		if err != nil {
+			return nil, err
+		}
+		return state.KeyInventory(), nil
+	})
+}

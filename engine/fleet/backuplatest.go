@@ -1,0 +1,127 @@
+package fleet
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fault"
+)
+
+// sortBackups puts the latest backup first: those of this cluster before those of others, and within a cluster by Raft
+// term and index. A backup without a readable manifest is placed by the time in its ID.
+func (f *Fleet) sortBackups(list []BackupInfo) {
+	slices.SortStableFunc(list, func(a, b BackupInfo) int { return strings.Compare(b.ID, a.ID) })
+	rank := map[string]int{}
+	if c := f.ledger.View().Cluster(); c != nil {
+		rank[c.ID] = -1
+	}
+	var readable []BackupInfo
+	for i, b := range list {
+		if b.Manifest == nil {
+			continue
+		}
+		if _, ok := rank[b.Manifest.Cluster]; !ok {
+			rank[b.Manifest.Cluster] = i
+		}
+		readable = append(readable, b)
+	}
+	slices.SortStableFunc(readable, func(a, b BackupInfo) int {
+		return cmp.Or(cmp.Compare(rank[a.Manifest.Cluster], rank[b.Manifest.Cluster]), backup.Compare(b.Manifest, a.Manifest))
+	})
+	for i := range list {
+		if list[i].Manifest != nil {
+			list[i], readable = readable[0], readable[1:]
+		}
+	}
+}
+
+// latestIn returns the ID of the first backup of a target in the order of sortBackups.
+func (f *Fleet) latestIn(ctx context.Context, place *BackupTarget) (string, error) {
+	keys, err := f.backupKeys(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer destroyAll(keys)
+	list, err := f.stored(ctx, place, keys)
+	if err != nil || len(list) == 0 {
+		return "", cmp.Or(err, error(errNoBackup))
+	}
+	f.sortBackups(list)
+	return list[0].ID, nil
+}
+
+// newestBackup selects the backup for a site restore that names none. It fails instead of silently selecting an older
+// one: every target must respond, and no backup that may be later may be unreadable or hidden.
+func (f *Fleet) newestBackup(ctx context.Context) (place *BackupTarget, id string, err error) {
+	if len(f.config.Targets) == 0 {
+		return nil, "", errNoArchive
+	}
+	keys, err := f.backupKeys(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	defer destroyAll(keys)
+	var all []BackupInfo
+	for i := range f.config.Targets {
+		t := &f.config.Targets[i]
+		found, err := f.stored(ctx, t, keys)
+		if err != nil {
+			return nil, "", fault.Wrap(fault.Unavailable, opBackup, fmt.Sprintf("the target %s does not answer, and may "+
+				"have the newest backup: repair it, or name the backup to restore", t.Name), err)
+		}
+		all = append(append(all, found...), hiddenIn(ctx, t)...)
+	}
+	latest, err := backup.Latest(ownManifests(all), f.now())
+	if err != nil {
+		return nil, "", fault.Wrap(fault.Conflict, opBackup, err.Error(), err)
+	}
+	if latest != nil {
+		id = latest.ID
+	}
+	for _, b := range all {
+		if b.Manifest == latest && latest != nil {
+			place, err = f.target(b.Target)
+		}
+		hasCopy := func(o BackupInfo) bool { return o.ID == b.ID && o.Manifest != nil }
+		if b.Manifest == nil && b.ID > id && !slices.ContainsFunc(all, hasCopy) {
+			return nil, "", fault.New(fault.Conflict, opBackup, fmt.Sprintf("%s in target %s may be the latest backup and "+
+				"cannot be read: %s. Recover it, or name the backup to restore", b.ID, b.Target, b.Problem))
+		}
+	}
+	if latest == nil {
+		return nil, "", errNoBackup
+	}
+	return place, id, err
+}
+
+// ownManifests leaves out the backups of other installations. It keeps those of this installation that the HSM cannot
+// open, because the restore must then report the missing master key.
+func ownManifests(all []BackupInfo) (list []*backup.Manifest) {
+	own := slices.IndexFunc(all, func(b BackupInfo) bool { return b.Manifest != nil && b.Manifest.Authentic })
+	for _, b := range all {
+		if b.Manifest != nil && (own < 0 || bytes.Equal(b.Manifest.MasterKCV, all[own].Manifest.MasterKCV)) {
+			list = append(list, b.Manifest)
+		}
+	}
+	return list
+}
+
+const hiddenProblem = "a delete marker hides it (see 'Recover a hidden backup' in the manual's page on backups)"
+
+// hiddenIn returns the backups behind delete markers, if the target is a bucket that lets this node list versions.
+func hiddenIn(ctx context.Context, t *BackupTarget) (list []BackupInfo) {
+	bucket, ok := t.Place.(*backup.S3)
+	if !ok {
+		return nil
+	}
+	ids, _ := bucket.Hidden(ctx) // the permission is optional, and not every store has versions
+	for _, id := range ids {
+		list = append(list, BackupInfo{ID: id, Target: t.Name, Problem: hiddenProblem})
+	}
+	return list
+}

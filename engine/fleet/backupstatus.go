@@ -1,0 +1,138 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/record/directory"
+)
+
+const (
+	// With more than manyKeys keys, the count of those in no backup is reused for recountAfter: anyone may ask for status.
+	manyKeys     = 2000
+	recountAfter = 10 * time.Second
+	// futureAlertFor is how long a future-dated backup is still reported after a correctly dated one has followed it.
+	futureAlertFor = 24 * time.Hour
+)
+
+// BackupStatus is what this node has verified about the cluster's backups.
+type BackupStatus struct {
+	Scheduled bool // backups are created automatically
+	Expected  bool // a backup has been recorded
+	// Checked is false until the target has been checked, and on a node that cannot reach it.
+	Checked bool
+	Latest  time.Time // of the latest retrievable backup; zero if there is none
+	OnHost  bool      // the target is a directory on the host's own disk
+	// Warnings require operator action but do not degrade the node. BackupTrouble returns what does.
+	Warnings []Trouble
+}
+
+// BackupStatus returns the result of the last check against the current keys. It calls no target and no other node.
+func (f *Fleet) BackupStatus() BackupStatus {
+	result := f.lastCheck()
+	s := BackupStatus{Scheduled: f.activeSchedule() != nil, Expected: result == nil || result.expected != nil}
+	if s.Checked = result != nil && !result.skipped; s.Checked {
+		if s.OnHost = result.onHost; result.latest != nil {
+			s.Latest = time.UnixMilli(result.latest.At)
+		}
+		if t := f.missingBackup(); t != nil && !unusable(result.problem) {
+			s.Warnings = append(s.Warnings, *t)
+		}
+		if n := f.keysNotBackedUp(result); n > 0 {
+			s.Warnings = append(s.Warnings, f.notBackedUp(n))
+		}
+	}
+	if t := futureDated(f.ledger.View().BackupRuns(), f.now()); t != nil {
+		s.Warnings = append(s.Warnings, *t)
+	}
+	return s
+}
+
+// noBackups is the result while no backup is recorded, which needs no check.
+var noBackups = &checkResult{}
+
+// lastCheck returns the result of the last check, or nil if a backup is recorded and none has been checked.
+func (f *Fleet) lastCheck() *checkResult {
+	if len(f.expectedBackups()) == 0 {
+		return noBackups
+	}
+	if result := f.checker.result.Load(); result != nil && result.expected != nil {
+		return result
+	}
+	return nil
+}
+
+// missingBackup reports that the latest backup could not be retrieved, unless another one has been created since.
+func (f *Fleet) missingBackup() *Trouble {
+	result := f.checker.result.Load()
+	if result == nil || result.problem == nil {
+		return nil
+	}
+	if expected := f.expectedBackups(); len(expected) == 0 || expected[0].ID != result.expected.ID {
+		return nil
+	}
+	return &Trouble{
+		Code: "backup-missing", Detail: "The latest backup, from " + at(result.expected.At) + ", cannot be retrieved.",
+		Reason: plain(result.problem),
+		NextStep: "Run 'cryptoserve backup list' to see why. Mount the share or repair the target, then run " +
+			"'cryptoserve backup create'.",
+	}
+}
+
+// keyCount caches the result of keysNotBackedUp for a large state.
+type keyCount struct {
+	mu      sync.Mutex
+	of      *directory.BackupRun
+	missing int
+	until   time.Time
+}
+
+// keysNotBackedUp counts the keys in use that the latest retrievable backup lacks.
+func (f *Fleet) keysNotBackedUp(result *checkResult) int {
+	c := &f.keyCount
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.of == result.latest && time.Now().Before(c.until) {
+		return c.missing
+	}
+	current := f.ledger.View().KeyInventory()
+	c.of, c.missing, c.until = result.latest, current.MissingFrom(result.keys), time.Time{}
+	if len(current) > manyKeys {
+		c.until = time.Now().Add(recountAfter)
+	}
+	return c.missing
+}
+
+func (f *Fleet) notBackedUp(n int) Trouble {
+	t := Trouble{
+		Code: "keys-not-backed-up", Reason: fmt.Sprintf("the latest retrievable backup lacks %d of them", n),
+		Detail:   "Some keys in use are in no backup. Data encrypted with them is unrecoverable if the cluster is lost.",
+		NextStep: "Run 'cryptoserve backup create', and see 'cryptoserve backup schedule --help'.",
+	}
+	if f.activeSchedule() != nil && f.ledger.View().Cluster().Since4() {
+		t.NextStep = "New keys are backed up automatically within about 15 minutes. To do it now, run " +
+			"'cryptoserve backup create'."
+	}
+	return t
+}
+
+// futureDated reports a backup with a timestamp in the future.
+func futureDated(runs []*directory.BackupRun, now time.Time) *Trouble {
+	for _, r := range slices.Backward(runs) {
+		switch created := time.UnixMilli(r.At); {
+		case !isRun(r, false) || !r.Good():
+		case backup.FutureDated(created, now):
+			return &Trouble{
+				Code: "backup-future-dated", Detail: "A backup is dated " + at(r.At) + ", which is in the future.",
+				NextStep: "Check the clock of every node. Backups are ordered by their Raft index, and the schedule " +
+					"continues. This warning clears one day after the next backup.",
+			}
+		case now.Sub(created) > futureAlertFor:
+			return nil
+		}
+	}
+	return nil
+}
