@@ -49,9 +49,16 @@ func (n *node) logClockFile(err error) {
 	}
 }
 
-// syncClock lets the guard catch up from the other nodes if it lags behind the system clock.
+// syncClock compares the guard with the other nodes if it has a gap or one of their clocks is ahead.
 func (n *node) syncClock(ctx context.Context) {
-	if n.network != nil && n.clock.Read().Gap().Abs() > clock.MaxSkew {
+	if n.network == nil {
+		return
+	}
+	needed := n.clock.Read().Gap().Abs() > clock.MaxSkew
+	for _, m := range n.members.all() {
+		needed = needed || !m.Removed && n.network.Skew(m.ID) > clock.MaxSkew
+	}
+	if needed {
 		n.engine.SyncClock(ctx)
 	}
 }

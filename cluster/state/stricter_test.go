@@ -81,6 +81,25 @@ func TestRestoreKeepsTheStricter(t *testing.T) {
 	}
 }
 
+// A restore keeps the present schedule of an imported master key's destruction, whichever way it changed.
+func TestRestoreKeepsTheLegacySchedule(t *testing.T) {
+	setup := []command.Command{noApprovals}
+	for _, m := range NewView(world(t), 0).ActiveMembers() {
+		setup = append(setup, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 4})
+	}
+	setup = append(setup, command.FinaliseVersion{Version: 4})
+	destroy := command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: 1 << 40, Wait: 5, Reason: "over"}
+	after, _ := restoredAfter(t, setup, []command.Command{destroy})
+	if !after.Tenant("ten-a").LegacyMaster(1).Scheduled() {
+		t.Error("the restore canceled the destruction")
+	}
+	cancel := command.CancelLegacyDestruction{Tenant: "ten-a", Master: 1}
+	after, _ = restoredAfter(t, append(setup, destroy), []command.Command{cancel})
+	if m := after.Tenant("ten-a").LegacyMaster(1); m == nil || m.Scheduled() {
+		t.Errorf("the restore undid the cancellation: %+v", m)
+	}
+}
+
 // TestRestoreKeepsNothingByItself: over the state that the backup was made of, a restore has nothing to keep.
 func TestRestoreKeepsNothingByItself(t *testing.T) {
 	if _, kept := restoredAfter(t, nil, nil); len(kept) != 0 {

@@ -173,12 +173,16 @@ func (g *Guard) Confirm(r Reading) error {
 // Rewind sets the reference to the time of restored data, so that the data's waiting periods resume from there.
 func (g *Guard) Rewind(to time.Time) error { return g.Confirm(Exact(to)) }
 
-// Adopt takes over the gap of another node whose system clock agrees with this one and is closer to its reference.
-// That node kept counting while this one was down, or had its clock confirmed.
+// Adopt learns from another node. If their system clocks agree, it takes the peer's reference if that is closer: the
+// peer kept counting while this node was down, or had its clock confirmed. If this node is behind the time by which the
+// peer would delete, it moves its reference there, so that no waiting period it starts is already over for the peer.
 func (g *Guard) Adopt(peer Reading) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if own := g.advance(); own.Agrees(peer) && own.Wall.Sub(peer.Reference).Abs() < own.Gap().Abs() {
+	switch own := g.advance(); {
+	case own.Future(peer.Earliest()):
+		g.state.Reference = peer.Earliest().Round(0)
+	case own.Agrees(peer) && own.Wall.Sub(peer.Reference).Abs() < own.Gap().Abs():
 		g.state.Reference = peer.Reference.Round(0)
 	}
 }

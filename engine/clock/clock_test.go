@@ -160,6 +160,19 @@ func TestAdoptNeedsAnAgreeingPeer(t *testing.T) {
 	h.expect(true, 0)
 }
 
+// A host whose clock stood still while it was down looks healthy to itself.
+func TestAdoptDetectsAStoppedClock(t *testing.T) {
+	h := newHost(t)
+	h.offset = -10 * day
+	h.restart(10 * day)
+	h.Adopt(clock.Reading{Wall: h.actual.Add(year), Reference: h.actual}) // the peer's clock is wrong too
+	if r := h.Read(); r.Trusted() || !r.Start(day).Equal(h.actual) {
+		t.Errorf("reading %+v at %v", r, h.actual)
+	}
+	h.offset = 0
+	h.expect(true, 0)
+}
+
 func TestDamagedStateTrustsNothing(t *testing.T) {
 	for _, content := range []string{"", "{", "{}", `{"version":2,"reference":"2026-01-01T00:00:00Z"}`} {
 		h := newHost(t)
