@@ -24,6 +24,7 @@ func backedUp(t testing.TB) (*View, []byte) {
 	t.Helper()
 	db := world(t)
 	mustApply(t, db, beginSecond, makeSecond, activateSecond, statetest.NewCustodians("00000001", ""), statetest.NewCheckpoint(10))
+	edit(db, func(txn *memdb.Txn) { put(txn, tableDeleted, &deletedRecord{Tenant: "ten-gone", At: 5}) })
 	v := NewView(db, 77)
 	return v, recordsOf(t, v)
 }

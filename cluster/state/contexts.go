@@ -103,10 +103,8 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 		return noContext
 	}
 	versions := all[keys.Version](txn, tableVersions, indexContext, c.Tenant, c.Name)
-	for _, v := range versions {
-		if v.State != keys.Destroyed {
-			return refused(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
-		}
+	if !allDestroyed(versions) {
+		return refused(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
 	}
 	if slices.ContainsFunc(all[directory.Application](txn, tableApplications, indexTenant, c.Tenant), func(a *directory.Application) bool {
 		_, granted := a.Grant(c.Name)
@@ -120,12 +118,24 @@ func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 		}
 	}
 	for _, v := range versions {
+		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
+	}
+	dropContext(txn, before, versions)
+	return done
+}
+
+// dropContext removes a context with its named keys and the given versions of both.
+func dropContext(txn *memdb.Txn, c *directory.Context, versions []*keys.Version) {
+	dropVersions(txn, versions)
+	dropWhere(txn, tableObjects, func(o *keys.Object) bool { return o.Context == c.Name }, indexID+"_prefix", c.Tenant)
+	drop(txn, tableContexts, c)
+}
+
+func dropVersions(txn *memdb.Txn, versions []*keys.Version) {
+	for _, v := range versions {
 		dropUsage(txn, v.ID)
 		drop(txn, tableVersions, v)
 	}
-	dropWhere(txn, tableObjects, func(o *keys.Object) bool { return o.Context == c.Name }, indexID+"_prefix", c.Tenant)
-	drop(txn, tableContexts, before)
-	return done
 }
 
 func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {

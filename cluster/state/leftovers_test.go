@@ -23,6 +23,7 @@ var madeBy = map[string]string{
 	tableUsers:        "password, passkey",
 	tableApplications: "none of a person's: it serves its program, and package incident lists it",
 	tableRefresh:      "none of a person's: it ends with its application's tokens, see TestInvariant04TokensEnd",
+	tableDeleted:      "none: it only records a deletion",
 	tableRevoked:      "none: it takes one away",
 	tableMasterKeys:   "none: a removed node gets no more keys",
 	tableImports:      "none: whoever has the public half needs a session of his own to import a key",

@@ -219,7 +219,13 @@ func TestMasterKeyOfATenant(t *testing.T) {
 	}
 	old := db.Snapshot()
 	mustApply(t, db, deletion(100, 0), command.DeleteTenant{Tenant: "ten-a", At: 100}, retire)
-	restored := onto((&Backup{Cluster: NewView(old, 9).Cluster().ID, view: NewView(old, 9)}), NewView(db, 1), 110)
+	backup := &Backup{Cluster: NewView(old, 9).Cluster().ID, Index: 9, view: NewView(old, 9)}
+	if onto(backup, NewView(db, 1), 110).Tenant("ten-a").Record() != nil {
+		t.Error("the deleted tenant is back")
+	}
+	// Without a record of the deletion, as before version 4, the tenant returns with those keys destroyed.
+	edit(db, func(txn *memdb.Txn) { dropAll(txn, tableDeleted, indexID) })
+	restored := onto(backup, NewView(db, 1), 110)
 	if restored.Tenant("ten-a").Record() == nil || restored.Generation("ten-a") != 3 {
 		t.Errorf("after a restore ten-a has the generation %d", restored.Generation("ten-a"))
 	}

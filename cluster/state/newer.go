@@ -51,7 +51,8 @@ func (m *merger) newer(record any) any {
 
 // newerTenant keeps a record of a tenant that the backup lacks.
 func (m *merger) newerTenant(tenant string, record any) any {
-	if now := m.current.Tenant(tenant); len(now.Versions()) == 0 && len(now.LegacyMasters()) == 0 {
+	// After a tenant was deleted, even one without keys may have the only remaining operators.
+	if now := m.current.Tenant(tenant); len(now.Versions()) == 0 && len(now.LegacyMasters()) == 0 && !m.tenantDeleted {
 		return nil
 	}
 	switch r := record.(type) {

@@ -33,6 +33,7 @@ const (
 //     merger has them
 //   - no key is lost that the backup does not know: merger.newer. Whatever else it does not know is gone
 //   - a key version that is destroyed in the current state stays so, and the backup's salt or key of it is left out
+//   - so does one whose context or tenant was deleted since: merger.replayDeletions
 //   - access tokens that were issued before the restore are refused: some may have been revoked since the backup
 //   - requests for approval that wait are left out: they may have been decided since
 //   - the message budgets of keys that count (format 3) are used up but for leftBudget, because nobody knows what was drawn
@@ -50,6 +51,7 @@ func (b *Backup) Onto(current *View, at int64, newScratch func() (Scratch, error
 		}
 	}
 	b.custodiansOnto(txn)
+	b.deletionsOnto(txn)
 	b.masterKeysOnto(txn)
 	m := newMerger(b, current, at)
 	legacy := &spill{newScratch: newScratch, loader: NewLoader(txn)}
@@ -121,6 +123,9 @@ func (m *merger) legacyRecords(yield func(record any)) {
 		default:
 			after = m.merge(backup.record)
 			if inCurrent && current.key == backup.key {
+				if after == nil { // destroyed, then imported again
+					after = m.newer(current.record)
+				}
 				current, inCurrent = nextCurrent()
 			}
 			backup, inBackup = nextBackup()
@@ -167,7 +172,7 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 				default:
 					what = "is kept, but changed"
 				}
-			} else if bytes.Equal(encodedRecord(record), encodedRecord(find(b.view.txn, t, record))) {
+			} else if bytes.Equal(encodedRecord(record), encodedRecord(find(m.backup.txn, t, record))) {
 				continue
 			}
 			if count++; count <= maxKept {
@@ -207,15 +212,21 @@ const (
 
 // each returns the records of a table in order.
 func each(txn *memdb.Txn, table string) iter.Seq[any] {
+	if table != tableLegacy {
+		return eachInMemory(txn, table)
+	}
 	return func(yield func(any) bool) {
-		if table == tableLegacy {
-			for k := range legacyKeys(txn, "") {
-				if !yield(k) {
-					return
-				}
+		for k := range legacyKeys(txn, "") {
+			if !yield(k) {
+				return
 			}
-			return
 		}
+	}
+}
+
+// eachInMemory is like each, but omits imported keys that are kept on disk.
+func eachInMemory(txn *memdb.Txn, table string) iter.Seq[any] {
+	return func(yield func(any) bool) {
 		it, err := txn.Get(table, indexID)
 		if err != nil {
 			panic(fmt.Sprintf("cluster: list %s: %v", table, err)) // the schema is fixed

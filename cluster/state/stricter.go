@@ -18,6 +18,8 @@ type merger struct {
 	// same says that the present state is of the cluster that the backup is of: what it lacks was deleted since.
 	same bool
 	at   int64
+	// tenantDeleted reports that a tenant of the backup was deleted since.
+	tenantDeleted bool
 	// kept describes the first maxKept safeguards that were kept; count is how many there were.
 	kept  []string
 	count int
@@ -31,6 +33,7 @@ const maxKept = 100
 func newMerger(s *Backup, current *View, at int64) *merger {
 	now := current.Cluster()
 	m := &merger{backup: s.view, current: current, same: now != nil && now.ID == s.Cluster, at: at, numbers: map[uint32]uint32{}}
+	m.replayDeletions(s)
 	m.numberMasters()
 	return m
 }
@@ -44,9 +47,11 @@ func (m *merger) keep(format string, args ...any) {
 // deleted reports whether somebody has deleted a record of a tenant that is there, which the backup has. What an earlier restore dropped,
 // because it came after the backup that was restored then, nobody has deleted.
 func (m *merger) deleted(tenant string, created int64) bool {
-	if !m.same || m.current.Tenant(tenant).Record() == nil {
-		return false
-	}
+	return m.same && m.current.Tenant(tenant).Record() != nil && !m.droppedByRestore(created)
+}
+
+// droppedByRestore reports whether an earlier restore went back to a backup from before a record was created.
+func (m *merger) droppedByRestore(created int64) bool {
 	runs := m.current.BackupRuns()
 	for _, restore := range runs {
 		if !restore.Restore || !restore.Good() || created > restore.At {
@@ -54,17 +59,22 @@ func (m *merger) deleted(tenant string, created int64) bool {
 		}
 		for _, made := range runs {
 			if !made.Restore && !made.Rehearse && made.Backup == restore.Backup && created > made.At {
-				return false
+				return true
 			}
 		}
 	}
-	return true
+	return false
 }
 
 // destroyedMaster returns the record of an imported master key that was destroyed since, nil for any other.
 func (m *merger) destroyedMaster(tenant string, number uint32) *keys.LegacyMaster {
 	now := first[keys.LegacyMaster](m.current.txn, tableMasters, indexID, digits(number))
-	if m.same && now != nil && now.Tenant == tenant && now.Destroyed() {
+	if now == nil || now.Tenant != tenant || !now.Destroyed() {
+		return nil
+	}
+	// A cluster that was restored from this backup's cluster has another ID, but the same keys.
+	then := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, digits(number))
+	if m.same || then != nil && slices.Equal(then.KCV, now.KCV) {
 		return now
 	}
 	return nil
@@ -227,6 +237,9 @@ func (m *merger) application(r *directory.Application) *directory.Application {
 			next.Certificate = nil // another one has it by now
 		}
 		return &next
+	}
+	if now.KeyID != r.KeyID { // the backup's time applies to a replaced key, and a wrong clock may have set it
+		next.NotBefore = m.at
 	}
 	next.NotBefore = max(next.NotBefore, now.NotBefore)
 	if next.Status = disabled(r.Status, now.Status); next.Status != r.Status {

@@ -41,6 +41,7 @@ const (
 	tableMasterKeys   = "masterkeys"
 	tableAuditLogs    = "auditlogs"
 	tableAuditHolds   = "auditholds"
+	tableDeleted      = "deleted"
 )
 
 // The indexes. Each table has indexID; memdb demands that name for the primary one.
@@ -142,6 +143,7 @@ var tables = []table{
 	newTable(27, tableAuditHolds, local, func(r *directory.AuditHold) []string { return []string{r.ID} }, keysOf[directory.AuditHold]{
 		indexName: {unique: true, of: func(r *directory.AuditHold) []string { return []string{r.Tenant, r.Name} }},
 	}),
+	newTable(31, tableDeleted, local, func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} }, nil),
 }
 
 // tableNamed returns what describes a table.

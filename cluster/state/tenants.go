@@ -77,30 +77,32 @@ func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
 	case t.DeleteAt == 0 || c.At < t.DeleteAt:
 		return refused(fault.Conflict, "the tenant is not due to be deleted")
 	}
-	for _, v := range all[keys.Version](txn, tableVersions, indexContext+"_prefix", c.Tenant) {
-		dropUsage(txn, v.ID)
-		drop(txn, tableVersions, v)
-	}
-	for _, a := range all[directory.Application](txn, tableApplications, indexTenant, c.Tenant) {
+	dropTenant(txn, t)
+	markDeleted(txn, t.ID, "", c.At)
+	return done
+}
+
+func dropTenant(txn *memdb.Txn, t *directory.Tenant) {
+	dropVersions(txn, all[keys.Version](txn, tableVersions, indexContext+"_prefix", t.ID))
+	for _, a := range all[directory.Application](txn, tableApplications, indexTenant, t.ID) {
 		dropApplication(txn, a)
 	}
-	for _, u := range all[directory.User](txn, tableUsers, indexName+"_prefix", c.Tenant) {
+	for _, u := range all[directory.User](txn, tableUsers, indexName+"_prefix", t.ID) {
 		dropUser(txn, u)
 	}
-	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", c.Tenant)
-	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexTenant, c.Tenant) {
+	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", t.ID)
+	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexTenant, t.ID) {
 		forgetMaster(txn, m, contexts, "")
 	}
-	dropDevices(txn, func(d *directory.Device) bool { return d.Tenant == c.Tenant })
+	dropDevices(txn, func(d *directory.Device) bool { return d.Tenant == t.ID })
 	for _, table := range []string{tableContexts, tableObjects, tableImports, tableInvitations, tablePolicies, tableApprovals} {
-		dropAll(txn, table, indexID+"_prefix", c.Tenant)
+		dropAll(txn, table, indexID+"_prefix", t.ID)
 	}
-	dropLegacy(txn, c.Tenant, 0)
-	for _, h := range all[directory.AuditHold](txn, tableAuditHolds, indexName+"_prefix", c.Tenant) {
+	dropLegacy(txn, t.ID, 0)
+	for _, h := range all[directory.AuditHold](txn, tableAuditHolds, indexName+"_prefix", t.ID) {
 		drop(txn, tableAuditHolds, h)
 	}
 	drop(txn, tableTenants, t)
-	return done
 }
 
 func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {

@@ -1,0 +1,141 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// deletedRecord marks a tenant, or a destroyed key version whose context was deleted, so that a restore does not bring
+// it back. IDs are random and never reused. It is stored since protocol version 4.
+type deletedRecord struct {
+	Tenant  string `cbor:"1,keyasint"`
+	Version string `cbor:"2,keyasint,omitempty"` // key version ID; empty for the whole tenant
+	At      int64  `cbor:"3,keyasint"`           // when the keys were destroyed
+}
+
+// markDeleted records the deletion of a key version or, if version is empty, of a tenant.
+func markDeleted(txn *memdb.Txn, tenant, version string, at int64) {
+	if !since4(txn) {
+		return
+	}
+	if version == "" {
+		dropAll(txn, tableDeleted, indexID+"_prefix", tenant)
+	}
+	put(txn, tableDeleted, &deletedRecord{Tenant: tenant, Version: version, At: at})
+}
+
+// deletionsOnto adds the backup's deletion records to a restored state, so that they outlive the loss of a site.
+func (b *Backup) deletionsOnto(txn *memdb.Txn) {
+	for record := range each(b.view.txn, tableDeleted) {
+		put(txn, tableDeleted, record)
+	}
+}
+
+// replayDeletions applies the tenant and context deletions made since the backup to a private copy of it, which
+// replaces m.backup. The merge then treats a reused name like any other record that is newer than the backup.
+func (m *merger) replayDeletions(b *Backup) {
+	// Before version 4 a deletion left no record. But a state that logged this backup descends from it, so any key
+	// that it lacks was deleted. Without that proof the state may have lost writes, which the restore must repair.
+	descends := m.same && slices.ContainsFunc(m.current.BackupRuns(), func(r *directory.BackupRun) bool {
+		return r.Good() && !r.Restore && !r.Rehearse && r.Index == b.Index && r.Digest == b.Digest
+	})
+	var tenants []*directory.Tenant
+	var versions []*keys.Version // as destroyed
+	for _, t := range b.view.Tenants() {
+		then, now := b.view.Tenant(t.ID), m.current.Tenant(t.ID)
+		if now.Record() == nil && (m.deletion(t.ID, "") != nil ||
+			descends && len(then.Versions()) > 0 && !m.droppedByRestore(t.CreatedAt)) {
+			tenants = append(tenants, t)
+			continue
+		}
+		for _, v := range then.Versions() {
+			if now.Version(v.ID) != nil {
+				continue
+			}
+			if d := m.deletion(t.ID, v.ID); d != nil {
+				versions = append(versions, v.Destroy(d.At))
+			} else if descends && !m.droppedByRestore(v.CreatedAt) {
+				versions = append(versions, v.Destroy(max(m.at, v.CreatedAt)))
+			}
+		}
+	}
+	if len(tenants) == 0 && len(versions) == 0 {
+		return
+	}
+	txn := cloneState(b.view.txn)
+	for _, t := range tenants {
+		m.keep("tenant %s was deleted with its keys and stays deleted", t.Name)
+		dropTenant(txn, t)
+	}
+	for _, v := range versions {
+		m.keep("key version %s is destroyed; its context %s was deleted", v.ID, v.Context)
+		put(txn, tableVersions, v)
+	}
+	m.freeReusedNames(txn, versions)
+	m.backup, m.tenantDeleted = ViewWithin(txn, b.view.applied), len(tenants) > 0
+}
+
+func (m *merger) deletion(tenant, version string) *deletedRecord {
+	return first[deletedRecord](m.current.txn, tableDeleted, indexID, tenant, version)
+}
+
+// freeReusedNames drops from txn the contexts and named keys of the destroyed versions whose names are in use again.
+// Their settings, such as the algorithm and minimum version, must not apply to the unrelated keys with that name.
+func (m *merger) freeReusedNames(txn *memdb.Txn, destroyed []*keys.Version) {
+	seen := map[[3]string]bool{}
+	for _, v := range destroyed {
+		owner := [3]string{v.Tenant, v.Context, v.Object}
+		if seen[owner] {
+			continue
+		}
+		seen[owner] = true
+		now := m.current.Tenant(v.Tenant)
+		if v.Object == "" {
+			c := first[directory.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
+			versions := all[keys.Version](txn, tableVersions, indexContext, v.Tenant, v.Context)
+			if c != nil && now.Context(c.Name) != nil && allDestroyed(versions) {
+				dropContext(txn, c, versions)
+				dropGrants(txn, c)
+			}
+			continue
+		}
+		o := first[keys.Object](txn, tableObjects, indexID, v.Tenant, v.Object)
+		versions := all[keys.Version](txn, tableVersions, indexContext, v.Tenant, v.Context, v.Object)
+		if o != nil && now.Object(o.Name) != nil && allDestroyed(versions) {
+			dropVersions(txn, versions)
+			drop(txn, tableObjects, o)
+		}
+	}
+}
+
+func allDestroyed(versions []*keys.Version) bool {
+	return !slices.ContainsFunc(versions, func(v *keys.Version) bool { return v.State != keys.Destroyed })
+}
+
+// dropGrants removes a context from the grants of every application.
+func dropGrants(txn *memdb.Txn, c *directory.Context) {
+	for _, a := range all[directory.Application](txn, tableApplications, indexTenant, c.Tenant) {
+		if _, granted := a.Grant(c.Name); granted {
+			replace(txn, tableApplications, a, func(n *directory.Application) {
+				n.Grants = slices.DeleteFunc(slices.Clone(a.Grants), func(g directory.Grant) bool { return g.Context == c.Name })
+			})
+		}
+	}
+}
+
+// cloneState returns a write transaction on a new state with the records of from. The records, and the imported keys
+// that are kept on disk, are shared.
+func cloneState(from *memdb.Txn) *memdb.Txn {
+	db := New()
+	txn := db.Txn(true)
+	for table := range db.DBSchema().Tables {
+		for record := range eachInMemory(from, table) {
+			insert(txn, table, record)
+		}
+	}
+	return txn
+}

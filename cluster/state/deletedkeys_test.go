@@ -1,0 +1,146 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// worldAtProtocol is world at a cluster protocol version.
+func worldAtProtocol(t *testing.T, version uint32) *memdb.MemDB {
+	t.Helper()
+	db := world(t)
+	edit(db, func(txn *memdb.Txn) {
+		c := first[directory.Cluster](txn, tableCluster, indexID, "")
+		replace(txn, tableCluster, c, func(n *directory.Cluster) { n.CommandVersion = version })
+	})
+	return db
+}
+
+func takeBackup(t *testing.T, db *memdb.MemDB) *Backup {
+	t.Helper()
+	b, err := ReadBackup(bytes.NewReader(recordsOf(t, NewView(db, 50))), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// restoreConsistently restores b and checks that the result has no dangling references.
+func restoreConsistently(t *testing.T, b *Backup, current *View) *View {
+	t.Helper()
+	after := onto(b, current, 5000)
+	if r := (&Backup{Cluster: after.Cluster().ID, view: after}).Report(); r.Found != 0 {
+		t.Errorf("the restored state is inconsistent: %q", r.Problems)
+	}
+	if b.view.Digest() != b.Digest {
+		t.Error("the restore changed the backup")
+	}
+	return after
+}
+
+// eraseOrchard destroys every key in the context of ten-a and deletes the context.
+func eraseOrchard(t *testing.T, db *memdb.MemDB) {
+	t.Helper()
+	edit(db, func(txn *memdb.Txn) {
+		for _, v := range tenantA(db).Versions() {
+			put(txn, tableVersions, v.Destroy(100))
+		}
+		dropGrants(txn, tenantA(db).Context(statetest.Orchard))
+		dropLegacy(txn, "ten-a", 1)
+		forgetMaster(txn, tenantA(db).LegacyMaster(1), tenantA(db).Contexts(), "ten-a")
+	})
+	mustApply(t, db, command.DeleteContext{Tenant: "ten-a", Name: statetest.Orchard})
+}
+
+func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
+	const importedID = "key_orchard_a1b2c3d4"
+	newKey, newNamed := statetest.KeyID(statetest.Orchard, 77), statetest.KeyID("other", 78)
+	reimport := statetest.NewLegacy("ten-a", statetest.Orchard, importedID, 3)
+	reimport.Masters, reimport.Import = []keys.LegacyMaster{statetest.NewMaster("ten-a", 3)}, statetest.ImportHSM
+	for name, since := range map[string][]command.Command{
+		"context deleted":     nil,
+		"context name reused": {statetest.NewContext("ten-a", statetest.Orchard, newKey)},
+		"key name reused": {
+			statetest.NewContext("ten-a", "other", statetest.KeyID("other", 1)),
+			statetest.NewKey("ten-a", "other", statetest.Press, newNamed),
+		},
+		"imported again": {
+			statetest.NewContext("ten-a", statetest.Orchard, newKey),
+			statetest.TokenImport("ten-a", statetest.ImportHSM, 1, statetest.Lasting), reimport,
+		},
+		"tenant deleted": {deletion(10, 5), command.DeleteTenant{Tenant: "ten-a", At: 15}},
+	} {
+		for protocol, version := range map[string]uint32{"version 3": 3, "version 4": 4} {
+			t.Run(name+"/"+protocol, func(t *testing.T) {
+				db := worldAtProtocol(t, version)
+				mustApply(t, db, command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 2})
+				b := takeBackup(t, db)
+				if version == 3 {
+					mustApply(t, db, command.RecordBackup{Run: directory.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}})
+				}
+				eraseOrchard(t, db)
+				mustApply(t, db, since...)
+				current := NewView(db, 60)
+				if stored := len(encodedTable(current, tableDeleted)) > 0; stored != (version == 4) {
+					t.Errorf("deletion records stored: %v", stored)
+				}
+
+				now, after := current.Tenant("ten-a"), restoreConsistently(t, b, current).Tenant("ten-a")
+				for _, v := range b.view.Tenant("ten-a").Versions() {
+					if got := after.Version(v.ID); got != nil && got.State != keys.Destroyed {
+						t.Errorf("%s is %s again", v.ID, got.State)
+					}
+				}
+				if (after.Record() == nil) != (now.Record() == nil) {
+					t.Error("the deleted tenant is back")
+				}
+				if after.LegacyKey(importedID) != now.LegacyKey(importedID) {
+					t.Error("the imported key was revived or lost")
+				}
+				if !slices.Equal(slices.DeleteFunc(after.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed }),
+					now.Versions()) {
+					t.Error("a newer key version was changed or lost")
+				}
+				if c := now.Context(statetest.Orchard); c != nil && after.Context(c.Name) != c {
+					t.Errorf("the newer context became %+v", after.Context(c.Name))
+				}
+				if o := now.Object(statetest.Press); o != nil && after.Object(o.Name) != o {
+					t.Errorf("the newer named key became %+v", after.Object(o.Name))
+				}
+			})
+		}
+	}
+}
+
+// TestDeletionsSurviveSiteRestore restores a site, and then an older backup of the lost cluster.
+func TestDeletionsSurviveSiteRestore(t *testing.T) {
+	db := worldAtProtocol(t, 4)
+	older := takeBackup(t, db)
+	eraseOrchard(t, db)
+	site, cluster := New(), statetest.NewCluster()
+	cluster.Cluster.ID = "cls_new"
+	mustApply(t, site, cluster)
+	restored := restoreConsistently(t, takeBackup(t, db), NewView(site, 1))
+	after := restoreConsistently(t, older, restored).Tenant("ten-a")
+	if !allDestroyed(after.Versions()) || len(after.LegacyCounts()) > 0 {
+		t.Error("destroyed keys are usable again")
+	}
+}
+
+// TestRestoreRepairsLostWrites: keys that the state lacks because it was rolled back were not deleted.
+func TestRestoreRepairsLostWrites(t *testing.T) {
+	db := worldAtProtocol(t, 4)
+	rolledBack, id := NewView(db, 60), statetest.KeyID("later", 1)
+	mustApply(t, db, statetest.NewContext("ten-a", "later", id))
+	if v := restoreConsistently(t, takeBackup(t, db), rolledBack).Tenant("ten-a").Version(id); v == nil || v.State != keys.Active {
+		t.Errorf("the lost key was restored as %+v", v)
+	}
+}
