@@ -186,7 +186,8 @@ func (s *Server) rehearseBackup(x *exchange, in *wire.RehearseBackupRequest) err
 func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
 	out := wire.BackupReport{
 		Backup: m.ID, Manifest: wireManifest(m), Records: r.Records, Tables: make([]wire.BackupTable, 0, len(r.Tables)),
-		ProblemsFound: r.Found, Problems: append([]string{}, r.Problems...),
+		ProblemsFound: len(r.MissingMasterKeys) + r.Found,
+		Problems:      append(append([]string{}, r.MissingMasterKeys...), r.Problems...),
 	}
 	for _, t := range r.Tables {
 		out.Tables = append(out.Tables, wire.BackupTable(t))

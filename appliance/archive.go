@@ -61,6 +61,14 @@ func (b backedState) MasterKeys() []*directory.MasterKey { return b.state.View()
 
 func (b backedState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
 
+func (b backedState) Dependents(m *directory.MasterKey) (tenant string, names []string) {
+	tenant = m.Tenant
+	if t := b.state.View().Tenant(m.Tenant).Record(); t != nil {
+		tenant = t.Name
+	}
+	return tenant, b.state.View().KeysUnder(m.Generation)
+}
+
 func (b backedState) Restore(ctx context.Context, at int64) error {
 	return b.node.Restore(ctx, b.state, at)
 }

@@ -67,11 +67,20 @@ func Restore(ctx context.Context, config Config, from string, out io.Writer, log
 		"start the node: cryptoserved serve --config FILE\n"+
 		"then sign in with an account of the backup, give applications new tokens (cryptoserve app rotate), and let other nodes join\n",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID)
+	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
+		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed above. Add them "+
+			"from a newer HSM copy, or follow bad-days/site-gone.md in the manual")
+	}
 	return err
 }
 
-// writeProblems lists the records of a backup that do not fit together.
+// writeProblems lists the master keys that the HSM lacks and the records of a backup that do not fit together.
 func writeProblems(out io.Writer, r *fleet.StateReport) error {
+	for _, missing := range r.MissingMasterKeys {
+		if _, err := fmt.Fprintln(out, "WARNING:", missing); err != nil {
+			return err
+		}
+	}
 	if r.Found == 0 {
 		return nil
 	}

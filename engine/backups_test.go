@@ -91,6 +91,9 @@ func (b *backed) MasterKeys() []*directory.MasterKey {
 	}
 	return list
 }
+func (b *backed) Dependents(m *directory.MasterKey) (string, []string) {
+	return m.Tenant, b.state.View().KeysUnder(m.Generation)
+}
 func (b *backed) Restore(ctx context.Context, at int64) error {
 	return b.ledger.Restore(ctx, b.state, at)
 }

@@ -142,8 +142,12 @@ func open(r io.Reader, keys []secret.Bytes) (Manifest, *Reader, error) {
 	_, err = k.Open(nil, manifestData(head), sealed)
 	switch {
 	case errors.Is(err, seal.ErrDamaged) && !bytes.Equal(check, m.KeyCheck):
+		var rotated string
+		if len(m.LaterKCV) > 0 {
+			rotated = ". It is a later generation, which an HSM copy from before that rotation lacks"
+		}
 		return m, nil, fmt.Errorf("%w (or its manifest was changed): it names cluster %s and a master key with the check value %s; "+
-			"use a token that holds this master key", ErrWrongKey, m.Cluster, m.SealedUnder())
+			"use a token that holds this master key%s", ErrWrongKey, m.Cluster, m.SealedUnder(), rotated)
 	case errors.Is(err, seal.ErrDamaged):
 		return m, nil, damaged("its manifest or the seal of it was changed")
 	case err != nil:

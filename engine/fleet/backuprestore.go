@@ -51,7 +51,8 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 	return found, nil
 }
 
-// rehearse verifies a backup and records the result. It fails if the records in the backup are inconsistent.
+// rehearse verifies a backup and records the result. It fails if the records in the backup are inconsistent, or if
+// the HSM lacks one of its master keys.
 func (f *Fleet) rehearse(ctx context.Context, place *BackupTarget, id string, run *directory.BackupRun) (*Rehearsal, error) {
 	run.Rehearse, run.Backup = true, id
 	found := &Rehearsal{Run: run}
@@ -59,7 +60,9 @@ func (f *Fleet) rehearse(ctx context.Context, place *BackupTarget, id string, ru
 	if err == nil {
 		found.Manifest, found.Report = m, report
 		run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
-		if report.Found > 0 {
+		if missing := report.MissingMasterKeys; len(missing) > 0 {
+			run.Failed = clip(missing[0], directory.BackupTextMax)
+		} else if report.Found > 0 {
 			run.Failed = clip(fmt.Sprintf("%d records do not fit together, the first: %s", report.Found, report.Problems[0]), directory.BackupTextMax)
 		}
 	}
@@ -93,6 +96,7 @@ func (f *Fleet) openBackup(ctx context.Context, place *BackupTarget, id string) 
 	}
 	report = state.Report()
 	report.Changed, report.ChangedFound = state.Losses()
+	report.MissingMasterKeys = f.missingMasterKeys(state)
 	if m.ID != id || report.Digest != [32]byte(m.StateDigest) || report.Index != m.Index || report.Term != m.Term || report.Cluster != m.Cluster {
 		return m, nil, report, fmt.Errorf("%w: its manifest is that of another state; use another copy of it", backup.ErrDamaged)
 	}
@@ -236,6 +240,9 @@ func (f *Fleet) mayRestore(m backup.Manifest, report StateReport, in RestoreSpec
 		return no("the backup is of this cluster: leave new_cluster out")
 	case in.Force:
 		return nil
+	case len(report.MissingMasterKeys) > 0:
+		return no("%s. Load the missing keys into the HSM, or force the restore without them",
+			strings.Join(report.MissingMasterKeys, ". "))
 	case report.Found > 0:
 		return no("%d records of the backup do not fit together, the first: %s; use another backup, or force it", report.Found, report.Problems[0])
 	}

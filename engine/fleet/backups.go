@@ -55,6 +55,8 @@ type BackedState interface {
 	MasterKeys() []*directory.MasterKey
 	// KeyInventory lists the key material in it.
 	KeyInventory() keys.Inventory
+	// Dependents returns the name of the tenant of such a generation, if any, and names the keys that need it.
+	Dependents(m *directory.MasterKey) (tenant string, names []string)
 	// Restore replaces the current state, on the leader. At is in Unix milliseconds.
 	Restore(ctx context.Context, at int64) error
 }
@@ -69,6 +71,8 @@ type StateReport struct {
 	Tables   []TableCount
 	Problems []string // inconsistent records, by id; the first hundred
 	Found    int      // how many problems there are
+	// MissingMasterKeys describes each generation of the backup that this node's HSM lacks.
+	MissingMasterKeys []string
 	// Kept lists the safeguards and keys of the current state that a restore keeps because the backup's are weaker or missing: the first
 	// hundred of KeptFound.
 	Kept      []string

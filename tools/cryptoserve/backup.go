@@ -142,7 +142,8 @@ func (a *app) backupRehearseCommand() *cobra.Command {
 		Long: `Read a backup to its end as a restore does, prove every byte of it, compute the digest of
 the state again, and look whether everything fits together. Nothing is changed.
 
-The exit code is 1 when something in it does not fit together.`,
+The exit code is 1 if records are inconsistent or the node's HSM lacks a master key that
+the backup needs.`,
 		Example: "  cryptoserve backup rehearse backup_20260304t050607z_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			report, err := patiently(cmd, a, "the backup is being read", withBoth((*client.Client).RehearseBackup, args[0], req))
@@ -150,7 +151,7 @@ The exit code is 1 when something in it does not fit together.`,
 				return err
 			}
 			if err = a.print(report, backupReportView(report)); err == nil && report.ProblemsFound > 0 {
-				err = fmt.Errorf("%d records do not fit together", report.ProblemsFound)
+				err = fmt.Errorf("the rehearsal failed; problems found: %d", report.ProblemsFound)
 			}
 			return err
 		},

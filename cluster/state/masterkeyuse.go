@@ -1,0 +1,45 @@
+package state
+
+import (
+	"fmt"
+
+	"cryptoserve/engine/record/keys"
+)
+
+// KeysUnder names the keys that are unusable without a master key generation. It reads every key.
+func (v *View) KeysUnder(generation uint32) (names []string) {
+	under := func(sealed, wrapped []byte) bool {
+		sealedUnder, _ := keys.SealedUnder(sealed)
+		wrappedUnder, _ := keys.WrappedUnder(wrapped)
+		return len(sealed) > 0 && sealedUnder == generation || len(wrapped) > 0 && wrappedUnder == generation
+	}
+	for _, tenant := range v.Tenants() {
+		owner := " of tenant " + tenant.Name
+		if m := masterKeyOf(v.txn, generation); m != nil && m.Tenant == tenant.ID {
+			owner = "" // implied by the generation
+		}
+		add := func(format string, args ...any) { names = append(names, fmt.Sprintf(format, args...)+owner) }
+		t := v.Tenant(tenant.ID)
+		for _, k := range t.Versions() {
+			if k.State != keys.Destroyed && (k.Derived() && k.MasterKey() == generation || under(k.Sealed, k.Wrapped)) {
+				add("key version %s", k.ID)
+			}
+		}
+		for _, m := range t.LegacyMasters() {
+			if under(nil, m.Wrapped) {
+				add("imported master key %d", m.Number)
+			}
+		}
+		for _, kind := range t.LegacyCounts() {
+			if kind.SealedUnder == generation {
+				add("%d imported keys in context %s", kind.Keys, kind.Context)
+			}
+		}
+		for _, a := range t.Applications() {
+			if under(a.SealedKey, nil) {
+				add("the signing key of application %s", a.Name)
+			}
+		}
+	}
+	return names
+}

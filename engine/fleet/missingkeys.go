@@ -1,0 +1,64 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/record/directory"
+)
+
+// maxKeysListed limits the keys that are named for one missing generation.
+const maxKeysListed = 100
+
+// missingMasterKeys describes each master key generation of a backup that this node's HSM lacks, with its tenant and
+// the keys that depend on it.
+func (f *Fleet) missingMasterKeys(state BackedState) (missing []string) {
+	for _, m := range state.MasterKeys() {
+		if m.ActiveAt == 0 || m.RetiredAt != 0 {
+			continue
+		}
+		problem := f.masterKeyProblem(m)
+		if problem == "" {
+			continue
+		}
+		tenant, names := state.Dependents(m)
+		if len(names) == 0 && f.retiredHere(m) {
+			continue
+		}
+		owner := "the cluster"
+		if m.Tenant != "" {
+			owner = "tenant " + tenant
+		}
+		effect := "no key in the backup depends on it"
+		if len(names) > 0 {
+			effect = "unusable without it: " + strings.Join(names[:min(len(names), maxKeysListed)], ", ")
+		}
+		if more := len(names) - maxKeysListed; more > 0 {
+			effect += fmt.Sprintf(" and %d more", more)
+		}
+		missing = append(missing, fmt.Sprintf("master key generation %d of %s (check value %s) %s; %s",
+			m.Generation, owner, kcvText(m.Check.Master), problem, effect))
+	}
+	return missing
+}
+
+// masterKeyProblem returns why the HSM cannot provide a generation, or "" if it can.
+func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
+	if !slices.Contains(f.config.Token.Held(), m.Generation) {
+		return "is missing from the HSM"
+	}
+	if f.config.Masters != nil {
+		if check := f.config.Masters.MasterKeys()[m.Generation]; !check.Equal(&m.Check) {
+			return "is missing from the HSM, which has a different key with that label"
+		}
+	}
+	return ""
+}
+
+// retiredHere reports whether this cluster has retired the generation since the backup.
+func (f *Fleet) retiredHere(m *directory.MasterKey) bool {
+	return slices.ContainsFunc(f.ledger.View().MasterKeys(), func(now *directory.MasterKey) bool {
+		return now.Generation == m.Generation && now.RetiredAt != 0
+	})
+}
