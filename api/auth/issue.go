@@ -118,7 +118,8 @@ func (i *Issuer) settle(ctx context.Context, issuedAt seconds) error {
 	case ahead <= 0:
 		return nil
 	case ahead > 2*leeway:
-		return fault.New(fault.Unavailable, "sign access token", "the clocks of the nodes are too far apart to tell new tokens from old ones")
+		return fault.New(fault.Unavailable, "sign access token", "the application's tokens are revoked until a time in "+
+			"the future, so a clock is or was wrong: correct the clocks of the nodes, then run 'cryptoserve app rotate'")
 	}
 	timer := time.NewTimer(ahead)
 	defer timer.Stop()

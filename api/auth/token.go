@@ -13,13 +13,14 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/directory"
 )
 
 const (
 	// AccessLifetime is how long an access token is good. A longer one is refused, whoever signed it.
 	AccessLifetime = time.Hour
 	// RefreshLifetime is how long a refresh token is good when it is not used.
-	RefreshLifetime = 30 * 24 * time.Hour
+	RefreshLifetime = directory.RefreshLifetime
 	// MaxTokenBytes is the longest token that is looked at.
 	MaxTokenBytes = 8 << 10
 

@@ -118,6 +118,9 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	}
 	next := *a
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = c.KeyID, c.PublicKey, c.SealedKey, c.Certificate
+	if c.NotBefore > 0 && since4(txn) {
+		next.NotBefore = c.NotBefore
+	}
 	takeCertificate(txn, &next)
 	put(txn, tableApplications, &next)
 	revokeFamilies(txn, a.ID)
@@ -156,7 +159,7 @@ func revokeApplicationTokens(txn *memdb.Txn, c command.RevokeApplicationTokens) 
 		return refused(fault.Malformed, "the revocation has no valid time")
 	}
 	replace(txn, tableApplications, a, func(n *directory.Application) { n.NotBefore = max(a.NotBefore, c.NotBefore) })
-	revokeFamilies(txn, a.ID)
+	revokeFamiliesAt(txn, a.ID, c.NotBefore)
 	return done
 }
 

@@ -78,7 +78,7 @@ func containPerson(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 		next := *a
 		if c.NotBefore > 0 {
 			next.NotBefore = max(a.NotBefore, c.NotBefore)
-			revokeFamilies(txn, a.ID)
+			revokeFamiliesAt(txn, a.ID, c.NotBefore)
 		}
 		if heir != nil {
 			drop(txn, tableApplications, a) // it counts among those of its new maker

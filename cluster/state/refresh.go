@@ -73,6 +73,18 @@ func revokeFamilies(txn *memdb.Txn, application string) {
 	dropAll(txn, tableRefresh, indexOwner, application)
 }
 
+// revokeFamiliesAt is revokeFamilies for a revocation by time. That time does not cover access tokens that were issued
+// while the clock was ahead, which would become valid later, so their families stay on record as revoked.
+func revokeFamiliesAt(txn *memdb.Txn, application string, at int64) {
+	for _, f := range all[directory.RefreshFamily](txn, tableRefresh, indexOwner, application) {
+		if issued := f.ExpiresAt - directory.RefreshLifetime.Milliseconds(); issued > at && since4(txn) {
+			replace(txn, tableRefresh, f, func(n *directory.RefreshFamily) { n.Revoked = true })
+		} else {
+			drop(txn, tableRefresh, f)
+		}
+	}
+}
+
 func revokeRefresh(txn *memdb.Txn, c command.RevokeRefresh) command.Outcome {
 	f := first[directory.RefreshFamily](txn, tableRefresh, indexID, c.Family)
 	if f == nil || f.Tenant != c.Tenant {

@@ -170,7 +170,7 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 
 func touchSession(txn *memdb.Txn, c command.TouchSession) command.Outcome {
 	s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:]))
-	if s == nil || c.At <= s.SeenAt {
+	if s == nil || c.At <= s.SeenAt && (!since4(txn) || !directory.FutureDated(s.SeenAt, c.At)) {
 		return done
 	}
 	return replace(txn, tableSessions, s, func(n *directory.Session) { n.SeenAt = c.At })

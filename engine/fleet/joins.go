@@ -84,7 +84,7 @@ func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinReques
 	}
 	i := view.JoinInvitation(in.Join.Hash)
 	now := f.now()
-	if i == nil || i.ExpiresAt <= now.UnixMilli() {
+	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, now.UnixMilli()) {
 		return nil, f.base.FinishGuest(c, &r, f.badJoinCode(c))
 	}
 	r.Resource = i.ID

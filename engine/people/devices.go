@@ -119,7 +119,7 @@ func (p *People) waiting(c *usecase.Call, u *directory.User, kind usecase.Purpos
 	if code, ok := readUserCode(code); ok {
 		d = p.ledger.View().DeviceByUserCode(code)
 	}
-	if d == nil || d.State != directory.DevicePending || d.ExpiresAt <= p.now().UnixMilli() {
+	if d == nil || d.State != directory.DevicePending || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		p.base.CountFailure(who)
 		return nil, fault.New(fault.NotFound, "engine.device", "no sign-in waits under this code")
 	}
@@ -211,7 +211,7 @@ func (p *People) endOfDeviceSession(d *directory.Device) int64 {
 
 // mayRedeem checks whether a sign-in can become a session now. An unknown device code is charged to the address.
 func (p *People) mayRedeem(c *usecase.Call, d *directory.Device) error {
-	if d == nil || d.ExpiresAt <= p.now().UnixMilli() {
+	if d == nil || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		if err := p.base.ChargeVisit(c); err != nil {
 			return err
 		}

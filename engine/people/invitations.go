@@ -84,7 +84,7 @@ func (p *People) DropInvitation(ctx context.Context, c *usecase.Call, id string)
 // about to lose their role could keep a way back.
 func (p *People) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
 	i := view.Invitation(hash)
-	if i == nil || i.ExpiresAt <= p.now().UnixMilli() {
+	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, p.now().UnixMilli()) {
 		return nil, errNoInvitation
 	}
 	tenant := view.Tenant(i.Tenant)

@@ -198,7 +198,9 @@ var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 // touch records the use of a session in the background. Errors are only logged.
 func (p *People) touch(s *directory.Session) {
 	now := p.now()
-	if now.UnixMilli()-s.LastSeen() < touchEvery.Milliseconds() {
+	// A future-dated last use would suspend the idle timeout, so it is corrected.
+	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.ledger.View().Cluster().Since4()
+	if now.UnixMilli()-s.LastSeen() < touchEvery.Milliseconds() && !wrong {
 		return
 	}
 	if _, ok := p.touches.Allow(s.Hash, touchRetry, 1, now); !ok {

@@ -236,10 +236,15 @@ func (p *People) RotateTokens(ctx context.Context, c *usecase.Call, id string, k
 		if err := p.setKey(ctx, &next, key); err != nil {
 			return nil, err
 		}
-		return command.SetApplicationKey{
+		cmd := command.SetApplicationKey{
 			Tenant: next.Tenant, Application: next.ID, KeyID: next.KeyID, PublicKey: next.PublicKey, SealedKey: next.SealedKey,
 			Certificate: next.Certificate,
-		}, nil
+		}
+		if now := p.now(); app.NotBefore > now.Add(TokenLeeway).UnixMilli() && p.ledger.View().Cluster().Since4() {
+			cmd.NotBefore = now.Add(-TokenLeeway).UnixMilli()
+			next.NotBefore = cmd.NotBefore
+		}
+		return cmd, nil
 	})
 	if err != nil {
 		return nil, err

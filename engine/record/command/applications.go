@@ -29,6 +29,9 @@ type SetApplicationKey struct {
 	PublicKey   []byte `cbor:"4,keyasint"`
 	SealedKey   []byte `cbor:"5,keyasint,omitempty"`
 	Certificate []byte `cbor:"6,keyasint,omitempty"`
+	// NotBefore, if not 0, replaces that of the application, which a wrong clock left in the future. No token is
+	// revived, because the old ones name the old key. Since protocol version 4.
+	NotBefore int64 `cbor:"7,keyasint,omitempty"`
 }
 
 // RevokeApplicationTokens ends the access tokens of an application that were issued up to the second of NotBefore, and its

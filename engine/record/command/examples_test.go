@@ -284,6 +284,10 @@ var examples = [len(kinds)]Command{
 var wider = map[string]Command{
 	"ImportLegacy-scheduled": ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
 	"BeginMasterKey-tenant":  BeginMasterKey{Generation: 3, Maker: "node-1", RotateKeys: true, At: 1760000000055, Tenant: tenantID},
+	"SetApplicationKey-not-before": SetApplicationKey{
+		Tenant: tenantID, Application: applicationID, KeyID: "kid2", PublicKey: fill(32, 23), SealedKey: fill(93, 24),
+		Certificate: fill(32, 25), NotBefore: 1760000001000,
+	},
 	"ResealKeys-at": ResealKeys{At: 1760000000056, Keys: []ResealedKey{{
 		Of: InApplication, Tenant: tenantID, ID: "app_0123456789abcdef", Was: [32]byte(fill(32, 68)), Sealed: fill(98, 69),
 	}}},
