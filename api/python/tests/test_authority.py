@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from cryptoserve_appliance import CertificateError, Client, CryptoServe, files
-from cryptoserve_appliance.authority import certificates
+from cryptoserve_appliance.authority import certificates, disclosure
 
 from .conftest import Node
 
@@ -27,6 +27,7 @@ def test_certificates(node: Node) -> None:
     fake = "-----BEGIN CERTIFICATE-----\nc2VjcmV0\n-----END CERTIFICATE-----\n"
     key = fake.replace("CERTIFICATE", "PRIVATE KEY")
     assert certificates(record(fake + node.ca.replace("\n", "\r\n  ") + key + node.ca)) == node.ca * 2
+    assert disclosure(key) and disclosure("1234567 " * 4) and not disclosure("Company root\n" + node.ca)
 
 
 @pytest.mark.parametrize("text", [record("{}"), SECRET + "\n{}"])

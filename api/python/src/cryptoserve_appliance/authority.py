@@ -8,7 +8,8 @@ import ssl
 from contextlib import suppress
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
-_RECORD_MARKS = ("RECORD OF A FIRST RUN", "first password", "recovery share")
+# The title, a password, a share or an invitation. api/client/scrub.go uses the same pattern.
+_SETUP_RECORD = re.compile(r"RECORD OF A FIRST RUN|first password|recovery share|(\d{7} ){3}\d{7}|csj1_")
 
 
 def certificates(text: str) -> str:
@@ -22,6 +23,14 @@ def certificates(text: str) -> str:
     return "".join(found)
 
 
-def is_setup_record(text: str) -> bool:
-    """Reports whether a text is a setup record with custodian shares or initial passwords."""
-    return any(mark in text for mark in _RECORD_MARKS)
+def disclosure(text: str) -> str:
+    """Returns which secrets a CA text holds and what to rotate, or an empty string if it holds none."""
+    found = []
+    if _SETUP_RECORD.search(text):
+        found.append(
+            "the setup record, with the custodian shares and the owners' initial passwords (have an operator hold a "
+            "new custodian ceremony, take a backup, destroy the older backups and change every owner's password)"
+        )
+    if "PRIVATE KEY-----" in text:
+        found.append("a private key (have it replaced)")
+    return " and ".join(found)

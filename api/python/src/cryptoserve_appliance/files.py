@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Callable, Dict, List, Mapping, Optional, Set, Union
 from urllib.parse import urlsplit
 
-from .authority import certificates, is_setup_record
+from .authority import certificates, disclosure
 from .errors import CryptoServeError
 from .protocol import Pause, Steps
 from .streams import replacing
@@ -27,7 +27,7 @@ LOCK_STEP = 0.02
 NO_CERTIFICATE = "no certificate"
 
 log = logging.getLogger("cryptoserve_appliance")
-_reported: Set[Path] = set()  # files whose setup record this process has warned about
+_reported: Set[Path] = set()  # files whose secrets this process has warned about
 
 
 def home() -> Path:
@@ -38,33 +38,28 @@ def home() -> Path:
 def read(path: Path) -> Dict[str, Any]:
     """The members of a JSON file, or an access token that stands alone; none if there is no such file.
 
-    The member ``ca`` is reduced to its certificates. If it held a setup record, the file is scrubbed too.
+    The member ``ca`` is reduced to its certificates. If it held secrets, the file is scrubbed too.
     """
     members = _parse(path)
-    if _reduce_ca(members):
-        outcome = "The record was removed from this file" if _scrub(path) else "Remove the record from this file"
+    secrets = _reduce_ca(members)
+    if secrets:
+        outcome = "They were removed from it, but not from copies" if _scrub(path) else "It could not be rewritten"
         if path not in _reported:
             _reported.add(path)
-            log.warning(
-                "%s held the appliance's setup record, with custodian shares and initial passwords. %s; copies of the "
-                "file still have it. Ask an operator to rotate the master key, hold a new custodian ceremony and "
-                "change the owners' passwords.",
-                path,
-                outcome,
-            )
+            log.warning("%s contained secrets: %s. %s.", path, secrets, outcome)
     return members
 
 
-def _reduce_ca(members: Dict[str, Any]) -> bool:
-    """Keeps only the certificates of the member ``ca``, and reports whether it was a setup record."""
+def _reduce_ca(members: Dict[str, Any]) -> str:
+    """Keeps only the certificates of the member ``ca``, and describes the secrets that it held, if any."""
     text = str(members.get("ca") or "")
     if text:
         members["ca"] = certificates(text) or NO_CERTIFICATE
-    return is_setup_record(text)
+    return disclosure(text)
 
 
 def _scrub(path: Path) -> bool:
-    """Rewrites a file without its setup record, keeping its owner and mode. Reports whether that worked."""
+    """Rewrites a file without the secrets in its CA, keeping its owner and mode. Reports whether that worked."""
     with closing(lock(lock_of(path))) as locking:
         try:
             next(locking)
