@@ -24,13 +24,13 @@ import (
 func TestJoinKeepsRecordsWithoutAnIdentity(t *testing.T) {
 	n := &node{config: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	j := &joining{node: n, out: io.Discard}
-	if err := os.Mkdir(n.raftDir(), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(n.raftDir(), "snapshots"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := j.begin("code"); err == nil || !strings.Contains(err.Error(), "put node.json back from a backup") {
 		t.Errorf("a directory with records: %v", err)
 	}
-	if err := os.Remove(n.raftDir()); err != nil {
+	if err := os.RemoveAll(n.raftDir()); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(n.config.DataDir, configFile), nil, 0o600); err != nil {
