@@ -160,7 +160,9 @@ func (s *setup) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirstRun) e
 		return fault.New(fault.Conflict, "setup.confirm", "another first run was made since: send the answers again")
 	}
 	n := s.made
-	access := wire.SetupAccess{Server: s.record.Server, Address: localnode.Address(n.config.Listen), Certificate: s.record.CA}
+	access := wire.SetupAccess{
+		Server: s.record.Server, Address: localnode.Address(n.config.Listen), Certificate: s.record.CA,
+	}
 	if err := writeSetup(&access, n.config.DataDir); err != nil {
 		return told(err, s.config.DataDir)
 	}

@@ -32,8 +32,8 @@ type connection struct {
 	local *wire.SetupAccess
 }
 
-// connection finds it in the options, the environment and the credentials of the last login, in this order, and otherwise uses the
-// local node. The saved token and CA are for the saved server only.
+// connection finds it in the options, the environment and the credentials of the last login, in this order, and
+// otherwise uses the local node. The saved token and CA are for the saved server only.
 func (a *app) connection(withToken bool) (connection, error) {
 	a.scrubHome()
 	c := connection{server: cmp.Or(a.server, a.getenv("CRYPTOSERVE_SERVER"))}

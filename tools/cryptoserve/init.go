@@ -101,7 +101,7 @@ run it again.`,
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (asked for where there is a terminal)")
 	cmd.Flags().StringVar(&setup, "setup", setupPlace, "`file` in which the node shows its setup code")
-	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the whole record, with all secrets (default: standard output)")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the record with all secrets (default: standard output)")
 	cmd.Flags().StringVar(&outDir, "out-dir", "", "`directory` for the CA certificate, the record and each secret")
 	return cmd
 }

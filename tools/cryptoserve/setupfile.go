@@ -27,7 +27,9 @@ func readSetup(ctx context.Context, name string) (access wire.SetupAccess, err e
 			hint: "start one with 'cryptoserved serve --config FILE', or name the setup.json of its data directory with --setup",
 		}
 	case errors.Is(err, fs.ErrPermission):
-		return access, &hintError{err: fmt.Errorf("%s cannot be read: %w", name, fs.ErrPermission), hint: "run this as root, or as the user of the node"}
+		return access, &hintError{
+			err: fmt.Errorf("read %s: %w", name, fs.ErrPermission), hint: "run this as root or the service account",
+		}
 	case err != nil:
 		return access, fmt.Errorf("read %s: %w", name, err)
 	}
