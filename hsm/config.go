@@ -46,6 +46,11 @@ type Config struct {
 	// Generation, if set, returns the generation of the master key and the wrapping keys under which new keys of a tenant are made, or of the
 	// cluster if that is empty. If nil, it is the first.
 	Generation func(tenant string) uint32
+	// CheckValue, if set, returns the check value that the cluster recorded for the master key of a generation, or nil
+	// if it has none. A key with another check value is neither used nor deleted.
+	CheckValue func(generation uint32) []byte
+	// Cluster, if set, identifies the cluster that uses the HSM. If nil, new objects carry no cluster ID.
+	Cluster func() Cluster
 	// Log receives one record for each change of the token's health. If nil, slog.Default() is used.
 	Log *slog.Logger
 
@@ -57,6 +62,8 @@ type Config struct {
 
 	// soPIN is what InitToken gives the module beside PIN.
 	soPIN secret.Bytes
+	// noKeyCheck keeps the health check from consuming the faults that a test injects for another call.
+	noKeyCheck bool
 	// wrapModule lets tests put a fault injector between the Token and its module.
 	wrapModule func(p11.Module) p11.Module
 }

@@ -34,7 +34,7 @@ func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, 
 		if err != nil {
 			return err
 		}
-		of, err := keys.generation(op, generation)
+		of, err := t.generation(op, keys, generation)
 		if err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package hsm
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/miekg/pkcs11"
 
@@ -173,7 +174,7 @@ func describe(op string, err error) error {
 
 // explain returns err as a fault whose detail names the failed step and its cause, including the CKR code. It is for
 // steps that only operators start; other callers learn no more than describe tells them.
-func explain(op, step string, err error) error {
+func explain(op, step string, err error) *fault.Error {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" && f.Detail != details[f.Kind] {
 		return fault.Wrap(f.Kind, op, step+": "+f.Detail, err)
 	}
@@ -181,6 +182,15 @@ func explain(op, step string, err error) error {
 		return fault.Wrap(row.kind, op, step+": "+row.name, err)
 	}
 	return fault.Wrap(fault.Of(err), op, step, err)
+}
+
+// Explain adds the CKR code to the detail of an error that names no more than its kind. Only operators may see it.
+func Explain(err error) error {
+	f, isFault := errors.AsType[*fault.Error](err)
+	if _, row, ok := lookUp(err); ok && isFault && !strings.Contains(f.Detail, row.name) {
+		return fault.Wrap(f.Kind, f.Op, f.Detail+" ("+row.name+")", err)
+	}
+	return err
 }
 
 // cause is a module error under the name of its CKR code, because the library knows only some of the names.

@@ -127,6 +127,16 @@ func (t *Token) lockKeygen(ctx context.Context, op string) error {
 
 func (t *Token) unlockKeygen() { t.keygen <- struct{}{} }
 
+// search is do for work that lists objects. It waits for running key generation, because a SoftHSM search corrupts an
+// object that another session is creating.
+func (t *Token) search(ctx context.Context, op string, f func(*session) error) error {
+	if err := t.lockKeygen(ctx, op); err != nil {
+		return err
+	}
+	defer t.unlockKeygen()
+	return t.do(ctx, op, f)
+}
+
 // generateWith makes, wraps and proves a key. The one that was made is deleted in every case.
 func (t *Token) generateWith(ctx context.Context, op string, s *session, tenant string, k *kind) (
 	pub crypto.PublicKey, blob []byte, err error) {

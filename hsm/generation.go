@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -47,15 +48,24 @@ func (t *Token) generationSpecs(generation uint32) []spec {
 }
 
 // generation returns the keys of a generation; 0 is the first, as in records that are older than the second.
-func (k *keySet) generation(op string, generation uint32) (*masterKeys, error) {
+func (t *Token) generation(op string, k *keySet, generation uint32) (*masterKeys, error) {
 	if generation <= 1 {
 		return &k.masterKeys, nil
 	}
-	if g := k.further[generation]; g != nil {
+	if g := k.further[generation]; g != nil && t.expected(generation, k.identity.further[generation].Master) {
 		return g, nil
 	}
 	return nil, fault.Wrap(fault.HSMUnavailable, op, fmt.Sprintf("the token of this node has no master key of generation %d; "+
 		"'cryptoserve cluster master-key' says why, and what to do", generation), ErrNoGeneration)
+}
+
+// expected reports whether a master key has the check value that the cluster recorded for its generation, if any.
+func (t *Token) expected(generation uint32, kcv []byte) bool {
+	if t.cfg.CheckValue == nil {
+		return true
+	}
+	want := t.cfg.CheckValue(generation)
+	return len(want) == 0 || bytes.Equal(want, kcv)
 }
 
 // Generation returns the generation under which new keys of a tenant are made, or of the cluster if that is empty.
@@ -80,15 +90,17 @@ func (t *Token) Generations() map[uint32]KCVs {
 	return list
 }
 
-// Held returns the generations that are loaded, the newest first.
+// Held returns the generations that are loaded and usable, the newest first.
 func (t *Token) Held() []uint32 {
-	return slices.SortedFunc(maps.Keys(t.Generations()), func(a, b uint32) int { return cmp.Compare(b, a) })
+	loaded := t.Generations()
+	maps.DeleteFunc(loaded, func(generation uint32, kcvs KCVs) bool { return !t.expected(generation, kcvs.Master) })
+	return slices.SortedFunc(maps.Keys(loaded), func(a, b uint32) int { return cmp.Compare(b, a) })
 }
 
 // wrapKey wraps a key of a kind under a tenant's active generation, whose mark stands before the blob.
 func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *kind, made pkcs11.ObjectHandle) ([]byte, error) {
 	generation := t.Generation(tenant)
-	of, err := held.generation(op, generation)
+	of, err := t.generation(op, held, generation)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +114,7 @@ func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *k
 // unwrapKind unwraps a blob that wrapKey made.
 func (t *Token) unwrapKind(op string, s *session, held *keySet, k *kind, blob []byte) (pkcs11.ObjectHandle, error) {
 	generation, blob := keys.WrappedUnder(blob)
-	of, err := held.generation(op, generation)
+	of, err := t.generation(op, held, generation)
 	if err != nil {
 		return 0, err
 	}
@@ -154,24 +166,6 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	return slices.Compact(list), nil
 }
 
-// DropGeneration deletes the keys of a later generation from the token. It may be repeated, also when another node that shares the token was
-// first. It must not be called while anything needs them.
-func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
-	const op = "hsm.DropGeneration"
-	if generation < 2 || generation == t.Generation("") {
-		return fault.New(fault.Conflict, op, "the first master key and the active one stay in the token")
-	}
-	t.forget(generation) // also while the token is down: it comes back without them
-	if err := t.lockKeygen(ctx, op); err != nil {
-		return err
-	}
-	defer t.unlockKeygen()
-	return t.alone(ctx, op, func(all []*session) error {
-		t.forget(generation)
-		return errors.Join(t.deleteGeneration(op, all[0], generation), t.keepFiles(op))
-	})
-}
-
 // forget goes on without the keys of a generation, so that a token without them is the same one.
 func (t *Token) forget(generation uint32) {
 	for {
@@ -212,9 +206,9 @@ func (t *Token) gatherGeneration(s *session, generation uint32) (*masterKeys, KC
 	return &keys, kcvs, err
 }
 
-// MakeGeneration makes the keys of the next generation in the token, beside those that are in use, and returns their check values. Keys of
-// that generation that are there already, since the vendor's tool made them or an earlier call was cut off, are taken as they are; what is
-// not whole is made anew. Operations wait while the token is opened again, as they do for a busy one.
+// MakeGeneration generates the keys of a later generation and returns their check values. It adopts existing keys that
+// a vendor utility or an interrupted call created, but not those of another cluster. Incomplete or invalid keys are
+// replaced only if this cluster created them. Operations wait while the HSM is reopened, as they do for a busy one.
 //
 // It must not be called for a generation under which anything may be encrypted already.
 func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, error) {
@@ -228,6 +222,60 @@ func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, er
 		}
 		return nil
 	})
+}
+
+// CanMakeGeneration returns the error with which MakeGeneration would fail because of the profile or of existing
+// objects. It changes nothing.
+func (t *Token) CanMakeGeneration(ctx context.Context, generation uint32) error {
+	const op = "hsm.MakeGeneration"
+	return t.search(ctx, op, func(s *session) error {
+		if err := t.rejectForeign(op, s, labels(t.generationSpecs(generation))...); err != nil {
+			return err
+		}
+		if _, _, err := t.gatherGeneration(s, generation); err == nil {
+			return nil
+		}
+		_, err := t.labelsToCreate(op, s, generation, true)
+		return err
+	})
+}
+
+// labelsToCreate returns the labels of the keys that must be created for a generation that is not usable yet, in
+// deletion order. It fails if an object that this cluster did not create is in the way. generating is false if the keys
+// come from another HSM.
+func (t *Token) labelsToCreate(op string, s *session, generation uint32, generating bool) (list []string, err error) {
+	rows := t.generationSpecs(generation)
+	if err := t.rejectForeign(op, s, labels(rows)...); err != nil {
+		return nil, err
+	}
+	for i := range rows {
+		label := rows[i].label
+		creator, err := t.creatorOf(s, label)
+		vendor := generating && !t.module.profile.makes(label)
+		switch {
+		case err != nil:
+			return nil, err
+		case vendor && creator == keys.NoObjects:
+			return nil, t.module.profile.needsVendorKey(label)
+		case vendor:
+			_, err = t.find(s, &rows[i])
+		case creator == keys.UnknownCreator:
+			_, _, err = t.gatherGeneration(s, generation)
+			err = cmp.Or(err, error(fault.New(fault.Conflict, op, "it was created just now; retry")))
+		default:
+			list = append(list, label)
+		}
+		if class := classOf(err); class != classNone && class != classRequest {
+			return nil, err
+		}
+		if err != nil {
+			problem := explain(op, "the existing "+label+" cannot be used and was left untouched", err)
+			return nil, fault.Wrap(fault.Conflict, op, problem.Detail+". Correct or delete the keys of this generation "+
+				"with the vendor utility", errors.Join(ErrNotOwner, err))
+		}
+	}
+	slices.Reverse(list)
+	return list, nil
 }
 
 // addGeneration has make put the keys of a generation into the token, unless they are there, and loads them once they were read back from
@@ -249,10 +297,20 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		}
 		if there, ok := t.Generations()[generation]; ok {
 			kcvs = there
-			return errors.Join(agree(op, generation, want, there), t.keepFiles(op))
+			if want == nil { // no check value proves that they are this cluster's
+				err = t.rejectForeign(op, all[0], labels(t.generationSpecs(generation))...)
+			}
+			return errors.Join(err, agree(op, generation, want, there), t.keepFiles(op))
+		}
+		created, err := t.labelsToCreate(op, all[0], generation, want == nil)
+		if err != nil {
+			return err
+		}
+		if err := t.deleteLabels(op, all[0], created...); err != nil { // left by an interrupted attempt
+			return err
 		}
 		if err := t.fillGeneration(op, all[0], generation, want, make); err != nil {
-			return err
+			return errors.Join(err, t.deleteLabels(op, all[0], created...))
 		}
 		// As in Provision: from where the token keeps them.
 		if err := t.reconnect(all); err != nil {
@@ -264,7 +322,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		there, ok := t.Generations()[generation]
 		if !ok {
 			return errors.Join(fault.New(fault.HSMUnavailable, op, "the token did not keep the new keys; see that it has room, and try again"),
-				t.deleteGeneration(op, all[0], generation))
+				t.deleteLabels(op, all[0], created...))
 		}
 		kcvs = there
 		return t.keepFiles(op)
@@ -275,16 +333,8 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 	return kcvs, nil
 }
 
-// fillGeneration has make put the keys into the token, and proves them. When it fails, what was made is deleted.
-func (t *Token) fillGeneration(op string, s *session, generation uint32, want *KCVs, make func(*session) error) (err error) {
-	if err := t.deleteGeneration(op, s, generation); err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, t.deleteGeneration(op, s, generation))
-		}
-	}()
+// fillGeneration has make put the keys into the HSM, and verifies them.
+func (t *Token) fillGeneration(op string, s *session, generation uint32, want *KCVs, make func(*session) error) error {
 	if err := make(s); err != nil {
 		return err
 	}
@@ -293,16 +343,6 @@ func (t *Token) fillGeneration(op string, s *session, generation uint32, want *K
 		return err
 	}
 	return agree(op, generation, want, made)
-}
-
-// deleteGeneration deletes the keys of a generation that are not in use, the master key last: by it the rest is found.
-func (t *Token) deleteGeneration(op string, s *session, generation uint32) error {
-	var labels []string
-	for _, sp := range t.generationSpecs(generation) {
-		labels = append(labels, sp.label)
-	}
-	slices.Reverse(labels)
-	return t.deleteLabels(op, s, labels...)
 }
 
 // kcvs returns the key check values of a generation that is there.
@@ -326,10 +366,12 @@ func agree(op string, generation uint32, want *KCVs, got KCVs) error {
 		"another one. It is not used; delete the keys of this generation with the vendor's tool, and they are brought again", ErrOtherMaster)
 }
 
-// lost names a key of a later generation that was there before and is not any more, or is another one.
-func (id *identity) lost(other *identity) (label string, lost bool) {
-	for generation, before := range id.further {
-		if key, differs := before.differs(other.further[generation]); differs {
+// replaced names a key of a later generation that has been replaced by a different key. A generation that is merely
+// gone does not make the HSM unusable: the other generations still work, and another node may be able to supply it.
+func (id *identity) replaced(other *identity) (label string, replaced bool) {
+	for generation, now := range other.further {
+		before, known := id.further[generation]
+		if key, differs := before.differs(now); known && differs {
 			return LabelOf(key, generation), true
 		}
 	}

@@ -181,22 +181,6 @@ func TestGenerationIsCutOff(t *testing.T) {
 	}
 }
 
-// A token that lost a generation which it had is another token.
-func TestLostGenerationIsRefused(t *testing.T) {
-	r := newToken(t)
-	if _, err := r.MakeGeneration(t.Context(), 2); err != nil {
-		t.Fatal(err)
-	}
-	withSession(t, r, func(s *session) {
-		if err := r.deleteLabel(s, "cs-wrap-secret-2"); err != nil {
-			t.Fatal(err)
-		}
-	})
-	if err := r.Load(t.Context()); !errors.Is(err, ErrOtherMaster) {
-		t.Errorf("got %v", err)
-	}
-}
-
 // A generation that was retired leaves the token, and those around it stay; a token that lacks it from then on is the same one.
 func TestDroppedGeneration(t *testing.T) {
 	r := newToken(t)

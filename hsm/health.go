@@ -198,7 +198,7 @@ func (t *Token) check(ctx context.Context) {
 	go func() {
 		defer close(done)
 		defer s.giveBack()
-		if err := t.attempt(s, t.alive); err != nil {
+		if err := t.attempt(s, t.probe); err != nil {
 			t.markDown(err)
 		}
 	}()

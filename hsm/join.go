@@ -16,6 +16,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11"
 )
 
@@ -277,6 +278,21 @@ func (t *Token) clearJoin(op string, s *session) error {
 // deleteReceived deletes the keys of a cluster that this token received and has not begun to use. A key that was made in the
 // token is not one of them, whatever else is there.
 func (t *Token) deleteReceived(op string, s *session) error {
+	if err := t.rejectForeign(op, s, append(shared(), LabelJoin)...); err != nil {
+		return err
+	}
+	pair, err := t.creatorOf(s, LabelJoin)
+	if err != nil {
+		return err
+	}
+	received, err := t.creatorOf(s, shared()...)
+	if err != nil {
+		return err
+	}
+	if pair == keys.ThisCluster && received == keys.UnknownCreator { // received keys are tagged like the pair
+		return fault.Wrap(fault.Conflict, op, "the HSM has keys that this join did not receive; nothing was deleted. "+
+			"To use them, delete "+LabelJoin+" with the vendor utility and join with --method preloaded", ErrNotOwner)
+	}
 	for _, label := range shared() {
 		found, err := t.findLabel(s, label)
 		if err != nil {
@@ -296,10 +312,21 @@ func (t *Token) deleteReceived(op string, s *session) error {
 	return t.deleteLabels(op, s, shared()...)
 }
 
-// deleteLabels deletes every object with one of the labels, and checks that they are gone.
+// deleteLabels deletes every object with one of the labels, and checks that they are gone. It fails with ErrNotOwner
+// at an object that another cluster created.
 func (t *Token) deleteLabels(op string, s *session, labels ...string) error {
 	for _, label := range labels {
-		if err := t.deleteLabel(s, label); err != nil {
+		var err error
+		if t.attached { // otherwise deleteLabel fails
+			err = t.rejectForeign(op, s, label)
+		}
+		if errors.Is(err, ErrNotOwner) {
+			return err
+		}
+		if err == nil {
+			err = t.deleteLabel(s, label)
+		}
+		if err != nil {
 			return leftWith(op, label, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm/internal/hkdf"
 )
@@ -71,12 +72,21 @@ func (t *Token) KeepLegacy(ctx context.Context, n uint32, kcv, pairBlob, wrapped
 }
 
 // DropLegacy removes the object cs-legacy-<n> with this key check value from the token. It is no error when there is none.
+// An object that may belong to another cluster stays, and is logged.
 func (t *Token) DropLegacy(ctx context.Context, n uint32, kcv []byte) error {
 	const op = "hsm.DropLegacy"
 	return t.do(ctx, op, func(s *session) error {
 		h, ok, err := t.findLegacy(s, n, kcv)
 		if err != nil || !ok {
 			return err
+		}
+		creator, err := t.creatorOfObject(s, h, LabelLegacy(n))
+		if err != nil {
+			return err
+		}
+		if creator == keys.OtherCluster || creator == keys.UnknownCreator && t.cfg.cluster().Inherited {
+			t.logKept(LabelLegacy(n))
+			return nil
 		}
 		if err := t.module.DestroyObject(s.handle, h); err != nil {
 			return err

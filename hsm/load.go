@@ -45,7 +45,7 @@ func (id *identity) differs(other *identity, nodeLabel string) (label string, di
 	case !id.node.Equal(other.node):
 		return nodeLabel, true
 	default:
-		return id.lost(other)
+		return id.replaced(other)
 	}
 }
 
@@ -163,7 +163,7 @@ func findLabel(m p11.Module, s *session, label string) ([]pkcs11.ObjectHandle, e
 // attribute, and is returned too when the keys are not those that this Token had before (ErrOtherMaster).
 // fault.Unavailable with ErrNotProvisioned when one is missing.
 func (t *Token) Load(ctx context.Context) error {
-	return t.do(ctx, "hsm.Load", t.load)
+	return t.search(ctx, "hsm.Load", t.load)
 }
 
 func (t *Token) load(s *session) error {

@@ -198,6 +198,9 @@ func (o *object) check(m *profiled, s *session, h pkcs11.ObjectHandle, label str
 			if a.typ == pkcs11.CKA_VALUE_LEN && equal(attribute{want: uint(0)}, got) && unwrapped(m, s, h) {
 				continue
 			}
+			if a.typ == pkcs11.CKA_ID && bytes.HasPrefix(got, []byte(label+tagSeparator)) {
+				continue
+			}
 			err = errors.New("it has another value")
 		}
 		if err := refuseAttribute(label, a.name, err); err != nil {

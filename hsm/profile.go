@@ -296,6 +296,7 @@ func (p *Profile) fit(group string, a *pkcs11.Attribute) (fitted *pkcs11.Attribu
 type profiled struct {
 	p11.Module
 	profile *Profile
+	tag     func() string // returns the cluster ID for new objects; nil or "" means none
 }
 
 // template fits a template. class and keyType are those of the object where the template does not say.
@@ -314,7 +315,7 @@ func (m *profiled) template(class, keyType uint, template []*pkcs11.Attribute) [
 	fitted := make([]*pkcs11.Attribute, 0, len(template))
 	for _, a := range template {
 		if f, ok := m.profile.fit(group(class, keyType), a); ok {
-			fitted = append(fitted, f)
+			fitted = append(fitted, m.tagged(f))
 		}
 	}
 	return fitted

@@ -176,7 +176,7 @@ func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pk
 		}
 		r.Objects = append(r.Objects, ObjectCount{label, len(found)})
 	}
-	t := &Token{cfg: *c, slot: slot, module: &profiled{m, r.profile}, attached: true}
+	t := &Token{cfg: *c, slot: slot, module: &profiled{Module: m, profile: r.profile}, attached: true}
 	x := newTrial(t, &session{handle: h})
 	r.Verdict = x.run(!slices.ContainsFunc(r.Objects, func(o ObjectCount) bool { return o.Count > 0 }))
 	r.Refused = x.refused

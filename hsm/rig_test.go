@@ -72,8 +72,9 @@ func rigFor(tb testing.TB, module string, store *softhsm.Store, label string) *r
 	r := &rig{store: store, log: &lockedBuffer{}}
 	r.cfg = Config{
 		Module: module, TokenLabel: label, PIN: pin(testPIN), Sessions: 4,
-		ProbeInterval: 10 * time.Millisecond,
-		Log:           slog.New(slog.NewTextHandler(r.log, nil)),
+		ProbeInterval: 10 * time.Millisecond, noKeyCheck: true,
+		Cluster: func() Cluster { return Cluster{ID: "cluster_1"} },
+		Log:     slog.New(slog.NewTextHandler(r.log, nil)),
 		wrapModule: func(m p11.Module) p11.Module {
 			r.client, _ = m.(*subprocess.Client)
 			r.faults = p11.NewInjector(m)

@@ -31,6 +31,8 @@ type Token struct {
 	health atomic.Pointer[health]
 	keygen chan struct{} // holds one value while no key is being made
 
+	nextCheck atomic.Uint32 // position in the cycle of generations that the health check verifies
+
 	work work // what it has done, for metrics
 
 	oaep atomic.Pointer[tried] // whether RSA-OAEP with SHA-256 works; nil before somebody asked
@@ -76,7 +78,7 @@ func open(c Config) (*Token, error) {
 		c.PIN.Destroy()
 		return nil, err
 	}
-	t.module, t.process = &profiled{m, conn.profile}, process
+	t.module, t.process = &profiled{m, conn.profile, t.cfg.tag}, process
 	t.cfg.Profile, t.cfg.Sessions = conn.profile, len(conn.sessions)-setAside
 	t.specs = t.cfg.specs(conn.profile)
 	t.pool = newPool(t.cfg.Sessions)

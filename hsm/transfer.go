@@ -132,8 +132,7 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 		return Transfer{}, err
 	}
 	if err := t.whileQuiet(ctx, op, func() error { return trust(ctx, label) }); err != nil {
-		return Transfer{}, fault.Wrap(fault.Of(err), op, "the security officer did not mark the join key as trusted, so no key left the "+
-			"token", err)
+		return Transfer{}, explain(op, "the security officer did not mark the join key as trusted, so no key left the token", err)
 	}
 	err = t.do(ctx, op, func(s *session) error {
 		transfer, err = t.wrapFor(op, s, generation, label, pub, importOAEP[strongest:])
@@ -173,7 +172,8 @@ func (t *Token) deleteJoinKeys(ctx context.Context, op string) error {
 	return nil
 }
 
-// sweepJoinKeys deletes every RSA public key in the token whose label is that of a join key.
+// sweepJoinKeys deletes every RSA public key in the token whose label is that of a join key, except those of
+// other clusters.
 func (t *Token) sweepJoinKeys(op string, s *session) error {
 	found, err := t.module.Find(s.handle, []*pkcs11.Attribute{
 		pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_PUBLIC_KEY), pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_RSA)})
@@ -188,10 +188,13 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 		if err != nil {
 			return err
 		}
-		if strings.HasPrefix(string(label), joinPrefix) {
-			if err := t.deleteLabel(s, string(label)); err != nil {
-				return leftWith(op, string(label), err)
-			}
+		if !strings.HasPrefix(string(label), joinPrefix) {
+			continue
+		}
+		if err := t.deleteLabels(op, s, string(label)); errors.Is(err, ErrNotOwner) {
+			t.logKept(string(label))
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -235,7 +238,7 @@ func (t *Token) wrapFor(op string, s *session, generation uint32, label string, 
 	if err != nil {
 		return transfer, err
 	}
-	of, err := keys.generation(op, generation)
+	of, err := t.generation(op, keys, generation)
 	if err != nil {
 		return transfer, err
 	}

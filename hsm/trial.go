@@ -50,7 +50,8 @@ func newTrial(t *Token, s *session) *trial {
 	if p.Omit == nil {
 		p.Omit = map[string][]string{}
 	}
-	return &trial{t: &Token{cfg: t.cfg, slot: t.slot, module: &profiled{t.module.Module, &p}, attached: true}, s: s, profile: &p}
+	module := &profiled{t.module.Module, &p, t.module.tag}
+	return &trial{t: &Token{cfg: t.cfg, slot: t.slot, module: module, attached: true}, s: s, profile: &p}
 }
 
 // run tries every key until a profile is found that all of them work with: with session objects, then, on a token without the appliance's

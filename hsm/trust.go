@@ -51,7 +51,7 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 	if err != nil {
 		return err
 	}
-	m := &profiled{module, profile}
+	m := &profiled{Module: module, profile: profile}
 	h, err := m.OpenSession(slot, sessionFlags)
 	if err != nil {
 		return err
@@ -85,10 +85,15 @@ func markTrusted(m *profiled, s *session, key pkcs11.ObjectHandle, label string,
 		return m.SetAttributeValue(s.handle, key, mark)
 	}
 	o := joinPublic(pub)
+	tag, err := m.tagOf(s, key, label)
+	if err != nil {
+		return err
+	}
+	m.tag = func() string { return tag }
 	if err := m.DestroyObject(s.handle, key); err != nil {
 		return err
 	}
-	_, err := m.CreateObject(s.handle, append(o.template(label), mark...))
+	_, err = m.CreateObject(s.handle, append(o.template(label), mark...))
 	return err
 }
 

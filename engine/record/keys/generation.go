@@ -55,3 +55,18 @@ func (v *Version) MasterKey() (generation uint32) {
 	}
 	return max(1, generation)
 }
+
+// Creator says which cluster created the HSM objects of a generation. For several objects, the highest value applies.
+type Creator uint8
+
+const (
+	// NoObjects means that the HSM has no object of the generation.
+	NoObjects Creator = iota
+	// ThisCluster means that the objects carry this cluster's ID.
+	ThisCluster
+	// UnknownCreator means that they carry no cluster ID: they come from a vendor utility, from a cluster before
+	// protocol version 4, or from an HSM without CKA_ID.
+	UnknownCreator
+	// OtherCluster means that they carry another cluster's ID.
+	OtherCluster
+)

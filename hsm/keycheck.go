@@ -1,0 +1,72 @@
+package hsm
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/miekg/pkcs11"
+)
+
+// probe is the periodic health check. Besides alive, it verifies one generation per call, in turn. A later generation
+// that is gone is unloaded, which the node reports. Without the first one the HSM is down.
+func (t *Token) probe(s *session) error {
+	if err := t.alive(s); err != nil {
+		return err
+	}
+	keys := t.keys.Load()
+	if keys == nil || t.cfg.noKeyCheck {
+		return nil
+	}
+	list := append(slices.Sorted(maps.Keys(keys.further)), 1)
+	generation := list[int(t.nextCheck.Add(1))%len(list)]
+	label, err := t.lostKey(s, keys, generation)
+	switch class := classOf(err); {
+	case class == classSession || class == classGone:
+		return err
+	case label == "": // other errors prove nothing; the next cycle checks again
+		return nil
+	case generation == 1:
+		return fmt.Errorf("%w: %s was deleted or replaced", ErrOtherMaster, label)
+	}
+	t.cfg.Log.Error("a key was deleted from the HSM or replaced", "token", t.cfg.TokenLabel, "label", label)
+	t.forget(generation)
+	return nil
+}
+
+// lostKey returns the label of a loaded key of a generation that is no longer in the HSM, or "".
+func (t *Token) lostKey(s *session, keys *keySet, generation uint32) (string, error) {
+	handles := &keys.masterKeys
+	if generation > 1 {
+		handles = keys.further[generation]
+		label := LabelOf(LabelMaster, generation)
+		kcv, err := t.hmacKCV(s, handles.master)
+		if err != nil {
+			return t.missingObject(s, handles.master, label)
+		}
+		if !bytes.Equal(kcv, keys.identity.further[generation].Master) {
+			return label, nil
+		}
+	}
+	if !t.module.profile.Wraps() {
+		return "", nil
+	}
+	wrapping := map[string]pkcs11.ObjectHandle{LabelWrapPrivate: handles.wrapPrivate, LabelWrapSecret: handles.wrapSecret}
+	for label, h := range wrapping {
+		if _, err := read(t.module, s, h, pkcs11.CKA_LABEL); err != nil {
+			return t.missingObject(s, h, LabelOf(label, generation))
+		}
+	}
+	return "", nil
+}
+
+// missingObject returns label if a search no longer finds an object whose handle failed, else "". Modules differ in the
+// code that they return for a deleted object, so the error alone proves nothing.
+func (t *Token) missingObject(s *session, h pkcs11.ObjectHandle, label string) (string, error) {
+	found, err := t.findLabel(s, label)
+	if err != nil || slices.Contains(found, h) {
+		return "", err
+	}
+	return label, nil
+}

@@ -1,0 +1,155 @@
+package hsm
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/miekg/pkcs11"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/keys"
+)
+
+// Cluster identifies the cluster that uses the HSM. Several clusters can share a partition, for example after a test
+// restore, so a label does not prove ownership. Each persistent object has the CKA_ID "LABEL@CLUSTER" instead.
+type Cluster struct {
+	// ID is the cluster ID. If it is empty, no object counts as this cluster's.
+	ID string
+	// Untagged leaves the ID out of new objects. Releases before protocol version 4 require CKA_ID to equal the label.
+	Untagged bool
+	// Inherited means that the cluster started with another cluster's keys, so untagged objects may be that cluster's.
+	Inherited bool
+}
+
+// tagSeparator separates the label from the cluster ID in CKA_ID.
+const tagSeparator = "@"
+
+func (c *Config) cluster() Cluster {
+	if c.Cluster == nil {
+		return Cluster{}
+	}
+	return c.Cluster()
+}
+
+// tag returns the cluster ID for new objects, or "" for none.
+func (c *Config) tag() string {
+	if cluster := c.cluster(); !cluster.Untagged {
+		return cluster.ID
+	}
+	return ""
+}
+
+// tagged appends the cluster ID to the CKA_ID of a new object.
+func (m *profiled) tagged(a *pkcs11.Attribute) *pkcs11.Attribute {
+	if a.Type != pkcs11.CKA_ID || m.tag == nil {
+		return a
+	}
+	if tag := m.tag(); tag != "" {
+		return pkcs11.NewAttribute(a.Type, string(a.Value)+tagSeparator+tag)
+	}
+	return a
+}
+
+// omitsID reports whether the module may lack CKA_ID.
+func (p *Profile) omitsID() bool {
+	for _, names := range p.Omit {
+		if slices.Contains(names, "CKA_ID") {
+			return true
+		}
+	}
+	return false
+}
+
+// tagOf returns the cluster ID in an object's CKA_ID, or "" if there is none.
+func (m *profiled) tagOf(s *session, h pkcs11.ObjectHandle, label string) (string, error) {
+	id, err := read(m, s, h, pkcs11.CKA_ID)
+	if classOf(err) == classRequest && m.profile.omitsID() {
+		return "", nil
+	}
+	if tag, ok := strings.CutPrefix(string(id), label+tagSeparator); ok {
+		return tag, nil
+	}
+	return "", err
+}
+
+func (t *Token) creatorOfObject(s *session, h pkcs11.ObjectHandle, label string) (keys.Creator, error) {
+	switch tag, err := t.module.tagOf(s, h, label); tag {
+	case "":
+		return keys.UnknownCreator, err
+	case t.cfg.cluster().ID:
+		return keys.ThisCluster, nil
+	default:
+		return keys.OtherCluster, nil
+	}
+}
+
+// creatorOf returns the creator of the objects with these labels.
+func (t *Token) creatorOf(s *session, labels ...string) (keys.Creator, error) {
+	creator := keys.NoObjects
+	for _, label := range labels {
+		found, err := t.findLabel(s, label)
+		if err != nil {
+			return 0, err
+		}
+		for _, h := range found {
+			one, err := t.creatorOfObject(s, h, label)
+			if err != nil {
+				return 0, err
+			}
+			creator = max(creator, one)
+		}
+	}
+	return creator, nil
+}
+
+// Creator reports which cluster created the HSM's objects of a generation, whether or not they are usable.
+func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Creator, err error) {
+	err = t.search(ctx, "hsm.Creator", func(s *session) error {
+		creator, err = t.creatorOf(s, labels(t.generationSpecs(generation))...)
+		return err
+	})
+	return creator, err
+}
+
+// ErrNotOwner means that an object was left untouched because this cluster did not create it.
+var ErrNotOwner = errors.New("this cluster did not create the object")
+
+// rejectForeign fails if another cluster created an object with one of the labels.
+func (t *Token) rejectForeign(op string, s *session, labels ...string) error {
+	for _, label := range labels {
+		creator, err := t.creatorOf(s, label)
+		if err != nil {
+			return err
+		}
+		if creator == keys.OtherCluster {
+			return fault.Wrap(fault.Conflict, op, "another cluster created "+label+" in this HSM, so it was left untouched; "+
+				"use a separate partition, or delete it with the vendor utility if no cluster or backup needs it", ErrNotOwner)
+		}
+	}
+	return nil
+}
+
+// deleteOwn deletes the objects with these labels that this cluster created, and leaves all others.
+func (t *Token) deleteOwn(op string, s *session, labels ...string) error {
+	for _, label := range labels {
+		creator, err := t.creatorOf(s, label)
+		switch {
+		case err != nil:
+			return err
+		case creator == keys.ThisCluster:
+			if err := t.deleteLabel(s, label); err != nil {
+				return leftWith(op, label, err)
+			}
+		case creator != keys.NoObjects:
+			t.logKept(label)
+		}
+	}
+	return nil
+}
+
+func (t *Token) logKept(label string) {
+	t.cfg.Log.Warn("an HSM object was not deleted because it may belong to another cluster; delete it with the vendor "+
+		"utility if no cluster or backup needs it", "token", t.cfg.TokenLabel, "label", label)
+}

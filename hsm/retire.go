@@ -1,0 +1,71 @@
+package hsm
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"cryptoserve/engine/fault"
+)
+
+// DropGeneration deletes the keys of a retired generation, whoever created them: the caller has the operator's
+// confirmation. A master key whose check value differs from Config.CheckValue stays, along with its wrapping keys. It
+// is idempotent, also across nodes that share the HSM. It must not be called while anything needs the keys.
+func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
+	const op = "hsm.DropGeneration"
+	return t.removeGeneration(ctx, op, generation, func(s *session, labels []string) error {
+		master := LabelOf(LabelMaster, generation)
+		found, err := t.findLabel(s, master)
+		if err != nil {
+			return err
+		}
+		if len(found) == 0 { // no check value identifies the wrapping keys
+			return t.deleteOwn(op, s, labels...)
+		}
+		for _, h := range found {
+			kcv, err := t.hmacKCV(s, h)
+			if err != nil {
+				return err
+			}
+			if !t.expected(generation, kcv) {
+				t.logKept(master)
+				return nil
+			}
+		}
+		for _, label := range labels {
+			if err := t.deleteLabel(s, label); err != nil {
+				return leftWith(op, label, err)
+			}
+		}
+		return nil
+	})
+}
+
+// DiscardGeneration deletes the keys that this cluster created for a canceled rotation. Keys without its ID stay.
+func (t *Token) DiscardGeneration(ctx context.Context, generation uint32) error {
+	const op = "hsm.DiscardGeneration"
+	return t.removeGeneration(ctx, op, generation, func(s *session, labels []string) error {
+		return t.deleteOwn(op, s, labels...)
+	})
+}
+
+// removeGeneration unloads a generation and calls remove with its labels. The master key is last, so that a retry
+// still finds the generation.
+func (t *Token) removeGeneration(
+	ctx context.Context, op string, generation uint32, remove func(s *session, labels []string) error,
+) error {
+	if generation < 2 || generation == t.Generation("") {
+		return fault.New(fault.Conflict, op, "the first master key and the active one stay in the token")
+	}
+	t.forget(generation) // also while the HSM is down
+	if err := t.lockKeygen(ctx, op); err != nil {
+		return err
+	}
+	defer t.unlockKeygen()
+	return t.alone(ctx, op, func(all []*session) error {
+		t.forget(generation)
+		list := labels(t.generationSpecs(generation))
+		slices.Reverse(list)
+		return errors.Join(remove(all[0], list), t.keepFiles(op))
+	})
+}
