@@ -39,8 +39,9 @@ type ClusterEngine interface {
 	Digests(ctx context.Context, call *usecase.Call) ([]directory.NodeDigest, fleet.Agreement, error)
 	FinaliseVersion(ctx context.Context, call *usecase.Call, version uint32) (*directory.Cluster, error)
 	MasterKeys(ctx context.Context, call *usecase.Call) (*fleet.MasterKeys, error)
-	RotateMasterKey(ctx context.Context, call *usecase.Call, tenant string, rotateKeys bool) (*fleet.MasterKeys, error)
-	RetireMasterKey(ctx context.Context, call *usecase.Call, generation uint32, loseBackups bool) (*fleet.MasterKeys, error)
+	RotateMasterKey(ctx context.Context, call *usecase.Call, in fleet.RotationSpec) (*fleet.MasterKeys, error)
+	CancelRotation(ctx context.Context, call *usecase.Call) (*fleet.MasterKeys, error)
+	RetireMasterKey(ctx context.Context, call *usecase.Call, generation uint32, in fleet.RetirementSpec) (*fleet.MasterKeys, error)
 	ReplaceAuthority(ctx context.Context, call *usecase.Call, use bool) (*fleet.AuthorityChange, error)
 }
 
@@ -79,6 +80,7 @@ func clusterRoutes(l Limits) []route {
 		changing(l, http.MethodPost, clusterPath+"/finalise", rights.FinaliseVersion, body((*Server).finaliseVersion)),
 		reading(l, masterKeysPath, rights.ReadMasterKeys, (*Server).masterKeys),
 		changing(l, http.MethodPost, masterKeysPath, rights.RotateMasterKey, optionalBody((*Server).rotateMasterKey)),
+		changing(l, http.MethodPost, masterKeysPath+"/cancel", rights.CancelRotation, noBody((*Server).cancelRotation)),
 		changing(l, http.MethodDelete, masterKeysPath+"/:generation", rights.RetireMasterKey, optionalBody((*Server).retireMasterKey)),
 		changing(l, http.MethodPost, clusterPath+"/ca", rights.ReplaceAuthority, optionalBody((*Server).rotateCA)),
 	}
@@ -292,7 +294,12 @@ func (s *Server) masterKeys(x *exchange) error {
 }
 
 func (s *Server) rotateMasterKey(x *exchange, in *wire.RotateMasterKeyRequest) error {
-	return answerAs(x, wireMasterKeys)(s.config.Engine.RotateMasterKey(x.r.Context(), &x.call, in.Tenant, in.RotateKeys))
+	spec := fleet.RotationSpec{Tenant: in.Tenant, RotateKeys: in.RotateKeys, Generation: in.Generation}
+	return answerAs(x, wireMasterKeys)(s.config.Engine.RotateMasterKey(x.r.Context(), &x.call, spec))
+}
+
+func (s *Server) cancelRotation(x *exchange) error {
+	return answerAs(x, wireMasterKeys)(s.config.Engine.CancelRotation(x.r.Context(), &x.call))
 }
 
 func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) error {
@@ -300,7 +307,8 @@ func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) e
 	if err != nil {
 		return fault.New(fault.NotFound, "api.master-key", "there is no such master key: its generation is a number such as 2")
 	}
-	return answerAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation), in.LoseBackups))
+	spec := fleet.RetirementSpec(*in)
+	return answerAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation), spec))
 }
 
 func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
@@ -310,6 +318,7 @@ func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
 			Generation: m.Generation, KCV: hex.EncodeToString(m.Check), BeganAt: milliseconds(m.BeganAt), ActiveAt: optionalTime(m.ActiveAt),
 			RetiredAt: optionalTime(m.RetiredAt), Tenant: m.TenantName, TenantID: m.Tenant, Protects: m.Protects,
 			KeyVersions: m.Versions, Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed,
+			Abandoned: m.Abandoned,
 		}
 		for _, n := range m.Needs {
 			need := wire.MasterKeyNeed{What: n.What, Count: n.Count, Ends: n.Ends()}

@@ -109,16 +109,21 @@ func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]f
 		}},
 		"listMasterKeys": {"GET", clusterPath + "/master-keys", nil, nil, 200, "", masterKeys},
 		"retireMasterKey": {
-			"DELETE", clusterPath + "/master-keys/2", wire.RetireMasterKeyRequest{LoseBackups: true}, [2]any{uint32(2), true}, 200, "", masterKeys,
+			"DELETE", clusterPath + "/master-keys/2", wire.RetireMasterKeyRequest{LoseBackups: true, Abandon: true},
+			[2]any{uint32(2), fleet.RetirementSpec{LoseBackups: true, Abandon: true}}, 200, "", masterKeys,
 		},
-		"rotateMasterKey": {"POST", clusterPath + "/master-keys", wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: "acme"}, [2]any{"acme", true}, 200, "", masterKeys},
+		"rotateMasterKey": {
+			"POST", clusterPath + "/master-keys", wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: "acme", Generation: 4},
+			fleet.RotationSpec{Tenant: "acme", RotateKeys: true, Generation: 4}, 200, "", masterKeys,
+		},
+		"cancelRotation": {"POST", clusterPath + "/master-keys/cancel", nil, nil, 200, "", masterKeys},
 	}
 	fail = map[string]map[int]fault.Kind{
 		"cluster": reading, "inviteMember": changing, "listJoinInvitations": reading, "dropJoinInvitation": changingOne, "listJoins": reading,
 		"approveJoin": changingOne, "denyJoin": changingOne, "removeMember": changingOne, "transferLeadership": changingOne, "seal": changingOne,
 		"upgradeNode": changingOne, "shutdownCluster": changing, "confirmClock": changingOne,
 		"clusterDigest": reading, "finaliseVersion": changing, "listMasterKeys": reading, "rotateCA": changing, "rotateMasterKey": changing,
-		"retireMasterKey": changingOne,
+		"retireMasterKey": changingOne, "cancelRotation": changing,
 	}
 	return cases, fail
 }

@@ -5342,6 +5342,40 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/cluster/master-keys/cancel:
+    post:
+      operationId: cancelRotation
+      summary: Cancels the master key rotation in progress
+      description: >-
+        Nothing is encrypted under the new generation yet. The nodes delete the keys that the cluster created for it;
+        keys from a vendor utility stay. Requires cluster protocol version 4.
+      tags: [cluster]
+      x-roles: [operator]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Empty" }
+      responses:
+        "200":
+          description: The generations, the oldest first.
+          headers: *audited
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MasterKeys" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/cluster/master-keys/{generation}:
     delete:
       operationId: retireMasterKey
@@ -8657,6 +8691,13 @@ components:
           description: >-
             The name or id of a tenant: the master key is its own, and no other tenant's keys are made under it. Without it the master key is
             the cluster's.
+        generation:
+          type: integer
+          minimum: 0
+          maximum: 4294967295
+          description: >-
+            The number of the new generation. Keys with that number that carry no cluster ID are adopted. The default is
+            the next free number.
     RetireMasterKeyRequest:
       type: object
       additionalProperties: false
@@ -8664,6 +8705,12 @@ components:
         lose_backups:
           type: boolean
           description: Deletes it although there are backups that need it, or may.
+        delete_inherited:
+          type: boolean
+          description: Confirms the deletion of a master key that another cluster created, or may have.
+        abandon:
+          type: boolean
+          description: Retires it without deleting anything. If no node has the key, records may still need it.
     MasterKeys:
       type: object
       additionalProperties: false
@@ -8704,6 +8751,9 @@ components:
           type: string
           format: date-time
           description: Since when the nodes delete it from their tokens. It is absent while it is kept.
+        abandoned:
+          type: boolean
+          description: Whether it was retired without being deleted. retired_at without active_at is a canceled rotation.
         key_versions:
           type: integer
           minimum: 0

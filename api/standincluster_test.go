@@ -126,12 +126,18 @@ func (s *standIn) MasterKeys(_ context.Context, c *usecase.Call) (*fleet.MasterK
 	return with(s, c, nil, twoMasterKeys())
 }
 
-func (s *standIn) RotateMasterKey(_ context.Context, c *usecase.Call, tenant string, rotateKeys bool) (*fleet.MasterKeys, error) {
-	return with(s, c, [2]any{tenant, rotateKeys}, twoMasterKeys())
+func (s *standIn) RotateMasterKey(_ context.Context, c *usecase.Call, in fleet.RotationSpec) (*fleet.MasterKeys, error) {
+	return with(s, c, in, twoMasterKeys())
 }
 
-func (s *standIn) RetireMasterKey(_ context.Context, c *usecase.Call, generation uint32, loseBackups bool) (*fleet.MasterKeys, error) {
-	return with(s, c, [2]any{generation, loseBackups}, twoMasterKeys())
+func (s *standIn) CancelRotation(_ context.Context, c *usecase.Call) (*fleet.MasterKeys, error) {
+	return with(s, c, nil, twoMasterKeys())
+}
+
+func (s *standIn) RetireMasterKey(
+	_ context.Context, c *usecase.Call, generation uint32, in fleet.RetirementSpec,
+) (*fleet.MasterKeys, error) {
+	return with(s, c, [2]any{generation, in}, twoMasterKeys())
 }
 
 // twoMasterKeys is a second master key on its way.

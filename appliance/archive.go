@@ -69,6 +69,10 @@ func (b backedState) Dependents(m *directory.MasterKey) (tenant string, names []
 	return tenant, b.state.View().KeysUnder(m.Generation)
 }
 
+func (b backedState) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
+	return b.state.View().MasterNeeds(at)
+}
+
 func (b backedState) Restore(ctx context.Context, at int64) error {
 	return b.node.Restore(ctx, b.state, at)
 }

@@ -85,6 +85,7 @@ func judge(token hsm.Status, grace time.Duration, records audit.Status, ledger c
 	j.trouble(others.backups)
 	j.trouble(others.certificates)
 	j.trouble(others.masterKey)
+	j.trouble(others.rotation)
 	j.trouble(others.notTaken)
 	j.trouble(others.auditLog)
 	j.trouble(others.unsigned)
@@ -121,6 +122,7 @@ type others struct {
 	certificates *fleet.Trouble
 	clock        *fleet.Trouble
 	masterKey    *fleet.Trouble
+	rotation     *fleet.Trouble
 	notTaken     *fleet.Trouble // the configuration that was read again
 	auditLog     *fleet.Trouble // a signed log that was changed
 	unsigned     *fleet.Trouble // a log that is not signed any more
@@ -199,7 +201,7 @@ func (n *node) unfit() string {
 		}
 	}
 	if n.shown.Load() != nil { // the engine is there before it
-		if missing := n.engine.MissingMasterKey(); missing != nil {
+		if n.engine.AwaitsMasterKey() {
 			return "its token lacks a master key: see 'cryptoserve cluster master-key'"
 		}
 	}
@@ -214,6 +216,7 @@ func (n *node) lookAtCluster(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		n.seen.Store(n.engine.LookAtCluster(ctx))
+		n.engine.WatchRotation(ctx)
 		installed, _ := n.upgrades.installed.look(ctx) // empty when it does not run: an upgrade says why
 		n.upgrades.known.Store(&installed)
 		select {
@@ -235,6 +238,7 @@ func (n *node) others() others {
 		o.socket = *socket
 	}
 	o.clock = n.clockTrouble()
+	o.rotation = n.engine.StalledRotation()
 	if n.network != nil {
 		o.refuse = n.network.RefusedBy()
 	}
@@ -260,7 +264,7 @@ func (n *node) ready() error {
 	if s := n.state(); s.State == wire.StateFailed {
 		return fault.New(fault.Unavailable, "appliance.ready", s.Reasons[0].Detail)
 	}
-	if missing := n.engine.MissingMasterKey(); missing != nil {
+	if missing := n.engine.MissingMasterKey(); missing != nil && n.engine.AwaitsMasterKey() {
 		return fault.New(fault.Unavailable, "appliance.ready", missing.Detail)
 	}
 	return nil

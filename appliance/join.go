@@ -131,6 +131,7 @@ func (n *node) join(ctx context.Context, method directory.JoinMethod, text strin
 	if err != nil {
 		return fmt.Errorf("the invitation code: %w", err)
 	}
+	n.invitedSince4 = code.Since4
 	j := &joining{node: n, code: code, method: method, out: out}
 	if err := j.begin(text); err != nil {
 		return err

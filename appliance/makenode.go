@@ -54,7 +54,7 @@ func (n *node) makeCluster(ctx context.Context) error {
 	}
 	cluster := directory.Cluster{
 		ID: n.identity.ClusterID, MasterKCV: n.token.MasterKCV(), CACertificate: n.identity.CACertificate, CAKey: n.identity.CAKey,
-		CommandVersion: command.Newest(), Credential: credential, TwoPeople: true,
+		CommandVersion: command.Newest(), Credential: credential, TwoPeople: true, InheritedKeys: n.identity.TokenAdopted,
 	}
 	if !n.dev {
 		cluster.Backups = n.config.defaultSchedule()

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cryptoserve/durable"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
@@ -60,7 +61,13 @@ func (n *node) firstKeys(ctx context.Context) error {
 		return fmt.Errorf("token: %w", err)
 	}
 	if there && n.identity.TokenEmpty && (n.identity.EmptyToken == "" || n.identity.EmptyToken == serial) {
-		return n.token.Load(ctx)
+		creator, err := n.token.Creator(ctx, 1)
+		if err != nil {
+			return fmt.Errorf("token: %w", err)
+		}
+		if creator != keys.OtherCluster { // otherwise Provision rejects the HSM
+			return n.token.Load(ctx)
+		}
 	}
 	if !there {
 		n.identity.TokenEmpty, n.identity.EmptyToken = true, serial

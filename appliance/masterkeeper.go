@@ -11,11 +11,15 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm"
 )
 
 // masterStep bounds one step of a new master key: the token makes an RSA-4096 pair in one of them.
 const masterStep = 2 * time.Minute
+
+// coverRetry is the wait after a failure to move the data directory to the active master key.
+const coverRetry = 30 * time.Second
 
 // masterKeeper is the token as the engine's MasterKeeper.
 type masterKeeper struct{ node *node }
@@ -30,13 +34,36 @@ func (k masterKeeper) MasterKeys() map[uint32]directory.KeyCheckValues {
 }
 
 // FindMasterKeys loads what the token has by now.
-func (k masterKeeper) FindMasterKeys(ctx context.Context) error { return k.node.token.Load(ctx) }
+func (k masterKeeper) FindMasterKeys(ctx context.Context) error {
+	return hsm.Explain(k.node.token.Load(ctx))
+}
 
 // MakeMasterKey makes a generation in the token.
 func (k masterKeeper) MakeMasterKey(ctx context.Context, generation uint32) error {
 	_, err := k.node.token.MakeGeneration(ctx, generation)
+	return hsm.Explain(err)
+}
+
+// CanMakeMasterKey checks the profile and the existing objects.
+func (k masterKeeper) CanMakeMasterKey(ctx context.Context, generation uint32) error {
+	return hsm.Explain(k.node.token.CanMakeGeneration(ctx, generation))
+}
+
+// CanWrapMasterKey checks that the SO PIN is available. It does not try the PIN.
+func (k masterKeeper) CanWrapMasterKey() error {
+	pin, err := k.node.config.HSM.readSOPIN()
+	pin.Destroy()
 	return err
 }
+
+// MasterKeyCreator reads the cluster ID of a generation's objects.
+func (k masterKeeper) MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error) {
+	creator, err := k.node.token.Creator(ctx, generation)
+	return creator, hsm.Explain(err)
+}
+
+// InheritedKeys reports whether the cluster started with another cluster's master key.
+func (k masterKeeper) InheritedKeys() bool { return k.node.hsmCluster().Inherited }
 
 // AskMasterKey has the token make a pair for the keys, and the node key sign the request.
 func (k masterKeeper) AskMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
@@ -47,7 +74,7 @@ func (k masterKeeper) AskMasterKey(ctx context.Context, generation uint32) (in d
 			hsm.LabelOf(hsm.LabelMaster, generation), generation), err)
 	}
 	if err != nil {
-		return in, err
+		return in, hsm.Explain(err)
 	}
 	in = directory.MasterRequest{NodeKey: keys.Node, JoinKey: keys.Join, OAEP: string(keys.OAEPHash)}
 	in.Signature, err = k.node.token.SignAsNode(ctx, in.Digest(k.node.identity.ClusterID, k.node.identity.NodeID, generation))
@@ -56,17 +83,23 @@ func (k masterKeeper) AskMasterKey(ctx context.Context, generation uint32) (in d
 
 // WrapMasterKey has the token wrap a generation for another node's. The security officer makes it trust the key that asks.
 func (k masterKeeper) WrapMasterKey(ctx context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error) {
-	return k.node.transferKeys(ctx, generation, in.JoinKey, algs.Name(in.OAEP))
+	transfer, err := k.node.transferKeys(ctx, generation, in.JoinKey, algs.Name(in.OAEP))
+	return transfer, hsm.Explain(err)
 }
 
 // ReceiveMasterKey brings the keys into the token.
 func (k masterKeeper) ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error {
-	return k.node.token.ReceiveGeneration(ctx, generation, transferOf(in))
+	return hsm.Explain(k.node.token.ReceiveGeneration(ctx, generation, transferOf(in)))
 }
 
 // DropMasterKey deletes a generation from the token.
 func (k masterKeeper) DropMasterKey(ctx context.Context, generation uint32) error {
-	return k.node.token.DropGeneration(ctx, generation)
+	return hsm.Explain(k.node.token.DropGeneration(ctx, generation))
+}
+
+// DiscardMasterKey deletes the keys of a canceled rotation from the HSM.
+func (k masterKeeper) DiscardMasterKey(ctx context.Context, generation uint32) error {
+	return hsm.Explain(k.node.token.DiscardGeneration(ctx, generation))
 }
 
 // generation returns the generation of the master key under which new keys of a tenant are made, or of the cluster if that is empty.
@@ -101,12 +134,18 @@ func (n *node) keepMasterKeys(ctx context.Context) {
 		case <-tick.C:
 			step, cancel := context.WithTimeout(ctx, masterStep)
 			n.engine.KeepMasterKeys(step)
+			if !time.Now().Before(rest) { // again after the HSM has lost and regained the key
+				if err := n.engine.TellCovered(step, covered); err != nil {
+					n.log.Warn("the master key of the data directory could not be recorded; retrying", "error", err)
+					rest = time.Now().Add(coverRetry)
+				}
+			}
 			cancel()
 		}
-		if now := n.generation(""); now != covered && time.Now().After(rest) {
+		if now := n.generation(""); now != covered && time.Now().After(rest) && slices.Contains(n.token.Held(), now) {
 			if err := n.coverDisk(ctx, now); err != nil {
 				n.log.Warn("the disk is not sealed under the active master key yet; it is tried again", "error", err)
-				rest = time.Now().Add(masterStep)
+				rest = time.Now().Add(coverRetry)
 			} else {
 				covered = now
 			}

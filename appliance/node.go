@@ -80,6 +80,8 @@ type node struct {
 	split    atomic.Pointer[splitBrain]    // the latest observation; nil for none
 	socket   atomic.Pointer[string]        // path of the local socket; nil for none
 
+	invitedSince4 bool // the cluster that this node is joining has finalized protocol version 4
+
 	door *door // open already; nil for none
 
 	audit    *audit.Log
@@ -185,7 +187,7 @@ func (n *node) openToken(ctx context.Context) error {
 		}
 	}
 	defer c.PIN.Destroy() // the token keeps a copy of its own
-	c.Generation = n.generation
+	c.Generation, c.CheckValue, c.Cluster = n.generation, n.masterCheckValue, n.hsmCluster
 	c.NodeLabel, c.Log, c.AfterLogin = n.identity.NodeLabel, n.log.With("part", "hsm"), n.keepToken(c.Module, store)
 	if n.token, err = hsm.Open(ctx, c); err != nil {
 		return fmt.Errorf("token: %w", err)
@@ -536,7 +538,7 @@ func (n *node) awaitOthers(ctx context.Context) {
 // awaitMasterKeys waits until the token has the master keys in use, which it gets now if the node has just joined. Without them the node goes
 // on too, and opens what it can.
 func (n *node) awaitMasterKeys(ctx context.Context) {
-	for wait := time.Now().Add(masterKeyWait); n.engine.MissingMasterKey() != nil && ctx.Err() == nil && time.Now().Before(wait); {
+	for wait := time.Now().Add(masterKeyWait); n.engine.AwaitsMasterKey() && ctx.Err() == nil && time.Now().Before(wait); {
 		select {
 		case <-ctx.Done():
 		case <-time.After(100 * time.Millisecond):

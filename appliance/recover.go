@@ -33,6 +33,9 @@ func Recover(ctx context.Context, config Config, from string, in io.Reader, out 
 	if err != nil {
 		return fmt.Errorf("%w; name the file of a backup", err)
 	}
+	if m.Commands >= 4 { // tag the recovered keys; earlier releases reject tagged objects
+		n.identity.ClusterID = m.Cluster
+	}
 	c, err := ceremonyOf(&m)
 	if err != nil {
 		return err

@@ -63,6 +63,9 @@ func Restore(ctx context.Context, config Config, from string, out io.Writer, log
 	if err := n.restoreSite(ctx, s); err != nil {
 		return err
 	}
+	if err := n.warnSharedPartition(out, s.Cluster.ID); err != nil {
+		return err
+	}
 	_, err = fmt.Fprintf(out, "restored %s, which is %s old: %d records of %s, now %s\n"+
 		"start the node: cryptoserved serve --config FILE\n"+
 		"then sign in with an account of the backup, give applications new tokens (cryptoserve app rotate), and let other nodes join\n",
@@ -200,7 +203,7 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	err = n.engine.RestoreSite(ctx, n.engine.ApplianceCall("restore", ""), s, directory.Cluster{
 		ID: id.ClusterID, MasterKCV: n.token.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey, Credential: credential,
 		Backups: old.Backups, TwoPeople: old.TwoPeople, LegacyUsesSince: old.LegacyUsesSince,
-		APIAuthority: old.APIAuthority, NextAuthority: old.NextAuthority,
+		APIAuthority: old.APIAuthority, NextAuthority: old.NextAuthority, InheritedKeys: true,
 	})
 	if err != nil {
 		return err

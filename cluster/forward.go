@@ -206,6 +206,8 @@ func mayForward(from string, once command.Once) bool {
 		return c.Node == from
 	case command.HoldMasterKey:
 		return c.Node == from
+	case command.LoseMasterKey:
+		return c.Node == from
 	case command.CoverDisk:
 		return c.Node == from
 	case command.RecordCheckpoint:

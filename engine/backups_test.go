@@ -94,6 +94,10 @@ func (b *backed) MasterKeys() []*directory.MasterKey {
 func (b *backed) Dependents(m *directory.MasterKey) (string, []string) {
 	return m.Tenant, b.state.View().KeysUnder(m.Generation)
 }
+
+func (b *backed) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
+	return b.state.View().MasterNeeds(at)
+}
 func (b *backed) Restore(ctx context.Context, at int64) error {
 	return b.ledger.Restore(ctx, b.state, at)
 }

@@ -322,7 +322,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"SetApplicationStatus", "SetContextDisabled", "SetContextMinimum", "SetKeyDisabled", "SetKeyMinimum", "SetKeyRotation",
 		"ApproveJoin", "DenyJoin", "DropJoinInvitation", "FinaliseVersion", "InviteMember", "RemoveMember", "TransferLeadership",
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
-		"RotateMasterKey", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
+		"RotateMasterKey", "CancelRotation", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
 		"SetTenantStatus", "SetUserDisabled", "ShowPasskey", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
 		"MayBring",                                                               // the use case decides again, after the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans ask the log

@@ -64,6 +64,22 @@ func (k *keeper) DropMasterKey(ctx context.Context, generation uint32) error {
 	return token.DropGeneration(ctx, generation)
 }
 
+func (k *keeper) DiscardMasterKey(ctx context.Context, generation uint32) error {
+	return token.DiscardGeneration(ctx, generation)
+}
+
+func (k *keeper) MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error) {
+	return token.Creator(ctx, generation)
+}
+
+func (k *keeper) CanMakeMasterKey(ctx context.Context, generation uint32) error {
+	return token.CanMakeGeneration(ctx, generation)
+}
+
+func (k *keeper) CanWrapMasterKey() error { return nil }
+
+func (k *keeper) InheritedKeys() bool { return false }
+
 // rotatesMasterKeys has the token make keys under the active master keys of a world, and forget the later ones at the end.
 func (w *world) rotatesMasterKeys() {
 	rotating.Store(w)
@@ -115,10 +131,10 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	former.Generation, former.Transfer.Check.Master = 2, []byte("another.")
 	custodians.Keys = append(custodians.Keys, former)
 	c.propose(command.SetCustodians{Custodians: *custodians, Replaces: custodians.ID})
-	if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, "", true); err != nil {
+	if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{RotateKeys: true}); err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.engine.RotateMasterKey(t.Context(), c.operator, "", true)
+	_, err = c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{RotateKeys: true})
 	refusedAs(t, err, fault.Conflict, "on its way")
 	step := func() {
 		t.Helper()
@@ -206,12 +222,12 @@ func retires(t *testing.T, c *clustered, step func(), propose func(command.Comma
 	t.Helper()
 	refused := func(generation uint32, text string) {
 		t.Helper()
-		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, generation, false)
+		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, generation, fleet.RetirementSpec{})
 		refusedAs(t, err, fault.Conflict, text)
 	}
 	refused(1, "the first master key stays")
 	refused(2, "in use")
-	if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, "", true); err != nil {
+	if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{RotateKeys: true}); err != nil {
 		t.Fatal(err)
 	}
 	step()
@@ -233,7 +249,7 @@ func retires(t *testing.T, c *clustered, step func(), propose func(command.Comma
 	}
 	c.clock.Add(int64(time.Hour))
 	refused(2, "no place for backups")
-	list, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, true)
+	list, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{LoseBackups: true})
 	if err != nil || list.List[1].RetiredAt == 0 {
 		t.Fatalf("%+v, %v", list, err)
 	}
@@ -273,7 +289,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 	rotate := func(tenant string) {
 		t.Helper()
-		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, tenant, true); err != nil {
+		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: tenant, RotateKeys: true}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // it is made, and becomes active
@@ -286,7 +302,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 	before := encrypt("old")
 	makeKey("stored", keys.Host)
-	_, err := c.engine.RotateMasterKey(t.Context(), c.operator, "nobody", true)
+	_, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: "nobody", RotateKeys: true})
 	refusedAs(t, err, fault.NotFound, "no such tenant")
 	rotate("acme")
 	makeKey("in-token", keys.Token)
@@ -340,11 +356,11 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 		t.Errorf("a removed node has the master key of acme: %+v, %v", list, err)
 	}
 
-	_, err = c.engine.RetireMasterKey(t.Context(), c.operator, 2, false)
+	_, err = c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{})
 	refusedAs(t, err, fault.Conflict, "in use")
 	c.propose(command.ScheduleTenantDeletion{Tenant: acme, At: 1})
 	c.propose(command.DeleteTenant{Tenant: acme, At: 2})
-	if _, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, false); err != nil {
+	if _, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{}); err != nil {
 		t.Fatal(err)
 	}
 	c.engine.KeepMasterKeys(t.Context())
@@ -400,7 +416,7 @@ func TestDamagedKeysHoldNoOtherUp(t *testing.T) {
 	}
 	rotate := func() {
 		t.Helper()
-		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, "", false); err != nil {
+		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // it is made, and becomes active
@@ -449,7 +465,7 @@ func TestRetirementMindsBackups(t *testing.T) {
 	c.newContext(acme, engine.ContextSpec{Name: "user-pii"})
 	rotate := func() {
 		t.Helper()
-		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, "acme", true); err != nil {
+		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: "acme", RotateKeys: true}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // it is made, and becomes active
@@ -471,6 +487,11 @@ func TestRetirementMindsBackups(t *testing.T) {
 	}
 	c.clock.Add(int64(time.Minute))
 	c.mustDo()
+	c.clock.Add(int64(time.Minute))
+	later, err := c.engine.CreateBackup(t.Context(), c.operator, "local") // only a derived key is left under the former key
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, v := range c.ledger.Node.View().Tenant(acme).Versions() {
 		if v.MasterKey() == 2 {
 			c.propose(command.ScheduleDestruction{Tenant: acme, Key: v.ID, At: 1})
@@ -480,8 +501,12 @@ func TestRetirementMindsBackups(t *testing.T) {
 	c.clock.Add(int64(time.Hour))
 	refused := func(text string) {
 		t.Helper()
-		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, false)
+		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{})
 		refusedAs(t, err, fault.Conflict, text)
+	}
+	refused("2 backups need this master key, the newest is " + later.Backup)
+	if err := os.Remove(filepath.Join(path, backup.FileName(later.Backup))); err != nil {
+		t.Fatal(err)
 	}
 	refused("1 backups need this master key, the newest is " + run.Backup)
 	file := filepath.Join(path, backup.FileName(run.Backup))
@@ -498,7 +523,7 @@ func TestRetirementMindsBackups(t *testing.T) {
 	if _, err := c.engine.CreateBackup(t.Context(), c.operator, "local"); err != nil { // it has nothing under the former key
 		t.Fatal(err)
 	}
-	if _, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, false); err != nil {
+	if _, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{}); err != nil {
 		t.Error(err)
 	}
 }

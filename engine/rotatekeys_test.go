@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -41,7 +42,7 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 			w.propose(command.SetTenantStatus{Tenant: other, Status: directory.Disabled})
 			w.propose(command.SetVersionState{Tenant: w.tenant, Key: version, State: keys.Suspended, At: 1})
 
-			if _, err := w.engine.RotateMasterKey(ctx, w.operator, "", true); err != nil {
+			if _, err := w.engine.RotateMasterKey(ctx, w.operator, fleet.RotationSpec{RotateKeys: true}); err != nil {
 				t.Fatal(err)
 			}
 			for range 2 { // generated, then activated

@@ -99,6 +99,11 @@ func (c *Client) RetireMasterKey(ctx context.Context, generation string, req wir
 	return once[wire.MasterKeys](ctx, c, http.MethodDelete, at("cluster/master-keys", generation), req)
 }
 
+// CancelRotation cancels the master key rotation in progress.
+func (c *Client) CancelRotation(ctx context.Context) (wire.MasterKeys, error) {
+	return once[wire.MasterKeys](ctx, c, http.MethodPost, at("cluster/master-keys/cancel"), nil)
+}
+
 // RotateMasterKey begins a new master key. It is active once every node has it, which MasterKeys tells.
 func (c *Client) RotateMasterKey(ctx context.Context, req wire.RotateMasterKeyRequest) (wire.MasterKeys, error) {
 	return change[wire.MasterKeys](ctx, c, at("cluster/master-keys"), req)

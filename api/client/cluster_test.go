@@ -72,6 +72,8 @@ var clusterRoutes = []routeTest{
 	{"retire a master key", func(ctx context.Context, c *Client) (any, error) {
 		return c.RetireMasterKey(ctx, "2", wire.RetireMasterKeyRequest{LoseBackups: true})
 	}, `DELETE /api/v1/cluster/master-keys/2 {"lose_backups":true}`, `{"active":1}`, false},
+	{"cancel a rotation", func(ctx context.Context, c *Client) (any, error) { return c.CancelRotation(ctx) },
+		`POST /api/v1/cluster/master-keys/cancel `, `{"active":1}`, false},
 	{"master keys", func(ctx context.Context, c *Client) (any, error) { return c.MasterKeys(ctx) },
 		`GET /api/v1/cluster/master-keys `, `{"active":1}`, true},
 	{"replace the master key", func(ctx context.Context, c *Client) (any, error) {

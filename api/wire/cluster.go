@@ -198,12 +198,19 @@ type RotateMasterKeyRequest struct {
 	RotateKeys bool `json:"rotate_keys,omitempty"`
 	// Tenant is the name or id of whose own it is. Absent is the cluster's.
 	Tenant string `json:"tenant,omitempty"`
+	// Generation is the number of the new generation. Keys with that number that carry no cluster ID are adopted.
+	// Absent means the next free number.
+	Generation uint32 `json:"generation,omitempty"`
 }
 
 // RetireMasterKeyRequest deletes a master key that nothing needs.
 type RetireMasterKeyRequest struct {
 	// LoseBackups deletes it although there are backups that need it, or may.
 	LoseBackups bool `json:"lose_backups,omitempty"`
+	// DeleteInherited confirms the deletion of a master key that another cluster created, or may have.
+	DeleteInherited bool `json:"delete_inherited,omitempty"`
+	// Abandon retires it without deleting anything. If no node has the key, records may still need it.
+	Abandon bool `json:"abandon,omitempty"`
 }
 
 // MasterKeys are the generations of the master key, the oldest first.
@@ -227,6 +234,8 @@ type MasterKey struct {
 	BeganAt   string `json:"began_at"`
 	ActiveAt  string `json:"active_at,omitempty"`
 	RetiredAt string `json:"retired_at,omitempty"` // since when the nodes delete it from their tokens
+	// Abandoned means that it was retired without being deleted. RetiredAt without ActiveAt is a canceled rotation.
+	Abandoned bool `json:"abandoned,omitempty"`
 	// KeyVersions is how many key versions need it.
 	KeyVersions int `json:"key_versions"`
 	// NeededBy counts by kind what needs it, key versions among that. It is absent when nothing does.

@@ -214,6 +214,7 @@ func masterKeysPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	t := &table{Columns: []string{"Generation", "Of", "Check value", "Since", "Key versions that need it", "Held by", "Removed nodes that may have it"}}
+	acts := []string{"rotate-master-key"}
 	for _, g := range keys.Generations {
 		var holders []string
 		for _, n := range g.Nodes {
@@ -222,8 +223,16 @@ func masterKeysPage(v *visit) (*page, error) {
 			}
 		}
 		name := strconv.Itoa(int(g.Generation))
-		if g.Protects {
+		switch {
+		case g.Protects:
 			name += " (active)"
+		case g.Abandoned:
+			name += " (abandoned)"
+		case g.ActiveAt == "" && g.RetiredAt != "":
+			name += " (canceled)"
+		case g.ActiveAt == "":
+			name += " (pending)"
+			acts = append(acts, "cancel-rotation")
 		}
 		t.Rows = append(t.Rows, []cell{
 			text(name), text(cmp.Or(g.Tenant, g.TenantID, "the cluster")), mono(grouped(g.KCV)), when(g.BeganAt), count(g.KeyVersions),
@@ -232,7 +241,7 @@ func masterKeysPage(v *visit) (*page, error) {
 	}
 	p := &page{
 		Title: "Master keys", Lead: "They never leave the tokens. Every other key is derived from one of them, or wrapped under it.",
-		Acts: v.offer("", "rotate-master-key"), Parts: []part{{Table: t}},
+		Acts: v.offer("", acts...), Parts: []part{{Table: t}},
 	}
 	if keys.NextStep != "" {
 		p.Alert = &alert{Level: "notice", Lines: []string{keys.NextStep}}

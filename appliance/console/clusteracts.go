@@ -255,10 +255,30 @@ var clusterActs = []*act{
 			return []field{
 				{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Whose own master key it is to be. Without one it is the cluster's."},
 				{Name: "keys", Label: "Then give every context and named key a new version, or those of the tenant", Kind: checkField},
+				{
+					Name: "generation", Label: "Generation", Kind: numberField,
+					Help: "Leave it empty for the next free number, or enter the number of keys that you provisioned.",
+				},
 			}, nil
 		},
 		do: func(v *visit, _ string, f form) (outcome, error) {
-			_, err := v.api.RotateMasterKey(v.ctx, wire.RotateMasterKeyRequest{Tenant: f.text("tenant"), RotateKeys: f.checked("keys")})
+			generation, err := f.number("generation")
+			if err != nil {
+				return outcome{}, err
+			}
+			_, err = v.api.RotateMasterKey(v.ctx, wire.RotateMasterKeyRequest{
+				Tenant: f.text("tenant"), RotateKeys: f.checked("keys"),
+				Generation: uint32(generation), // #nosec G115 -- number checks the range
+			})
+			return outcome{}, err
+		},
+	},
+	{
+		name: "cancel-rotation", needs: rights.CancelRotation, label: "Cancel the rotation",
+		title: "Cancel the master key rotation", command: "cryptoserve cluster cancel-rotation",
+		done: "The rotation was canceled.", back: func(string) string { return at("master-keys") },
+		do: func(v *visit, _ string, _ form) (outcome, error) {
+			_, err := v.api.CancelRotation(v.ctx)
 			return outcome{}, err
 		},
 	},
@@ -273,7 +293,7 @@ var clusterActs = []*act{
 			}
 			lines := []string{"The tokens of all nodes delete it for good. The first one and those that new keys are made under stay."}
 			for i := range keys.Generations {
-				if g := &keys.Generations[i]; g.Generation > 1 && !g.Protects {
+				if g := &keys.Generations[i]; g.Generation > 1 && !g.Protects && g.RetiredAt == "" {
 					lines = append(lines, neededBy(g))
 				}
 			}
@@ -283,6 +303,8 @@ var clusterActs = []*act{
 			return []field{
 				{Name: "generation", Label: "Generation", Kind: numberField, Required: true},
 				{Name: "lose", Label: "Even if there are backups that need this key, or may", Kind: checkField},
+				{Name: "inherited", Label: "Delete it even if another cluster created it", Kind: checkField},
+				{Name: "abandon", Label: "Abandon it: delete nothing, and accept that it may be lost", Kind: checkField},
 			}, nil
 		},
 		do: func(v *visit, _ string, f form) (outcome, error) {
@@ -290,7 +312,9 @@ var clusterActs = []*act{
 			if err != nil {
 				return outcome{}, err
 			}
-			_, err = v.api.RetireMasterKey(v.ctx, strconv.Itoa(generation), wire.RetireMasterKeyRequest{LoseBackups: f.checked("lose")})
+			_, err = v.api.RetireMasterKey(v.ctx, strconv.Itoa(generation), wire.RetireMasterKeyRequest{
+				LoseBackups: f.checked("lose"), DeleteInherited: f.checked("inherited"), Abandon: f.checked("abandon"),
+			})
 			return outcome{}, err
 		},
 	},

@@ -42,7 +42,7 @@ func (v *visit) remedies(code string) []link {
 		return v.offer("", "contain-recovery")
 	case "certificate-ends":
 		return page("Certificates", "certificates")
-	case "master-key-missing":
+	case "master-key-missing", "master-key-rotation-stalled":
 		return page("Master keys", "master-keys")
 	case "clock-untrusted":
 		return v.offer("", "confirm-clock")

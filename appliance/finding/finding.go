@@ -55,6 +55,7 @@ var Kinds = []Kind{
 	{"clock-untrusted", Ticket},
 	{"configuration-not-taken", Ticket},
 	{"master-key-missing", Ticket},
+	{"master-key-rotation-stalled", Ticket},
 	{"restart-needed", Ticket},
 	{"access-recovered", Ticket},
 	{"upgrade-not-finalised", Notice},

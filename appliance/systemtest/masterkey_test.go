@@ -1,7 +1,11 @@
 package systemtest
 
 import (
+	"io/fs"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,5 +58,92 @@ func TestStandaloneNodeRotatesMasterKeys(t *testing.T) {
 
 	d = dev(t, dir)
 	d.as("app.token").opens("user-pii", before.Ciphertext, "before")
+	d.stop()
+}
+
+func removeAll(t *testing.T, path string) {
+	t.Helper()
+	if err := os.RemoveAll(path); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// hsmObjects returns the object files of a development node's SoftHSM.
+func hsmObjects(t *testing.T, dir string) (files []string) {
+	t.Helper()
+	err := filepath.WalkDir(filepath.Join(dir, "token"), func(path string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(path, ".object") {
+			files = append(files, path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestLostMasterKeyIsReportedAndAbandoned(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "node")
+	d := dev(t, dir)
+	owner := d.as("owner.token")
+	missing := func() bool {
+		reasons := ask[wire.State](owner, "GET", "/health/state", nil).Reasons
+		return slices.ContainsFunc(reasons, func(r wire.Reason) bool { return r.Code == "master-key-missing" })
+	}
+	before := hsmObjects(t, dir)
+	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{Tenant: "default", RotateKeys: true})
+	for _, file := range hsmObjects(t, dir) {
+		if !slices.Contains(before, file) {
+			removeAll(t, file)
+		}
+	}
+	poll(t, "the alert", missing)
+	if status, _, body := owner.do("GET", "/health/ready", nil); status != 200 {
+		t.Errorf("ready: %d %s", status, body)
+	}
+	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{Tenant: "default", RotateKeys: true})
+	list := ask[wire.MasterKeys](owner, "DELETE", masterKeysPath+"/2", wire.RetireMasterKeyRequest{Abandon: true})
+	if !list.Generations[1].Abandoned || missing() {
+		t.Errorf("after abandoning: %+v", list)
+	}
+	d.stop()
+}
+
+// A cluster restored onto the original's HSM uses the keys of its backup, and neither adopts nor deletes others.
+func TestRestoredClusterSharesAnHSM(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "node")
+	d := dev(t, dir)
+	owner := d.as("owner.token")
+	const password = "a long enough password"
+	created[wire.User](owner, "/api/v1/users", wire.CreateUserRequest{
+		Name: "second", Roles: []string{"owner", "operator"}, Password: password,
+	})
+	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{})
+	created[map[string]any](owner, "/api/v1/backups", struct{}{})
+	theirs := rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{})
+	d.stop()
+
+	for _, name := range []string{"raft", "audit", "audit-statement", "node.json", "force-new.credential"} {
+		removeAll(t, filepath.Join(dir, name))
+	}
+	config := filepath.Join(dir, "config.yaml")
+	if out, code := run(t, "restore", "--config", config); code != 0 || !strings.Contains(out, "--delete-inherited") {
+		t.Fatalf("restore ended with %d:\n%s", code, out)
+	}
+	d = start(t, dir, "serve", "--config", config)
+	login := map[string]string{"username": "second", "password": password}
+	token, _ := ask[map[string]any](d.with(""), "POST", "/api/v1/auth/login", login)["token"].(string)
+	owner = d.with(token)
+	if own := rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{}); own.Generation != 4 || own.KCV == theirs.KCV {
+		t.Errorf("the new master key is %+v; the original cluster has %+v", own, theirs)
+	}
+	poll(t, "the inherited key to be unused", func() bool {
+		return len(ask[wire.MasterKeys](owner, "GET", masterKeysPath, nil).Generations[1].NeededBy) == 0
+	})
+	problem := owner.fails(409, "conflict", "DELETE", masterKeysPath+"/2", wire.RetireMasterKeyRequest{LoseBackups: true})
+	if !strings.Contains(problem.Detail, "--delete-inherited") {
+		t.Errorf("retire: %s", problem.Detail)
+	}
 	d.stop()
 }

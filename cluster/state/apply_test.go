@@ -143,6 +143,7 @@ func oneOfEachType() []command.Command {
 		command.CancelLegacyDestruction{}, command.ShredLegacy{}, command.PostponeDeletions{},
 		command.RevokeAccess{}, command.ContainApplication{}, command.ContainPerson{}, command.ContainNode{}, command.SetCustodians{},
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
+		command.CancelRotation{}, command.LoseMasterKey{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.ResealKeys{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{}, command.RecordCheckpoint{},
 		command.SetAuditHold{}, command.ReleaseAuditHold{},
 	}, statetest.OfCluster(), []command.Command{command.DropJoinInvitation{}})

@@ -140,6 +140,7 @@ func TestChangesRights(t *testing.T) {
 		command.RequestJoin{}, command.DecideJoin{}, command.CompleteJoin{}, command.SetBackupSchedule{}, command.RecordBackup{},
 		command.SetCustodians{}, command.RecordCheckpoint{}, command.ReleaseAuditHold{},
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
+		command.CancelRotation{}, command.LoseMasterKey{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{},
 	} {
 		harmless[reflect.TypeOf(c)] = true

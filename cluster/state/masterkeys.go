@@ -81,15 +81,16 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 	}
 	if len(list) > 0 {
 		switch last := list[len(list)-1]; {
-		case last.ActiveAt != 0:
+		case !last.Pending():
 			next = last.Generation + 1
-		case isActive(txn, last.Maker) || slices.ContainsFunc(last.Holders, func(h directory.MasterHolder) bool {
-			return h.HeldAt != 0 && isActive(txn, h.Node)
-		}):
+		case isActive(txn, last.Maker) || heldByMember(txn, last):
 			return refused(fault.Conflict, "a new master key is on its way to the nodes already: 'cryptoserve cluster master-key' says how far it is")
 		default:
 			next = last.Generation
 		}
+	}
+	if since4(txn) && (len(list) == 0 || !list[len(list)-1].Pending()) {
+		next = max(next, c.Generation)
 	}
 	switch {
 	case c.Generation != next:
@@ -174,7 +175,7 @@ func holdMasterKey(txn *memdb.Txn, c command.HoldMasterKey) command.Outcome {
 func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
-	case m == nil:
+	case m == nil || m.Canceled():
 		return noMasterKey
 	case m.ActiveAt != 0:
 		return refused(fault.Conflict, "the master key is active already")
@@ -190,6 +191,39 @@ func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outc
 		return refused(fault.Conflict, "the master key is not wrapped for the custodians yet")
 	}
 	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.ActiveAt = c.At })
+}
+
+// cancelRotation removes the record of a generation whose keys do not exist yet. Otherwise the record stays: it tells
+// every node, including one that is down, to delete its copy, and it keeps the number from being used again.
+func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
+	m := masterKeyOf(txn, c.Generation)
+	switch {
+	case c.At <= 0:
+		return refused(fault.Malformed, "the cancellation has no time")
+	case m == nil || !m.Pending():
+		return refused(fault.Conflict, "no master key rotation is in progress")
+	case !m.Made():
+		drop(txn, tableMasterKeys, m)
+		return done
+	}
+	dropCustodianCopy(txn, m.Generation)
+	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.RetiredAt = c.At })
+}
+
+func loseMasterKey(txn *memdb.Txn, c command.LoseMasterKey) command.Outcome {
+	m := masterKeyOf(txn, c.Generation)
+	if m == nil || m.RetiredAt != 0 {
+		return noMasterKey
+	}
+	put(txn, tableMasterKeys, m.Without(c.Node))
+	return done
+}
+
+// heldByMember reports whether an active member has a generation.
+func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
+	return slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
+		return h.HeldAt != 0 && isActive(txn, h.Node)
+	})
 }
 
 // masterKeysOnto puts the generations that only a backup has into the state that it is restored into: its keys come from them. Who held them

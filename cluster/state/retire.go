@@ -21,16 +21,19 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		return noMasterKey
 	case c.At <= 0 || by == nil:
 		return refused(fault.Malformed, "nobody retires the master key, or at no time")
+	case c.Abandon && !since4(txn):
+		return refused(fault.Conflict, "abandoning a master key requires cluster protocol version 4")
 	case m.RetiredAt != 0:
 		return refused(fault.Conflict, "the master key was retired already")
 	case m.ActiveAt == 0 || protects(txn, m):
 		return refused(fault.Conflict, "new keys are made under this master key: replace it first")
 	}
-	if at := replacedAt(txn, m); at != 0 && c.At < at+settles {
+	lost := c.Abandon && !heldByMember(txn, m)
+	if at := replacedAt(txn, m); !lost && at != 0 && c.At < at+settles {
 		return refused(fault.Conflict, "the master key was replaced less than ten minutes ago, and a request that runs may still bring a key under it: "+
 			"try again after that")
 	}
-	if needs := masterNeeds(txn, c.At)[m.Generation]; len(needs) > 0 {
+	if needs := masterNeeds(txn, c.At)[m.Generation]; !lost && len(needs) > 0 {
 		count := 0
 		for _, n := range needs {
 			count += n
@@ -38,18 +41,30 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		return refused(fault.Conflict, fmt.Sprintf("%d records need this master key still: 'cryptoserve cluster master-key' says which", count))
 	}
 	var asked *directory.User
-	if m.RetireAskedAt+directory.RetireWithin > c.At {
-		asked = first[directory.User](txn, tableUsers, indexID, m.RetireBy)
+	if id := m.RetireRequester(c.At, c.Abandon); id != "" {
+		asked = first[directory.User](txn, tableUsers, indexID, id)
 	}
 	if !twoPeople(txn, c.At).Enough(asked, by) {
-		return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.RetireBy, n.RetireAskedAt = c.By, c.At })
-	}
-	if now := custodiansOf(txn); now != nil && now.Wrapped(m.Generation) != nil {
-		replace(txn, tableCustodians, now, func(n *directory.Custodians) {
-			n.Keys = slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool { return k.Generation == m.Generation })
+		return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) {
+			n.RetireBy, n.RetireAskedAt, n.Abandon = c.By, c.At, c.Abandon
 		})
 	}
-	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.RetiredAt, n.RetireBy, n.RetireAskedAt = c.At, "", 0 })
+	if !c.Abandon { // the custodians' copy of a lost key may be the last one
+		dropCustodianCopy(txn, m.Generation)
+	}
+	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) {
+		n.RetiredAt, n.RetireBy, n.RetireAskedAt, n.Abandon = c.At, "", 0, c.Abandon
+	})
+}
+
+func dropCustodianCopy(txn *memdb.Txn, generation uint32) {
+	if now := custodiansOf(txn); now != nil && now.Wrapped(generation) != nil {
+		replace(txn, tableCustodians, now, func(n *directory.Custodians) {
+			n.Keys = slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool {
+				return k.Generation == generation
+			})
+		})
+	}
 }
 
 // settles is how long after its replacement, in milliseconds, a master key may still come with new records: longer than any request runs.
@@ -95,5 +110,5 @@ func coverDisk(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
 // isRetired reports whether a key version needs a master key that was retired: nothing opens it any more.
 func isRetired(txn *memdb.Txn, v *keys.Version) bool {
 	m := masterKeyOf(txn, v.MasterKey())
-	return m != nil && m.RetiredAt != 0
+	return m != nil && m.RetiredAt != 0 && !m.Abandon // an abandoned key may be found again
 }

@@ -130,6 +130,8 @@ func init() { // the rule of approvals applies commands itself
 		ruleFor(prepareAuthority, quiet),
 		ruleFor(useAuthority, quiet),
 		ruleFor(retireMasterKey, quiet),
+		ruleFor(cancelRotation, quiet),
+		ruleFor(loseMasterKey, quiet),
 		ruleFor(dropMasterKey, quiet),
 		ruleFor(coverDisk, quiet),
 		ruleFor(addPasskey, changesRights),

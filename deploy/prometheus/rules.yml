@@ -247,8 +247,16 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A token lacks a master key"
-          description: "The node does not open what was encrypted under it, and gets no requests."
+          description: "The node cannot use keys under it. If no other node has the key, do not restart any node."
           runbook_url: appliance/docs/alerts.md#cryptoservemasterkeymissing
+      - alert: CryptoServeMasterKeyRotationStalled
+        expr: cryptoserve_finding{code="master-key-rotation-stalled"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A master key rotation is stalled"
+          description: "The previous master key is still active. Status names the node and the cause."
+          runbook_url: appliance/docs/alerts.md#cryptoservemasterkeyrotationstalled
       - alert: CryptoServeConfigurationNotTaken
         expr: cryptoserve_finding{code="configuration-not-taken"} == 1
         for: 5m

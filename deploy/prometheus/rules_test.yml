@@ -11,6 +11,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '1x15'}
@@ -41,6 +42,7 @@ tests:
           - {labels: '{alertname="CryptoServeSplitBrain"}', value: 1}
           - {labels: '{alertname="CryptoServeNoWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeMasterKeyMissing"}', value: 1}
+          - {labels: '{alertname="CryptoServeMasterKeyRotationStalled"}', value: 1}
           - {labels: '{alertname="CryptoServeNoMajority"}', value: 1}
           - {labels: '{alertname="CryptoServeOneMoreFailureStopsWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeDataDiskFull"}', value: 1}
@@ -82,6 +84,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-missing"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="data-disk-full"}', values: '0x60'}

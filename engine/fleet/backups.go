@@ -57,6 +57,8 @@ type BackedState interface {
 	KeyInventory() keys.Inventory
 	// Dependents returns the name of the tenant of such a generation, if any, and names the keys that need it.
 	Dependents(m *directory.MasterKey) (tenant string, names []string)
+	// MasterNeeds counts the records that need each generation at a time, in Unix milliseconds.
+	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// Restore replaces the current state, on the leader. At is in Unix milliseconds.
 	Restore(ctx context.Context, at int64) error
 }

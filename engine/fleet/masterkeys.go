@@ -1,13 +1,12 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -32,63 +31,49 @@ type MasterKeeper interface {
 	// WrapMasterKey wraps a generation for the key of such a request, and ReceiveMasterKey brings it into the token that asked.
 	WrapMasterKey(ctx context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error)
 	ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error
-	// DropMasterKey deletes a generation that was retired.
+	// DropMasterKey deletes a generation that was retired. DiscardMasterKey deletes the keys that this cluster created
+	// for a canceled rotation.
 	DropMasterKey(ctx context.Context, generation uint32) error
+	DiscardMasterKey(ctx context.Context, generation uint32) error
+	// MasterKeyCreator reports which cluster created the HSM's objects of a generation.
+	MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error)
+	// InheritedKeys reports whether the cluster started with another cluster's master key.
+	InheritedKeys() bool
+	// CanMakeMasterKey and CanWrapMasterKey return the errors of MakeMasterKey and WrapMasterKey that are known in
+	// advance. They change nothing.
+	CanMakeMasterKey(ctx context.Context, generation uint32) error
+	CanWrapMasterKey() error
 }
 
 const opMaster = "engine.master-key"
 
-// masterPause is the wait after a step that failed.
-const masterPause = 15 * time.Second
+const (
+	// masterPause is the wait after a step that failed, and between two searches for a missing generation.
+	masterPause = 15 * time.Second
+	// masterTakeover is how long a request for an active generation waits before the next holder answers it.
+	masterTakeover = 20 * time.Second
+)
 
 // masterWork is what this node remembers between two steps.
 type masterWork struct {
-	trouble atomic.Pointer[string] // why the last step failed
-	rest    time.Time
+	steps    map[uint32]*masterSteps           // by generation; only KeepMasterKeys uses it
+	troubles atomic.Pointer[map[uint32]string] // why the last step of a generation failed
+	stall    atomic.Pointer[rotationStall]     // the last result of WatchRotation
 }
 
-// RotateMasterKey begins a new master key, which this node's token makes. It is active once every node has it, which KeepMasterKeys sees to.
-// With a tenant, by id or name, it is that one's own: its first, or the next in the place of the one before. With rotateKeys every context and
-// named key then gets a new version, or those of the tenant.
-func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, tenant string, rotateKeys bool) (*MasterKeys, error) {
-	r := c.Begin(rights.RotateMasterKey)
-	err := f.base.ChangeAs(ctx, c, &r, rights.RotateMasterKey, func(*directory.User) (command.Command, error) {
-		view := f.ledger.View()
-		switch {
-		case f.config.Masters == nil:
-			return nil, errNoFleet
-		case !view.Cluster().Since3():
-			return nil, fault.New(fault.Conflict, opMaster, "the master key can be replaced once the upgrade is finished: run 'cryptoserve cluster "+
-				"finalise 3' first")
-		}
-		var of string
-		if tenant != "" {
-			found := usecase.FindTenant(view, tenant)
-			if found == nil {
-				return nil, usecase.ErrNoTenant
-			}
-			of = found.ID
-		}
-		if err := f.registerStandalone(ctx); err != nil {
-			return nil, err
-		}
-		next := uint32(2)
-		if list := view.MasterKeys(); len(list) > 0 {
-			next = list[len(list)-1].Generation
-			if list[len(list)-1].ActiveAt != 0 {
-				next++
-			}
-		}
-		r.Resource = masterResource(next, of)
-		return command.BeginMasterKey{
-			Generation: next, Maker: f.config.NodeID, RotateKeys: rotateKeys, At: f.now().UnixMilli(), Tenant: of,
-		}, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	return f.masterKeys(ctx), nil
+// masterSteps is this node's progress with one generation. Generations fail and retry independently.
+type masterSteps struct {
+	beganAt, retiredAt int64 // of the record; if either changes, the steps start over
+
+	trouble    string
+	failedAt   time.Time
+	searchedAt time.Time // when the HSM was last searched for the missing keys
+	askedSince time.Time // since when another member's request has been unanswered
+	discarded  bool
 }
+
+// recent reports whether less than masterPause has passed since a time. A clock step does not extend the pause.
+func (f *Fleet) recent(t time.Time) bool { return f.now().Sub(t).Abs() < masterPause }
 
 // masterResource names a generation in the audit log, with the tenant whose own it is.
 func masterResource(generation uint32, tenant string) string {
@@ -106,125 +91,184 @@ func rotateCommand(tenant string) string {
 	return "cryptoserve cluster rotate-master-key --tenant " + tenant
 }
 
-// KeepMasterKeys takes the next step of a master key that is on its way: each node brings it into its token, and the one that leads makes it
-// active when every node has it. It costs nothing at any other time. Only one goroutine calls it.
+// KeepMasterKeys takes the next step for each generation: every node brings it into its HSM or deletes it, and the
+// leader activates a new one when every node has it. It costs nothing at any other time. Only one goroutine calls it.
 func (f *Fleet) KeepMasterKeys(ctx context.Context) {
 	view := f.ledger.View()
 	list := view.MasterKeys()
-	self := view.Member(f.config.NodeID)
-	if self == nil && len(list) > 0 { // restored from a backup
+	if f.config.Masters == nil {
+		return
+	}
+	if len(list) > 0 { // a standalone node may have restored them from a backup
 		if err := f.registerStandalone(ctx); err != nil {
 			f.log.Warn("the member record of this node could not be created; retrying", "error", err)
 		}
 	}
-	if len(list) == 0 || f.config.Masters == nil || self == nil || self.Status != directory.MemberActive || f.now().Before(f.masters.rest) {
+	if !isActive(view, f.config.NodeID) {
 		return
 	}
-	var failed error
-	lacks := false // the token asks for one generation at a time, with one pair
+	steps, troubles := map[uint32]*masterSteps{}, map[uint32]string{}
+	asking := false // the HSM has one key pair for requests, so it asks for one generation at a time
 	for _, m := range list {
-		var err error
-		if m.RetiredAt != 0 {
-			if err := f.dropMasterKey(ctx, m); err != nil && failed == nil {
-				failed = fmt.Errorf("delete generation %d: %w", m.Generation, err)
-			}
-			continue
+		s := f.masters.steps[m.Generation]
+		if s == nil || s.beganAt != m.BeganAt || s.retiredAt != m.RetiredAt {
+			s = &masterSteps{beganAt: m.BeganAt, retiredAt: m.RetiredAt}
 		}
-		if !lacks {
-			err = f.holdMasterKey(ctx, view, m)
-			_, there := f.config.Masters.MasterKeys()[m.Generation]
-			lacks = !there
+		steps[m.Generation] = s
+		if !f.recent(s.failedAt) {
+			f.noteStep(m, s, f.stepMasterKey(ctx, view, m, s, !asking))
 		}
-		if err == nil {
-			err = f.spreadMasterKey(ctx, view, m)
+		if s.trouble != "" {
+			troubles[m.Generation] = s.trouble
 		}
-		if fault.Of(err) == fault.NotLeader || fault.Of(err) == fault.Conflict && m.Held(self.ID) {
-			return // another node was first: the next round sees what it did
-		}
-		if err != nil && failed == nil {
-			failed = fmt.Errorf("generation %d: %w", m.Generation, err)
-		}
+		asking = asking || s.trouble == "" && f.awaitsTransfer(m)
 	}
-	if failed == nil {
-		f.masters.trouble.Store(nil)
+	f.masters.steps = steps
+	f.masters.troubles.Store(&troubles)
+}
+
+// awaitsTransfer reports whether this node has an open request for a generation that another member can answer.
+func (f *Fleet) awaitsTransfer(m *directory.MasterKey) bool {
+	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldElsewhere(f.ledger.View(), m)
+}
+
+func (f *Fleet) stepMasterKey(
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps, mayAsk bool,
+) error {
+	if m.RetiredAt != 0 {
+		return f.dropMasterKey(ctx, view, m, s)
+	}
+	if err := f.holdMasterKey(ctx, view, m, s, mayAsk); err != nil {
+		return err
+	}
+	return f.spreadMasterKey(ctx, view, m, s)
+}
+
+func (f *Fleet) noteStep(m *directory.MasterKey, s *masterSteps, err error) {
+	if err == nil || errors.Is(err, errSuperseded) {
+		s.trouble = ""
 		return
 	}
-	trouble := describe(failed)
-	if before := f.masters.trouble.Swap(&trouble); before == nil || *before != trouble {
-		f.log.Warn("a step of a master key failed; it is tried again", "error", failed)
+	trouble := describe(err)
+	if m.RetiredAt != 0 {
+		trouble = fmt.Sprintf("generation %d could not be deleted: %s", m.Generation, trouble)
 	}
-	f.masters.rest = f.now().Add(masterPause)
+	if trouble != s.trouble {
+		f.log.Warn("a step of a master key failed; it is tried again", "generation", m.Generation, "error", err)
+	}
+	s.trouble, s.failedAt = trouble, f.now()
 }
 
-// MasterTrouble says why this node has not got a master key, or could not give it to another one; empty is no reason.
-func (f *Fleet) MasterTrouble() string {
-	if t := f.masters.trouble.Load(); t != nil {
-		return *t
-	}
-	return ""
+// errSuperseded marks a command that lost a race with another node or an operator. The next step sees the new state.
+var errSuperseded = errors.New("the state changed during the step")
+
+// proposeStep records and proposes a command of the appliance itself.
+func (f *Fleet) proposeStep(ctx context.Context, action rights.Action, resource, cause string, cmd command.Command) error {
+	c := f.base.DutyCall("")
+	r := c.Begin(action)
+	r.Resource, r.Cause = resource, cause
+	return f.base.Change(ctx, c, &r, action, func() (command.Command, error) { return cmd, nil })
 }
 
-// MissingMasterKey says which generation of the master key is in use and not in this node's token; nil is none. A node that has just joined
-// lacks the later ones for a moment.
-func (f *Fleet) MissingMasterKey() *Trouble {
-	list := f.ledger.View().MasterKeys()
-	if len(list) == 0 || f.config.Masters == nil {
-		return nil
+// superseded marks the errors of proposeStep that mean a lost race.
+func superseded(err error) error {
+	if kind := fault.Of(err); kind == fault.NotLeader || kind == fault.Conflict || kind == fault.NotFound {
+		return errors.Join(errSuperseded, err)
 	}
-	held := f.config.Masters.MasterKeys()
-	for _, m := range list {
-		if _, there := held[m.Generation]; m.ActiveAt != 0 && m.RetiredAt == 0 && !there && len(held) > 0 {
-			return &Trouble{
-				Code:     "master-key-missing",
-				Detail:   fmt.Sprintf("The token of this node lacks the master key of generation %d, so keys that were made under it do not open here.", m.Generation),
-				NextStep: "Other nodes give it the key by themselves; if that takes longer than a minute, 'cryptoserve cluster master-key' says why.",
-			}
+	return err
+}
+
+func isActive(view usecase.View, node string) bool {
+	member := view.Member(node)
+	return member != nil && member.Status == directory.MemberActive
+}
+
+// holdersOf returns the IDs of the active members that have a generation, in order.
+func holdersOf(view usecase.View, m *directory.MasterKey) (ids []string) {
+	for _, h := range m.Holders {
+		if h.HeldAt != 0 && isActive(view, h.Node) {
+			ids = append(ids, h.Node)
 		}
 	}
-	return nil
+	return ids
 }
 
-// holdMasterKey takes the next step to have a generation in this node's token.
-func (f *Fleet) holdMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey) error {
+// heldElsewhere reports whether another active member has a generation.
+func (f *Fleet) heldElsewhere(view usecase.View, m *directory.MasterKey) bool {
+	return slices.ContainsFunc(holdersOf(view, m), func(id string) bool { return id != f.config.NodeID })
+}
+
+// hasMasterKey reports whether this node's HSM has a generation with the recorded check values.
+func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
+	check, there := f.config.Masters.MasterKeys()[m.Generation]
+	return there && check.Equal(&m.Check)
+}
+
+// holdMasterKey takes the next step to have a generation in this node's HSM.
+func (f *Fleet) holdMasterKey(
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps, mayAsk bool,
+) error {
 	keeper, self := f.config.Masters, f.config.NodeID
-	held := keeper.MasterKeys()
-	_, there := held[m.Generation]
-	if m.Held(self) && there || len(held) == 0 { // the token is not loaded
-		return nil
-	}
-	h, maker := m.Holder(self), view.Member(m.Maker)
-	if !m.Made() && m.Maker != self && (maker != nil && maker.Status == directory.MemberActive || !f.ledger.Leads()) {
-		return nil // another node makes it
-	}
 	switch {
-	case there:
+	case len(keeper.MasterKeys()) == 0: // the HSM is not loaded
+		return nil
 	case !m.Made():
+		if m.Maker != self && (isActive(view, m.Maker) || !f.ledger.Leads()) {
+			return nil // another node makes it
+		}
 		if err := keeper.MakeMasterKey(ctx, m.Generation); err != nil {
 			return err
 		}
-	case h != nil && h.Transfer != nil:
-		err := keeper.ReceiveMasterKey(ctx, m.Generation, h.Transfer)
-		if fault.Of(err) == fault.Malformed || fault.Of(err) == fault.Unavailable { // it was wrapped for a key that the token has no more
-			return f.askMasterKey(ctx, m)
-		}
-		if err != nil {
+	case !f.hasMasterKey(m):
+		if err := f.fetchMasterKey(ctx, view, m, s, mayAsk); err != nil || !f.hasMasterKey(m) {
 			return err
 		}
-	case h != nil && h.Request != nil:
-		return nil // another node wraps it
-	default:
-		if err := keeper.FindMasterKeys(ctx); err != nil { // nodes may share a token, and the vendor's tool may have copied it
-			return err
-		}
-		if _, there := keeper.MasterKeys()[m.Generation]; !there {
-			return f.askMasterKey(ctx, m)
-		}
+	}
+	s.searchedAt = time.Time{}
+	if m.Held(self) {
+		return nil
 	}
 	check, there := keeper.MasterKeys()[m.Generation]
 	if !there {
 		return fault.New(fault.HSMUnavailable, opMaster, "the token does not show the new master key: try again")
 	}
-	return f.moveMasterKey(ctx, m, self, "held", command.HoldMasterKey{Generation: m.Generation, Node: self, Check: check, At: f.now().UnixMilli()})
+	hold := command.HoldMasterKey{Generation: m.Generation, Node: self, Check: check, At: f.now().UnixMilli()}
+	return superseded(f.moveMasterKey(ctx, m, self, "held", hold))
+}
+
+// fetchMasterKey takes the next step to obtain an existing generation that this node's HSM lacks.
+func (f *Fleet) fetchMasterKey(
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps, mayAsk bool,
+) error {
+	keeper, self := f.config.Masters, f.config.NodeID
+	if !f.recent(s.searchedAt) { // nodes may share an HSM, and an operator may have copied the keys into it
+		if err := keeper.FindMasterKeys(ctx); err != nil || f.hasMasterKey(m) {
+			return err
+		}
+		s.searchedAt = f.now()
+	}
+	if m.Held(self) && view.Cluster().Since4() {
+		return superseded(f.moveMasterKey(ctx, m, self, "lost", command.LoseMasterKey{Generation: m.Generation, Node: self}))
+	}
+	_, other := keeper.MasterKeys()[m.Generation]
+	switch h := m.Holder(self); {
+	case other && (m.Pending() || f.heldElsewhere(view, m)):
+		return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the HSM has a different master key of generation %d, "+
+			"which was left untouched; delete it with the vendor utility if no cluster or backup needs it", m.Generation))
+	case other:
+		return nil
+	case h != nil && h.Transfer != nil:
+		err := keeper.ReceiveMasterKey(ctx, m.Generation, h.Transfer)
+		if kind := fault.Of(err); kind != fault.Malformed && kind != fault.Unavailable {
+			return err
+		} // else it was wrapped for a key pair that the HSM no longer has
+	case h != nil && h.Request != nil:
+		return nil // another node wraps it
+	}
+	if !mayAsk || !f.heldElsewhere(view, m) {
+		return nil
+	}
+	return f.askMasterKey(ctx, m)
 }
 
 func (f *Fleet) askMasterKey(ctx context.Context, m *directory.MasterKey) error {
@@ -232,21 +276,23 @@ func (f *Fleet) askMasterKey(ctx context.Context, m *directory.MasterKey) error 
 	if err != nil {
 		return err
 	}
-	return f.moveMasterKey(ctx, m, f.config.NodeID, "asked", command.AskMasterKey{Generation: m.Generation, Node: f.config.NodeID, Request: request})
+	ask := command.AskMasterKey{Generation: m.Generation, Node: f.config.NodeID, Request: request}
+	return superseded(f.moveMasterKey(ctx, m, f.config.NodeID, "asked", ask))
 }
 
 // moveMasterKey records a step of a node.
 func (f *Fleet) moveMasterKey(ctx context.Context, m *directory.MasterKey, node, how string, cmd command.Command) error {
-	c := f.base.DutyCall("")
-	r := c.Begin(rights.MoveMasterKey)
-	r.Resource, r.Cause = fmt.Sprintf("%d/%s", m.Generation, node), how
-	return f.base.Change(ctx, c, &r, rights.MoveMasterKey, func() (command.Command, error) { return cmd, nil })
+	return f.proposeStep(ctx, rights.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), how, cmd)
 }
 
 // spreadMasterKey wraps a generation for the nodes that ask for it, where that is for this node, and on the node that leads makes it active when
 // every node has it.
-func (f *Fleet) spreadMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey) error {
+func (f *Fleet) spreadMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps) error {
+	if !m.Held(f.config.NodeID) || !f.hasMasterKey(m) {
+		return nil
+	}
 	leads, missing := f.ledger.Leads(), false
+	wraps := f.takesOver(view, m, s) || f.wrapsMasterKey(view, m, leads)
 	var refused error // a wrong request of one node keeps nobody else waiting
 	for _, member := range view.Members() {
 		if member.Status != directory.MemberActive || m.Held(member.ID) {
@@ -254,7 +300,7 @@ func (f *Fleet) spreadMasterKey(ctx context.Context, view usecase.View, m *direc
 		}
 		missing = true
 		h := m.Holder(member.ID)
-		if h == nil || h.Request == nil || h.Transfer != nil || !m.Held(f.config.NodeID) || !f.wrapsMasterKey(view, m, leads) {
+		if h == nil || h.Request == nil || h.Transfer != nil || !wraps {
 			continue
 		}
 		if err := verifyMasterRequest(view, member, m.Generation, h.Request); err != nil {
@@ -268,28 +314,42 @@ func (f *Fleet) spreadMasterKey(ctx context.Context, view usecase.View, m *direc
 		if err := f.moveMasterKey(ctx, m, member.ID, "given", command.GiveMasterKey{
 			Generation: m.Generation, Node: member.ID, JoinKey: sha256.Sum256(h.Request.JoinKey), Transfer: transfer,
 		}); err != nil {
-			return err
+			return superseded(err)
 		}
 	}
 	if err := f.wrapMasterForCustodians(ctx, view, m, leads); err != nil {
 		return err
 	}
-	if missing || !leads || m.ActiveAt != 0 {
+	custodians := f.ledger.View().Custodians()
+	if missing || !leads || m.ActiveAt != 0 || custodians != nil && !custodians.Has(m) {
 		return refused
 	}
-	c := f.base.DutyCall("")
-	r := c.Begin(rights.ActivateMasterKey)
-	r.Resource = masterResource(m.Generation, m.Tenant)
-	return f.base.Change(ctx, c, &r, rights.ActivateMasterKey, func() (command.Command, error) {
-		return command.ActivateMasterKey{Generation: m.Generation, At: f.now().UnixMilli()}, nil
+	activate := command.ActivateMasterKey{Generation: m.Generation, At: f.now().UnixMilli()}
+	return superseded(f.proposeStep(ctx, rights.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
+}
+
+// takesOver reports whether this node should answer requests for an active generation in place of the leader, which
+// may itself lack the keys. Holders take over one after another.
+func (f *Fleet) takesOver(view usecase.View, m *directory.MasterKey, s *masterSteps) bool {
+	unanswered := slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
+		return h.Request != nil && h.Transfer == nil && isActive(view, h.Node)
 	})
+	if !unanswered || m.Pending() {
+		s.askedSince = time.Time{}
+		return false
+	}
+	if s.askedSince.IsZero() {
+		s.askedSince = f.now()
+	}
+	turn := slices.Index(holdersOf(view, m), f.config.NodeID) + 1
+	return f.now().Sub(s.askedSince).Abs() >= time.Duration(turn)*masterTakeover
 }
 
 // wrapMasterForCustodians has the token wrap a generation for the custodians, if there are any: the backups that are made under it open for them
 // too.
 func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, m *directory.MasterKey, leads bool) error {
 	now := view.Custodians()
-	if now == nil || now.Has(m) || !m.Held(f.config.NodeID) || !f.wrapsMasterKey(view, m, leads) {
+	if now == nil || now.Has(m) || !f.wrapsMasterKey(view, m, leads) {
 		return nil
 	}
 	t, err := f.config.Masters.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)})
@@ -303,29 +363,20 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	}
 	others := slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool { return k.Generation == m.Generation })
 	next.Keys = append(others, wrapped)
-	c := f.base.DutyCall("")
-	r := c.Begin(rights.SetCustodians)
-	r.Resource = now.ID
-	return f.base.Change(ctx, c, &r, rights.SetCustodians, func() (command.Command, error) {
-		return command.SetCustodians{Custodians: next, Replaces: now.ID}, nil
-	})
+	set := command.SetCustodians{Custodians: next, Replaces: now.ID}
+	return superseded(f.proposeStep(ctx, rights.SetCustodians, now.ID, "", set))
 }
 
 // wrapsMasterKey reports whether it is for this node to give a generation to others: the one that leads once it is active, since every node
 // has it; before that the one that made it, or the first that has it if that was removed.
 func (f *Fleet) wrapsMasterKey(view usecase.View, m *directory.MasterKey, leads bool) bool {
-	active := func(node string) bool {
-		member := view.Member(node)
-		return member != nil && member.Status == directory.MemberActive
-	}
 	switch {
 	case m.ActiveAt != 0:
 		return leads
-	case active(m.Maker):
+	case isActive(view, m.Maker) && m.Held(m.Maker):
 		return m.Maker == f.config.NodeID
 	}
-	i := slices.IndexFunc(m.Holders, func(h directory.MasterHolder) bool { return h.HeldAt != 0 && active(h.Node) })
-	return i >= 0 && m.Holders[i].Node == f.config.NodeID
+	return slices.Index(holdersOf(view, m), f.config.NodeID) == 0
 }
 
 // verifyMasterRequest refuses a request that the node key of the member has not signed: that key was compared when the node joined.
@@ -337,135 +388,4 @@ func verifyMasterRequest(view usecase.View, member *directory.Member, generation
 			"key has not signed: it gets none. Look at that machine")
 	}
 	return nil
-}
-
-// MasterKeys are the generations of the master key.
-type MasterKeys struct {
-	Active uint32          // of the cluster
-	List   []MasterKeyInfo // in order
-	// NextStep says what waits for a person, or for which node; empty is nothing.
-	NextStep string
-}
-
-// MasterKeyInfo is one generation.
-type MasterKeyInfo struct {
-	Generation        uint32
-	Tenant            string // id of whose own it is; empty is the cluster's
-	TenantName        string // empty when it was deleted
-	Protects          bool   // new keys are made under it
-	Check             []byte // value of the master key; empty until it is made
-	BeganAt, ActiveAt int64
-	RetiredAt         int64 // since when the nodes delete it; 0 is not yet
-	Nodes             []MasterKeyNode
-	// Versions is how many key versions need it, Needs all that does.
-	Versions int
-	Needs    []MasterNeed
-	// Removed are the nodes that were removed and whose tokens may still have it.
-	Removed []string
-}
-
-// MasterNeed counts the records of one kind that need a generation.
-type MasterNeed struct {
-	keys.Need
-
-	Count int
-}
-
-// needsOf returns what needs a generation, in order of name and state, and how many key versions are in it.
-func needsOf(found map[keys.Need]int) (list []MasterNeed, versions int) {
-	for need, count := range found {
-		list = append(list, MasterNeed{need, count})
-		if need.State != keys.StateUnknown {
-			versions += count
-		}
-	}
-	slices.SortFunc(list, func(a, b MasterNeed) int { return cmp.Or(cmp.Compare(a.What, b.What), cmp.Compare(a.State, b.State)) })
-	return list, versions
-}
-
-// MasterKeyNode is an active member. Trouble is why it has not got the keys.
-type MasterKeyNode struct {
-	ID, Name string
-	Holds    bool
-	Trouble  string
-}
-
-// MasterKeys lists the generations of the master key, who has them and what needs them.
-func (f *Fleet) MasterKeys(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
-	return usecase.Read(f.base, c, rights.ReadMasterKeys, "", func() (*MasterKeys, error) {
-		if f.ledger.View().Cluster() == nil {
-			return nil, errNoCluster
-		}
-		return f.masterKeys(ctx), nil
-	})
-}
-
-func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
-	view := f.ledger.View()
-	out := &MasterKeys{Active: view.Generation("")}
-	needs := view.MasterNeeds(f.now().UnixMilli())
-	var facts []NodeFacts
-	if f.config.Facts != nil {
-		facts = f.config.Facts(ctx)
-	}
-	first := &directory.MasterKey{Generation: 1, BeganAt: view.Cluster().CreatedAt, ActiveAt: view.Cluster().CreatedAt}
-	first.Check.Master = view.Cluster().MasterKCV
-	for _, m := range append([]*directory.MasterKey{first}, view.MasterKeys()...) {
-		info := MasterKeyInfo{Generation: m.Generation, Check: m.Check.Master, BeganAt: m.BeganAt, ActiveAt: m.ActiveAt, RetiredAt: m.RetiredAt}
-		info.Needs, info.Versions = needsOf(needs[m.Generation])
-		info.Protects = view.Protects(m)
-		if info.Tenant = m.Tenant; m.Tenant != "" {
-			if t := view.Tenant(m.Tenant).Record(); t != nil {
-				info.TenantName = t.Name
-			}
-		}
-		for _, member := range view.Members() {
-			name := nameOf(member, member.ID)
-			if member.Status != directory.MemberActive {
-				if m == first || m.Holder(member.ID) != nil {
-					info.Removed = append(info.Removed, name)
-				}
-				continue
-			}
-			one := MasterKeyNode{ID: member.ID, Name: name, Holds: m == first || m.Held(member.ID)}
-			if i := slices.IndexFunc(facts, func(n NodeFacts) bool { return n.ID == member.ID }); i >= 0 {
-				one.Trouble = facts[i].MasterTrouble
-			} else if f.config.Facts != nil && !one.Holds {
-				one.Trouble = "the node does not answer: start or mend it, or remove it from the cluster"
-			}
-			info.Nodes = append(info.Nodes, one)
-		}
-		out.List = append(out.List, info)
-	}
-	out.NextStep = out.nextStep()
-	return out
-}
-
-// nextStep is about the newest generation, since the others were active before, and then about those under which keys are made.
-func (k *MasterKeys) nextStep() string {
-	newest := &k.List[len(k.List)-1]
-	var waits, troubles []string
-	for _, n := range newest.Nodes {
-		if !n.Holds {
-			waits = append(waits, n.Name)
-		}
-		if n.Trouble != "" {
-			troubles = append(troubles, n.Name+": "+n.Trouble)
-		}
-	}
-	switch {
-	case len(waits) > 0 && len(troubles) > 0:
-		return "The new master key is not in the token of " + strings.Join(waits, ", ") + " yet. " + strings.Join(troubles, ". ")
-	case len(waits) > 0:
-		return "The new master key is on its way to " + strings.Join(waits, ", ") + ": look again in a moment."
-	case newest.ActiveAt == 0:
-		return "Every node has the new master key: it becomes active now."
-	}
-	for i := range k.List { // the cluster's, or the first
-		if m := &k.List[i]; m.Protects && len(m.Removed) > 0 {
-			return "The token of " + strings.Join(m.Removed, ", ") + ", which was removed, may still have the master key of generation " +
-				fmt.Sprint(m.Generation) + ": run '" + rotateCommand(m.TenantName) + " --rotate-keys'."
-		}
-	}
-	return ""
 }

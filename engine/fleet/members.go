@@ -278,6 +278,7 @@ func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 		return nil, errNoPort
 	}
 	code.ClusterID, code.Fingerprint = record.ID, sha256.Sum256(record.CACertificate)
+	code.Since4 = record.Since4()
 	rand.Read(code.Secret[:])
 	return code, nil
 }

@@ -4,25 +4,42 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
-// RetireMasterKey has every node delete a generation of the master key from its token, once nothing needs it. Where there are two operators the
-// first one only asks for it. With loseBackups backups that need it count as nothing.
-func (f *Fleet) RetireMasterKey(ctx context.Context, c *usecase.Call, generation uint32, loseBackups bool) (*MasterKeys, error) {
+// RetirementSpec holds the options of a retirement.
+type RetirementSpec struct {
+	// LoseBackups proceeds although backups need the generation, or may.
+	LoseBackups bool
+	// DeleteInherited confirms the deletion of keys that another cluster created, or may have.
+	DeleteInherited bool
+	// Abandon stops using the generation and deletes nothing. If no node has it, records may still need it.
+	Abandon bool
+}
+
+// RetireMasterKey has every node delete a generation of the master key from its HSM, once nothing needs it. Under dual
+// control the first operator only requests it.
+func (f *Fleet) RetireMasterKey(
+	ctx context.Context, c *usecase.Call, generation uint32, in RetirementSpec,
+) (*MasterKeys, error) {
 	r := c.Begin(rights.RetireMasterKey)
 	r.Resource = fmt.Sprint(generation)
 	var waits error
 	err := f.base.ChangeAs(ctx, c, &r, rights.RetireMasterKey, func(by *directory.User) (command.Command, error) {
 		waits = nil
-		m, err := f.mayRetire(generation)
-		if err == nil && !loseBackups {
+		m, err := f.mayRetire(generation, in)
+		if err == nil && !in.Abandon && !in.DeleteInherited {
+			err = f.rejectInherited(ctx, m)
+		}
+		if err == nil && !in.Abandon && !in.LoseBackups {
 			err = f.backupsWithout(ctx, m)
 		}
 		if err != nil {
@@ -31,14 +48,20 @@ func (f *Fleet) RetireMasterKey(ctx context.Context, c *usecase.Call, generation
 		r.Resource = masterResource(generation, m.Tenant)
 		view, at := f.ledger.View(), f.now().UnixMilli()
 		var asked *directory.User
-		if m.RetireAskedAt+directory.RetireWithin > at {
-			asked = view.User(m.RetireBy)
+		if id := m.RetireRequester(at, in.Abandon); id != "" {
+			asked = view.User(id)
+		}
+		switch {
+		case in.Abandon:
+			r.Cause = "abandoned"
+		case in.DeleteInherited:
+			r.Cause = "inherited"
 		}
 		if p := twoPeople(view, at); !p.Enough(asked, by) {
 			r.Cause = "asked"
 			waits = needsAnother(p, by, "to delete a master key", by.Name+" asks for it: another operator runs the same command within a day.")
 		}
-		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at}, nil
+		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}, nil
 	})
 	if err == nil {
 		err = waits
@@ -50,13 +73,19 @@ func (f *Fleet) RetireMasterKey(ctx context.Context, c *usecase.Call, generation
 }
 
 // mayRetire refuses a generation that something needs, by name.
-func (f *Fleet) mayRetire(generation uint32) (*directory.MasterKey, error) {
+func (f *Fleet) mayRetire(generation uint32, in RetirementSpec) (*directory.MasterKey, error) {
 	view := f.ledger.View()
 	no := func(format string, args ...any) (*directory.MasterKey, error) {
 		return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
 	if f.config.Masters == nil {
 		return nil, errNoFleet
+	}
+	if in.Abandon && in.DeleteInherited {
+		return nil, fault.BadField("delete_inherited", "cannot be combined with abandon, which deletes nothing")
+	}
+	if in.Abandon && !view.Cluster().Since4() {
+		return nil, needsVersion4("abandoning a master key")
 	}
 	needs, _ := needsOf(view.MasterNeeds(f.now().UnixMilli())[generation])
 	var names []string
@@ -69,12 +98,22 @@ func (f *Fleet) mayRetire(generation uint32) (*directory.MasterKey, error) {
 	for _, m := range view.MasterKeys() {
 		switch {
 		case m.Generation != generation:
-		case m.ActiveAt == 0 || view.Protects(m):
+		case m.Pending():
+			return no("the rotation to generation %d is in progress: run 'cryptoserve cluster cancel-rotation'", generation)
+		case m.RetiredAt != 0:
+			return no("the master key of generation %d was retired already", generation)
+		case view.Protects(m):
 			if t := view.Tenant(m.Tenant).Record(); t != nil {
 				return no("the master key of generation %d is in use for the tenant %s: replace it first with '%s', or delete the tenant", generation,
 					t.Name, rotateCommand(t.Name))
 			}
 			return no("the master key of generation %d is in use: replace it first with '%s'", generation, rotateCommand(""))
+		case len(names) > 0 && len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m):
+			if in.Abandon {
+				return m, nil
+			}
+			return no("no node has the master key of generation %d, which is needed by %s: restore it from an HSM "+
+				"backup, or add --abandon to continue without it", generation, strings.Join(names, ", "))
 		case len(names) > 0:
 			return no("the master key of generation %d is needed by %s: 'cryptoserve cluster master-key' says what ends that", generation,
 				strings.Join(names, ", "))
@@ -84,6 +123,30 @@ func (f *Fleet) mayRetire(generation uint32) (*directory.MasterKey, error) {
 	}
 	return nil, fault.New(fault.NotFound, opMaster, fmt.Sprintf("there is no master key of generation %d", generation))
 }
+
+// rejectInherited fails if a retirement would delete keys that this cluster did not provably create. The cluster that
+// it was restored from may share the partition and still use them.
+func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) error {
+	view := f.ledger.View()
+	if len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m) {
+		return nil // there is nothing to delete
+	}
+	creator, err := f.config.Masters.MasterKeyCreator(ctx, m.Generation)
+	if err != nil {
+		return err
+	}
+	unproven := creator != keys.ThisCluster && f.config.Masters.InheritedKeys()
+	if !inherited(view, m) && creator != keys.OtherCluster && !unproven {
+		return nil
+	}
+	return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the master key of generation %d is inherited from another "+
+		"cluster, or may be, and that cluster loses its data if it still uses the key in this HSM: add --abandon to "+
+		"retire the key without deleting it, or --delete-inherited if that cluster is gone", m.Generation))
+}
+
+// inherited reports whether a generation came from another cluster's backup. Member records are never deleted or
+// restored, so its maker is unknown here.
+func inherited(view usecase.View, m *directory.MasterKey) bool { return view.Member(m.Maker) == nil }
 
 // String returns the need with its number, such as "3 data-key (active)".
 func (n MasterNeed) String() string {
@@ -121,24 +184,50 @@ func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) erro
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
-	for _, b := range list.Backups { // the newest first
+	readLater := true
+	for _, b := range slices.Backward(list.Backups) { // the oldest first
 		if b.Manifest == nil {
 			return no("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, b.Problem)
 		}
 		at := b.Manifest.CreatedAt.UnixMilli()
 		opens := bytes.Equal(b.Manifest.LaterKCV, m.Check.Master)
-		mayHave := m.ActiveAt <= at && at <= left && bytes.Equal(b.Manifest.MasterKCV, view.Cluster().MasterKCV)
-		if !opens && !mayHave {
-			continue
+		sameKeys := bytes.Equal(b.Manifest.MasterKCV, view.Cluster().MasterKCV)
+		mayHave := m.ActiveAt <= at && at <= left && sameKeys
+		if !opens && sameKeys && at > left && readLater && b.Manifest.Cluster == view.Cluster().ID {
+			// Derived and HSM-protected keys stay under a generation until they are destroyed, and only the content of
+			// a backup shows them. Once one backup has none, no later backup has any.
+			var err error
+			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
+				return no("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, describe(err))
+			}
+			readLater = mayHave
 		}
-		if found++; found == 1 {
-			newest = b.ID
+		if opens || mayHave {
+			found, newest = found+1, b.ID
 		}
 	}
 	if found == 0 {
 		return nil
 	}
 	return no("%d backups need this master key, the newest is %s: delete them when their time is over", found, newest)
+}
+
+// backupNeeds reports whether a backup has keys under a generation.
+func (f *Fleet) backupNeeds(ctx context.Context, id string, generation uint32) (bool, error) {
+	place, err := f.locate(ctx, id, "")
+	if err != nil {
+		return false, err
+	}
+	manifest, state, _, err := f.openBackup(ctx, place, id)
+	if err != nil {
+		return false, storageFault(err)
+	}
+	for need := range state.MasterNeeds(manifest.CreatedAt.UnixMilli())[generation] {
+		if need.What != keys.NeedDisk && need.What != keys.NeedImport { // neither outlives a restore
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // replacedAt returns when the next generation, of the cluster or of the same tenant, became active; 0 is never.
@@ -151,23 +240,33 @@ func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 
 	return 0
 }
 
-// dropMasterKey deletes a retired generation from this node's token, also when an older copy of the token has brought it back.
-func (f *Fleet) dropMasterKey(ctx context.Context, m *directory.MasterKey) error {
-	_, there := f.config.Masters.MasterKeys()[m.Generation]
+// dropMasterKey deletes a retired generation from this node's HSM, also when an older copy of the HSM has brought it
+// back. An inherited generation is deleted only if this cluster retired it, which took an explicit confirmation.
+func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps) (err error) {
 	known := m.Holder(f.config.NodeID) != nil
-	if !there && !known {
+	switch {
+	case m.Abandoned():
 		return nil
+	case m.Canceled():
+		if s.discarded && !known {
+			return nil
+		}
+		err = f.config.Masters.DiscardMasterKey(ctx, m.Generation)
+		s.discarded = err == nil
+	case known, f.hasMasterKey(m) && !inherited(view, m), s.trouble != "":
+		err = f.config.Masters.DropMasterKey(ctx, m.Generation)
 	}
-	if err := f.config.Masters.DropMasterKey(ctx, m.Generation); err != nil || !known {
+	if err != nil || !known {
 		return err
 	}
 	return f.moveMasterKey(ctx, m, f.config.NodeID, "dropped", command.DropMasterKey{Generation: m.Generation, Node: f.config.NodeID})
 }
 
-// TellCovered tells the others that this node's disk is sealed under a generation.
+// TellCovered tells the others that this node's disk is sealed under a generation, unless they know or its HSM does not
+// have that generation yet.
 func (f *Fleet) TellCovered(ctx context.Context, generation uint32) error {
 	for _, m := range f.ledger.View().MasterKeys() {
-		if h := m.Holder(f.config.NodeID); m.Generation == generation && (h == nil || !h.Covers) {
+		if h := m.Holder(f.config.NodeID); m.Generation == generation && m.Held(f.config.NodeID) && !h.Covers {
 			return f.moveMasterKey(ctx, m, f.config.NodeID, "disk-sealed", command.CoverDisk{Generation: generation, Node: f.config.NodeID})
 		}
 	}

@@ -134,6 +134,7 @@ which new keys are made. Each generation stays in the tokens until nothing needs
 			Example: "  cryptoserve cluster master-key", RunE: shows(a, (*client.Client).MasterKeys, masterKeysView),
 		},
 		a.rotateMasterKeyCommand(),
+		a.cancelRotationCommand(),
 		a.retireMasterKeyCommand(),
 		a.rotateCACommand(),
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,7 +36,11 @@ of that tenant are made under it, and no others. Each master key is replaced by 
 a node was lost, run the command for the cluster and for each such tenant.
 
 The command waits until the new master key is active, at most as long as --wait says.
-It is made without the command too: 'cryptoserve cluster master-key' tells how far it is.`,
+It is made without the command too: 'cryptoserve cluster master-key' tells how far it is,
+and 'cryptoserve cluster cancel-rotation' cancels it.
+
+Generation numbers that another cluster has used in the same HSM are skipped. A restored
+cluster adopts keys that carry no cluster ID only if --generation selects them.`,
 		Example: "  cryptoserve cluster rotate-master-key --rotate-keys\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			keys, err := ask(cmd.Context(), a, with((*client.Client).RotateMasterKey, req))
@@ -51,8 +56,19 @@ It is made without the command too: 'cryptoserve cluster master-key' tells how f
 	}
 	cmd.Flags().BoolVar(&req.RotateKeys, "rotate-keys", false, "then give every context and named key a new version")
 	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "`name` or id of the tenant whose own master key it is")
+	cmd.Flags().Uint32Var(&req.Generation, "generation", 0, "`number` of the new generation (default: the next free one)")
 	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "for how long to wait as `duration`; 0 is not at all")
 	return cmd
+}
+
+func (a *app) cancelRotationCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "cancel-rotation", Short: "Cancel a master key rotation that has not finished",
+		Long: `Cancel a master key rotation whose new key is not active yet. Nothing is encrypted under
+that key, so no data is lost. The nodes delete the keys that the cluster created for the
+rotation; keys from a vendor utility stay.`,
+		Example: "  cryptoserve cluster cancel-rotation", RunE: shows(a, (*client.Client).CancelRotation, masterKeysView),
+	}
 }
 
 func (a *app) retireMasterKeyCommand() *cobra.Command {
@@ -65,6 +81,11 @@ It is refused while anything needs them, by name: 'cryptoserve cluster master-ke
 what, and what ends that. It is refused too while there are backups that need it, and
 while a node, a target or a backup does not tell. The first master key always stays.
 
+A restored cluster deletes a key of the original cluster only with --delete-inherited.
+--abandon retires a key without deleting anything. Use it for an inherited key that the
+original cluster still uses, or for a key that no HSM has: data under a lost key stays
+unreadable, and status stops reporting the key as missing.
+
 Where there are two operators both run this command within a day.`,
 		Example: "  cryptoserve cluster retire-master-key 2 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,6 +96,8 @@ Where there are two operators both run this command within a day.`,
 		},
 	}
 	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "even if there are backups that need this key, or may")
+	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete it even if another cluster created it")
+	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire it without deleting anything, also if it is lost")
 	return a.careful("cluster.master-key-retire", true, asNamed, cmd)
 }
 
@@ -100,19 +123,36 @@ node that was removed: it can issue certificates of the CA before.`,
 	return a.careful("cluster.ca-rotate", false, noTarget, cmd)
 }
 
-var errMasterKeyWaits = errors.New("the new master key is not active yet")
+var (
+	errMasterKeyWaits   = errors.New("the new master key is not active yet")
+	errRotationCanceled = errors.New("the rotation was canceled")
+)
 
 // awaitMasterKey asks until the newest master key is active.
 func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait time.Duration) (wire.MasterKeys, error) {
 	until := time.Now().Add(wait)
 	told := ""
-	for wait > 0 && !newestIsActive(keys) {
+	if wait == 0 || len(keys.Generations) == 0 {
+		return keys, nil
+	}
+	started := keys.Generations[len(keys.Generations)-1]
+	for {
+		i := slices.IndexFunc(keys.Generations, func(m wire.MasterKey) bool {
+			return m.Generation == started.Generation && m.BeganAt == started.BeganAt
+		})
+		if i >= 0 && keys.Generations[i].ActiveAt != "" {
+			return keys, nil
+		}
+		if i < 0 || keys.Generations[i].RetiredAt != "" {
+			return keys, errRotationCanceled
+		}
 		if keys.NextStep != told {
 			told = keys.NextStep
 			a.note("%s", printable(told))
 		}
 		if time.Now().After(until) {
-			return keys, &hintError{err: errMasterKeyWaits, hint: "it goes on by itself: look with 'cryptoserve cluster master-key'"}
+			return keys, &hintError{err: errMasterKeyWaits, hint: "check its progress with 'cryptoserve cluster " +
+				"master-key', or cancel it with 'cryptoserve cluster cancel-rotation'"}
 		}
 		select {
 		case <-ctx.Done():
@@ -127,12 +167,6 @@ func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait tim
 			return keys, err // else a node that has lost the others for a moment is asked again
 		}
 	}
-	return keys, nil
-}
-
-func newestIsActive(keys wire.MasterKeys) bool {
-	n := len(keys.Generations)
-	return n == 0 || keys.Generations[n-1].ActiveAt != ""
 }
 
 func masterKeysView(keys wire.MasterKeys) table {
@@ -142,6 +176,10 @@ func masterKeysView(keys wire.MasterKeys) table {
 		switch {
 		case m.Protects:
 			state = "active"
+		case m.Abandoned:
+			state = "abandoned"
+		case m.ActiveAt == "" && m.RetiredAt != "":
+			state = "canceled"
 		case m.ActiveAt == "":
 			state = "on its way"
 		case m.RetiredAt != "":

@@ -162,6 +162,7 @@ const (
 	FinaliseVersion  Action = "cluster.finalise"
 	ReadMasterKeys   Action = "cluster.master-keys"
 	RotateMasterKey  Action = "cluster.master-key-rotate"
+	CancelRotation   Action = "cluster.master-key-cancel"
 	RetireMasterKey  Action = "cluster.master-key-retire"
 	ReplaceAuthority Action = "cluster.ca-rotate"
 	SealNode         Action = "node.seal"

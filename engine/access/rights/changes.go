@@ -13,6 +13,7 @@ var (
 		CreateUser, ChangeRoles, DisableUser, EnableUser, DeleteUser, ResetPassword, EndUserSessions, ChangePassword, AddPasskey, RemovePasskey, RemovePasskeys,
 		CreateInvitation, DropInvitation, AcceptInvitation, DecideApproval, CancelApproval,
 		InviteMember, DropJoinInvitation, RequestJoin, DecideJoin, CompleteJoin, RemoveMember, TransferLeadership, ConfirmClock, FinaliseVersion, RotateMasterKey,
+		CancelRotation,
 		RetireMasterKey, ActivateMasterKey, ReplaceAuthority, SealNode, UnsealNode, UpgradeNode, ChangePIN, ForceNew, CreateCluster, SetCustodians, RecoverAccess,
 		ShutdownCluster, ResumeCluster,
 		ContainApplication, ContainPerson, ContainNode, ContainRecovered, RestoreBackup, SetBackupSchedule, RemoveAudit,

@@ -49,7 +49,7 @@ var roleActions = map[directory.Role][]Action{
 		ListTenants, CreateTenant, DisableTenant, EnableTenant, DeleteTenant, RestoreTenant, CancelApproval,
 		InviteMember, DropJoinInvitation, DecideJoin, RemoveMember, TransferLeadership, FinaliseVersion, SealNode, UpgradeNode, ContainNode, ContainRecovered,
 		ShutdownCluster, ConfirmClock,
-		RotateMasterKey, RetireMasterKey, ReplaceAuthority,
+		RotateMasterKey, CancelRotation, RetireMasterKey, ReplaceAuthority,
 		RehearseBackup, RestoreBackup, SetBackupSchedule, CreateBackup,
 	}, clusterReadActions, []Action{ListBackups, SearchAudit, ListAuditHolds}),
 	directory.Auditor: slices.Concat(selfActions, readActions, []Action{ListTenants, ListUsers, ReadUser, ListInvitations, ListBackups, SearchAudit, ReplayPolicy},

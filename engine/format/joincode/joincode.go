@@ -49,7 +49,13 @@ type Code struct {
 	Fingerprint [32]byte // SHA-256 of the certificate of the cluster CA, DER
 	ClusterID   string
 	Secret      Secret
+	// Since4 means that the cluster has finalized protocol version 4. The node needs to know that before it creates its
+	// first HSM object. It is encoded as one trailing byte, which releases that cannot join such a cluster reject.
+	Since4 bool
 }
+
+// since4Mark is the trailing byte for Code.Since4.
+const since4Mark = 4
 
 var errNoCode = errors.New("this is no invitation code: one begins with " + Prefix + " and is one line")
 
@@ -83,6 +89,9 @@ func (c *Code) binary() []byte {
 	b = append(b, byte(len(c.Addresses))) //nolint:gosec // at most MaxAddresses
 	for _, a := range c.Addresses {
 		b = lp.Append(b, a)
+	}
+	if c.Since4 {
+		b = append(b, since4Mark)
 	}
 	return append(b, checksum(b)...)
 }
@@ -142,7 +151,7 @@ func parse(b []byte) (Code, error) {
 		}
 		c.Addresses = append(c.Addresses, address)
 	}
-	if len(b) > 0 {
+	if c.Since4 = bytes.Equal(b, []byte{since4Mark}); len(b) > 0 && !c.Since4 {
 		return Code{}, errForm
 	}
 	return c, nil

@@ -45,6 +45,14 @@ func TestCode(t *testing.T) {
 	}
 }
 
+func TestCodeSince4(t *testing.T) {
+	want := example()
+	want.Since4 = true
+	if got, err := Parse(mustEncode(t, want)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
 // TestMistyped: each other character in any place, each cut and each exchange of two neighbours is told.
 func TestMistyped(t *testing.T) {
 	text := mustEncode(t, example())

@@ -278,6 +278,8 @@ var examples = [len(kinds)]Command{
 		At: 1760000000060,
 	}},
 	91: ReleaseAuditHold{ID: "hold_0123456789abcdef"},
+	95: CancelRotation{Generation: 2, At: 1760000000070},
+	96: LoseMasterKey{Generation: 2, Node: "node-2"},
 }
 
 // wider are commands whose records had fewer fields when their type's example was written.
@@ -288,6 +290,7 @@ var wider = map[string]Command{
 		Tenant: tenantID, Application: applicationID, KeyID: "kid2", PublicKey: fill(32, 23), SealedKey: fill(93, 24),
 		Certificate: fill(32, 25), NotBefore: 1760000001000,
 	},
+	"RetireMasterKey-abandon": RetireMasterKey{Generation: 2, By: userID, At: 1760000000071, Abandon: true},
 	"ResealKeys-at": ResealKeys{At: 1760000000056, Keys: []ResealedKey{{
 		Of: InApplication, Tenant: tenantID, ID: "app_0123456789abcdef", Was: [32]byte(fill(32, 68)), Sealed: fill(98, 69),
 	}}},

@@ -107,6 +107,8 @@ var kinds = [...]kind{
 	92: kindOf[CancelLegacyDestruction](4),
 	93: kindOf[ShredLegacy](4),
 	94: kindOf[PostponeDeletions](4),
+	95: kindOf[CancelRotation](4),
+	96: kindOf[LoseMasterKey](4),
 }
 
 // kind is one type of command.

@@ -3,7 +3,8 @@ package command
 import "cryptoserve/engine/record/directory"
 
 // BeginMasterKey begins the next generation of the master key and the wrapping keys. It is refused while one before is not active, unless no
-// member has that and its maker is no member any more: then another node makes it anew.
+// member has that and its maker is no member any more: then another node makes it anew. Since protocol
+// version 4, Generation may skip numbers whose labels are taken.
 type BeginMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	Maker      string `cbor:"2,keyasint"` // a node
@@ -73,6 +74,21 @@ type RetireMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	By         string `cbor:"2,keyasint"` // the operator
 	At         int64  `cbor:"3,keyasint"`
+	// Abandon deletes nothing. It also applies to a generation that records still need, if no member has it. Since
+	// protocol version 4.
+	Abandon bool `cbor:"4,keyasint,omitempty"`
+}
+
+// CancelRotation ends the rotation to a generation that is not active yet.
+type CancelRotation struct {
+	Generation uint32 `cbor:"1,keyasint"`
+	At         int64  `cbor:"2,keyasint"`
+}
+
+// LoseMasterKey records that a generation has disappeared from a member's HSM.
+type LoseMasterKey struct {
+	Generation uint32 `cbor:"1,keyasint"`
+	Node       string `cbor:"2,keyasint"`
 }
 
 // DropMasterKey says that a member's token does not have a retired generation any more.

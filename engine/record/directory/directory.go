@@ -53,6 +53,8 @@ type Cluster struct {
 	MountedTargets []string `cbor:"20,keyasint,omitempty"`
 	// RestoredFrom lists the backups of the site restores that led to this cluster, oldest first. Since version 4.
 	RestoredFrom []string `cbor:"21,keyasint,omitempty"`
+	// InheritedKeys means that the cluster started with another cluster's master key. Since protocol version 4.
+	InheritedKeys bool `cbor:"25,keyasint,omitempty"`
 }
 
 // Authority is a CA: its certificate, DER, and its key as Cluster.CAKey has it.

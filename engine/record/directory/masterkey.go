@@ -32,6 +32,28 @@ type MasterKey struct {
 	Tenant string `cbor:"11,keyasint,omitempty"`
 	// LeftAt is when the last stored key so far was taken from it and sealed under a later one: backups from before may have keys under it.
 	LeftAt int64 `cbor:"12,keyasint,omitempty"`
+	// Abandon means that the retirement, requested or completed, deletes nothing. Since protocol version 4.
+	Abandon bool `cbor:"13,keyasint,omitempty"`
+}
+
+// Pending reports whether the rotation to this generation is in progress.
+func (m *MasterKey) Pending() bool { return m.ActiveAt == 0 && m.RetiredAt == 0 }
+
+// Live reports whether the generation was activated and is not retired.
+func (m *MasterKey) Live() bool { return m.ActiveAt != 0 && m.RetiredAt == 0 }
+
+// Canceled reports whether the rotation to this generation was canceled, at RetiredAt.
+func (m *MasterKey) Canceled() bool { return m.ActiveAt == 0 && m.RetiredAt != 0 }
+
+// Abandoned reports whether the generation was retired without deleting its keys.
+func (m *MasterKey) Abandoned() bool { return m.Abandon && m.RetiredAt != 0 }
+
+// RetireRequester returns the ID of the operator whose matching request awaits a second approver, or "".
+func (m *MasterKey) RetireRequester(at int64, abandon bool) string {
+	if m.RetireAskedAt+RetireWithin > at && m.Abandon == abandon {
+		return m.RetireBy
+	}
+	return ""
 }
 
 // RetireWithin is for how long, in milliseconds, a request to retire a master key waits for the second operator.

@@ -943,6 +943,11 @@ def rotate_master_key(body: wire.RotateMasterKeyRequest) -> Request[wire.MasterK
     return Request("POST", "/api/v1/cluster/master-keys", body)
 
 
+def cancel_rotation() -> Request[wire.MasterKeys]:
+    """Cancels the master key rotation in progress."""
+    return Request("POST", "/api/v1/cluster/master-keys/cancel", {})
+
+
 def retire_master_key(generation: str, body: wire.RetireMasterKeyRequest) -> Request[wire.MasterKeys]:
     """Has every node delete a master key from its token that nothing needs."""
     return Request("DELETE", f"/api/v1/cluster/master-keys/{one(generation)}", body)

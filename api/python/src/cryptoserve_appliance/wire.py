@@ -1845,10 +1845,13 @@ class RotateCAResponse(TypedDict):
 class RotateMasterKeyRequest(TypedDict):
     rotate_keys: NotRequired[bool]
     tenant: NotRequired[str]
+    generation: NotRequired[int]
 
 
 class RetireMasterKeyRequest(TypedDict):
     lose_backups: NotRequired[bool]
+    delete_inherited: NotRequired[bool]
+    abandon: NotRequired[bool]
 
 
 class MasterKeys(TypedDict):
@@ -1866,6 +1869,7 @@ class MasterKey(TypedDict):
     began_at: str
     active_at: NotRequired[str]
     retired_at: NotRequired[str]
+    abandoned: NotRequired[bool]
     key_versions: int
     needed_by: NotRequired[list[MasterKeyNeed]]
     nodes: list[MasterKeyNode]

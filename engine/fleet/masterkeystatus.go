@@ -1,0 +1,162 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+const (
+	// rotationNodeWait is how long a rotation waits for an unreachable node before it counts as stalled.
+	rotationNodeWait = 30 * time.Second
+	// rotationWait is how long a rotation may take without any reported failure.
+	rotationWait = 5 * time.Minute
+
+	stalledAdvice = "Fix the cause and the rotation resumes automatically, or run 'cryptoserve cluster cancel-rotation'."
+)
+
+// lostAdvice says what to do about a generation that no node has.
+func lostAdvice(generation uint32, protects bool, tenant string) string {
+	advice := "Restore the key from an HSM backup; the nodes find it automatically. If no copy exists, "
+	if protects {
+		advice = "Do not restart any node: cached keys and the data directory may depend on this key. " + advice +
+			"run '" + rotateCommand(tenant) + " --rotate-keys', then "
+	}
+	return advice + fmt.Sprintf("run 'cryptoserve cluster retire-master-key %d --abandon --yes'.", generation)
+}
+
+// MasterTrouble returns why this node's steps with master keys fail, or "".
+func (f *Fleet) MasterTrouble() string {
+	troubles := f.masters.troubles.Load()
+	if troubles == nil {
+		return ""
+	}
+	return strings.Join(slices.Compact(slices.Sorted(maps.Values(*troubles))), "; ")
+}
+
+// lacksMasterKey reports whether this node's HSM is loaded and does not have a generation.
+func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
+	return m.Made() && m.Generation > 1 && f.config.Masters != nil && !f.hasMasterKey(m) &&
+		len(f.config.Masters.MasterKeys()) > 0
+}
+
+// AwaitsMasterKey reports whether this node lacks a generation that another member has. Requests should then go to
+// that member. A generation that no node has does not count: the other generations still serve.
+func (f *Fleet) AwaitsMasterKey() bool {
+	view := f.ledger.View()
+	return slices.ContainsFunc(view.MasterKeys(), func(m *directory.MasterKey) bool {
+		return m.Live() && f.lacksMasterKey(m) && f.heldElsewhere(view, m)
+	})
+}
+
+// MissingMasterKey reports the live generations that this node's HSM lacks, or nil. A node that has just joined lacks
+// the later ones briefly.
+func (f *Fleet) MissingMasterKey() *Trouble {
+	view := f.ledger.View()
+	var missing []string
+	var next string
+	urgent := false
+	for _, m := range view.MasterKeys() {
+		if !m.Live() || !f.lacksMasterKey(m) {
+			continue
+		}
+		missing = append(missing, fmt.Sprint(m.Generation))
+		if !urgent && !f.heldElsewhere(view, m) {
+			urgent = view.Protects(m)
+			tenant := ""
+			if m.Tenant != "" {
+				tenant = "TENANT" // status is public; 'cluster master-key' shows the name
+			}
+			next = "No other node has it. " + lostAdvice(m.Generation, urgent, tenant)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	if next == "" {
+		next = "Another node sends the key automatically. If that takes longer than a minute, 'cryptoserve cluster " +
+			"master-key' shows why."
+	}
+	return &Trouble{
+		Code: "master-key-missing", NextStep: next,
+		Detail: "The HSM of this node lacks the master key of generation " + strings.Join(missing, ", ") +
+			", so keys under it cannot be used here.",
+	}
+}
+
+// pendingRotation returns the generation whose rotation is in progress, or nil.
+func pendingRotation(view usecase.View) *directory.MasterKey {
+	if list := view.MasterKeys(); len(list) > 0 && list[len(list)-1].Pending() {
+		return list[len(list)-1]
+	}
+	return nil
+}
+
+// rotationStall is why a rotation makes no progress on other nodes.
+type rotationStall struct {
+	generation uint32
+	beganAt    int64
+	causes     []string
+}
+
+// WatchRotation asks the other members why a rotation in progress has not finished, for StalledRotation. Without a
+// rotation it makes no call.
+func (f *Fleet) WatchRotation(ctx context.Context) {
+	view := f.ledger.View()
+	m := pendingRotation(view)
+	if m == nil || f.config.Facts == nil {
+		return
+	}
+	facts, age := f.config.Facts(ctx), f.now().Sub(time.UnixMilli(m.BeganAt)).Abs()
+	stall := &rotationStall{generation: m.Generation, beganAt: m.BeganAt}
+	for _, member := range view.Members() {
+		if member.Status != directory.MemberActive || member.ID == f.config.NodeID {
+			continue
+		}
+		name := nameOf(member, member.ID)
+		switch i := slices.IndexFunc(facts, func(n NodeFacts) bool { return n.ID == member.ID }); {
+		case i >= 0 && facts[i].MasterTrouble != "":
+			stall.causes = append(stall.causes, name+": "+facts[i].MasterTrouble)
+		case i < 0 && age > rotationNodeWait && (!m.Held(member.ID) || member.ID == m.Maker):
+			stall.causes = append(stall.causes, name+": the node is unreachable")
+		}
+	}
+	f.masters.stall.Store(stall)
+}
+
+// StalledRotation reports a rotation that makes no progress, with each node and cause, or nil. It makes no call to an
+// HSM or another node.
+func (f *Fleet) StalledRotation() *Trouble {
+	view := f.ledger.View()
+	m := pendingRotation(view)
+	if m == nil {
+		return nil
+	}
+	var causes []string
+	if own := f.masters.troubles.Load(); own != nil && (*own)[m.Generation] != "" {
+		causes = append(causes, nameOf(view.Member(f.config.NodeID), f.config.NodeID)+": "+(*own)[m.Generation])
+	}
+	if s := f.masters.stall.Load(); s != nil && s.generation == m.Generation && s.beganAt == m.BeganAt {
+		causes = append(causes, s.causes...)
+	}
+	switch {
+	case len(causes) > 0:
+	case m.Made() && len(holdersOf(view, m)) == 0:
+		causes = []string{"No node has the new key any more"}
+	case f.now().Sub(time.UnixMilli(m.BeganAt)).Abs() > rotationWait:
+		causes = []string{"No node reports an error; 'cryptoserve cluster master-key' shows which nodes lack the key"}
+	default:
+		return nil
+	}
+	return &Trouble{
+		Code: "master-key-rotation-stalled", NextStep: stalledAdvice,
+		Detail: fmt.Sprintf("The rotation to master key generation %d is stalled. %s.", m.Generation,
+			strings.Join(causes, ". ")),
+	}
+}

@@ -1,0 +1,150 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// RotationSpec holds the options of a master key rotation.
+type RotationSpec struct {
+	// Tenant is the name or ID of the tenant that gets its own master key. Empty rotates the cluster's.
+	Tenant string
+	// RotateKeys then gives every context and named key a new version, or those of the tenant.
+	RotateKeys bool
+	// Generation is the number of the new generation, and selects untagged keys with that number for adoption. Zero
+	// means the next number that no cluster has used.
+	Generation uint32
+}
+
+// maxSkipped bounds how many generation numbers one rotation skips. The series is finite.
+const maxSkipped = 1000
+
+// RotateMasterKey starts a rotation. This node's HSM generates the new keys, and KeepMasterKeys activates them once
+// every node has them. Errors that are known in advance fail the call, which then starts nothing.
+func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
+	r := c.Begin(rights.RotateMasterKey)
+	err := f.base.ChangeAs(ctx, c, &r, rights.RotateMasterKey, func(*directory.User) (command.Command, error) {
+		view := f.ledger.View()
+		switch {
+		case f.config.Masters == nil:
+			return nil, errNoFleet
+		case !view.Cluster().Since3():
+			return nil, fault.New(fault.Conflict, opMaster, "the master key can be replaced once the upgrade is "+
+				"finished: run 'cryptoserve cluster finalise 3' first")
+		}
+		begin := command.BeginMasterKey{Maker: f.config.NodeID, RotateKeys: in.RotateKeys, At: f.now().UnixMilli()}
+		if in.Tenant != "" {
+			found := usecase.FindTenant(view, in.Tenant)
+			if found == nil {
+				return nil, usecase.ErrNoTenant
+			}
+			begin.Tenant = found.ID
+		}
+		var err error
+		if begin.Generation, err = f.planRotation(ctx, view, in.Generation); err != nil {
+			return nil, err
+		}
+		r.Resource = masterResource(begin.Generation, begin.Tenant)
+		return begin, f.registerStandalone(ctx)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return f.masterKeys(ctx), nil
+}
+
+// planRotation returns the number of the new generation, or the reason why this node cannot complete the rotation.
+func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
+	if m := pendingRotation(view); m != nil {
+		return m.Generation, nil // the state machine decides whether it may start over
+	}
+	if view.Custodians() != nil {
+		if err := f.config.Masters.CanWrapMasterKey(); err != nil {
+			detail := "the new master key cannot be wrapped for the custodians: " + describe(err)
+			return 0, fault.Wrap(fault.Conflict, opMaster, detail, err)
+		}
+	}
+	generation, err := f.chooseGeneration(ctx, view, selected)
+	if err != nil {
+		return 0, err
+	}
+	err = f.config.Masters.CanMakeMasterKey(ctx, generation)
+	if fault.Of(err) == fault.Unavailable && ctx.Err() == nil { // a retry does not help until an operator creates the key
+		err = fault.Wrap(fault.Conflict, opMaster, describe(err), err)
+	}
+	return generation, err
+}
+
+// chooseGeneration skips the numbers whose keys a cluster has already created, so that the new key is fresh. It
+// accepts untagged keys as provisioned by a vendor utility, but a restored cluster does so only if the operator
+// selected them: they may be the original cluster's.
+func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
+	next := uint32(2)
+	if list := view.MasterKeys(); len(list) > 0 {
+		next = list[len(list)-1].Generation + 1
+	}
+	if selected != 0 && (selected < next || selected > next+maxSkipped) {
+		return 0, fault.BadField("generation", fmt.Sprintf("must be between %d and %d", next, next+maxSkipped))
+	}
+	conflict := func(format string, args ...any) (uint32, error) {
+		return 0, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
+	}
+	var untagged uint32 // the first generation that needs the operator's decision
+	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
+		creator, err := f.config.Masters.MasterKeyCreator(ctx, generation)
+		adopts := selected != 0 || !f.config.Masters.InheritedKeys()
+		switch {
+		case err != nil:
+			return 0, err
+		case creator == keys.NoObjects && untagged != 0:
+			return conflict("the HSM already has a master key of generation %d, which may belong to the cluster that "+
+				"this one was restored from. To create a new key, add --generation %d. If you provisioned the existing "+
+				"key for this cluster, add --generation %[1]d", untagged, generation)
+		case creator == keys.NoObjects, creator == keys.UnknownCreator && adopts:
+			if generation != next && !view.Cluster().Since4() {
+				return 0, needsVersion4(fmt.Sprintf("skipping generation %d", next))
+			}
+			return generation, nil
+		case selected != 0:
+			return conflict("a cluster has already created generation %d in this HSM: choose another number, or "+
+				"omit --generation", selected)
+		case creator == keys.UnknownCreator && untagged == 0:
+			untagged = generation
+		}
+	}
+	return conflict("the HSM has no free generation number between %d and %d", next, next+maxSkipped)
+}
+
+func needsVersion4(what string) error {
+	return fault.New(fault.Conflict, opMaster, what+" requires cluster protocol version 4: upgrade every node, then run "+
+		"'cryptoserve cluster finalise 4'")
+}
+
+// CancelRotation ends the rotation in progress. Nothing is encrypted under its keys yet, so the nodes delete those
+// that this cluster created.
+func (f *Fleet) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
+	r := c.Begin(rights.CancelRotation)
+	err := f.base.ChangeAs(ctx, c, &r, rights.CancelRotation, func(*directory.User) (command.Command, error) {
+		view := f.ledger.View()
+		m := pendingRotation(view)
+		switch {
+		case m == nil:
+			return nil, fault.New(fault.Conflict, opMaster, "no master key rotation is in progress")
+		case !view.Cluster().Since4():
+			return nil, needsVersion4("canceling a rotation")
+		}
+		r.Resource = masterResource(m.Generation, m.Tenant)
+		return command.CancelRotation{Generation: m.Generation, At: f.now().UnixMilli()}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return f.masterKeys(ctx), nil
+}

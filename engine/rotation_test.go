@@ -1,0 +1,274 @@
+package engine_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// fakeHSM is a fleet.MasterKeeper that holds check values only.
+type fakeHSM struct {
+	keeper
+
+	held      map[uint32]directory.KeyCheckValues
+	creators  map[uint32]keys.Creator
+	inherited bool
+	makeErr   error
+	wrapErr   error
+	pinErr    error
+	asked     []uint32
+	made      int
+}
+
+func (h *fakeHSM) put(generation uint32, creator keys.Creator) {
+	h.made++
+	kcv := fmt.Appendf(nil, "%8d", h.made)
+	h.held[generation] = directory.KeyCheckValues{Master: kcv, WrapPrivate: kcv, WrapSecret: kcv}
+	h.creators[generation] = creator
+}
+
+func (h *fakeHSM) remove(generation uint32) {
+	delete(h.held, generation)
+	delete(h.creators, generation)
+}
+
+func (h *fakeHSM) MasterKeys() map[uint32]directory.KeyCheckValues { return maps.Clone(h.held) }
+func (h *fakeHSM) FindMasterKeys(context.Context) error            { return nil }
+func (h *fakeHSM) CanMakeMasterKey(context.Context, uint32) error  { return nil }
+func (h *fakeHSM) CanWrapMasterKey() error                         { return h.pinErr }
+func (h *fakeHSM) InheritedKeys() bool                             { return h.inherited }
+
+func (h *fakeHSM) MasterKeyCreator(_ context.Context, generation uint32) (keys.Creator, error) {
+	return h.creators[generation], nil
+}
+
+func (h *fakeHSM) MakeMasterKey(_ context.Context, generation uint32) error {
+	if h.makeErr == nil && h.creators[generation] == keys.NoObjects {
+		h.put(generation, keys.ThisCluster)
+	}
+	return h.makeErr
+}
+
+func (h *fakeHSM) AskMasterKey(_ context.Context, generation uint32) (directory.MasterRequest, error) {
+	h.asked = append(h.asked, generation)
+	return directory.MasterRequest{NodeKey: []byte{1}, JoinKey: []byte{2}, OAEP: "SHA-256", Signature: []byte{3}}, nil
+}
+
+func (h *fakeHSM) WrapMasterKey(context.Context, uint32, *directory.MasterRequest) (directory.KeyTransfer, error) {
+	return directory.KeyTransfer{}, h.wrapErr
+}
+
+func (h *fakeHSM) DropMasterKey(_ context.Context, generation uint32) error {
+	h.remove(generation)
+	return nil
+}
+
+func (h *fakeHSM) DiscardMasterKey(_ context.Context, generation uint32) error {
+	if h.creators[generation] == keys.ThisCluster {
+		h.remove(generation)
+	}
+	return nil
+}
+
+// rotations is a cluster of one node with a fakeHSM.
+type rotations struct {
+	*clustered
+
+	hsm   *fakeHSM
+	facts []fleet.NodeFacts
+}
+
+func newRotations(t *testing.T) *rotations {
+	r := &rotations{hsm: &fakeHSM{held: map[uint32]directory.KeyCheckValues{}, creators: map[uint32]keys.Creator{}}}
+	r.hsm.put(1, keys.ThisCluster)
+	r.clustered = newClustered(t, func(cfg *engine.Config) {
+		cfg.Masters, cfg.Facts = r.hsm, func(context.Context) []fleet.NodeFacts { return r.facts }
+	})
+	return r
+}
+
+func (r *rotations) settle() {
+	for range 4 {
+		r.clock.Add(int64(20 * time.Second))
+		r.engine.KeepMasterKeys(r.t.Context())
+	}
+}
+
+func (r *rotations) begin(in fleet.RotationSpec) error {
+	_, err := r.engine.RotateMasterKey(r.t.Context(), r.operator, in)
+	r.settle()
+	return err
+}
+
+// rotate rotates the cluster's master key and requires that it yields a generation.
+func (r *rotations) rotate(in fleet.RotationSpec, want uint32) {
+	r.t.Helper()
+	if err := r.begin(in); err != nil || r.ledger.View().Generation("") != want {
+		r.t.Fatalf("generation %d is active, want %d: %v", r.ledger.View().Generation(""), want, err)
+	}
+}
+
+func (r *rotations) retire(generation uint32, in fleet.RetirementSpec) error {
+	r.clock.Add(int64(11 * time.Minute))
+	_, err := r.engine.RetireMasterKey(r.t.Context(), r.operator, generation, in)
+	r.settle()
+	return err
+}
+
+func (r *rotations) cancel() {
+	r.t.Helper()
+	if _, err := r.engine.CancelRotation(r.t.Context(), r.operator); err != nil {
+		r.t.Fatal(err)
+	}
+	if s := r.engine.StalledRotation(); s != nil {
+		r.t.Errorf("after the cancellation: %+v", s)
+	}
+	r.settle()
+}
+
+func (r *rotations) stalls(texts ...string) {
+	r.t.Helper()
+	r.engine.WatchRotation(r.t.Context())
+	s := r.engine.StalledRotation()
+	for _, text := range texts {
+		if s == nil || s.Code != "master-key-rotation-stalled" || !strings.Contains(s.Detail, text) {
+			r.t.Fatalf("status does not name %q: %+v", text, s)
+		}
+	}
+}
+
+func (r *rotations) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func TestStalledRotationIsReportedAndCanceled(t *testing.T) {
+	r := newRotations(t)
+	_, err := r.engine.CancelRotation(t.Context(), r.operator)
+	refusedAs(t, err, fault.Conflict, "no master key rotation")
+
+	r.hsm.makeErr = fault.New(fault.HSMUnavailable, "test", "CKR_DEVICE_MEMORY")
+	r.must(r.begin(fleet.RotationSpec{}))
+	r.stalls("host-1", "CKR_DEVICE_MEMORY")
+	r.cancel()
+	r.hsm.makeErr = nil
+	r.rotate(fleet.RotationSpec{}, 2) // no key existed, so the number is free again
+
+	r.addMember(2)
+	r.must(r.begin(fleet.RotationSpec{}))
+	r.stalls("host-2", "unreachable")
+	r.facts = []fleet.NodeFacts{{ID: "node_2", MasterTrouble: "CKR_DEVICE_ERROR"}}
+	r.stalls("host-2", "CKR_DEVICE_ERROR")
+	r.cancel()
+	if _, there := r.hsm.held[3]; there {
+		t.Error("the key of the canceled rotation is still in the HSM")
+	}
+
+	r.hsm.put(4, keys.UnknownCreator)
+	r.must(r.begin(fleet.RotationSpec{}))
+	r.cancel()
+	if _, there := r.hsm.held[4]; !there {
+		t.Error("the cancellation deleted a key from the vendor utility")
+	}
+	r.propose(command.RemoveMember{ID: "node_2", At: 2})
+	r.rotate(fleet.RotationSpec{}, 5)
+}
+
+func TestRotationNamesTheMissingSOPIN(t *testing.T) {
+	r := newRotations(t)
+	ceremony, _, err := custodian.New(2, 3, time.Now())
+	r.must(err)
+	_, err = r.engine.SetCustodians(t.Context(), r.appliance(""), ceremony)
+	r.must(err)
+	r.hsm.pinErr = fault.New(fault.Unavailable, "test", "hsm.so_pin_file is not configured")
+	refusedAs(t, r.begin(fleet.RotationSpec{}), fault.Conflict, "so_pin_file")
+	if list := r.ledger.View().MasterKeys(); len(list) > 0 {
+		t.Fatalf("the rotation started: %+v", list[0])
+	}
+
+	// A conflict in the HSM is no lost race with another node.
+	r.hsm.pinErr, r.hsm.wrapErr = nil, fault.New(fault.Conflict, "test", "CKA_TRUSTED")
+	r.must(r.begin(fleet.RotationSpec{}))
+	r.stalls("host-1", "CKA_TRUSTED")
+}
+
+func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
+	r := newRotations(t)
+	r.hsm.put(2, keys.OtherCluster)
+	refusedAs(t, r.begin(fleet.RotationSpec{Generation: 2}), fault.Conflict, "already created")
+	r.rotate(fleet.RotationSpec{}, 3)
+	r.hsm.put(4, keys.UnknownCreator)
+	r.rotate(fleet.RotationSpec{}, 4) // from the vendor utility
+
+	r.hsm.inherited = true
+	r.hsm.put(5, keys.UnknownCreator)
+	r.hsm.put(6, keys.UnknownCreator)
+	refusedAs(t, r.begin(fleet.RotationSpec{}), fault.Conflict, "add --generation 7")
+	for _, generation := range []uint32{4, 9999} {
+		if err := r.begin(fleet.RotationSpec{Generation: generation}); fault.Of(err) != fault.Malformed {
+			t.Errorf("generation %d: %v", generation, err)
+		}
+	}
+	r.rotate(fleet.RotationSpec{Generation: 5}, 5)
+	r.rotate(fleet.RotationSpec{Generation: 7}, 7)
+	r.must(r.engine.TellCovered(t.Context(), 7))
+
+	refusedAs(t, r.retire(5, fleet.RetirementSpec{LoseBackups: true}), fault.Conflict, "--delete-inherited")
+	r.must(r.retire(5, fleet.RetirementSpec{Abandon: true}))
+	r.must(r.retire(4, fleet.RetirementSpec{LoseBackups: true, DeleteInherited: true}))
+	r.must(r.retire(3, fleet.RetirementSpec{LoseBackups: true})) // its own
+	if got := slices.Sorted(maps.Keys(r.hsm.held)); !slices.Equal(got, []uint32{1, 2, 5, 6, 7}) {
+		t.Errorf("the HSM has the generations %v", got)
+	}
+}
+
+func TestLostGenerationBlocksNothing(t *testing.T) {
+	r := newRotations(t)
+	r.rotate(fleet.RotationSpec{}, 2)
+	r.hsm.remove(2)
+	r.settle()
+	list, err := r.engine.MasterKeys(t.Context(), r.operator)
+	if err != nil || list.List[1].Nodes[0].Holds || !strings.Contains(list.NextStep, "--abandon") {
+		t.Fatalf("%+v, %v", list, err)
+	}
+	if r.engine.MissingMasterKey() == nil || r.engine.AwaitsMasterKey() || len(r.hsm.asked) > 0 {
+		t.Fatalf("missing %+v, asked for %v", r.engine.MissingMasterKey(), r.hsm.asked)
+	}
+	refusedAs(t, r.retire(2, fleet.RetirementSpec{Abandon: true}), fault.Conflict, "in use")
+	r.rotate(fleet.RotationSpec{}, 3)
+
+	// The node asks for a later generation that another member has, and is not ready until it arrives.
+	r.addMember(2)
+	third := r.hsm.held[3]
+	r.propose(command.HoldMasterKey{Generation: 3, Node: "node_2", Check: third, At: 1})
+	r.hsm.remove(3)
+	r.settle()
+	if !r.engine.AwaitsMasterKey() || !slices.Equal(r.hsm.asked, []uint32{3}) {
+		t.Fatalf("asked for %v", r.hsm.asked)
+	}
+	r.hsm.held[3] = third
+
+	r.hsm.put(2, keys.OtherCluster) // the same label is not the same key
+	refusedAs(t, r.retire(2, fleet.RetirementSpec{LoseBackups: true}), fault.Conflict, "--abandon")
+	if r.engine.MissingMasterKey() == nil {
+		t.Error("a different key counts as generation 2")
+	}
+	r.must(r.retire(2, fleet.RetirementSpec{Abandon: true}))
+	if _, there := r.hsm.held[2]; !there || r.engine.MissingMasterKey() != nil {
+		t.Errorf("after abandoning: in the HSM %v, status %+v", there, r.engine.MissingMasterKey())
+	}
+}
