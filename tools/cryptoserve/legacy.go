@@ -440,10 +440,10 @@ func (a *app) legacyDestroyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "destroy MASTER-NUMBER --reason TEXT", Short: "Destroy an imported master key with all of its keys",
 		Long: ` after the tenant's
-waiting period. The keys stop working immediately; 'cryptoserve legacy cancel-destroy' restores
-them until the period ends. After that, data that only they can decrypt is lost. The request is
-rejected if the keys decrypted anything within the last waiting period. It waits for approval
-if the tenant's settings require that.`,
+waiting period. The keys stop working immediately; 'cryptoserve legacy cancel-destroy'
+restores them until the period ends. After that, data that only they can decrypt is
+lost. The request is rejected if the keys decrypted anything within the last waiting
+period. It waits for approval if the tenant's settings require that.`,
 		Example: "  cryptoserve legacy destroy 1 --reason 'all was rewrapped'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			number, err := legacyNumber(cmd, args[0])
