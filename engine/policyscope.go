@@ -17,29 +17,22 @@ var formOf = map[rights.Action]rights.Action{
 	rights.RewrapBatch:   rights.Rewrap,
 }
 
-// stepOf returns the operation that an action performs as one of its steps in a class, or "".
-func stepOf(action rights.Action, class keys.Class) rights.Action {
-	switch {
-	case !slices.Contains([]rights.Action{rights.Rewrap, rights.RewrapBatch, rights.DataKey, rights.DataKeyWrapped}, action):
-		return ""
-	case class == keys.Process:
-		return rights.Decrypt
-	default:
-		return rights.Encrypt
-	}
-}
+// dataKeyActions encrypt a key that the node generates. A rewrap is not listed anywhere here as an encryption or a
+// decryption, because its caller neither supplies nor sees plaintext.
+var dataKeyActions = []rights.Action{rights.DataKey, rights.DataKeyWrapped}
 
 // policyOperations returns the values of the variable "operation" for which a policy's rule must hold, or nil if the
-// policy does not apply to the action. A step counts only for a policy that lists it, so that a rule for a whole class
-// can still allow rewrapping while it denies decryption.
+// policy does not apply to the action. A data key counts as an encryption only for a policy that lists
+// crypto.encrypt, so that a rule for a whole class can still tell the two apart.
 func policyOperations(p *directory.Policy, context string, action rights.Action, class keys.Class) (names []string) {
 	for _, a := range []rights.Action{action, formOf[action]} {
 		if a != "" && p.Concerns(context, string(a), className(class)) {
 			names = append(names, operationName(a))
 		}
 	}
-	if step := string(stepOf(action, class)); slices.Contains(p.Operations, step) && p.Concerns(context, step, "") {
-		names = append(names, operationName(rights.Action(step)))
+	const encrypt = string(rights.Encrypt)
+	if slices.Contains(dataKeyActions, action) && slices.Contains(p.Operations, encrypt) && p.Concerns(context, encrypt, "") {
+		names = append(names, operationName(rights.Encrypt))
 	}
 	return names
 }

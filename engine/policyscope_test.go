@@ -20,10 +20,10 @@ func TestPolicyCoversEveryPathOfAnOperation(t *testing.T) {
 		operation, expression string
 		denied                []string
 	}{
-		{"crypto.decrypt", "false", slices.Concat(decrypts, rewraps)},
-		{"crypto.decrypt", "operation != 'decrypt'", slices.Concat(decrypts, rewraps)},
-		{"crypto.decrypt", "data.size < 0", slices.Concat(decrypts, rewraps)},
-		{"crypto.encrypt", "false", slices.Concat(encrypts, rewraps, []string{"data key", "wrapped data key"})},
+		{"crypto.decrypt", "false", decrypts},
+		{"crypto.decrypt", "operation != 'decrypt'", decrypts},
+		{"crypto.decrypt", "data.size < 0", decrypts},
+		{"crypto.encrypt", "false", slices.Concat(encrypts, []string{"data key", "wrapped data key"})},
 		{"crypto.rewrap", "false", rewraps},
 		{"crypto.decrypt-batch", "false", []string{"decrypt a batch"}},
 		{"process", "operation != 'decrypt'", decrypts},
