@@ -88,7 +88,7 @@ func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]f
 			wire.SealResponse{Nodes: []wire.SealedNode{{ID: "node_1", Name: "host-1", Sealed: true}, {ID: "node_2", Reason: "it is away"}}},
 		},
 		"shutdownCluster": {
-			"POST", clusterPath + "/shutdown", nil, nil, 200, "",
+			"POST", clusterPath + "/shutdown", struct{}{}, nil, 200, "",
 			wire.ShutdownResponse{Nodes: []wire.StoppedNode{
 				{ID: "node_1", Stopping: true}, {ID: "node_2", Reason: "down"},
 			}},
