@@ -245,3 +245,16 @@ func TestInterruptedBackupDoesNotBlockItsNode(t *testing.T) {
 	k.runBackupDuties(backupRest)
 	k.wantStored(1, 0)
 }
+
+func TestTruncatedBackupEvictsNoGoodOne(t *testing.T) {
+	targets, path := newTargets(t)
+	k := newKept(t, targets, path)
+	k.create("local")
+	run := k.create("local")
+	if err := os.Truncate(filepath.Join(path, backup.FileName(run.Backup)), run.Bytes-1); err != nil {
+		t.Fatal(err)
+	}
+	k.scheduleEvery(60)
+	k.runBackupDuties(time.Hour)
+	k.wantStored(3, 0)
+}

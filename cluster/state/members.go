@@ -173,5 +173,9 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 			retire(txn, m, c.At)
 		}
 	}
+	if since4(txn) {
+		cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
+		return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.TimesForced++ })
+	}
 	return done
 }

@@ -113,3 +113,16 @@ func TestResetMembers(t *testing.T) {
 		t.Fatalf("%+v", m)
 	}
 }
+
+func TestResetMembersIsCountedSinceVersion4(t *testing.T) {
+	for version, want := range map[uint32]uint32{3: 0, 4: 1} {
+		db := finalisedAt(t, version)
+		txn := db.Txn(true)
+		put(txn, tableMembers, &directory.Member{ID: "survivor", Status: directory.MemberActive})
+		txn.Commit()
+		mustApply(t, db, command.ResetMembers{Survivor: "survivor", At: 60})
+		if got := NewView(db, 0).Cluster().TimesForced; got != want {
+			t.Errorf("version %d: forced %d times", version, got)
+		}
+	}
+}

@@ -87,9 +87,11 @@ type Manifest struct {
 	Commands uint32 `json:"command_version"`
 	Recovery []Blob `json:"recovery,omitempty"`
 	// Triggered marks an automatic backup outside the schedule, which is retained separately. RestoredFrom lists the backups
-	// of the site restores that led to its cluster. Releases before cluster protocol version 4 reject both.
+	// of the site restores that led to its cluster, and TimesForced counts how often it was forced to continue without a
+	// quorum. Releases before cluster protocol version 4 reject all three.
 	Triggered    bool     `json:"triggered,omitempty"`
 	RestoredFrom []string `json:"restored_from,omitempty"`
+	TimesForced  uint32   `json:"times_forced,omitempty"`
 
 	// Bytes and SHA256 are of the whole file but its trailer, once it was written or read to its end.
 	Bytes  int64 `json:"-"`

@@ -16,10 +16,11 @@ const clockTolerance = 5 * time.Minute
 func FutureDated(t, now time.Time) bool { return t.Sub(now) > clockTolerance }
 
 // Compare orders two backups of one cluster, oldest first, by Raft term and index. Timestamps only break ties between
-// backups of the same state, because a clock can be wrong.
+// backups of the same state, because a clock can be wrong. A forced new cluster may continue from an earlier position
+// in the log, so its backups follow all from before.
 func Compare(a, b *Manifest) int {
-	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.CreatedAt.Compare(b.CreatedAt),
-		strings.Compare(a.ID, b.ID))
+	return cmp.Or(cmp.Compare(a.TimesForced, b.TimesForced), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index),
+		a.CreatedAt.Compare(b.CreatedAt), strings.Compare(a.ID, b.ID))
 }
 
 // ErrAmbiguous means that backups of several clusters could each be the latest.

@@ -19,7 +19,10 @@ func TestLatest(t *testing.T) {
 		return m
 	}
 	old, last, future := of("a", -9, 1, 100), of("a", -5, 1, 200), of("a", 30, 1, 300)
+	forced := of("a", -1, 1, 150)
+	forced.TimesForced = 1
 	for name, list := range map[string][]*Manifest{ // the first is the latest
+		"after force-new":                 {forced, last},
 		"clock was ahead":                 {of("a", -1, 1, 301), future, old},
 		"clock was behind":                {of("a", -900, 1, 201), last},
 		"term before index":               {of("a", -6, 2, 150), last},
@@ -76,5 +79,13 @@ func TestTriggeredBackupsAreRetainedSeparately(t *testing.T) {
 		if string(got) != want {
 			t.Errorf("%s: kept %s, want %s", kinds, got, want)
 		}
+	}
+}
+
+func TestPruneKeepsBackupsAfterARollback(t *testing.T) {
+	list := []Stored{stored(today.Add(-3*day), 90), stored(today.Add(-2*day), 91), stored(today.Add(-day), 5), stored(today, 6)}
+	list[3].Manifest.Triggered = true
+	if gone := Prune(cluster, list, Retention{Newest: 2}, today); len(gone) != 0 {
+		t.Errorf("deletes %v", gone)
 	}
 }

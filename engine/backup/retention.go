@@ -38,22 +38,18 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 		return !s.Good || m == nil || !m.Authentic || m.Cluster != cluster || IDOf(s.Name) != m.ID
 	})
 	slices.SortFunc(good, func(a, b Stored) int { return Compare(b.Manifest, a.Manifest) })
-	kept, newest := map[string]bool{}, max(keep.Newest, 1)
 	var past, future []Stored
-	triggered := 0
-	for i, s := range good {
-		group := &past
+	for _, s := range good {
 		if FutureDated(s.Manifest.CreatedAt, now) {
-			group = &future
+			future = append(future, s)
+		} else {
+			past = append(past, s)
 		}
-		if s.Manifest.Triggered {
-			kept[s.Name] = triggered < newest && len(past) < newest
-			triggered++
-			continue
-		}
-		kept[s.Name] = i == 0 || len(past) < newest && len(*group) < newest
-		*group = append(*group, s)
 	}
+	kept := map[string]bool{}
+	keepLatest(kept, good, keep.Newest)
+	keepLatest(kept, past, keep.Newest)
+	keepLatest(kept, byTime(past), keep.Newest) // after a disk was rolled back, later backups have lower indexes
 	keepByDate(kept, past, keep)
 	keepByDate(kept, future, keep) // it may be the present clock that is wrong
 	var gone []string
@@ -65,9 +61,27 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 	return gone
 }
 
-// keepByDate applies the daily, weekly and monthly rules.
+func byTime(list []Stored) []Stored {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b Stored) int {
+		return b.Manifest.CreatedAt.Compare(a.Manifest.CreatedAt)
+	})
+}
+
+// keepLatest keeps the first n regular backups, and the first n triggered ones among them.
+func keepLatest(kept map[string]bool, latestFirst []Stored, n int) {
+	n = max(n, 1)
+	seen := map[bool]int{} // by Manifest.Triggered
+	for _, s := range latestFirst {
+		if seen[false] < n && seen[s.Manifest.Triggered] < n {
+			kept[s.Name] = true
+		}
+		seen[s.Manifest.Triggered]++
+	}
+}
+
+// keepByDate applies the daily, weekly and monthly rules to the regular backups.
 func keepByDate(kept map[string]bool, list []Stored, keep Retention) {
-	slices.SortStableFunc(list, func(a, b Stored) int { return b.Manifest.CreatedAt.Compare(a.Manifest.CreatedAt) })
+	list = slices.DeleteFunc(byTime(list), func(s Stored) bool { return s.Manifest.Triggered })
 	keepNewestOf(kept, list, max(keep.Daily, 1), dated(func(t time.Time) string { return t.Format(time.DateOnly) }))
 	keepNewestOf(kept, list, keep.Weekly, dated(func(t time.Time) string {
 		year, week := t.ISOWeek()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -97,6 +98,12 @@ func (f *Fleet) stored(ctx context.Context, t *BackupTarget, keys []secret.Bytes
 	if err != nil {
 		return nil, err
 	}
+	written := map[string]int64{} // bytes, by backup
+	for _, r := range f.ledger.View().BackupRuns() {
+		if isRun(r, false) && r.Good() {
+			written[r.Backup] = r.Bytes
+		}
+	}
 	list := make([]BackupInfo, len(items))
 	places := make(chan struct{}, listParallel)
 	var wait sync.WaitGroup
@@ -108,6 +115,9 @@ func (f *Fleet) stored(ctx context.Context, t *BackupTarget, keys []secret.Bytes
 			m, err := readManifest(ctx, t.Place, item.Name, keys)
 			if m.ID != "" {
 				list[i].Manifest = &m
+			}
+			if want := written[list[i].ID]; err == nil && item.Bytes < want {
+				err = fmt.Errorf("%w: it was truncated from %d to %d bytes", backup.ErrDamaged, want, item.Bytes)
 			}
 			if err != nil {
 				list[i].Problem = describe(storageFault(err))

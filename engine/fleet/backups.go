@@ -326,6 +326,7 @@ func (f *Fleet) write(ctx context.Context, place *BackupTarget, run *directory.B
 		ID: id, Cluster: state.Cluster, Node: f.config.NodeID, CreatedAt: f.now().UTC().Truncate(time.Millisecond), Index: state.Index,
 		Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: cluster.MasterKCV, Program: f.config.Program,
 		Commands: cluster.Commands(), Triggered: run.Triggered, RestoredFrom: cluster.RestoredFrom,
+		TimesForced: cluster.TimesForced,
 	}
 	if !cluster.Since4() { // the previous release must be able to restore this backup after a rollback
 		m.Program = backup.PortableVersion(m.Program)

@@ -55,6 +55,8 @@ type Cluster struct {
 	RestoredFrom []string `cbor:"21,keyasint,omitempty"`
 	// InheritedKeys means that the cluster started with another cluster's master key. Since protocol version 4.
 	InheritedKeys bool `cbor:"25,keyasint,omitempty"`
+	// TimesForced counts how often a node has forced a new cluster, which forks the Raft log. Since version 4.
+	TimesForced uint32 `cbor:"22,keyasint,omitempty"`
 }
 
 // Authority is a CA: its certificate, DER, and its key as Cluster.CAKey has it.
