@@ -378,6 +378,11 @@ var wider = map[string]Command{
 		c.Run.AskedBy, c.Run.Forced = userID, true
 		return c
 	}(),
+	"RecordBackup-triggered": func() Command {
+		c := example[RecordBackup]()
+		c.Run.AskedBy, c.Run.Forced, c.Run.Triggered, c.Run.Mounted = userID, true, true, true
+		return c
+	}(),
 	"RequestJoin-invited": func() Command {
 		c := example[RequestJoin]()
 		c.Join.InvitedBy = userID
