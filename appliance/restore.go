@@ -71,8 +71,8 @@ func Restore(ctx context.Context, config Config, from string, out io.Writer, log
 		"then sign in with an account of the backup, give applications new tokens (cryptoserve app rotate), and let other nodes join\n",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID)
 	if err == nil && len(s.Report.MissingMasterKeys) > 0 {
-		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed above. Add them "+
-			"from a newer HSM copy, or follow bad-days/site-gone.md in the manual")
+		_, err = fmt.Fprintln(out, "WARNING: the restore is incomplete: the HSM lacks the master keys listed "+
+			"above. Restore again with a newer HSM copy, or see site-gone.md in the manual")
 	}
 	return err
 }

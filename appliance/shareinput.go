@@ -141,7 +141,8 @@ func readShares(ctx context.Context, c *directory.Custodians, in io.Reader, out 
 			case ctx.Err() != nil:
 				return context.Cause(ctx)
 			case errors.Is(err, errNoShare):
-				return errors.Join(fmt.Errorf("%d different shares were given and ceremony %s needs %d, so nothing was opened",
+				return errors.Join(fmt.Errorf(
+					"%d different shares were given and ceremony %s needs %d, so nothing was opened",
 					len(shares), c.ID, c.Needed), errors.Join(r.problems...))
 			case err == nil:
 				err = custodian.Verify(c, s)

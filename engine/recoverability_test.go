@@ -20,7 +20,9 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 	c := newClustered(t, func(cfg *engine.Config) {
 		cfg.Archive, cfg.Targets, cfg.Program = &archive{ledger: cfg.Ledger.(*ledger)}, targets, "1.0.0"
 	})
-	check := directory.KeyCheckValues{Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret..")}
+	check := directory.KeyCheckValues{
+		Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret.."),
+	}
 	c.propose(command.BeginMasterKey{Generation: 2, Maker: "node_1", At: 1, Tenant: c.tenant})
 	c.propose(command.HoldMasterKey{Generation: 2, Node: "node_1", Check: check, At: 2})
 	c.propose(command.ActivateMasterKey{Generation: 2, At: 3})

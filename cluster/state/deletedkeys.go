@@ -121,7 +121,9 @@ func dropGrants(txn *memdb.Txn, c *directory.Context) {
 	for _, a := range all[directory.Application](txn, tableApplications, indexTenant, c.Tenant) {
 		if _, granted := a.Grant(c.Name); granted {
 			replace(txn, tableApplications, a, func(n *directory.Application) {
-				n.Grants = slices.DeleteFunc(slices.Clone(a.Grants), func(g directory.Grant) bool { return g.Context == c.Name })
+				n.Grants = slices.DeleteFunc(slices.Clone(a.Grants), func(g directory.Grant) bool {
+					return g.Context == c.Name
+				})
 			})
 		}
 	}

@@ -84,7 +84,8 @@ func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
 				mustApply(t, db, command.SetMinimumVersion{Tenant: "ten-a", Context: statetest.Orchard, Minimum: 2})
 				b := takeBackup(t, db)
 				if version == 3 {
-					mustApply(t, db, command.RecordBackup{Run: directory.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}})
+					run := directory.BackupRun{ID: "run-2", At: 6, Index: b.Index, Digest: b.Digest}
+					mustApply(t, db, command.RecordBackup{Run: run})
 				}
 				eraseOrchard(t, db)
 				mustApply(t, db, since...)
@@ -105,8 +106,8 @@ func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
 				if after.LegacyKey(importedID) != now.LegacyKey(importedID) {
 					t.Error("the imported key was revived or lost")
 				}
-				if !slices.Equal(slices.DeleteFunc(after.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed }),
-					now.Versions()) {
+				destroyed := func(v *keys.Version) bool { return v.State == keys.Destroyed }
+				if !slices.Equal(slices.DeleteFunc(after.Versions(), destroyed), now.Versions()) {
 					t.Error("a newer key version was changed or lost")
 				}
 				if c := now.Context(statetest.Orchard); c != nil && after.Context(c.Name) != c {
@@ -140,7 +141,8 @@ func TestRestoreRepairsLostWrites(t *testing.T) {
 	db := worldAtProtocol(t, 4)
 	rolledBack, id := NewView(db, 60), statetest.KeyID("later", 1)
 	mustApply(t, db, statetest.NewContext("ten-a", "later", id))
-	if v := restoreConsistently(t, takeBackup(t, db), rolledBack).Tenant("ten-a").Version(id); v == nil || v.State != keys.Active {
+	v := restoreConsistently(t, takeBackup(t, db), rolledBack).Tenant("ten-a").Version(id)
+	if v == nil || v.State != keys.Active {
 		t.Errorf("the lost key was restored as %+v", v)
 	}
 }

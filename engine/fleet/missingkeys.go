@@ -15,7 +15,7 @@ const maxKeysListed = 100
 // the keys that depend on it.
 func (f *Fleet) missingMasterKeys(state BackedState) (missing []string) {
 	for _, m := range state.MasterKeys() {
-		if m.ActiveAt == 0 || m.RetiredAt != 0 {
+		if !m.Live() {
 			continue
 		}
 		problem := f.masterKeyProblem(m)

@@ -119,7 +119,8 @@ func (p *People) waiting(c *usecase.Call, u *directory.User, kind usecase.Purpos
 	if code, ok := readUserCode(code); ok {
 		d = p.ledger.View().DeviceByUserCode(code)
 	}
-	if d == nil || d.State != directory.DevicePending || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
+	if d == nil || d.State != directory.DevicePending ||
+		!directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		p.base.CountFailure(who)
 		return nil, fault.New(fault.NotFound, "engine.device", "no sign-in waits under this code")
 	}

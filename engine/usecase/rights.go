@@ -74,7 +74,8 @@ func (b *Base) SessionUser(view View, s *rights.Subject) (*directory.User, error
 	session := view.Session(s.Session)
 	now := b.Now().UnixMilli()
 	if session == nil || session.User != s.ID || session.Tenant != s.Tenant ||
-		!directory.ValidAt(session.CreatedAt, session.ExpiresAt, now) || session.LastSeen()+SessionIdle.Milliseconds() <= now {
+		!directory.ValidAt(session.CreatedAt, session.ExpiresAt, now) ||
+		session.LastSeen()+SessionIdle.Milliseconds() <= now {
 		return nil, ErrNotAuthenticated
 	}
 	tenant := view.Tenant(s.Tenant)

@@ -40,7 +40,8 @@ func custodiansCheck() *cobra.Command {
 		Use:   "check [FILE]",
 		Short: "Check one share",
 		Long: `Read one share from standard input, as it stands on paper, and say whether it is right. FILE is ceremony.pem or a backup: then the
-share is compared with it. Input on a terminal is hidden; errors name the line and group of a wrong digit. Use a machine without a network.`,
+share is compared with it. Input on a terminal is hidden; errors name the line and group of a wrong digit.
+Use a machine without a network.`,
 		Example: "  cryptoserved custodians check /media/usb/b.csbackup",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -82,8 +83,9 @@ func recoverKeys() *cobra.Command {
 those into the token of the config file, which must be empty. A wrong digit is named, and its line typed again. Then 'cryptoserved restore'
 brings the site back.
 
-Input on a terminal is hidden. Nothing is written until enough valid shares are entered. If hsm.softhsm_dir is missing or empty, the SoftHSM
-token is created with the same defaults as 'cryptoserve init'. Existing PIN files are used, never overwritten.
+Input on a terminal is hidden. Nothing is written until enough valid shares are entered. If hsm.softhsm_dir is missing
+or empty, the SoftHSM token is created with the same defaults as 'cryptoserve init'.
+Existing PIN files are used, never overwritten.
 
 The keys are in the memory of this machine meanwhile. It must have no network and never have one again before it was switched off.`,
 		Example: "  cryptoserved recover --config /etc/cryptoserve/config.yaml /media/usb/b.csbackup",
