@@ -294,3 +294,24 @@ func TestLegacyDestructionNeedsFinalization(t *testing.T) {
 		t.Errorf("destroy: %v, decrypt: %v", err, decrypt())
 	}
 }
+
+// TestSlowClockDoesNotUseUpRefreshToken: the replacement would be expired once the clock is corrected.
+func TestSlowClockDoesNotUseUpRefreshToken(t *testing.T) {
+	g := newGuardedWorld(t)
+	if err := g.engine.StartRefresh(t.Context(), g.appliance(g.tenant), g.family(g.app, "fam_1", [32]byte{1})); err != nil {
+		t.Fatal(err)
+	}
+	refresh := func() error {
+		return g.engine.RotateRefresh(t.Context(), callOf(nil), people.RefreshRotation{
+			Family: "fam_1", Presented: [32]byte{1}, Next: [32]byte{2}, ExpiresAt: g.guard.Read().Wall.Add(day),
+		})
+	}
+	g.jump(-year)
+	if err := refresh(); fault.Of(err) != fault.Unavailable {
+		t.Errorf("with a slow clock: %v", err)
+	}
+	g.jump(year)
+	if err := refresh(); err != nil {
+		t.Errorf("after the correction: %v", err)
+	}
+}

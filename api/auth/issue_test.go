@@ -197,3 +197,23 @@ func TestRefreshOfNobodyMakesNoHSMCall(t *testing.T) {
 		t.Errorf("the refresh key was derived %d times", f.derived-before)
 	}
 }
+
+func TestRefreshTokenSurvivesClockCorrection(t *testing.T) {
+	f := newFixture(t)
+	f.clock.at = start.Add(48 * time.Hour)
+	token, revoked := f.refreshToken(t, shop), f.refreshToken(t, shop)
+	f.clock.at = start
+	next, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.verifier.Verify(next.Access); err != nil {
+		t.Errorf("the new access token: %v", err)
+	}
+	if err := f.issuer.Revoke(t.Context(), &usecase.Call{}, revoked); err != nil {
+		t.Fatal(err)
+	}
+	f.clock.at = start.Add(48 * time.Hour)
+	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, revoked)
+	wantRefused(t, err, nil)
+}

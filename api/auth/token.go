@@ -194,19 +194,21 @@ func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.D
 	if method == jwt.SigningMethodEdDSA {
 		algorithms = append(algorithms, fullySpecified)
 	}
-	return profile{
-		algorithms: algorithms, kind: kind, lifetime: lifetime, now: now,
-		parser: jwt.NewParser(
-			jwt.WithValidMethods([]string{method.Alg()}),
-			jwt.WithIssuer(issuer),
-			jwt.WithAudience(audience),
-			jwt.WithExpirationRequired(),
-			jwt.WithIssuedAt(),
-			jwt.WithLeeway(leeway),
-			jwt.WithStrictDecoding(),
-			jwt.WithTimeFunc(now),
-		),
+	options := []jwt.ParserOption{
+		jwt.WithValidMethods([]string{method.Alg()}),
+		jwt.WithIssuer(issuer),
+		jwt.WithAudience(audience),
+		jwt.WithExpirationRequired(),
+		jwt.WithLeeway(leeway),
+		jwt.WithStrictDecoding(),
+		jwt.WithTimeFunc(now),
 	}
+	// A refresh token that was issued while the clock was ahead must still work, and be revocable, once the clock is
+	// corrected. Only the appliance can sign one, and its family's record decides whether it is valid.
+	if kind != refreshType {
+		options = append(options, jwt.WithIssuedAt())
+	}
+	return profile{algorithms: algorithms, kind: kind, lifetime: lifetime, now: now, parser: jwt.NewParser(options...)}
 }
 
 // keyFor finds the key that must have signed a token, from the key id in its header and its claims, none of which is

@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -105,6 +106,12 @@ func (p *People) mayRefresh(r *audit.Record, familyID string) error {
 	app := view.Application(family.Application)
 	if app == nil || app.Status != directory.Enabled {
 		return usecase.ErrNotAuthenticated
+	}
+	// If it is the present clock that is wrong, the next token could be expired as soon as the clock is corrected.
+	if now := p.base.Clock(); now.Gap() < -clock.MaxGap &&
+		directory.FutureDated(family.ExpiresAt-directory.RefreshLifetime.Milliseconds(), now.Wall.UnixMilli()) {
+		return fault.New(fault.Unavailable, "engine.refresh",
+			"the node's clock is behind: correct it, or run 'cryptoserve cluster confirm-clock' if it is right")
 	}
 	return nil
 }
