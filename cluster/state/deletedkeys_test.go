@@ -146,3 +146,36 @@ func TestRestoreRepairsLostWrites(t *testing.T) {
 		t.Errorf("the lost key was restored as %+v", v)
 	}
 }
+
+// TestDeletedUserStaysOutAfterSiteRestore restores a site, deletes a user and restores the same backup in place.
+func TestDeletedUserStaysOutAfterSiteRestore(t *testing.T) {
+	db := worldAtProtocol(t, 4)
+	mustApply(t, db, statetest.User("ten-a", 30, directory.Admin))
+	b := takeBackup(t, db)
+	edit(db, func(txn *memdb.Txn) {
+		c := first[directory.Cluster](txn, tableCluster, indexID, "")
+		replace(txn, tableCluster, c, func(n *directory.Cluster) { n.ID = "cls_new" })
+		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-2", At: 6, Restore: true, Index: b.Index, Digest: b.Digest})
+	})
+	mustApply(t, db, deletionOf(30))
+	after := restoreConsistently(t, b, NewView(db, 60)).Tenant("ten-a")
+	if after.User(statetest.UserID("ten-a", 30)).Status == directory.Enabled {
+		t.Error("the deleted user is enabled again")
+	}
+}
+
+// TestRestoreKeepsScheduledDestruction restores a backup in which the scheduled version was still active.
+func TestRestoreKeepsScheduledDestruction(t *testing.T) {
+	db, id := worldAtProtocol(t, 4), statetest.KeyID("later", 1)
+	mustApply(t, db, statetest.NewContext("ten-a", "later", id))
+	b := takeBackup(t, db)
+	edit(db, func(txn *memdb.Txn) {
+		replace(txn, tableVersions, tenantA(db).Version(id), func(n *keys.Version) {
+			n.State, n.DestroyAt = keys.Deactivated, 9010
+		})
+	})
+	v := restoreConsistently(t, b, NewView(db, 60)).Tenant("ten-a").Version(id)
+	if v.DestroyAt != 9010 || !v.State.MayBecome(keys.Destroyed) {
+		t.Errorf("the version is %s and due at %d", v.State, v.DestroyAt)
+	}
+}

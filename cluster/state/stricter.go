@@ -15,7 +15,8 @@ import (
 // A planned destruction is no safeguard. There the present state decides, and a period that ended meanwhile begins anew.
 type merger struct {
 	backup, current *View
-	// same says that the present state is of the cluster that the backup is of: what it lacks was deleted since.
+	// same reports that the present state belongs to the backup's cluster or was restored from this backup, so that
+	// what it lacks was deleted since.
 	same bool
 	at   int64
 	// tenantDeleted reports that a tenant of the backup was deleted since.
@@ -33,6 +34,9 @@ const maxKept = 100
 func newMerger(s *Backup, current *View, at int64) *merger {
 	now := current.Cluster()
 	m := &merger{backup: s.view, current: current, same: now != nil && now.ID == s.Cluster, at: at, numbers: map[uint32]uint32{}}
+	m.same = m.same || slices.ContainsFunc(current.BackupRuns(), func(r *directory.BackupRun) bool {
+		return r.Restore && r.Good() && r.Index == s.Index && r.Digest == s.Digest
+	})
 	m.replayDeletions(s)
 	m.numberMasters()
 	return m
@@ -320,7 +324,10 @@ func (m *merger) version(r *keys.Version) *keys.Version {
 			next.Reason = now.Reason
 		}
 		weak := r.State == keys.Active || r.State == keys.Deactivated
-		if weak && now.State == keys.Suspended || r.State != keys.Compromised && now.State == keys.Compromised {
+		// A version that became active again could not be destroyed when its waiting period ends.
+		pending := now.DestroyAt != 0 && !r.State.MayBecome(keys.Destroyed)
+		compromised := r.State != keys.Compromised && now.State == keys.Compromised
+		if weak && now.State == keys.Suspended || compromised || pending {
 			next.State, next.DeactivatedAt, next.Reason = now.State, now.DeactivatedAt, now.Reason
 			m.keep("key version %s is %s", r.ID, now.State)
 		}
