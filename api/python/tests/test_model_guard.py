@@ -170,16 +170,33 @@ def test_forward_reference() -> None:
     assert_encrypted(assigned(late(), CARD))
 
 
-def test_dataclass() -> None:
-    @pydantic.dataclasses.dataclass
-    class Payment:
-        card: Card
+def dataclass(annotation: Any, **options: Any) -> Any:
+    """Returns a Pydantic dataclass whose field ``card`` has a plaintext default."""
+    members = {"__annotations__": {"card": annotation, "note": str}, "__module__": __name__, "card": CARD, "note": ""}
+    return pydantic.dataclasses.dataclass(type("Payment", (), members), **options)
 
-    kind: Any = Payment
-    assert unseal(kind(card=CARD).card, "user-pii", strict=True) == CARD
+
+@pytest.mark.parametrize("annotation", [Card, Optional[Card], "Optional[Card]"])
+@pytest.mark.parametrize("validate", [False, True])
+def test_dataclass(annotation: Any, validate: bool) -> None:
+    kind = dataclass(annotation, config={"validate_assignment": validate})
+    child = pydantic.dataclasses.dataclass(type("Child", (kind,), {"__module__": __name__}))
+    nested = model(kind)(card={"card": "x"}).card
+    for payment in (
+        kind(card=CARD),
+        kind(),
+        dataclass(annotation, frozen=True)(),
+        *(assigned(other, CARD) for other in (kind(card="x"), child(card="x"), nested)),
+    ):
+        assert unseal(payment.card, "user-pii", strict=True) == CARD
+    with pytest.raises((TypeError, ValueError)):
+        payment.card = int(CARD)
+    payment.note = "plain"
+    assert payment.note == "plain" and CARD not in repr(payment)
 
 
 def test_other_models_are_untouched() -> None:
+    assert "__setattr__" not in vars(dataclass(str))
     plain = model(str)
     assert assigned(plain(card="x"), CARD).card == CARD and plain.__setattr__ is pydantic.BaseModel.__setattr__
 

@@ -101,7 +101,7 @@ class EncryptedStr(model_guard.EncryptedType):
 
         model_guard.install()
         text = core_schema.str_schema()
-        # Plaintext can still get here from a dataclass attribute or a list that was changed in place.
+        # Plaintext can still get here from a list that was changed in place, for example.
         dump = core_schema.plain_serializer_function_ser_schema(cls._seal, return_schema=text)
         return core_schema.no_info_after_validator_function(cls._seal, text, serialization=dump)
 

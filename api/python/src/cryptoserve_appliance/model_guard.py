@@ -2,12 +2,13 @@
 
 A field's validator does not run for defaults, assignment, ``construct`` or ``copy``, and a field type cannot configure
 its model. So ``install`` hooks the creation of model classes, and ``protect`` wraps those paths in the classes that
-have an encrypted field. Other models are left unchanged.
+have an encrypted field. Pydantic dataclasses are hooked likewise. Other classes are left unchanged.
 """
 
 from __future__ import annotations
 
 import functools
+import importlib
 import sys
 import types
 from collections import deque
@@ -19,6 +20,9 @@ _WRAPPED = "__encrypts_fields__"  # marks our wrappers
 # The class methods that run when a model is defined and when its forward references have been resolved.
 _V1_HOOKS = ("__init_subclass__", "update_forward_refs")
 _V2_HOOKS = ("__pydantic_init_subclass__", "__pydantic_on_complete__")
+# The module and name of the function that completes a Pydantic dataclass. There is no public hook.
+_V1_DATACLASS_HOOK = ("dataclasses", "_add_pydantic_validation_attributes")
+_V2_DATACLASS_HOOK = ("_internal._dataclasses", "complete_dataclass")
 _UNIONS = (Union, getattr(types, "UnionType", Union))
 _COLLECTIONS = (list, tuple, set, frozenset, deque)
 
@@ -190,6 +194,36 @@ def protect(model: Any) -> None:
         model.__post_root_validators__ = [*others, (True, validator)]
 
 
+def _dataclass_fields(cls: Any) -> Mapping[str, Any]:
+    model = getattr(cls, "__pydantic_model__", None)  # Pydantic 1
+    return fields_of(model) if model else getattr(cls, "__pydantic_fields__", {})
+
+
+def _assign_dataclass(method: Any, self: Any, name: str, value: Any) -> None:
+    model, field = getattr(self, "__pydantic_model__", None), _dataclass_fields(type(self)).get(name)
+    if model:  # Pydantic 1 first assigns the constructor's arguments and then validates them
+        validated = model.__config__.validate_assignment or not self.__pydantic_initialised__
+    else:
+        validated = getattr(self, "__pydantic_config__", {}).get("validate_assignment")
+    method(self, name, value if field is None or validated else _encrypt(_annotation(field), value))
+
+
+def _init_dataclass(method: Any, self: Any, /, *args: Any, **kwargs: Any) -> None:
+    method(self, *args, **kwargs)
+    for name, field in _dataclass_fields(type(self)).items():  # defaults are not validated
+        if _contains_encrypted(_annotation(field)) and hasattr(self, name):
+            object.__setattr__(self, name, _encrypt(_annotation(field), getattr(self, name)))
+
+
+def _complete_dataclass(function: Any, cls: Any, /, *args: Any, **kwargs: Any) -> Any:
+    result = function(cls, *args, **kwargs)
+    if any(_contains_encrypted(_annotation(field)) for field in _dataclass_fields(cls).values()):
+        _wrap(cls, ["__setattr__"], _assign_dataclass)
+        if not hasattr(cls, "__pydantic_model__"):  # with Pydantic 1, that model encrypts the defaults
+            _wrap(cls, ["__init__"], _init_dataclass)
+    return result
+
+
 def _hook(base: Any, name: str) -> None:
     """Has a class method of BaseModel call protect when it is done."""
     previous = vars(base).get(name)
@@ -205,9 +239,14 @@ def _hook(base: Any, name: str) -> None:
 
 
 def install() -> None:
-    """Protects every model class that is defined from now on, in each version of Pydantic that is imported."""
+    """Protects every model and dataclass that is defined from now on, in each version of Pydantic that is imported."""
     for module in ("pydantic", "pydantic.v1"):
         if module in sys.modules:
             base = sys.modules[module].BaseModel
-            for name in _V2_HOOKS if hasattr(base, "model_validate") else _V1_HOOKS:
+            v2 = hasattr(base, "model_validate")
+            for name in _V2_HOOKS if v2 else _V1_HOOKS:
                 _hook(base, name)
+            path, name = _V2_DATACLASS_HOOK if v2 else _V1_DATACLASS_HOOK
+            dataclasses = importlib.import_module(f"{module}.{path}")
+            if hasattr(dataclasses, name):
+                _wrap(dataclasses, [name], _complete_dataclass)
