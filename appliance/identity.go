@@ -39,6 +39,8 @@ type identity struct {
 	TokenEmpty bool `json:"token_empty,omitempty"`
 	// EmptyToken is the serial number of that token, where the first run wrote it down.
 	EmptyToken string `json:"empty_token,omitempty"`
+	// KeysOf is the cluster ID of an earlier, unconfirmed setup attempt that created keys in an existing HSM.
+	KeysOf string `json:"keys_of,omitempty"`
 	// Made are the files and folders of the token that a first run makes. One that starts over removes them.
 	Made []string `json:"made,omitempty"`
 	// Joined says that the node joined a cluster: it never makes a Raft log of its own.

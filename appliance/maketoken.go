@@ -69,6 +69,15 @@ func (n *node) firstKeys(ctx context.Context) error {
 			return n.token.Load(ctx)
 		}
 	}
+	if there && n.identity.KeysOf != "" {
+		own, err := n.token.ProvisionedBy(ctx, n.identity.KeysOf)
+		if err != nil {
+			return fmt.Errorf("token: %w", err)
+		}
+		if own {
+			return n.token.Load(ctx)
+		}
+	}
 	if !there {
 		n.identity.TokenEmpty, n.identity.EmptyToken = true, serial
 		if err := n.identity.write(n.config.DataDir, unfinishedFile); err != nil {

@@ -273,9 +273,12 @@ func (n *node) beginFirst(settings json.RawMessage) error {
 		if err := n.clearUnfinished(id.Made); err != nil {
 			return err
 		}
-		node := id.NodeID // of the audit log, which stays
+		earlier := id
 		id = newIdentity()
-		id.NodeID = node
+		id.NodeID, id.KeysOf = earlier.NodeID, earlier.KeysOf // the audit log and an existing HSM stay
+		if earlier.TokenEmpty {
+			id.KeysOf = earlier.ClusterID
+		}
 	}
 	id.Made = n.config.HSM.madeFiles()
 	for _, path := range id.Made {

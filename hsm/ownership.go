@@ -113,6 +113,19 @@ func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Cr
 	return creator, err
 }
 
+// ProvisionedBy reports whether the node key carries a cluster ID. Provision creates all keys or none.
+func (t *Token) ProvisionedBy(ctx context.Context, cluster string) (bool, error) {
+	var tag string
+	err := t.search(ctx, "hsm.ProvisionedBy", func(s *session) error {
+		found, err := t.findLabel(s, t.cfg.NodeLabel)
+		if err == nil && len(found) > 0 {
+			tag, err = t.module.tagOf(s, found[0], t.cfg.NodeLabel)
+		}
+		return err
+	})
+	return err == nil && tag != "" && tag == cluster, err
+}
+
 // ErrNotOwner means that an object was left untouched because this cluster did not create it.
 var ErrNotOwner = errors.New("this cluster did not create the object")
 
