@@ -7,11 +7,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 
 	"cryptoserve/durable"
 	"cryptoserve/engine/record/keys"
@@ -130,14 +127,14 @@ func (c *HSMConfig) checkNewToken() error {
 			return err
 		}
 	}
-	return errors.Join(checkCreatable(c.SoftHSMDir), checkPINFile(c.pinFile()), checkPINFile(c.newSOPINFile()))
+	return errors.Join(canWrite(c.SoftHSMDir), checkPINFile(c.pinFile()), checkPINFile(c.newSOPINFile()))
 }
 
 // checkPINFile verifies that path holds a PIN that SoftHSM2 accepts, or can be created.
 func checkPINFile(path string) error {
 	const shortest, longest = 4, 255
 	if there, _ := exists(path); !there {
-		return checkCreatable(path)
+		return canWrite(filepath.Dir(path))
 	}
 	pin, err := readPIN(path)
 	if err != nil {
@@ -149,20 +146,6 @@ func checkPINFile(path string) error {
 			path, shortest, longest)
 	}
 	return nil
-}
-
-// checkCreatable verifies that this process can write to path, or to its closest existing ancestor.
-func checkCreatable(path string) error {
-	for dir := path; ; dir = filepath.Dir(dir) {
-		err := unix.Access(dir, unix.W_OK)
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
-			return fmt.Errorf("cannot create %s: %s: %w; choose a location that the service account can write to",
-				path, dir, err)
-		}
-	}
 }
 
 // readOrCreatePIN returns the PIN in path, after generating one if the file does not exist.

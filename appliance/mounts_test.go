@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -23,5 +25,23 @@ func TestRemoveCreatedKeepsMountPoint(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(link, lostAndFound, "#12")); err != nil {
 		t.Error(err)
+	}
+}
+
+// A fix for a missing directory must not name its ancestor: 'chown -R' or ReadWritePaths= on / would wreck the host.
+func TestUnwritableDirectoryFixNamesTheDirectory(t *testing.T) {
+	for cause, fix := range map[syscall.Errno]string{
+		syscall.EACCES: "create /audit/node ", syscall.EROFS: "ReadWritePaths=/audit/node'",
+	} {
+		err := unwritable("/audit/node", "/", cause)
+		if !errors.Is(err, cause) || !strings.Contains(err.Error(), fix) || strings.Contains(err.Error(), "chown") {
+			t.Errorf("%v, want %q", err, fix)
+		}
+	}
+	if err := canWrite(filepath.Join(t.TempDir(), "new", "audit")); err != nil {
+		t.Error(err)
+	}
+	if err := canWrite(filepath.Join(os.DevNull, "audit")); !errors.Is(err, syscall.ENOTDIR) {
+		t.Errorf("below a file: %v", err)
 	}
 }

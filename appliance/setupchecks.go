@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"cryptoserve/durable"
 )
 
 // trySettings runs the checks that init and join share. Anything that a restart or a reload would reject fails here,
@@ -49,14 +51,25 @@ func (c *Config) checkNewNode() error {
 
 // canWrite verifies that the node can write to a directory, or create it.
 func canWrite(dir string) error {
-	err := unix.Access(dir+"/.", unix.W_OK|unix.X_OK)
-	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
-		return canWrite(parent)
+	existing, err := dir, unix.Access(dir+"/.", unix.W_OK|unix.X_OK)
+	for errors.Is(err, fs.ErrNotExist) && existing != filepath.Dir(existing) {
+		existing = filepath.Dir(existing)
+		err = unix.Access(existing+"/.", unix.W_OK|unix.X_OK)
 	}
-	if err != nil {
-		return advised(fmt.Errorf("the node cannot write to %s: %w", dir, err), dir)
+	return unwritable(dir, existing, err)
+}
+
+// unwritable explains why the node cannot write to dir, whose closest existing ancestor is existing. The fix never
+// applies to an ancestor, which may be a system directory.
+func unwritable(dir, existing string, err error) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	if errors.Is(err, unix.EROFS) {
+		return durable.Explain(&fs.PathError{Op: "mkdir", Path: dir, Err: err})
+	}
+	return fmt.Errorf("the node cannot write to %s: %w; create %s with the service account as its owner, or choose "+
+		"another location", existing, err, dir)
 }
 
 // tryAddresses opens all ports together, so that two settings with the same port fail as they would on a start.
