@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -83,7 +84,7 @@ run it again.`,
 				}
 				typed = string(text)
 			}
-			if err := readCeremony(cmd.Context(), &in); err != nil {
+			if err := readCeremony(&in); err != nil {
 				return err
 			}
 			output, err := a.openRecordOutput(out, outDir, &in)
@@ -111,6 +112,10 @@ func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutpu
 		return a.openRecordDir(dir, in)
 	}
 	out, err := a.openSink(file)
+	if f, ok := out.(*fileSink); ok {
+		old, err := os.Stat(f.name)
+		f.private = err == nil && old.Mode().Perm()&^0o700 != 0 // never inherit a mode that lets others read the shares
+	}
 	return recordFile{a, out}, err
 }
 
@@ -124,7 +129,7 @@ func (a *app) answers(ctx context.Context, c *client.Client, file string) (wire.
 		return wire.FirstRun{}, err
 	}
 	return a.interview(ctx, interview.Questions(place), func(ctx context.Context, in wire.FirstRun) error {
-		if err := readCeremony(ctx, &in); err != nil {
+		if err := readCeremony(&in); err != nil {
 			return &client.Error{Fields: []wire.ProblemField{{Field: "custodians", Detail: err.Error()}}}
 		}
 		_, err := c.CheckFirstRun(ctx, in)
@@ -135,17 +140,17 @@ func (a *app) answers(ctx context.Context, c *client.Client, file string) (wire.
 // sharesMade is the answer that the first run makes shares for custodians, such as "3 of 5".
 var sharesMade = regexp.MustCompile(`^\d+ of (\d+)$`)
 
-// readCeremony puts the text of the file that custodians names in its place.
-func readCeremony(ctx context.Context, in *wire.FirstRun) error {
+// readCeremony replaces a file name in custodians with the ceremony in that file. Shares in it are never sent.
+func readCeremony(in *wire.FirstRun) error {
 	name := in.Custodians
 	if name == "" || name == wire.NoCustodians || strings.Contains(name, "\n") || sharesMade.MatchString(name) {
 		return nil
 	}
-	ceremony, err := userfile.Read(ctx, name, setupBytes)
+	ceremony, err := readPublicPEM("custodian ceremony", name, "CRYPTOSERVE CUSTODIANS")
 	if err != nil {
-		return fmt.Errorf("read the ceremony of the custodians, or write %q: %w", wire.NoCustodians, err)
+		return fmt.Errorf("%w; set custodians to a ceremony.pem, \"3 of 5\" or %q", err, wire.NoCustodians)
 	}
-	in.Custodians = string(ceremony)
+	in.Custodians = ceremony
 	return nil
 }
 
