@@ -31,7 +31,8 @@ type span struct{ first, last *Manifest }
 
 // Latest returns the most recent of some backups, or nil if there are none. A site restore starts a new cluster with a
 // new Raft log, so between clusters it follows Manifest.RestoredFrom, and then timestamps. It returns ErrAmbiguous
-// where those cannot be trusted: one is in the future, or the younger cluster ran alongside the older, as in a drill.
+// where those cannot be trusted: one is in the future, or, as in a drill, the younger cluster ran alongside the older
+// or was not restored from its last backup.
 func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
 	var spans []span
 	var superseded []string
@@ -51,7 +52,11 @@ func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
 	top := spans[0]
 	for _, other := range spans[1:] {
 		began := top.first.CreatedAt
-		if FutureDated(top.last.CreatedAt, now) || began.After(other.first.CreatedAt) && began.Before(other.last.CreatedAt) {
+		alongside := began.After(other.first.CreatedAt) && began.Before(other.last.CreatedAt)
+		forked := slices.ContainsFunc(list, func(m *Manifest) bool {
+			return m.Cluster == other.last.Cluster && slices.Contains(top.last.RestoredFrom, m.ID)
+		})
+		if FutureDated(top.last.CreatedAt, now) || alongside || forked {
 			return nil, fmt.Errorf("%w: it is %s for cluster %s and %s for cluster %s; name the backup to restore",
 				ErrAmbiguous, top.last.ID, top.last.Cluster, other.last.ID, other.last.Cluster)
 		}

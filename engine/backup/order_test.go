@@ -38,6 +38,7 @@ func TestLatest(t *testing.T) {
 	for name, list := range map[string][]*Manifest{
 		"future backup of another cluster": {of("b", -1, 1, 5), future},
 		"drill alongside production":       {old, last, of("b", -8, 1, 5, old), of("b", -4, 1, 6, old)},
+		"drill from an older backup":       {old, last, of("b", -4, 1, 5, old)},
 	} {
 		if got, err := Latest(list, today); !errors.Is(err, ErrAmbiguous) {
 			t.Errorf("%s: %+v, %v", name, got, err)
