@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/hsm"
 )
 
 // DevConfig says how to run the embedded default.
@@ -292,29 +293,30 @@ func (n *node) handOver(ctx context.Context) error {
 	app, owner := tenant.Applications()[a], tenant.Users()[u]
 	call := n.engine.ApplianceCall("dev-start", tenants[i].ID)
 
-	access, _, err := n.issuer.IssueAccess(ctx, app)
-	if err != nil {
+	files := map[string][]byte{"ca.pem": n.certs.caPEM()}
+	switch access, _, err := n.issuer.IssueAccess(ctx, app); {
+	case errors.Is(err, hsm.ErrNoGeneration): // the owner needs a running node to restore or abandon that generation
+		n.log.Warn("app.token was not renewed: the application's key is under a missing master key", "error", err)
+	case err != nil:
 		return fmt.Errorf("access token: %w", err)
-	}
-	refresh, _, err := n.issuer.StartRefresh(ctx, call, app)
-	if err != nil {
-		return fmt.Errorf("refresh token: %w", err)
+	default:
+		refresh, _, err := n.issuer.StartRefresh(ctx, call, app)
+		if err != nil {
+			return fmt.Errorf("refresh token: %w", err)
+		}
+		files["app.token"], files["app.refresh"] = []byte(access), []byte(refresh)
 	}
 	session, hash := auth.NewSessionToken()
 	now := time.Now()
-	err = n.engine.StartSession(ctx, call, directory.Session{
+	err := n.engine.StartSession(ctx, call, directory.Session{
 		Hash: hash, User: owner.ID, Tenant: owner.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(devSession).UnixMilli(),
 	})
 	if err != nil {
 		return fmt.Errorf("session of the owner: %w", err)
 	}
-	for _, f := range []struct {
-		name string
-		data []byte
-	}{
-		{"ca.pem", n.certs.caPEM()}, {"app.token", []byte(access)}, {"app.refresh", []byte(refresh)}, {"owner.token", []byte(session)},
-	} {
-		if err := durable.Replace(filepath.Join(n.config.DataDir, f.name), append(bytes.TrimSpace(f.data), '\n')); err != nil {
+	files["owner.token"] = []byte(session)
+	for name, data := range files {
+		if err := durable.Replace(filepath.Join(n.config.DataDir, name), append(bytes.TrimSpace(data), '\n')); err != nil {
 			return err
 		}
 	}

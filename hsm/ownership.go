@@ -137,8 +137,9 @@ func (t *Token) rejectForeign(op string, s *session, labels ...string) error {
 			return err
 		}
 		if creator == keys.OtherCluster {
-			return fault.Wrap(fault.Conflict, op, "another cluster created "+label+" in this HSM, so it was left untouched; "+
-				"use a separate partition, or delete it with the vendor utility if no cluster or backup needs it", ErrNotOwner)
+			detail := "another cluster created " + label + " in this HSM, so it was left untouched; use a separate " +
+				"partition, or delete it with the vendor utility if no cluster or backup needs it"
+			return fault.Wrap(fault.Conflict, op, detail, ErrNotOwner)
 		}
 	}
 	return nil

@@ -132,7 +132,8 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 		return Transfer{}, err
 	}
 	if err := t.whileQuiet(ctx, op, func() error { return trust(ctx, label) }); err != nil {
-		return Transfer{}, explain(op, "the security officer did not mark the join key as trusted, so no key left the token", err)
+		const step = "the security officer did not mark the join key as trusted, so no key left the token"
+		return Transfer{}, explain(op, step, err)
 	}
 	err = t.do(ctx, op, func(s *session) error {
 		transfer, err = t.wrapFor(op, s, generation, label, pub, importOAEP[strongest:])

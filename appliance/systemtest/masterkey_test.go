@@ -93,12 +93,19 @@ func TestLostMasterKeyIsReportedAndAbandoned(t *testing.T) {
 	}
 	before := hsmObjects(t, dir)
 	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{Tenant: "default", RotateKeys: true})
+	poll(t, "the application's key to be rewrapped", func() bool {
+		needs := ask[wire.MasterKeys](owner, "GET", masterKeysPath, nil).Generations[1].NeededBy
+		return slices.ContainsFunc(needs, func(n wire.MasterKeyNeed) bool { return n.What == "sealed-key" })
+	})
 	for _, file := range hsmObjects(t, dir) {
 		if !slices.Contains(before, file) {
 			removeAll(t, file)
 		}
 	}
 	poll(t, "the alert", missing)
+	d.stop()
+	d = dev(t, dir)
+	owner = d.as("owner.token")
 	if status, _, body := owner.do("GET", "/health/ready", nil); status != 200 {
 		t.Errorf("ready: %d %s", status, body)
 	}

@@ -163,7 +163,9 @@ func (f *Fleet) noteStep(m *directory.MasterKey, s *masterSteps, err error) {
 var errSuperseded = errors.New("the state changed during the step")
 
 // proposeStep records and proposes a command of the appliance itself.
-func (f *Fleet) proposeStep(ctx context.Context, action rights.Action, resource, cause string, cmd command.Command) error {
+func (f *Fleet) proposeStep(
+	ctx context.Context, action rights.Action, resource, cause string, cmd command.Command,
+) error {
 	c := f.base.DutyCall("")
 	r := c.Begin(action)
 	r.Resource, r.Cause = resource, cause
@@ -248,7 +250,8 @@ func (f *Fleet) fetchMasterKey(
 		s.searchedAt = f.now()
 	}
 	if m.Held(self) && view.Cluster().Since4() {
-		return superseded(f.moveMasterKey(ctx, m, self, "lost", command.LoseMasterKey{Generation: m.Generation, Node: self}))
+		lose := command.LoseMasterKey{Generation: m.Generation, Node: self}
+		return superseded(f.moveMasterKey(ctx, m, self, "lost", lose))
 	}
 	_, other := keeper.MasterKeys()[m.Generation]
 	switch h := m.Holder(self); {

@@ -73,7 +73,7 @@ func (f *Fleet) MissingMasterKey() *Trouble {
 			if m.Tenant != "" {
 				tenant = "TENANT" // status is public; 'cluster master-key' shows the name
 			}
-			next = "No other node has it. " + lostAdvice(m.Generation, urgent, tenant)
+			next = fmt.Sprintf("No node has generation %d. ", m.Generation) + lostAdvice(m.Generation, urgent, tenant)
 		}
 	}
 	if len(missing) == 0 {
