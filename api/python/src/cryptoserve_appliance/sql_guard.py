@@ -114,10 +114,18 @@ def _resolve(select: Any, clauses: Any) -> List[Any]:
     return resolved
 
 
+def _forbid_as_plain(result: Any, *sources: Any) -> None:
+    """A result that does not have an encrypted type would return the ciphertext of its sources."""
+    if not encrypted_type(result):
+        _forbid("a result that is read as plaintext", *sources)
+
+
 def _check_select(select: Any) -> None:
     _forbid("ORDER BY", _resolve(select, select._order_by_clauses))
     _forbid_without_key("GROUP BY", _resolve(select, select._group_by_clauses))
     if isinstance(select, expression.CompoundSelect):
+        for first, *others in zip(*(part.selected_columns for part in select.selects)):
+            _forbid_as_plain(first, others)
         if select.keyword.name not in ("UNION ALL", "UNION_ALL"):  # as spelled in versions 1.4 and 2
             for part in select.selects:
                 _forbid_without_key("UNION, INTERSECT or EXCEPT", part.selected_columns)
@@ -173,10 +181,13 @@ def _check_element(element: Any) -> None:
     elif isinstance(element, functions.FunctionElement):
         if getattr(element, "name", "").lower() not in _SAFE_FUNCTIONS:
             _forbid("an SQL function", element.clauses)
+        elif element.name.lower() == "coalesce":
+            _forbid_as_plain(element, element.clauses)
     elif isinstance(element, elements.Cast):
         _forbid("CAST", element.clause)
     elif isinstance(element, elements.Case):
         _forbid("a comparison", element.value)
+        _forbid_as_plain(element, [result for _, result in element.whens], element.else_)
     elif isinstance(element, (elements.Over, elements.WithinGroup)):
         _forbid("a window", element.order_by, getattr(element, "partition_by", None))
     elif isinstance(element, (expression.Select, expression.CompoundSelect)):
