@@ -2,7 +2,7 @@
 
 import pickle
 import types
-from typing import Any, Callable, Dict, List, Optional, Tuple, Union
+from typing import Annotated, Any, Callable, Dict, List, Optional, Tuple, Union
 
 import pydantic
 import pytest
@@ -122,6 +122,35 @@ def test_containers(annotation: Any, value: Any) -> None:
     assert "ENC:" in repr(payment) and CARD not in repr(payment) + repr(assigned(payment, value))
 
 
+@pytest.mark.parametrize("validate", [False, True])
+def test_constrained_and_annotated_fields(validate: bool) -> None:
+    for kind in (
+        model(Card, pydantic.Field(max_length=999), validate_assignment=validate),
+        model(Optional[Card], pydantic.Field(None, min_length=1), validate_assignment=validate),
+        model(Annotated[Card, pydantic.Field(min_length=1)], validate_assignment=validate),
+        model(Annotated[str, Card], validate_assignment=validate),
+    ):
+        assert_encrypted(kind(card=CARD))
+        assert_encrypted(assigned(kind(card="x"), CARD))
+
+
+def test_recursive_model() -> None:
+    @encrypt_fields(card="user-pii")
+    @encrypt_fields(name="user-pii")
+    class Payment(pydantic.BaseModel):
+        card: str
+        name: str = CARD
+        refunds: List["Payment"] = []  # noqa: F821
+
+    call(Payment, "update_forward_refs", "model_rebuild")
+    kind: Any = Payment
+    assert_encrypted(kind(card=CARD, refunds=[{"card": CARD}]))
+
+
+def test_field_name_as_extra() -> None:
+    assert CARD not in repr(model(Optional[Card], pydantic.Field(None, alias="number"), extra="allow")(card=CARD))
+
+
 def test_plain_union_member() -> None:
     assert call(model(Union[Card, int])(card=CARD), "copy", "model_copy", update={"card": 7}).card == 7
     assert call(assigned(model(Union[Card, int])(card=CARD), 7), "dict", "model_dump") == {"card": 7}
@@ -176,7 +205,7 @@ def dataclass(annotation: Any, **options: Any) -> Any:
     return pydantic.dataclasses.dataclass(type("Payment", (), members), **options)
 
 
-@pytest.mark.parametrize("annotation", [Card, Optional[Card], "Optional[Card]"])
+@pytest.mark.parametrize("annotation", [Card, "Optional[Card]", Annotated[str, Card]])
 @pytest.mark.parametrize("validate", [False, True])
 def test_dataclass(annotation: Any, validate: bool) -> None:
     kind = dataclass(annotation, config={"validate_assignment": validate})
@@ -190,7 +219,7 @@ def test_dataclass(annotation: Any, validate: bool) -> None:
     ):
         assert unseal(payment.card, "user-pii", strict=True) == CARD
     with pytest.raises((TypeError, ValueError)):
-        payment.card = int(CARD)
+        payment.card = [CARD]
     payment.note = "plain"
     assert payment.note == "plain" and CARD not in repr(payment)
 

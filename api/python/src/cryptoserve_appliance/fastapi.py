@@ -128,8 +128,10 @@ def encrypt_fields(**contexts: str) -> Callable[[Type[M]], Type[M]]:
             raise TypeError(f"{model.__name__} has no field {', '.join(unknown)} to encrypt")
         members = {name: getattr(model, name) for name in ("__module__", "__qualname__", "__doc__")}
         kind: Any = type(model)
-        sealed: Type[M] = kind(model.__name__, (model,), members)
-        setattr(sealed, model_guard.DECLARED, {known[name]: EncryptedStr(contexts[name]) for name in contexts})
+        # The nested instances of a recursive model would not belong to a subclass, so it is changed in place.
+        sealed: Type[M] = model if model_guard.is_recursive(model) else kind(model.__name__, (model,), members)
+        declared = {known[name]: EncryptedStr(contexts[name]) for name in contexts}
+        setattr(sealed, model_guard.DECLARED, {**getattr(model, model_guard.DECLARED, {}), **declared})
         model_guard.protect(sealed)
         return sealed
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import importlib
+import re
 import sys
 import types
 from collections import deque
@@ -48,13 +49,18 @@ def fields_of(model: Any) -> Mapping[str, Any]:
 
 
 def _annotation(field: Any) -> Any:
-    return field.outer_type_ if hasattr(field, "outer_type_") else field.annotation
+    if not hasattr(field, "outer_type_"):  # Pydantic 2 moves the arguments of Annotated to the metadata
+        return next(filter(_is_encrypted, field.metadata), field.annotation)
+    declared = getattr(field, "annotation", None)  # see _keep_annotation
+    lost = _contains_encrypted(declared) and not _contains_encrypted(field.outer_type_)
+    return declared if lost else field.outer_type_
 
 
 def _unwrap(annotation: Any) -> Any:
     """Removes Annotated, NewType and type aliases."""
     if get_origin(annotation) is Annotated:
-        return _unwrap(get_args(annotation)[0])
+        kind, *metadata = get_args(annotation)
+        return next(filter(_is_encrypted, metadata), None) or _unwrap(kind)
     if type(annotation).__name__ == "TypeAliasType":
         try:
             return _unwrap(annotation.__value__)
@@ -74,6 +80,23 @@ def _contains_encrypted(annotation: Any, parents: Tuple[Any, ...] = ()) -> bool:
     if isinstance(inner, ForwardRef):
         return any(name in inner.__forward_arg__ for name in ("EncryptedStr", "encrypted_field"))
     return _is_encrypted(inner) or any(_contains_encrypted(arg, (*parents, annotation)) for arg in get_args(inner))
+
+
+def is_recursive(model: Any) -> bool:
+    """Whether a model can contain instances of itself."""
+    seen: Dict[int, Any] = {}
+    pending = [_annotation(field) for field in fields_of(model).values()]
+    while pending:
+        kind = _unwrap(pending.pop())
+        name = kind.__forward_arg__ if isinstance(kind, ForwardRef) else kind
+        if kind is model or isinstance(name, str) and model.__name__ in re.findall(r"\w+", name):
+            return True
+        if id(kind) not in seen:
+            seen[id(kind)] = kind
+            pending += get_args(kind)
+            if isinstance(kind, type) and (_is_v2(kind) or hasattr(kind, "__fields__")):
+                pending += map(_annotation, fields_of(kind).values())
+    return False
 
 
 def _accepts(annotation: Any, value: object) -> bool:
@@ -122,6 +145,7 @@ def _encrypt_values(model: Any, values: Dict[str, Any]) -> Dict[str, Any]:
 
 def _encrypt_before(method: Any, self: Any, *args: Any, **kwargs: Any) -> Any:
     _encrypt_values(type(self), self.__dict__)
+    _encrypt_values(type(self), getattr(self, "__pydantic_extra__", None) or {})  # a field given by name, not by alias
     return method(self, *args, **kwargs)
 
 
@@ -199,20 +223,27 @@ def _dataclass_fields(cls: Any) -> Mapping[str, Any]:
     return fields_of(model) if model else getattr(cls, "__pydantic_fields__", {})
 
 
+def _encrypt_attribute(instance: Any, name: str) -> None:
+    field = _dataclass_fields(type(instance)).get(name)
+    if field is not None and _contains_encrypted(_annotation(field)) and hasattr(instance, name):
+        object.__setattr__(instance, name, _encrypt(_annotation(field), getattr(instance, name)))
+
+
 def _assign_dataclass(method: Any, self: Any, name: str, value: Any) -> None:
-    model, field = getattr(self, "__pydantic_model__", None), _dataclass_fields(type(self)).get(name)
-    if model:  # Pydantic 1 first assigns the constructor's arguments and then validates them
-        validated = model.__config__.validate_assignment or not self.__pydantic_initialised__
-    else:
-        validated = getattr(self, "__pydantic_config__", {}).get("validate_assignment")
-    method(self, name, value if field is None or validated else _encrypt(_annotation(field), value))
+    before = getattr(self, name, None) if name in _dataclass_fields(type(self)) else None
+    method(self, name, value)  # any validators must see the plaintext
+    try:
+        if getattr(self, "__pydantic_initialised__", True):  # Pydantic 1 assigns the arguments, then validates them
+            _encrypt_attribute(self, name)
+    except BaseException:
+        object.__setattr__(self, name, before)
+        raise
 
 
 def _init_dataclass(method: Any, self: Any, /, *args: Any, **kwargs: Any) -> None:
     method(self, *args, **kwargs)
-    for name, field in _dataclass_fields(type(self)).items():  # defaults are not validated
-        if _contains_encrypted(_annotation(field)) and hasattr(self, name):
-            object.__setattr__(self, name, _encrypt(_annotation(field), getattr(self, name)))
+    for name in _dataclass_fields(type(self)):  # defaults are not validated
+        _encrypt_attribute(self, name)
 
 
 def _complete_dataclass(function: Any, cls: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -222,6 +253,14 @@ def _complete_dataclass(function: Any, cls: Any, /, *args: Any, **kwargs: Any) -
         if not hasattr(cls, "__pydantic_model__"):  # with Pydantic 1, that model encrypts the defaults
             _wrap(cls, ["__init__"], _init_dataclass)
     return result
+
+
+def _keep_annotation(infer: Any, cls: Any, /, **kwargs: Any) -> Any:
+    """Pydantic 1 replaces a str subclass by a plain string type if the field has a constraint such as max_length."""
+    field = infer(cls, **kwargs)
+    if _contains_encrypted(kwargs["annotation"]) and not _contains_encrypted(field.outer_type_):
+        field.annotation = kwargs["annotation"]
+    return field
 
 
 def _hook(base: Any, name: str) -> None:
@@ -246,6 +285,8 @@ def install() -> None:
             v2 = hasattr(base, "model_validate")
             for name in _V2_HOOKS if v2 else _V1_HOOKS:
                 _hook(base, name)
+            if not v2:
+                _wrap(importlib.import_module(f"{module}.fields").ModelField, ["infer"], _keep_annotation)
             path, name = _V2_DATACLASS_HOOK if v2 else _V1_DATACLASS_HOOK
             dataclasses = importlib.import_module(f"{module}.{path}")
             if hasattr(dataclasses, name):
