@@ -146,7 +146,7 @@ chaos: deps netdeps ## Break a cluster for MINUTES (10), with SEED (0: a new one
 drills: deps ## Go through the bad days of the manual on three real nodes
 	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) -run 'TestDrills' ./appliance/drills
 
-e2e-install: image ## Install the packages and the image on Debian machines with a systemd, in containers; needs root
+e2e-install: image ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
 	VERSION='$(VERSION)' $(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/installtest -args -packages '$(abspath $(PACKAGES))'
 

@@ -92,7 +92,7 @@ func TestPackageBuildKeepsExistingFiles(t *testing.T) {
 		rejected bool
 	}{
 		"web root":      {files: map[string]string{"index.html": "a", "stage/usr/notes": "b", "keyring/notes": "c"}},
-		"earlier build": {files: map[string]string{"Release": "Origin: CryptoServe\n", "cryptoserve_1.0.0-1_amd64.deb": "a"}},
+		"old build":     {files: map[string]string{"Release": "Origin: CryptoServe\n", "cryptoserve_1-1_amd64.deb": "a"}},
 		"other repo":    {files: map[string]string{"Release": "Origin: Example\n", "Packages": "a"}, rejected: true},
 		"unsigned repo": {files: map[string]string{"Packages.gz": "a"}, rejected: true},
 	} {

@@ -35,7 +35,7 @@ func TestCluster(t *testing.T) {
 			for _, other := range c.nodes {
 				m.run(fmt.Sprintf("grep -q %[1]s /etc/hosts || echo %[2]s %[1]s >>/etc/hosts", other.name, other.address))
 			}
-			m.run(quietly + manual(t, "From the repository", 0))
+			m.run(quietly + manual(t, "From the repository"))
 		})
 	}
 	installing.Wait()

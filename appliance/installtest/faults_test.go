@@ -22,7 +22,7 @@ chmod +x /usr/local/sbin/ending`
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("f1", "10.78.1.1")
-	m.run(quietly + manual(t, "From the repository", 0))
+	m.run(quietly + manual(t, "From the repository"))
 	m.run(begin + firstRun)
 	m.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed; cp /etc/cryptoserve/config.yaml /root/config.yaml")
 

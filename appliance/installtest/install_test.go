@@ -100,13 +100,13 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 func TestPackage(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("n1", "10.78.0.1")
-	m.says(quietly+manual(t, "From the repository", 0), "nothing was started")
+	m.says(quietly+manual(t, "From the repository"), "nothing was started")
 	m.run("test -s /usr/share/doc/cryptoserve/manual/bad-days/dead-node.md; test -s /usr/share/man/man8/cryptoserved.8.gz")
 	if state, _ := m.try("systemctl is-active cryptoserve || systemctl is-enabled cryptoserve"); strings.TrimSpace(state) != "inactive\ndisabled" {
 		t.Errorf("the installation started or enabled the service: %s", state)
 	}
 
-	m.says("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+manual(t, "A node for tests", 0)+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
+	m.says("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+manual(t, "A node for tests")+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
 kill $!; wait
 EOF
 runuser -u ci -- bash /home/ci/job`, "hello from CI")

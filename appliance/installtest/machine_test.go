@@ -20,7 +20,7 @@ var packages = flag.String("packages", "", "the folder of the packages and their
 const (
 	needs = "procps iproute2 curl ca-certificates"
 	later = "softhsm2 rpm gpg"
-	tree  = "bookworm-3" // has another number when these change
+	tree  = "bookworm-4" // has another number when these change
 )
 
 // lab has the machines of a test.
@@ -91,6 +91,7 @@ func (l *lab) boot(args ...string) {
 type machine struct {
 	*lab
 	name, address string
+	output        bytes.Buffer // everything that its scripts printed
 }
 
 // start boots a fresh machine with the packages in /srv/cryptoserve.
@@ -101,6 +102,13 @@ func (l *lab) start(name, address string) *machine {
 		console, _ := os.ReadFile(filepath.Join(l.state, "nodes", name, "console.log"))
 		cannot(l.t, fmt.Sprintf("%v: %s\n%s", err, out, console))
 	}
+	l.t.Cleanup(func() {
+		if l.t.Failed() {
+			journal := []string{"exec", name, "journalctl", "--unit=cryptoserve", "--output=cat", "--lines=30"}
+			out, _ := l.command(context.Background(), journal...).CombinedOutput()
+			l.t.Logf("journal of %s:\n%s", name, out)
+		}
+	})
 	m.copyPackages()
 	return m
 }
@@ -129,13 +137,26 @@ const patience = 5 * time.Minute
 // try runs a script as root on the machine and returns what it printed.
 func (m *machine) try(script string) (string, error) {
 	m.t.Helper()
+	return m.tryWithInput(script, "")
+}
+
+// tryWithInput is try with text on standard input.
+func (m *machine) tryWithInput(script, input string) (string, error) {
+	m.t.Helper()
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
 	defer cancel()
 	cmd := m.command(ctx, "exec", m.name, "sh", "-ec", script)
 	cmd.WaitDelay = time.Second // what the script started may go on, and hold its output open
+	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
-	first, _, _ := strings.Cut(strings.TrimSpace(script), "\n")
+	m.output.Write(out)
+	first := "" // the first line that does something
+	for line := range strings.Lines(script) {
+		if first = strings.TrimSpace(line); first != "" && !strings.HasPrefix(first, "export ") {
+			break
+		}
+	}
 	m.t.Logf("%s %5.1f s  %s", m.name, time.Since(began).Seconds(), first)
 	return string(out), err
 }

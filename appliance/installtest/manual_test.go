@@ -2,36 +2,77 @@ package installtest
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// manual returns a block of code of the page docs/install.md: the one with that number under a heading.
-func manual(t *testing.T, heading string, number int) string {
+// codeBlocks returns the indented and fenced code blocks of a page of the manual. With a heading, it returns only those
+// of that section.
+func codeBlocks(t *testing.T, page, heading string) []string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/install.md")
+	content, err := os.ReadFile(filepath.Join("../docs", page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, found := strings.Cut(string(page), "\n## "+heading+"\n")
-	if !found {
-		t.Fatalf("the manual has no part %q", heading)
+	text := string(content)
+	if heading != "" {
+		_, text, _ = strings.Cut(text, "\n## "+heading+"\n")
+		text, _, _ = strings.Cut(text, "\n## ")
 	}
-	section, _, _ = strings.Cut(section, "\n## ")
 	var blocks []string
-	inside := false
-	for line := range strings.Lines(section) {
-		code, indented := strings.CutPrefix(line, "    ")
+	var fenceIndent string
+	fenced, indented := false, false
+	for line := range strings.Lines(text) {
+		before, _, isFence := strings.Cut(line, "```")
+		code, isIndented := strings.CutPrefix(line, "    ")
 		switch {
-		case indented && inside:
+		case isFence:
+			if fenced, fenceIndent = !fenced, before; fenced {
+				blocks = append(blocks, "")
+			}
+		case fenced:
+			blocks[len(blocks)-1] += strings.TrimPrefix(line, fenceIndent)
+		case isIndented && indented:
 			blocks[len(blocks)-1] += code
-		case indented:
+		case isIndented:
 			blocks = append(blocks, code)
 		}
-		inside = indented
+		indented = isIndented
 	}
-	if number >= len(blocks) {
-		t.Fatalf("%q has %d blocks of code", heading, len(blocks))
+	return blocks
+}
+
+// manual returns the first code block of a section of install.md.
+func manual(t *testing.T, heading string) string {
+	t.Helper()
+	blocks := codeBlocks(t, "install.md", heading)
+	if len(blocks) == 0 {
+		t.Fatalf("install.md has no code under %q", heading)
 	}
-	return blocks[number]
+	return blocks[0]
+}
+
+// block returns the first code block of a page that contains text. Pairs of strings replace its placeholders.
+func (l *lab) block(page, text string, placeholders ...string) string {
+	l.t.Helper()
+	for _, block := range codeBlocks(l.t, page, "") {
+		if strings.Contains(block, text) {
+			return strings.NewReplacer(placeholders...).Replace(block)
+		}
+	}
+	l.t.Fatalf("%s has no code block with %q", page, text)
+	return ""
+}
+
+// line is like block, but returns only the line that contains text, without its comment.
+func (l *lab) line(page, text string, placeholders ...string) (command string) {
+	l.t.Helper()
+	for line := range strings.Lines(l.block(page, text)) {
+		if strings.Contains(line, text) {
+			command, _, _ = strings.Cut(line, "  #")
+			break
+		}
+	}
+	return strings.NewReplacer(placeholders...).Replace(strings.TrimSpace(command))
 }

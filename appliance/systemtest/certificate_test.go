@@ -81,7 +81,7 @@ func inPEM(c *x509.Certificate) []byte {
 // TestCompanyCertificate follows the five steps of docs/tls.md, renews the certificate, and has a wrong one refused.
 func TestCompanyCertificate(t *testing.T) {
 	blocks := codeBlocks(t, "tls.md", "A certificate of your company's CA")
-	if len(blocks) != 5 {
+	if len(blocks) != 6 {
 		t.Fatalf("%d blocks", len(blocks))
 	}
 	f, ca := newFresh(t), newSmallCA(t)
@@ -91,7 +91,8 @@ func TestCompanyCertificate(t *testing.T) {
 	f.signsIn(&record, 0)
 	port := record.Server[strings.LastIndex(record.Server, ":"):]
 	here := strings.NewReplacer("/etc/cryptoserve/config.yaml", f.config, "node-1.example.com:8443", "localhost"+port,
-		"[node-1.example.com, keys.example.com]", "[localhost, 127.0.0.1]")
+		"[node-1.example.com, keys.example.com]", "[localhost, 127.0.0.1]",
+		"runuser -u cryptoserve -- ", "", "/etc/cryptoserve/node-1.pem", "node-1.pem")
 	types := func(line string) (string, error) {
 		c := exec.Command("sh", "-c", here.Replace(line))
 		c.Dir = f.dir
@@ -125,7 +126,7 @@ func TestCompanyCertificate(t *testing.T) {
 	f.write(file("node-1.pem"), string(ca.issue(request, 20*24*time.Hour)))
 	f.write(file("company-ca.pem"), string(inPEM(ca.root)))
 	follow(blocks[3])
-	install, status := blocks[4][0], blocks[4][1]
+	install, status := blocks[4][1], blocks[5][0]
 	if out, err := types(install); err != nil || !strings.Contains(out, "Company Issuer") || !strings.Contains(out, "lacks 127.0.0.1") {
 		t.Fatalf("install: %v\n%s", err, out)
 	}

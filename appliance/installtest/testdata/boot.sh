@@ -13,6 +13,7 @@
 #
 # ROOT is never written to: each node has a layer of its own over it.  ADDRESS is
 # IPv4, all in one /24.  Its .254 is outside: nsenter --net=$BOOT_STATE/switch CMD...
+# $BOOT_STATE/share is /media/share in every node, as a file server's export would be.
 set -euo pipefail
 S=$(realpath -m "${BOOT_STATE:-/var/tmp/boot-systemd}") # not on an overlay file system
 
@@ -28,6 +29,14 @@ do_make() { # ROOT PACKAGE...
     --customize-hook='chroot "$1" sh -ec "cd /tmp; apt-get -q download systemd-container
       dpkg -x systemd-container_*.deb x; mv x/usr/bin/systemd-nspawn /usr/local/sbin
       rm -r x systemd-container_*.deb"' "${SUITE:-bookworm}" "$1.new"
+  # Replace Debian's archive with the downloaded packages: apt then needs no network and starts much faster.
+  (
+    cd "$1.new"
+    mkdir srv/debian && find var/cache/apt/archives -name '*.deb' -exec mv -t srv/debian {} +
+    (cd srv/debian && apt-ftparchive packages . >Packages)
+    echo 'deb [trusted=yes] file:/srv/debian ./' >etc/apt/sources.list
+    chroot . apt-get -q update
+  )
   mv "$1.new" "$1"
 }
 
@@ -71,7 +80,7 @@ do__run() { # ROOT NAME: the supervisor, in a mount namespace of its own
       '') names=unified && [[ -d /sys/fs/cgroup/unified ]] || names=. ;;
       cpuset | freezer | *net*) continue ;;
     esac
-    group=/sys/fs/cgroup/$names${path%/}/boot-$2
+    group=/sys/fs/cgroup/$names${path%/}/boot-$2-$(cksum <<<"$S" | cut -d' ' -f1) # names repeat across runs
     mkdir -p "$group" && echo "$group" >>"$node/groups" && echo $$ >"$group/cgroup.procs"
   done < <(cat /proc/$$/cgroup)
   mount -t overlay overlay -o "lowerdir=$1,upperdir=$node/upper,workdir=$node/work" "$node/root"
@@ -84,7 +93,7 @@ do__run() { # ROOT NAME: the supervisor, in a mount namespace of its own
       --library-path "$lib:$lib/systemd" "$1/usr/local/sbin/systemd-nspawn" --directory="$node/root" \
       --machine="$2" --register=no --keep-unit --link-journal=no --resolv-conf=off --timezone=off \
       --network-namespace-path="$node/net" --capability=CAP_NET_ADMIN --system-call-filter=bpf \
-      --console=read-only --kill-signal=SIGRTMIN+3 /bin/sh -c \
+      --bind="$S/share:/media/share" --console=read-only --kill-signal=SIGRTMIN+3 /bin/sh -c \
       'for c in memory pids cpu cpuacct blkio devices; do mount -o remount,bind,rw /sys/fs/cgroup/$c
        done; exec /lib/systemd/systemd' || code=$?
   done
@@ -95,7 +104,7 @@ do_start() { # ROOT NAME ADDRESS
   [[ $2 =~ ^[a-z][a-z0-9-]{0,14}$ ]] || die "a name is up to 15 of a-z, 0-9 and -"
   ! supervisor "$2" >/dev/null || die "$2 is running"
   do_stop "$2" # what is left of it if it went down by itself
-  mkdir -p "$node"/{work,root} "$etc"
+  mkdir -p "$node"/{work,root} "$etc" "$S/share"
   [[ -e $etc/machine-id ]] || {
     echo "$2" >"$etc/hostname"
     printf '127.0.0.1 localhost\n%s %s\n' "$3" "$2" >"$etc/hosts"
@@ -108,7 +117,10 @@ do_start() { # ROOT NAME ADDRESS
   ) 9>"$S/lock"
   new_net "$node/net"
   nsenter --net="$S/switch" ip link add "$2" master br0 up type veth peer name eth0 netns "$node/net"
-  nsenter --net="$node/net" sh -ec "ip addr add $3/24 dev eth0; ip link set eth0 up"
+  # A node keeps its MAC address over restarts, so that the ARP caches of the others stay valid.
+  # shellcheck disable=SC2086
+  nsenter --net="$node/net" sh -ec \
+    "ip addr add $3/24 dev eth0; ip link set eth0 address 02:00$(printf ':%02x' ${3//./ }) up"
   setsid unshare --mount --propagation private "$BASH" "$0" _run "$(realpath "$1")" "$2" \
     </dev/null >>"$node/console.log" 2>&1 &
   echo $! >"$node/pid"
@@ -143,7 +155,7 @@ do_clean() {
   local node
   for node in "$S"/nodes/*/; do [[ ! -d $node ]] || do_stop "$(basename "$node")"; done
   [[ ! -e $S/switch ]] || umount "$S/switch"
-  rm -rf "$S"/{nodes,switch,lock}; rmdir "$S" 2>/dev/null || :
+  rm -rf "$S"/{nodes,share,switch,lock}; rmdir "$S" 2>/dev/null || :
 }
 
 case ${1:-} in
