@@ -116,7 +116,7 @@ func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]f
 			"POST", clusterPath + "/master-keys", wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: "acme", Generation: 4},
 			fleet.RotationSpec{Tenant: "acme", RotateKeys: true, Generation: 4}, 200, "", masterKeys,
 		},
-		"cancelRotation": {"POST", clusterPath + "/master-keys/cancel", nil, nil, 200, "", masterKeys},
+		"cancelRotation": {"POST", clusterPath + "/master-keys/cancel", struct{}{}, nil, 200, "", masterKeys},
 	}
 	fail = map[string]map[int]fault.Kind{
 		"cluster": reading, "inviteMember": changing, "listJoinInvitations": reading, "dropJoinInvitation": changingOne, "listJoins": reading,
