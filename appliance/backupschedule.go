@@ -32,10 +32,11 @@ func (t *BackupTargetConfig) inside(dir string) bool {
 	return t.Directory != "" && err == nil && filepath.IsLocal(below)
 }
 
-// firstBackup runs the schedule of a new node once, so that its first keys are backed up when setup returns. A failure
-// shows in status.
+// firstBackup runs the schedule of a new node once, so that its first keys are safe when setup returns. A failure
+// shows in status. A copy inside the data directory would not make them safe, so setup does not wait for one.
 func (n *node) firstBackup(ctx context.Context) {
-	if len(n.targets) == 0 {
+	outside := func(t BackupTargetConfig) bool { return !t.inside(n.config.DataDir) }
+	if !slices.ContainsFunc(n.config.Backup.Targets, outside) {
 		return
 	}
 	select {
