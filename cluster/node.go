@@ -140,7 +140,7 @@ func (n *Node) newTransport() raftTransport {
 	return newRaftTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  resolver{n.net.Streams(), n.cfg.NodeID, n.Address},
 		MaxPool: transportPool, MaxRPCsInFlight: 1, Timeout: transportTimeout, Logger: n.cfg.raftLog(),
-	}), n.cfg.NodeID).screened(&n.guard, n.end)
+	}), n.cfg.NodeID).screened(n)
 }
 
 // Node is a member of the cluster: it proposes commands and holds the state that they made. Goroutines may share it.

@@ -14,6 +14,8 @@ import (
 type screen struct {
 	guard *rollback.Guard
 	end   func() rollback.Place // of this node's log
+	// compactedAt is Node.compactedAt.
+	compactedAt func(index uint64) (rollback.Place, bool)
 
 	passed chan raft.RPC
 	done   chan struct{}
@@ -23,8 +25,10 @@ type screen struct {
 var errNotSure = errors.New("this node is not sure yet that its records are the newest that it had")
 
 // screened puts the guard before what comes over a transport.
-func (t raftTransport) screened(guard *rollback.Guard, end func() rollback.Place) raftTransport {
-	t.screen = &screen{guard: guard, end: end, passed: make(chan raft.RPC), done: make(chan struct{})}
+func (t raftTransport) screened(n *Node) raftTransport {
+	t.screen = &screen{
+		guard: &n.guard, end: n.end, compactedAt: n.compactedAt, passed: make(chan raft.RPC), done: make(chan struct{}),
+	}
 	go t.pass(t.baseTransport.Consumer())
 	return t
 }
@@ -39,6 +43,11 @@ func (s *screen) pass(from <-chan raft.RPC) {
 				}
 				rpc.Respond(answer, err)
 				continue
+			}
+			if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && (q.PrevLogEntry > 0 || len(q.Entries) > 0) {
+				if snapshot, ok := s.compactedAt(q.PrevLogEntry); ok {
+					rpc.Command = skipCompacted(q, snapshot)
+				}
 			}
 			select {
 			case s.passed <- rpc:

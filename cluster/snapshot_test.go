@@ -131,6 +131,12 @@ func TestSnapshotOfEveryTable(t *testing.T) {
 	f := testFSM(t)
 	statetest.MustApply(t, f.db, state.Apply, append(statetest.World(),
 		command.BeginMasterKey{Generation: 2, Maker: statetest.JoinNodeID(4), At: 60}, statetest.NewCustodians("00000001", ""), statetest.NewCheckpoint(10))...)
+	f.publish(effects{applied: 2})
+	for _, m := range f.view.Load().ActiveMembers() {
+		statetest.MustApply(t, f.db, state.Apply, command.UpdateMember{ID: m.ID, Address: m.Address, CommandVersion: 4})
+	}
+	statetest.MustApply(t, f.db, state.Apply, command.FinaliseVersion{Version: 4}, statetest.NewTenant("ten-c"),
+		command.ScheduleTenantDeletion{Tenant: "ten-c", At: 70, Wait: 10}, command.DeleteTenant{Tenant: "ten-c", At: 80})
 	f.publish(effects{applied: 3})
 	restored := roundTrip(t, f)
 	before, after := tablesOf(t, f.view.Load()), tablesOf(t, restored.view.Load())

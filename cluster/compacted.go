@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"cryptoserve/cluster/rollback"
+)
+
+// skipCompacted removes the part of a request that this node's snapshot covers.
+//
+// A leader repeats a request whose response was lost. If the follower has compacted its log in between, Raft cannot
+// read the preceding entry and rejects that request and every earlier one, so the follower never catches up. A request
+// that has the snapshot's last entry with the same term matches the log up to there (Raft paper, section 5.3), and
+// needs no further check. Any other request is returned unchanged.
+func skipCompacted(q *raft.AppendEntriesRequest, snapshot rollback.Place) *raft.AppendEntriesRequest {
+	last := slices.IndexFunc(q.Entries, func(l *raft.Log) bool {
+		return rollback.Place{Term: l.Term, Index: l.Index} == snapshot
+	})
+	if last < 0 && (rollback.Place{Term: q.PrevLogTerm, Index: q.PrevLogEntry}) != snapshot {
+		return q
+	}
+	rest := *q
+	rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = 0, 0, q.Entries[last+1:]
+	// Raft commits up to the end of its own log, which may extend beyond what this request has matched.
+	rest.LeaderCommitIndex = min(q.LeaderCommitIndex, q.PrevLogEntry+uint64(len(q.Entries)))
+	return &rest
+}
+
+// compactedAt returns where the newest snapshot ends if the log starts after the entry at index.
+func (n *Node) compactedAt(index uint64) (snapshot rollback.Place, ok bool) {
+	if first, err := n.storage.Logs().FirstIndex(); err != nil || max(index, 1) >= first {
+		return snapshot, false
+	}
+	metas, err := n.storage.Snapshots().List()
+	if err != nil || len(metas) == 0 {
+		return snapshot, false
+	}
+	return rollback.Place{Term: metas[0].Term, Index: metas[0].Index}, true
+}
