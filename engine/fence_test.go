@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -251,6 +252,7 @@ func TestInvariant05NothingWithoutALease(t *testing.T) {
 		"EncryptBatch": {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
 		"DecryptBatch": {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
 		"RewrapBatch":  {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
+		"RestoreSite":  {&fleet.SiteBackup{Cluster: &directory.Cluster{}}},
 		"Login":        {&people.LoginRequest{Name: "ann", Password: []byte("correct horse")}},
 	}
 	of := reflect.TypeFor[*engine.Engine]()
