@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Make the data of a released version that later programs are tested with: tools/release-data.sh COMMIT VERSION
 #
-# VERSION is v and the newest version of commands that the release knows (engine/record/command/kinds.go). Both programs are built from the
+# VERSION is v and the release's cluster protocol version (engine/record/command/kinds.go). Both programs are built from the
 # commit and make a node that holds one of everything, which takes some minutes. The result is compat/testdata/VERSION.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

@@ -130,7 +130,7 @@ func retiredMasterKey(f *Facts, target string) (*Plan, error) {
 	for _, count := range f.Cluster.MasterNeeds(f.Now.UnixMilli())[uint32(n)] {
 		needed += count
 	}
-	p := about("master key "+target, say("The tokens of all nodes delete it for good. Backups that need it cannot be restored any more."),
+	p := about("master key "+target, say("Every node permanently deletes it from its HSM. Backups that need it can no longer be restored."),
 		say("If you abandon it instead, nothing is deleted, and the nodes stop waiting for it."))
 	if needed > 0 {
 		p.Effects = append(p.Effects, say("It is refused for now, unless the key is lost and you abandon it: %s.", plural(needed, "record needs it", "records need it")))

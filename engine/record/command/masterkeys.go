@@ -3,7 +3,7 @@ package command
 import "cryptoserve/engine/record/directory"
 
 // BeginMasterKey begins the next generation of the master key and the wrapping keys. It is refused while one before is not active, unless no
-// member has that and its maker is no member any more: then another node makes it anew. Since protocol
+// member has that and its maker is no member any more: then another node generates it again. Since protocol
 // version 4, Generation may skip numbers whose labels are taken.
 type BeginMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
