@@ -46,7 +46,8 @@ func NewTokenFile(c *Client, path string) (*TokenFile, error) {
 	if c == nil || path == "" {
 		return nil, errors.New("client: a TokenFile needs a Client and a path")
 	}
-	return &TokenFile{Warn: func(warning string) { slog.Warn(warning) }, client: c, path: path, now: time.Now}, nil
+	warn := func(warning string) { slog.Warn("a credential file held setup secrets", "detail", warning) }
+	return &TokenFile{Warn: warn, client: c, path: path, now: time.Now}, nil
 }
 
 // Token returns an access token that holds for some time yet.

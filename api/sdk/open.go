@@ -77,7 +77,7 @@ func (c *Config) findTokens(ctx context.Context) error {
 	}
 	if dir != "" {
 		if warning := client.ScrubCredentials(ctx, filepath.Join(dir, sessionFile)); warning != "" {
-			slog.Warn(warning)
+			slog.Warn("a credential file held setup secrets", "detail", warning)
 		}
 	}
 	login, err := readSession(dir)

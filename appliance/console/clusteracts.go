@@ -291,7 +291,7 @@ var clusterActs = []*act{
 			if err != nil {
 				return nil, err
 			}
-			lines := []string{"The tokens of all nodes delete it for good. The first one and those that new keys are made under stay."}
+			lines := []string{"Every node permanently deletes it from its HSM. The first and the active master keys cannot be retired."}
 			for i := range keys.Generations {
 				if g := &keys.Generations[i]; g.Generation > 1 && !g.Protects && g.RetiredAt == "" {
 					lines = append(lines, neededBy(g))

@@ -40,7 +40,7 @@ func (d *Directory) Mounted() bool {
 func device(path string) (id uint64, ok bool) {
 	var stat syscall.Stat_t
 	err := syscall.Stat(path, &stat)
-	return uint64(stat.Dev), err == nil //nolint:unconvert,gosec // the type depends on the platform
+	return uint64(stat.Dev), err == nil //nolint:unconvert // the type depends on the platform
 }
 
 // needsMarker is false for a plain subdirectory of the data directory, which the node creates itself.

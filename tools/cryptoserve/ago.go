@@ -29,8 +29,11 @@ func (*timeAgo) Type() string { return "duration" }
 // Set reads it.
 func (p *timeAgo) Set(text string) error {
 	d, err := userfile.Duration(text)
-	if err != nil || d < 0 {
-		return errors.New("it is no time such as 7d, 48h or 30m")
+	if err != nil {
+		return err
+	}
+	if d < 0 {
+		return errors.New("the duration must not be negative")
 	}
 	*p = timeAgo(d)
 	return nil

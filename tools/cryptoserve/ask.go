@@ -64,7 +64,7 @@ func limited[T any](ctx context.Context, a *app, c *client.Client, request func(
 
 // ask connects and has one request answered.
 func ask[T any](ctx context.Context, a *app, request func(*client.Client, context.Context) (T, error)) (T, error) {
-	c, err := a.client(true)
+	c, err := a.client()
 	if err != nil {
 		var none T
 		return none, err
@@ -169,7 +169,7 @@ func lists[T any](
 		if err := notNegative(cmd, "limit", page.Limit); err != nil {
 			return err
 		}
-		c, err := a.client(true)
+		c, err := a.client()
 		if err != nil {
 			return err
 		}

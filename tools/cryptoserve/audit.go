@@ -40,7 +40,7 @@ func (a *app) auditSearchCommand() *cobra.Command {
 			if since > 0 {
 				q.From = since.ago()
 			}
-			c, err := a.client(true)
+			c, err := a.client()
 			if err != nil {
 				return err
 			}
@@ -122,7 +122,7 @@ with data of your tenant, counted from the audit logs of all nodes. Operators se
 			if asCSV && a.output == outputJSON {
 				return wrongUse(cmd, "--csv and --output json exclude each other")
 			}
-			c, err := a.client(true)
+			c, err := a.client()
 			if err != nil {
 				return err
 			}

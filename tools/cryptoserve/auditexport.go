@@ -67,7 +67,7 @@ func (a *app) exportAudit(
 	if e.From, e.To, err = o.read(cmd); err != nil {
 		return err
 	}
-	c, err := a.client(true)
+	c, err := a.client()
 	if err != nil {
 		return err
 	}

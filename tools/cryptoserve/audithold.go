@@ -57,7 +57,7 @@ records of a time, on all nodes. Without --to it goes on with those that are yet
 			if since > 0 {
 				req.From = since.ago()
 			}
-			c, err := a.client(true)
+			c, err := a.client()
 			if err != nil {
 				return err
 			}

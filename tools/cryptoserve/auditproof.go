@@ -45,7 +45,7 @@ keep it where nobody who runs the appliance can change it.`,
 
 // fetchFile writes a file of the appliance to one of here, or to standard output.
 func (a *app) fetchFile(ctx context.Context, out string, fetch func(context.Context, *client.Client) ([]byte, error)) error {
-	c, err := a.client(true)
+	c, err := a.client()
 	if err != nil {
 		return err
 	}

@@ -197,7 +197,7 @@ key opens it. The file appears when all of it has come.`,
 			if out == "" {
 				return wrongUse(cmd, "--out is required")
 			}
-			c, err := a.client(true)
+			c, err := a.client()
 			if err != nil {
 				return err
 			}

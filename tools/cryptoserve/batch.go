@@ -179,7 +179,7 @@ func runBatch[T, R any](
 	cmd *cobra.Command, a *app, o *batchOptions, args []string, parse func(text []byte, number int) (T, error),
 	send func(c *client.Client, ctx context.Context, items []T) (results []R, failed int, err error),
 ) error {
-	c, err := a.client(true)
+	c, err := a.client()
 	if err != nil {
 		return err
 	}

@@ -87,9 +87,9 @@ func (a *app) connection(withToken bool) (connection, error) {
 	return c, err
 }
 
-// client returns a client of the server that is meant. Without a token it can only do what needs none.
-func (a *app) client(withToken bool) (*client.Client, error) {
-	c, err := a.connection(withToken)
+// client returns an authenticated client of the selected server.
+func (a *app) client() (*client.Client, error) {
+	c, err := a.connection(true)
 	if err != nil {
 		return nil, err
 	}

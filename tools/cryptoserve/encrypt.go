@@ -58,7 +58,7 @@ type job struct {
 
 func (a *app) newJob(ctx context.Context, o *cryptoOptions, args []string, limit int64) (_ *job, err error) {
 	var j job
-	if j.client, err = a.client(true); err != nil {
+	if j.client, err = a.client(); err != nil {
 		return nil, err
 	}
 	if err := o.aad.read(); err != nil {

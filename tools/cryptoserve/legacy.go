@@ -133,7 +133,7 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	if err != nil {
 		return err
 	}
-	c, err := a.client(true)
+	c, err := a.client()
 	if err != nil {
 		return err
 	}

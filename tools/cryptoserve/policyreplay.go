@@ -42,7 +42,7 @@ The exit code is 0 when all calls would pass and 3 when not.`,
 				return err
 			}
 			req.From = since.ago()
-			c, err := a.client(true)
+			c, err := a.client()
 			if err != nil {
 				return err
 			}

@@ -39,7 +39,7 @@ If a line cannot be rewrapped, nothing is written and the exit code is 1. With
 			}
 			r := &rewrapping{app: a, context: o.context, keep: keep}
 			var err error
-			if r.client, err = a.client(true); err != nil {
+			if r.client, err = a.client(); err != nil {
 				return err
 			}
 			if err := aad.read(); err != nil {

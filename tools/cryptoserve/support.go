@@ -34,7 +34,7 @@ name tenants and users: read it before you send it.`,
 				return err
 			}
 			defer to.Discard()
-			c, err := a.client(true)
+			c, err := a.client()
 			if err != nil {
 				return err
 			}

@@ -67,7 +67,7 @@ can run on several machines at once.`,
 			if !all && len(args) == 0 {
 				return u.here(cmd.Context(), socket)
 			}
-			c, err := a.client(true)
+			c, err := a.client()
 			if err != nil {
 				return err
 			}
