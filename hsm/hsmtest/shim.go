@@ -44,6 +44,10 @@ func AnswersOnce(file string, code, turn uint) Rule {
 	return Rule(fmt.Sprintf("o %s %x %x", file, code, turn))
 }
 
+// FaultsIn lets a test inject errors while the module is in use. A function fails as long as the directory contains a
+// file with its name, such as C_GenerateKey. The file holds the CKR code in hexadecimal.
+func FaultsIn(dir string) Rule { return Rule("d " + dir) }
+
 // Refuses has templates refused that hold an attribute, of the objects of a class and key type, with a value; each may be Any.
 func Refuses(attribute, class, keyType, value, code uint) Rule {
 	return Rule(fmt.Sprintf("a %x %x %x %x %x", attribute, class, keyType, value, code))

@@ -12,6 +12,7 @@
 //	r answer                             read-only sessions
 //	g                                    the module makes the nonces of AES-GCM
 //	o FILE answer turn                   the call with this number, of whatever function, gets an answer unless FILE exists, and makes it
+//	d DIRECTORY                          a function returns the code in the file DIRECTORY/FUNCTION while that file exists
 //	s SYMBOL                             what the module behind is listed by, in place of C_GetFunctionList
 //
 // The answers HANG, ABORT and DROP are no CKR codes. shim.go writes such files.
@@ -46,7 +47,7 @@ typedef CK_RV (*function)(word, word, word, word, word, word, word, word);
 
 static struct rule { char kind; word n[5]; } rules[128];
 static int used;
-static char maker[33], once[4096];
+static char maker[33], once[4096], faults[4096];
 static function real[FUNCTIONS];
 static word calls[FUNCTIONS], all;
 
@@ -160,7 +161,21 @@ static CK_RV nonce(word session, CK_MECHANISM *how) {
 	return with(N_C_GenerateRandom, session, (word)p->pIv, p->ulIvLen, 0, 0, 0);
 }
 
+// injected returns the code that a test has currently set for a function, or CKR_OK.
+static word injected(word f) {
+	char path[sizeof faults + 64];
+	word code = CKR_OK;
+	snprintf(path, sizeof path, "%s/%s", faults, names[f]);
+	FILE *file = *faults ? fopen(path, "re") : NULL;
+	if (!file) return CKR_OK;
+	if (fscanf(file, "%lx", &code) != 1) code = CKR_OK;
+	fclose(file);
+	return code;
+}
+
 static CK_RV call(word f, word *x) {
+	word fault = injected(f);
+	if (fault != CKR_OK) return answer(fault, f, x);
 	word turn = __atomic_add_fetch(&calls[f], 1, __ATOMIC_SEQ_CST);
 	word number = __atomic_add_fetch(&all, 1, __ATOMIC_SEQ_CST);
 	EACH(r, 'o') if (number == r->n[1] && open(once, O_CREAT | O_EXCL | O_RDWR, 0600) >= 0) return answer(r->n[0], f, x);
@@ -225,6 +240,10 @@ static CK_RV load(void) {
 		line[strcspn(line, "\n")] = 0;
 		if (*line == 'm') {
 			snprintf(maker, sizeof maker, "%-32.32s", line + 2);
+			continue;
+		}
+		if (*line == 'd') {
+			snprintf(faults, sizeof faults, "%s", line + 2);
 			continue;
 		}
 		if (*line == 's') {
