@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"cryptoserve/appliance/programs"
 )
 
 // TestMovedWhileTheOtherWasOff: of two nodes that are left one starts under a new address, then the other, which knows the old one.
@@ -15,7 +17,7 @@ func TestMovedWhileTheOtherWasOff(t *testing.T) {
 	for _, m := range s.machines {
 		s.stop(m)
 	}
-	port := freeAddress(t)
+	port := programs.FreeAddress(t)
 	s.types(fmt.Sprintf("sed -i 's/%s/%s/' %s", moved.port, port, moved.config()))
 	s.launch(moved, "serve", "--config", moved.config())
 	s.until(func() bool { return s.tries("cryptoserve status") != nil && strings.Contains(s.said, other.name) })

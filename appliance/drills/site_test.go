@@ -8,13 +8,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -139,33 +136,10 @@ func (s *site) copyTo(m *machine) {
 // newMachine returns an empty machine with free addresses.
 func (s *site) newMachine() *machine {
 	s.t.Helper()
-	m := &machine{name: fmt.Sprintf("node-%d", len(s.machines)+1), api: freeAddress(s.t), port: freeAddress(s.t)}
+	m := &machine{name: fmt.Sprintf("node-%d", len(s.machines)+1), api: programs.FreeAddress(s.t), port: programs.FreeAddress(s.t)}
 	m.dir = filepath.Join(s.dir, m.name)
 	s.machines = append(s.machines, m)
 	return m
-}
-
-// givenAway holds the addresses that nodes have: those of a stopped one look free.
-var givenAway sync.Map
-
-// freeAddress returns one that nodes can have again after a stop: its port is below those that Linux gives to connections.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for {
-		address := fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000))
-		if _, taken := givenAway.LoadOrStore(address, true); taken {
-			continue
-		}
-		l, err := net.Listen("tcp", address)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			continue
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		return l.Addr().String()
-	}
 }
 
 // launch starts a program on a machine.

@@ -1,9 +1,14 @@
 package programs
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
+	"sync"
+	"syscall"
+	"testing"
 )
 
 // FreePorts returns the first of some free ports in a row. Processes that ask at the same time look in different places.
@@ -23,4 +28,30 @@ next:
 		return first, nil
 	}
 	return 0, fmt.Errorf("no %d ports in a row are free", n)
+}
+
+// reserved holds the addresses that FreeAddress has returned, because the address of a stopped node looks free.
+var reserved sync.Map
+
+// FreeAddress returns a loopback address that a node can bind again after a restart: its port is below the ephemeral
+// range of Linux.
+func FreeAddress(tb testing.TB) string {
+	tb.Helper()
+	for {
+		address := fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000)) // #nosec G404 -- a port for a test
+		if _, taken := reserved.LoadOrStore(address, true); taken {
+			continue
+		}
+		l, err := net.Listen("tcp", address)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			continue
+		}
+		if err == nil {
+			err = l.Close()
+		}
+		if err != nil {
+			tb.Fatal(err)
+		}
+		return address
+	}
 }
