@@ -21,7 +21,7 @@ BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that programs are built with: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
-.PHONY: help deps netdeps build deb image install run cluster test test-tokens witnesses race compat python chaos drills sinks e2e e2e-install lint fmt vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
+.PHONY: help deps netdeps build deb image install run cluster test test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
 
 help: ## Show the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -74,8 +74,8 @@ LOADS := ChaosPasses|KillUnderLoad|StopLosesNoRequest|TokenAway|GraceServesCache
 MEETING := ./engine
 MEETS := AtOnce|Backup|Session|SignIn|LoginRehashes|ActPlans|TwoLeaders|OneLeaseForAllWhoWait|TurnsAtTheToken|SearchesAreBounded|NeverProtects|LosesNothing
 
-# These have a target each: e2e and e2e-install.
-APART := ./appliance/browsertest ./appliance/installtest
+# These have a target each: e2e, e2e-install and lifecycle.
+APART := ./appliance/browsertest ./appliance/installtest ./appliance/lifecycletest
 
 # Long tests of other packages that take one step after the other: each bit, each route, each algorithm.
 STEPS := TestRanges|TestEncryptDecrypt|TestLongList|FramesThatComeAsStreams|CrashAtEachStep|FlippedBit|LogOutlivesItsDisk|BadBodiesOfEachRoute|StreamsTakeNoMemory|LargeBatch|EachStatusOfTheDocument|EachRouteRefuses|WhatWasEncryptedStaysReadable|DecoyCostsTheSame|LoginInFIPSMode|FIPSGatesEveryUseCase|EveryKeyAlgorithm|EveryUseCaseLosesItsRight|ApplyIsPure|EachEditIsFound|MasterKeyIsInTheModuleOnly|AnswersWithoutAnInput|CostAtRunTime|TestVectorsToken|TestImportPair|TestImportRefuses|TestImportOf|TestAgree
@@ -142,6 +142,13 @@ MINUTES ?= 10
 
 chaos: deps netdeps ## Break a cluster for MINUTES (10), with SEED (0: a new one), and check what it promised; needs root
 	$(GO) test -count=1 -timeout 0 -v -run 'TestChaosOnARealCluster' ./appliance/clustertest -args -seed $(SEED) -minutes $(MINUTES)
+
+# The default of MINUTES is for chaos: lifecycle explores only if the caller sets it.
+EXPLORE = $(if $(filter file,$(origin MINUTES)),0,$(MINUTES))
+
+lifecycle: deps ## Run random key, backup and node operations against a model: fixed seeds, one SEED, or new seeds for MINUTES
+	$(INMEMORY) $(GO) test -count=1 -trimpath -timeout 0 -v -run 'TestLifecycle/$(SCENARIO)' ./appliance/lifecycletest \
+		-args -seed $(SEED) -minutes $(EXPLORE)
 
 drills: deps ## Go through the bad days of the manual on three real nodes
 	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) -run 'TestDrills' ./appliance/drills

@@ -157,6 +157,7 @@ var layers = []layer{
 	{path: "appliance/clustertest", tests: true},
 	{path: "appliance/drills", tests: true},
 	{path: "appliance/installtest", tests: true},
+	{path: "appliance/lifecycletest", tests: true},
 	{path: "appliance/systemtest", tests: true},
 	{path: "appliance/programs", tests: true},
 }

@@ -1,0 +1,106 @@
+package lifecycletest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/miekg/pkcs11"
+
+	"cryptoserve/softhsm"
+)
+
+// The files of an HSM, relative to the data directory.
+const (
+	hsmDir    = "token"
+	pinFile   = "token.pin"
+	soPINFile = "token.so-pin"
+)
+
+// cloneHSM copies an HSM and its PINs to another directory, replacing the HSM that is there.
+func (w *world) cloneHSM(from, to string) {
+	w.must(os.RemoveAll(filepath.Join(to, hsmDir)))
+	w.must(os.MkdirAll(to, 0o700))
+	cp := exec.Command("cp", "-a", hsmDir, pinFile, soPINFile, to)
+	cp.Dir = from
+	if out, err := cp.CombinedOutput(); err != nil {
+		w.t.Fatalf("copy the HSM: %v\n%s", err, out)
+	}
+}
+
+// hsmObjects returns the paths of the object files in the HSMs of nodes.
+func (w *world) hsmObjects(nodes ...*node) (paths []string) {
+	for _, n := range nodes {
+		files, err := filepath.Glob(filepath.Join(n.dir, hsmDir, "tokens", "*", "*-*.object"))
+		w.must(err)
+		paths = append(paths, files...)
+	}
+	return paths
+}
+
+// replicateHSMObjects acts as the vendor utility that copies new keys between derive-only HSMs. It copies the objects
+// that are not in before to all members. This works because their SoftHSM2 tokens are clones.
+func (w *world) replicateHSMObjects(before []string) {
+	for _, source := range w.hsmObjects(w.members...) {
+		if slices.Contains(before, source) {
+			continue
+		}
+		for _, n := range w.members {
+			dir := filepath.Dir(w.hsmObjects(n)[0])
+			target := filepath.Join(dir, filepath.Base(source))
+			if target == source {
+				continue
+			}
+			w.must(os.WriteFile(target+".tmp", []byte(w.read(source)), 0o600))
+			w.must(os.Rename(target+".tmp", target))
+			w.must(os.RemoveAll(filepath.Join(dir, "generation"))) // SoftHSM2 then rereads the directory
+		}
+	}
+}
+
+// failHSM makes PKCS#11 functions return a code on a node until repairHSM.
+func (w *world) failHSM(n *node, code uint, functions ...string) {
+	w.note("%v return %v on %s", functions, pkcs11.Error(code), n.name)
+	for _, function := range functions {
+		w.must(os.WriteFile(filepath.Join(n.faultDir, function), fmt.Appendf(nil, "%x", code), 0o600))
+	}
+}
+
+func (w *world) repairHSM(n *node) {
+	w.note("repair the HSM of %s", n.name)
+	w.must(os.RemoveAll(n.faultDir))
+	w.must(os.Mkdir(n.faultDir, 0o700))
+}
+
+// softHSMInUse serializes the use of SoftHSM2 in the test process, which can open one store at a time.
+var softHSMInUse sync.Mutex
+
+// deleteHSMObject deletes an object without the knowledge of the node, as a vendor utility would.
+func (w *world) deleteHSMObject(n *node, label string) {
+	w.note("delete %s from the HSM of %s", label, n.name)
+	softHSMInUse.Lock()
+	defer softHSMInUse.Unlock()
+	library, err := softhsm.Library()
+	w.must(err)
+	w.must(os.Setenv(softhsm.ConfEnv, filepath.Join(n.dir, hsmDir, "softhsm2.conf")))
+	module := pkcs11.New(library)
+	defer module.Destroy()
+	w.must(module.Initialize())
+	defer func() { w.must(module.Finalize()) }()
+	slots, err := module.GetSlotList(true)
+	w.must(err)
+	session, err := module.OpenSession(slots[0], pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
+	w.must(err)
+	w.must(module.Login(session, pkcs11.CKU_USER, w.read(n.dir, pinFile)))
+	w.must(module.FindObjectsInit(session, []*pkcs11.Attribute{pkcs11.NewAttribute(pkcs11.CKA_LABEL, label)}))
+	objects, _, err := module.FindObjects(session, 2)
+	w.must(err)
+	w.must(module.FindObjectsFinal(session))
+	if len(objects) != 1 {
+		w.t.Fatalf("the HSM of %s has %d objects with the label %s, want 1", n.name, len(objects), label)
+	}
+	w.must(module.DestroyObject(session, objects[0]))
+}

@@ -1,0 +1,175 @@
+package lifecycletest
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+// checkInvariants runs after every step, when no fault is injected.
+func (w *world) checkInvariants() {
+	w.t.Helper()
+	for _, n := range w.running() {
+		w.awaitReady(n)
+	}
+	w.awaitRound()
+	w.checkKeyStates()
+	for _, n := range w.running() {
+		w.eventually(n.name+" decrypts", func() error {
+			if err := w.checkSamples(n); err != nil {
+				return fmt.Errorf("%w; %s", err, w.describe(n))
+			}
+			return nil
+		})
+	}
+}
+
+// checkNothingIsLost ends a run. It makes every surviving version usable again and restarts the cluster, so that
+// neither a disabled context nor a key cache can hide a lost key.
+func (w *world) checkNothingIsLost() {
+	w.t.Helper()
+	w.startAll()
+	for _, c := range w.model.contexts {
+		w.setDisabled(c, false)
+	}
+	for _, v := range w.model.versionsIn(scheduled) {
+		w.cancelDestruction(v)
+	}
+	w.halt(syscall.SIGKILL, w.members...)
+	w.startAll()
+	w.checkInvariants()
+}
+
+// panicked matches a fatal panic, and a recovered one in a log record.
+var panicked = regexp.MustCompile(`(?i)\bpanic|fatal error:`)
+
+// checkNoCrash verifies that no process has panicked and no node has exited on its own.
+func (w *world) checkNoCrash() {
+	w.t.Helper()
+	for _, n := range w.hosts {
+		exited := n.server != nil && n.server.exited()
+		for _, p := range n.processes {
+			text := p.unscanned()
+			if at := panicked.FindStringIndex(text); at != nil {
+				text = text[strings.LastIndexByte(text[:at[0]], '\n')+1:]
+				w.t.Fatalf("%s panicked:\n%.2000s", n.name, text)
+			}
+		}
+		if exited {
+			w.t.Fatalf("%s exited unexpectedly: %v", n.name, n.server.err)
+		}
+	}
+}
+
+// checkKeyStates compares the contexts and key versions of the cluster with the model.
+func (w *world) checkKeyStates() {
+	w.t.Helper()
+	actual := w.observe()
+	for _, c := range w.model.contexts {
+		if got := actual.context(c.contextID); got == nil || *got != *c {
+			w.t.Fatalf("context %v is missing or has the wrong status (expected disabled: %t)", c, c.disabled)
+		}
+	}
+	for _, want := range w.model.versions {
+		got := actual.version(want.id)
+		switch {
+		case got == nil && want.state != destroyed:
+			w.t.Fatalf("key version %v is lost, want %s", want, want.state)
+		case got != nil && got.state != want.state:
+			w.t.Fatalf("key version %v is %s, want %s", want, got.state, want.state)
+		}
+	}
+	w.adoptVersions(actual)
+}
+
+// checkSamples verifies that a node decrypts exactly the samples that the model allows.
+func (w *world) checkSamples(n *node) error {
+	for _, v := range w.model.versions {
+		for _, s := range w.samples[v.id] {
+			request := wire.DecryptRequest{Context: v.context.name, Ciphertext: s.ciphertext}
+			response, err := w.application(n, v.context.tenant).Decrypt(w.ctx, request)
+			switch want := w.model.decrypts(v); {
+			case want && err != nil:
+				return fmt.Errorf("data of key version %v does not decrypt: %w", v, err)
+			case want && !bytes.Equal(response.Plaintext, s.plaintext):
+				return fmt.Errorf("data of key version %v decrypts to the wrong plaintext", v)
+			case !want && err == nil:
+				return fmt.Errorf("data of key version %v decrypts, but the version is %s or disabled", v, v.state)
+			case !want && !hasCode(err, "decrypt-failed", "key-state", "forbidden", "not-found"):
+				return fmt.Errorf("data of key version %v is rejected for the wrong reason: %w", v, err)
+			}
+		}
+	}
+	return nil
+}
+
+// reportsFault returns nil if a node is not operational and blames its HSM or a master key.
+func (w *world) reportsFault(n *node) error {
+	state, err := n.client.State(w.ctx)
+	if err != nil {
+		return err
+	}
+	blamed := slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool {
+		return strings.HasPrefix(r.Code, "hsm-") || strings.HasPrefix(r.Code, "master-key-")
+	})
+	if state.State == wire.StateOperational || !blamed {
+		return pending("status of %s is %s %v", n.name, state.State, state.Reasons)
+	}
+	return nil
+}
+
+// observe reads the key state of the cluster, without the predefined contexts.
+func (w *world) observe() *model {
+	w.t.Helper()
+	actual := &model{}
+	for _, tenant := range tenants {
+		var contexts []wire.Context
+		w.admin(tenant, "list contexts", func(c *client.Client) (err error) {
+			contexts, err = c.Contexts(w.ctx)
+			return err
+		})
+		for _, found := range contexts {
+			if !slices.Contains(contextNames, found.Name) {
+				continue
+			}
+			id := contextID{tenant, found.Name}
+			actual.contexts = append(actual.contexts, &keyContext{id, found.Status == "disabled"})
+			var versions []wire.Version
+			w.admin(tenant, "list versions", func(c *client.Client) (err error) {
+				versions, err = c.ContextVersions(w.ctx, id.name)
+				return err
+			})
+			for _, v := range versions {
+				actual.versions = append(actual.versions, &version{id: v.KeyID, context: id, state: stateOf(v)})
+			}
+		}
+	}
+	return actual
+}
+
+func stateOf(v wire.Version) versionState {
+	switch {
+	case v.State == "destroyed":
+		return destroyed
+	case v.DestroyAt != "":
+		return scheduled
+	}
+	return live
+}
+
+// adoptVersions adds new versions to the model. The cluster also creates versions on its own, after a master key
+// rotation with RotateKeys.
+func (w *world) adoptVersions(actual *model) {
+	for _, v := range actual.versions {
+		if w.model.version(v.id) == nil {
+			v.state, v.generation = live, activeGeneration(w.masterKeys(), v.context.tenant)
+			w.model.versions = append(w.model.versions, v)
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package lifecycletest
+
+import (
+	"slices"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+)
+
+// contextNames are few, so that the name of a deleted context is soon reused.
+var contextNames = []string{"orders", "patients"}
+
+// algorithms cover a key that is derived from the master key and one that is stored encrypted under it.
+var algorithms = []string{"AES-256-GCM", "X25519MLKEM768+AES-256-GCM"}
+
+func encrypt(w *world) {
+	c := w.enabledContext()
+	var usable bool
+	w.admin(c.tenant, "list versions", func(api *client.Client) error {
+		versions, err := api.ContextVersions(w.ctx, c.name)
+		usable = slices.ContainsFunc(versions, func(v wire.Version) bool { return v.Active && v.State == "active" })
+		return err
+	})
+	if !usable {
+		w.rotateContext(c)
+	}
+	w.encrypt(c)
+}
+
+func createContext(w *world) {
+	id := contextID{pick(w, tenants), pick(w, contextNames)}
+	if c := w.model.context(id); c != nil {
+		id.name = find(contextNames, func(name string) bool { return w.model.context(contextID{id.tenant, name}) == nil })
+		if id.name == "" {
+			w.deleteContext(c)
+			id = c.contextID
+		}
+	}
+	w.createContext(id)
+}
+
+func rotateContext(w *world)  { w.rotateContext(w.enabledContext()) }
+func disableContext(w *world) { w.setDisabled(w.enabledContext(), true) }
+
+func enableContext(w *world) {
+	disabled := func(c *keyContext) bool { return c.disabled }
+	if find(w.model.contexts, disabled) == nil {
+		disableContext(w)
+	}
+	w.setDisabled(pick(w, filter(w.model.contexts, disabled)), false)
+}
+
+func scheduleDestruction(w *world) { w.scheduleDestruction(w.liveVersion(), 30) }
+
+func cancelDestruction(w *world) {
+	if len(w.model.versionsIn(scheduled)) == 0 {
+		scheduleDestruction(w)
+	}
+	w.cancelDestruction(pick(w, w.model.versionsIn(scheduled)))
+}
+
+func destroyVersion(w *world) { w.destroy([]*version{w.liveVersion()}) }
+
+func deleteContext(w *world) {
+	if len(w.model.contexts) == 0 {
+		createContext(w)
+	}
+	c := pick(w, w.model.contexts)
+	w.deleteContext(c)
+	if w.oneIn(2) {
+		w.createContext(c.contextID)
+	}
+}
+
+// enabledContext picks an enabled context, and provides one if there is none.
+func (w *world) enabledContext() *keyContext {
+	enabled := func(c *keyContext) bool { return !c.disabled }
+	if find(w.model.contexts, enabled) == nil {
+		createContext(w)
+	}
+	return pick(w, filter(w.model.contexts, enabled))
+}
+
+// liveVersion picks a live version, and provides one if there is none.
+func (w *world) liveVersion() *version {
+	if len(w.model.versionsIn(live)) == 0 {
+		rotateContext(w)
+	}
+	return pick(w, w.model.versionsIn(live))
+}
+
+// encrypt stores a sample under the active version of a context.
+func (w *world) encrypt(c *keyContext) {
+	n, plaintext := pick(w, w.running()), []byte(w.uniqueName("message"))
+	w.eventually("encrypt in "+c.String(), func() error {
+		response, err := w.application(n, c.tenant).Encrypt(w.ctx, wire.EncryptRequest{Context: c.name, Plaintext: plaintext})
+		if err == nil {
+			w.note("encrypt with %s of %v on %s", response.KeyID, c, n.name)
+			w.samples[response.KeyID] = append(w.samples[response.KeyID], sample{plaintext, response.Ciphertext})
+		}
+		return err
+	})
+	w.adoptVersions(w.observe())
+}
+
+func (w *world) createContext(id contextID) {
+	request := wire.CreateContextRequest{Name: id.name, Algorithm: pick(w, algorithms)}
+	w.note("create %v with %s", id, request.Algorithm)
+	w.admin(id.tenant, "create "+id.String(), func(c *client.Client) error {
+		return ignore(errOf(c.CreateContext(w.ctx, request)), "conflict")
+	})
+	c := &keyContext{contextID: id}
+	w.model.contexts = append(w.model.contexts, c)
+	delete(w.appTokens, id.tenant) // the application has no grant for the new context
+	w.encrypt(c)
+}
+
+func (w *world) rotateContext(c *keyContext) {
+	w.note("rotate %v", c)
+	w.admin(c.tenant, "rotate "+c.String(), func(api *client.Client) error {
+		return retryConflict(errOf(api.Rotate(w.ctx, c.name))) // an automatic rotation may be first
+	})
+	w.encrypt(c)
+}
+
+func (w *world) setDisabled(c *keyContext, disabled bool) {
+	if c.disabled == disabled {
+		return
+	}
+	what, set := "enable "+c.String(), (*client.Client).EnableContext
+	if disabled {
+		what, set = "disable "+c.String(), (*client.Client).DisableContext
+	}
+	w.note("%s", what)
+	w.admin(c.tenant, what, func(api *client.Client) error { return errOf(set(api, w.ctx, c.name)) })
+	c.disabled = disabled
+}
+
+func (w *world) scheduleDestruction(v *version, days int) {
+	w.note("destroy %v in %d days", v, days)
+	w.admin(v.context.tenant, "destroy "+v.String(), func(c *client.Client) error {
+		current, err := c.Version(w.ctx, v.id)
+		if err == nil && current.State == "active" {
+			current, err = c.DeactivateVersion(w.ctx, v.id, "test")
+		}
+		if err != nil || stateOf(current) != live {
+			return err
+		}
+		return errOf(c.DestroyVersion(w.ctx, v.id, wire.DestroyRequest{Reason: "test", WaitDays: &days}))
+	})
+	v.state = scheduled
+}
+
+func (w *world) cancelDestruction(v *version) {
+	w.note("cancel the destruction of %v", v)
+	w.admin(v.context.tenant, "cancel the destruction of "+v.String(), func(c *client.Client) error {
+		return ignore(errOf(c.CancelDestruction(w.ctx, v.id, "test")), "conflict", "key-state")
+	})
+	v.state = live
+}
+
+// destroy destroys versions without a waiting period.
+func (w *world) destroy(versions []*version) {
+	for _, v := range versions {
+		if v.state == scheduled {
+			w.cancelDestruction(v)
+		}
+		if v.state == live {
+			w.scheduleDestruction(v, 0)
+		}
+	}
+	for _, v := range versions {
+		if v.state == destroyed {
+			continue
+		}
+		w.admin(v.context.tenant, v.String()+" is destroyed", func(c *client.Client) error {
+			current, err := c.Version(w.ctx, v.id)
+			if err == nil && stateOf(current) != destroyed {
+				return pending("it is %s", stateOf(current))
+			}
+			return err
+		})
+		v.state = destroyed
+	}
+}
+
+// deleteContext destroys the versions of a context, deletes the applications of its tenant, and deletes the context.
+func (w *world) deleteContext(c *keyContext) {
+	w.setDisabled(c, true)
+	w.awaitRound() // an automatic rotation may be in progress
+	w.adoptVersions(w.observe())
+	w.destroy(filter(w.model.versions, func(v *version) bool { return v.context == c.contextID }))
+	w.note("delete %v", c)
+	w.admin(c.tenant, "delete "+c.String(), func(api *client.Client) error {
+		applications, err := api.Applications(w.ctx)
+		if err != nil {
+			return err
+		}
+		for _, a := range applications {
+			if err := api.DeleteApplication(w.ctx, a.ID); err != nil {
+				return err
+			}
+		}
+		return ignore(api.DeleteContext(w.ctx, c.name), "not-found")
+	})
+	delete(w.appTokens, c.tenant)
+	w.model.contexts = filter(w.model.contexts, func(other *keyContext) bool { return other != c })
+}

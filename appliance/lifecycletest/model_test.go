@@ -1,0 +1,134 @@
+package lifecycletest
+
+import (
+	"slices"
+	"strconv"
+
+	"cryptoserve/api/wire"
+)
+
+// model is the expected key state of the cluster. A backup holds a copy of it.
+type model struct {
+	contexts []*keyContext
+	versions []*version // includes the versions of deleted contexts
+}
+
+// contextID identifies a context. Names are reused after a deletion.
+type contextID struct{ tenant, name string }
+
+func (id contextID) String() string { return id.tenant + "/" + id.name }
+
+type keyContext struct {
+	contextID
+	disabled bool
+}
+
+type versionState string
+
+const (
+	live      versionState = "live"
+	scheduled versionState = "scheduled for destruction" // with a waiting period that outlasts the run
+	destroyed versionState = "destroyed"
+)
+
+type version struct {
+	id         string
+	context    contextID
+	state      versionState
+	generation uint32 // of the master key under which it was created
+}
+
+func (v *version) String() string { return v.id + " of " + v.context.String() }
+
+// sample is a ciphertext that an application has stored. Samples are not part of the model: they survive a restore.
+type sample struct{ plaintext, ciphertext []byte }
+
+// masterKeys maps the check values of master keys to their generations. Generation numbers alone are ambiguous, because
+// a restored site can reuse them.
+type masterKeys map[string]uint32
+
+// backup is what the test knows about a backup file.
+type backup struct {
+	id, file string
+	model    model
+	site     int  // the value of world.site when it was created
+	shares   bool // custodians can recover its master keys
+	// encryptedUnder is the check value of the master key that encrypts the file.
+	encryptedUnder string
+	// listed are the master keys that were not retired; needed are those that were active or had key versions.
+	listed, needed masterKeys
+}
+
+// hsmCopy is an offline copy of the HSM of a node.
+type hsmCopy struct {
+	name, dir string
+	keys      masterKeys
+}
+
+func (m *model) clone() model { return model{cloneAll(m.contexts), cloneAll(m.versions)} }
+
+func (m *model) context(id contextID) *keyContext {
+	return find(m.contexts, func(c *keyContext) bool { return c.contextID == id })
+}
+
+func (m *model) version(id string) *version {
+	return find(m.versions, func(v *version) bool { return v.id == id })
+}
+
+func (m *model) versionsIn(state versionState) []*version {
+	return filter(m.versions, func(v *version) bool { return v.state == state })
+}
+
+// decrypts reports whether the data of a version must decrypt. If not, it must be rejected.
+func (m *model) decrypts(v *version) bool {
+	c := m.context(v.context)
+	return v.state == live && c != nil && !c.disabled
+}
+
+// masterKeysOf returns the activated, unretired generations that satisfy keep.
+func masterKeysOf(list wire.MasterKeys, keep func(wire.MasterKey) bool) masterKeys {
+	keys := masterKeys{}
+	for _, g := range list.Generations {
+		if g.ActiveAt != "" && g.RetiredAt == "" && keep(g) {
+			keys[g.KCV] = g.Generation
+		}
+	}
+	return keys
+}
+
+func anyKey(wire.MasterKey) bool  { return true }
+func inUse(g wire.MasterKey) bool { return g.Protects || g.KeyVersions > 0 }
+
+// missingFrom returns the sorted generations of k that other lacks.
+func (k masterKeys) missingFrom(other masterKeys) []uint32 {
+	var missing []uint32
+	for kcv, generation := range k {
+		if other[kcv] == 0 {
+			missing = append(missing, generation)
+		}
+	}
+	slices.Sort(missing)
+	return missing
+}
+
+func decimal(generation uint32) string { return strconv.FormatUint(uint64(generation), 10) }
+
+func cloneAll[T any](list []*T) []*T {
+	var clones []*T
+	for _, item := range list {
+		clones = append(clones, new(*item))
+	}
+	return clones
+}
+
+func filter[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return !keep(item) })
+}
+
+// find returns the first match, or the zero value.
+func find[T any](list []T, match func(T) bool) (found T) {
+	if i := slices.IndexFunc(list, match); i >= 0 {
+		return list[i]
+	}
+	return found
+}

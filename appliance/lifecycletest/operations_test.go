@@ -1,0 +1,54 @@
+package lifecycletest
+
+// operation is one kind of step.
+type operation struct {
+	name string
+	// weight is the minimum number of times that the operation occurs in a run.
+	weight int
+	// run performs the operation or fails the test. It never skips: it first establishes its preconditions.
+	run func(*world)
+	// needsAllNodes starts a node that an earlier step left stopped.
+	needsAllNodes bool
+	// only restricts the operation to some scenarios; nil means all.
+	only func(scenario) bool
+}
+
+var operations = []*operation{
+	{name: "encrypt", weight: 3, run: encrypt},
+	{name: "create context", weight: 2, run: createContext},
+	{name: "rotate context", weight: 3, run: rotateContext},
+	{name: "disable context", weight: 2, run: disableContext},
+	{name: "enable context", weight: 1, run: enableContext},
+	{name: "schedule destruction", weight: 2, run: scheduleDestruction},
+	{name: "cancel destruction", weight: 1, run: cancelDestruction},
+	{name: "destroy version", weight: 2, run: destroyVersion},
+	{name: "delete context", weight: 2, run: deleteContext},
+
+	{name: "rotate cluster master key", weight: 2, run: rotateClusterMasterKey},
+	{name: "rotate tenant master key", weight: 2, run: rotateTenantMasterKey},
+	{name: "retire cluster master key", weight: 1, run: retireClusterMasterKey, needsAllNodes: true},
+	{name: "retire tenant master key", weight: 1, run: retireTenantMasterKey, needsAllNodes: true},
+
+	{name: "back up", weight: 3, run: backUp},
+	{name: "copy HSM", weight: 1, run: copyHSM},
+	{name: "restore in place", weight: 3, run: restoreInPlace},
+	{name: "restore site", weight: 2, run: restoreSite},
+	{name: "set custodians", weight: 1, run: setCustodians, only: fullProfile},
+	{name: "custodian recovery", weight: 1, run: recoverWithCustodians, only: fullProfile},
+
+	{name: "join", weight: 1, run: replaceNode, needsAllNodes: true, only: threeNodes},
+	{name: "stop", weight: 2, run: stopNodes, needsAllNodes: true},
+	{name: "kill", weight: 2, run: killNodes, needsAllNodes: true},
+	{name: "clock jump", weight: 2, run: jumpClock, needsAllNodes: true},
+	{name: "HSM outage", weight: 1, run: interruptHSM, needsAllNodes: true},
+	{name: "HSM error during rotation", weight: 1, run: failRotation, needsAllNodes: true},
+	{name: "HSM loses a master key", weight: 1, run: loseMasterKey, needsAllNodes: true},
+}
+
+func fullProfile(s scenario) bool { return !s.deriveOnly }
+func threeNodes(s scenario) bool  { return s.nodes == 3 }
+
+// supported returns the operations of a scenario.
+func supported(s scenario) []*operation {
+	return filter(operations, func(op *operation) bool { return op.only == nil || op.only(s) })
+}
