@@ -119,7 +119,7 @@ func (w *world) replaceSite(n *node, b *backup, lost []uint32) {
 	clear(w.appTokens)
 	w.start(n)
 	for _, generation := range lost {
-		w.retire(generation)
+		w.retire(generation, wire.RetireMasterKeyRequest{Abandon: true})
 	}
 	w.startAll()
 	w.growCluster()

@@ -27,6 +27,36 @@ func (w *world) haltSome(signal syscall.Signal) {
 	w.startAll()
 }
 
+// shutDownCluster stops the cluster as for planned maintenance. Any quorum must then serve again.
+func shutDownCluster(w *world) {
+	for _, n := range w.members {
+		n.server.mayExit = true
+	}
+	var stopping []wire.StoppedNode
+	w.eventually("shut down the cluster", func() error {
+		if slices.ContainsFunc(w.members, func(n *node) bool { return n.server.exited() }) {
+			return nil // the response was lost
+		}
+		return w.withSession(operatorTenant, func(c *client.Client) (err error) {
+			stopping, err = c.ShutdownCluster(w.ctx)
+			return err
+		})
+	})
+	var absent *node
+	if len(filter(stopping, func(n wire.StoppedNode) bool { return n.Reason == "" })) == len(w.members) {
+		for _, n := range w.members {
+			w.succeed(n.server)
+		}
+		absent = pick(w, w.members)
+	}
+	w.halt(syscall.SIGTERM, w.members...)
+	for _, n := range w.members {
+		if n != absent {
+			w.start(n)
+		}
+	}
+}
+
 // replaceNode removes a node and joins a new one.
 func replaceNode(w *world) {
 	n := pick(w, w.members)
@@ -61,8 +91,9 @@ func jumpClock(w *world) {
 	}
 	jump(offset)
 	w.awaitRound()
-	if len(nodes) == len(w.members) && w.oneIn(2) {
-		backUp(w)
+	if len(nodes) == len(w.members) { // leave records with wrong timestamps
+		clear(w.appTokens)
+		pick(w, []func(*world){backUp, rotateContext, rotateClusterMasterKey})(w)
 	}
 	jump(0)
 	clear(w.appTokens)
@@ -98,7 +129,7 @@ func interruptHSM(w *world) {
 }
 
 // failRotation requests a rotation while a PKCS#11 function fails. The rotation must be rejected, finish, or appear in
-// the status. After the repair, it must finish.
+// the status. It is then canceled, or must finish after the repair.
 func failRotation(w *world) {
 	r := w.newRotation(pick(w, []string{clusterWide, otherTenant}), w.oneIn(2))
 	function := "C_GenerateKey"
@@ -115,11 +146,23 @@ func failRotation(w *world) {
 		reports := func(n *node) bool { return w.reportsFault(n) == nil }
 		return newest(list).Generation == r.after || newest(list).Protects || slices.ContainsFunc(w.members, reports)
 	})
+	cancel := function == "C_GenerateKey" && w.oneIn(2)
+	if cancel {
+		w.note("cancel the rotation")
+		w.operator("cancel the rotation", func(c *client.Client) error {
+			return ignore(errOf(c.CancelRotation(w.ctx)), "conflict")
+		})
+		w.awaitMasterKeys("the rotation is canceled", func(list wire.MasterKeys) bool {
+			return newest(list).Generation == r.after
+		})
+	}
 	for _, n := range w.members {
 		w.repairHSM(n)
 	}
-	w.beginRotation(r)
-	w.finishRotation(r)
+	if !cancel {
+		w.beginRotation(r)
+		w.finishRotation(r)
+	}
 }
 
 // loseMasterKey deletes a master key from the HSM of a running node. Cached keys still work, but a restart would lose

@@ -2,6 +2,7 @@ package lifecycletest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -53,7 +54,7 @@ var panicked = regexp.MustCompile(`(?i)\bpanic|fatal error:`)
 func (w *world) checkNoCrash() {
 	w.t.Helper()
 	for _, n := range w.hosts {
-		exited := n.server != nil && n.server.exited()
+		exited := n.server != nil && !n.server.mayExit && n.server.exited()
 		for _, p := range n.processes {
 			text := p.unscanned()
 			if at := panicked.FindStringIndex(text); at != nil {
@@ -92,12 +93,11 @@ func (w *world) checkKeyStates() {
 func (w *world) checkSamples(n *node) error {
 	for _, v := range w.model.versions {
 		for _, s := range w.samples[v.id] {
-			request := wire.DecryptRequest{Context: v.context.name, Ciphertext: s.ciphertext}
-			response, err := w.application(n, v.context.tenant).Decrypt(w.ctx, request)
+			plaintext, err := w.decrypt(n, v, s.ciphertext)
 			switch want := w.model.decrypts(v); {
 			case want && err != nil:
 				return fmt.Errorf("data of key version %v does not decrypt: %w", v, err)
-			case want && !bytes.Equal(response.Plaintext, s.plaintext):
+			case want && !bytes.Equal(plaintext, s.plaintext):
 				return fmt.Errorf("data of key version %v decrypts to the wrong plaintext", v)
 			case !want && err == nil:
 				return fmt.Errorf("data of key version %v decrypts, but the version is %s or disabled", v, v.state)
@@ -107,6 +107,16 @@ func (w *world) checkSamples(n *node) error {
 		}
 	}
 	return nil
+}
+
+func (w *world) decrypt(n *node, v *version, ciphertext []byte) ([]byte, error) {
+	c := w.application(n, v.context.tenant)
+	if v.key != "" {
+		response, err := c.DecryptWithKey(w.ctx, wire.KeyDecryptRequest{Key: v.key, KeyID: v.id, Ciphertext: ciphertext})
+		return response.Plaintext, err
+	}
+	response, err := c.Decrypt(w.ctx, wire.DecryptRequest{Context: v.context.name, Ciphertext: ciphertext})
+	return response.Plaintext, err
 }
 
 // reportsFault returns nil if a node is not operational and blames its HSM or a master key.
@@ -141,12 +151,14 @@ func (w *world) observe() *model {
 			id := contextID{tenant, found.Name}
 			actual.contexts = append(actual.contexts, &keyContext{id, found.Status == "disabled"})
 			var versions []wire.Version
-			w.admin(tenant, "list versions", func(c *client.Client) (err error) {
-				versions, err = c.ContextVersions(w.ctx, id.name)
-				return err
+			w.admin(tenant, "list versions", func(c *client.Client) error {
+				own, err := c.ContextVersions(w.ctx, id.name)
+				named, namedErr := c.KeyVersions(w.ctx, id.namedKey())
+				versions = append(own, named...)
+				return cmp.Or(err, ignore(namedErr, "not-found"))
 			})
 			for _, v := range versions {
-				actual.versions = append(actual.versions, &version{id: v.KeyID, context: id, state: stateOf(v)})
+				actual.versions = append(actual.versions, &version{id: v.KeyID, context: id, key: v.Key, state: stateOf(v)})
 			}
 		}
 	}

@@ -42,6 +42,26 @@ func createContext(w *world) {
 func rotateContext(w *world)  { w.rotateContext(w.enabledContext()) }
 func disableContext(w *world) { w.setDisabled(w.enabledContext(), true) }
 
+// rotateNamedKey creates or rotates the named key of a context, and encrypts with it. A full HSM protects the key.
+func rotateNamedKey(w *world) {
+	c := w.enabledContext()
+	key := wire.CreateKeyRequest{Name: c.namedKey(), Context: c.name, Algorithm: "AES-256-GCM", Protection: "hsm"}
+	if w.deriveOnly {
+		key.Algorithm, key.Protection = "HPKE-MLKEM768X25519-SHA256-AES256GCM", "host"
+	}
+	w.admin(c.tenant, "rotate "+key.Name, func(api *client.Client) error {
+		_, err := api.RotateKey(w.ctx, key.Name)
+		if hasCode(err, "not-found") {
+			_, err = api.CreateKey(w.ctx, key)
+		}
+		return retryConflict(err)
+	})
+	w.storeSample(c, func(api *client.Client, plaintext []byte) (string, []byte, error) {
+		response, err := api.EncryptWithKey(w.ctx, wire.KeyEncryptRequest{Key: key.Name, Plaintext: plaintext})
+		return response.KeyID, response.Ciphertext, err
+	})
+}
+
 func enableContext(w *world) {
 	disabled := func(c *keyContext) bool { return c.disabled }
 	if find(w.model.contexts, disabled) == nil {
@@ -91,12 +111,21 @@ func (w *world) liveVersion() *version {
 
 // encrypt stores a sample under the active version of a context.
 func (w *world) encrypt(c *keyContext) {
+	w.storeSample(c, func(api *client.Client, plaintext []byte) (string, []byte, error) {
+		response, err := api.Encrypt(w.ctx, wire.EncryptRequest{Context: c.name, Plaintext: plaintext})
+		return response.KeyID, response.Ciphertext, err
+	})
+}
+
+type encrypter func(api *client.Client, plaintext []byte) (keyID string, ciphertext []byte, err error)
+
+func (w *world) storeSample(c *keyContext, encrypt encrypter) {
 	n, plaintext := pick(w, w.running()), []byte(w.uniqueName("message"))
 	w.eventually("encrypt in "+c.String(), func() error {
-		response, err := w.application(n, c.tenant).Encrypt(w.ctx, wire.EncryptRequest{Context: c.name, Plaintext: plaintext})
+		keyID, ciphertext, err := encrypt(w.application(n, c.tenant), plaintext)
 		if err == nil {
-			w.note("encrypt with %s of %v on %s", response.KeyID, c, n.name)
-			w.samples[response.KeyID] = append(w.samples[response.KeyID], sample{plaintext, response.Ciphertext})
+			w.note("encrypt with %s of %v on %s", keyID, c, n.name)
+			w.samples[keyID] = append(w.samples[keyID], sample{plaintext, ciphertext})
 		}
 		return err
 	})

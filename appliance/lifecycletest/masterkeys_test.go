@@ -112,13 +112,14 @@ func (w *world) retireOneOf(owner string) {
 	if opensBackup && w.tryRetire(g.Generation, false) {
 		w.t.Fatalf("generation %d was retired without confirmation although a backup needs it", g.Generation)
 	}
-	w.retire(g.Generation)
+	w.retire(g.Generation, wire.RetireMasterKeyRequest{LoseBackups: true, DeleteInherited: true})
 }
 
 // tryRetire reports whether the cluster accepts the retirement of a generation.
 func (w *world) tryRetire(generation uint32, loseBackups bool) (accepted bool) {
 	w.operator("try to retire a master key", func(c *client.Client) error {
-		_, err := c.RetireMasterKey(w.ctx, decimal(generation), wire.RetireMasterKeyRequest{LoseBackups: loseBackups})
+		request := wire.RetireMasterKeyRequest{LoseBackups: loseBackups, DeleteInherited: true}
+		_, err := c.RetireMasterKey(w.ctx, decimal(generation), request)
 		accepted = err == nil
 		return ignore(err, "conflict")
 	})
@@ -126,7 +127,7 @@ func (w *world) tryRetire(generation uint32, loseBackups bool) (accepted bool) {
 }
 
 // retire retires a generation that no key version needs, and waits until every HSM has deleted it.
-func (w *world) retire(generation uint32) {
+func (w *world) retire(generation uint32, request wire.RetireMasterKeyRequest) {
 	w.note("retire generation %d", generation)
 	of := func(list wire.MasterKeys) wire.MasterKey {
 		return find(list.Generations, func(g wire.MasterKey) bool { return g.Generation == generation })
@@ -136,7 +137,6 @@ func (w *world) retire(generation uint32) {
 		if err != nil || of(list).RetiredAt != "" {
 			return err
 		}
-		request := wire.RetireMasterKeyRequest{LoseBackups: true}
 		return retryConflict(errOf(c.RetireMasterKey(w.ctx, decimal(generation), request)))
 	})
 	w.awaitMasterKeys("the HSMs delete the master key", func(list wire.MasterKeys) bool {
@@ -160,7 +160,11 @@ func (w *world) awaitMasterKeys(what string, done func(wire.MasterKeys) bool) (l
 	return list
 }
 
-func newest(list wire.MasterKeys) wire.MasterKey { return list.Generations[len(list.Generations)-1] }
+// newest returns the newest generation, ignoring canceled rotations.
+func newest(list wire.MasterKeys) wire.MasterKey {
+	kept := filter(list.Generations, func(g wire.MasterKey) bool { return g.ActiveAt != "" || g.RetiredAt == "" })
+	return kept[len(kept)-1]
+}
 
 // activeGeneration returns the generation under which a tenant creates keys.
 func activeGeneration(list wire.MasterKeys, tenant string) uint32 {

@@ -18,6 +18,9 @@ type contextID struct{ tenant, name string }
 
 func (id contextID) String() string { return id.tenant + "/" + id.name }
 
+// namedKey returns the name of the one named key that a context may have.
+func (id contextID) namedKey() string { return id.name + "-key" }
+
 type keyContext struct {
 	contextID
 	disabled bool
@@ -34,6 +37,7 @@ const (
 type version struct {
 	id         string
 	context    contextID
+	key        string // the named key; empty for the context's own key
 	state      versionState
 	generation uint32 // of the master key under which it was created
 }

@@ -17,6 +17,7 @@ var operations = []*operation{
 	{name: "encrypt", weight: 3, run: encrypt},
 	{name: "create context", weight: 2, run: createContext},
 	{name: "rotate context", weight: 3, run: rotateContext},
+	{name: "rotate named key", weight: 2, run: rotateNamedKey},
 	{name: "disable context", weight: 2, run: disableContext},
 	{name: "enable context", weight: 1, run: enableContext},
 	{name: "schedule destruction", weight: 2, run: scheduleDestruction},
@@ -37,7 +38,8 @@ var operations = []*operation{
 	{name: "custodian recovery", weight: 1, run: recoverWithCustodians, only: fullProfile},
 
 	{name: "join", weight: 1, run: replaceNode, needsAllNodes: true, only: threeNodes},
-	{name: "stop", weight: 2, run: stopNodes, needsAllNodes: true},
+	{name: "stop", weight: 1, run: stopNodes, needsAllNodes: true},
+	{name: "cluster shutdown", weight: 1, run: shutDownCluster, needsAllNodes: true, only: threeNodes},
 	{name: "kill", weight: 2, run: killNodes, needsAllNodes: true},
 	{name: "clock jump", weight: 2, run: jumpClock, needsAllNodes: true},
 	{name: "HSM outage", weight: 1, run: interruptHSM, needsAllNodes: true},

@@ -14,6 +14,8 @@ type process struct {
 	cmd  *exec.Cmd
 	done chan struct{} // closed when it has exited
 	err  error         // from Wait; valid after done
+	// mayExit is set when a server was told to shut down.
+	mayExit bool
 
 	mu     sync.Mutex
 	buffer strings.Builder // standard output and standard error
