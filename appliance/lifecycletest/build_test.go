@@ -25,6 +25,7 @@ func constant(pkg, name, value string) patch {
 var patches = []patch{
 	constant("appliance", "dutyInterval", "100 * time.Millisecond"),
 	constant("appliance", "joinPoll", "100 * time.Millisecond"),
+	constant("appliance", "coverRetry", "200 * time.Millisecond"),
 	constant("engine", "dutyPause", "200 * time.Millisecond"),
 	constant("engine/fleet", "masterPause", "200 * time.Millisecond"),
 	constant("cluster/state", "settles", "500"),
