@@ -580,3 +580,42 @@ func TestCAIsReplacedInTwoSteps(t *testing.T) {
 		t.Fatalf("%+v, %v", out, err)
 	}
 }
+
+// A generation that was activated with a fast clock looks newer than the backups that need it.
+func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
+	targets, _ := newTargets(t)
+	a := &archive{}
+	c := newClustered(t, func(cfg *engine.Config) {
+		a.ledger = cfg.Ledger.(*ledger)
+		cfg.Masters, cfg.Archive, cfg.Targets, cfg.Program = &keeper{}, a, targets[:1], "1.0.0"
+	})
+	c.rotatesMasterKeys()
+	acme := c.newTenant("acme")
+	c.newContext(acme, engine.ContextSpec{Name: "user-pii"})
+	rotate := func() {
+		t.Helper()
+		if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: "acme"}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // generate, then activate
+			c.clock.Add(int64(time.Minute))
+			c.engine.KeepMasterKeys(t.Context())
+		}
+	}
+	c.clock.Add(int64(2 * time.Hour))
+	rotate()
+	c.clock.Add(-int64(2 * time.Hour))
+	spec := engine.KeySpec{Name: "stored", Context: "user-pii", Algorithm: string(algs.HMACSHA256), Protection: keys.Host}
+	if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, directory.Owner), spec); err != nil {
+		t.Fatal(err)
+	}
+	run, err := c.engine.CreateBackup(t.Context(), c.operator, "local")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rotate()
+	c.mustDo()
+	c.clock.Add(int64(time.Hour))
+	_, err = c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{})
+	refusedAs(t, err, fault.Conflict, run.Backup)
+}

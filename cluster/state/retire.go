@@ -29,7 +29,7 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		return refused(fault.Conflict, "new keys are made under this master key: replace it first")
 	}
 	lost := c.Abandon && !heldByMember(txn, m)
-	if at := replacedAt(txn, m); !lost && at != 0 && c.At < at+settles {
+	if !lost && recentlyReplaced(txn, m, c.At) {
 		return refused(fault.Conflict, "the master key was replaced less than ten minutes ago, and a request that runs may still bring a key under it: "+
 			"try again after that")
 	}
@@ -69,6 +69,13 @@ func dropCustodianCopy(txn *memdb.Txn, generation uint32) {
 
 // settles is how long after its replacement, in milliseconds, a master key may still come with new records: longer than any request runs.
 const settles = 10 * 60 * 1000
+
+// recentlyReplaced reports whether a running request may still create a record under a generation. A replacement that
+// is dated far in the future comes from a clock that has since been corrected, and does not extend the wait.
+func recentlyReplaced(txn *memdb.Txn, m *directory.MasterKey, now int64) bool {
+	at := replacedAt(txn, m)
+	return at != 0 && now < at+settles && (at <= now+settles || !since4(txn))
+}
 
 // replacedAt returns when the next generation, of the cluster or of the same tenant, became active; 0 is never, since the tenant was deleted.
 func replacedAt(txn *memdb.Txn, before *directory.MasterKey) int64 {

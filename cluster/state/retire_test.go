@@ -60,6 +60,25 @@ func TestNeededMasterKeyStays(t *testing.T) {
 	})
 }
 
+func TestFutureDatedReplacementDoesNotBlockRetirement(t *testing.T) {
+	for _, c := range []struct {
+		version uint32
+		ahead   int64
+		want    fault.Kind
+	}{{4, settles, fault.Conflict}, {4, settles + 1, 0}, {3, settles + 1, fault.Conflict}} {
+		db := world(t)
+		txn := db.Txn(true)
+		replace(txn, tableCluster, NewView(db, 0).Cluster(), func(n *directory.Cluster) { n.CommandVersion = c.version })
+		txn.Commit()
+		commands := secondReplaced()
+		commands[5] = command.ActivateMasterKey{Generation: 3, At: retireSecond.At + c.ahead}
+		mustApply(t, db, commands...)
+		if out := applyAll(t, db, retireSecond)[0]; out.Refused != c.want {
+			t.Errorf("%+v: %+v", c, out)
+		}
+	}
+}
+
 // A key that waits for an import needs its master key until the import ends.
 func TestExpiredImportNeedsNoMasterKey(t *testing.T) {
 	for to, want := range map[int64]fault.Kind{retireSecond.At: fault.Conflict, retireSecond.At - 1: 0} {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
@@ -184,7 +185,7 @@ func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) erro
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
-	readLater := true
+	readLater, readAll := true, !f.timestampsInOrder(m, list)
 	for _, b := range slices.Backward(list.Backups) { // the oldest first
 		if b.Manifest == nil {
 			return no("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, b.Problem)
@@ -193,14 +194,17 @@ func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) erro
 		opens := bytes.Equal(b.Manifest.LaterKCV, m.Check.Master)
 		sameKeys := bytes.Equal(b.Manifest.MasterKCV, view.Cluster().MasterKCV)
 		mayHave := m.ActiveAt <= at && at <= left && sameKeys
-		if !opens && sameKeys && at > left && readLater && b.Manifest.Cluster == view.Cluster().ID {
+		own := b.Manifest.Cluster == view.Cluster().ID
+		// The backups of the cluster that this one was restored from have their own history, so each is read.
+		unknown := at > left && (readLater || !own) || readAll && !mayHave
+		if !opens && sameKeys && unknown && (own || inherited(view, m)) {
 			// Derived and HSM-protected keys stay under a generation until they are destroyed, and only the content of
 			// a backup shows them. Once one backup has none, no later backup has any.
 			var err error
 			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
 				return no("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, describe(err))
 			}
-			readLater = mayHave
+			readLater = mayHave || !own && readLater
 		}
 		if opens || mayHave {
 			found, newest = found+1, b.ID
@@ -210,6 +214,23 @@ func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) erro
 		return nil
 	}
 	return no("%d backups need this master key, the newest is %s: delete them when their time is over", found, newest)
+}
+
+// timestampsInOrder reports whether timestamps can tell which backups were created while a generation was active. They
+// cannot if a wrong clock has dated its activation, its replacement or a backup.
+func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool {
+	replaced := replacedAt(f.ledger.View().MasterKeys(), m)
+	if replaced < m.ActiveAt || f.base.Clock().Future(time.UnixMilli(replaced)) {
+		return false
+	}
+	var previous time.Time
+	for _, b := range slices.Backward(list.Backups) { // the oldest first
+		if b.Manifest == nil || b.Manifest.CreatedAt.Before(previous) {
+			return false
+		}
+		previous = b.Manifest.CreatedAt
+	}
+	return true
 }
 
 // backupNeeds reports whether a backup has keys under a generation.
