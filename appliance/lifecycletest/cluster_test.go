@@ -73,6 +73,7 @@ data_dir: %q
 listen: %q
 audit: {segment_bytes: 4194304}
 keys: {destroy_minimum: 0s}
+fips: {mode: preferred} # logins use PBKDF2, which is much cheaper than Argon2id
 backup: {targets: [{name: share, directory: %q}]}
 hsm:
   module: %q

@@ -183,7 +183,7 @@ func (w *world) scheduleDestruction(v *version, days int) {
 func (w *world) cancelDestruction(v *version) {
 	w.note("cancel the destruction of %v", v)
 	w.admin(v.context.tenant, "cancel the destruction of "+v.String(), func(c *client.Client) error {
-		return ignore(errOf(c.CancelDestruction(w.ctx, v.id, "test")), "conflict", "key-state")
+		return ignore(errOf(c.CancelDestruction(w.ctx, v.id, "test")), "conflict")
 	})
 	v.state = live
 }

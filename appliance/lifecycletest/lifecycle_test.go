@@ -19,6 +19,7 @@ import (
 var (
 	seedFlag = flag.Int("seed", 0, "run this seed instead of the fixed seeds")
 	minutes  = flag.Float64("minutes", 0, "start runs with new seeds for this many minutes")
+	trace    = flag.Bool("trace", false, "log each step when it starts")
 	patience = flag.Duration("patience", 3*time.Minute, "how long to wait for a condition before failing")
 )
 
@@ -138,6 +139,9 @@ func run(t *testing.T, s scenario, seed int, total *tally) {
 	w.setUp()
 	for i, next := range plan(s).Example(seed) {
 		w.history = append(w.history, fmt.Sprintf("%3d. %s", i+1, next.op.name))
+		if *trace {
+			t.Logf("step %d: %s", i+1, next.op.name)
+		}
 		w.choices = next.choices
 		w.entry = w.choose(s.nodes)
 		if next.op.needsAllNodes {

@@ -3,6 +3,7 @@ package lifecycletest
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"syscall"
 
 	"cryptoserve/api/client"
@@ -108,9 +109,9 @@ func (w *world) retireOneOf(owner string) {
 		backUp(w)
 	}
 	g := pick(w, filter(replaced(w.masterKeys(), owner), unused))
-	opensBackup := slices.ContainsFunc(w.backups, func(b *backup) bool { return b.encryptedUnder == g.KCV })
-	if opensBackup && w.tryRetire(g.Generation, false) {
-		w.t.Fatalf("generation %d was retired without confirmation although a backup needs it", g.Generation)
+	b := find(w.backups, func(b *backup) bool { return b.encryptedUnder == g.KCV || b.withVersions[g.KCV] != 0 })
+	if b != nil && w.tryRetire(g.Generation, false) {
+		w.t.Fatalf("generation %d was retired without confirmation although %s needs it", g.Generation, b.id)
 	}
 	w.retire(g.Generation, wire.RetireMasterKeyRequest{LoseBackups: true, DeleteInherited: true})
 }
@@ -120,6 +121,9 @@ func (w *world) tryRetire(generation uint32, loseBackups bool) (accepted bool) {
 	w.operator("try to retire a master key", func(c *client.Client) error {
 		request := wire.RetireMasterKeyRequest{LoseBackups: loseBackups, DeleteInherited: true}
 		_, err := c.RetireMasterKey(w.ctx, decimal(generation), request)
+		if err != nil && strings.Contains(err.Error(), "less than ten minutes ago") {
+			return pending("%v", err) // this conflict ends by itself and would hide a missing check
+		}
 		accepted = err == nil
 		return ignore(err, "conflict")
 	})

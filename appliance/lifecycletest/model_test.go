@@ -59,8 +59,9 @@ type backup struct {
 	shares   bool // custodians can recover its master keys
 	// encryptedUnder is the check value of the master key that encrypts the file.
 	encryptedUnder string
-	// listed are the master keys that were not retired; needed are those that were active or had key versions.
-	listed, needed masterKeys
+	listed         masterKeys // not retired
+	needed         masterKeys // active, or with key versions
+	withVersions   masterKeys
 }
 
 // hsmCopy is an offline copy of the HSM of a node.
@@ -100,8 +101,9 @@ func masterKeysOf(list wire.MasterKeys, keep func(wire.MasterKey) bool) masterKe
 	return keys
 }
 
-func anyKey(wire.MasterKey) bool  { return true }
-func inUse(g wire.MasterKey) bool { return g.Protects || g.KeyVersions > 0 }
+func anyKey(wire.MasterKey) bool        { return true }
+func hasVersions(g wire.MasterKey) bool { return g.KeyVersions > 0 }
+func inUse(g wire.MasterKey) bool       { return g.Protects || hasVersions(g) }
 
 // missingFrom returns the sorted generations of k that other lacks.
 func (k masterKeys) missingFrom(other masterKeys) []uint32 {

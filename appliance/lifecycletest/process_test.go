@@ -28,6 +28,7 @@ func (w *world) launch(n *node, stdin string, args ...string) *process {
 	p := &process{cmd: exec.Command(daemon, args...), done: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), "LIFECYCLE_CLOCK="+n.clockFile)
 	p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = strings.NewReader(stdin), p, p
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // an interrupted test runs no cleanup
 	w.must(p.cmd.Start())
 	go func() {
 		defer close(p.done)
