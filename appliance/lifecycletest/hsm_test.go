@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/miekg/pkcs11"
@@ -54,6 +55,8 @@ func (w *world) replicateHSMObjects(before []string) {
 			if target == source {
 				continue
 			}
+			// SoftHSM2 cannot delete an object that has no lock file.
+			w.must(os.WriteFile(strings.TrimSuffix(target, ".object")+".lock", nil, 0o600))
 			w.must(os.WriteFile(target+".tmp", []byte(w.read(source)), 0o600))
 			w.must(os.Rename(target+".tmp", target))
 			w.must(os.RemoveAll(filepath.Join(dir, "generation"))) // SoftHSM2 then rereads the directory
