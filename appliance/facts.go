@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -33,6 +35,8 @@ type nodeFacts struct {
 	Activity []fleet.Minute `json:"activity,omitempty"`
 	// Clock is that of fleet.NodeFacts.
 	Clock *clock.Reading `json:"clock,omitempty"`
+	// Generations is that of fleet.NodeFacts.
+	Generations []uint32 `json:"generations,omitempty"`
 }
 
 type certificateDates struct {
@@ -54,6 +58,7 @@ func (n *node) facts(ctx context.Context) nodeFacts {
 		f.MasterTrouble = n.engine.MasterTrouble()
 	}
 	f.Clock = new(n.clock.Read())
+	f.Generations = slices.Sorted(maps.Keys(n.token.Generations()))
 	return f
 }
 
@@ -129,7 +134,7 @@ func (n *node) allFacts(ctx context.Context) []fleet.NodeFacts {
 
 func (f nodeFacts) of(id string) fleet.NodeFacts {
 	facts := fleet.NodeFacts{ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterTrouble, Installed: f.Installed, State: f.State, Activity: f.Activity}
-	facts.Clock = f.Clock
+	facts.Clock, facts.Generations = f.Clock, f.Generations
 	for _, c := range f.Certificates {
 		facts.Certificates = append(facts.Certificates, fleet.Certificate(c))
 	}

@@ -272,3 +272,12 @@ func TestLostGenerationBlocksNothing(t *testing.T) {
 		t.Errorf("after abandoning: in the HSM %v, status %+v", there, r.engine.MissingMasterKey())
 	}
 }
+
+func TestRotationSkipsGenerationsInOtherHSMs(t *testing.T) {
+	r := newRotations(t)
+	r.facts = []fleet.NodeFacts{{ID: "node_2", Generations: []uint32{1, 2, 3}}}
+	if err := r.begin(fleet.RotationSpec{Generation: 3}); fault.Of(err) != fault.Conflict {
+		t.Errorf("selecting a generation of another HSM: %v", err)
+	}
+	r.rotate(fleet.RotationSpec{}, 4)
+}

@@ -27,6 +27,8 @@ type NodeFacts struct {
 	Activity []Minute
 	// Clock is the reading of its clock guard; nil if the node runs an older version.
 	Clock *clock.Reading
+	// Generations are the master key generations in its HSM, including those that the cluster does not know.
+	Generations []uint32
 }
 
 // TokenState is how the token of a node is.

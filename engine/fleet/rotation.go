@@ -96,9 +96,13 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 	conflict := func(format string, args ...any) (uint32, error) {
 		return 0, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
+	elsewhere := f.generationsElsewhere(ctx)
 	var untagged uint32 // the first generation that needs the operator's decision
 	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
 		creator, err := f.config.Masters.MasterKeyCreator(ctx, generation)
+		if creator == keys.NoObjects && elsewhere[generation] {
+			creator = keys.OtherCluster // that HSM could not receive a new key with this number
+		}
 		adopts := selected != 0 || !f.config.Masters.InheritedKeys()
 		switch {
 		case err != nil:
@@ -113,13 +117,28 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 			}
 			return generation, nil
 		case selected != 0:
-			return conflict("a cluster has already created generation %d in this HSM: choose another number, or "+
-				"omit --generation", selected)
+			return conflict("a cluster has already created generation %d in the HSM of a node: choose another "+
+				"number, or omit --generation", selected)
 		case creator == keys.UnknownCreator && untagged == 0:
 			untagged = generation
 		}
 	}
 	return conflict("the HSM has no free generation number between %d and %d", next, next+maxSkipped)
+}
+
+// generationsElsewhere returns the generations in the HSMs of the other reachable nodes. After a site restore, only the
+// first node's HSM has the keys that the lost cluster created after the backup.
+func (f *Fleet) generationsElsewhere(ctx context.Context) map[uint32]bool {
+	found := map[uint32]bool{}
+	if f.config.Facts == nil {
+		return found
+	}
+	for _, n := range f.config.Facts(ctx) {
+		for _, generation := range n.Generations {
+			found[generation] = found[generation] || n.ID != f.config.NodeID
+		}
+	}
+	return found
 }
 
 func needsVersion4(what string) error {
