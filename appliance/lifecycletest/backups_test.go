@@ -18,7 +18,8 @@ func backUp(w *world) {
 	active := find(list.Generations, func(g wire.MasterKey) bool { return g.Generation == list.Active })
 	b := &backup{
 		model: w.model.clone(), site: w.site, shares: w.custodians, encryptedUnder: active.KCV,
-		listed: masterKeysOf(list, anyKey), needed: masterKeysOf(list, inUse), withVersions: masterKeysOf(list, hasVersions),
+		listed: masterKeysOf(list, anyKey), needed: masterKeysOf(list, inUse),
+		withVersions: masterKeysOf(list, hasVersions),
 	}
 	w.operator("back up", func(c *client.Client) error {
 		run, err := c.CreateBackup(w.ctx, wire.CreateBackupRequest{})

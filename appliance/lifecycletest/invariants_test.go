@@ -112,7 +112,8 @@ func (w *world) checkSamples(n *node) error {
 func (w *world) decrypt(n *node, v *version, ciphertext []byte) ([]byte, error) {
 	c := w.application(n, v.context.tenant)
 	if v.key != "" {
-		response, err := c.DecryptWithKey(w.ctx, wire.KeyDecryptRequest{Key: v.key, KeyID: v.id, Ciphertext: ciphertext})
+		request := wire.KeyDecryptRequest{Key: v.key, KeyID: v.id, Ciphertext: ciphertext}
+		response, err := c.DecryptWithKey(w.ctx, request)
 		return response.Plaintext, err
 	}
 	response, err := c.Decrypt(w.ctx, wire.DecryptRequest{Context: v.context.name, Ciphertext: ciphertext})
@@ -158,7 +159,8 @@ func (w *world) observe() *model {
 				return cmp.Or(err, ignore(namedErr, "not-found"))
 			})
 			for _, v := range versions {
-				actual.versions = append(actual.versions, &version{id: v.KeyID, context: id, key: v.Key, state: stateOf(v)})
+				seen := &version{id: v.KeyID, context: id, key: v.Key, state: stateOf(v)}
+				actual.versions = append(actual.versions, seen)
 			}
 		}
 	}

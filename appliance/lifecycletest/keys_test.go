@@ -30,7 +30,8 @@ func encrypt(w *world) {
 func createContext(w *world) {
 	id := contextID{pick(w, tenants), pick(w, contextNames)}
 	if c := w.model.context(id); c != nil {
-		id.name = find(contextNames, func(name string) bool { return w.model.context(contextID{id.tenant, name}) == nil })
+		unused := func(name string) bool { return w.model.context(contextID{id.tenant, name}) == nil }
+		id.name = find(contextNames, unused)
 		if id.name == "" {
 			w.deleteContext(c)
 			id = c.contextID

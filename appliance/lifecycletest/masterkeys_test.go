@@ -63,7 +63,8 @@ func (w *world) beginRotation(r rotation) {
 func (w *world) finishRotation(r rotation) {
 	w.startAll()
 	if w.deriveOnly && len(w.members) > 1 {
-		w.awaitMasterKeys("the master key is generated", func(list wire.MasterKeys) bool { return newest(list).KCV != "" })
+		generated := func(list wire.MasterKeys) bool { return newest(list).KCV != "" }
+		w.awaitMasterKeys("the master key is generated", generated)
 		w.replicateHSMObjects(r.objects)
 	}
 	key := newest(w.awaitMasterKeys("the master key becomes active", func(list wire.MasterKeys) bool {
@@ -179,6 +180,7 @@ func activeGeneration(list wire.MasterKeys, tenant string) uint32 {
 // replaced returns the candidates for retirement. Generation 1 can never be retired.
 func replaced(list wire.MasterKeys, owners ...string) []wire.MasterKey {
 	return filter(list.Generations, func(g wire.MasterKey) bool {
-		return g.Generation > 1 && g.ActiveAt != "" && g.RetiredAt == "" && !g.Protects && slices.Contains(owners, g.Tenant)
+		former := g.ActiveAt != "" && g.RetiredAt == "" && !g.Protects
+		return former && g.Generation > 1 && slices.Contains(owners, g.Tenant)
 	})
 }

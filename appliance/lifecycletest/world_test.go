@@ -150,7 +150,8 @@ func pending(format string, args ...any) error {
 // transient reports whether another attempt may succeed.
 func transient(err error) bool {
 	if rejection, ok := errors.AsType[*client.Error](err); ok {
-		return rejection.Retryable || rejection.Status == http.StatusServiceUnavailable || rejection.Code == "not-leader"
+		unavailable := rejection.Status == http.StatusServiceUnavailable
+		return unavailable || rejection.Retryable || rejection.Code == "not-leader"
 	}
 	_, unreachable := errors.AsType[*client.ConnectError](err)
 	return unreachable || errors.Is(err, errPending) || errors.Is(err, context.DeadlineExceeded)
@@ -245,7 +246,8 @@ func (w *world) application(n *node, tenant string) *client.Client {
 			}
 		}
 		w.admin(tenant, "create an application", func(c *client.Client) error {
-			issued, err := c.CreateApplication(w.ctx, wire.CreateApplicationRequest{Name: w.uniqueName("app"), Grants: grants})
+			request := wire.CreateApplicationRequest{Name: w.uniqueName("app"), Grants: grants}
+			issued, err := c.CreateApplication(w.ctx, request)
 			w.appTokens[tenant] = issued.AccessToken
 			return err
 		})
