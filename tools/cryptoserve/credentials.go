@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -153,17 +154,21 @@ func (a *app) namesToken() bool {
 	return cmp.Or(a.tokenFile, strings.TrimSpace(a.getenv("CRYPTOSERVE_TOKEN")), a.getenv("CRYPTOSERVE_TOKEN_FILE")) != ""
 }
 
-// sameServer reports whether a base URL is of a server, or of one of the nodes that are named for a cluster, separated by commas. A token goes to the
-// server that gave it, and to no other.
-func sameServer(a, servers string) bool {
-	x, errX := url.Parse(strings.TrimSuffix(a, "/"))
-	for b := range strings.SplitSeq(servers, ",") {
-		y, errY := url.Parse(strings.TrimSuffix(strings.TrimSpace(b), "/"))
-		if errX == nil && errY == nil && x.Scheme == y.Scheme && strings.EqualFold(x.Host, y.Host) {
-			return true
+// sameServer reports whether two server settings name a common node. Each is a base URL or a comma-separated list of
+// the nodes of one cluster. A saved token is sent only to the cluster that issued it.
+func sameServer(a, b string) bool {
+	named := origins(b)
+	return slices.ContainsFunc(origins(a), func(origin string) bool { return slices.Contains(named, origin) })
+}
+
+// origins returns the scheme and host of each URL in a comma-separated list.
+func origins(servers string) (list []string) {
+	for server := range strings.SplitSeq(servers, ",") {
+		if u, err := url.Parse(strings.TrimSpace(server)); err == nil && u.Host != "" {
+			list = append(list, u.Scheme+"://"+strings.ToLower(u.Host))
 		}
 	}
-	return false
+	return list
 }
 
 // The SDK and the command line of the public original share the folder ~/.cryptoserve with this program, and each finds there
