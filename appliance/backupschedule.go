@@ -47,8 +47,11 @@ func (n *node) firstBackup(ctx context.Context) {
 }
 
 // backupFindings returns what the operator should know about backups, apart from what degrades the node. A development
-// node reports nothing until backups are used on it.
+// node reports nothing until backups are used on it. Nor does a stale node, whose state may lack the latest backups.
 func (n *node) backupFindings() (list []finding.Finding) {
+	if !n.engine.Current() {
+		return nil
+	}
 	s := n.engine.BackupStatus()
 	if n.dev && !s.Scheduled && !s.Expected {
 		return nil

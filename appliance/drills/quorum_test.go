@@ -71,6 +71,9 @@ func quorumBlocked(s *site) *outcome {
 	s.start(one, three)
 	offered := regexp.MustCompile(`'(` + commands(s.t, "quorum-blocked")[0] + ` --socket [^']+)'`)
 	s.until(func() bool { return s.tries("cryptoserve status") != nil && offered.MatchString(s.said) })
+	if strings.Contains(s.said, "keys-not-backed-up") {
+		s.t.Errorf("a stale node reports on backups: %s", s.said)
+	}
 	o.saw = offered.FindStringSubmatch(s.said)[1]
 	s.types(o.saw)
 	s.ready(one)
