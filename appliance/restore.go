@@ -67,7 +67,7 @@ func Restore(ctx context.Context, config Config, from string, out io.Writer, log
 		return err
 	}
 	_, err = fmt.Fprintf(out, "restored %s, which is %s old: %d records of %s, now %s\n"+
-		"start the node: cryptoserved serve --config FILE\n"+
+		"start the node: systemctl enable --now cryptoserve (without the package: cryptoserved serve --config FILE)\n"+
 		"then sign in with an account of the backup, give applications new tokens (cryptoserve app rotate), and let other nodes join\n",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID)
 	if err == nil && len(s.Report.MissingMasterKeys) > 0 {

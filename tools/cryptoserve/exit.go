@@ -85,7 +85,7 @@ func exitCode(err error) int {
 
 // problemHints says for each problem code what the person at the keyboard can do.
 var problemHints = map[string]string{
-	"unauthenticated":        "the access token is wrong, has ended or was revoked: put a new one into the token file",
+	"unauthenticated":        "the access token is wrong, expired or revoked: run 'cryptoserve login', or replace the token file",
 	"forbidden":              "see the line above. Keys are used by applications with a grant ('cryptoserve app grant'), so name the tokens of one with --token-file; people need a role for what they manage; a misspelt context or key is refused alike",
 	"decrypt-failed":         "give the same --context and --aad as for encrypt, and the whole ciphertext; if they are right, 'cryptoserve key versions' shows an administrator whether its key version is suspended",
 	"context-mismatch":       "give the --context that the data was encrypted in",
