@@ -16,7 +16,8 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	for _, r := range state.Reasons {
 		list = append(list, finding.Finding{Code: r.Code, Detail: r.Detail, NextStep: r.NextStep})
 	}
-	if seen := n.seen.Load(); seen != nil {
+	// A blocked quorum is running. The state names its fix, which is not to start nodes or to force a new cluster.
+	if seen := n.seen.Load(); seen != nil && n.cluster.Status().Blocked == nil {
 		list = append(list, finding.OfCluster(seen)...)
 	}
 	if installed := n.upgrades.known.Load(); installed != nil {

@@ -153,7 +153,8 @@ func (n *node) openSite(ctx context.Context) error {
 		err = n.token.AdoptKeys(ctx, hsm.KCVs{})
 	}
 	if err != nil {
-		return fmt.Errorf("the token does not have the keys of a cluster: connect a copy of a token of the one that is gone: %w", err)
+		return fmt.Errorf("the token does not have the keys of a cluster: connect an HSM of the lost cluster "+
+			"or a copy of one, or first run 'cryptoserved recover' with the custodians: %w", err)
 	}
 	if err := n.openCluster(ctx); err != nil {
 		return err

@@ -70,7 +70,9 @@ func quorumBlocked(s *site) *outcome {
 	o := &outcome{began: time.Now()}
 	s.start(one, three)
 	offered := regexp.MustCompile(`'(` + commands(s.t, "quorum-blocked")[0] + ` --socket [^']+)'`)
-	s.until(func() bool { return s.tries("cryptoserve status") != nil && offered.MatchString(s.said) })
+	s.until(func() bool {
+		return s.tries("cryptoserve status") != nil && offered.MatchString(s.said) && !strings.Contains(s.said, "no-majority")
+	})
 	if strings.Contains(s.said, "keys-not-backed-up") {
 		s.t.Errorf("a stale node reports on backups: %s", s.said)
 	}

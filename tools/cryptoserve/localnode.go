@@ -61,6 +61,8 @@ func noServer(local error) error {
 	hint := "add --server https://HOST:8443, or set CRYPTOSERVE_SERVER"
 	if errors.Is(local, fs.ErrPermission) {
 		hint += "; to use the node on this host, run this as root or the service account"
+	} else {
+		hint += "; to use a node on this host, start it first"
 	}
 	return &hintError{err: usagef("no server is named"), hint: hint}
 }
