@@ -171,7 +171,10 @@ func (g *Guard) Confirm(r Reading) error {
 }
 
 // Rewind sets the reference to the time of restored data, so that the data's waiting periods resume from there.
-func (g *Guard) Rewind(to time.Time) error { return g.Confirm(Exact(to)) }
+// It never sets it ahead of the system clock: a backup from a fast clock would otherwise excuse a later jump.
+func (g *Guard) Rewind(to time.Time) error {
+	return g.Confirm(Exact(Reading{Wall: g.config.Wall(), Reference: to}.Earliest()))
+}
 
 // Adopt learns from another node. If their system clocks agree, it takes the peer's reference if that is closer: the
 // peer kept counting while this node was down, or had its clock confirmed. If this node is behind the time by which the

@@ -198,3 +198,14 @@ func FuzzStateFile(f *testing.F) {
 		}
 	})
 }
+
+func TestFutureDatedBackupDoesNotAdvanceTheReference(t *testing.T) {
+	h := newHost(t)
+	if err := h.Rewind(h.actual.Add(year)); err != nil {
+		t.Fatal(err)
+	}
+	h.expect(true, 0)
+	h.offset = 40 * day
+	h.restart(0)
+	h.expect(false, 0)
+}
