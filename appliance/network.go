@@ -69,6 +69,7 @@ func (n *node) openNetwork() (err error) {
 		return fmt.Errorf("the cluster port: %w", err)
 	}
 	n.onClose(n.network)
+	n.onClose(closer(n.awaitOrderReply))
 	return nil
 }
 

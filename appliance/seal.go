@@ -108,7 +108,20 @@ func (n *node) handleSeal(from string, request []byte) ([]byte, error) {
 	if err := n.note(rights.SealNode, who, nil); err != nil {
 		return nil, err
 	}
+	n.ordered.Store(true)
 	return nil, n.sealSelf(order)
+}
+
+// orderReplyTime is how long a node that was told to seal or shut down keeps its cluster port open.
+const orderReplyTime = 500 * time.Millisecond
+
+// awaitOrderReply runs before the cluster port closes. An idle node stops within milliseconds, and without the reply
+// the member that gave the order would report a failure.
+func (n *node) awaitOrderReply() error {
+	if n.ordered.Swap(false) {
+		time.Sleep(orderReplyTime)
+	}
+	return nil
 }
 
 // sealSelf writes down that this node is sealed, and ends it. It ends also when that could not be written, and the error says what follows.

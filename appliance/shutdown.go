@@ -43,6 +43,7 @@ func (n *node) handleShutdown(from string, request []byte) error {
 	if err := n.note(rights.ShutdownCluster, who, nil); err != nil {
 		return err
 	}
+	n.ordered.Store(true)
 	n.shutdown.end()
 	return nil
 }
