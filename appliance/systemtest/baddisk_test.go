@@ -65,7 +65,7 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 	if err := os.Mkdir(audit, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	refused("chown -R")
+	refused("that the service account owns")
 	if err := os.Remove(audit); err != nil {
 		t.Fatal(err)
 	}

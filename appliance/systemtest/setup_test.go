@@ -192,8 +192,8 @@ func TestFirstRun(t *testing.T) {
 	if out, code := f.run("", "cluster", "status"); code != 0 || !strings.Contains(out, record.Cluster) {
 		t.Errorf("%s", out)
 	}
-	if out, code := f.run("", "backup", "list", "--runs"); code != 0 || !strings.Contains(out, "scheduled") {
-		t.Errorf("setup did not start scheduled backups:\n%s", out)
+	if out, code := f.run("", "backup", "schedule", "--output", "json"); code != 0 || !strings.Contains(out, `"every_minutes": 60`) {
+		t.Errorf("setup did not schedule backups:\n%s", out)
 	}
 	d.stop()
 	d, _ = f.serve("ready")
