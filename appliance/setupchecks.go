@@ -69,7 +69,8 @@ func unwritable(dir, existing string, err error) error {
 		return durable.Explain(&fs.PathError{Op: "mkdir", Path: dir, Err: err})
 	}
 	if existing == dir {
-		return fmt.Errorf("the node cannot write to %s: %w; choose a directory that the service account owns", dir, err)
+		return fmt.Errorf("the node cannot write to %s: %w; use a directory that the service account owns, "+
+			"then run the same command again", dir, err)
 	}
 	return fmt.Errorf("the node cannot write to %s: %w; create %s with the service account as its owner, or choose "+
 		"another location", existing, err, dir)
