@@ -68,7 +68,7 @@ func TestActPlans(t *testing.T) {
 		"cluster.remove": {member(1), "nobody can encrypt"}, "node.seal": {"", "nobody can encrypt"}, "cluster.seal": {"", "(1 now)"}, "node.upgrade": {"", "hands over"},
 		"cluster.shutdown": {"", "(1 now)"}, "cluster.confirm-clock": {"", "past retention"},
 		"cluster.transfer": {"", "go on"}, "cluster.finalise": {"", "no way back"}, "cluster.master-key-rotate": {"", "keeps serving"},
-		"cluster.master-key-retire": {"2", "for good"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "Nothing brings it back"}, "backup.restore": {"backup_1", "is undone"}, "settings.change": {"", "application"},
+		"cluster.master-key-retire": {"2", "permanently"}, "cluster.ca-rotate": {"", "two steps"}, "audit.hold-release": {"", "Nothing brings it back"}, "backup.restore": {"backup_1", "is undone"}, "settings.change": {"", "application"},
 	}
 	outlived := []string{
 		"context.disable", "key.suspend", "key.deactivate", "key.compromise", "application.disable", "application.delete", "application.revoke-grant", "token.revoke-all",

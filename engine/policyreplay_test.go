@@ -74,12 +74,12 @@ func TestReplayPolicy(t *testing.T) {
 		{"no encryption", engine.PolicyReplay{Expression: "operation_class != 'protect'"}, calls, 0,
 			"crypto.datakey user-pii 1, crypto.encrypt user-pii 1, crypto.encrypt-batch payment-data 1, crypto.message-key user-pii 1, crypto.rewrap user-pii 1", "", ""},
 		{"some contexts", engine.PolicyReplay{Expression: "false", Contexts: []string{"payment-data"}}, 1, 0, "crypto.encrypt-batch payment-data 1", "", ""},
-		{"some operations", engine.PolicyReplay{Expression: "false", Operations: []string{"crypto.decrypt"}}, 3, 0,
-			"crypto.decrypt user-pii 1, crypto.decrypt-batch user-pii 1, crypto.rewrap user-pii 1", "", ""},
+		{"some operations", engine.PolicyReplay{Expression: "false", Operations: []string{"crypto.decrypt"}}, 2, 0,
+			"crypto.decrypt user-pii 1, crypto.decrypt-batch user-pii 1", "", ""},
 		{"a size, of which a message key has none", engine.PolicyReplay{Expression: "data.size < 1000"}, calls - 2, 2, "crypto.message-key user-pii 1", "data.size 2", ""},
 		{"the size of one item", engine.PolicyReplay{Expression: "data.size != 50", Contexts: []string{"payment-data"}}, 1, 0, "crypto.encrypt-batch payment-data 1", "", ""},
-		{"no answer", engine.PolicyReplay{Expression: "1 / (algorithm.key_bits - algorithm.key_bits) > 0", Operations: []string{"crypto.decrypt"}}, 3, 0,
-			"crypto.decrypt user-pii 1, crypto.decrypt-batch user-pii 1, crypto.rewrap user-pii 1", "", "division by zero"},
+		{"no answer", engine.PolicyReplay{Expression: "1 / (algorithm.key_bits - algorithm.key_bits) > 0", Operations: []string{"crypto.decrypt"}}, 2, 0,
+			"crypto.decrypt user-pii 1, crypto.decrypt-batch user-pii 1", "", "division by zero"},
 		{"before it all", engine.PolicyReplay{Expression: "false", To: w.now().Add(-time.Hour)}, 0, 0, "", "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -172,16 +172,16 @@ func TestReplayBesideSavedPolicies(t *testing.T) {
 		in             engine.PolicyReplay
 		unmet, already int
 	}{
-		{engine.PolicyReplay{Expression: "false", Operations: []string{"crypto.decrypt"}}, 1, 2}, // the rewrap is new
-		{engine.PolicyReplay{Expression: "false", Operations: []string{"crypto.decrypt"}, Name: "no-decrypt"}, 3, 0},
+		{engine.PolicyReplay{Expression: "false", Operations: []string{"crypto.decrypt"}}, 0, 2},
+		{engine.PolicyReplay{Expression: "false", Operations: []string{"crypto.decrypt"}, Name: "no-decrypt"}, 2, 0},
 		{engine.PolicyReplay{Expression: "true", Operations: []string{"crypto.decrypt"}}, 0, 0},
 		{engine.PolicyReplay{Expression: "data.size != 50", Contexts: []string{"payment-data"}}, 0, 1},
 		{engine.PolicyReplay{Expression: "data.size != 5", Contexts: []string{"payment-data"}}, 1, 0}, // another item than the one that is refused already
 	} {
 		out, err := w.engine.ReplayPolicy(t.Context(), auditor, &c.in)
 		judged := 1
-		if c.in.Operations != nil { // a decryption, a batch and a rewrap
-			judged = 3
+		if c.in.Operations != nil { // a decryption and a batch
+			judged = 2
 		}
 		if err != nil || len(out.Unmet) != c.unmet || out.Already != c.already || out.Judged != judged {
 			t.Errorf("%+v: %+v, %v", c.in, out, err)

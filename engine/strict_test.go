@@ -160,7 +160,7 @@ func TestStrictRefusalWithoutALease(t *testing.T) {
 	}
 	last := bytes.Index(made.Ciphertext, []byte(made.KeyID)) + len(made.KeyID) - 1
 	unknown := bytes.Clone(made.Ciphertext)
-	unknown[last] = 'a' + (unknown[last]+1)%2 // a key id that nothing has
+	unknown[last] = 'a' + unknown[last]%2 // a key id that nothing has
 	l.reset()
 	l.alone = true // without a lease, but the log answers
 	if _, err := w.engine.Decrypt(t.Context(), callOf(s), &engine.DecryptRequest{Context: "exact", Ciphertext: made.Ciphertext}); err != nil {
