@@ -70,7 +70,7 @@ type node struct {
 	seal     endOnce
 	shutdown endOnce
 	// ordered is set when another member has told this node to seal or shut down.
-	ordered atomic.Bool
+	ordered  atomic.Bool
 	upgrades upgrades
 	settings json.RawMessage                // of the first run, for the identity of a node that joins
 	asked    func(join, fingerprint string) // hears what an operator is to approve; nil for nobody
