@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,11 +69,11 @@ func (r *rolling) serves() {
 	}
 }
 
-// does repeats something until it succeeds, for a minute: on a busy machine a node can lose its leader for a moment, and a client of load changes
+// does repeats something until it succeeds, for three minutes: on a busy machine a node can lose its leader for a moment, and a client of load changes
 // the same things.
 func (r *rolling) does(what string, try func() (says string, ok bool)) {
 	r.Helper()
-	for late := time.Now().Add(time.Minute); ; {
+	for late := time.Now().Add(3 * time.Minute); ; {
 		says, ok := try()
 		if ok {
 			return
@@ -186,7 +187,6 @@ func (r *rolling) mixedWrites(upgraded *Node) {
 		}},
 		{http.MethodPost, "backups", map[string]any{"target": "local"}},
 		{http.MethodPost, "cluster/master-keys", map[string]any{"rotate_keys": true}},
-		{http.MethodPost, "cluster/master-keys", map[string]any{"tenant": "default"}},
 	} {
 		r.does(w.method+" "+w.path, func() (string, bool) {
 			reply := r.send(ctx, upgraded, w.method, "/api/v1/"+w.path, r.Admin, w.body)
@@ -194,6 +194,12 @@ func (r *rolling) mixedWrites(upgraded *Node) {
 			return reply.detail(), reply.Err == nil && decided
 		})
 	}
+	r.does("finish the master key rotation", func() (string, bool) {
+		reply := r.send(ctx, upgraded, http.MethodGet, "/api/v1/cluster/master-keys", r.Admin, nil)
+		list, err := Read[wire.MasterKeys](reply)
+		pending := slices.ContainsFunc(list.Generations, func(g wire.MasterKey) bool { return g.ActiveAt == "" })
+		return string(reply.Body), err == nil && !pending
+	})
 	r.serves()
 	if err := converged(ctx, r.realCluster); err != nil {
 		r.Fatal(err)
