@@ -66,8 +66,8 @@ PURE := ./cluster/state ./engine/backup ./engine/crypto/... ./engine/format/... 
 
 # Whole nodes, the programs and tokens: most of these tests walk from one request to the next, and under the race detector that takes
 # four times as long. Those that load a node, or fail it under load, run with it too, if it watches the node and not only its clients.
-WHOLE := ./appliance/systemtest ./appliance/clustertest ./appliance/drills ./hsm/hsmtest ./tools/cryptoserve ./engine
-LOADED := ./appliance/clustertest ./appliance/systemtest ./tools/cryptoserve
+WHOLE := ./appliance/test/systemtest ./appliance/test/clustertest ./appliance/test/drills ./hsm/hsmtest ./tools/cryptoserve ./engine
+LOADED := ./appliance/test/clustertest ./appliance/test/systemtest ./tools/cryptoserve
 LOADS := ChaosPasses|KillUnderLoad|StopLosesNoRequest|TokenAway|GraceServesCachedKeys|TestSessions/stream
 
 # The engine's tests make one call after the other, too, but for these: several calls at once, or one that leaves work behind.
@@ -75,7 +75,7 @@ MEETING := ./engine
 MEETS := AtOnce|Backup|Session|SignIn|LoginRehashes|ActPlans|TwoLeaders|OneLeaseForAllWhoWait|TurnsAtTheToken|SearchesAreBounded|NeverProtects|LosesNothing
 
 # These have a target each: e2e, e2e-install and lifecycle.
-APART := ./appliance/browsertest ./appliance/installtest ./appliance/lifecycletest
+APART := ./appliance/test/browsertest ./appliance/test/installtest ./appliance/test/lifecycletest
 
 # Long tests of other packages that take one step after the other: each bit, each route, each algorithm.
 STEPS := TestRanges|TestEncryptDecrypt|TestLongList|FramesThatComeAsStreams|CrashAtEachStep|FlippedBit|LogOutlivesItsDisk|BadBodiesOfEachRoute|StreamsTakeNoMemory|LargeBatch|EachStatusOfTheDocument|EachRouteRefuses|WhatWasEncryptedStaysReadable|DecoyCostsTheSame|LoginInFIPSMode|FIPSGatesEveryUseCase|EveryKeyAlgorithm|EveryUseCaseLosesItsRight|ApplyIsPure|EachEditIsFound|MasterKeyIsInTheModuleOnly|AnswersWithoutAnInput|CostAtRunTime|TestVectorsToken|TestImportPair|TestImportRefuses|TestImportOf|TestAgree
@@ -131,7 +131,7 @@ race: deps netdeps ## Run all tests, each with the race detector
 
 compat: deps netdeps ## Compare with the released programs: API, SDK, command lines, stored data, an upgrade; needs root
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
-	@$(GO) run ./compat/cmd/compat
+	@$(GO) run ./tools/compat/cmd/compat
 
 python: deps build ## Check the Python SDK, build its wheel in .cache/python and test it on a node
 	@tools/python.sh .cache/python
@@ -141,21 +141,21 @@ SEED    ?= 0
 MINUTES ?= 10
 
 chaos: deps netdeps ## Break a cluster for MINUTES (10), with SEED (0: a new one), and check what it promised; needs root
-	$(GO) test -count=1 -timeout 0 -v -run 'TestChaosOnARealCluster' ./appliance/clustertest -args -seed $(SEED) -minutes $(MINUTES)
+	$(GO) test -count=1 -timeout 0 -v -run 'TestChaosOnARealCluster' ./appliance/test/clustertest -args -seed $(SEED) -minutes $(MINUTES)
 
 # The default of MINUTES is for chaos: lifecycle explores only if the caller sets it.
 EXPLORE = $(if $(filter file,$(origin MINUTES)),0,$(MINUTES))
 
 lifecycle: deps ## Run random key, backup and node operations against a model: fixed seeds, one SEED, or new seeds for MINUTES
-	$(INMEMORY) $(GO) test -count=1 -trimpath -timeout 0 -v -run 'TestLifecycle/$(SCENARIO)' ./appliance/lifecycletest \
+	$(INMEMORY) $(GO) test -count=1 -trimpath -timeout 0 -v -run 'TestLifecycle/$(SCENARIO)' ./appliance/test/lifecycletest \
 		-args -seed $(SEED) -minutes $(EXPLORE)
 
 drills: deps ## Go through the bad days of the manual on three real nodes
-	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) -run 'TestDrills' ./appliance/drills
+	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) -run 'TestDrills' ./appliance/test/drills
 
 e2e-install: image ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
-	VERSION='$(VERSION)' $(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/installtest -args -packages '$(abspath $(PACKAGES))'
+	VERSION='$(VERSION)' $(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
 
 PICTURES ?= dist/pictures
 
@@ -163,7 +163,7 @@ e2e: deps ## Go through the console with a browser, and leave pictures of all pa
 	@tools/package/deps.sh chromium
 	@tools/axe.sh .cache/axe
 	@mkdir -p '$(PICTURES)'
-	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
+	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
 sinks: ## Send audit records to a real rsyslog that restarts meanwhile; installs it
 	@tools/package/deps.sh rsyslogd:rsyslog "/usr/lib/$$(gcc -print-multiarch)/rsyslog/imrelp.so:rsyslog-relp" \
@@ -186,7 +186,7 @@ bigfile: deps build ## Send 5 GiB (BYTES) through encrypt and back with 200 MiB 
 	@tools/bigfile.sh .cache/bigfile 127.0.0.1:18543 $(BYTES)
 
 longlog: deps ## Have a node write 5 GiB (BYTES) of audit log to a disk of 128 MiB, and verify what is there; needs root
-	$(GO) test -count=1 -v -timeout 0 -run TestNodeOutlivesItsAuditDisk ./appliance/systemtest -args -log $(BYTES)
+	$(GO) test -count=1 -v -timeout 0 -run TestNodeOutlivesItsAuditDisk ./appliance/test/systemtest -args -log $(BYTES)
 
 bin/bench: deps build
 	$(GO) test -c -trimpath -o bin/bench ./tools/bench
@@ -194,15 +194,15 @@ bin/bench: deps build
 
 # The table of goals comes last: it is what to read, and what can fail.
 bench: bin/bench ## Compare with a bare Go server, and fail when a number is far behind its goal; writes bench.txt
-	$(GO) test ./appliance/systemtest -run '^$$' -bench 'Scale|Imported|Pages|Site' -benchtime 5x -timeout 1h
+	$(GO) test ./appliance/test/systemtest -run '^$$' -bench 'Scale|Imported|Pages|Site' -benchtime 5x -timeout 1h
 	bin/bench --dir .cache --out bench.txt $(BENCHFLAGS)
 
 bench-short: bin/bench ## Check, with moments of load, that make bench has a number for each goal
 	bin/bench --dir .cache --short
 
 bench-cluster: deps netdeps ## Measure failover, revocation and cost of a cluster of three nodes; needs root
-	$(GO) test -run '^$$' -bench 'Revoke|FollowerCost' -benchtime 1x -timeout 10m ./appliance/clustertest
-	$(GO) test -run '^$$' -bench Failover -benchtime 20x -timeout 10m ./appliance/clustertest
+	$(GO) test -run '^$$' -bench 'Revoke|FollowerCost' -benchtime 1x -timeout 10m ./appliance/test/clustertest
+	$(GO) test -run '^$$' -bench Failover -benchtime 20x -timeout 10m ./appliance/test/clustertest
 
 # How long make abuse goes on in each way.
 SECONDS ?= 60

@@ -19,9 +19,9 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/people"
+	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
-	"cryptoserve/userfile"
 )
 
 // firstRunVersion is the version of first-run.yaml that this program reads.

@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // BackupConfig is where backups go. All nodes of a cluster name the same targets.
@@ -137,7 +137,7 @@ func (c *BackupConfig) open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 		if d, ok := place.(*backup.Directory); ok {
 			d.Track(dataDir, t.Name)
 		}
-		if err := durable.CheckWritable(t.Directory); err != nil {
+		if err := atomicfile.CheckWritable(t.Directory); err != nil {
 			log.Error("a backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
 		}
 		targets = append(targets, fleet.BackupTarget{Name: t.Name, Place: place})

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // requestFile has the node's request for a certificate of another CA. It is below DataDir.
@@ -59,7 +59,7 @@ func (n *node) writeRequest(c *Config) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
+	return atomicfile.Replace(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
 }
 
 func readRequest(path string) (*x509.CertificateRequest, error) {
@@ -151,7 +151,7 @@ func InstallCertificate(config Config, from string, out io.Writer) error {
 			return err
 		}
 	}
-	if err := durable.Replace(filepath.Join(config.DataDir, installedFile), clean.Bytes()); err != nil {
+	if err := atomicfile.Replace(filepath.Join(config.DataDir, installedFile), clean.Bytes()); err != nil {
 		return advised(err, config.DataDir)
 	}
 	_, err = fmt.Fprintf(out, "installed, good until %s\nissued by %s: programs must trust that CA\n", chain.Leaf.NotAfter.UTC().Format(time.RFC3339), chain.Leaf.Issuer)

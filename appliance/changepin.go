@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
 
@@ -97,7 +97,7 @@ func (n *node) changePIN(file string, before, after secret.Bytes) error {
 // writeBeside writes a PIN into a file beside another one, for the same user.
 func writeBeside(file string, pin secret.Bytes) error {
 	path := file + nextPIN
-	if err := durable.Replace(path, append(slices.Clone(pin.Reveal()), '\n')); err != nil {
+	if err := atomicfile.Replace(path, append(slices.Clone(pin.Reveal()), '\n')); err != nil {
 		return err
 	}
 	if owner := ownerOf(file); owner != os.Geteuid() {
@@ -193,7 +193,7 @@ func (n *node) writePINChange(change *pinChange) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(n.config.DataDir, pinChangeFile), raw)
+	return atomicfile.Replace(filepath.Join(n.config.DataDir, pinChangeFile), raw)
 }
 
 // keepPIN has the former file hold the PIN of one of the two, and ends the change.
@@ -207,7 +207,7 @@ func (n *node) keepPIN(change *pinChange, right string) error {
 		err = os.Rename(right, change.File)
 	}
 	if err == nil {
-		err = durable.SyncDir(filepath.Dir(change.File))
+		err = atomicfile.SyncDir(filepath.Dir(change.File))
 	}
 	if err != nil {
 		return fmt.Errorf("the PIN of the token could not be stored: %w", advised(err, filepath.Dir(change.File)))
@@ -215,5 +215,5 @@ func (n *node) keepPIN(change *pinChange, right string) error {
 	if err := os.Remove(filepath.Join(n.config.DataDir, pinChangeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return durable.SyncDir(n.config.DataDir)
+	return atomicfile.SyncDir(n.config.DataDir)
 }

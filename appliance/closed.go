@@ -27,9 +27,9 @@ import (
 	"cryptoserve/api"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/console"
-	"cryptoserve/durable"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -154,7 +154,7 @@ func writeSetup(access *wire.SetupAccess, dir string) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(dir, setupFile), append(raw, '\n'))
+	return atomicfile.Replace(filepath.Join(dir, setupFile), append(raw, '\n'))
 }
 
 // endless is the end of a certificate that has none: RFC 5280 section 4.1.2.5.

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fleet"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 const (

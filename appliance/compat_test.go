@@ -16,8 +16,8 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"cryptoserve/compat"
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/compat"
 )
 
 // TestCompatReleasedNodesOpen serves the directory of a node of each released version, and asks for everything that it held.

@@ -16,11 +16,11 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/realclientip/realclientip-go"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/softhsm"
-	"cryptoserve/userfile"
 )
 
 // ConfigVersion is the version of the config file that this program reads.
@@ -497,5 +497,5 @@ func (c *Config) write(path string) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(path, raw)
+	return atomicfile.Replace(path, raw)
 }

@@ -13,12 +13,12 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // custodiansTimeout bounds how long the keys may take to be wrapped and to reach the other nodes.
@@ -51,7 +51,7 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 		return err
 	}
 	for i := range list {
-		if err := durable.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)), []byte(sharePaper(c, &list[i]))); err != nil {
+		if err := atomicfile.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)), []byte(sharePaper(c, &list[i]))); err != nil {
 			return err
 		}
 	}
@@ -59,7 +59,7 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.Replace(filepath.Join(dir, ceremonyFile), text); err != nil {
+	if err := atomicfile.Replace(filepath.Join(dir, ceremonyFile), text); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "ceremony %s: %d shares in %s, any %d of which bring the keys back\n"+

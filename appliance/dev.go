@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"cryptoserve/api/auth"
-	"cryptoserve/durable"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
 
@@ -316,7 +316,7 @@ func (n *node) handOver(ctx context.Context) error {
 	}
 	files["owner.token"] = []byte(session)
 	for name, data := range files {
-		if err := durable.Replace(filepath.Join(n.config.DataDir, name), append(bytes.TrimSpace(data), '\n')); err != nil {
+		if err := atomicfile.Replace(filepath.Join(n.config.DataDir, name), append(bytes.TrimSpace(data), '\n')); err != nil {
 			return err
 		}
 	}

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/secret"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // ownerOf returns the id of the user who owns a file, 0 if it is not known.
@@ -156,7 +156,7 @@ func advised(err error, dir string) error {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		next = "free space on the disk of " + dir
 	case errors.Is(err, unix.EROFS):
-		return fmt.Errorf("%w, then run the same command again", durable.Explain(err))
+		return fmt.Errorf("%w, then run the same command again", atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
 		next = fmt.Sprintf("give %s, and all that is in it, to the user that runs the node: chown -R %d:%d %s", dir, os.Geteuid(), os.Getegid(), dir)
 	case errors.Is(err, unix.EADDRINUSE):

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // identity says which node of which cluster a data directory belongs to. It names nobody and is not secret; it stays on
@@ -95,7 +95,7 @@ func (id *identity) write(dir, name string) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(dir, name), append(raw, '\n'))
+	return atomicfile.Replace(filepath.Join(dir, name), append(raw, '\n'))
 }
 
 // checkToken reports whether the token holds the master key that the directory was made with.

@@ -21,11 +21,11 @@ import (
 	"cryptoserve/api/join"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
-	"cryptoserve/durable"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
 
@@ -199,7 +199,7 @@ func (j *joining) save() error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(j.config.DataDir, joinFile), raw)
+	return atomicfile.Replace(filepath.Join(j.config.DataDir, joinFile), raw)
 }
 
 // request makes the node's keys and asks to join.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
 	"path"
 	"slices"
@@ -43,14 +44,13 @@ var layers = []layer{
 	{path: "engine/latency", alone: true, std: true},
 	{path: "api/wire", alone: true, std: true},
 	{path: "api/localnode", std: true, only: []string{"api/wire"}},
-	{path: "userfile", alone: true},
-	{path: "ending", alone: true, std: true},
-	{path: "durable", alone: true, std: true},
-	{path: "manual", alone: true},
+	{path: "engine/sys/userfile", alone: true},
+	{path: "engine/sys/atomicfile", alone: true, std: true},
+	{path: "appliance/cmd/cmdutil", alone: true},
 
 	// Pure values and functions, each knowing those before it.
 	{path: "engine/crypto/algs"},
-	{path: "engine/clock", std: true, only: []string{"durable"}},
+	{path: "engine/clock", std: true, only: []string{"engine/sys/atomicfile"}},
 	{path: "engine/record/keys", never: []string{"api/wire"}},
 	{path: "engine/record/classify", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/record/directory", never: []string{"api/wire"}},
@@ -71,12 +71,12 @@ var layers = []layer{
 	{path: "engine/format/original", only: []string{"engine/crypto/algs", "engine/format/envelope", "engine/crypto/kem"}},
 	{path: "engine/format/stream", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/format/seal", never: []string{"api/wire"}},
-	{path: "engine/backup", only: []string{"durable", "engine/fault", "engine/secret", "engine/format/lp", "engine/format/seal"}},
+	{path: "engine/backup", only: []string{"engine/sys/atomicfile", "engine/fault", "engine/secret", "engine/format/lp", "engine/format/seal"}},
 	{path: "engine/audit/checkpoint", alone: true},
-	{path: "engine/audit/witness", only: []string{"durable", "engine/audit/checkpoint"}},
+	{path: "engine/audit/witness", only: []string{"engine/sys/atomicfile", "engine/audit/checkpoint"}},
 	{path: "engine/audit", never: []string{"api/wire"}},
-	{path: "engine/audit/sink", only: []string{"durable", "engine/access/rights", "engine/audit", "engine/redact", "engine/secret"}},
-	{path: "engine/audit/tree", only: []string{"durable", "engine/audit", "engine/audit/checkpoint"}},
+	{path: "engine/audit/sink", only: []string{"engine/sys/atomicfile", "engine/access/rights", "engine/audit", "engine/redact", "engine/secret"}},
+	{path: "engine/audit/tree", only: []string{"engine/sys/atomicfile", "engine/audit", "engine/audit/checkpoint"}},
 	{path: "engine/audit/notary", only: []string{"engine/fault", "engine/audit", "engine/audit/..."}},
 	{path: "engine/format/joincode", only: []string{"engine/record/directory", "engine/format/lp"}},
 	{path: "engine/access/incident", only: []string{"engine/record/directory", "engine/record/keys", "engine/format/lp"}},
@@ -86,7 +86,7 @@ var layers = []layer{
 	{path: "engine/custodian", only: append([]string{"engine/record/command"}, values...)},
 
 	// The device.
-	{path: "softhsm", only: []string{"durable"}},
+	{path: "softhsm", only: []string{"engine/sys/atomicfile"}},
 	{path: "softhsm/cmd/softhsm-install", only: []string{"softhsm"}},
 	{path: "hsm/internal/hkdf", alone: true},
 	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/secret"}},
@@ -98,7 +98,7 @@ var layers = []layer{
 	{path: "cluster/transport", alone: true, std: true},
 	{path: "cluster/state", only: append([]string{"engine/record/command", "engine/audit/checkpoint"}, values...)},
 	{path: "cluster/rollback", alone: true, std: true},
-	{path: "cluster/storage", only: []string{"durable", "cluster/rollback", "engine/record/command", "engine/secret", "engine/format/lp", "engine/format/seal"}},
+	{path: "cluster/storage", only: []string{"engine/sys/atomicfile", "cluster/rollback", "engine/record/command", "engine/secret", "engine/format/lp", "engine/format/seal"}},
 	{path: "cluster", only: append([]string{"engine/record/command", "cluster/state", "cluster/storage", "cluster/rollback", "cluster/fence", "cluster/transport"}, values...)},
 
 	// The service, free of transport and device.
@@ -129,21 +129,21 @@ var layers = []layer{
 		"appliance/console/openapi", "api/client", "api/interview", "api/wire", "engine/access/danger", "engine/access/rights", "engine/record/directory", "engine/record/classify",
 	}},
 	{path: "appliance", never: []string{"api/client"}},
-	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "durable", "ending", "manual", "engine/audit", "engine/fault"}},
+	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "engine/sys/atomicfile", "appliance/cmd/cmdutil", "engine/audit", "engine/fault"}},
 
 	// Programs around it, which know only the API.
 	{path: "tools/cryptoserve", only: []string{
-		"durable", "api/client", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "userfile", "ending", "manual",
+		"engine/sys/atomicfile", "api/client", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "engine/sys/userfile", "appliance/cmd/cmdutil",
 	}},
 	{path: "tools/bench", only: []string{"api/client", "api/wire"}},
 	{path: "tools/abuse", std: true},
 	{path: "tools/vectors", std: true},
 
 	// Helpers of tests, and tests of the whole.
-	{path: "compat", tests: true},
-	{path: "compat/cmd/release-data", tests: true},
-	{path: "compat/cmd/compat", tests: true},
-	{path: "compat/clients/sdkuser", tests: true},
+	{path: "tools/compat", tests: true},
+	{path: "tools/compat/cmd/release-data", tests: true},
+	{path: "tools/compat/cmd/compat", tests: true},
+	{path: "tools/compat/clients/sdkuser", tests: true},
 	{path: "engine/crypto/vectortest", tests: true},
 	{path: "engine/audit/treetest", tests: true},
 	{path: "softhsm/softhsmtest", tests: true},
@@ -153,13 +153,13 @@ var layers = []layer{
 	{path: "api/passkey/passkeytest", tests: true},
 	{path: "cluster/clustertest", tests: true},
 	{path: "cluster/state/statetest", tests: true},
-	{path: "appliance/browsertest", tests: true},
-	{path: "appliance/clustertest", tests: true},
-	{path: "appliance/drills", tests: true},
-	{path: "appliance/installtest", tests: true},
-	{path: "appliance/lifecycletest", tests: true},
-	{path: "appliance/systemtest", tests: true},
-	{path: "appliance/programs", tests: true},
+	{path: "appliance/test/browsertest", tests: true},
+	{path: "appliance/test/clustertest", tests: true},
+	{path: "appliance/test/drills", tests: true},
+	{path: "appliance/test/installtest", tests: true},
+	{path: "appliance/test/lifecycletest", tests: true},
+	{path: "appliance/test/systemtest", tests: true},
+	{path: "appliance/test/programs", tests: true},
 }
 
 // owners says which folders alone may know a library, so that it can be exchanged there.
@@ -179,7 +179,7 @@ var owners = map[string][]string{
 	"cel.dev/cel-go/cel":                             {"engine/access/rules"},
 	"github.com/minio/minio-go/v7":                   {"engine/backup"},
 	"github.com/transparency-dev/formats/note":       {"engine/audit/checkpoint"},
-	"github.com/anishathalye/porcupine":              {"appliance/clustertest"},
+	"github.com/anishathalye/porcupine":              {"appliance/test/clustertest"},
 	"github.com/prometheus/client_golang/prometheus": {"appliance/metrics"},
 }
 
@@ -210,6 +210,29 @@ func TestLayers(t *testing.T) {
 				t.Errorf("%s must not import %s: %s", name, imported, why)
 			}
 		}
+	}
+}
+
+// TestTopLevelDirectories enforces the layout that the requirements fix. Hidden directories and build output, which
+// .gitignore lists, do not count.
+func TestTopLevelDirectories(t *testing.T) {
+	ignored, err := os.ReadFile("../.gitignore")
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := os.ReadDir("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, e := range entries {
+		output := slices.Contains(strings.Fields(string(ignored)), "/"+e.Name()+"/")
+		if e.IsDir() && !output && !strings.HasPrefix(e.Name(), ".") {
+			got = append(got, e.Name())
+		}
+	}
+	if want := []string{"api", "appliance", "cluster", "engine", "hsm", "softhsm", "tools"}; !slices.Equal(got, want) {
+		t.Errorf("top-level directories are %v, want %v", got, want)
 	}
 }
 
@@ -257,7 +280,7 @@ func TestLayerRules(t *testing.T) {
 		{"tools/cryptoserve", "cryptoserve/engine/record/keys", true},
 		{"tools/cryptoserve", "cryptoserve/nowhere", true},
 		{"appliance", "cryptoserve/softhsm/softhsmtest", true},
-		{"appliance/systemtest", "cryptoserve/softhsm/softhsmtest", false},
+		{"appliance/test/systemtest", "cryptoserve/softhsm/softhsmtest", false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.from+" imports "+tt.imported, func(t *testing.T) {

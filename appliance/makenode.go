@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/usecase"
 )
 
@@ -88,7 +88,7 @@ func (n *node) finish() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, durable.SyncDir(n.config.DataDir))
+	return errors.Join(err, atomicfile.SyncDir(n.config.DataDir))
 }
 
 // unfinished returns the identity of a first run that was cut off, nil for none.

@@ -10,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
 )
@@ -155,7 +155,7 @@ func readOrCreatePIN(path string) (secret.Bytes, error) {
 		pin := newPIN()
 		defer pin.Destroy()
 		if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
-			err = durable.Create(path, pin.Reveal())
+			err = atomicfile.Create(path, pin.Reveal())
 		}
 	}
 	if err != nil {
@@ -228,7 +228,7 @@ func (n *node) syncToken() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(store.Sync(), durable.SyncDir(n.config.DataDir))
+	return errors.Join(store.Sync(), atomicfile.SyncDir(n.config.DataDir))
 }
 
 // madeFiles are the files and folders that makeToken makes, none where somebody has made the token ready.

@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"cryptoserve/cluster"
-	"cryptoserve/durable"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // membersFile holds the members as this node last knew them. With it a node finds the others before it has replayed its log,
@@ -193,7 +193,7 @@ func (l *memberList) save() error {
 	if err != nil {
 		return err
 	}
-	if err := durable.Replace(l.path, append(raw, '\n')); err != nil {
+	if err := atomicfile.Replace(l.path, append(raw, '\n')); err != nil {
 		return err
 	}
 	l.mu.Lock()

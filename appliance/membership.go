@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -101,5 +101,5 @@ func (n *node) makeForceNew() ([]byte, error) {
 	rand.Read(secret[:])
 	text := hex.EncodeToString(secret[:])
 	sum := sha256.Sum256([]byte(text))
-	return sum[:], durable.Replace(filepath.Join(n.config.DataDir, forceNewFile), []byte(text+"\n"))
+	return sum[:], atomicfile.Replace(filepath.Join(n.config.DataDir, forceNewFile), []byte(text+"\n"))
 }

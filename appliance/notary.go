@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"cryptoserve/cluster/transport"
-	"cryptoserve/durable"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/notary"
 	"cryptoserve/engine/derive"
@@ -21,6 +20,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // The node calls about signed audit logs. Older programs do not answer them.
@@ -54,7 +54,7 @@ func (n *node) notaryKeys(ctx context.Context) (memory, cosigner ed25519.Private
 		rand.Read(seeds)
 		defer clear(seeds)
 		if sealed, err = derive.Seal(ctx, n.token, of, seeds); err == nil {
-			err = durable.Replace(path, sealed)
+			err = atomicfile.Replace(path, sealed)
 		}
 	}
 	if err != nil {

@@ -85,7 +85,7 @@ func populated(t *testing.T, files map[string]string) (dir string, checkUnchange
 	}
 }
 
-// A successful build is covered by appliance/installtest.TestReproducible.
+// A successful build is covered by appliance/test/installtest.TestReproducible.
 func TestPackageBuildKeepsExistingFiles(t *testing.T) {
 	for name, tt := range map[string]struct {
 		files    map[string]string

@@ -12,11 +12,11 @@ import (
 	"path/filepath"
 	"sync"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
 
@@ -95,7 +95,7 @@ func (n *node) openNewToken(ctx context.Context, recoveryKey recoveryKeyFunc) er
 	}
 	return n.openOrMakeToken(ctx, cutOff, func(making bool) error {
 		if making {
-			return durable.Replace(mark, nil)
+			return atomicfile.Replace(mark, nil)
 		}
 		return os.Remove(mark)
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // shortestPlausible is the shortest retention or waiting period that a production node is likely to mean. Anything

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/durable"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
 
@@ -130,7 +130,7 @@ func (n *node) sealSelf(order sealOrder) error {
 	path := filepath.Join(n.config.DataDir, sealFile)
 	raw, err := json.Marshal(order)
 	if err == nil {
-		err = durable.Replace(path, raw)
+		err = atomicfile.Replace(path, raw)
 	}
 	if err != nil && os.WriteFile(path, nil, 0o600) == nil { // a full disk has room for an empty file, which says as much
 		err = nil

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // trySettings runs the checks that init and join share. Anything that a restart or a reload would reject fails here,
@@ -66,7 +66,7 @@ func unwritable(dir, existing string, err error) error {
 		return nil
 	}
 	if errors.Is(err, unix.EROFS) {
-		return durable.Explain(&fs.PathError{Op: "mkdir", Path: dir, Err: err})
+		return atomicfile.Explain(&fs.PathError{Op: "mkdir", Path: dir, Err: err})
 	}
 	if existing == dir {
 		return fmt.Errorf("the node cannot write to %s: %w; use a directory that the service account owns, "+

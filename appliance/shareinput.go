@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // errNoShare means that the input ended before a share was complete.

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/audit/sink"
 	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -37,7 +37,7 @@ func (n *node) startSinks() error {
 		}
 		n.sinks = append(n.sinks, sink.New(sink.Config{
 			Name: c.Name, Log: n.audit, Node: n.identity.NodeID, Target: c.target(), Format: format,
-			Cursor: filepath.Join(dir, c.Name), Store: durable.Replace, Notices: n.log.With("part", "audit-sink"),
+			Cursor: filepath.Join(dir, c.Name), Store: atomicfile.Replace, Notices: n.log.With("part", "audit-sink"),
 		}))
 	}
 	ctx, stop := context.WithCancel(context.Background())

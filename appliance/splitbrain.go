@@ -14,9 +14,9 @@ import (
 
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
-	"cryptoserve/durable"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -71,7 +71,7 @@ func (n *node) savePreviousCluster(view *cluster.View) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(n.config.DataDir, previousClusterFile), raw)
+	return atomicfile.Replace(filepath.Join(n.config.DataDir, previousClusterFile), raw)
 }
 
 // watchPreviousCluster probes the members that force-new removed, until ctx is canceled.

@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
-	"cryptoserve/userfile"
 )
 
 // token returns what package hsm needs of the configuration to open the token, but for the PIN. For a directory of SoftHSM2 tokens it
@@ -38,7 +38,7 @@ func (c *HSMConfig) token() (hsm.Config, *softhsm.Store, error) {
 // module returns the PKCS#11 library and, for a directory of SoftHSM2 tokens, points the library to it and returns it.
 func (c *HSMConfig) module() (library string, store *softhsm.Store, err error) {
 	if c.SoftHSMDir != "" {
-		if err := durable.CheckWritable(c.SoftHSMDir); err != nil { // SoftHSM2 would only report a general error
+		if err := atomicfile.CheckWritable(c.SoftHSMDir); err != nil { // SoftHSM2 would only report a general error
 			return "", nil, fmt.Errorf("hsm.softhsm_dir: %w", err)
 		}
 		store, err = softhsm.Open(c.SoftHSMDir)

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -33,7 +33,7 @@ func (s *Store) Sync() error {
 			err = fmt.Errorf("%w: %w", ErrCopy, err)
 		}
 	}
-	if failed := durable.SyncDir(s.dir); failed != nil {
+	if failed := atomicfile.SyncDir(s.dir); failed != nil {
 		err = failed
 	}
 	if err != nil {
@@ -51,7 +51,7 @@ func syncTree(root string, pass ...error) error {
 	pass = append(pass, fs.ErrNotExist)
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() {
-			err = durable.SyncDir(path)
+			err = atomicfile.SyncDir(path)
 		} else if err == nil {
 			err = syncFile(path)
 		}
@@ -129,7 +129,7 @@ func replace(path string, raw []byte) error {
 	if err := os.Rename(path+".new", path); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(path))
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 func syncFile(path string) error {

@@ -2,13 +2,13 @@
 # Make the data of a released version that later programs are tested with: tools/release-data.sh COMMIT VERSION
 #
 # VERSION is v and the release's cluster protocol version (engine/record/command/kinds.go). Both programs are built from the
-# commit and make a node that holds one of everything, which takes some minutes. The result is compat/testdata/VERSION.
+# commit and make a node that holds one of everything, which takes some minutes. The result is tools/compat/testdata/VERSION.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 [ $# -eq 2 ] || { echo "usage: tools/release-data.sh COMMIT VERSION, such as v1.1.0 v3" >&2; exit 2; }
 commit=$(git rev-parse --verify "$1^{commit}")
-out=$PWD/compat/testdata/$2
-before=$(ls -d compat/testdata/v* | sort -V | tail -n 1)
+out=$PWD/tools/compat/testdata/$2
+before=$(ls -d tools/compat/testdata/v* | sort -V | tail -n 1)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -19,7 +19,7 @@ git archive "$commit" | tar -x -C "$work/source"
 	GOFIPS140=v1.0.0 CGO_ENABLED=1 go build -trimpath -buildvcs=false -o "$work/" ./appliance/cmd/cryptoserved ./tools/cryptoserve
 	RELEASE_DATA=$out go test -count=1 -run TestCompatCommandLine ./tools/cryptoserve ./appliance/cmd/cryptoserved
 )
-go run ./compat/cmd/release-data -daemon "$work/cryptoserved" -command "$work/cryptoserve" -out "$out/node.tar.gz"
+go run ./tools/compat/cmd/release-data -daemon "$work/cryptoserved" -command "$work/cryptoserve" -out "$out/node.tar.gz"
 echo "$commit" >"$out/commit"
 [ -e "$out/config.yaml" ] || cp "$before/config.yaml" "$out/config.yaml"
 ls -l "$out"

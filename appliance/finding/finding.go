@@ -30,7 +30,7 @@ type Kind struct {
 	Urgency Urgency
 }
 
-// Kinds are all that a node can find. deploy/prometheus/rules.yml has an alert for each that is no notice.
+// Kinds are all that a node can find. appliance/deploy/prometheus/rules.yml has an alert for each that is no notice.
 var Kinds = []Kind{
 	// Reasons of /health/state.
 	{"hsm-unavailable", Page},

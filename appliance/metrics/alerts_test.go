@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	rulesFile  = "../../deploy/prometheus/rules.yml"
+	rulesFile  = "../deploy/prometheus/rules.yml"
 	alertsPage = "../docs/alerts.md"
 )
 
@@ -36,7 +36,7 @@ func TestNamesAreExported(t *testing.T) {
 			exported[name] = true
 		}
 	}
-	for _, file := range []string{rulesFile, "../../deploy/prometheus/rules_test.yml", "../../deploy/grafana/cryptoserve.json", alertsPage, "../docs/metrics.md"} {
+	for _, file := range []string{rulesFile, "../deploy/prometheus/rules_test.yml", "../deploy/grafana/cryptoserve.json", alertsPage, "../docs/metrics.md"} {
 		names := regexp.MustCompile(`\b`+Prefix+`[a-z_]+`).FindAllString(read(t, file), -1)
 		if len(names) < 2 {
 			t.Errorf("%s names %v: the search is broken", file, names)
@@ -114,7 +114,7 @@ func TestRules(t *testing.T) {
 		}
 		t.Skip("promtool is not here: run tools/promtool.sh, or install Debian's package prometheus")
 	}
-	for _, args := range [][]string{{"check", "rules", rulesFile}, {"test", "rules", "../../deploy/prometheus/rules_test.yml"}} {
+	for _, args := range [][]string{{"check", "rules", rulesFile}, {"test", "rules", "../deploy/prometheus/rules_test.yml"}} {
 		if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
 		}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // Names in the folder of a snapshot.
@@ -228,7 +228,7 @@ func (k *Keys) writeIndex(s *Shelf) error {
 		return err
 	}
 	if cover == nil {
-		return durable.Replace(s.indexPath(), sealed)
+		return atomicfile.Replace(s.indexPath(), sealed)
 	}
 	if _, err := cover.Write(sealed); err != nil {
 		return err
@@ -236,7 +236,7 @@ func (k *Keys) writeIndex(s *Shelf) error {
 	if err := cover.end(); err != nil {
 		return err
 	}
-	return durable.Replace(s.indexPath(), file.Bytes())
+	return atomicfile.Replace(s.indexPath(), file.Bytes())
 }
 
 // readIndex returns the index that was written, nil for none.

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"cryptoserve/cluster/rollback"
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // shutdownFile holds HMAC(term(8) || index(8)) of the last log entry at the latest cluster shutdown. It is never
@@ -29,7 +29,7 @@ func (s *Store) MarkShutdown() error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(s.shutdown.path, s.shutdown.mac(end))
+	return atomicfile.Replace(s.shutdown.path, s.shutdown.mac(end))
 }
 
 // ShutDownAt reports whether MarkShutdown was last called with the log ending at end. A missing or damaged marker

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/format/seal"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // snapshotsKept is how many snapshots stay on disk: the newest, and one that an operator can look at.
@@ -225,7 +225,7 @@ func (s *snapshotStore) drop(id string) error {
 	if err := os.Rename(path, path+unfinished); err != nil {
 		return err
 	}
-	return errors.Join(durable.SyncDir(s.dir), os.RemoveAll(path+unfinished))
+	return errors.Join(atomicfile.SyncDir(s.dir), os.RemoveAll(path+unfinished))
 }
 
 // unfinished ends the name of a folder that Raft has not finished yet.

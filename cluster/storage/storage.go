@@ -18,7 +18,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"cryptoserve/cluster/rollback"
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // Names in the node's directory.
@@ -426,7 +426,7 @@ func createDatabase(cfg Config, snaps *snapshotStore) (err error) {
 	if err := os.Rename(path+newSuffix, path); err != nil {
 		return fmt.Errorf("make the Raft log: %w", err)
 	}
-	return durable.SyncDir(cfg.Dir)
+	return atomicfile.SyncDir(cfg.Dir)
 }
 
 func fillDatabase(cfg Config, snaps *snapshotStore, path string) (err error) {

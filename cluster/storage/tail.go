@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -91,7 +91,7 @@ func (t *tail) start() error {
 		return err
 	}
 	t.file = f
-	return errors.Join(t.clear(), durable.SyncDir(filepath.Dir(t.path)))
+	return errors.Join(t.clear(), atomicfile.SyncDir(filepath.Dir(t.path)))
 }
 
 // clear empties the tail and overwrites the file with zeros. That also gives it its room.

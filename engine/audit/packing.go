@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -74,13 +74,13 @@ func (k *Keeper) pack(ctx context.Context, ref segmentRef) error {
 	if err := k.before("name the packed segment"); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Rename(room, ref.path+packedSuffix), durable.SyncDir(k.dir)); err != nil {
+	if err := errors.Join(os.Rename(room, ref.path+packedSuffix), atomicfile.SyncDir(k.dir)); err != nil {
 		return err
 	}
 	if err := k.before("remove the plain segment"); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(ref.path), durable.SyncDir(k.dir))
+	return errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir))
 }
 
 func (k *Keeper) packInto(ctx context.Context, path string, from lines, size int64) error {

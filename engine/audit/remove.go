@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/clock"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // lookAgainAfter is how long the oldest segment is left alone once it was read and something is wrong with it.
@@ -179,7 +179,7 @@ func (k *Keeper) remove(ref segmentRef, word *Removal) error {
 	if err := k.before("remove"); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Remove(ref.path), durable.SyncDir(k.dir)); err != nil {
+	if err := errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir)); err != nil {
 		return err
 	}
 	delete(k.begins, ref.first)

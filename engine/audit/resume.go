@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // resume finds where the log ends and gets its newest segment ready to be written, or makes the first one.
@@ -178,7 +178,7 @@ func (l *Log) writeBegun(sequence uint64) error {
 	if l.cfg.StatementCopy == "" {
 		return nil
 	}
-	return durable.Replace(filepath.Join(filepath.Dir(l.cfg.StatementCopy), begunFile), fmt.Appendln(nil, sequence))
+	return atomicfile.Replace(filepath.Join(filepath.Dir(l.cfg.StatementCopy), begunFile), fmt.Appendln(nil, sequence))
 }
 
 // create makes the first segment of a new log. It gets its name when it is whole.

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -264,7 +264,7 @@ func writeStatement(path string, revision uint64, signed []byte) error {
 	if err == nil && info.Size() < 2*slotBytes {
 		// Both slots get their room at the first time.
 		if _, err = f.WriteAt(bytes.Repeat([]byte{'\n'}, 2*slotBytes), 0); err == nil {
-			err = errors.Join(f.Sync(), durable.SyncDir(filepath.Dir(path)))
+			err = errors.Join(f.Sync(), atomicfile.SyncDir(filepath.Dir(path)))
 		}
 	}
 	if err == nil {

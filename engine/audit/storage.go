@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // storage is the file system as the log needs it. Tests put failing ones in its place.
@@ -135,7 +135,7 @@ func (d *disk) syncNames(dir string) error {
 		}
 		d.dir = f
 	}
-	return durable.SyncOpenDir(d.dir)
+	return atomicfile.SyncOpenDir(d.dir)
 }
 
 func (d *disk) close() error {
@@ -154,8 +154,8 @@ func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	if durable.CheckWritable(filepath.Dir(dir)) != nil {
+	if atomicfile.CheckWritable(filepath.Dir(dir)) != nil {
 		return nil // a mount point in a read-only directory: its name was not created here
 	}
-	return durable.SyncDir(filepath.Dir(dir))
+	return atomicfile.SyncDir(filepath.Dir(dir))
 }

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 func datasync(f *os.File) error {
@@ -29,7 +29,7 @@ func allocate(f *os.File, size int64) error {
 		switch {
 		case errors.Is(err, unix.EINTR):
 			continue
-		case durable.Unsupported(err):
+		case atomicfile.Unsupported(err):
 			return nil
 		}
 		return os.NewSyscallError("fallocate", err)
@@ -40,7 +40,7 @@ func allocate(f *os.File, size int64) error {
 // clean, that never reached the disk: a restart must not take them for the truth.
 func dropCache(f *os.File) error {
 	err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // #nosec G115 -- as above
-	if durable.Unsupported(err) {
+	if atomicfile.Unsupported(err) {
 		return nil
 	}
 	return os.NewSyscallError("fadvise", err)

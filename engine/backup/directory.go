@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -196,7 +196,7 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 
 // sync makes the names in the directory durable.
 func (d *Directory) sync() error {
-	if err := durable.SyncDir(d.path); err != nil {
+	if err := atomicfile.SyncDir(d.path); err != nil {
 		return d.say("write into", err)
 	}
 	return nil
@@ -209,7 +209,7 @@ func (d *Directory) say(what string, err error) error {
 		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups: %w", ErrFull, d.path, err)
 	case errors.Is(err, syscall.EROFS): // without the name of the temporary file, which differs on every attempt
 		err = &fs.PathError{Op: what, Path: d.path, Err: syscall.EROFS}
-		return fmt.Errorf("backup: %w: %w", ErrCredentials, durable.Explain(err))
+		return fmt.Errorf("backup: %w: %w", ErrCredentials, atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("backup: %w: give the daemon's user the right to %s %s: %w", ErrCredentials, what, d.path, err)
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // Marker is the file that identifies a directory as a backup target. The mount point of an unmounted share lacks it.
@@ -59,7 +59,7 @@ func (d *Directory) checkMarker() (marked bool, err error) {
 	switch _, err := os.Lstat(filepath.Join(d.path, Marker)); {
 	case err == nil:
 		if !seen {
-			_ = durable.Replace(d.record, nil) // a full data disk must not block backups; the next call retries
+			_ = atomicfile.Replace(d.record, nil) // a full data disk must not block backups; the next call retries
 		}
 		return true, nil
 	case !errors.Is(err, fs.ErrNotExist):
@@ -97,7 +97,7 @@ func (d *Directory) Claim(ctx context.Context, h History) (created bool, err err
 	if h.Mounted && !d.Mounted() || len(items) == 0 && h.UsedHere && !d.moved() {
 		return false, d.notMounted()
 	}
-	if err := durable.Replace(filepath.Join(d.path, Marker), []byte(markerText)); err != nil {
+	if err := atomicfile.Replace(filepath.Join(d.path, Marker), []byte(markerText)); err != nil {
 		return false, d.say("write into", err)
 	}
 	_, err = d.checkMarker()

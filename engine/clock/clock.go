@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -205,5 +205,5 @@ func (g *Guard) Save() error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(g.config.File, raw)
+	return atomicfile.Replace(g.config.File, raw)
 }

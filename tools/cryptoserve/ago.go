@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // timeAgo is the value of an option for how long ago something begins: 7d, or as Go writes it, 48h.

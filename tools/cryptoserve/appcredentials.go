@@ -17,7 +17,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // appCredentials is the file of an application's tokens, in the form that the SDK of the public original reads.

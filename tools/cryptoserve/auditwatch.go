@@ -24,9 +24,9 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/time/rate"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/audit/witness"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // auditWatch is a witness as a program of its own: on a machine where nobody who runs the appliance can change what it knows.
@@ -271,7 +271,7 @@ func (w *auditWatch) newCosigner(path string) (*checkpoint.Cosigner, error) {
 		return nil, fmt.Errorf("keep the key of the witness: %w", err)
 	}
 	_, err = f.WriteString(c.Secret() + "\n")
-	if err := errors.Join(err, f.Sync(), f.Close(), durable.SyncDir(filepath.Dir(path))); err != nil {
+	if err := errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
 		return nil, errors.Join(fmt.Errorf("keep the key of the witness: %w", err), os.Remove(path))
 	}
 	return c, nil

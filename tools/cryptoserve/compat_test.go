@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/client"
-	"cryptoserve/compat"
+	"cryptoserve/tools/compat"
 )
 
 // TestCompatCommandLine wants every command, flag and exit code of the released programs.

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // credentialsBytes is the longest file of credentials: a CA and a token.

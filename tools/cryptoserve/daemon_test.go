@@ -13,7 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"cryptoserve/appliance/programs"
+	"cryptoserve/appliance/test/programs"
 	"cryptoserve/softhsm/softhsmtest"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 func (a *app) decryptCommand() *cobra.Command {

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/pflag"
 
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // durationValue gives a duration flag the syntax of the configuration file, which includes days.

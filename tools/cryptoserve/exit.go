@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // The exit codes. Scripts depend on them: add, never change.

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // setupWait bounds each step of a first run: some tokens take minutes to make their keys.

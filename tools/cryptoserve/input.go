@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // inputBytes is the most that one request can carry: the server's limit of a JSON body.

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // pairOptions say where a secret and the ciphertext that belongs to it go.

@@ -22,7 +22,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/fault"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // keyFileBytes is the largest file of a key: keywrap.MaxKey bytes as PEM, with some text around.

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/format/original"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 const (

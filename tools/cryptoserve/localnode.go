@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // setupPath returns the setup.json of the local node. named is the value of --setup, which counts unless it is the

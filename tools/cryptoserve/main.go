@@ -15,15 +15,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cryptoserve/ending"
-	"cryptoserve/manual"
+	"cryptoserve/appliance/cmd/cmdutil"
 )
 
 // version is set by the linker, see the Makefile.
 var version = "devel"
 
 func main() {
-	ctx, stop := ending.Context()
+	ctx, stop := cmdutil.SignalContext()
 	code := run(ctx, os.Args[1:], os.Getenv, os.Stdin, os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
@@ -79,7 +78,7 @@ type app struct {
 func run(ctx context.Context, args []string, getenv func(string) string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv}
 	root := a.root()
-	root.AddCommand(manual.Command("1"))
+	root.AddCommand(cmdutil.ManCommand("1"))
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err == nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // bytesOption is a byte string that comes as --NAME TEXT or, for bytes of any kind, as --NAME-file FILE.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // fileSink writes a new file and puts it in the place of the old one in one step. It gets the mode and owner of the old one, or
@@ -53,7 +53,7 @@ func (s *fileSink) Commit() error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", s.name, withoutPath(err))
 	}
-	if err := durable.SyncDir(filepath.Dir(s.name)); err != nil {
+	if err := atomicfile.SyncDir(filepath.Dir(s.name)); err != nil {
 		return fmt.Errorf("sync the folder of %s: %w", s.name, withoutPath(err))
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // createUnnamed makes a file in a folder that vanishes with its last descriptor.
@@ -36,7 +36,7 @@ func adopt(f *os.File, other os.FileInfo) error {
 // reserve makes sure that there is room for so many bytes, where the file system can tell.
 func reserve(f *os.File, size int64) error {
 	err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, max(size, 1))
-	if durable.Unsupported(err) {
+	if atomicfile.Unsupported(err) {
 		return nil
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 func (a *app) settingsCommand() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // recordDir writes the setup record as one file per recipient. It never overwrites a file.
@@ -107,11 +107,11 @@ func (d *recordDir) create(parts []recordPart) error {
 			return fmt.Errorf("write %s: %w", path, withoutPath(err))
 		}
 	}
-	if err := durable.SyncDir(d.dir); err != nil {
+	if err := atomicfile.SyncDir(d.dir); err != nil {
 		return fmt.Errorf("sync %s: %w", d.dir, withoutPath(err))
 	}
 	// The directory itself may be new. Its parent need not be readable, so this is best effort.
-	_ = durable.SyncDir(filepath.Join(d.dir, ".."))
+	_ = atomicfile.SyncDir(filepath.Join(d.dir, ".."))
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/userfile"
+	"cryptoserve/engine/sys/userfile"
 )
 
 const (

@@ -72,8 +72,8 @@ for file in tools/package/dropins/*.conf; do
 	put "$file" "$share/cryptoserve/dropins/$(basename "$file")"
 done
 
-put deploy/prometheus/rules.yml "$share/cryptoserve/prometheus/rules.yml"
-put deploy/grafana/cryptoserve.json "$share/cryptoserve/grafana/cryptoserve.json"
+put appliance/deploy/prometheus/rules.yml "$share/cryptoserve/prometheus/rules.yml"
+put appliance/deploy/grafana/cryptoserve.json "$share/cryptoserve/grafana/cryptoserve.json"
 
 # What is in the programs, and under which licences.
 doc=$share/doc/cryptoserve

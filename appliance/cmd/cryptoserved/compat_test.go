@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance"
-	"cryptoserve/compat"
+	"cryptoserve/tools/compat"
 )
 
 // TestCompatCommandLine wants every command, flag and exit code of the released programs.

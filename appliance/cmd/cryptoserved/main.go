@@ -8,9 +8,8 @@ import (
 	"syscall"
 
 	"cryptoserve/appliance"
-	"cryptoserve/durable"
-	"cryptoserve/ending"
-	"cryptoserve/manual"
+	"cryptoserve/appliance/cmd/cmdutil"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // Exit codes, the same for both programs.
@@ -28,9 +27,9 @@ const (
 )
 
 func main() {
-	ctx, stop := ending.Context(len(os.Args) > 1 && os.Args[1] == "serve") // which reads its configuration again
+	ctx, stop := cmdutil.SignalContext(len(os.Args) > 1 && os.Args[1] == "serve") // which reads its configuration again
 	root := newRoot(os.Stdout, os.Stderr)
-	root.AddCommand(manual.Command("8"))
+	root.AddCommand(cmdutil.ManCommand("8"))
 	err := root.ExecuteContext(ctx)
 	stop()
 	if errors.Is(err, appliance.ErrSealed) { // a new process in the same place: nothing of this one's memory is left
@@ -45,7 +44,7 @@ func main() {
 	if err == nil {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "cryptoserved:", durable.Explain(err))
+	fmt.Fprintln(os.Stderr, "cryptoserved:", atomicfile.Explain(err))
 	os.Exit(exitCode(err))
 }
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // File is a file that an agent on the machine reads: a record a line. Each batch is synced. When the file was moved away, as logrotate does, the
@@ -26,11 +26,11 @@ func (t *File) open(_ context.Context, o options) (collector, error) {
 	isNew := errors.Is(err, fs.ErrNotExist)
 	f, err := os.OpenFile(t.Path, os.O_CREATE|os.O_APPEND|os.O_RDWR, fileMode) // #nosec G302 G304 -- an agent reads it; the path is the operator's
 	if err != nil {
-		return nil, durable.Explain(err)
+		return nil, atomicfile.Explain(err)
 	}
 	if isNew {
 		err = f.Chmod(fileMode) // whatever the umask of the service
-		if durable.Unsupported(err) || errors.Is(err, fs.ErrPermission) {
+		if atomicfile.Unsupported(err) || errors.Is(err, fs.ErrPermission) {
 			err = nil // on such a share, the mount options set the mode
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/appliance/programs"
+	"cryptoserve/appliance/test/programs"
 )
 
 var needed = flag.Bool("rsyslog", false, "fail without rsyslog")

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -364,7 +364,7 @@ func (t *Tree) save(head tlog.Tree) error {
 	if err := t.rows.sync(); err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(t.dir, headName), tlog.FormatTree(head))
+	return atomicfile.Replace(filepath.Join(t.dir, headName), tlog.FormatTree(head))
 }
 
 // Close saves the tree.

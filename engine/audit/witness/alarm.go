@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"cryptoserve/durable"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // stillThere is after how long a checkpoint that does not fit counts when the log shows it once more. No request is on its way for so long.
@@ -112,8 +112,8 @@ func (w *Witness) keep(cosigned, shown []byte) (folder string, err error) {
 		return "", err
 	}
 	err = errors.Join(
-		durable.Replace(filepath.Join(folder, "cosigned"+checkpointSuffix), cosigned), durable.Replace(filepath.Join(folder, "shown"+checkpointSuffix), shown),
-		durable.SyncDir(w.Dir),
+		atomicfile.Replace(filepath.Join(folder, "cosigned"+checkpointSuffix), cosigned), atomicfile.Replace(filepath.Join(folder, "shown"+checkpointSuffix), shown),
+		atomicfile.SyncDir(w.Dir),
 	)
 	if err != nil {
 		return "", err

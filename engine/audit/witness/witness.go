@@ -17,8 +17,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"cryptoserve/durable"
 	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // Config is what a witness needs.
@@ -121,7 +121,7 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	if r.shown.Tree == latest && w.signatures(r.shown.Origin, next) <= w.signatures(r.shown.Origin, cosigned) {
 		return line, nil // anybody can repeat a checkpoint, and writing takes the log's turn
 	}
-	if err := durable.Replace(filepath.Join(w.Dir, nameOf(r.shown.Origin)+checkpointSuffix), next); err != nil {
+	if err := atomicfile.Replace(filepath.Join(w.Dir, nameOf(r.shown.Origin)+checkpointSuffix), next); err != nil {
 		return nil, fmt.Errorf("the witness cannot keep what it cosigns: %w", err)
 	}
 	if log.told && r.shown.Tree != latest {

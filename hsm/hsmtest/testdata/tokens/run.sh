@@ -49,7 +49,7 @@ if [ $# = 0 ]; then
 		export "MODULE_$(echo $t | tr -d -)=$PKCS11_MODULE" "PARAMETERS_$(echo $t | tr -d -)=${PKCS11_PARAMETERS-}"
 		unset PKCS11_PARAMETERS
 	done
-	PKCS11_PIN=1234 go test -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/drills || failed="$failed cluster"
+	PKCS11_PIN=1234 go test -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/test/drills || failed="$failed cluster"
 	end
 fi
 printf '\nwhat hsm probe said, and what then worked:\n'

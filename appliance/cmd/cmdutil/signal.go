@@ -1,0 +1,24 @@
+// Package cmdutil holds what the cryptoserved and cryptoserve commands share: signal handling and man pages.
+package cmdutil
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+)
+
+// SignalContext returns a context that is canceled by the first SIGINT, SIGTERM or SIGHUP; a second signal terminates
+// the process. SIGHUP is left alone under nohup and if ignoreHangup is true. SIGPIPE becomes a write error, so that
+// the command can clean up.
+func SignalContext(ignoreHangup ...bool) (context.Context, context.CancelFunc) {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) && !slices.Contains(ignoreHangup, true) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
+}

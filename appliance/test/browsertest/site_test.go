@@ -1,0 +1,143 @@
+package browsertest
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"cryptoserve/appliance/test/programs"
+)
+
+var (
+	axeFile  = flag.String("axe", "", "the file axe.min.js, which finds what people with disabilities stumble over; from tools/axe.sh")
+	pictures = flag.String("pictures", "", "a folder for the pictures of all pages")
+)
+
+// patience is far above what anything here takes: it ends a test that hangs.
+const patience = 5 * time.Minute
+
+// site is a cluster of three nodes on this machine, and its programs.
+type site struct {
+	t         *testing.T
+	bin, dir  string
+	firstPort int // of eight: three APIs, three cluster ports, and both of a fourth node
+}
+
+// newSite starts the nodes and ends them with the test.
+func newSite(t *testing.T) *site {
+	t.Helper()
+	s := emptySite(t)
+	config := filepath.Join(t.TempDir(), "config.yaml")
+	text := fmt.Sprintf("version: 1\nnames: [%s, localhost, 127.0.0.1]\nsign_in: { base_url: %q }\n", siteName, s.named())
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := exec.Command("../../../tools/cluster.sh", s.dir)
+	c.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+s.bin, fmt.Sprintf("CLUSTER_PORT=%d", s.firstPort), "CLUSTER_CONFIG="+config)
+	s.run(c, "Three nodes run")
+	return s
+}
+
+// emptySite is a site on which nothing runs yet.
+func emptySite(t *testing.T) *site {
+	t.Helper()
+	if *axeFile == "" {
+		t.Skip("make e2e runs this test")
+	}
+	s := &site{t: t, bin: t.TempDir(), dir: filepath.Join(t.TempDir(), "nodes")}
+	for _, program := range []string{programs.Daemon, programs.CommandLine} {
+		if _, err := programs.Build(s.bin, program); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var err error
+	if s.firstPort, err = programs.FreePorts(8); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// run starts a program, waits until a line of its output begins with a text, and returns what follows it. The program ends with the test.
+func (s *site) run(c *exec.Cmd, until string) string {
+	s.t.Helper()
+	var said bytes.Buffer // until the line, then nobody reads it
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	out, err := c.StdoutPipe()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	c.Stderr = c.Stdout
+	if err := c.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	found, ended := make(chan string, 1), make(chan struct{})
+	go func() {
+		lines := bufio.NewScanner(out)
+		waits := true
+		for lines.Scan() {
+			if rest, ok := strings.CutPrefix(lines.Text(), until); ok && waits {
+				found <- rest
+				waits = false
+			}
+			if waits {
+				fmt.Fprintln(&said, lines.Text())
+			}
+		}
+		err = c.Wait()
+		close(ended)
+	}()
+	s.t.Cleanup(func() {
+		if err := syscall.Kill(-c.Process.Pid, syscall.SIGTERM); err == nil { // else it has ended
+			<-ended
+		}
+	})
+	select {
+	case rest := <-found:
+		return rest
+	case <-ended:
+		s.t.Fatalf("%s ended with %v:\n%s", c.Path, err, said.String())
+	case <-time.After(patience):
+		s.t.Fatalf("%s did not say %q", c.Path, until)
+	}
+	return ""
+}
+
+// siteName is a name of the site that only the browsers of the tests know.
+const siteName = "keys.example.test"
+
+// named is the address of the first node by the name of the site, where passkeys work.
+func (s *site) named() string { return fmt.Sprintf("https://%s:%d", siteName, s.firstPort) }
+
+// url is the address of the API of a node.
+func (s *site) url(node int) string { return "https://" + s.address(node-1) }
+
+func (s *site) address(port int) string { return fmt.Sprintf("127.0.0.1:%d", s.firstPort+port) }
+
+// types runs the command line as whoever has a token, and returns what it says.
+func (s *site) types(token, stdin string, args ...string) string {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	c := exec.CommandContext(ctx, filepath.Join(s.bin, "cryptoserve"), args...)
+	c.Env = append(os.Environ(), "CRYPTOSERVE_SERVER="+s.url(2), "CRYPTOSERVE_CA="+filepath.Join(s.dir, "1", "ca.pem"), "CRYPTOSERVE_TOKEN_FILE="+token)
+	c.Stdin = strings.NewReader(stdin)
+	var failure strings.Builder
+	c.Stderr = &failure
+	out, err := c.Output()
+	if err != nil {
+		s.t.Fatalf("cryptoserve %s: %v: %s", strings.Join(args, " "), err, failure.String())
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// owner is the token that the first node gave to whoever started it.
+func (s *site) owner() string { return filepath.Join(s.dir, "1", "owner.token") }

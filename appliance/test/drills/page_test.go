@@ -1,0 +1,60 @@
+package drills
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// unpackaged rewrites commands for the installed package into their equivalents for a node that a drill runs itself.
+var unpackaged = strings.NewReplacer("runuser -u cryptoserve -- ", "", "/etc/cryptoserve/config.yaml", "FILE",
+	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")
+
+// commands returns the lines of the block that a page of docs/bad-days begins with, without comments.
+func commands(t *testing.T, page string) []string {
+	t.Helper()
+	raw, err := os.ReadFile(filepath.Join("../../docs/bad-days", page+".md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var list []string
+	for line := range strings.Lines(string(raw)) {
+		code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
+		switch {
+		case indented:
+			code, _, _ = strings.Cut(code, "  #")
+			list = append(list, unpackaged.Replace(strings.TrimSpace(code)))
+		case len(list) > 0:
+			return list
+		case strings.TrimSpace(line) != "" && !strings.HasPrefix(line, "#"):
+			t.Fatalf("%s does not begin with what to type: %s", page, line)
+		}
+	}
+	if len(list) == 0 {
+		t.Fatalf("%s has no commands", page)
+	}
+	return list
+}
+
+// blank is a word of a command that the reader fills in, such as NODE.
+var blank = regexp.MustCompile(`\b[A-Z][A-Z]+\b`)
+
+// TestEveryPageHasADrill keeps pages and drills together.
+func TestEveryPageHasADrill(t *testing.T) {
+	pages, err := filepath.Glob("../../docs/bad-days/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatal("there are no pages", err)
+	}
+	for _, path := range pages {
+		page := strings.TrimSuffix(filepath.Base(path), ".md")
+		if _, ok := drills[page]; !ok {
+			t.Errorf("nobody tries %s.md", page)
+		}
+		commands(t, page)
+	}
+	if len(pages) != len(drills) {
+		t.Errorf("%d drills for %d pages", len(drills), len(pages))
+	}
+}

@@ -1,0 +1,127 @@
+package installtest
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// needPackages skips the test when there are none.
+func needPackages(t *testing.T) {
+	t.Helper()
+	if *packages == "" {
+		t.Skip("make e2e-install runs this test")
+	}
+}
+
+// version returns the version of the latest build, without the package revision.
+func version(t *testing.T) string {
+	t.Helper()
+	index, err := os.ReadFile(filepath.Join(*packages, "Packages"))
+	found := regexp.MustCompile(`(?m)^Version: (.*)-1$`).FindSubmatch(index)
+	if found == nil {
+		t.Fatalf("%s has no package index: %v", *packages, err)
+	}
+	return string(found[1])
+}
+
+// built returns the packages of the latest build whose names end in suffix. The directory may also hold earlier builds.
+func built(t *testing.T, suffix string) []string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(*packages, "cryptoserve*"+version(t)+"-1[_.]*"+suffix))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no packages in %s: %v", *packages, err)
+	}
+	return files
+}
+
+// quietly keeps the tools of Debian from asking questions.
+const quietly = "export DEBIAN_FRONTEND=noninteractive\n"
+
+// TestLintian holds the packages against Debian's rules. Each exception is in tools/package/files/lintian-overrides, with its reason.
+func TestLintian(t *testing.T) {
+	t.Parallel()
+	needPackages(t)
+	files := built(t, ".deb")
+	// initial-upload-closes-no-bugs is about uploads to Debian.
+	args := []string{"--allow-root", "--fail-on", "error,warning", "--suppress-tags", "initial-upload-closes-no-bugs"}
+	if out, err := exec.Command("lintian", append(args, files...)...).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// TestReproducible builds the packages again, elsewhere and under other settings, and wants the same bytes.
+// The output directory already holds other files, which must be neither changed nor indexed.
+func TestReproducible(t *testing.T) {
+	needPackages(t)
+	again := t.TempDir()
+	existing := []string{"index.html", "stage/usr/notes", "keyring/notes", "cryptoserve_0~1-1_amd64.deb", "other_1_all.deb"}
+	for _, name := range existing {
+		path := filepath.Join(again, "dist", name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(name), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	build := exec.Command("bash", "-ec", `umask 077
+export SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) SIGNING=${SIGNING:-$PWD/.signing}
+git ls-files -z --cached --others --exclude-standard | tar --null --files-from=- --ignore-failed-read -c | tar -x -C "$0"
+cd "$0"
+TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
+	build.Dir = "../../.."
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, name := range existing {
+		if content, err := os.ReadFile(filepath.Join(again, "dist", name)); err != nil || string(content) != name {
+			t.Errorf("the build changed %s: %v", name, err)
+		}
+	}
+	files := built(t, "")
+	if len(files) != 3 {
+		t.Fatalf("want two debs and an rpm, got %v", files)
+	}
+	for _, file := range append(files, filepath.Join(*packages, "Packages")) {
+		first, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if second, err := os.ReadFile(filepath.Join(again, "dist", filepath.Base(file))); err != nil || !bytes.Equal(first, second) {
+			t.Errorf("another build makes another %s: %v", filepath.Base(file), err)
+		}
+	}
+}
+
+// TestPackage leads one machine through the life of the package: install, use, remove, purge, install again.
+func TestPackage(t *testing.T) {
+	t.Parallel()
+	m := newLab(t).start("n1", "10.78.0.1")
+	m.says(quietly+manual(t, "From the repository"), "nothing was started")
+	m.run("test -s /usr/share/doc/cryptoserve/manual/bad-days/dead-node.md; test -s /usr/share/man/man8/cryptoserved.8.gz")
+	if state, _ := m.try("systemctl is-active cryptoserve || systemctl is-enabled cryptoserve"); strings.TrimSpace(state) != "inactive\ndisabled" {
+		t.Errorf("the installation started or enabled the service: %s", state)
+	}
+
+	m.says("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+manual(t, "A node for tests")+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
+kill $!; wait
+EOF
+runuser -u ci -- bash /home/ci/job`, "hello from CI")
+
+	m.run(begin + firstRun)
+	m.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed")
+	m.sandbox()
+
+	m.run("echo 4711 >/etc/cryptoserve/token.pin")
+	for _, act := range []string{"remove", "purge"} {
+		m.run("cp /etc/cryptoserve/config.yaml /root/config.yaml; apt-get " + act + " --yes cryptoserve")
+		if out, err := m.try("pgrep cryptoserved"); err == nil {
+			t.Errorf("the node runs after apt-get %s: %s", act, out)
+		}
+		m.run(quietly + "apt-get install --yes cryptoserve; cp /root/config.yaml /etc/cryptoserve/config.yaml; systemctl start cryptoserve; grep 4711 /etc/cryptoserve/token.pin")
+		m.says(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
+	}
+}

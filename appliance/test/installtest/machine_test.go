@@ -1,0 +1,184 @@
+package installtest
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+var packages = flag.String("packages", "", "the folder of the packages and their apt repository, from make deb")
+
+// needs are the packages of Debian that the machines have from the start; later is what apt can install there without a network.
+const (
+	needs = "procps iproute2 curl ca-certificates"
+	later = "softhsm2 rpm gpg"
+	tree  = "bookworm-4" // has another number when these change
+)
+
+// lab has the machines of a test.
+type lab struct {
+	t     *testing.T
+	root  string // the Debian tree that all machines begin with
+	state string // a file system in memory with what differs
+}
+
+// newLab makes the Debian tree, once for all runs, and ends the machines with the test.
+func newLab(t *testing.T) *lab {
+	t.Helper()
+	needPackages(t)
+	if os.Geteuid() != 0 {
+		cannot(t, "it needs root")
+	}
+	cache, err := filepath.Abs("../../../.cache/installtest")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &lab{t: t, root: filepath.Join(cache, tree), state: t.TempDir()}
+	if err := os.MkdirAll(cache, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("mount", "-t", "tmpfs", "installtest", l.state).CombinedOutput(); err != nil {
+		cannot(t, fmt.Sprintf("mount: %v: %s", err, out))
+	}
+	t.Cleanup(func() {
+		l.boot("clean")
+		if out, err := exec.Command("umount", l.state).CombinedOutput(); err != nil {
+			t.Errorf("umount: %v: %s", err, out)
+		}
+	})
+	making.Lock()
+	defer making.Unlock()
+	l.boot(append([]string{"make", l.root}, strings.Fields(needs)...)...)
+	return l
+}
+
+// making keeps tests that run beside each other from making the same tree.
+var making sync.Mutex
+
+// cannot ends a test in a place that boots no machines. CI, which cannot choose its place, goes on without the test.
+func cannot(t *testing.T, why string) {
+	t.Helper()
+	why = "NOT TESTED: this place cannot boot a systemd in a container (testdata/boot.sh says what that needs): " + why
+	if os.Getenv("CI") != "" {
+		t.Skip(why)
+	}
+	t.Fatal(why)
+}
+
+// command returns a call of boot.sh, which says itself what each of its commands does.
+func (l *lab) command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "testdata/boot.sh", args...)
+	cmd.Env = append(os.Environ(), "BOOT_STATE="+l.state, "LATER="+later)
+	return cmd
+}
+
+func (l *lab) boot(args ...string) {
+	l.t.Helper()
+	if out, err := l.command(context.Background(), args...).CombinedOutput(); err != nil {
+		l.t.Fatalf("boot.sh %s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+}
+
+// machine is a Debian with a systemd.
+type machine struct {
+	*lab
+	name, address string
+	output        bytes.Buffer // everything that its scripts printed
+}
+
+// start boots a fresh machine with the packages in /srv/cryptoserve.
+func (l *lab) start(name, address string) *machine {
+	l.t.Helper()
+	m := &machine{lab: l, name: name, address: address}
+	if out, err := l.command(context.Background(), "start", l.root, name, address).CombinedOutput(); err != nil {
+		console, _ := os.ReadFile(filepath.Join(l.state, "nodes", name, "console.log"))
+		cannot(l.t, fmt.Sprintf("%v: %s\n%s", err, out, console))
+	}
+	l.t.Cleanup(func() {
+		if l.t.Failed() {
+			journal := []string{"exec", name, "journalctl", "--unit=cryptoserve", "--output=cat", "--lines=30"}
+			out, _ := l.command(context.Background(), journal...).CombinedOutput()
+			l.t.Logf("journal of %s:\n%s", name, out)
+		}
+	})
+	m.copyPackages()
+	return m
+}
+
+func (m *machine) copyPackages() {
+	m.t.Helper()
+	archive := []string{"-c", "-C", *packages, "Packages", "Packages.gz", "Release", "InRelease"}
+	archive = append(archive, "cryptoserve-archive-keyring.gpg")
+	for _, file := range built(m.t, "") {
+		archive = append(archive, filepath.Base(file))
+	}
+	content, err := exec.Command("tar", archive...).Output()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	cmd := m.command(m.t.Context(), "exec", m.name, "sh", "-ec", "mkdir -p /srv/cryptoserve; tar -x --no-same-owner -C /srv/cryptoserve")
+	cmd.Stdin = bytes.NewReader(content)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		m.t.Fatalf("%s: copy the packages: %v\n%s", m.name, err, out)
+	}
+}
+
+// patience ends a script that hangs. It is far above what any of them takes.
+const patience = 5 * time.Minute
+
+// try runs a script as root on the machine and returns what it printed.
+func (m *machine) try(script string) (string, error) {
+	m.t.Helper()
+	return m.tryWithInput(script, "")
+}
+
+// tryWithInput is try with text on standard input.
+func (m *machine) tryWithInput(script, input string) (string, error) {
+	m.t.Helper()
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+	cmd := m.command(ctx, "exec", m.name, "sh", "-ec", script)
+	cmd.WaitDelay = time.Second // what the script started may go on, and hold its output open
+	cmd.Stdin = strings.NewReader(input)
+	out, err := cmd.CombinedOutput()
+	m.output.Write(out)
+	first := "" // the first line that does something
+	for line := range strings.Lines(script) {
+		if first = strings.TrimSpace(line); first != "" && !strings.HasPrefix(first, "export ") {
+			break
+		}
+	}
+	m.t.Logf("%s %5.1f s  %s", m.name, time.Since(began).Seconds(), first)
+	return string(out), err
+}
+
+// run wants the script to succeed.
+func (m *machine) run(script string) string {
+	m.t.Helper()
+	out, err := m.try(script)
+	if err != nil {
+		m.t.Fatalf("%s: %s\n%v\n%s", m.name, script, err, out)
+	}
+	return out
+}
+
+// says wants what a script prints to contain each of the words.
+func (m *machine) says(script string, words ...string) string {
+	m.t.Helper()
+	out := m.run(script)
+	for _, word := range words {
+		if !strings.Contains(out, word) {
+			m.t.Fatalf("%s: %s\nlacks %q:\n%s", m.name, script, word, out)
+		}
+	}
+	return out
+}

@@ -1,0 +1,165 @@
+package systemtest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// codeBlocks returns the blocks of code in a section of a page in docs, each a list of lines.
+func codeBlocks(t *testing.T, page, section string) (blocks [][]string) {
+	t.Helper()
+	raw, err := os.ReadFile("../../docs/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text, found := strings.Cut(string(raw), "\n## "+section+"\n")
+	if !found {
+		t.Fatalf("%s has no section %q", page, section)
+	}
+	text, _, _ = strings.Cut(text, "\n## ")
+	var block []string
+	for line := range strings.Lines(text + "\n") {
+		if code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    "); indented {
+			block = append(block, code)
+		} else if block != nil {
+			blocks, block = append(blocks, block), nil
+		}
+	}
+	return blocks
+}
+
+// threeMachines runs the blocks of operations.md in a shell. All three hosts are directories and ports on this one.
+type threeMachines struct {
+	t      *testing.T
+	nodes  []*fresh
+	port   int
+	share  string
+	blanks []string // pairs of a placeholder and what the reader fills in
+}
+
+// shell returns a block as a user runs it on a host. Owners work in the directory that init wrote.
+func (m *threeMachines) shell(node int, user string, block ...string) *exec.Cmd {
+	f, first := m.nodes[node], m.nodes[0]
+	api, peer := fmt.Sprintf("127.0.0.1:%d", m.port+2*node), fmt.Sprintf("127.0.0.1:%d", m.port+2*node+1)
+	script := strings.NewReplacer(append([]string{
+		"NODE=node-1.example.com", fmt.Sprintf("NODE=node-%d.invalid", node+1), "node-1.example.com:8443", api,
+		"listen: 0.0.0.0:8443", "listen: " + api + "\ndata_dir: " + f.dir + "/data", "0.0.0.0:8444", peer, "$NODE:8444", peer,
+		"/etc/cryptoserve/config.yaml", f.config, "/var/lib/cryptoserve", f.dir + "/data", "/root", f.dir,
+		"/mnt/backups", m.share, "systemctl enable --now cryptoserve", "",
+	}, m.blanks...)...).Replace(strings.Join(block, "\n"))
+	c := exec.Command("sh", "-ec", script)
+	if c.Dir = f.dir; user != "root" {
+		c.Dir = first.dir + "/setup"
+	}
+	c.Env = append(os.Environ(), "PATH="+filepath.Dir(f.cli)+":"+os.Getenv("PATH"),
+		"CRYPTOSERVE_HOME="+filepath.Join(f.home, user), "CRYPTOSERVE_SETUP="+f.dir+"/data/setup.json")
+	return c
+}
+
+func (m *threeMachines) run(node int, user string, block ...string) string {
+	m.t.Helper()
+	out, err := m.shell(node, user, block...).CombinedOutput()
+	if err != nil {
+		m.t.Fatalf("%s: %v\n%s", strings.Join(block, "\n"), err, out)
+	}
+	return string(out)
+}
+
+// join runs the three blocks that invite, join and approve a node.
+func (m *threeMachines) join(node int, invite, join, approve []string) {
+	m.t.Helper()
+	m.blanks = []string{"CODE", regexp.MustCompile(`csj1_\S+`).FindString(m.run(0, "alice", invite...))}
+	joining, printed := m.shell(node, "root", join...), new(lockedBuffer)
+	joining.Stdout, joining.Stderr = printed, printed
+	if err := joining.Start(); err != nil {
+		m.t.Fatal(err)
+	}
+	waitFor(m.t, "the fingerprint", func() bool { return strings.Contains(printed.String(), "\n") })
+	found := regexp.MustCompile(`approve (join_\w+) '([0-9a-f ]+)'`).FindStringSubmatch(printed.String())
+	if found == nil {
+		m.t.Fatalf("join printed\n%s", printed)
+	}
+	m.blanks = []string{"JOIN", found[1], "FINGERPRINT", found[2]}
+	m.run(0, "bob", approve...)
+	if err := joining.Wait(); err != nil {
+		m.t.Fatalf("join: %v\n%s", err, printed)
+	}
+}
+
+// TestFromNothingToThreeNodes follows operations.md, and then seals the whole cluster.
+func TestFromNothingToThreeNodes(t *testing.T) {
+	const (
+		_ = iota // the systemd drop-in
+		configure
+		initialize
+		loginAlice
+		loginBob
+		passwd
+		invite
+		join
+		approve
+		clusterStatus
+		backup
+		rehearse
+		cleanUp
+		blockCount
+	)
+	blocks := codeBlocks(t, "operations.md", "From nothing to three nodes")
+	if len(blocks) != blockCount {
+		t.Fatalf("%d blocks", len(blocks))
+	}
+	m := &threeMachines{t: t, port: freePorts(t), share: t.TempDir()}
+	cli := commandLine(t)
+	var daemons []*daemon
+	var lines []<-chan string
+	for i := range 3 {
+		dir := t.TempDir()
+		f := &fresh{t: t, cli: cli, dir: dir, config: filepath.Join(dir, "config.yaml"), home: filepath.Join(dir, "home")}
+		m.nodes = append(m.nodes, f)
+		m.run(i, "root", blocks[configure]...)
+		m.run(i, "root", "cryptoserved config check /etc/cryptoserve/config.yaml")
+		d, out := f.serve("unprovisioned")
+		daemons, lines = append(daemons, d), append(lines, out)
+	}
+	m.run(0, "root", blocks[initialize]...)
+	m.run(0, "alice", blocks[loginAlice]...)
+	m.run(0, "bob", blocks[loginBob]...)
+	m.run(0, "alice", "echo a new long password | "+blocks[passwd][0]+" --current-file password-alice.txt --password-file -")
+	m.join(1, blocks[invite], blocks[join], blocks[approve])
+	m.join(2, blocks[invite], blocks[join], blocks[approve])
+	waitFor(t, "three nodes of which one can fail", func() bool {
+		out, err := m.shell(0, "alice", blocks[clusterStatus]...).CombinedOutput()
+		return err == nil && strings.Contains(string(out), "1 of 3 nodes can fail")
+	})
+	m.blanks = []string{"BACKUP", regexp.MustCompile(`backup_[\w-]+`).FindString(m.run(0, "alice", blocks[backup]...))}
+	m.run(0, "alice", blocks[rehearse]...)
+	m.run(0, "root", blocks[cleanUp]...)
+	if left := m.run(0, "root", "ls /root/setup"); left != "ca.pem\nrecord.txt\n" {
+		t.Errorf("the setup directory still holds\n%s", left)
+	}
+	for i, d := range daemons {
+		m.nodes[i].awaits(d, lines[i], "ready")
+	}
+
+	m.run(0, "alice", "cryptoserve seal --all --yes")
+	for i, d := range daemons {
+		m.nodes[i].awaits(d, lines[i], "sealed")
+	}
+	for i := range daemons {
+		c := exec.Command(cli, "unseal", "--setup", m.nodes[i].dir+"/data/setup.json", "--timeout", "1s") // the first waits for a second one
+		if out, err := c.CombinedOutput(); err != nil && c.ProcessState.ExitCode() != 4 {
+			t.Fatalf("unseal: %v\n%s", err, out)
+		}
+	}
+	for i, d := range daemons {
+		m.nodes[i].awaits(d, lines[i], "ready")
+	}
+	for _, d := range daemons {
+		d.stop()
+	}
+}

@@ -1,0 +1,52 @@
+package systemtest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"cryptoserve/appliance/test/programs"
+)
+
+// tourTimeout is far above what the tour takes.
+const tourTimeout = 3 * time.Minute
+
+// freePorts returns the first of six free ports in a row.
+func freePorts(t *testing.T) int {
+	t.Helper()
+	port, err := programs.FreePorts(6)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return port
+}
+
+// TestClusterTour runs the script that docs/tour.md names: three nodes with three tokens, a ciphertext that another node reads, a
+// leader that is killed while the others encrypt without a failure, and a right that a paused node does not honour any more.
+func TestClusterTour(t *testing.T) {
+	bin := filepath.Dir(commandLine(t))
+	ctx, cancel := context.WithTimeout(t.Context(), tourTimeout)
+	defer cancel()
+	dir := filepath.Join(t.TempDir(), "nodes")
+	c := exec.CommandContext(ctx, "../../../tools/cluster.sh", dir)
+	c.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+bin, fmt.Sprintf("CLUSTER_PORT=%d", freePorts(t)), "CLUSTER_EXEC=tools/cluster-tour.sh "+dir,
+		"LD_PRELOAD=") // these tokens make their RSA pairs themselves
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// The script stops its nodes when it is told to end; a kill would leave them.
+	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGTERM) }
+	c.WaitDelay = 20 * time.Second
+	out, err := c.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(string(out), "every promise was kept") {
+		t.Error("the tour did not come to its end")
+	}
+}

@@ -1,0 +1,40 @@
+//go:build unix
+
+package atomicfile
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// SyncDir makes the entries of a directory durable, as far as its file system allows: see SyncOpenDir.
+func SyncDir(dir string) error {
+	d, err := os.Open(dir) // #nosec G304 -- the caller's directory
+	if errors.Is(err, fs.ErrPermission) {
+		return nil // a directory that may be written or searched but not listed cannot be opened for fsync
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(SyncOpenDir(d), d.Close())
+}
+
+// SyncOpenDir is SyncDir for an open directory. Some network and FUSE file systems do not implement fsync on
+// directories. That is not an error, because the caller can do nothing more to make the entries durable.
+func SyncOpenDir(dir interface{ Sync() error }) error {
+	if err := dir.Sync(); !Unsupported(err) && !errors.Is(err, syscall.EBADF) {
+		return err
+	}
+	return nil
+}
+
+// CheckWritable returns an explained error if dir is on a read-only mount, and nil in every other case.
+func CheckWritable(dir string) error {
+	const writeOK = 2 // W_OK
+	if err := syscall.Access(dir, writeOK); errors.Is(err, syscall.EROFS) {
+		return Explain(&fs.PathError{Op: "access", Path: dir, Err: err})
+	}
+	return nil
+}

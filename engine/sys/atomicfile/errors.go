@@ -1,0 +1,48 @@
+package atomicfile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// Unsupported reports whether err is a file system's way of saying that it does not implement an optional call, such
+// as fsync on a directory, fallocate, fadvise or chmod.
+func Unsupported(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL)
+}
+
+// readOnlyError is an EROFS error together with its fix.
+type readOnlyError struct {
+	err error
+	dir string
+}
+
+func (e *readOnlyError) Unwrap() error { return e.err }
+
+func (e *readOnlyError) Error() string {
+	return fmt.Sprintf("%v; under systemd, run 'systemctl edit cryptoserve', add 'ReadWritePaths=%s' to the [Service] "+
+		"section and restart the service (the directory must exist); otherwise mount the disk read-write and check the "+
+		"kernel log for disk errors", e.err, e.dir)
+}
+
+// Explain adds the fix to an error caused by a read-only file system and returns every other error unchanged. The usual
+// cause is the service's sandbox, in which everything outside the state directory is read-only.
+func Explain(err error) error {
+	if _, explained := errors.AsType[*readOnlyError](err); explained || !errors.Is(err, syscall.EROFS) {
+		return err
+	}
+	dir := "DIRECTORY"
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		dir = e.Path
+		if info, err := os.Stat(dir); e.Op != "mkdir" && (err != nil || !info.IsDir()) {
+			dir = filepath.Dir(dir)
+		}
+	} else if e, ok := errors.AsType[*os.LinkError](err); ok {
+		dir = filepath.Dir(e.New)
+	}
+	return &readOnlyError{err, dir}
+}

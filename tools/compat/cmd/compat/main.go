@@ -1,0 +1,232 @@
+// Command compat compares today's programs with the released ones and prints what it compared. `make compat` runs it.
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"text/tabwriter"
+
+	"cryptoserve/tools/compat"
+)
+
+// packages hold the tests whose names begin with TestCompat.
+var packages = []string{
+	"./tools/compat", "./appliance", "./appliance/cmd/cryptoserved", "./appliance/test/clustertest", "./tools/cryptoserve",
+}
+
+// sdk are the packages that programs import.
+var sdk = []string{"api/client", "api/wire", "api/sdk", "api/evidence"}
+
+func main() {
+	if err := run(context.Background(), os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "compat:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, out io.Writer) error {
+	versions, err := compat.Versions()
+	if err != nil {
+		return err
+	}
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	row := func(l compat.Line) { _, _ = fmt.Fprintf(table, "%s\t%s\t%d\n", l.What, l.Kind, l.Count) } // Flush tells
+	var differences []string
+	for _, v := range versions {
+		lines, found, err := api(ctx, v)
+		if err != nil {
+			return err
+		}
+		for _, l := range lines {
+			row(l)
+		}
+		differences = append(differences, found...)
+	}
+	if differences, err = compat.Undeclared(differences); err != nil {
+		return err
+	}
+	lines, failures, err := tests(ctx)
+	for _, l := range lines {
+		row(l)
+	}
+	if err := errors.Join(err, table.Flush()); err != nil {
+		return err
+	}
+	breaks, err := compat.Breaks()
+	if err != nil {
+		return err
+	}
+	for _, b := range breaks {
+		_, _ = fmt.Fprintf(out, "\nbroken on purpose: %s\n  because %s\n", b.What, b.Why) // as above
+	}
+	for _, d := range append(differences, failures...) {
+		_, _ = fmt.Fprintln(out, "BROKEN", d)
+	}
+	if n := len(differences) + len(failures); n > 0 {
+		return fmt.Errorf("%d things that were released no longer work; mend them, or give the reason in tools/compat/breaks.txt", n)
+	}
+	return nil
+}
+
+// api compares the OpenAPI file and the SDK with those of a released version.
+func api(ctx context.Context, version string) (lines []compat.Line, differences []string, err error) {
+	dir, err := os.MkdirTemp("", "compat")
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if err := compat.Source(ctx, version, dir); err != nil {
+		return nil, nil, err
+	}
+	found, err := contract(ctx, filepath.Join(dir, "api", "openapi.yaml"), "api/openapi.yaml")
+	if err != nil {
+		return nil, nil, err
+	}
+	released, err := os.ReadFile(filepath.Join(dir, "api", "openapi.yaml")) // #nosec G304 -- of the archive
+	if err != nil {
+		return nil, nil, err
+	}
+	lines = append(lines, compat.Line{What: "api/openapi.yaml of " + version, Kind: "operations", Count: bytes.Count(released, []byte("operationId:"))})
+	for _, path := range sdk {
+		if _, err := os.Stat(filepath.Join(dir, path)); errors.Is(err, fs.ErrNotExist) {
+			continue // added by a later release
+		}
+		changes, names, err := exported(ctx, dir, "cryptoserve/"+path)
+		if err != nil {
+			return nil, nil, err
+		}
+		found = append(found, changes...)
+		lines = append(lines, compat.Line{What: path + " of " + version, Kind: "exported names", Count: names})
+	}
+	return lines, found, nil
+}
+
+// contract returns how a contract breaks clients of an older one.
+func contract(ctx context.Context, before, today string) (differences []string, err error) {
+	out, err := tool(ctx, ".", "oasdiff", "breaking", "--format", "json", before, today)
+	if err != nil {
+		return nil, err
+	}
+	var list []struct {
+		ID, Text, Operation, Path string
+		Level                     int
+	}
+	if len(bytes.TrimSpace(out)) > 0 {
+		if err := json.Unmarshal(out, &list); err != nil {
+			return nil, fmt.Errorf("oasdiff: %w: %.300s", err, out)
+		}
+	}
+	for _, d := range list {
+		// Level 3 is what surely breaks clients: a pattern that took on more is not. Answers may gain values, such as codes of errors.
+		if d.Level < 3 || d.ID == "response-property-enum-value-added" {
+			continue
+		}
+		differences = append(differences, strings.TrimSpace(fmt.Sprintf("api/openapi.yaml: %s %s: %s", d.Operation, d.Path, d.Text)))
+	}
+	return differences, nil
+}
+
+// exported returns what programs that import a package lose, and how many names it had.
+func exported(ctx context.Context, released, path string) (differences []string, names int, err error) {
+	file := filepath.Join(released, "exported")
+	if _, err := tool(ctx, released, "apidiff", "-w", file, path); err != nil {
+		return nil, 0, err
+	}
+	out, err := tool(ctx, ".", "apidiff", "-incompatible", file, path)
+	if err != nil {
+		return nil, 0, err
+	}
+	for line := range strings.Lines(string(out)) {
+		if change, ok := strings.CutPrefix(strings.TrimSpace(line), "- "); ok {
+			differences = append(differences, strings.TrimPrefix(path, "cryptoserve/")+": "+change)
+		}
+	}
+	doc, err := command(ctx, released, "go", "doc", "-short", path)
+	return differences, bytes.Count(doc, []byte("\n")), err
+}
+
+// tool runs a program of tools/compare/go.mod.
+func tool(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
+	mod, err := filepath.Abs("tools/compare/go.mod")
+	if err != nil {
+		return nil, err
+	}
+	return command(ctx, dir, "go", append([]string{"tool", "-modfile=" + mod, name}, args...)...)
+}
+
+func command(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
+	c := exec.CommandContext(ctx, name, args...) // #nosec G204 -- programs named above
+	c.Dir = dir
+	var stderr bytes.Buffer
+	c.Stderr = &stderr
+	out, err := c.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s %s: %w: %.1000s%.1000s", name, strings.Join(args, " "), err, out, &stderr)
+	}
+	return out, nil
+}
+
+// event is a line of `go test -json`.
+type event struct{ Action, Package, Test, Output string }
+
+// tests runs the tests that compare, and returns what they did and what failed.
+func tests(ctx context.Context) (lines []compat.Line, failures []string, err error) {
+	c := exec.CommandContext(ctx, "go", append([]string{"test", "-count=1", "-json", "-run", "^TestCompat"}, packages...)...) // #nosec G204
+	c.Stderr = os.Stderr
+	out, err := c.StdoutPipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := c.Start(); err != nil {
+		return nil, nil, err
+	}
+	said := map[string][]string{} // by tests that have not ended
+	failed := map[string]bool{}   // packages
+	in := bufio.NewScanner(out)
+	in.Buffer(nil, 16<<20)
+	for in.Scan() {
+		var e event
+		if json.Unmarshal(in.Bytes(), &e) != nil {
+			continue // of the compiler
+		}
+		test := e.Package + " " + e.Test
+		switch e.Action {
+		case "output":
+			if _, text, ok := strings.Cut(e.Output, compat.Mark); ok {
+				var l compat.Line
+				if err := json.Unmarshal([]byte(text), &l); err != nil {
+					return nil, nil, fmt.Errorf("%s: %w", test, err)
+				}
+				lines = append(lines, l)
+			} else if !strings.HasPrefix(strings.TrimSpace(e.Output), "---") && !strings.HasPrefix(e.Output, "===") {
+				said[test] = append(said[test], strings.TrimRight(e.Output, "\n"))
+			}
+		case "build-output":
+			_, _ = os.Stderr.WriteString(e.Output)
+		case "fail":
+			// A package fails with its tests, or by itself when it does not build or ends early.
+			if e.Test == "" && failed[e.Package] {
+				continue
+			}
+			failed[e.Package] = true
+			if len(said[test]) > 0 {
+				failures = append(failures, test+":\n"+strings.Join(said[test], "\n"))
+			}
+		}
+	}
+	err = c.Wait()
+	if len(failures) > 0 {
+		err = nil // they tell more
+	}
+	return lines, failures, errors.Join(err, in.Err())
+}

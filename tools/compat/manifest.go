@@ -1,0 +1,255 @@
+package compat
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"cryptoserve/appliance/test/programs"
+)
+
+//go:embed testdata breaks.txt
+var files embed.FS
+
+// Manifest says what a released node held and how to ask for it.
+type Manifest struct {
+	Program string    `json:"program"` // what the program said of its version
+	MadeAt  time.Time `json:"made_at"` // the clock of a node that opens the directory should show this time: tokens end
+	// Tokens has the access tokens and sessions by the names that requests use.
+	Tokens   map[string]string `json:"tokens"`
+	Requests []Request         `json:"requests"`
+}
+
+// Request asks for one thing that was stored. Requests are sent in their order: the last ones change things.
+type Request struct {
+	Kind   string            `json:"kind"` // of what it asks for, such as "ciphertext"
+	Name   string            `json:"name"`
+	As     string            `json:"as,omitempty"` // name of a token
+	Method string            `json:"method"`
+	Path   string            `json:"path"`
+	Header map[string]string `json:"header,omitempty"`
+	Body   []byte            `json:"body,omitempty"`
+	Status int               `json:"status"`
+	// Answer is what the answer must hold at least, see Lacks; Bytes is all of an answer that is no JSON.
+	Answer json.RawMessage `json:"answer,omitempty"`
+	Bytes  []byte          `json:"bytes,omitempty"`
+
+	partial bool // the recorder must not extend Answer with the fields that it saw
+}
+
+const (
+	manifestFile = "manifest.json"
+	nodeArchive  = "node.tar.gz"
+	configFile   = "config.yaml"
+	// dirMark stands for the node's directory in its config file, which holds absolute paths.
+	dirMark = "@DIR@"
+	// apiMark and clusterMark stand for its addresses. A cluster member cannot listen on port 0.
+	apiMark     = "@API@"
+	clusterMark = "@CLUSTER@"
+)
+
+// addresses are where a node listens.
+type addresses struct{ api, cluster string }
+
+func freeAddresses() (addresses, error) {
+	port, err := programs.FreePorts(2)
+	return addresses{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)}, err
+}
+
+// Versions returns the names of the released versions, such as v2.
+func Versions() ([]string, error) {
+	list, err := fs.ReadDir(files, "testdata")
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, e := range list {
+		names = append(names, e.Name())
+	}
+	return names, nil
+}
+
+// File returns a file of a released version.
+func File(version, name string) ([]byte, error) {
+	return fs.ReadFile(files, "testdata/"+version+"/"+name)
+}
+
+// Unpack puts the node of a released version into a directory that is not there yet. Its config file then is DIR/config.yaml, and
+// names free ports.
+func Unpack(version, dir string) (*Manifest, error) {
+	raw, err := File(version, nodeArchive)
+	if err != nil {
+		return nil, err
+	}
+	return unpack(raw, dir)
+}
+
+func unpack(raw []byte, dir string) (*Manifest, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return nil, err
+	}
+	packed, err := gzip.NewReader(bytes.NewReader(raw))
+	if err != nil {
+		return nil, err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = root.Close() }() // nothing was written to it
+	m := &Manifest{}
+	for r := tar.NewReader(packed); ; {
+		h, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return m, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if h.Typeflag == tar.TypeDir {
+			if err := root.MkdirAll(h.Name, 0o700); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		data, err := io.ReadAll(r)
+		if err != nil {
+			return nil, err
+		}
+		switch h.Name {
+		case manifestFile:
+			if err := json.Unmarshal(data, m); err != nil {
+				return nil, fmt.Errorf("%s: %w", manifestFile, err)
+			}
+			continue
+		case configFile:
+			at, err := freeAddresses()
+			if err != nil {
+				return nil, err
+			}
+			data = []byte(strings.NewReplacer(dirMark, dir, apiMark, at.api, clusterMark, at.cluster).Replace(string(data)))
+		}
+		if err := root.WriteFile(h.Name, data, 0o600); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// pack is the inverse of unpack.
+func pack(dir string, at addresses, m *Manifest) ([]byte, error) {
+	var out bytes.Buffer
+	packed, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
+	if err != nil {
+		return nil, err
+	}
+	w := tar.NewWriter(packed)
+	add := func(name string, data []byte) error {
+		if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data))}); err != nil {
+			return err
+		}
+		_, err := w.Write(data)
+		return err
+	}
+	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		name, err := filepath.Rel(dir, path)
+		if err != nil || name == "." || d.Type()&(fs.ModeSocket|fs.ModeNamedPipe) != 0 {
+			return err
+		}
+		if d.IsDir() {
+			return w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: 0o700})
+		}
+		data, err := os.ReadFile(path) // #nosec G122 -- nobody else writes there
+		if err != nil {
+			return err
+		}
+		if name == configFile {
+			data = []byte(strings.NewReplacer(dir, dirMark, at.api, apiMark, at.cluster, clusterMark).Replace(string(data)))
+		}
+		return add(name, data)
+	})
+	if err != nil {
+		return nil, err
+	}
+	list, err := json.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(add(manifestFile, list), w.Close(), packed.Close())
+	return out.Bytes(), err
+}
+
+// Send sends a request to a node and returns the status and the answer. A node that asks for some patience gets it.
+func (m *Manifest) Send(ctx context.Context, c *http.Client, url string, q *Request) (status int, answer []byte, err error) {
+	for {
+		r, err := http.NewRequestWithContext(ctx, q.Method, url+q.Path, bytes.NewReader(q.Body))
+		if err != nil {
+			return 0, nil, err
+		}
+		if len(q.Body) > 0 {
+			r.Header.Set("Content-Type", "application/json")
+		}
+		for name, value := range q.Header {
+			r.Header.Set(name, value)
+		}
+		if q.As != "" {
+			r.Header.Set("Authorization", "Bearer "+m.Tokens[q.As])
+		}
+		resp, err := c.Do(r)
+		if err != nil {
+			return 0, nil, err
+		}
+		answer, err := io.ReadAll(resp.Body)
+		if err := errors.Join(err, resp.Body.Close()); err != nil {
+			return 0, nil, err
+		}
+		wait, err := strconv.Atoi(resp.Header.Get("Retry-After"))
+		if resp.StatusCode != http.StatusTooManyRequests || err != nil {
+			return resp.StatusCode, answer, nil
+		}
+		select {
+		case <-time.After(time.Duration(wait) * time.Second):
+		case <-ctx.Done():
+			return 0, nil, ctx.Err()
+		}
+	}
+}
+
+// Check sends a request and returns what is wrong with its answer; nil is nothing.
+func (m *Manifest) Check(ctx context.Context, c *http.Client, url string, q *Request) error {
+	status, answer, err := m.Send(ctx, c, url, q)
+	switch {
+	case err != nil:
+		return err
+	case status != q.Status:
+		return fmt.Errorf("status %d, want %d: %.300s", status, q.Status, answer)
+	case q.Answer == nil && !bytes.Equal(answer, q.Bytes):
+		return fmt.Errorf("other %d bytes than the %d of the released program", len(answer), len(q.Bytes))
+	case q.Answer == nil:
+		return nil
+	}
+	lacks, err := Lacks(answer, q.Answer)
+	if err == nil && len(lacks) > 0 {
+		err = errors.New(strings.Join(lacks, "; "))
+	}
+	return err
+}
