@@ -140,6 +140,7 @@ var layers = []layer{
 	{path: "tools/vectors", std: true},
 
 	// Helpers of tests, and tests of the whole.
+	{path: "tools/testenv", tests: true},
 	{path: "tools/compat", tests: true},
 	{path: "tools/compat/cmd/release-data", tests: true},
 	{path: "tools/compat/cmd/compat", tests: true},
