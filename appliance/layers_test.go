@@ -46,6 +46,7 @@ var layers = []layer{
 	{path: "api/localnode", std: true, only: []string{"api/wire"}},
 	{path: "engine/sys/userfile", alone: true},
 	{path: "engine/sys/atomicfile", alone: true, std: true},
+	{path: "engine/sys/filelock", alone: true, std: true},
 	{path: "appliance/cmd/cmdutil", alone: true},
 
 	// Pure values and functions, each knowing those before it.
@@ -119,7 +120,7 @@ var layers = []layer{
 	{path: "api/client", std: true, only: []string{"api/wire"}},
 	{path: "api/interview", std: true, only: []string{"api/wire"}},
 	{path: "api/sdk", std: true, only: []string{"api/client", "api/wire", "engine/crypto/algs"}},
-	{path: "api/evidence", only: []string{"api/client", "api/wire", "engine/access/rights", "engine/audit", "engine/audit/checkpoint"}},
+	{path: "api/evidence", only: []string{"engine/sys/atomicfile", "api/client", "api/wire", "engine/access/rights", "engine/audit", "engine/audit/checkpoint"}},
 
 	// The product: the one place that knows all parts, and its programs.
 	{path: "appliance/finding", only: []string{"engine/fleet"}},

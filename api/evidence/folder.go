@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -147,10 +148,13 @@ func (f folder) write(name string, text []byte) error {
 	if err := f.MkdirAll(path.Dir(name), 0o700); err != nil {
 		return err
 	}
-	if err := f.WriteFile(name+newSuffix, text, 0o600); err != nil {
-		return err
-	}
-	return f.Rename(name+newSuffix, name)
+	return atomicfile.Write(name, text, f.replaceOptions(name))
+}
+
+// replaceOptions skips the syncs, which would slow down the many small files of an export, and uses a fixed temporary
+// name, which a resumed export reuses.
+func (f folder) replaceOptions(name string) atomicfile.Options {
+	return atomicfile.Options{Root: f.Root, TempPath: name + newSuffix, NoSync: true}
 }
 
 // create makes a file, empty and for its owner only, as a folder that was there before may be open to others.

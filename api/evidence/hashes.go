@@ -8,6 +8,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 // hashesName is the file with the hashes of a node's lines. The tiles in an export prove 256 lines at once: they tell that one of them was written
@@ -22,10 +23,11 @@ func (f folder) keepHashes(node string) (err error) {
 	}
 	defer func() { err = errors.Join(err, r.close()) }()
 	name := node + "/" + hashesName
-	file, err := f.create(name + newSuffix)
+	file, err := atomicfile.New(name, f.replaceOptions(name))
 	if err != nil {
 		return err
 	}
+	defer file.Discard()
 	w := bufio.NewWriterSize(file, readBytes)
 	for {
 		var hash [audit.HashBytes]byte
@@ -37,14 +39,14 @@ func (f folder) keepHashes(node string) (err error) {
 			hash, err = audit.HashOf(line)
 		}
 		if err != nil {
-			return errors.Join(err, file.Close())
+			return err
 		}
 		_, _ = w.Write(hash[:]) // Flush has its error
 	}
-	if err := errors.Join(w.Flush(), file.Close()); err != nil {
+	if err := w.Flush(); err != nil {
 		return err
 	}
-	return f.Rename(name+newSuffix, name)
+	return file.Commit()
 }
 
 // keptLeaves returns some leaves as they were when the export was made. Nobody vouches for them but the tree. The first of all is that of the first line.

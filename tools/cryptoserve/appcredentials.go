@@ -88,16 +88,16 @@ func (a *app) keepApp(ctx context.Context, to *fileSink, c appCredentials, forSD
 		return err
 	}
 	c.Server, c.CA = from.server, string(from.ca)
-	to.name = filepath.Join(filepath.Dir(to.name), c.AppID+".json")
+	to.SetName(c.AppID + ".json")
 	if err := writeJSON(to, c); err != nil {
-		return fmt.Errorf("write %s: %w", to.name, withoutPath(err))
+		return fmt.Errorf("write %s: %w", to.Path(), withoutPath(err))
 	}
 	if err := to.Commit(); err != nil {
 		return err
 	}
-	a.note("the tokens are in %s", to.name)
+	a.note("the tokens are in %s", to.Path())
 	if forSDK {
-		if err := a.keepForSDK(ctx, filepath.Dir(to.name), c); err != nil {
+		if err := a.keepForSDK(ctx, filepath.Dir(to.Path()), c); err != nil {
 			a.note("the SDK of the public original has no file of its own there: %v", err)
 		}
 	}

@@ -209,7 +209,7 @@ func (a *app) keepForSDK(ctx context.Context, dir string, of appCredentials) err
 		AppID: answer.AppID, AppName: answer.AppName, Environment: answer.Environment, AccessToken: answer.AccessToken,
 		RefreshToken: answer.RefreshToken, Contexts: answer.Contexts, ServerURL: strings.TrimSuffix(to.server, "/"),
 	}); err != nil {
-		return fmt.Errorf("write %s: %w", file.name, withoutPath(err))
+		return fmt.Errorf("write %s: %w", file.Path(), withoutPath(err))
 	}
 	return file.Commit()
 }

@@ -113,8 +113,10 @@ func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutpu
 	}
 	out, err := a.openSink(file)
 	if f, ok := out.(*fileSink); ok {
-		old, err := os.Stat(f.name)
-		f.private = err == nil && old.Mode().Perm()&^0o700 != 0 // never inherit a mode that lets others read the shares
+		if old, statErr := os.Stat(f.Path()); statErr == nil && old.Mode().Perm()&^0o700 != 0 {
+			f.Discard()
+			out, err = newFileSink(f.Path(), true) // never inherit a mode that lets others read the shares
+		}
 	}
 	return recordFile{a, out}, err
 }

@@ -1,59 +1,25 @@
 // Package atomicfile writes files atomically and durably: after a power failure a file has its old or its new content.
+//
+// Replace and Create write a byte slice. New returns a File for streamed content and for callers that need Options.
+// Errors name the destination rather than the temporary file, whose name differs on every attempt, so a repeated
+// failure always has the same text.
 package atomicfile
 
-import (
-	"cmp"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
-)
-
-// Replace writes a file as a whole. Only its owner may read it. An error names path, not the other name that the file has until it is whole:
-// that differs each time, so nobody could tell whether an error is the same as before.
-func Replace(path string, data []byte) error { return naming(path, write(path, data, os.Rename)) }
+// Replace writes data to a file of mode 0600 that replaces path.
+func Replace(path string, data []byte) error { return Write(path, data, Options{}) }
 
 // Create is like Replace, but fails with fs.ErrExist instead of overwriting a file.
-func Create(path string, data []byte) error { return naming(path, write(path, data, linkNew)) }
+func Create(path string, data []byte) error { return Write(path, data, Options{Exclusive: true}) }
 
-// linkNew gives the file from the name to, unless that name exists.
-func linkNew(from, to string) error {
-	if os.Link(from, to) == nil {
-		return nil
-	}
-	// Not every file system has hard links, and those that don't report it in different ways.
-	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-		return cmp.Or[error](err, &fs.PathError{Op: "create", Path: to, Err: fs.ErrExist})
-	}
-	return os.Rename(from, to)
-}
-
-// naming replaces the name of the temporary file in err with path.
-func naming(path string, err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
-	}
-	if e, ok := errors.AsType[*os.LinkError](err); ok {
-		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
-	}
-	return err
-}
-
-func write(path string, data []byte, publish func(from, to string) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*") // mode 0600
+// Write is like Replace, with options.
+func Write(path string, data []byte, opts Options) error {
+	f, err := New(path, opts)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // gone after the rename
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	defer f.Discard()
+	if _, err := f.Write(data); err != nil {
 		return err
 	}
-	if err := publish(f.Name(), path); err != nil {
-		return err
-	}
-	return SyncDir(filepath.Dir(path))
+	return f.Commit()
 }

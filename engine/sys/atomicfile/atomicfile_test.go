@@ -27,10 +27,10 @@ func TestReplace(t *testing.T) {
 	if info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, want 0600", info.Mode())
 	}
-	leftAlone(t, dir, "pin")
+	assertOnlyEntry(t, dir, "pin")
 }
 
-// TestFailureLeavesNothing puts a folder in the way, which no file can replace.
+// TestFailureLeavesNothing puts a directory in the way, which no file can replace.
 func TestFailureLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "pin", "kept"), 0o700); err != nil {
@@ -44,11 +44,11 @@ func TestFailureLeavesNothing(t *testing.T) {
 	if err := Replace(filepath.Join(dir, "none", "pin"), nil); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without a folder: %v", err)
 	}
-	leftAlone(t, dir, "pin")
-	leftAlone(t, filepath.Join(dir, "pin"), "kept")
+	assertOnlyEntry(t, dir, "pin")
+	assertOnlyEntry(t, filepath.Join(dir, "pin"), "kept")
 }
 
-func leftAlone(t *testing.T, dir, want string) {
+func assertOnlyEntry(t *testing.T, dir, want string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 || entries[0].Name() != want {

@@ -46,3 +46,14 @@ func Explain(err error) error {
 	}
 	return &readOnlyError{err, dir}
 }
+
+// withPath replaces the name of the temporary file in err with path.
+func withPath(path string, err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
+	}
+	if e, ok := errors.AsType[*os.LinkError](err); ok {
+		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
+	}
+	return err
+}

@@ -38,3 +38,12 @@ func CheckWritable(dir string) error {
 	}
 	return nil
 }
+
+// Owner returns the user and group that own a file. ok is false on systems without numeric owners.
+func Owner(info fs.FileInfo) (uid, gid int, ok bool) {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
+		return 0, 0, false
+	}
+	return int(stat.Uid), int(stat.Gid), true
+}

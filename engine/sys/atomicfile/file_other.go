@@ -1,9 +1,10 @@
 //go:build !linux
 
-package main
+package atomicfile
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 )
 
@@ -11,6 +12,6 @@ func createUnnamed(string) (*os.File, error) { return nil, errors.ErrUnsupported
 
 func linkUnnamed(*os.File, string) error { return errors.ErrUnsupported }
 
-func adopt(f *os.File, other os.FileInfo) error { return f.Chmod(other.Mode().Perm()) }
+func (f *File) inherit(old fs.FileInfo) error { return f.temp.Chmod(old.Mode().Perm()) }
 
 func reserve(*os.File, int64) error { return nil }

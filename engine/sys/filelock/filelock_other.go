@@ -1,0 +1,7 @@
+//go:build !unix
+
+package filelock
+
+func open(string) (*Lock, error) { return &Lock{}, nil }
+
+func (*Lock) try() error { return nil }
