@@ -97,9 +97,6 @@ func (n *node) makeToken() error {
 	if err != nil {
 		return err
 	}
-	if err := store.Use(); err != nil {
-		return err
-	}
 	pin, err := readOrCreatePIN(c.pinFile())
 	if err != nil {
 		return err
@@ -114,7 +111,7 @@ func (n *node) makeToken() error {
 	if err != nil {
 		return err
 	}
-	return hsm.InitToken(module, c.TokenLabel, soPIN, pin)
+	return hsm.InitTokenWith(hsm.Config{Module: module, Env: store.Env(), TokenLabel: c.TokenLabel, PIN: pin}, soPIN)
 }
 
 // newSOPINFile returns the file for the SO PIN of a SoftHSM2 token that the node creates.

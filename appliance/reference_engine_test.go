@@ -101,10 +101,9 @@ func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	t.Helper()
 	ctx := t.Context()
 	library, store := softhsmtest.New(t)
-	must(0, store.Use())
-	pin := secret.Copy([]byte("123456"))
-	must(0, hsm.InitToken(library, "reference", secret.Copy([]byte("12345678")), pin))
-	token := must(hsm.Open(ctx, hsm.Config{Module: library, TokenLabel: "reference", PIN: pin}))
+	config := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "reference", PIN: secret.Copy([]byte("123456"))}
+	must(0, hsm.InitTokenWith(config, secret.Copy([]byte("12345678"))))
+	token := must(hsm.Open(ctx, config))
 	closing := func(close func() error) {
 		t.Cleanup(func() {
 			if err := close(); err != nil {

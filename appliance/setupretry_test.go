@@ -17,7 +17,8 @@ import (
 // An unconfirmed setup leaves its keys in an operator's HSM. Its retries use them, and no other node's do.
 func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
 	const pin = "31415926"
-	module, _ := softhsmtest.New(t)
+	module, store := softhsmtest.New(t)
+	softhsmtest.Setenv(t, store.Env()) // the operator's own SOFTHSM2_CONF
 	config := Config{HSM: HSMConfig{Module: module, TokenLabel: "t", PINFile: filepath.Join(t.TempDir(), "pin")}}
 	err := errors.Join(hsm.InitToken(module, "t", secret.New([]byte("87654321")), secret.New([]byte(pin))),
 		os.WriteFile(config.HSM.PINFile, []byte(pin), 0o600))

@@ -29,13 +29,17 @@ func (c *HSMConfig) token() (hsm.Config, *softhsm.Store, error) {
 	if err != nil {
 		return hsm.Config{}, nil, fmt.Errorf("hsm.profile: %w", err)
 	}
+	var env []string // without a store, an operator's own SOFTHSM2_CONF applies
+	if store != nil {
+		env = store.Env()
+	}
 	return hsm.Config{
-		Module: library, TokenLabel: c.TokenLabel, Profile: profile, Parameters: c.Parameters,
+		Module: library, Env: env, TokenLabel: c.TokenLabel, Profile: profile, Parameters: c.Parameters,
 		Sessions: c.Sessions, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
 	}, store, nil
 }
 
-// module returns the PKCS#11 library and, for a directory of SoftHSM2 tokens, points the library to it and returns it.
+// module returns the PKCS#11 library and, for a directory of SoftHSM2 tokens, its store.
 func (c *HSMConfig) module() (library string, store *softhsm.Store, err error) {
 	if c.SoftHSMDir != "" {
 		if err := atomicfile.CheckWritable(c.SoftHSMDir); err != nil { // SoftHSM2 would only report a general error
@@ -44,9 +48,6 @@ func (c *HSMConfig) module() (library string, store *softhsm.Store, err error) {
 		store, err = softhsm.Open(c.SoftHSMDir)
 		if err != nil {
 			return "", nil, fmt.Errorf("the SoftHSM2 token directory %s cannot be used: %w; without its token this node cannot start", c.SoftHSMDir, err)
-		}
-		if err := store.Use(); err != nil {
-			return "", nil, err
 		}
 	}
 	if c.Module != "" {

@@ -24,10 +24,11 @@ func TestTrustKeyBesideAnOpenToken(t *testing.T) {
 	const soPIN = "87654321"
 	module, store := softhsmtest.New(t)
 	pin := func(s string) secret.Bytes { return secret.New([]byte(s)) }
-	if err := hsm.InitToken(module, "t", pin(soPIN), pin("31415926")); err != nil {
+	config := hsm.Config{Module: module, Env: store.Env(), TokenLabel: "t", PIN: pin("31415926")}
+	if err := hsm.InitTokenWith(config, pin(soPIN)); err != nil {
 		t.Fatal(err)
 	}
-	token, err := hsm.Open(t.Context(), hsm.Config{Module: module, TokenLabel: "t", PIN: pin("31415926")})
+	token, err := hsm.Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,9 @@ import (
 type Config struct {
 	// Module is the path of the PKCS#11 library.
 	Module string
+	// Env holds additional environment variables, as KEY=value, for the PKCS#11 helper process. They override those
+	// of this process. InProcess ignores them.
+	Env []string
 	// TokenLabel is the label of the token, at most 32 bytes. Slot numbers change, so there is no way to give one.
 	TokenLabel string
 	// NodeLabel is the label of the node key. Empty means cs-node. Nodes that share a token need cs-node-<suffix> with a suffix

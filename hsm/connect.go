@@ -36,7 +36,8 @@ func (c *Config) module(lost func(error)) (m p11.Module, process *subprocess.Cli
 		m = library
 	} else {
 		process = subprocess.New(subprocess.Config{
-			Module: c.Module, Parameters: c.parameters(), Limit: c.Limit, Log: c.Log, Hide: []secret.Bytes{c.PIN, c.soPIN}, Lost: lost,
+			Module: c.Module, Parameters: c.parameters(), Env: c.Env,
+			Limit: c.Limit, Log: c.Log, Hide: []secret.Bytes{c.PIN, c.soPIN}, Lost: lost,
 		})
 		m = process
 	}

@@ -32,7 +32,7 @@ func TestDrill(t *testing.T) {
 
 func TestDrillSparesAModuleOfThisProcess(t *testing.T) {
 	r := newRig(t)
-	r.cfg.InProcess = true
+	r.loadInProcess(t)
 	if _, err := r.open(t).Drill(t.Context()); !errors.Is(err, fault.Conflict) {
 		t.Errorf("got %v", err)
 	}

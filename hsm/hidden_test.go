@@ -145,7 +145,7 @@ func (m *masked) scan(tb testing.TB) (found []string, scanned int) {
 // makeKnownMaster makes a provisioned token whose master key is known: a token that made it itself would not tell.
 func makeKnownMaster(o order) error {
 	ctx := context.Background()
-	t, err := Open(ctx, Config{Module: o.Module, TokenLabel: o.Token, PIN: pin(string(o.PIN))})
+	t, err := Open(ctx, o.config())
 	if err != nil {
 		return err
 	}
@@ -187,11 +187,11 @@ func newKnownGiver(tb testing.TB) (*rig, *masked) {
 		}
 	}
 	_, joiner := newPair(tb)
-	if err := InitToken(joiner.cfg.Module, "known", pin(testSOPIN), pin(testPIN)); err != nil {
+	if err := joiner.initToken("known", testSOPIN, testPIN); err != nil {
 		tb.Fatal(err)
 	}
-	if err := child(tb.Context(), "known master", order{Module: joiner.cfg.Module, Token: "known", PIN: []byte(testPIN),
-		Masked: key.one[:], Mask: key.two[:]}); err != nil {
+	if err := child(tb.Context(), "known master", order{Module: joiner.cfg.Module, Env: joiner.cfg.Env, Token: "known",
+		PIN: []byte(testPIN), Masked: key.one[:], Mask: key.two[:]}); err != nil {
 		tb.Fatal(err)
 	}
 	return pairRig(tb, joiner.cfg.Module, joiner.store, "known"), &key
@@ -203,7 +203,8 @@ func newKnownGiver(tb testing.TB) (*rig, *masked) {
 func TestTransferHidesTheMasterKey(t *testing.T) {
 	giver, key := newKnownGiver(t)
 	joiner := pairRig(t, giver.cfg.Module, giver.store, joinerLabel)
-	giver.cfg.InProcess, joiner.cfg.InProcess = true, true
+	giver.loadInProcess(t)
+	joiner.loadInProcess(t)
 	look := func(when string) {
 		t.Helper()
 		found, scanned := key.scan(t)
@@ -305,7 +306,9 @@ func TestMasterKeyIsInTheModuleOnly(t *testing.T) {
 
 func masterKeyIsInTheModuleOnly(t *testing.T, inProcess bool) {
 	giver, key := newKnownGiver(t)
-	giver.cfg.InProcess = inProcess
+	if inProcess {
+		giver.loadInProcess(t)
+	}
 	if err := giver.open(t).Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}

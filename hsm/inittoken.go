@@ -15,11 +15,17 @@ import (
 // InitToken makes a token in the first slot that has none: label, security officer's PIN, user PIN. It never touches an
 // initialised token. fault.Conflict when a token with the label exists, or no slot is free.
 func InitToken(module, label string, soPIN, pin secret.Bytes) error {
+	return InitTokenWith(Config{Module: module, TokenLabel: label, PIN: pin}, soPIN)
+}
+
+// InitTokenWith is like InitToken for the token that c describes. It uses only Module, Env, TokenLabel and PIN.
+func InitTokenWith(c Config, soPIN secret.Bytes) error {
 	const op = "hsm.InitToken"
+	label, pin := c.TokenLabel, c.PIN
 	if err := checkLabel(label); err != nil {
 		return fault.Wrap(fault.Malformed, op, err.Error(), nil)
 	}
-	c := Config{Module: module, Limit: defaultLimit, Log: slog.Default(), PIN: pin, soPIN: soPIN}
+	c = Config{Module: c.Module, Env: c.Env, Limit: defaultLimit, Log: slog.Default(), PIN: pin, soPIN: soPIN}
 	m, _, err := c.module(nil)
 	if err != nil {
 		return err

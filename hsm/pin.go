@@ -30,7 +30,7 @@ func newSalt() (salt [32]byte) {
 func (c *Config) pinDigest() [32]byte {
 	h := sha256.New()
 	h.Write(triedPINs.salt[:])
-	for _, part := range []string{c.Module, c.TokenLabel} {
+	for _, part := range append([]string{c.Module, c.TokenLabel}, c.Env...) { // Env can select another token store
 		h.Write([]byte(part))
 		h.Write([]byte{0})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/softhsm/softhsmtest"
 )
 
 func TestWrongPINIsTriedOnce(t *testing.T) {
@@ -40,6 +41,23 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 	}
 	r.cfg = right
 	r.open(t)
+}
+
+// Two stores can hold tokens with the same label. A PIN that one of them rejects may be right for the other.
+func TestRejectedPINIsTrackedPerStore(t *testing.T) {
+	const otherPIN = "27182818"
+	first := newRig(t)
+	first.cfg.PIN = pin(otherPIN)
+	if _, err := Open(t.Context(), first.cfg); !errors.Is(err, ErrPIN) {
+		t.Fatalf("wrong PIN: %v", err)
+	}
+	module, store := softhsmtest.New(t)
+	second := rigFor(t, module, store, testLabel)
+	if err := second.initToken(testLabel, testSOPIN, otherPIN); err != nil {
+		t.Fatal(err)
+	}
+	second.cfg.PIN = pin(otherPIN)
+	second.open(t)
 }
 
 func TestLoginIsNotTriedOnALockedToken(t *testing.T) {
@@ -90,14 +108,13 @@ func TestRecoveryStopsAtARefusedPIN(t *testing.T) {
 			if _, err := Open(t.Context(), r.cfg); !errors.Is(err, ErrPIN) {
 				t.Errorf("the PIN was tried again by Open: %v", err)
 			}
-			forgetRefusedPINs()
 		})
 	}
 }
 
-// forgetRefusedPINs is the restart of the process as far as PINs go.
-func forgetRefusedPINs() {
+// forgetPIN discards what the process knows about the rig's PIN, as a restart would.
+func (r *rig) forgetPIN() {
 	triedPINs.Lock()
 	defer triedPINs.Unlock()
-	clear(triedPINs.pins)
+	delete(triedPINs.pins, r.cfg.pinDigest())
 }

@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/subprocess"
+	"cryptoserve/tools/testenv"
 )
 
 // lostModule is what a call says whose module has ended.
@@ -147,8 +148,6 @@ func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 
 // Nobody knows whether a PIN was right when the module ends while it is tried.
 func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
-	forgetRefusedPINs()
-	t.Cleanup(forgetRefusedPINs)
 	r := newRig(t)
 	crash := p11.Fault{Err: lostModule, Times: 1}
 	wrap := r.cfg.wrapModule
@@ -163,7 +162,7 @@ func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, ErrPIN) || r.faults.Calls("C_Login") != 0 {
 		t.Errorf("the second try: %v, %d logins", err, r.faults.Calls("C_Login"))
 	}
-	forgetRefusedPINs()
+	r.forgetPIN()
 	r.cfg.wrapModule = wrap
 	r.open(t)
 	// A PIN that was right before may be tried again while the token has counted no wrong one.
@@ -188,9 +187,7 @@ func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 
 // The child has the descriptors of its own work and no others, and its PIN is nowhere to be read.
 func TestModuleInheritsNothing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("what /proc says of the module's process is for root; continuous integration has it")
-	}
+	testenv.Require(t, testenv.CanInspectProcesses())
 	leak, err := syscall.Open("/dev/null", syscall.O_RDONLY, 0) // as a parent that forgot O_CLOEXEC passes it on
 	if err != nil {
 		t.Fatal(err)
@@ -235,12 +232,12 @@ func TestModuleInheritsNothing(t *testing.T) {
 // openAndWait is a child of the test that opens a token, says which process has the module, and waits to be killed.
 func openAndWait(o order) error {
 	var client *subprocess.Client
-	_, err := Open(context.Background(), Config{Module: o.Module, TokenLabel: o.Token, PIN: pin(string(o.PIN)),
-		wrapModule: func(m p11.Module) p11.Module {
-			client = m.(*subprocess.Client)
-			return m
-		}})
-	if err != nil {
+	c := o.config()
+	c.wrapModule = func(m p11.Module) p11.Module {
+		client = m.(*subprocess.Client)
+		return m
+	}
+	if _, err := Open(context.Background(), c); err != nil {
 		return err
 	}
 	fmt.Println(client.PID())
@@ -250,7 +247,7 @@ func openAndWait(o order) error {
 
 func TestModuleDiesWithItsParent(t *testing.T) {
 	r := newRig(t)
-	line, err := json.Marshal(order{Module: r.cfg.Module, Token: testLabel, PIN: []byte(testPIN)})
+	line, err := json.Marshal(order{Module: r.cfg.Module, Env: r.cfg.Env, Token: testLabel, PIN: []byte(testPIN)})
 	if err != nil {
 		t.Fatal(err)
 	}

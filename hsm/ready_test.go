@@ -19,11 +19,13 @@ var ready struct {
 	once     sync.Once
 	dir      string
 	err      error
-	receiver receiver
-	pairs    map[algs.Name][]tokenKey
+	receiver receiver // created on first use, by a test that is not parallel
+
+	mu    sync.Mutex // guards pairs
+	pairs map[algs.Name][]tokenKey
 }
 
-func makeReady(tb testing.TB, store *softhsm.Store, r *rig) error {
+func makeReady(r *rig) error {
 	ctx := context.Background() // the first test that asks makes it for all
 	token, err := Open(ctx, r.cfg)
 	if err != nil {
@@ -33,14 +35,14 @@ func makeReady(tb testing.TB, store *softhsm.Store, r *rig) error {
 	if err := r.Provision(ctx); err != nil {
 		return err
 	}
-	ready.receiver, ready.pairs = r.makeReceiver(tb), map[algs.Name][]tokenKey{}
+	ready.pairs = map[algs.Name][]tokenKey{}
 	if err := r.Close(ctx); err != nil {
 		return err
 	}
 	if ready.dir, err = os.MkdirTemp("", "cryptoserve-ready-"); err != nil {
 		return err
 	}
-	return os.CopyFS(filepath.Join(ready.dir, "tokens"), os.DirFS(store.Tokens()))
+	return os.CopyFS(filepath.Join(ready.dir, "tokens"), os.DirFS(r.store.Tokens()))
 }
 
 // readyRig returns a rig for a copy of the token with keys, and opens nothing yet.
@@ -48,8 +50,9 @@ func readyRig(tb testing.TB) *rig {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
 	ready.once.Do(func() {
-		if ready.err = InitToken(module, testLabel, pin(testSOPIN), pin(testPIN)); ready.err == nil {
-			ready.err = makeReady(tb, store, rigFor(tb, module, store, testLabel))
+		r := rigFor(tb, module, store, testLabel)
+		if ready.err = r.initToken(testLabel, testSOPIN, testPIN); ready.err == nil {
+			ready.err = makeReady(r)
 		}
 	})
 	if ready.err != nil {
@@ -92,6 +95,8 @@ func (r *rig) newKey(tb testing.TB, name algs.Name) tokenKey {
 	tb.Helper()
 	shared := r.taken != nil && strings.HasPrefix(string(name), "RSA")
 	if n := r.taken[name]; shared {
+		ready.mu.Lock()
+		defer ready.mu.Unlock()
 		if r.taken[name]++; n < len(ready.pairs[name]) {
 			return ready.pairs[name][n]
 		}
@@ -119,5 +124,8 @@ func (r *rig) newReceiver(tb testing.TB) receiver {
 		return r.makeReceiver(tb)
 	}
 	smallPairs(tb)
+	if ready.receiver.pub == nil {
+		ready.receiver = newToken(tb).makeReceiver(tb)
+	}
 	return ready.receiver
 }

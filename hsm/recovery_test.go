@@ -95,7 +95,7 @@ func TestAnotherMasterKeyIsRefused(t *testing.T) {
 	if err := os.Mkdir(r.store.Tokens(), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := InitToken(r.cfg.Module, testLabel, pin(testSOPIN), pin(testPIN)); err != nil {
+	if err := r.initToken(testLabel, testSOPIN, testPIN); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.open(t).Provision(t.Context()); err != nil {

@@ -60,10 +60,23 @@ func (l *lockedBuffer) count(s string) int {
 func newRig(tb testing.TB) *rig {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
-	if err := InitToken(module, testLabel, pin(testSOPIN), pin(testPIN)); err != nil {
+	r := rigFor(tb, module, store, testLabel)
+	if err := r.initToken(testLabel, testSOPIN, testPIN); err != nil {
 		tb.Fatal(err)
 	}
-	return rigFor(tb, module, store, testLabel)
+	return r
+}
+
+// initToken creates a PKCS#11 token in the rig's store.
+func (r *rig) initToken(label, soPIN, userPIN string) error {
+	return InitTokenWith(Config{Module: r.cfg.Module, Env: r.cfg.Env, TokenLabel: label, PIN: pin(userPIN)}, pin(soPIN))
+}
+
+// loadInProcess makes the rig load the module into the test process. The test cannot be parallel.
+func (r *rig) loadInProcess(tb testing.TB) {
+	tb.Helper()
+	softhsmtest.Setenv(tb, r.cfg.Env)
+	r.cfg.InProcess = true
 }
 
 // rigFor makes the configuration to open a token that is there.
@@ -71,7 +84,7 @@ func rigFor(tb testing.TB, module string, store *softhsm.Store, label string) *r
 	tb.Helper()
 	r := &rig{store: store, log: &lockedBuffer{}}
 	r.cfg = Config{
-		Module: module, TokenLabel: label, PIN: pin(testPIN), Sessions: 4,
+		Module: module, Env: store.Env(), TokenLabel: label, PIN: pin(testPIN), Sessions: 4,
 		ProbeInterval: 10 * time.Millisecond, noKeyCheck: true,
 		Cluster: func() Cluster { return Cluster{ID: "cluster_1"} },
 		Log:     slog.New(slog.NewTextHandler(r.log, nil)),

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/softhsm/softhsmtest"
 )
 
 func TestProvisionThenLoad(t *testing.T) {
@@ -47,11 +48,11 @@ func TestInitTokenNeverTouchesAToken(t *testing.T) {
 	if err := r.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	err := InitToken(r.cfg.Module, testLabel, pin(testSOPIN), pin("another-pin"))
+	err := r.initToken(testLabel, testSOPIN, "another-pin")
 	if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), testLabel) {
 		t.Errorf("a second token with the label: %v", err)
 	}
-	if err := InitToken(r.cfg.Module, "other", pin(testSOPIN), pin(testPIN)); err != nil {
+	if err := r.initToken("other", testSOPIN, testPIN); err != nil {
 		t.Errorf("a token beside the first: %v", err)
 	}
 	r.open(t)
@@ -61,6 +62,22 @@ func TestInitTokenNeverTouchesAToken(t *testing.T) {
 	if !bytes.Equal(kcv, r.MasterKCV()) {
 		t.Error("the first token changed")
 	}
+}
+
+// Without Env the helper process inherits SOFTHSM2_CONF, as an operator sets it. Env overrides the variable.
+func TestEnvOverridesInheritedStore(t *testing.T) {
+	module, inherited := softhsmtest.New(t)
+	softhsmtest.Setenv(t, inherited.Env())
+	if err := InitToken(module, "inherited", pin(testSOPIN), pin(testPIN)); err != nil {
+		t.Fatal(err)
+	}
+	r := newRig(t)
+	r.cfg.TokenLabel = "inherited"
+	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, ErrNoToken) {
+		t.Errorf("with Env: got %v, want ErrNoToken", err)
+	}
+	r.cfg.Env = nil
+	r.open(t)
 }
 
 func TestInitTokenRefusesBadInput(t *testing.T) {
@@ -77,7 +94,7 @@ func TestInitTokenRefusesBadInput(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			if err := InitToken(r.cfg.Module, c.label, pin(c.soPIN), pin(c.pin)); !errors.Is(err, fault.Malformed) {
+			if err := r.initToken(c.label, c.soPIN, c.pin); !errors.Is(err, fault.Malformed) {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -115,7 +132,7 @@ func TestOpenRefuses(t *testing.T) {
 
 func TestOpenRefusesTwoTokensWithOneLabel(t *testing.T) {
 	r := newRig(t)
-	if err := InitToken(r.cfg.Module, "twin", pin(testSOPIN), pin(testPIN)); err != nil {
+	if err := r.initToken("twin", testSOPIN, testPIN); err != nil {
 		t.Fatal(err)
 	}
 	relabel(t, r, "twin")

@@ -61,6 +61,7 @@ func (r *rig) held() (handles []pkcs11.ObjectHandle) {
 }
 
 // smallPairs makes the pairs that receive keys small until the test ends. hsmtest makes real ones.
+// It changes a package variable, so the test cannot be parallel.
 func smallPairs(tb testing.TB) {
 	bits := importPair.bits
 	importPair.bits = 2048

@@ -38,14 +38,19 @@ const childVariable = "CRYPTOSERVE_TEST_CHILD"
 // order is what a child reads from its standard input.
 type order struct {
 	Module, Token, Label string
+	Env                  []string
 	PIN                  []byte
 	Fingerprint          []byte
 	Masked, Mask         []byte
 }
 
+func (o order) config() Config {
+	return Config{Module: o.Module, Env: o.Env, TokenLabel: o.Token, PIN: pin(string(o.PIN))}
+}
+
 var children = map[string]func(order) error{
 	"trust": func(o order) error {
-		return Trust(Config{Module: o.Module, TokenLabel: o.Token, PIN: pin(string(o.PIN))}, o.Label, [sha256.Size]byte(o.Fingerprint))
+		return Trust(o.config(), o.Label, [sha256.Size]byte(o.Fingerprint))
 	},
 	"known master":  makeKnownMaster,
 	"open and wait": openAndWait,
@@ -120,7 +125,7 @@ func (p *template) make(tb testing.TB, module string, store *softhsm.Store) {
 			return err
 		}
 		for _, label := range []string{giverLabel, joinerLabel} {
-			if err := InitToken(module, label, pin(testSOPIN), pin(testPIN)); err != nil {
+			if err := rigFor(tb, module, store, label).initToken(label, testSOPIN, testPIN); err != nil {
 				return err
 			}
 		}
@@ -222,8 +227,8 @@ func openGiver(tb testing.TB) *rig {
 func (r *rig) officer(join []byte) func(context.Context, string) error {
 	fingerprint := JoinFingerprint(join)
 	return func(ctx context.Context, label string) error {
-		return child(ctx, "trust", order{Module: r.cfg.Module, Token: r.cfg.TokenLabel, PIN: []byte(testSOPIN), Label: label,
-			Fingerprint: fingerprint[:]})
+		return child(ctx, "trust", order{Module: r.cfg.Module, Env: r.cfg.Env, Token: r.cfg.TokenLabel,
+			PIN: []byte(testSOPIN), Label: label, Fingerprint: fingerprint[:]})
 	}
 }
 

@@ -133,7 +133,8 @@ func findJoinKey(m *profiled, s *session, label string, fingerprint [sha256.Size
 // loginOfficer logs the security officer in. It tries a PIN at most once, and never if the next wrong PIN would lock the token,
 // which nobody could unlock.
 func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) error {
-	officer := Config{Module: c.Module, TokenLabel: c.TokenLabel + "\x00officer", PIN: c.PIN} // no token has such a label
+	// No token has such a label.
+	officer := Config{Module: c.Module, Env: c.Env, TokenLabel: c.TokenLabel + "\x00officer", PIN: c.PIN}
 	switch {
 	case flags&pkcs11.CKF_SO_PIN_LOCKED != 0:
 		return fault.Wrap(fault.HSMUnavailable, op, "the token has locked the PIN of its security officer; see the vendor's manual", ErrPIN)

@@ -126,7 +126,6 @@ func TestTrustRefusesLabels(t *testing.T) {
 func TestTrustTriesAWrongPINOnce(t *testing.T) {
 	const wrong = "27182818"
 	r, label, fingerprint := bring(t, nil)
-	t.Cleanup(forgetRefusedPINs)
 	err := Trust(r.officerConfig(wrong), label, fingerprint)
 	if !errors.Is(err, ErrPIN) || !strings.Contains(err.Error(), "CKR_PIN_INCORRECT") || strings.Contains(err.Error(), wrong) {
 		t.Errorf("got %v", err)

@@ -135,6 +135,9 @@ func (s *Store) Conf() string { return filepath.Join(s.dir, confName) }
 // Tokens returns the directory with one sub-directory a token.
 func (s *Store) Tokens() string { return filepath.Join(s.dir, tokensName) }
 
+// Env returns the environment variables, as KEY=value, that select this store in a child process.
+func (s *Store) Env() []string { return []string{ConfEnv + "=" + s.Conf()} }
+
 // Use makes this the store of the whole process, from the next time the module is initialised.
 func (s *Store) Use() error {
 	if err := os.Setenv(ConfEnv, s.Conf()); err != nil {

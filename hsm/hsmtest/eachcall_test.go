@@ -42,7 +42,7 @@ func newFailing(t *testing.T, soft hsm.Config, number int) *failing {
 		t.Fatal(err)
 	}
 	f.config.Sessions, f.config.Log = 1, slog.New(slog.DiscardHandler)
-	if err := hsm.InitToken(soft.Module, f.config.TokenLabel, secret.New([]byte("87654321")), f.config.PIN); err != nil {
+	if err := hsm.InitTokenWith(f.config, secret.New([]byte("87654321"))); err != nil {
 		t.Fatal(err)
 	}
 	token, closeToken := open(t, f.config)

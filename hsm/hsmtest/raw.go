@@ -1,12 +1,15 @@
 package hsmtest
 
 import (
+	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/subprocess"
 )
 
 // raw is a login on a token below package hsm, with which a test tries what hsm never would.
@@ -20,10 +23,9 @@ type raw struct {
 // openRaw initialises the module and logs in, until the test ends. No hsm.Token may be open.
 func openRaw(tb testing.TB, c hsm.Config) *raw {
 	tb.Helper()
-	m, err := p11.LoadWith(c.Module, c.Parameters)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	m := subprocess.New(subprocess.Config{
+		Module: c.Module, Parameters: c.Parameters, Env: c.Env, Limit: time.Minute, Log: slog.Default(),
+	})
 	return openModule(tb, m, c.TokenLabel, string(c.PIN.Reveal()))
 }
 

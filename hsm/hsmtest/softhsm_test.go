@@ -11,9 +11,7 @@ func TestSoftHSM(t *testing.T) { Conformance(t, freshSoftHSM) }
 // The module of this process does the same. What keys it makes, and what they refuse, is read below hsm in either case.
 func TestSoftHSMInProcess(t *testing.T) {
 	works(t, hsm.KeysFull, fewKeys, func(t *testing.T) hsm.Config {
-		c := freshSoftHSM(t)
-		c.InProcess = true
-		return c
+		return InProcess(t, SoftHSM(t))
 	})
 }
 

@@ -16,14 +16,23 @@ const (
 	PIN   = "31415926"
 )
 
-// SoftHSM returns the configuration of a new SoftHSM2 token without keys.
+// SoftHSM returns the configuration of a new SoftHSM2 token without keys. Parallel tests may call it.
 func SoftHSM(tb testing.TB) hsm.Config {
 	tb.Helper()
-	module, _ := softhsmtest.New(tb)
-	if err := hsm.InitToken(module, Label, secret.New([]byte("87654321")), secret.New([]byte(PIN))); err != nil {
+	module, store := softhsmtest.New(tb)
+	c := hsm.Config{Module: module, Env: store.Env(), TokenLabel: Label, PIN: secret.New([]byte(PIN))}
+	if err := hsm.InitTokenWith(c, secret.New([]byte("87654321"))); err != nil {
 		tb.Fatal(err)
 	}
-	return hsm.Config{Module: module, TokenLabel: Label, PIN: secret.New([]byte(PIN))}
+	return c
+}
+
+// InProcess returns c changed to load the module into the test process. The test cannot be parallel.
+func InProcess(tb testing.TB, c hsm.Config) hsm.Config {
+	tb.Helper()
+	softhsmtest.Setenv(tb, c.Env)
+	c.InProcess = true
+	return c
 }
 
 // Vendor is an HSM that is not here: SoftHSM2 behind a Shim that refuses what the HSM refuses, as far as its documents or its source

@@ -15,11 +15,14 @@ import (
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
+	"cryptoserve/softhsm/softhsmtest"
 )
 
-// writeTokenConfig writes a config file that says no more than which token there is.
+// writeTokenConfig writes a config file that says no more than which token there is. It also sets SOFTHSM2_CONF
+// for the daemons of the test, as an operator with a SoftHSM2 token of their own does.
 func writeTokenConfig(t *testing.T, c hsm.Config) string {
 	t.Helper()
+	softhsmtest.Setenv(t, c.Env)
 	pin, file := filepath.Join(t.TempDir(), "pin"), filepath.Join(t.TempDir(), "token.yaml")
 	text := fmt.Sprintf("version: 1\nhsm:\n  module: %q\n  parameters: %q\n  token_label: %q\n  pin_file: %q\n", c.Module, c.Parameters, c.TokenLabel, pin)
 	for name, content := range map[string][]byte{pin: c.PIN.Reveal(), file: []byte(text)} {

@@ -14,8 +14,7 @@ import (
 
 // TestKeyInATokenSigns uses the node's key in a SoftHSM2 token.
 func TestKeyInATokenSigns(t *testing.T) {
-	config := hsmtest.SoftHSM(t)
-	config.InProcess = true
+	config := hsmtest.InProcess(t, hsmtest.SoftHSM(t))
 	token, err := hsm.Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)

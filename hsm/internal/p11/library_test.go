@@ -12,7 +12,8 @@ import (
 // closedModule loads SoftHSM2 with an empty store.
 func closedModule(tb testing.TB) (path string, l *Library) {
 	tb.Helper()
-	path, _ = softhsmtest.New(tb)
+	path, store := softhsmtest.New(tb)
+	softhsmtest.Setenv(tb, store.Env())
 	l, err := Load(path)
 	if err != nil {
 		tb.Fatal(err)

@@ -65,7 +65,8 @@ func newSigner(tb testing.TB, m p11.Module, sessions int) *signer {
 // the machine strikes both alike: the median time of a call by one caller, and the calls of 16 callers.
 func BenchmarkHMAC(b *testing.B) {
 	const callers, slice = 16, 50 * time.Millisecond
-	path, _ := softhsmtest.New(b)
+	path, store := softhsmtest.New(b)
+	softhsmtest.Setenv(b, store.Env())
 	library, err := p11.Load(path)
 	if err != nil {
 		b.Fatal(err)

@@ -18,6 +18,8 @@ import (
 type Config struct {
 	Module     string // path of the library
 	Parameters string // for p11.LoadWith
+	// Env holds environment variables, as KEY=value, that override or extend those the child inherits.
+	Env []string
 	// Limit bounds each call. When one takes longer the process is killed, which ends all others too. Slow calls may take slowFactor times as
 	// long, and the others wait for them.
 	Limit time.Duration

@@ -70,6 +70,7 @@ func start(c *Config) (*process, error) {
 	}
 	defer func() { _ = say.Close() }()
 	command := self()
+	command.Env = append(os.Environ(), c.Env...)
 	command.ExtraFiles = []*os.File{theirs}
 	command.Stdout, command.Stderr = say, say
 	p := newProcess(ours, func() { _ = command.Process.Kill() }, c.Lost) // a process that has ended is no error
