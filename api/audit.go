@@ -8,16 +8,16 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/usecase"
 )
 
 // AuditEngine searches the audit logs.
 type AuditEngine interface {
-	SearchAudit(ctx context.Context, call *usecase.Call, wish *fleet.AuditWish) (*fleet.AuditAnswer, error)
-	AuditUsage(ctx context.Context, call *usecase.Call, wish *fleet.UsageWish) (*fleet.UsageAnswer, error)
-	AuditExtents(ctx context.Context, call *usecase.Call, from, to time.Time) ([]fleet.ExtentPart, error)
-	AuditLines(ctx context.Context, call *usecase.Call, wish fleet.LinesWish) ([]byte, error)
+	SearchAudit(ctx context.Context, call *usecase.Call, wish *auditquery.SearchRequest) (*auditquery.SearchResult, error)
+	AuditUsage(ctx context.Context, call *usecase.Call, wish *auditquery.UsageRequest) (*auditquery.UsageResult, error)
+	AuditExtents(ctx context.Context, call *usecase.Call, from, to time.Time) ([]auditquery.NodeExtent, error)
+	AuditLines(ctx context.Context, call *usecase.Call, wish auditquery.LinesRequest) ([]byte, error)
 }
 
 func auditRoutes(l Limits) []route {
@@ -52,16 +52,16 @@ func (s *Server) searchAudit(x *exchange) error {
 	return x.answer(answer)
 }
 
-func missingLogs(parts []fleet.AuditPart) []wire.AuditMissing {
+func missingLogs(parts []auditquery.NodeResult) []wire.AuditMissing {
 	missing := make([]wire.AuditMissing, 0, len(parts))
 	for i := range parts {
-		missing = append(missing, wire.AuditMissing{Node: parts[i].Node, Reason: parts[i].Trouble})
+		missing = append(missing, wire.AuditMissing{Node: parts[i].Node, Reason: parts[i].Problem})
 	}
 	return missing
 }
 
 func (s *Server) auditUsage(x *exchange) error {
-	wish := new(fleet.UsageWish)
+	wish := new(auditquery.UsageRequest)
 	err := readQuery(x.r.URL.RawQuery, &auditQuery{limit: &wish.Limit, texts: map[string]*string{"month": &wish.Month, "after": &wish.After},
 		flags: map[string]*bool{"tenants": &wish.Tenants}})
 	if err != nil {
@@ -96,8 +96,8 @@ func (s *Server) auditLogs(x *exchange) error {
 	}
 	answer := wire.AuditLogsResponse{Logs: []wire.AuditLog{}, Missing: []wire.AuditMissing{}}
 	for i := range parts {
-		if p := &parts[i]; p.Trouble != "" {
-			answer.Missing = append(answer.Missing, wire.AuditMissing{Node: p.Node, Reason: p.Trouble})
+		if p := &parts[i]; p.Problem != "" {
+			answer.Missing = append(answer.Missing, wire.AuditMissing{Node: p.Node, Reason: p.Problem})
 		} else {
 			answer.Logs = append(answer.Logs, wire.AuditLog{Node: p.Node, First: p.First, Last: p.Last})
 		}
@@ -109,7 +109,7 @@ func (s *Server) auditLogs(x *exchange) error {
 var ndjson = []string{"application/x-ndjson"}
 
 func (s *Server) auditLines(x *exchange) error {
-	var wish fleet.LinesWish
+	var wish auditquery.LinesRequest
 	err := readQuery(x.r.URL.RawQuery, &auditQuery{
 		texts: map[string]*string{"node": &wish.Node}, numbers: map[string]*uint64{"after": &wish.After, "last": &wish.Last},
 	})
@@ -128,8 +128,8 @@ func (s *Server) auditLines(x *exchange) error {
 }
 
 // auditWish reads the query of a search.
-func auditWish(raw string) (*fleet.AuditWish, error) {
-	w := new(fleet.AuditWish)
+func auditWish(raw string) (*auditquery.SearchRequest, error) {
+	w := new(auditquery.SearchRequest)
 	return w, readQuery(raw, &auditQuery{limit: &w.Limit, texts: map[string]*string{
 		"receipt": &w.Receipt, "request_id": &w.RequestID, "subject": &w.Subject, "action": &w.Action, "context": &w.Context, "key_id": &w.KeyID,
 		"result": &w.Result, "code": &w.Code, "after": &w.After,
@@ -170,7 +170,7 @@ func readQuery(raw string, q *auditQuery) error {
 			}
 		case name == "limit" && q.limit != nil:
 			if *q.limit, err = strconv.Atoi(values[0]); err != nil || *q.limit < 1 {
-				return malformedField(name, "is not 1 to "+strconv.Itoa(fleet.AuditMost))
+				return malformedField(name, "is not 1 to "+strconv.Itoa(auditquery.MaxLimit))
 			}
 		default:
 			return malformedField(printable([]byte(name)), "is not known")

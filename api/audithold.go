@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -14,7 +14,7 @@ import (
 // HoldEngine keeps audit records past their time.
 type HoldEngine interface {
 	AuditHolds(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.AuditHold], error)
-	SetAuditHold(ctx context.Context, call *usecase.Call, spec *fleet.AuditHoldSpec) (*directory.AuditHold, error)
+	SetAuditHold(ctx context.Context, call *usecase.Call, spec *auditquery.HoldSpec) (*directory.AuditHold, error)
 	ReleaseAuditHold(ctx context.Context, call *usecase.Call, ref string) error
 }
 
@@ -33,7 +33,7 @@ func (s *Server) auditHolds(x *exchange) error {
 }
 
 func (s *Server) setAuditHold(x *exchange, in *wire.SetAuditHoldRequest) error {
-	spec := fleet.AuditHoldSpec{Name: in.Name, Reason: in.Reason}
+	spec := auditquery.HoldSpec{Name: in.Name, Reason: in.Reason}
 	var err error
 	if spec.From, err = timeOf("from", in.From); err != nil {
 		return err

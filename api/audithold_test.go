@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -19,7 +19,7 @@ func (s *standIn) AuditHolds(_ context.Context, c *usecase.Call, part usecase.Pa
 	return listing(s, c, nil, part, []*directory.AuditHold{fixedHold()})
 }
 
-func (s *standIn) SetAuditHold(_ context.Context, c *usecase.Call, spec *fleet.AuditHoldSpec) (*directory.AuditHold, error) {
+func (s *standIn) SetAuditHold(_ context.Context, c *usecase.Call, spec *auditquery.HoldSpec) (*directory.AuditHold, error) {
 	return with(s, c, spec, fixedHold())
 }
 
@@ -37,7 +37,7 @@ func holdCases(*fixture) (map[string]useCase, map[string]map[int]fault.Kind) {
 			"listAuditHolds": {method: "GET", path: holds, status: 200, answer: wire.AuditHoldsResponse{Holds: []wire.AuditHold{held}}},
 			"setAuditHold": {
 				"POST", holds, wire.SetAuditHoldRequest{Name: "case-17", Reason: "r", From: newYearText("00"), To: newYearText("01")},
-				&fleet.AuditHoldSpec{Name: "case-17", Reason: "r", From: time.UnixMilli(newYear).UTC(), To: time.UnixMilli(newYear + 1000).UTC()},
+				&auditquery.HoldSpec{Name: "case-17", Reason: "r", From: time.UnixMilli(newYear).UTC(), To: time.UnixMilli(newYear + 1000).UTC()},
 				201, holds + "/hold_1", held,
 			},
 			"releaseAuditHold": {"DELETE", holds + "/case-17", nil, "case-17", 200, "", struct{}{}},

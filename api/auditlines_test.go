@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/auditquery"
 )
 
 // TestAuditLines: lines come as they are, and not as one JSON value.
@@ -18,7 +18,7 @@ func TestAuditLines(t *testing.T) {
 	if a.StatusCode != http.StatusOK || a.Header.Get("Content-Type") != "application/x-ndjson" || string(a.body) != `{"v":1,"seq":7,"hash":"ab"}`+"\n" {
 		t.Errorf("%s, %s: %s", a.Status, a.Header.Get("Content-Type"), a.body)
 	}
-	if want := (fleet.LinesWish{Node: "node-1", After: 3, Last: 9}); f.engine.got != want {
+	if want := (auditquery.LinesRequest{Node: "node-1", After: 3, Last: 9}); f.engine.got != want {
 		t.Errorf("the engine was asked for %+v, want %+v", f.engine.got, want)
 	}
 	for _, query := range []string{"after=-1", "after=x", "last=99999999999999999999", "limit=3", "node=a&node=b"} {

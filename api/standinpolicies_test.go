@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"cryptoserve/engine"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -129,6 +129,6 @@ func (s *standIn) ReplayPolicy(_ context.Context, c *usecase.Call, in *engine.Po
 			Error: "division by zero",
 		}},
 		Already: 4, Unjudged: 2, Lacking: []engine.MissingInput{{Input: "data.size", Calls: 2}}, Reached: time.UnixMilli(newYear), Next: "further",
-		Missing: []fleet.AuditPart{{Node: "node-2", Trouble: "it does not answer"}},
+		Missing: []auditquery.NodeResult{{Node: "node-2", Problem: "it does not answer"}},
 	})
 }

@@ -10,10 +10,10 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/format/stream"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -311,25 +311,25 @@ func (s *standIn) Algorithms(_ context.Context, c *usecase.Call) ([]engine.Algor
 	return with(s, c, nil, []engine.AlgorithmInfo{{Row: gcm, Protect: true, Process: true, Validated: true, Token: true}, {Row: hash}})
 }
 
-func (s *standIn) SearchAudit(_ context.Context, c *usecase.Call, wish *fleet.AuditWish) (*fleet.AuditAnswer, error) {
-	return with(s, c, wish, &fleet.AuditAnswer{
+func (s *standIn) SearchAudit(_ context.Context, c *usecase.Call, wish *auditquery.SearchRequest) (*auditquery.SearchResult, error) {
+	return with(s, c, wish, &auditquery.SearchResult{
 		Records: []audit.Entry{{
 			Version: 1, Sequence: 7, Time: "2026-12-24T18:00:00Z", Node: "node-1", Tenant: "tenant-1", Action: "crypto.encrypt", Context: "user-pii",
 			Items: [][]any{{float64(3), float64(40)}}, In: 3, Out: 40, Result: "success", Hash: "ab",
 		}},
-		Next: "further", Reached: time.UnixMilli(1000), Missing: []fleet.AuditPart{{Node: "node-2", Trouble: "it does not answer"}},
+		Next: "further", Reached: time.UnixMilli(1000), Missing: []auditquery.NodeResult{{Node: "node-2", Problem: "it does not answer"}},
 		Absent: "no log has it",
 	})
 }
 
-func (s *standIn) AuditUsage(_ context.Context, c *usecase.Call, wish *fleet.UsageWish) (*fleet.UsageAnswer, error) {
-	return with(s, c, wish, &fleet.UsageAnswer{
-		Rows: []fleet.UsageRow{{
+func (s *standIn) AuditUsage(_ context.Context, c *usecase.Call, wish *auditquery.UsageRequest) (*auditquery.UsageResult, error) {
+	return with(s, c, wish, &auditquery.UsageResult{
+		Rows: []auditquery.UsageRow{{
 			WorkDone: audit.WorkDone{
 				Work: audit.Work{Month: "2026-12", Tenant: "tenant-1", Subject: "app_1", Action: "crypto.encrypt"}, Amount: audit.Amount{Calls: 3, Refused: 1},
 			}, TenantName: "default", Name: "shop",
 		}},
-		Next: "further", Since: time.UnixMilli(1000), Missing: []fleet.AuditPart{{Node: "node-2", Trouble: "it does not answer"}},
+		Next: "further", Since: time.UnixMilli(1000), Missing: []auditquery.NodeResult{{Node: "node-2", Problem: "it does not answer"}},
 	})
 }
 
@@ -348,13 +348,13 @@ func (s *standIn) AuditFile(_ context.Context, c *usecase.Call, node, path strin
 	return with(s, c, []string{node, path}, keptFile)
 }
 
-func (s *standIn) AuditExtents(_ context.Context, c *usecase.Call, from, _ time.Time) ([]fleet.ExtentPart, error) {
-	return with(s, c, from, []fleet.ExtentPart{
-		{Node: "node-1", Extent: audit.Extent{First: 3, Last: 7}}, {Node: "node-2", Trouble: "it does not answer"},
+func (s *standIn) AuditExtents(_ context.Context, c *usecase.Call, from, _ time.Time) ([]auditquery.NodeExtent, error) {
+	return with(s, c, from, []auditquery.NodeExtent{
+		{Node: "node-1", Extent: audit.Extent{First: 3, Last: 7}}, {Node: "node-2", Problem: "it does not answer"},
 	})
 }
 
-func (s *standIn) AuditLines(_ context.Context, c *usecase.Call, wish fleet.LinesWish) ([]byte, error) {
+func (s *standIn) AuditLines(_ context.Context, c *usecase.Call, wish auditquery.LinesRequest) ([]byte, error) {
 	return with(s, c, wish, []byte(`{"v":1,"seq":7,"hash":"ab"}`+"\n"))
 }
 

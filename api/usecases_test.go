@@ -19,10 +19,10 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -213,7 +213,7 @@ func keyAndDataCases(f *fixture) map[string]useCase {
 			Algorithms: 3, OutsideModule: []string{"AES-256-CCM"},
 			Token: "the appliance cannot tell whether the HSM is a validated module; its maker's certificate and the settings it asks for say so",
 		}},
-		"searchAudit": {"GET", "/api/v1/audit?context=user-pii&from=2026-12-24T00:00:00Z&limit=3&after=x&changes=true&missed=false", nil, &fleet.AuditWish{
+		"searchAudit": {"GET", "/api/v1/audit?context=user-pii&from=2026-12-24T00:00:00Z&limit=3&after=x&changes=true&missed=false", nil, &auditquery.SearchRequest{
 			Query: audit.Query{Context: "user-pii", From: time.Date(2026, 12, 24, 0, 0, 0, 0, time.UTC), Limit: 3}, After: "x", Changes: true,
 		}, 200, "", wire.AuditResponse{
 			Records: []wire.AuditRecord{{
@@ -224,7 +224,7 @@ func keyAndDataCases(f *fixture) map[string]useCase {
 			Absent: "no log has it",
 		}},
 		"auditUsage": {
-			"GET", "/api/v1/audit/usage?month=2026-12&limit=3&after=x", nil, &fleet.UsageWish{Month: "2026-12", Limit: 3, After: "x"}, 200, "",
+			"GET", "/api/v1/audit/usage?month=2026-12&limit=3&after=x", nil, &auditquery.UsageRequest{Month: "2026-12", Limit: 3, After: "x"}, 200, "",
 			wire.AuditUsageResponse{
 				Usage: []wire.AuditUsage{{
 					Month: "2026-12", Tenant: "tenant-1", TenantName: "default", Subject: "app_1", Name: "shop", Action: "crypto.encrypt", Calls: 3, Refused: 1,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -24,7 +24,7 @@ func TestHoldOutlivesKeep(t *testing.T) {
 		t.Fatal(err)
 	}
 	call := &usecase.Call{Subject: n.engine.SessionSubject(session.Hash)}
-	if _, err := n.engine.SetAuditHold(t.Context(), call, &fleet.AuditHoldSpec{Name: "case-17", Reason: "a court asked", From: time.Now().Add(-time.Hour)}); err != nil {
+	if _, err := n.engine.SetAuditHold(t.Context(), call, &auditquery.HoldSpec{Name: "case-17", Reason: "a court asked", From: time.Now().Add(-time.Hour)}); err != nil {
 		t.Fatal(err)
 	}
 	items := make([]audit.Item, audit.MaxItems)

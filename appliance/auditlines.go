@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/auditquery"
 )
 
 // The node calls by which another member reads this node's audit log as it is. Older programs do not answer them.
@@ -36,11 +36,11 @@ func (n *node) ownLines(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 // extents asks all members at once which records a time covers.
-func (n *node) extents(ctx context.Context, from, to time.Time) []fleet.ExtentPart {
+func (n *node) extents(ctx context.Context, from, to time.Time) []auditquery.NodeExtent {
 	members, ids := n.logs("")
-	return atOnce(ids, func(id string) fleet.ExtentPart {
+	return atOnce(ids, func(id string) auditquery.NodeExtent {
 		extent, trouble := readLog(ctx, n, id, members[id], methodExtent, span{from, to}, n.extent)
-		return fleet.ExtentPart{Node: id, Trouble: trouble, Extent: extent}
+		return auditquery.NodeExtent{Node: id, Problem: trouble, Extent: extent}
 	})
 }
 

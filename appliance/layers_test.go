@@ -105,6 +105,10 @@ var layers = []layer{
 	// The service, free of transport and device.
 	{path: "engine/crypto/selftest", never: slices.Concat(device, network, []string{"api/..."})},
 	{path: "engine/usecase", never: slices.Concat(device, network, []string{"api/..."})},
+	{path: "engine/auditquery", only: []string{
+		"engine/access/rights", "engine/audit", "engine/audit/checkpoint", "engine/fault", "engine/record/command",
+		"engine/record/directory", "engine/usecase",
+	}},
 	{path: "engine/people", never: slices.Concat(device, network, []string{"api/...", "engine/fleet"})},
 	{path: "engine/fleet", never: slices.Concat(device, network, []string{"api/...", "engine/people"})},
 	{path: "engine", never: slices.Concat(device, network, []string{"api/..."})},

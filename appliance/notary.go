@@ -15,6 +15,7 @@ import (
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/notary"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
@@ -149,7 +150,7 @@ func (n *node) witnesses() (list []notary.Witness) {
 	if n.network == nil {
 		return nil
 	}
-	logs := fleet.GrowingLogs(n.cluster.View().AuditLogs())
+	logs := auditquery.ActiveLogs(n.cluster.View().AuditLogs())
 	for _, m := range n.members.all() {
 		l := logs[m.ID]
 		if m.Removed || m.ID == n.identity.NodeID || l == nil {
@@ -222,7 +223,7 @@ func (n *node) ownTile(path string) ([]byte, error) {
 // signedLogs are the logs of all nodes.
 type signedLogs struct{ *node }
 
-// File implements fleet.SignedLogs.
+// File implements auditquery.SignedLogs.
 func (n signedLogs) File(ctx context.Context, id, path string) ([]byte, error) {
 	return n.ofNode(ctx, id, methodTile, path, func() ([]byte, error) { return n.ownTile(path) })
 }
@@ -230,7 +231,7 @@ func (n signedLogs) File(ctx context.Context, id, path string) ([]byte, error) {
 // proveAgain is the time between two questions for the proof of a record that is in no checkpoint yet.
 const proveAgain = 200 * time.Millisecond
 
-// Prove implements fleet.SignedLogs. It waits here, and not in a call to the node: there is room for few calls, and the cluster lives by them.
+// Prove implements auditquery.SignedLogs. It waits here, and not in a call to the node: there is room for few calls, and the cluster lives by them.
 func (n signedLogs) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	for {
 		proof, err := n.ofNode(ctx, of.Node, methodProve, of.String(), func() ([]byte, error) { return n.ownProof(ctx, of.String()) })

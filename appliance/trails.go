@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/auditquery"
 )
 
 // methodAudit is the node call by which another member searches this node's audit log. It takes an audit.Query and answers an audit.Found,
@@ -46,25 +46,25 @@ func answerOf(found any, err error) ([]byte, error) {
 }
 
 // trails searches the audit logs of all members at once, or of one alone.
-func (n *node) trails(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []fleet.AuditPart {
+func (n *node) trails(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult {
 	members, ids := n.logs(only)
-	return atOnce(ids, func(id string) fleet.AuditPart {
+	return atOnce(ids, func(id string) auditquery.NodeResult {
 		own := *q
 		if own.Before = from[id]; own.Before == 1 { // nothing stands before the first record
-			return fleet.AuditPart{Node: id}
+			return auditquery.NodeResult{Node: id}
 		}
 		found, trouble := readLog(ctx, n, id, members[id], methodAudit, own, n.audit.Search)
 		found.Only(&own)
-		return fleet.AuditPart{Node: id, Trouble: trouble, Found: found}
+		return auditquery.NodeResult{Node: id, Problem: trouble, Found: found}
 	})
 }
 
 // work adds up the audit logs of all members at once.
-func (n *node) work(ctx context.Context, q *audit.WorkQuery) []fleet.WorkPart {
+func (n *node) work(ctx context.Context, q *audit.WorkQuery) []auditquery.NodeUsage {
 	members, ids := n.logs("")
-	return atOnce(ids, func(id string) fleet.WorkPart {
+	return atOnce(ids, func(id string) auditquery.NodeUsage {
 		worked, trouble := readLog(ctx, n, id, members[id], methodWork, *q, n.audit.Work)
-		return fleet.WorkPart{Node: id, Trouble: trouble, Worked: worked}
+		return auditquery.NodeUsage{Node: id, Problem: trouble, Worked: worked}
 	})
 }
 
@@ -111,7 +111,7 @@ func (n *node) logs(only string) (members map[string]memberEntry, ids []string) 
 // troubleOf says why a log gave no answer; empty when it gave one.
 func (n *node) troubleOf(id string, err error) string {
 	if refused, ok := errors.AsType[*transport.RemoteError](err); errors.Is(err, audit.ErrBusy) || ok && refused.Code == transport.CodeBusy {
-		return fleet.AuditBusy
+		return auditquery.ProblemBusy
 	}
 	if err != nil {
 		n.log.Warn("an audit log could not be searched", "node", id, "error", err)

@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
 )
@@ -91,7 +92,7 @@ func (n *node) signings(ctx context.Context) map[string]signing {
 		}
 		return e
 	})
-	logs := fleet.GrowingLogs(n.cluster.View().AuditLogs())
+	logs := auditquery.ActiveLogs(n.cluster.View().AuditLogs())
 	found := map[string]signing{}
 	for i, id := range ids {
 		if extents[i] == nil {

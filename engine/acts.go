@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/access/danger"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -106,7 +106,7 @@ const (
 	// callersFor bounds the search for who used a key: people wait for the page.
 	callersFor = time.Second
 	// callsCounted is how many calls are looked at, the newest first.
-	callsCounted = fleet.AuditMost
+	callsCounted = auditquery.MaxLimit
 	callersSince = 30 * 24 * time.Hour
 )
 

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/access/danger"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
 )
@@ -31,12 +31,12 @@ func effects(p *danger.Plan) string {
 func TestActPlans(t *testing.T) {
 	w := newWorld(t, func(c *engine.Config) {
 		hasCluster(t, c)
-		c.Trails = func(_ context.Context, q *audit.Query, _ string, _ map[string]uint64) []fleet.AuditPart {
+		c.Trails = func(_ context.Context, q *audit.Query, _ string, _ map[string]uint64) []auditquery.NodeResult {
 			found, err := c.Audit.(*auditLog).Search(t.Context(), *q)
 			if err != nil {
 				t.Error(err)
 			}
-			return []fleet.AuditPart{{Found: found}}
+			return []auditquery.NodeResult{{Found: found}}
 		}
 	})
 	ctx := t.Context()

@@ -8,8 +8,8 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -32,7 +32,7 @@ func (w *world) holdOn(from, to int) string {
 func TestHoldKeepsItsTimeAlone(t *testing.T) {
 	w := newWorld(t)
 	auditor, ctx := w.userNamed("ann", directory.Auditor), t.Context()
-	for _, spec := range []fleet.AuditHoldSpec{
+	for _, spec := range []auditquery.HoldSpec{
 		{Name: "case-1", Reason: "a court asked", From: november(5), To: november(10)},
 		{Name: "case-2", Reason: "it goes on", From: november(20)},
 	} {
@@ -89,7 +89,7 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 	w.tenant = w.newTenant("other")
 	theirs := w.userNamed("dan", directory.Owner)
 	w.tenant = home
-	held, err := w.engine.SetAuditHold(ctx, theirs, &fleet.AuditHoldSpec{Name: "case-1", Reason: "theirs", From: november(1)})
+	held, err := w.engine.SetAuditHold(ctx, theirs, &auditquery.HoldSpec{Name: "case-1", Reason: "theirs", From: november(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 func TestHoldsRefuse(t *testing.T) {
 	w := newWorld(t)
 	auditor := w.userNamed("ann", directory.Auditor)
-	for says, spec := range map[string]fleet.AuditHoldSpec{
+	for says, spec := range map[string]auditquery.HoldSpec{
 		"from":                  {Name: "a", Reason: "r"},
 		"reason":                {Name: "a", From: november(1)},
 		"lower-case":            {Name: "A case", Reason: "r", From: november(1)},
@@ -133,6 +133,6 @@ func TestHoldsRefuse(t *testing.T) {
 		refusedAs(t, err, fault.Malformed, says)
 	}
 	before := newWorld(t, func(c *engine.Config) { c.Ledger = &madeBefore3{c.Ledger} })
-	_, err := before.engine.SetAuditHold(t.Context(), before.userNamed("ann", directory.Owner), &fleet.AuditHoldSpec{Name: "a", Reason: "r", From: november(1)})
+	_, err := before.engine.SetAuditHold(t.Context(), before.userNamed("ann", directory.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
 	refusedAs(t, err, fault.Conflict, "finalise")
 }

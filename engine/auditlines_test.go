@@ -10,8 +10,8 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -27,7 +27,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 	})
 	auditor, other := w.userNamed("ann", directory.Auditor), w.userNamed("ben", directory.Auditor)
 	w.frozen.Store(time.Now().UnixNano())
-	read := func(c *usecase.Call, wish fleet.LinesWish, records int) {
+	read := func(c *usecase.Call, wish auditquery.LinesRequest, records int) {
 		t.Helper()
 		var receipt audit.Receipt
 		wrote := w.records(func() {
@@ -47,14 +47,14 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 			}
 		}
 	}
-	all := fleet.LinesWish{Node: "node_1", Last: 5}
+	all := auditquery.LinesRequest{Node: "node_1", Last: 5}
 	read(auditor, all, 1)
 	all.After = 3
 	read(auditor, all, 0)
 	read(other, all, 1)
-	read(auditor, fleet.LinesWish{Node: "node_1", After: 3, Last: 6}, 1)
-	read(auditor, fleet.LinesWish{Node: "node_1"}, 1)
-	read(auditor, fleet.LinesWish{Node: "node_1", After: 3, Last: 6}, 0)
+	read(auditor, auditquery.LinesRequest{Node: "node_1", After: 3, Last: 6}, 1)
+	read(auditor, auditquery.LinesRequest{Node: "node_1"}, 1)
+	read(auditor, auditquery.LinesRequest{Node: "node_1", After: 3, Last: 6}, 0)
 	w.advance(time.Hour)
 	read(auditor, all, 1)
 
@@ -71,7 +71,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 	files("node_1", 0)
 	files("node_2", 1)
 
-	for _, wrong := range []fleet.LinesWish{{Node: "node_2"}, {}, {Node: "node_1", After: 7, Last: 7}} {
+	for _, wrong := range []auditquery.LinesRequest{{Node: "node_2"}, {}, {Node: "node_1", After: 7, Last: 7}} {
 		if _, err := w.engine.AuditLines(t.Context(), callOf(auditor.Subject), wrong); !errors.Is(err, fault.Malformed) {
 			t.Errorf("%+v: %v", wrong, err)
 		}
@@ -99,7 +99,7 @@ func TestInvariant04LinesLongerThanALease(t *testing.T) {
 	}
 	for _, role := range []directory.Role{directory.Admin, directory.Developer} {
 		during = func() { become(role) }
-		if lines, err := w.engine.AuditLines(t.Context(), callOf(auditor.Subject), fleet.LinesWish{Node: "node_1"}); !errors.Is(err, fault.Forbidden) || lines != nil {
+		if lines, err := w.engine.AuditLines(t.Context(), callOf(auditor.Subject), auditquery.LinesRequest{Node: "node_1"}); !errors.Is(err, fault.Forbidden) || lines != nil {
 			t.Errorf("%v: %q, %v", role, lines, err)
 		}
 		become(directory.Auditor)

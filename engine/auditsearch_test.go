@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -20,11 +20,11 @@ import (
 
 // trails stands for the audit logs of the nodes: it runs whatever a test sets.
 type trails struct {
-	search func(context.Context, *audit.Query) []fleet.AuditPart
+	search func(context.Context, *audit.Query) []auditquery.NodeResult
 }
 
 func (s *trails) use(c *engine.Config) {
-	c.Trails = func(ctx context.Context, q *audit.Query, _ string, _ map[string]uint64) []fleet.AuditPart {
+	c.Trails = func(ctx context.Context, q *audit.Query, _ string, _ map[string]uint64) []auditquery.NodeResult {
 		return s.search(ctx, q)
 	}
 }
@@ -34,17 +34,17 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 	l, s := &fencedLedger{cut: never, caughtUp: never}, &trails{}
 	w := newWorld(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
 	auditor := w.userNamed("ann", directory.Auditor, directory.Admin)
-	s.search = func(context.Context, *audit.Query) []fleet.AuditPart {
+	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.cut, l.caughtUp = len(l.steps), len(l.steps) // the lease ends, and there is a new one
 		return nil
 	}
-	if _, err := w.engine.SearchAudit(t.Context(), callOf(auditor.Subject), &fleet.AuditWish{}); err != nil {
+	if _, err := w.engine.SearchAudit(t.Context(), callOf(auditor.Subject), &auditquery.SearchRequest{}); err != nil {
 		t.Errorf("a long search: %v", err)
 	}
 	l.reset()
-	s.search = func(_ context.Context, q *audit.Query) []fleet.AuditPart {
+	s.search = func(_ context.Context, q *audit.Query) []auditquery.NodeResult {
 		if !q.Appliance {
 			t.Error("an auditor does not see the appliance")
 		}
@@ -53,7 +53,7 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := w.engine.SearchAudit(t.Context(), callOf(auditor.Subject), &fleet.AuditWish{}); !errors.Is(err, fault.Forbidden) {
+	if _, err := w.engine.SearchAudit(t.Context(), callOf(auditor.Subject), &auditquery.SearchRequest{}); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an auditor no more: %v", err)
 	}
 }
@@ -69,7 +69,7 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 		_, err := w.engine.PlanAct(t.Context(), callOf(admin.Subject), "key.suspend", version)
 		return err
 	}
-	s.search = func(context.Context, *audit.Query) []fleet.AuditPart {
+	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.cut, l.caughtUp = len(l.steps), len(l.steps) // the lease ends, and there is a new one
@@ -79,7 +79,7 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 		t.Errorf("a long search: %v", err)
 	}
 	l.reset()
-	s.search = func(context.Context, *audit.Query) []fleet.AuditPart {
+	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		if _, err := w.engine.SetUserRoles(t.Context(), w.userNamed("ben", directory.Owner), admin.Subject.ID, []directory.Role{directory.Viewer}); err != nil {
 			t.Error(err)
 		}
@@ -97,7 +97,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	w := newWorld(t, s.use)
 	began, end := make(chan struct{}), make(chan struct{})
 	var searched atomic.Int32
-	s.search = func(ctx context.Context, _ *audit.Query) []fleet.AuditPart {
+	s.search = func(ctx context.Context, _ *audit.Query) []auditquery.NodeResult {
 		searched.Add(1)
 		select {
 		case began <- struct{}{}:
@@ -109,7 +109,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	used := w.mustEncrypt("user-pii", "secret", "").KeyID
 	ann, ben, eve := w.userNamed("ann", directory.Admin), w.userNamed("ben", directory.Admin), w.userNamed("eve", directory.Admin)
 	search := func(ctx context.Context, c *usecase.Call) error {
-		_, err := w.engine.SearchAudit(ctx, callOf(c.Subject), &fleet.AuditWish{})
+		_, err := w.engine.SearchAudit(ctx, callOf(c.Subject), &auditquery.SearchRequest{})
 		return err
 	}
 	var running sync.WaitGroup
@@ -142,8 +142,8 @@ func TestSearchesAreBounded(t *testing.T) {
 	close(end)
 	running.Wait()
 
-	s.search = func(context.Context, *audit.Query) []fleet.AuditPart {
-		return []fleet.AuditPart{{Node: "node-1", Trouble: fleet.AuditBusy}, {Node: "node-2", Trouble: fleet.AuditBusy}}
+	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
+		return []auditquery.NodeResult{{Node: "node-1", Problem: auditquery.ProblemBusy}, {Node: "node-2", Problem: auditquery.ProblemBusy}}
 	}
 	if err := search(t.Context(), ann); !errors.Is(err, fault.RateLimited) {
 		t.Errorf("when no node has a place: %v", err)
@@ -155,23 +155,23 @@ func TestReceiptOfAnotherRecord(t *testing.T) {
 	s := &trails{}
 	w := newWorld(t, s.use)
 	down := false
-	s.search = func(ctx context.Context, q *audit.Query) []fleet.AuditPart {
+	s.search = func(ctx context.Context, q *audit.Query) []auditquery.NodeResult {
 		found, err := w.audit.Search(ctx, *q)
 		if err != nil {
 			t.Error(err)
 		}
 		if down {
-			return []fleet.AuditPart{{Node: "node_1", Trouble: "it does not answer"}}
+			return []auditquery.NodeResult{{Node: "node_1", Problem: "it does not answer"}}
 		}
-		return []fleet.AuditPart{{Node: "node_1", Found: found}}
+		return []auditquery.NodeResult{{Node: "node_1", Found: found}}
 	}
 	admin := w.userNamed("ann", directory.Admin)
-	if _, err := w.engine.SearchAudit(t.Context(), admin, &fleet.AuditWish{}); err != nil {
+	if _, err := w.engine.SearchAudit(t.Context(), admin, &auditquery.SearchRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	of := func(r audit.Receipt) *fleet.AuditAnswer {
+	of := func(r audit.Receipt) *auditquery.SearchResult {
 		t.Helper()
-		answer, err := w.engine.SearchAudit(t.Context(), callOf(admin.Subject), &fleet.AuditWish{Receipt: r.String()})
+		answer, err := w.engine.SearchAudit(t.Context(), callOf(admin.Subject), &auditquery.SearchRequest{Receipt: r.String()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -196,12 +196,12 @@ func TestReceiptOfAnotherRecord(t *testing.T) {
 func TestMissed(t *testing.T) {
 	s := &trails{}
 	w := newWorld(t, s.use)
-	s.search = func(ctx context.Context, q *audit.Query) []fleet.AuditPart {
+	s.search = func(ctx context.Context, q *audit.Query) []auditquery.NodeResult {
 		found, err := w.audit.Search(ctx, *q)
 		if err != nil {
 			t.Error(err)
 		}
-		return []fleet.AuditPart{{Node: "node_1", Found: found}}
+		return []auditquery.NodeResult{{Node: "node_1", Found: found}}
 	}
 	ann, ben := w.account(w.tenant, "ann", directory.Admin), w.userNamed("ben", directory.Admin)
 	signIn := func(address string) *usecase.Call {
@@ -220,9 +220,9 @@ func TestMissed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	missed := func(c *usecase.Call) *fleet.AuditAnswer {
+	missed := func(c *usecase.Call) *auditquery.SearchResult {
 		t.Helper()
-		answer, err := w.engine.SearchAudit(t.Context(), callOf(c.Subject), &fleet.AuditWish{Missed: true})
+		answer, err := w.engine.SearchAudit(t.Context(), callOf(c.Subject), &auditquery.SearchRequest{Missed: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
@@ -89,13 +90,13 @@ type Config struct {
 	Facts     func(ctx context.Context) []fleet.NodeFacts
 	Elsewhere func(ctx context.Context) []fleet.BackupTarget
 	Authority func() []byte
-	// Trails, Work, Extents and Lines are those of fleet.Config.
-	Trails  func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []fleet.AuditPart
-	Work    func(ctx context.Context, q *audit.WorkQuery) []fleet.WorkPart
-	Extents func(ctx context.Context, from, to time.Time) []fleet.ExtentPart
+	// Trails, Work, Extents and Lines are Search, Usage, Extents and Lines of auditquery.Config.
+	Trails  func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult
+	Work    func(ctx context.Context, q *audit.WorkQuery) []auditquery.NodeUsage
+	Extents func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent
 	Lines   func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
-	// Signed and Witnesses are those of fleet.Config.
-	Signed    fleet.SignedLogs
+	// Signed and Witnesses are those of auditquery.Config.
+	Signed    auditquery.SignedLogs
 	Witnesses []string
 	// NewAuthority is that of fleet.Config.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
@@ -129,6 +130,7 @@ type Engine struct {
 	*usecase.Admission
 	*people.People
 	*fleet.Fleet
+	*auditquery.Queries
 
 	base   *usecase.Base
 	ledger usecase.Ledger
@@ -196,8 +198,11 @@ func New(c Config) (*Engine, error) {
 	e.Fleet = fleet.New(base, fleet.Config{
 		Standalone: c.Standalone,
 		Token:      vault, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive, Targets: c.Targets, Program: c.Program,
-		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority, NewAuthority: c.NewAuthority, Restored: e.dropKeys, Trails: c.Trails, Work: c.Work, Extents: c.Extents, Lines: c.Lines,
-		Signed: c.Signed, Witnesses: c.Witnesses, Shutdown: c.Shutdown,
+		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority, NewAuthority: c.NewAuthority, Restored: e.dropKeys,
+		Shutdown: c.Shutdown,
+	})
+	e.Queries = auditquery.New(base, auditquery.Config{
+		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,
 	})
 	e.duties.rest, e.duties.dropped = map[string]time.Time{}, map[uint32]bool{}
 	e.tick()

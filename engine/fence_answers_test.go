@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
@@ -236,7 +237,7 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 		return l, err
 	})
 	record("SearchAudit", func() (any, error) {
-		l, err := e.SearchAudit(ctx, call(), &fleet.AuditWish{})
+		l, err := e.SearchAudit(ctx, call(), &auditquery.SearchRequest{})
 		if err == nil {
 			return "nothing yet", nil
 		}
@@ -254,7 +255,7 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 		return orNil(l == nil, l), err
 	})
 	record("AuditUsage", func() (any, error) {
-		l, err := e.AuditUsage(ctx, call(), &fleet.UsageWish{})
+		l, err := e.AuditUsage(ctx, call(), &auditquery.UsageRequest{})
 		if err == nil {
 			return "nothing yet", nil
 		}
@@ -287,7 +288,7 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 		return orNil(l == nil, l), err
 	})
 	record("AuditLines", func() (any, error) {
-		l, err := e.AuditLines(ctx, call(), fleet.LinesWish{Node: "node-1"})
+		l, err := e.AuditLines(ctx, call(), auditquery.LinesRequest{Node: "node-1"})
 		if err == nil {
 			return "nothing yet", nil
 		}

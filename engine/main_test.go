@@ -16,11 +16,11 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -290,9 +290,9 @@ func newWorld(t testing.TB, options ...option) *world {
 		}
 	})
 	config := engine.Config{
-		Trails:  func(context.Context, *audit.Query, string, map[string]uint64) []fleet.AuditPart { return nil },
-		Work:    func(context.Context, *audit.WorkQuery) []fleet.WorkPart { return nil },
-		Extents: func(context.Context, time.Time, time.Time) []fleet.ExtentPart { return nil },
+		Trails:  func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult { return nil },
+		Work:    func(context.Context, *audit.WorkQuery) []auditquery.NodeUsage { return nil },
+		Extents: func(context.Context, time.Time, time.Time) []auditquery.NodeExtent { return nil },
 		Lines:   func(context.Context, string, audit.LinesQuery) ([]byte, bool, error) { return nil, true, nil },
 		Signed:  signedLogs{},
 		Vault:   w.vault, Ledger: w.ledger, Audit: w.audit, Grace: time.Minute,

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
 )
@@ -15,7 +15,7 @@ func TestNamesCannotLookLikeIDs(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	owner := w.owner().Subject.ID
 	user := people.UserSpec{Name: owner, Roles: []directory.Role{directory.Viewer}}
-	hold := &fleet.AuditHoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.now()}
+	hold := &auditquery.HoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.now()}
 	for what, err := range map[string]error{
 		"application":  errorOf(w.engine.CreateApplication(ctx, w.owner(), people.ApplicationSpec{Name: w.app.ID})),
 		"registration": errorOf(w.engine.RegisterApplication(ctx, w.owner(), people.RegisterSpec{Name: w.app.ID})),

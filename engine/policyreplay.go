@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -52,7 +52,7 @@ type ReplayedPolicy struct {
 	Lacking  []MissingInput // a call can lack several
 	Reached  time.Time      // back to which all calls were looked at; zero when that is the whole time
 	Next     string         // where it goes on; empty at the end
-	Missing  []fleet.AuditPart
+	Missing  []auditquery.NodeResult
 }
 
 // ReplayPolicy tries a policy on calls that succeeded, the newest first, by the same rules and inputs as the operations themselves, as if it
@@ -200,7 +200,7 @@ func (p *replay) miss(r *audit.Entry, at time.Time, why string) {
 }
 
 // report sorts what was counted into an answer.
-func (p *replay) report(walked *fleet.AuditAnswer) *ReplayedPolicy {
+func (p *replay) report(walked *auditquery.SearchResult) *ReplayedPolicy {
 	out := &ReplayedPolicy{
 		Judged: p.judged, Already: p.already, Unjudged: p.unjudged, Reached: walked.Reached, Next: walked.Next, Missing: walked.Missing,
 	}

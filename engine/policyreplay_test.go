@@ -11,22 +11,22 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 )
 
 // ownTrail has the engine search its own audit log.
 func ownTrail(c *engine.Config) {
-	c.Trails = func(ctx context.Context, q *audit.Query, _ string, from map[string]uint64) []fleet.AuditPart {
+	c.Trails = func(ctx context.Context, q *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
 		own := *q
 		own.Before = from["node_1"]
 		found, err := c.Audit.(*auditLog).Search(ctx, own)
 		if err != nil {
-			return []fleet.AuditPart{{Node: "node_1", Trouble: err.Error()}}
+			return []auditquery.NodeResult{{Node: "node_1", Problem: err.Error()}}
 		}
-		return []fleet.AuditPart{{Node: "node_1", Found: found}}
+		return []auditquery.NodeResult{{Node: "node_1", Found: found}}
 	}
 }
 
@@ -210,15 +210,15 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 func TestReplayWithoutANode(t *testing.T) {
 	w := newWorld(t, ownTrail, func(c *engine.Config) {
 		own := c.Trails
-		c.Trails = func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []fleet.AuditPart {
+		c.Trails = func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult {
 			parts := own(ctx, q, only, from)
 			if from["node_2"] != 1 { // the beginning of its log: it is not asked
-				parts = append(parts, fleet.AuditPart{Node: "node_2", Trouble: "it does not answer"})
+				parts = append(parts, auditquery.NodeResult{Node: "node_2", Problem: "it does not answer"})
 			}
 			return parts
 		}
 	})
-	for range fleet.AuditMost + 1 {
+	for range auditquery.MaxLimit + 1 {
 		w.mustEncrypt("user-pii", "secret", "")
 	}
 	auditor := w.userNamed("ann", directory.Auditor)
@@ -230,7 +230,7 @@ func TestReplayWithoutANode(t *testing.T) {
 		}
 		judged, missing, in.After = judged+out.Judged, missing+len(out.Missing), out.Next
 	}
-	if judged != fleet.AuditMost+1 || missing != 1 {
+	if judged != auditquery.MaxLimit+1 || missing != 1 {
 		t.Errorf("%d calls were judged, and nodes were missing %d times", judged, missing)
 	}
 }
@@ -272,7 +272,7 @@ func TestReplayRefuses(t *testing.T) {
 // TestReplayGoesOn reads more calls than a search gives at once.
 func TestReplayGoesOn(t *testing.T) {
 	w := newWorld(t, ownTrail)
-	const calls = 2*fleet.AuditMost + 10
+	const calls = 2*auditquery.MaxLimit + 10
 	for range calls {
 		w.mustEncrypt("user-pii", "secret", "")
 	}

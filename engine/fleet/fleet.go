@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/limit"
-	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/record/directory"
@@ -62,17 +61,6 @@ type Config struct {
 	Shutdown func(ctx context.Context, ids []string, by string) []error
 	// Upgrade restarts a node into the program that is installed on its machine, and returns the versions from and to which it changes.
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
-	// Trails searches the audit logs of the nodes, each from its place, or that of one node alone. Nil cannot.
-	Trails func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []AuditPart
-	// Work adds up the audit logs of the nodes. Nil cannot.
-	Work func(ctx context.Context, q *audit.WorkQuery) []WorkPart
-	// Signed are the signed audit logs. Nil is none.
-	Signed SignedLogs
-	// Witnesses are the verifier keys of those that others run and that cosign the log of this node.
-	Witnesses []string
-	// Extents says which records of the nodes' logs a time covers, and Lines reads some of one node, if that is known. Nil cannot.
-	Extents func(ctx context.Context, from, to time.Time) []ExtentPart
-	Lines   func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
 	// Restored runs after the state was replaced by that of a backup.
 	Restored func()
 }
@@ -90,9 +78,6 @@ type Fleet struct {
 	joinPolls *limit.Buckets[[32]byte]
 	notices   notices
 	masters   masterWork
-	searches  searches
-	proving   *usecase.KeyedLock // one proof for each subject at a time
-	readings  readings
 	started   time.Time
 
 	confirming sync.Mutex // held by ConfirmClock
@@ -103,7 +88,7 @@ const maxJoining = 100_000
 
 // New returns a Fleet.
 func New(base *usecase.Base, c Config) *Fleet {
-	f := &Fleet{base: base, ledger: base.Ledger, log: base.Log, now: base.Now, config: c, joinPolls: limit.NewBuckets[[32]byte](maxJoining), searches: newSearches(), proving: usecase.NewKeyedLock()}
+	f := &Fleet{base: base, ledger: base.Ledger, log: base.Log, now: base.Now, config: c, joinPolls: limit.NewBuckets[[32]byte](maxJoining)}
 	f.started, f.backups.due = f.now(), map[bool]time.Time{}
 	f.backups.busy, f.checker.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	f.backups.ctx, f.backups.cancel = context.WithCancel(context.Background())

@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"fmt"
@@ -23,9 +23,9 @@ func TestWalkGoesOnWhereItStopped(t *testing.T) {
 	const limit = 10
 	var got []string
 	for from := (places{}); len(got) < len(all); {
-		var parts []AuditPart
+		var parts []NodeResult
 		for i, log := range logs {
-			p := AuditPart{Node: fmt.Sprint("node-", i)}
+			p := NodeResult{Node: fmt.Sprint("node-", i)}
 			log = slices.DeleteFunc(slices.Clone(log), func(e audit.Entry) bool { return from[p.Node] > 0 && e.Sequence >= from[p.Node] })
 			if p.Records = log; len(log) > limit {
 				p.Records, p.Next = log[:limit], log[limit-1].Sequence

@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// AuditHoldSpec says which records a case needs: those from one time to before another. A zero To keeps what is yet to come, too.
-type AuditHoldSpec struct {
+// HoldSpec says which records a case needs: those from one time to before another. A zero To keeps what is yet to come, too.
+type HoldSpec struct {
 	Name, Reason string
 	From, To     time.Time
 }
@@ -23,42 +23,42 @@ const opHold = "engine.hold"
 
 // AuditHolds lists the holds of the subject's tenant, in order of name. Operators and auditors see those of all tenants, since each takes room
 // on every node's disk.
-func (f *Fleet) AuditHolds(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.AuditHold], error) {
+func (s *Queries) AuditHolds(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.AuditHold], error) {
 	r := c.Begin(rights.ListAuditHolds)
-	user, err := f.base.AuthorizeUser(c, rights.ListAuditHolds)
+	user, err := s.base.AuthorizeUser(c, rights.ListAuditHolds)
 	var list []*directory.AuditHold
 	if err == nil {
-		list = f.holds(c, seesAppliance(user))
+		list = s.holds(c, seesAppliance(user))
 	}
-	if err := f.base.Finish(c, &r, err); err != nil {
+	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	return usecase.SortedList(list, part.After, func(h *directory.AuditHold) string { return h.Name + "/" + h.ID }), nil
 }
 
 // holds returns those of the subject's tenant, or of all.
-func (f *Fleet) holds(c *usecase.Call, all bool) []*directory.AuditHold {
-	return slices.DeleteFunc(f.ledger.View().AuditHolds(), func(h *directory.AuditHold) bool { return !all && h.Tenant != c.Tenant() })
+func (s *Queries) holds(c *usecase.Call, all bool) []*directory.AuditHold {
+	return slices.DeleteFunc(s.base.Ledger.View().AuditHolds(), func(h *directory.AuditHold) bool { return !all && h.Tenant != c.Tenant() })
 }
 
 // SetAuditHold keeps audit records for a case. When it has returned, no node removes one of them.
-func (f *Fleet) SetAuditHold(ctx context.Context, c *usecase.Call, spec *AuditHoldSpec) (*directory.AuditHold, error) {
+func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldSpec) (*directory.AuditHold, error) {
 	h := &directory.AuditHold{
-		ID: "hold_" + usecase.RandomID(), Tenant: c.Tenant(), Name: spec.Name, Reason: spec.Reason, From: spec.From.UnixMilli(), At: f.now().UnixMilli(),
+		ID: "hold_" + usecase.RandomID(), Tenant: c.Tenant(), Name: spec.Name, Reason: spec.Reason, From: spec.From.UnixMilli(), At: s.base.Now().UnixMilli(),
 	}
 	if !spec.To.IsZero() {
 		h.To = spec.To.UnixMilli()
 	}
 	r := c.Begin(rights.SetAuditHold)
 	r.Resource = spec.Name
-	err := f.base.ChangeAs(ctx, c, &r, rights.SetAuditHold, func(user *directory.User) (command.Command, error) {
+	err := s.base.ChangeAs(ctx, c, &r, rights.SetAuditHold, func(user *directory.User) (command.Command, error) {
 		if spec.From.IsZero() {
 			return nil, fault.BadField("from", "is required: the time of the first record that the case needs")
 		}
 		if directory.LooksLikeID(spec.Name) {
 			return nil, usecase.ErrNameIsID
 		}
-		if err := f.base.CheckReason(spec.Reason); err != nil {
+		if err := s.base.CheckReason(spec.Reason); err != nil {
 			return nil, err
 		}
 		h.By = user.ID
@@ -76,12 +76,12 @@ func (f *Fleet) SetAuditHold(ctx context.Context, c *usecase.Call, spec *AuditHo
 
 // ReleaseAuditHold ends a hold, by its name in the subject's tenant or by its id. Auditors release those of any tenant, so that none stays
 // for ever whose people are gone.
-func (f *Fleet) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
+func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
 	r := c.Begin(rights.ReleaseAuditHold)
 	r.Resource = ref
-	return f.base.ChangeAs(ctx, c, &r, rights.ReleaseAuditHold, func(user *directory.User) (command.Command, error) {
+	return s.base.ChangeAs(ctx, c, &r, rights.ReleaseAuditHold, func(user *directory.User) (command.Command, error) {
 		var found *directory.AuditHold
-		for _, h := range f.holds(c, user.Has(directory.Auditor)) {
+		for _, h := range s.holds(c, user.Has(directory.Auditor)) {
 			if h.ID == ref || found == nil && h.Name == ref && h.Tenant == c.Tenant() {
 				found = h
 			}
@@ -96,20 +96,20 @@ func (f *Fleet) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref strin
 
 // HoldOn returns a hold that keeps records of an audit segment, or nil. While this node cannot know, since it has no state yet or an old one,
 // the error is fault.StaleReplica: then nothing may be removed.
-func (f *Fleet) HoldOn(s *audit.Span) (*directory.AuditHold, error) {
-	c := f.base.DutyCall("")
-	if err := f.base.RequireLease(c); err != nil {
+func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
+	c := s.base.DutyCall("")
+	if err := s.base.RequireLease(c); err != nil {
 		return nil, err
 	}
-	view := f.ledger.View()
+	view := s.base.Ledger.View()
 	if view.Cluster() == nil {
 		return nil, fault.New(fault.StaleReplica, opHold, "this node has no state yet")
 	}
 	holds := view.AuditHolds()
-	if err := f.base.ConfirmLease(c); err != nil {
+	if err := s.base.ConfirmLease(c); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(holds, func(h *directory.AuditHold) bool { return h.Covers(s.From, s.To) }); i >= 0 {
+	if i := slices.IndexFunc(holds, func(h *directory.AuditHold) bool { return h.Covers(span.From, span.To) }); i >= 0 {
 		return holds[i], nil
 	}
 	return nil, nil //nolint:nilnil // nobody needs it

@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"cmp"
@@ -17,10 +17,10 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// AuditMost is how many audit records a search gives at once, and AuditUsual how many when nothing is said.
+// MaxLimit is how many audit records a search gives at once, and DefaultLimit how many when nothing is said.
 const (
-	AuditMost  = 1000
-	AuditUsual = 50
+	MaxLimit     = 1000
+	DefaultLimit = 50
 )
 
 const (
@@ -32,23 +32,23 @@ const (
 	maxSearches = 2
 )
 
-// AuditBusy is the trouble of a node that searches its log for others.
-const AuditBusy = "its audit log is being searched for others; try again in some seconds"
+// ProblemBusy is the trouble of a node that searches its log for others.
+const ProblemBusy = "its audit log is being searched for others; try again in some seconds"
 
-// AuditPart is what one node found.
-type AuditPart struct {
+// NodeResult is what one node found.
+type NodeResult struct {
 	Node    string // its id
-	Trouble string // why it found nothing: it does not answer, or cannot read its log
+	Problem string // why it found nothing: it does not answer, or cannot read its log
 	audit.Found
 }
 
-// AuditAnswer is what all nodes found.
-type AuditAnswer struct {
+// SearchResult is what all nodes found.
+type SearchResult struct {
 	Records []audit.Entry // the newest first
 	Next    string        // where the search goes on; empty at its end
 	// Reached is the time from which on everything was searched, when a search ends before it found enough.
 	Reached time.Time
-	Missing []AuditPart // nodes that did not answer
+	Missing []NodeResult // nodes that did not answer
 	// Since is when the last session of whoever asked began, if they asked for what they missed and there was one.
 	Since time.Time
 	// Absent says that no log has the record of a receipt; empty when there is one, when its node did not answer, and without a receipt.
@@ -59,8 +59,8 @@ type AuditAnswer struct {
 // absent tells a caller no more than that: the record may be one of another tenant.
 const absent = "no log of the cluster has the record of this receipt: it was changed or removed, its node was removed, or you may not see it"
 
-// AuditWish is what somebody looks for. Receipt, NODE/SEQUENCE/HASH, names one record.
-type AuditWish struct {
+// SearchRequest is what somebody looks for. Receipt, NODE/SEQUENCE/HASH, names one record.
+type SearchRequest struct {
 	audit.Query
 
 	Receipt string
@@ -119,18 +119,18 @@ func (s *searches) begin(ctx context.Context, subject string) (searching context
 
 // SearchAudit looks through the audit logs of all nodes. People see the records of their tenant, operators and auditors of the appliance
 // also those that are about the appliance.
-func (f *Fleet) SearchAudit(ctx context.Context, c *usecase.Call, wish *AuditWish) (*AuditAnswer, error) {
+func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, wish *SearchRequest) (*SearchResult, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = wish.words()
-	answer, err := f.searchAudit(ctx, c, wish)
-	if err := f.base.Finish(c, &r, err); err != nil {
+	answer, err := s.searchAudit(ctx, c, wish)
+	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	return answer, nil
 }
 
 // words says in the audit log what somebody looked for.
-func (w *AuditWish) words() string {
+func (w *SearchRequest) words() string {
 	var words []string
 	for _, part := range [][2]string{
 		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action}, {"context", w.Context}, {"key_id", w.KeyID},
@@ -148,16 +148,16 @@ func (w *AuditWish) words() string {
 	return strings.Join(words, " ")
 }
 
-func (f *Fleet) searchAudit(ctx context.Context, c *usecase.Call, wish *AuditWish) (*AuditAnswer, error) {
-	user, err := f.base.AuthorizeUser(c, rights.SearchAudit)
+func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, wish *SearchRequest) (*SearchResult, error) {
+	user, err := s.base.AuthorizeUser(c, rights.SearchAudit)
 	if err != nil {
 		return nil, err
 	}
-	if f.config.Trails == nil {
+	if s.config.Search == nil {
 		return nil, errNoTrail
 	}
 	q := wish.Query
-	if q.Limit = cmp.Or(q.Limit, AuditUsual); q.Limit < 1 || q.Limit > AuditMost {
+	if q.Limit = cmp.Or(q.Limit, DefaultLimit); q.Limit < 1 || q.Limit > MaxLimit {
 		return nil, errAuditLimit
 	}
 	q.Tenant = c.Subject.Tenant
@@ -174,7 +174,7 @@ func (f *Fleet) searchAudit(ctx context.Context, c *usecase.Call, wish *AuditWis
 	if err != nil {
 		return nil, err
 	}
-	ctx, done, err := f.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -184,20 +184,20 @@ func (f *Fleet) searchAudit(ctx context.Context, c *usecase.Call, wish *AuditWis
 	}
 	var since time.Time
 	if wish.Missed {
-		if since = f.lastSession(ctx, c, &q); since.IsZero() {
-			return &AuditAnswer{Records: []audit.Entry{}}, nil
+		if since = s.lastSession(ctx, c, &q); since.IsZero() {
+			return &SearchResult{Records: []audit.Entry{}}, nil
 		}
 		q.Except = c.Subject.ID
 		if since.After(q.From) {
 			q.From = since
 		}
 	}
-	parts := f.config.Trails(ctx, &q, only, from)
-	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p AuditPart) bool { return p.Trouble != AuditBusy }) {
+	parts := s.config.Search(ctx, &q, only, from)
+	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem != ProblemBusy }) {
 		return nil, errSearches
 	}
 	// The wait and the search may take longer than a lease.
-	if user, err = f.base.ReauthorizeUser(c, rights.SearchAudit); err != nil {
+	if user, err = s.base.ReauthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
 	if q.Appliance && !seesAppliance(user) {
@@ -212,8 +212,8 @@ func (f *Fleet) searchAudit(ctx context.Context, c *usecase.Call, wish *AuditWis
 }
 
 // lastSession returns when the session began that a person had before the one in which they ask, as far as the logs tell; zero when there was none.
-func (f *Fleet) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query) (began time.Time) {
-	session := f.ledger.View().Session(c.Subject.Session)
+func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query) (began time.Time) {
+	session := s.base.Ledger.View().Session(c.Subject.Session)
 	if session == nil {
 		return began
 	}
@@ -222,7 +222,7 @@ func (f *Fleet) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query
 		To: time.UnixMilli(session.CreatedAt), Limit: 1,
 	}
 	var reached time.Time
-	for _, p := range f.config.Trails(ctx, &own, "", nil) {
+	for _, p := range s.config.Search(ctx, &own, "", nil) {
 		if p.Next > 0 && p.Reached.After(reached) { // there was no time for more
 			reached = p.Reached
 		}
@@ -275,17 +275,17 @@ func (p places) String() string {
 
 // merge takes the newest records of what the nodes found. Where a node did not get to, the others wait, so that records come in the order
 // of their times over all pages.
-func merge(parts []AuditPart, from places, limit int) *AuditAnswer {
-	answer, next := &AuditAnswer{Records: []audit.Entry{}}, places{}
+func merge(parts []NodeResult, from places, limit int) *SearchResult {
+	answer, next := &SearchResult{Records: []audit.Entry{}}, places{}
 	type found struct {
 		entry *audit.Entry
 		at    time.Time
-		part  *AuditPart
+		part  *NodeResult
 	}
 	var all []found
 	for i := range parts {
 		p := &parts[i]
-		if p.Trouble != "" {
+		if p.Problem != "" {
 			answer.Missing = append(answer.Missing, *p)
 			if before, known := from[p.Node]; known {
 				next[p.Node] = before
@@ -302,7 +302,7 @@ func merge(parts []AuditPart, from places, limit int) *AuditAnswer {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b found) int { return b.at.Compare(a.at) })
-	left := map[*AuditPart]bool{}
+	left := map[*NodeResult]bool{}
 	for _, one := range all {
 		if left[one.part] {
 			continue
@@ -315,4 +315,23 @@ func merge(parts []AuditPart, from places, limit int) *AuditAnswer {
 	}
 	answer.next, answer.Next = next, next.String()
 	return answer
+}
+
+// RecentRecords returns the newest audit records of all nodes that a query wants, the newest first. Nodes that do not answer are left out. It
+// takes the turn of a subject as any search does, and finds nothing if that does not come in time.
+func (s *Queries) RecentRecords(ctx context.Context, subject string, q *audit.Query) []audit.Entry {
+	if s.config.Search == nil {
+		return nil
+	}
+	ctx, done, err := s.searches.begin(ctx, subject)
+	if err != nil {
+		return nil
+	}
+	defer done()
+	var all []audit.Entry
+	for _, p := range s.config.Search(ctx, q, "", nil) {
+		all = append(all, p.Records...)
+	}
+	slices.SortStableFunc(all, func(a, b audit.Entry) int { return cmp.Compare(b.Time, a.Time) })
+	return all[:min(len(all), q.Limit)]
 }

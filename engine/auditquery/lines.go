@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"context"
@@ -13,15 +13,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ExtentPart is which records of one node a time covers.
-type ExtentPart struct {
+// NodeExtent is which records of one node a time covers.
+type NodeExtent struct {
 	Node    string // its id
-	Trouble string // why that is not known
+	Problem string // why that is not known
 	audit.Extent
 }
 
-// LinesWish says which lines of one log somebody wants to have as they were written. Last is 0 for all that there will be.
-type LinesWish struct {
+// LinesRequest says which lines of one log somebody wants to have as they were written. Last is 0 for all that there will be.
+type LinesRequest struct {
 	Node        string
 	After, Last uint64
 }
@@ -33,83 +33,83 @@ var (
 )
 
 // AuditExtents says for the log of each node which records a time covers; a zero time is no limit.
-func (f *Fleet) AuditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]ExtentPart, error) {
+func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = "extents"
-	parts, err := f.auditExtents(ctx, c, from, to)
-	if err := f.base.Finish(c, &r, err); err != nil {
+	parts, err := s.auditExtents(ctx, c, from, to)
+	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	return parts, nil
 }
 
-func (f *Fleet) auditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]ExtentPart, error) {
-	if _, err := f.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
+func (s *Queries) auditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
+	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
-	if f.config.Extents == nil {
+	if s.config.Extents == nil {
 		return nil, errNoTrail
 	}
-	ctx, done, err := f.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	parts := f.config.Extents(ctx, from, to)
-	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p ExtentPart) bool { return p.Trouble != AuditBusy }) {
+	parts := s.config.Extents(ctx, from, to)
+	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeExtent) bool { return p.Problem != ProblemBusy }) {
 		return nil, errSearches
 	}
-	return parts, f.base.RecheckUser(c, rights.SearchAudit)
+	return parts, s.base.RecheckUser(c, rights.SearchAudit)
 }
 
 // AuditLines returns lines of one node's log, as audit.Log.Lines does, to whoever may search it. Who reads a log to its end asks some
 // thousand times: the first call leaves a record that names all that is wanted, and those that follow within it leave none for an hour.
-func (f *Fleet) AuditLines(ctx context.Context, c *usecase.Call, wish LinesWish) ([]byte, error) {
+func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, wish LinesRequest) ([]byte, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = wish.words()
-	lines, err := f.auditLines(ctx, c, wish)
-	return f.finishReading(c, &r, wish, lines, err)
+	lines, err := s.auditLines(ctx, c, wish)
+	return s.finishReading(c, &r, wish, lines, err)
 }
 
 // finishReading ends a call that reads a part of a log, with a record unless there is one already that names the part.
-func (f *Fleet) finishReading(c *usecase.Call, r *audit.Record, wish LinesWish, part []byte, err error) ([]byte, error) {
-	if err == nil && f.readings.covers(c, wish, f.now()) {
-		if err = f.base.ConfirmLease(c); err == nil {
+func (s *Queries) finishReading(c *usecase.Call, r *audit.Record, wish LinesRequest, part []byte, err error) ([]byte, error) {
+	if err == nil && s.readings.covers(c, wish, s.base.Now()) {
+		if err = s.base.ConfirmLease(c); err == nil {
 			return part, nil
 		}
 	}
-	if err := f.base.Finish(c, r, err); err != nil {
+	if err := s.base.Finish(c, r, err); err != nil {
 		return nil, err
 	}
-	f.readings.add(c, wish, f.now())
+	s.readings.add(c, wish, s.base.Now())
 	return part, nil
 }
 
-func (w LinesWish) words() string {
+func (w LinesRequest) words() string {
 	if w.Last == 0 {
 		return fmt.Sprintf("lines of %s from %d on", w.Node, w.After+1)
 	}
 	return fmt.Sprintf("lines of %s from %d to %d", w.Node, w.After+1, w.Last)
 }
 
-func (f *Fleet) auditLines(ctx context.Context, c *usecase.Call, wish LinesWish) ([]byte, error) {
-	user, err := f.base.AuthorizeUser(c, rights.SearchAudit)
+func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, wish LinesRequest) ([]byte, error) {
+	user, err := s.base.AuthorizeUser(c, rights.SearchAudit)
 	if err != nil {
 		return nil, err
 	}
-	if f.config.Lines == nil {
+	if s.config.Lines == nil {
 		return nil, errNoTrail
 	}
 	if wish.Last > 0 && wish.Last <= wish.After {
 		return nil, errLinesEnd
 	}
-	ctx, done, err := f.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	q := audit.LinesQuery{After: wish.After, Last: wish.Last, Tenant: c.Subject.Tenant, Appliance: seesAppliance(user)}
-	lines, known, err := f.config.Lines(ctx, wish.Node, q)
+	lines, known, err := s.config.Lines(ctx, wish.Node, q)
 	if !known {
 		return nil, errNoLog
 	}
@@ -117,7 +117,7 @@ func (f *Fleet) auditLines(ctx context.Context, c *usecase.Call, wish LinesWish)
 		return nil, errLogAway
 	}
 	// As after a search.
-	if user, err = f.base.ReauthorizeUser(c, rights.SearchAudit); err != nil {
+	if user, err = s.base.ReauthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
 	if q.Appliance && !seesAppliance(user) {
@@ -139,7 +139,7 @@ type reader struct {
 }
 
 type reading struct {
-	wish    LinesWish
+	wish    LinesRequest
 	until   time.Time
 	receipt audit.Receipt
 }
@@ -156,7 +156,7 @@ func readerOf(c *usecase.Call, node string) reader {
 }
 
 // covers reports whether a record names what is wanted, and then gives its receipt to the call.
-func (m *readings) covers(c *usecase.Call, wish LinesWish, now time.Time) bool {
+func (m *readings) covers(c *usecase.Call, wish LinesRequest, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	had, ok := m.of[readerOf(c, wish.Node)]
@@ -168,7 +168,7 @@ func (m *readings) covers(c *usecase.Call, wish LinesWish, now time.Time) bool {
 }
 
 // add remembers the record of a call.
-func (m *readings) add(c *usecase.Call, wish LinesWish, now time.Time) {
+func (m *readings) add(c *usecase.Call, wish LinesRequest, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.of == nil || len(m.of) >= maxReadings {

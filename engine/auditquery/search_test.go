@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"errors"
@@ -25,8 +25,8 @@ func TestMergeGivesEachRecordOnce(t *testing.T) {
 	slices.Reverse(all)
 	const limit = 4
 	slow := true
-	search := func(node string, before uint64) AuditPart {
-		p := AuditPart{Node: node}
+	search := func(node string, before uint64) NodeResult {
+		p := NodeResult{Node: node}
 		for _, e := range slices.Backward(logs[node]) {
 			if before > 0 && e.Sequence >= before {
 				continue
@@ -50,7 +50,7 @@ func TestMergeGivesEachRecordOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer := merge([]AuditPart{search("node-0", from["node-0"]), search("node-1", from["node-1"]), search("node-2", from["node-2"])}, from, limit)
+		answer := merge([]NodeResult{search("node-0", from["node-0"]), search("node-1", from["node-1"]), search("node-2", from["node-2"])}, from, limit)
 		for _, e := range answer.Records {
 			got = append(got, e.Node+"/"+fmt.Sprint(e.Sequence))
 		}

@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"testing"
@@ -6,9 +6,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestGrowingLogs has a node begin another log after its clock was set back.
-func TestGrowingLogs(t *testing.T) {
-	logs := GrowingLogs([]*directory.AuditLog{
+// TestActiveLogs has a node begin another log after its clock was set back.
+func TestActiveLogs(t *testing.T) {
+	logs := ActiveLogs([]*directory.AuditLog{
 		{Node: "node_1", Origin: "cryptoserve/bank/node_1", At: 9000},
 		{Node: "node_1", Origin: "cryptoserve/bank/node_1/7", At: 10},
 		{Node: "node_1", Origin: "cryptoserve/bank/node_1/5", At: 5000},

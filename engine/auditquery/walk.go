@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"context"
@@ -14,28 +14,28 @@ import (
 // after about the time of a search, or when see returns false. The answer has no records and says how far it got: Next goes on there.
 //
 // A node that does not answer is left out from then on, so that the others are not held up by it at each page.
-func (f *Fleet) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query, after string, see func(*audit.Entry) bool) (*AuditAnswer, error) {
-	if _, err := f.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
+func (s *Queries) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query, after string, see func(*audit.Entry) bool) (*SearchResult, error) {
+	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
-	if f.config.Trails == nil {
+	if s.config.Search == nil {
 		return nil, errNoTrail
 	}
 	from, err := parsePlaces(after)
 	if err != nil {
 		return nil, err
 	}
-	ctx, done, err := f.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	q.Tenant, q.Limit = c.Subject.Tenant, AuditMost
+	q.Tenant, q.Limit = c.Subject.Tenant, MaxLimit
 	end := time.Now().Add(searchFor / 2) // which leaves the last page the other half
-	walked := &AuditAnswer{next: from}
+	walked := &SearchResult{next: from}
 	for first := true; ; first = false {
-		parts := f.config.Trails(ctx, &q, "", walked.next)
-		if slices.ContainsFunc(parts, func(p AuditPart) bool { return p.Trouble == AuditBusy }) {
+		parts := s.config.Search(ctx, &q, "", walked.next)
+		if slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem == ProblemBusy }) {
 			if first {
 				return nil, errSearches
 			}
@@ -55,14 +55,14 @@ func (f *Fleet) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query, a
 			break
 		}
 	}
-	if err := f.base.RecheckUser(c, rights.SearchAudit); err != nil { // it may have taken longer than a lease
+	if err := s.base.RecheckUser(c, rights.SearchAudit); err != nil { // it may have taken longer than a lease
 		return nil, err
 	}
 	return walked, nil
 }
 
 // showTo shows the records of a page until there is no time for more, but at least one, and moves next and Reached to where it ended.
-func (a *AuditAnswer) showTo(see func(*audit.Entry) bool, end time.Time) (more bool) {
+func (a *SearchResult) showTo(see func(*audit.Entry) bool, end time.Time) (more bool) {
 	shown := 0
 	for more = true; more && shown < len(a.Records); shown++ {
 		more = see(&a.Records[shown]) && time.Now().Before(end)

@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"cmp"
@@ -15,12 +15,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// UsageWish says whose operations with data are wanted, by month.
-type UsageWish struct {
+// UsageRequest says whose operations with data are wanted, by month.
+type UsageRequest struct {
 	Month string // 2026-12; empty means all
 	// Tenants adds up each tenant, for those who run the appliance for them.
 	Tenants bool
-	Limit   int    // how many rows at most; 0 is AuditMost
+	Limit   int    // how many rows at most; 0 is MaxLimit
 	After   string // Next of an answer
 }
 
@@ -32,26 +32,26 @@ type UsageRow struct {
 	Name       string // likewise of the subject
 }
 
-// UsageAnswer is what the logs of all nodes add up to.
-type UsageAnswer struct {
+// UsageResult is what the logs of all nodes add up to.
+type UsageResult struct {
 	Rows []UsageRow // in order of month, tenant, subject and action
 	Next string
 	// Since is from when on every record was counted.
 	Since   time.Time
-	Missing []AuditPart // nodes that did not answer
+	Missing []NodeResult // nodes that did not answer
 }
 
-// WorkPart is what the log of one node adds up to.
-type WorkPart struct {
+// NodeUsage is what the log of one node adds up to.
+type NodeUsage struct {
 	Node    string // its id
-	Trouble string // why it is not known
+	Problem string // why it is not known
 	audit.Worked
 }
 
 var errMonth = fault.BadField("month", "is no month such as 2026-12")
 
 // needs is the right that the wish takes: who may make tenants may know how much each of them does, but not by whom.
-func (w *UsageWish) needs() rights.Action {
+func (w *UsageRequest) needs() rights.Action {
 	if w.Tenants {
 		return rights.CreateTenant
 	}
@@ -59,7 +59,7 @@ func (w *UsageWish) needs() rights.Action {
 }
 
 // AuditUsage adds up the audit logs of all nodes. People see their own tenant, as in a search.
-func (f *Fleet) AuditUsage(ctx context.Context, c *usecase.Call, wish *UsageWish) (*UsageAnswer, error) {
+func (s *Queries) AuditUsage(ctx context.Context, c *usecase.Call, wish *UsageRequest) (*UsageResult, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = "usage"
 	if wish.Month != "" {
@@ -68,22 +68,22 @@ func (f *Fleet) AuditUsage(ctx context.Context, c *usecase.Call, wish *UsageWish
 	if wish.Tenants {
 		r.Resource += " of all tenants"
 	}
-	answer, err := f.auditUsage(ctx, c, wish)
-	if err := f.base.Finish(c, &r, err); err != nil {
+	answer, err := s.auditUsage(ctx, c, wish)
+	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	return answer, nil
 }
 
-func (f *Fleet) auditUsage(ctx context.Context, c *usecase.Call, wish *UsageWish) (*UsageAnswer, error) {
-	if _, err := f.base.AuthorizeUser(c, wish.needs()); err != nil {
+func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, wish *UsageRequest) (*UsageResult, error) {
+	if _, err := s.base.AuthorizeUser(c, wish.needs()); err != nil {
 		return nil, err
 	}
-	if f.config.Work == nil {
+	if s.config.Usage == nil {
 		return nil, errNoTrail
 	}
-	limit := cmp.Or(wish.Limit, AuditMost)
-	if limit < 1 || limit > AuditMost {
+	limit := cmp.Or(wish.Limit, MaxLimit)
+	if limit < 1 || limit > MaxLimit {
 		return nil, errAuditLimit
 	}
 	if _, err := time.Parse("2006-01", wish.Month); wish.Month != "" && err != nil {
@@ -99,32 +99,32 @@ func (f *Fleet) auditUsage(ctx context.Context, c *usecase.Call, wish *UsageWish
 			return nil, errAuditAfter
 		}
 	}
-	ctx, done, err := f.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	parts := f.config.Work(ctx, &q)
-	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p WorkPart) bool { return p.Trouble != AuditBusy }) {
+	parts := s.config.Usage(ctx, &q)
+	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeUsage) bool { return p.Problem != ProblemBusy }) {
 		return nil, errSearches
 	}
 	// As after a search.
-	if _, err := f.base.ReauthorizeUser(c, wish.needs()); err != nil {
+	if _, err := s.base.ReauthorizeUser(c, wish.needs()); err != nil {
 		return nil, err
 	}
 	answer := addUp(parts, limit)
-	f.nameRows(answer.Rows)
+	s.nameRows(answer.Rows)
 	return answer, nil
 }
 
 // addUp returns the first rows of what the nodes have. Each has given as many as there can be in the answer, so none of them lacks a part.
-func addUp(parts []WorkPart, limit int) *UsageAnswer {
-	answer, sums := &UsageAnswer{Rows: []UsageRow{}}, map[audit.Work]audit.Amount{}
+func addUp(parts []NodeUsage, limit int) *UsageResult {
+	answer, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.Work]audit.Amount{}
 	whole := true
 	for i := range parts {
 		p := &parts[i]
-		if p.Trouble != "" {
-			answer.Missing = append(answer.Missing, AuditPart{Node: p.Node, Trouble: p.Trouble})
+		if p.Problem != "" {
+			answer.Missing = append(answer.Missing, NodeResult{Node: p.Node, Problem: p.Problem})
 			continue
 		}
 		for _, row := range p.Rows {
@@ -150,8 +150,8 @@ func addUp(parts []WorkPart, limit int) *UsageAnswer {
 }
 
 // nameRows says what tenants and subjects are called.
-func (f *Fleet) nameRows(rows []UsageRow) {
-	view := f.ledger.View()
+func (s *Queries) nameRows(rows []UsageRow) {
+	view := s.base.Ledger.View()
 	for i := range rows {
 		row := &rows[i]
 		tenant := view.Tenant(row.Tenant)

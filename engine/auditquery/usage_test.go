@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"encoding/base64"
@@ -16,8 +16,8 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 	row := func(i int) audit.Work {
 		return audit.Work{Month: "2026-12", Tenant: "t", Subject: fmt.Sprintf("app_%02d", i)}
 	}
-	ask := func(node int, after audit.Work) WorkPart {
-		p := WorkPart{Node: fmt.Sprint("node-", node)}
+	ask := func(node int, after audit.Work) NodeUsage {
+		p := NodeUsage{Node: fmt.Sprint("node-", node)}
 		for i := range applications {
 			if w := row(i); (i%3 == node || i%4 == 0) && w.Compare(after) > 0 && len(p.Rows) <= limit {
 				p.Rows = append(p.Rows, audit.WorkDone{Work: w, Amount: audit.Amount{Calls: uint64(i + 1)}})
@@ -27,7 +27,7 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 	}
 	var after audit.Work
 	for seen := 0; ; {
-		answer := addUp([]WorkPart{ask(0, after), ask(1, after), ask(2, after)}, limit)
+		answer := addUp([]NodeUsage{ask(0, after), ask(1, after), ask(2, after)}, limit)
 		for _, r := range answer.Rows {
 			want := uint64(seen + 1)
 			if seen%4 == 0 {
@@ -53,15 +53,15 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 
 // TestUsageSaysSinceWhen: a log that has lost records decides, and otherwise the oldest one.
 func TestUsageSaysSinceWhen(t *testing.T) {
-	part := func(day int, before bool) WorkPart {
-		return WorkPart{Worked: audit.Worked{Since: time.Date(2026, 12, day, 0, 0, 0, 0, time.UTC), Before: before}}
+	part := func(day int, before bool) NodeUsage {
+		return NodeUsage{Worked: audit.Worked{Since: time.Date(2026, 12, day, 0, 0, 0, 0, time.UTC), Before: before}}
 	}
 	for _, c := range []struct {
-		parts []WorkPart
+		parts []NodeUsage
 		want  int
 	}{
-		{[]WorkPart{part(3, false), part(2, false), part(9, false)}, 2}, {[]WorkPart{part(3, true), part(2, false), part(9, false)}, 3},
-		{[]WorkPart{part(1, false), part(4, true), part(6, true), part(5, true)}, 6},
+		{[]NodeUsage{part(3, false), part(2, false), part(9, false)}, 2}, {[]NodeUsage{part(3, true), part(2, false), part(9, false)}, 3},
+		{[]NodeUsage{part(1, false), part(4, true), part(6, true), part(5, true)}, 6},
 	} {
 		if got := addUp(c.parts, 1).Since.Day(); got != c.want {
 			t.Errorf("%v: since day %d, want %d", c.parts, got, c.want)

@@ -1,4 +1,4 @@
-package fleet
+package auditquery
 
 import (
 	"cmp"
@@ -36,53 +36,53 @@ var errNotSigned = fault.New(fault.Unavailable, "engine.audit", "this node does 
 
 // ProveRecord returns the proof that the record of a receipt is in the log. Every subject may ask: the proof has only hashes, and who asks
 // knows that of the record.
-func (f *Fleet) ProveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
+func (s *Queries) ProveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
 	r := c.Begin(rights.ProveAudit)
 	r.Resource = receipt
-	proof, err := f.proveRecord(ctx, c, receipt)
-	if err := f.base.Finish(c, &r, err); err != nil {
+	proof, err := s.proveRecord(ctx, c, receipt)
+	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	return proof, nil
 }
 
-func (f *Fleet) proveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
-	if err := f.base.AuthorizeKeyless(ctx, c, rights.ProveAudit); err != nil {
+func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
+	if err := s.base.AuthorizeKeyless(ctx, c, rights.ProveAudit); err != nil {
 		return nil, err
 	}
 	of, err := audit.ParseReceipt(receipt)
 	if err != nil {
 		return nil, errAuditReceipt
 	}
-	if f.config.Signed == nil {
+	if s.config.Signed == nil {
 		return nil, errNotSigned
 	}
 	wait, cancel := context.WithTimeout(ctx, proveFor)
 	defer cancel()
-	leave, ok := f.proving.Take(wait, c.Subject.ID, proveFor)
+	leave, ok := s.proving.Take(wait, c.Subject.ID, proveFor)
 	if !ok {
 		return nil, errProving
 	}
 	defer leave()
-	proof, err := f.config.Signed.Prove(wait, of)
+	proof, err := s.config.Signed.Prove(wait, of)
 	if err != nil {
 		return nil, err
 	}
-	return proof, f.base.RecheckKeyless(ctx, c, rights.ProveAudit) // the wait may take longer than a lease
+	return proof, s.base.RecheckKeyless(ctx, c, rights.ProveAudit) // the wait may take longer than a lease
 }
 
 // AuditPolicy returns the file that says whose signatures count for the audit logs (c2sp.org/tlog-policy), to every subject: with it and a proof
 // they need the appliance no more. Logs that do not grow any more, as of nodes that were removed, are in it, too. Cosignatures are asked of all
 // active members.
-func (f *Fleet) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
+func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
 	r := c.Begin(rights.ProveAudit)
 	r.Resource = "policy"
-	err := f.base.AuthorizeKeyless(ctx, c, rights.ProveAudit)
+	err := s.base.AuthorizeKeyless(ctx, c, rights.ProveAudit)
 	var policy []byte
 	if err == nil {
-		policy, err = auditPolicy(f.ledger.View(), f.config.Witnesses)
+		policy, err = auditPolicy(s.base.Ledger.View(), s.config.Witnesses)
 	}
-	if err := f.base.Finish(c, &r, err); err != nil {
+	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	return policy, nil
@@ -94,7 +94,7 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	logs := slices.Clone(view.AuditLogs())
 	slices.SortStableFunc(logs, func(a, b *directory.AuditLog) int { return cmp.Compare(b.At, a.At) }) // the newest first
 	var nodes []checkpoint.Node
-	grow := GrowingLogs(logs)
+	grow := ActiveLogs(logs)
 	var active []string
 	for _, m := range view.Members() {
 		if m.Status == directory.MemberActive {
@@ -130,28 +130,28 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 }
 
 // AuditFile returns a file of a node's signed log to whoever may search it. Who reads many leaves one record an hour, as with AuditLines.
-func (f *Fleet) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
+func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = "signed files of " + node
-	file, err := f.auditFile(ctx, c, node, path)
+	file, err := s.auditFile(ctx, c, node, path)
 	if err != nil {
 		r.Resource += ": " + path
 	}
-	return f.finishReading(c, &r, LinesWish{Node: r.Resource}, file, err)
+	return s.finishReading(c, &r, LinesRequest{Node: r.Resource}, file, err)
 }
 
-func (f *Fleet) auditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
-	if _, err := f.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
+func (s *Queries) auditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
+	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
-	if f.config.Signed == nil {
+	if s.config.Signed == nil {
 		return nil, errNotSigned
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchFor)
 	defer cancel()
-	file, err := f.config.Signed.File(ctx, node, path)
+	file, err := s.config.Signed.File(ctx, node, path)
 	if err != nil {
 		return nil, err
 	}
-	return file, f.base.RecheckUser(c, rights.SearchAudit)
+	return file, s.base.RecheckUser(c, rights.SearchAudit)
 }

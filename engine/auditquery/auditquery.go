@@ -1,0 +1,42 @@
+// Package auditquery implements the use cases that read the audit logs of all nodes (search, usage reports, export
+// and inclusion proofs) and the legal holds that preserve audit records.
+package auditquery
+
+import (
+	"context"
+	"time"
+
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/usecase"
+)
+
+// Config connects Queries to the audit logs of the nodes. A use case whose field is nil fails with fault.Unavailable.
+type Config struct {
+	// Search searches the log of every node, or of the node only if that is not empty. From has the sequence number
+	// at which the search of each node resumes.
+	Search func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []NodeResult
+	// Usage returns the usage totals of every node.
+	Usage func(ctx context.Context, q *audit.WorkQuery) []NodeUsage
+	// Extents returns, for every node, the range of records that a time interval covers.
+	Extents func(ctx context.Context, from, to time.Time) []NodeExtent
+	// Lines reads raw lines from the log of one node. Known is false if the node is not a member.
+	Lines func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
+	// Signed serves inclusion proofs and the files of the signed logs.
+	Signed SignedLogs
+	// Witnesses are the verifier keys of the external witnesses that cosign the log of this node.
+	Witnesses []string
+}
+
+// Queries implements the audit use cases. It is safe for concurrent use.
+type Queries struct {
+	base     *usecase.Base
+	config   Config
+	searches searches
+	proving  *usecase.KeyedLock // one proof per subject at a time
+	readings readings
+}
+
+// New returns the audit use cases.
+func New(base *usecase.Base, c Config) *Queries {
+	return &Queries{base: base, config: c, searches: newSearches(), proving: usecase.NewKeyedLock()}
+}
