@@ -8,17 +8,19 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/appliance/internal/datadir"
 )
 
 // A first run takes a token that is there only when it is told to, uses its keys, and leaves it alone when it is cut off.
 func TestFirstRunAdoptsAToken(t *testing.T) {
 	first := func(dir string, adopt bool) (*node, error) {
 		t.Helper()
-		config, err := DevConfig{Dir: dir, Listen: "127.0.0.1:0"}.config()
+		cfg, err := DevConfig{Dir: dir, Listen: "127.0.0.1:0"}.initialConfig()
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := &node{config: config, log: slog.New(slog.DiscardHandler), adopt: adopt}
+		n := &node{cfg: cfg, log: slog.New(slog.DiscardHandler), adopt: adopt}
 		if err := n.lock(); err != nil {
 			t.Fatal(err)
 		}
@@ -45,19 +47,19 @@ func TestFirstRunAdoptsAToken(t *testing.T) {
 	}
 	dir := t.TempDir()
 	for _, name := range []string{"token", "token.pin", "token.so-pin"} {
-		if err := os.Rename(filepath.Join(before.config.DataDir, name), filepath.Join(dir, name)); err != nil {
+		if err := os.Rename(before.cfg.Dir().Path(name), filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	refused(dir, false, "is there but")
-	if _, err := os.Stat(filepath.Join(dir, unfinishedFile)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, datadir.UnfinishedFile)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a refused first run left its mark: %v", err)
 	}
 
 	// Cut off, with half a cluster beside the token.
-	cut := newIdentity()
+	cut := datadir.NewIdentity()
 	cut.TokenAdopted = true
-	if err := errors.Join(cut.write(dir, unfinishedFile), os.Mkdir(filepath.Join(dir, "raft"), 0o700)); err != nil {
+	if err := errors.Join(datadir.Dir(dir).WriteUnfinished(cut), os.Mkdir(filepath.Join(dir, "raft"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	n, err := first(dir, false)
@@ -73,7 +75,7 @@ func TestFirstRunAdoptsAToken(t *testing.T) {
 
 	// Where an own token was begun, none is adopted: starting over would remove it.
 	dir = t.TempDir()
-	if err := newIdentity().write(dir, unfinishedFile); err != nil {
+	if err := datadir.Dir(dir).WriteUnfinished(datadir.NewIdentity()); err != nil {
 		t.Fatal(err)
 	}
 	refused(dir, true, "made a token of its own")

@@ -9,8 +9,9 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/hsm"
 )
@@ -24,19 +25,16 @@ var Version = "development"
 // A member record with a longer version is rejected, which would keep the node out of its cluster.
 func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 
-// now is the clock of the engine and of all tokens. The tests that open the directory of a released node turn it back to the time of it.
-var now = time.Now
-
 // Serve runs a node until ctx ends. One that does not exist yet waits until somebody makes it, with 'cryptoserve init'. It writes the line
 // "ready https://ADDR" to out once it answers; its log goes to the logger made by NewLog. SIGHUP has it read its configuration again.
-func Serve(ctx context.Context, config Config, out io.Writer, log *slog.Logger) (err error) {
-	n := &node{config: config, log: log}
-	defer func() { err = advised(errors.Join(err, n.Close()), config.DataDir) }()
+func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (err error) {
+	n := &node{cfg: cfg, log: log}
+	defer func() { err = host.WithAdvice(errors.Join(err, n.Close()), cfg.DataDir) }()
 	n.hangups = make(chan os.Signal, 1)
 	signal.Notify(n.hangups, syscall.SIGHUP)
 	defer signal.Stop(n.hangups)
 	err = n.prepare()
-	if errors.Is(err, errUnprovisioned) {
+	if errors.Is(err, datadir.ErrUnprovisioned) {
 		made, err := n.awaitFirstRun(ctx, out)
 		if made == nil {
 			return err
@@ -57,13 +55,13 @@ func Serve(ctx context.Context, config Config, out io.Writer, log *slog.Logger) 
 	return n.serve(ctx, func(address string) error { return announce(out, address) })
 }
 
-// prepare does what comes before the parts of a node are opened. It returns errUnprovisioned when there is no node.
+// prepare does what comes before the parts of a node are opened. It returns datadir.ErrUnprovisioned when there is no node.
 func (n *node) prepare() error {
-	if err := n.config.Validate(); err != nil {
+	if err := n.cfg.Validate(); err != nil {
 		return err
 	}
-	tuneGC()
-	if err := forbidCoreDumps(); err != nil {
+	host.TuneGC()
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
 	if err := n.lock(); err != nil {
@@ -73,16 +71,16 @@ func (n *node) prepare() error {
 		return err
 	}
 	var err error
-	if n.identity, err = readIdentity(n.config.DataDir, identityFile); err != nil {
+	if n.identity, err = n.cfg.Dir().ReadIdentity(); err != nil {
 		return err
 	}
-	return n.finish() // a power cut may have come before it
+	return n.cfg.Dir().RemoveUnfinished() // a power cut may have come before it
 }
 
 // start opens a node that exists.
 func (n *node) start(ctx context.Context) error {
-	if err := n.prepare(); errors.Is(err, errUnprovisioned) {
-		return fmt.Errorf("%s: %w; make one with 'cryptoserved serve' and 'cryptoserve init'", n.config.DataDir, err)
+	if err := n.prepare(); errors.Is(err, datadir.ErrUnprovisioned) {
+		return fmt.Errorf("%s: %w; make one with 'cryptoserved serve' and 'cryptoserve init'", n.cfg.DataDir, err)
 	} else if err != nil {
 		return err
 	}
@@ -107,10 +105,10 @@ func (n *node) openKeys(ctx context.Context) error {
 	if err := n.openToken(ctx); err != nil {
 		return err
 	}
-	if err := n.token.Load(ctx); err != nil {
+	if err := n.hsm.Load(ctx); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
-	return n.identity.checkToken(n.token.MasterKCV())
+	return n.identity.CheckMasterKey(n.hsm.MasterKCV())
 }
 
 // openRest opens what needs the keys.

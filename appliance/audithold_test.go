@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/directory"
@@ -33,18 +34,18 @@ func TestHoldOutlivesKeep(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	now = func() time.Time { return time.Now().Add(100 * 24 * time.Hour) }
-	defer func() { now = time.Now }()
+	host.Now = func() time.Time { return time.Now().Add(100 * 24 * time.Hour) }
+	defer func() { host.Now = time.Now }()
 	if err := n.clock.Confirm(n.clock.Read()); err != nil {
 		t.Fatal(err)
 	}
 	firstIsThere := func() bool { // also packed, which a disk with little room has it be
-		found, err := filepath.Glob(filepath.Join(n.config.auditDir(), "audit-00000000000000000001.log*"))
+		found, err := filepath.Glob(filepath.Join(n.cfg.AuditDir(), "audit-00000000000000000001.log*"))
 		return err == nil && len(found) > 0
 	}
 	keepUntil := func(what string, reached func() bool) {
 		t.Helper()
-		keeper, err := n.keeper(&n.config.Audit)
+		keeper, err := n.keeper(&n.cfg.Audit)
 		if err != nil {
 			t.Fatal(err)
 		}

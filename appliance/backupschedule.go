@@ -2,45 +2,26 @@ package appliance
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"cryptoserve/appliance/finding"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/record/directory"
 )
 
 // firstBackupTimeout bounds how long initial setup waits for the first backup.
 const firstBackupTimeout = 8 * time.Second
 
-// defaultSchedule is the backup schedule of a new installation. It prefers a target outside the data directory.
-func (c *Config) defaultSchedule() *directory.BackupSchedule {
-	targets := c.Backup.Targets
-	if len(targets) == 0 {
-		return nil
-	}
-	i := slices.IndexFunc(targets, func(t BackupTargetConfig) bool { return !t.inside(c.DataDir) })
-	return &directory.BackupSchedule{
-		EveryMinutes: 60, RehearseMinutes: 24 * 60, Target: targets[max(i, 0)].Name, Keep: 24, Days: 7, Weeks: 4, Revision: 1,
-	}
-}
-
-// inside reports whether the target is a directory below dir.
-func (t *BackupTargetConfig) inside(dir string) bool {
-	below, err := filepath.Rel(dir, t.Directory)
-	return t.Directory != "" && err == nil && filepath.IsLocal(below)
-}
-
 // firstBackup runs the schedule of a new node once, so that its first keys are safe when setup returns. A failure
 // shows in status. A copy inside the data directory would not make them safe, so setup does not wait for one.
 func (n *node) firstBackup(ctx context.Context) {
-	outside := func(t BackupTargetConfig) bool { return !t.inside(n.config.DataDir) }
-	if !slices.ContainsFunc(n.config.Backup.Targets, outside) {
+	outside := func(t BackupTargetConfig) bool { return !t.Inside(n.cfg.DataDir) }
+	if !slices.ContainsFunc(n.cfg.Backup.Targets, outside) {
 		return
 	}
 	select {
-	case <-n.engine.BackupDuties(now(), true):
+	case <-n.engine.BackupDuties(host.Now(), true):
 	case <-time.After(firstBackupTimeout):
 	case <-ctx.Done():
 	}

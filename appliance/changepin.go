@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/sys/atomicfile"
@@ -34,14 +35,14 @@ type pinChange struct {
 
 // ChangePIN gives the token of a node, which must be stopped, the PIN in a file, and puts it in the place of the former one, which is in
 // another file. Cut off anywhere, the same call goes on, and so does a start of the node. No wrong PIN is tried twice.
-func ChangePIN(config Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
+func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
 	if former != "" {
-		config.HSM.PINFile = former
+		cfg.HSM.PINFile = former
 	}
-	n := &node{config: config, log: log}
+	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
-	if n.identity, err = readIdentity(config.DataDir, identityFile); err != nil {
-		return fmt.Errorf("%s: %w", config.DataDir, err)
+	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {
+		return fmt.Errorf("%s: %w", cfg.DataDir, err)
 	}
 	if err := n.lock(); err != nil {
 		return err
@@ -49,17 +50,17 @@ func ChangePIN(config Config, former, next string, out io.Writer, log *slog.Logg
 	if _, err := n.finishPINChange(); err != nil {
 		return err
 	}
-	before, err := config.HSM.readPIN()
+	before, err := cfg.HSM.ReadPIN()
 	if err != nil {
 		return err
 	}
 	defer before.Destroy()
-	after, err := readSecret(next, "new PIN")
+	after, err := host.ReadSecret(next, "new PIN")
 	if err != nil {
 		return err
 	}
 	defer after.Destroy()
-	file := config.HSM.pinFile()
+	file := cfg.HSM.PINPath()
 	if !bytes.Equal(before.Reveal(), after.Reveal()) {
 		if err := n.openAudit(); err != nil {
 			return err
@@ -75,9 +76,9 @@ func ChangePIN(config Config, former, next string, out io.Writer, log *slog.Logg
 
 func (n *node) changePIN(file string, before, after secret.Bytes) error {
 	if err := writeBeside(file, after); err != nil {
-		return fmt.Errorf("nothing was changed, for the new PIN could not be stored: %w", advised(err, filepath.Dir(file)))
+		return fmt.Errorf("nothing was changed, for the new PIN could not be stored: %w", host.WithAdvice(err, filepath.Dir(file)))
 	}
-	c, store, err := n.config.HSM.token()
+	c, store, err := n.cfg.HSM.ClientConfig()
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func writeBeside(file string, pin secret.Bytes) error {
 	if err := atomicfile.Replace(path, append(slices.Clone(pin.Reveal()), '\n')); err != nil {
 		return err
 	}
-	if owner := ownerOf(file); owner != os.Geteuid() {
+	if owner := host.OwnerOf(file); owner != os.Geteuid() {
 		return os.Chown(path, owner, -1)
 	}
 	return nil
@@ -113,17 +114,17 @@ func (n *node) ownPIN() (secret.Bytes, error) {
 	case file == "" && err != nil:
 		return secret.Bytes{}, err
 	case file == "":
-		return n.config.HSM.readPIN()
+		return n.cfg.HSM.ReadPIN()
 	case err != nil: // the right PIN is there, in another place
 		n.log.Error("a change of the PIN was cut off and is not finished", "error", err)
 	}
-	return readPIN(file)
+	return host.ReadPIN(file)
 }
 
 // finishPINChange ends a change that was cut off: it finds out which PIN the token has, tries each at most once unless it must be the right one,
 // and keeps that. It returns the file that has it, empty if no change was begun.
 func (n *node) finishPINChange() (file string, err error) {
-	raw, err := os.ReadFile(filepath.Join(n.config.DataDir, pinChangeFile))
+	raw, err := os.ReadFile(n.cfg.Dir().Path(pinChangeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
@@ -135,7 +136,7 @@ func (n *node) finishPINChange() (file string, err error) {
 		return "", fmt.Errorf("%s is damaged: %w", pinChangeFile, err)
 	}
 	next := change.File + nextPIN
-	if there, err := exists(next); err != nil {
+	if there, err := host.Exists(next); err != nil {
 		return "", err
 	} else if !there { // it has taken its place
 		return change.File, n.keepPIN(change, change.File)
@@ -157,16 +158,16 @@ func (n *node) finishPINChange() (file string, err error) {
 		}
 	}
 	return "", fmt.Errorf("%w: a change of the PIN was cut off, and the token takes neither the PIN in %s nor the one in %s: find the right one with the vendor's tool, "+
-		"write it into the first, and remove the second and %s", hsm.ErrPIN, change.File, next, filepath.Join(n.config.DataDir, pinChangeFile))
+		"write it into the first, and remove the second and %s", hsm.ErrPIN, change.File, next, n.cfg.Dir().Path(pinChangeFile))
 }
 
 // tryPIN logs in with the PIN of a file. That it is tried is written down before, and that it was refused after.
 func (n *node) tryPIN(change *pinChange, file string) error {
-	c, store, err := n.config.HSM.token()
+	c, store, err := n.cfg.HSM.ClientConfig()
 	if err != nil {
 		return err
 	}
-	if c.PIN, err = readPIN(file); err != nil {
+	if c.PIN, err = host.ReadPIN(file); err != nil {
 		return err
 	}
 	defer c.PIN.Destroy()
@@ -193,7 +194,7 @@ func (n *node) writePINChange(change *pinChange) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Replace(filepath.Join(n.config.DataDir, pinChangeFile), raw)
+	return atomicfile.Replace(n.cfg.Dir().Path(pinChangeFile), raw)
 }
 
 // keepPIN has the former file hold the PIN of one of the two, and ends the change.
@@ -210,10 +211,10 @@ func (n *node) keepPIN(change *pinChange, right string) error {
 		err = atomicfile.SyncDir(filepath.Dir(change.File))
 	}
 	if err != nil {
-		return fmt.Errorf("the PIN of the token could not be stored: %w", advised(err, filepath.Dir(change.File)))
+		return fmt.Errorf("the PIN of the token could not be stored: %w", host.WithAdvice(err, filepath.Dir(change.File)))
 	}
-	if err := os.Remove(filepath.Join(n.config.DataDir, pinChangeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(n.cfg.Dir().Path(pinChangeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return atomicfile.SyncDir(n.config.DataDir)
+	return atomicfile.SyncDir(n.cfg.DataDir)
 }

@@ -3,9 +3,9 @@ package appliance
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"time"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
 )
@@ -17,21 +17,18 @@ const (
 	clockInterval = 5 * time.Second
 )
 
-// uptime is the monotonic clock of the guard; nil is the real one. Tests advance it together with now to let time pass.
-var uptime func() time.Duration
-
 // openClock opens the clock guard. It must run before this process writes an audit record: a node without guard state
 // takes its reference from the last one. A node that has just joined has neither and learns it from the other nodes.
 func (n *node) openClock() {
-	config := clock.Config{
-		File: filepath.Join(n.config.DataDir, clockFile), Anchor: n.audit.LastWritten(),
-		Wall: func() time.Time { return now() }, Monotonic: uptime,
+	cfg := clock.Config{
+		File: n.cfg.Dir().Path(clockFile), Anchor: n.audit.LastWritten(),
+		Wall: func() time.Time { return host.Now() },
 	}
-	if config.Anchor.IsZero() {
-		config.Anchor = clock.Unknown
+	if cfg.Anchor.IsZero() {
+		cfg.Anchor = clock.Unknown
 	}
 	var err error
-	n.clock, err = clock.Open(config)
+	n.clock, err = clock.Open(cfg)
 	if n.identity.MasterKCV == "" && !n.identity.Joined { // initial setup: nothing is scheduled yet
 		err = n.clock.Confirm(n.clock.Read())
 	}

@@ -2,18 +2,18 @@ package appliance
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/host"
 )
 
 // A wrong clock shows in the status on every start, including the first one without guard state, until it is corrected.
 func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
 	n := firstRunNode(t, func(*Config) {})
-	config := n.config
+	cfg := n.cfg
 	reported := func(n *node) bool {
 		return slices.ContainsFunc(n.health().Reasons, func(r wire.Reason) bool { return r.Code == "clock-untrusted" })
 	}
@@ -23,13 +23,13 @@ func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(filepath.Join(config.DataDir, clockFile)); err != nil { // as after an upgrade
+	if err := os.Remove(cfg.Dir().Path(clockFile)); err != nil { // as after an upgrade
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { now = time.Now })
+	t.Cleanup(func() { host.Now = time.Now })
 	for i, offset := range []time.Duration{60 * 24 * time.Hour, 60 * 24 * time.Hour, 0} {
-		now = func() time.Time { return time.Now().Add(offset) }
-		next := &node{config: config, log: n.log}
+		host.Now = func() time.Time { return time.Now().Add(offset) }
+		next := &node{cfg: cfg, log: n.log}
 		if err := next.start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +37,7 @@ func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
 			t.Errorf("start %d with an offset of %v: reported %v", i, offset, got)
 		}
 		record := onMachine()
-		record.Time = now() // must not become the reference of the next start
+		record.Time = host.Now() // must not become the reference of the next start
 		if err := next.note("test.clock", record, nil); err != nil {
 			t.Error(err)
 		}

@@ -13,18 +13,20 @@ import (
 
 	"cryptoserve/api"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/pki"
 )
 
 // TestSetupCodeInNoLog: what a node prints goes to the journal, which many may read. It says where the setup code is, and not the code.
 func TestSetupCodeInNoLog(t *testing.T) {
-	n := &node{config: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
-	certificate, err := temporaryCertificate(nil)
+	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	certificate, err := pki.TemporaryCertificate(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	stop() // after the first code
-	place := filepath.Join(n.config.DataDir, setupFile)
+	place := n.cfg.Dir().Path(datadir.AccessFile)
 	journal, err := os.Create(filepath.Join(t.TempDir(), "journal"))
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +45,7 @@ func TestSetupCodeInNoLog(t *testing.T) {
 		err = json.Unmarshal(raw, &access)
 	}
 	if err != nil || access.Code == "" {
-		t.Fatalf("%s has no code: %v", setupFile, err)
+		t.Fatalf("%s has no code: %v", datadir.AccessFile, err)
 	}
 	if bytes.Contains(said, []byte(access.Code)) || !strings.Contains(string(said), place) {
 		t.Errorf("it printed\n%s", said)

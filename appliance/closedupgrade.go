@@ -39,7 +39,7 @@ func (n *node) serveClosedMachine(state wire.State) (stop func()) {
 
 // upgradeClosed makes a closed node restart into the installed version, unless that one is running. It returns it.
 func (n *node) upgradeClosed(ctx context.Context) (to string, err error) {
-	to, err = n.upgrades.installed.look(ctx)
+	to, err = n.upgrades.installed.Version(ctx, Version)
 	if err != nil {
 		return "", fault.Wrap(fault.Conflict, "appliance.upgrade", "the installed version does not run: reinstall it", err)
 	}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
 	"cryptoserve/tools/compat"
 )
@@ -82,17 +84,17 @@ type served struct {
 // serveAt serves the node of a directory, with a clock that starts at a time.
 func serveAt(t *testing.T, dir string, from time.Time) served {
 	t.Helper()
-	config, err := Load(filepath.Join(dir, configFile))
+	cfg, err := Load(filepath.Join(dir, datadir.ConfigFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	behind, clock := time.Until(from), now
-	now = func() time.Time { return clock().Add(behind) }
+	behind, clock := time.Until(from), host.Now
+	host.Now = func() time.Time { return clock().Add(behind) }
 	ctx, cancel := context.WithCancel(t.Context())
 	in, out := io.Pipe()
 	ended := make(chan error, 1)
 	go func() {
-		err := Serve(ctx, config, out, slog.New(slog.DiscardHandler))
+		err := Serve(ctx, cfg, out, slog.New(slog.DiscardHandler))
 		_ = out.Close() // it never fails
 		ended <- err
 	}()
@@ -102,7 +104,7 @@ func serveAt(t *testing.T, dir string, from time.Time) served {
 			t.Errorf("serve: %v", err)
 		}
 		ended <- nil
-		now = clock
+		host.Now = clock
 	}
 	t.Cleanup(stop)
 	line, err := bufio.NewReader(in).ReadString('\n')
@@ -130,20 +132,20 @@ func TestCompatConfigurationLoads(t *testing.T) {
 		return out
 	}
 	for _, v := range versions {
-		released, err := compat.File(v, configFile)
+		released, err := compat.File(v, datadir.ConfigFile)
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := filepath.Join(t.TempDir(), configFile)
+		path := filepath.Join(t.TempDir(), datadir.ConfigFile)
 		if err := os.WriteFile(path, released, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		config, err := Load(path)
+		cfg, err := Load(path)
 		if err != nil {
 			t.Error(err)
 			continue
 		}
-		today, err := yaml.Marshal(config)
+		today, err := yaml.Marshal(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}

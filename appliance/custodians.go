@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/fleet"
@@ -30,13 +31,13 @@ const ceremonyFile = "ceremony.pem"
 // NewCustodians makes a recovery key and writes its shares into a new directory, a file for each custodian to print, with the description of the
 // ceremony for SetCustodians. It needs no node.
 func NewCustodians(needed, shares int, dir string, out io.Writer) error {
-	if err := forbidCoreDumps(); err != nil {
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
 	if err := custodian.CheckNumbers(needed, shares); err != nil {
 		return err
 	}
-	used, err := holds(dir)
+	used, err := host.HasContent(dir)
 	switch {
 	case used:
 		return fmt.Errorf("%s is not empty: the shares get a new directory, or an empty one", dir)
@@ -46,7 +47,7 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("the shares get a new directory: %w", err)
 	}
-	c, list, err := custodian.New(needed, shares, now())
+	c, list, err := custodian.New(needed, shares, host.Now())
 	if err != nil {
 		return err
 	}
@@ -82,12 +83,12 @@ func sharePaper(c *directory.Custodians, s *custodian.Share) string {
 
 // SetCustodians has the token of a node, which must be stopped, wrap the keys of the cluster for the recovery key of a ceremony, in place of the
 // one before. The change goes through the log of the cluster like any other.
-func SetCustodians(ctx context.Context, config Config, file string, out io.Writer, log *slog.Logger) (err error) {
+func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, log *slog.Logger) (err error) {
 	c, err := readCeremony(file)
 	if err != nil {
 		return err
 	}
-	n := &node{config: config, log: log}
+	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.start(ctx); err != nil {
 		return err
@@ -130,7 +131,7 @@ func recoveryText(c *directory.Custodians) string {
 func readCeremony(path string) (*directory.Custodians, error) {
 	m, err := readManifest(path)
 	if errors.Is(err, backup.ErrNotBackup) {
-		text, err := readText(path, userfile.Config)
+		text, err := host.ReadText(path, userfile.Config)
 		if err != nil {
 			return nil, err
 		}
@@ -164,7 +165,7 @@ func ceremonyOf(m *backup.Manifest) (*directory.Custodians, error) {
 // CheckShare reads one share from in and says whether it is right. File is the description of the ceremony or a backup; without it only the
 // digits are checked.
 func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) error {
-	if err := forbidCoreDumps(); err != nil {
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
 	var c *directory.Custodians

@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/people"
@@ -41,9 +44,6 @@ type DevConfig struct {
 	// are made there and no SoftHSM2 token is.
 	Config string
 }
-
-// configFile is the config that a first run writes into its directory. From then on it is the user's.
-const configFile = "config.yaml"
 
 // devContexts returns the contexts of a new dev cluster: all defaults. What the first steps of a developer use encrypts with
 // AES-256-GCM, also streams, whatever its layers resolve to: user-pii would be a hybrid, which streams cannot use, and general
@@ -73,18 +73,18 @@ const (
 // later ones read that. Every start writes ca.pem, app.token, app.refresh and owner.token, then the line
 // "ready https://ADDR".
 func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err error) {
-	tuneGC()
-	if err := forbidCoreDumps(); err != nil {
+	host.TuneGC()
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
-	config, err := d.config()
+	cfg, err := d.initialConfig()
 	if err != nil {
 		return err
 	}
 	if d.AdoptToken && d.Join != "" {
 		return errors.New("a node that joins gets the keys of its cluster: give an invitation or adopt a token, not both")
 	}
-	n := &node{config: config, log: log, adopt: d.AdoptToken, dev: true}
+	n := &node{cfg: cfg, log: log, adopt: d.AdoptToken, dev: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
 		return err
@@ -92,19 +92,19 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 	if err := n.selfTest(); err != nil {
 		return err
 	}
-	n.identity, err = readIdentity(config.DataDir, identityFile)
+	n.identity, err = cfg.Dir().ReadIdentity()
 	switch {
-	case errors.Is(err, errUnprovisioned) && d.Join != "":
+	case errors.Is(err, datadir.ErrUnprovisioned) && d.Join != "":
 		if err = n.join(ctx, directory.JoinWrap, d.Join, out); err == nil {
 			err = n.reopen(ctx)
 		}
-	case errors.Is(err, errUnprovisioned):
+	case errors.Is(err, datadir.ErrUnprovisioned):
 		err = n.firstRun(ctx)
 	case err == nil:
-		if err = n.finish(); err != nil {
+		if err = n.cfg.Dir().RemoveUnfinished(); err != nil {
 			break
 		}
-		if n.config, err = d.load(config); err == nil {
+		if n.cfg, err = d.load(cfg); err == nil {
 			var open bool
 			if open, err = n.openUnsealed(ctx, out); err == nil && !open {
 				return nil
@@ -125,11 +125,11 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 // load reads the config file of a directory that has been provisioned. The address, and the durability if one was given,
 // are of this run only: the file stays as it is. Where somebody removed it, a new one is written.
 func (d DevConfig) load(fresh Config) (Config, error) {
-	path := filepath.Join(fresh.DataDir, configFile)
+	path := fresh.Dir().Path(datadir.ConfigFile)
 	c, err := Load(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		fresh.Audit.Searchable, fresh.Audit.Keep = 0, 0 // the lost file may have kept everything
-		return fresh, fresh.write(path)
+		return fresh, fresh.Write(path)
 	}
 	if err != nil {
 		return c, err
@@ -160,14 +160,14 @@ func (n *node) reopen(ctx context.Context) error {
 	if err := n.lock(); err != nil {
 		return err
 	}
-	if n.identity, err = readIdentity(n.config.DataDir, identityFile); err != nil {
+	if n.identity, err = n.cfg.Dir().ReadIdentity(); err != nil {
 		return err
 	}
 	return n.open(ctx)
 }
 
-// config returns what a first run writes into the config file.
-func (d DevConfig) config() (Config, error) {
+// initialConfig returns what a first run writes into the config file.
+func (d DevConfig) initialConfig() (Config, error) {
 	c := Default()
 	dir, err := filepath.Abs(d.Dir)
 	if err != nil {
@@ -175,10 +175,10 @@ func (d DevConfig) config() (Config, error) {
 	}
 	var written map[string]any // tells a retention of zero from none
 	if d.Config != "" {
-		if c, err = parse(d.Config); err != nil {
+		if c, err = config.Parse(d.Config); err != nil {
 			return c, err
 		}
-		if _, written, err = (&setup{config: c}).said(); err != nil {
+		if written, err = c.FileSettings(); err != nil {
 			return c, err
 		}
 	}
@@ -187,7 +187,7 @@ func (d DevConfig) config() (Config, error) {
 	if c.HSM.PINFile == "" {
 		c.HSM.SoftHSMDir = filepath.Join(dir, "token")
 		c.HSM.PINFile = filepath.Join(dir, "token.pin")
-		c.HSM.SOPINFile = soPINFile(c.HSM.PINFile)
+		c.HSM.SOPINFile = config.DefaultSOPINFile(c.HSM.PINFile)
 		c.Keys.DestroyMinimum = cmp.Or(c.Keys.DestroyMinimum, new(time.Duration)) // none
 	}
 	c.Cluster.Listen, c.Cluster.Name = cmp.Or(d.Cluster, c.Cluster.Listen), cmp.Or(d.Name, c.Cluster.Name)
@@ -195,8 +195,8 @@ func (d DevConfig) config() (Config, error) {
 		c.Backup = devBackups(dir)
 	}
 	c.Audit.SegmentBytes = cmp.Or(c.Audit.SegmentBytes, devSegment)
-	if !setsAuditRetention(written) {
-		c.Audit.Searchable, c.Audit.Keep = defaultSearchable, defaultKeep
+	if !config.SetsAuditRetention(written) {
+		c.Audit.Searchable, c.Audit.Keep = config.DefaultSearchable, config.DefaultKeep
 	}
 	if d.Audit != "" {
 		c.Audit.Durability = d.Audit
@@ -211,29 +211,29 @@ func (n *node) firstRun(ctx context.Context) error {
 	n.dev = true
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	dir := n.config.DataDir
-	id, err := n.unfinished()
+	dir := n.cfg.Dir()
+	id, err := n.cfg.Dir().InterruptedSetup()
 	switch {
 	case err != nil:
 		return err
 	case id == nil:
-		created := []string{filepath.Join(dir, configFile)}
+		created := []string{dir.Path(datadir.ConfigFile)}
 		if !n.adopt {
-			created = append(n.config.HSM.madeFiles(), created...)
+			created = append(n.cfg.HSM.CreatedFiles(), created...)
 		}
 		if err := n.checkEmpty(created...); err != nil {
 			return err
 		}
-		id = newIdentity()
+		id = datadir.NewIdentity()
 		id.TokenAdopted = n.adopt
-		if err := id.write(dir, unfinishedFile); err != nil {
+		if err := dir.WriteUnfinished(id); err != nil {
 			return err
 		}
 	case n.adopt && !id.TokenAdopted:
 		return fmt.Errorf("%s is of a first run that made a token of its own: adopt the token in an empty directory",
-			filepath.Join(dir, unfinishedFile))
+			dir.Path(datadir.UnfinishedFile))
 	default:
-		made := n.config.HSM.madeFiles()
+		made := n.cfg.HSM.CreatedFiles()
 		if id.TokenAdopted { // it was there before
 			made = nil
 		}
@@ -248,13 +248,13 @@ func (n *node) firstRun(ctx context.Context) error {
 	if err := n.openSignIn(ctx); err != nil {
 		return err
 	}
-	if err := n.config.write(filepath.Join(dir, configFile)); err != nil {
+	if err := n.cfg.Write(dir.Path(datadir.ConfigFile)); err != nil {
 		return err
 	}
-	if err := id.write(dir, identityFile); err != nil {
+	if err := dir.WriteIdentity(id); err != nil {
 		return err
 	}
-	return n.finish()
+	return n.cfg.Dir().RemoveUnfinished()
 }
 
 // populate makes what a dev cluster has in it.
@@ -293,7 +293,7 @@ func (n *node) handOver(ctx context.Context) error {
 	app, owner := tenant.Applications()[a], tenant.Users()[u]
 	call := n.engine.ApplianceCall("dev-start", tenants[i].ID)
 
-	files := map[string][]byte{"ca.pem": n.certs.caPEM()}
+	files := map[string][]byte{"ca.pem": n.pki.Server().CAPEM()}
 	switch access, _, err := n.issuer.IssueAccess(ctx, app); {
 	case errors.Is(err, hsm.ErrNoGeneration): // the owner needs a running node to restore or abandon that generation
 		n.log.Warn("app.token was not renewed: the application's key is under a missing master key", "error", err)
@@ -316,9 +316,14 @@ func (n *node) handOver(ctx context.Context) error {
 	}
 	files["owner.token"] = []byte(session)
 	for name, data := range files {
-		if err := atomicfile.Replace(filepath.Join(n.config.DataDir, name), append(bytes.TrimSpace(data), '\n')); err != nil {
+		if err := atomicfile.Replace(n.cfg.Dir().Path(name), append(bytes.TrimSpace(data), '\n')); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// devBackups is the place of a development node: a directory in its own.
+func devBackups(dir string) BackupConfig {
+	return BackupConfig{Targets: []BackupTargetConfig{{Name: "local", Directory: filepath.Join(dir, "backups")}}}
 }

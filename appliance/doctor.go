@@ -9,14 +9,16 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/audit"
 )
 
@@ -54,9 +56,9 @@ func Examine(ctx context.Context, path string, out io.Writer) error {
 		e.well("configuration", path)
 	}
 	e.clock()
-	if config, err := parse(path); err == nil {
-		e.disks(&config)
-		e.node(ctx, &config)
+	if cfg, err := config.Parse(path); err == nil {
+		e.disks(&cfg)
+		e.node(ctx, &cfg)
 	}
 	if e.err == nil && e.wrong > 0 {
 		return fmt.Errorf("%d of these need you", e.wrong)
@@ -65,32 +67,17 @@ func Examine(ctx context.Context, path string, out io.Writer) error {
 }
 
 func (e *examination) clock() {
-	switch synchronised, known := clockSynchronised(); {
+	switch synchronized, known := host.ClockSynchronized(); {
 	case !known:
-	case synchronised:
-		e.well("clock", "synchronised, "+now().UTC().Format(time.RFC3339))
+	case synchronized:
+		e.well("clock", "synchronised, "+host.Now().UTC().Format(time.RFC3339))
 	default:
-		e.bad("clock", "nothing synchronises it; it says "+now().UTC().Format(time.RFC3339), runTimeSync)
+		e.bad("clock", "nothing synchronises it; it says "+host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
 	}
 }
-
-// firstDay is before anybody had this program.
-var firstDay = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
-
-// clockPossible refuses to make a node by a clock that cannot be right, as that of a machine whose battery is empty: its certificates would have
-// ended as soon as the clock is set.
-func clockPossible(now time.Time) error {
-	if now.Before(firstDay) {
-		return fmt.Errorf("the clock of this machine says %s, which is long over: set it, then run the same command again", now.UTC().Format(time.RFC3339))
-	}
-	return nil
-}
-
-// runTimeSync is what to do about a clock that nothing synchronises.
-const runTimeSync = "Install and start chrony, and name your company's time servers in its configuration: certificates, tokens and audit times depend on the clock."
 
 func (e *examination) disks(c *Config) {
-	for _, d := range []struct{ what, dir string }{{"disk of the data directory", c.DataDir}, {"disk of the audit log", c.auditDir()}} {
+	for _, d := range []struct{ what, dir string }{{"disk of the data directory", c.DataDir}, {"disk of the audit log", c.AuditDir()}} {
 		free, size, err := audit.Space(d.dir)
 		switch {
 		case err != nil:
@@ -105,8 +92,8 @@ func (e *examination) disks(c *Config) {
 
 // node says whether there is a node and whether it runs, and has one that runs tell how it is.
 func (e *examination) node(ctx context.Context, c *Config) {
-	id, err := readIdentity(c.DataDir, identityFile)
-	if errors.Is(err, errUnprovisioned) {
+	id, err := c.Dir().ReadIdentity()
+	if errors.Is(err, datadir.ErrUnprovisioned) {
 		e.bad("node", err.Error(), "Start it, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
 		return
 	} else if err != nil {
@@ -118,12 +105,12 @@ func (e *examination) node(ctx context.Context, c *Config) {
 		e.bad("certificate of the cluster CA", "this node has not kept it", "Start the node once; it keeps it then.")
 		return
 	}
-	if ends := ca.NotAfter.UTC().Format(time.DateOnly); now().After(ca.NotAfter) {
+	if ends := ca.NotAfter.UTC().Format(time.DateOnly); host.Now().After(ca.NotAfter) {
 		e.bad("certificate of the cluster CA", "it ended on "+ends, "Check the clock; if it is right, start the node, which renews the certificate.")
 	} else {
 		e.well("certificate of the cluster CA", "good until "+ends)
 	}
-	lock, err := lockDir(c.DataDir)
+	lock, err := c.Dir().Lock()
 	if err == nil {
 		_ = lock.Close()
 		e.bad("node", id.NodeID+" does not run", "Start it, and read its log if it ends again. 'cryptoserved hsm probe' tries its token.")
@@ -150,17 +137,14 @@ func (e *examination) node(ctx context.Context, c *Config) {
 }
 
 // askState asks the node of this machine how it is.
-func askState(ctx context.Context, c *Config, id *identity, ca *x509.Certificate) (s wire.State, err error) {
+func askState(ctx context.Context, c *Config, id *datadir.Identity, ca *x509.Certificate) (s wire.State, err error) {
 	// The running node has written the file. It knows the address and the CA in use, which the configuration may not.
-	var access wire.SetupAccess
-	if raw, err := os.ReadFile(filepath.Join(c.DataDir, setupFile)); err != nil || json.Unmarshal(raw, &access) != nil {
-		access = wire.SetupAccess{}
-	}
+	access := c.Dir().ReadAccess()
 	access.Address = cmp.Or(access.Address, localnode.Address(c.Listen))
-	access.Certificate += certificatePEM(ca)
+	access.Certificate += pki.EncodePEM(ca)
 	for _, der := range id.APITrusted {
 		if other, err := x509.ParseCertificate(der); err == nil {
-			access.Certificate += certificatePEM(other)
+			access.Certificate += pki.EncodePEM(other)
 		}
 	}
 	client := &http.Client{Timeout: doctorWait, Transport: localnode.Transport(&access)}

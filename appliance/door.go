@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/host"
 )
 
 // door is the address of the API, which stays open while a node that was closed becomes one that serves: whoever connects meanwhile, such as a
@@ -22,22 +23,22 @@ type door struct {
 func (n *node) openDoor(ctx context.Context) (*door, error) {
 	if d := n.door; d != nil {
 		n.door = nil
-		if d.listen == n.config.Listen {
-			d.reached = n.config.reachedBy(d.listeners)
+		if d.listen == n.cfg.Listen {
+			d.reached = n.cfg.BoundAddress(d.listeners)
 			return d, nil
 		}
 		if err := d.Close(); err != nil { // another address was chosen
 			return nil, err
 		}
 	}
-	listeners, reached, err := n.config.listen(ctx)
+	listeners, err := host.Listen(ctx, n.cfg.Listen)
 	if err != nil {
 		return nil, err
 	}
-	return &door{listen: n.config.Listen, listeners: listeners, reached: reached}, nil
+	return &door{listen: n.cfg.Listen, listeners: listeners, reached: n.cfg.BoundAddress(listeners)}, nil
 }
 
-// access returns the addresses of the API for setupFile.
+// access returns the addresses of the API for datadir.AccessFile.
 func (d *door) access() wire.SetupAccess {
 	return wire.SetupAccess{Server: "https://" + d.reached, Address: localnode.Address(d.listeners[0].Addr().String())}
 }
@@ -62,7 +63,7 @@ func (l staying) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 func (d *door) lent() []net.Listener {
 	var list []net.Listener
 	for _, l := range d.listeners {
-		list = append(list, staying{l.(*net.TCPListener)}) // listenTCP makes them
+		list = append(list, staying{l.(*net.TCPListener)}) // host.ListenTCP makes them
 	}
 	return list
 }

@@ -9,14 +9,15 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
 )
 
 // TestDoorAfterFirstRun: who connects once a first run is confirmed, as a browser does on its way to the sign-in, waits for the node that opens.
 // The closed one would cut them off, or ask for its setup code.
 func TestDoorAfterFirstRun(t *testing.T) {
-	config, log := Config{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler)
-	n, made := &node{config: config, log: log}, &node{config: config, log: log, identity: newIdentity()}
-	s := &setup{config: config, ctx: t.Context(), node: n, made: made, served: make(chan struct{})}
+	cfg, log := Config{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler)
+	n, made := &node{cfg: cfg, log: log}, &node{cfg: cfg, log: log, identity: datadir.NewIdentity()}
+	s := &setup{cfg: cfg, ctx: t.Context(), node: n, made: made, served: make(chan struct{})}
 	said, out := io.Pipe()
 	ended := make(chan struct{})
 	go func() {

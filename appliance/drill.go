@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"time"
 
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/hsm"
 )
 
@@ -16,15 +18,15 @@ const drillTimeout = 5 * time.Minute
 
 // DrillToken opens the token of a config, causes the faults that can be caused from here, and writes to out how long the token was away
 // each time.
-func DrillToken(ctx context.Context, config Config, out io.Writer, log *slog.Logger) (err error) {
-	if err := forbidCoreDumps(); err != nil {
+func DrillToken(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (err error) {
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, drillTimeout)
 	defer cancel()
-	n := &node{config: config, log: log}
-	if n.identity, err = readIdentity(config.DataDir, identityFile); errors.Is(err, errUnprovisioned) {
-		n.identity = &identity{} // a token for tests needs no node
+	n := &node{cfg: cfg, log: log}
+	if n.identity, err = cfg.Dir().ReadIdentity(); errors.Is(err, datadir.ErrUnprovisioned) {
+		n.identity = &datadir.Identity{} // a token for tests needs no node
 	} else if err != nil {
 		return err
 	}
@@ -35,14 +37,14 @@ func DrillToken(ctx context.Context, config Config, out io.Writer, log *slog.Log
 	defer func() {
 		err = errors.Join(err, n.Close(), <-running) // Run ends with the token
 	}()
-	go func() { running <- n.token.Run(ctx) }()
-	provisioned, err := n.token.Provisioned(ctx)
+	go func() { running <- n.hsm.Run(ctx) }()
+	provisioned, err := n.hsm.Provisioned(ctx)
 	if err == nil && provisioned {
-		err = n.token.Load(ctx)
+		err = n.hsm.Load(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
-	outages, err := n.token.Drill(ctx)
+	outages, err := n.hsm.Drill(ctx)
 	return errors.Join(err, hsm.WriteOutages(out, outages))
 }

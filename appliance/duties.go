@@ -3,6 +3,8 @@ package appliance
 import (
 	"context"
 	"time"
+
+	"cryptoserve/appliance/internal/host"
 )
 
 const (
@@ -21,7 +23,7 @@ func (n *node) duties(ctx context.Context, tick <-chan time.Time) {
 		case <-ctx.Done():
 			return
 		case <-tick:
-			n.activity.look(now())
+			n.activity.look(host.Now())
 			n.round(ctx)
 		}
 	}
@@ -31,10 +33,11 @@ func (n *node) round(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 	n.flushUsage(ctx)
-	if err := n.keepAuthority(ctx); n.begins("authority", err) {
+	peerCAs := func() [][]byte { return n.peerCAs(ctx) }
+	if err := n.pki.RenewCA(n.cluster.Leads, peerCAs); n.begins("authority", err) {
 		n.log.Error("the certificate of the cluster CA is not renewed yet; it is tried again", "error", err)
 	}
-	if err := n.keepTrusted(); n.begins("trusted", err) {
+	if err := n.pki.SaveTrusted(); n.begins("trusted", err) {
 		n.log.Error("the file of the node's identity could not be written", "error", err)
 	}
 	if err := n.engine.RunDuties(ctx); n.begins("duties", err) {

@@ -88,13 +88,13 @@ func TestLeastWaitOfDestructions(t *testing.T) {
 		"development":       {&none, "/t", -1},
 		"development, hour": {&hour, "/t", hour},
 	} {
-		config := Default()
-		config.Keys.DestroyMinimum, config.HSM.SoftHSMDir, config.HSM.PINFile = c.configured, c.soft, "/pin"
-		err := config.Validate()
+		cfg := Default()
+		cfg.Keys.DestroyMinimum, cfg.HSM.SoftHSMDir, cfg.HSM.PINFile = c.configured, c.soft, "/pin"
+		err := cfg.Validate()
 		if refused := err != nil && strings.Contains(err.Error(), "keys.destroy_minimum"); refused != (c.want == 0) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if got := leastWait(config.Keys.destroyMinimum()); c.want != 0 && got != c.want {
+		if got := leastWait(cfg.Keys.MinimumDestroyWait()); c.want != 0 && got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

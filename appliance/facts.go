@@ -3,14 +3,14 @@ package appliance
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
@@ -25,7 +25,7 @@ const methodFacts = "facts"
 type nodeFacts struct {
 	Token        string                   `json:"token"` // SHA-256 of what tells it from others
 	Check        directory.KeyCheckValues `json:"check"`
-	Certificates []certificateDates       `json:"certificates"`
+	Certificates []pki.Validity           `json:"certificates"`
 	// MasterTrouble is why a new master key does not come on.
 	MasterTrouble string `json:"master_trouble,omitempty"`
 	// Installed is the version of the program on its machine.
@@ -39,26 +39,20 @@ type nodeFacts struct {
 	Generations []uint32 `json:"generations,omitempty"`
 }
 
-type certificateDates struct {
-	Use       string    `json:"use"`
-	NotBefore time.Time `json:"not_before"`
-	NotAfter  time.Time `json:"not_after"`
-}
-
 // facts returns what this node says of itself. A token that does not answer has no name.
 func (n *node) facts(ctx context.Context) nodeFacts {
-	f := nodeFacts{Check: checkValues(n.token.KeyCheckValues())}
-	if serial, err := n.token.Serial(ctx); err == nil {
+	f := nodeFacts{Check: checkValues(n.hsm.KeyCheckValues())}
+	if serial, err := n.hsm.Serial(ctx); err == nil {
 		sum := sha256.Sum256([]byte(serial))
 		f.Token = hex.EncodeToString(sum[:])
 	}
-	f.Certificates, f.Activity, f.State = n.certificateDates(), n.activity.look(now()), tokenState(n.token)
-	f.Installed, _ = n.upgrades.installed.look(ctx) // an upgrade says what is wrong with it
-	if n.shown.Load() != nil {                      // the engine is there before it
+	f.Certificates, f.Activity, f.State = n.pki.Validities(), n.activity.look(host.Now()), tokenState(n.hsm)
+	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // an upgrade says what is wrong with it
+	if n.pki.Server() != nil {                                  // the engine is there before it
 		f.MasterTrouble = n.engine.MasterTrouble()
 	}
 	f.Clock = new(n.clock.Read())
-	f.Generations = slices.Sorted(maps.Keys(n.token.Generations()))
+	f.Generations = slices.Sorted(maps.Keys(n.hsm.Generations()))
 	return f
 }
 
@@ -75,35 +69,6 @@ func tokenState(t *hsm.Token) *fleet.TokenState {
 		s.Lacks = append(s.Lacks, string(name))
 	}
 	return s
-}
-
-// certificateDates says how long the certificates are good that this node shows and trusts.
-func (n *node) certificateDates() (list []certificateDates) {
-	add := func(use string, c *x509.Certificate) {
-		if c != nil {
-			list = append(list, certificateDates{use, c.NotBefore, c.NotAfter})
-		}
-	}
-	if a := n.authority.Load(); a != nil {
-		add("cluster-ca", a.certificate)
-	}
-	add("former-cluster-ca", n.former.Load())
-	if a := n.apiCA.Load(); a != nil {
-		add("api-ca", a.certificate)
-	}
-	if c := n.shown.Load(); c != nil {
-		if company := c.company.shown.Load(); company != nil {
-			add("api", company.Leaf)
-		} else {
-			add("api", c.node.Load().Leaf)
-		}
-	}
-	if n.peerCertificate != nil {
-		if peer := n.peerCertificate.current.Load(); peer != nil {
-			add("cluster", peer.Leaf)
-		}
-	}
-	return list
 }
 
 // allFacts asks every active member at once. Those that do not answer in time are left out.

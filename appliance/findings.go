@@ -23,7 +23,7 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	if installed := n.upgrades.known.Load(); installed != nil {
 		list = append(list, finding.OfProgram(Version, *installed)...)
 	}
-	if free, _, err := audit.Space(n.config.DataDir); err == nil {
+	if free, _, err := audit.Space(n.cfg.DataDir); err == nil {
 		list = append(list, finding.OfDisk(uint64(max(free, 0)))...)
 	}
 	list = append(list, n.backupFindings()...)

@@ -15,7 +15,7 @@ import (
 // metric and no alert.
 func TestEveryReasonIsAKindOfFinding(t *testing.T) {
 	found := map[string]bool{}
-	for _, pattern := range []string{"*.go", "../engine/fleet/*.go"} {
+	for _, pattern := range []string{"*.go", "internal/*/*.go", "../engine/fleet/*.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

@@ -31,7 +31,7 @@ var knownAnswers = selftest.Run
 // selfTest checks the FIPS mode and runs known answers through every algorithm, before the token is touched and long before
 // the listener opens.
 func (n *node) selfTest() error {
-	mode, err := n.config.FIPS.mode()
+	mode, err := n.cfg.FIPS.EffectiveMode()
 	if err != nil {
 		return err
 	}

@@ -43,13 +43,13 @@ func TestSelfTestComesFirst(t *testing.T) {
 	knownAnswers = func() error { return wrong }
 	defer func() { knownAnswers = selftest.Run }()
 	dir := filepath.Join(t.TempDir(), "node")
-	config := Default()
-	config.DataDir, config.HSM.PINFile = dir, filepath.Join(dir, "none")
+	cfg := Default()
+	cfg.DataDir, cfg.HSM.PINFile = dir, filepath.Join(dir, "none")
 	starts := map[string]func() error{
 		"dev": func() error {
 			return Dev(t.Context(), DevConfig{Dir: dir, Listen: "127.0.0.1:0"}, io.Discard, slog.New(slog.DiscardHandler))
 		},
-		"serve": func() error { return Serve(t.Context(), config, io.Discard, slog.New(slog.DiscardHandler)) },
+		"serve": func() error { return Serve(t.Context(), cfg, io.Discard, slog.New(slog.DiscardHandler)) },
 	}
 	for name, start := range starts {
 		if err := start(); !errors.Is(err, wrong) || !strings.Contains(err.Error(), "must not serve") {
@@ -59,29 +59,5 @@ func TestSelfTestComesFirst(t *testing.T) {
 		if err != nil || len(left) > 1 {
 			t.Errorf("%s left %v, %v", name, left, err)
 		}
-	}
-}
-
-func TestFIPSMode(t *testing.T) {
-	for name, c := range map[string]struct {
-		file, variable string
-		want           algs.Mode
-		fails          string
-	}{
-		"neither":          {"", "", algs.Disabled, ""},
-		"the file":         {"enabled", "", algs.Enabled, ""},
-		"the variable":     {"", "preferred", algs.Preferred, ""},
-		"both, alike":      {"preferred", "preferred", algs.Preferred, ""},
-		"both, differing":  {"enabled", "disabled", algs.Enabled, "make them agree"},
-		"unknown":          {"on", "", algs.Enabled, "none of"},
-		"unknown variable": {"", "on", algs.Enabled, "FIPS_MODE"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Setenv(fipsVariable, c.variable)
-			got, err := (&FIPSConfig{Mode: c.file}).mode()
-			if got != c.want || (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
-				t.Errorf("%s, %v", got, err)
-			}
-		})
 	}
 }

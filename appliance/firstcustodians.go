@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/record/directory"
 )
@@ -34,7 +35,7 @@ func (c *firstCustodians) ceremony() (*directory.Custodians, []custodian.Share, 
 	if c.shares == 0 {
 		return c.held, nil, nil
 	}
-	return custodian.New(c.needed, c.shares, now())
+	return custodian.New(c.needed, c.shares, host.Now())
 }
 
 // sharePapers returns what each custodian of a ceremony keeps, with the check value of the master key.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/access/rights"
@@ -25,24 +27,24 @@ const reachTimeout = 2 * time.Second
 
 // ForceNew makes a cluster of one out of the data of a stopped node whose cluster has lost its quorum for good. It wants the
 // credential that was written when the cluster was made, and refuses while a majority of the members answers.
-func ForceNew(ctx context.Context, config Config, credentialFile string, out io.Writer, log *slog.Logger) (err error) {
-	if err := config.Validate(); err != nil {
+func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Writer, log *slog.Logger) (err error) {
+	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	if err := forbidCoreDumps(); err != nil {
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
-	credential, err := readSecret(credentialFile, "credential")
+	credential, err := host.ReadSecret(credentialFile, "credential")
 	if err != nil {
 		return err
 	}
 	defer credential.Destroy()
-	n := &node{config: config, log: log}
+	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
 		return err
 	}
-	if n.identity, err = readIdentity(config.DataDir, identityFile); err != nil {
+	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {
 		return err
 	}
 	if err := n.openAudit(); err != nil {
@@ -51,10 +53,10 @@ func ForceNew(ctx context.Context, config Config, credentialFile string, out io.
 	if err := n.openToken(ctx); err != nil {
 		return err
 	}
-	if err := n.token.Load(ctx); err != nil {
+	if err := n.hsm.Load(ctx); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
-	if err := n.identity.checkToken(n.token.MasterKCV()); err != nil {
+	if err := n.identity.CheckMasterKey(n.hsm.MasterKCV()); err != nil {
 		return err
 	}
 	if err := n.openAuthority(); err != nil {
@@ -70,7 +72,7 @@ func ForceNew(ctx context.Context, config Config, credentialFile string, out io.
 	}
 	made, err := n.recorded(func(begin func() error) (*cluster.Recovered, error) {
 		return cluster.RecoverIf(cluster.Config{
-			Dir: n.raftDir(), Outside: config.DataDir, NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
+			Dir: n.cfg.Dir().RaftDir(), Outside: cfg.DataDir, NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
 			Covers: n.covers, Log: log.With("part", "cluster"),
 		}, func(view *cluster.View) error {
 			if err := n.mayGoOnAlone(ctx, view, credential); err != nil {
@@ -138,13 +140,13 @@ func (n *node) mayGoOnAlone(ctx context.Context, view *cluster.View, credential 
 // reachable counts the active members, and those of them that answer, this one too: it would when it is started.
 func (n *node) reachable(ctx context.Context, view *cluster.View) (alive, members int) {
 	n.members = &memberList{view: func() *cluster.View { return view }, known: map[string]memberEntry{}}
-	n.peerCertificate = &peerCertificate{node: n, log: n.log}
+	certificate := n.pki.NewPeerCertificate(n.log)
 	for _, m := range view.Members() {
 		if m.Status != directory.MemberActive {
 			continue
 		}
 		members++
-		if m.ID == n.identity.NodeID || n.answers(ctx, m) == nil {
+		if m.ID == n.identity.NodeID || n.answers(ctx, certificate, m) == nil {
 			alive++
 		}
 	}
@@ -152,10 +154,10 @@ func (n *node) reachable(ctx context.Context, view *cluster.View) (alive, member
 }
 
 // answers asks whether a node is alive: its cluster port must show its certificate.
-func (n *node) answers(ctx context.Context, m *directory.Member) error {
+func (n *node) answers(ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	port, err := n.temporaryPort(n.peerCertificate, n.members.Member, n.log)
+	port, err := n.temporaryPort(certificate, n.members.Member, n.log)
 	if err != nil {
 		return err
 	}
@@ -165,10 +167,10 @@ func (n *node) answers(ctx context.Context, m *directory.Member) error {
 
 // temporaryPort opens a transport for outgoing calls to the nodes that member accepts.
 func (n *node) temporaryPort(
-	certificate *peerCertificate, member func(id string) ([32]byte, bool), log *slog.Logger,
+	certificate *pki.PeerCertificate, member func(id string) ([32]byte, bool), log *slog.Logger,
 ) (*transport.Transport, error) {
 	return transport.Listen(transport.Config{
 		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Listen: "127.0.0.1:0",
-		Certificate: certificate.get, Authority: n.authorityCertificate, Member: member, Log: log,
+		Certificate: certificate.Get, Authority: n.pki.CACertificate, Member: member, Log: log,
 	})
 }

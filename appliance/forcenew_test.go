@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 )
@@ -24,7 +25,7 @@ func TestInvariant03ForceNew(t *testing.T) {
 		"refused":     {fails: errors.New("this is not the credential"), want: []string{"denied"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &node{identity: &identity{NodeID: "node_a"}}
+			n := &node{identity: &datadir.Identity{NodeID: "node_a"}}
 			dir := t.TempDir()
 			var err error
 			if n.audit, err = audit.Open(audit.Config{Dir: dir, Node: "node_a"}); err != nil {
@@ -58,7 +59,7 @@ func TestInvariant03ForceNew(t *testing.T) {
 			}
 		})
 	}
-	n := &node{identity: &identity{NodeID: "node_a"}}
+	n := &node{identity: &datadir.Identity{NodeID: "node_a"}}
 	var err error
 	if n.audit, err = audit.Open(audit.Config{Dir: t.TempDir(), Node: "node_a"}); err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
@@ -177,7 +178,7 @@ func (n *node) canFail() *int {
 
 // state says how this node is. It makes no call to the token or the disk.
 func (n *node) state() wire.State {
-	j := judge(n.token.Status(), n.config.HSM.grace(), n.audit.Status(), n.cluster.Status(), n.others(), time.Now())
+	j := judge(n.hsm.Status(), n.cfg.HSM.GracePeriod(), n.audit.Status(), n.cluster.Status(), n.others(), time.Now())
 	return wire.State{
 		State: j.state, Reasons: j.reasons, Version: Version, Node: n.identity.NodeID, Cluster: n.identity.ClusterID,
 		AuditDaysLeft: n.audit.Status().DaysLeft, CanFail: n.canFail(),
@@ -189,18 +190,16 @@ func (n *node) unfit() string {
 	if n.upgrades.leaving.Load() {
 		return "it restarts into another program"
 	}
-	if token := n.token.Status(); token.Down {
+	if token := n.hsm.Status(); token.Down {
 		return "its token does not answer"
 	}
 	if audit := n.audit.Status(); audit.Latched || audit.SpareMissing && audit.BytesLeft < auditRecordRoom {
 		return "its audit log cannot be written"
 	}
-	if n.peerCertificate != nil {
-		if _, err := n.peerCertificate.get(); err != nil {
-			return "its certificate cannot be renewed"
-		}
+	if n.pki.CheckPeer() != nil {
+		return "its certificate cannot be renewed"
 	}
-	if n.shown.Load() != nil { // the engine is there before it
+	if n.pki.Server() != nil { // the engine is there before it
 		if n.engine.AwaitsMasterKey() {
 			return "its token lacks a master key: see 'cryptoserve cluster master-key'"
 		}
@@ -217,7 +216,7 @@ func (n *node) lookAtCluster(ctx context.Context) {
 	for {
 		n.seen.Store(n.engine.LookAtCluster(ctx))
 		n.engine.WatchRotation(ctx)
-		installed, _ := n.upgrades.installed.look(ctx) // empty when it does not run: an upgrade says why
+		installed, _ := n.upgrades.installed.Version(ctx, Version) // empty when it does not run: an upgrade says why
 		n.upgrades.known.Store(&installed)
 		select {
 		case <-tick.C:
@@ -230,8 +229,8 @@ func (n *node) lookAtCluster(ctx context.Context) {
 func (n *node) others() others {
 	o := others{
 		current: n.engine.Current(), upgrade: n.engine.Upgrade(), notices: n.engine.Notices(), backups: n.engine.BackupTrouble(),
-		certificates: n.certificateTrouble(now()), masterKey: n.engine.MissingMasterKey(), former: n.formerEnds(now()),
-		notTaken: n.notTaken.Load(), auditLog: n.logTrouble(), unsigned: n.unsigned.Load(), sinks: sinkTroubles(n.sinks.Status(), now()),
+		certificates: n.pki.Finding(host.Now()), masterKey: n.engine.MissingMasterKey(), former: n.pki.PreviousCANotice(host.Now()),
+		notTaken: n.notTaken.Load(), auditLog: n.logTrouble(), unsigned: n.unsigned.Load(), sinks: sinkTroubles(n.sinks.Status(), host.Now()),
 	}
 	o.splitBrain = n.split.Load().trouble(time.Now())
 	if socket := n.socket.Load(); socket != nil {

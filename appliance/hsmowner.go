@@ -39,6 +39,6 @@ func (n *node) warnSharedPartition(out io.Writer, original string) error {
 	_, err := fmt.Fprintf(out, "warning: this cluster uses the master keys of %s in the HSM partition %q\n"+
 		"  If that cluster still uses this partition, a shared key that it retires is lost here too.\n"+
 		"  This cluster deletes them only with 'retire-master-key --delete-inherited'. For tests, use a separate copy.\n",
-		original, n.config.HSM.TokenLabel)
+		original, n.cfg.HSM.TokenLabel)
 	return err
 }

@@ -14,11 +14,12 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"cryptoserve/api/join"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/crypto/algs"
@@ -59,40 +60,40 @@ type joinProgress struct {
 // Join makes the node of an empty data directory a member of the cluster that an invitation code is of. It prints the
 // fingerprint that an operator compares, waits for the approval, and returns when the node can be started. Cut off, it goes on
 // when it is started again with the same code.
-func Join(ctx context.Context, config Config, method, code string, out io.Writer, log *slog.Logger) (err error) {
-	if err := config.Validate(); err != nil {
+func Join(ctx context.Context, cfg Config, method, code string, out io.Writer, log *slog.Logger) (err error) {
+	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	if err := forbidCoreDumps(); err != nil {
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
-	n := &node{config: config, log: log}
+	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
 		return err
 	}
-	id, err := readIdentity(config.DataDir, identityFile)
+	id, err := cfg.Dir().ReadIdentity()
 	if err == nil {
-		return endJoin(config.DataDir, id, code, out)
+		return endJoin(cfg.Dir(), id, code, out)
 	}
-	if !errors.Is(err, errUnprovisioned) {
+	if !errors.Is(err, datadir.ErrUnprovisioned) {
 		return err
 	}
-	if err := n.applySetupDefaults("hsm."); err != nil {
+	if n.settings, err = n.cfg.ApplySetupDefaults("hsm."); err != nil {
 		return err
 	}
-	if err := n.config.checkNewNode(); err != nil {
+	if err := n.cfg.CheckNewNode(); err != nil {
 		return err
 	}
-	if _, err := n.config.Backup.open(config.DataDir, log); err != nil {
+	if _, err := n.cfg.Backup.Open(cfg.DataDir, log); err != nil {
 		return err
 	}
 	return n.join(ctx, directory.JoinMethod(method), code, out)
 }
 
 // endJoin removes what the join of a node has left, and says that it joined. It refuses a node that was there before.
-func endJoin(dir string, id *identity, code string, out io.Writer) error {
-	path := filepath.Join(dir, joinFile)
+func endJoin(dir datadir.Dir, id *datadir.Identity, code string, out io.Writer) error {
+	path := dir.Path(joinFile)
 	raw, err := os.ReadFile(path)
 	var p joinProgress
 	if err != nil || json.Unmarshal(raw, &p) != nil || p.Code != code || p.NodeID != id.NodeID {
@@ -116,10 +117,10 @@ type joining struct {
 }
 
 func (n *node) join(ctx context.Context, method directory.JoinMethod, text string, out io.Writer) error {
-	if n.config.Cluster.Listen == "" {
+	if n.cfg.Cluster.Listen == "" {
 		return errors.New("cluster.listen is not set: the other nodes could not reach this one")
 	}
-	if err := clockPossible(now()); err != nil {
+	if err := host.CheckClock(host.Now()); err != nil {
 		return err
 	}
 	switch method {
@@ -136,8 +137,8 @@ func (n *node) join(ctx context.Context, method directory.JoinMethod, text strin
 	if err := j.begin(text); err != nil {
 		return err
 	}
-	n.identity = &identity{
-		Format: identityFormat, ClusterID: code.ClusterID, NodeID: j.progress.NodeID, Joined: true,
+	n.identity = &datadir.Identity{
+		Format: datadir.IdentityFormat, ClusterID: code.ClusterID, NodeID: j.progress.NodeID, Joined: true,
 		CreatedAt: time.Now().UTC().Format(time.RFC3339), Settings: n.settings,
 	}
 	if method != directory.JoinWrap { // cs-node may be another node's
@@ -168,12 +169,12 @@ func (n *node) join(ctx context.Context, method directory.JoinMethod, text strin
 
 // begin reads the progress of an earlier try with the same code, or starts a new one.
 func (j *joining) begin(text string) error {
-	path := filepath.Join(j.config.DataDir, joinFile)
+	path := j.cfg.Dir().Path(joinFile)
 	raw, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		// Configuration and token may be there already. Records without an identity may be somebody's only ones.
-		if err := j.checkNoLog(); err != nil {
+		if err := j.cfg.Dir().CheckNoRaftLog(); err != nil {
 			return err
 		}
 	case err != nil:
@@ -199,7 +200,7 @@ func (j *joining) save() error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Replace(filepath.Join(j.config.DataDir, joinFile), raw)
+	return atomicfile.Replace(j.cfg.Dir().Path(joinFile), raw)
 }
 
 // request makes the node's keys and asks to join.
@@ -243,14 +244,14 @@ func clockApart(ahead time.Duration) error {
 		where = "behind"
 	}
 	return fmt.Errorf("the clock of this machine is %v %s that of the cluster: set it, then run the same command again. %s",
-		ahead.Abs().Round(time.Second), where, runTimeSync)
+		ahead.Abs().Round(time.Second), where, host.TimeSyncAdvice)
 }
 
 // prepare makes the node's keys and its request.
 func (j *joining) prepare(ctx context.Context) error {
 	request := join.Request{
-		Secret: j.code.Secret, Node: j.progress.NodeID, Name: j.nodeName(), API: j.config.Listen, Method: j.method,
-		Address: j.config.Cluster.advertised(j.config.Cluster.Listen), CommandVersion: command.Newest(), Program: Version,
+		Secret: j.code.Secret, Node: j.progress.NodeID, Name: j.nodeName(), API: j.cfg.Listen, Method: j.method,
+		Address: j.cfg.Cluster.AdvertisedAddress(j.cfg.Cluster.Listen), CommandVersion: command.Newest(), Program: Version,
 	}
 	if err := j.ownKeys(ctx, &request); err != nil {
 		return fmt.Errorf("token: %w", err)
@@ -258,7 +259,7 @@ func (j *joining) prepare(ctx context.Context) error {
 	if err := j.syncTokenFiles(); err != nil {
 		return err
 	}
-	if err := request.Sign(asNode{ctx, j.token}); err != nil {
+	if err := request.Sign(asNode{ctx, j.hsm}); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
 	request.Secret = join.Secret{} // it stands in the code
@@ -269,23 +270,23 @@ func (j *joining) prepare(ctx context.Context) error {
 // ownKeys makes the keys of this node's own in its token, and says which they are.
 func (j *joining) ownKeys(ctx context.Context, in *join.Request) error {
 	if j.method == directory.JoinWrap {
-		keys, err := j.token.PrepareJoin(ctx)
+		keys, err := j.hsm.PrepareJoin(ctx)
 		in.NodeKey, in.JoinKey, in.OAEP = keys.Node, keys.Join, string(keys.OAEPHash)
 		return err
 	}
 	if j.progress.Adopted {
-		if err := j.token.Load(ctx); err != nil {
+		if err := j.hsm.Load(ctx); err != nil {
 			return err
 		}
-	} else if err := j.token.AdoptKeys(ctx, hsm.KCVs{}); err != nil {
+	} else if err := j.hsm.AdoptKeys(ctx, hsm.KCVs{}); err != nil {
 		return err
 	}
 	j.progress.Adopted = true
 	if err := j.save(); err != nil {
 		return err
 	}
-	in.Check = checkValues(j.token.KeyCheckValues())
-	public, err := x509.MarshalPKIXPublicKey(j.token.NodeSigner().Public())
+	in.Check = checkValues(j.hsm.KeyCheckValues())
+	public, err := x509.MarshalPKIXPublicKey(j.hsm.NodeSigner().Public())
 	in.NodeKey = public
 	return err
 }
@@ -338,16 +339,16 @@ func (j *joining) receive(ctx context.Context, a *join.Approved) error {
 			OAEPHash: algs.Name(a.Transfer.OAEP), Master: a.Transfer.Master, WrapPrivate: a.Transfer.WrapPrivate, WrapSecret: a.Transfer.WrapSecret,
 			KeyCheckValues: hsm.KCVs(a.Check),
 		}
-		if err := j.token.ReceiveKeys(ctx, transfer); err != nil {
+		if err := j.hsm.ReceiveKeys(ctx, transfer); err != nil {
 			return fmt.Errorf("token: %w", err)
 		}
 		if err := j.syncTokenFiles(); err != nil {
 			return err
 		}
-	} else if err := j.token.Load(ctx); err != nil {
+	} else if err := j.hsm.Load(ctx); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
-	if got := checkValues(j.token.KeyCheckValues()); !got.Equal(&a.Check) {
+	if got := checkValues(j.hsm.KeyCheckValues()); !got.Equal(&a.Check) {
 		return errors.New("the token holds other keys than the cluster: their check values differ")
 	}
 	j.progress.Complete = true
@@ -358,10 +359,10 @@ func (j *joining) receive(ctx context.Context, a *join.Approved) error {
 func (j *joining) finish(ctx context.Context, a *join.Approved) error {
 	ctx, cancel := context.WithTimeout(ctx, joinStep)
 	defer cancel()
-	dir := j.config.DataDir
-	j.identity.MasterKCV = hex.EncodeToString(j.token.MasterKCV())
+	dir := j.cfg.Dir()
+	j.identity.MasterKCV = hex.EncodeToString(j.hsm.MasterKCV())
 	j.identity.CACertificate, j.identity.CAKey = a.CACertificate, a.CAKey
-	members, err := openMemberList(dir, func() *cluster.View { return nil })
+	members, err := openMemberList(string(dir), func() *cluster.View { return nil })
 	if err != nil {
 		return err
 	}
@@ -373,17 +374,17 @@ func (j *joining) finish(ctx context.Context, a *join.Approved) error {
 	if err := members.save(); err != nil {
 		return err
 	}
-	check := checkValues(j.token.KeyCheckValues())
-	if err := j.client.Complete(ctx, j.progress.Request, j.code.Secret, check, asNode{ctx, j.token}); err != nil {
+	check := checkValues(j.hsm.KeyCheckValues())
+	if err := j.client.Complete(ctx, j.progress.Request, j.code.Secret, check, asNode{ctx, j.hsm}); err != nil {
 		return fmt.Errorf("tell the cluster that the keys are here: %w", err)
 	}
-	path := filepath.Join(dir, configFile)
-	if there, _ := exists(path); !there { // an existing file may be the operator's
-		if err := j.config.write(path); err != nil {
+	path := dir.Path(datadir.ConfigFile)
+	if there, _ := host.Exists(path); !there { // an existing file may be the operator's
+		if err := j.cfg.Write(path); err != nil {
 			return err
 		}
 	}
-	if err := j.identity.write(dir, identityFile); err != nil {
+	if err := dir.WriteIdentity(j.identity); err != nil {
 		return err
 	}
 	return endJoin(dir, j.identity, j.progress.Code, j.out)

@@ -16,24 +16,26 @@ import (
 
 	"cryptoserve/api/join"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
 
 // TestJoinKeepsRecordsWithoutAnIdentity: a data directory with records may be the only copy that somebody has.
 func TestJoinKeepsRecordsWithoutAnIdentity(t *testing.T) {
-	n := &node{config: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	j := &joining{node: n, out: io.Discard}
-	if err := os.MkdirAll(filepath.Join(n.raftDir(), "snapshots"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(n.cfg.Dir().RaftDir(), "snapshots"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := j.begin("code"); err == nil || !strings.Contains(err.Error(), "put node.json back from a backup") {
 		t.Errorf("a directory with records: %v", err)
 	}
-	if err := os.RemoveAll(n.raftDir()); err != nil {
+	if err := os.RemoveAll(n.cfg.Dir().RaftDir()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(n.config.DataDir, configFile), nil, 0o600); err != nil {
+	if err := os.WriteFile(n.cfg.Dir().Path(datadir.ConfigFile), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := j.begin("code"); err != nil {
@@ -52,7 +54,7 @@ func TestJoinWithAWrongClock(t *testing.T) {
 	defer server.Close()
 	var out bytes.Buffer
 	j := &joining{
-		node: &node{config: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}, out: &out,
+		node: &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}, out: &out,
 		client: &join.Client{HTTP: server.Client(), Addresses: []string{server.Listener.Addr().String()}},
 	}
 	j.progress.Asked = &join.Request{Node: "node_2"}
@@ -73,38 +75,18 @@ func TestJoinWithAWrongClock(t *testing.T) {
 
 // TestNoNodeByAnEmptyBattery: a clock of 1970 makes neither a cluster nor a member of one.
 func TestNoNodeByAnEmptyBattery(t *testing.T) {
-	before := now
-	now = func() time.Time { return time.Unix(0, 0) }
-	t.Cleanup(func() { now = before })
-	n := &node{config: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
-	n.config.Cluster.Listen = "127.0.0.1:0"
+	before := host.Now
+	host.Now = func() time.Time { return time.Unix(0, 0) }
+	t.Cleanup(func() { host.Now = before })
+	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	n.cfg.Cluster.Listen = "127.0.0.1:0"
 	if err := n.join(t.Context(), directory.JoinWrap, "", io.Discard); err == nil || !strings.Contains(err.Error(), "says 1970-01-01T00:00:00Z") {
 		t.Errorf("a join: %v", err)
 	}
-	s := &setup{config: n.config, node: n}
+	s := &setup{cfg: n.cfg, node: n}
 	_, _, _, err := s.try(t.Context(), &wire.FirstRun{Version: firstRunVersion})
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok || !slices.ContainsFunc(e.Fields, func(f fault.Field) bool { return f.Name == "clock" && strings.Contains(f.Detail, "set it") }) {
 		t.Errorf("a first run: %v", err)
-	}
-}
-
-// TestClientsOfAFastClock: what programs were given by a cluster that was made with the clock an hour ahead is good when the clock has been set,
-// and so is the certificate of a node that waits for its first run meanwhile.
-func TestClientsOfAFastClock(t *testing.T) {
-	later(t, time.Hour)
-	n := firstRunNode(t)
-	ca := n.authority.Load().certificate
-	waiting, err := temporaryCertificate([]string{"localhost"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	later(t, 0)
-	if err := n.certs.issue(now()); err != nil { // as it does within seconds
-		t.Fatal(err)
-	}
-	verifies(t, ca, n.certs.node.Load().Leaf, now())
-	for _, at := range []time.Time{time.Unix(1, 0), now(), now().AddDate(50, 0, 0)} {
-		verifies(t, waiting.Leaf, waiting.Leaf, at)
 	}
 }

@@ -19,8 +19,8 @@ func (g keyGiver) TransferKeys(ctx context.Context, joinKey []byte, hash algs.Na
 // transferKeys has the token wrap the keys of a generation for another token. The security officer makes this one trust the join key in a
 // short session.
 func (n *node) transferKeys(ctx context.Context, generation uint32, joinKey []byte, hash algs.Name) (directory.KeyTransfer, error) {
-	t, err := n.token.TransferGeneration(ctx, generation, joinKey, hash, func(_ context.Context, label string) error {
-		return TrustKey(n.config.HSM, label, hsm.JoinFingerprint(joinKey))
+	t, err := n.hsm.TransferGeneration(ctx, generation, joinKey, hash, func(_ context.Context, label string) error {
+		return TrustKey(n.cfg.HSM, label, hsm.JoinFingerprint(joinKey))
 	})
 	if err != nil {
 		return directory.KeyTransfer{}, err
@@ -32,5 +32,5 @@ func (n *node) transferKeys(ctx context.Context, generation uint32, joinKey []by
 
 // KeyCheckValues says which keys the token has.
 func (g keyGiver) KeyCheckValues() directory.KeyCheckValues {
-	return checkValues(g.node.token.KeyCheckValues())
+	return checkValues(g.node.hsm.KeyCheckValues())
 }

@@ -133,6 +133,18 @@ var layers = []layer{
 	{path: "appliance/console", only: []string{
 		"appliance/console/openapi", "api/client", "api/interview", "api/wire", "engine/access/danger", "engine/access/rights", "engine/record/directory", "engine/record/classify",
 	}},
+	{path: "appliance/internal/host", only: []string{"engine/redact", "engine/secret", "engine/sys/..."}},
+	{path: "appliance/internal/datadir", only: []string{"appliance/internal/host", "api/wire", "engine/sys/..."}},
+	{path: "appliance/internal/pki", only: append([]string{
+		"appliance/internal/datadir", "appliance/internal/host", "cluster/transport", "engine/derive", "engine/fleet", "engine/sys/...", "hsm",
+	}, values...)},
+	{path: "appliance/config", only: append([]string{
+		"appliance/internal/datadir", "appliance/internal/host", "appliance/internal/pki", "api", "api/passkey", "api/signin",
+		"engine/audit/...", "engine/backup", "engine/fleet", "engine/people", "engine/sys/...", "hsm", "softhsm",
+	}, values...)},
+	{path: "appliance/offline", only: []string{
+		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "appliance/internal/pki", "engine/sys/...",
+	}},
 	{path: "appliance", never: []string{"api/client"}},
 	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "engine/sys/atomicfile", "appliance/cmd/cmdutil", "engine/audit", "engine/fault"}},
 

@@ -1,7 +1,6 @@
 package appliance
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -10,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/sys/atomicfile"
@@ -23,12 +23,12 @@ func (n *node) firstToken(ctx context.Context) error {
 		if err := n.openToken(ctx); err != nil {
 			return err
 		}
-		if err := n.token.Load(ctx); err != nil {
+		if err := n.hsm.Load(ctx); err != nil {
 			return fmt.Errorf("the token cannot be adopted as it is; nothing in it was changed: %w", err)
 		}
 		return nil
 	}
-	if n.config.HSM.ownToken() {
+	if n.cfg.HSM.External() {
 		return n.firstKeys(ctx)
 	}
 	if err := n.makeToken(); err != nil {
@@ -37,7 +37,7 @@ func (n *node) firstToken(ctx context.Context) error {
 	if err := n.openToken(ctx); err != nil {
 		return err
 	}
-	if err := n.token.Provision(ctx); err != nil {
+	if err := n.hsm.Provision(ctx); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
 	return n.syncToken()
@@ -49,39 +49,39 @@ func (n *node) firstKeys(ctx context.Context) error {
 	if err := n.openToken(ctx); err != nil {
 		return err
 	}
-	there, err := n.token.Provisioned(ctx)
+	there, err := n.hsm.Provisioned(ctx)
 	if err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
-	serial, err := n.token.Serial(ctx)
+	serial, err := n.hsm.Serial(ctx)
 	if err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
 	if there && n.identity.TokenEmpty && (n.identity.EmptyToken == "" || n.identity.EmptyToken == serial) {
-		creator, err := n.token.Creator(ctx, 1)
+		creator, err := n.hsm.Creator(ctx, 1)
 		if err != nil {
 			return fmt.Errorf("token: %w", err)
 		}
 		if creator != keys.OtherCluster { // otherwise Provision rejects the HSM
-			return n.token.Load(ctx)
+			return n.hsm.Load(ctx)
 		}
 	}
 	if there && n.identity.KeysOf != "" {
-		own, err := n.token.ProvisionedBy(ctx, n.identity.KeysOf)
+		own, err := n.hsm.ProvisionedBy(ctx, n.identity.KeysOf)
 		if err != nil {
 			return fmt.Errorf("token: %w", err)
 		}
 		if own {
-			return n.token.Load(ctx)
+			return n.hsm.Load(ctx)
 		}
 	}
 	if !there {
 		n.identity.TokenEmpty, n.identity.EmptyToken = true, serial
-		if err := n.identity.write(n.config.DataDir, unfinishedFile); err != nil {
+		if err := n.cfg.Dir().WriteUnfinished(n.identity); err != nil {
 			return err
 		}
 	}
-	if err := n.token.Provision(ctx); err != nil {
+	if err := n.hsm.Provision(ctx); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
 	return nil
@@ -89,65 +89,34 @@ func (n *node) firstKeys(ctx context.Context) error {
 
 // makeToken creates a SoftHSM2 token. It uses the PIN files that exist and writes random PINs to those that don't.
 func (n *node) makeToken() error {
-	c := n.config.HSM
-	if err := c.checkNewToken(); err != nil {
+	c := n.cfg.HSM
+	if err := c.CheckNewToken(); err != nil {
 		return err
 	}
 	store, err := softhsm.Create(c.SoftHSMDir)
 	if err != nil {
 		return err
 	}
-	pin, err := readOrCreatePIN(c.pinFile())
+	pin, err := readOrCreatePIN(c.PINPath())
 	if err != nil {
 		return err
 	}
 	defer pin.Destroy()
-	soPIN, err := readOrCreatePIN(c.newSOPINFile())
+	soPIN, err := readOrCreatePIN(c.NewSOPINPath())
 	if err != nil {
 		return err
 	}
 	defer soPIN.Destroy()
-	module, _, err := c.module()
+	module, _, err := c.Library()
 	if err != nil {
 		return err
 	}
 	return hsm.InitTokenWith(hsm.Config{Module: module, Env: store.Env(), TokenLabel: c.TokenLabel, PIN: pin}, soPIN)
 }
 
-// newSOPINFile returns the file for the SO PIN of a SoftHSM2 token that the node creates.
-func (c *HSMConfig) newSOPINFile() string { return cmp.Or(c.soPINFile(), soPINFile(c.pinFile())) }
-
-// checkNewToken reports what would make makeToken fail. It changes nothing.
-func (c *HSMConfig) checkNewToken() error {
-	if c.Module == "" {
-		if _, err := softhsm.Library(); err != nil {
-			return err
-		}
-	}
-	return errors.Join(canWrite(c.SoftHSMDir), checkPINFile(c.pinFile()), checkPINFile(c.newSOPINFile()))
-}
-
-// checkPINFile verifies that path holds a PIN that SoftHSM2 accepts, or can be created.
-func checkPINFile(path string) error {
-	const shortest, longest = 4, 255
-	if there, _ := exists(path); !there {
-		return canWrite(filepath.Dir(path))
-	}
-	pin, err := readPIN(path)
-	if err != nil {
-		return fmt.Errorf("%w; existing PIN files are never overwritten, so fix %s or move it away", err, path)
-	}
-	defer pin.Destroy()
-	if pin.Len() < shortest || pin.Len() > longest {
-		return fmt.Errorf("the PIN in %s must have %d to %d characters: fix the file or move it away",
-			path, shortest, longest)
-	}
-	return nil
-}
-
 // readOrCreatePIN returns the PIN in path, after generating one if the file does not exist.
 func readOrCreatePIN(path string) (secret.Bytes, error) {
-	there, err := exists(path)
+	there, err := host.Exists(path)
 	if err == nil && !there {
 		pin := newPIN()
 		defer pin.Destroy()
@@ -158,27 +127,13 @@ func readOrCreatePIN(path string) (secret.Bytes, error) {
 	if err != nil {
 		return secret.Bytes{}, err
 	}
-	return readPIN(path)
+	return host.ReadPIN(path)
 }
 
-// needsNewToken reports whether the SoftHSM2 token has yet to be created. interrupted means that an earlier attempt
-// started to create it. Such a token has no keys, so one with keys is a copy that the operator has put there since.
-func (c *HSMConfig) needsNewToken(interrupted bool) (bool, error) {
-	if c.ownToken() {
-		return false, nil
-	}
-	inUse := holds
-	if interrupted {
-		inUse = softhsm.HasObjects
-	}
-	used, err := inUse(c.SoftHSMDir)
-	return !used, err
-}
-
-// openOrMakeToken opens the HSM, creating a SoftHSM2 token first if needsNewToken says so. making persists whether a
+// openOrMakeToken opens the HSM, creating a SoftHSM2 token first if NeedsNewToken says so. making persists whether a
 // token is being created; its last value is passed as interrupted.
 func (n *node) openOrMakeToken(ctx context.Context, interrupted bool, making func(bool) error) error {
-	create, err := n.config.HSM.needsNewToken(interrupted)
+	create, err := n.cfg.HSM.NeedsNewToken(interrupted)
 	if err != nil {
 		return err
 	}
@@ -190,7 +145,7 @@ func (n *node) openOrMakeToken(ctx context.Context, interrupted bool, making fun
 		}
 		return n.openToken(ctx)
 	}
-	if err := softhsm.Remove(n.config.HSM.SoftHSMDir); err != nil {
+	if err := softhsm.Remove(n.cfg.HSM.SoftHSMDir); err != nil {
 		return err
 	}
 	if err := making(true); err != nil {
@@ -210,10 +165,10 @@ func (n *node) openOrMakeToken(ctx context.Context, interrupted bool, making fun
 
 // syncTokenFiles makes a SoftHSM2 token durable.
 func (n *node) syncTokenFiles() error {
-	if !n.config.HSM.ownToken() {
+	if !n.cfg.HSM.External() {
 		return n.syncToken()
 	}
-	if module, _, err := n.config.HSM.module(); err != nil || !softhsm.IsModule(module) {
+	if module, _, err := n.cfg.HSM.Library(); err != nil || !softhsm.IsModule(module) {
 		return err
 	}
 	return softhsm.SyncShared()
@@ -221,23 +176,11 @@ func (n *node) syncTokenFiles() error {
 
 // syncToken makes the new token durable, before anything says that it is there.
 func (n *node) syncToken() error {
-	store, err := softhsm.Open(n.config.HSM.SoftHSMDir)
+	store, err := softhsm.Open(n.cfg.HSM.SoftHSMDir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(store.Sync(), atomicfile.SyncDir(n.config.DataDir))
-}
-
-// madeFiles are the files and folders that makeToken makes, none where somebody has made the token ready.
-func (c *HSMConfig) madeFiles() []string {
-	if c.ownToken() {
-		return nil
-	}
-	return []string{c.SoftHSMDir, c.PINFile, cmp.Or(c.SOPINFile, soPINFile(c.PINFile))}
-}
-
-func soPINFile(pinFile string) string {
-	return filepath.Join(filepath.Dir(pinFile), "token.so-pin")
+	return errors.Join(store.Sync(), atomicfile.SyncDir(n.cfg.DataDir))
 }
 
 func newPIN() secret.Bytes {

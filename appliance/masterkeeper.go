@@ -27,7 +27,7 @@ type masterKeeper struct{ node *node }
 // MasterKeys returns the check values of the generations that the token has.
 func (k masterKeeper) MasterKeys() map[uint32]directory.KeyCheckValues {
 	list := map[uint32]directory.KeyCheckValues{}
-	for generation, kcvs := range k.node.token.Generations() {
+	for generation, kcvs := range k.node.hsm.Generations() {
 		list[generation] = checkValues(kcvs)
 	}
 	return list
@@ -35,30 +35,30 @@ func (k masterKeeper) MasterKeys() map[uint32]directory.KeyCheckValues {
 
 // FindMasterKeys loads what the token has by now.
 func (k masterKeeper) FindMasterKeys(ctx context.Context) error {
-	return hsm.Explain(k.node.token.Load(ctx))
+	return hsm.Explain(k.node.hsm.Load(ctx))
 }
 
 // MakeMasterKey makes a generation in the token.
 func (k masterKeeper) MakeMasterKey(ctx context.Context, generation uint32) error {
-	_, err := k.node.token.MakeGeneration(ctx, generation)
+	_, err := k.node.hsm.MakeGeneration(ctx, generation)
 	return hsm.Explain(err)
 }
 
 // CanMakeMasterKey checks the profile and the existing objects.
 func (k masterKeeper) CanMakeMasterKey(ctx context.Context, generation uint32) error {
-	return hsm.Explain(k.node.token.CanMakeGeneration(ctx, generation))
+	return hsm.Explain(k.node.hsm.CanMakeGeneration(ctx, generation))
 }
 
 // CanWrapMasterKey checks that the SO PIN is available. It does not try the PIN.
 func (k masterKeeper) CanWrapMasterKey() error {
-	pin, err := k.node.config.HSM.readSOPIN()
+	pin, err := k.node.cfg.HSM.ReadSOPIN()
 	pin.Destroy()
 	return err
 }
 
 // MasterKeyCreator reads the cluster ID of a generation's objects.
 func (k masterKeeper) MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error) {
-	creator, err := k.node.token.Creator(ctx, generation)
+	creator, err := k.node.hsm.Creator(ctx, generation)
 	return creator, hsm.Explain(err)
 }
 
@@ -67,7 +67,7 @@ func (k masterKeeper) InheritedKeys() bool { return k.node.hsmCluster().Inherite
 
 // AskMasterKey has the token make a pair for the keys, and the node key sign the request.
 func (k masterKeeper) AskMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
-	keys, err := k.node.token.PrepareGeneration(ctx)
+	keys, err := k.node.hsm.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {
 		return in, fault.Wrap(fault.Unavailable, "appliance.master-key", fmt.Sprintf("the token has no %s, and its module takes no keys from "+
 			"other tokens: copy the keys of generation %d from the token of a node that has them, with the vendor's tool",
@@ -77,7 +77,7 @@ func (k masterKeeper) AskMasterKey(ctx context.Context, generation uint32) (in d
 		return in, hsm.Explain(err)
 	}
 	in = directory.MasterRequest{NodeKey: keys.Node, JoinKey: keys.Join, OAEP: string(keys.OAEPHash)}
-	in.Signature, err = k.node.token.SignAsNode(ctx, in.Digest(k.node.identity.ClusterID, k.node.identity.NodeID, generation))
+	in.Signature, err = k.node.hsm.SignAsNode(ctx, in.Digest(k.node.identity.ClusterID, k.node.identity.NodeID, generation))
 	return in, err
 }
 
@@ -89,17 +89,17 @@ func (k masterKeeper) WrapMasterKey(ctx context.Context, generation uint32, in *
 
 // ReceiveMasterKey brings the keys into the token.
 func (k masterKeeper) ReceiveMasterKey(ctx context.Context, generation uint32, in *directory.KeyTransfer) error {
-	return hsm.Explain(k.node.token.ReceiveGeneration(ctx, generation, transferOf(in)))
+	return hsm.Explain(k.node.hsm.ReceiveGeneration(ctx, generation, transferOf(in)))
 }
 
 // DropMasterKey deletes a generation from the token.
 func (k masterKeeper) DropMasterKey(ctx context.Context, generation uint32) error {
-	return hsm.Explain(k.node.token.DropGeneration(ctx, generation))
+	return hsm.Explain(k.node.hsm.DropGeneration(ctx, generation))
 }
 
 // DiscardMasterKey deletes the keys of a canceled rotation from the HSM.
 func (k masterKeeper) DiscardMasterKey(ctx context.Context, generation uint32) error {
-	return hsm.Explain(k.node.token.DiscardGeneration(ctx, generation))
+	return hsm.Explain(k.node.hsm.DiscardGeneration(ctx, generation))
 }
 
 // generation returns the generation of the master key under which new keys of a tenant are made, or of the cluster if that is empty.
@@ -142,7 +142,7 @@ func (n *node) keepMasterKeys(ctx context.Context) {
 			}
 			cancel()
 		}
-		if now := n.generation(""); now != covered && time.Now().After(rest) && slices.Contains(n.token.Held(), now) {
+		if now := n.generation(""); now != covered && time.Now().After(rest) && slices.Contains(n.hsm.Held(), now) {
 			if err := n.coverDisk(ctx, now); err != nil {
 				n.log.Warn("the disk is not sealed under the active master key yet; it is tried again", "error", err)
 				rest = time.Now().Add(coverRetry)

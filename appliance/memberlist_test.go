@@ -95,23 +95,3 @@ func TestDamagedMemberList(t *testing.T) {
 		t.Error("a member with half a key is accepted")
 	}
 }
-
-func TestClusterConfig(t *testing.T) {
-	const head = "version: 1\nhsm: {pin_file: /p}\ncluster: "
-	for text, want := range map[string]string{
-		"{}":                      "",
-		"{listen: 10.0.0.1:8444}": "",
-		"{listen: 0.0.0.0:8444, advertise: node-1.example.com:8444}":     "",
-		"{listen: 0.0.0.0:8444}":                                         "cluster.advertise",
-		"{listen: here}":                                                 "cluster.listen",
-		"{advertise: 10.0.0.1:8444}":                                     "cluster.advertise",
-		"{listen: 10.0.0.1:8444, advertise: ':1'}":                       "cluster.advertise",
-		"{listen: 10.0.0.1:8444, advertise: '[::]:1'}":                   "cluster.advertise",
-		"{listen: 10.0.0.1:8444, name: " + strings.Repeat("n", 65) + "}": "cluster.name",
-	} {
-		_, err := load(t, head+text+"\n")
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: got %v, want something about %q", text, err, want)
-		}
-	}
-}

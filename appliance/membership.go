@@ -3,38 +3,33 @@ package appliance
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/x509"
-	"encoding/hex"
 	"os"
-	"path/filepath"
 	"time"
 
+	"cryptoserve/appliance/config"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
 	// announceRetry is the time between two tries of a node to say where it is.
 	announceRetry = time.Second
-	// forceNewFile holds the credential with which a node may go on alone. Keep it off the node.
-	forceNewFile = "force-new.credential"
 )
 
 // self is this node's record.
 func (n *node) self() directory.Member {
 	m := directory.Member{
-		ID: n.identity.NodeID, Name: n.nodeName(), API: n.config.Listen, CommandVersion: command.Newest(), Program: Version,
+		ID: n.identity.NodeID, Name: n.nodeName(), API: n.cfg.Listen, CommandVersion: command.Newest(), Program: Version,
 	}
 	if n.network != nil {
-		m.Address = n.config.Cluster.advertised(n.network.Addr())
+		m.Address = n.cfg.Cluster.AdvertisedAddress(n.network.Addr())
 	} else {
 		m.Address, m.API = directory.StandaloneAddress, "" // clients have no other node to fail over to
 	}
-	if der, err := x509.MarshalPKIXPublicKey(n.token.NodeSigner().Public()); err == nil {
+	if der, err := x509.MarshalPKIXPublicKey(n.hsm.NodeSigner().Public()); err == nil {
 		m.Key = sha256.Sum256(der)
 	}
 	return m
@@ -49,15 +44,15 @@ func (n *node) standalone() func() directory.Member {
 }
 
 func (n *node) nodeName() string {
-	if n.config.Cluster.Name != "" {
-		return n.config.Cluster.Name
+	if n.cfg.Cluster.Name != "" {
+		return n.cfg.Cluster.Name
 	}
 	return cmp.Or(hostName(), n.identity.NodeID)
 }
 
 // hostName is what the machine is called, empty when nobody could call a node so.
 func hostName() string {
-	if host, err := os.Hostname(); err == nil && len(host) <= maxNodeName {
+	if host, err := os.Hostname(); err == nil && len(host) <= config.MaxNodeName {
 		return host
 	}
 	return ""
@@ -93,13 +88,4 @@ func (n *node) keepMembers() {
 	if err := n.members.save(); err != nil {
 		n.log.Warn("the list of members could not be written; the next start uses the one before", "error", err)
 	}
-}
-
-// makeForceNew makes the credential for going on alone, writes it to a file for the operator and returns its SHA-256.
-func (n *node) makeForceNew() ([]byte, error) {
-	var secret [32]byte
-	rand.Read(secret[:])
-	text := hex.EncodeToString(secret[:])
-	sum := sha256.Sum256([]byte(text))
-	return sum[:], atomicfile.Replace(filepath.Join(n.config.DataDir, forceNewFile), []byte(text+"\n"))
 }

@@ -2,19 +2,16 @@ package appliance
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
+	"cryptoserve/engine/record/directory"
 )
 
 // methodMembers is the node call that asks a member whom it knows. What it answers is a list of memberEntry as JSON.
@@ -26,31 +23,18 @@ const askTimeout = 2 * time.Second
 // openAuthority takes the cluster CA from the node's identity.
 func (n *node) openAuthority() error {
 	if len(n.identity.CACertificate) == 0 {
-		if n.config.Cluster.Listen == "" {
+		if n.cfg.Cluster.Listen == "" {
 			return nil // an older node: the state has it
 		}
 		return errors.New("this node was made by an older program: start it once without cluster.listen, then with it")
 	}
-	return n.readAuthority()
-}
-
-func (n *node) useAuthority(certificate, wrapped []byte) error {
-	parsed, err := x509.ParseCertificate(certificate)
-	if err != nil {
-		return fmt.Errorf("certificate of the cluster CA: %w", err)
-	}
-	signer, err := n.authoritySigner(parsed.PublicKey, wrapped)
-	if err != nil {
-		return err
-	}
-	n.authority.Store(&authority{parsed, signer})
-	return nil
+	return n.pki.LoadCA()
 }
 
 // openNetwork opens the cluster port. Until the engine is there it refuses those who want to join.
 func (n *node) openNetwork() (err error) {
-	n.members, err = openMemberList(n.config.DataDir, n.viewOrNil)
-	if err != nil || n.config.Cluster.Listen == "" {
+	n.members, err = openMemberList(n.cfg.DataDir, n.viewOrNil)
+	if err != nil || n.cfg.Cluster.Listen == "" {
 		return err
 	}
 	n.members.current = func() bool {
@@ -58,11 +42,11 @@ func (n *node) openNetwork() (err error) {
 		return c != nil && c.Current()
 	}
 	log := n.log.With("part", "network")
-	n.peerCertificate = &peerCertificate{node: n, log: log}
+	certificate := n.pki.OpenPeer(log)
 	n.network, err = transport.Listen(transport.Config{
 		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID,
-		Listen: n.config.Cluster.Listen, Advertise: n.config.Cluster.Advertise,
-		Certificate: n.peerCertificate.get, Authority: n.authorityCertificate,
+		Listen: n.cfg.Cluster.Listen, Advertise: n.cfg.Cluster.Advertise,
+		Certificate: certificate.Get, Authority: n.pki.CACertificate,
 		Member: n.members.Member, Unknown: n.askMembers, Join: &n.joins, Log: log,
 	})
 	if err != nil {
@@ -79,8 +63,6 @@ func (n *node) viewOrNil() *cluster.View {
 	}
 	return nil
 }
-
-func (n *node) authorityCertificate() *x509.Certificate { return n.authority.Load().certificate }
 
 // askMembers asks the members that are known for the members that they know, because one turned up that this node does not. It
 // runs one at a time.
@@ -164,62 +146,10 @@ func (o ownCalls) Handle(handle func(ctx context.Context, from, method string, r
 		case methodSpent:
 			return nil, o.node.hearSpent(request)
 		case methodAuthority:
-			return o.node.authority.Load().certificate.Raw, nil
+			return o.node.pki.CABytes(), nil
 		}
 		return handle(ctx, from, method, request)
 	})
-}
-
-// peerCertificate is what the node shows on the cluster port. It is replaced when half of its lifetime is over.
-type peerCertificate struct {
-	node *node
-	log  *slog.Logger
-
-	renewing sync.Mutex
-	current  atomic.Pointer[tls.Certificate]
-}
-
-func (c *peerCertificate) get() (*tls.Certificate, error) {
-	if cert := c.current.Load(); cert != nil && !due(cert.Leaf, now()) {
-		return cert, nil
-	}
-	c.renewing.Lock()
-	defer c.renewing.Unlock()
-	at := now()
-	before := c.current.Load()
-	if before != nil && !due(before.Leaf, at) {
-		return before, nil
-	}
-	n := c.node
-	cert, err := n.newPeerCertificate(at)
-	if err == nil {
-		c.current.Store(cert)
-		return cert, nil
-	}
-	if before != nil && at.Before(before.Leaf.NotAfter) {
-		c.log.Warn("the node's certificate could not be renewed; it is tried again", "error", err, "until", before.Leaf.NotAfter)
-		return before, nil
-	}
-	return nil, fmt.Errorf("certificate of the node: %w", err)
-}
-
-func (n *node) newPeerCertificate(now time.Time) (*tls.Certificate, error) {
-	key, ca := n.token.NodeSigner(), n.authority.Load()
-	der, err := transport.NodeCertificate(ca.certificate, ca.signer, n.identity.ClusterID, n.identity.NodeID, key.Public(), now)
-	if err != nil {
-		return nil, err
-	}
-	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		return nil, err
-	}
-	return &tls.Certificate{Certificate: [][]byte{der, ca.certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
-}
-
-// due reports whether half of a certificate's life is over, or has not begun: a clock that was set right makes it one of the
-// future.
-func due(leaf *x509.Certificate, now time.Time) bool {
-	return now.Before(leaf.NotBefore) || now.After(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2))
 }
 
 // joinDoor answers those who want to join once the engine is there.
@@ -234,4 +164,31 @@ func (d *joinDoor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.Error(w, "this node is starting; try again", http.StatusServiceUnavailable)
+}
+
+// methodAuthority is the node call that asks a member for its certificate of the CA, DER. Older programs do not answer it.
+const methodAuthority = "authority"
+
+// clusterRecord returns the cluster record, or nil until the replicated state has one.
+func (n *node) clusterRecord() *directory.Cluster {
+	if view := n.viewOrNil(); view != nil {
+		return view.Cluster()
+	}
+	return nil
+}
+
+// peerCAs fetches the CA certificates of the other members, in DER.
+func (n *node) peerCAs(ctx context.Context) (certificates [][]byte) {
+	if n.network == nil {
+		return nil
+	}
+	for _, m := range n.members.all() {
+		if m.Removed || m.ID == n.identity.NodeID {
+			continue
+		}
+		if der, err := n.call(ctx, m, methodAuthority); err == nil { // otherwise it is unavailable, or an older version
+			certificates = append(certificates, der)
+		}
+	}
+	return certificates
 }

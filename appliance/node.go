@@ -2,7 +2,6 @@ package appliance
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +22,11 @@ import (
 	"cryptoserve/api/passkey"
 	"cryptoserve/api/signin"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/console"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/appliance/metrics"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
@@ -61,8 +63,8 @@ const stopTimeout = 10 * time.Second
 
 // node is an open node: its parts in the order in which they were opened.
 type node struct {
-	config   Config
-	identity *identity
+	cfg      Config
+	identity *datadir.Identity
 	log      *slog.Logger
 	adopt    bool         // a first run takes the token that is there
 	dev      bool         // a development node
@@ -89,26 +91,21 @@ type node struct {
 	audit    *audit.Log
 	clock    *clock.Guard
 	sinks    sink.Group
-	token    *hsm.Token
+	hsm      *hsm.Token
 	cluster  *cluster.Node
 	covers   map[uint32]secret.Bytes      // storage keys of the later master keys
 	opened   atomic.Pointer[cluster.Node] // cluster, for those who may ask before it is open
 	engine   *engine.Engine
 	issuer   *auth.Issuer
 	verifier *auth.Verifier
-	certs    *certificates
+	pki      *pki.Manager
 	signIn   *signin.SignIn        // nil without providers
 	passkeys *passkey.RelyingParty // nil without a DNS name
 
-	authority       atomic.Pointer[authority]        // the cluster CA
-	former          atomic.Pointer[x509.Certificate] // of the cluster CA before it was renewed
-	apiCA           atomic.Pointer[authority]        // the CA that has taken its place for the API, if one has
-	shown           atomic.Pointer[certificates]     // certs, for those who may ask before they are there
-	members         *memberList
-	targets         []fleet.BackupTarget
-	network         *transport.Transport // nil without a cluster port
-	peerCertificate *peerCertificate
-	joins           joinDoor
+	members *memberList
+	targets []fleet.BackupTarget
+	network *transport.Transport // nil without a cluster port
+	joins   joinDoor
 
 	counts atomic.Pointer[engine.Engine]       // engine, for nodes that may call before it is there
 	seen   atomic.Pointer[fleet.ClusterStatus] // how the cluster was a moment ago, nil while it is not known
@@ -145,29 +142,29 @@ func (n *node) closeFrom(first int) error {
 	return errors.Join(errs...)
 }
 
-func (n *node) systemd() supervisor { return supervisor{n.log.With("part", "systemd")} }
+func (n *node) systemd() host.Notifier { return host.NewNotifier(n.log) }
 
 // lock creates the data directory if need be and takes it for this process.
 func (n *node) lock() error {
-	if err := os.MkdirAll(n.config.DataDir, 0o700); err != nil {
-		return fmt.Errorf("the data directory cannot be made: %w", err)
+	if err := n.cfg.Dir().Create(); err != nil {
+		return err
 	}
-	f, err := lockDir(n.config.DataDir)
+	lock, err := n.cfg.Dir().Lock()
 	if err != nil {
 		return err
 	}
-	n.onClose(f)
+	n.onClose(lock)
 	return nil
 }
 
 func (n *node) openAudit() error {
-	durability, err := n.config.Audit.durability()
+	durability, err := n.cfg.Audit.ParseDurability()
 	if err != nil {
 		return err
 	}
 	n.audit, err = audit.Open(audit.Config{
-		Dir: n.config.auditDir(), Node: n.identity.NodeID, SegmentBytes: n.config.Audit.SegmentBytes,
-		Durability: durability, StatementCopy: filepath.Join(n.config.DataDir, "audit-statement"), Log: n.log.With("part", "audit"),
+		Dir: n.cfg.AuditDir(), Node: n.identity.NodeID, SegmentBytes: n.cfg.Audit.SegmentBytes,
+		Durability: durability, StatementCopy: n.cfg.Dir().Path("audit-statement"), Log: n.log.With("part", "audit"),
 	})
 	if err != nil {
 		return fmt.Errorf("audit log: %w", err)
@@ -179,7 +176,7 @@ func (n *node) openAudit() error {
 
 // openToken opens the token and logs in, once: a wrong PIN is never tried again.
 func (n *node) openToken(ctx context.Context) error {
-	c, store, err := n.config.HSM.token()
+	c, store, err := n.cfg.HSM.ClientConfig()
 	if err != nil {
 		return err
 	}
@@ -191,14 +188,17 @@ func (n *node) openToken(ctx context.Context) error {
 	defer c.PIN.Destroy() // the token keeps a copy of its own
 	c.Generation, c.CheckValue, c.Cluster = n.generation, n.masterCheckValue, n.hsmCluster
 	c.NodeLabel, c.Log, c.AfterLogin = n.identity.NodeLabel, n.log.With("part", "hsm"), n.keepToken(c.Module, store)
-	if n.token, err = hsm.Open(ctx, c); err != nil {
+	if n.hsm, err = hsm.Open(ctx, c); err != nil {
 		return fmt.Errorf("token: %w", err)
 	}
 	n.onClose(closer(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
-		return n.token.Close(ctx)
+		return n.hsm.Close(ctx)
 	}))
+	n.pki = pki.NewManager(pki.Config{
+		Dir: n.cfg.Dir(), Identity: n.identity, HSM: n.hsm, Cluster: n.clusterRecord, Log: n.log,
+	})
 	return nil
 }
 
@@ -226,13 +226,13 @@ func (n *node) keepToken(module string, store *softhsm.Store) func() error {
 
 // storageKey returns the key under which a generation of the master key seals what the node has on its disk.
 func (n *node) storageKey(ctx context.Context, generation uint32) (secret.Bytes, error) {
-	return derive.Key(ctx, n.token, generation, derive.Storage, n.identity.ClusterID)
+	return derive.Key(ctx, n.hsm, generation, derive.Storage, n.identity.ClusterID)
 }
 
 // deriveCovers derives the storage keys of the later generations that the token has.
 func (n *node) deriveCovers(ctx context.Context) (err error) {
 	n.covers = map[uint32]secret.Bytes{}
-	for _, generation := range n.token.Held() {
+	for _, generation := range n.hsm.Held() {
 		if generation > 1 && err == nil {
 			n.covers[generation], err = n.storageKey(ctx, generation)
 		}
@@ -242,9 +242,9 @@ func (n *node) deriveCovers(ctx context.Context) (err error) {
 
 func (n *node) openCluster(ctx context.Context) error {
 	if n.identity.LogMade {
-		if there, err := holds(n.raftDir()); err != nil || !there {
+		if there, err := host.HasContent(n.cfg.Dir().RaftDir()); err != nil || !there {
 			return errors.Join(err, fmt.Errorf("%s is missing: this node joined a cluster, which must not meet it with an empty log: remove "+
-				"this node from the cluster and join again as a new one", n.raftDir()))
+				"this node from the cluster and join again as a new one", n.cfg.Dir().RaftDir()))
 		}
 	}
 	key, err := n.storageKey(ctx, 1)
@@ -254,28 +254,28 @@ func (n *node) openCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n.targets, err = n.config.Backup.open(n.config.DataDir, n.log); err != nil { // other nodes may ask as soon as the cluster is open
+	if n.targets, err = n.cfg.Backup.Open(n.cfg.DataDir, n.log); err != nil { // other nodes may ask as soon as the cluster is open
 		return err
 	}
-	config := cluster.Config{
-		Dir: n.raftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key, Covers: maps.Clone(n.covers), Log: n.log.With("part", "cluster"),
-		Program: Version, Outside: n.config.DataDir, Unfit: n.unfit, Resuming: n.resumedBy,
+	cfg := cluster.Config{
+		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key, Covers: maps.Clone(n.covers), Log: n.log.With("part", "cluster"),
+		Program: Version, Outside: n.cfg.DataDir, Unfit: n.unfit, Resuming: n.resumedBy,
 	}
 	if n.network == nil {
-		config.ElectionTimeout = aloneElection
+		cfg.ElectionTimeout = aloneElection
 	} else {
-		config.Network, config.Seeds = ownCalls{cluster.Over(n.network), n}, n.members.seeds()
-		config.Learn, config.Address = n.members.learnRecords, n.config.Cluster.advertised(n.network.Addr())
-		config.Join = n.identity.Joined && !n.identity.LogMade
+		cfg.Network, cfg.Seeds = ownCalls{cluster.Over(n.network), n}, n.members.seeds()
+		cfg.Learn, cfg.Address = n.members.learnRecords, n.cfg.Cluster.AdvertisedAddress(n.network.Addr())
+		cfg.Join = n.identity.Joined && !n.identity.LogMade
 	}
-	n.cluster, err = cluster.Open(ctx, config)
+	n.cluster, err = cluster.Open(ctx, cfg)
 	if err != nil {
 		key.Destroy()
 		return fmt.Errorf("replicated state: %w", err)
 	}
-	if config.Join {
+	if cfg.Join {
 		n.identity.LogMade = true
-		if err := n.identity.write(n.config.DataDir, identityFile); err != nil {
+		if err := n.cfg.Dir().WriteIdentity(n.identity); err != nil {
 			return errors.Join(err, n.cluster.Close())
 		}
 	}
@@ -294,23 +294,21 @@ func (n *node) openCluster(ctx context.Context) error {
 	return nil
 }
 
-func (n *node) raftDir() string { return filepath.Join(n.config.DataDir, "raft") }
-
 func (n *node) openEngine() error {
-	mode, err := n.config.FIPS.mode()
+	mode, err := n.cfg.FIPS.EffectiveMode()
 	if err != nil {
 		return err
 	}
 	n.logAway = rate.Sometimes{First: 1, Interval: time.Minute}
 	n.engine, err = engine.New(engine.Config{
-		Archive: archive{n.cluster}, Targets: n.targets, Elsewhere: n.elsewhere, Program: Version, Now: now, Clock: n.clock,
+		Archive: archive{n.cluster}, Targets: n.targets, Elsewhere: n.elsewhere, Program: Version, Now: host.Now, Clock: n.clock,
 		FIPS: mode, Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode,
-		Vault: n.token, Ledger: ledger{n.cluster}, Audit: n.audit, Log: n.log.With("part", "engine"), Grace: n.config.HSM.grace(),
-		NodeID: n.identity.NodeID, Nodes: n.cluster, Keys: keyGiver{n}, Masters: masterKeeper{n}, Facts: n.allFacts, Trails: n.trails, Work: n.work, Extents: n.extents, Lines: n.lines, Authority: n.authorityBytes, NewAuthority: n.newAPIAuthority,
-		Signed: signedLogs{n}, Witnesses: witnessKeys(n.config.Audit.Witnesses),
-		TokenCalls: max(1, n.token.Sessions()*3/4),
-		CachedKeys: n.config.Keys.Cached, CacheIdle: n.config.Keys.Idle, DestroyMinimum: leastWait(n.config.Keys.destroyMinimum()),
-		RelyingParty: n.config.SignIn.relyingParty(), Standalone: n.standalone(),
+		Vault: n.hsm, Ledger: ledger{n.cluster}, Audit: n.audit, Log: n.log.With("part", "engine"), Grace: n.cfg.HSM.GracePeriod(),
+		NodeID: n.identity.NodeID, Nodes: n.cluster, Keys: keyGiver{n}, Masters: masterKeeper{n}, Facts: n.allFacts, Trails: n.trails, Work: n.work, Extents: n.extents, Lines: n.lines, Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA,
+		Signed: signedLogs{n}, Witnesses: n.cfg.Audit.WitnessKeys(),
+		TokenCalls: max(1, n.hsm.Sessions()*3/4),
+		CachedKeys: n.cfg.Keys.Cached, CacheIdle: n.cfg.Keys.Idle, DestroyMinimum: leastWait(n.cfg.Keys.MinimumDestroyWait()),
+		RelyingParty: n.cfg.SignIn.RelyingPartyID(), Standalone: n.standalone(),
 	})
 	if err != nil {
 		return err
@@ -323,11 +321,11 @@ func (n *node) openEngine() error {
 		return nil
 	}))
 	n.counts.Store(n.engine)
-	n.issuer, err = auth.NewIssuer(n.engine, now)
+	n.issuer, err = auth.NewIssuer(n.engine, host.Now)
 	if err != nil {
 		return err
 	}
-	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{Directory: n.engine, Now: now})
+	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{Directory: n.engine, Now: host.Now})
 	if err != nil {
 		return err
 	}
@@ -335,70 +333,43 @@ func (n *node) openEngine() error {
 	return nil
 }
 
-// openCertificates makes the API certificates from the cluster's CA.
-func (n *node) openCertificates() error {
-	if n.authority.Load() == nil {
-		record := n.cluster.View().Cluster()
-		if record == nil {
-			return errors.New("the replicated state holds no cluster: its first run did not finish; put the data directory back from a backup")
-		}
-		if err := n.useAuthority(record.CACertificate, record.CAKey); err != nil {
-			return err
-		}
-		// From now on the node knows them without its state.
-		n.identity.CACertificate, n.identity.CAKey = record.CACertificate, record.CAKey
-		if err := n.identity.write(n.config.DataDir, identityFile); err != nil {
-			return err
-		}
-	}
-	n.certs = &certificates{
-		authority: n.apiAuthority, nodeKey: n.token.NodeSigner(), nodeID: n.identity.NodeID, names: n.config.names(),
-		tokenDown: n.token.DownSince, log: n.log.With("part", "certificates"), changed: func() {},
-	}
-	if err := n.certs.issue(now()); err != nil {
-		return err
-	}
-	n.certs.company = &companyCertificate{nodeKey: n.certs.nodeKey, files: n.config.certificateFiles(), log: n.certs.log}
-	n.certs.company.reread()
-	n.keepRequest(&n.config)
-	n.shown.Store(n.certs)
-	return nil
-}
+// openCertificates issues the certificates of the API.
+func (n *node) openCertificates() error { return n.pki.OpenServer(n.cfg.ServerConfig()) }
 
 // serve answers requests on a listener until ctx ends or something fails, then drains. ready is called once the node can
 // answer. When it returns, nothing that it started uses the parts any more.
 func (n *node) serve(ctx context.Context, ready func(address string) error) error {
-	proxies, err := n.config.proxies()
+	proxies, err := n.cfg.ProxyNetworks()
 	if err != nil {
 		return err
 	}
-	config := api.Config{
+	cfg := api.Config{
 		Proxies: proxies,
-		Now:     now,
+		Now:     host.Now,
 		Engine:  n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state, Health: n.health, Ready: n.ready, Log: n.log.With("part", "api"),
-		TLS:   api.TLSConfig(n.config.TLS.Allow12, n.config.TLS.ClientCertificates == requestCertificates, n.certs.get),
-		Rules: n.config.SignIn.rules(), BaseURL: n.config.SignIn.BaseURL, Passkeys: n.passkeys, SpoolDir: filepath.Join(n.config.DataDir, "spool"),
+		TLS:   api.TLSConfig(n.cfg.TLS.Allow12, n.cfg.TLS.ClientCertificates == config.ClientCertificatesRequest, n.pki.Server().GetCertificate),
+		Rules: n.cfg.SignIn.Rules(), BaseURL: n.cfg.SignIn.BaseURL, Passkeys: n.passkeys, SpoolDir: n.cfg.Dir().Path("spool"),
 		Limits: api.Limits{
-			Connections: n.config.Limits.Connections, Streams: n.config.Limits.Streams, RequestMemory: n.config.Limits.RequestMemoryBytes,
+			Connections: n.cfg.Limits.Connections, Streams: n.cfg.Limits.Streams, RequestMemory: n.cfg.Limits.RequestMemoryBytes,
 		},
 	}
 	if n.signIn != nil {
-		config.SignIn = n.signIn
+		cfg.SignIn = n.signIn
 	}
-	if n.config.Audit.Public {
-		config.LogFiles = signedLogs{n}.File
+	if n.cfg.Audit.Public {
+		cfg.LogFiles = signedLogs{n}.File
 	}
-	config.Pages = func(api http.Handler) (http.Handler, error) { return console.New(api, n.log.With("part", "console")) }
-	server, err := api.New(config)
+	cfg.Pages = func(api http.Handler) (http.Handler, error) { return console.New(api, n.log.With("part", "console")) }
+	server, err := api.New(cfg)
 	if err != nil {
 		return err
 	}
-	n.activity.watch(server, n.token)
+	n.activity.watch(server, n.hsm)
 	if err := n.startSinks(); err != nil {
 		return err
 	}
 	n.keepers = make(chan *audit.Keeper)
-	keeper, err := n.keeper(&n.config.Audit)
+	keeper, err := n.keeper(&n.cfg.Audit)
 	if err != nil {
 		return err
 	}
@@ -414,17 +385,17 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	defer stopMetrics()
 
-	n.certs.changed = func() {
+	// This runs before the first connection, so that local commands can verify it.
+	n.pki.Server().OnChange(func() {
 		if err := n.showOpen(door.access()); err != nil {
 			n.log.Warn("how the node is reached could not be written down", "error", err)
 		}
-	}
-	n.certs.changed() // before the first connection, so that local commands can verify it
+	})
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var loops sync.WaitGroup
-	loops.Go(func() { _ = n.token.Run(background) }) // it returns nil
-	loops.Go(func() { n.certs.run(background, certificateLook) })
+	loops.Go(func() { _ = n.hsm.Run(background) }) // it returns nil
+	loops.Go(func() { n.pki.Server().Run(background, certificateLook) })
 	loops.Go(func() { n.tend(background) })
 	loops.Go(func() { n.keepClock(background) })
 	duties := time.NewTicker(dutyInterval)
@@ -446,16 +417,16 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 
 	stopMachine := n.serveMachine()
 	defer stopMachine()
-	n.systemd().ready("serving https://" + address)
-	loops.Go(func() { n.systemd().watch(background, func() { n.state() }) })
+	n.systemd().Ready("serving https://" + address)
+	loops.Go(func() { n.systemd().RunWatchdog(background, func() { n.state() }) })
 	failure := n.await(ctx, served, func() error { return ready(address) })
 	if !errors.Is(failure, ErrSealed) && !errors.Is(failure, ErrUpgrade) { // then the program goes on, or another one in its place
-		n.systemd().stopping()
+		n.systemd().Stopping()
 	}
 
-	timeout := n.config.ShutdownTimeout
+	timeout := n.cfg.ShutdownTimeout
 	if timeout == 0 {
-		timeout = defaultShutdown
+		timeout = config.DefaultShutdownTimeout
 	}
 	if errors.Is(failure, ErrSealed) {
 		timeout = sealDrain
@@ -587,4 +558,29 @@ func (n *node) tend(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// openSignIn makes the identity providers and the relying party of passkeys. What browsers keep for them is sealed under a key that all nodes
+// of the cluster derive alike.
+func (n *node) openSignIn(ctx context.Context) error {
+	if n.cfg.SignIn.BaseURL == "" {
+		return nil
+	}
+	key, err := derive.Key(ctx, n.hsm, 1, derive.Session, n.identity.ClusterID)
+	if err != nil {
+		return err
+	}
+	n.onClose(closer(func() error { key.Destroy(); return nil }))
+	if n.cfg.SignIn.RelyingPartyID() != "" {
+		if n.passkeys, err = passkey.New(n.cfg.SignIn.BaseURL, key, nil); err != nil {
+			return err
+		}
+	}
+	if len(n.cfg.SignIn.Providers) == 0 {
+		return nil
+	}
+	if n.signIn, err = n.cfg.SignIn.Open(key); err != nil {
+		return fmt.Errorf("identity providers: %w", err)
+	}
+	return nil
 }

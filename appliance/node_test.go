@@ -15,20 +15,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/softhsm"
 )
 
 // firstRunNode returns a node that has just been provisioned in a directory of its own.
 func firstRunNode(t *testing.T, change ...func(*Config)) *node {
 	t.Helper()
-	config, err := DevConfig{Dir: filepath.Join(t.TempDir(), "D"), Listen: "127.0.0.1:0"}.config()
+	cfg, err := DevConfig{Dir: filepath.Join(t.TempDir(), "D"), Listen: "127.0.0.1:0"}.initialConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range change {
-		c(&config)
+		c(&cfg)
 	}
-	n := &node{config: config, log: slog.New(slog.DiscardHandler)}
+	n := &node{cfg: cfg, log: slog.New(slog.DiscardHandler)}
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
 			t.Error(err)
@@ -46,20 +48,20 @@ func firstRunNode(t *testing.T, change ...func(*Config)) *node {
 // TestFirstRunEndsLate: a power cut came after the node was made and before the mark of its first run was removed. With that mark, a node that
 // loses its identity some day would count as one that never was.
 func TestFirstRunEndsLate(t *testing.T) {
-	config, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.config()
+	cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := newIdentity()
-	if err := errors.Join(id.write(config.DataDir, unfinishedFile), id.write(config.DataDir, identityFile)); err != nil {
+	id := datadir.NewIdentity()
+	if err := errors.Join(cfg.Dir().WriteUnfinished(id), cfg.Dir().WriteIdentity(id)); err != nil {
 		t.Fatal(err)
 	}
-	n := &node{config: config, log: slog.New(slog.DiscardHandler)}
+	n := &node{cfg: cfg, log: slog.New(slog.DiscardHandler)}
 	if err := errors.Join(n.prepare(), n.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if there, err := exists(filepath.Join(config.DataDir, unfinishedFile)); there || err != nil {
-		t.Errorf("%s is there: %v, %v", unfinishedFile, there, err)
+	if there, err := host.Exists(cfg.Dir().Path(datadir.UnfinishedFile)); there || err != nil {
+		t.Errorf("%s is there: %v, %v", datadir.UnfinishedFile, there, err)
 	}
 }
 
@@ -102,7 +104,7 @@ func TestKeepToken(t *testing.T) {
 func running() (n int) {
 	stacks := make([]byte, 1<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	for _, loop := range []string{"hsm.(*Token).Run(", "appliance.(*certificates).run(", "appliance.(*node).tend(", "appliance.(*node).duties("} {
+	for _, loop := range []string{"hsm.(*Token).Run(", "pki.(*ServerCertificates).Run(", "appliance.(*node).tend(", "appliance.(*node).duties("} {
 		n += strings.Count(string(stacks), loop)
 	}
 	return n

@@ -47,21 +47,21 @@ const (
 
 // notaryKeys reads the node's keys for checkpoints, or makes them.
 func (n *node) notaryKeys(ctx context.Context) (memory, cosigner ed25519.PrivateKey, err error) {
-	path := filepath.Join(n.config.DataDir, notaryDir, notaryKeysFile)
+	path := filepath.Join(n.cfg.DataDir, notaryDir, notaryKeysFile)
 	of := derive.Owner{KeyID: n.identity.NodeID, Algorithm: "Ed25519"}
 	sealed, err := os.ReadFile(path) // #nosec G304 -- in the data directory
 	if errors.Is(err, fs.ErrNotExist) {
 		seeds := make([]byte, 2*ed25519.SeedSize)
 		rand.Read(seeds)
 		defer clear(seeds)
-		if sealed, err = derive.Seal(ctx, n.token, of, seeds); err == nil {
+		if sealed, err = derive.Seal(ctx, n.hsm, of, seeds); err == nil {
 			err = atomicfile.Replace(path, sealed)
 		}
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	seeds, err := derive.Unseal(ctx, n.token, of, sealed)
+	seeds, err := derive.Unseal(ctx, n.hsm, of, sealed)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s does not open; without it the node makes new keys, which witnesses elsewhere have to be told: %w", path, err)
 	}
@@ -93,7 +93,7 @@ func (n *node) keepNotary(ctx context.Context) {
 }
 
 func (n *node) runNotary(ctx context.Context) error {
-	dir := filepath.Join(n.config.DataDir, notaryDir)
+	dir := n.cfg.Dir().Path(notaryDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -101,12 +101,12 @@ func (n *node) runNotary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	outside := make([]notary.Witness, len(n.config.Audit.Witnesses))
+	outside := make([]notary.Witness, len(n.cfg.Audit.Witnesses))
 	for i := range outside {
-		outside[i] = n.config.Audit.Witnesses[i].open()
+		outside[i] = n.cfg.Audit.Witnesses[i].Open()
 	}
 	opened, err := notary.Open(notary.Config{
-		Log: n.audit, Dir: dir, Cluster: n.identity.ClusterID, Node: n.identity.NodeID, Token: n.token.NodeSigner(), Memory: memory, Cosigner: cosigner,
+		Log: n.audit, Dir: dir, Cluster: n.identity.ClusterID, Node: n.identity.NodeID, Token: n.hsm.NodeSigner(), Memory: memory, Cosigner: cosigner,
 		Keys: n.auditKeys, Record: n.recordCheckpoint, Out: n.log.With("part", "notary"),
 		Witnesses: func() []notary.Witness { return append(n.witnesses(), outside...) },
 	})

@@ -4,67 +4,36 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"sync"
 	"time"
 
 	"cryptoserve/api"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/metrics"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
 )
-
-// MetricsConfig says where Prometheus reads the node's metrics, by HTTPS with the certificate of the API.
-type MetricsConfig struct {
-	// Listen is the address, host:port; empty is nowhere.
-	Listen string `yaml:"listen,omitempty"`
-	// TokenFile holds what Prometheus brings as a bearer token, on one line. Only its owner may read it. It may be absent if Listen is
-	// an address that only this machine reaches.
-	TokenFile string `yaml:"token_file,omitempty"`
-}
-
-func (c *MetricsConfig) problems() []error {
-	if c.Listen == "" {
-		if c.TokenFile != "" {
-			return []error{errors.New("metrics.token_file: is set, but metrics.listen is not")}
-		}
-		return nil
-	}
-	host, _, err := net.SplitHostPort(c.Listen)
-	if err != nil {
-		return []error{fmt.Errorf("metrics.listen: %q is not host:port", c.Listen)}
-	}
-	if ip := net.ParseIP(host); c.TokenFile == "" && host != localhost && !ip.IsLoopback() {
-		return []error{errors.New("metrics.token_file: is needed, because other machines reach metrics.listen")}
-	}
-	return nil
-}
-
-func (c *MetricsConfig) token() (secret.Bytes, error) {
-	return readSecret(c.TokenFile, "metrics token")
-}
 
 // metricsConnections is how many connections there may be; for a further one the longest idle one ends.
 const metricsConnections = 64
 
 // serveMetrics answers Prometheus until stop is called. It does nothing without an address.
 func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(), err error) {
-	if n.config.Metrics.Listen == "" {
+	if n.cfg.Metrics.Listen == "" {
 		return func() {}, nil
 	}
-	l, err := listenTCP(ctx, n.config.Metrics.Listen)
+	l, err := host.ListenTCP(ctx, n.cfg.Metrics.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("metrics.listen: %w", err)
 	}
 	c := metrics.Config{Log: n.log.With("part", "metrics"), Read: func() *metrics.Reading { return n.reading(server) }}
-	if n.config.Metrics.TokenFile != "" {
-		c.Token = n.config.Metrics.token
+	if n.cfg.Metrics.TokenFile != "" {
+		c.Token = n.cfg.Metrics.ReadToken
 	}
 	s := &http.Server{
-		Handler: metrics.Handler(c), TLSConfig: api.TLSConfig(n.config.TLS.Allow12, false, n.certs.get), ErrorLog: api.ServerLog(c.Log),
+		Handler: metrics.Handler(c), TLSConfig: api.TLSConfig(n.cfg.TLS.Allow12, false, n.pki.Server().GetCertificate), ErrorLog: api.ServerLog(c.Log),
 		ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
 	}
 	c.Log.Info("metrics are served", "address", l.Addr().String())
@@ -82,12 +51,12 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 
 // reading returns how the node is now.
 func (n *node) reading(server *api.Server) *metrics.Reading {
-	now, state := now(), n.state()
+	now, state := host.Now(), n.state()
 	r := &metrics.Reading{
-		Version: Version, State: state.State, Findings: n.findings(&state), Token: n.token.Status(), Work: n.token.Work(), Audit: n.audit.Status(), Sinks: n.sinks.Status(), Raft: n.cluster.Status(),
+		Version: Version, State: state.State, Findings: n.findings(&state), Token: n.hsm.Status(), Work: n.hsm.Work(), Audit: n.audit.Status(), Sinks: n.sinks.Status(), Raft: n.cluster.Status(),
 		Lease: n.cluster.LeaseLeft(), Traffic: server.Traffic(), SignIns: server.SignIns(), Held: server.Held(), Cluster: metrics.Cluster{CanFail: -1},
 	}
-	mode, err := n.config.FIPS.mode()
+	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled
 	if seen := n.seen.Load(); seen != nil {
 		r.Cluster = metrics.Cluster{Voters: seen.Quorum.Voters, CanFail: max(seen.Quorum.Spare(), -1), Skew: map[string]int64{}}
@@ -97,10 +66,10 @@ func (n *node) reading(server *api.Server) *metrics.Reading {
 			}
 		}
 	}
-	for _, c := range n.certificateDates() {
+	for _, c := range n.pki.Validities() {
 		r.Certificates = append(r.Certificates, metrics.Certificate{Purpose: c.Use, Ends: c.NotAfter})
 	}
-	for name, dir := range map[string]string{"data": n.config.DataDir, "audit": n.config.auditDir()} {
+	for name, dir := range map[string]string{"data": n.cfg.DataDir, "audit": n.cfg.AuditDir()} {
 		if free, size, err := audit.Space(dir); err == nil {
 			r.Disks = append(r.Disks, metrics.Disk{Name: name, Free: uint64(max(free, 0)), Size: uint64(max(size, 0))})
 		}

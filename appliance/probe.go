@@ -5,20 +5,21 @@ import (
 	"errors"
 	"io"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/hsm"
 )
 
 // ProbeToken writes what the token of a config can do to out, as text. It logs in once, and makes, uses and deletes trial keys. It fails
 // when the token cannot be used.
-func ProbeToken(ctx context.Context, config Config, out io.Writer) error {
-	if err := forbidCoreDumps(); err != nil {
+func ProbeToken(ctx context.Context, cfg Config, out io.Writer) error {
+	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
-	c, store, err := config.HSM.token()
+	c, store, err := cfg.HSM.ClientConfig()
 	if err != nil {
 		return err
 	}
-	if c.PIN, err = config.HSM.readPIN(); err != nil {
+	if c.PIN, err = cfg.HSM.ReadPIN(); err != nil {
 		return err
 	}
 	defer c.PIN.Destroy()

@@ -10,10 +10,10 @@ import (
 
 // Whatever holds the PIN leaves no core file, also when it fails later.
 func TestTokenCommandsLeaveNoCoreFile(t *testing.T) {
-	config := Config{DataDir: t.TempDir()}
+	cfg := Config{DataDir: t.TempDir()}
 	for name, run := range map[string]func() error{
-		"probe": func() error { return ProbeToken(t.Context(), config, io.Discard) },
-		"drill": func() error { return DrillToken(t.Context(), config, io.Discard, slog.New(slog.DiscardHandler)) },
+		"probe": func() error { return ProbeToken(t.Context(), cfg, io.Discard) },
+		"drill": func() error { return DrillToken(t.Context(), cfg, io.Discard, slog.New(slog.DiscardHandler)) },
 	} {
 		if err := unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0); err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/backup"
 	"cryptoserve/softhsm"
 )
@@ -23,7 +24,7 @@ func backUpAndClose(t *testing.T, n *node) string {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return filepath.Join(n.config.Backup.Targets[0].Directory, backup.FileName(run.Backup))
+	return filepath.Join(n.cfg.Backup.Targets[0].Directory, backup.FileName(run.Backup))
 }
 
 func writeTestFile(t *testing.T, path, text string) {
@@ -51,19 +52,19 @@ func TestCustodianRecovery(t *testing.T) {
 	writeTestFile(t, path, "version: 1\nlisten: 127.0.0.1:0\ndata_dir: "+dir+"\nhsm: {softhsm_dir: "+dir+"/token}\n"+
 		"audit: {segment_bytes: 4194304}\n")
 	writeTestFile(t, pinFile, "the-old-pin\n")
-	config, err := Load(path)
+	cfg, err := Load(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if err := Recover(t.Context(), config, file, strings.NewReader(shares[0]), io.Discard, log); err == nil {
+	if err := Recover(t.Context(), cfg, file, strings.NewReader(shares[0]), io.Discard, log); err == nil {
 		t.Fatal("one of two shares was enough")
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 2 {
 		t.Errorf("a failed recovery left %v, want only the lock and the PIN file: %v", entries, err)
 	}
 
-	if err := Recover(t.Context(), config, file, strings.NewReader(shares[0]+shares[1]), io.Discard, log); err != nil {
+	if err := Recover(t.Context(), cfg, file, strings.NewReader(shares[0]+shares[1]), io.Discard, log); err != nil {
 		t.Fatal(err)
 	}
 	if pin, err := os.ReadFile(pinFile); err != nil || string(pin) != "the-old-pin\n" {
@@ -72,20 +73,20 @@ func TestCustodianRecovery(t *testing.T) {
 
 	// The marker of an interrupted attempt must not cost an HSM that has keys.
 	writeTestFile(t, filepath.Join(dir, "token.unfinished"), "")
-	if err := Recover(t.Context(), config, file, &bytes.Buffer{}, io.Discard, log); err != nil {
+	if err := Recover(t.Context(), cfg, file, &bytes.Buffer{}, io.Discard, log); err != nil {
 		t.Fatal(err)
 	}
-	if kept, err := softhsm.HasObjects(config.HSM.SoftHSMDir); err != nil || !kept {
+	if kept, err := softhsm.HasObjects(cfg.HSM.SoftHSMDir); err != nil || !kept {
 		t.Fatalf("the HSM lost its keys: %v", err)
 	}
 
-	if err := Restore(t.Context(), config, file, io.Discard, log); err != nil {
+	if err := Restore(t.Context(), cfg, file, io.Discard, log); err != nil {
 		t.Fatal(err)
 	}
-	if config, err = Load(path); err != nil {
+	if cfg, err = Load(path); err != nil {
 		t.Fatal(err)
 	}
-	n := &node{config: config, log: log}
+	n := &node{cfg: cfg, log: log}
 	if err := n.start(t.Context()); err != nil {
 		t.Errorf("the restored node does not start: %v", err)
 	}
@@ -99,20 +100,20 @@ func TestCustodianRecovery(t *testing.T) {
 func TestRestoreWithoutNodeKey(t *testing.T) {
 	for name, profile := range map[string]string{"full": "", "derive-only": "luna"} {
 		t.Run(name, func(t *testing.T) {
-			config, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.config()
+			cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
 			if err != nil {
 				t.Fatal(err)
 			}
-			config.HSM.Profile = profile
-			old := &node{config: config, log: slog.New(slog.DiscardHandler), identity: newIdentity()}
+			cfg.HSM.Profile = profile
+			old := &node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: datadir.NewIdentity()}
 			t.Cleanup(func() { _ = old.Close() })
 			old.identity.NodeLabel = "cs-node-other"
 			if err := old.makeNode(t.Context(), old.populate); err != nil {
 				t.Fatal(err)
 			}
 			file := backUpAndClose(t, old)
-			config.DataDir = t.TempDir()
-			if err := Restore(t.Context(), config, file, io.Discard, old.log); err != nil {
+			cfg.DataDir = t.TempDir()
+			if err := Restore(t.Context(), cfg, file, io.Discard, old.log); err != nil {
 				t.Fatal(err)
 			}
 		})

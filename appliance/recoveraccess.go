@@ -20,7 +20,7 @@ const recoverTimeout = 30 * time.Second
 // RecoverAccess makes an invitation for a new operator or owner on the machine of a node, which must be stopped: whoever has its data, its
 // token and the PIN needs nobody else. The change goes through the log of the cluster like any other. The code goes to out.
 func RecoverAccess(
-	ctx context.Context, config Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
+	ctx context.Context, cfg Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
 ) (err error) {
 	given := make([]directory.Role, len(roles))
 	for i, role := range roles {
@@ -28,7 +28,7 @@ func RecoverAccess(
 			return fmt.Errorf("--role %s: only operator and owner are given back; they invite all others", role)
 		}
 	}
-	n := &node{config: config, log: log}
+	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.start(ctx); err != nil {
 		return err

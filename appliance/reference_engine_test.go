@@ -101,9 +101,9 @@ func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	t.Helper()
 	ctx := t.Context()
 	library, store := softhsmtest.New(t)
-	config := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "reference", PIN: secret.Copy([]byte("123456"))}
-	must(0, hsm.InitTokenWith(config, secret.Copy([]byte("12345678"))))
-	token := must(hsm.Open(ctx, config))
+	cfg := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "reference", PIN: secret.Copy([]byte("123456"))}
+	must(0, hsm.InitTokenWith(cfg, secret.Copy([]byte("12345678"))))
+	token := must(hsm.Open(ctx, cfg))
 	closing := func(close func() error) {
 		t.Cleanup(func() {
 			if err := close(); err != nil {

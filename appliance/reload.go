@@ -3,10 +3,9 @@ package appliance
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"reflect"
 	"strings"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fleet"
 )
@@ -14,11 +13,11 @@ import (
 // reload reads the configuration file again and takes what can change while the node runs: all of it, or nothing when anything is wrong or needs
 // a restart. What came of it is in the log and, when a person is needed, in the state of the node.
 func (n *node) reload() {
-	n.systemd().reloading()
-	defer n.systemd().ready("serving")
-	next, err := Load(n.config.file)
+	n.systemd().Reloading()
+	defer n.systemd().Ready("serving")
+	next, err := Load(n.cfg.File())
 	if err == nil {
-		err = next.checkFiles()
+		err = next.CheckFiles()
 	}
 	if err == nil {
 		err = n.take(&next)
@@ -37,56 +36,24 @@ func (n *node) reload() {
 
 // take changes what can change while the node runs.
 func (n *node) take(next *Config) error {
-	rest := *next
-	rest.Log, rest.Names, rest.Audit.Searchable, rest.Audit.Keep = n.config.Log, n.config.Names, n.config.Audit.Searchable, n.config.Audit.Keep
-	rest.TLS.CertificateFile, rest.TLS.KeyFile = n.config.TLS.CertificateFile, n.config.TLS.KeyFile
-	rest.HSM.owner = n.config.HSM.owner // not a setting: it is unknown until setup has written the identity file
-	if changed := differences(&n.config, &rest); len(changed) > 0 {
+	if changed := n.cfg.RestartRequired(next); len(changed) > 0 {
 		return fmt.Errorf("these settings take a restart, so nothing was changed: %s", strings.Join(changed, ", "))
 	}
 	keeper, err := n.keeper(&next.Audit)
 	if err != nil {
 		return err
 	}
-	certificate, err := n.certs.company.prepare(next.certificateFiles())
-	if err != nil {
+	if err := n.pki.Reconfigure(next.ServerConfig()); err != nil {
 		return err
 	}
-	if err := n.certs.rename(next.names(), now()); err != nil {
-		return err
-	}
-	certificate()
-	n.certs.changed()
-	n.keepRequest(next)
-	n.setLogLevel(next.Log.Level)
+	host.SetLogLevel(n.log, next.Log.Level)
 	n.keepers <- keeper
 	return nil
 }
 
-// setLogLevel applies a validated log.level.
-func (n *node) setLogLevel(name string) {
-	if h, ok := n.log.Handler().(leveled); ok {
-		level, _ := logLevel(name)
-		h.level.Set(level)
-	}
-}
-
-// differences returns the names of the settings that differ, those of the outermost level.
-func differences(a, b *Config) (names []string) {
-	x, y := reflect.ValueOf(a).Elem(), reflect.ValueOf(b).Elem()
-	for i := range x.NumField() {
-		field := x.Type().Field(i)
-		if field.IsExported() && !reflect.DeepEqual(x.Field(i).Interface(), y.Field(i).Interface()) {
-			name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 func (n *node) keeper(c *AuditConfig) (*audit.Keeper, error) {
 	return audit.NewKeeper(audit.KeeperConfig{
-		Log: n.audit, Key: n.token.NodeSigner(), Searchable: c.Searchable, Keep: c.Keep, Needed: n.auditNeeded, Now: now,
+		Log: n.audit, Key: n.hsm.NodeSigner(), Searchable: c.Searchable, Keep: c.Keep, Needed: n.auditNeeded, Now: host.Now,
 		Clock: n.clock.Read,
 	})
 }
@@ -107,10 +74,4 @@ func (n *node) keepAudit(ctx context.Context, keeper *audit.Keeper) {
 		stop()
 		<-ended
 	}
-}
-
-// leveled is a handler whose level can change.
-type leveled struct {
-	slog.Handler
-	level *slog.LevelVar
 }

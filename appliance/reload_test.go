@@ -6,12 +6,11 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestReloadAfterSetup covers init and join: only a file that is loaded after setup records who owns the node.
-func TestReloadAfterSetup(t *testing.T) {
+func TestReloadAppliesSettings(t *testing.T) {
 	n := firstRunNode(t)
 	n.keepers = make(chan *audit.Keeper, 1)
-	next := n.config
-	next.HSM.owner = 999
+	next := n.cfg
+	next.Log.Level, next.Names = "debug", []string{"keys.example.org"}
 	if err := n.take(&next); err != nil {
 		t.Error(err)
 	}

@@ -9,10 +9,11 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
@@ -25,13 +26,13 @@ const restoreTimeout = 30 * time.Minute
 // Restore makes the first node of a new cluster out of a backup and a copy of a token, after every node of the old one was lost. From is a
 // file, the id of a backup in the targets of the configuration, or empty for the newest one there. The data directory must hold no node.
 // Cut off, it starts over. The new cluster keeps the CA of the old one, so that programs go on trusting it.
-func Restore(ctx context.Context, config Config, from string, out io.Writer, log *slog.Logger) (err error) {
-	n := &node{config: config, log: log, adopt: true}
+func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *slog.Logger) (err error) {
+	n := &node{cfg: cfg, log: log, adopt: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.prepareRecovery(); err != nil {
 		return err
 	}
-	n.config.Cluster = ClusterConfig{} // nobody joins before the node is served
+	n.cfg.Cluster = ClusterConfig{} // nobody joins before the node is served
 	id, file, err := backupSource(from)
 	if err != nil {
 		return err
@@ -93,50 +94,50 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 
 // endedSite reports whether a restore that was cut off had made the node, and removes the mark that it left.
 func (n *node) endedSite() (bool, error) {
-	made, err := readIdentity(n.config.DataDir, identityFile)
+	made, err := n.cfg.Dir().ReadIdentity()
 	if err != nil {
 		return false, nil //nolint:nilerr // beginSite looks at it, too
 	}
-	begun, err := readIdentity(n.config.DataDir, unfinishedFile)
+	begun, err := n.cfg.Dir().ReadUnfinished()
 	if err != nil || begun.NodeID != made.NodeID {
 		return false, nil //nolint:nilerr // there was another node before
 	}
-	return true, n.finish()
+	return true, n.cfg.Dir().RemoveUnfinished()
 }
 
 // beginSite makes the identity of the new node, or takes that of a try that was cut off.
 func (n *node) beginSite() error {
-	dir := n.config.DataDir
-	_, err := readIdentity(dir, identityFile)
+	dir := n.cfg.Dir()
+	_, err := dir.ReadIdentity()
 	if err == nil {
 		return fmt.Errorf("%s holds a node already: restore a backup there with 'cryptoserve backup restore', or choose an empty data directory", dir)
 	}
-	if !errors.Is(err, errUnprovisioned) {
+	if !errors.Is(err, datadir.ErrUnprovisioned) {
 		return err
 	}
-	id, err := readIdentity(dir, unfinishedFile)
+	id, err := dir.ReadUnfinished()
 	switch {
-	case errors.Is(err, errUnprovisioned):
-		if err := n.checkNoLog(); err != nil {
+	case errors.Is(err, datadir.ErrUnprovisioned):
+		if err := n.cfg.Dir().CheckNoRaftLog(); err != nil {
 			return err
 		}
-		credential := filepath.Join(dir, forceNewFile)
-		if there, err := exists(credential); err != nil || there {
+		credential := dir.Path(datadir.ForceNewFile)
+		if there, err := host.Exists(credential); err != nil || there {
 			return cmp.Or(err, fmt.Errorf("%s exists and would be overwritten: move it away", credential))
 		}
-		id = newIdentity()
+		id = datadir.NewIdentity()
 		id.TokenAdopted = true
 	case err != nil:
 		return err
 	case !id.TokenAdopted || id.MasterKCV != "":
-		return fmt.Errorf("%s is of another first run: choose an empty data directory", filepath.Join(dir, unfinishedFile))
+		return fmt.Errorf("%s is of another first run: choose an empty data directory", dir.Path(datadir.UnfinishedFile))
 	default:
 		if err := n.clearUnfinished(nil); err != nil {
 			return err
 		}
 	}
 	id.Settings, n.identity = n.settings, id
-	return id.write(dir, unfinishedFile)
+	return dir.WriteUnfinished(id)
 }
 
 // openSite opens the parts of a node whose cluster is not there yet.
@@ -147,10 +148,10 @@ func (n *node) openSite(ctx context.Context) error {
 	if err := n.openToken(ctx); err != nil {
 		return err
 	}
-	err := n.token.Load(ctx)
+	err := n.hsm.Load(ctx)
 	if errors.Is(err, hsm.ErrNotProvisioned) {
 		// Nodes that joined with shared or preloaded keys label their node key differently. Generate a new one.
-		err = n.token.AdoptKeys(ctx, hsm.KCVs{})
+		err = n.hsm.AdoptKeys(ctx, hsm.KCVs{})
 	}
 	if err != nil {
 		return fmt.Errorf("the token does not have the keys of a cluster: connect an HSM of the lost cluster "+
@@ -192,17 +193,16 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 		return err
 	}
 	id, old := n.identity, s.Cluster
-	id.MasterKCV = hex.EncodeToString(n.token.MasterKCV())
-	id.CACertificate, id.CAKey = old.CACertificate, old.CAKey
-	if err := n.useAuthority(id.CACertificate, id.CAKey); err != nil {
+	id.MasterKCV = hex.EncodeToString(n.hsm.MasterKCV())
+	if err := n.pki.ImportCA(old.CACertificate, old.CAKey); err != nil {
 		return err
 	}
-	credential, err := n.makeForceNew()
+	credential, err := n.cfg.Dir().NewForceNewCredential()
 	if err != nil {
 		return err
 	}
 	err = n.engine.RestoreSite(ctx, n.engine.ApplianceCall("restore", ""), s, directory.Cluster{
-		ID: id.ClusterID, MasterKCV: n.token.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey, Credential: credential,
+		ID: id.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey, Credential: credential,
 		Backups: old.Backups, TwoPeople: old.TwoPeople, LegacyUsesSince: old.LegacyUsesSince,
 		APIAuthority: old.APIAuthority, NextAuthority: old.NextAuthority, InheritedKeys: true,
 	})
@@ -212,8 +212,8 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 	if err := n.openCertificates(); err != nil { // which proves that the token opens the key of the CA
 		return err
 	}
-	if err := id.write(n.config.DataDir, identityFile); err != nil {
+	if err := n.cfg.Dir().WriteIdentity(id); err != nil {
 		return err
 	}
-	return n.finish()
+	return n.cfg.Dir().RemoveUnfinished()
 }

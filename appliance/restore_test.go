@@ -17,26 +17,26 @@ func TestSiteComesBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, record, dir := run.Backup, old.cluster.View().Cluster(), old.config.DataDir
+	id, record, dir := run.Backup, old.cluster.View().Cluster(), old.cfg.DataDir
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}
-	config := old.config
-	config.DataDir = filepath.Join(t.TempDir(), "new")
-	config.Cluster.Listen = "127.0.0.1:0"
+	cfg := old.cfg
+	cfg.DataDir = filepath.Join(t.TempDir(), "new")
+	cfg.Cluster.Listen = "127.0.0.1:0"
 	var out bytes.Buffer
 	log := slog.New(slog.DiscardHandler)
-	if err := Restore(t.Context(), old.config, "", &out, log); err == nil {
+	if err := Restore(t.Context(), old.cfg, "", &out, log); err == nil {
 		t.Error("a node was restored over another one")
 	}
-	if err := Restore(t.Context(), config, "", &out, log); err != nil { // the newest
+	if err := Restore(t.Context(), cfg, "", &out, log); err != nil { // the newest
 		t.Fatal(err)
 	}
 	if !bytes.Contains(out.Bytes(), []byte(id)) {
 		t.Errorf("it says %q", &out)
 	}
-	config.Cluster = ClusterConfig{}
-	n := &node{config: config, log: log}
+	cfg.Cluster = ClusterConfig{}
+	n := &node{cfg: cfg, log: log}
 	defer func() {
 		if err := n.Close(); err != nil {
 			t.Error(err)
@@ -45,7 +45,7 @@ func TestSiteComesBack(t *testing.T) {
 	if err := n.lock(); err != nil {
 		t.Fatal(err)
 	}
-	if n.identity, err = readIdentity(config.DataDir, identityFile); err != nil {
+	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.open(t.Context()); err != nil {

@@ -105,7 +105,7 @@ func (n *node) serveMachineIfBlocked() (stop func()) {
 		}
 		dir, err := os.MkdirTemp("", "cryptoserve-")
 		if err != nil { // such as a read-only container
-			dir, err = os.MkdirTemp(n.config.DataDir, "run-")
+			dir, err = os.MkdirTemp(n.cfg.DataDir, "run-")
 		}
 		if err != nil {
 			n.log.Error("'cryptoserve cluster resume' is unavailable: set RUNTIME_DIRECTORY and restart", "error", err)

@@ -6,19 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
-	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
 )
 
@@ -27,8 +24,6 @@ import (
 var ErrSealed = errors.New("the node is sealed")
 
 const (
-	// sealFile says that a node stays sealed, also after a restart and although it has the PIN.
-	sealFile = "sealed.json"
 	// methodSeal is the node call that seals a member: sealOrder as JSON. Older programs do not answer it.
 	methodSeal = "seal"
 	// sealDrain is how long a node that is sealed answers the requests that run.
@@ -126,15 +121,7 @@ func (n *node) awaitOrderReply() error {
 
 // sealSelf writes down that this node is sealed, and ends it. It ends also when that could not be written, and the error says what follows.
 func (n *node) sealSelf(order sealOrder) error {
-	order.At = time.Now().UTC().Format(time.RFC3339)
-	path := filepath.Join(n.config.DataDir, sealFile)
-	raw, err := json.Marshal(order)
-	if err == nil {
-		err = atomicfile.Replace(path, raw)
-	}
-	if err != nil && os.WriteFile(path, nil, 0o600) == nil { // a full disk has room for an empty file, which says as much
-		err = nil
-	}
+	err := n.cfg.Dir().WriteSeal(datadir.Seal{By: order.By, At: time.Now().UTC().Format(time.RFC3339)})
 	if err != nil {
 		n.log.Error("that the node is sealed could not be written down", "error", err)
 		err = fmt.Errorf("it has dropped its keys, but could not write down that it is sealed, and opens again if it has its PIN: stop it on its machine: %w", err)
@@ -146,20 +133,17 @@ func (n *node) sealSelf(order sealOrder) error {
 // sealed says why the node waits for somebody to unseal it, nil when it opens by itself.
 func (n *node) sealed() (*wire.Reason, error) {
 	reason := &wire.Reason{Code: wire.StateSealed, NextStep: "Run 'cryptoserve unseal' on its machine."}
-	raw, err := os.ReadFile(filepath.Join(n.config.DataDir, sealFile))
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		if n.config.HSM.pinFile() != "" {
-			return nil, nil //nolint:nilnil // it is not sealed
-		}
-		reason.Detail = "The node waits for the PIN of its token."
-		return reason, nil
+	switch record, sealed, err := n.cfg.Dir().ReadSeal(); {
 	case err != nil:
 		return nil, err
-	}
-	var order sealOrder
-	if reason.Detail = "The node was sealed."; json.Unmarshal(raw, &order) == nil && order.At != "" {
-		reason.Detail = "The node was sealed at " + order.At + "."
+	case !sealed && n.cfg.HSM.PINPath() != "":
+		return nil, nil //nolint:nilnil // it is not sealed
+	case !sealed:
+		reason.Detail = "The node waits for the PIN of its token."
+	case record.At == "":
+		reason.Detail = "The node was sealed."
+	default:
+		reason.Detail = "The node was sealed at " + record.At + "."
 	}
 	return reason, nil
 }
@@ -177,7 +161,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 		return false, err
 	}
 	if reason == nil {
-		defer n.systemd().starting()()
+		defer n.systemd().ExtendStartup()()
 		opening, cancel := context.WithTimeout(ctx, openTimeout)
 		defer cancel()
 		if err := n.openKeys(opening); err != nil {
@@ -196,7 +180,7 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 	if err != nil || ctx.Err() != nil {
 		return false, err
 	}
-	defer n.systemd().starting()()
+	defer n.systemd().ExtendStartup()()
 	opening, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	return true, n.openRest(opening)
@@ -233,13 +217,13 @@ func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 		if errors.Is(err, hsm.ErrPIN) {
 			err = fault.Wrap(fault.Forbidden, "unseal", "the token refused the PIN. It allows few wrong ones in a row, and then locks", err)
 		}
-		return errors.Join(told(err, n.config.DataDir), n.note(rights.UnsealNode, onMachine(), err))
+		return errors.Join(told(err, n.cfg.DataDir), n.note(rights.UnsealNode, onMachine(), err))
 	}
 	if err := n.note(rights.UnsealNode, onMachine(), nil); err != nil {
-		return errors.Join(told(err, n.config.DataDir), n.closeFrom(before))
+		return errors.Join(told(err, n.cfg.DataDir), n.closeFrom(before))
 	}
-	if err := os.Remove(filepath.Join(n.config.DataDir, sealFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return errors.Join(told(err, n.config.DataDir), n.closeFrom(before))
+	if err := n.cfg.Dir().RemoveSeal(); err != nil {
+		return errors.Join(told(err, n.cfg.DataDir), n.closeFrom(before))
 	}
 	u.open = true
 	close(u.opened)

@@ -25,7 +25,7 @@ import (
 // files of the hand-over may.
 func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	n := firstRunNode(t)
-	config, dir := n.config, n.config.DataDir
+	cfg, dir := n.cfg, n.cfg.DataDir
 	if err := n.handOver(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 	secrets := map[string][]byte{}
 	expand := func(name string, info []byte) {
 		t.Helper()
-		key, err := n.token.Expand(t.Context(), info, 32)
+		key, err := n.hsm.Expand(t.Context(), info, 32)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 			}
 		}
 		for _, name := range names {
-			if filepath.Dir(path) != config.auditDir() && bytes.Contains(raw, []byte(name)) {
+			if filepath.Dir(path) != cfg.AuditDir() && bytes.Contains(raw, []byte(name)) {
 				t.Errorf("%s holds the name %q", path, name)
 			}
 		}
@@ -118,7 +118,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 // openSealed opens the private half of a version as the documentation of its bytes says.
 func openSealed(t *testing.T, n *node, v *keys.Version) []byte {
 	t.Helper()
-	key, err := n.token.Expand(t.Context(), derive.Info("key-seal", v.Tenant), 32)
+	key, err := n.hsm.Expand(t.Context(), derive.Info("key-seal", v.Tenant), 32)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,13 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"cryptoserve/api"
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/people"
@@ -25,9 +27,9 @@ const setupTimeout = 5 * time.Minute
 
 // setup is a node that waits for its first run.
 type setup struct {
-	config Config
-	ctx    context.Context //nolint:containedctx // ends when the program does; requests come and go
-	node   *node           // holds the lock
+	cfg  Config
+	ctx  context.Context //nolint:containedctx // ends when the program does; requests come and go
+	node *node           // holds the lock
 
 	mu        sync.Mutex
 	made      *node // nil for none
@@ -42,8 +44,8 @@ type setup struct {
 
 // awaitFirstRun waits until somebody has made the node, and returns it open, or nil when ctx has ended.
 func (n *node) awaitFirstRun(ctx context.Context, out io.Writer) (*node, error) {
-	if _, err := readIdentity(n.config.DataDir, unfinishedFile); errors.Is(err, errUnprovisioned) {
-		if err := n.checkNoLog(); err != nil {
+	if _, err := n.cfg.Dir().ReadUnfinished(); errors.Is(err, datadir.ErrUnprovisioned) {
+		if err := n.cfg.Dir().CheckNoRaftLog(); err != nil {
 			return nil, err
 		}
 	} else if err != nil {
@@ -51,7 +53,7 @@ func (n *node) awaitFirstRun(ctx context.Context, out io.Writer) (*node, error) 
 	}
 	setupCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s := &setup{config: n.config, ctx: setupCtx, node: n, served: make(chan struct{})}
+	s := &setup{cfg: n.cfg, ctx: setupCtx, node: n, served: make(chan struct{})}
 	err := n.serveClosed(ctx, out, closedState{
 		state: unprovisioned, setup: s, done: s.served, accepting: &s.accepting,
 		next: "cryptoserve init --out-dir DIR, or cryptoserve join CODE; both prompt for settings unless you add --file",
@@ -67,18 +69,18 @@ func (n *node) awaitFirstRun(ctx context.Context, out io.Writer) (*node, error) 
 	}
 	if s.made != nil {
 		s.made.door = n.door
-		s.made.setLogLevel(s.made.config.Log.Level)
+		host.SetLogLevel(s.made.log, s.made.cfg.Log.Level)
 	}
 	return s.made, err
 }
 
 // SetupPlace implements api.Setup.
 func (s *setup) SetupPlace(context.Context) (wire.SetupPlace, error) {
-	_, said, err := s.said()
+	written, err := s.cfg.FileSettings()
 	if err != nil {
-		return wire.SetupPlace{}, told(err, s.config.DataDir)
+		return wire.SetupPlace{}, told(err, s.cfg.DataDir)
 	}
-	return wire.SetupPlace{Host: cmp.Or(hostName(), "node-1"), DataDir: s.config.DataDir, Said: settingsIn("", said)}, nil
+	return wire.SetupPlace{Host: cmp.Or(hostName(), "node-1"), DataDir: s.cfg.DataDir, Said: config.SettingNames(written)}, nil
 }
 
 // CheckFirstRun implements api.Setup.
@@ -111,22 +113,22 @@ func (s *setup) FirstRun(_ context.Context, in *wire.FirstRun) (wire.FirstRunRec
 	if s.made != nil {
 		err := s.made.Close()
 		if s.made = nil; err != nil {
-			return wire.FirstRunRecord{}, told(err, s.config.DataDir)
+			return wire.FirstRunRecord{}, told(err, s.cfg.DataDir)
 		}
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, setupTimeout) // it goes on when the caller has gone, who asks again
 	defer cancel()
-	config, settings, notes, err := s.try(ctx, in)
+	cfg, settings, notes, err := s.try(ctx, in)
 	if err != nil {
 		return wire.FirstRunRecord{}, err
 	}
-	n := &node{config: config, log: s.node.log}
+	n := &node{cfg: cfg, log: s.node.log}
 	record, err := n.makeFirst(ctx, in, settings)
 	if err != nil {
-		return wire.FirstRunRecord{}, errors.Join(told(err, s.config.DataDir), n.Close())
+		return wire.FirstRunRecord{}, errors.Join(told(err, s.cfg.DataDir), n.Close())
 	}
 	if n, err = n.restarted(ctx); err != nil {
-		return wire.FirstRunRecord{}, told(err, s.config.DataDir)
+		return wire.FirstRunRecord{}, told(err, s.cfg.DataDir)
 	}
 	record.Notes = append(notes, record.Notes...)
 	s.made, s.answers, s.record = n, answers, record
@@ -139,7 +141,7 @@ func (n *node) restarted(ctx context.Context) (*node, error) {
 	if err := n.Close(); err != nil {
 		return nil, err
 	}
-	next := &node{config: n.config, log: n.log, identity: n.identity}
+	next := &node{cfg: n.cfg, log: n.log, identity: n.identity}
 	if err := next.open(ctx); err != nil {
 		return nil, errors.Join(err, next.Close())
 	}
@@ -161,16 +163,16 @@ func (s *setup) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirstRun) e
 	}
 	n := s.made
 	access := wire.SetupAccess{
-		Server: s.record.Server, Address: localnode.Address(n.config.Listen), Certificate: s.record.CA,
+		Server: s.record.Server, Address: localnode.Address(n.cfg.Listen), Certificate: s.record.CA,
 	}
-	if err := writeSetup(&access, n.config.DataDir); err != nil {
-		return told(err, s.config.DataDir)
+	if err := n.cfg.Dir().WriteAccess(&access); err != nil {
+		return told(err, s.cfg.DataDir)
 	}
-	if err := n.identity.write(n.config.DataDir, identityFile); err != nil {
-		return told(err, s.config.DataDir)
+	if err := n.cfg.Dir().WriteIdentity(n.identity); err != nil {
+		return told(err, s.cfg.DataDir)
 	}
-	if err := n.finish(); err != nil {
-		return told(err, s.config.DataDir)
+	if err := n.cfg.Dir().RemoveUnfinished(); err != nil {
+		return told(err, s.cfg.DataDir)
 	}
 	s.confirmed = true
 	n.firstBackup(ctx)
@@ -210,8 +212,8 @@ func (n *node) makeFirst(ctx context.Context, in *wire.FirstRun, settings json.R
 		return record, err
 	}
 	record.Node, record.Name, record.Cluster, record.MadeAt = n.identity.NodeID, n.nodeName(), n.identity.ClusterID, n.identity.CreatedAt
-	record.Server, record.CA, record.MasterKCV = "https://"+n.config.reached(), string(n.certs.localPEM()), n.identity.MasterKCV
-	record.FIPS, record.Custodians = cmp.Or(n.config.FIPS.Mode, "disabled"), wire.NoCustodians
+	record.Server, record.CA, record.MasterKCV = "https://"+n.cfg.ClientAddress(), string(n.pki.Server().TrustPEM()), n.identity.MasterKCV
+	record.FIPS, record.Custodians = cmp.Or(n.cfg.FIPS.Mode, "disabled"), wire.NoCustodians
 	if custodians != nil {
 		record.Custodians = fmt.Sprintf("ceremony %s: %d of its %d shares bring the keys back; ", custodians.ID, custodians.Needed, custodians.Shares)
 		if record.Shares = sharePapers(custodians, shares); shares == nil {
@@ -219,10 +221,10 @@ func (n *node) makeFirst(ctx context.Context, in *wire.FirstRun, settings json.R
 		}
 		record.Custodians += "recovery key " + recoveryText(custodians)
 	}
-	record.Retention, record.Notes, record.Backups = n.config.retention(), n.setupNotes(), []string{}
+	record.Retention, record.Notes, record.Backups = n.cfg.DescribeRetention(), n.setupNotes(), []string{}
 	for _, t := range n.targets {
 		line := t.Name + ": " + t.Place.String()
-		if t.Name == n.config.defaultSchedule().Target {
+		if t.Name == n.cfg.DefaultBackupSchedule().Target {
 			line += " (hourly; see 'cryptoserve backup schedule')"
 		}
 		record.Backups = append(record.Backups, line)
@@ -241,48 +243,48 @@ func (n *node) makeFirst(ctx context.Context, in *wire.FirstRun, settings json.R
 
 // setupNotes returns what the operator must know about files of the new node.
 func (n *node) setupNotes() []wire.AnswerNote {
-	notes := []wire.AnswerNote{{Answer: forceNewFile, Detail: "Move " + filepath.Join(n.config.DataDir, forceNewFile) +
+	notes := []wire.AnswerNote{{Answer: datadir.ForceNewFile, Detail: "Move " + n.cfg.Dir().Path(datadir.ForceNewFile) +
 		" off this host and store it offline, like a password. After a permanent quorum loss it lets one surviving " +
 		"node force a new cluster ('cryptoserved cluster force-new'); without it you must restore a backup."}}
-	if company := n.certs.company.shown.Load(); company != nil {
+	if external := n.pki.Server().External(); external != nil {
 		notes = append(notes, wire.AnswerNote{Answer: "config.tls", Detail: "The API presents a certificate issued by " +
-			company.Leaf.Issuer.String() + ". Clients must trust that CA to keep working after the certificate is renewed."})
+			external.Issuer.String() + ". Clients must trust that CA to keep working after the certificate is renewed."})
 	}
 	return notes
 }
 
 // beginFirst makes the identity of a first run. What one that was cut off has made is removed, by its own settings.
 func (n *node) beginFirst(settings json.RawMessage) error {
-	dir := n.config.DataDir
-	if there, err := exists(filepath.Join(dir, identityFile)); err != nil || there {
+	dir := n.cfg.Dir()
+	if there, err := host.Exists(dir.Path(datadir.IdentityFile)); err != nil || there {
 		return errors.Join(err, fmt.Errorf("%s holds a node already, which has not opened: restart it", dir))
 	}
-	if there, err := exists(filepath.Join(dir, joinFile)); err != nil || there {
-		return errors.Join(err, fmt.Errorf("a join was begun here and not finished: run the same 'cryptoserve join' again, or remove %s", filepath.Join(dir, joinFile)))
+	if there, err := host.Exists(dir.Path(joinFile)); err != nil || there {
+		return errors.Join(err, fmt.Errorf("a join was begun here and not finished: run the same 'cryptoserve join' again, or remove %s", dir.Path(joinFile)))
 	}
-	id, err := n.unfinished()
+	id, err := n.cfg.Dir().InterruptedSetup()
 	fresh := id == nil
 	switch {
 	case err != nil:
 		return err
 	case fresh:
-		id = newIdentity()
+		id = datadir.NewIdentity()
 	case id.TokenAdopted:
-		return fmt.Errorf("%s is of a restore: finish it with 'cryptoserved restore', or choose an empty data directory", filepath.Join(dir, unfinishedFile))
+		return fmt.Errorf("%s is of a restore: finish it with 'cryptoserved restore', or choose an empty data directory", dir.Path(datadir.UnfinishedFile))
 	default:
 		if err := n.clearUnfinished(id.Made); err != nil {
 			return err
 		}
 		earlier := id
-		id = newIdentity()
+		id = datadir.NewIdentity()
 		id.NodeID, id.KeysOf = earlier.NodeID, earlier.KeysOf // the audit log and an existing HSM stay
 		if earlier.TokenEmpty {
 			id.KeysOf = earlier.ClusterID
 		}
 	}
-	id.Made = n.config.HSM.madeFiles()
+	id.Made = n.cfg.HSM.CreatedFiles()
 	for _, path := range id.Made {
-		if there, err := holds(path); err != nil || there {
+		if there, err := host.HasContent(path); err != nil || there {
 			return errors.Join(err, fmt.Errorf("%s is there already: name other places for the new token and its PIN", path))
 		}
 	}
@@ -292,7 +294,7 @@ func (n *node) beginFirst(settings json.RawMessage) error {
 		}
 	}
 	id.Settings, n.identity = settings, id
-	return id.write(dir, unfinishedFile)
+	return dir.WriteUnfinished(id)
 }
 
 // populateFirst makes the first tenant with its contexts and owners. It returns the id of the first one, too.

@@ -9,12 +9,13 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"cryptoserve/api/join"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
@@ -71,7 +72,7 @@ func (s *setup) JoinCluster(ctx context.Context, in *wire.JoinCluster) (wire.Joi
 		progress, _, err = run.now()
 	}
 	if err != nil {
-		return progress, told(err, s.config.DataDir)
+		return progress, told(err, s.cfg.DataDir)
 	}
 	return progress, nil
 }
@@ -96,13 +97,13 @@ func (s *setup) joinFor(ctx context.Context, in *wire.JoinCluster) (*joinRun, er
 	if in.Version != firstRunVersion {
 		t.problem("version", "must be 1")
 	}
-	config, settings, err := s.merge(in.Config)
+	cfg, settings, err := s.cfg.MergeSettings(in.Config)
 	if err != nil {
 		t.problem("config", err.Error())
 	} else {
-		s.trySettings(ctx, t, &config, in.Config)
+		s.trySettings(ctx, t, &cfg, in.Config)
 	}
-	if err == nil && config.Cluster.Listen == "" {
+	if err == nil && cfg.Cluster.Listen == "" {
 		t.problem("config.cluster.listen", "is needed: the other nodes could not reach this one")
 	}
 	if err := t.err(); err != nil {
@@ -111,7 +112,7 @@ func (s *setup) joinFor(ctx context.Context, in *wire.JoinCluster) (*joinRun, er
 	run := &joinRun{code: in.Code, progress: wire.JoinProgress{State: wire.JoinAsking}, news: make(chan struct{})}
 	s.join = run
 	s.joins.Go(func() {
-		n := &node{config: config, log: s.node.log, settings: settings, asked: func(join, fingerprint string) {
+		n := &node{cfg: cfg, log: s.node.log, settings: settings, asked: func(join, fingerprint string) {
 			run.mu.Lock()
 			run.progress.Join, run.progress.Fingerprint = join, fingerprint
 			run.mu.Unlock()
@@ -119,7 +120,7 @@ func (s *setup) joinFor(ctx context.Context, in *wire.JoinCluster) (*joinRun, er
 		}}
 		err := n.joinOnce(s.ctx, directory.JoinMethod(cmp.Or(in.Method, string(directory.JoinWrap))), in.Code)
 		if err = errors.Join(err, n.Close()); err == nil {
-			err = s.openJoined(config, settings)
+			err = s.openJoined(cfg, settings)
 		}
 		if err != nil {
 			s.node.log.Error("the node has not joined", "error", err)
@@ -134,8 +135,8 @@ func (s *setup) joinFor(ctx context.Context, in *wire.JoinCluster) (*joinRun, er
 
 // joinOnce joins, unless an earlier try has joined and the node only did not open then.
 func (n *node) joinOnce(ctx context.Context, method directory.JoinMethod, code string) error {
-	id, err := readIdentity(n.config.DataDir, identityFile)
-	if errors.Is(err, errUnprovisioned) {
+	id, err := n.cfg.Dir().ReadIdentity()
+	if errors.Is(err, datadir.ErrUnprovisioned) {
 		return n.join(ctx, method, code, io.Discard)
 	}
 	if err != nil {
@@ -144,7 +145,7 @@ func (n *node) joinOnce(ctx context.Context, method directory.JoinMethod, code s
 	if invitation, err := join.ParseCode(code); err != nil || invitation.ClusterID != id.ClusterID {
 		return fmt.Errorf("this node has joined %s already: restart it, and it opens", id.ClusterID)
 	}
-	err = os.Remove(filepath.Join(n.config.DataDir, joinFile))
+	err = os.Remove(n.cfg.Dir().Path(joinFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -152,17 +153,17 @@ func (n *node) joinOnce(ctx context.Context, method directory.JoinMethod, code s
 }
 
 // openJoined opens the node that has joined, with the settings of the last answers.
-func (s *setup) openJoined(config Config, settings json.RawMessage) (err error) {
-	n := &node{config: config, log: s.node.log}
-	if n.identity, err = readIdentity(config.DataDir, identityFile); err == nil {
+func (s *setup) openJoined(cfg Config, settings json.RawMessage) (err error) {
+	n := &node{cfg: cfg, log: s.node.log}
+	if n.identity, err = cfg.Dir().ReadIdentity(); err == nil {
 		n.identity.Settings = settings
 		err = n.open(s.ctx)
 	}
 	if err == nil {
-		err = n.identity.write(config.DataDir, identityFile)
+		err = cfg.Dir().WriteIdentity(n.identity)
 	}
 	if err != nil {
-		return fault.Wrap(fault.Conflict, "setup.join", "the node has joined the cluster, but does not open: "+advised(err, config.DataDir).Error()+
+		return fault.Wrap(fault.Conflict, "setup.join", "the node has joined the cluster, but does not open: "+host.WithAdvice(err, cfg.DataDir).Error()+
 			". Run the same command again, or restart the node", errors.Join(err, n.Close()))
 	}
 	s.mu.Lock()

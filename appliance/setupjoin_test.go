@@ -10,15 +10,21 @@ import (
 
 	"cryptoserve/api/join"
 	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
 )
 
 // TestJoinedButDidNotOpen: a node has joined, and then did not open. The same command opens it, and joins no second time.
 func TestJoinedButDidNotOpen(t *testing.T) {
 	made := firstRunNode(t)
-	config := made.config
-	config.Cluster.Listen, config.file = "127.0.0.1:0", filepath.Join(config.DataDir, configFile)
-	if err := errors.Join(made.Close(), config.write(config.file)); err != nil {
+	cfg := made.cfg
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	path := cfg.Dir().Path(datadir.ConfigFile)
+	if err := errors.Join(made.Close(), cfg.Write(path)); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := Load(path)
+	if err != nil {
 		t.Fatal(err)
 	}
 	code := func(cluster string) string {
@@ -28,7 +34,7 @@ func TestJoinedButDidNotOpen(t *testing.T) {
 		}
 		return text
 	}
-	s := &setup{config: config, ctx: t.Context(), node: &node{config: config, log: slog.New(slog.DiscardHandler)}, served: make(chan struct{})}
+	s := &setup{cfg: cfg, ctx: t.Context(), node: &node{cfg: cfg, log: slog.New(slog.DiscardHandler)}, served: make(chan struct{})}
 	try := func(cluster string) error {
 		in := &wire.JoinCluster{Version: 1, Code: code(cluster)}
 		run, err := s.joinFor(t.Context(), in)
@@ -46,7 +52,7 @@ func TestJoinedButDidNotOpen(t *testing.T) {
 		t.Errorf("an invitation of another cluster: %v", err)
 	}
 
-	token, away := config.HSM.SoftHSMDir, filepath.Join(t.TempDir(), "away")
+	token, away := cfg.HSM.SoftHSMDir, filepath.Join(t.TempDir(), "away")
 	if err := os.Rename(token, away); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
@@ -19,15 +20,15 @@ func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
 	const pin = "31415926"
 	module, store := softhsmtest.New(t)
 	softhsmtest.Setenv(t, store.Env()) // the operator's own SOFTHSM2_CONF
-	config := Config{HSM: HSMConfig{Module: module, TokenLabel: "t", PINFile: filepath.Join(t.TempDir(), "pin")}}
+	cfg := Config{HSM: HSMConfig{Module: module, TokenLabel: "t", PINFile: filepath.Join(t.TempDir(), "pin")}}
 	err := errors.Join(hsm.InitToken(module, "t", secret.New([]byte("87654321")), secret.New([]byte(pin))),
-		os.WriteFile(config.HSM.PINFile, []byte(pin), 0o600))
+		os.WriteFile(cfg.HSM.PINFile, []byte(pin), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
 	attempt := func(dir string) (kcv []byte, err error) {
-		n := &node{config: config, log: slog.New(slog.DiscardHandler)}
-		n.config.DataDir = dir
+		n := &node{cfg: cfg, log: slog.New(slog.DiscardHandler)}
+		n.cfg.DataDir = dir
 		defer func() { err = errors.Join(err, n.Close()) }()
 		if err := n.beginFirst(nil); err != nil {
 			return nil, err
@@ -35,12 +36,12 @@ func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
 		if err := n.firstToken(t.Context()); err != nil {
 			return nil, err
 		}
-		return n.token.MasterKCV(), nil
+		return n.hsm.MasterKCV(), nil
 	}
 
-	other, interrupted := t.TempDir(), newIdentity()
+	other, interrupted := t.TempDir(), datadir.NewIdentity()
 	interrupted.TokenEmpty = true // it found the HSM empty, but created no keys
-	if err := interrupted.write(other, unfinishedFile); err != nil {
+	if err := datadir.Dir(other).WriteUnfinished(interrupted); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()

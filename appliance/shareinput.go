@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/sys/userfile"
@@ -37,7 +38,7 @@ func withShareReader(in io.Reader, out io.Writer, read func(*shareReader) error)
 	r := &shareReader{lines: bufio.NewScanner(ascii), out: out}
 	r.lines.Split(userfile.SplitLines)
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		restore, failed := disableEcho(int(f.Fd()))
+		restore, failed := host.DisableEcho(int(f.Fd()))
 		if failed != nil {
 			return fmt.Errorf("cannot hide the share as it is typed: %w", failed)
 		}

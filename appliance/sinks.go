@@ -22,21 +22,21 @@ const (
 // startSinks has the audit log sent to its collectors from now until it is closed, also while the node is sealed. A collector that is not there
 // is no reason not to serve.
 func (n *node) startSinks() error {
-	if len(n.config.Audit.Sinks) == 0 || n.sinks != nil {
+	if len(n.cfg.Audit.Sinks) == 0 || n.sinks != nil {
 		return nil
 	}
-	dir := filepath.Join(n.config.DataDir, "audit-sinks")
+	dir := n.cfg.Dir().Path("audit-sinks")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("the folder for what collectors have of the audit log: %w", err)
 	}
-	for i := range n.config.Audit.Sinks {
-		c := &n.config.Audit.Sinks[i]
+	for i := range n.cfg.Audit.Sinks {
+		c := &n.cfg.Audit.Sinks[i]
 		format, err := sink.ParseFormat(c.Format)
 		if err != nil {
 			return err
 		}
 		n.sinks = append(n.sinks, sink.New(sink.Config{
-			Name: c.Name, Log: n.audit, Node: n.identity.NodeID, Target: c.target(), Format: format,
+			Name: c.Name, Log: n.audit, Node: n.identity.NodeID, Target: c.Target(), Format: format,
 			Cursor: filepath.Join(dir, c.Name), Store: atomicfile.Replace, Notices: n.log.With("part", "audit-sink"),
 		}))
 	}

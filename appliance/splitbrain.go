@@ -2,27 +2,20 @@ package appliance
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/pki"
 	"cryptoserve/cluster"
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
-	// previousClusterFile lists the IDs of the members that force-new removed, as a JSON array. The node probes them
-	// for as long as the file exists.
-	previousClusterFile = "previous-cluster.json"
 	// methodSplitBrain is the peer RPC with which a forced node alerts the previous cluster. It has no arguments.
 	methodSplitBrain = "split-brain"
 	// splitBrainHold is how long the finding outlasts the latest observation, so that a lost probe does not clear it.
@@ -47,40 +40,24 @@ func (s *splitBrain) trouble(now time.Time) *fleet.Trouble {
 	}
 }
 
-func readPreviousCluster(dataDir string) (ids []string, err error) {
-	raw, err := os.ReadFile(filepath.Join(dataDir, previousClusterFile)) // #nosec G304 -- the node's own directory
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal(raw, &ids)
-	return ids, err
-}
-
-// savePreviousCluster adds the members that force-new is about to remove to previousClusterFile.
+// savePreviousCluster adds the members that force-new is about to remove to datadir.PreviousClusterFile.
 func (n *node) savePreviousCluster(view *cluster.View) error {
-	ids, _ := readPreviousCluster(n.config.DataDir) // a damaged file is replaced; it must not prevent recovery
+	ids, _ := n.cfg.Dir().PreviousMembers() // a damaged file is replaced; it must not prevent recovery
 	for _, m := range view.ActiveMembers() {
 		if m.ID != n.identity.NodeID && !slices.Contains(ids, m.ID) {
 			ids = append(ids, m.ID)
 		}
 	}
-	raw, err := json.Marshal(ids)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Replace(filepath.Join(n.config.DataDir, previousClusterFile), raw)
+	return n.cfg.Dir().WritePreviousMembers(ids)
 }
 
 // watchPreviousCluster probes the members that force-new removed, until ctx is canceled.
 func (n *node) watchPreviousCluster(ctx context.Context) {
-	certificate := &peerCertificate{node: n, log: n.log}
+	certificate := n.pki.NewPeerCertificate(n.log)
 	for {
-		ids, err := readPreviousCluster(n.config.DataDir)
+		ids, err := n.cfg.Dir().PreviousMembers()
 		if err != nil {
-			n.log.Error("split brain detection is off", "file", previousClusterFile, "error", err)
+			n.log.Error("split brain detection is off", "file", datadir.PreviousClusterFile, "error", err)
 		}
 		if len(ids) == 0 {
 			return
@@ -113,7 +90,7 @@ func (n *node) watchPreviousCluster(ctx context.Context) {
 
 // probePrevious reports whether a removed member belongs to an active cluster, and alerts it if so. A member that is
 // running without a quorum does not count.
-func (n *node) probePrevious(ctx context.Context, certificate *peerCertificate, m *directory.Member) bool {
+func (n *node) probePrevious(ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, lookEvery)
 	defer cancel()
 	only := func(id string) ([32]byte, bool) { return m.Key, id == m.ID }

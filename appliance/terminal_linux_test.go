@@ -58,7 +58,7 @@ func TestTypedShareIsHidden(t *testing.T) {
 			t.Fatal("the share was echoed")
 		}
 	}
-	if after, err := unix.IoctlGetTermios(int(program.Fd()), ioctlGetTermios); err != nil || after.Lflag&unix.ECHO == 0 {
+	if after, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS); err != nil || after.Lflag&unix.ECHO == 0 {
 		t.Errorf("echo was not restored: %v", err)
 	}
 }

@@ -24,11 +24,11 @@ func TestTrustKeyBesideAnOpenToken(t *testing.T) {
 	const soPIN = "87654321"
 	module, store := softhsmtest.New(t)
 	pin := func(s string) secret.Bytes { return secret.New([]byte(s)) }
-	config := hsm.Config{Module: module, Env: store.Env(), TokenLabel: "t", PIN: pin("31415926")}
-	if err := hsm.InitTokenWith(config, pin(soPIN)); err != nil {
+	cfg := hsm.Config{Module: module, Env: store.Env(), TokenLabel: "t", PIN: pin("31415926")}
+	if err := hsm.InitTokenWith(cfg, pin(soPIN)); err != nil {
 		t.Fatal(err)
 	}
-	token, err := hsm.Open(t.Context(), config)
+	token, err := hsm.Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

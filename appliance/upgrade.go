@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
@@ -34,7 +35,7 @@ type upgradeAnswer struct {
 
 // upgrades restart this node once. Its zero value is ready.
 type upgrades struct {
-	installed installedProgram
+	installed host.InstalledProgram
 	known     atomic.Pointer[string] // its version a moment ago
 	mu        sync.Mutex
 	leaving   atomic.Bool // others must not restart now
@@ -110,7 +111,7 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 	u := &n.upgrades
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	to, err = u.installed.look(ctx)
+	to, err = u.installed.Version(ctx, Version)
 	switch {
 	case err != nil:
 		return "", "", fault.Wrap(fault.Conflict, op, "the installed program does not run, so the node goes on with the one that it has: install "+

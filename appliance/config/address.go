@@ -1,0 +1,83 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/realclientip/realclientip-go"
+
+	"cryptoserve/appliance/internal/host"
+)
+
+const localhost = "localhost"
+
+// ProxyNetworks returns the networks of the proxies.
+func (c *Config) ProxyNetworks() ([]net.IPNet, error) {
+	list, err := realclientip.AddressesAndRangesToIPNets(c.Proxies...)
+	if err != nil {
+		return nil, fmt.Errorf("each must be an address, or a network such as 10.1.0.0/16: %w", err)
+	}
+	for _, n := range list {
+		if ones, _ := n.Mask.Size(); ones == 0 {
+			return nil, fmt.Errorf("%s is everybody, who could then claim any address: name the proxies", &n)
+		}
+	}
+	return list, nil
+}
+
+// CertificateNames returns what the API certificate is good for.
+func (c *Config) CertificateNames() []string {
+	names := slices.Clone(c.Names)
+	if len(names) == 0 {
+		names = []string{localhost}
+	}
+	name, _, err := net.SplitHostPort(c.Listen)
+	name, _, _ = strings.Cut(name, "%") // a certificate cannot name an IPv6 zone
+	switch {
+	case err != nil, unspecified(name):
+	case name == localhost && len(c.Names) == 0:
+		names = append(names, "127.0.0.1", "::1")
+	case !slices.Contains(names, name):
+		names = append(names, name)
+	}
+	return names
+}
+
+// RequestedNames are the names that a certificate of another CA is asked for. Those that the configuration does not name but that only this
+// machine knows are left out: few CAs take them.
+func (c *Config) RequestedNames() []string {
+	if len(c.Names) > 0 {
+		return c.Names
+	}
+	return slices.DeleteFunc(slices.Clone(c.CertificateNames()), func(name string) bool { return name == localhost || net.ParseIP(name).IsLoopback() })
+}
+
+// ClientAddress returns the host:port under which programs reach the API.
+func (c *Config) ClientAddress() string {
+	name, port, err := net.SplitHostPort(c.Listen)
+	if ip := net.ParseIP(name); len(c.Names) > 0 || err != nil || name == "" || ip != nil && ip.IsUnspecified() {
+		name = c.CertificateNames()[0]
+	}
+	return net.JoinHostPort(name, port)
+}
+
+// BoundAddress returns the host:port under which local clients reach the open listeners of the API. The certificate is
+// valid for its host.
+func (c *Config) BoundAddress(listeners []net.Listener) string {
+	name, _, _ := net.SplitHostPort(c.Listen) // the listeners were opened with it
+	if addr, err := netip.ParseAddr(name); name == "" || err == nil && addr.IsUnspecified() {
+		name = c.CertificateNames()[0]
+	}
+	return net.JoinHostPort(name, host.Port(listeners[0]))
+}
+
+func unspecified(name string) bool {
+	if name == "" {
+		return true
+	}
+	ip := net.ParseIP(name)
+	return ip != nil && ip.IsUnspecified()
+}

@@ -1,0 +1,167 @@
+package config
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
+)
+
+// BackupConfig is where backups go. All nodes of a cluster name the same targets.
+type BackupConfig struct {
+	Targets []BackupTargetConfig `yaml:"targets"`
+}
+
+// BackupTargetConfig is one place for backups: a directory or a bucket.
+type BackupTargetConfig struct {
+	Name string `yaml:"name"`
+	// Directory is an absolute path. It must exist, and keep its marker file once it is in use: see backup.Marker.
+	Directory string    `yaml:"directory,omitempty"`
+	S3        *S3Config `yaml:"s3,omitempty"`
+}
+
+// S3Config is a bucket of a server that speaks the protocol of S3.
+type S3Config struct {
+	Endpoint string `yaml:"endpoint"` // https://host[:port]
+	Region   string `yaml:"region,omitempty"`
+	Bucket   string `yaml:"bucket"`
+	Prefix   string `yaml:"prefix,omitempty"`
+	// AccessKey is the id of the key; the file holds the key itself.
+	AccessKey     string `yaml:"access_key"`
+	SecretKeyFile string `yaml:"secret_key_file"`
+	PathStyle     bool   `yaml:"path_style,omitempty"` // https://host/bucket
+	CAFile        string `yaml:"ca_file,omitempty"`    // PEM; empty is the system's
+}
+
+var targetName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
+
+func (c *BackupConfig) problems() []error {
+	var problems []error
+	seen := map[string]bool{}
+	for i := range c.Targets {
+		t := &c.Targets[i]
+		bad := func(format string, args ...any) {
+			problems = append(problems, fmt.Errorf("backup.targets[%d]%s", i, fmt.Sprintf(format, args...)))
+		}
+		if !targetName.MatchString(t.Name) {
+			bad(".name: %q is not 1 to 63 of a-z, 0-9 and -", t.Name)
+		}
+		if seen[t.Name] {
+			bad(".name: %q is there twice", t.Name)
+		}
+		seen[t.Name] = true
+		switch {
+		case (t.Directory == "") == (t.S3 == nil):
+			bad(": must have either directory or s3")
+		case t.Directory != "" && !filepath.IsAbs(t.Directory):
+			bad(".directory: %q is not an absolute path", t.Directory)
+		case t.S3 != nil:
+			if _, err := backup.NewS3(t.S3.targetConfig(secret.New([]byte("to be read")), nil)); err != nil {
+				bad(".s3: %v", err)
+			}
+			if !filepath.IsAbs(t.S3.SecretKeyFile) {
+				bad(".s3.secret_key_file: %q is not an absolute path", t.S3.SecretKeyFile)
+			}
+			if t.S3.CAFile != "" && !filepath.IsAbs(t.S3.CAFile) {
+				bad(".s3.ca_file: %q is not an absolute path", t.S3.CAFile)
+			}
+		}
+	}
+	return problems
+}
+
+// fileProblems reports what is not there or cannot be used.
+func (c *BackupConfig) fileProblems() []error {
+	var problems []error
+	for i := range c.Targets {
+		if _, err := c.Targets[i].open(); err != nil {
+			problems = append(problems, fmt.Errorf("backup.targets[%d]: %w", i, err))
+		}
+	}
+	return problems
+}
+
+func (c *S3Config) targetConfig(key secret.Bytes, roots *x509.CertPool) backup.S3Config {
+	return backup.S3Config{
+		Endpoint: c.Endpoint, Region: c.Region, Bucket: c.Bucket, Prefix: c.Prefix, AccessKey: c.AccessKey, SecretKey: key,
+		PathStyle: c.PathStyle, Roots: roots,
+	}
+}
+
+// open returns the target. A directory must be there; a bucket is not asked yet.
+func (t *BackupTargetConfig) open() (backup.Target, error) {
+	if t.S3 == nil {
+		return backup.NewDirectory(t.Directory)
+	}
+	key, err := host.ReadSecret(t.S3.SecretKeyFile, "secret key of the bucket")
+	if err != nil {
+		return nil, err
+	}
+	defer key.Destroy() // the target copies it
+	var roots *x509.CertPool
+	if t.S3.CAFile != "" {
+		if roots, err = host.ReadCertPool(t.S3.CAFile); err != nil {
+			return nil, err
+		}
+	}
+	return backup.NewS3(t.S3.targetConfig(key, roots))
+}
+
+// Open returns the targets as the engine takes them. A directory below the data directory is made. One that is not there now is no
+// reason not to serve: backups to it fail and say so.
+func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTarget, error) {
+	targets := make([]fleet.BackupTarget, 0, len(c.Targets))
+	for i := range c.Targets {
+		t := &c.Targets[i]
+		if t.Inside(dataDir) {
+			if err := os.MkdirAll(t.Directory, 0o700); err != nil {
+				return nil, fmt.Errorf("the place %q for backups: %w", t.Name, err)
+			}
+		}
+		place, err := t.open()
+		if errors.Is(err, backup.ErrNoTarget) {
+			log.Error("a place for backups is not there; backups to it fail until it is", "target", t.Name, "error", err)
+			err = nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the place %q for backups: %w", t.Name, err)
+		}
+		if d, ok := place.(*backup.Directory); ok {
+			d.Track(dataDir, t.Name)
+		}
+		if err := atomicfile.CheckWritable(t.Directory); err != nil {
+			log.Error("a backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
+		}
+		targets = append(targets, fleet.BackupTarget{Name: t.Name, Place: place})
+	}
+	return targets, nil
+}
+
+// Inside reports whether the target is a directory below dir.
+func (t *BackupTargetConfig) Inside(dir string) bool {
+	below, err := filepath.Rel(dir, t.Directory)
+	return t.Directory != "" && err == nil && filepath.IsLocal(below)
+}
+
+// DefaultBackupSchedule is the backup schedule of a new installation. It prefers a target outside the data directory.
+func (c *Config) DefaultBackupSchedule() *directory.BackupSchedule {
+	targets := c.Backup.Targets
+	if len(targets) == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(targets, func(t BackupTargetConfig) bool { return !t.Inside(c.DataDir) })
+	return &directory.BackupSchedule{
+		EveryMinutes: 60, RehearseMinutes: 24 * 60, Target: targets[max(i, 0)].Name, Keep: 24, Days: 7, Weeks: 4, Revision: 1,
+	}
+}

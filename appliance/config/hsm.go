@@ -1,0 +1,232 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/hsm"
+	"cryptoserve/softhsm"
+)
+
+// HSMConfig names the token.
+type HSMConfig struct {
+	// Module is the path of the PKCS#11 library. Empty finds SoftHSM2.
+	Module string `yaml:"module"`
+	// Profile is what is special about the module: the name of a profile that is built in, or the absolute path of a file. Empty
+	// chooses one by the maker of the module. docs/tokens.md has the list and the form of a file.
+	Profile string `yaml:"profile,omitempty"`
+	// Parameters is the string that the module wants in C_Initialize, as NSS does; most want none.
+	Parameters string `yaml:"parameters,omitempty"`
+	// TokenLabel is the label of the token; there must be exactly one with it.
+	TokenLabel string `yaml:"token_label"`
+	// PINFile holds the user PIN on one line. Only its owner may read it.
+	PINFile string `yaml:"pin_file"`
+	// SOPINFile holds the PIN of the security officer, in the same form. Only a node that lets other tokens have the keys of
+	// the cluster needs it; it may be absent.
+	SOPINFile string `yaml:"so_pin_file"`
+	// SoftHSMDir is a directory of SoftHSM2 tokens made by this program; empty with any other module.
+	SoftHSMDir string `yaml:"softhsm_dir"`
+	// Sessions is the size of the session pool; 0 means 8.
+	Sessions int `yaml:"sessions"`
+	// Wait bounds how long an operation waits for a session; 0 means 2 s.
+	Wait time.Duration `yaml:"wait"`
+	// ProbeInterval is the time between two health checks of the token; 0 means 1 s.
+	ProbeInterval time.Duration `yaml:"probe_interval"`
+	// Grace is how long cached keys go on serving after the token stopped answering; absent means 60 s, 0 refuses at once.
+	Grace *time.Duration `yaml:"grace"`
+
+	// owner is the user id that may have chosen these settings besides root: they come from a file of the node.
+	owner int
+}
+
+// GracePeriod returns hsm.grace or its default.
+func (c *HSMConfig) GracePeriod() time.Duration {
+	if c.Grace == nil {
+		return defaultGrace
+	}
+	return *c.Grace
+}
+
+// ClientConfig returns what package hsm needs of the configuration to open the token, but for the PIN. For a directory of SoftHSM2 tokens it
+// points the library to it and returns it.
+func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
+	if c.owner != 0 && os.Geteuid() == 0 {
+		return hsm.Config{}, nil, fmt.Errorf("root does not load a PKCS#11 module that another user chose, nor leave files that this user cannot read: run this as "+
+			"the user of the node, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", c.owner)
+	}
+	library, store, err := c.Library()
+	if err != nil {
+		return hsm.Config{}, nil, err
+	}
+	profile, err := c.loadProfile()
+	if err != nil {
+		return hsm.Config{}, nil, fmt.Errorf("hsm.profile: %w", err)
+	}
+	var env []string // without a store, an operator's own SOFTHSM2_CONF applies
+	if store != nil {
+		env = store.Env()
+	}
+	return hsm.Config{
+		Module: library, Env: env, TokenLabel: c.TokenLabel, Profile: profile, Parameters: c.Parameters,
+		Sessions: c.Sessions, Wait: c.Wait, ProbeInterval: c.ProbeInterval,
+	}, store, nil
+}
+
+// Library returns the PKCS#11 library and, for a directory of SoftHSM2 tokens, its store.
+func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) {
+	if c.SoftHSMDir != "" {
+		if err := atomicfile.CheckWritable(c.SoftHSMDir); err != nil { // SoftHSM2 would only report a general error
+			return "", nil, fmt.Errorf("hsm.softhsm_dir: %w", err)
+		}
+		store, err = softhsm.Open(c.SoftHSMDir)
+		if err != nil {
+			return "", nil, fmt.Errorf("the SoftHSM2 token directory %s cannot be used: %w; without its token this node cannot start", c.SoftHSMDir, err)
+		}
+	}
+	if c.Module != "" {
+		return c.Module, store, nil
+	}
+	library, err = softhsm.Library()
+	return library, store, err
+}
+
+// loadProfile returns the profile that is built in under the configured name, or that of the file; nil leaves the choice to package hsm.
+func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
+	switch {
+	case c.Profile == "":
+		return nil, nil
+	case !filepath.IsAbs(c.Profile):
+		return hsm.ProfileNamed(c.Profile)
+	}
+	text, err := host.ReadText(c.Profile, userfile.Config)
+	if err != nil {
+		return nil, err
+	}
+	return hsm.ParseProfile(text)
+}
+
+// External reports whether the operator provides the HSM, as opposed to a SoftHSM2 token that the node manages.
+func (c *HSMConfig) External() bool { return c.SoftHSMDir == "" }
+
+// problems reports wrong values of the section hsm that no file is needed to see.
+func (c *HSMConfig) problems() []error {
+	var problems []error
+	if c.TokenLabel == "" || len(c.TokenLabel) > 32 {
+		problems = append(problems, errors.New("hsm.token_label: must have 1 to 32 characters"))
+	}
+	if c.Profile != "" && !filepath.IsAbs(c.Profile) {
+		if _, err := hsm.ProfileNamed(c.Profile); err != nil {
+			problems = append(problems, fmt.Errorf("hsm.profile: %w; a file has an absolute path", err))
+		}
+	}
+	if c.Sessions < 0 || c.Sessions > 1024 {
+		problems = append(problems, errors.New("hsm.sessions: must be 0 to 1024"))
+	}
+	return problems
+}
+
+// The names of the PINs as credentials of systemd.
+const (
+	pinCredential   = "token.pin"
+	soPINCredential = "token.so-pin"
+)
+
+// PINPath returns the file with the PIN: the one of the configuration, or the credential that systemd hands over. Empty is none.
+func (c *HSMConfig) PINPath() string { return cmp.Or(c.PINFile, host.Credential(pinCredential)) }
+
+// SOPINPath returns the file with the PIN of the security officer in the same way.
+func (c *HSMConfig) SOPINPath() string { return cmp.Or(c.SOPINFile, host.Credential(soPINCredential)) }
+
+// ReadPIN reads the user PIN.
+func (c *HSMConfig) ReadPIN() (secret.Bytes, error) {
+	file := c.PINPath()
+	if file == "" {
+		return secret.Bytes{}, errors.New("there is no PIN for the token: name its file in hsm.pin_file, or pass it as the systemd credential " + pinCredential)
+	}
+	return host.ReadPIN(file)
+}
+
+// ReadSOPIN reads the PIN of the security officer.
+func (c *HSMConfig) ReadSOPIN() (secret.Bytes, error) {
+	const op = "appliance.TrustKey"
+	file := c.SOPINPath()
+	if file == "" {
+		return secret.Bytes{}, fault.New(fault.Unavailable, op, "hsm.so_pin_file is not configured, and only the security officer of the token lets another "+
+			"node's token, or custodians, have the keys: write the officer's PIN into a file with mode 0600 and name it there. A node can also join with "+
+			"the keys shared or preloaded")
+	}
+	pin, err := host.ReadSecret(file, "security officer's PIN")
+	if err != nil {
+		return secret.Bytes{}, fault.Wrap(fault.Unavailable, op, "hsm.so_pin_file cannot be used", err)
+	}
+	return pin, nil
+}
+
+// DefaultSOPINFile returns the file for the SO PIN, next to the file with the user PIN.
+func DefaultSOPINFile(pinFile string) string {
+	return filepath.Join(filepath.Dir(pinFile), "token.so-pin")
+}
+
+// NewSOPINPath returns the file for the SO PIN of a SoftHSM2 token that the node creates.
+func (c *HSMConfig) NewSOPINPath() string {
+	return cmp.Or(c.SOPINPath(), DefaultSOPINFile(c.PINPath()))
+}
+
+// CreatedFiles returns the files and directories of a SoftHSM2 token that the node creates; none for an external HSM.
+func (c *HSMConfig) CreatedFiles() []string {
+	if c.External() {
+		return nil
+	}
+	return []string{c.SoftHSMDir, c.PINFile, cmp.Or(c.SOPINFile, DefaultSOPINFile(c.PINFile))}
+}
+
+// NeedsNewToken reports whether the SoftHSM2 token has yet to be created. interrupted means that an earlier attempt
+// started to create it. Such a token has no keys, so one with keys is a copy that the operator has put there since.
+func (c *HSMConfig) NeedsNewToken(interrupted bool) (bool, error) {
+	if c.External() {
+		return false, nil
+	}
+	inUse := host.HasContent
+	if interrupted {
+		inUse = softhsm.HasObjects
+	}
+	used, err := inUse(c.SoftHSMDir)
+	return !used, err
+}
+
+// CheckNewToken reports what would keep the node from creating a SoftHSM2 token. It changes nothing.
+func (c *HSMConfig) CheckNewToken() error {
+	if c.Module == "" {
+		if _, err := softhsm.Library(); err != nil {
+			return err
+		}
+	}
+	return errors.Join(host.CheckWritable(c.SoftHSMDir), checkPINFile(c.PINPath()), checkPINFile(c.NewSOPINPath()))
+}
+
+// checkPINFile verifies that path holds a PIN that SoftHSM2 accepts, or can be created.
+func checkPINFile(path string) error {
+	const shortest, longest = 4, 255
+	if there, _ := host.Exists(path); !there {
+		return host.CheckWritable(filepath.Dir(path))
+	}
+	pin, err := host.ReadPIN(path)
+	if err != nil {
+		return fmt.Errorf("%w; existing PIN files are never overwritten, so fix %s or move it away", err, path)
+	}
+	defer pin.Destroy()
+	if pin.Len() < shortest || pin.Len() > longest {
+		return fmt.Errorf("the PIN in %s must have %d to %d characters: fix the file or move it away",
+			path, shortest, longest)
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/parser"
+
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/userfile"
+)
+
+// Load reads a config file over the defaults and validates it. What is wrong with its form (an unknown key, a key twice, a
+// wrong type, a second document) is an error with its line, the first one only; wrong values are reported all at once.
+func Load(path string) (Config, error) {
+	c, err := Parse(path)
+	if err != nil {
+		return c, err
+	}
+	if err := c.Validate(); err != nil {
+		return c, fmt.Errorf("config %s: %w", path, err)
+	}
+	return c, nil
+}
+
+// Check does what Load does and also checks that the files that the config names are there and can be used. It does not
+// log in to the token, and changes nothing.
+func Check(path string) error {
+	c, err := Parse(path)
+	if err != nil {
+		return err
+	}
+	files := c
+	if _, err := c.Dir().ReadIdentity(); errors.Is(err, datadir.ErrUnprovisioned) && c.HSM.PINFile == "" {
+		files.HSM.SoftHSMDir = "" // initial setup creates it
+	}
+	if err := errors.Join(c.Validate(), files.CheckFiles()); err != nil {
+		return fmt.Errorf("config %s: %w", path, err)
+	}
+	return nil
+}
+
+// Parse reads a config file over the defaults and, where its data directory holds a node, over the settings that its first run gave it.
+func Parse(path string) (Config, error) {
+	raw, err := host.ReadText(path, userfile.Config)
+	if err != nil {
+		return Default(), fmt.Errorf("config %s: %w", path, err)
+	}
+	c, err := Default().decode("config "+path, raw)
+	if err != nil {
+		return c, err
+	}
+	// A damaged identity is for the start of the node to report.
+	if id, err := c.Dir().ReadIdentity(); err == nil && len(id.Settings) > 0 {
+		dir := c.DataDir
+		c, err = withSettings(id.Settings, path, raw)
+		c.HSM.owner = host.OwnerOf(filepath.Join(dir, datadir.IdentityFile))
+		return c, err
+	} else if errors.Is(err, fs.ErrPermission) {
+		return c, fmt.Errorf("config %s: the settings of the node's first run cannot be read: %w: run this as the user of the node, who must own its files", path, err)
+	}
+	c.file = path
+	return c, nil
+}
+
+// withSettings reads the settings of a first run and then, over them, the text of a config file.
+func withSettings(settings []byte, path string, raw []byte) (Config, error) {
+	c, err := Default().decode("the settings of the first run", settings)
+	if err != nil {
+		return c, err
+	}
+	c, err = c.decode("config "+path, raw)
+	c.file = path
+	return c, err
+}
+
+// decode reads a text over c. What names it in errors.
+func (c Config) decode(what string, raw []byte) (Config, error) {
+	d := yaml.NewDecoder(bytes.NewReader(raw), yaml.Strict(), yaml.DisallowUnknownField(), durationsWithDays(raw))
+	if err := d.Decode(&c); errors.Is(err, io.EOF) {
+		return c, fmt.Errorf("%s: it is empty: check that it is the right file", what)
+	} else if err != nil {
+		return c, fmt.Errorf("%s: %s", what, yaml.FormatError(err, false, true))
+	}
+	if err := d.Decode(new(any)); !errors.Is(err, io.EOF) {
+		return c, fmt.Errorf("%s: a second document begins where the file should end", what)
+	}
+	return c, nil
+}
+
+// durationsWithDays decodes every time.Duration in a configuration text with userfile.Duration.
+func durationsWithDays(document []byte) yaml.DecodeOption {
+	return yaml.CustomUnmarshaler(func(d *time.Duration, value []byte) (err error) {
+		var text string
+		if err := yaml.Unmarshal(value, &text); err != nil {
+			return fmt.Errorf("a duration must be a single value, such as 400d, and not %q", value)
+		}
+		if *d, err = userfile.Duration(text); err != nil {
+			return fmt.Errorf("%s%w", settingWithValue(document, text), err)
+		}
+		return nil
+	})
+}
+
+// settingWithValue returns "line N: key: " if exactly one setting has this value. The decoder does not say which
+// setting a custom unmarshaler was called for.
+func settingWithValue(document []byte, value string) string {
+	file, err := parser.ParseBytes(document, 0)
+	if err != nil {
+		return ""
+	}
+	var found []string
+	for _, node := range ast.FilterFile(ast.MappingValueType, file) {
+		if pair, ok := node.(*ast.MappingValueNode); ok && pair.Value.GetToken().Value == value {
+			key := pair.Key.GetToken()
+			found = append(found, fmt.Sprintf("line %d: %s: ", key.Position.Line, key.Value))
+		}
+	}
+	if len(found) != 1 {
+		return ""
+	}
+	return found[0]
+}
+
+// Write stores the config as a file that Load reads, in place of what is there.
+func (c *Config) Write(path string) error {
+	raw, err := yaml.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(path, raw)
+}

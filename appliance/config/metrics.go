@@ -1,0 +1,41 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/secret"
+)
+
+// MetricsConfig says where Prometheus reads the node's metrics, by HTTPS with the certificate of the API.
+type MetricsConfig struct {
+	// Listen is the address, host:port; empty is nowhere.
+	Listen string `yaml:"listen,omitempty"`
+	// TokenFile holds what Prometheus brings as a bearer token, on one line. Only its owner may read it. It may be absent if Listen is
+	// an address that only this machine reaches.
+	TokenFile string `yaml:"token_file,omitempty"`
+}
+
+func (c *MetricsConfig) problems() []error {
+	if c.Listen == "" {
+		if c.TokenFile != "" {
+			return []error{errors.New("metrics.token_file: is set, but metrics.listen is not")}
+		}
+		return nil
+	}
+	host, _, err := net.SplitHostPort(c.Listen)
+	if err != nil {
+		return []error{fmt.Errorf("metrics.listen: %q is not host:port", c.Listen)}
+	}
+	if ip := net.ParseIP(host); c.TokenFile == "" && host != localhost && !ip.IsLoopback() {
+		return []error{errors.New("metrics.token_file: is needed, because other machines reach metrics.listen")}
+	}
+	return nil
+}
+
+// ReadToken reads the bearer token that scrapers must present.
+func (c *MetricsConfig) ReadToken() (secret.Bytes, error) {
+	return host.ReadSecret(c.TokenFile, "metrics token")
+}

@@ -1,0 +1,29 @@
+package config
+
+import (
+	"reflect"
+	"strings"
+)
+
+// RestartRequired returns the top-level settings in which next differs from c in a way that a reload cannot apply.
+func (c *Config) RestartRequired(next *Config) []string {
+	rest := *next
+	rest.Log, rest.Names = c.Log, c.Names
+	rest.Audit.Searchable, rest.Audit.Keep = c.Audit.Searchable, c.Audit.Keep
+	rest.TLS.CertificateFile, rest.TLS.KeyFile = c.TLS.CertificateFile, c.TLS.KeyFile
+	rest.HSM.owner = c.HSM.owner // not a setting: it is unknown until setup has written the identity file
+	return changedSections(c, &rest)
+}
+
+// changedSections returns the names of the settings that differ, those of the outermost level.
+func changedSections(a, b *Config) (names []string) {
+	x, y := reflect.ValueOf(a).Elem(), reflect.ValueOf(b).Elem()
+	for i := range x.NumField() {
+		field := x.Type().Field(i)
+		if field.IsExported() && !reflect.DeepEqual(x.Field(i).Interface(), y.Field(i).Interface()) {
+			name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,197 @@
+package config
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/sys/userfile"
+)
+
+// MergeSettings combines the settings from initial setup with the configuration file. It returns the result, and the
+// settings with the defaults for a new node added, as the identity stores them.
+func (c *Config) MergeSettings(input map[string]any) (merged Config, settings json.RawMessage, err error) {
+	if input == nil {
+		input = map[string]any{}
+	}
+	for _, name := range []string{"version", "data_dir"} {
+		if _, there := input[name]; there {
+			return merged, nil, fmt.Errorf("%s: only the configuration file can say this", name)
+		}
+	}
+	file, written, err := c.readFile()
+	if err != nil {
+		return merged, nil, err
+	}
+	if name := conflictingSetting("", input, written); name != "" {
+		return merged, nil, fmt.Errorf("%s: the configuration file %s has another value, which would count: remove it from one of the two", name, c.file)
+	}
+	read := func() (Config, error) {
+		if settings, err = json.Marshal(input); err != nil {
+			return merged, err
+		}
+		return withSettings(settings, c.file, file)
+	}
+	if merged, err = read(); err != nil {
+		return merged, nil, err
+	}
+	for name, value := range merged.setupDefaults() {
+		setPath(input, strings.Split(name, "."), value)
+	}
+	if !SetsAuditRetention(input, written) {
+		setPath(input, []string{"audit", "searchable"}, DefaultSearchable.String())
+		setPath(input, []string{"audit", "keep"}, DefaultKeep.String())
+	}
+	merged, err = read()
+	return merged, settings, err
+}
+
+// readFile returns the text of the configuration file and the settings in it.
+func (c *Config) readFile() (file []byte, written map[string]any, err error) {
+	file = []byte("version: 1\ndata_dir: " + c.DataDir + "\nlisten: " + c.Listen + "\n")
+	if c.file != "" {
+		if file, err = host.ReadText(c.file, userfile.Config); err != nil {
+			return nil, nil, err
+		}
+	}
+	err = yaml.Unmarshal(file, &written)
+	return file, written, err
+}
+
+// settingNames returns the names of the settings in a tree, such as hsm.module.
+func settingNames(place string, tree map[string]any) []string {
+	list := []string{}
+	for name, value := range tree {
+		if inner, ok := value.(map[string]any); ok {
+			list = append(list, settingNames(place+name+".", inner)...)
+		} else {
+			list = append(list, place+name)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// setupDefaults returns what a new node has where nobody said otherwise.
+func (c *Config) setupDefaults() map[string]any {
+	more := map[string]any{}
+	if c.HSM.SoftHSMDir != "" && c.HSM.PINFile == "" {
+		more["hsm.pin_file"] = c.Dir().Path("token.pin")
+		more["hsm.so_pin_file"] = DefaultSOPINFile(c.Dir().Path("token.pin"))
+	}
+	if len(c.Backup.Targets) == 0 {
+		more["backup.targets"] = []any{map[string]any{"name": "local", "directory": c.Dir().Path("backups")}}
+	}
+	return more
+}
+
+func setPath(in map[string]any, path []string, value any) {
+	for ; len(path) > 1; path = path[1:] {
+		next, ok := in[path[0]].(map[string]any)
+		if !ok {
+			next = map[string]any{}
+			in[path[0]] = next
+		}
+		in = next
+	}
+	in[path[0]] = value
+}
+
+// conflictingSetting returns the name of a setting that both have, with different values.
+func conflictingSetting(place string, input, written map[string]any) string {
+	for name, value := range input {
+		other, both := written[name]
+		if !both {
+			continue
+		}
+		inner, ok := value.(map[string]any)
+		if others, also := other.(map[string]any); ok && also {
+			if found := conflictingSetting(place+name+".", inner, others); found != "" {
+				return found
+			}
+			continue
+		}
+		a, _ := json.Marshal(value)
+		b, _ := json.Marshal(other)
+		if !bytes.Equal(a, b) && !reflect.DeepEqual(value, other) {
+			return place + name
+		}
+	}
+	return ""
+}
+
+// ApplySetupDefaults gives a node that is created without 'cryptoserve init' the same defaults, such as the location
+// of the SoftHSM PIN, for the settings whose names start with prefix. It returns them, and the node's
+// identity keeps them for later starts.
+func (c *Config) ApplySetupDefaults(prefix string) (settings json.RawMessage, err error) {
+	defaults := c.setupDefaults()
+	maps.DeleteFunc(defaults, func(name string, _ any) bool { return !strings.HasPrefix(name, prefix) })
+	if c.HSM.PINPath() != "" { // a systemd credential
+		delete(defaults, "hsm.pin_file")
+	}
+	if c.HSM.SOPINPath() != "" {
+		delete(defaults, "hsm.so_pin_file")
+	}
+	if file, ok := defaults["hsm.so_pin_file"].(string); ok {
+		existingHSM, _ := host.HasContent(c.HSM.SoftHSMDir) // opening the HSM reports an error
+		if there, _ := host.Exists(file); existingHSM && !there {
+			delete(defaults, "hsm.so_pin_file") // a copy of an HSM may come without its SO PIN
+		}
+	}
+	if len(defaults) == 0 {
+		return nil, nil
+	}
+	tree := map[string]any{}
+	for name, value := range defaults {
+		setPath(tree, strings.Split(name, "."), value)
+	}
+	if settings, err = json.Marshal(tree); err != nil {
+		return nil, err
+	}
+	*c, err = c.decode("the default settings", settings)
+	return settings, err
+}
+
+// SetsAuditRetention reports whether any of these YAML documents sets an audit retention period, even to zero.
+func SetsAuditRetention(documents ...map[string]any) bool {
+	return slices.ContainsFunc(documents, func(document map[string]any) bool {
+		return AuditSetting(document, "keep") != nil || AuditSetting(document, "searchable") != nil
+	})
+}
+
+// AuditSetting returns a value of the audit section as it was written, or nil.
+func AuditSetting(document map[string]any, name string) any {
+	section, _ := document["audit"].(map[string]any)
+	return section[name]
+}
+
+// DescribeRetention describes the retention and waiting periods for the setup record.
+func (c *Config) DescribeRetention() []string {
+	keep, searchable := "audit records are kept indefinitely", "audit records are not compressed because of their age"
+	if c.Audit.Keep > 0 {
+		keep = "audit records are deleted after " + userfile.DurationText(c.Audit.Keep)
+	}
+	if c.Audit.Searchable > 0 {
+		searchable = "audit records are compressed after " + userfile.DurationText(c.Audit.Searchable)
+	}
+	return []string{
+		"audit.keep: " + keep, "audit.searchable: " + searchable,
+		"keys.destroy_minimum: a key destruction waits at least " + userfile.DurationText(c.Keys.MinimumDestroyWait()),
+	}
+}
+
+// FileSettings returns the settings that the configuration file contains, without any defaults.
+func (c *Config) FileSettings() (map[string]any, error) {
+	_, written, err := c.readFile()
+	return written, err
+}
+
+// SettingNames returns the sorted, dotted names of the settings in a document, such as hsm.module.
+func SettingNames(document map[string]any) []string { return settingNames("", document) }

@@ -1,0 +1,252 @@
+package config
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/secret"
+)
+
+// SinkConfig is a collector that gets the node's audit records. Each kind has settings of its own; docs/audit-sinks.md shows them.
+type SinkConfig struct {
+	// Name is 1 to 63 of a-z, 0-9 and hyphens. What the collector has is stored under it, so another name sends all records again.
+	Name string `yaml:"name"`
+	Kind string `yaml:"kind"` // relp, https, syslog or file
+	// Format is native (the line of the log; also when empty), ecs or ocsf.
+	Format string `yaml:"format,omitempty"`
+	// Address is host:port, for relp and syslog; URL is for https, and Path for file.
+	Address string `yaml:"address,omitempty"`
+	URL     string `yaml:"url,omitempty"`
+	Path    string `yaml:"path,omitempty"`
+	// Body is how batches look, for https: lines (also when empty), elasticsearch, splunk or loki.
+	Body string `yaml:"body,omitempty"`
+	// Unencrypted sends without TLS.
+	Unencrypted bool `yaml:"unencrypted,omitempty"`
+	// CAFile holds the certificates, in PEM, that the collector's leads to; empty is the system's.
+	CAFile string `yaml:"ca_file,omitempty"`
+	// CertificateFile and KeyFile are what the node shows to the collector, in PEM.
+	CertificateFile string `yaml:"certificate_file,omitempty"`
+	KeyFile         string `yaml:"key_file,omitempty"`
+	// TokenFile holds what stands in the header Authorization behind TokenScheme, which is Bearer when empty.
+	TokenFile   string `yaml:"token_file,omitempty"`
+	TokenScheme string `yaml:"token_scheme,omitempty"`
+	// HMACKeyFile holds the key with which batches are signed.
+	HMACKeyFile string `yaml:"hmac_key_file,omitempty"`
+}
+
+// The kinds of sink.
+const (
+	sinkRELP   = "relp"
+	sinkHTTPS  = "https"
+	sinkSyslog = "syslog"
+	sinkFile   = "file"
+)
+
+// kindSettings returns what stands in the settings that not every kind has.
+func (c *SinkConfig) kindSettings() []struct{ name, value, kinds string } {
+	unencrypted := ""
+	if c.Unencrypted {
+		unencrypted = "true"
+	}
+	return []struct{ name, value, kinds string }{
+		{"address", c.Address, "relp syslog"},
+		{"url", c.URL, "https"},
+		{"body", c.Body, "https"},
+		{"path", c.Path, "file"},
+		{"unencrypted", unencrypted, "relp syslog"},
+		{"ca_file", c.CAFile, "relp syslog https"},
+		{"certificate_file", c.CertificateFile, "relp syslog https"},
+		{"key_file", c.KeyFile, "relp syslog https"},
+		{"token_file", c.TokenFile, "https"},
+		{"token_scheme", c.TokenScheme, "https"},
+		{"hmac_key_file", c.HMACKeyFile, "https"},
+	}
+}
+
+// sinkProblems reports every wrong value. dirs are the node's own folders.
+func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
+	var problems []error
+	seen := map[string]bool{}
+	for i := range sinks {
+		c := &sinks[i]
+		bad := func(format string, args ...any) {
+			problems = append(problems, fmt.Errorf("audit.sinks["+strconv.Itoa(i)+"]."+format, args...))
+		}
+		if !targetName.MatchString(c.Name) {
+			bad("name: %q is not 1 to 63 of a-z, 0-9 and -", c.Name)
+		}
+		if seen[c.Name] {
+			bad("name: %q is there twice", c.Name)
+		}
+		seen[c.Name] = true
+		if _, err := sink.ParseFormat(c.Format); err != nil {
+			bad("format: %w", err)
+		}
+		if !slices.Contains([]string{sinkRELP, sinkHTTPS, sinkSyslog, sinkFile}, c.Kind) {
+			bad("kind: %q is none of relp, https, syslog and file", c.Kind)
+			continue
+		}
+		for _, s := range c.kindSettings() {
+			if s.value != "" && !slices.Contains(strings.Fields(s.kinds), c.Kind) {
+				bad("%s: is not for the kind %s", s.name, c.Kind)
+			}
+			if strings.HasSuffix(s.name, "_file") && s.value != "" && !filepath.IsAbs(s.value) {
+				bad("%s: %q is not an absolute path", s.name, s.value)
+			}
+		}
+		switch c.Kind {
+		case sinkHTTPS:
+			if err := checkSinkURL(c.URL); err != nil {
+				bad("url: %w", err)
+			}
+			if body, err := sink.ParseBody(c.Body); err != nil {
+				bad("body: %w", err)
+			} else if format, err := sink.ParseFormat(c.Format); err == nil && body == sink.Elasticsearch && format == sink.Native {
+				bad("format: must be ecs or ocsf with the body elasticsearch, which takes no lists that mix numbers and text")
+			}
+			if c.TokenScheme != "" && c.TokenFile == "" {
+				bad("token_file: is needed with token_scheme")
+			}
+		case sinkFile:
+			if err := checkSinkPath(c.Path, dirs); err != nil {
+				bad("path: %w", err)
+			}
+		default:
+			if host, port, err := net.SplitHostPort(c.Address); err != nil || host == "" || port == "" {
+				bad("address: %q is not host:port", c.Address)
+			}
+			if c.Unencrypted && c.CAFile+c.CertificateFile+c.KeyFile != "" {
+				bad("unencrypted: is true, and the files are for TLS: remove one or the other")
+			}
+		}
+		if (c.CertificateFile == "") != (c.KeyFile == "") {
+			bad("certificate_file: is needed with key_file, and the other way round")
+		}
+	}
+	return problems
+}
+
+func checkSinkURL(text string) error {
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Host == "" || u.Fragment != "": // the error repeats the text
+		return errors.New("must have the form https://host:port/path")
+	case u.User != nil:
+		return errors.New("holds a password: put it into a file of its own, and name that in token_file")
+	case u.Scheme == "https", u.Scheme == "http" && (u.Hostname() == localhost || net.ParseIP(u.Hostname()).IsLoopback()):
+		return nil
+	}
+	return errors.New("must begin with https://; http:// is only for this machine")
+}
+
+// checkSinkPath refuses a file among those of the node, whose end nobody else may write.
+func checkSinkPath(path string, dirs []string) error {
+	if !filepath.IsAbs(path) {
+		return fmt.Errorf("%q is not an absolute path", path)
+	}
+	for _, dir := range dirs {
+		if below, err := filepath.Rel(dir, path); err == nil && filepath.IsLocal(below) {
+			return fmt.Errorf("is below %s, which belongs to the node alone: choose another folder, such as /var/log/cryptoserve", dir)
+		}
+	}
+	return nil
+}
+
+// sinkFileProblems reports what is not there or cannot be used.
+func sinkFileProblems(sinks []SinkConfig) []error {
+	var problems []error
+	for i := range sinks {
+		c := &sinks[i]
+		_, err := c.tlsConfig()
+		if err == nil && c.TokenFile != "" {
+			err = checkReadable(c.readToken)
+		}
+		if err == nil && c.HMACKeyFile != "" {
+			err = checkReadable(c.readHMACKey)
+		}
+		if err != nil {
+			problems = append(problems, fmt.Errorf("audit.sinks[%d]: %w", i, err))
+		}
+	}
+	return problems
+}
+
+// checkReadable reads a secret only to see whether it can be read.
+func checkReadable(read func() (secret.Bytes, error)) error {
+	s, err := read()
+	s.Destroy()
+	return err
+}
+
+func (c *SinkConfig) readToken() (secret.Bytes, error) {
+	return host.ReadSecret(c.TokenFile, "collector's token")
+}
+
+func (c *SinkConfig) readHMACKey() (secret.Bytes, error) {
+	return host.ReadSecret(c.HMACKeyFile, "HMAC key")
+}
+
+// tlsConfig returns what connections to the collector are made with.
+func (c *SinkConfig) tlsConfig() (*tls.Config, error) {
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
+	var err error
+	if c.CAFile != "" {
+		if cfg.RootCAs, err = host.ReadCertPool(c.CAFile); err != nil {
+			return nil, err
+		}
+	}
+	if c.CertificateFile == "" {
+		return cfg, nil
+	}
+	chain, err := host.ReadPEM(c.CertificateFile)
+	if err != nil {
+		return nil, err
+	}
+	_, key, err := pki.ReadKey(c.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(key)
+	own, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s and %s: %w", c.CertificateFile, c.KeyFile, err)
+	}
+	cfg.Certificates = []tls.Certificate{own}
+	return cfg, nil
+}
+
+// Target returns the way to the collector. Its files are read for each connection: they can be exchanged while the node runs.
+func (c *SinkConfig) Target() sink.Target {
+	stream := sink.Stream{Address: c.Address, TLS: c.tlsConfig}
+	if c.Unencrypted {
+		stream.TLS = nil
+	}
+	switch c.Kind {
+	case sinkRELP:
+		return &sink.RELP{Stream: stream}
+	case sinkSyslog:
+		return &sink.Syslog{Stream: stream}
+	case sinkFile:
+		return &sink.File{Path: c.Path}
+	}
+	body, _ := sink.ParseBody(c.Body) // Validate has checked it
+	to := &sink.HTTPS{URL: c.URL, Body: body, TLS: c.tlsConfig, Scheme: cmp.Or(c.TokenScheme, "Bearer")}
+	if c.TokenFile != "" {
+		to.Token = c.readToken
+	}
+	if c.HMACKeyFile != "" {
+		to.Key = c.readHMACKey
+	}
+	return to
+}

@@ -1,0 +1,167 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/softhsm"
+)
+
+// Validate reports every wrong value at once, in the order of the fields.
+func (c *Config) Validate() error {
+	var problems []error
+	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	if c.Version != Version {
+		bad("version: is %d, this program reads version %d", c.Version, Version)
+	}
+	if !filepath.IsAbs(c.DataDir) {
+		bad("data_dir: %q is not an absolute path", c.DataDir)
+	}
+	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
+		bad("listen: %q is not host:port", c.Listen)
+	}
+	if _, err := c.ProxyNetworks(); err != nil {
+		bad("proxies: %w", err)
+	}
+	problems = append(problems, c.TLS.problems()...)
+	problems = append(problems, c.HSM.problems()...)
+	notNegative := func(name string, d time.Duration) {
+		if d < 0 {
+			bad("%s: must not be negative", name)
+		}
+	}
+	notNegative("hsm.wait", c.HSM.Wait)
+	notNegative("hsm.probe_interval", c.HSM.ProbeInterval)
+	notNegative("hsm.grace", c.HSM.GracePeriod())
+	if err := c.Limits.validate(); err != nil {
+		problems = append(problems, err)
+	}
+	if _, err := c.Audit.ParseDurability(); err != nil {
+		bad("audit.durability: %w", err)
+	}
+	if c.Audit.Dir != "" && !filepath.IsAbs(c.Audit.Dir) {
+		bad("audit.dir: %q is not an absolute path", c.Audit.Dir)
+	}
+	if c.Audit.SegmentBytes != 0 && c.Audit.SegmentBytes < 4<<20 {
+		bad("audit.segment_bytes: must be at least 4194304")
+	}
+	notNegative("audit.searchable", c.Audit.Searchable)
+	notNegative("audit.keep", c.Audit.Keep)
+	switch keep := c.Audit.Keep; {
+	case keep <= 0:
+	case keep < 24*time.Hour && c.HSM.SoftHSMDir == "":
+		bad("audit.keep: must be at least 24h, or 0 to keep all: less is for development, with hsm.softhsm_dir")
+	case c.Audit.Searchable > keep:
+		bad("audit.searchable: is longer than audit.keep, after which nothing is left to search")
+	}
+	problems = append(problems, witnessProblems(c.Audit.Witnesses)...)
+	problems = append(problems, sinkProblems(c.Audit.Sinks, c.DataDir, c.AuditDir())...)
+	if c.Keys.Cached < 0 {
+		bad("keys.cached: must not be negative")
+	}
+	notNegative("keys.idle", c.Keys.Idle)
+	notNegative("keys.destroy_minimum", c.Keys.MinimumDestroyWait())
+	if c.Keys.MinimumDestroyWait() < 24*time.Hour && c.HSM.SoftHSMDir == "" {
+		bad("keys.destroy_minimum: must be at least 24h: less is for development, with hsm.softhsm_dir")
+	}
+	problems = append(problems, c.Cluster.problems()...)
+	problems = append(problems, c.Backup.problems()...)
+	if _, err := c.FIPS.EffectiveMode(); err != nil {
+		bad("fips.mode: %w", err)
+	}
+	if _, err := host.ParseLogLevel(c.Log.Level); err != nil {
+		bad("log.level: %w", err)
+	}
+	problems = append(problems, c.Metrics.problems()...)
+	problems = append(problems, c.SignIn.problems()...)
+	notNegative("shutdown_timeout", c.ShutdownTimeout)
+	return errors.Join(problems...)
+}
+
+// CheckFiles reports every file that is not there or cannot be used. Validate has the fields that are empty.
+func (c *Config) CheckFiles() error {
+	var problems []error
+	bad := func(field string, err error) {
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", field, err))
+		}
+	}
+	if c.HSM.Module != "" {
+		info, err := os.Stat(c.HSM.Module)
+		if err == nil && !info.Mode().IsRegular() {
+			err = fmt.Errorf("%s is not a file", c.HSM.Module)
+		}
+		bad("hsm.module", err)
+	} else {
+		_, err := softhsm.Library()
+		bad("hsm.module", err)
+	}
+	if filepath.IsAbs(c.HSM.Profile) {
+		_, err := c.HSM.loadProfile()
+		bad("hsm.profile", err)
+	}
+	if c.HSM.PINFile != "" {
+		pin, err := host.ReadPIN(c.HSM.PINFile)
+		pin.Destroy()
+		bad("hsm.pin_file", err)
+	}
+	for i, w := range c.Audit.Witnesses {
+		_, err := w.client()
+		bad(fmt.Sprintf("audit.witnesses[%d]", i), err)
+	}
+	if c.HSM.SOPINFile != "" {
+		pin, err := host.ReadSecret(c.HSM.SOPINFile, "security officer's PIN")
+		pin.Destroy()
+		bad("hsm.so_pin_file", err)
+	}
+	if c.HSM.SoftHSMDir != "" {
+		info, err := os.Stat(c.HSM.SoftHSMDir)
+		if err == nil && !info.IsDir() {
+			err = fmt.Errorf("%s is not a directory", c.HSM.SoftHSMDir)
+		}
+		bad("hsm.softhsm_dir", err)
+	}
+	bad("tls.certificate_file", c.certificateFiles().Check())
+	if c.Metrics.TokenFile != "" {
+		token, err := c.Metrics.ReadToken()
+		token.Destroy()
+		bad("metrics.token_file", err)
+	}
+	problems = append(problems, sinkFileProblems(c.Audit.Sinks)...)
+	problems = append(problems, c.Backup.fileProblems()...)
+	problems = append(problems, c.SignIn.fileProblems()...)
+	return errors.Join(problems...)
+}
+
+// CheckNewNode is checkFiles for a node that does not exist yet. It skips the files that setup creates and the backup
+// targets, and verifies that the node can create its directories and its certificate.
+func (c *Config) CheckNewNode() error {
+	existing := *c
+	existing.Backup = BackupConfig{}
+	for _, path := range []*string{&existing.HSM.SoftHSMDir, &existing.HSM.PINFile, &existing.HSM.SOPINFile} {
+		if slices.Contains(c.HSM.CreatedFiles(), *path) {
+			*path = ""
+		}
+	}
+	problems := []error{existing.CheckFiles(), inSetting("audit.dir", host.CheckWritable(c.AuditDir()))}
+	if !c.HSM.External() {
+		problems = append(problems, inSetting("hsm.softhsm_dir", host.CheckWritable(c.HSM.SoftHSMDir)))
+	}
+	_, err := pki.TemporaryCertificate(c.CertificateNames())
+	return errors.Join(append(problems, inSetting("names", err))...)
+}
+
+// inSetting prefixes an error with the name of its setting. It returns nil for nil.
+func inSetting(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", name, err)
+}

@@ -1,0 +1,109 @@
+package config
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/audit/notary"
+	"cryptoserve/engine/audit/witness"
+)
+
+// WitnessConfig is a witness of the audit log that somebody else runs (c2sp.org/tlog-witness).
+type WitnessConfig struct {
+	// Key is its verifier key, NAME+ID+BASE64.
+	Key string `yaml:"key"`
+	// URL is what stands before /add-checkpoint.
+	URL    string `yaml:"url"`
+	CAFile string `yaml:"ca_file,omitempty"` // PEM; empty is the system's
+}
+
+func witnessProblems(witnesses []WitnessConfig) (problems []error) {
+	seen := map[string]bool{}
+	for i, c := range witnesses {
+		bad := func(format string, args ...any) {
+			problems = append(problems, fmt.Errorf("audit.witnesses["+strconv.Itoa(i)+"]."+format, args...))
+		}
+		if _, err := checkpoint.NewWitnessVerifier(c.Key); err != nil {
+			bad("key: %w", err)
+		} else if seen[c.Key] {
+			bad("key: %q is there twice", c.Key)
+		}
+		seen[c.Key] = true
+		u, err := url.Parse(c.URL)
+		switch {
+		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" || u.User != nil:
+			bad("url: %q is no address such as https://witness.example", c.URL)
+		case strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), witness.AddPath):
+			bad("url: leave out %s at its end: the node adds it", witness.AddPath)
+		}
+		if c.CAFile != "" && !filepath.IsAbs(c.CAFile) {
+			bad("ca_file: %q is not an absolute path", c.CAFile)
+		}
+	}
+	return problems
+}
+
+// WitnessKeys returns the verifier keys of the external witnesses.
+func (c *AuditConfig) WitnessKeys() (verifiers []string) {
+	for i := range c.Witnesses {
+		verifiers = append(verifiers, c.Witnesses[i].Key)
+	}
+	return verifiers
+}
+
+// witnessTimeout bounds one request to an outside witness.
+const witnessTimeout = 10 * time.Second
+
+// Open returns the witness. A CA that cannot be read is a trouble with this witness alone, and it is looked for again each time.
+func (c *WitnessConfig) Open() notary.Witness {
+	var kept *http.Client
+	client := func() (*http.Client, error) {
+		var err error
+		if kept == nil {
+			kept, err = c.client()
+		}
+		return kept, err
+	}
+	return notary.Witness{
+		Key: c.Key,
+		Post: func(ctx context.Context, body []byte) (status int, answer []byte, err error) {
+			client, err := client()
+			if err != nil {
+				return 0, nil, err
+			}
+			return witness.PostTo(client, c.URL)(ctx, body)
+		},
+		Latest: func(ctx context.Context, origin string) ([]byte, error) {
+			client, err := client()
+			if err != nil {
+				return nil, err
+			}
+			return witness.LatestFrom(client, c.URL)(ctx, origin)
+		},
+	}
+}
+
+func (c *WitnessConfig) client() (*http.Client, error) {
+	var roots *x509.CertPool
+	if c.CAFile != "" {
+		var err error
+		if roots, err = host.ReadCertPool(c.CAFile); err != nil {
+			return nil, fmt.Errorf("ca_file: %w", err)
+		}
+	}
+	return &http.Client{
+		Timeout:       witnessTimeout,
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}, nil
+}

@@ -1,0 +1,126 @@
+package appliance
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/appliance/internal/datadir"
+)
+
+// TestDevConfigOfALaterStart wants the file of the first run to count, but for what the command line says.
+func TestDevConfigOfALaterStart(t *testing.T) {
+	dir := t.TempDir()
+	first, err := DevConfig{Dir: dir, Listen: "127.0.0.1:1"}.initialConfig()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, datadir.ConfigFile)
+	first.HSM.Sessions = 3
+	first.Audit.Durability = "relaxed"
+	if err := first.Write(path); err != nil {
+		t.Fatal(err)
+	}
+	written, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shiftClock := func(d DevConfig) (Config, error) {
+		t.Helper()
+		fresh, err := d.initialConfig()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return d.load(fresh)
+	}
+	c, err := shiftClock(DevConfig{Dir: dir, Listen: "127.0.0.1:2"})
+	if err != nil || c.HSM.Sessions != 3 || c.Listen != "127.0.0.1:2" || c.Audit.Durability != "relaxed" {
+		t.Errorf("loaded %+v, %v", c, err)
+	}
+	c, err = shiftClock(DevConfig{Dir: dir, Listen: "127.0.0.1:2", Audit: "strict"})
+	if err != nil || c.Audit.Durability != "strict" {
+		t.Errorf("with a durability: loaded %+v, %v", c, err)
+	}
+	if now, err := os.ReadFile(path); err != nil || string(now) != string(written) {
+		t.Errorf("the file became %q, %v", now, err)
+	}
+
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(dir, link); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := shiftClock(DevConfig{Dir: link, Listen: "127.0.0.1:2"}); err != nil {
+		t.Errorf("the same directory by another name: %v", err)
+	}
+
+	other := t.TempDir()
+	if err := first.Write(filepath.Join(other, datadir.ConfigFile)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := shiftClock(DevConfig{Dir: other, Listen: "127.0.0.1:2"}); err == nil || !strings.Contains(err.Error(), "another directory") || !strings.Contains(err.Error(), dir) {
+		t.Errorf("the config of another directory: %v", err)
+	}
+
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	if c, err = shiftClock(DevConfig{Dir: dir, Listen: "127.0.0.1:2"}); err != nil || c.HSM.Sessions != 0 || c.Audit.Keep != 0 {
+		t.Errorf("without the file: loaded %+v, %v", c, err)
+	}
+	if _, err := Load(path); err != nil {
+		t.Errorf("the file was not written anew: %v", err)
+	}
+}
+
+// TestDevConfigOfAFile wants the address of the file that a first run begins with, unless the command line names one.
+func TestDevConfigOfAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "own.yaml")
+	if err := os.WriteFile(file, []byte("version: 1\nlisten: 127.0.0.1:3\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for given, want := range map[string]string{"": "127.0.0.1:3", "127.0.0.1:4": "127.0.0.1:4"} {
+		if c, err := (DevConfig{Dir: t.TempDir(), Config: file, Listen: given}).initialConfig(); err != nil || c.Listen != want {
+			t.Errorf("with %q it listens on %q, %v", given, c.Listen, err)
+		}
+	}
+}
+
+func TestWrittenConfigLoads(t *testing.T) {
+	c, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:1", Audit: "relaxed"}.initialConfig()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "config.yaml")
+	if err := c.Write(path); err != nil {
+		t.Fatal(err)
+	}
+	back, err := Load(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if *back.HSM.Grace != *c.HSM.Grace {
+		t.Errorf("grace %v became %v", *c.HSM.Grace, *back.HSM.Grace)
+	}
+	back.HSM.Grace = c.HSM.Grace
+	back.Names = c.Names
+	if a, b := back, c; a.DataDir != b.DataDir || a.HSM != b.HSM || !reflect.DeepEqual(a.Audit, b.Audit) || a.ShutdownTimeout != b.ShutdownTimeout {
+		t.Errorf("%+v became %+v", c, back)
+	}
+}
+
+// TestOnlyNewNodesRemoveAuditRecords: a configuration file of before, or one that says nothing, keeps the audit log for ever.
+func TestOnlyNewNodesRemoveAuditRecords(t *testing.T) {
+	fresh, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:1"}.initialConfig()
+	if err != nil || fresh.Audit.Searchable != 90*24*time.Hour || fresh.Audit.Keep != 400*24*time.Hour {
+		t.Errorf("a new node has %+v, %v", fresh.Audit, err)
+	}
+	path := filepath.Join(t.TempDir(), "config.yaml")
+	writeTestFile(t, path, "version: 1\ndata_dir: /d\nhsm:\n  pin_file: /p\naudit:\n  durability: strict\n  segment_bytes: 16777216\n")
+	old, err := Load(path)
+	if err != nil || old.Audit.Searchable != 0 || old.Audit.Keep != 0 {
+		t.Errorf("a node of before has %+v, %v", old.Audit, err)
+	}
+}

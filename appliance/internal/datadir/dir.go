@@ -1,0 +1,61 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"cryptoserve/engine/sys/filelock"
+)
+
+// Files in the data directory that more than one package refers to.
+const (
+	// IdentityFile holds the Identity. The node exists once this file does.
+	IdentityFile = "node.json"
+	// UnfinishedFile replaces IdentityFile until initial setup or a restore is complete.
+	UnfinishedFile = "node.json.unfinished"
+	// ConfigFile is the configuration that a development node or a join writes. From then on it belongs to the user.
+	ConfigFile = "config.yaml"
+	// AccessFile tells local commands how to reach the node, and holds the setup code while there is one.
+	AccessFile = "setup.json"
+	// RequestFile holds the certificate signing request for an external CA.
+	RequestFile = "api-request.pem"
+	// CertificateFile holds the certificate that was installed for RequestFile.
+	CertificateFile = "api-certificate.pem"
+	// ForceNewFile holds the credential for forcing a new cluster. The operator moves it off the host.
+	ForceNewFile = "force-new.credential"
+	// PreviousClusterFile lists the IDs of the members that force-new removed, as a JSON array. The node probes them
+	// for as long as the file exists.
+	PreviousClusterFile = "previous-cluster.json"
+)
+
+// Dir is the absolute path of a data directory.
+type Dir string
+
+// Path returns the path of a file in the directory.
+func (d Dir) Path(name string) string { return filepath.Join(string(d), name) }
+
+// RaftDir returns the directory of the Raft log and its snapshots.
+func (d Dir) RaftDir() string { return d.Path("raft") }
+
+// Create creates the directory if it does not exist.
+func (d Dir) Create() error {
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
+		return fmt.Errorf("the data directory cannot be made: %w", err)
+	}
+	return nil
+}
+
+// Lock makes this process the only one that works in a data directory, until the lock is closed.
+func (d Dir) Lock() (io.Closer, error) {
+	lock, err := filelock.Try(d.Path("lock"))
+	if errors.Is(err, filelock.ErrLocked) {
+		return nil, fmt.Errorf("another cryptoserved works in %s: stop it first, or give this one a data directory of its own", d)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the data directory cannot be locked: %w", err)
+	}
+	return lock, nil
+}

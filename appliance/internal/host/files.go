@@ -1,0 +1,120 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"cryptoserve/engine/sys/atomicfile"
+)
+
+// OwnerOf returns the id of the user who owns a file, 0 if it is not known.
+func OwnerOf(path string) int {
+	if info, err := os.Stat(path); err == nil {
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+			return int(stat.Uid)
+		}
+	}
+	return 0
+}
+
+// Exists reports whether there is a file at path. It does not follow a symbolic link.
+func Exists(path string) (bool, error) {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// HasContent reports whether there is something at a path other than an empty folder, such as a disk that was just mounted.
+func HasContent(path string) (bool, error) {
+	entries, err := os.ReadDir(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case errors.Is(err, syscall.ENOTDIR):
+		return true, nil
+	}
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lostAndFound }), err
+}
+
+// lostAndFound is in the root of most file systems. It belongs to root, and does not count as content.
+const lostAndFound = "lost+found"
+
+// RemoveCreated removes a file or directory whose content the node created. A directory that is a mount point or a
+// symbolic link is emptied instead, except for lost+found.
+func RemoveCreated(path string) error {
+	entries, err := os.ReadDir(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case errors.Is(err, syscall.ENOTDIR):
+		return os.Remove(path)
+	case err != nil:
+		return err
+	}
+	for _, e := range entries {
+		if e.Name() == lostAndFound {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(path, e.Name())); err != nil {
+			return err
+		}
+	}
+	_ = unix.Rmdir(path) // fails for a mount point or a link, which then stays
+	return nil
+}
+
+// CheckWritable verifies that the node can write to a directory, or create it.
+func CheckWritable(dir string) error {
+	existing, err := dir, unix.Access(dir+"/.", unix.W_OK|unix.X_OK)
+	for errors.Is(err, fs.ErrNotExist) && existing != filepath.Dir(existing) {
+		existing = filepath.Dir(existing)
+		err = unix.Access(existing+"/.", unix.W_OK|unix.X_OK)
+	}
+	return unwritableError(dir, existing, err)
+}
+
+// unwritableError explains why the node cannot write to dir, whose closest existing ancestor is existing. The fix never
+// applies to an ancestor, which may be a system directory.
+func unwritableError(dir, existing string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, unix.EROFS) {
+		return atomicfile.Explain(&fs.PathError{Op: "mkdir", Path: dir, Err: err})
+	}
+	if existing == dir {
+		return fmt.Errorf("the node cannot write to %s: %w; use a directory that the service account owns, "+
+			"then run the same command again", dir, err)
+	}
+	return fmt.Errorf("the node cannot write to %s: %w; create %s with the service account as its owner, or choose "+
+		"another location", existing, err, dir)
+}
+
+// WithAdvice adds to an error of the system what a person can do about it.
+func WithAdvice(err error, dir string) error {
+	var next string
+	switch {
+	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
+		next = "free space on the disk of " + dir
+	case errors.Is(err, unix.EROFS):
+		return fmt.Errorf("%w, then run the same command again", atomicfile.Explain(err))
+	case errors.Is(err, fs.ErrPermission):
+		next = fmt.Sprintf("give %s, and all that is in it, to the user that runs the node: chown -R %d:%d %s", dir, os.Geteuid(), os.Getegid(), dir)
+	case errors.Is(err, unix.EADDRINUSE):
+		next = "stop the program that uses the port, or choose another one"
+	case errors.Is(err, unix.EADDRNOTAVAIL):
+		next = "choose an address that this machine has"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w; %s, then run the same command again", err, next)
+}

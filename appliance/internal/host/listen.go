@@ -1,0 +1,79 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+)
+
+// Listen opens a host:port address. A hostname stands for each of its addresses that belongs to this host, because a
+// client may try any of them.
+func Listen(ctx context.Context, address string) (listeners []net.Listener, err error) {
+	name, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := netip.ParseAddr(name); err == nil || name == "" {
+		l, err := ListenTCP(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		return []net.Listener{l}, nil
+	}
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+	if err != nil {
+		return nil, err
+	}
+	for i := range addresses {
+		addresses[i] = addresses[i].Unmap()
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	// With port 0 the first address gets a free port, which another program may have on the second.
+	const attempts = 10
+	for attempt := 1; ; attempt++ {
+		listeners, err = listenAll(ctx, slices.Compact(addresses), port)
+		if port != "0" || attempt == attempts || !errors.Is(err, syscall.EADDRINUSE) {
+			return listeners, err
+		}
+	}
+}
+
+// listenAll opens one port on each address. One that this machine does not have is left out if there is another.
+func listenAll(ctx context.Context, addresses []netip.Addr, port string) ([]net.Listener, error) {
+	var listeners []net.Listener
+	var missing error
+	for _, a := range addresses {
+		l, err := ListenTCP(ctx, net.JoinHostPort(a.String(), port))
+		switch {
+		case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EAFNOSUPPORT):
+			missing = err
+		case err != nil:
+			for _, l := range listeners {
+				_ = l.Close() // nobody has connected
+			}
+			return nil, err
+		default:
+			listeners, port = append(listeners, l), Port(l)
+		}
+	}
+	if len(listeners) == 0 {
+		return nil, fmt.Errorf("none of the name's addresses is of this machine: %w", missing)
+	}
+	return listeners, nil
+}
+
+// ListenTCP opens a single TCP listener.
+func ListenTCP(ctx context.Context, address string) (net.Listener, error) {
+	var c net.ListenConfig
+	return c.Listen(ctx, "tcp", address)
+}
+
+// Port returns the port of a TCP listener.
+func Port(l net.Listener) string {
+	_, port, _ := net.SplitHostPort(l.Addr().String()) // it always has one
+	return port
+}

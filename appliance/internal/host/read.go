@@ -1,0 +1,69 @@
+package host
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/userfile"
+)
+
+// maxFileBytes bounds what people write for a node: configuration, certificates, PINs.
+const maxFileBytes = 4 << 20
+
+// ReadText reads a file of text, as parse returns it.
+func ReadText(path string, parse func([]byte) ([]byte, error)) ([]byte, error) {
+	raw, err := userfile.Read(context.Background(), path, maxFileBytes)
+	if err == nil {
+		raw, err = parse(raw)
+	}
+	if wrong := (*userfile.Error)(nil); errors.As(err, &wrong) {
+		return nil, fmt.Errorf("%w: %s", err, wrong.Next)
+	}
+	return raw, err
+}
+
+// ReadPEM reads a PEM file and normalizes its encoding.
+func ReadPEM(path string) ([]byte, error) {
+	return ReadText(path, func(raw []byte) ([]byte, error) { return userfile.PEM(raw), nil })
+}
+
+// ReadCertPool reads a file of certificates in PEM.
+func ReadCertPool(path string) (*x509.CertPool, error) {
+	text, err := ReadPEM(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot be read: %w", path, err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, errors.New(path + " holds no certificate in PEM")
+	}
+	return pool, nil
+}
+
+// ReadPIN reads a PIN from a file that nobody but its owner may read.
+func ReadPIN(path string) (secret.Bytes, error) { return ReadSecret(path, "PIN") }
+
+// ReadSecret reads a line from a file that nobody but its owner may read. A doubtful one is refused: a token counts wrong PINs. What names it in errors.
+func ReadSecret(path, what string) (secret.Bytes, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return secret.Bytes{}, fmt.Errorf("the %s file cannot be read: %w", what, err)
+	}
+	others := fs.FileMode(0o077)
+	if isCredential(path) {
+		others = 0o007 // systemd gives the user of the service a right that shows in the bits of the group
+	}
+	if info.Mode().Perm()&others != 0 {
+		return secret.Bytes{}, fmt.Errorf("the %s file %s is open to others (mode %04o): run chmod 600 on it", what, path, info.Mode().Perm())
+	}
+	line, err := ReadText(path, userfile.PIN)
+	if err != nil {
+		return secret.Bytes{}, fmt.Errorf("the %s file %s was not used: %w", what, path, err)
+	}
+	return secret.New(line), nil
+}

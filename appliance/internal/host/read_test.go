@@ -1,0 +1,39 @@
+package host
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestReadPIN(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pin")
+	for text, want := range map[string]string{"12 34": "12 34", "1234\n": "1234", "1234\r\n": "1234", "\ufeff1234\n\n": "1234", "1\x002\x00\r\x00\n\x00": "12"} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		pin, err := ReadPIN(path)
+		if err != nil || string(pin.Reveal()) != want {
+			t.Errorf("a file with %q gives a PIN of %d bytes, %v", text, pin.Len(), err)
+		}
+	}
+	if err := os.WriteFile(path, []byte("1234 \n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ReadPIN(path); err == nil || !strings.Contains(err.Error(), "line 1, byte 5: there is a space after the secret: take it out") {
+		t.Errorf("a space at the end: %v", err)
+	}
+}
+
+// TestCredentials: the check of a configuration takes what systemd gives the service, whose mode it did not choose, also outside of the service.
+func TestCredentials(t *testing.T) {
+	t.Setenv("CREDENTIALS_DIRECTORY", "")
+	for path, want := range map[string]bool{
+		"/run/credentials/cryptoserve.service/siem.token": true, "/run/credentials/../token": false, "/etc/cryptoserve/token": false,
+	} {
+		if isCredential(path) != want {
+			t.Errorf("%s is a credential: %v", path, !want)
+		}
+	}
+}

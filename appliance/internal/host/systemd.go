@@ -1,0 +1,97 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"golang.org/x/sys/unix"
+)
+
+// Notifier reports the state of a Type=notify service to systemd. Without systemd it does nothing.
+type Notifier struct{ log *slog.Logger }
+
+// NewNotifier returns a Notifier that logs its failures.
+func NewNotifier(log *slog.Logger) Notifier { return Notifier{log.With("part", "systemd")} }
+
+// Ready says that the program answers, and in what state it is.
+func (s Notifier) Ready(state string) { s.notify(daemon.SdNotifyReady + "\nSTATUS=" + state) }
+
+// Reloading says that the configuration is read again; ready follows.
+func (s Notifier) Reloading() {
+	var at unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &at); err != nil {
+		s.log.Warn("the clock cannot be read", "error", err)
+	}
+	s.notify(fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, at.Nano()/int64(time.Microsecond)))
+}
+
+// Stopping reports that the service is shutting down.
+func (s Notifier) Stopping() { s.notify(daemon.SdNotifyStopping) }
+
+func (s Notifier) notify(message string) {
+	if _, err := daemon.SdNotify(false, message); err != nil {
+		s.log.Warn("systemd cannot be told how the node is", "error", err)
+	}
+}
+
+// startupExtension is how much longer each message of starting lets a start take.
+const startupExtension = time.Minute
+
+// ExtendStartup keeps systemd from ending a start that takes long, as some tokens do, until the returned function is called.
+func (s Notifier) ExtendStartup() (started func()) {
+	ctx, stop := context.WithCancel(context.Background())
+	go s.every(ctx, startupExtension/3, func() { s.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startupExtension.Microseconds())) })
+	return stop
+}
+
+// RunWatchdog proves to the watchdog of systemd that the node works: alive must return. Without a watchdog it does nothing.
+func (s Notifier) RunWatchdog(ctx context.Context, alive func()) {
+	most, err := daemon.SdWatchdogEnabled(false)
+	if err != nil {
+		s.log.Warn("the watchdog of systemd is not used", "error", err)
+	}
+	if most == 0 {
+		return
+	}
+	s.every(ctx, most/3, func() {
+		alive()
+		s.notify(daemon.SdNotifyWatchdog)
+	})
+}
+
+func (s Notifier) every(ctx context.Context, interval time.Duration, do func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		do()
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// Credential returns the path of a credential of the service, empty if there is none.
+func Credential(name string) string {
+	dir := os.Getenv("CREDENTIALS_DIRECTORY")
+	if dir == "" {
+		return ""
+	}
+	path := filepath.Join(dir, name)
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+	return path
+}
+
+// isCredential reports whether systemd gives a file to a service: to this process, or to the node whose configuration somebody checks.
+func isCredential(path string) bool {
+	return filepath.Dir(path) == os.Getenv("CREDENTIALS_DIRECTORY") || strings.HasPrefix(filepath.Clean(path), "/run/credentials/")
+}

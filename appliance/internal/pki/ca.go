@@ -1,0 +1,222 @@
+package pki
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+)
+
+const caLifetime = 10 * 365 * 24 * time.Hour
+
+// caBackdate is for clocks that were ahead when the CA was made, by a wrong time zone too: programs keep its certificate for years.
+const caBackdate = 24 * time.Hour
+
+const (
+	// caOverlap is how long before its end the certificate of the CA is renewed. Programs that trust the one before have that long to take
+	// the new one.
+	caOverlap = 2 * 365 * 24 * time.Hour
+	// caSettleTime is for how long after a renewal the nodes compare their certificates, and how long a node that does not lead waits for the
+	// one that does to renew it.
+	caSettleTime = 24 * time.Hour
+	// caStartupRenewal is how long before the end a node that starts renews it by itself: it could not meet the others any more.
+	caStartupRenewal = 30 * 24 * time.Hour
+	// caExpiryNotice is how long before the end of the former certificate the node's state begins to tell of it.
+	caExpiryNotice = 180 * 24 * time.Hour
+)
+
+// Authority is the cluster CA as this node uses it: its certificate, and its key in the token.
+//
+// A renewed certificate has the same name and key, so that each verifies what was issued under the other: nodes and programs trust both until
+// the former ends, whichever they have. It therefore travels beside the log, from node to node, and nodes of the released version need not know
+// of it.
+type Authority struct {
+	certificate *x509.Certificate
+	signer      crypto.Signer
+}
+
+// newCACertificate returns the self-signed certificate of a cluster's CA.
+func newCACertificate(clusterID string, key crypto.Signer, now time.Time) ([]byte, error) {
+	serial, err := newSerial()
+	if err != nil {
+		return nil, err
+	}
+	t := caTemplate(now)
+	t.SerialNumber, t.Subject = serial, pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "CA of " + clusterID}
+	return x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
+}
+
+func caTemplate(now time.Time) *x509.Certificate {
+	return &x509.Certificate{
+		NotBefore:             now.Add(-caBackdate),
+		NotAfter:              now.Add(caLifetime),
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		BasicConstraintsValid: true,
+		IsCA:                  true,
+		MaxPathLenZero:        true,
+	}
+}
+
+// supersedes reports whether a certificate renews another one of the same CA. Of two that end together, which nodes made that started at once,
+// all nodes take the same.
+func supersedes(next, before *x509.Certificate, now time.Time) bool {
+	shiftClock := next.NotAfter.Compare(before.NotAfter)
+	return next.IsCA && (shiftClock > 0 || shiftClock == 0 && bytes.Compare(next.Raw, before.Raw) > 0) && !next.NotAfter.After(now.Add(caLifetime+caSettleTime)) && !now.Before(next.NotBefore) &&
+		bytes.Equal(next.RawSubject, before.RawSubject) && bytes.Equal(next.RawSubjectPublicKeyInfo, before.RawSubjectPublicKeyInfo) &&
+		before.CheckSignature(next.SignatureAlgorithm, next.RawTBSCertificate, next.Signature) == nil
+}
+
+// issuedAt returns when a certificate of the CA was made, by the clock of the node that made it.
+func issuedAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-caLifetime) }
+
+// renew returns a new certificate for the same name and key. It is valid whenever the former one was: if this node's clock is wrong, the
+// others can use it nevertheless, and so can this one when its clock has been set.
+func (a *Authority) renew(now time.Time) (*x509.Certificate, error) {
+	serial, err := newSerial()
+	if err != nil {
+		return nil, err
+	}
+	t := caTemplate(now)
+	// The key's identifier stays too: what was issued before names it.
+	t.SerialNumber, t.RawSubject, t.SubjectKeyId = serial, a.certificate.RawSubject, a.certificate.SubjectKeyId
+	if a.certificate.NotBefore.Before(t.NotBefore) {
+		t.NotBefore = a.certificate.NotBefore
+	}
+	if a.certificate.NotAfter.After(t.NotAfter) {
+		t.NotAfter = a.certificate.NotAfter
+	}
+	der, err := x509.CreateCertificate(rand.Reader, t, t, a.signer.Public(), a.signer)
+	if err != nil {
+		return nil, err
+	}
+	return x509.ParseCertificate(der)
+}
+
+// CreateCA makes the cluster CA.
+func (m *Manager) CreateCA(ctx context.Context) error {
+	signer, stored, err := m.newCAKey(ctx)
+	if err != nil {
+		return fmt.Errorf("key of the cluster CA: %w", err)
+	}
+	certificate, err := newCACertificate(m.identity.ClusterID, signer, time.Now())
+	if err != nil {
+		return fmt.Errorf("certificate of the cluster CA: %w", err)
+	}
+	return m.ImportCA(certificate, stored)
+}
+
+// ImportCA adopts an existing CA, given its certificate in DER and its protected key. It records both in the identity,
+// which the caller saves.
+func (m *Manager) ImportCA(certificate, key []byte) error {
+	m.identity.CACertificate, m.identity.CAKey = certificate, key
+	return m.useCA(certificate, key)
+}
+
+// newestCA returns the certificate that supersedes all others among current and the candidates, which are in DER.
+func newestCA(current *x509.Certificate, candidates [][]byte, now time.Time) *x509.Certificate {
+	for _, der := range candidates {
+		if c, err := x509.ParseCertificate(der); err == nil && supersedes(c, current, now) {
+			current = c
+		}
+	}
+	return current
+}
+
+// LoadCA takes the CA from the node's identity. When it is about to end, has ended, or has not begun because a clock was ahead when it
+// was made, the node renews it by itself.
+func (m *Manager) LoadCA() error {
+	if err := m.useCA(m.identity.CACertificate, m.identity.CAKey); err != nil {
+		return err
+	}
+	if len(m.identity.FormerCA) > 0 {
+		previous, err := x509.ParseCertificate(m.identity.FormerCA)
+		if err != nil {
+			return fmt.Errorf("former certificate of the cluster CA: %w", err)
+		}
+		m.previous.Store(previous)
+	}
+	a := m.authority.Load()
+	now := host.Now()
+	if !now.Before(a.certificate.NotBefore) && now.Before(a.certificate.NotAfter.Add(-caStartupRenewal)) {
+		return nil
+	}
+	next, err := a.renew(now)
+	if err != nil {
+		return errors.Join(errors.New("the certificate of the cluster CA ends and could not be renewed"), err)
+	}
+	return m.replaceCA(next)
+}
+
+func (m *Manager) useCA(certificate, wrapped []byte) error {
+	parsed, err := x509.ParseCertificate(certificate)
+	if err != nil {
+		return fmt.Errorf("certificate of the cluster CA: %w", err)
+	}
+	signer, err := m.caSigner(parsed.PublicKey, wrapped)
+	if err != nil {
+		return err
+	}
+	m.authority.Store(&Authority{parsed, signer})
+	return nil
+}
+
+// RenewCA renews the CA certificate when it is due, or adopts one that another node has renewed. peerCAs fetches the
+// certificates of the other nodes, in DER; it is called only around a renewal. RenewCA must not run concurrently.
+func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
+	a, now := m.authority.Load(), host.Now()
+	early := now.Before(a.certificate.NotBefore) // no node accepts another
+	due := early || now.After(a.certificate.NotAfter.Add(-caOverlap))
+	if !due && now.Sub(issuedAt(a.certificate)) > caSettleTime {
+		return nil
+	}
+	best := newestCA(a.certificate, peerCAs(), now)
+	if best == a.certificate && due && (early || leader() || now.After(a.certificate.NotAfter.Add(caSettleTime-caOverlap))) {
+		var err error
+		if best, err = a.renew(now); err != nil {
+			return fmt.Errorf("renew the certificate of the cluster CA: %w", err)
+		}
+	}
+	if best == a.certificate {
+		return nil
+	}
+	return m.replaceCA(best)
+}
+
+// replaceCA goes on with a renewed certificate. The ones that were issued before stay good.
+func (m *Manager) replaceCA(next *x509.Certificate) error {
+	before := m.authority.Load()
+	previous := before.certificate
+	if f := m.previous.Load(); f != nil && host.Now().Sub(issuedAt(previous)) < caSettleTime {
+		previous = f // of two renewals in a row; programs have the one before both
+	}
+	m.identity.FormerCA, m.identity.CACertificate = previous.Raw, next.Raw
+	if err := m.dir.WriteIdentity(m.identity); err != nil {
+		return err
+	}
+	m.previous.Store(previous)
+	m.authority.Store(&Authority{next, before.signer})
+	if peer := m.peer.Load(); peer != nil {
+		peer.current.Store(nil) // the next one comes with the new CA
+	}
+	m.log.Warn("the certificate of the cluster CA was renewed; programs that trust the former one need the new one before that ends",
+		"until", next.NotAfter, "former_until", previous.NotAfter)
+	return nil
+}
+
+// CABytes returns the certificate of the CA, DER; nil before it is known.
+func (m *Manager) CABytes() []byte {
+	if a := m.authority.Load(); a != nil {
+		return a.certificate.Raw
+	}
+	return nil
+}
+
+// CACertificate returns the certificate of the cluster CA, which must be loaded.
+func (m *Manager) CACertificate() *x509.Certificate { return m.authority.Load().certificate }

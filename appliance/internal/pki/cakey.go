@@ -1,0 +1,108 @@
+package pki
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/format/seal"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/hsm"
+)
+
+// newCAKey makes the key of a cluster's CA and returns its signer and what is stored of it: the key wrapped by the token, or,
+// where the token has no key that wraps others, sealed under a key that the token derives.
+func (m *Manager) newCAKey(ctx context.Context) (signer crypto.Signer, stored []byte, err error) {
+	if m.hsm.Profile().Wraps() {
+		public, wrapped, err := m.hsm.GenerateWrapped(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		return m.hsm.WrappedSigner(public, wrapped), wrapped, nil
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	plain, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer clear(plain)
+	s := &sealedSigner{hsm: m.hsm, public: &key.PublicKey}
+	generation := m.hsm.Generation("")
+	err = s.withKey(ctx, generation, func(k *seal.Key, associated []byte) error {
+		s.sealed, err = k.Seal(keys.Mark(generation), associated, plain)
+		return err
+	})
+	return s, s.sealed, err
+}
+
+// caSigner returns the signer of the cluster CA from what is stored of its key.
+func (m *Manager) caSigner(public any, stored []byte) (crypto.Signer, error) {
+	key, ok := public.(*ecdsa.PublicKey)
+	if !ok {
+		return nil, errors.New("the cluster CA has no ECDSA key")
+	}
+	if m.hsm.Profile().Wraps() {
+		return m.hsm.WrappedSigner(key, stored), nil
+	}
+	return &sealedSigner{m.hsm, key, stored}, nil
+}
+
+// sealedSigner signs with a P-256 key that is sealed under a key of the token. It opens the key for each signature, so that it signs
+// as long as the token answers and no longer.
+type sealedSigner struct {
+	hsm    *hsm.Token
+	public *ecdsa.PublicKey
+	sealed []byte
+}
+
+func (s *sealedSigner) Public() crypto.PublicKey { return s.public }
+
+func (s *sealedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) (signature []byte, err error) {
+	generation, sealed := keys.SealedUnder(s.sealed)
+	err = s.withKey(context.Background(), generation, func(k *seal.Key, associated []byte) error {
+		plain, err := k.Open(nil, associated, sealed)
+		if err != nil {
+			return fmt.Errorf("the key of the cluster CA does not open with this token: it was damaged, or wrapped by a token with other keys: %w", err)
+		}
+		defer clear(plain)
+		parsed, err := x509.ParsePKCS8PrivateKey(plain)
+		if err != nil {
+			return err
+		}
+		key, ok := parsed.(*ecdsa.PrivateKey)
+		if !ok {
+			return errors.New("the key of the cluster CA is no ECDSA key")
+		}
+		signature, err = key.Sign(random, digest, opts)
+		return err
+	})
+	return signature, err
+}
+
+// withKey derives the key that seals. What is sealed belongs to the public half.
+func (s *sealedSigner) withKey(ctx context.Context, generation uint32, use func(k *seal.Key, associated []byte) error) error {
+	associated, err := x509.MarshalPKIXPublicKey(s.public)
+	if err != nil {
+		return err
+	}
+	derived, err := derive.Key(ctx, s.hsm, generation, derive.Authority)
+	if err != nil {
+		return err
+	}
+	defer derived.Destroy()
+	k, err := seal.New(derived)
+	if err != nil {
+		return err
+	}
+	return use(k, associated)
+}

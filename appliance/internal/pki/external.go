@@ -1,0 +1,271 @@
+package pki
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/fleet"
+)
+
+// Files says where the certificate of a CA of the company lies, and its key; no key is that of the node, in the token. An optional
+// certificate may be absent.
+type Files struct {
+	Certificate, Key string
+	Optional         bool
+}
+
+// Check reports a configured certificate that cannot be used, as far as that is detectable without the HSM.
+func (f Files) Check() error {
+	if f.Optional {
+		return nil
+	}
+	if f.Key == "" {
+		_, err := host.ReadPEM(f.Certificate)
+		return err
+	}
+	_, _, err := f.load(nil)
+	return err
+}
+
+const (
+	// externalExpiryNotice is how long before its end the node's state tells of a certificate that it cannot renew itself, or a quarter of its
+	// life if that is less.
+	externalExpiryNotice = 30 * 24 * time.Hour
+)
+
+// externalCertificate is a certificate that the company's own CA has issued for the API. Clients see it under the names that it is good for,
+// and one of the cluster's CA under all others, and when it has ended.
+type externalCertificate struct {
+	nodeKey crypto.Signer
+	log     *slog.Logger
+
+	mu       sync.Mutex // one reads at a time
+	files    Files
+	checksum [sha256.Size]byte               // of the texts that were read last
+	current  atomic.Pointer[tls.Certificate] // nil for none
+	rejected atomic.Bool                     // what the files hold now
+}
+
+// prepare reads the certificate of other files, and returns what goes on with it. One that cannot be used changes nothing.
+func (c *externalCertificate) prepare(files Files) (commit func(), err error) {
+	c.mu.Lock()
+	same := files == c.files
+	c.mu.Unlock()
+	if same {
+		return func() { c.reload() }, nil
+	}
+	next, sum, err := files.load(c.nodeKey)
+	if err != nil {
+		return nil, err
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.files, c.checksum = files, sum
+		c.rejected.Store(false)
+		c.current.Store(next)
+	}, nil
+}
+
+// reload takes a certificate that has changed. One that cannot be used changes nothing; the log has the cause once, and it is tried again,
+// for the clock of the machine may have been wrong, or its key comes a moment later.
+func (c *externalCertificate) reload() (changed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	next, sum, err := c.files.load(c.nodeKey)
+	known := sum == c.checksum
+	if known && !c.rejected.Load() {
+		return false
+	}
+	c.checksum = sum
+	c.rejected.Store(err != nil)
+	switch {
+	case err != nil && !known:
+		c.log.Error("the certificate of the API cannot be used; the one before goes on", "error", err)
+	case err != nil:
+	case next == nil:
+		c.log.Warn("the certificate of the API was removed; the cluster's CA issues it again")
+	default:
+		c.log.Info("there is a new certificate of the API", "issuer", next.Leaf.Issuer.String(), "until", next.Leaf.NotAfter)
+	}
+	if err == nil {
+		c.current.Store(next)
+	}
+	return err == nil
+}
+
+// load reads and checks a certificate; nil is an optional one that is not there. The sum tells whether the files have changed, also when they
+// cannot be used.
+func (f Files) load(nodeKey crypto.Signer) (_ *tls.Certificate, sum [sha256.Size]byte, err error) {
+	text, err := host.ReadPEM(f.Certificate)
+	if f.Optional && errors.Is(err, fs.ErrNotExist) {
+		return nil, sum, nil
+	}
+	if err != nil {
+		return nil, sha256.Sum256([]byte(err.Error())), err
+	}
+	if f.Key == "" {
+		c, err := parseChain(text, nodeKey, host.Now())
+		return c, sha256.Sum256(text), wrapPath(f.Certificate, err)
+	}
+	key, raw, err := ReadKey(f.Key)
+	if err != nil {
+		return nil, sha256.Sum256(append(slices.Clip(text), err.Error()...)), err
+	}
+	all := slices.Concat(text, raw)
+	sum = sha256.Sum256(all)
+	clear(raw)
+	clear(all)
+	c, err := parseChain(text, key, host.Now())
+	return c, sum, wrapPath(f.Certificate, err)
+}
+
+func wrapPath(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", path, err)
+}
+
+// forHandshake returns the certificate for a handshake, nil when the cluster's own is the better one.
+func (c *externalCertificate) forHandshake(hello *tls.ClientHelloInfo, hsmDown bool) *tls.Certificate {
+	current := c.current.Load()
+	if current == nil || hello == nil || current.PrivateKey == c.nodeKey && hsmDown {
+		return nil
+	}
+	name := hello.ServerName
+	if name == "" && hello.Conn != nil { // clients name no address
+		name, _, _ = net.SplitHostPort(hello.Conn.LocalAddr().String())
+	}
+	if host.Now().After(current.Leaf.NotAfter) || current.Leaf.VerifyHostname(name) != nil || hello.SupportsCertificate(current) != nil {
+		return nil
+	}
+	return current
+}
+
+// finding says that the certificate ends, or that the next one cannot be used; nil for neither.
+func (c *externalCertificate) finding(now time.Time) *fleet.Trouble {
+	if c.rejected.Load() {
+		return &fleet.Trouble{
+			Code: "configuration-not-taken", Detail: "The certificate of the API that was put in place cannot be used; the one before goes on, or one of the cluster's CA.",
+			NextStep: "The node's log says why. Correct the file; the node reads it again by itself.",
+		}
+	}
+	current := c.current.Load()
+	if current == nil {
+		return nil
+	}
+	leaf := current.Leaf
+	if now.Before(leaf.NotAfter.Add(-min(externalExpiryNotice, leaf.NotAfter.Sub(leaf.NotBefore)/4))) {
+		return nil
+	}
+	return &fleet.Trouble{
+		Code: "certificate-ends", Detail: "The certificate of the API that your own CA has issued ends at " + leaf.NotAfter.UTC().Format(time.RFC3339) + ".",
+		NextStep: "Have that CA issue the next one for what 'cryptoserved certificate request' prints, and install it. No restart is needed.",
+	}
+}
+
+// ReadKey reads a private key in PEM and returns its text, too. The group may read the file: certificates that several services share are
+// often kept so.
+func ReadKey(path string) (crypto.Signer, []byte, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	if info.Mode().Perm()&0o027 != 0 {
+		return nil, nil, fmt.Errorf("the key file %s is open to others (mode %04o): run chmod 600 on it", path, info.Mode().Perm())
+	}
+	text, err := host.ReadPEM(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "" {
+			return nil, nil, fmt.Errorf("the key file %s is encrypted: write the key without a password, in a file that only the node may read", path)
+		}
+		if key := parseKey(block.Bytes); key != nil {
+			return key, text, nil
+		}
+	}
+	return nil, nil, fmt.Errorf("the key file %s holds no RSA, ECDSA or Ed25519 private key in PEM", path)
+}
+
+func parseKey(der []byte) crypto.Signer {
+	if key, err := x509.ParsePKCS8PrivateKey(der); err == nil {
+		signer, _ := key.(crypto.Signer) // nil for keys that only agree on others
+		return signer
+	}
+	if key, err := x509.ParseECPrivateKey(der); err == nil {
+		return key
+	}
+	if key, err := x509.ParsePKCS1PrivateKey(der); err == nil {
+		return key
+	}
+	return nil
+}
+
+// parseChain finds the certificate of a key in a text, wherever it stands there, and puts the others behind it.
+func parseChain(text []byte, key crypto.Signer, now time.Time) (*tls.Certificate, error) {
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		return nil, err
+	}
+	chain := &tls.Certificate{PrivateKey: key}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("a certificate in it is damaged: %w", err)
+		}
+		if chain.Leaf == nil && bytes.Equal(c.RawSubjectPublicKeyInfo, public) {
+			chain.Leaf, chain.Certificate = c, slices.Insert(chain.Certificate, 0, c.Raw)
+		} else {
+			chain.Certificate = append(chain.Certificate, c.Raw)
+		}
+	}
+	switch {
+	case len(chain.Certificate) == 0:
+		return nil, errors.New("it holds no certificate in PEM")
+	case chain.Leaf == nil:
+		return nil, errors.New("its certificates are for other keys: have one issued for what 'cryptoserved certificate request' prints on this node, or name its key in tls.key_file")
+	}
+	return chain, checkLeaf(chain.Leaf, now)
+}
+
+// checkLeaf refuses a certificate that clients would refuse.
+func checkLeaf(c *x509.Certificate, now time.Time) error {
+	use := c.ExtKeyUsage
+	switch rsaKey, isRSA := c.PublicKey.(*rsa.PublicKey); {
+	case now.After(c.NotAfter):
+		return fmt.Errorf("the certificate ended on %s, and the clock of this machine says %s", c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("the certificate begins on %s, and the clock of this machine says %s", c.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	case c.IsCA:
+		return errors.New("the certificate is that of a CA, not of a server")
+	case len(use) > 0 && !slices.Contains(use, x509.ExtKeyUsageServerAuth) && !slices.Contains(use, x509.ExtKeyUsageAny):
+		return errors.New("the certificate is not for servers: have it issued with the extended key usage serverAuth")
+	case len(c.DNSNames)+len(c.IPAddresses) == 0:
+		return errors.New("the certificate has no subject alternative names, which clients need: have it issued with those of the request")
+	case isRSA && rsaKey.N.BitLen() < 2048:
+		return fmt.Errorf("its RSA key has %d bits, and clients want 2048 or more", rsaKey.N.BitLen())
+	}
+	return nil
+}

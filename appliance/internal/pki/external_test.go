@@ -1,0 +1,159 @@
+package pki
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"math/big"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// issueExternal returns a certificate in PEM that a CA of the company has issued for a key.
+func issueExternal(t *testing.T, key crypto.PublicKey, life time.Duration, change func(*x509.Certificate)) []byte {
+	t.Helper()
+	ca, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &x509.Certificate{
+		SerialNumber: big.NewInt(1), DNSNames: []string{"keys.example.org"}, NotBefore: time.Now().Add(-time.Second), NotAfter: time.Now().Add(life),
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	if change != nil {
+		change(c)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, c, &x509.Certificate{}, key, ca)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+}
+
+func writeText(t *testing.T, path string, text []byte) {
+	t.Helper()
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// hello is what a client says who means a name and takes P-256.
+func hello(name string) *tls.ClientHelloInfo {
+	return &tls.ClientHelloInfo{
+		ServerName: name, SupportedVersions: []uint16{tls.VersionTLS13}, SignatureSchemes: []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256},
+		SupportedCurves: []tls.CurveID{tls.X25519MLKEM768, tls.CurveP256},
+	}
+}
+
+// TestCertificateOfAnotherCA changes the files of a certificate under a node that runs: they are taken whole, or not at all.
+func TestCertificateOfAnotherCA(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, dir := newCertificates(t), t.TempDir()
+		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := func(key *ecdsa.PrivateKey) []byte {
+			der, err := x509.MarshalPKCS8PrivateKey(key)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+		}
+		files := Files{Certificate: filepath.Join(dir, "api.pem"), Key: filepath.Join(dir, "api.key")}
+		told := 0
+		r.external, r.onChange = &externalCertificate{nodeKey: r.nodeKey, files: files, log: r.log}, func() { told++ }
+		r.renew(t)
+		shows := func(what string, own bool) *tls.Certificate {
+			t.Helper()
+			got, err := r.GetCertificate(hello("keys.example.org"))
+			if err != nil || (got == r.node.Load()) != own {
+				t.Errorf("%s: the cluster's own certificate %v, %v", what, !own, err)
+			}
+			return got
+		}
+		advance(2 * time.Minute)
+		shows("without files", true)
+		if r.external.finding(time.Now()) == nil {
+			t.Error("nobody is told that the files are not there")
+		}
+
+		writeText(t, files.Certificate, issueExternal(t, key.Public(), 40*24*time.Hour, nil))
+		advance(time.Minute)
+		shows("without the key", true)
+		writeText(t, files.Key, text(key))
+		advance(time.Minute)
+		first := shows("certificate and key", false)
+		if trouble := r.external.finding(time.Now()); trouble != nil || told != 1 {
+			t.Errorf("%+v, told %d times", trouble, told)
+		}
+		if got, _ := r.GetCertificate(hello("localhost")); got != r.node.Load() {
+			t.Error("another name gets the certificate, too")
+		}
+		r.down.Store(true)
+		shows("without the token, for a key in a file", false)
+		r.down.Store(false)
+
+		next, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		const day = 24 * time.Hour
+		writeText(t, files.Certificate, issueExternal(t, next.Public(), 12*day, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(-28 * day) }))
+		advance(5 * time.Minute)
+		if shows("half of the next one", false) != first || r.external.finding(time.Now()) == nil {
+			t.Error("half of the next one was taken, or nobody is told")
+		}
+		if n := strings.Count(r.lines.String(), "for other keys"); n != 1 {
+			t.Errorf("the log has the cause %d times:\n%s", n, &r.lines)
+		}
+		writeText(t, files.Key, text(next))
+		advance(time.Minute)
+		if shows("the next one", false) == first || r.external.finding(time.Now()) != nil {
+			t.Error("the next one was not taken")
+		}
+
+		advance(day)
+		if r.external.finding(time.Now()) != nil {
+			t.Error("told too early")
+		}
+		advance(2 * day)
+		if trouble := r.external.finding(time.Now()); trouble == nil || trouble.Code != "certificate-ends" {
+			t.Errorf("nine days before the end: %+v", trouble)
+		}
+		advance(10 * day)
+		shows("after the end", true)
+	})
+}
+
+func TestCertificatesThatNobodyWouldTrust(t *testing.T) {
+	key := newSigner(t)
+	for says, change := range map[string]func(*x509.Certificate){
+		"":                        nil,
+		"ended on":                func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
+		"begins on":               func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) },
+		"that of a CA":            func(c *x509.Certificate) { c.IsCA, c.BasicConstraintsValid = true, true },
+		"not for servers":         func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} },
+		"no subject alternative ": func(c *x509.Certificate) { c.DNSNames = nil },
+	} {
+		_, err := parseChain(issueExternal(t, key.Public(), 24*time.Hour, change), key, time.Now())
+		if (err == nil) != (says == "") || err != nil && !strings.Contains(err.Error(), says) {
+			t.Errorf("%q: %v", says, err)
+		}
+	}
+	// The order in the file does not matter.
+	other := newSigner(t)
+	text := append(issueExternal(t, other.Public(), 24*time.Hour, nil), issueExternal(t, key.Public(), 24*time.Hour, nil)...)
+	chain, err := parseChain(text, key, time.Now())
+	if err != nil || len(chain.Certificate) != 2 || string(chain.Certificate[0]) != string(chain.Leaf.Raw) {
+		t.Errorf("%v, %v", chain, err)
+	}
+}

@@ -1,0 +1,173 @@
+package pki
+
+import (
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/hsm"
+)
+
+// Config is what a Manager works with.
+type Config struct {
+	Dir datadir.Dir
+	// Identity holds the CA certificates. The Manager updates it and saves it in Dir when they change.
+	Identity *datadir.Identity
+	HSM      *hsm.Token
+	// Cluster returns the cluster record, or nil until the replicated state has one.
+	Cluster func() *directory.Cluster
+	Log     *slog.Logger
+}
+
+// Manager holds the CAs of a node and the certificates that it issues from them. It starts empty; CreateCA, LoadCA or
+// ImportCA gives it the cluster CA. Its accessors may be called concurrently at any time.
+type Manager struct {
+	dir      datadir.Dir
+	identity *datadir.Identity
+	hsm      *hsm.Token
+	record   func() *directory.Cluster
+	log      *slog.Logger
+
+	authority atomic.Pointer[Authority]          // the cluster CA
+	previous  atomic.Pointer[x509.Certificate]   // of the cluster CA before it was renewed
+	apiCA     atomic.Pointer[Authority]          // replaces the cluster CA for the API, after a rotation
+	server    atomic.Pointer[ServerCertificates] // nil until OpenServer
+	peer      atomic.Pointer[PeerCertificate]    // nil without a cluster port
+}
+
+// NewManager returns a Manager without a CA. It does not call the HSM.
+func NewManager(c Config) *Manager {
+	return &Manager{dir: c.Dir, identity: c.Identity, hsm: c.HSM, record: c.Cluster, log: c.Log}
+}
+
+// ServerConfig determines the certificates of the API.
+type ServerConfig struct {
+	Names          []string // of the certificates that the node issues
+	RequestedNames []string // in the request for an external CA; none means no request
+	Files          Files
+}
+
+// OpenServer issues the certificates of the API, loads the external one and prepares the signing request.
+func (m *Manager) OpenServer(c ServerConfig) error {
+	if m.authority.Load() == nil { // an older node has its CA only in the replicated state
+		record := m.record()
+		if record == nil {
+			return errors.New("the replicated state holds no cluster: its first run did not finish; " +
+				"put the data directory back from a backup")
+		}
+		if err := m.ImportCA(record.CACertificate, record.CAKey); err != nil {
+			return err
+		}
+		if err := m.dir.WriteIdentity(m.identity); err != nil {
+			return err
+		}
+	}
+	s := &ServerCertificates{
+		authority: m.apiIssuer, nodeKey: m.hsm.NodeSigner(), nodeID: m.identity.NodeID, names: c.Names,
+		hsmDown: m.hsm.DownSince, log: m.log.With("part", "certificates"), onChange: func() {},
+	}
+	if err := s.issue(host.Now()); err != nil {
+		return err
+	}
+	s.external = &externalCertificate{nodeKey: s.nodeKey, files: c.Files, log: s.log}
+	s.external.reload()
+	m.updateRequest(c.RequestedNames)
+	m.server.Store(s)
+	return nil
+}
+
+// Server returns the certificates of the API, or nil before OpenServer has succeeded.
+func (m *Manager) Server() *ServerCertificates { return m.server.Load() }
+
+// Reconfigure applies new names and files to the open server certificates. After an error nothing has changed.
+func (m *Manager) Reconfigure(c ServerConfig) error {
+	s := m.Server()
+	commit, err := s.external.prepare(c.Files)
+	if err != nil {
+		return err
+	}
+	if err := s.setNames(c.Names, host.Now()); err != nil {
+		return err
+	}
+	commit()
+	s.onChange()
+	m.updateRequest(c.RequestedNames)
+	return nil
+}
+
+// Validity is the validity period of a certificate, with its purpose. Peers exchange it as JSON.
+type Validity struct {
+	Use       string    `json:"use"`
+	NotBefore time.Time `json:"not_before"`
+	NotAfter  time.Time `json:"not_after"`
+}
+
+// Validities says how long the certificates are good that this node shows and trusts.
+func (m *Manager) Validities() (list []Validity) {
+	add := func(use string, c *x509.Certificate) {
+		if c != nil {
+			list = append(list, Validity{use, c.NotBefore, c.NotAfter})
+		}
+	}
+	if a := m.authority.Load(); a != nil {
+		add("cluster-ca", a.certificate)
+	}
+	add("former-cluster-ca", m.previous.Load())
+	if a := m.apiCA.Load(); a != nil {
+		add("api-ca", a.certificate)
+	}
+	if c := m.server.Load(); c != nil {
+		if external := c.external.current.Load(); external != nil {
+			add("api", external.Leaf)
+		} else {
+			add("api", c.node.Load().Leaf)
+		}
+	}
+	if p := m.peer.Load(); p != nil {
+		if peer := p.current.Load(); peer != nil {
+			add("cluster", peer.Leaf)
+		}
+	}
+	return list
+}
+
+// Finding says which certificates need a person: those that could not be renewed, and a former CA that ends.
+func (m *Manager) Finding(now time.Time) *fleet.Trouble {
+	if a := m.authority.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
+		return &fleet.Trouble{
+			Code: "certificate-ends", Detail: "The certificate of the cluster CA could not be renewed and ends at " + a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
+			NextStep: "Look at the token and at the node's log, which says why.",
+		}
+	}
+	if a := m.apiCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(-caOverlap)) {
+		return &fleet.Trouble{
+			Code: "certificate-ends", Detail: "The certificate of the CA of the API ends at " + a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
+			NextStep: "Run 'cryptoserve cluster rotate-ca', which says how to go on.",
+		}
+	}
+	if c := m.server.Load(); c != nil {
+		if end := c.standby.Load().Leaf.NotAfter; now.After(end.Add(-standbyLifetime / 4)) {
+			return &fleet.Trouble{
+				Code: "certificate-ends", Detail: "The certificates of the API could not be renewed and end from " + end.UTC().Format(time.RFC3339) + " on.",
+				NextStep: "Look at the token and at the node's log, which says why.",
+			}
+		}
+		return c.external.finding(now)
+	}
+	return nil
+}
+
+// PreviousCANotice tells of programs that may still trust the former certificate of the CA only; empty while there is time.
+func (m *Manager) PreviousCANotice(now time.Time) string {
+	previous := m.previous.Load()
+	if previous == nil || m.apiCA.Load() != nil || now.Before(previous.NotAfter.Add(-caExpiryNotice)) || now.After(previous.NotAfter) {
+		return ""
+	}
+	return "Programs that have only the former certificate of the cluster CA refuse the nodes from " + previous.NotAfter.UTC().Format(time.RFC3339) + " on."
+}

@@ -1,0 +1,88 @@
+package pki
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/cluster/transport"
+)
+
+// PeerCertificate is what the node shows on the cluster port. It is replaced when half of its lifetime is over.
+type PeerCertificate struct {
+	manager *Manager
+	log     *slog.Logger
+
+	renewing sync.Mutex
+	current  atomic.Pointer[tls.Certificate]
+}
+
+// Get returns the certificate, after renewing it if that is due.
+func (c *PeerCertificate) Get() (*tls.Certificate, error) {
+	if cert := c.current.Load(); cert != nil && !renewalDue(cert.Leaf, host.Now()) {
+		return cert, nil
+	}
+	c.renewing.Lock()
+	defer c.renewing.Unlock()
+	at := host.Now()
+	before := c.current.Load()
+	if before != nil && !renewalDue(before.Leaf, at) {
+		return before, nil
+	}
+	cert, err := c.manager.issuePeer(at)
+	if err == nil {
+		c.current.Store(cert)
+		return cert, nil
+	}
+	if before != nil && at.Before(before.Leaf.NotAfter) {
+		c.log.Warn("the node's certificate could not be renewed; it is tried again", "error", err, "until", before.Leaf.NotAfter)
+		return before, nil
+	}
+	return nil, fmt.Errorf("certificate of the node: %w", err)
+}
+
+func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {
+	key, ca := m.hsm.NodeSigner(), m.authority.Load()
+	der, err := transport.NodeCertificate(ca.certificate, ca.signer, m.identity.ClusterID, m.identity.NodeID, key.Public(), now)
+	if err != nil {
+		return nil, err
+	}
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{der, ca.certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
+}
+
+// renewalDue reports whether half of a certificate's life is over, or has not begun: a clock that was set right makes it one of the
+// future.
+func renewalDue(leaf *x509.Certificate, now time.Time) bool {
+	return now.Before(leaf.NotBefore) || now.After(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2))
+}
+
+// NewPeerCertificate returns a certificate for temporary outgoing connections. It is issued on first use.
+func (m *Manager) NewPeerCertificate(log *slog.Logger) *PeerCertificate {
+	return &PeerCertificate{manager: m, log: log}
+}
+
+// OpenPeer returns the certificate of the cluster port. The Manager reports on it and replaces it along with the CA.
+func (m *Manager) OpenPeer(log *slog.Logger) *PeerCertificate {
+	c := m.NewPeerCertificate(log)
+	m.peer.Store(c)
+	return c
+}
+
+// CheckPeer reports whether the cluster port, if there is one, has a valid certificate.
+func (m *Manager) CheckPeer() error {
+	c := m.peer.Load()
+	if c == nil {
+		return nil
+	}
+	_, err := c.Get()
+	return err
+}

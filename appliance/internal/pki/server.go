@@ -1,0 +1,202 @@
+package pki
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	"math/big"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+)
+
+const (
+	nodeLifetime    = 30 * 24 * time.Hour
+	standbyLifetime = 48 * time.Hour
+	backdate        = 5 * time.Minute // for clients whose clocks are behind
+)
+
+// ServerCertificates holds what the API listener shows. The node certificate's key is cs-node, in the token; the standby's key
+// is in process memory and lives two days. The standby answers handshakes while the token does not, so that callers get
+// their problem document over TLS instead of a broken connection.
+type ServerCertificates struct {
+	authority func() *Authority
+	nodeKey   crypto.Signer
+	nodeID    string
+	names     []string
+	hsmDown   func() (time.Time, bool)
+	log       *slog.Logger
+	external  *externalCertificate // nil for none
+	onChange  func()               // called when the corporate certificate or the issuing CA may have changed
+
+	mu      sync.Mutex // one issues at a time
+	node    atomic.Pointer[tls.Certificate]
+	standby atomic.Pointer[tls.Certificate]
+}
+
+// setNames makes certificates for other names. When that fails, the ones before go on.
+func (c *ServerCertificates) setNames(names []string, now time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.names
+	if slices.Equal(names, before) {
+		return nil
+	}
+	c.names = names
+	err := c.issueLocked(now)
+	if err != nil {
+		c.names = before
+	}
+	return err
+}
+
+// issue replaces both certificates.
+func (c *ServerCertificates) issue(now time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.issueLocked(now)
+}
+
+func (c *ServerCertificates) issueLocked(now time.Time) error {
+	node, err := c.issueLeaf(c.nodeKey, now, nodeLifetime)
+	if err != nil {
+		return fmt.Errorf("certificate of the node: %w", err)
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	standby, err := c.issueLeaf(key, now, standbyLifetime)
+	if err != nil {
+		return fmt.Errorf("standby certificate: %w", err)
+	}
+	c.node.Store(node)
+	c.standby.Store(standby)
+	return nil
+}
+
+func (c *ServerCertificates) issueLeaf(key crypto.Signer, now time.Time, life time.Duration) (*tls.Certificate, error) {
+	serial, err := newSerial()
+	if err != nil {
+		return nil, err
+	}
+	ca := c.authority()
+	t := &x509.Certificate{
+		SerialNumber: serial,
+		Subject:      pkix.Name{Organization: []string{"CryptoServe"}, CommonName: c.nodeID},
+		NotBefore:    now.Add(-backdate),
+		NotAfter:     now.Add(life),
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	t.DNSNames, t.IPAddresses = splitNames(c.names)
+	der, err := x509.CreateCertificate(rand.Reader, t, ca.certificate, key.Public(), ca.signer)
+	if err != nil {
+		return nil, err
+	}
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
+}
+
+// GetCertificate chooses the certificate of a handshake.
+func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	_, down := c.hsmDown()
+	if c.external != nil {
+		if external := c.external.forHandshake(hello, down); external != nil {
+			return external, nil
+		}
+	}
+	if down {
+		return c.standby.Load(), nil
+	}
+	return c.node.Load(), nil
+}
+
+// Run issues new certificates when half of the shorter life is over, and tries again each interval while that fails. The
+// log has one line for a row of failures.
+func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	failed := false
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if c.external != nil && c.external.reload() {
+			c.onChange()
+		}
+		leaf := c.standby.Load().Leaf
+		now, until := host.Now(), leaf.NotAfter
+		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.authority().certificate.SubjectKeyId) // another CA issues them now
+		// A clock that was ahead at the start and has been set right made certificates of the future.
+		if now.Before(until.Add(-standbyLifetime/2)) && !now.Before(leaf.NotBefore) && !replaced {
+			continue
+		}
+		err := c.issue(now)
+		switch {
+		case err != nil && !failed:
+			c.log.Error("certificates could not be renewed; it is tried again and again", "error", err, "until", until, "interval", interval)
+		case err == nil && failed:
+			c.log.Info("certificates were renewed after all")
+		}
+		if failed = err != nil; !failed && c.onChange != nil {
+			c.onChange() // the issuer may be a new one
+		}
+	}
+}
+
+// CAPEM returns the certificate of the issuing CA in PEM.
+func (c *ServerCertificates) CAPEM() []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.authority().certificate.Raw})
+}
+
+// TrustPEM returns what a client must trust under any of the node's names: the cluster CA, then the corporate chain.
+func (c *ServerCertificates) TrustPEM() []byte {
+	text := c.CAPEM()
+	if external := c.external.current.Load(); external != nil {
+		for _, der := range external.Certificate {
+			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+		}
+	}
+	return text
+}
+
+func newSerial() (*big.Int, error) {
+	return rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
+}
+
+// EncodePEM returns a certificate in PEM.
+func EncodePEM(c *x509.Certificate) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
+}
+
+// OnChange calls notify now, and again whenever the result of TrustPEM may have changed. It must precede Run.
+func (c *ServerCertificates) OnChange(notify func()) {
+	c.onChange = notify
+	notify()
+}
+
+// External returns the certificate from an external CA, or nil if there is none.
+func (c *ServerCertificates) External() *x509.Certificate {
+	if chain := c.external.current.Load(); chain != nil {
+		return chain.Leaf
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package offline
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/engine/sys/atomicfile"
+)
+
+// WriteAuthority writes the certificate of the cluster CA that the node of a data directory has, in PEM. The node may run. It is for programs
+// and operators who cannot ask a node any more because the one that they trust has ended.
+func WriteAuthority(cfg config.Config, out io.Writer) error {
+	id, err := cfg.Dir().ReadIdentity()
+	if err != nil {
+		return fmt.Errorf("%s: %w", cfg.DataDir, err)
+	}
+	if len(id.CACertificate) == 0 {
+		return errors.New("this node was made by an older program: start it once, then try again")
+	}
+	trusted := id.APITrusted
+	if len(trusted) == 0 {
+		trusted = [][]byte{id.CACertificate}
+	}
+	c, err := x509.ParseCertificate(trusted[0])
+	if err != nil {
+		return fmt.Errorf("certificate of the cluster CA: %w", err)
+	}
+	if now := host.Now(); now.Before(c.NotBefore) || now.After(c.NotAfter) {
+		return fmt.Errorf("the certificate is good from %s to %s, and the clock of this machine says %s: if the clock is right, start the node, "+
+			"which renews it, then try again", c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	}
+	for _, der := range trusted {
+		if err := pem.Encode(out, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// WriteRequest writes the request for a certificate of another CA, in PEM. The node may run; it has made the request.
+func WriteRequest(cfg config.Config, out, notes io.Writer) error {
+	path := cfg.Dir().Path(datadir.RequestFile)
+	request, err := pki.ReadRequest(cfg.Dir())
+	names := cfg.RequestedNames()
+	switch {
+	case len(names) == 0:
+		return errors.New("the configuration has no name that a CA could confirm: write those that clients use into names, and have the node read it again (systemctl reload cryptoserve)")
+	case errors.Is(err, fs.ErrNotExist):
+		return errors.New("the node has not made a request yet: start it once, and set it up if it is new")
+	case err != nil:
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if !pki.RequestCovers(request, names) {
+		return fmt.Errorf("the names in the configuration were changed, to %s: have the node read it again first (systemctl reload cryptoserve)", strings.Join(names, ", "))
+	}
+	err = pem.Encode(out, &pem.Block{Type: "CERTIFICATE REQUEST", Bytes: request.Raw})
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(notes, "This asks for a certificate for %s. The key stays in the token.\n", strings.Join(names, ", "))
+	return err
+}
+
+// InstallCertificate puts a certificate that another CA has issued for the request in place. A node that runs takes it within seconds.
+func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
+	if cfg.TLS.CertificateFile != "" {
+		return fmt.Errorf("the configuration names a certificate of its own: put the new one into %s", cfg.TLS.CertificateFile)
+	}
+	if owner := host.OwnerOf(cfg.DataDir); owner != os.Geteuid() {
+		return fmt.Errorf("the node could not read a file of yours: run this as its user, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", owner)
+	}
+	request, err := pki.ReadRequest(cfg.Dir())
+	if err != nil {
+		return fmt.Errorf("the certificate is for a request that is not there: %w", err)
+	}
+	text, err := host.ReadPEM(from)
+	if err != nil {
+		return err
+	}
+	chain, err := pki.ParseIssued(text, request, host.Now())
+	if err != nil {
+		return fmt.Errorf("%s was not installed: %w", from, err)
+	}
+	var missing []string
+	for _, name := range cfg.RequestedNames() {
+		if chain.Leaf.VerifyHostname(name) != nil {
+			missing = append(missing, name)
+		}
+	}
+	if len(missing) == len(cfg.RequestedNames()) {
+		return fmt.Errorf("%s was not installed: it is good for none of the node's names, %s", from, strings.Join(missing, ", "))
+	}
+	var clean bytes.Buffer
+	for _, der := range chain.Certificate {
+		if err := pem.Encode(&clean, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
+			return err
+		}
+	}
+	if err := atomicfile.Replace(cfg.Dir().Path(datadir.CertificateFile), clean.Bytes()); err != nil {
+		return host.WithAdvice(err, cfg.DataDir)
+	}
+	_, err = fmt.Fprintf(out, "installed, good until %s\nissued by %s: programs must trust that CA\n", chain.Leaf.NotAfter.UTC().Format(time.RFC3339), chain.Leaf.Issuer)
+	if err == nil && len(missing) > 0 {
+		_, err = fmt.Fprintf(out, "it lacks %s: under these names clients see a certificate of the cluster's CA\n", strings.Join(missing, ", "))
+	}
+	return err
+}

@@ -1,0 +1,31 @@
+package appliance
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+)
+
+// TestWriteAuthority: the machine of a node gives the certificate to those who cannot ask it any more, and never one that has ended.
+func TestWriteAuthority(t *testing.T) {
+	n := firstRunNode(t)
+	var out bytes.Buffer
+	if err := WriteAuthority(n.cfg, &out); err != nil || !bytes.Equal(out.Bytes(), n.pki.Server().CAPEM()) {
+		t.Errorf("%v: it prints %q", err, &out)
+	}
+	expired := n.pki.CACertificate().NotAfter.Add(time.Hour)
+	host.Now = func() time.Time { return expired }
+	t.Cleanup(func() { host.Now = time.Now })
+	if err := WriteAuthority(n.cfg, io.Discard); err == nil || !strings.Contains(err.Error(), "start the node, which renews it") {
+		t.Errorf("one that has ended: %v", err)
+	}
+	if err := WriteAuthority(Config{DataDir: t.TempDir()}, io.Discard); !errors.Is(err, datadir.ErrUnprovisioned) {
+		t.Errorf("an empty directory: %v", err)
+	}
+}
