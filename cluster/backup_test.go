@@ -41,7 +41,7 @@ func TestBackupOfANode(t *testing.T) {
 		cfg.TrailingLogs = 1
 		n := mustOpen(t, cfg)
 		mustPropose(t, n, newestCluster())
-		mustPropose(t, n, statetest.Everything("ten-a", 1)...)
+		mustPropose(t, n, statetest.FullTenant("ten-a", 1)...)
 		check := func(what string, n *Node) {
 			t.Helper()
 			wantIndex, wantDigest := n.Digest()
@@ -78,8 +78,8 @@ func TestBackupOfANode(t *testing.T) {
 	})
 }
 
-// TestTermOfWhatTheLogLost: the snapshot says it.
-func TestTermOfWhatTheLogLost(t *testing.T) {
+// TestBackupTermAfterLogTruncation: the snapshot says it.
+func TestBackupTermAfterLogTruncation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mustOpen(t, testConfig(t, t.TempDir()))
 		mustPropose(t, n, statetest.NewCluster(), statetest.NewTenant("ten-a"))
@@ -102,12 +102,12 @@ func TestTermOfWhatTheLogLost(t *testing.T) {
 	})
 }
 
-// TestRehearsalOfWhateverApplies: whatever commands make fits together, in a backup as on the node.
-func TestRehearsalOfWhateverApplies(t *testing.T) {
+// TestRehearsalOfRandomState: whatever commands make fits together, in a backup as on the node.
+func TestRehearsalOfRandomState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		db := state.New()
 		index := uint64(0)
-		for _, c := range beginning() {
+		for _, c := range initialCommands() {
 			index++
 			applyOne(t, db, index, c)
 		}
@@ -136,7 +136,7 @@ func TestSealedBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mustOpen(t, testConfig(t, t.TempDir()))
 		mustPropose(t, n, newestCluster())
-		mustPropose(t, n, statetest.Everything("ten-a", 1)...)
+		mustPropose(t, n, statetest.FullTenant("ten-a", 1)...)
 		b, err := n.Backup()
 		if err != nil {
 			t.Fatal(err)

@@ -181,7 +181,7 @@ func BenchmarkMillionVersions(b *testing.B) {
 // logs share this disk.
 func BenchmarkProposeOfThree(b *testing.B) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as in the daemon
-	g := newGroup(b, 3)
+	g := newTestCluster(b, 3)
 	ctx := b.Context()
 	for _, writers := range []int{1, 16, 64} {
 		for _, by := range []string{"leader", "follower"} {

@@ -26,21 +26,21 @@ func withKeysOnDisk(t *testing.T) (n *Node, cfg Config, before *bytes.Buffer) {
 		t.Fatal(err)
 	}
 	importMany(t, n)
-	onDisk(t, n)
+	awaitOffload(t, n)
 	n.sleep(testContext(t), time.Minute) // it has read them all
 	return n, cfg, before
 }
 
-func breakShelf(t *testing.T, cfg Config) {
+func corruptDiskKeys(t *testing.T, cfg Config) {
 	t.Helper()
-	if err := flipIn(filepath.Join(shelfOf(t, cfg), "state.bin"), 1<<20); err != nil {
+	if err := flipIn(filepath.Join(diskKeySnapshotDir(t, cfg), "state.bin"), 1<<20); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestNothingIsMadeWithoutKeys: when a key on the disk cannot be read, a node does not say that there is none. It stops, and neither restores, nor
+// TestUnreadableDiskKeysFailOperations: when a key on the disk cannot be read, a node does not say that there is none. It stops, and neither restores, nor
 // backs up, nor writes a snapshot without the key.
-func TestNothingIsMadeWithoutKeys(t *testing.T) {
+func TestUnreadableDiskKeysFailOperations(t *testing.T) {
 	for name, use := range map[string]func(t *testing.T, n *Node, before *bytes.Buffer) error{
 		"a lookup": func(_ *testing.T, n *Node, _ *bytes.Buffer) error {
 			for i := range importedKeys {
@@ -67,7 +67,7 @@ func TestNothingIsMadeWithoutKeys(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, cfg, before := withKeysOnDisk(t)
 				mustPropose(t, n, command.LeaseUsage{Key: statetest.OrchardKey(3, 2), Count: 1})
-				breakShelf(t, cfg)
+				corruptDiskKeys(t, cfg)
 				if err := use(t, n, before); err == nil {
 					t.Error("it succeeds")
 				}
@@ -85,10 +85,10 @@ func TestIndexChoosesNoMasterKey(t *testing.T) {
 		n, cfg, _ := withKeysOnDisk(t)
 		mustClose(t, n)
 		head := binary.BigEndian.AppendUint32([]byte("cscover\x01"), 2)
-		if err := os.WriteFile(filepath.Join(shelfOf(t, cfg), "shelf"), append(head, make([]byte, 200)...), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(diskKeySnapshotDir(t, cfg), "shelf"), append(head, make([]byte, 200)...), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cfg.Covers = map[uint32]secret.Bytes{2: coverKey()}
+		cfg.Covers = map[uint32]secret.Bytes{2: secondStorageKey()}
 		n = mustOpen(t, cfg)
 		mustPropose(t, n, command.LeaseUsage{Key: statetest.OrchardKey(3, 2), Count: 1})
 		if err := n.Snapshot(); err != nil {
@@ -110,12 +110,12 @@ func TestSnapshotThatCannotBeReadIsDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		broken := shelfOf(t, cfg)
-		breakShelf(t, cfg)
+		broken := diskKeySnapshotDir(t, cfg)
+		corruptDiskKeys(t, cfg)
 		if err := os.Remove(filepath.Join(broken, "shelf")); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.fsm.shelve(filepath.Base(broken), s.(*fsmSnapshot)); err == nil {
+		if err := n.fsm.offloadKeys(filepath.Base(broken), s.(*fsmSnapshot)); err == nil {
 			t.Fatal("it was read")
 		}
 		mustClose(t, n)

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// compactTrailing is how many entries stay in the log behind the snapshot of a compaction. One has to stay: a log without any
+// compactTrailingLogs is how many entries stay in the log behind the snapshot of a compaction. One has to stay: a log without any
 // looks like one that lost its end. It is newer than the entry that removed a key, and so than the one that brought it.
-const compactTrailing = 1
+const compactTrailingLogs = 1
 
 // Compact removes from this node's disk what destroyed keys left there: a snapshot of the state as it is now takes the place of
 // all entries before it and of all older snapshots, and the pages of the database that are free afterwards are overwritten with
@@ -19,17 +19,17 @@ const compactTrailing = 1
 // What the node cannot reach stays: blocks that the file system or the disk itself has put aside, and backups until they end.
 // All of it is sealed under the storage key, which only the token derives.
 func (n *Node) Compact(ctx context.Context) error {
-	if n.fsm.removed.Load() == 0 {
+	if n.fsm.pendingPurges.Load() == 0 {
 		return nil
 	}
-	release, err := n.holdSnapshots(ctx)
+	release, err := n.lockSnapshots(ctx)
 	if err != nil {
 		return fmt.Errorf("cluster: remove destroyed keys: %w", err)
 	}
 	done := make(chan error, 1)
 	go func() { // which close waits for
 		defer release()
-		done <- n.removeDestroyed()
+		done <- n.purgeDestroyedKeys()
 	}()
 	select {
 	case err = <-done:
@@ -42,34 +42,35 @@ func (n *Node) Compact(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) removeDestroyed() error {
-	seen := n.fsm.removed.Load()
+func (n *Node) purgeDestroyedKeys() error {
+	seen := n.fsm.pendingPurges.Load()
 	err := n.compact(n.ctx)
 	if err == nil {
-		n.fsm.removed.Add(-seen) // what was removed meanwhile stays counted
+		n.fsm.pendingPurges.Add(-seen) // what was removed meanwhile stays counted
 	}
 	return err
 }
 
 func (n *Node) compact(ctx context.Context) error {
-	if err := n.shorten(ctx, compactTrailing); err != nil {
+	if err := n.snapshotAndTruncate(ctx, compactTrailingLogs); err != nil {
 		return err
 	}
 	return n.storage.Shred(ctx)
 }
 
-// holdSnapshots waits until nobody else uses shorten, which can take minutes.
-func (n *Node) holdSnapshots(ctx context.Context) (release func(), err error) {
+// lockSnapshots acquires the lock that serializes snapshotAndTruncate, which can take minutes.
+func (n *Node) lockSnapshots(ctx context.Context) (release func(), err error) {
 	select {
-	case n.shortening <- struct{}{}:
-		return func() { <-n.shortening }, nil
+	case n.snapshotLock <- struct{}{}:
+		return func() { <-n.snapshotLock }, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-// shorten takes a snapshot and leaves no more entries in the log behind it than are said. Who calls it holds the snapshots.
-func (n *Node) shorten(ctx context.Context, trailing uint64) (err error) {
+// snapshotAndTruncate takes a snapshot and leaves at most trailing entries in the log before it. Who calls it holds the
+// snapshots.
+func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) (err error) {
 	usual := n.raft.ReloadableConfig()
 	short := usual
 	short.TrailingLogs = trailing
@@ -83,16 +84,16 @@ func (n *Node) shorten(ctx context.Context, trailing uint64) (err error) {
 // snapshot takes a snapshot, which shortens the log. Raft cannot cancel one.
 func (n *Node) snapshot(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- n.answer(n.raft.Snapshot()) }()
+	go func() { done <- n.futureError(n.raft.Snapshot()) }()
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(compactLimit):
-		return fmt.Errorf("the snapshot was not taken within %v", compactLimit)
+	case <-time.After(snapshotTimeout):
+		return fmt.Errorf("the snapshot was not taken within %v", snapshotTimeout)
 	}
 }
 
-// compactLimit bounds the wait for a snapshot. One with millions of imported keys takes minutes on a busy machine.
-const compactLimit = 10 * time.Minute
+// snapshotTimeout bounds the wait for a snapshot. One with millions of imported keys takes minutes on a busy machine.
+const snapshotTimeout = 10 * time.Minute

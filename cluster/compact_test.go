@@ -26,10 +26,10 @@ import (
 var rareSalt = []byte("salt of a version to be destroyed"[:keys.SaltBytes])
 
 // destroyed makes a context with rareSalt, rotates it away and destroys it.
-// TestCompactWaitsNoLongerThanItsCaller: somebody else may be writing a large snapshot.
-func TestCompactWaitsNoLongerThanItsCaller(t *testing.T) {
+// TestCompactHonorsContext: somebody else may be writing a large snapshot.
+func TestCompactHonorsContext(t *testing.T) {
 	n := mustOpen(t, testConfig(t, t.TempDir()))
-	release, err := n.holdSnapshots(testContext(t))
+	release, err := n.lockSnapshots(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,13 +39,13 @@ func TestCompactWaitsNoLongerThanItsCaller(t *testing.T) {
 	if err := n.Compact(ctx); err != nil {
 		t.Errorf("there is nothing to remove: %v", err)
 	}
-	n.fsm.removed.Add(1)
+	n.fsm.pendingPurges.Add(1)
 	if err := n.Compact(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("it does not tell that keys are left: %v", err)
 	}
 }
 
-func destroyed(t *testing.T, n *Node) {
+func prepareDestruction(t *testing.T, n *Node) {
 	t.Helper()
 	first := statetest.NewContext("ten-a", "doomed", statetest.KeyID("doomed", 1))
 	first.Version.Salt = rareSalt
@@ -62,23 +62,23 @@ func shred(t *testing.T, n *Node) {
 
 // finds looks for a text in what the sealed parts of a node's directory hold: each blob of the database file that opens, used or
 // free, and each frame of each snapshot. It returns where it stands.
-type finder struct {
+type secretFinder struct {
 	t    *testing.T
 	dir  string
 	keys *storage.Keys
 }
 
-func newFinder(t *testing.T, cfg Config) finder {
+func newSecretFinder(t *testing.T, cfg Config) secretFinder {
 	t.Helper()
 	keys, err := storage.NewKeys(cfg.StorageKey, cfg.ClusterID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return finder{t, cfg.Dir, keys}
+	return secretFinder{t, cfg.Dir, keys}
 }
 
 // inLog reads every entry of an open node's log, as Raft does.
-func (f finder) inLog(n *Node, text []byte) (found []string) {
+func (f secretFinder) inLog(n *Node, text []byte) (found []string) {
 	f.t.Helper()
 	first, err := n.storage.Logs().FirstIndex()
 	if err != nil {
@@ -108,7 +108,7 @@ func (f finder) inLog(n *Node, text []byte) (found []string) {
 }
 
 // inSnapshots reads every snapshot, finished or not.
-func (f finder) inSnapshots(text []byte) (found []string) {
+func (f secretFinder) inSnapshots(text []byte) (found []string) {
 	f.t.Helper()
 	files, err := filepath.Glob(filepath.Join(f.dir, snapshotsDir, "*", "state.bin"))
 	if err != nil {
@@ -134,7 +134,7 @@ func (f finder) inSnapshots(text []byte) (found []string) {
 }
 
 // blobs are the sealed commands of all entries that the log holds now.
-func (f finder) blobs(n *Node) (list [][]byte) {
+func (f secretFinder) blobs(n *Node) (list [][]byte) {
 	f.t.Helper()
 	last, err := n.storage.Logs().LastIndex()
 	if err != nil {
@@ -157,9 +157,9 @@ func TestCompactRemovesASalt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := mustOpen(t, cfg)
-		f := newFinder(t, cfg)
+		f := newSecretFinder(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
-		destroyed(t, n)
+		prepareDestruction(t, n)
 		if err := n.Snapshot(); err != nil { // one that holds the salt
 			t.Fatal(err)
 		}
@@ -204,7 +204,7 @@ func TestCompactOnlyWhenKeysWereRemoved(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		cfg.TrailingLogs = 1000
 		n := mustOpen(t, cfg)
-		f := newFinder(t, cfg)
+		f := newSecretFinder(t, cfg)
 		snapshots := func() int {
 			list, err := filepath.Glob(filepath.Join(cfg.Dir, snapshotsDir, "*"))
 			if err != nil {
@@ -213,7 +213,7 @@ func TestCompactOnlyWhenKeysWereRemoved(t *testing.T) {
 			return len(list)
 		}
 		mustPropose(t, n, statetest.Seed()...)
-		destroyed(t, n)
+		prepareDestruction(t, n)
 		if err := n.Compact(testContext(t)); err != nil || snapshots() != 0 {
 			t.Errorf("nothing was destroyed: %v, %d snapshots", err, snapshots())
 		}
@@ -249,18 +249,18 @@ func TestCompactOnlyWhenKeysWereRemoved(t *testing.T) {
 		}
 		mustClose(t, n)
 		n = mustOpen(t, cfg)
-		if n.fsm.removed.Load() != 0 {
+		if n.fsm.pendingPurges.Load() != 0 {
 			t.Error("a start after a compaction compacts again")
 		}
 	})
 }
 
-// TestCompactAfterTheEndOfATenant: all its keys go, without having been destroyed one by one.
-func TestCompactAfterTheEndOfATenant(t *testing.T) {
+// TestCompactAfterTenantDeletion: all its keys go, without having been destroyed one by one.
+func TestCompactAfterTenantDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := mustOpen(t, cfg)
-		f := newFinder(t, cfg)
+		f := newSecretFinder(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
 		first := statetest.NewContext("ten-a", "doomed", statetest.KeyID("doomed", 1))
 		first.Version.Salt = rareSalt
@@ -274,13 +274,13 @@ func TestCompactAfterTheEndOfATenant(t *testing.T) {
 	})
 }
 
-// TestCompactWhileEntriesCome: nothing that is acknowledged meanwhile is lost.
-func TestCompactWhileEntriesCome(t *testing.T) {
+// TestCompactDuringWrites: nothing that is acknowledged meanwhile is lost.
+func TestCompactDuringWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := mustOpen(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
-		destroyed(t, n)
+		prepareDestruction(t, n)
 		shred(t, n)
 		const writers, each = 4, 40
 		var all sync.WaitGroup
@@ -297,7 +297,7 @@ func TestCompactWhileEntriesCome(t *testing.T) {
 		}
 		for range 5 {
 			mustPropose(t, n, statetest.LeaseOne) // two snapshots of one entry have one name while the clock of the test stands still
-			n.fsm.removed.Add(1)
+			n.fsm.pendingPurges.Add(1)
 			if err := n.Compact(testContext(t)); err != nil {
 				t.Error(err)
 			}

@@ -14,11 +14,11 @@ import (
 // read the preceding entry and rejects that request and every earlier one, so the follower never catches up. A request
 // that has the snapshot's last entry with the same term matches the log up to there (Raft paper, section 5.3), and
 // needs no further check. Any other request is returned unchanged.
-func skipCompacted(q *raft.AppendEntriesRequest, snapshot rollback.Place) *raft.AppendEntriesRequest {
+func skipCompacted(q *raft.AppendEntriesRequest, snapshot rollback.Position) *raft.AppendEntriesRequest {
 	last := slices.IndexFunc(q.Entries, func(l *raft.Log) bool {
-		return rollback.Place{Term: l.Term, Index: l.Index} == snapshot
+		return rollback.Position{Term: l.Term, Index: l.Index} == snapshot
 	})
-	if last < 0 && (rollback.Place{Term: q.PrevLogTerm, Index: q.PrevLogEntry}) != snapshot {
+	if last < 0 && (rollback.Position{Term: q.PrevLogTerm, Index: q.PrevLogEntry}) != snapshot {
 		return q
 	}
 	rest := *q
@@ -29,7 +29,7 @@ func skipCompacted(q *raft.AppendEntriesRequest, snapshot rollback.Place) *raft.
 }
 
 // compactedAt returns where the newest snapshot ends if the log starts after the entry at index.
-func (n *Node) compactedAt(index uint64) (snapshot rollback.Place, ok bool) {
+func (n *Node) compactedAt(index uint64) (snapshot rollback.Position, ok bool) {
 	if first, err := n.storage.Logs().FirstIndex(); err != nil || max(index, 1) >= first {
 		return snapshot, false
 	}
@@ -37,5 +37,5 @@ func (n *Node) compactedAt(index uint64) (snapshot rollback.Place, ok bool) {
 	if err != nil || len(metas) == 0 {
 		return snapshot, false
 	}
-	return rollback.Place{Term: metas[0].Term, Index: metas[0].Index}, true
+	return rollback.Position{Term: metas[0].Term, Index: metas[0].Index}, true
 }

@@ -12,10 +12,10 @@ import (
 // A follower that compacted its log accepts a request that the leader repeats, unless it is from another history.
 func TestRepeatedAppendAfterCompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		leader, follower := g.leader(), g.follower()
 		mustPropose(t, follower, statetest.LeaseOne)
-		shorten(t, follower)
+		truncateLog(t, follower)
 		mustPropose(t, follower, statetest.LeaseOne)
 		snapshot, ok := follower.compactedAt(1)
 		if !ok {

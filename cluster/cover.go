@@ -8,15 +8,15 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-var errHalfCovered = errors.New("something older is left on the disk")
+var errReencryptIncomplete = errors.New("something older is left on the disk")
 
 // Cover has this node's disk sealed under a storage key of a later master key too, which every start needs from then on: Config.Covers. It
 // returns when nothing is left there that is not, and may be repeated. The node goes on meanwhile.
 func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
-	release, err := n.holdSnapshots(ctx)
+	release, err := n.lockSnapshots(ctx)
 	if err == nil {
 		defer release()
-		err = n.cover(ctx, generation, storageKey)
+		err = n.reencryptDisk(ctx, generation, storageKey)
 	}
 	if err != nil {
 		return fmt.Errorf("cluster: seal the disk under generation %d of the master key: %w", generation, err)
@@ -24,30 +24,30 @@ func (n *Node) Cover(ctx context.Context, generation uint32, storageKey secret.B
 	return nil
 }
 
-func (n *Node) cover(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
+func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey secret.Bytes) error {
 	keys := n.fsm.keys
-	if err := errors.Join(keys.AddCover(generation, storageKey), keys.SetCover(generation)); err != nil {
+	if err := errors.Join(keys.AddOuterKey(generation, storageKey), keys.UseOuterKey(generation)); err != nil {
 		return err
 	}
-	if covered, err := n.storage.CoveredBy(generation); covered || err != nil {
+	if covered, err := n.storage.EncryptedUnder(generation); covered || err != nil {
 		return err
 	}
 	// The newest entry stays in the log behind a snapshot, so there has to be one from after this.
-	if err := n.newEntry(ctx); err != nil {
+	if err := n.awaitNewEntry(ctx); err != nil {
 		return err
 	}
 	if err := n.compact(ctx); err != nil {
 		return err
 	}
-	covered, err := n.storage.CoveredBy(generation)
+	covered, err := n.storage.EncryptedUnder(generation)
 	if err == nil && !covered {
-		err = errHalfCovered
+		err = errReencryptIncomplete
 	}
 	return err
 }
 
-// newEntry returns when this node has applied an entry that was written after the call.
-func (n *Node) newEntry(ctx context.Context) error {
+// awaitNewEntry returns when this node has applied an entry that was written after the call.
+func (n *Node) awaitNewEntry(ctx context.Context) error {
 	if n.solo.Load() {
 		return n.await(ctx, n.raft.Barrier(0))
 	}

@@ -11,33 +11,33 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-func coverKey() secret.Bytes { return secret.New(bytes.Repeat([]byte{8}, 32)) }
+func secondStorageKey() secret.Bytes { return secret.New(bytes.Repeat([]byte{8}, 32)) }
 
 // The disk of a node that has gone on to a later master key opens with that one only, and stays so.
-func TestCoveredDiskNeedsItsKey(t *testing.T) {
+func TestReencryptedDiskNeedsItsKey(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	n := mustOpen(t, cfg)
 	mustPropose(t, n, statetest.Seed()...)
 	for range 2 {
-		if err := n.Cover(testContext(t), 2, coverKey()); err != nil {
+		if err := n.Cover(testContext(t), 2, secondStorageKey()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	digest := n.View().Digest()
 	mustClose(t, n)
-	if n, err := Open(testContext(t), cfg); !errors.Is(err, storage.ErrNoCover) {
+	if n, err := Open(testContext(t), cfg); !errors.Is(err, storage.ErrNoOuterKey) {
 		if err == nil {
 			mustClose(t, n)
 		}
 		t.Fatalf("without the key: %v", err)
 	}
-	cfg.Covers = map[uint32]secret.Bytes{2: coverKey()}
+	cfg.Covers = map[uint32]secret.Bytes{2: secondStorageKey()}
 	n = mustOpen(t, cfg)
 	if n.View().Digest() != digest {
 		t.Error("the state is another one")
 	}
 	mustPropose(t, n, statetest.NewContext("ten-a", "later", statetest.KeyID("later", 1)))
-	if covered, err := n.storage.CoveredBy(2); err != nil || !covered {
+	if covered, err := n.storage.EncryptedUnder(2); err != nil || !covered {
 		t.Errorf("it writes without the cover after a start: %v", err)
 	}
 	if err := n.Cover(testContext(t), 3, secret.New(bytes.Repeat([]byte{9}, 32))); err != nil {
@@ -46,23 +46,23 @@ func TestCoveredDiskNeedsItsKey(t *testing.T) {
 }
 
 // A node that joins has only the first master key, and gets snapshots and entries from those that have covered their disks.
-func TestCoveredNodesTakeOneInWithoutTheKey(t *testing.T) {
+func TestJoinWithoutOuterKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 2)
+		g := newTestCluster(t, 2)
 		for _, n := range g.nodes {
-			if err := n.Cover(testContext(t), 2, coverKey()); err != nil {
+			if err := n.Cover(testContext(t), 2, secondStorageKey()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		fresh := g.join(3)
-		g.voters(3)
-		g.agree()
+		g.awaitVoters(3)
+		g.assertEqualDigests()
 		if fresh.storage.Newest() != nil {
 			t.Fatal("it was not empty")
 		}
-		if err := fresh.Cover(testContext(t), 2, coverKey()); err != nil {
+		if err := fresh.Cover(testContext(t), 2, secondStorageKey()); err != nil {
 			t.Fatal(err)
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }

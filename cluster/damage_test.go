@@ -26,16 +26,16 @@ func TestInvariant02NothingReadableAtRest(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustPropose(t, n, statetest.NewContext("ten-b", "also-"+statetest.SecretContext, statetest.KeyID("also-"+statetest.SecretContext, 9)))
-		running := readable(t, cfg.Dir)
+		running := assertNoPlaintext(t, cfg.Dir)
 		mustClose(t, n)
-		if closed := readable(t, cfg.Dir); running != closed+1 { // the tail of the log
+		if closed := assertNoPlaintext(t, cfg.Dir); running != closed+1 { // the tail of the log
 			t.Errorf("%d files while it ran, and %d when it was closed", running, closed)
 		}
 	})
 }
 
-// readable looks for names in a directory and returns how many files it has.
-func readable(t *testing.T, dir string) (files int) {
+// assertNoPlaintext looks for names in a directory and returns how many files it has.
+func assertNoPlaintext(t *testing.T, dir string) (files int) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -85,7 +85,7 @@ func TestDamagedSnapshotIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustClose(t, n)
-	id := n.mustNewest(t)
+	id := n.newestSnapshotID(t)
 	state := filepath.Join(snapshotsDir, id, "state.bin")
 	meta := filepath.Join(snapshotsDir, id, "meta.json")
 	for name, damage := range map[string]func(dir string) error{
@@ -109,8 +109,8 @@ func TestDamagedSnapshotIsNamed(t *testing.T) {
 	}
 }
 
-// mustNewest returns the name of the newest snapshot of a closed node.
-func (n *Node) mustNewest(t testing.TB) string {
+// newestSnapshotID returns the name of the newest snapshot of a closed node.
+func (n *Node) newestSnapshotID(t testing.TB) string {
 	t.Helper()
 	list, err := n.storage.Snapshots().List()
 	if err != nil || len(list) != 1 {
@@ -119,8 +119,8 @@ func (n *Node) mustNewest(t testing.TB) string {
 	return list[0].ID
 }
 
-// TestOlderSnapshotDoesNotStandIn: Raft would load the older snapshot when the newest is damaged.
-func TestOlderSnapshotDoesNotStandIn(t *testing.T) {
+// TestNoFallbackToOlderSnapshot: Raft would load the older snapshot when the newest is damaged.
+func TestNoFallbackToOlderSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		cfg.TrailingLogs = 1000
@@ -134,7 +134,7 @@ func TestOlderSnapshotDoesNotStandIn(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustClose(t, n)
-		id := n.mustNewest(t)
+		id := n.newestSnapshotID(t)
 		if err := flipFile(filepath.Join(cfg.Dir, snapshotsDir, id, "state.bin"), 100); err != nil {
 			t.Fatal(err)
 		}

@@ -76,9 +76,9 @@ func proposeUntil(t *testing.T, n *Node, from int) (int, error) {
 	return 0, nil
 }
 
-// recovers checks that a node whose disk is full again has space: it writes again by itself, without a restart, and
+// assertRecovers checks that a node whose disk is full again has space: it writes again by itself, without a restart, and
 // nothing that was acknowledged is gone, neither now nor after a restart.
-func recovers(t *testing.T, n *Node, acknowledged int) {
+func assertRecovers(t *testing.T, n *Node, acknowledged int) {
 	t.Helper()
 	eventually(t, "writes work again", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -90,7 +90,7 @@ func recovers(t *testing.T, n *Node, acknowledged int) {
 	index, digest := n.Digest()
 	mustClose(t, n)
 	cfg := n.cfg
-	cfg.wrap = nil
+	cfg.wrapStores = nil
 	n = mustOpen(t, cfg)
 	if i, d := n.Digest(); i != index || d != digest {
 		t.Fatalf("index %d and digest %x after the restart, not %d and %x", i, d, index, digest)
@@ -102,7 +102,7 @@ func recovers(t *testing.T, n *Node, acknowledged int) {
 	}
 }
 
-func readsGoOn(t *testing.T, n *Node) {
+func assertReadsWork(t *testing.T, n *Node) {
 	t.Helper()
 	if n.View().Tenant("ten-a").Context("apple") == nil {
 		t.Fatal("a read failed")
@@ -120,7 +120,7 @@ func TestDiskFull(t *testing.T) {
 		cfg.Log = nil
 		var full atomic.Bool
 		if !ok {
-			cfg.wrap = noSpaceWhile(&full)
+			cfg.wrapStores = noSpaceWhile(&full)
 		}
 		n := mustOpen(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
@@ -134,13 +134,13 @@ func TestDiskFull(t *testing.T) {
 		if !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, syscall.ENOSPC) {
 			t.Fatal(err)
 		}
-		readsGoOn(t, n)
+		assertReadsWork(t, n)
 		eventually(t, "the status shows it", func() bool { return !n.Status().Healthy })
 		if _, err := n.Propose(testContext(t), statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) {
 			t.Fatal(err)
 		}
 		free()
-		recovers(t, n, acknowledged)
+		assertRecovers(t, n, acknowledged)
 	})
 }
 
@@ -167,7 +167,7 @@ func TestNoWriteSucceeds(t *testing.T) {
 		var full atomic.Bool
 		cfg := testConfig(t, t.TempDir())
 		cfg.Log = nil
-		cfg.wrap = noSpaceWhile(&full)
+		cfg.wrapStores = noSpaceWhile(&full)
 		n := mustOpen(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
 		full.Store(true)
@@ -178,14 +178,14 @@ func TestNoWriteSucceeds(t *testing.T) {
 		eventually(t, "the node says that no term can be saved", func() bool {
 			return strings.Contains(n.Status().Reason, "cannot save its term")
 		})
-		readsGoOn(t, n)
+		assertReadsWork(t, n)
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 		defer cancel()
 		if _, err := n.Propose(ctx, statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) {
 			t.Fatal(err)
 		}
 		full.Store(false)
-		recovers(t, n, acknowledged)
+		assertRecovers(t, n, acknowledged)
 	})
 }
 
@@ -195,16 +195,16 @@ func TestCloseOnAFullDisk(t *testing.T) {
 		var full atomic.Bool
 		cfg := testConfig(t, t.TempDir())
 		cfg.Log = nil
-		cfg.wrap = noSpaceWhile(&full)
+		cfg.wrapStores = noSpaceWhile(&full)
 		n := mustOpen(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
 		full.Store(true)
 		if _, err := n.Propose(testContext(t), statetest.NewTenant("ten-z")); !errors.Is(err, fault.LedgerUnavailable) {
 			t.Fatal(err)
 		}
-		eventually(t, "Raft waits for space", func() bool { return n.storage.Trouble() != nil })
+		eventually(t, "Raft waits for space", func() bool { return n.storage.WriteError() != nil })
 		mustClose(t, n)
-		cfg.wrap = nil
+		cfg.wrapStores = nil
 		mustOpen(t, cfg)
 	})
 }

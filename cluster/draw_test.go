@@ -15,7 +15,7 @@ import (
 // drawCommand draws a command over few ids, and often about records that a state has, so that many succeed, many conflict and
 // many refer to what others made.
 func drawCommand(t *rapid.T, v *state.View) command.Command {
-	d := newDrawn(t, v)
+	d := newCommandGenerator(t, v)
 	switch choose(t, "area", 9) {
 	case 0:
 		return d.creation()
@@ -39,9 +39,9 @@ func drawCommand(t *rapid.T, v *state.View) command.Command {
 }
 
 // ofMembers is about members, mostly some that there are.
-func (d *drawn) ofMembers() command.Command {
+func (d *commandGenerator) ofMembers() command.Command {
 	id := d.pick("node", "node-1", statetest.JoinNodeID(1), statetest.JoinNodeID(2))
-	if m := one(d, "member", d.v.Members()); m != nil {
+	if m := drawRecord(d, "member", d.v.Members()); m != nil {
 		id = m.ID
 	}
 	switch choose(d.t, "member command", 7) {
@@ -63,7 +63,7 @@ func (d *drawn) ofMembers() command.Command {
 }
 
 // once is one of few proposals, which come again and with other commands.
-func (d *drawn) once() command.Command {
+func (d *commandGenerator) once() command.Command {
 	c := command.Once{ID: [16]byte{d.hash}, After: uint64(choose(d.t, "after", 9))}
 	switch choose(d.t, "once", 3) {
 	case 0:
@@ -77,7 +77,7 @@ func (d *drawn) once() command.Command {
 }
 
 // ofJoins is about an invitation to join or a request, mostly one that there is.
-func (d *drawn) ofJoins() command.Command {
+func (d *commandGenerator) ofJoins() command.Command {
 	n := choose(d.t, "join", 4) + 1
 	switch choose(d.t, "join command", 5) {
 	case 0:
@@ -86,18 +86,18 @@ func (d *drawn) ofJoins() command.Command {
 		return command.DropJoinInvitation{ID: statetest.JoinCodeID(n)}
 	case 2:
 		c := statetest.NewJoin(n, d.from, d.from+1+d.number("life", 50))
-		if i := one(d, "invitation to join", d.v.JoinInvitations()); i != nil {
+		if i := drawRecord(d, "invitation to join", d.v.JoinInvitations()); i != nil {
 			c.Join.Invitation, c.Join.Hash = i.ID, i.Hash
 		}
 		return c
 	case 3:
-		j := one(d, "request to join", d.v.Joins())
+		j := drawRecord(d, "request to join", d.v.Joins())
 		if j == nil {
 			return command.DecideJoin{ID: statetest.JoinID(n), By: d.user, At: d.from}
 		}
-		return statetest.Decided(j, choose(d.t, "deny", 4) > 0, d.from)
+		return statetest.JoinDecision(j, choose(d.t, "deny", 4) > 0, d.from)
 	default:
-		if j := one(d, "request to join", d.v.Joins()); j != nil {
+		if j := drawRecord(d, "request to join", d.v.Joins()); j != nil {
 			return command.CompleteJoin{ID: j.ID, At: d.from}
 		}
 		return command.CompleteJoin{ID: statetest.JoinID(n), At: d.from}
@@ -105,9 +105,9 @@ func (d *drawn) ofJoins() command.Command {
 }
 
 // guarded is a command of a user, often of one who is signed in, with his revision.
-func (d *drawn) guarded() command.Command {
+func (d *commandGenerator) guarded() command.Command {
 	g := command.Guarded{Tenant: d.tenant, User: d.user, Revision: d.revision(), Session: [32]byte(statetest.Fill(32, d.hash)), At: d.from}
-	if s := one(d, "session", allOf[directory.Session](d.v)); s != nil {
+	if s := drawRecord(d, "session", allOf[directory.Session](d.v)); s != nil {
 		d.tenant, d.user = s.Tenant, s.User
 		g.Tenant, g.User, g.Session, g.Revision = s.Tenant, s.User, s.Hash, d.v.Tenant(s.Tenant).User(s.User).Revision
 	}
@@ -136,8 +136,8 @@ func choose(t *rapid.T, label string, n int) int {
 	return i % n
 }
 
-// drawn holds what the commands of one draw are about.
-type drawn struct {
+// commandGenerator holds what the commands of one draw are about.
+type commandGenerator struct {
 	v                            *state.View
 	t                            *rapid.T
 	tenant, context, key, object string
@@ -146,8 +146,8 @@ type drawn struct {
 	from                         int64
 }
 
-func newDrawn(t *rapid.T, v *state.View) *drawn {
-	d := &drawn{t: t, v: v}
+func newCommandGenerator(t *rapid.T, v *state.View) *commandGenerator {
+	d := &commandGenerator{t: t, v: v}
 	d.tenant = d.pick("tenant", "ten-a", "ten-a", "ten-a", "ten-a", "ten-a", "ten-a", "ten-b", "ten-c")
 	d.context = d.pick("context", "apple", "pear")
 	d.key = statetest.KeyID(d.context, choose(t, "key", 16))
@@ -158,20 +158,20 @@ func newDrawn(t *rapid.T, v *state.View) *drawn {
 	d.approval = d.pick("approval", "approval-1", "approval-2", "approval-3")
 	d.hash = byte(choose(t, "hash", 9))
 	d.from = int64(choose(t, "from", 51))
-	if user := one(d, "user", v.Tenant(d.tenant).Users()); user != nil {
+	if user := drawRecord(d, "user", v.Tenant(d.tenant).Users()); user != nil {
 		d.user = user.ID
 	}
-	if context := one(d, "context", v.Tenant(d.tenant).Contexts()); context != nil {
+	if context := drawRecord(d, "context", v.Tenant(d.tenant).Contexts()); context != nil {
 		d.context = context.Name
 	}
-	if object := one(d, "object", v.Tenant(d.tenant).Objects()); object != nil {
+	if object := drawRecord(d, "object", v.Tenant(d.tenant).Objects()); object != nil {
 		d.context, d.object = object.Context, object.Name
 	}
 	return d
 }
 
-// one draws one of the records that there are, nil now and then and when there are none.
-func one[R any](d *drawn, label string, records []*R) *R {
+// drawRecord draws one of the records that there are, nil now and then and when there are none.
+func drawRecord[R any](d *commandGenerator, label string, records []*R) *R {
 	if len(records) == 0 || choose(d.t, "any "+label, 4) == 0 {
 		return nil
 	}
@@ -179,8 +179,8 @@ func one[R any](d *drawn, label string, records []*R) *R {
 }
 
 // existing makes the draw about a version that there is.
-func (d *drawn) existing() {
-	if k := one(d, "version", d.v.Tenant(d.tenant).Versions()); k != nil {
+func (d *commandGenerator) existing() {
+	if k := drawRecord(d, "version", d.v.Tenant(d.tenant).Versions()); k != nil {
 		d.context, d.key = k.Context, k.ID
 		if k.Object != "" {
 			d.object = k.Object
@@ -189,7 +189,7 @@ func (d *drawn) existing() {
 }
 
 // next is mostly one more than a number, as rotations and changes need it.
-func (d *drawn) next(n uint32) uint32 {
+func (d *commandGenerator) next(n uint32) uint32 {
 	if choose(d.t, "next", 4) == 0 {
 		return uint32(choose(d.t, "number", 4))
 	}
@@ -197,7 +197,7 @@ func (d *drawn) next(n uint32) uint32 {
 }
 
 // contextVersion is a new version of the context.
-func (d *drawn) contextVersion() keys.Version {
+func (d *commandGenerator) contextVersion() keys.Version {
 	n := uint32(0)
 	if c := d.v.Tenant(d.tenant).Context(d.context); c != nil {
 		n = c.Versions
@@ -205,29 +205,29 @@ func (d *drawn) contextVersion() keys.Version {
 	return statetest.NewVersion(d.tenant, d.context, d.next(n), statetest.KeyID(d.context, choose(d.t, "new key", 16)))
 }
 
-func (d *drawn) pick(label string, of ...string) string {
+func (d *commandGenerator) pick(label string, of ...string) string {
 	return of[choose(d.t, label, len(of))]
 }
-func (d *drawn) number(label string, high int64) int64 {
+func (d *commandGenerator) number(label string, high int64) int64 {
 	return rapid.Int64Range(0, high).Draw(d.t, label)
 }
 
 // revision is 0 more often than not, as most records are never changed.
-func (d *drawn) revision() uint32 { return uint32(max(0, choose(d.t, "revision", 6)-3)) }
+func (d *commandGenerator) revision() uint32 { return uint32(max(0, choose(d.t, "revision", 6)-3)) }
 
-func (d *drawn) bool(label string) bool { return rapid.Bool().Draw(d.t, label) }
-func (d *drawn) until() int64           { return d.from + d.number("life", 20) }
-func (d *drawn) h(label string) [32]byte {
+func (d *commandGenerator) bool(label string) bool { return rapid.Bool().Draw(d.t, label) }
+func (d *commandGenerator) until() int64           { return d.from + d.number("life", 20) }
+func (d *commandGenerator) h(label string) [32]byte {
 	return [32]byte(statetest.Fill(32, byte(choose(d.t, label, 9))))
 }
-func (d *drawn) status() directory.Status {
+func (d *commandGenerator) status() directory.Status {
 	return []directory.Status{directory.Enabled, directory.Enabled, directory.Disabled, 0}[choose(d.t, "status", 4)]
 }
-func (d *drawn) roles() []directory.Role {
+func (d *commandGenerator) roles() []directory.Role {
 	return [][]directory.Role{{directory.Owner}, {directory.Viewer}, {directory.Admin, directory.Operator}, nil}[choose(d.t, "roles", 4)]
 }
 
-func (d *drawn) creation() command.Command {
+func (d *commandGenerator) creation() command.Command {
 	switch choose(d.t, "creation", 10) + 1 {
 	case 1:
 		return statetest.NewCluster()
@@ -254,7 +254,7 @@ func (d *drawn) creation() command.Command {
 	}
 }
 
-func (d *drawn) ofKeys() command.Command {
+func (d *commandGenerator) ofKeys() command.Command {
 	number := uint32(0)
 	if o := d.v.Tenant(d.tenant).Object(d.object); o != nil {
 		number = o.Versions
@@ -315,7 +315,7 @@ func (d *drawn) ofKeys() command.Command {
 	}
 }
 
-func (d *drawn) ofTenants() command.Command {
+func (d *commandGenerator) ofTenants() command.Command {
 	switch choose(d.t, "tenant command", 10) + 1 {
 	case 1:
 		return command.SetTenantStatus{Tenant: d.tenant, Status: d.status()}
@@ -346,10 +346,10 @@ func (d *drawn) ofTenants() command.Command {
 	}
 }
 
-func (d *drawn) ofUsers() command.Command {
+func (d *commandGenerator) ofUsers() command.Command {
 	hash := [32]byte(statetest.Fill(32, d.hash))
 	code := fmt.Sprintf("CODE-%d", d.hash)
-	waiting := one(d, "device", allOf[directory.Device](d.v))
+	waiting := drawRecord(d, "device", allOf[directory.Device](d.v))
 	if waiting != nil {
 		code = waiting.UserCode
 	}
@@ -375,7 +375,7 @@ func (d *drawn) ofUsers() command.Command {
 	case 9:
 		return command.DropInvitation{Tenant: d.tenant, ID: d.pick("invitation", "one", "two")}
 	case 10:
-		if i := one(d, "invitation", d.v.Tenant(d.tenant).Invitations()); i != nil {
+		if i := drawRecord(d, "invitation", d.v.Tenant(d.tenant).Invitations()); i != nil {
 			hash = i.Hash
 		}
 		return command.AcceptInvitation{Hash: hash, At: d.from, User: statetest.NewUser(d.tenant, d.pick("newcomer", "usr-3", "usr-4", "usr-5")).User}
@@ -392,7 +392,7 @@ func (d *drawn) ofUsers() command.Command {
 }
 
 // act is a command that can need approval.
-func (d *drawn) act() command.Command {
+func (d *commandGenerator) act() command.Command {
 	switch choose(d.t, "act command", 3) {
 	case 0:
 		d.existing()
@@ -402,7 +402,7 @@ func (d *drawn) act() command.Command {
 	default:
 		c := command.ChangeSettings{Tenant: d.tenant}
 		c.Settings.Revision = d.next(d.v.Tenant(d.tenant).Record().Of().Revision)
-		for _, act := range directory.Acts {
+		for _, act := range directory.ApprovalActions {
 			if n := choose(d.t, "approvers", 4); n > 0 {
 				c.Settings.Approvals = append(c.Settings.Approvals, statetest.Rule(act, uint8(n/2+1)))
 			}
@@ -412,8 +412,8 @@ func (d *drawn) act() command.Command {
 }
 
 // ofApprovals asks for an act, or is about a request, mostly one that there is.
-func (d *drawn) ofApprovals() command.Command {
-	if a := one(d, "approval", d.v.Tenant(d.tenant).Approvals()); a != nil {
+func (d *commandGenerator) ofApprovals() command.Command {
+	if a := drawRecord(d, "approval", d.v.Tenant(d.tenant).Approvals()); a != nil {
 		d.approval = a.ID
 	}
 	switch choose(d.t, "approval command", 8) {
@@ -431,8 +431,8 @@ func (d *drawn) ofApprovals() command.Command {
 }
 
 // request asks for the approval of a command where that is an act.
-func (d *drawn) request(c command.Command) command.Command {
-	act, owner := state.ActOf(c)
+func (d *commandGenerator) request(c command.Command) command.Command {
+	act, owner := state.ApprovalActionOf(c)
 	if act == "" {
 		return c
 	}

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// proposeLimit bounds a proposal whose context has no deadline: several failovers.
-	proposeLimit = 5 * time.Second
-	// forwardLimit is how long one leader is waited for before the leader is asked for again.
-	forwardLimit = 2 * time.Second
-	// pollPause is how long a node that waits for a leader sleeps before it checks again.
-	pollPause = 10 * time.Millisecond
+	// proposeTimeout bounds a proposal whose context has no deadline: several failovers.
+	proposeTimeout = 5 * time.Second
+	// forwardTimeout is how long one leader is waited for before the leader is asked for again.
+	forwardTimeout = 2 * time.Second
+	// pollInterval is how long a node that waits for a leader sleeps before it checks again.
+	pollInterval = 10 * time.Millisecond
 )
 
 var (
@@ -28,21 +28,21 @@ var (
 	errNewLeader = errors.New("another node leads now")
 )
 
-// attempt is how one try to commit an entry failed.
-type attempt struct {
-	err    error
-	handed bool // the entry may be part of the log, or become it
-	final  bool // the next try would fail in the same way
+// submitError describes one failed attempt to commit an entry.
+type submitError struct {
+	err         error
+	mayBeLogged bool // the entry may be part of the log, or become it
+	permanent   bool // the next try would fail in the same way
 }
 
-func (a *attempt) Error() string { return a.err.Error() }
+func (a *submitError) Error() string { return a.err.Error() }
 
-func (a *attempt) Unwrap() error { return a.err }
+func (a *submitError) Unwrap() error { return a.err }
 
 // replicate commits an encoded command of a cluster of several nodes, wherever the leader is. It takes effect once however many
 // tries that takes. With fenced it returns when no node acts on the state before it any more.
 func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
-	ctx, cancel := withLimit(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	once := command.Once{Command: encoded, After: n.View().Applied()}
 	_, _ = rand.Read(once.ID[:]) // never returns an error: crypto/rand documents that it ends the program instead
@@ -54,23 +54,23 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 	if err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
-	index, outcome, err := n.submitUntil(ctx, data, fenced)
+	index, outcome, err := n.submitWithRetry(ctx, data, fenced)
 	if err != nil {
 		return command.Outcome{}, err
 	}
-	if err := n.fence.Reached(ctx, index); err != nil {
+	if err := n.fence.WaitApplied(ctx, index); err != nil {
 		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose,
 			"the change was made, but this node has not seen it yet", err)
 	}
 	if !fenced || outcome.Refused != 0 {
 		return outcome, nil
 	}
-	return n.fenced(ctx, index, outcome)
+	return n.awaitFence(ctx, index, outcome)
 }
 
-// fenced returns when no node acts any more on the state before the entry at index.
-func (n *Node) fenced(ctx context.Context, index uint64, outcome command.Outcome) (command.Outcome, error) {
-	waited, err := n.fence.Wait(ctx, index, n.others(), n.ask)
+// awaitFence returns when no node acts any more on the state before the entry at index.
+func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Outcome) (command.Outcome, error) {
+	waited, err := n.fence.Wait(ctx, index, n.peerIDs(), n.awaitPeerApplied)
 	if err != nil {
 		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose, fmt.Sprintf("the change was made, but it is not known "+
 			"that every node has seen it: one that is cut off may act on the old state for %v more; repeating the change is safe, and "+
@@ -80,24 +80,24 @@ func (n *Node) fenced(ctx context.Context, index uint64, outcome command.Outcome
 	return outcome, nil
 }
 
-// withLimit gives a context without a deadline one.
-func withLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+// withDefaultTimeout gives a context without a deadline one.
+func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, proposeLimit)
+	return context.WithTimeout(ctx, proposeTimeout)
 }
 
-// submitUntil tries to commit an entry until that succeeds, the next try would fail too, or ctx ends.
-func (n *Node) submitUntil(ctx context.Context, data []byte, fenced bool) (uint64, command.Outcome, error) {
+// submitWithRetry tries to commit an entry until that succeeds, the next try would fail too, or ctx ends.
+func (n *Node) submitWithRetry(ctx context.Context, data []byte, fenced bool) (uint64, command.Outcome, error) {
 	handed := false
-	for pause := pollPause; ; pause = min(2*pause, 100*time.Millisecond) {
+	for pause := pollInterval; ; pause = min(2*pause, 100*time.Millisecond) {
 		index, outcome, failed := n.submit(ctx, data, fenced)
 		if failed == nil {
 			return index, outcome, nil
 		}
-		handed = handed || failed.handed
-		if failed.final || !n.sleep(ctx, pause) {
+		handed = handed || failed.mayBeLogged
+		if failed.permanent || !n.sleep(ctx, pause) {
 			if handed {
 				return 0, command.Outcome{}, unavailable(failed)
 			}
@@ -121,37 +121,37 @@ func (n *Node) sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // submit tries to commit an entry once.
-func (n *Node) submit(ctx context.Context, data []byte, fenced bool) (uint64, command.Outcome, *attempt) {
-	if err := n.ended(); err != nil {
-		return 0, command.Outcome{}, &attempt{err: err, final: true}
+func (n *Node) submit(ctx context.Context, data []byte, fenced bool) (uint64, command.Outcome, *submitError) {
+	if err := n.stoppedErr(); err != nil {
+		return 0, command.Outcome{}, &submitError{err: err, permanent: true}
 	}
 	leader := n.leader()
 	switch leader {
 	case "":
-		return 0, command.Outcome{}, &attempt{err: errNoLeader}
+		return 0, command.Outcome{}, &submitError{err: errNoLeader}
 	case n.cfg.NodeID:
-		index, outcome, err := n.enter(ctx, data)
+		index, outcome, err := n.raftApply(ctx, data)
 		if err != nil {
-			return 0, command.Outcome{}, &attempt{err: err, handed: mayBeLogged(err)}
+			return 0, command.Outcome{}, &submitError{err: err, mayBeLogged: mayBeLogged(err)}
 		}
 		if fenced {
-			n.nudge()
+			n.announceCommit()
 		}
 		return index, outcome, nil
 	}
-	ctx, cancel := n.whileLeading(ctx, leader)
+	ctx, cancel := n.leaderContext(ctx, leader)
 	defer cancel()
-	var r reply
-	if err := n.call(ctx, leader, methodPropose, proposeCall{data}, &r); err != nil {
-		return 0, command.Outcome{}, &attempt{err: err, handed: !unreached(err)}
+	var r leaderResponse
+	if err := n.call(ctx, leader, methodPropose, proposeRequest{data}, &r); err != nil {
+		return 0, command.Outcome{}, &submitError{err: err, mayBeLogged: !isUnreachable(err)}
 	}
 	switch {
-	case r.Code == codeDone && r.Outcome != nil:
+	case r.Code == resultOK && r.Outcome != nil:
 		return r.Index, r.Outcome.Outcome, nil
-	case r.Code == codeNotLeader, r.Code == codeRefused:
-		return 0, command.Outcome{}, &attempt{err: errors.New(r.Detail), final: r.Code == codeRefused}
+	case r.Code == resultNotLeader, r.Code == resultRejected:
+		return 0, command.Outcome{}, &submitError{err: errors.New(r.Detail), permanent: r.Code == resultRejected}
 	default:
-		return 0, command.Outcome{}, &attempt{err: errors.New(r.Detail), handed: true}
+		return 0, command.Outcome{}, &submitError{err: errors.New(r.Detail), mayBeLogged: true}
 	}
 }
 
@@ -161,11 +161,11 @@ func (n *Node) leader() string {
 	return string(id)
 }
 
-// whileLeading returns a context that also ends when another node leads, or when the leader took too long.
-func (n *Node) whileLeading(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
+// leaderContext returns a context that also ends when another node leads, or when the leader took too long.
+func (n *Node) leaderContext(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
 	ctx, stop := context.WithCancelCause(ctx)
-	ctx, cancel := context.WithTimeout(ctx, forwardLimit)
-	look := time.NewTicker(pollPause)
+	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
+	look := time.NewTicker(pollInterval)
 	go func() {
 		defer look.Stop()
 		for {
@@ -221,51 +221,51 @@ func mayForward(from string, once command.Once) bool {
 
 // servePropose commits an entry for another member, if it is what a member of this cluster seals and this version may write. One
 // that was committed before is answered from the state.
-func (n *Node) servePropose(ctx context.Context, from string, c proposeCall) reply {
+func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) leaderResponse {
 	encoded, err := n.fsm.keys.OpenCommand(c.Data)
 	if err != nil {
-		return reply{Code: codeRefused, Detail: "the entry does not open"}
+		return leaderResponse{Code: resultRejected, Detail: "the entry does not open"}
 	}
 	decoded, err := command.Decode(encoded)
 	if err != nil {
-		return reply{Code: codeRefused, Detail: "the entry holds no command that this node knows"}
+		return leaderResponse{Code: resultRejected, Detail: "the entry holds no command that this node knows"}
 	}
 	once, ok := decoded.(command.Once)
 	if !ok {
-		return reply{Code: codeRefused, Detail: "the entry is not one that takes effect once"}
+		return leaderResponse{Code: resultRejected, Detail: "the entry is not one that takes effect once"}
 	}
 	if !mayForward(from, once) {
-		return reply{Code: codeRefused, Detail: "a member does not ask for this on behalf of others"}
+		return leaderResponse{Code: resultRejected, Detail: "a member does not ask for this on behalf of others"}
 	}
-	if !n.leads() {
-		return reply{Code: codeNotLeader, Detail: "the node that was asked does not lead"}
+	if !n.isLeader() {
+		return leaderResponse{Code: resultNotLeader, Detail: "the node that was asked does not lead"}
 	}
-	if err := n.mayWrite(once); err != nil {
-		return reply{Code: codeRefused, Detail: err.Error()}
+	if err := n.checkCommandVersion(once); err != nil {
+		return leaderResponse{Code: resultRejected, Detail: err.Error()}
 	}
-	if before := n.View().Answered(once.ID); before != nil {
-		return reply{Code: codeDone, Index: before.Index, Outcome: before}
+	if before := n.View().StoredOutcome(once.ID); before != nil {
+		return leaderResponse{Code: resultOK, Index: before.Index, Outcome: before}
 	}
-	index, outcome, err := n.enter(ctx, c.Data)
+	index, outcome, err := n.raftApply(ctx, c.Data)
 	switch {
 	case err == nil:
-		n.nudge()
-		return reply{Code: codeDone, Index: index, Outcome: &state.Answered{ID: once.ID, Index: index, Outcome: outcome}}
+		n.announceCommit()
+		return leaderResponse{Code: resultOK, Index: index, Outcome: &state.StoredOutcome{ID: once.ID, Index: index, Outcome: outcome}}
 	case mayBeLogged(err):
-		return reply{Code: codeLost, Detail: "it is not known whether the entry was committed: " + err.Error()}
+		return leaderResponse{Code: resultIndeterminate, Detail: "it is not known whether the entry was committed: " + err.Error()}
 	default:
-		return reply{Code: codeNotLeader, Detail: err.Error()}
+		return leaderResponse{Code: resultNotLeader, Detail: err.Error()}
 	}
 }
 
-// mayWrite refuses a command that the cluster's version does not allow.
-func (n *Node) mayWrite(c command.Command) error {
+// checkCommandVersion refuses a command that the cluster's version does not allow.
+func (n *Node) checkCommandVersion(c command.Command) error {
 	cluster := n.View().Cluster()
 	allowed := cluster.Commands()
 	if cluster == nil || allowed >= command.Newest() {
 		return nil
 	}
-	needs, err := command.Needs(c)
+	needs, err := command.RequiredVersion(c)
 	if err != nil {
 		return fault.Wrap(fault.Malformed, opPropose, "", err)
 	}
@@ -276,8 +276,8 @@ func (n *Node) mayWrite(c command.Command) error {
 		"upgrade every node, then finalise version %d", needs, allowed, needs))
 }
 
-// others returns every other node that is or ever was a member.
-func (n *Node) others() []string {
+// peerIDs returns every other node that is or ever was a member.
+func (n *Node) peerIDs() []string {
 	var ids []string
 	for _, m := range n.View().Members() {
 		if m.ID != n.cfg.NodeID {
@@ -287,13 +287,13 @@ func (n *Node) others() []string {
 	return ids
 }
 
-// ask returns nil when a node has published everything up to an index.
-func (n *Node) ask(ctx context.Context, node string, index uint64) error {
-	return n.call(ctx, node, methodApplied, indexCall{index}, nil)
+// awaitPeerApplied returns nil when a node has published everything up to an index.
+func (n *Node) awaitPeerApplied(ctx context.Context, node string, index uint64) error {
+	return n.call(ctx, node, methodApplied, indexRequest{index}, nil)
 }
 
-func (n *Node) serveApplied(ctx context.Context, c indexCall) error {
+func (n *Node) serveApplied(ctx context.Context, c indexRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*fenceLease)
 	defer cancel()
-	return n.fence.Reached(ctx, c.Index)
+	return n.fence.WaitApplied(ctx, c.Index)
 }

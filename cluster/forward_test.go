@@ -19,12 +19,12 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-func leased(n *Node) uint64 {
+func leasedMessages(n *Node) uint64 {
 	return n.View().Tenant("ten-a").Version(statetest.KeyID("apple", 3)).Leased
 }
 
-// forwarded returns an entry as a member seals it.
-func forwarded(t testing.TB, n *Node, c command.Command) []byte {
+// forwardedEntry returns an entry as a member seals it.
+func forwardedEntry(t testing.TB, n *Node, c command.Command) []byte {
 	t.Helper()
 	data, err := n.fsm.keys.SealCommand(statetest.Encoded(c))
 	if err != nil {
@@ -35,21 +35,21 @@ func forwarded(t testing.TB, n *Node, c command.Command) []byte {
 
 // TestForwards: what a leader makes of calls that no honest member would make, or makes twice.
 func TestForwards(t *testing.T) {
-	g := newGroup(t, 2)
+	g := newTestCluster(t, 2)
 	leader, follower := g.leader(), g.follower()
-	ask := func(n *Node, data []byte) reply {
+	ask := func(n *Node, data []byte) leaderResponse {
 		t.Helper()
-		return n.servePropose(testContext(t), follower.cfg.NodeID, proposeCall{data})
+		return n.servePropose(testContext(t), follower.cfg.NodeID, proposeRequest{data})
 	}
 	once := command.Once{ID: [16]byte{1}, Command: statetest.Encoded(statetest.LeaseOne), After: leader.View().Applied()}
-	good := forwarded(t, follower, once)
-	if r := ask(leader, good); r.Code != codeDone || r.Outcome.Total != 1 {
+	good := forwardedEntry(t, follower, once)
+	if r := ask(leader, good); r.Code != resultOK || r.Outcome.Total != 1 {
 		t.Fatalf("%+v", r)
 	}
 	t.Run("replayed", func(t *testing.T) {
 		end := leader.raft.LastIndex()
 		r := ask(leader, good)
-		if r.Code != codeDone || r.Outcome.Total != 1 || leased(leader) != 1 {
+		if r.Code != resultOK || r.Outcome.Total != 1 || leasedMessages(leader) != 1 {
 			t.Fatalf("%+v", r)
 		}
 		if now := leader.raft.LastIndex(); now > end+5 { // ticks go on
@@ -62,7 +62,7 @@ func TestForwards(t *testing.T) {
 			command.UpdateMember{ID: leader.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: 1 << 20},
 		} {
 			forged := command.Once{ID: [16]byte{2, byte(i)}, Command: statetest.Encoded(c), After: leader.View().Applied()}
-			if r := ask(leader, forwarded(t, follower, forged)); r.Code != codeRefused {
+			if r := ask(leader, forwardedEntry(t, follower, forged)); r.Code != resultRejected {
 				t.Errorf("%T: %+v", c, r)
 			}
 		}
@@ -84,26 +84,26 @@ func TestForwards(t *testing.T) {
 		}
 		for name, data := range map[string][]byte{
 			"nothing": nil, "damaged": damaged, "in clear": statetest.Encoded(once), "of another cluster": foreign,
-			"not once":       forwarded(t, follower, statetest.LeaseOne),
-			"a tick":         forwarded(t, follower, command.Tick{}),
+			"not once":       forwardedEntry(t, follower, statetest.LeaseOne),
+			"a tick":         forwardedEntry(t, follower, command.Tick{}),
 			"not a command":  mustSeal(t, follower, []byte("x")),
 			"a later type":   mustSeal(t, follower, mustMarshal(t, map[int]any{1: 1, 2: 60000, 3: []byte{0xa0}})),
-			"of version two": forwarded(t, follower, command.Once{ID: [16]byte{9}, Command: statetest.Encoded(command.RecordBackup{})}),
+			"of version two": forwardedEntry(t, follower, command.Once{ID: [16]byte{9}, Command: statetest.Encoded(command.RecordBackup{})}),
 		} {
 			end := leader.View().Applied()
-			if r := ask(leader, data); r.Code != codeRefused || r.Detail == "" {
+			if r := ask(leader, data); r.Code != resultRejected || r.Detail == "" {
 				t.Errorf("%s: %+v", name, r)
 			}
 			if leader.fsm.failure() != nil || leader.View().Applied() > end+3 {
 				t.Errorf("%s: it reached the log", name)
 			}
 		}
-		if r := ask(follower, good); r.Code != codeNotLeader {
+		if r := ask(follower, good); r.Code != resultNotLeader {
 			t.Errorf("a follower: %+v", r)
 		}
 	})
 	t.Run("of a stranger", func(t *testing.T) {
-		for _, method := range []string{methodPropose, methodPlace, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
+		for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
 			if _, err := leader.serve(testContext(t), "node-9", method, nil); err == nil || !strings.Contains(err.Error(), "not an active member") {
 				t.Errorf("%s: %v", method, err)
 			}
@@ -111,16 +111,16 @@ func TestForwards(t *testing.T) {
 		if _, err := leader.serve(testContext(t), follower.cfg.NodeID, "other", nil); err == nil || !strings.Contains(err.Error(), "not known") {
 			t.Error(err)
 		}
-		for _, method := range []string{methodPropose, methodPlace, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
+		for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
 			if _, err := leader.serve(testContext(t), follower.cfg.NodeID, method, []byte{0xff}); !errors.Is(err, command.ErrMalformed) {
 				t.Errorf("%s: %v", method, err)
 			}
 		}
 	})
-	if leased(leader) != 1 {
-		t.Fatalf("%d were leased", leased(leader))
+	if leasedMessages(leader) != 1 {
+		t.Fatalf("%d were leased", leasedMessages(leader))
 	}
-	g.agree()
+	g.assertEqualDigests()
 }
 
 func mustSeal(t testing.TB, n *Node, b []byte) []byte {
@@ -144,11 +144,11 @@ func mustMarshal(t testing.TB, v any) []byte {
 // TestMangledForwards: forwards come twice, late, out of order, and their answers are lost. Each proposal takes effect once.
 func TestMangledForwards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		follower := g.follower()
 		g.net.Mangle(0.5)
 		var lost atomic.Int64
-		g.net.LoseAnswers(func(_, _, method string) bool {
+		g.net.DropResponses(func(_, _, method string) bool {
 			return method == methodPropose && lost.Add(1)%20 == 0
 		})
 		const writers, each = 8, 25
@@ -166,10 +166,10 @@ func TestMangledForwards(t *testing.T) {
 		}
 		wait.Wait()
 		g.net.Mangle(0)
-		g.net.LoseAnswers(nil)
+		g.net.DropResponses(nil)
 		time.Sleep(100 * time.Millisecond) // for the late ones
-		g.agree()
-		if got := leased(g.leader()); got != writers*each || lost.Load() < 10 {
+		g.assertEqualDigests()
+		if got := leasedMessages(g.leader()); got != writers*each || lost.Load() < 10 {
 			t.Fatalf("%d of %d took effect; %d forwards", got, writers*each, lost.Load())
 		}
 	})
@@ -178,7 +178,7 @@ func TestMangledForwards(t *testing.T) {
 // TestNoQuorum: what cannot be committed is not known to be, and is said so within the deadline.
 func TestNoQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		for i := 1; i <= 3; i++ {
 			g.net.Isolate(nodeID(i))
 		}
@@ -211,18 +211,18 @@ func TestNoQuorum(t *testing.T) {
 			}
 		}
 		g.net.Heal()
-		g.voters(3)
-		g.agree()
-		if got := leased(g.leader()); got > 1 { // of the leader's own proposal nobody knows
+		g.awaitVoters(3)
+		g.assertEqualDigests()
+		if got := leasedMessages(g.leader()); got > 1 { // of the leader's own proposal nobody knows
 			t.Fatalf("%d took effect", got)
 		}
 	})
 }
 
-// TestFenceIsCutShort: the right is gone for good, but the caller is told that not every node may know.
-func TestFenceIsCutShort(t *testing.T) {
+// TestFenceInterrupted: the right is gone for good, but the caller is told that not every node may know.
+func TestFenceInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		cut := g.follower()
 		g.net.Isolate(cut.cfg.NodeID)
 		ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
@@ -241,7 +241,7 @@ func TestFenceIsCutShort(t *testing.T) {
 // TestSoloNeedsNothing: a cluster of one member writes neither ticks nor outcomes, and its lease has no end.
 func TestSoloNeedsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1)
+		g := newTestCluster(t, 1)
 		n := g.leader()
 		before := n.raft.LastIndex()
 		mustPropose(t, n, statetest.LeaseOne)
@@ -249,7 +249,7 @@ func TestSoloNeedsNothing(t *testing.T) {
 		if now := n.raft.LastIndex(); now != before+1 || n.Lease() != math.MaxInt64 || n.Expired(n.Lease()) {
 			t.Fatalf("the log went from %d to %d, the lease is %d", before, now, n.Lease())
 		}
-		if kept := allOf[state.Answered](n.View()); len(kept) != 0 {
+		if kept := allOf[state.StoredOutcome](n.View()); len(kept) != 0 {
 			t.Fatalf("%d outcomes are kept", len(kept))
 		}
 	})

@@ -21,31 +21,31 @@ import (
 type fsm struct {
 	keys *storage.Keys
 
-	// writing is held by whoever changes db: Raft, and shelve between two batches.
-	writing sync.Mutex
+	// writeMu is held by whoever changes db: Raft, and shelve between two batches.
+	writeMu sync.Mutex
 	db      *memdb.MemDB
 	view    atomic.Pointer[state.View]
 	epoch   atomic.Uint64
-	// removed counts what may have left key material behind on this disk: see Node.Compact.
-	removed atomic.Uint64
+	// pendingPurges counts what may have left key material behind on this disk: see Node.Compact.
+	pendingPurges atomic.Uint64
 
-	// keep is told up to where the log is applied; nil while nobody wants to know.
-	keep func(index uint64)
+	// onApplied is told up to where the log is applied; nil while nobody wants to know.
+	onApplied func(index uint64)
 
 	fence *fence.Fence
 	node  string // this node's id
-	// retired is set once a record says that this node was removed.
-	retired atomic.Bool
+	// nodeRemoved is set once a record says that this node was removed.
+	nodeRemoved atomic.Bool
 	// membersChanged has a value when records of members have changed since it was read.
 	membersChanged chan struct{}
-	marked         markedViews
-	named          named
+	markedViews    markedViews
+	ticks          tickHistory
 
-	closed  <-chan struct{} // ends a snapshot that is being written; nil never does
-	disk    *storage.Store  // nil keeps all keys of imported deployments in memory
-	brought atomic.Int64    // how many of them came there since the last snapshot
-	// unreadable is why one of the others could not be read, and stop ends the node then; nil ends the state machine alone.
-	unreadable atomic.Pointer[error]
+	closed        <-chan struct{} // ends a snapshot that is being written; nil never does
+	disk          *storage.Store  // nil keeps all keys of imported deployments in memory
+	newLegacyKeys atomic.Int64    // how many of them came there since the last snapshot
+	// diskKeyErr is why one of the others could not be read, and stop ends the node then; nil ends the state machine alone.
+	diskKeyErr atomic.Pointer[error]
 	stop       func(error)
 
 	// failed is why the state machine stopped. Once set it applies nothing: to skip an entry would give this node
@@ -70,8 +70,8 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch applies entries in one transaction: their effects become visible together, before the first is answered.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	f.writing.Lock()
-	defer f.writing.Unlock()
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
 	responses := make([]any, len(logs))
 	e := effects{applied: f.view.Load().Applied()}
 	txn := f.db.Txn(true)
@@ -91,7 +91,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		e.applied = l.Index
 	}
-	if err := f.unreadable.Load(); err != nil {
+	if err := f.diskKeyErr.Load(); err != nil {
 		txn.Abort()
 		for i := range responses {
 			responses[i] = *err
@@ -105,9 +105,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // effects is what entries did besides changing records.
 type effects struct {
-	applied uint64 // index of the last one
-	changes uint64 // how many may have changed rights
-	cluster bool   // the record of the cluster or one of a member
+	applied           uint64 // index of the last one
+	permissionChanges uint64 // how many may have changed rights
+	clusterChanged    bool   // the record of the cluster or one of a member
 }
 
 // applyEntry opens, decodes and applies one entry. When it fails, the entry has changed nothing.
@@ -127,7 +127,7 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	outcome := state.Apply(txn, l.Index, c)
 	if outcome.Refused != 0 {
 		if outcome.Cause == state.CauseReuse {
-			e.changes++ // the one refusal that takes something away
+			e.permissionChanges++ // the one refusal that takes something away
 		}
 		return outcome, nil
 	}
@@ -136,33 +136,33 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 		return outcome, nil // Decode has read it: this does not happen
 	}
 	if t, ok := inside.(command.Tick); ok {
-		f.ticked(txn, l.Index, t)
+		f.applyTick(txn, l.Index, t)
 		return outcome, nil
 	}
-	if state.ChangesRights(inside) {
-		e.changes++
+	if state.ChangesPermissions(inside) {
+		e.permissionChanges++
 	}
-	f.brought.Add(int64(state.BringsLegacyKeys(inside)))
+	f.newLegacyKeys.Add(int64(state.LegacyKeysAdded(inside)))
 	if state.RemovesKeys(inside) {
-		f.removed.Add(1)
+		f.pendingPurges.Add(1)
 	}
-	e.cluster = e.cluster || state.ChangesCluster(inside)
+	e.clusterChanged = e.clusterChanged || state.ChangesCluster(inside)
 	return outcome, nil
 }
 
-// ticked tells the fence of a tick, and keeps the state at one that is marked.
-func (f *fsm) ticked(txn *memdb.Txn, index uint64, t command.Tick) {
+// applyTick tells the fence of a tick, and keeps the state at one that is marked.
+func (f *fsm) applyTick(txn *memdb.Txn, index uint64, t command.Tick) {
 	refreshes := make([]fence.Refresh, 0, len(t.Refreshes))
 	for _, r := range t.Refreshes {
-		if r.Node == f.node && f.retired.Load() {
+		if r.Node == f.node && f.nodeRemoved.Load() {
 			continue // a node that was removed is given no lease
 		}
 		refreshes = append(refreshes, fence.Refresh{Node: r.Node, Nonce: r.Nonce})
 	}
 	f.fence.Applied(index, refreshes)
-	f.named.note(index, t)
+	f.ticks.record(index, t)
 	if t.Mark {
-		f.marked.keep(state.ViewWithin(txn, index))
+		f.markedViews.add(state.ViewInTxn(txn, index))
 	}
 }
 
@@ -170,13 +170,13 @@ func (f *fsm) ticked(txn *memdb.Txn, index uint64, t command.Tick) {
 func (f *fsm) publish(e effects) {
 	v := state.NewView(f.db, e.applied)
 	f.view.Store(v)
-	if f.keep != nil {
-		f.keep(e.applied)
+	if f.onApplied != nil {
+		f.onApplied(e.applied)
 	}
-	if e.changes > 0 {
-		f.epoch.Add(e.changes)
+	if e.permissionChanges > 0 {
+		f.epoch.Add(e.permissionChanges)
 	}
-	if e.cluster {
+	if e.clusterChanged {
 		f.clusterChanged(v)
 	}
 	f.fence.Advance(e.applied)
@@ -188,7 +188,7 @@ func (f *fsm) clusterChanged(v *state.View) {
 		f.fail(fmt.Errorf("the cluster was finalised at command version %d, and this program knows up to %d: install the program that the "+
 			"other nodes have, and start the node again; nothing was changed", c.CommandVersion, command.Newest()))
 	}
-	if m := v.Member(f.node); m != nil && m.Status == directory.MemberRemoved && !f.retired.Swap(true) {
+	if m := v.Member(f.node); m != nil && m.Status == directory.MemberRemoved && !f.nodeRemoved.Swap(true) {
 		f.fence.Revoke()
 	}
 	select {
@@ -203,20 +203,20 @@ type markedViews struct {
 	views []*state.View
 }
 
-// markedKept is how many states are kept: more than one, since two members may compare digests at the same time.
-const markedKept = 4
+// maxMarkedViews is how many states are kept: more than one, since two members may compare digests at the same time.
+const maxMarkedViews = 4
 
-func (m *markedViews) keep(v *state.View) {
+func (m *markedViews) add(v *state.View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.views) == markedKept {
+	if len(m.views) == maxMarkedViews {
 		m.views = m.views[1:]
 	}
 	m.views = append(m.views, v)
 }
 
-// forget lets go of them: states before a snapshot hold the file of the one before it, with keys that may be destroyed by now.
-func (m *markedViews) forget() {
+// clear lets go of them: states before a snapshot hold the file of the one before it, with keys that may be destroyed by now.
+func (m *markedViews) clear() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.views = nil
@@ -257,9 +257,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.failure(); err != nil {
 		return nil, err
 	}
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	return &fsmSnapshot{f, f.view.Load(), f.db, f.brought.Load()}, nil
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	return &fsmSnapshot{f, f.view.Load(), f.db, f.newLegacyKeys.Load()}, nil
 }
 
 // Restore replaces the state by that of a snapshot. When it fails the state is as before.
@@ -270,12 +270,12 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		f.restoreErr.Store(&err)
 		return err
 	}
-	f.writing.Lock()
-	defer f.writing.Unlock()
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
 	f.fence.Restored()
-	f.named.restart(applied)
+	f.ticks.reset(applied)
 	f.db = db
-	f.publish(effects{applied: applied, changes: 1, cluster: true})
+	f.publish(effects{applied: applied, permissionChanges: 1, clusterChanged: true})
 	return nil
 }
 
@@ -294,10 +294,10 @@ func readState(keys *storage.Keys, r io.Reader) (*memdb.MemDB, uint64, error) {
 
 // fsmSnapshot is a state that is being written.
 type fsmSnapshot struct {
-	fsm     *fsm
-	view    *state.View
-	db      *memdb.MemDB
-	brought int64
+	fsm           *fsm
+	view          *state.View
+	db            *memdb.MemDB
+	newLegacyKeys int64
 }
 
 // Persist writes the snapshot into a sink of package storage.
@@ -312,24 +312,24 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	if err := s.fsm.shelve(own.ID(), s); err != nil {
+	if err := s.fsm.offloadKeys(own.ID(), s); err != nil {
 		return fmt.Errorf("cluster: read the snapshot that was written: %w", err)
 	}
-	s.fsm.brought.Add(-s.brought)
+	s.fsm.newLegacyKeys.Add(-s.newLegacyKeys)
 	return nil
 }
 
 // items are the records, until the node is closed.
 func (s *fsmSnapshot) items(yield func(encoded []byte) error) error {
 	return s.view.EncodeItems(func(encoded []byte) error {
-		if err := s.fsm.isClosed(); err != nil {
+		if err := s.fsm.checkOpen(); err != nil {
 			return err
 		}
 		return yield(encoded)
 	})
 }
 
-func (f *fsm) isClosed() error {
+func (f *fsm) checkOpen() error {
 	select {
 	case <-f.closed:
 		return ErrClosed

@@ -38,9 +38,9 @@ func (n *Node) LeaseLeft() time.Duration { return n.fence.Remaining() }
 
 // refreshLoop sends a fresh nonce to the leader all the time, so that a tick renews this node's lease.
 func (n *Node) refreshLoop() {
-	n.every(n.ctx, fence.RefreshEvery, func(ctx context.Context) {
+	n.every(n.ctx, fence.RefreshInterval, func(ctx context.Context) {
 		leader := n.leader()
-		if n.solo.Load() || leader == "" || n.recalling.Load() || n.fsm.retired.Load() || n.fsm.failure() != nil {
+		if n.solo.Load() || leader == "" || n.checkingRollback.Load() || n.fsm.nodeRemoved.Load() || n.fsm.failure() != nil {
 			return
 		}
 		nonce := n.fence.Refresh()
@@ -48,14 +48,14 @@ func (n *Node) refreshLoop() {
 			n.refreshes.Add(fence.Refresh{Node: leader, Nonce: nonce})
 			return
 		}
-		ctx, cancel := context.WithTimeout(ctx, callLimit)
+		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 		defer cancel()
-		_ = n.call(ctx, leader, methodRefresh, refreshCall{nonce}, nil) // the next one makes up for it
+		_ = n.call(ctx, leader, methodRefresh, refreshRequest{nonce}, nil) // the next one makes up for it
 	})
 }
 
-func (n *Node) serveRefresh(from string, c refreshCall) error {
-	if !n.leads() {
+func (n *Node) serveRefresh(from string, c refreshRequest) error {
+	if !n.isLeader() {
 		return errors.New("this node does not lead")
 	}
 	if !n.refreshes.Add(fence.Refresh{Node: from, Nonce: c.Nonce}) {
@@ -67,9 +67,9 @@ func (n *Node) serveRefresh(from string, c refreshCall) error {
 // tickLoop appends, on the leader, what nodes have sent. That is also the leader's own entry by which the watchdog sees that it
 // can still commit.
 func (n *Node) tickLoop() {
-	n.every(n.ctx, fence.TickEvery, func(ctx context.Context) {
+	n.every(n.ctx, fence.TickInterval, func(ctx context.Context) {
 		taken := n.refreshes.Take()
-		if len(taken) == 0 || n.solo.Load() || !n.leads() {
+		if len(taken) == 0 || n.solo.Load() || !n.isLeader() {
 			return
 		}
 		_ = n.tick(ctx, taken) // who was not renewed sends again
@@ -86,28 +86,28 @@ func (n *Node) tick(ctx context.Context, taken []fence.Refresh) error {
 	if err != nil {
 		return err
 	}
-	_, _, err = n.enter(ctx, data)
+	_, _, err = n.raftApply(ctx, data)
 	return err
 }
 
-// nudge has the leader append an empty tick behind what was committed just now. Followers learn that an entry is committed with the
+// announceCommit has the leader append an empty tick behind what was committed just now. Followers learn that an entry is committed with the
 // next one that they are sent, or up to two commit timeouts later.
-func (n *Node) nudge() {
+func (n *Node) announceCommit() {
 	select {
-	case n.nudges <- struct{}{}:
+	case n.commitAnnouncements <- struct{}{}:
 	default: // one that has not begun will do
 	}
 }
 
-func (n *Node) nudgeLoop() {
+func (n *Node) announceCommitLoop() {
 	for {
 		select {
-		case <-n.nudges:
+		case <-n.commitAnnouncements:
 		case <-n.ctx.Done():
 			return
 		}
-		ctx, cancel := context.WithTimeout(n.ctx, callLimit)
-		_, _ = n.placeHere(ctx, false) // without, they learn it later
+		ctx, cancel := context.WithTimeout(n.ctx, rpcTimeout)
+		_, _ = n.appendBarrier(ctx, false) // without, they learn it later
 		cancel()
 	}
 }
@@ -126,25 +126,25 @@ func (n *Node) every(ctx context.Context, d time.Duration, f func(context.Contex
 	}
 }
 
-// rounds lets many callers share one place in the log. A caller joins the round that has not begun yet: its entry comes after
-// everything that was committed before the call.
-type rounds struct {
+// barrierGroup lets concurrent callers share one barrier entry. A caller joins the round that has not begun yet: its
+// entry comes after everything that was committed before the call.
+type barrierGroup struct {
 	mu      sync.Mutex
-	next    *round
+	next    *barrierRound
 	running bool
 }
 
-type round struct {
+type barrierRound struct {
 	done  chan struct{}
 	index uint64
 	err   error
 }
 
 // join waits for a round that begins after the call. One that has begun goes on when ctx ends.
-func (r *rounds) join(ctx context.Context, do func() (uint64, error)) (uint64, error) {
+func (r *barrierGroup) join(ctx context.Context, do func() (uint64, error)) (uint64, error) {
 	r.mu.Lock()
 	if r.next == nil {
-		r.next = &round{done: make(chan struct{})}
+		r.next = &barrierRound{done: make(chan struct{})}
 	}
 	mine := r.next
 	if !r.running {
@@ -160,7 +160,7 @@ func (r *rounds) join(ctx context.Context, do func() (uint64, error)) (uint64, e
 	}
 }
 
-func (r *rounds) run(do func() (uint64, error)) {
+func (r *barrierGroup) run(do func() (uint64, error)) {
 	for {
 		r.mu.Lock()
 		now := r.next
@@ -178,22 +178,23 @@ func (r *rounds) run(do func() (uint64, error)) {
 // Barrier returns once this node has applied all that was committed anywhere before the call. Many callers share one entry of the
 // log. A context without a deadline is given five seconds.
 func (n *Node) Barrier(ctx context.Context) error {
-	ctx, cancel := withLimit(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
-	_, err := n.reach(ctx, n.shared)
+	_, err := n.awaitBarrier(ctx, n.sharedBarrierIndex)
 	return err
 }
 
-// reach gets a place in the log, asking again while there is no leader that gives one, and waits until this node has applied it.
-func (n *Node) reach(ctx context.Context, get func(context.Context) (uint64, error)) (uint64, error) {
-	for pause := pollPause; ; pause = min(2*pause, 100*time.Millisecond) {
-		err := n.ended()
+// awaitBarrier obtains a barrier index from get, retrying while there is no leader, and waits until this node has
+// applied it.
+func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint64, error)) (uint64, error) {
+	for pause := pollInterval; ; pause = min(2*pause, 100*time.Millisecond) {
+		err := n.stoppedErr()
 		if err != nil {
 			return 0, unavailable(err)
 		}
 		var index uint64
 		if index, err = get(ctx); err == nil {
-			err = errors.Join(n.fence.Reached(ctx, index), n.ended()) // a node that has ended meanwhile is up to date no more
+			err = errors.Join(n.fence.WaitApplied(ctx, index), n.stoppedErr()) // a node that has ended meanwhile is up to date no more
 		}
 		if err == nil {
 			return index, nil
@@ -204,38 +205,38 @@ func (n *Node) reach(ctx context.Context, get func(context.Context) (uint64, err
 	}
 }
 
-// shared returns the place of a round that begins now.
-func (n *Node) shared(ctx context.Context) (uint64, error) {
-	return n.rounds.join(ctx, func() (uint64, error) {
-		ctx, cancel := context.WithTimeout(n.ctx, forwardLimit)
+// sharedBarrierIndex returns the barrier index of a round that starts after the call.
+func (n *Node) sharedBarrierIndex(ctx context.Context) (uint64, error) {
+	return n.barriers.join(ctx, func() (uint64, error) {
+		ctx, cancel := context.WithTimeout(n.ctx, forwardTimeout)
 		defer cancel()
-		return n.place(ctx, false)
+		return n.barrierIndex(ctx, false)
 	})
 }
 
-// place returns the index of an entry that is appended after the call.
-func (n *Node) place(ctx context.Context, mark bool) (uint64, error) {
+// barrierIndex returns the index of an entry that is appended after the call.
+func (n *Node) barrierIndex(ctx context.Context, mark bool) (uint64, error) {
 	leader := n.leader()
 	switch leader {
 	case "":
 		return 0, errNoLeader
 	case n.cfg.NodeID:
-		return n.placeHere(ctx, mark)
+		return n.appendBarrier(ctx, mark)
 	}
-	ctx, cancel := n.whileLeading(ctx, leader)
+	ctx, cancel := n.leaderContext(ctx, leader)
 	defer cancel()
-	var r reply
-	if err := n.call(ctx, leader, methodPlace, placeCall{mark}, &r); err != nil {
+	var r leaderResponse
+	if err := n.call(ctx, leader, methodBarrier, barrierRequest{mark}, &r); err != nil {
 		return 0, err
 	}
-	if r.Code != codeDone {
+	if r.Code != resultOK {
 		return 0, errors.New(r.Detail)
 	}
 	return r.Index, nil
 }
 
-// placeHere appends the entry on the leader.
-func (n *Node) placeHere(ctx context.Context, mark bool) (uint64, error) {
+// appendBarrier appends the entry on the leader.
+func (n *Node) appendBarrier(ctx context.Context, mark bool) (uint64, error) {
 	encoded := encodedTick
 	if mark {
 		encoded = mustEncode(command.Tick{Mark: true})
@@ -244,22 +245,22 @@ func (n *Node) placeHere(ctx context.Context, mark bool) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	index, _, err := n.enter(ctx, data)
+	index, _, err := n.raftApply(ctx, data)
 	return index, err
 }
 
-func (n *Node) servePlace(ctx context.Context, c placeCall) reply {
-	if !n.leads() {
-		return reply{Code: codeNotLeader, Detail: "the node that was asked does not lead"}
+func (n *Node) serveBarrier(ctx context.Context, c barrierRequest) leaderResponse {
+	if !n.isLeader() {
+		return leaderResponse{Code: resultNotLeader, Detail: "the node that was asked does not lead"}
 	}
-	get := n.shared
+	get := n.sharedBarrierIndex
 	if c.Mark {
-		get = func(ctx context.Context) (uint64, error) { return n.placeHere(ctx, true) }
+		get = func(ctx context.Context) (uint64, error) { return n.appendBarrier(ctx, true) }
 	}
 	index, err := get(ctx)
 	if err != nil {
-		return reply{Code: codeNotLeader, Detail: err.Error()}
+		return leaderResponse{Code: resultNotLeader, Detail: err.Error()}
 	}
-	n.nudge()
-	return reply{Code: codeDone, Index: index}
+	n.announceCommit()
+	return leaderResponse{Code: resultOK, Index: index}
 }

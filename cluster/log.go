@@ -16,7 +16,7 @@ import (
 func (c Config) raftLog() hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off})
 	if c.Log != nil {
-		l.RegisterSink(&slogSink{log: c.Log, said: map[string]time.Time{}})
+		l.RegisterSink(&slogSink{log: c.Log, lastLogged: map[string]time.Time{}})
 	}
 	return l
 }
@@ -24,30 +24,30 @@ func (c Config) raftLog() hclog.Logger {
 type slogSink struct {
 	log *slog.Logger
 
-	mu   sync.Mutex
-	said map[string]time.Time // errors, and when they came last
+	mu         sync.Mutex
+	lastLogged map[string]time.Time // errors, and when they came last
 }
 
 const (
-	// errorOver is how long an error must not have come until it is news again. On a full disk Raft has the same one ten times a second.
-	errorOver = 5 * time.Minute
-	// mostErrors is how many different errors are remembered.
-	mostErrors = 100
+	// errorRepeatInterval is how long an error must not have come until it is news again. On a full disk Raft has the same one ten times a second.
+	errorRepeatInterval = 5 * time.Minute
+	// maxTrackedErrors is how many different errors are remembered.
+	maxTrackedErrors = 100
 )
 
-// isNews reports whether an error has not come for a while.
-func (s *slogSink) isNews(text string) bool {
+// shouldLog reports whether an error has not come for a while.
+func (s *slogSink) shouldLog(text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if len(s.said) >= mostErrors {
-		maps.DeleteFunc(s.said, func(_ string, last time.Time) bool { return now.Sub(last) > errorOver })
+	if len(s.lastLogged) >= maxTrackedErrors {
+		maps.DeleteFunc(s.lastLogged, func(_ string, last time.Time) bool { return now.Sub(last) > errorRepeatInterval })
 	}
-	last, before := s.said[text]
-	if before || len(s.said) < mostErrors {
-		s.said[text] = now
+	last, before := s.lastLogged[text]
+	if before || len(s.lastLogged) < maxTrackedErrors {
+		s.lastLogged[text] = now
 	}
-	return !before || now.Sub(last) > errorOver
+	return !before || now.Sub(last) > errorRepeatInterval
 }
 
 // Accept logs errors as they are, warnings one level lower and the rest for debugging: Raft warns of each election, also of the one at
@@ -69,7 +69,7 @@ func (s *slogSink) Accept(_ string, at hclog.Level, msg string, args ...any) {
 			args[i] = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
 		}
 	}
-	if level == slog.LevelError && !s.isNews(fmt.Sprint(msg, args)) {
+	if level == slog.LevelError && !s.shouldLog(fmt.Sprint(msg, args)) {
 		return
 	}
 	s.log.Log(ctx, level, msg, args...) //nolint:sloglint // the message is Raft's own constant

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// reconcileEvery is how often the leader compares Raft's configuration with the records of members, besides when these change.
-	reconcileEvery = 200 * time.Millisecond
-	// caughtUpWithin is how many entries a new node may be behind, caughtUpFor how long it must have been no further, to get a vote.
-	caughtUpWithin = 500
-	caughtUpFor    = time.Second
-	// changeLimit bounds the wait for one change of Raft's configuration, aloneLimit that for the last leases of others to end.
-	changeLimit = 5 * time.Second
-	aloneLimit  = 2 * fenceLease
-	// farewell is how long a removed node is still sent entries, over connections that it has, so that it learns of its removal.
-	farewell = 500 * time.Millisecond
+	// reconcileInterval is how often the leader compares Raft's configuration with the records of members, besides when these change.
+	reconcileInterval = 200 * time.Millisecond
+	// promotionMaxLag is how many entries a new node may be behind, promotionDelay how long it must have been no further, to get a vote.
+	promotionMaxLag = 500
+	promotionDelay  = time.Second
+	// configChangeTimeout bounds the wait for one change of Raft's configuration, enterSoloTimeout that for the last leases of others to end.
+	configChangeTimeout = 5 * time.Second
+	enterSoloTimeout    = 2 * fenceLease
+	// removalGracePeriod is how long a removed node is still sent entries, over connections that it has, so that it learns of its removal.
+	removalGracePeriod = 500 * time.Millisecond
 )
 
 // ErrRemoved is a node that is no member of the cluster any more.
@@ -33,15 +33,15 @@ var ErrRemoved = errors.New("this node was removed from the cluster; stop it, an
 
 // reconcileLoop keeps Raft's configuration as the records of members say, one change at a time.
 func (n *Node) reconcileLoop() {
-	t := time.NewTicker(reconcileEvery)
+	t := time.NewTicker(reconcileInterval)
 	defer t.Stop()
-	r := reconciler{known: map[string]directory.Member{}, removed: map[string]time.Time{}, caught: map[string]time.Time{}}
+	r := reconcileState{known: map[string]directory.Member{}, removed: map[string]time.Time{}, caughtUpSince: map[string]time.Time{}}
 	for {
-		before := r.current
-		if r.current = n.Current(); r.current {
-			n.told.Store(nil)
+		before := r.hadLease
+		if r.hadLease = n.Current(); r.hadLease {
+			n.learnedMembers.Store(nil)
 		}
-		n.tellNetwork(&r, r.current && !before)
+		n.updateConnections(&r, r.hadLease && !before)
 		if err := n.reconcile(n.ctx, &r); err != nil && n.ctx.Err() == nil {
 			n.cfg.raftLog().Warn("the membership is not yet as recorded", "error", err.Error())
 		}
@@ -55,25 +55,27 @@ func (n *Node) reconcileLoop() {
 	}
 }
 
-// reconciler is what reconcileLoop remembers.
-type reconciler struct {
-	known   map[string]directory.Member // what the network was told of
-	removed map[string]time.Time        // since when a node is seen as removed; zero when the network was told
-	caught  map[string]time.Time        // since when a node without a vote is close behind
-	current bool                        // this node held a lease
+// reconcileState is what reconcileLoop remembers.
+type reconcileState struct {
+	known         map[string]directory.Member // what the network was told of
+	removed       map[string]time.Time        // since when a node is seen as removed; zero when the network was told
+	caughtUpSince map[string]time.Time        // since when a node without a vote is close behind
+	hadLease      bool                        // this node held a lease
 }
 
-// parted reports whether a node was removed so long ago that it had the time to learn of it.
-func (r *reconciler) parted(id string) bool { return time.Since(r.removed[id]) >= farewell }
+// gracePeriodOver reports whether a node was removed so long ago that it had the time to learn of it.
+func (r *reconcileState) gracePeriodOver(id string) bool {
+	return time.Since(r.removed[id]) >= removalGracePeriod
+}
 
-// tellNetwork ends the connections of who is no member any more. New ones are refused already: see Member. Changed says that who
+// updateConnections ends the connections of who is no member any more. New ones are refused already: see Member. Changed says that who
 // counts as a member may have changed besides the records, as it does when this node is given a lease.
-func (n *Node) tellNetwork(r *reconciler, changed bool) {
+func (n *Node) updateConnections(r *reconcileState, changed bool) {
 	for _, m := range n.View().Members() {
 		if m.ID == n.cfg.NodeID {
 			continue
 		}
-		if since, ok := r.removed[m.ID]; ok && !since.IsZero() && r.parted(m.ID) {
+		if since, ok := r.removed[m.ID]; ok && !since.IsZero() && r.gracePeriodOver(m.ID) {
 			r.removed[m.ID], changed = time.Time{}, true
 			n.net.Drop(m.ID)
 		}
@@ -96,12 +98,12 @@ func (n *Node) tellNetwork(r *reconciler, changed bool) {
 }
 
 // reconcile makes at most one change.
-func (n *Node) reconcile(ctx context.Context, r *reconciler) error {
-	if err := n.ended(); err != nil {
+func (n *Node) reconcile(ctx context.Context, r *reconcileState) error {
+	if err := n.stoppedErr(); err != nil {
 		return nil //nolint:nilerr // Failed and Status tell
 	}
-	leads := n.leads()
-	if n.fsm.retired.Load() && !leads {
+	leads := n.isLeader()
+	if n.fsm.nodeRemoved.Load() && !leads {
 		n.fail(ErrRemoved)
 		return nil
 	}
@@ -112,7 +114,7 @@ func (n *Node) reconcile(ctx context.Context, r *reconciler) error {
 	if err != nil {
 		return err
 	}
-	if err := n.catchUp(ctx); err != nil {
+	if err := n.awaitTermBarrier(ctx); err != nil {
 		return err
 	}
 	v := n.View()
@@ -122,10 +124,10 @@ func (n *Node) reconcile(ctx context.Context, r *reconciler) error {
 	}
 	for id := range in {
 		if m := v.Member(id); id != n.cfg.NodeID && m != nil && m.Status == directory.MemberRemoved {
-			if !r.parted(id) {
+			if !r.gracePeriodOver(id) {
 				continue
 			}
-			return n.change(ctx, "remove the node "+id, n.raft.RemoveServer(raft.ServerID(id), index, changeLimit))
+			return n.awaitConfigChange(ctx, "remove the node "+id, n.raft.RemoveServer(raft.ServerID(id), index, configChangeTimeout))
 		}
 	}
 	for _, m := range v.ActiveMembers() {
@@ -133,24 +135,24 @@ func (n *Node) reconcile(ctx context.Context, r *reconciler) error {
 			if err := n.leaveSolo(ctx); err != nil {
 				return err
 			}
-			return n.change(ctx, "add the node "+m.ID,
-				n.raft.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.ID), index, changeLimit))
+			return n.awaitConfigChange(ctx, "add the node "+m.ID,
+				n.raft.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.ID), index, configChangeTimeout))
 		}
 	}
 	for _, s := range servers {
-		if s.Suffrage == raft.Nonvoter && n.caughtUp(ctx, string(s.ID), r.caught) {
-			delete(r.caught, string(s.ID))
-			return n.change(ctx, "give the node "+string(s.ID)+" a vote", n.raft.AddVoter(s.ID, s.Address, index, changeLimit))
+		if s.Suffrage == raft.Nonvoter && n.caughtUp(ctx, string(s.ID), r.caughtUpSince) {
+			delete(r.caughtUpSince, string(s.ID))
+			return n.awaitConfigChange(ctx, "give the node "+string(s.ID)+" a vote", n.raft.AddVoter(s.ID, s.Address, index, configChangeTimeout))
 		}
 	}
-	if n.fsm.retired.Load() {
-		switch voters(servers) {
+	if n.fsm.nodeRemoved.Load() {
+		switch countVoters(servers) {
 		case 0, 1:
 			return nil
 		case 2: // the other one cannot be elected without this one, of which it accepts nothing any more: it must not need it
-			return n.change(ctx, "leave", n.raft.RemoveServer(raft.ServerID(n.cfg.NodeID), index, changeLimit))
+			return n.awaitConfigChange(ctx, "leave", n.raft.RemoveServer(raft.ServerID(n.cfg.NodeID), index, configChangeTimeout))
 		}
-		return n.change(ctx, "hand over the leadership", n.raft.LeadershipTransfer())
+		return n.awaitConfigChange(ctx, "hand over the leadership", n.raft.LeadershipTransfer())
 	}
 	if len(servers) == 1 && string(servers[0].ID) == n.cfg.NodeID && !n.solo.Load() {
 		return n.enterSolo(ctx)
@@ -158,26 +160,26 @@ func (n *Node) reconcile(ctx context.Context, r *reconciler) error {
 	return nil
 }
 
-// catchUp has a new leader apply everything that was committed before it led: by older records it would add a node again that was
+// awaitTermBarrier has a new leader apply everything that was committed before it led: by older records it would add a node again that was
 // removed.
-func (n *Node) catchUp(ctx context.Context) error {
+func (n *Node) awaitTermBarrier(ctx context.Context) error {
 	term := n.raft.CurrentTerm()
-	if n.caughtUpIn == term {
+	if n.barrierTerm == term {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
-	if _, err := n.placeHere(ctx, false); err != nil {
+	if _, err := n.appendBarrier(ctx, false); err != nil {
 		return fmt.Errorf("apply what was committed before this node led: %w", err)
 	}
 	if n.raft.CurrentTerm() != term {
 		return errors.New("the leader changes")
 	}
-	n.caughtUpIn = term
+	n.barrierTerm = term
 	return nil
 }
 
-func voters(servers []raft.Server) (count int) {
+func countVoters(servers []raft.Server) (count int) {
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter {
 			count++
@@ -211,9 +213,9 @@ func (n *Node) servers() []raft.Server {
 	return future.Configuration().Servers
 }
 
-// change waits for a change of Raft's configuration.
-func (n *Node) change(ctx context.Context, what string, f raft.Future) error {
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+// awaitConfigChange waits for a change of Raft's configuration.
+func (n *Node) awaitConfigChange(ctx context.Context, what string, f raft.Future) error {
+	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
 	if err := n.await(ctx, f); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -225,7 +227,7 @@ func (n *Node) change(ctx context.Context, what string, f raft.Future) error {
 // await waits for a call of Raft, which cannot be cancelled.
 func (n *Node) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- n.answer(f) }()
+	go func() { done <- n.futureError(f) }()
 	select {
 	case err := <-done:
 		return err
@@ -236,34 +238,34 @@ func (n *Node) await(ctx context.Context, f raft.Future) error {
 
 // caughtUp reports whether a node without a vote has been close behind for a while.
 func (n *Node) caughtUp(ctx context.Context, id string, since map[string]time.Time) bool {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
-	var r statusReply
+	var r statusResponse
 	if err := n.call(ctx, id, methodStatus, struct{}{}, &r); err != nil || !r.Status.Healthy ||
-		r.Status.Applied+caughtUpWithin < n.View().Applied() {
+		r.Status.Applied+promotionMaxLag < n.View().Applied() {
 		delete(since, id)
 		return false
 	}
 	if since[id].IsZero() {
 		since[id] = time.Now()
 	}
-	return time.Since(since[id]) >= cmp.Or(n.cfg.voteAfter, caughtUpFor)
+	return time.Since(since[id]) >= cmp.Or(n.cfg.promotionDelay, promotionDelay)
 }
 
 // enterSolo makes this node's lease endless: Raft's configuration names nobody else, so nobody else can commit anything. Before,
 // everything in the log is applied, and who was a member has no lease any more.
 func (n *Node) enterSolo(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, aloneLimit)
+	ctx, cancel := context.WithTimeout(ctx, enterSoloTimeout)
 	defer cancel()
-	index, err := n.placeHere(ctx, false)
+	index, err := n.appendBarrier(ctx, false)
 	if err != nil {
 		return fmt.Errorf("go on as the only node: %w", err)
 	}
-	if _, err := n.fence.Wait(ctx, index, n.others(), n.ask); err != nil {
+	if _, err := n.fence.Wait(ctx, index, n.peerIDs(), n.awaitPeerApplied); err != nil {
 		return fmt.Errorf("go on as the only node: %w", err)
 	}
 	servers := n.servers()
-	if len(servers) != 1 || !n.leads() || n.ended() != nil || len(n.View().ActiveMembers()) > 1 {
+	if len(servers) != 1 || !n.isLeader() || n.stoppedErr() != nil || len(n.View().ActiveMembers()) > 1 {
 		return nil
 	}
 	n.beginSolo()
@@ -276,7 +278,7 @@ func (n *Node) leaveSolo(ctx context.Context) error {
 	if !n.solo.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	ctx, cancel := context.WithTimeout(ctx, configChangeTimeout)
 	defer cancel()
 	if err := n.tick(ctx, []fence.Refresh{{Node: n.cfg.NodeID, Nonce: n.fence.Refresh()}}); err != nil {
 		return fmt.Errorf("prepare for a second node: %w", err)

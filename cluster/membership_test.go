@@ -18,7 +18,7 @@ import (
 )
 
 // other returns a node that is none of these.
-func (g *group) other(not ...*Node) *Node {
+func (g *testCluster) other(not ...*Node) *Node {
 	g.t.Helper()
 next:
 	for _, n := range g.nodes {
@@ -33,8 +33,8 @@ next:
 	return nil
 }
 
-// failed waits until a node has stopped.
-func (g *group) failed(n *Node, want error) {
+// awaitFailure waits until a node has stopped.
+func (g *testCluster) awaitFailure(n *Node, want error) {
 	g.t.Helper()
 	select {
 	case err := <-n.Failed():
@@ -47,7 +47,7 @@ func (g *group) failed(n *Node, want error) {
 }
 
 // stop closes a node and forgets it.
-func (g *group) stop(n *Node) {
+func (g *testCluster) stop(n *Node) {
 	g.t.Helper()
 	mustClose(g.t, n)
 	g.net.Port(n.cfg.NodeID).Kill()
@@ -55,16 +55,16 @@ func (g *group) stop(n *Node) {
 }
 
 // kill ends a node as kill -9 does, as far as the others can see.
-func (g *group) kill(n *Node) {
+func (g *testCluster) kill(n *Node) {
 	g.net.Port(n.cfg.NodeID).Kill()
 	delete(g.nodes, n.cfg.NodeID)
 	_ = n.raft.Shutdown().Error() // without the hand-over of Close
 }
 
-// TestNodesAgreeOnWhoIsFit: a node that lost its token counts as one that failed, whoever is asked.
-func TestNodesAgreeOnWhoIsFit(t *testing.T) {
+// TestNodesAgreeOnHealth: a node that lost its token counts as one that failed, whoever is asked.
+func TestNodesAgreeOnHealth(t *testing.T) {
 	var lost atomic.Bool
-	g := newGroupWith(t, 3, func(c *Config) {
+	g := newTestClusterWith(t, 3, func(c *Config) {
 		id := c.NodeID
 		c.Unfit = func() string {
 			if lost.Load() && id == nodeID(3) {
@@ -85,7 +85,7 @@ func TestNodesAgreeOnWhoIsFit(t *testing.T) {
 
 func TestRemoveFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		leader, gone := g.leader(), g.follower()
 		out, err := leader.Propose(testContext(t), command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
 		if err != nil || out.Fenced == 0 {
@@ -94,8 +94,8 @@ func TestRemoveFollower(t *testing.T) {
 		if !gone.Expired(gone.Lease()) {
 			t.Fatal("a removed node has a lease when the removal has been answered")
 		}
-		g.failed(gone, ErrRemoved)
-		eventually(t, "it is taken out of Raft", func() bool { return voters(leader.servers()) == 2 && len(leader.servers()) == 2 })
+		g.awaitFailure(gone, ErrRemoved)
+		eventually(t, "it is taken out of Raft", func() bool { return countVoters(leader.servers()) == 2 && len(leader.servers()) == 2 })
 		if _, err := gone.Propose(testContext(t), statetest.LeaseOne); fault.Of(err) != fault.LedgerUnavailable && fault.Of(err) != fault.NotLeader {
 			t.Fatalf("a removed node proposes: %v", err)
 		}
@@ -109,7 +109,7 @@ func TestRemoveFollower(t *testing.T) {
 		// It cannot come back: not with its directory, and not by another record.
 		back := g.start(int(gone.cfg.NodeID[len(gone.cfg.NodeID)-1]-'0'), false)
 		time.Sleep(1500 * time.Millisecond)
-		if !back.Expired(back.Lease()) || back.leads() {
+		if !back.Expired(back.Lease()) || back.isLeader() {
 			t.Fatal("a removed node serves again")
 		}
 		if len(leader.servers()) != 2 || leader.View().Member(back.cfg.NodeID).Status != directory.MemberRemoved {
@@ -117,14 +117,14 @@ func TestRemoveFollower(t *testing.T) {
 		}
 		delete(g.nodes, back.cfg.NodeID)
 		mustPropose(t, leader, statetest.LeaseOne)
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
-// TestRemoveCutOff: a node that is cut off while it is removed learns nothing. Its lease runs out before the answer.
-func TestRemoveCutOff(t *testing.T) {
+// TestRemovePartitionedNode: a node that is cut off while it is removed learns nothing. Its lease runs out before the answer.
+func TestRemovePartitionedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		leader, gone := g.leader(), g.follower()
 		g.net.Isolate(gone.cfg.NodeID)
 		mustPropose(t, leader, command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
@@ -134,7 +134,7 @@ func TestRemoveCutOff(t *testing.T) {
 		g.net.Heal()
 		eventually(t, "it is taken out of Raft", func() bool { return len(leader.servers()) == 2 })
 		time.Sleep(time.Second)
-		if !gone.Expired(gone.Lease()) || gone.leads() || !leader.leads() {
+		if !gone.Expired(gone.Lease()) || gone.isLeader() || !leader.isLeader() {
 			t.Fatal("it serves again, or disturbs the others")
 		}
 	})
@@ -142,36 +142,36 @@ func TestRemoveCutOff(t *testing.T) {
 
 func TestRemoveLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		gone := g.leader()
 		via := g.other(gone)
 		mustPropose(t, via, command.RemoveMember{ID: gone.cfg.NodeID, At: 5})
-		g.failed(gone, ErrRemoved)
+		g.awaitFailure(gone, ErrRemoved)
 		if !gone.Expired(gone.Lease()) {
 			t.Fatal("a removed node has a lease")
 		}
 		ended, cancel := context.WithCancel(testContext(t))
 		cancel()
-		if err := gone.fence.Reached(ended, gone.View().Applied()); err != nil {
+		if err := gone.fence.WaitApplied(ended, gone.View().Applied()); err != nil {
 			t.Fatalf("who asked for the removal may still wait for it: %v", err)
 		}
 		delete(g.nodes, gone.cfg.NodeID)
 		leader := g.leader()
 		eventually(t, "it is taken out of Raft", func() bool { return len(leader.servers()) == 2 })
 		mustPropose(t, leader, statetest.LeaseOne)
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
 // TestShrinkToOne: two nodes become one, which then needs no ticks, and two again.
 func TestShrinkToOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 2)
+		g := newTestCluster(t, 2)
 		leader, gone := g.leader(), g.follower()
 		if _, err := leader.Propose(testContext(t), command.RemoveMember{ID: leader.cfg.NodeID, At: 5}); err != nil {
 			t.Fatal(err)
 		}
-		g.failed(leader, ErrRemoved)
+		g.awaitFailure(leader, ErrRemoved)
 		delete(g.nodes, leader.cfg.NodeID)
 		eventually(t, "the other one is alone", func() bool { return gone.solo.Load() && gone.Lease() == math.MaxInt64 })
 		mustPropose(t, gone, statetest.LeaseOne)
@@ -194,28 +194,28 @@ func TestShrinkToOne(t *testing.T) {
 			}
 		}()
 		g.join(3)
-		g.voters(2)
+		g.awaitVoters(2)
 		close(joined)
 		<-done
 		if !served {
 			t.Error("the node had no lease while another one joined")
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
 // TestReplaceDeadNode: a node dies for good, a new one joins, and the dead one is removed.
 func TestReplaceDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		dead := g.follower()
 		g.kill(dead)
 		g.join(4)
 		leader := g.leader()
-		eventually(t, "the new node has a vote", func() bool { return voters(leader.servers()) == 4 })
+		eventually(t, "the new node has a vote", func() bool { return countVoters(leader.servers()) == 4 })
 		mustPropose(t, leader, command.RemoveMember{ID: dead.cfg.NodeID, At: 5})
-		g.voters(3)
-		g.agree()
+		g.awaitVoters(3)
+		g.assertEqualDigests()
 		// What follows needs no wait for the dead one any more.
 		out, err := leader.Propose(testContext(t), command.RevokeRefresh{Tenant: "ten-a", Family: "ref-1"})
 		if err != nil || out.Fenced > fenceLease/2 {
@@ -227,7 +227,7 @@ func TestReplaceDeadNode(t *testing.T) {
 // TestColdStart: all nodes end and start again. None has a state before one leads.
 func TestColdStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		mustPropose(t, g.follower(), statetest.LeaseOne)
 		for _, n := range []*Node{g.nodes[nodeID(1)], g.nodes[nodeID(2)], g.nodes[nodeID(3)]} {
 			g.kill(n)
@@ -240,22 +240,22 @@ func TestColdStart(t *testing.T) {
 				t.Fatal("a node has a lease before it knows anything")
 			}
 		}
-		g.voters(3)
+		g.awaitVoters(3)
 		for _, n := range g.nodes {
-			g.ready(n)
-			if leased(n) != 1 {
+			g.awaitReady(n)
+			if leasedMessages(n) != 1 {
 				t.Fatal("a write is gone")
 			}
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
 func TestNodesAndTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const write = time.Millisecond
-		g := newGroupWith(t, 3, func(c *Config) {
-			c.wrap = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
+		g := newTestClusterWith(t, 3, func(c *Config) {
+			c.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
 				return &faultyLogs{l, func(next func() error) error {
 					time.Sleep(write)
 					return next()
@@ -283,7 +283,7 @@ func TestNodesAndTransfer(t *testing.T) {
 		if err := via.TransferLeadership(testContext(t), via.cfg.NodeID); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "it leads", via.leads)
+		eventually(t, "it leads", via.isLeader)
 		if err := via.TransferLeadership(testContext(t), "node-9"); !errors.Is(err, fault.Conflict) {
 			t.Fatal(err)
 		}
@@ -293,7 +293,7 @@ func TestNodesAndTransfer(t *testing.T) {
 		if err := via.TransferLeadership(testContext(t), ""); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "another one leads", func() bool { return !via.leads() && via.leader() != "" })
+		eventually(t, "another one leads", func() bool { return !via.isLeader() && via.leader() != "" })
 		dead := g.follower()
 		g.net.Isolate(dead.cfg.NodeID)
 		began := time.Now()
@@ -318,7 +318,7 @@ func TestNodesAndTransfer(t *testing.T) {
 // TestDigestsWhileWriting: digests are of one index, whatever is written meanwhile.
 func TestDigestsWhileWriting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		stop, stopped := make(chan struct{}), make(chan struct{})
 		go func() {
 			defer close(stopped)
@@ -332,17 +332,17 @@ func TestDigestsWhileWriting(t *testing.T) {
 			}
 		}()
 		for range 20 {
-			g.agree()
+			g.assertEqualDigests()
 		}
 		close(stop)
 		<-stopped
 	})
 }
 
-// TestDigestsTellDivergence: a node with another state is seen.
-func TestDigestsTellDivergence(t *testing.T) {
+// TestDigestsDetectDivergence: a node with another state is seen.
+func TestDigestsDetectDivergence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		ill := g.follower()
 		txn := ill.fsm.db.Txn(true)
 		if err := txn.Delete("users", ill.View().Tenant("ten-a").User("usr-1")); err != nil {
@@ -363,10 +363,10 @@ func TestDigestsTellDivergence(t *testing.T) {
 	})
 }
 
-// TestCloseHandsOver: a leader that is closed is followed by another at once.
-func TestCloseHandsOver(t *testing.T) {
+// TestCloseTransfersLeadership: a leader that is closed is followed by another at once.
+func TestCloseTransfersLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		leader := g.leader()
 		term := leader.raft.CurrentTerm()
 		began := time.Now()
@@ -382,13 +382,13 @@ func TestCloseHandsOver(t *testing.T) {
 // TestNoVoteBeforeCaughtUp: a node that cannot follow gets no vote, and one that can gets it after a second.
 func TestNoVoteBeforeCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroupWith(t, 1, func(c *Config) { c.voteAfter = 0 })
+		g := newTestClusterWith(t, 1, func(c *Config) { c.promotionDelay = 0 })
 		leader := g.leader()
 		n := g.start(2, true)
 		g.net.Isolate(n.cfg.NodeID)
-		g.record(leader, 2)
+		g.completeJoin(leader, 2)
 		eventually(t, "it is added", func() bool { return len(leader.servers()) == 2 })
-		time.Sleep(2 * caughtUpFor)
+		time.Sleep(2 * promotionDelay)
 		for _, s := range leader.servers() {
 			if s.ID == raft.ServerID(n.cfg.NodeID) && s.Suffrage != raft.Nonvoter {
 				t.Fatal("it has a vote")
@@ -397,10 +397,10 @@ func TestNoVoteBeforeCaughtUp(t *testing.T) {
 		mustPropose(t, leader, statetest.LeaseOne) // whose quorum is the one node
 		healed := time.Now()
 		g.net.Heal()
-		g.voters(2)
-		if took := time.Since(healed); took < caughtUpFor {
+		g.awaitVoters(2)
+		if took := time.Since(healed); took < promotionDelay {
 			t.Fatalf("it got its vote after %v", took)
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }

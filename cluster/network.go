@@ -30,8 +30,8 @@ type Network interface {
 	Recheck()
 }
 
-// callLimit bounds one call between nodes that should not wait.
-const callLimit = time.Second
+// rpcTimeout bounds one call between nodes that should not wait.
+const rpcTimeout = time.Second
 
 // resolver is a stream layer that is given node ids and looks up where the nodes are: in Raft's configuration the address of a
 // node is its id, so that it can move without a change there.
@@ -75,25 +75,25 @@ func (n *Node) Address(id string) (address string, ok bool) {
 	if m == nil || m.Status != directory.MemberActive {
 		return "", false
 	}
-	if v, ok := n.moved.Load(id); ok {
-		if v, ok := v.(move); ok && v.from == m.Address {
+	if v, ok := n.addressChanges.Load(id); ok {
+		if v, ok := v.(addressChange); ok && v.from == m.Address {
 			return v.to, true
 		}
 	}
-	if t := n.toldOf(id); t != nil && t.Key == m.Key {
+	if t := n.learnedMember(id); t != nil && t.Key == m.Key {
 		return t.Address, true // it may have moved while this node was away
 	}
 	return m.Address, true
 }
 
-// move is where a member says that it is. It counts until the record of the member has another address than it had then: of two nodes that are
-// left neither can record anything before they have found each other.
-type move struct{ from, to string }
+// addressChange is a new address that a member announced. It counts until the record of the member has another address
+// than it had then: of two nodes that are left neither can record anything before they have found each other.
+type addressChange struct{ from, to string }
 
-// hearMove takes over where a member says that it is.
-func (n *Node) hearMove(id, address string) {
+// recordAddressChange takes over where a member says that it is.
+func (n *Node) recordAddressChange(id, address string) {
 	if m := n.member(id); m != nil && directory.ValidNodeAddress(address) {
-		n.moved.Store(id, move{m.Address, address})
+		n.addressChanges.Store(id, addressChange{m.Address, address})
 	}
 }
 
@@ -112,12 +112,12 @@ func (n *Node) member(id string) *directory.Member {
 			return &n.cfg.Seeds[i]
 		}
 	}
-	return n.toldOf(id)
+	return n.learnedMember(id)
 }
 
-// toldOf returns what another node said of a member when this one started, nil as soon as this one has had a lease.
-func (n *Node) toldOf(id string) *directory.Member {
-	told := n.told.Load()
+// learnedMember returns what another node said of a member when this one started, nil as soon as this one has had a lease.
+func (n *Node) learnedMember(id string) *directory.Member {
+	told := n.learnedMembers.Load()
 	if told == nil || n.Current() {
 		return nil
 	}
@@ -134,70 +134,70 @@ func (n *Node) Current() bool { return !n.Expired(n.Lease()) }
 
 // The methods of calls between nodes.
 const (
-	methodPropose  = "propose"
-	methodPlace    = "place"
-	methodRefresh  = "refresh"
-	methodApplied  = "applied"
-	methodStatus   = "status"
-	methodDigest   = "digest"
-	methodTransfer = "transfer"
-	methodRecall   = "recall"
-	methodNodes    = "nodes"
-	methodGuard    = "guard"
-	methodResume   = "resume"
+	methodPropose     = "propose"
+	methodBarrier     = "place"
+	methodRefresh     = "refresh"
+	methodApplied     = "applied"
+	methodStatus      = "status"
+	methodDigest      = "digest"
+	methodTransfer    = "transfer"
+	methodCompareLogs = "recall"
+	methodNodes       = "nodes"
+	methodGuard       = "guard"
+	methodResume      = "resume"
 )
 
-// code is how a call ended on the other node.
-type code uint8
+// resultCode is how a call ended on the other node.
+type resultCode uint8
 
 const (
-	codeUnknown   code = 0 // nobody knows
-	codeDone      code = 1
-	codeNotLeader code = 2 // nothing was done
-	codeLost      code = 3 // it was begun, and how it ended is not known
-	codeRefused   code = 4 // nothing was done, and asking again gives the same
+	resultUnknown       resultCode = 0 // nobody knows
+	resultOK            resultCode = 1
+	resultNotLeader     resultCode = 2 // nothing was done
+	resultIndeterminate resultCode = 3 // it was begun, and how it ended is not known
+	resultRejected      resultCode = 4 // nothing was done, and asking again gives the same
 )
 
-// proposeCall asks the leader to make a sealed entry part of the log.
-type proposeCall struct {
+// proposeRequest asks the leader to make a sealed entry part of the log.
+type proposeRequest struct {
 	Data []byte `cbor:"1,keyasint"`
 }
 
-// reply is what the leader did.
-type reply struct {
-	Code    code            `cbor:"1,keyasint"`
-	Index   uint64          `cbor:"2,keyasint,omitempty"` // of the entry
-	Outcome *state.Answered `cbor:"3,keyasint,omitempty"`
-	Detail  string          `cbor:"4,keyasint,omitempty"`
+// leaderResponse is the leader's response to a forwarded request.
+type leaderResponse struct {
+	Code    resultCode           `cbor:"1,keyasint"`
+	Index   uint64               `cbor:"2,keyasint,omitempty"` // of the entry
+	Outcome *state.StoredOutcome `cbor:"3,keyasint,omitempty"`
+	Detail  string               `cbor:"4,keyasint,omitempty"`
 }
 
-// placeCall asks the leader for an entry behind everything that was committed before.
-type placeCall struct {
+// barrierRequest asks the leader for an entry behind everything that was committed before.
+type barrierRequest struct {
 	Mark bool `cbor:"1,keyasint,omitempty"` // every node keeps its state at the entry
 }
 
-type refreshCall struct {
+type refreshRequest struct {
 	Nonce [16]byte `cbor:"1,keyasint"`
 }
 
-// indexCall is about the state at an index: "applied" answers when it is reached, "digest" with a digestReply.
-type indexCall struct {
+// indexRequest is about the state at an index: "applied" answers when it is reached, "digest" with a digestResponse.
+type indexRequest struct {
 	Index uint64 `cbor:"1,keyasint"`
 }
 
-type digestReply struct {
+type digestResponse struct {
 	Digest [32]byte `cbor:"1,keyasint"`
 }
 
-type transferCall struct {
+type transferRequest struct {
 	To string `cbor:"1,keyasint,omitempty"`
 }
 
-type nodesReply struct {
+type nodesResponse struct {
 	Nodes []directory.NodeStatus `cbor:"1,keyasint"`
 }
 
-type statusReply struct {
+type statusResponse struct {
 	Status directory.NodeStatus `cbor:"1,keyasint"`
 	Now    int64                `cbor:"2,keyasint"` // its wall clock, milliseconds since 1970
 }
@@ -234,29 +234,29 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 	var err error
 	switch method {
 	case methodPropose:
-		response, err = answerCall(request, func(c proposeCall) (reply, error) { return n.servePropose(ctx, from, c), nil })
-	case methodPlace:
-		response, err = answerCall(request, func(c placeCall) (reply, error) { return n.servePlace(ctx, c), nil })
+		response, err = decodeAndHandle(request, func(c proposeRequest) (leaderResponse, error) { return n.servePropose(ctx, from, c), nil })
+	case methodBarrier:
+		response, err = decodeAndHandle(request, func(c barrierRequest) (leaderResponse, error) { return n.serveBarrier(ctx, c), nil })
 	case methodRefresh:
-		response, err = answerCall(request, func(c refreshCall) (struct{}, error) { return struct{}{}, n.serveRefresh(from, c) })
+		response, err = decodeAndHandle(request, func(c refreshRequest) (struct{}, error) { return struct{}{}, n.serveRefresh(from, c) })
 	case methodApplied:
-		response, err = answerCall(request, func(c indexCall) (struct{}, error) { return struct{}{}, n.serveApplied(ctx, c) })
+		response, err = decodeAndHandle(request, func(c indexRequest) (struct{}, error) { return struct{}{}, n.serveApplied(ctx, c) })
 	case methodStatus:
-		response, err = answerCall(request, func(struct{}) (statusReply, error) {
-			return statusReply{n.nodeStatus(), time.Now().UnixMilli()}, nil
+		response, err = decodeAndHandle(request, func(struct{}) (statusResponse, error) {
+			return statusResponse{n.nodeStatus(), time.Now().UnixMilli()}, nil
 		})
 	case methodDigest:
-		response, err = answerCall(request, func(c indexCall) (digestReply, error) { return n.serveDigest(ctx, c) })
+		response, err = decodeAndHandle(request, func(c indexRequest) (digestResponse, error) { return n.serveDigest(ctx, c) })
 	case methodTransfer:
-		response, err = answerCall(request, func(c transferCall) (reply, error) { return n.serveTransfer(ctx, c), nil })
+		response, err = decodeAndHandle(request, func(c transferRequest) (leaderResponse, error) { return n.serveTransfer(ctx, c), nil })
 	case methodNodes:
-		response, err = answerCall(request, func(struct{}) (nodesReply, error) { return nodesReply{n.lookAtNodes(ctx)}, nil })
-	case methodRecall:
-		response, err = answerCall(request, func(c recallCall) (recallReply, error) { return n.serveRecall(ctx, from, c) })
+		response, err = decodeAndHandle(request, func(struct{}) (nodesResponse, error) { return nodesResponse{n.collectNodeStatus(ctx)}, nil })
+	case methodCompareLogs:
+		response, err = decodeAndHandle(request, func(c compareLogsRequest) (compareLogsResponse, error) { return n.serveCompareLogs(ctx, from, c) })
 	case methodGuard:
-		response, err = answerCall(request, func(struct{}) (guardReply, error) { return n.guardState(), nil })
+		response, err = decodeAndHandle(request, func(struct{}) (guardResponse, error) { return n.guardState(), nil })
 	case methodResume:
-		response, err = answerCall(request, func(c resumeCall) (struct{}, error) {
+		response, err = decodeAndHandle(request, func(c resumeRequest) (struct{}, error) {
 			return struct{}{}, n.serveResume(from, c)
 		})
 	default:
@@ -268,7 +268,7 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 	return command.Marshal(response)
 }
 
-func answerCall[Q, A any](request []byte, answer func(Q) (A, error)) (any, error) {
+func decodeAndHandle[Q, A any](request []byte, answer func(Q) (A, error)) (any, error) {
 	var q Q
 	if err := command.Unmarshal(request, &q); err != nil {
 		return nil, err
@@ -276,28 +276,28 @@ func answerCall[Q, A any](request []byte, answer func(Q) (A, error)) (any, error
 	return answer(q)
 }
 
-// unknownMethod reports whether a call failed because the other node runs a version without the method.
-func unknownMethod(err error, method string) bool {
+// isUnknownMethod reports whether a call failed because the other node runs a version without the method.
+func isUnknownMethod(err error, method string) bool {
 	return strings.Contains(err.Error(), fmt.Sprintf("the method %q is not known", method))
 }
 
-// unreached reports whether a call surely did not reach the other node.
-func unreached(err error) bool { return errors.Is(err, transport.ErrUnreachable) }
+// isUnreachable reports whether a call surely did not reach the other node.
+func isUnreachable(err error) bool { return errors.Is(err, transport.ErrUnreachable) }
 
 // Over returns a cluster port as a Network.
-func Over(t *transport.Transport) Network { return port{t} }
+func Over(t *transport.Transport) Network { return transportNetwork{t} }
 
-type port struct{ *transport.Transport }
+type transportNetwork struct{ *transport.Transport }
 
-func (p port) Streams() raft.StreamLayer {
+func (p transportNetwork) Streams() raft.StreamLayer {
 	return transport.Streams[raft.ServerAddress](p.Transport)
 }
 
-func (p port) Call(ctx context.Context, node, address, method string, request []byte) ([]byte, error) {
+func (p transportNetwork) Call(ctx context.Context, node, address, method string, request []byte) ([]byte, error) {
 	return p.Transport.Call(ctx, transport.Peer{ID: node, Address: address}, method, request)
 }
 
-func (p port) Handle(h func(ctx context.Context, from, method string, request []byte) ([]byte, error)) {
+func (p transportNetwork) Handle(h func(ctx context.Context, from, method string, request []byte) ([]byte, error)) {
 	if h == nil {
 		p.Transport.Handle(nil)
 		return

@@ -28,12 +28,12 @@ const (
 	leaderLease     = 200 * time.Millisecond
 	commitTimeout   = 20 * time.Millisecond
 
-	// commitLimit is how long an entry of a leader may wait for its commit before the node counts as unhealthy.
-	commitLimit = time.Second
-	// closeLimit bounds the wait for Raft when the node is closed, for a disk that does not answer.
-	closeLimit = 10 * time.Second
-	// handOverLimit bounds how long a leader that is closed tries to hand the leadership over.
-	handOverLimit = 2 * time.Second
+	// commitWatchdogTimeout is how long an entry of a leader may wait for its commit before the node counts as unhealthy.
+	commitWatchdogTimeout = time.Second
+	// closeTimeout bounds the wait for Raft when the node is closed, for a disk that does not answer.
+	closeTimeout = 10 * time.Second
+	// leadershipTransferTimeout bounds how long a leader that is closed tries to hand the leadership over.
+	leadershipTransferTimeout = 2 * time.Second
 
 	defaultSnapshotThreshold = 8192
 	defaultTrailingLogs      = 10240
@@ -84,9 +84,9 @@ type Config struct {
 	// Resuming is called before Resume on another member unblocks this node; an error prevents that. May be nil.
 	Resuming func(from string, acceptLoss bool) error
 
-	forgetful bool                                                                    // for tests: without the guard of package rollback
-	voteAfter time.Duration                                                           // for tests: in place of caughtUpFor
-	wrap      func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) // for tests: faults below the stores
+	disableRollbackGuard bool                                                                    // for tests: without the guard of package rollback
+	promotionDelay       time.Duration                                                           // for tests: in place of promotionDelay
+	wrapStores           func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) // for tests: faults below the stores
 }
 
 func (c Config) validate() error {
@@ -140,7 +140,7 @@ func (n *Node) newTransport() raftTransport {
 	return newRaftTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  resolver{n.net.Streams(), n.cfg.NodeID, n.Address},
 		MaxPool: transportPool, MaxRPCsInFlight: 1, Timeout: transportTimeout, Logger: n.cfg.raftLog(),
-	}), n.cfg.NodeID).screened(n)
+	}), n.cfg.NodeID).withRPCFilter(n)
 }
 
 // Node is a member of the cluster: it proposes commands and holds the state that they made. Goroutines may share it.
@@ -154,36 +154,36 @@ type Node struct {
 	fence    *fence.Fence
 	watchdog *watchdog
 
-	guard     rollback.Guard
-	recalling atomic.Bool                        // while this node asks whether it remembers all that it promised
-	putBack   atomic.Bool                        // it found that it did not when it started
-	told      atomic.Pointer[[]directory.Member] // the active members that another node knows, until this one has a lease
-	moved     sync.Map                           // id of a member to a move
+	guard            rollback.Guard
+	checkingRollback atomic.Bool                        // while this node asks whether it remembers all that it promised
+	rolledBack       atomic.Bool                        // it found that it did not when it started
+	learnedMembers   atomic.Pointer[[]directory.Member] // the active members that another node knows, until this one has a lease
+	addressChanges   sync.Map                           // id of a member to a move
 
-	recallVoters atomic.Pointer[[]string] // the voters in the latest round of recall
-	blockage     atomic.Pointer[Blockage] // of this node or another voter in that round
-	resumed      atomic.Bool              // an operator unblocked this node
-	shutdown     atomic.Bool              // see PlanShutdown
+	rollbackCheckVoters atomic.Pointer[[]string] // the voters in the latest round of recall
+	blockage            atomic.Pointer[Blockage] // of this node or another voter in that round
+	resumed             atomic.Bool              // an operator unblocked this node
+	shutdown            atomic.Bool              // see PlanShutdown
 
 	// solo is set while this node is the only one in Raft's configuration: it needs no ticks then.
-	solo       atomic.Bool
-	refreshes  fence.Collector // of all nodes, on the leader
-	nudges     chan struct{}
-	rounds     rounds
-	caughtUpIn uint64 // the term in which this node has led and applied everything before; of reconcileLoop
+	solo                atomic.Bool
+	refreshes           fence.Collector // of all nodes, on the leader
+	commitAnnouncements chan struct{}
+	barriers            barrierGroup
+	barrierTerm         uint64 // the term in which this node has led and applied everything before; of reconcileLoop
 
-	shortening chan struct{} // has a value while somebody holds the snapshots
-	// entering is held by each entry of this leader until it is applied, and by Restore against them all.
-	entering sync.RWMutex
-	soloing  sync.Mutex // of keepSolo and endSolo
+	snapshotLock chan struct{} // has a value while somebody holds the snapshots
+	// proposalMu is held by each entry of this leader until it is applied, and by Restore against them all.
+	proposalMu sync.RWMutex
+	soloMu     sync.Mutex // of renewSoloLease and endSolo
 
-	ctx       context.Context // of the loops
-	stop      context.CancelFunc
-	loops     sync.WaitGroup
-	closeOnce sync.Once
-	closeErr  error
-	closed    chan struct{}
-	raftEnded chan struct{}
+	ctx         context.Context // of the loops
+	stop        context.CancelFunc
+	loops       sync.WaitGroup
+	closeOnce   sync.Once
+	closeErr    error
+	closed      chan struct{}
+	raftStopped chan struct{}
 }
 
 // Open starts the node. It makes a new log when the directory is empty. Without a Network it returns when this node leads and
@@ -205,11 +205,11 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.storage, err = storage.Open(n.files()); err != nil {
+	if n.storage, err = storage.Open(n.storageConfig()); err != nil {
 		return nil, err
 	}
-	if n.net != nil && !cfg.Join && !cfg.forgetful { // who joins has promised nothing yet
-		n.recalling.Store(true)
+	if n.net != nil && !cfg.Join && !cfg.disableRollbackGuard { // who joins has promised nothing yet
+		n.checkingRollback.Store(true)
 		n.guard.Start()
 	}
 	n.trans = n.newTransport()
@@ -218,24 +218,24 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.Close())
 		}
 	}()
-	n.fsm.keep, n.fsm.disk, n.fsm.stop = n.storage.Applied, n.storage, n.fail
-	if n.storage.Leftovers() {
-		n.fsm.removed.Add(1)
+	n.fsm.onApplied, n.fsm.disk, n.fsm.stop = n.storage.SetApplied, n.storage, n.fail
+	if n.storage.HasObsoleteData() {
+		n.fsm.pendingPurges.Add(1)
 	}
 	if err := n.start(); err != nil {
 		return nil, err
 	}
-	n.loops.Go(n.shelfLoop)
+	n.loops.Go(n.offloadLoop)
 	if n.net == nil {
-		return n, n.startAlone(ctx)
+		return n, n.startSingleNode(ctx)
 	}
 	n.net.Handle(n.serve)
-	if n.recalling.Load() {
-		n.loops.Go(n.recall)
+	if n.checkingRollback.Load() {
+		n.loops.Go(n.runRollbackCheck)
 	}
 	n.loops.Go(n.refreshLoop)
 	n.loops.Go(n.tickLoop)
-	n.loops.Go(n.nudgeLoop)
+	n.loops.Go(n.announceCommitLoop)
 	n.loops.Go(n.reconcileLoop)
 	return n, nil
 }
@@ -250,53 +250,53 @@ func newNode(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	for generation, key := range cfg.Covers {
-		if err := keys.AddCover(generation, key); err != nil {
+		if err := keys.AddOuterKey(generation, key); err != nil {
 			return nil, err
 		}
 	}
-	n := &Node{cfg: cfg, net: cfg.Network, closed: make(chan struct{}), raftEnded: make(chan struct{}), nudges: make(chan struct{}, 1),
-		shortening: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, net: cfg.Network, closed: make(chan struct{}), raftStopped: make(chan struct{}), commitAnnouncements: make(chan struct{}, 1),
+		snapshotLock: make(chan struct{}, 1)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.fsm = newFSM(cfg.NodeID, cfg.Clock, keys)
 	n.fsm.closed = n.closed
 	n.fence = n.fsm.fence
-	n.watchdog = newWatchdog(commitLimit, n.leads, func() bool { return n.storage.SlowestWrite() > commitLimit/2 }, n.stuck)
+	n.watchdog = newWatchdog(commitWatchdogTimeout, n.isLeader, func() bool { return n.storage.SlowestWrite() > commitWatchdogTimeout/2 }, n.failOnCommitStall)
 	return n, nil
 }
 
-// files is how the node's directory is opened. An empty one becomes the log of a new cluster whose one voter is this node, or an empty
+// storageConfig is how the node's directory is opened. An empty one becomes the log of a new cluster whose one voter is this node, or an empty
 // log for a node that joins: a member gets the configuration with the entries.
-func (n *Node) files() storage.Config {
+func (n *Node) storageConfig() storage.Config {
 	c := storage.Config{
-		Dir: n.cfg.Dir, Outside: n.cfg.Outside, Keys: n.fsm.keys, Log: n.cfg.raftLog(), Closed: n.closed, Wrap: n.cfg.wrap,
-		Contradicted: n.contradicted,
+		Dir: n.cfg.Dir, ExternalMarkDir: n.cfg.Outside, Keys: n.fsm.keys, Log: n.cfg.raftLog(), Closed: n.closed, Wrap: n.cfg.wrapStores,
+		OnLogConflict: n.failOnLogConflict,
 	}
 	if n.cfg.Join {
 		return c
 	}
-	c.Fill = func(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) error {
+	c.Bootstrap = func(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) error {
 		trans := memoryTransport(n.cfg.NodeID)
-		return errors.Join(raft.BootstrapCluster(n.cfg.raftConfig(), logs, stable, snaps, trans, n.alone()), trans.Close())
+		return errors.Join(raft.BootstrapCluster(n.cfg.raftConfig(), logs, stable, snaps, trans, n.singleNodeConfiguration()), trans.Close())
 	}
 	return c
 }
 
-// contradicted stops the node when the others have gone on without what it knows to be committed.
-func (n *Node) contradicted(err error) {
+// failOnLogConflict stops the node when the others have gone on without what it knows to be committed.
+func (n *Node) failOnLogConflict(err error) {
 	n.fail(fmt.Errorf("%w. It serves nothing any more and keeps its records, since key versions in them may be on no other node: before you "+
 		"remove it, copy its data directory and token to a machine that no other node reaches, run 'cryptoserved cluster force-new' there, and "+
 		"decrypt what only it can open", err))
 }
 
-// alone is the configuration of a cluster of this node.
-func (n *Node) alone() raft.Configuration {
+// singleNodeConfiguration is the configuration of a cluster of this node.
+func (n *Node) singleNodeConfiguration() raft.Configuration {
 	id := raft.ServerID(n.cfg.NodeID)
 	return raft.Configuration{Servers: []raft.Server{{ID: id, Address: raft.ServerAddress(id)}}}
 }
 
 // start loads the snapshot and starts Raft.
 func (n *Node) start() (err error) {
-	defer storage.Guard("the Raft log", &err)
+	defer storage.RecoverDamage("the Raft log", &err)
 	s := n.storage
 	n.raft, err = raft.NewRaft(n.cfg.raftConfig(), n.fsm, s.Logs(), s.Stable(), s.Snapshots(), n.trans)
 	if err == nil {
@@ -311,8 +311,8 @@ func (n *Node) start() (err error) {
 	return fmt.Errorf("start Raft: %w", err)
 }
 
-// startAlone waits until this node, which is the only one, leads and has applied all that was committed before.
-func (n *Node) startAlone(ctx context.Context) error {
+// startSingleNode waits until this node, which is the only one, leads and has applied all that was committed before.
+func (n *Node) startSingleNode(ctx context.Context) error {
 	configuration := n.raft.GetConfiguration()
 	if err := configuration.Error(); err != nil {
 		return fmt.Errorf("read the membership: %w", err)
@@ -357,12 +357,12 @@ func (n *Node) Ready(ctx context.Context) error {
 	if n.solo.Load() {
 		return nil
 	}
-	if _, err := n.reach(ctx, n.shared); err != nil {
+	if _, err := n.awaitBarrier(ctx, n.sharedBarrierIndex); err != nil {
 		return err
 	}
 	for n.fence.Remaining() < fenceLease/2 {
-		if !n.sleep(ctx, pollPause) {
-			return fmt.Errorf("cluster: this node is given no lease: %w", errors.Join(context.Cause(ctx), n.ended()))
+		if !n.sleep(ctx, pollInterval) {
+			return fmt.Errorf("cluster: this node is given no lease: %w", errors.Join(context.Cause(ctx), n.stoppedErr()))
 		}
 	}
 	return nil
@@ -379,18 +379,18 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// stuck is called when an entry of this leader does not commit. Another node may be able to, once this one is silent.
-func (n *Node) stuck() {
-	if voters(n.servers()) > 1 {
+// failOnCommitStall is called when an entry of this leader does not commit. Another node may be able to, once this one is silent.
+func (n *Node) failOnCommitStall() {
+	if countVoters(n.servers()) > 1 {
 		n.fail(fmt.Errorf("an entry of this node, which led, was not committed within %v: the disk of its Raft log hangs or is very slow, "+
-			"or its leadership was handed over only half; check the disk and start the node again", commitLimit))
+			"or its leadership was handed over only half; check the disk and start the node again", commitWatchdogTimeout))
 	}
 }
 
-func (n *Node) leads() bool { return n.raft.State() == raft.Leader }
+func (n *Node) isLeader() bool { return n.raft.State() == raft.Leader }
 
 // Leads reports whether this node leads the cluster, as far as it knows.
-func (n *Node) Leads() bool { return n.leads() }
+func (n *Node) Leads() bool { return n.isLeader() }
 
 // View is the state after one entry of the log, TenantView one tenant's part of it.
 type (
@@ -447,20 +447,20 @@ type Status struct {
 // Status returns how the node is now.
 func (n *Node) Status() Status {
 	s := Status{
-		Leader: n.leads(), Voter: n.votes(n.cfg.NodeID), PutBack: n.putBack.Load(), Voteless: n.voteless(),
+		Leader: n.isLeader(), Voter: n.isVoter(n.cfg.NodeID), PutBack: n.rolledBack.Load(), Voteless: n.votingSuspendedReason(),
 		Term: n.raft.CurrentTerm(), Applied: n.View().Applied(),
 		LastIndex: n.raft.LastIndex(), LogWrite: n.storage.SlowestWrite(),
 	}
-	s.Waits, s.Resumed = n.guard.Waits(), n.resumed.Load()
+	s.Waits, s.Resumed = n.guard.Waiting(), n.resumed.Load()
 	if s.Voteless != "" {
 		s.Blocked = n.blockage.Load()
 	}
-	s.Reason = n.trouble(s.Leader)
+	s.Reason = n.unhealthyReason(s.Leader)
 	s.Healthy = s.Reason == ""
 	return s
 }
 
-func (n *Node) trouble(leads bool) string {
+func (n *Node) unhealthyReason(leads bool) string {
 	select {
 	case <-n.closed:
 		return ErrClosed.Error()
@@ -469,13 +469,13 @@ func (n *Node) trouble(leads bool) string {
 	if err := n.fsm.failure(); err != nil {
 		return "the node has stopped: " + err.Error()
 	}
-	if err := n.storage.Trouble(); err != nil {
+	if err := n.storage.WriteError(); err != nil {
 		return err.Error()
 	}
 	if n.watchdog.tripped() {
-		return fmt.Sprintf("an entry was not committed within %v: the disk of the Raft log is slow, here or on the other nodes, or they have just started", commitLimit)
+		return fmt.Sprintf("an entry was not committed within %v: the disk of the Raft log is slow, here or on the other nodes, or they have just started", commitWatchdogTimeout)
 	}
-	if reason := n.voteless(); reason != "" {
+	if reason := n.votingSuspendedReason(); reason != "" {
 		return reason
 	}
 	if !leads && n.leader() == "" {
@@ -496,10 +496,10 @@ func (n *Node) Close() error {
 // close hands the leadership over, then ends Raft before its transport, and the transport before the stores: Raft panics when it
 // meets a closed store.
 func (n *Node) close() error {
-	verified := n.raft != nil && !n.recalling.Load() && n.fsm.failure() == nil
-	if n.raft != nil && n.ended() == nil && n.leads() && voters(n.servers()) > 1 {
-		ctx, cancel := context.WithTimeout(context.Background(), handOverLimit)
-		_ = n.transfer(ctx, "") // without, the others elect one
+	verified := n.raft != nil && !n.checkingRollback.Load() && n.fsm.failure() == nil
+	if n.raft != nil && n.stoppedErr() == nil && n.isLeader() && countVoters(n.servers()) > 1 {
+		ctx, cancel := context.WithTimeout(context.Background(), leadershipTransferTimeout)
+		_ = n.transferLeadership(ctx, "") // without, the others elect one
 		cancel()
 	}
 	close(n.closed)
@@ -514,9 +514,9 @@ func (n *Node) close() error {
 		}
 	}
 	n.loops.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	release, err := n.holdSnapshots(ctx)
+	release, err := n.lockSnapshots(ctx)
 	if err != nil {
 		return fmt.Errorf("cluster: the data directory is still written to: %w", err)
 	}
@@ -528,7 +528,7 @@ func (n *Node) stopRaft() error {
 	stopped := make(chan error, 1)
 	go func() {
 		err := n.raft.Shutdown().Error()
-		close(n.raftEnded)
+		close(n.raftStopped)
 		stopped <- err
 	}()
 	select {
@@ -537,7 +537,7 @@ func (n *Node) stopRaft() error {
 			return fmt.Errorf("cluster: stop Raft: %w", err)
 		}
 		return nil
-	case <-time.After(closeLimit):
-		return fmt.Errorf("cluster: Raft did not stop within %v: its disk does not answer", closeLimit)
+	case <-time.After(closeTimeout):
+		return fmt.Errorf("cluster: Raft did not stop within %v: its disk does not answer", closeTimeout)
 	}
 }

@@ -115,7 +115,7 @@ func TestAcknowledgedSurvivesKill(t *testing.T) {
 	})
 }
 
-func TestProposeAnswers(t *testing.T) {
+func TestProposeOutcomes(t *testing.T) {
 	n := mustOpen(t, testConfig(t, t.TempDir()))
 	mustPropose(t, n, statetest.Seed()...)
 	t.Run("outcome", func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestProposeAnswers(t *testing.T) {
 	})
 	t.Run("too large", func(t *testing.T) {
 		c := statetest.NewContext("ten-a", "large", statetest.KeyID("large", 9))
-		c.Context.Description = strings.Repeat("x", maxCommand)
+		c.Context.Description = strings.Repeat("x", maxCommandBytes)
 		if _, err := n.Propose(testContext(t), c); !errors.Is(err, fault.TooLarge) {
 			t.Fatal(err)
 		}
@@ -251,7 +251,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.commit(testContext(t), encoded, false); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, command.ErrUnknown) {
+		if _, err := n.commitSolo(testContext(t), encoded, false); !errors.Is(err, fault.LedgerUnavailable) || !errors.Is(err, command.ErrUnknown) {
 			t.Fatal(err)
 		}
 		select {
@@ -328,12 +328,12 @@ func TestUndecodableEntryStopsTheNode(t *testing.T) {
 	}
 }
 
-// TestTrapF6HungLog: the disk of the log hangs; Raft keeps its leadership and says nothing.
-func TestTrapF6HungLog(t *testing.T) {
+// TestWatchdogHungLog: the disk of the log hangs; Raft keeps its leadership and says nothing.
+func TestWatchdogHungLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang := make(chan chan struct{}, 1)
 		cfg := testConfig(t, t.TempDir())
-		cfg.wrap = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
+		cfg.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
 			return &faultyLogs{l, func(next func() error) error {
 				select {
 				case release := <-hang:
@@ -362,18 +362,18 @@ func TestTrapF6HungLog(t *testing.T) {
 	})
 }
 
-// TestEntriesEndWithRaft: what waits in Raft's queues when it ends is never answered. A test on a clock of its own fails when somebody
+// TestPendingProposalsFailOnShutdown: what waits in Raft's queues when it ends is never answered. A test on a clock of its own fails when somebody
 // goes on waiting.
-func TestEntriesEndWithRaft(t *testing.T) {
+func TestPendingProposalsFailOnShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newGroup(t, 1).leader()
+		n := newTestCluster(t, 1).leader()
 		if err := n.raft.Shutdown().Error(); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		for range 50 { // Raft queues about half of them
-			if _, _, err := n.enter(ctx, nil); err == nil {
+			if _, _, err := n.raftApply(ctx, nil); err == nil {
 				t.Fatal("an entry was committed by a node that has ended")
 			}
 		}

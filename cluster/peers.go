@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// digestLimit bounds the comparison of digests.
-	digestLimit = 10 * time.Second
-	opTransfer  = "cluster.TransferLeadership"
+	// digestTimeout bounds the comparison of digests.
+	digestTimeout = 10 * time.Second
+	opTransfer    = "cluster.TransferLeadership"
 )
 
 // nodeStatus is what this node says of itself.
@@ -43,20 +43,20 @@ func (n *Node) nodeStatus() directory.NodeStatus {
 // and when it has an older program, this node does. Who does not answer within a second is not reachable.
 func (n *Node) Nodes(ctx context.Context) []directory.NodeStatus {
 	if leader := n.leader(); leader != "" && leader != n.cfg.NodeID {
-		ctx, cancel := context.WithTimeout(ctx, callLimit+callLimit/2)
+		ctx, cancel := context.WithTimeout(ctx, rpcTimeout+rpcTimeout/2)
 		defer cancel()
-		var r nodesReply
+		var r nodesResponse
 		if n.call(ctx, leader, methodNodes, struct{}{}, &r) == nil {
 			return r.Nodes
 		}
 	}
-	return n.lookAtNodes(ctx)
+	return n.collectNodeStatus(ctx)
 }
 
-func (n *Node) lookAtNodes(ctx context.Context) []directory.NodeStatus {
+func (n *Node) collectNodeStatus(ctx context.Context) []directory.NodeStatus {
 	ids := n.activeIDs()
 	found := make([]directory.NodeStatus, len(ids))
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
 	for i, id := range ids {
@@ -82,21 +82,21 @@ func (n *Node) statusOf(ctx context.Context, id string) directory.NodeStatus {
 	if id == n.cfg.NodeID {
 		return n.nodeStatus()
 	}
-	var r statusReply
+	var r statusResponse
 	asked := time.Now()
 	err := n.call(ctx, id, methodStatus, struct{}{}, &r)
 	if err != nil || r.Status.ID != id {
 		if err == nil {
 			err = fmt.Errorf("it says that it is %q", r.Status.ID)
 		}
-		return directory.NodeStatus{ID: id, Reason: err.Error(), Voter: n.votes(id)}
+		return directory.NodeStatus{ID: id, Reason: err.Error(), Voter: n.isVoter(id)}
 	}
 	took := time.Since(asked)
 	r.Status.Skew = r.Now - asked.Add(took/2).UnixMilli()
 	return r.Status
 }
 
-func (n *Node) votes(id string) bool {
+func (n *Node) isVoter(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
@@ -105,9 +105,9 @@ func (n *Node) votes(id string) bool {
 func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	ids := n.activeIDs()
 	found := make([]directory.NodeDigest, len(ids))
-	ctx, cancel := context.WithTimeout(ctx, digestLimit)
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
-	index, err := n.reach(ctx, func(ctx context.Context) (uint64, error) { return n.place(ctx, true) })
+	index, err := n.awaitBarrier(ctx, func(ctx context.Context) (uint64, error) { return n.barrierIndex(ctx, true) })
 	if err != nil {
 		for i, id := range ids {
 			found[i] = directory.NodeDigest{ID: id, Reason: err.Error()}
@@ -129,32 +129,32 @@ func (n *Node) Digests(ctx context.Context) []directory.NodeDigest {
 	return found
 }
 
-func (n *Node) digestOf(ctx context.Context, id string, index uint64) (r digestReply, err error) {
+func (n *Node) digestOf(ctx context.Context, id string, index uint64) (r digestResponse, err error) {
 	if id == n.cfg.NodeID {
-		return n.serveDigest(ctx, indexCall{index})
+		return n.serveDigest(ctx, indexRequest{index})
 	}
-	return r, n.call(ctx, id, methodDigest, indexCall{index}, &r)
+	return r, n.call(ctx, id, methodDigest, indexRequest{index}, &r)
 }
 
-func (n *Node) serveDigest(ctx context.Context, c indexCall) (digestReply, error) {
-	if err := n.fence.Reached(ctx, c.Index); err != nil {
-		return digestReply{}, err
+func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse, error) {
+	if err := n.fence.WaitApplied(ctx, c.Index); err != nil {
+		return digestResponse{}, err
 	}
-	v := n.fsm.marked.at(c.Index)
+	v := n.fsm.markedViews.at(c.Index)
 	if v == nil {
-		return digestReply{}, fmt.Errorf("the node does not have the state at entry %d any more", c.Index)
+		return digestResponse{}, fmt.Errorf("the node does not have the state at entry %d any more", c.Index)
 	}
 	digest := v.Digest()
-	return digestReply{digest}, v.Unreadable()
+	return digestResponse{digest}, v.Unreadable()
 }
 
 // TransferLeadership hands the leadership to a member with a vote, or to any that is up to date when the id is empty.
 func (n *Node) TransferLeadership(ctx context.Context, to string) error {
-	ctx, cancel := withLimit(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	leader := n.leader()
 	for ; leader == ""; leader = n.leader() {
-		if !n.sleep(ctx, pollPause) {
+		if !n.sleep(ctx, pollInterval) {
 			return fault.Wrap(fault.LedgerUnavailable, opTransfer, "there is no leader", errNoLeader)
 		}
 	}
@@ -162,31 +162,31 @@ func (n *Node) TransferLeadership(ctx context.Context, to string) error {
 	case to:
 		return nil
 	case n.cfg.NodeID:
-		return n.transfer(ctx, to)
+		return n.transferLeadership(ctx, to)
 	}
-	var r reply
-	if err := n.call(ctx, leader, methodTransfer, transferCall{to}, &r); err != nil {
+	var r leaderResponse
+	if err := n.call(ctx, leader, methodTransfer, transferRequest{to}, &r); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opTransfer, "the leader did not answer", err)
 	}
 	switch r.Code {
-	case codeDone:
+	case resultOK:
 		return nil
-	case codeRefused:
+	case resultRejected:
 		return fault.New(fault.Conflict, opTransfer, r.Detail)
 	default:
 		return fault.New(fault.LedgerUnavailable, opTransfer, r.Detail)
 	}
 }
 
-func (n *Node) serveTransfer(ctx context.Context, c transferCall) reply {
-	err := n.transfer(ctx, c.To)
+func (n *Node) serveTransfer(ctx context.Context, c transferRequest) leaderResponse {
+	err := n.transferLeadership(ctx, c.To)
 	switch {
 	case err == nil:
-		return reply{Code: codeDone}
+		return leaderResponse{Code: resultOK}
 	case errors.Is(err, fault.Conflict):
-		return reply{Code: codeRefused, Detail: detailOf(err)}
+		return leaderResponse{Code: resultRejected, Detail: detailOf(err)}
 	default:
-		return reply{Code: codeLost, Detail: "the leadership was not handed over: " + err.Error()}
+		return leaderResponse{Code: resultIndeterminate, Detail: "the leadership was not handed over: " + err.Error()}
 	}
 }
 
@@ -199,15 +199,15 @@ func detailOf(err error) string {
 	return ""
 }
 
-// transfer hands this node's leadership over.
-func (n *Node) transfer(ctx context.Context, to string) error {
+// transferLeadership hands this node's leadership over.
+func (n *Node) transferLeadership(ctx context.Context, to string) error {
 	servers := n.servers()
 	switch {
 	case to == n.cfg.NodeID:
 		return nil
-	case voters(servers) < 2:
+	case countVoters(servers) < 2:
 		return fault.New(fault.Conflict, opTransfer, "no other node has a vote")
-	case to != "" && !n.votes(to):
+	case to != "" && !n.isVoter(to):
 		return fault.New(fault.Conflict, opTransfer, "the node has no vote: it is no member, or has not caught up yet")
 	}
 	var f raft.Future

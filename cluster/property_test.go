@@ -32,7 +32,7 @@ func testFSM(t interface{ Fatal(...any) }) *fsm {
 // restore in the middle. State and outcomes are the same, and the records obey the rules that outlast any command.
 func TestInvariant10ApplyIsPure(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		commands := beginning()
+		commands := initialCommands()
 		scratch := state.New()
 		for i, c := range commands {
 			applyOne(t, scratch, uint64(i+1), c)
@@ -81,8 +81,8 @@ func TestInvariant10ApplyIsPure(t *testing.T) {
 	})
 }
 
-// beginning is what every drawn log begins with, so that acts, approvals and guarded commands find what they are about.
-func beginning() []command.Command {
+// initialCommands is what every drawn log begins with, so that acts, approvals and guarded commands find what they are about.
+func initialCommands() []command.Command {
 	return []command.Command{
 		statetest.NewCluster(), statetest.NewTenant("ten-a"), statetest.NewContext("ten-a", "apple", statetest.KeyID("apple", 0)), statetest.Rotation(2, 1),
 		statetest.NewApplication("ten-a", "app-1", "apple"), statetest.NewUser("ten-a", "usr-1"), statetest.NewUser("ten-a", "usr-2"), statetest.NewUser("ten-a", "usr-3"),

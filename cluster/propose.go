@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// maxCommand bounds an encoded command, far below what slows Raft down.
-const maxCommand = 256 << 10
+// maxCommandBytes bounds an encoded command, far below what slows Raft down.
+const maxCommandBytes = 256 << 10
 
 const opPropose = "cluster.Propose"
 
@@ -34,18 +34,18 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	if err != nil {
 		return command.Outcome{}, fault.Wrap(fault.Malformed, opPropose, "", err)
 	}
-	if len(encoded) > maxCommand {
+	if len(encoded) > maxCommandBytes {
 		return command.Outcome{}, fault.New(fault.TooLarge, opPropose,
-			fmt.Sprintf("the change takes %d bytes, and at most %d are allowed", len(encoded), maxCommand))
+			fmt.Sprintf("the change takes %d bytes, and at most %d are allowed", len(encoded), maxCommandBytes))
 	}
-	if err := n.mayWrite(c); err != nil {
+	if err := n.checkCommandVersion(c); err != nil {
 		return command.Outcome{}, err
 	}
 	var outcome command.Outcome
 	if n.solo.Load() {
-		outcome, err = n.commit(ctx, encoded, state.TakesRights(c))
+		outcome, err = n.commitSolo(ctx, encoded, state.RevokesPermissions(c))
 	} else {
-		outcome, err = n.replicate(ctx, encoded, state.TakesRights(c))
+		outcome, err = n.replicate(ctx, encoded, state.RevokesPermissions(c))
 	}
 	if err != nil {
 		return command.Outcome{}, err
@@ -64,8 +64,8 @@ func unavailable(err error) error {
 	return fault.Wrap(fault.LedgerUnavailable, opPropose, "the change could not be made sure", err)
 }
 
-// ended returns why the node takes nothing any more, nil while it does.
-func (n *Node) ended() error {
+// stoppedErr returns why the node takes nothing any more, nil while it does.
+func (n *Node) stoppedErr() error {
 	if err := n.fsm.failure(); err != nil {
 		return err
 	}
@@ -77,53 +77,53 @@ func (n *Node) ended() error {
 	}
 }
 
-// commit seals an encoded command, has Raft commit it and returns what applying it gave. It is for a cluster of one: a command
+// commitSolo seals an encoded command, has Raft commit it and returns what applying it gave. It is for a cluster of one: a command
 // whose outcome is not known is not repeated. When another node was added meanwhile, its lease may be older than the entry: a
 // fenced command is waited for as in replicate.
-func (n *Node) commit(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
-	if err := errors.Join(context.Cause(ctx), n.ended()); err != nil {
+func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (command.Outcome, error) {
+	if err := errors.Join(context.Cause(ctx), n.stoppedErr()); err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
 	data, err := n.fsm.keys.SealCommand(encoded)
 	if err != nil {
 		return command.Outcome{}, unavailable(err)
 	}
-	index, outcome, err := n.enter(ctx, data)
+	index, outcome, err := n.raftApply(ctx, data)
 	if err != nil {
 		return command.Outcome{}, n.raftError(err)
 	}
 	if !fenced || outcome.Refused != 0 || n.solo.Load() {
 		return outcome, nil // nobody is added to Raft while solo is set, so nobody was before the entry
 	}
-	ctx, cancel := withLimit(ctx)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
-	return n.fenced(ctx, index, outcome)
+	return n.awaitFence(ctx, index, outcome)
 }
 
-// entered is how an entry went.
-type entered struct {
+// applyResult is the result of submitting an entry to Raft.
+type applyResult struct {
 	index    uint64
 	response any
 	err      error
 }
 
-// enter has Raft commit a sealed entry on this node, which must lead, and returns its index and what applying it gave. Errors of
+// raftApply has Raft commit a sealed entry on this node, which must lead, and returns its index and what applying it gave. Errors of
 // Raft come as they are.
-func (n *Node) enter(ctx context.Context, data []byte) (uint64, command.Outcome, error) {
-	done := make(chan entered, 1)
+func (n *Node) raftApply(ctx context.Context, data []byte) (uint64, command.Outcome, error) {
+	done := make(chan applyResult, 1)
 	// Neither handing an entry to Raft nor waiting for it can be given up, so both happen aside.
 	go func() {
-		n.entering.RLock() // not while a backup is restored
-		defer n.entering.RUnlock()
+		n.proposalMu.RLock() // not while a backup is restored
+		defer n.proposalMu.RUnlock()
 		stop := n.watchdog.watch()
 		f := n.raft.Apply(data, enqueueTimeout(ctx))
-		err := n.answer(f)
+		err := n.futureError(f)
 		stop(err)
 		if err != nil {
-			done <- entered{err: err}
+			done <- applyResult{err: err}
 			return
 		}
-		done <- entered{index: f.Index(), response: f.Response()} // an error of the state machine comes as a response too
+		done <- applyResult{index: f.Index(), response: f.Response()} // an error of the state machine comes as a response too
 	}()
 	select {
 	case e := <-done:
@@ -143,12 +143,12 @@ func (n *Node) enter(ctx context.Context, data []byte) (uint64, command.Outcome,
 	}
 }
 
-// answer waits for Raft's answer to a call, and returns raft.ErrRaftShutdown when Raft has ended without one: what waits in its queues
-// then is never answered. Its futures have a field for that, which Raft sets for a few kinds only.
-func (n *Node) answer(f raft.Future) error {
+// futureError waits for a Raft future. It returns raft.ErrRaftShutdown if Raft stops first, because queued requests are
+// then never completed. Its futures have a field for that, which Raft sets for a few kinds only.
+func (n *Node) futureError(f raft.Future) error {
 	if v := reflect.Indirect(reflect.ValueOf(f)); v.Kind() == reflect.Struct {
 		if ended := v.FieldByName("ShutdownCh"); ended.CanSet() {
-			ended.Set(reflect.ValueOf(n.raftEnded))
+			ended.Set(reflect.ValueOf(n.raftStopped))
 		}
 	}
 	return f.Error()

@@ -18,26 +18,26 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// end ends a node as a power cut does.
-func (g *group) end(n *Node) {
+// crash ends a node as a power cut does.
+func (g *testCluster) crash(n *Node) {
 	g.t.Helper()
 	g.kill(n)
 	mustClose(g.t, n)
 }
 
-// restore puts a node's directory back to a copy.
-func (g *group) restore(n *Node, copied string) {
+// rollBack puts a node's directory back to a copy.
+func (g *testCluster) rollBack(n *Node, copied string) {
 	g.t.Helper()
 	if err := errors.Join(os.RemoveAll(n.cfg.Dir), os.CopyFS(n.cfg.Dir, os.DirFS(copied))); err != nil {
 		g.t.Fatal(err)
 	}
 }
 
-// forgetting has one of three nodes away, puts another one back to an older copy, and starts both while the third is gone. A write was
+// rollbackScenario has one of three nodes away, puts another one back to an older copy, and starts both while the third is gone. A write was
 // acknowledged since the copy was made.
-func forgetting(t *testing.T, forgetful bool) (g *group, remembers, forgot, away *Node) {
-	g = newGroupWith(t, 3, func(c *Config) {
-		c.forgetful = forgetful
+func rollbackScenario(t *testing.T, forgetful bool) (g *testCluster, remembers, forgot, away *Node) {
+	g = newTestClusterWith(t, 3, func(c *Config) {
+		c.disableRollbackGuard = forgetful
 		c.Seeds = []directory.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
 	})
 	remembers = g.leader()
@@ -48,28 +48,28 @@ func forgetting(t *testing.T, forgetful bool) (g *group, remembers, forgot, away
 			forgot = n
 		}
 	}
-	gone := away.end().Index
-	g.end(away)
+	gone := away.lastPosition().Index
+	g.crash(away)
 	eventually(t, "the others have gone on for a while", func() bool {
-		ticks, _ := forgot.ticksAfter(t.Context(), gone, "")
-		return ticks == recallTicks
+		ticks, _ := forgot.countTicksAfter(t.Context(), gone, "")
+		return ticks == maxCountedTicks
 	})
-	shorten(t, forgot) // its log no longer says who was there
-	g.end(forgot)
+	truncateLog(t, forgot) // its log no longer says who was there
+	g.crash(forgot)
 	copied := copyDir(t, forgot.cfg.Dir)
-	forgot = g.start(number(forgot), false)
-	g.ready(forgot)
+	forgot = g.start(nodeNumber(forgot), false)
+	g.awaitReady(forgot)
 	mustPropose(t, remembers, statetest.LeaseOne)
-	g.end(forgot)
-	g.restore(forgot, copied)
-	g.end(remembers)
-	return g, remembers, g.start(number(forgot), false), g.start(number(away), false)
+	g.crash(forgot)
+	g.rollBack(forgot, copied)
+	g.crash(remembers)
+	return g, remembers, g.start(nodeNumber(forgot), false), g.start(nodeNumber(away), false)
 }
 
 // TestInvariant06ForgottenWrite: a node that was put back elects nobody before a majority that remembers is there.
 func TestInvariant06ForgottenWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, remembers, forgot, away := forgetting(t, false)
+		g, remembers, forgot, away := rollbackScenario(t, false)
 		eventually(t, "the node names the one that it needs", func() bool {
 			why := forgot.Status().Voteless
 			return strings.Contains(why, remembers.cfg.NodeID) && !strings.Contains(why, away.cfg.NodeID)
@@ -78,31 +78,31 @@ func TestInvariant06ForgottenWrite(t *testing.T) {
 		if forgot.leader() != "" || away.leader() != "" || !away.Expired(away.Lease()) {
 			t.Fatal("nodes lead that lack a write")
 		}
-		back := g.start(number(remembers), false)
+		back := g.start(nodeNumber(remembers), false)
 		for _, n := range []*Node{back, forgot, away} {
-			g.ready(n)
-			if leased(n) != 1 {
+			g.awaitReady(n)
+			if leasedMessages(n) != 1 {
 				t.Fatal("a write is gone")
 			}
 		}
 		eventually(t, "all vote again", func() bool { return forgot.Status().Healthy && away.Status().Healthy && back.Status().Healthy })
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
-// TestForgottenWriteWithoutTheGuard shows that the test above finds what it is for, and what becomes of the node that remembers.
-func TestForgottenWriteWithoutTheGuard(t *testing.T) {
+// TestRollbackLosesWriteWithoutGuard shows that the test above finds what it is for, and what becomes of the node that remembers.
+func TestRollbackLosesWriteWithoutGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, remembers, forgot, _ := forgetting(t, true)
-		g.ready(forgot)
-		if leased(forgot) != 0 {
+		g, remembers, forgot, _ := rollbackScenario(t, true)
+		g.awaitReady(forgot)
+		if leasedMessages(forgot) != 0 {
 			t.Fatal("the write is there: the test shows nothing")
 		}
 		mustPropose(t, forgot, statetest.NewTenant("ten-other"))
-		back := g.start(number(remembers), false)
+		back := g.start(nodeNumber(remembers), false)
 		select {
 		case err := <-back.Failed():
-			if !errors.Is(err, storage.ErrContradicted) || !strings.Contains(err.Error(), "decrypt what only it can open") {
+			if !errors.Is(err, storage.ErrLogConflict) || !strings.Contains(err.Error(), "decrypt what only it can open") {
 				t.Fatal(err)
 			}
 		case <-testContext(t).Done():
@@ -119,65 +119,65 @@ func TestForgottenWriteWithoutTheGuard(t *testing.T) {
 		}
 		cfg := g.configOf(back)
 		cfg.Dir = copyDir(t, cfg.Dir)
-		if n := mustOpen(t, cfg); leased(n) != 1 {
+		if n := mustOpen(t, cfg); leasedMessages(n) != 1 {
 			t.Fatal("the write that only it has is gone")
 		}
 	})
 }
 
-// TestPutBackIsTold: with all others there a node that was put back catches up, and says so.
-func TestPutBackIsTold(t *testing.T) {
+// TestRollbackIsReported: with all others there a node that was put back catches up, and says so.
+func TestRollbackIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		outside := t.TempDir()
-		g := newGroupWith(t, 3, func(c *Config) {
+		g := newTestClusterWith(t, 3, func(c *Config) {
 			if c.NodeID == nodeID(2) {
 				c.Outside = outside
 			}
 		})
 		n := g.nodes[nodeID(2)]
-		g.end(n)
+		g.crash(n)
 		copied := copyDir(t, n.cfg.Dir)
 		n = g.start(2, false)
-		g.ready(n)
+		g.awaitReady(n)
 		mustPropose(t, g.leader(), statetest.LeaseOne)
-		g.agree()
+		g.assertEqualDigests()
 		if n.Status().PutBack {
 			t.Fatal("a node that only started says that it was put back")
 		}
-		g.end(n)
-		g.restore(n, copied)
+		g.crash(n)
+		g.rollBack(n, copied)
 		n = g.start(2, false)
-		g.ready(n)
+		g.awaitReady(n)
 		eventually(t, "it votes again", func() bool { return n.Status().Healthy })
-		if !n.Status().PutBack || leased(n) != 1 {
+		if !n.Status().PutBack || leasedMessages(n) != 1 {
 			t.Fatalf("%+v", n.Status())
 		}
 	})
 }
 
-// TestRecoverAfterPutBack: a node that was put back goes on alone. It does not wait for those that were removed with that, and is not
+// TestRecoverAfterRollback: a node that was put back goes on alone. It does not wait for those that were removed with that, and is not
 // taken for an older copy again.
-func TestRecoverAfterPutBack(t *testing.T) {
+func TestRecoverAfterRollback(t *testing.T) {
 	for name, marks := range map[string]bool{"whole": true, "cut short before the mark": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				outside := t.TempDir()
-				g := newGroupWith(t, 3, func(c *Config) {
+				g := newTestClusterWith(t, 3, func(c *Config) {
 					c.Seeds = []directory.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
 					if c.NodeID == nodeID(2) {
 						c.Outside = outside
 					}
 				})
 				n := g.nodes[nodeID(2)]
-				g.end(n)
+				g.crash(n)
 				copied := copyDir(t, n.cfg.Dir)
 				n = g.start(2, false)
-				g.ready(n)
+				g.awaitReady(n)
 				time.Sleep(5 * time.Second) // in which its log grows by more than what going on alone adds
 				for _, o := range []*Node{n, g.nodes[nodeID(1)], g.nodes[nodeID(3)]} {
-					g.end(o)
+					g.crash(o)
 				}
-				g.restore(n, copied)
+				g.rollBack(n, copied)
 				cfg := g.configOf(n)
 				if !marks {
 					cfg.Outside = ""
@@ -186,12 +186,12 @@ func TestRecoverAfterPutBack(t *testing.T) {
 					t.Fatal(err)
 				}
 				n = g.start(2, false)
-				g.ready(n)
+				g.awaitReady(n)
 				eventually(t, "it is alone", n.solo.Load)
 				if s := n.Status(); !s.Healthy || s.PutBack {
 					t.Fatalf("%+v", s)
 				}
-				if marks && n.storage.PutBack() {
+				if marks && n.storage.RolledBack() {
 					t.Error("the mark outside is still that of the log that was given up")
 				}
 			})
@@ -199,39 +199,39 @@ func TestRecoverAfterPutBack(t *testing.T) {
 	}
 }
 
-// age has a node answer as the released program does, which does not know the newer questions.
-func age(n *Node) {
+// actAsPreviousVersion has a node answer as the released program does, which does not know the newer questions.
+func actAsPreviousVersion(n *Node) {
 	n.net.Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error) {
-		if method == methodRecall || method == methodNodes {
+		if method == methodCompareLogs || method == methodNodes {
 			return nil, fmt.Errorf("the method %q is not known; the node may need a newer program", method)
 		}
 		return n.serve(ctx, from, method, request)
 	})
 }
 
-// TestStartWithOneAway: a node that was away for long catches up with the only other one, also when that has the released program.
-func TestStartWithOneAway(t *testing.T) {
+// TestStartWithOneNodeDown: a node that was away for long catches up with the only other one, also when that has the released program.
+func TestStartWithOneNodeDown(t *testing.T) {
 	for name, aged := range map[string]bool{"the same program": false, "the released program": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := newGroup(t, 3)
+				g := newTestCluster(t, 3)
 				leader, n := g.leader(), g.follower()
 				if aged {
-					age(leader)
+					actAsPreviousVersion(leader)
 				}
 				if all := n.Nodes(testContext(t)); len(all) != 3 || !all[0].Healthy || !all[1].Healthy || !all[2].Healthy {
 					t.Fatalf("%+v", all)
 				}
-				g.end(n)
+				g.crash(n)
 				time.Sleep(5 * time.Second) // in which the others go on
 				for _, o := range g.nodes {
 					if o != n && o != leader {
-						g.end(o)
+						g.crash(o)
 					}
 				}
 				g.net.Delay(20 * time.Millisecond) // so that it takes a while to catch up
-				n = g.start(number(n), false)
-				g.ready(n)
+				n = g.start(nodeNumber(n), false)
+				g.awaitReady(n)
 				mustPropose(t, n, statetest.LeaseOne)
 				if n.Status().PutBack {
 					t.Error("a node that was only away says that it was put back")
@@ -243,10 +243,10 @@ func TestStartWithOneAway(t *testing.T) {
 	}
 }
 
-// shorten has a node drop the entries that its newest snapshot stands for, as it does when a key is destroyed.
-func shorten(t testing.TB, n *Node) {
+// truncateLog has a node drop the entries that its newest snapshot stands for, as it does when a key is destroyed.
+func truncateLog(t testing.TB, n *Node) {
 	t.Helper()
-	n.fsm.removed.Add(1)
+	n.fsm.pendingPurges.Add(1)
 	if err := n.Compact(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -256,26 +256,26 @@ func shorten(t testing.TB, n *Node) {
 // new one from those that it knows.
 func TestStartAfterReplacement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		away := g.follower()
-		g.end(away)
+		g.crash(away)
 		replaced := g.other(g.leader())
 		g.join(4)
-		g.voters(4)
+		g.awaitVoters(4)
 		mustPropose(t, g.leader(), command.RemoveMember{ID: replaced.cfg.NodeID, At: 5})
-		g.failed(replaced, ErrRemoved)
+		g.awaitFailure(replaced, ErrRemoved)
 		g.stop(replaced)
-		g.voters(3)
+		g.awaitVoters(3)
 		for _, n := range []*Node{g.leader(), g.follower()} {
-			shorten(t, n)
-			g.end(n)
-			g.ready(g.start(number(n), false))
+			truncateLog(t, n)
+			g.crash(n)
+			g.awaitReady(g.start(nodeNumber(n), false))
 		}
 		known := []directory.Member{member(nodeID(1)), member(nodeID(2)), member(nodeID(3))}
 		var learned atomic.Pointer[[]directory.Member]
 		g.adapt = func(c *Config) { c.Seeds, c.Learn = known, func(m []directory.Member) { learned.Store(&m) } }
-		back := g.start(number(away), false)
-		g.ready(back)
+		back := g.start(nodeNumber(away), false)
+		g.awaitReady(back)
 		eventually(t, "it votes again", func() bool { return back.Status().Healthy })
 		if back.Status().PutBack {
 			t.Error("a node that was only away says that it was put back")
@@ -283,29 +283,29 @@ func TestStartAfterReplacement(t *testing.T) {
 		if told := learned.Load(); told == nil || !slices.ContainsFunc(*told, func(m directory.Member) bool { return m.ID == nodeID(4) }) {
 			t.Errorf("the network is told of %+v", told)
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
-// TestStartWithOneWhoseLogIsShort: a node was away for long, another one has died, and the log of the third does not say any more who was
+// TestStartWithTruncatedPeerLog: a node was away for long, another one has died, and the log of the third does not say any more who was
 // there. It remembers that, so the two go on.
-func TestStartWithOneWhoseLogIsShort(t *testing.T) {
+func TestStartWithTruncatedPeerLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		leader, away := g.leader(), g.follower()
-		dead, gone := g.other(leader, away), away.end().Index
-		g.end(away)
+		dead, gone := g.other(leader, away), away.lastPosition().Index
+		g.crash(away)
 		time.Sleep(5 * time.Second) // in which the others go on
-		shorten(t, leader)
-		if first, err := leader.storage.Logs().FirstIndex(); err != nil || first <= gone+recallTicks {
+		truncateLog(t, leader)
+		if first, err := leader.storage.Logs().FirstIndex(); err != nil || first <= gone+maxCountedTicks {
 			t.Fatalf("the log begins at %d: %v", first, err)
 		}
-		if ticks, gap := leader.ticksAfter(t.Context(), gone, dead.cfg.NodeID); ticks != recallTicks || gap != 0 {
+		if ticks, gap := leader.countTicksAfter(t.Context(), gone, dead.cfg.NodeID); ticks != maxCountedTicks || gap != 0 {
 			t.Errorf("it remembers %d ticks of a node that was there, and lacks %d entries", ticks, gap)
 		}
-		g.end(dead)
-		back := g.start(number(away), false)
-		g.ready(back)
+		g.crash(dead)
+		back := g.start(nodeNumber(away), false)
+		g.awaitReady(back)
 		mustPropose(t, back, statetest.LeaseOne)
 		if back.Status().PutBack {
 			t.Error("a node that was only away says that it was put back")
@@ -316,7 +316,7 @@ func TestStartWithOneWhoseLogIsShort(t *testing.T) {
 // TestMovedMember: a member that starts says where it is, which counts until its record is of later.
 func TestMovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		n, moved := g.follower(), *g.leader().View().Member(g.leader().cfg.NodeID)
 		address := func(want string) {
 			t.Helper()
@@ -325,26 +325,26 @@ func TestMovedMember(t *testing.T) {
 			}
 		}
 		for said, want := range map[string]string{"": moved.Address, "no address": moved.Address, "moved:8444": "moved:8444"} {
-			n.moved.Clear()
-			if _, err := n.serveRecall(t.Context(), moved.ID, recallCall{Address: said}); err != nil {
+			n.addressChanges.Clear()
+			if _, err := n.serveCompareLogs(t.Context(), moved.ID, compareLogsRequest{Address: said}); err != nil {
 				t.Fatal(err)
 			}
 			address(want)
 		}
-		n.hearMove(moved.ID, "moved:8444")
+		n.recordAddressChange(moved.ID, "moved:8444")
 		mustPropose(t, g.leader(), command.UpdateMember{
 			ID: moved.ID, Address: "recorded:8444", CommandVersion: command.Newest(),
 		})
 		eventually(t, "the record is there", func() bool { return n.View().Member(moved.ID).Address == "recorded:8444" })
 		address("recorded:8444")
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
-// TestToldMembers: what another node says of members counts until this one has a lease.
-func TestToldMembers(t *testing.T) {
+// TestLearnedMembers: what another node says of members counts until this one has a lease.
+func TestLearnedMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		n, moved := g.follower(), *g.leader().View().Member(g.leader().cfg.NodeID)
 		before := moved.Address
 		moved.Address = "moved:8444"
@@ -356,7 +356,7 @@ func TestToldMembers(t *testing.T) {
 			told directory.Member
 			want string
 		}{{moved, moved.Address}, {other, before}} {
-			n.learn([]directory.Member{c.told, member("node-8")})
+			n.learnMembers([]directory.Member{c.told, member("node-8")})
 			if address, ok := n.Address(moved.ID); !ok || address != c.want {
 				t.Errorf("the address is %q, not %q", address, c.want)
 			}
@@ -365,8 +365,8 @@ func TestToldMembers(t *testing.T) {
 			}
 		}
 		g.net.Heal()
-		g.ready(n)
-		eventually(t, "only the records count", func() bool { return n.told.Load() == nil })
+		g.awaitReady(n)
+		eventually(t, "only the records count", func() bool { return n.learnedMembers.Load() == nil })
 		if _, ok := n.Member("node-8"); ok {
 			t.Error("a stranger is a member")
 		}

@@ -29,21 +29,21 @@ func Recover(cfg Config) (*Recovered, error) { return RecoverIf(cfg, nil) }
 
 // RecoverIf is Recover, if check does not refuse the newest state that this node has. Nothing has changed then.
 func RecoverIf(cfg Config, check func(*View) error) (*Recovered, error) {
-	r, err := recoverAlone(cfg, check)
+	r, err := forceNewCluster(cfg, check)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: go on alone with %s: %w", cfg.Dir, err)
 	}
 	return r, nil
 }
 
-func recoverAlone(cfg Config, check func(*View) error) (_ *Recovered, err error) {
+func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err error) {
 	cfg.Network = nil
 	n, err := newNode(cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer n.stop()
-	files := n.files()
+	files := n.storageConfig()
 	files.MustExist = true
 	s, err := storage.Open(files)
 	if err != nil {
@@ -65,11 +65,11 @@ func recoverAlone(cfg Config, check func(*View) error) (_ *Recovered, err error)
 			r.Removed = append(r.Removed, m.ID)
 		}
 	}
-	if err := n.applyHere(&raft.Log{Index: r.Index, Term: last.Term, Type: raft.LogCommand},
+	if err := n.applyUnlogged(&raft.Log{Index: r.Index, Term: last.Term, Type: raft.LogCommand},
 		command.ResetMembers{Survivor: cfg.NodeID, At: time.Now().UnixMilli()}); err != nil {
 		return nil, err
 	}
-	return r, n.settle(s, r.Index, last.Term)
+	return r, n.writeRecoverySnapshot(s, r.Index, last.Term)
 }
 
 // replay loads the newest snapshot and applies all entries behind it, and returns the place of the last.
@@ -107,8 +107,8 @@ func (n *Node) replay(s *storage.Store) (last raft.Log, err error) {
 	return last, nil
 }
 
-// applyHere applies a command that is in no log.
-func (n *Node) applyHere(l *raft.Log, c command.Command) error {
+// applyUnlogged applies a command that is in no log.
+func (n *Node) applyUnlogged(l *raft.Log, c command.Command) error {
 	encoded, err := command.Encode(c)
 	if err != nil {
 		return err
@@ -127,11 +127,11 @@ func (n *Node) applyHere(l *raft.Log, c command.Command) error {
 	return nil
 }
 
-// settle writes the state as a snapshot with a configuration of this node alone. From the moment that it is there it is all that
+// writeRecoverySnapshot writes the state as a snapshot with a configuration of this node alone. From the moment that it is there it is all that
 // counts; the entries that it makes useless go after it.
-func (n *Node) settle(s *storage.Store, index, term uint64) error {
+func (n *Node) writeRecoverySnapshot(s *storage.Store, index, term uint64) error {
 	trans := memoryTransport(n.cfg.NodeID)
-	sink, err := s.Snapshots().Create(storage.SnapshotVersion, index, term, n.alone(), index, trans)
+	sink, err := s.Snapshots().Create(storage.SnapshotVersion, index, term, n.singleNodeConfiguration(), index, trans)
 	if err != nil {
 		return err
 	}
@@ -145,5 +145,5 @@ func (n *Node) settle(s *storage.Store, index, term uint64) error {
 	if err := s.ClearLog(); err != nil {
 		return err
 	}
-	return s.Accept(index)
+	return s.ResetExternalMark(index)
 }

@@ -15,21 +15,21 @@ import (
 )
 
 // configOf is the configuration with which a node of a group was started, for work on its directory.
-func (g *group) configOf(n *Node) Config {
+func (g *testCluster) configOf(n *Node) Config {
 	cfg := n.cfg
 	cfg.Network, cfg.Join, cfg.Seeds = nil, false, nil
 	return cfg
 }
 
-// number is that of a node in its group.
-func number(n *Node) int { return int(n.cfg.NodeID[len(n.cfg.NodeID)-1] - '0') }
+// nodeNumber is that of a node in its group.
+func nodeNumber(n *Node) int { return int(n.cfg.NodeID[len(n.cfg.NodeID)-1] - '0') }
 
 // TestRecover: two of three nodes are gone for good, and the third goes on alone. The others cannot come back.
 func TestRecover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		mustPropose(t, g.leader(), statetest.LeaseOne)
-		g.agree()
+		g.assertEqualDigests()
 		survivor := g.follower()
 		if _, err := Recover(g.configOf(survivor)); !errors.Is(err, storage.ErrInUse) {
 			t.Fatalf("of a node that runs: %v", err)
@@ -51,10 +51,10 @@ func TestRecover(t *testing.T) {
 				t.Fatalf("%+v, %v", r, err)
 			}
 		}
-		n := g.start(number(survivor), false)
-		g.ready(n)
+		n := g.start(nodeNumber(survivor), false)
+		g.awaitReady(n)
 		eventually(t, "it is alone", n.solo.Load)
-		if leased(n) != 1 {
+		if leasedMessages(n) != 1 {
 			t.Fatal("a write is gone")
 		}
 		mustPropose(t, n, statetest.LeaseOne)
@@ -64,15 +64,15 @@ func TestRecover(t *testing.T) {
 			}
 		}
 		// One of the others starts again, with all that it had: it disturbs nobody, and serves nothing.
-		back := g.start(number(gone[0]), false)
+		back := g.start(nodeNumber(gone[0]), false)
 		time.Sleep(time.Second)
-		if !back.Expired(back.Lease()) || back.leads() || !n.leads() || len(n.servers()) != 1 {
+		if !back.Expired(back.Lease()) || back.isLeader() || !n.isLeader() || len(n.servers()) != 1 {
 			t.Fatal("a node of the cluster that was is back")
 		}
 		g.stop(back)
 		g.join(4)
-		g.voters(2)
-		g.agree()
+		g.awaitVoters(2)
+		g.assertEqualDigests()
 	})
 }
 
@@ -110,33 +110,33 @@ func openAndClose(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	s, err := storage.Open(n.files())
+	s, err := storage.Open(n.storageConfig())
 	if err != nil {
 		return err
 	}
 	return s.Close()
 }
 
-// TestRecoverCutShort: it ends between its snapshot and the removal of the entries, and the node starts all the same.
-func TestRecoverCutShort(t *testing.T) {
+// TestRecoverInterrupted: it ends between its snapshot and the removal of the entries, and the node starts all the same.
+func TestRecoverInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 2)
+		g := newTestCluster(t, 2)
 		survivor, gone := g.follower(), g.leader()
 		g.kill(gone)
 		mustClose(t, gone)
 		mustClose(t, survivor)
 		cfg := g.configOf(survivor)
-		cfg.wrap = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) { return undeletable{l}, s }
+		cfg.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) { return undeletable{l}, s }
 		if _, err := Recover(cfg); !errors.Is(err, errUndeletable) {
 			t.Fatal(err)
 		}
-		n := g.start(number(survivor), false)
-		g.ready(n)
+		n := g.start(nodeNumber(survivor), false)
+		g.awaitReady(n)
 		mustPropose(t, n, statetest.LeaseOne)
 		mustClose(t, n)
-		n = g.start(number(survivor), false)
-		g.ready(n)
-		if leased(n) != 1 {
+		n = g.start(nodeNumber(survivor), false)
+		g.awaitReady(n)
+		if leasedMessages(n) != 1 {
 			t.Fatal("a write is gone")
 		}
 	})
@@ -152,7 +152,7 @@ func (undeletable) DeleteRange(uint64, uint64) error { return errUndeletable }
 // and has a log that goes on behind it.
 func TestSnapshotInstall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroupWith(t, 3, func(c *Config) { c.TrailingLogs = 2 })
+		g := newTestClusterWith(t, 3, func(c *Config) { c.TrailingLogs = 2 })
 		away := g.follower()
 		g.net.Isolate(away.cfg.NodeID)
 		mustPropose(t, g.leader(), statetest.LeaseOne, statetest.LeaseOne, statetest.LeaseOne, statetest.LeaseOne, statetest.LeaseOne)
@@ -168,21 +168,21 @@ func TestSnapshotInstall(t *testing.T) {
 			t.Fatalf("the leader still has entry %d: the first is %d, %v", end, first, err)
 		}
 		g.net.Heal()
-		eventually(t, "it has caught up", func() bool { return leased(away) == 5 })
+		eventually(t, "it has caught up", func() bool { return leasedMessages(away) == 5 })
 		eventually(t, "the old entries before the gap are gone", func() bool {
 			first, err := away.storage.Logs().FirstIndex()
 			return err == nil && first > end
 		})
-		g.voters(3)
-		g.agree()
+		g.awaitVoters(3)
+		g.assertEqualDigests()
 		g.kill(away)
 		mustClose(t, away)
-		back := g.start(number(away), false)
-		g.ready(back)
-		if leased(back) != 5 {
+		back := g.start(nodeNumber(away), false)
+		g.awaitReady(back)
+		if leasedMessages(back) != 5 {
 			t.Fatal("a write is gone")
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
@@ -198,13 +198,13 @@ func TestRestartBehindASnapshot(t *testing.T) {
 			mustClose(t, n)
 			cut := cfg
 			if !drop {
-				cut.wrap = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) { return undeletable{l}, s }
+				cut.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) { return undeletable{l}, s }
 			}
 			behind, err := newNode(cut)
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := storage.Open(behind.files())
+			s, err := storage.Open(behind.storageConfig())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -212,19 +212,19 @@ func TestRestartBehindASnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 			behind.fsm.publish(effects{applied: end + 1000})
-			if err := behind.settle(s, end+1000, 2); drop != (err == nil) {
+			if err := behind.writeRecoverySnapshot(s, end+1000, 2); drop != (err == nil) {
 				t.Fatal(err)
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
 			n = mustOpen(t, cfg)
-			if leased(n) != 1 || n.View().Applied() < end+1000 {
+			if leasedMessages(n) != 1 || n.View().Applied() < end+1000 {
 				t.Fatal("the snapshot was not taken")
 			}
 			mustPropose(t, n, statetest.LeaseOne)
 			mustClose(t, n)
-			if n = mustOpen(t, cfg); leased(n) != 2 {
+			if n = mustOpen(t, cfg); leasedMessages(n) != 2 {
 				t.Fatal("a write is gone")
 			}
 		})

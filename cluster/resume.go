@@ -18,8 +18,8 @@ import (
 
 const (
 	opResume = "cluster.Resume"
-	// resumeLimit bounds each round of peer RPCs in Resume.
-	resumeLimit = 5 * time.Second
+	// resumeTimeout bounds each round of peer RPCs in Resume.
+	resumeTimeout = 5 * time.Second
 )
 
 // Blockage describes a quorum that is present but that the rollback guard keeps from electing a leader.
@@ -28,18 +28,20 @@ type Blockage struct {
 	RolledBack bool `cbor:"1,keyasint,omitempty"`
 }
 
-// guardReply is the state of a voter's rollback guard. It is separate from recallReply, which protocol version 3
+// guardResponse is the state of a voter's rollback guard. It is separate from compareLogsResponse, which protocol version 3
 // decodes strictly.
-type guardReply struct {
+type guardResponse struct {
 	Term     uint64    `cbor:"1,keyasint"` // of the last log entry
 	Index    uint64    `cbor:"2,keyasint"`
 	Shutdown bool      `cbor:"3,keyasint,omitempty"` // the log ends at a cluster shutdown
 	Blocked  *Blockage `cbor:"4,keyasint,omitempty"`
 }
 
-func (r guardReply) end() rollback.Place { return rollback.Place{Term: r.Term, Index: r.Index} }
+func (r guardResponse) end() rollback.Position {
+	return rollback.Position{Term: r.Term, Index: r.Index}
+}
 
-type resumeCall struct {
+type resumeRequest struct {
 	AcceptLoss bool `cbor:"1,keyasint,omitempty"`
 }
 
@@ -58,19 +60,19 @@ func (n *Node) markShutdown(verified bool) error {
 	return nil
 }
 
-func (n *Node) guardState() guardReply {
-	end := n.end()
-	r := guardReply{Term: end.Term, Index: end.Index, Shutdown: n.storage.ShutDownAt(end)}
+func (n *Node) guardState() guardResponse {
+	end := n.lastPosition()
+	r := guardResponse{Term: end.Term, Index: end.Index, Shutdown: n.storage.ShutDownAt(end)}
 	if n.guard.Blocked() {
-		r.Blocked = &Blockage{RolledBack: n.putBack.Load()}
+		r.Blocked = &Blockage{RolledBack: n.rolledBack.Load()}
 	}
 	return r
 }
 
 // guardStates returns the guard state of each voter that responds, including this node. A voter that runs a previous
 // version has the zero state.
-func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guardReply {
-	states := map[string]guardReply{n.cfg.NodeID: n.guardState()}
+func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guardResponse {
+	states := map[string]guardResponse{n.cfg.NodeID: n.guardState()}
 	var mu sync.Mutex
 	var wait sync.WaitGroup
 	for _, id := range voters {
@@ -78,8 +80,8 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 			continue
 		}
 		wait.Go(func() {
-			var r guardReply
-			if err := n.call(ctx, id, methodGuard, struct{}{}, &r); err == nil || unknownMethod(err, methodGuard) {
+			var r guardResponse
+			if err := n.call(ctx, id, methodGuard, struct{}{}, &r); err == nil || isUnknownMethod(err, methodGuard) {
 				mu.Lock()
 				defer mu.Unlock()
 				states[id] = r
@@ -92,16 +94,16 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 
 // reviewQuorum looks at the voters that answered a recall. If they form a quorum whose newest log ends at a cluster
 // shutdown, the guard trusts that quorum. It also records whether one of them is blocked, for Status.
-func (n *Node) reviewQuorum(voters []string, answers map[string]rollback.Answer) {
-	n.recallVoters.Store(&voters)
+func (n *Node) reviewQuorum(voters []string, answers map[string]rollback.Comparison) {
+	n.rollbackCheckVoters.Store(&voters)
 	if len(answers)+1 <= len(voters)/2 {
 		n.blockage.Store(nil)
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, recallLimit)
+	ctx, cancel := context.WithTimeout(n.ctx, rollbackCheckTimeout)
 	defer cancel()
 	states := n.guardStates(ctx, slices.Collect(maps.Keys(answers)))
-	newest := n.end()
+	newest := n.lastPosition()
 	for _, a := range answers {
 		if newest.Before(a.End) {
 			newest = a.End
@@ -117,7 +119,7 @@ func (n *Node) reviewQuorum(voters []string, answers map[string]rollback.Answer)
 }
 
 // blockedNodes returns the sorted IDs of the blocked nodes and their combined blockage, nil if there are none.
-func blockedNodes(states map[string]guardReply) (ids []string, all *Blockage) {
+func blockedNodes(states map[string]guardResponse) (ids []string, all *Blockage) {
 	rolledBack := false
 	for id, s := range states {
 		if s.Blocked != nil {
@@ -138,11 +140,11 @@ func blockedNodes(states map[string]guardReply) (ids []string, all *Blockage) {
 // begin is called after all checks and before anything changes; its error aborts the operation. Other errors are
 // fault.Conflict (nothing changed) and fault.Unavailable (safe to retry).
 func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) ([]string, error) {
-	voters := votersOf(n.servers())
-	if known := n.recallVoters.Load(); known != nil && n.recalling.Load() {
+	voters := voterIDs(n.servers())
+	if known := n.rollbackCheckVoters.Load(); known != nil && n.checkingRollback.Load() {
 		voters = *known
 	}
-	survey, cancel := context.WithTimeout(ctx, resumeLimit)
+	survey, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
 	states := n.guardStates(survey, voters)
 	absent := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { _, ok := states[id]; return ok })
@@ -162,14 +164,14 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 	if err := begin(); err != nil {
 		return nil, err
 	}
-	ctx, cancel = context.WithTimeout(ctx, resumeLimit)
+	ctx, cancel = context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
 	for i, id := range blocked {
 		var err error
 		if id == n.cfg.NodeID {
 			err = n.unblock(acceptLoss)
 		} else {
-			err = n.call(ctx, id, methodResume, resumeCall{acceptLoss}, nil)
+			err = n.call(ctx, id, methodResume, resumeRequest{acceptLoss}, nil)
 		}
 		if blocked[i] = n.withNames(id); err != nil {
 			return nil, fault.Wrap(fault.Unavailable, opResume,
@@ -179,7 +181,7 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 	return blocked, nil
 }
 
-func (n *Node) serveResume(from string, c resumeCall) error {
+func (n *Node) serveResume(from string, c resumeRequest) error {
 	if n.cfg.Resuming != nil {
 		if err := n.cfg.Resuming(from, c.AcceptLoss); err != nil {
 			return err
@@ -190,8 +192,8 @@ func (n *Node) serveResume(from string, c resumeCall) error {
 
 // unblock takes effect in the next round of recall, which checks again that a quorum is present.
 func (n *Node) unblock(acceptLoss bool) error {
-	if acceptLoss && n.storage.PutBack() { // otherwise the next start would report the same rollback again
-		if err := n.storage.Accept(n.end().Index); err != nil {
+	if acceptLoss && n.storage.RolledBack() { // otherwise the next start would report the same rollback again
+		if err := n.storage.ResetExternalMark(n.lastPosition().Index); err != nil {
 			return err
 		}
 	}

@@ -14,9 +14,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// seededGroup is a cluster whose nodes know all members at every start, as they do in the appliance.
-func seededGroup(t *testing.T, size int) *group {
-	g := newGroup(t, size)
+// seededCluster is a cluster whose nodes know all members at every start, as they do in the appliance.
+func seededCluster(t *testing.T, size int) *testCluster {
+	g := newTestCluster(t, size)
 	var seeds []directory.Member
 	for i := 1; i <= size; i++ {
 		seeds = append(seeds, member(nodeID(i)))
@@ -26,43 +26,43 @@ func seededGroup(t *testing.T, size int) *group {
 }
 
 // outrun waits until the running nodes have logged too many ticks for a stopped node to vouch for them.
-func (g *group) outrun(stopped uint64) {
+func (g *testCluster) outrun(stopped uint64) {
 	g.t.Helper()
 	for _, n := range g.nodes {
 		eventually(g.t, "the log has grown", func() bool {
-			ticks, _ := n.ticksAfter(g.t.Context(), stopped, "")
-			return ticks == recallTicks
+			ticks, _ := n.countTicksAfter(g.t.Context(), stopped, "")
+			return ticks == maxCountedTicks
 		})
 	}
 }
 
 // staggeredStop stops node 3, commits a write, then stops nodes 2 and 1. The planned nodes write a shutdown marker.
-func (g *group) staggeredStop(planned ...int) {
+func (g *testCluster) staggeredStop(planned ...int) {
 	g.t.Helper()
 	for _, i := range planned {
 		g.nodes[nodeID(i)].PlanShutdown()
 	}
-	end := g.nodes[nodeID(3)].end().Index
-	g.end(g.nodes[nodeID(3)])
+	end := g.nodes[nodeID(3)].lastPosition().Index
+	g.crash(g.nodes[nodeID(3)])
 	mustPropose(g.t, g.leader(), statetest.LeaseOne)
 	g.outrun(end)
-	g.end(g.nodes[nodeID(2)])
-	g.end(g.nodes[nodeID(1)])
+	g.crash(g.nodes[nodeID(2)])
+	g.crash(g.nodes[nodeID(1)])
 }
 
-// serves checks that the nodes become ready and have the write of staggeredStop.
-func (g *group) serves(nodes ...*Node) {
+// assertServing checks that the nodes become ready and have the write of staggeredStop.
+func (g *testCluster) assertServing(nodes ...*Node) {
 	g.t.Helper()
 	for _, n := range nodes {
-		g.ready(n)
-		if leased(n) != 1 {
+		g.awaitReady(n)
+		if leasedMessages(n) != 1 {
 			g.t.Fatalf("%s lost a committed write", n.cfg.NodeID)
 		}
 	}
 }
 
-// blocked checks that a node reports a blocked quorum and that no leader is elected.
-func (g *group) blocked(n *Node, want Blockage) {
+// assertBlocked checks that a node reports a blocked quorum and that no leader is elected.
+func (g *testCluster) assertBlocked(n *Node, want Blockage) {
 	g.t.Helper()
 	eventually(g.t, "the quorum is blocked", func() bool { b := n.Status().Blocked; return b != nil && *b == want })
 	time.Sleep(10 * electionTimeout) // simulated time
@@ -82,10 +82,10 @@ func TestAnyQuorumRestartsAfterShutdown(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := seededGroup(t, 3)
+				g := seededCluster(t, 3)
 				g.staggeredStop(c.planned...)
-				g.end(g.start(c.start[0], false)) // a start without a quorum keeps the marker valid
-				g.serves(g.start(c.start[0], false), g.start(c.start[1], false))
+				g.crash(g.start(c.start[0], false)) // a start without a quorum keeps the marker valid
+				g.assertServing(g.start(c.start[0], false), g.start(c.start[1], false))
 			})
 		})
 	}
@@ -93,45 +93,45 @@ func TestAnyQuorumRestartsAfterShutdown(t *testing.T) {
 
 func TestShutdownMarkerExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := seededGroup(t, 3)
+		g := seededCluster(t, 3)
 		g.staggeredStop(1, 2, 3)
 		one, two := g.start(1, false), g.start(2, false)
-		g.serves(one, two)
-		g.end(two)
-		g.end(one)
+		g.assertServing(one, two)
+		g.crash(two)
+		g.crash(one)
 		one = g.start(1, false)
 		g.start(3, false)
-		g.blocked(one, Blockage{})
+		g.assertBlocked(one, Blockage{})
 
 		one.PlanShutdown() // it has not passed the guard, so this proves nothing
-		g.end(one)
-		g.blocked(g.start(1, false), Blockage{})
+		g.crash(one)
+		g.assertBlocked(g.start(1, false), Blockage{})
 	})
 }
 
 func TestRollbackToShutdownIsDetected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := seededGroup(t, 3)
+		g := seededCluster(t, 3)
 		one := g.nodes[nodeID(1)]
 		g.staggeredStop(1, 2, 3)
 		copied := copyDir(t, one.cfg.Dir)
 		one, three := g.start(1, false), g.start(3, false)
-		g.serves(one, three)
+		g.assertServing(one, three)
 		time.Sleep(5 * time.Second) // simulated time, in which ticks name node 1
 		three.PlanShutdown()
-		g.end(three)
-		g.end(one)
-		g.restore(one, copied)
+		g.crash(three)
+		g.crash(one)
+		g.rollBack(one, copied)
 
 		one, three = g.start(1, false), g.start(3, false)
-		g.blocked(one, Blockage{RolledBack: true})
+		g.assertBlocked(one, Blockage{RolledBack: true})
 		if _, err := three.Resume(testContext(t), false, proceed); !errors.Is(err, fault.Conflict) {
 			t.Fatalf("without accepting data loss: %v", err)
 		}
 		if _, err := three.Resume(testContext(t), true, proceed); err != nil {
 			t.Fatal(err)
 		}
-		g.serves(one, three)
+		g.assertServing(one, three)
 	})
 }
 
@@ -139,7 +139,7 @@ func TestResume(t *testing.T) {
 	for _, via := range []int{1, 3} {
 		t.Run(nodeID(via), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := seededGroup(t, 3)
+				g := seededCluster(t, 3)
 				g.staggeredStop()
 				noAudit := errors.New("the audit log is full")
 				auditErr := noAudit
@@ -153,7 +153,7 @@ func TestResume(t *testing.T) {
 					t.Fatalf("without a quorum: %v", err)
 				}
 				other := g.start(4-via, false)
-				g.blocked(n, Blockage{})
+				g.assertBlocked(n, Blockage{})
 				if _, err := n.Resume(testContext(t), false, func() error { return noAudit }); !errors.Is(err, noAudit) {
 					t.Fatalf("without a local audit record: %v", err)
 				}
@@ -162,17 +162,17 @@ func TestResume(t *testing.T) {
 						t.Fatalf("without a remote audit record: %v", err)
 					}
 				}
-				g.blocked(other, Blockage{})
+				g.assertBlocked(other, Blockage{})
 
 				auditErr = nil
 				resumed, err := n.Resume(testContext(t), false, proceed)
 				if err != nil || !slices.Equal(resumed, []string{n.withNames(nodeID(1))}) {
 					t.Fatalf("resumed %v: %v", resumed, err)
 				}
-				g.serves(n, other)
-				g.serves(g.start(2, false))
-				g.voters(3)
-				g.agree()
+				g.assertServing(n, other)
+				g.assertServing(g.start(2, false))
+				g.awaitVoters(3)
+				g.assertEqualDigests()
 				if _, err := n.Resume(testContext(t), false, proceed); !errors.Is(err, fault.Conflict) {
 					t.Fatalf("on a healthy cluster: %v", err)
 				}
@@ -183,7 +183,7 @@ func TestResume(t *testing.T) {
 
 func TestResumeWithPreviousVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := seededGroup(t, 3)
+		g := seededCluster(t, 3)
 		g.staggeredStop()
 		old := g.start(3, false)
 		old.net.Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error) {
@@ -193,24 +193,24 @@ func TestResumeWithPreviousVersion(t *testing.T) {
 			return old.serve(ctx, from, method, request)
 		})
 		n := g.start(1, false)
-		g.blocked(n, Blockage{})
+		g.assertBlocked(n, Blockage{})
 		if _, err := n.Resume(testContext(t), false, proceed); err != nil {
 			t.Fatal(err)
 		}
-		g.serves(n, old)
+		g.assertServing(n, old)
 	})
 }
 
 func TestHasLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		n, probed := g.leader(), g.follower()
-		g.ready(probed)
+		g.awaitReady(probed)
 		m := n.View().Member(probed.cfg.NodeID)
 		if leased, err := HasLease(testContext(t), n.net, m); err != nil || !leased {
 			t.Fatalf("with a quorum: %v, %v", leased, err)
 		}
-		g.end(g.other(n, probed))
+		g.crash(g.other(n, probed))
 		_ = n.raft.Shutdown().Error()
 		eventually(t, "a node without a quorum has no lease", func() bool {
 			leased, err := HasLease(testContext(t), n.net, m)

@@ -15,8 +15,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// group is a cluster of nodes in this process.
-type group struct {
+// testCluster is a cluster of nodes in this process.
+type testCluster struct {
 	t     testing.TB
 	net   *clustertest.Network
 	dir   string
@@ -32,28 +32,28 @@ func member(id string) directory.Member {
 	return m
 }
 
-// newGroup returns a cluster of so many nodes, all with a vote, with the records of seed.
-func newGroup(t testing.TB, size int) *group {
-	return newGroupWith(t, size, func(*Config) {})
+// newTestCluster returns a cluster of so many nodes, all with a vote, with the records of seed.
+func newTestCluster(t testing.TB, size int) *testCluster {
+	return newTestClusterWith(t, size, func(*Config) {})
 }
 
-func newGroupWith(t testing.TB, size int, adapt func(*Config)) *group {
+func newTestClusterWith(t testing.TB, size int, adapt func(*Config)) *testCluster {
 	t.Helper()
-	g := &group{t: t, net: clustertest.New(1), dir: t.TempDir(), nodes: map[string]*Node{}, adapt: adapt}
+	g := &testCluster{t: t, net: clustertest.New(1), dir: t.TempDir(), nodes: map[string]*Node{}, adapt: adapt}
 	first := g.start(1, false)
-	g.ready(first)
+	g.awaitReady(first)
 	mustPropose(t, first, statetest.Seed()...)
 	mustPropose(t, first, command.AddMember{Member: member(nodeID(1))})
 	for i := 2; i <= size; i++ {
 		g.join(i)
 	}
-	g.voters(size)
+	g.awaitVoters(size)
 	return g
 }
 
-func (g *group) config(i int, join bool) Config {
+func (g *testCluster) config(i int, join bool) Config {
 	cfg := testConfig(g.t, filepath.Join(g.dir, nodeID(i)))
-	cfg.NodeID, cfg.Join, cfg.voteAfter = nodeID(i), join, time.Millisecond
+	cfg.NodeID, cfg.Join, cfg.promotionDelay = nodeID(i), join, time.Millisecond
 	if !testing.Verbose() {
 		cfg.Log = nil
 	} else {
@@ -67,7 +67,7 @@ func (g *group) config(i int, join bool) Config {
 }
 
 // start starts a node, also one that has been here before.
-func (g *group) start(i int, join bool) *Node {
+func (g *testCluster) start(i int, join bool) *Node {
 	g.t.Helper()
 	cfg := g.config(i, join)
 	port := g.net.Port(nodeID(i))
@@ -89,23 +89,23 @@ func (g *group) start(i int, join bool) *Node {
 }
 
 // join adds a node as a completed join does.
-func (g *group) join(i int) *Node {
+func (g *testCluster) join(i int) *Node {
 	g.t.Helper()
 	via := g.leader()
 	n := g.start(i, true)
-	g.record(via, i)
+	g.completeJoin(via, i)
 	return n
 }
 
-// record completes the join of a node.
-func (g *group) record(via *Node, i int) {
+// completeJoin completes the join of a node.
+func (g *testCluster) completeJoin(via *Node, i int) {
 	g.t.Helper()
 	c, j := statetest.NewJoinInvitation(i, 1, statetest.Lasting), statetest.NewJoin(i, 2, statetest.Lasting)
 	j.Join.Node, j.Join.Name, j.Join.CommandVersion = nodeID(i), nodeID(i), command.Newest()
-	mustPropose(g.t, via, c, j, statetest.Decided(&j.Join, true, 3), command.CompleteJoin{ID: j.Join.ID, At: 4})
+	mustPropose(g.t, via, c, j, statetest.JoinDecision(&j.Join, true, 3), command.CompleteJoin{ID: j.Join.ID, At: 4})
 }
 
-func (g *group) ready(n *Node) {
+func (g *testCluster) awaitReady(n *Node) {
 	g.t.Helper()
 	if err := n.Ready(testContext(g.t)); err != nil {
 		g.t.Fatal(err)
@@ -113,13 +113,13 @@ func (g *group) ready(n *Node) {
 }
 
 // leader waits until a node leads and the others know it.
-func (g *group) leader() *Node {
+func (g *testCluster) leader() *Node {
 	g.t.Helper()
 	var found *Node
 	eventually(g.t, "one node leads", func() bool {
 		found = nil
 		for _, n := range g.nodes {
-			if n.leads() && n.ended() == nil {
+			if n.isLeader() && n.stoppedErr() == nil {
 				if found != nil {
 					return false
 				}
@@ -132,11 +132,11 @@ func (g *group) leader() *Node {
 }
 
 // follower returns a node that does not lead.
-func (g *group) follower() *Node {
+func (g *testCluster) follower() *Node {
 	g.t.Helper()
 	leader := g.leader()
 	for _, n := range g.nodes {
-		if n != leader && n.ended() == nil {
+		if n != leader && n.stoppedErr() == nil {
 			return n
 		}
 	}
@@ -144,15 +144,15 @@ func (g *group) follower() *Node {
 	return nil
 }
 
-// voters waits until so many nodes have votes and every node holds a lease.
-func (g *group) voters(count int) {
+// awaitVoters waits until so many nodes have votes and every node holds a lease.
+func (g *testCluster) awaitVoters(count int) {
 	g.t.Helper()
 	eventually(g.t, fmt.Sprintf("%d nodes have votes and leases", count), func() bool {
 		for _, n := range g.nodes {
-			if n.ended() != nil {
+			if n.stoppedErr() != nil {
 				continue
 			}
-			if voters(n.servers()) != count || n.Expired(n.Lease()) {
+			if countVoters(n.servers()) != count || n.Expired(n.Lease()) {
 				return false
 			}
 		}
@@ -160,8 +160,8 @@ func (g *group) voters(count int) {
 	})
 }
 
-// agree compares the digests of all nodes.
-func (g *group) agree() {
+// assertEqualDigests compares the digests of all nodes.
+func (g *testCluster) assertEqualDigests() {
 	g.t.Helper()
 	digests := g.leader().Digests(testContext(g.t))
 	for _, d := range digests {
@@ -173,7 +173,7 @@ func (g *group) agree() {
 
 func TestThreeNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		follower := g.follower()
 		out, err := follower.Propose(testContext(t), command.LeaseUsage{Key: statetest.KeyID("apple", 3), Count: 7})
 		if err != nil || out.Granted != 7 || out.Total != 7 || out.Fenced != 0 {
@@ -202,14 +202,14 @@ func TestThreeNodes(t *testing.T) {
 				t.Fatal("a node honours a right that was taken away")
 			}
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
 // TestInvariant04CutOffNode: a right is taken away while a follower is cut off. The answer comes after the follower's lease.
 func TestInvariant04CutOffNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		cut := g.follower()
 		g.net.Isolate(cut.cfg.NodeID)
 		began := time.Now()
@@ -224,15 +224,15 @@ func TestInvariant04CutOffNode(t *testing.T) {
 			t.Fatalf("it took %v", took)
 		}
 		g.net.Heal()
-		g.voters(3)
-		g.agree()
+		g.awaitVoters(3)
+		g.assertEqualDigests()
 	})
 }
 
-// TestLeaderGone: the leader ends in the middle of proposals from a follower. Each takes effect once.
-func TestLeaderGone(t *testing.T) {
+// TestLeaderFailover: the leader ends in the middle of proposals from a follower. Each takes effect once.
+func TestLeaderFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		leader, follower := g.leader(), g.follower()
 		const count = 200
 		gone := make(chan struct{})
@@ -250,7 +250,7 @@ func TestLeaderGone(t *testing.T) {
 		}
 		<-gone
 		g.net.Heal()
-		g.voters(3)
-		g.agree()
+		g.awaitVoters(3)
+		g.assertEqualDigests()
 	})
 }

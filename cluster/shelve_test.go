@@ -21,7 +21,7 @@ import (
 )
 
 // importedKeys is how many keys importMany brings: 2.4 MB, of which a snapshot has 37 frames.
-const importedKeys = 2 * shelveFrom
+const importedKeys = 2 * offloadMinKeys
 
 func importedID(i int) string { return fmt.Sprintf("old-%06d", i) }
 
@@ -43,7 +43,7 @@ func importMany(t testing.TB, n *Node) {
 	}
 }
 
-func importer(t testing.TB, cfg Config) *Node {
+func nodeWithImportedKeys(t testing.TB, cfg Config) *Node {
 	t.Helper()
 	n := mustOpen(t, cfg)
 	mustPropose(t, n, newestCluster())
@@ -51,8 +51,8 @@ func importer(t testing.TB, cfg Config) *Node {
 	return n
 }
 
-// onDisk waits until nearly all imported keys of a node lie on its disk, and looks for some.
-func onDisk(t testing.TB, n *Node) {
+// awaitOffload waits until nearly all imported keys of a node lie on its disk, and looks for some.
+func awaitOffload(t testing.TB, n *Node) {
 	t.Helper()
 	eventually(t, "imported keys leave the memory", func() bool { return len(n.View().LegacyKeysInMemory()) < 200 })
 	a := n.View().Tenant("ten-c")
@@ -66,8 +66,8 @@ func onDisk(t testing.TB, n *Node) {
 	}
 }
 
-// shelfOf returns the folder of the snapshot that has the keys.
-func shelfOf(t testing.TB, cfg Config) string {
+// diskKeySnapshotDir returns the folder of the snapshot that has the keys.
+func diskKeySnapshotDir(t testing.TB, cfg Config) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(cfg.Dir, "snapshots", "*", "shelf"))
 	if err != nil || len(found) == 0 {
@@ -81,9 +81,9 @@ func shelfOf(t testing.TB, cfg Config) string {
 func TestImportedKeysOnDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		n := importer(t, cfg)
+		n := nodeWithImportedKeys(t, cfg)
 		digest, epoch := n.View().Digest(), n.Epoch()
-		onDisk(t, n)
+		awaitOffload(t, n)
 		if n.View().Digest() != digest {
 			t.Fatal("the state is another one")
 		}
@@ -92,15 +92,15 @@ func TestImportedKeysOnDisk(t *testing.T) {
 		}
 		for _, before := range []func() error{
 			func() error { return nil },
-			func() error { return os.Remove(filepath.Join(shelfOf(t, cfg), "shelf")) },
-			func() error { return flipIn(filepath.Join(shelfOf(t, cfg), "shelf"), 100) },
+			func() error { return os.Remove(filepath.Join(diskKeySnapshotDir(t, cfg), "shelf")) },
+			func() error { return flipIn(filepath.Join(diskKeySnapshotDir(t, cfg), "shelf"), 100) },
 		} {
 			mustClose(t, n)
 			if err := before(); err != nil {
 				t.Fatal(err)
 			}
 			n = mustOpen(t, cfg)
-			onDisk(t, n)
+			awaitOffload(t, n)
 			if n.View().Digest() != digest {
 				t.Fatal("the state is another one after a start")
 			}
@@ -110,20 +110,20 @@ func TestImportedKeysOnDisk(t *testing.T) {
 		if n.View().CountLegacyKeys() != 0 {
 			t.Fatalf("%d keys", n.View().CountLegacyKeys())
 		}
-		n.fsm.marked.keep(n.View())
+		n.fsm.markedViews.add(n.View())
 		if err := n.Compact(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
-		if n.View().Shelved() || len(n.fsm.marked.views) > 0 {
+		if n.View().HasDiskKeys() || len(n.fsm.markedViews.views) > 0 {
 			t.Error("there are keys on the disk, or something holds the file where they were")
 		}
 	})
 }
 
-// TestSmallBurstsWaitForEachOther: all keys are written again only when many have come, or no more come for a while.
-func TestSmallBurstsWaitForEachOther(t *testing.T) {
+// TestSmallImportsShareASnapshot: all keys are written again only when many have come, or no more come for a while.
+func TestSmallImportsShareASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := importer(t, testConfig(t, t.TempDir()))
+		n := nodeWithImportedKeys(t, testConfig(t, t.TempDir()))
 		bring := func(name string, keys int) {
 			for first := 0; first < keys; first += 500 {
 				c := command.ImportLegacy{Tenant: "ten-c"}
@@ -136,13 +136,13 @@ func TestSmallBurstsWaitForEachOther(t *testing.T) {
 		bring("many", 10_000)
 		time.Sleep(time.Minute)
 		last := n.raft.Stats()["last_snapshot_index"]
-		bring("more", shelveFrom)
-		time.Sleep(shelfQuiet / 2)
+		bring("more", offloadMinKeys)
+		time.Sleep(offloadIdleDelay / 2)
 		if now := n.raft.Stats()["last_snapshot_index"]; now != last {
 			t.Error("all keys were written again for a few")
 		}
-		time.Sleep(shelfQuiet)
-		if now := n.raft.Stats()["last_snapshot_index"]; now == last || n.fsm.brought.Load() != 0 {
+		time.Sleep(offloadIdleDelay)
+		if now := n.raft.Stats()["last_snapshot_index"]; now == last || n.fsm.newLegacyKeys.Load() != 0 {
 			t.Error("the few stay in memory")
 		}
 	})
@@ -152,7 +152,7 @@ func TestSmallBurstsWaitForEachOther(t *testing.T) {
 func TestNoSnapshotWithoutNeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		n := importer(t, cfg)
+		n := nodeWithImportedKeys(t, cfg)
 		mustPropose(t, n, command.DestroyLegacy{Tenant: "ten-c", Master: 3, At: 1 << 50, Reason: "over"})
 		time.Sleep(time.Minute)
 		first := n.raft.Stats()["last_snapshot_index"]
@@ -177,10 +177,10 @@ func flipIn(path string, at int) error {
 func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		n := importer(t, cfg)
-		onDisk(t, n)
+		n := nodeWithImportedKeys(t, cfg)
+		awaitOffload(t, n)
 		mustClose(t, n)
-		folder := shelfOf(t, cfg)
+		folder := diskKeySnapshotDir(t, cfg)
 		if err := flipIn(filepath.Join(folder, "state.bin"), 1<<20); err != nil {
 			t.Fatal(err)
 		}
@@ -205,8 +205,8 @@ func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
 // TestBackupOfImportedKeys: a node reads and restores a backup with more of them than it has memory for.
 func TestBackupOfImportedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := importer(t, testConfig(t, t.TempDir()))
-		onDisk(t, n)
+		n := nodeWithImportedKeys(t, testConfig(t, t.TempDir()))
+		awaitOffload(t, n)
 		digest := n.View().Digest()
 		b, err := n.Backup()
 		if err != nil {
@@ -226,32 +226,32 @@ func TestBackupOfImportedKeys(t *testing.T) {
 		if lost, _ := read.Losses(n.View()); len(lost) != 0 {
 			t.Errorf("a restore loses %v", lost)
 		}
-		if merged, err := read.Onto(n.View(), 99, n.newScratch); err != nil || len(merged.LegacyKeysInMemory()) != 0 {
+		if merged, err := read.MergeInto(n.View(), 99, n.newScratch); err != nil || len(merged.LegacyKeysInMemory()) != 0 {
 			t.Errorf("a restore takes all into memory, or %v", err)
 		}
 		if err := n.Restore(testContext(t), read, 99); err != nil {
 			t.Fatal(err)
 		}
-		onDisk(t, n)
+		awaitOffload(t, n)
 	})
 }
 
 // TestImportedKeysOfALeader: a node that is sent a snapshot leaves them there too.
 func TestImportedKeysOfALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroupWith(t, 1, func(c *Config) { c.TrailingLogs = 2 })
+		g := newTestClusterWith(t, 1, func(c *Config) { c.TrailingLogs = 2 })
 		importMany(t, g.leader())
-		onDisk(t, g.leader())
+		awaitOffload(t, g.leader())
 		if err := g.leader().Snapshot(); err != nil {
 			t.Fatal(err)
 		}
 		joined := g.join(2)
-		g.voters(2)
-		onDisk(t, joined)
-		if joined.storage.Newest() != nil || shelfOf(t, joined.cfg) == "" {
+		g.awaitVoters(2)
+		awaitOffload(t, joined)
+		if joined.storage.Newest() != nil || diskKeySnapshotDir(t, joined.cfg) == "" {
 			t.Error("it has read the log")
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
@@ -281,20 +281,20 @@ func TestCloseWhileASnapshotIsWritten(t *testing.T) {
 func TestImportedKeysUnderANewMasterKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		n := importer(t, cfg)
-		onDisk(t, n)
+		n := nodeWithImportedKeys(t, cfg)
+		awaitOffload(t, n)
 		digest := n.View().Digest()
-		if err := n.Cover(testContext(t), 2, coverKey()); err != nil {
+		if err := n.Cover(testContext(t), 2, secondStorageKey()); err != nil {
 			t.Fatal(err)
 		}
-		onDisk(t, n)
+		awaitOffload(t, n)
 		mustClose(t, n)
-		if index, err := os.ReadFile(filepath.Join(shelfOf(t, cfg), "shelf")); err != nil || !bytes.HasPrefix(index, []byte("cscover")) {
+		if index, err := os.ReadFile(filepath.Join(diskKeySnapshotDir(t, cfg), "shelf")); err != nil || !bytes.HasPrefix(index, []byte("cscover")) {
 			t.Errorf("the index has no cover: %v", err)
 		}
-		cfg.Covers = map[uint32]secret.Bytes{2: coverKey()}
+		cfg.Covers = map[uint32]secret.Bytes{2: secondStorageKey()}
 		n = mustOpen(t, cfg)
-		onDisk(t, n)
+		awaitOffload(t, n)
 		if n.View().Digest() != digest {
 			t.Error("the state is another one")
 		}

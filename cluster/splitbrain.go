@@ -18,7 +18,7 @@ func HasLease(ctx context.Context, network Network, m *directory.Member) (bool, 
 	if err != nil {
 		return false, err
 	}
-	var r statusReply
+	var r statusResponse
 	if err := command.Unmarshal(response, &r); err != nil {
 		return false, err
 	}

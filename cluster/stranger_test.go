@@ -16,9 +16,9 @@ import (
 func TestInvariant04StrangersOfABadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stranger := nodeID(9)
-		g := newGroupWith(t, 3, func(cfg *Config) { cfg.Seeds = append(cfg.Seeds, member(stranger)) })
+		g := newTestClusterWith(t, 3, func(cfg *Config) { cfg.Seeds = append(cfg.Seeds, member(stranger)) })
 		n := g.follower()
-		g.ready(n)
+		g.awaitReady(n)
 		if _, ok := n.Member(stranger); ok {
 			t.Error("a node that holds a lease takes one for a member that its state does not know")
 		}
@@ -31,7 +31,7 @@ func TestInvariant04StrangersOfABadMember(t *testing.T) {
 			t.Error("a node that is behind does not know whom it was told of")
 		}
 		g.net.Heal()
-		g.voters(3)
+		g.awaitVoters(3)
 	})
 }
 
@@ -40,8 +40,8 @@ func TestInvariant04StrangersOfABadMember(t *testing.T) {
 func TestInvariant04NoLongerAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leader atomic.Pointer[Node]
-		g := newGroupWith(t, 3, func(cfg *Config) {
-			cfg.wrap = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
+		g := newTestClusterWith(t, 3, func(cfg *Config) {
+			cfg.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
 				return &faultyLogs{l, func(next func() error) error {
 					if n := leader.Load(); n != nil {
 						n.solo.Store(false) // as leaveSolo does
@@ -63,6 +63,6 @@ func TestInvariant04NoLongerAlone(t *testing.T) {
 			t.Fatal("the node that is cut off has a lease, or was not cut off")
 		}
 		g.net.Heal()
-		g.voters(3)
+		g.awaitVoters(3)
 	})
 }

@@ -28,7 +28,7 @@ type raftTransport struct {
 	baseTransport
 	node  string // this node's id, which is its address for Raft
 	muted *atomic.Bool
-	*screen
+	*rpcFilter
 }
 
 var errMuted = errors.New("this node has stopped")
@@ -58,7 +58,7 @@ func (t raftTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *r
 	if t.muted.Load() {
 		return errMuted
 	}
-	if ok, newest := t.mayStand(q.Term, q.LastLogTerm, q.LastLogIndex); !ok {
+	if ok, newest := t.mayCampaign(q.Term, q.LastLogTerm, q.LastLogIndex); !ok {
 		a.Term = newest
 		return nil
 	}
@@ -72,7 +72,7 @@ func (t raftTransport) RequestPreVote(
 	if t.muted.Load() {
 		return errMuted
 	}
-	if ok, newest := t.mayStand(q.Term, q.LastLogTerm, q.LastLogIndex); !ok {
+	if ok, newest := t.mayCampaign(q.Term, q.LastLogTerm, q.LastLogIndex); !ok {
 		a.Term = newest
 		return nil
 	}
@@ -89,15 +89,15 @@ func (raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (r
 
 // Consumer returns what other nodes send.
 func (t raftTransport) Consumer() <-chan raft.RPC {
-	if t.screen == nil {
+	if t.rpcFilter == nil {
 		return t.baseTransport.Consumer()
 	}
-	return t.passed
+	return t.accepted
 }
 
 // Close closes the transport below, if it can be closed.
 func (t raftTransport) Close() error {
-	if t.screen != nil {
+	if t.rpcFilter != nil {
 		t.once.Do(func() { close(t.done) })
 	}
 	c, ok := t.baseTransport.(io.Closer)

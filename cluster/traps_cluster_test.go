@@ -20,13 +20,13 @@ import (
 	"cryptoserve/cluster/storage"
 )
 
-// TestTrapsF3F4F5Source: nothing in this package calls what says nothing certain about freshness, nor what loses the membership.
-func TestTrapsF3F4F5Source(t *testing.T) {
+// TestUnsafeRaftCallsAreNotUsed: nothing in this package calls what says nothing certain about freshness, nor what loses the membership.
+func TestUnsafeRaftCallsAreNotUsed(t *testing.T) {
 	closed := map[string]string{
-		"VerifyLeader":           "it counts answers to requests from before the call, and nodes without a vote (F3)",
-		"LastContact":            "heartbeats refresh it while the log or the state machine stands still (F4)",
-		"RestoreCommittedLogs":   "it loses the membership (F5)",
-		"CommitTrackingLogStore": "it is what RestoreCommittedLogs needs (F5)",
+		"VerifyLeader":           "it counts answers to requests from before the call, and nodes without a vote",
+		"LastContact":            "heartbeats refresh it while the log or the state machine stands still",
+		"RestoreCommittedLogs":   "it loses the membership",
+		"CommitTrackingLogStore": "it is what RestoreCommittedLogs needs",
 	}
 	here, err := filepath.Glob("*.go")
 	below, other := filepath.Glob("storage/*.go")
@@ -50,16 +50,16 @@ func TestTrapsF3F4F5Source(t *testing.T) {
 		})
 	}
 	if _, ok := new(storage.Store).Logs().(interface{ SetCommitIndex(uint64) error }); ok {
-		t.Error("the log store tracks the commit index (F5)")
+		t.Error("the log store tracks the commit index")
 	}
 }
 
-// TestTrapF4LeaseIsNotContact: a follower whose log store hangs hears the leader all the time, and its lease runs out.
-func TestTrapF4LeaseIsNotContact(t *testing.T) {
+// TestLeaseDoesNotRelyOnLastContact: a follower whose log store hangs hears the leader all the time, and its lease runs out.
+func TestLeaseDoesNotRelyOnLastContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hang atomic.Pointer[string]
 		release := make(chan struct{})
-		g := newGroupWith(t, 3, func(c *Config) { c.wrap = hanging(c.NodeID, &hang, release) })
+		g := newTestClusterWith(t, 3, func(c *Config) { c.wrapStores = withHangingLog(c.NodeID, &hang, release) })
 		defer close(release)
 		ill := g.follower()
 		hang.Store(&ill.cfg.NodeID)
@@ -71,8 +71,8 @@ func TestTrapF4LeaseIsNotContact(t *testing.T) {
 	})
 }
 
-// hanging has the log store of one node hang while its id stands in hang.
-func hanging(id string, hang *atomic.Pointer[string], release <-chan struct{}) func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) {
+// withHangingLog has the log store of one node hang while its id stands in hang.
+func withHangingLog(id string, hang *atomic.Pointer[string], release <-chan struct{}) func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) {
 	return func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
 		return &faultyLogs{l, func(next func() error) error {
 			for p := hang.Load(); p != nil && *p == id; p = hang.Load() {
@@ -87,18 +87,18 @@ func hanging(id string, hang *atomic.Pointer[string], release <-chan struct{}) f
 	}
 }
 
-// TestTrapF6HangingDisk: the disk of the leader hangs. It would go on with its heartbeats; it stops, and another one leads.
-func TestTrapF6HangingDisk(t *testing.T) {
+// TestWatchdogHangingDisk: the disk of the leader hangs. It would go on with its heartbeats; it stops, and another one leads.
+func TestWatchdogHangingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hang atomic.Pointer[string]
 		release := make(chan struct{})
-		g := newGroupWith(t, 3, func(c *Config) { c.wrap = hanging(c.NodeID, &hang, release) })
+		g := newTestClusterWith(t, 3, func(c *Config) { c.wrapStores = withHangingLog(c.NodeID, &hang, release) })
 		defer close(release)
 		ill := g.leader()
 		hang.Store(&ill.cfg.NodeID)
 		began := time.Now()
-		g.failedBecause(ill, "was not committed")
-		if took := time.Since(began); took > 2*commitLimit {
+		g.awaitFailureWith(ill, "was not committed")
+		if took := time.Since(began); took > 2*commitWatchdogTimeout {
 			t.Fatalf("it took %v to notice", took)
 		}
 		if !ill.Expired(ill.Lease()) {
@@ -113,8 +113,8 @@ func TestTrapF6HangingDisk(t *testing.T) {
 	})
 }
 
-// failedBecause waits until a node has stopped for a reason.
-func (g *group) failedBecause(n *Node, why string) {
+// awaitFailureWith waits until a node has stopped for a reason.
+func (g *testCluster) awaitFailureWith(n *Node, why string) {
 	g.t.Helper()
 	select {
 	case err := <-n.Failed():
@@ -133,9 +133,9 @@ func yes() bool { return true }
 func TestLeaderWaitsForALateFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full, late atomic.Pointer[string]
-		g := newGroupWith(t, 3, func(c *Config) {
+		g := newTestClusterWith(t, 3, func(c *Config) {
 			id := c.NodeID
-			c.wrap = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
+			c.wrapStores = func(l raft.LogStore, s raft.StableStore) (raft.LogStore, raft.StableStore) {
 				return &faultyLogs{l, func(next func() error) error {
 					if p := full.Load(); p != nil && *p == id {
 						return errors.New("no space left on device")
@@ -159,48 +159,48 @@ func TestLeaderWaitsForALateFollower(t *testing.T) {
 		if _, err := leader.Propose(ctx, statetest.LeaseOne); err != nil {
 			t.Error(err)
 		}
-		if err := leader.ended(); err != nil {
+		if err := leader.stoppedErr(); err != nil {
 			t.Errorf("the leader stopped: %v", err)
 		}
 		full.Store(nil)
 	})
 }
 
-// TestTrapF6NotForOthers: no leader is stopped for what is not its disk: a lost quorum, and a cluster of one.
-func TestTrapF6NotForOthers(t *testing.T) {
+// TestWatchdogToleratesSlowFollowers: no leader is stopped for what is not its disk: a lost quorum, and a cluster of one.
+func TestWatchdogToleratesSlowFollowers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		g.net.Isolate(g.leader().cfg.NodeID)
 		for _, n := range g.nodes {
 			g.net.Isolate(n.cfg.NodeID)
 		}
-		time.Sleep(2 * commitLimit)
+		time.Sleep(2 * commitWatchdogTimeout)
 		for _, n := range g.nodes {
-			if err := n.ended(); err != nil {
+			if err := n.stoppedErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
 		var hang atomic.Pointer[string]
-		one := newGroupWith(t, 1, func(c *Config) { c.wrap = hanging(c.NodeID, &hang, nil) }).leader()
+		one := newTestClusterWith(t, 1, func(c *Config) { c.wrapStores = withHangingLog(c.NodeID, &hang, nil) }).leader()
 		hang.Store(&one.cfg.NodeID)
 		go func() { _, _ = one.Propose(t.Context(), statetest.LeaseOne) }()
 		eventually(t, "it is not healthy", func() bool { return !one.Status().Healthy })
 		hang.Store(nil)
 		eventually(t, "it is healthy again", func() bool { return one.Status().Healthy })
-		if err := one.ended(); err != nil || one.Lease() != math.MaxInt64 {
+		if err := one.stoppedErr(); err != nil || one.Lease() != math.MaxInt64 {
 			t.Fatal(err)
 		}
 	})
 }
 
-// TestTrapF9TransferWithoutEnd: Raft refuses every entry of a leader because a transfer is said to be in progress.
-func TestTrapF9TransferWithoutEnd(t *testing.T) {
+// TestWatchdogStuckTransfer: Raft refuses every entry of a leader because a transfer is said to be in progress.
+func TestWatchdogStuckTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leads atomic.Bool
 		leads.Store(true)
 		barked := 0
 		w := newWatchdog(time.Second, leads.Load, yes, func() { barked++ })
-		at := func(ms int64) { w.refused(ms * int64(time.Millisecond)) }
+		at := func(ms int64) { w.recordTransferRejection(ms * int64(time.Millisecond)) }
 		for ms := int64(10000); ms <= 11000; ms += 100 {
 			at(ms)
 		}
@@ -232,14 +232,14 @@ func TestTrapF9TransferWithoutEnd(t *testing.T) {
 		}
 		n := mustOpen(t, testConfig(t, t.TempDir()))
 		n.watchdog.watch()(raft.ErrLeadershipTransferInProgress)
-		if n.watchdog.transferring.Load() == 0 {
+		if n.watchdog.transferStartedAt.Load() == 0 {
 			t.Fatal("the watchdog is not told")
 		}
 	})
 }
 
-// TestTrapF6PausedProcess: after a pause of the process its timers are over. That is no reason to stop.
-func TestTrapF6PausedProcess(t *testing.T) {
+// TestWatchdogPausedProcess: after a pause of the process its timers are over. That is no reason to stop.
+func TestWatchdogPausedProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		barked := make(chan struct{}, 1)
 		w := newWatchdog(40*time.Millisecond, yes, yes, func() { barked <- struct{}{} })
@@ -260,24 +260,24 @@ func TestTrapF6PausedProcess(t *testing.T) {
 	})
 }
 
-// TestTrapF10CloseUnderHeartbeats: a node is closed while heartbeats come. Raft panics when its handler meets a closed store.
-func TestTrapF10CloseUnderHeartbeats(t *testing.T) {
+// TestCloseUnderHeartbeats: a node is closed while heartbeats come. Raft panics when its handler meets a closed store.
+func TestCloseUnderHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		for range 3 {
 			n := g.follower()
 			mustClose(t, n)
-			g.start(number(n), false)
-			g.voters(3)
+			g.start(nodeNumber(n), false)
+			g.awaitVoters(3)
 		}
-		g.agree()
+		g.assertEqualDigests()
 	})
 }
 
-// TestTrapF2F8Wired: nodes with a network use the wrapper too, with one request in flight.
-func TestTrapF2F8Wired(t *testing.T) {
+// TestNetworkTransportIsWrapped: nodes with a network use the wrapper too, with one request in flight.
+func TestNetworkTransportIsWrapped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 2)
+		g := newTestCluster(t, 2)
 		for _, n := range g.nodes {
 			if _, err := n.trans.AppendEntriesPipeline("b", "b"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 				t.Fatal(err)

@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestTrapF2NoHeartbeatFastPath sends a heartbeat over a real network transport: it must wait in the queue of Raft's main
+// TestNoHeartbeatFastPath sends a heartbeat over a real network transport: it must wait in the queue of Raft's main
 // goroutine even after a handler was set.
-func TestTrapF2NoHeartbeatFastPath(t *testing.T) {
+func TestNoHeartbeatFastPath(t *testing.T) {
 	listen := func() *raft.NetworkTransport {
 		trans, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 1, time.Second, hclog.NewNullLogger())
 		if err != nil {
@@ -52,7 +52,7 @@ func TestTrapF2NoHeartbeatFastPath(t *testing.T) {
 	}
 }
 
-func TestTrapF2NodeUsesTheWrapper(t *testing.T) {
+func TestNodeUsesTransportWrapper(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mustOpen(t, testConfig(t, t.TempDir()))
 		used := reflect.ValueOf(n.raft).Elem().FieldByName("trans").Elem().Type()
@@ -73,8 +73,8 @@ func TestTrapF2NodeUsesTheWrapper(t *testing.T) {
 	})
 }
 
-// TestTrapF8NoPipeline: a network transport that would pipeline does not when it is wrapped.
-func TestTrapF8NoPipeline(t *testing.T) {
+// TestNoPipelinedReplication: a network transport that would pipeline does not when it is wrapped.
+func TestNoPipelinedReplication(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -17,10 +17,10 @@ import (
 
 const (
 	opRestore = "cluster.Restore"
-	// restoreLimit bounds the wait of a restore for the entries before it, and then for Raft to begin with it.
-	restoreLimit = 30 * time.Second
-	// restoreSettle is how long a node that was cut off may go on serving from the state before: a lease, and what clocks differ.
-	restoreSettle = fence.Lease + fence.Lease/10
+	// restoreTimeout bounds the wait of a restore for the entries before it, and then for Raft to begin with it.
+	restoreTimeout = 30 * time.Second
+	// restoreLeaseWait is how long a node that was cut off may go on serving from the state before: a lease, and what clocks differ.
+	restoreLeaseWait = fence.Lease + fence.Lease/10
 )
 
 // Restore replaces the state of the cluster by what s.Onto makes of the backup and of the state at that moment, and returns when a
@@ -29,10 +29,10 @@ const (
 // Only the node that leads can do it; elsewhere the error is of kind NotLeader and names the leader. When it fails with kind
 // LedgerUnavailable the restore may still take place: look. Proposals wait meanwhile, and what the log held before is gone.
 func (n *Node) Restore(ctx context.Context, s *state.Backup, at int64) error {
-	if !n.leads() {
+	if !n.isLeader() {
 		return fault.New(fault.NotLeader, opRestore, fmt.Sprintf("only the node that leads restores a backup: run it on %q", n.leader()))
 	}
-	unlock, err := n.holdEntries(ctx)
+	unlock, err := n.blockProposals(ctx)
 	if err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
 	}
@@ -42,29 +42,29 @@ func (n *Node) Restore(ctx context.Context, s *state.Backup, at int64) error {
 		return err
 	}
 	// The log before the restore holds keys that the state does not have any more.
-	n.fsm.removed.Add(1)
+	n.fsm.pendingPurges.Add(1)
 	if !n.solo.Load() {
-		n.sleep(ctx, restoreSettle)
+		n.sleep(ctx, restoreLeaseWait)
 	}
 	return nil
 }
 
-// holdEntries waits until every entry of this leader was applied, and keeps new ones back until unlock is called.
-func (n *Node) holdEntries(ctx context.Context) (unlock func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, restoreLimit)
+// blockProposals waits until every entry of this leader was applied, and keeps new ones back until unlock is called.
+func (n *Node) blockProposals(ctx context.Context) (unlock func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	held := make(chan struct{})
 	go func() {
-		n.entering.Lock()
+		n.proposalMu.Lock()
 		select {
 		case held <- struct{}{}:
 		case <-ctx.Done():
-			n.entering.Unlock()
+			n.proposalMu.Unlock()
 		}
 	}()
 	select {
 	case <-held:
-		return n.entering.Unlock, nil
+		return n.proposalMu.Unlock, nil
 	case <-ctx.Done():
 		return nil, fmt.Errorf("entries are not committed: %w", context.Cause(ctx))
 	}
@@ -73,27 +73,27 @@ func (n *Node) holdEntries(ctx context.Context) (unlock func(), err error) {
 // restore works on a state that nobody changes: entries of this leader are held, those before it are applied after the barrier, and
 // another leader would have another term.
 func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
-	if err := n.ended(); err != nil {
+	if err := n.stoppedErr(); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, restoreLimit)
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	term := n.raft.CurrentTerm()
-	if err := n.await(ctx, n.raft.Barrier(restoreLimit)); err != nil {
+	if err := n.await(ctx, n.raft.Barrier(restoreTimeout)); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
 	}
-	merged, err := s.Onto(n.View(), at, n.newScratch)
+	merged, err := s.MergeInto(n.View(), at, n.newScratch)
 	if err := errors.Join(err, n.fsm.failure()); err != nil {
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
 	}
 	source := &restoreSource{term: term, view: merged}
-	err = n.raft.Restore(&raft.SnapshotMeta{Version: storage.SnapshotVersion}, source, restoreLimit)
+	err = n.raft.Restore(&raft.SnapshotMeta{Version: storage.SnapshotVersion}, source, restoreTimeout)
 	if failure := n.fsm.failure(); failure != nil {
 		err = errors.Join(err, failure)
 	}
 	switch {
 	case err == nil:
-		n.keepSolo()
+		n.renewSoloLease()
 		return nil
 	case source.written:
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "it is not sure that the restore took place: look at the state", err)
@@ -104,11 +104,11 @@ func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	}
 }
 
-// keepSolo gives a node that is still alone its lease without end back: the fence takes it with every snapshot. What is restored is
+// renewSoloLease gives a node that is still alone its lease without end back: the fence takes it with every snapshot. What is restored is
 // this node's own choice and published by now.
-func (n *Node) keepSolo() {
-	n.soloing.Lock()
-	defer n.soloing.Unlock()
+func (n *Node) renewSoloLease() {
+	n.soloMu.Lock()
+	defer n.soloMu.Unlock()
 	if n.solo.Load() {
 		n.fence.SetAlone(true)
 	}
@@ -116,8 +116,8 @@ func (n *Node) keepSolo() {
 
 // beginSolo gives a node that is the only one a lease without end, unless it has stopped.
 func (n *Node) beginSolo() {
-	n.soloing.Lock()
-	defer n.soloing.Unlock()
+	n.soloMu.Lock()
+	defer n.soloMu.Unlock()
 	if n.fsm.failure() == nil {
 		n.solo.Store(true)
 		n.fence.SetAlone(true)
@@ -126,8 +126,8 @@ func (n *Node) beginSolo() {
 
 // endSolo ends it before Raft is asked to add a node.
 func (n *Node) endSolo() {
-	n.soloing.Lock()
-	defer n.soloing.Unlock()
+	n.soloMu.Lock()
+	defer n.soloMu.Unlock()
 	n.solo.Store(false)
 	n.fence.SetAlone(false)
 }

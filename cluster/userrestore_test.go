@@ -98,7 +98,7 @@ func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 // TestRestoreOnAllNodes: a restore reaches all nodes, is refused where none leads, and loses no removal of a member that was
 // acknowledged while it ran. It runs on real time: Restore waits for a lock, and the clock of testing/synctest does not go on for that.
 func TestRestoreOnAllNodes(t *testing.T) {
-	g := newGroup(t, 3)
+	g := newTestCluster(t, 3)
 	leader := g.leader()
 	s := takeBackup(t, leader)
 	mustPropose(t, leader, statetest.NewTenant("ten-late"))
@@ -120,23 +120,23 @@ func TestRestoreOnAllNodes(t *testing.T) {
 			}
 		})
 	}
-	restorer := restoreLed(t, g, s)
+	restorer := restoreOnLeader(t, g, s)
 	stop()
 	wait.Wait()
 	mustPropose(t, restorer, statetest.NewTenant("ten-after"))
 	for id, n := range g.nodes {
-		g.ready(n)
+		g.awaitReady(n)
 		v := n.View()
 		if v.Tenant("ten-late").Record() != nil || v.Tenant("ten-after").Record() == nil || len(v.Members()) != 3 {
 			t.Errorf("%s has another state", id)
 		}
 	}
-	g.agree()
+	g.assertEqualDigests()
 }
 
-// restoreLed restores a backup and returns the node that did. On a busy machine the leader may lose its place in the middle: then an
+// restoreOnLeader restores a backup and returns the node that did. On a busy machine the leader may lose its place in the middle: then an
 // operator does it again, and so does this.
-func restoreLed(t *testing.T, g *group, s *state.Backup) *Node {
+func restoreOnLeader(t *testing.T, g *testCluster, s *state.Backup) *Node {
 	t.Helper()
 	for ctx := testContext(t); ; {
 		leader := g.leader()
@@ -153,7 +153,7 @@ func restoreLed(t *testing.T, g *group, s *state.Backup) *Node {
 // TestRestoreKeepsRemovedMember: a member that was removed after the backup stays removed.
 func TestRestoreKeepsRemovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3)
+		g := newTestCluster(t, 3)
 		leader := g.leader()
 		s := takeBackup(t, leader)
 		gone := g.follower().cfg.NodeID

@@ -89,13 +89,13 @@ func TestUpgrade(t *testing.T) {
 		if !errors.Is(err, fault.Conflict) || !strings.Contains(detailOf(err), "finalise version 2") {
 			t.Fatal(err)
 		}
-		if err := n.mayWrite(statetest.ByOwner(second)); !errors.Is(err, fault.Conflict) {
+		if err := n.checkCommandVersion(statetest.ByOwner(second)); !errors.Is(err, fault.Conflict) {
 			t.Fatalf("guarded: %v", err)
 		}
-		if err := n.mayWrite(command.Once{Command: statetest.Encoded(statetest.ByOwner(second))}); !errors.Is(err, fault.Conflict) {
+		if err := n.checkCommandVersion(command.Once{Command: statetest.Encoded(statetest.ByOwner(second))}); !errors.Is(err, fault.Conflict) {
 			t.Fatalf("once: %v", err)
 		}
-		if err := n.mayWrite(statetest.ByOwner(statetest.LeaseOne)); err != nil {
+		if err := n.checkCommandVersion(statetest.ByOwner(statetest.LeaseOne)); err != nil {
 			t.Fatal(err)
 		}
 		mustPropose(t, n, statetest.NewMember("node-1")) // whose program is old
@@ -103,7 +103,7 @@ func TestUpgrade(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustPropose(t, n, command.UpdateMember{ID: "node-1", Address: "node-1.example.com:8444", CommandVersion: 2}, command.FinaliseVersion{Version: 2})
-		if err := n.mayWrite(statetest.ByOwner(second)); err != nil {
+		if err := n.checkCommandVersion(statetest.ByOwner(second)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := n.Propose(testContext(t), command.FinaliseVersion{Version: 1}); !errors.Is(err, fault.Conflict) {
@@ -112,9 +112,9 @@ func TestUpgrade(t *testing.T) {
 	})
 }
 
-// TestOldProgram: a node stops, and says why, when the cluster was finalised at a version that it does not know; also when it
+// TestOutdatedNodeStops: a node stops, and says why, when the cluster was finalised at a version that it does not know; also when it
 // learns that from a snapshot.
-func TestOldProgram(t *testing.T) {
+func TestOutdatedNodeStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := mustOpen(t, cfg)

@@ -12,52 +12,52 @@ import (
 // heartbeats and keeps its leadership (hashicorp/raft#503), and one whose leadership transfer was left half done refuses
 // every entry (hashicorp/raft#696).
 type watchdog struct {
-	limit time.Duration
-	leads func() bool
-	// slow reports whether this node's own disk is the cause. When the others are, stopping helps nobody for a while: one that has started
+	timeout  time.Duration
+	isLeader func() bool
+	// localDiskSlow reports whether this node's own disk is the cause. When the others are, stopping helps nobody for a while: one that has started
 	// answers only when it has applied its log, and the next leader would wait as long for this node.
-	slow func() bool
-	// bark is called when the watchdog has tripped, and may be nil.
-	bark  func()
-	stuck atomic.Bool
-	// transferring is since when Raft refuses every entry because a transfer is in progress, refusedAt when it did last, in
+	localDiskSlow func() bool
+	// onTrip is called when the watchdog has tripped, and may be nil.
+	onTrip func()
+	stuck  atomic.Bool
+	// transferStartedAt is since when Raft refuses every entry because a transfer is in progress, refusedAt when it did last, in
 	// nanoseconds since 1970. A transfer takes an election timeout at most.
-	transferring, refusedAt atomic.Int64
+	transferStartedAt, lastRejectedAt atomic.Int64
 }
 
-// othersLimit is how many limits a leader waits for the others when its own disk is well.
-const othersLimit = 60
+// followerTimeoutFactor is how many limits a leader waits for the others when its own disk is well.
+const followerTimeoutFactor = 60
 
 func newWatchdog(limit time.Duration, leads, slow func() bool, bark func()) *watchdog {
-	return &watchdog{limit: limit, leads: leads, slow: slow, bark: bark}
+	return &watchdog{timeout: limit, isLeader: leads, localDiskSlow: slow, onTrip: bark}
 }
 
 func (w *watchdog) trip() {
 	w.stuck.Store(true)
-	if w.bark != nil {
-		w.bark()
+	if w.onTrip != nil {
+		w.onTrip()
 	}
 }
 
 // watch begins the wait for one entry. The function that it returns ends it, with the entry's result.
 func (w *watchdog) watch() (stop func(err error)) {
 	var ended atomic.Bool
-	timer := time.AfterFunc(w.limit, func() {
-		if !w.leads() {
+	timer := time.AfterFunc(w.timeout, func() {
+		if !w.isLeader() {
 			return
 		}
 		// A process that was paused finds its timers over. What else was due has time to happen.
-		time.AfterFunc(w.limit/4, func() {
-			if !w.leads() || ended.Load() {
+		time.AfterFunc(w.timeout/4, func() {
+			if !w.isLeader() || ended.Load() {
 				return
 			}
-			if w.slow() {
+			if w.localDiskSlow() {
 				w.trip()
 				return
 			}
 			w.stuck.Store(true)
-			time.AfterFunc(othersLimit*w.limit, func() {
-				if w.leads() && !ended.Load() {
+			time.AfterFunc(followerTimeoutFactor*w.timeout, func() {
+				if w.isLeader() && !ended.Load() {
 					w.trip()
 				}
 			})
@@ -71,29 +71,29 @@ func (w *watchdog) watch() (stop func(err error)) {
 			if w.stuck.Load() {
 				w.stuck.Store(false)
 			}
-			if w.transferring.Load() != 0 {
-				w.transferring.Store(0)
+			if w.transferStartedAt.Load() != 0 {
+				w.transferStartedAt.Store(0)
 			}
 		case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-			w.refused(time.Now().UnixNano())
+			w.recordTransferRejection(time.Now().UnixNano())
 		default:
-			w.transferring.Store(0)
+			w.transferStartedAt.Store(0)
 		}
 	}
 }
 
-// refused notes that Raft refused an entry for a transfer at a time. Ticks come ten times a second: when the last refusal was
+// recordTransferRejection notes that Raft refused an entry for a transfer at a time. Ticks come ten times a second: when the last refusal was
 // long ago, it was for another transfer.
-func (w *watchdog) refused(now int64) {
-	last := w.refusedAt.Swap(now)
-	if now-last > int64(w.limit) {
-		w.transferring.Store(now)
+func (w *watchdog) recordTransferRejection(now int64) {
+	last := w.lastRejectedAt.Swap(now)
+	if now-last > int64(w.timeout) {
+		w.transferStartedAt.Store(now)
 		return
 	}
-	if w.transferring.CompareAndSwap(0, now) {
+	if w.transferStartedAt.CompareAndSwap(0, now) {
 		return
 	}
-	if now-w.transferring.Load() > int64(w.limit) && w.leads() {
+	if now-w.transferStartedAt.Load() > int64(w.timeout) && w.isLeader() {
 		w.trip()
 	}
 }

@@ -16,24 +16,24 @@ import (
 // Handler answers calls.
 type Handler = func(ctx context.Context, from, method string, request []byte) ([]byte, error)
 
-var errCut = errors.New("clustertest: the nodes cannot reach each other")
+var errPartitioned = errors.New("clustertest: the nodes cannot reach each other")
 
 // Network joins ports. Goroutines may share it.
 type Network struct {
-	mu     sync.Mutex
-	random *rand.Rand
-	ports  map[string]*Port
-	cut    map[[2]string]bool // from, to
-	delay  time.Duration
-	mangle float64
-	lose   func(from, to, method string) bool
+	mu           sync.Mutex
+	random       *rand.Rand
+	ports        map[string]*Port
+	partitioned  map[[2]string]bool // from, to
+	delay        time.Duration
+	mangle       float64
+	dropResponse func(from, to, method string) bool
 }
 
 // New returns a network without ports. The seed decides what is repeated and how late.
 func New(seed uint64) *Network {
 	return &Network{
 		random: rand.New(rand.NewPCG(seed, 1)), //nolint:gosec // for a test that must run the same again
-		ports:  map[string]*Port{}, cut: map[[2]string]bool{},
+		ports:  map[string]*Port{}, partitioned: map[[2]string]bool{},
 	}
 }
 
@@ -50,17 +50,17 @@ func (n *Network) Port(node string) *Port {
 	return p
 }
 
-// Cut loses everything between two nodes, without a word to either.
-func (n *Network) Cut(a, b string) {
-	n.CutOneWay(a, b)
-	n.CutOneWay(b, a)
+// Partition loses everything between two nodes, without a word to either.
+func (n *Network) Partition(a, b string) {
+	n.PartitionOneWay(a, b)
+	n.PartitionOneWay(b, a)
 }
 
-// CutOneWay loses everything that one node sends to another.
-func (n *Network) CutOneWay(from, to string) {
+// PartitionOneWay loses everything that one node sends to another.
+func (n *Network) PartitionOneWay(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cut[[2]string{from, to}] = true
+	n.partitioned[[2]string{from, to}] = true
 }
 
 // Isolate cuts a node off from all others.
@@ -74,7 +74,7 @@ func (n *Network) Isolate(node string) {
 	}
 	n.mu.Unlock()
 	for _, o := range others {
-		n.Cut(node, o)
+		n.Partition(node, o)
 	}
 }
 
@@ -82,7 +82,7 @@ func (n *Network) Isolate(node string) {
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	clear(n.cut)
+	clear(n.partitioned)
 }
 
 // Delay holds every message for a time.
@@ -100,17 +100,17 @@ func (n *Network) Mangle(part float64) {
 	n.mangle = part
 }
 
-// LoseAnswers has calls executed whose answers are lost while f says so; nil ends that.
-func (n *Network) LoseAnswers(f func(from, to, method string) bool) {
+// DropResponses has calls executed whose answers are lost while f says so; nil ends that.
+func (n *Network) DropResponses(f func(from, to, method string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.lose = f
+	n.dropResponse = f
 }
 
-func (n *Network) isCut(from, to string) bool {
+func (n *Network) isPartitioned(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.cut[[2]string{from, to}]
+	return n.partitioned[[2]string{from, to}]
 }
 
 func (n *Network) port(node string) *Port {
@@ -119,14 +119,14 @@ func (n *Network) port(node string) *Port {
 	return n.ports[node]
 }
 
-func (n *Network) held() time.Duration {
+func (n *Network) currentDelay() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.delay
 }
 
-// drawn returns for how long a call is held, whether it is repeated, and after what time.
-func (n *Network) drawn() (hold time.Duration, twice bool, later time.Duration) {
+// drawFaults returns for how long a call is held, whether it is repeated, and after what time.
+func (n *Network) drawFaults() (hold time.Duration, twice bool, later time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	hold = n.delay
@@ -201,13 +201,13 @@ func (p *Port) drop(which func(*conn) bool) {
 // Call asks another node.
 func (p *Port) Call(ctx context.Context, node, _, method string, request []byte) ([]byte, error) {
 	n := p.network
-	hold, twice, later := n.drawn()
+	hold, twice, later := n.drawFaults()
 	if err := sleep(ctx, hold); err != nil {
 		return nil, err
 	}
-	if p.isClosed() || n.isCut(p.node, node) {
+	if p.isClosed() || n.isPartitioned(p.node, node) {
 		<-ctx.Done()
-		return nil, fmt.Errorf("%w: %w", errCut, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", errPartitioned, ctx.Err())
 	}
 	other := n.port(node)
 	if other == nil || other.isClosed() || !other.allows(p.node) || !p.allows(node) {
@@ -239,16 +239,16 @@ func (p *Port) Call(ctx context.Context, node, _, method string, request []byte)
 	select {
 	case a := <-answered:
 		n.mu.Lock()
-		lose := n.lose
+		lose := n.dropResponse
 		n.mu.Unlock()
-		if n.isCut(node, p.node) || other.isClosed() || lose != nil && lose(p.node, node, method) {
+		if n.isPartitioned(node, p.node) || other.isClosed() || lose != nil && lose(p.node, node, method) {
 			<-ctx.Done()
-			return nil, fmt.Errorf("%w: %w", errCut, ctx.Err())
+			return nil, fmt.Errorf("%w: %w", errPartitioned, ctx.Err())
 		}
 		if a.err != nil {
 			return nil, fmt.Errorf("clustertest: the node %s says: %w", node, a.err)
 		}
-		return a.b, sleep(ctx, n.held())
+		return a.b, sleep(ctx, n.currentDelay())
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -317,13 +317,13 @@ func (s *streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.C
 	if p.isClosed() {
 		return nil, net.ErrClosed
 	}
-	if n.isCut(p.node, node) || n.isCut(node, p.node) {
+	if n.isPartitioned(p.node, node) || n.isPartitioned(node, p.node) {
 		select {
 		case <-limit.C:
 		case <-s.done:
 		case <-p.closed:
 		}
-		return nil, errCut
+		return nil, errPartitioned
 	}
 	other := n.port(node)
 	if other == nil || other.isClosed() || !other.allows(p.node) || !p.allows(node) {
@@ -365,11 +365,11 @@ func (p *Port) conn(c net.Conn, to string) *conn {
 
 // Write sends, or loses this and all that follows.
 func (c *conn) Write(b []byte) (int, error) {
-	if d := c.port.network.held(); d > 0 {
+	if d := c.port.network.currentDelay(); d > 0 {
 		time.Sleep(d)
 	}
 	c.mu.Lock()
-	c.lost = c.lost || c.port.network.isCut(c.port.node, c.to)
+	c.lost = c.lost || c.port.network.isPartitioned(c.port.node, c.to)
 	lost := c.lost
 	c.mu.Unlock()
 	if lost {

@@ -12,18 +12,18 @@ const (
 	// Lease is how long a node may act on what it has applied, from when it noted its clock. It must outlast the worst
 	// failover plus a refresh plus a tick, or leases would run out at each of them.
 	Lease = 2 * time.Second
-	// RefreshEvery is how often a node notes its clock and sends the nonce to the leader.
-	RefreshEvery = 250 * time.Millisecond
-	// TickEvery is how often the leader appends the nonces that it has collected.
-	TickEvery = 100 * time.Millisecond
+	// RefreshInterval is how often a node notes its clock and sends the nonce to the leader.
+	RefreshInterval = 250 * time.Millisecond
+	// TickInterval is how often the leader appends the nonces that it has collected.
+	TickInterval = 100 * time.Millisecond
 	// Drift bounds how much faster the clock of one node runs than that of another. NTP slews each by 5e-4 at most.
 	Drift = 1.0 / 1000
 	// Slack is added to every wait: for what clocks round.
 	Slack = 10 * time.Millisecond
 )
 
-// endless is the lease of a node that is alone: nobody else can take a right away.
-const endless = math.MaxInt64
+// infiniteLease is the lease of a node that is alone: nobody else can take a right away.
+const infiniteLease = math.MaxInt64
 
 // maxOutstanding bounds the nonces that may still be answered: a lease has eight of them at the usual pace.
 const maxOutstanding = 32
@@ -53,30 +53,30 @@ type Config struct {
 // Fence is one node's part in the lease, as holder and as coordinator of mutations. Goroutines may share it, except that
 // Applied, Advance and Restored are for the goroutine that drives the state machine.
 type Fence struct {
-	node  string
-	clock Clock
-	term  int64 // how long a lease is, in nanoseconds
-	bound int64 // how long the lease of another node may still run after this node has applied the tick behind it
+	node           string
+	clock          Clock
+	duration       int64 // how long a lease is, in nanoseconds
+	peerLeaseBound int64 // how long the lease of another node may still run after this node has applied the tick behind it
 
 	// lease is what a use reads: when the lease ends, endless when alone, 0 when there is none.
 	lease atomic.Int64
-	// seen is a reading of the clock that happened before: no later one may be smaller.
-	seen atomic.Int64
+	// lastReading is a reading of the clock that happened before: no later one may be smaller.
+	lastReading atomic.Int64
 
-	mu          sync.Mutex
-	alone       bool
-	granted     int64 // the newest end that an applied and published tick has granted; 0 for none
-	outstanding []note
-	pending     []grant          // of ticks that are applied, but not published yet
-	ticked      map[string]int64 // when a tick that names the node was applied here
-	began       int64            // the same for nodes without an entry
-	applied     uint64
-	moved       chan struct{} // closed and replaced when applied grows
-	steppedBack uint64        // how often the clock was seen to run backward
+	mu             sync.Mutex
+	alone          bool
+	granted        int64 // the newest end that an applied and published tick has granted; 0 for none
+	outstanding    []outstandingNonce
+	pending        []grant          // of ticks that are applied, but not published yet
+	lastTick       map[string]int64 // when a tick that names the node was applied here
+	startedAt      int64            // the same for nodes without an entry
+	applied        uint64
+	appliedChanged chan struct{} // closed and replaced when applied grows
+	steppedBack    uint64        // how often the clock was seen to run backward
 }
 
-// note is a reading of this node's clock and the nonce that stands for it.
-type note struct {
+// outstandingNonce is a reading of this node's clock and the nonce that stands for it.
+type outstandingNonce struct {
 	nonce Nonce
 	at    int64
 }
@@ -97,27 +97,27 @@ func New(config Config) *Fence {
 		config.Lease = Lease
 	}
 	f := &Fence{
-		node:   config.Node,
-		clock:  config.Clock,
-		term:   int64(config.Lease),
-		bound:  int64(float64(config.Lease)*(1+2*Drift)) + int64(Slack),
-		ticked: map[string]int64{},
-		moved:  make(chan struct{}),
+		node:           config.Node,
+		clock:          config.Clock,
+		duration:       int64(config.Lease),
+		peerLeaseBound: int64(float64(config.Lease)*(1+2*Drift)) + int64(Slack),
+		lastTick:       map[string]int64{},
+		appliedChanged: make(chan struct{}),
 	}
-	f.began = f.clock()
-	f.seen.Store(f.began)
+	f.startedAt = f.clock()
+	f.lastReading.Store(f.startedAt)
 	return f
 }
 
 // Refresh notes the clock and returns a fresh nonce that stands for the reading. The clock is read before anybody can know
-// the nonce, so however late it is sent, the lease that it brings began before. Refreshing more often than RefreshEvery is
+// the nonce, so however late it is sent, the lease that it brings began before. Refreshing more often than RefreshInterval is
 // allowed; what is outstanding is bounded, and old notes stay then rather than new ones.
 func (f *Fence) Refresh() Nonce {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n := note{at: f.now()}
+	n := outstandingNonce{at: f.now()}
 	_, _ = rand.Read(n.nonce[:]) // never fails (package crypto/rand)
-	for len(f.outstanding) > 0 && f.outstanding[0].at+f.term <= n.at {
+	for len(f.outstanding) > 0 && f.outstanding[0].at+f.duration <= n.at {
 		f.outstanding = f.outstanding[1:] // would grant what is over already
 	}
 	if len(f.outstanding) == maxOutstanding {
@@ -133,19 +133,19 @@ func (f *Fence) Applied(index uint64, ticks []Refresh) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now()
-	for node, at := range f.ticked {
-		if at+f.bound <= now {
-			delete(f.ticked, node) // f.began, which then counts, is older still
+	for node, at := range f.lastTick {
+		if at+f.peerLeaseBound <= now {
+			delete(f.lastTick, node) // f.began, which then counts, is older still
 		}
 	}
 	for _, t := range ticks {
 		if t.Node != f.node {
-			f.ticked[t.Node] = now
+			f.lastTick[t.Node] = now
 			continue
 		}
 		for i, n := range f.outstanding {
 			if n.nonce == t.Nonce {
-				f.pending = append(f.pending, grant{index, n.at + f.term})
+				f.pending = append(f.pending, grant{index, n.at + f.duration})
 				f.outstanding = f.outstanding[i+1:] // an older note could grant less only
 				break
 			}
@@ -170,8 +170,8 @@ func (f *Fence) Advance(index uint64) {
 	f.publish()
 	if index > f.applied {
 		f.applied = index
-		close(f.moved)
-		f.moved = make(chan struct{})
+		close(f.appliedChanged)
+		f.appliedChanged = make(chan struct{})
 	}
 }
 
@@ -220,12 +220,12 @@ func (f *Fence) Expired(lease int64) bool {
 	switch lease {
 	case 0:
 		return true
-	case endless:
-		return f.lease.Load() != endless
+	case infiniteLease:
+		return f.lease.Load() != infiniteLease
 	}
 	// In this order: a clock that is set back between any two of them is noticed here, or by whoever noticed it first,
 	// who took the lease back before telling in seen.
-	seen := f.seen.Load()
+	seen := f.lastReading.Load()
 	now := f.clock()
 	if now < seen {
 		f.mu.Lock()
@@ -239,7 +239,7 @@ func (f *Fence) Expired(lease int64) bool {
 // Remaining returns for how long the lease still runs, for display: 0 for none, the longest duration when alone.
 func (f *Fence) Remaining() time.Duration {
 	lease := f.lease.Load()
-	if lease == endless {
+	if lease == infiniteLease {
 		return math.MaxInt64
 	}
 	return time.Duration(max(0, lease-f.clock()))
@@ -255,22 +255,22 @@ func (f *Fence) SteppedBack() uint64 {
 // now reads the clock; f.mu is held. When it has run backward nothing noted before means anything: it is as after Restored.
 func (f *Fence) now() int64 {
 	now := f.clock()
-	if now < f.seen.Load() {
+	if now < f.lastReading.Load() {
 		f.steppedBack++
 		f.restart()
-		return f.began
+		return f.startedAt
 	}
-	f.seen.Store(now)
+	f.lastReading.Store(now)
 	return now
 }
 
 // restart drops the grants, and lets the clock count from now for every other node; f.mu is held.
 func (f *Fence) restart() {
 	f.dropGrants()
-	f.began = f.clock()
-	f.seen.Store(f.began)
-	for node := range f.ticked {
-		f.ticked[node] = f.began
+	f.startedAt = f.clock()
+	f.lastReading.Store(f.startedAt)
+	for node := range f.lastTick {
+		f.lastTick[node] = f.startedAt
 	}
 }
 
@@ -283,7 +283,7 @@ func (f *Fence) dropGrants() {
 // publish makes the lease visible; f.mu is held.
 func (f *Fence) publish() {
 	if f.alone {
-		f.lease.Store(endless)
+		f.lease.Store(infiniteLease)
 		return
 	}
 	f.lease.Store(f.granted)

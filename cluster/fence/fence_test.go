@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// handClock is a clock that tests set.
-type handClock struct{ at atomic.Int64 }
+// manualClock is a clock that tests set.
+type manualClock struct{ at atomic.Int64 }
 
-func newHandClock() *handClock {
-	c := &handClock{}
+func newManualClock() *manualClock {
+	c := &manualClock{}
 	c.at.Store(int64(time.Hour))
 	return c
 }
 
-func (c *handClock) read() int64                { return c.at.Load() }
-func (c *handClock) pass(d time.Duration) int64 { return c.at.Add(int64(d)) }
+func (c *manualClock) read() int64                   { return c.at.Load() }
+func (c *manualClock) advance(d time.Duration) int64 { return c.at.Add(int64(d)) }
 
-func newTestFence() (*Fence, *handClock) {
-	c := newHandClock()
+func newTestFence() (*Fence, *manualClock) {
+	c := newManualClock()
 	return New(Config{Node: "a", Clock: c.read}), c
 }
 
-// granted gives a fence a lease at an index.
-func granted(f *Fence, index uint64) {
+// grantLease gives a fence a lease at an index.
+func grantLease(f *Fence, index uint64) {
 	f.Applied(index, []Refresh{{"a", f.Refresh()}})
 	f.Advance(index)
 }
@@ -45,12 +45,12 @@ func TestNoLeaseAtFirst(t *testing.T) {
 	}
 }
 
-// TestLeaseCountsFromTheNote: the time that the nonce was on its way comes off the lease.
-func TestLeaseCountsFromTheNote(t *testing.T) {
+// TestLeaseStartsAtRefresh: the time that the nonce was on its way comes off the lease.
+func TestLeaseStartsAtRefresh(t *testing.T) {
 	f, c := newTestFence()
 	noted := c.read()
 	nonce := f.Refresh()
-	c.pass(700 * time.Millisecond)
+	c.advance(700 * time.Millisecond)
 	f.Applied(5, []Refresh{{"b", Nonce{1}}, {"a", nonce}})
 	f.Advance(5)
 	lease := f.Lease()
@@ -60,11 +60,11 @@ func TestLeaseCountsFromTheNote(t *testing.T) {
 	if f.Expired(lease) || f.Remaining() != Lease-700*time.Millisecond {
 		t.Errorf("expired %v, remaining %v", f.Expired(lease), f.Remaining())
 	}
-	c.pass(Lease - 700*time.Millisecond - 1)
+	c.advance(Lease - 700*time.Millisecond - 1)
 	if f.Expired(lease) {
 		t.Error("expired a nanosecond early")
 	}
-	c.pass(1)
+	c.advance(1)
 	if !f.Expired(lease) || f.Remaining() != 0 {
 		t.Error("not expired at its end")
 	}
@@ -103,7 +103,7 @@ func TestNonces(t *testing.T) {
 		f.Applied(1, []Refresh{{"a", nonce}})
 		f.Advance(1)
 		lease := f.Lease()
-		c.pass(time.Second)
+		c.advance(time.Second)
 		f.Applied(2, []Refresh{{"a", nonce}})
 		f.Advance(2)
 		if f.Lease() != lease {
@@ -113,7 +113,7 @@ func TestNonces(t *testing.T) {
 	t.Run("out of order", func(t *testing.T) {
 		f, c := newTestFence()
 		first := f.Refresh()
-		c.pass(RefreshEvery)
+		c.advance(RefreshInterval)
 		second := f.Refresh()
 		f.Applied(1, []Refresh{{"a", second}})
 		f.Advance(1)
@@ -137,7 +137,7 @@ func TestNonces(t *testing.T) {
 	t.Run("older than a lease", func(t *testing.T) {
 		f, c := newTestFence()
 		nonce := f.Refresh()
-		c.pass(Lease)
+		c.advance(Lease)
 		f.Applied(1, []Refresh{{"a", nonce}})
 		f.Advance(1)
 		if !f.Expired(f.Lease()) {
@@ -163,7 +163,7 @@ func TestOutstandingIsBounded(t *testing.T) {
 	f, c := newTestFence()
 	first := f.Refresh()
 	for range 10 * maxOutstanding {
-		c.pass(time.Millisecond)
+		c.advance(time.Millisecond)
 		f.Refresh()
 	}
 	if n := len(f.outstanding); n > maxOutstanding {
@@ -181,7 +181,7 @@ func TestOutstandingIsBounded(t *testing.T) {
 	if f.Lease() <= before {
 		t.Error("the newest note was lost")
 	}
-	c.pass(2 * Lease)
+	c.advance(2 * Lease)
 	f.Refresh()
 	if n := len(f.outstanding); n != 1 {
 		t.Errorf("%d notes are kept, one is young enough", n)
@@ -191,7 +191,7 @@ func TestOutstandingIsBounded(t *testing.T) {
 // TestRevoke: the lease ends, and what was applied is still known to be.
 func TestRevoke(t *testing.T) {
 	f, _ := newTestFence()
-	granted(f, 7)
+	grantLease(f, 7)
 	lease, underway := f.Lease(), f.Refresh()
 	f.SetAlone(true)
 	f.Revoke()
@@ -200,7 +200,7 @@ func TestRevoke(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := f.Reached(ended, 7); err != nil {
+	if err := f.WaitApplied(ended, 7); err != nil {
 		t.Errorf("an applied entry is waited for: %v", err)
 	}
 	f.Applied(8, []Refresh{{"a", underway}})
@@ -212,11 +212,11 @@ func TestRevoke(t *testing.T) {
 
 func TestRestored(t *testing.T) {
 	f, c := newTestFence()
-	granted(f, 1)
+	grantLease(f, 1)
 	lease, old := f.Lease(), f.Refresh()
 	f.Applied(2, []Refresh{{"a", old}, {"b", Nonce{1}}}) // not published when the snapshot comes
 	underway := f.Refresh()
-	c.pass(time.Second)
+	c.advance(time.Second)
 	f.Restored()
 	if f.Lease() != 0 || !f.Expired(lease) {
 		t.Error("the lease outlived the state that it was for")
@@ -227,12 +227,12 @@ func TestRestored(t *testing.T) {
 	if f.Lease() != 0 {
 		t.Error("a nonce from before gave a lease")
 	}
-	granted(f, 52)
+	grantLease(f, 52)
 	if f.Expired(f.Lease()) {
 		t.Error("a nonce from after gave none")
 	}
-	want := int64(f.bound) + c.read()
-	left := f.bounds([]string{"c"})
+	want := int64(f.peerLeaseBound) + c.read()
+	left := f.peerDeadlines([]string{"c"})
 	if left["b"].until != want || left["c"].until != want {
 		t.Errorf("waits %v, want both nodes to the end of a lease from now", left)
 	}
@@ -242,7 +242,7 @@ func TestAlone(t *testing.T) {
 	f, c := newTestFence()
 	f.SetAlone(true)
 	lease := f.Lease()
-	c.pass(1000 * time.Hour)
+	c.advance(1000 * time.Hour)
 	if lease != math.MaxInt64 || f.Expired(lease) || f.Remaining() != math.MaxInt64 {
 		t.Errorf("lease %d, expired %v, remaining %v", lease, f.Expired(lease), f.Remaining())
 	}
@@ -250,7 +250,7 @@ func TestAlone(t *testing.T) {
 	if !f.Expired(lease) || f.Lease() != 0 {
 		t.Error("the endless lease has not ended")
 	}
-	granted(f, 1)
+	grantLease(f, 1)
 	if !f.Expired(lease) || f.Expired(f.Lease()) {
 		t.Error("after a tick only its lease counts")
 	}
@@ -271,13 +271,13 @@ func TestAlone(t *testing.T) {
 // TestClockForward is a suspended machine: the lease is over when it wakes.
 func TestClockForward(t *testing.T) {
 	f, c := newTestFence()
-	granted(f, 1)
+	grantLease(f, 1)
 	lease := f.Lease()
-	c.pass(8 * time.Hour)
+	c.advance(8 * time.Hour)
 	if !f.Expired(lease) {
 		t.Error("a lease outlived a night")
 	}
-	granted(f, 2)
+	grantLease(f, 2)
 	if f.Expired(f.Lease()) || f.SteppedBack() != 0 {
 		t.Error("no lease in the morning")
 	}
@@ -289,14 +289,14 @@ func TestClockBackward(t *testing.T) {
 		"expired": func(f *Fence) { f.Expired(f.Lease()) },
 		"refresh": func(f *Fence) { f.Refresh() },
 		"applied": func(f *Fence) { f.Applied(2, nil) },
-		"bounds":  func(f *Fence) { f.bounds(nil) },
+		"bounds":  func(f *Fence) { f.peerDeadlines(nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, c := newTestFence()
-			granted(f, 1)
+			grantLease(f, 1)
 			f.Applied(2, []Refresh{{"b", Nonce{1}}})
 			lease, nonce := f.Lease(), f.Refresh()
-			c.pass(-time.Minute)
+			c.advance(-time.Minute)
 			notice(f)
 			if f.Lease() != 0 || !f.Expired(lease) || f.SteppedBack() != 1 {
 				t.Errorf("lease %d, expired %v, stepped back %d times", f.Lease(), f.Expired(lease), f.SteppedBack())
@@ -306,14 +306,14 @@ func TestClockBackward(t *testing.T) {
 			if f.Lease() != 0 {
 				t.Error("a reading of the clock as it was gave a lease")
 			}
-			granted(f, 4)
+			grantLease(f, 4)
 			if f.Expired(f.Lease()) {
 				t.Error("no lease on the clock as it is")
 			}
 			if !f.Expired(lease) {
 				t.Error("the old lease came back")
 			}
-			if got := f.bounds(nil)["b"].until; got != c.read()+f.bound {
+			if got := f.peerDeadlines(nil)["b"].until; got != c.read()+f.peerLeaseBound {
 				t.Errorf("the other node is waited for until %v from now", time.Duration(got-c.read()))
 			}
 		})
@@ -334,7 +334,7 @@ func TestSharedFence(t *testing.T) {
 		})
 	}
 	for i := uint64(1); i < 500; i++ {
-		granted(f, i)
+		grantLease(f, i)
 		if i%50 == 0 {
 			f.Restored()
 			f.SetAlone(i%100 == 0)
@@ -347,13 +347,13 @@ func TestSharedFence(t *testing.T) {
 	}
 }
 
-func TestTickedIsBounded(t *testing.T) {
+func TestLastTickIsBounded(t *testing.T) {
 	f, c := newTestFence()
 	for i := range 1000 {
 		f.Applied(uint64(i+1), []Refresh{{fmt.Sprint("n", i), Nonce{1}}})
-		c.pass(100 * time.Millisecond)
+		c.advance(100 * time.Millisecond)
 	}
-	if n := len(f.ticked); n > 25 {
+	if n := len(f.lastTick); n > 25 {
 		t.Errorf("%d nodes are remembered", n)
 	}
 }
@@ -398,7 +398,7 @@ func TestBootClock(t *testing.T) {
 
 func BenchmarkLease(b *testing.B) {
 	f := New(Config{Node: "a"})
-	granted(f, 1)
+	grantLease(f, 1)
 	for b.Loop() {
 		f.Lease()
 	}
@@ -407,7 +407,7 @@ func BenchmarkLease(b *testing.B) {
 func BenchmarkExpired(b *testing.B) {
 	b.Run("lease", func(b *testing.B) {
 		f := New(Config{Node: "a", Lease: time.Hour})
-		granted(f, 1)
+		grantLease(f, 1)
 		lease := f.Lease()
 		b.RunParallel(func(pb *testing.PB) {
 			for pb.Next() {

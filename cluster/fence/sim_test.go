@@ -12,11 +12,11 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// simulated is how long each cluster is simulated for.
-const simulated = 12 * time.Second
+// simDuration is how long each cluster is simulated for.
+const simDuration = 12 * time.Second
 
-// total is what some simulations found.
-type total struct {
+// simResults is what some simulations found.
+type simResults struct {
 	seeds, uses, stale, refused, waits, slow, installs, operations int
 	illegal                                                        []uint64 // seeds whose history porcupine refuses
 	unknown                                                        int
@@ -24,9 +24,9 @@ type total struct {
 }
 
 // simulate runs some seeds, on all processors, until one history is illegal.
-func simulate(r rule, from, seeds uint64) total {
+func simulate(r rule, from, seeds uint64) simResults {
 	var (
-		sum  = total{first: math.MaxUint64}
+		sum  = simResults{first: math.MaxUint64}
 		mu   sync.Mutex
 		next atomic.Uint64
 		wait sync.WaitGroup
@@ -42,7 +42,7 @@ func simulate(r rule, from, seeds uint64) total {
 					return
 				}
 				w := newWorld(seed, r)
-				w.run(simulated)
+				w.run(simDuration)
 				result := w.history.check()
 				mu.Lock()
 				sum.add(w, seed, result)
@@ -54,7 +54,7 @@ func simulate(r rule, from, seeds uint64) total {
 	return sum
 }
 
-func (t *total) add(w *world, seed uint64, result porcupine.CheckResult) {
+func (t *simResults) add(w *world, seed uint64, result porcupine.CheckResult) {
 	t.seeds++
 	t.uses += w.uses
 	t.stale += w.stale
@@ -88,7 +88,7 @@ func TestSimulation(t *testing.T) {
 	}
 	t.Logf("%d seeds of %v: %d answers under a lease, %d refused for want of one, %d mutations returned, %d of them after a lease "+
 		"had run out, %d snapshots installed, %d operations checked: 0 stale",
-		sum.seeds, simulated, sum.uses, sum.refused, sum.waits, sum.slow, sum.installs, sum.operations)
+		sum.seeds, simDuration, sum.uses, sum.refused, sum.waits, sum.slow, sum.installs, sum.operations)
 }
 
 // TestBrokenRules breaks each part of the rule in turn. The simulation must find a stale use, and porcupine must find it too
@@ -128,8 +128,8 @@ func TestBrokenRules(t *testing.T) {
 func TestSeedsRepeat(t *testing.T) {
 	for seed := range uint64(20) {
 		a, b := newWorld(seed, rule{}), newWorld(seed, rule{})
-		a.run(simulated)
-		b.run(simulated)
+		a.run(simDuration)
+		b.run(simDuration)
 		if !slices.Equal(a.history.operations, b.history.operations) {
 			t.Errorf("seed %d: two runs differ", seed)
 		}

@@ -30,7 +30,7 @@ type simNode struct {
 	disk      state // the newest snapshot
 	collector Collector
 	waiters   []waiter
-	notes     []note // for a broken rule, and so the next
+	notes     []outstandingNonce // for a broken rule, and so the next
 	cached    int64
 }
 
@@ -78,7 +78,7 @@ func (n *simNode) do(delay int64, step func()) {
 func (n *simNode) start(sameBoot bool) {
 	n.f = New(Config{Node: n.id, Clock: n.clock})
 	if n.w.rule.forgetStart {
-		n.f.began -= n.f.bound
+		n.f.startedAt -= n.f.peerLeaseBound
 	}
 	if n.w.rule.keepNonces && sameBoot {
 		n.f.outstanding = slices.Clone(n.notes)
@@ -93,13 +93,13 @@ func (n *simNode) start(sameBoot bool) {
 			n.notes = append(n.notes, n.f.outstanding[len(n.f.outstanding)-1])
 		}
 		n.do(n.w.step(), func() { n.refresh(nonce) })
-		n.do(n.w.between(RefreshEvery*9/10, RefreshEvery*11/10), refresh)
+		n.do(n.w.between(RefreshInterval*9/10, RefreshInterval*11/10), refresh)
 	}
 	tick = func() {
 		n.tick()
-		n.do(int64(TickEvery), tick)
+		n.do(int64(TickInterval), tick)
 	}
-	n.do(n.w.between(0, RefreshEvery), refresh)
+	n.do(n.w.between(0, RefreshInterval), refresh)
 	if n.w.rule.cachedClock {
 		var read func()
 		read = func() {
@@ -108,7 +108,7 @@ func (n *simNode) start(sameBoot bool) {
 		}
 		read()
 	}
-	n.do(n.w.between(0, TickEvery), tick)
+	n.do(n.w.between(0, TickInterval), tick)
 }
 
 // restart ends the process and begins it again after a while, sometimes with the machine and its clock. A clean stop writes
@@ -231,7 +231,7 @@ func (n *simNode) advance(index uint64) {
 		return w.index <= index
 	})
 	if n.w.rule.fromApply && n.f.granted > before {
-		n.f.granted = n.clock() + n.f.term
+		n.f.granted = n.clock() + n.f.duration
 		n.f.publish()
 	}
 }
@@ -259,7 +259,7 @@ func (n *simNode) use(key int) {
 	readLease := func() {
 		lease = n.f.Lease()
 		if w.rule.lastContact {
-			lease = n.contact + n.f.term
+			lease = n.contact + n.f.duration
 		}
 	}
 	readState := func() { seen, began, required = n.state, w.now, w.reported[key] }
@@ -346,7 +346,7 @@ func (n *simNode) fence(index uint64, then func()) {
 	if w.rule.skipRemoved {
 		known &^= n.state.removed
 	}
-	left := n.f.bounds(w.ids(known, n.i))
+	left := n.f.peerDeadlines(w.ids(known, n.i))
 	if w.rule.skipRemoved {
 		for _, id := range w.ids(n.state.removed, -1) {
 			delete(left, id)
@@ -357,7 +357,7 @@ func (n *simNode) fence(index uint64, then func()) {
 		if n.life != life {
 			return 0 // an answer to who asked before a restart
 		}
-		sleep := n.f.settle(left)
+		sleep := n.f.dropExpired(left)
 		if len(left) == 0 && !over {
 			over = true
 			if w.now-begin > int64(Lease)/4 {
@@ -380,7 +380,7 @@ func (n *simNode) fence(index uint64, then func()) {
 }
 
 // ask asks a node until it has reported or is not waited for any more.
-func (n *simNode) ask(other *simNode, index uint64, left map[string]waiting, settle func() time.Duration) {
+func (n *simNode) ask(other *simNode, index uint64, left map[string]peerDeadline, settle func() time.Duration) {
 	if _, asked := left[other.id]; !asked {
 		return
 	}
@@ -392,7 +392,7 @@ func (n *simNode) ask(other *simNode, index uint64, left map[string]waiting, set
 			})
 		})
 	})
-	n.do(int64(retryPause), func() { n.ask(other, index, left, settle) })
+	n.do(int64(retryDelay), func() { n.ask(other, index, left, settle) })
 }
 
 // returned is when a client has its answer. Clients at all nodes try at once what they may not any more.

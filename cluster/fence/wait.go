@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	// retryPause is the pause before a node that could not be asked is asked again.
-	retryPause = 25 * time.Millisecond
+	// retryDelay is the pause before a node that could not be asked is asked again.
+	retryDelay = 25 * time.Millisecond
 	// maxSleep is the longest sleep before the clock is read again. Timers stand still while the machine is suspended,
 	// the clock does not.
 	maxSleep = 100 * time.Millisecond
 )
 
-// Ask returns nil when a node reports that it has published everything up to index, which it may wait for: see Reached.
+// WaitPeerFunc returns nil when a node reports that it has published everything up to index, which it may wait for: see Reached.
 // It returns soon after ctx ends.
-type Ask func(ctx context.Context, node string, index uint64) error
+type WaitPeerFunc func(ctx context.Context, node string, index uint64) error
 
-// Reached waits until this node has applied and published everything up to index. It is the other end of Ask.
-func (f *Fence) Reached(ctx context.Context, index uint64) error {
+// WaitApplied waits until this node has applied and published everything up to index. It is the other end of Ask.
+func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		f.mu.Lock()
-		applied, moved := f.applied, f.moved
+		applied, moved := f.applied, f.appliedChanged
 		f.mu.Unlock()
 		if applied >= index {
 			return nil
@@ -44,13 +44,13 @@ func (f *Fence) Reached(ctx context.Context, index uint64) error {
 // others is every member that is or ever was one, the removed too; who was named in a tick is waited for besides. The
 // duration is what the wait took on this node's clock. An error means that ctx has ended: the entry stands, and some node
 // may honour the old right until its lease runs out.
-func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Ask) (time.Duration, error) {
+func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask WaitPeerFunc) (time.Duration, error) {
 	begin := f.clock()
 	waited := func() time.Duration { return time.Duration(max(0, f.clock()-begin)) }
-	if err := f.Reached(ctx, index); err != nil {
+	if err := f.WaitApplied(ctx, index); err != nil {
 		return waited(), err
 	}
-	left := f.bounds(others)
+	left := f.peerDeadlines(others)
 	if len(left) == 0 {
 		return waited(), nil
 	}
@@ -62,7 +62,7 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Ask
 		go func() {
 			for ask(asking, node, index) != nil {
 				select {
-				case <-time.After(retryPause):
+				case <-time.After(retryDelay):
 				case <-asking.Done():
 					return
 				}
@@ -77,9 +77,9 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Ask
 		case node := <-answers:
 			delete(left, node)
 		case <-look.C:
-			look.Reset(f.settle(left))
+			look.Reset(f.dropExpired(left))
 		case <-ctx.Done():
-			return waited(), unconfirmed(index, left, ctx.Err())
+			return waited(), unconfirmedError(index, left, ctx.Err())
 		}
 		if len(left) == 0 {
 			return waited(), nil
@@ -87,42 +87,42 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Ask
 	}
 }
 
-// unconfirmed is why a wait ended early.
-func unconfirmed(index uint64, left map[string]waiting, cause error) error {
+// unconfirmedError is why a wait ended early.
+func unconfirmedError(index uint64, left map[string]peerDeadline, cause error) error {
 	nodes := slices.Sorted(maps.Keys(left))
 	return fmt.Errorf("fence: entry %d stands, but %s may not know it yet and may still honour what it takes away, "+
 		"for a few seconds at most; repeat the call to be sure: %w", index, strings.Join(nodes, ", "), cause)
 }
 
-// waiting is until when to wait for a node, on this node's clock as it ran when it had stepped back so often.
-type waiting struct {
+// peerDeadline is until when to wait for a node, on this node's clock as it ran when it had stepped back so often.
+type peerDeadline struct {
 	until       int64
 	steppedBack uint64
 }
 
-// bounds returns until when to wait for each other node whose lease may still run. What it returns holds for all entries
+// peerDeadlines returns until when to wait for each other node whose lease may still run. What it returns holds for all entries
 // that this node has applied: ticks that it applies later come after them in the log.
-func (f *Fence) bounds(others []string) map[string]waiting {
+func (f *Fence) peerDeadlines(others []string) map[string]peerDeadline {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now()
-	left := map[string]waiting{}
+	left := map[string]peerDeadline{}
 	add := func(node string, at int64) {
-		if until := at + f.bound; until > now && node != f.node {
-			left[node] = waiting{until, f.steppedBack}
+		if until := at + f.peerLeaseBound; until > now && node != f.node {
+			left[node] = peerDeadline{until, f.steppedBack}
 		}
 	}
 	for _, node := range others {
-		add(node, f.began)
+		add(node, f.startedAt)
 	}
-	for node, at := range f.ticked {
+	for node, at := range f.lastTick {
 		add(node, at) // never earlier than f.began
 	}
 	return left
 }
 
-// settle takes out of left the nodes whose lease is over and returns how long to sleep before the next look.
-func (f *Fence) settle(left map[string]waiting) time.Duration {
+// dropExpired takes out of left the nodes whose lease is over and returns how long to sleep before the next look.
+func (f *Fence) dropExpired(left map[string]peerDeadline) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now()
@@ -130,7 +130,7 @@ func (f *Fence) settle(left map[string]waiting) time.Duration {
 	for node, w := range left {
 		if w.steppedBack != f.steppedBack {
 			// The bound was on a clock that is gone. From when this was noticed, a whole one.
-			w = waiting{f.began + f.bound, f.steppedBack}
+			w = peerDeadline{f.startedAt + f.peerLeaseBound, f.steppedBack}
 			left[node] = w
 		}
 		if w.until <= now {

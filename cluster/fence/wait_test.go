@@ -27,22 +27,22 @@ func newBubbleFence() (*Fence, *bubbleClock) {
 	return New(Config{Node: "a", Clock: c.read}), c
 }
 
-func tell(context.Context, string, uint64) error { return nil }
+func confirmImmediately(context.Context, string, uint64) error { return nil }
 
 func hang(ctx context.Context, _ string, _ uint64) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-// wholeBound is how long a node is waited for that was named just now.
-const wholeBound = time.Duration(float64(Lease)*(1+2*Drift)) + Slack
+// fullLeaseWait is how long a node is waited for that was named just now.
+const fullLeaseWait = time.Duration(float64(Lease)*(1+2*Drift)) + Slack
 
 func TestWait(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		others []string
 		quiet  time.Duration // since the tick that named b
-		ask    Ask
+		ask    WaitPeerFunc
 		want   time.Duration
 	}{
 		{"nobody else", nil, 10 * time.Second, hang, 0},
@@ -52,13 +52,13 @@ func TestWait(t *testing.T) {
 			}
 			return nil
 		}, 0},
-		{"all report", []string{"a", "b", "c"}, 0, tell, 0},
-		{"named just now", []string{"b"}, 0, hang, wholeBound},
-		{"named a while ago", []string{"b"}, 1200 * time.Millisecond, hang, wholeBound - 1200*time.Millisecond},
-		{"named by a tick, not by the caller", nil, 500 * time.Millisecond, hang, wholeBound - 500*time.Millisecond},
+		{"all report", []string{"a", "b", "c"}, 0, confirmImmediately, 0},
+		{"named just now", []string{"b"}, 0, hang, fullLeaseWait},
+		{"named a while ago", []string{"b"}, 1200 * time.Millisecond, hang, fullLeaseWait - 1200*time.Millisecond},
+		{"named by a tick, not by the caller", nil, 500 * time.Millisecond, hang, fullLeaseWait - 500*time.Millisecond},
 		{"long silent", []string{"b"}, 3 * time.Second, hang, 0},
 		{"never named since the start", []string{"c"}, 10 * time.Second, hang, 0},
-		{"cannot be asked", []string{"b"}, 0, func(context.Context, string, uint64) error { return errors.New("no route") }, wholeBound},
+		{"cannot be asked", []string{"b"}, 0, func(context.Context, string, uint64) error { return errors.New("no route") }, fullLeaseWait},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -83,12 +83,12 @@ func TestWaitForUnknownNode(t *testing.T) {
 		f, _ := newBubbleFence()
 		f.Advance(1)
 		time.Sleep(300 * time.Millisecond)
-		if waited, err := f.Wait(t.Context(), 1, []string{"c"}, hang); err != nil || waited < wholeBound-300*time.Millisecond {
+		if waited, err := f.Wait(t.Context(), 1, []string{"c"}, hang); err != nil || waited < fullLeaseWait-300*time.Millisecond {
 			t.Errorf("waited %v, %v", waited, err)
 		}
 		f.Restored()
 		f.Advance(10)
-		if waited, err := f.Wait(t.Context(), 10, []string{"c"}, hang); err != nil || waited < wholeBound {
+		if waited, err := f.Wait(t.Context(), 10, []string{"c"}, hang); err != nil || waited < fullLeaseWait {
 			t.Errorf("after a snapshot: waited %v, %v", waited, err)
 		}
 	})
@@ -106,7 +106,7 @@ func TestWaitIsNotProlonged(t *testing.T) {
 				select {
 				case <-stop:
 					return
-				case <-time.After(TickEvery):
+				case <-time.After(TickInterval):
 					f.Applied(i, []Refresh{{"b", Nonce{byte(i)}}})
 					f.Advance(i)
 				}
@@ -114,7 +114,7 @@ func TestWaitIsNotProlonged(t *testing.T) {
 		}()
 		waited, err := f.Wait(t.Context(), 2, []string{"b"}, hang)
 		close(stop)
-		if err != nil || waited > wholeBound+2*time.Millisecond {
+		if err != nil || waited > fullLeaseWait+2*time.Millisecond {
 			t.Errorf("waited %v, %v", waited, err)
 		}
 	})
@@ -133,7 +133,7 @@ func TestWaitAppliesFirst(t *testing.T) {
 			f.Advance(9)
 		}()
 		waited, err := f.Wait(t.Context(), 5, []string{"b"}, hang)
-		if want := time.Second + wholeBound; err != nil || waited < want || waited > want+2*time.Millisecond {
+		if want := time.Second + fullLeaseWait; err != nil || waited < want || waited > want+2*time.Millisecond {
 			t.Errorf("waited %v, want %v; %v", waited, want, err)
 		}
 	})
@@ -151,8 +151,8 @@ func TestRestoredDuringWait(t *testing.T) {
 			f.Advance(9)
 		}()
 		waited, err := f.Wait(t.Context(), 2, []string{"b"}, hang)
-		if err != nil || waited < wholeBound || waited > wholeBound+2*time.Millisecond {
-			t.Errorf("waited %v, want %v; %v", waited, wholeBound, err)
+		if err != nil || waited < fullLeaseWait || waited > fullLeaseWait+2*time.Millisecond {
+			t.Errorf("waited %v, want %v; %v", waited, fullLeaseWait, err)
 		}
 	})
 }
@@ -192,7 +192,7 @@ func TestWaitEndsWithContext(t *testing.T) {
 		f, _ := newBubbleFence()
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
-		if _, err := f.Wait(ctx, 3, []string{"b"}, tell); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "entry 0") {
+		if _, err := f.Wait(ctx, 3, []string{"b"}, confirmImmediately); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "entry 0") {
 			t.Errorf("entry not applied: %v", err)
 		}
 		f.Advance(3)
@@ -214,7 +214,7 @@ func TestWaitAndTheClock(t *testing.T) {
 		want  time.Duration // from when it was added
 	}{
 		{"forward", time.Hour, 0},
-		{"backward", -time.Hour, wholeBound},
+		{"backward", -time.Hour, fullLeaseWait},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -242,7 +242,7 @@ func TestReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newBubbleFence()
 		done := make(chan error, 1)
-		go func() { done <- f.Reached(t.Context(), 5) }()
+		go func() { done <- f.WaitApplied(t.Context(), 5) }()
 		f.Applied(5, nil)
 		f.Advance(4)
 		synctest.Wait()
@@ -258,7 +258,7 @@ func TestReached(t *testing.T) {
 		f.Restored()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := f.Reached(ctx, 5); err == nil {
+		if err := f.WaitApplied(ctx, 5); err == nil {
 			t.Error("reported while the state is being replaced")
 		}
 	})

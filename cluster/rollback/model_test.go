@@ -62,11 +62,11 @@ func newModel(seed uint64, guarded bool) *model {
 
 func (d disk) clone() disk { d.log = slices.Clone(d.log); return d }
 
-func (d disk) end() Place {
+func (d disk) end() Position {
 	if len(d.log) == 0 {
-		return Place{}
+		return Position{}
 	}
-	return Place{d.log[len(d.log)-1].term, uint64(len(d.log))}
+	return Position{d.log[len(d.log)-1].term, uint64(len(d.log))}
 }
 
 func (m *model) up(n *modelNode) bool { return !n.down && n.frozen <= m.now }
@@ -81,7 +81,7 @@ func (m *model) run(steps int) {
 		m.now++
 		for _, n := range m.nodes {
 			if m.up(n) && n.guard.Reason(n.end()) != "" {
-				m.ask(n)
+				m.runRollbackCheck(n)
 			}
 		}
 		for _, i := range m.rng.Perm(len(m.nodes)) {
@@ -98,9 +98,9 @@ func (m *model) run(steps int) {
 	}
 }
 
-// ask is what a node does after its start: package cluster has the same in Node.recall.
-func (m *model) ask(n *modelNode) {
-	voters, answers := []string{}, map[string]Answer{}
+// runRollbackCheck is what a node does after its start: package cluster has the same in Node.recall.
+func (m *model) runRollbackCheck(n *modelNode) {
+	voters, answers := []string{}, map[string]Comparison{}
 	for _, o := range m.nodes {
 		voters = append(voters, fmt.Sprint(o.id))
 		if o != n && m.reach(n, o) {
@@ -114,8 +114,8 @@ func (m *model) ask(n *modelNode) {
 	n.forgot = forgot
 }
 
-func compare(n, o *modelNode) Answer {
-	a := Answer{Term: o.term, End: o.end()}
+func compare(n, o *modelNode) Comparison {
+	a := Comparison{Term: o.term, End: o.end()}
 	for _, r := range o.log[min(len(n.log), len(o.log)):] {
 		if r.names&(1<<n.id) != 0 {
 			a.Missed++
@@ -145,7 +145,7 @@ func (m *model) campaign(n *modelNode) {
 		if !m.reach(n, o) {
 			continue
 		}
-		if ok, newest := o.guard.Elects(term, n.end(), o.end()); !ok {
+		if ok, newest := o.guard.MayElect(term, n.end(), o.end()); !ok {
 			if newest > n.term {
 				n.term, n.voted = newest, -1
 			}
@@ -161,7 +161,7 @@ func (m *model) campaign(n *modelNode) {
 		return
 	}
 	for _, o := range m.nodes {
-		if ok, _ := o.guard.Elects(term, n.end(), o.end()); ok && m.reach(n, o) && o.term < term && !n.end().Before(o.end()) {
+		if ok, _ := o.guard.MayElect(term, n.end(), o.end()); ok && m.reach(n, o) && o.term < term && !n.end().Before(o.end()) {
 			o.term, o.voted, o.leads = term, n.id, false
 		}
 	}
@@ -216,10 +216,10 @@ func (m *model) replicate(n *modelNode) bool {
 		case o == n:
 			stored++
 		case !m.reach(n, o):
-		case o.guard.Waits():
-		case o.term > n.term || o.guard.Follows(n.term) > n.term:
+		case o.guard.Waiting():
+		case o.term > n.term || o.guard.RequiredTerm(n.term) > n.term:
 			n.leads = false
-			n.term, n.voted = max(o.term, o.guard.Follows(n.term)), -1
+			n.term, n.voted = max(o.term, o.guard.RequiredTerm(n.term)), -1
 			return false
 		default:
 			if o.term < n.term {
@@ -280,7 +280,7 @@ func (m *model) restore(n *modelNode) {
 	}
 	old := &modelNode{id: n.id, disk: n.copies[m.rng.IntN(len(n.copies))].clone()}
 	for _, o := range m.nodes {
-		if o != n && o.end().Before(n.end()) && compare(old, o).vouches() {
+		if o != n && o.end().Before(n.end()) && compare(old, o).consistent() {
 			m.blind++
 			return
 		}
@@ -321,7 +321,7 @@ var registers = porcupine.Model{
 	},
 }
 
-func (m *model) judge() porcupine.CheckResult {
+func (m *model) checkLinearizable() porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(registers, m.history, 5*time.Second)
 }
 
@@ -332,7 +332,7 @@ func TestModel(t *testing.T) {
 	for seed := range uint64(seeds) {
 		m := newModel(seed, true)
 		m.run(600)
-		if result := m.judge(); result != porcupine.Ok {
+		if result := m.checkLinearizable(); result != porcupine.Ok {
 			t.Fatalf("seed %d: %v", seed, result)
 		}
 		putBack, noticed, blind, operations = putBack+m.putBack, noticed+m.noticed, blind+m.blind, operations+len(m.history)
@@ -348,7 +348,7 @@ func TestModelWithoutTheGuard(t *testing.T) {
 	for seed := range uint64(1500) {
 		m := newModel(seed, false)
 		m.run(600)
-		if m.judge() == porcupine.Illegal {
+		if m.checkLinearizable() == porcupine.Illegal {
 			t.Logf("found with seed %d", seed)
 			return
 		}
@@ -356,14 +356,14 @@ func TestModelWithoutTheGuard(t *testing.T) {
 	t.Fatal("nothing was lost without the guard")
 }
 
-// story is one of the two that were seen on real nodes: node 2 is off, nodes 0 and 1 go on, node 1 is put back to the older copy, and
+// rollbackScenario is one of the two that were seen on real nodes: node 2 is off, nodes 0 and 1 go on, node 1 is put back to the older copy, and
 // node 0 is out of the way when node 2 comes back.
-func story(guarded bool, out func(*modelNode)) *model {
+func rollbackScenario(guarded bool, out func(*modelNode)) *model {
 	m := newModel(0, guarded)
 	m.nodes, m.next = m.nodes[:3], 100
 	one, two, three := m.nodes[0], m.nodes[1], m.nodes[2]
 	ticks := func() {
-		for range 3 * slack {
+		for range 3 * maxTickLag {
 			m.now++
 			m.read(one, 1)
 		}
@@ -384,7 +384,7 @@ func story(guarded bool, out func(*modelNode)) *model {
 		m.now++
 		for _, n := range m.nodes {
 			if m.up(n) && n.guard.Reason(n.end()) != "" {
-				m.ask(n)
+				m.runRollbackCheck(n)
 			}
 			if m.up(n) && n.leads {
 				m.read(n, 1)
@@ -395,20 +395,20 @@ func story(guarded bool, out func(*modelNode)) *model {
 	return m
 }
 
-func TestStories(t *testing.T) {
+func TestRollbackScenarios(t *testing.T) {
 	for name, out := range map[string]func(*modelNode){
 		"an acknowledged key version is gone":         func(n *modelNode) { n.down, n.leads = true, false },
 		"a disabled application goes on to be served": func(n *modelNode) { n.frozen = math.MaxInt64 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			if result := story(false, out).judge(); result != porcupine.Illegal {
+			if result := rollbackScenario(false, out).checkLinearizable(); result != porcupine.Illegal {
 				t.Errorf("without the guard the checker says %v", result)
 			}
-			m := story(true, out)
-			if result := m.judge(); result != porcupine.Ok {
+			m := rollbackScenario(true, out)
+			if result := m.checkLinearizable(); result != porcupine.Ok {
 				t.Errorf("with the guard the checker says %v", result)
 			}
-			if why := m.nodes[1].guard.Reason(m.nodes[1].end()); !m.nodes[1].guard.Waits() || why == "" {
+			if why := m.nodes[1].guard.Reason(m.nodes[1].end()); !m.nodes[1].guard.Waiting() || why == "" {
 				t.Errorf("the node that forgot goes on: %q", why)
 			}
 		})

@@ -7,22 +7,22 @@ import (
 	"sync/atomic"
 )
 
-// slack is how many ticks one log may have beyond another one whose node was there until both ended: half a second of them. A node that
+// maxTickLag is how many ticks one log may have beyond another one whose node was there until both ended: half a second of them. A node that
 // is there is named in two ticks out of five.
-const slack = 5
+const maxTickLag = 5
 
-// Place is that of an entry in the log. The zero value comes before all.
-type Place struct{ Term, Index uint64 }
+// Position is the term and index of a log entry. The zero value comes before all.
+type Position struct{ Term, Index uint64 }
 
 // Before compares places as Raft does when it compares logs.
-func (p Place) Before(q Place) bool {
+func (p Position) Before(q Position) bool {
 	return p.Term < q.Term || p.Term == q.Term && p.Index < q.Index
 }
 
-// Answer is how the log of another voter compares with that of the node that asks.
-type Answer struct {
-	Term uint64 // in which the other node is
-	End  Place  // of its log
+// Comparison is how the log of another voter compares with that of the node that asks.
+type Comparison struct {
+	Term uint64   // in which the other node is
+	End  Position // of its log
 	// Missed is how many ticks the other log has beyond the end of this one that name this node.
 	Missed int
 	// Lacks is how many ticks this log has beyond the end of the other one.
@@ -31,32 +31,34 @@ type Answer struct {
 	Gap int
 }
 
-// vouches reports whether the two logs fit together within slack: then this node has promised nothing that the other one does not know.
-func (a Answer) vouches() bool { return a.Missed+a.Gap <= slack && a.Lacks+a.Gap <= slack }
+// consistent reports whether the two logs fit together within slack: then this node has promised nothing that the other one does not know.
+func (a Comparison) consistent() bool {
+	return a.Missed+a.Gap <= maxTickLag && a.Lacks+a.Gap <= maxTickLag
+}
 
 // Guard says what a node may do in elections. Goroutines may share it. The zero value allows everything.
 type Guard struct {
-	limits atomic.Pointer[limits]
+	restrictions atomic.Pointer[restrictions]
 	// Set by Trust.
 	trusted, acceptLoss atomic.Bool
 }
 
-// limits hold from the start of a node on.
-type limits struct {
-	waits  bool   // it takes part in nothing
-	quorum bool   // a quorum of voters responded, this node included
-	term   uint64 // it may have voted in any up to here
-	best   Place  // it may have stored what is before
-	reason string // why it has no vote until its log reaches best
+// restrictions hold from the start of a node on.
+type restrictions struct {
+	waiting bool     // it takes part in nothing
+	quorum  bool     // a quorum of voters responded, this node included
+	term    uint64   // it may have voted in any up to here
+	best    Position // it may have stored what is before
+	reason  string   // why it has no vote until its log reaches best
 }
 
 // Start has the node take no part in anything until Decide has found how it stands.
 func (g *Guard) Start() {
-	g.limits.Store(&limits{waits: true, reason: "this node has just started and asks the others whether its records are the newest that it had"})
+	g.restrictions.Store(&restrictions{waiting: true, reason: "this node has just started and asks the others whether its records are the newest that it had"})
 }
 
 // Release has the node take part in everything.
-func (g *Guard) Release() { g.limits.Store(nil) }
+func (g *Guard) Release() { g.restrictions.Store(nil) }
 
 // Trust lets Decide accept any quorum of voters, even if their logs are too far apart to rule out a rollback. A
 // detected rollback still blocks the node unless acceptLoss is set. The limits on voting stay, so the newest log wins.
@@ -70,8 +72,8 @@ func (g *Guard) Trust(acceptLoss bool) {
 //
 // Either a majority, this node included, has logs that fit together; or so many others answer that one of them was part of every
 // majority that this node ever was in, which is all others of three.
-func (g *Guard) Decide(self string, voters []string, answers map[string]Answer, putBack bool) (decided, forgot bool) {
-	l := &limits{}
+func (g *Guard) Decide(self string, voters []string, answers map[string]Comparison, putBack bool) (decided, forgot bool) {
+	l := &restrictions{}
 	var silent []string
 	var newest string // the voter whose log ends at l.best
 	vouch, forgot := 1, putBack
@@ -83,10 +85,10 @@ func (g *Guard) Decide(self string, voters []string, answers map[string]Answer, 
 		case !ok:
 			silent = append(silent, id)
 			continue
-		case a.vouches():
+		case a.consistent():
 			vouch++
 		}
-		forgot = forgot || a.Missed > slack
+		forgot = forgot || a.Missed > maxTickLag
 		l.term = max(l.term, a.Term)
 		if l.best.Before(a.End) {
 			l.best, newest = a.End, id
@@ -106,50 +108,50 @@ func (g *Guard) Decide(self string, voters []string, answers map[string]Answer, 
 		if forgot {
 			what = "the records of this node were put back to an older copy"
 		}
-		l.waits = true
+		l.waiting = true
 		l.reason = fmt.Sprintf("%s, and the nodes that answer cannot tell what is missing: start %s",
 			what, strings.Join(silent, " or "))
 	}
-	g.limits.Store(l)
+	g.restrictions.Store(l)
 	return decided, forgot
 }
 
-// Waits reports whether the node may do nothing yet.
-func (g *Guard) Waits() bool {
-	l := g.limits.Load()
-	return l != nil && l.waits
+// Waiting reports whether the node may do nothing yet.
+func (g *Guard) Waiting() bool {
+	l := g.restrictions.Load()
+	return l != nil && l.waiting
 }
 
 // Blocked reports whether the node waits although a quorum of voters responded.
 func (g *Guard) Blocked() bool {
-	l := g.limits.Load()
-	return l != nil && l.waits && l.quorum
+	l := g.restrictions.Load()
+	return l != nil && l.waiting && l.quorum
 }
 
 // Reason tells why the node whose log ends at a place has no vote; empty when it has one.
-func (g *Guard) Reason(end Place) string {
-	if l := g.limits.Load(); l != nil && (l.waits || end.Before(l.best)) {
+func (g *Guard) Reason(end Position) string {
+	if l := g.restrictions.Load(); l != nil && (l.waiting || end.Before(l.best)) {
 		return l.reason
 	}
 	return ""
 }
 
-// Follows returns the term in which this node must be at least to take entries from a leader of a term, 0 when it may take them.
-func (g *Guard) Follows(term uint64) (behind uint64) {
-	if l := g.limits.Load(); l != nil && term < l.term {
+// RequiredTerm returns the term in which this node must be at least to take entries from a leader of a term, 0 when it may take them.
+func (g *Guard) RequiredTerm(term uint64) (behind uint64) {
+	if l := g.restrictions.Load(); l != nil && term < l.term {
 		return l.term
 	}
 	return 0
 }
 
-// Elects reports whether a candidate, or this node itself, may be elected with this node's vote: in a term in which it cannot have
+// MayElect reports whether a candidate, or this node itself, may be elected with this node's vote: in a term in which it cannot have
 // voted, and with a log that has everything that it can have stored. Else newest is the term that the candidate must leave behind.
-func (g *Guard) Elects(term uint64, candidate, own Place) (ok bool, newest uint64) {
-	l := g.limits.Load()
+func (g *Guard) MayElect(term uint64, candidate, own Position) (ok bool, newest uint64) {
+	l := g.restrictions.Load()
 	switch {
 	case l == nil:
 		return true, 0
-	case l.waits, own.Before(l.best) && candidate.Before(l.best):
+	case l.waiting, own.Before(l.best) && candidate.Before(l.best):
 		return false, l.term
 	default:
 		return term > l.term, l.term

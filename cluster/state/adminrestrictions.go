@@ -13,15 +13,15 @@ import (
 // What an administrator took from an application, its maker does not give back.
 
 var (
-	disabledByAdmin = refused(fault.Forbidden, "an administrator disabled the application, or took a right of it away: ask an administrator")
-	revokedByAdmin  = refused(fault.Forbidden, "an administrator took this use of a context away from the application: ask an administrator")
+	disabledByAdmin = rejection(fault.Forbidden, "an administrator disabled the application, or took a right of it away: ask an administrator")
+	revokedByAdmin  = rejection(fault.Forbidden, "an administrator took this use of a context away from the application: ask an administrator")
 )
 
-// refuseUndoingAdmin refuses a command that would give an application back what an administrator took from it, unless the user is an
+// checkAdminRestrictions refuses a command that would give an application back what an administrator took from it, unless the user is an
 // administrator.
-func refuseUndoingAdmin(txn *memdb.Txn, u *directory.User, c command.Command) command.Outcome {
+func checkAdminRestrictions(txn *memdb.Txn, u *directory.User, c command.Command) command.Outcome {
 	if u.Administers() {
-		return done
+		return accepted
 	}
 	switch c := c.(type) {
 	case command.SetApplicationStatus:
@@ -35,7 +35,7 @@ func refuseUndoingAdmin(txn *memdb.Txn, u *directory.User, c command.Command) co
 	case command.ChangeApplication:
 		a := applicationOf(txn, c.Tenant, c.Application)
 		if a == nil {
-			return done
+			return accepted
 		}
 		for _, g := range c.Grants {
 			old, _ := a.Grant(g.Context)
@@ -45,7 +45,7 @@ func refuseUndoingAdmin(txn *memdb.Txn, u *directory.User, c command.Command) co
 			}
 		}
 	}
-	return done
+	return accepted
 }
 
 func grantIn(list []directory.Grant, context string) (directory.Grant, bool) {
@@ -72,13 +72,15 @@ func recordAdminRestriction(txn *memdb.Txn, u *directory.User, c command.Command
 		}
 	case command.ChangeApplication:
 		if a := applicationOf(txn, c.Tenant, c.Application); a != nil {
-			replace(txn, tableApplications, a, func(n *directory.Application) { n.RevokedByAdmin = takenAfter(a.RevokedByAdmin, c.Before, c.Grants) })
+			replace(txn, tableApplications, a, func(n *directory.Application) {
+				n.RevokedByAdmin = updatedAdminRevocations(a.RevokedByAdmin, c.Before, c.Grants)
+			})
 		}
 	}
 }
 
-// takenAfter returns the uses of contexts that administrators took away, after one more change of the grants.
-func takenAfter(already, before, after []directory.Grant) []directory.Grant {
+// updatedAdminRevocations returns the uses of contexts that administrators took away, after one more change of the grants.
+func updatedAdminRevocations(already, before, after []directory.Grant) []directory.Grant {
 	var list []directory.Grant
 	add := func(context string) {
 		was, _ := grantIn(already, context)

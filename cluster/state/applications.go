@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-var noApplication = refused(fault.NotFound, "the application does not exist")
+var applicationNotFound = rejection(fault.NotFound, "the application does not exist")
 
 func applicationOf(txn *memdb.Txn, tenant, id string) *directory.Application {
 	a := first[directory.Application](txn, tableApplications, indexID, id)
@@ -24,56 +24,56 @@ func createApplication(txn *memdb.Txn, c command.CreateApplication) command.Outc
 	a := c.Application
 	switch {
 	case !validKey(a.ID) || !validKey(a.Name):
-		return refused(fault.Malformed, "the application has no valid id or name")
+		return rejection(fault.Malformed, "the application has no valid id or name")
 	case !validStatus(a.Status):
-		return refused(fault.Malformed, "the application has an unknown status")
+		return rejection(fault.Malformed, "the application has an unknown status")
 	case !validKey(a.Tenant) || first[directory.Tenant](txn, tableTenants, indexID, a.Tenant) == nil:
-		return refused(fault.NotFound, "the tenant does not exist")
+		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[directory.Application](txn, tableApplications, indexID, a.ID) != nil:
-		return refused(fault.Conflict, "an application with this id exists already")
+		return rejection(fault.Conflict, "an application with this id exists already")
 	case a.CreatedBy != "" && (!validKey(a.CreatedBy) || a.Environment != "" && !validKey(a.Environment)):
-		return refused(fault.Malformed, "the application has no valid maker or environment")
+		return rejection(fault.Malformed, "the application has no valid maker or environment")
 	case a.CreatedBy != "" && first[directory.Application](txn, tableApplications, indexOwner, a.CreatedBy, a.Tenant, a.Name, a.Environment) != nil:
-		return refused(fault.Conflict, "the user has an application with this name in this environment already")
+		return rejection(fault.Conflict, "the user has an application with this name in this environment already")
 	case len(a.PublicKey) != 0 && len(a.PublicKey) != 32, len(a.Certificate) != 0 && len(a.Certificate) != 32:
-		return refused(fault.Malformed, "the application's key or certificate is not valid")
-	case takenCertificate(txn, a.Certificate, &a):
-		return refused(fault.Conflict, "another application has this certificate's key")
+		return rejection(fault.Malformed, "the application's key or certificate is not valid")
+	case certificateInUse(txn, a.Certificate, &a):
+		return rejection(fault.Conflict, "another application has this certificate's key")
 	}
 	if out := checkGrants(txn, a.Tenant, a.Grants); out.Refused != 0 {
 		return out
 	}
-	if out := room(txn, tableApplications, a.Tenant, a.CreatedBy); out.Refused != 0 {
+	if out := checkQuota(txn, tableApplications, a.Tenant, a.CreatedBy); out.Refused != 0 {
 		return out
 	}
-	takeCertificate(txn, &a)
+	reclaimCertificate(txn, &a)
 	put(txn, tableApplications, &a)
-	return done
+	return accepted
 }
 
 // checkGrants refuses grants of contexts that do not exist, or that are granted twice.
 func checkGrants(txn *memdb.Txn, tenant string, grants []directory.Grant) command.Outcome {
 	for i, g := range grants {
 		if !validKey(g.Context) || first[directory.Context](txn, tableContexts, indexID, tenant, g.Context) == nil {
-			return refused(fault.NotFound, "a granted context does not exist")
+			return rejection(fault.NotFound, "a granted context does not exist")
 		}
 		if slices.ContainsFunc(grants[:i], func(b directory.Grant) bool { return b.Context == g.Context }) {
-			return refused(fault.Malformed, "a context is granted twice")
+			return rejection(fault.Malformed, "a context is granted twice")
 		}
 		if g.Budget != nil && g.Budget.Validate() != nil {
-			return refused(fault.Malformed, "the budget of a grant is not valid")
+			return rejection(fault.Malformed, "the budget of a grant is not valid")
 		}
 	}
-	return done
+	return accepted
 }
 
 func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outcome {
 	a := applicationOf(txn, c.Tenant, c.Application)
 	if a == nil {
-		return noApplication
+		return applicationNotFound
 	}
 	if !sameGrants(a.Grants, c.Before) {
-		return refused(fault.Conflict, "the application's grants were changed in between: read them again")
+		return rejection(fault.Conflict, "the application's grants were changed in between: read them again")
 	}
 	if out := checkGrants(txn, c.Tenant, c.Grants); out.Refused != 0 {
 		return out
@@ -95,9 +95,9 @@ func setApplicationStatus(txn *memdb.Txn, c command.SetApplicationStatus) comman
 	a := applicationOf(txn, c.Tenant, c.Application)
 	switch {
 	case a == nil:
-		return noApplication
+		return applicationNotFound
 	case !validStatus(c.Status):
-		return refused(fault.Malformed, "the application's status is unknown")
+		return rejection(fault.Malformed, "the application's status is unknown")
 	}
 	return replace(txn, tableApplications, a, func(n *directory.Application) { n.Status = c.Status })
 }
@@ -106,31 +106,31 @@ func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outc
 	a := applicationOf(txn, c.Tenant, c.Application)
 	switch {
 	case a == nil:
-		return noApplication
+		return applicationNotFound
 	case !validKey(c.KeyID) || c.KeyID == a.KeyID:
-		return refused(fault.Malformed, "the application's key has no new id")
+		return rejection(fault.Malformed, "the application's key has no new id")
 	case len(c.PublicKey) != 0 && len(c.PublicKey) != 32, len(c.Certificate) != 0 && len(c.Certificate) != 32:
-		return refused(fault.Malformed, "the application's key or certificate is not valid")
+		return rejection(fault.Malformed, "the application's key or certificate is not valid")
 	case len(c.PublicKey) == 0 && len(c.Certificate) == 0:
-		return refused(fault.Malformed, "the application would have neither a key nor a certificate")
-	case takenCertificate(txn, c.Certificate, a):
-		return refused(fault.Conflict, "another application has this certificate's key")
+		return rejection(fault.Malformed, "the application would have neither a key nor a certificate")
+	case certificateInUse(txn, c.Certificate, a):
+		return rejection(fault.Conflict, "another application has this certificate's key")
 	}
 	next := *a
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = c.KeyID, c.PublicKey, c.SealedKey, c.Certificate
 	if c.NotBefore > 0 && since4(txn) {
 		next.NotBefore = c.NotBefore
 	}
-	takeCertificate(txn, &next)
+	reclaimCertificate(txn, &next)
 	put(txn, tableApplications, &next)
 	revokeFamilies(txn, a.ID)
-	return done
+	return accepted
 }
 
-// takenCertificate reports whether an application cannot have a certificate's key because another one has it. One of another tenant that
+// certificateInUse reports whether an application cannot have a certificate's key because another one has it. One of another tenant that
 // never proved that it has the key gives way: a certificate is public, and whoever registers it first must not get what its
 // program encrypts.
-func takenCertificate(txn *memdb.Txn, certificate []byte, a *directory.Application) bool {
+func certificateInUse(txn *memdb.Txn, certificate []byte, a *directory.Application) bool {
 	if len(certificate) == 0 {
 		return false
 	}
@@ -138,9 +138,9 @@ func takenCertificate(txn *memdb.Txn, certificate []byte, a *directory.Applicati
 	return other != nil && other.ID != a.ID && (other.Tenant == a.Tenant || other.Proved || !since3(txn))
 }
 
-// takeCertificate takes a certificate from the application that gives way. With several tenants the engine proposes no key without a
+// reclaimCertificate takes a certificate from the application that gives way. With several tenants the engine proposes no key without a
 // proof.
-func takeCertificate(txn *memdb.Txn, a *directory.Application) {
+func reclaimCertificate(txn *memdb.Txn, a *directory.Application) {
 	a.Proved = len(a.Certificate) > 0 && since3(txn) && len(all[directory.Tenant](txn, tableTenants, indexID)) > 1
 	if len(a.Certificate) == 0 {
 		return
@@ -154,22 +154,22 @@ func revokeApplicationTokens(txn *memdb.Txn, c command.RevokeApplicationTokens) 
 	a := applicationOf(txn, c.Tenant, c.Application)
 	switch {
 	case a == nil:
-		return noApplication
+		return applicationNotFound
 	case c.NotBefore <= 0:
-		return refused(fault.Malformed, "the revocation has no valid time")
+		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
 	replace(txn, tableApplications, a, func(n *directory.Application) { n.NotBefore = max(a.NotBefore, c.NotBefore) })
 	revokeFamiliesAt(txn, a.ID, c.NotBefore)
-	return done
+	return accepted
 }
 
 func deleteApplication(txn *memdb.Txn, c command.DeleteApplication) command.Outcome {
 	a := applicationOf(txn, c.Tenant, c.Application)
 	if a == nil {
-		return noApplication
+		return applicationNotFound
 	}
 	dropApplication(txn, a)
-	return done
+	return accepted
 }
 
 func dropApplication(txn *memdb.Txn, a *directory.Application) {

@@ -14,7 +14,7 @@ import (
 
 var orchardGrant = []directory.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}
 
-func change(grants ...directory.Grant) command.ChangeApplication {
+func changeGrants(grants ...directory.Grant) command.ChangeApplication {
 	return command.ChangeApplication{
 		Tenant: "ten-a", Application: statetest.AppID("ten-a"), Team: "cider", Description: "presses", Grants: grants, Before: orchardGrant,
 	}
@@ -43,7 +43,7 @@ func TestApplicationsRefuse(t *testing.T) {
 		return statetest.Changed(newAppKey("kid-2"), f)
 	}
 	const unknown = "application does not exist"
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"create: maker with a zero byte": {with(func(a *directory.Application) { a.CreatedBy = "u\x00" }), fault.Malformed, "no valid maker", nil},
 		"create: environment with one":   {owned("fresh", "e\x00"), fault.Malformed, "no valid maker or environment", nil},
 		"create: same of one maker":      {owned("name of "+statetest.AppID("ten-a"), "production"), fault.Conflict, "has an application with this name", nil},
@@ -55,23 +55,23 @@ func TestApplicationsRefuse(t *testing.T) {
 		"create: bad budget":             {with(func(a *directory.Application) { a.Grants = []directory.Grant{budget(&directory.Budget{})} }), fault.Malformed, "budget of a grant", nil},
 		"create: tenant with zero byte":  {with(func(a *directory.Application) { a.Tenant = "t\x00" }), fault.NotFound, "tenant does not exist", nil},
 
-		"change: unknown":  {statetest.Changed(change(), func(c *command.ChangeApplication) { c.Application = "app-none" }), fault.NotFound, unknown, nil},
-		"change: of ten-b": {statetest.Changed(change(), func(c *command.ChangeApplication) { c.Application = statetest.AppID("ten-b") }), fault.NotFound, unknown, nil},
-		"change: by ten-b": {statetest.Changed(change(), func(c *command.ChangeApplication) { c.Tenant = "ten-b" }), fault.NotFound, unknown, nil},
-		"change: twice":    {change(), fault.Conflict, "changed in between", []command.Command{change()}},
-		"change: other rights": {statetest.Changed(change(), func(c *command.ChangeApplication) {
+		"change: unknown":  {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Application = "app-none" }), fault.NotFound, unknown, nil},
+		"change: of ten-b": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Application = statetest.AppID("ten-b") }), fault.NotFound, unknown, nil},
+		"change: by ten-b": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Tenant = "ten-b" }), fault.NotFound, unknown, nil},
+		"change: twice":    {changeGrants(), fault.Conflict, "changed in between", []command.Command{changeGrants()}},
+		"change: other rights": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
 			c.Before = []directory.Grant{{Context: statetest.Orchard, Encrypt: true}}
 		}), fault.Conflict, "changed in between", nil},
-		"change: other context": {statetest.Changed(change(), func(c *command.ChangeApplication) {
+		"change: other context": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
 			c.Before = []directory.Grant{{Context: "pear", Encrypt: true, Decrypt: true}}
 		}), fault.Conflict, "changed in between", nil},
-		"change: budget now": {statetest.Changed(change(), func(c *command.ChangeApplication) {
+		"change: budget now": {statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
 			c.Before = []directory.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true, Budget: &directory.Budget{Seconds: 1}}}
 		}), fault.Conflict, "changed in between", nil},
-		"change: no such context": {change(directory.Grant{Context: "pear"}), fault.NotFound, "granted context does not exist", nil},
-		"change: zero byte":       {change(directory.Grant{Context: "p\x00"}), fault.NotFound, "granted context does not exist", nil},
-		"change: granted twice":   {change(orchardGrant[0], orchardGrant[0]), fault.Malformed, "granted twice", nil},
-		"change: bad budget":      {change(budget(&directory.Budget{Records: 1})), fault.Malformed, "budget of a grant", nil},
+		"change: no such context": {changeGrants(directory.Grant{Context: "pear"}), fault.NotFound, "granted context does not exist", nil},
+		"change: zero byte":       {changeGrants(directory.Grant{Context: "p\x00"}), fault.NotFound, "granted context does not exist", nil},
+		"change: granted twice":   {changeGrants(orchardGrant[0], orchardGrant[0]), fault.Malformed, "granted twice", nil},
+		"change: bad budget":      {changeGrants(budget(&directory.Budget{Records: 1})), fault.Malformed, "budget of a grant", nil},
 
 		"status: unknown":  {command.SetApplicationStatus{Tenant: "ten-a", Application: "app-none", Status: directory.Enabled}, fault.NotFound, unknown, nil},
 		"status: of ten-b": {command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-b"), Status: directory.Enabled}, fault.NotFound, unknown, nil},
@@ -136,24 +136,24 @@ func TestApplicationChanges(t *testing.T) {
 	app := func() *directory.Application { return tenantA(db).Application(statetest.AppID("ten-a")) }
 	first := *app()
 	granted := []directory.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &directory.Budget{Records: 5, Seconds: 60}}}
-	mustApply(t, db, change(granted...))
+	mustApply(t, db, changeGrants(granted...))
 	want := first
 	want.Team, want.Description, want.Grants = "cider", "presses", granted
 	if !reflect.DeepEqual(*app(), want) {
 		t.Fatalf("%+v", app())
 	}
 	// The same budget by value, and then no grant at all.
-	mustApply(t, db, statetest.Changed(change(), func(c *command.ChangeApplication) {
+	mustApply(t, db, statetest.Changed(changeGrants(), func(c *command.ChangeApplication) {
 		c.Before = []directory.Grant{{Context: statetest.Orchard, Decrypt: true, Compromised: true, Budget: &directory.Budget{Records: 5, Seconds: 60}}}
 	}))
 	if len(app().Grants) != 0 {
 		t.Fatalf("%+v", app())
 	}
-	if out := applyAll(t, db, statetest.Changed(change(), func(c *command.ChangeApplication) { c.Before = granted }))[0]; out.Refused != fault.Conflict {
+	if out := applyAll(t, db, statetest.Changed(changeGrants(), func(c *command.ChangeApplication) { c.Before = granted }))[0]; out.Refused != fault.Conflict {
 		t.Fatalf("%+v", out)
 	}
 	two := []directory.Grant{{Context: statetest.Orchard, Encrypt: true}, {Context: "pear", Decrypt: true}}
-	mustApply(t, db, statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), statetest.Changed(change(two...), func(c *command.ChangeApplication) { c.Before = nil }))
+	mustApply(t, db, statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), statetest.Changed(changeGrants(two...), func(c *command.ChangeApplication) { c.Before = nil }))
 	if !reflect.DeepEqual(app().Grants, two) {
 		t.Fatalf("%+v", app())
 	}
@@ -173,8 +173,8 @@ func TestApplicationBudgetsCompare(t *testing.T) {
 	}
 }
 
-// TestApplicationTokensEnd: a new key, a revocation and the end of the application end its families, and no others.
-func TestApplicationTokensEnd(t *testing.T) {
+// TestApplicationTokenRevocation: a new key, a revocation and the end of the application end its families, and no others.
+func TestApplicationTokenRevocation(t *testing.T) {
 	id := statetest.AppID("ten-a")
 	for name, c := range map[string]struct {
 		command command.Command
@@ -215,8 +215,8 @@ func TestApplicationTokensEnd(t *testing.T) {
 	}
 }
 
-// TestRevocationGoesForward: a revocation that comes late takes nothing back.
-func TestRevocationGoesForward(t *testing.T) {
+// TestRevocationIsMonotonic: a revocation that comes late takes nothing back.
+func TestRevocationIsMonotonic(t *testing.T) {
 	db := world(t)
 	for _, c := range []struct{ at, want int64 }{{70, 70}, {60, 70}, {80, 80}} {
 		mustApply(t, db, command.RevokeApplicationTokens{Tenant: "ten-a", Application: statetest.AppID("ten-a"), NotBefore: c.at})

@@ -27,17 +27,17 @@ func Apply(txn *memdb.Txn, index uint64, c command.Command) command.Outcome {
 // apply is Apply for a command that takes effect each time it comes.
 func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 	if _, ok := c.(command.Tick); ok {
-		return done // also before there is a cluster
+		return accepted // also before there is a cluster
 	}
 	if _, ok := c.(command.CreateCluster); !ok && first[directory.Cluster](txn, tableCluster, indexID, "") == nil {
-		return refused(fault.Conflict, "there is no cluster yet")
+		return rejection(fault.Conflict, "there is no cluster yet")
 	}
 	if g, ok := c.(command.Guarded); ok {
-		return guarded(txn, g)
+		return applyGuarded(txn, g)
 	}
-	if act, tenant := ActOf(c); act != "" {
+	if act, tenant := ApprovalActionOf(c); act != "" {
 		if first[directory.Tenant](txn, tableTenants, indexID, tenant).Of().Approvers(act) > 0 {
-			return refused(fault.Forbidden, "the act needs approval")
+			return rejection(fault.Forbidden, "the act needs approval")
 		}
 	}
 	return execute(txn, c)
@@ -46,11 +46,11 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 // execute applies a command that needs no approval, or has it.
 func execute(txn *memdb.Txn, c command.Command) command.Outcome { return ruleOf(c).apply(txn, c) }
 
-func refused(kind fault.Kind, detail string) command.Outcome {
+func rejection(kind fault.Kind, detail string) command.Outcome {
 	return command.Outcome{Refused: kind, Detail: detail}
 }
 
-var done command.Outcome
+var accepted command.Outcome
 
 // validKey reports whether a string can be a key of the state: not empty, and free of the byte that ends a key part.
 func validKey(s string) bool { return s != "" && !strings.ContainsRune(s, 0) }
@@ -60,12 +60,12 @@ func validStatus(s directory.Status) bool { return s == directory.Enabled || s =
 func createCluster(txn *memdb.Txn, c command.CreateCluster) command.Outcome {
 	switch {
 	case first[directory.Cluster](txn, tableCluster, indexID, "") != nil:
-		return refused(fault.Conflict, "the cluster exists already")
+		return rejection(fault.Conflict, "the cluster exists already")
 	case !validKey(c.Cluster.ID):
-		return refused(fault.Malformed, "the cluster has no valid id")
+		return rejection(fault.Malformed, "the cluster has no valid id")
 	}
 	put(txn, tableCluster, &c.Cluster)
-	return done
+	return accepted
 }
 
 func unauthenticated(cause fault.Cause, detail string) command.Outcome {
@@ -75,7 +75,7 @@ func unauthenticated(cause fault.Cause, detail string) command.Outcome {
 func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {
 	before := first[keys.Version](txn, tableVersions, indexID, c.Key)
 	if before == nil {
-		return refused(fault.NotFound, "the key version does not exist")
+		return rejection(fault.NotFound, "the key version does not exist")
 	}
 	if !before.Allows(keys.Protect, false) {
 		return command.Outcome{Total: before.Leased}

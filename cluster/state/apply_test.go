@@ -128,7 +128,7 @@ func TestFirstCommandMustBeTheCluster(t *testing.T) {
 
 // oneOfEachType has commands of all types, some more than once.
 func oneOfEachType() []command.Command {
-	return slices.Concat(statetest.Seed(), seedKeys(), statetest.Everything("ten-z", 9), []command.Command{
+	return slices.Concat(statetest.Seed(), seedKeys(), statetest.FullTenant("ten-z", 9), []command.Command{
 		statetest.Rotation(2, 9), command.RotateRefresh{}, command.LeaseUsage{}, command.RotateKey{}, command.SetKeyDisabled{},
 		statetest.ByOwner(command.LeaseUsage{}), command.SetTenantStatus{}, command.ScheduleTenantDeletion{}, command.DeleteTenant{},
 		command.ChangeApplication{}, command.SetApplicationStatus{}, command.SetApplicationKey{}, command.RevokeApplicationTokens{},
@@ -146,7 +146,7 @@ func oneOfEachType() []command.Command {
 		command.CancelRotation{}, command.LoseMasterKey{},
 		command.PrepareAuthority{}, command.UseAuthority{}, command.ResealKeys{}, command.RetireMasterKey{}, command.DropMasterKey{}, command.CoverDisk{}, command.RecordCheckpoint{},
 		command.SetAuditHold{}, command.ReleaseAuditHold{},
-	}, statetest.OfCluster(), []command.Command{command.DropJoinInvitation{}})
+	}, statetest.MembershipCommands(), []command.Command{command.DropJoinInvitation{}})
 }
 
 // TestApplyKnowsEveryType: apply has a rule for every type that can be decoded.
@@ -251,8 +251,8 @@ func TestRefreshFamilies(t *testing.T) {
 	}
 }
 
-// finalisedAt returns the seeded state of a cluster that was finalised at a version.
-func finalisedAt(t testing.TB, version uint32) *memdb.MemDB {
+// finalizedAt returns the seeded state of a cluster that was finalised at a version.
+func finalizedAt(t testing.TB, version uint32) *memdb.MemDB {
 	t.Helper()
 	db := seeded(t)
 	txn := db.Txn(true)
@@ -266,7 +266,7 @@ func finalisedAt(t testing.TB, version uint32) *memdb.MemDB {
 // TestRefreshTokenLastsUntilItsSuccessorIsUsed: who never got the answer, or leaves the new token aside, goes on with the old one.
 func TestRefreshTokenLastsUntilItsSuccessorIsUsed(t *testing.T) {
 	hash := func(b byte) [32]byte { return [32]byte(statetest.Fill(32, b)) }
-	db := finalisedAt(t, 3) // ref-1 has token 1 until 20
+	db := finalizedAt(t, 3) // ref-1 has token 1 until 20
 	for i, c := range []struct {
 		presented, next byte
 		good            bool
@@ -279,7 +279,7 @@ func TestRefreshTokenLastsUntilItsSuccessorIsUsed(t *testing.T) {
 		}
 	}
 	// A successor that was left aside is in two hands, too, when another took its place.
-	db = finalisedAt(t, 3)
+	db = finalizedAt(t, 3)
 	for i, presented := range []byte{1, 1, 2} {
 		out := applyAll(t, db, command.RotateRefresh{
 			Family: "ref-1", Presented: hash(presented), Next: hash(byte(i + 2)), At: 15, ExpiresAt: 40,

@@ -29,7 +29,7 @@ func vote(user int, at int64, changes ...func(*command.DecideApproval)) command.
 	return c
 }
 
-func against(c *command.DecideApproval) { c.Decision.Approve = false }
+func voteAgainst(c *command.DecideApproval) { c.Decision.Approve = false }
 
 func withdraw(id string, user int) command.CancelApproval {
 	return command.CancelApproval{Tenant: "ten-a", ID: id, User: statetest.UserID("ten-a", user), At: 300}
@@ -57,7 +57,7 @@ func TestApprovalsRefuse(t *testing.T) {
 	long := strings.Repeat("r", directory.ReasonMax+1)
 	const invalid, number, rights = "request for approval is not valid", "number of approvers was changed", "rights of the one who wanted it"
 	const gone, decided = "request for approval does not exist", "decided already: it is "
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"no tenant":       {request(func(a *directory.Approval) { a.Tenant = "ten-z" }), fault.NotFound, "tenant does not exist", nil},
 		"no id":           {request(func(a *directory.Approval) { a.ID = "" }), fault.Malformed, invalid, nil},
 		"zero in id":      {request(func(a *directory.Approval) { a.ID = "a\x00" }), fault.Malformed, invalid, nil},
@@ -73,7 +73,7 @@ func TestApprovalsRefuse(t *testing.T) {
 		"no act":                {request(func(a *directory.Approval) { a.Act = "" }), fault.Malformed, invalid, nil},
 		"a command of no act":   {request(func(a *directory.Approval) { a.Act, a.Command = "", statetest.Encoded(command.LeaseUsage{Key: old}) }), fault.Malformed, invalid, nil},
 		"another act's command": {holding(deletion(1, 5)), fault.Malformed, invalid, nil},
-		"a cancellation":        {holding(cancelled(old)), fault.Malformed, invalid, nil},
+		"a cancellation":        {holding(cancelDestruction(old)), fault.Malformed, invalid, nil},
 		"a destruction itself":  {holding(destroy(old, 5)), fault.Malformed, invalid, nil},
 		"key of another tenant": {holding(statetest.Destruction("ten-b", statetest.OrchardKey(2, 1))), fault.Malformed, invalid, nil},
 		"asks for one":          {request(func(a *directory.Approval) { a.Required = 1 }), fault.Conflict, number, nil},
@@ -98,13 +98,13 @@ func TestApprovalsRefuse(t *testing.T) {
 		"decide: no time":         {vote(3, 0), fault.Malformed, "decision is not valid", nil},
 		"decide: long reason":     {vote(3, 200, func(c *command.DecideApproval) { c.Decision.Reason = long }), fault.Malformed, "decision is not valid", nil},
 		"decide: the requester":   {vote(1, 200), fault.Forbidden, "cannot approve it", nil},
-		"reject: the requester":   {vote(1, 200, against), fault.Forbidden, "cannot approve it", nil},
+		"reject: the requester":   {vote(1, 200, voteAgainst), fault.Forbidden, "cannot approve it", nil},
 		"decide: twice":           {vote(3, 201), fault.Conflict, "the user has decided already", []command.Command{vote(3, 200)}},
-		"decide: once each way":   {vote(3, 201, against), fault.Conflict, "the user has decided already", []command.Command{vote(3, 200)}},
+		"decide: once each way":   {vote(3, 201, voteAgainst), fault.Conflict, "the user has decided already", []command.Command{vote(3, 200)}},
 		"decide: expired":         {vote(3, statetest.Lasting), fault.Conflict, "has expired", nil},
 		"decide: second, expired": {vote(4, statetest.Lasting), fault.Conflict, "has expired", []command.Command{vote(3, 200)}},
 		"decide: executed":        {vote(2, 202), fault.Conflict, decided + "executed", []command.Command{vote(3, 200), vote(4, 201)}},
-		"decide: rejected":        {vote(4, 202), fault.Conflict, decided + "rejected", []command.Command{vote(3, 200, against)}},
+		"decide: rejected":        {vote(4, 202), fault.Conflict, decided + "rejected", []command.Command{vote(3, 200, voteAgainst)}},
 		"decide: cancelled":       {vote(4, 202), fault.Conflict, decided + "cancelled", []command.Command{withdraw(statetest.ApprovalOne, 1)}},
 		"decide: failed":          {vote(2, 202), fault.Conflict, decided + "failed", []command.Command{rolesOf(1, directory.Owner), vote(3, 200), vote(4, 201)}},
 
@@ -112,7 +112,7 @@ func TestApprovalsRefuse(t *testing.T) {
 		"cancel: another user": {withdraw(statetest.ApprovalOne, 2), fault.Forbidden, "only the one who wanted", nil},
 		"cancel: twice":        {withdraw(statetest.ApprovalOne, 1), fault.Conflict, decided + "cancelled", []command.Command{withdraw(statetest.ApprovalOne, 1)}},
 		"cancel: executed":     {withdraw(statetest.ApprovalOne, 1), fault.Conflict, decided + "executed", []command.Command{vote(3, 200), vote(4, 201)}},
-		"cancel: rejected":     {withdraw(statetest.ApprovalOne, 1), fault.Conflict, decided + "rejected", []command.Command{vote(3, 200, against)}},
+		"cancel: rejected":     {withdraw(statetest.ApprovalOne, 1), fault.Conflict, decided + "rejected", []command.Command{vote(3, 200, voteAgainst)}},
 	})
 }
 
@@ -141,9 +141,9 @@ func TestApprovalByTwo(t *testing.T) {
 	}
 }
 
-func TestApprovalRejectedAndCancelled(t *testing.T) {
+func TestApprovalRejectedAndCanceled(t *testing.T) {
 	db := world(t)
-	out := applyAll(t, db, vote(4, 200), vote(3, 201, against))[1]
+	out := applyAll(t, db, vote(4, 200), vote(3, 201, voteAgainst))[1]
 	if a := requestOf(t, db); out != (command.Outcome{Approval: directory.ApprovalRejected}) || a.State != directory.ApprovalRejected || a.DecidedAt != 201 || len(a.Decisions) != 2 {
 		t.Fatalf("%+v, %+v", out, a)
 	}
@@ -233,9 +233,9 @@ func TestApprovalFails(t *testing.T) {
 	}
 }
 
-// TestApprovalNumberGoesUpOnly: a tenant that asks for more approvers meanwhile gets more, and one that asks for fewer gets as
+// TestRequiredApprovalsNeverDecrease: a tenant that asks for more approvers meanwhile gets more, and one that asks for fewer gets as
 // many as when the request was made.
-func TestApprovalNumberGoesUpOnly(t *testing.T) {
+func TestRequiredApprovalsNeverDecrease(t *testing.T) {
 	for name, c := range map[string]struct {
 		rules []directory.ApprovalRule
 		votes int
@@ -260,8 +260,8 @@ func TestApprovalNumberGoesUpOnly(t *testing.T) {
 	}
 }
 
-// TestApprovalOfEachAct: what was asked for is done, once, at the time of the last approval.
-func TestApprovalOfEachAct(t *testing.T) {
+// TestApprovalOfEachAction: what was asked for is done, once, at the time of the last approval.
+func TestApprovalOfEachAction(t *testing.T) {
 	wanted := statetest.Settings(2, statetest.Rule(directory.ActDestroyKey, 1), statetest.Rule(directory.ActDeleteTenant, 1), statetest.Rule(directory.ActChangeSettings, 1))
 	operator := statetest.UserID("ten-b", 1)
 	for act, c := range map[directory.Act]struct {
@@ -312,7 +312,7 @@ func TestApprovalOfAnEndlessWait(t *testing.T) {
 // TestApprovalsAreBounded: what ended long ago goes with the next request, what ended lately when there is no room, the oldest
 // first, and what waits stays.
 func TestApprovalsAreBounded(t *testing.T) {
-	const at = keepApprovals + 10_000
+	const at = approvalRetention + 10_000
 	one := func(tenant, id string, created int64) *directory.Approval {
 		c := statetest.NewRequest(tenant, id, statetest.UserID(tenant, 1), 2, directory.ActDestroyKey, statetest.Destruction(tenant, statetest.OrchardKey(1, 1)))
 		c.Approval.CreatedAt, c.Approval.ExpiresAt = created, created+5000
@@ -344,13 +344,13 @@ func TestApprovalsAreBounded(t *testing.T) {
 		db := fill(t, 6, func(i int, a *directory.Approval) {
 			switch i {
 			case 0: // expired before the bound, and at it
-				a.ExpiresAt = at - keepApprovals - 1
+				a.ExpiresAt = at - approvalRetention - 1
 			case 1:
-				a.ExpiresAt = at - keepApprovals
+				a.ExpiresAt = at - approvalRetention
 			case 2: // decided before the bound, and at it, whenever they would have expired
-				a.State, a.DecidedAt = directory.ApprovalRejected, at-keepApprovals-1
+				a.State, a.DecidedAt = directory.ApprovalRejected, at-approvalRetention-1
 			case 3:
-				a.State, a.DecidedAt = directory.ApprovalExecuted, at-keepApprovals
+				a.State, a.DecidedAt = directory.ApprovalExecuted, at-approvalRetention
 			case 4:
 				a.State, a.DecidedAt, a.ExpiresAt = directory.ApprovalCancelled, at-5, 1
 			}

@@ -19,24 +19,24 @@ func setAuditHold(txn *memdb.Txn, c command.SetAuditHold) command.Outcome {
 	h := c.Hold
 	switch {
 	case h.Validate() != nil || !validKey(h.ID) || !validKey(h.Tenant):
-		return refused(fault.Malformed, "the hold is not valid")
+		return rejection(fault.Malformed, "the hold is not valid")
 	case first[directory.Tenant](txn, tableTenants, indexID, h.Tenant) == nil:
-		return noTenant
+		return tenantNotFound
 	case first[directory.AuditHold](txn, tableAuditHolds, indexID, h.ID) != nil,
 		first[directory.AuditHold](txn, tableAuditHolds, indexName, h.Tenant, h.Name) != nil:
-		return refused(fault.Conflict, "there is a hold of this name: take another name")
+		return rejection(fault.Conflict, "there is a hold of this name: take another name")
 	case len(all[directory.AuditHold](txn, tableAuditHolds, indexName+"_prefix", h.Tenant)) >= directory.AuditHoldsMax:
-		return refused(fault.Conflict, fmt.Sprintf("the tenant has %d holds, as many as it can have: release those that nobody needs", directory.AuditHoldsMax))
+		return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d holds, as many as it can have: release those that nobody needs", directory.AuditHoldsMax))
 	}
 	put(txn, tableAuditHolds, &h)
-	return done
+	return accepted
 }
 
 func releaseAuditHold(txn *memdb.Txn, c command.ReleaseAuditHold) command.Outcome {
 	h := first[directory.AuditHold](txn, tableAuditHolds, indexID, c.ID)
 	if h == nil {
-		return refused(fault.NotFound, "there is no such hold")
+		return rejection(fault.NotFound, "there is no such hold")
 	}
 	drop(txn, tableAuditHolds, h)
-	return done
+	return accepted
 }

@@ -19,7 +19,7 @@ func TestAuditHoldsRefuse(t *testing.T) {
 	for i := range cap(full) {
 		full = append(full, statetest.NewAuditHold("ten-a", fmt.Sprint("full-", i)))
 	}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"no name":          {with(func(h *directory.AuditHold) { h.Name = "" }), fault.Malformed, "not valid", nil},
 		"no reason":        {with(func(h *directory.AuditHold) { h.Reason = "" }), fault.Malformed, "not valid", nil},
 		"a long reason":    {with(func(h *directory.AuditHold) { h.Reason = strings.Repeat("x", directory.ReasonMax+1) }), fault.Malformed, "not valid", nil},

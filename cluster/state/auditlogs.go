@@ -28,21 +28,21 @@ func (v *View) AuditLog(origin string) *directory.AuditLog {
 func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcome {
 	next := c.Log
 	if !next.Valid() {
-		return refused(fault.Malformed, "the checkpoint is not whole")
+		return rejection(fault.Malformed, "the checkpoint is not whole")
 	}
 	token, key, err := checkpoint.TokenKey(next.Keys)
 	if err != nil {
-		return refused(fault.Malformed, "the checkpoint is not one that the node signed")
+		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
 	}
-	if !validKeys(&next) { // one that nobody can read would spoil the policy of the whole cluster
-		return refused(fault.Malformed, "a key of the audit log is none")
+	if !validAuditLogKeys(&next) { // one that nobody can read would spoil the policy of the whole cluster
+		return rejection(fault.Malformed, "a key of the audit log is none")
 	}
 	signed, err := checkpoint.Open(next.Checkpoint, token)
-	if err != nil || signed.Origin != next.Origin || signed.N != next.Size || signed.Hash != next.Root || !ofNode(txn, next.Origin, next.Node) {
-		return refused(fault.Malformed, "the checkpoint is not one that the node signed")
+	if err != nil || signed.Origin != next.Origin || signed.N != next.Size || signed.Hash != next.Root || !originBelongsToNode(txn, next.Origin, next.Node) {
+		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
 	}
 	if m := first[directory.Member](txn, tableMembers, indexID, next.Node); m != nil && m.Key != key {
-		return refused(fault.Conflict, "another key signed the checkpoint than that of the node")
+		return rejection(fault.Conflict, "another key signed the checkpoint than that of the node")
 	}
 	now := first[directory.AuditLog](txn, tableAuditLogs, indexID, next.Origin)
 	switch {
@@ -54,27 +54,27 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 			}
 		}
 		if logs >= maxAuditLogs {
-			return refused(fault.Conflict, fmt.Sprintf("the node has begun %d audit logs already", logs))
+			return rejection(fault.Conflict, fmt.Sprintf("the node has begun %d audit logs already", logs))
 		}
 	case next.Size < now.Size || next.Size == now.Size && next.Root != now.Root:
-		return refused(fault.Conflict, fmt.Sprintf("the cluster knows another audit log of this node, with %d records", now.Size))
+		return rejection(fault.Conflict, fmt.Sprintf("the cluster knows another audit log of this node, with %d records", now.Size))
 	default:
 		if _, before, err := checkpoint.TokenKey(now.Keys); err != nil || before != key {
-			return refused(fault.Conflict, "another key signed for this audit log before")
+			return rejection(fault.Conflict, "another key signed for this audit log before")
 		}
 	}
 	put(txn, tableAuditLogs, &next)
-	return done
+	return accepted
 }
 
-// ofNode reports whether an origin is that of a node's first log, or of one that it began behind missing records.
-func ofNode(txn *memdb.Txn, origin, node string) bool {
+// originBelongsToNode reports whether an origin is that of a node's first log, or of one that it began behind missing records.
+func originBelongsToNode(txn *memdb.Txn, origin, node string) bool {
 	here := first[directory.Cluster](txn, tableCluster, indexID, "")
 	cluster, of, _, err := checkpoint.ParseOrigin(origin)
 	return err == nil && here != nil && cluster == here.ID && of == node
 }
 
-func validKeys(l *directory.AuditLog) bool {
+func validAuditLogKeys(l *directory.AuditLog) bool {
 	for _, key := range l.Keys {
 		if _, err := checkpoint.NewVerifier(key); err != nil {
 			return false

@@ -43,7 +43,7 @@ func TestAuditLogsOnlyGrow(t *testing.T) {
 		{"far too long", changed(statetest.NewCheckpoint(11), func(l *directory.AuditLog) { l.Checkpoint = make([]byte, directory.CheckpointMax+1) }), fault.Malformed, "not whole"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			db := finalisedWorld(t)
+			db := finalizedWorld(t)
 			mustApply(t, db, known)
 			out := applyAll(t, db, tt.next)
 			got := out[len(out)-1]
@@ -59,7 +59,7 @@ func TestAuditLogsOnlyGrow(t *testing.T) {
 
 // TestMemberSignsForItsOwnLog: the key that the cluster knows the node by is the one that counts, from the first checkpoint on.
 func TestMemberSignsForItsOwnLog(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	edit(db, func(txn *memdb.Txn) {
 		put(txn, tableMembers, &directory.Member{ID: "node-1", Name: "node-1", Key: [32]byte{9}, Status: directory.MemberActive})
 	})
@@ -69,7 +69,7 @@ func TestMemberSignsForItsOwnLog(t *testing.T) {
 }
 
 func TestNodeHasFewLogs(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	for i := range maxAuditLogs + 1 {
 		out := applyAll(t, db, statetest.SignedCheckpoint(fmt.Sprintf("%s/%d", statetest.NewCheckpoint(1).Log.Origin, i+2), 1, 1, [32]byte{1}))
 		if (out[0].Refused != 0) != (i == maxAuditLogs) {

@@ -78,19 +78,19 @@ func (b *Backup) Write(w io.Writer) error {
 
 func (b *Backup) write(w io.Writer) error {
 	out := bufio.NewWriter(w)
-	if err := writeExtra(out, backupHeader{Format: backupFormat, Cluster: b.Cluster, Index: b.Index, Term: b.Term}); err != nil {
+	if err := writeMetadata(out, backupHeader{Format: backupFormat, Cluster: b.Cluster, Index: b.Index, Term: b.Term}); err != nil {
 		return err
 	}
-	if err := b.view.EncodeItems(func(encoded []byte) error { return writeSized(out, encoded) }); err != nil {
+	if err := b.view.EncodeItems(func(encoded []byte) error { return writeLengthPrefixed(out, encoded) }); err != nil {
 		return err
 	}
-	if err := writeExtra(out, backupTrailer{Count: b.Records, Digest: b.Digest}); err != nil {
+	if err := writeMetadata(out, backupTrailer{Count: b.Records, Digest: b.Digest}); err != nil {
 		return err
 	}
 	return out.Flush()
 }
 
-func writeExtra(w io.Writer, v any) error {
+func writeMetadata(w io.Writer, v any) error {
 	record, err := command.Marshal(v)
 	if err != nil {
 		return err
@@ -99,10 +99,10 @@ func writeExtra(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
-	return writeSized(w, encoded)
+	return writeLengthPrefixed(w, encoded)
 }
 
-func writeSized(w io.Writer, encoded []byte) error {
+func writeLengthPrefixed(w io.Writer, encoded []byte) error {
 	if len(encoded) > maxBackupRecord {
 		return fmt.Errorf("a record of %d bytes is too long", len(encoded))
 	}
@@ -138,14 +138,14 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	txn := db.Txn(true)
 	defer txn.Abort()
 	digest := sha256.New()
-	legacy := &spill{newScratch: newScratch, loader: NewLoader(txn)}
+	legacy := &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
 	for {
 		encoded, i, err := in.next()
 		if err != nil {
 			return nil, err
 		}
-		if i.Table != legacyNumber {
-			if err := legacy.end(); err != nil {
+		if i.Table != legacyTableNumber {
+			if err := legacy.finish(); err != nil {
 				return nil, err
 			}
 		}
@@ -160,7 +160,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 			s.Digest = t.Digest
 			break
 		}
-		if i.Table == legacyNumber && newScratch != nil {
+		if i.Table == legacyTableNumber && newScratch != nil {
 			err = legacy.add(encoded)
 		} else {
 			err = putItem(txn, i)
@@ -171,7 +171,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 		digest.Write(encoded)
 		s.Records++
 	}
-	if err := in.end(); err != nil {
+	if err := in.expectEOF(); err != nil {
 		return nil, err
 	}
 	txn.Commit()
@@ -217,7 +217,7 @@ func (b *backupReader) next() ([]byte, item, error) {
 	var i item
 	var length [4]byte
 	if _, err := io.ReadFull(b.r, length[:]); err != nil {
-		return nil, i, b.cut(err)
+		return nil, i, b.truncated(err)
 	}
 	n := binary.BigEndian.Uint32(length[:])
 	if n == 0 || n > maxBackupRecord {
@@ -225,7 +225,7 @@ func (b *backupReader) next() ([]byte, item, error) {
 	}
 	encoded := make([]byte, n)
 	if _, err := io.ReadFull(b.r, encoded); err != nil {
-		return nil, i, b.cut(err)
+		return nil, i, b.truncated(err)
 	}
 	if err := command.Unmarshal(encoded, &i); err != nil {
 		return nil, i, fmt.Errorf("item %d: %w", b.number, err)
@@ -234,15 +234,15 @@ func (b *backupReader) next() ([]byte, item, error) {
 	return encoded, i, nil
 }
 
-func (b *backupReader) cut(err error) error {
+func (b *backupReader) truncated(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("it ends within item %d: %w", b.number, io.ErrUnexpectedEOF)
 	}
 	return err
 }
 
-// end reads to the end of the reader below, which may prove there that the backup is whole.
-func (b *backupReader) end() error {
+// expectEOF reads to the end of the reader below, which may prove there that the backup is whole.
+func (b *backupReader) expectEOF() error {
 	switch _, err := b.r.ReadByte(); {
 	case err == nil:
 		return errors.New("something follows its last record")

@@ -73,7 +73,7 @@ func TestReadBackupRefuses(t *testing.T) {
 	last := len(parts) - 1
 	extra := func(v any) []byte {
 		var b bytes.Buffer
-		if err := writeExtra(&b, v); err != nil {
+		if err := writeMetadata(&b, v); err != nil {
 			t.Fatal(err)
 		}
 		return b.Bytes()
@@ -84,7 +84,7 @@ func TestReadBackupRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		var b bytes.Buffer
-		if err := writeSized(&b, encoded); err != nil {
+		if err := writeLengthPrefixed(&b, encoded); err != nil {
 			t.Fatal(err)
 		}
 		return b.Bytes()
@@ -176,7 +176,7 @@ func TestRehearsalFinds(t *testing.T) {
 			drop(txn, tableUsers, first[directory.User](txn, tableUsers, indexID, statetest.UserID("ten-a", 1)))
 		}, "a session belongs to user"},
 		"imported master": {func(txn *memdb.Txn) {
-			drop(txn, tableMasters, first[keys.LegacyMaster](txn, tableMasters, indexID, digits(1)))
+			drop(txn, tableMasters, first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(1)))
 		}, "master key 1, which does not exist"},
 		"cluster": {func(txn *memdb.Txn) {
 			drop(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""))
@@ -188,7 +188,7 @@ func TestRehearsalFinds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			db := New()
 			applyAll(t, db, statetest.NewCluster())
-			applyAll(t, db, statetest.Everything("ten-a", 1)...)
+			applyAll(t, db, statetest.FullTenant("ten-a", 1)...)
 			txn := db.Txn(true)
 			c.change(txn)
 			txn.Commit()

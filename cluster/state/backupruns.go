@@ -18,9 +18,9 @@ func setBackupSchedule(txn *memdb.Txn, c command.SetBackupSchedule) command.Outc
 	}
 	switch {
 	case c.Schedule.Validate() != nil:
-		return refused(fault.Malformed, "the schedule of backups is not valid")
+		return rejection(fault.Malformed, "the schedule of backups is not valid")
 	case c.Schedule.Revision != revision+1:
-		return refused(fault.Conflict, "the schedule of backups was changed meanwhile: look at it again")
+		return rejection(fault.Conflict, "the schedule of backups was changed meanwhile: look at it again")
 	}
 	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.Backups = &c.Schedule })
 }
@@ -30,16 +30,16 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 	before := first[directory.BackupRun](txn, tableBackupRuns, indexID, r.ID)
 	switch {
 	case !validKey(r.ID) || r.At <= 0 || len(r.ID) > directory.BackupNameMax || len(r.Failed) > directory.BackupTextMax:
-		return refused(fault.Malformed, "the run has no valid id, time or reason")
+		return rejection(fault.Malformed, "the run has no valid id, time or reason")
 	case len(r.Backup) > directory.BackupNameMax || len(r.Target) > directory.BackupNameMax,
 		(r.Triggered || r.Mounted) && !since4(txn):
-		return refused(fault.Malformed, "the run has no valid backup or target")
+		return rejection(fault.Malformed, "the run has no valid backup or target")
 	case before != nil && (!before.Pending || r.Pending || r.Rehearse != before.Rehearse):
-		return refused(fault.Conflict, "the run was recorded already")
+		return rejection(fault.Conflict, "the run was recorded already")
 	}
 	runs := all[directory.BackupRun](txn, tableBackupRuns, indexID)
 	if r.Pending && r.Scheduled && newestScheduled(runs, r.Rehearse) != c.Follows {
-		return refused(fault.Conflict, "another node has begun with it")
+		return rejection(fault.Conflict, "another node has begun with it")
 	}
 	put(txn, tableBackupRuns, &r)
 	if cluster := first[directory.Cluster](txn, tableCluster, indexID, ""); r.Mounted && r.Good() &&
@@ -50,14 +50,14 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 	}
 	// Triggered runs replace each other, so that they do not evict the runs that the schedule depends on.
 	triggered := slices.DeleteFunc(slices.Clone(runs), func(o *directory.BackupRun) bool { return !o.Triggered })
-	if before == nil && r.Triggered && len(triggered) >= directory.TriggeredRunsKept {
+	if before == nil && r.Triggered && len(triggered) >= directory.MaxTriggeredRuns {
 		drop(txn, tableBackupRuns, triggered[0])
 	} else if before == nil {
-		for _, old := range runs[:max(0, len(runs)+1-directory.BackupRunsKept)] {
+		for _, old := range runs[:max(0, len(runs)+1-directory.MaxBackupRuns)] {
 			drop(txn, tableBackupRuns, old)
 		}
 	}
-	return done
+	return accepted
 }
 
 // newestScheduled returns the id of the last scheduled run of a kind, empty when there is none. Ids sort by time.

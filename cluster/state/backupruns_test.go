@@ -48,11 +48,11 @@ func TestBackupSchedule(t *testing.T) {
 func TestBackupRuns(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
-	for n := range directory.BackupRunsKept + 10 {
+	for n := range directory.MaxBackupRuns + 10 {
 		mustApply(t, db, newRun(n+1))
 	}
 	runs := NewView(db, 0).BackupRuns()
-	if len(runs) != directory.BackupRunsKept || runs[0].ID != "run_0011" || runs[len(runs)-1].ID != "run_0210" {
+	if len(runs) != directory.MaxBackupRuns || runs[0].ID != "run_0011" || runs[len(runs)-1].ID != "run_0210" {
 		t.Fatalf("%d runs from %s", len(runs), runs[0].ID)
 	}
 	if out := applyAll(t, db, newRun(210))[0]; out.Refused != fault.Conflict {
@@ -94,20 +94,20 @@ func TestScheduledRunOnce(t *testing.T) {
 func TestTriggeredAndMountedRuns(t *testing.T) {
 	triggered, mounted := newRun(2), newRun(1)
 	triggered.Run.Triggered, mounted.Run.Mounted = true, true
-	for _, out := range applyAll(t, finalisedAt(t, 3), triggered, mounted) {
+	for _, out := range applyAll(t, finalizedAt(t, 3), triggered, mounted) {
 		if out.Refused != fault.Malformed {
 			t.Errorf("before version 4: %+v", out)
 		}
 	}
-	db := finalisedAt(t, 4)
+	db := finalizedAt(t, 4)
 	mustApply(t, db, mounted)
-	for n := range directory.BackupRunsKept {
+	for n := range directory.MaxBackupRuns {
 		triggered = newRun(n + 2)
 		triggered.Run.Triggered = true
 		mustApply(t, db, triggered)
 	}
 	view := NewView(db, 0)
-	if runs := view.BackupRuns(); len(runs) != directory.TriggeredRunsKept+1 || runs[0].ID != mounted.Run.ID {
+	if runs := view.BackupRuns(); len(runs) != directory.MaxTriggeredRuns+1 || runs[0].ID != mounted.Run.ID {
 		t.Errorf("%d runs from %s", len(runs), runs[0].ID)
 	}
 	if got := view.Cluster().MountedTargets; len(got) != 1 || got[0] != "local" {

@@ -17,63 +17,63 @@ import (
 // maxPolicies is how many policies a tenant can have.
 const maxPolicies = 1000
 
-var noContext = refused(fault.NotFound, "the context does not exist")
+var contextNotFound = rejection(fault.NotFound, "the context does not exist")
 
 func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 	p := c.Policy
 	wide := func(name string) bool { return !directory.PlainName(name) }
-	if p.Validate() != nil || !validKey(p.Tenant) || longBefore3(txn, p.Description, p.Message) ||
+	if p.Validate() != nil || !validKey(p.Tenant) || tooLongBeforeVersion3(txn, p.Description, p.Message) ||
 		!since3(txn) && slices.ContainsFunc(p.Contexts, wide) {
-		return refused(fault.Malformed, "the policy is not valid")
+		return rejection(fault.Malformed, "the policy is not valid")
 	}
 	before := first[directory.Policy](txn, tablePolicies, indexID, p.Tenant, p.Name)
 	switch {
 	case first[directory.Tenant](txn, tableTenants, indexID, p.Tenant) == nil:
-		return noTenant
+		return tenantNotFound
 	case c.Create && before != nil:
-		return refused(fault.Conflict, "a policy with this name exists already")
+		return rejection(fault.Conflict, "a policy with this name exists already")
 	case !c.Create && before == nil:
-		return refused(fault.NotFound, "the policy does not exist")
+		return rejection(fault.NotFound, "the policy does not exist")
 	case c.Create && len(all[directory.Policy](txn, tablePolicies, indexID+"_prefix", p.Tenant)) >= maxPolicies:
-		return refused(fault.Conflict, "the tenant has as many policies as it can have")
+		return rejection(fault.Conflict, "the tenant has as many policies as it can have")
 	}
 	if before != nil {
 		p.CreatedAt = before.CreatedAt
 	}
 	put(txn, tablePolicies, &p)
-	return done
+	return accepted
 }
 
 func deletePolicy(txn *memdb.Txn, c command.DeletePolicy) command.Outcome {
 	p := first[directory.Policy](txn, tablePolicies, indexID, c.Tenant, c.Name)
 	if p == nil {
-		return refused(fault.NotFound, "the policy does not exist")
+		return rejection(fault.NotFound, "the policy does not exist")
 	}
 	drop(txn, tablePolicies, p)
-	return done
+	return accepted
 }
 
 func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	before := first[directory.Context](txn, tableContexts, indexID, c.Context.Tenant, c.Context.Name)
 	if before == nil {
-		return noContext
+		return contextNotFound
 	}
 	next := c.Context
 	if next.Revision != before.Revision+1 {
-		return refused(fault.Conflict, "the context was changed in between: read it again")
+		return rejection(fault.Conflict, "the context was changed in between: read it again")
 	}
 	// What this command does not change.
 	next.Derivation, next.Status, next.CreatedAt = before.Derivation, before.Status, before.CreatedAt
 	next.ActiveKey, next.Versions, next.MinimumVersion = before.ActiveKey, before.Versions, before.MinimumVersion
-	if next.Validate() != nil || longBefore3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
-		return refused(fault.Malformed, "the context is not valid")
+	if next.Validate() != nil || tooLongBeforeVersion3(txn, next.Description) || next.ClientKeySeconds != 0 && !since3(txn) {
+		return rejection(fault.Malformed, "the context is not valid")
 	}
 	if c.Version == nil {
 		if next.Algorithm != before.Algorithm || next.Format != before.Format {
-			return refused(fault.Malformed, "another algorithm or format needs a new key version")
+			return rejection(fault.Malformed, "another algorithm or format needs a new key version")
 		}
 		put(txn, tableContexts, &next)
-		return done
+		return accepted
 	}
 	v := *c.Version
 	if out := checkNewVersion(txn, &next, &v, before.Versions+1); out.Refused != 0 {
@@ -83,16 +83,16 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	next.ActiveKey, next.Versions = v.ID, v.Number
 	put(txn, tableContexts, &next)
 	put(txn, tableVersions, &v)
-	return done
+	return accepted
 }
 
 func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcome {
 	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
 	switch {
 	case before == nil:
-		return noContext
+		return contextNotFound
 	case !validStatus(c.Status):
-		return refused(fault.Malformed, "the context's status is unknown")
+		return rejection(fault.Malformed, "the context's status is unknown")
 	}
 	return replace(txn, tableContexts, before, func(n *directory.Context) { n.Status = c.Status })
 }
@@ -100,28 +100,28 @@ func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcom
 func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {
 	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
 	if before == nil {
-		return noContext
+		return contextNotFound
 	}
 	versions := all[keys.Version](txn, tableVersions, indexContext, c.Tenant, c.Name)
 	if !allDestroyed(versions) {
-		return refused(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
+		return rejection(fault.Conflict, "the context is not empty: a version of its key, or of a key in it, is not destroyed")
 	}
 	if slices.ContainsFunc(all[directory.Application](txn, tableApplications, indexTenant, c.Tenant), func(a *directory.Application) bool {
 		_, granted := a.Grant(c.Name)
 		return granted
 	}) {
-		return refused(fault.Conflict, "the context is granted to an application")
+		return rejection(fault.Conflict, "the context is granted to an application")
 	}
 	for _, kind := range legacyCounts(txn, c.Tenant) {
 		if kind.Context == c.Name {
-			return refused(fault.Conflict, "the context has keys of an imported deployment")
+			return rejection(fault.Conflict, "the context has keys of an imported deployment")
 		}
 	}
 	for _, v := range versions {
 		markDeleted(txn, v.Tenant, v.ID, v.DestroyedAt)
 	}
 	dropContext(txn, before, versions)
-	return done
+	return accepted
 }
 
 // dropContext removes a context with its named keys and the given versions of both.
@@ -140,77 +140,77 @@ func dropVersions(txn *memdb.Txn, versions []*keys.Version) {
 
 func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	ctx, v := c.Context, c.Version
-	if ctx.Validate() != nil || longBefore3(txn, ctx.Description) ||
+	if ctx.Validate() != nil || tooLongBeforeVersion3(txn, ctx.Description) ||
 		(!directory.PlainName(ctx.Name) || ctx.ClientKeySeconds != 0) && !since3(txn) {
-		return refused(fault.Malformed, "the context is not valid")
+		return rejection(fault.Malformed, "the context is not valid")
 	}
 	if out := checkNewVersion(txn, &ctx, &v, 1); out.Refused != 0 {
 		return out
 	}
 	switch {
 	case ctx.ActiveKey != v.ID || ctx.Versions != 1 || ctx.MinimumVersion > 1:
-		return refused(fault.Malformed, "the context does not name its first key version, or closes it")
+		return rejection(fault.Malformed, "the context does not name its first key version, or closes it")
 	case first[directory.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil:
-		return refused(fault.NotFound, "the tenant does not exist")
+		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[directory.Context](txn, tableContexts, indexID, ctx.Tenant, ctx.Name) != nil:
-		return refused(fault.Conflict, "a context with this name exists already")
+		return rejection(fault.Conflict, "a context with this name exists already")
 	}
-	if out := room(txn, tableContexts, ctx.Tenant, ""); out.Refused != 0 {
+	if out := checkQuota(txn, tableContexts, ctx.Tenant, ""); out.Refused != 0 {
 		return out
 	}
 	put(txn, tableContexts, &ctx)
 	put(txn, tableVersions, &v)
-	return done
+	return accepted
 }
 
 // checkNewVersion holds what is true of a version that becomes the active one of a context.
 func checkNewVersion(txn *memdb.Txn, ctx *directory.Context, v *keys.Version, number uint32) command.Outcome {
-	if out := checkFresh(txn, v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number); out.Refused != 0 {
+	if out := checkNewActiveVersion(txn, v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number); out.Refused != 0 {
 		return out
 	}
 	switch {
 	case v.Imported:
-		return refused(fault.Malformed, "the key version of a context is never imported")
+		return rejection(fault.Malformed, "the key version of a context is never imported")
 	case v.Derived() && (len(v.Salt) == 0) != (ctx.Derivation == directory.Deterministic):
-		return refused(fault.Malformed, "the salt of the key version does not fit the derivation of its context")
+		return rejection(fault.Malformed, "the salt of the key version does not fit the derivation of its context")
 	}
-	return done
+	return accepted
 }
 
-// checkFresh holds what is true of every version that becomes the active one: of a key object, or with no object's name of a
+// checkNewActiveVersion holds what is true of every version that becomes the active one: of a key object, or with no object's name of a
 // context's own key.
-func checkFresh(
+func checkNewActiveVersion(
 	txn *memdb.Txn, v *keys.Version, tenant, context, object string, algorithm algs.Name, number uint32,
 ) command.Outcome {
 	if err := v.Validate(); err != nil {
-		return refused(fault.Malformed, "the key version is not valid")
+		return rejection(fault.Malformed, "the key version is not valid")
 	}
 	switch {
 	case v.Tenant != tenant || v.Context != context || v.Object != object || !strings.HasPrefix(v.ID, "key_"+context+"_"):
-		return refused(fault.Malformed, "the key version belongs to something else")
+		return rejection(fault.Malformed, "the key version belongs to something else")
 	case !validKey(v.Tenant):
-		return refused(fault.Malformed, "the tenant has no valid id")
+		return rejection(fault.Malformed, "the tenant has no valid id")
 	case v.Number != number:
-		return refused(fault.Conflict, "the key version does not have the next number")
+		return rejection(fault.Conflict, "the key version does not have the next number")
 	case v.State != keys.Active || v.DeactivatedAt != 0 || v.Leased != 0 || v.DestroyAt != 0 || v.DestroyedAt != 0:
-		return refused(fault.Malformed, "the key version is not active and unused")
+		return rejection(fault.Malformed, "the key version is not active and unused")
 	case v.Algorithm != algorithm:
-		return refused(fault.Malformed, "the key version has another algorithm than what it is of")
+		return rejection(fault.Malformed, "the key version has another algorithm than what it is of")
 	case !mayProtect(txn, tenant, v.MasterKey()):
-		return refused(fault.Malformed, "the key version comes from a master key that is not active, or of another tenant")
+		return rejection(fault.Malformed, "the key version comes from a master key that is not active, or of another tenant")
 	case v.Number > maxVersions && since3(txn):
-		return refused(fault.Conflict, fmt.Sprintf("the key has had %d versions, as many as one can have: make another one", maxVersions))
+		return rejection(fault.Conflict, fmt.Sprintf("the key has had %d versions, as many as one can have: make another one", maxVersions))
 	case first[keys.Version](txn, tableVersions, indexID, v.ID) != nil:
-		return refused(fault.Conflict, "a key version with this id exists already")
+		return rejection(fault.Conflict, "a key version with this id exists already")
 	}
-	return done
+	return accepted
 }
 
 func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 	v := c.Version
 	ctx := first[directory.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
 	if ctx == nil {
-		return refused(fault.NotFound, "the context does not exist")
+		return rejection(fault.NotFound, "the context does not exist")
 	}
 	if out := checkNewVersion(txn, ctx, &v, ctx.Versions+1); out.Refused != 0 {
 		return out
@@ -218,7 +218,7 @@ func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 	deactivate(txn, ctx.ActiveKey, v.CreatedAt)
 	replace(txn, tableContexts, ctx, func(n *directory.Context) { n.ActiveKey, n.Versions = v.ID, v.Number })
 	put(txn, tableVersions, &v)
-	return done
+	return accepted
 }
 
 // deactivate ends the protection by a version that another one replaces. One in any other state keeps it: it protects nothing,

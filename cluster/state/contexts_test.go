@@ -38,7 +38,7 @@ func TestPoliciesRefuse(t *testing.T) {
 		return statetest.Changed(statetest.NewPolicy("ten-a", "fresh"), f)
 	}
 	const invalid = "policy is not valid"
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"put: no expression":      {with(func(c *command.PutPolicy) { c.Policy.Expression = "" }), fault.Malformed, invalid, nil},
 		"put: bad name":           {statetest.NewPolicy("ten-a", "Strong"), fault.Malformed, invalid, nil},
 		"put: no status":          {with(func(c *command.PutPolicy) { c.Policy.Status = 0 }), fault.Malformed, invalid, nil},
@@ -100,7 +100,7 @@ func TestContextsRefuse(t *testing.T) {
 	doomed := func(f func(*keys.Version)) command.Command {
 		return statetest.Changed(statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), func(c *command.CreateContext) { f(&c.Version) })
 	}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"create: closes its version":    {closed, fault.Malformed, "or closes it", nil},
 		"create: version due to end":    {doomed(func(v *keys.Version) { v.DestroyAt = 1 }), fault.Malformed, material, nil},
 		"create: version ended":         {doomed(func(v *keys.Version) { v.DestroyedAt = 1 }), fault.Malformed, material, nil},
@@ -176,7 +176,7 @@ func TestContextChanges(t *testing.T) {
 // TestChangedContextKeepsSuspension: a version that is suspended does not process again by being replaced.
 func TestChangedContextKeepsSuspension(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, move(statetest.OrchardKey(1, 2), keys.Suspended), changeOrchard(withVersion))
+	mustApply(t, db, changeState(statetest.OrchardKey(1, 2), keys.Suspended), changeOrchard(withVersion))
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 2)); v.State != keys.Suspended || v.DeactivatedAt != 0 {
 		t.Fatalf("%+v", v)
 	}
@@ -206,7 +206,7 @@ func TestDeleteContextWhenEmpty(t *testing.T) {
 		})
 	}
 	refusedFor("granted to an application")
-	mustApply(t, db, change())
+	mustApply(t, db, changeGrants())
 	refusedFor("keys of an imported deployment")
 	edit(db, func(txn *memdb.Txn) {
 		dropLegacy(txn, "ten-a", 1)

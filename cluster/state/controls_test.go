@@ -13,12 +13,12 @@ import (
 
 // The people of this table: user 1 of ten-a, who wants a key destroyed, 2 and 3. by(n, c) is a command of user n.
 
-func by(n int, c command.Command) command.Command {
+func guardedBy(n int, c command.Command) command.Command {
 	hash := [32]byte{0xbb, byte(n)}
 	return command.Guarded{Tenant: "ten-a", User: statetest.UserID("ten-a", n), Session: hash, At: 50, Command: statetest.Encoded(c)}
 }
 
-func reset(user, by int) command.Command {
+func resetPassword(user, by int) command.Command {
 	return command.SetPassword{Tenant: "ten-a", User: statetest.UserID("ten-a", user), Password: "$x", By: statetest.UserID("ten-a", by)}
 }
 
@@ -26,7 +26,7 @@ func ownPassword(user int) command.Command {
 	return command.SetPassword{Tenant: "ten-a", User: statetest.UserID("ten-a", user), Password: "$own"}
 }
 
-func account(n, by int) command.Command {
+func createAccount(n, by int) command.Command {
 	c := statetest.User("ten-a", n, directory.Admin)
 	c.User.Password, c.User.PasswordBy, c.User.CreatedAt = "$x", statetest.UserID("ten-a", by), 60
 	return c
@@ -51,8 +51,8 @@ func atVersion3(t *testing.T) *memdb.MemDB {
 	return db
 }
 
-// TestApproversAreOtherPeople: by no way around the requester's own account does he approve what he wants.
-func TestApproversAreOtherPeople(t *testing.T) {
+// TestApproversAreIndependentOfRequester: by no way around the requester's own account does he approve what he wants.
+func TestApproversAreIndependentOfRequester(t *testing.T) {
 	code := [32]byte{0xcc}
 	invite := func(by int) command.Command {
 		c := statetest.NewInvitation("ten-a", "inv-x", code, 50, statetest.Lasting)
@@ -73,25 +73,25 @@ func TestApproversAreOtherPeople(t *testing.T) {
 		counts  bool
 	}{
 		"nobody did anything":                 {nil, 1, 3, true},
-		"reset":                               {[]command.Command{reset(3, 1)}, 1, 3, false},
-		"reset, then a password of their own": {[]command.Command{reset(3, 1), ownPassword(3)}, 1, 3, false},
-		"reset, then by another":              {[]command.Command{reset(3, 1), reset(3, 2)}, 1, 3, true},
-		"given a passkey, then reset again":   {[]command.Command{reset(3, 1), newPasskey(3, "x"), reset(3, 2)}, 1, 3, false},
-		"the same, with the passkey removed":  {[]command.Command{reset(3, 1), newPasskey(3, "x"), noPasskeys(3), reset(3, 2)}, 1, 3, true},
-		"reset by one who was reset":          {[]command.Command{reset(2, 1), reset(3, 2), ownPassword(3)}, 1, 3, false},
-		"reset by one, who was reset later":   {[]command.Command{reset(3, 2), reset(2, 1)}, 1, 3, true},
-		"made":                                {[]command.Command{account(20, 1), ownPassword(20)}, 1, 20, false},
-		"made by one who was made":            {[]command.Command{account(20, 1), account(21, 20), ownPassword(21)}, 1, 21, false},
-		"made by another":                     {[]command.Command{account(20, 2), ownPassword(20)}, 1, 20, true},
-		"made by another, both":               {[]command.Command{account(20, 2), account(21, 2)}, 20, 21, false},
+		"reset":                               {[]command.Command{resetPassword(3, 1)}, 1, 3, false},
+		"reset, then a password of their own": {[]command.Command{resetPassword(3, 1), ownPassword(3)}, 1, 3, false},
+		"reset, then by another":              {[]command.Command{resetPassword(3, 1), resetPassword(3, 2)}, 1, 3, true},
+		"given a passkey, then reset again":   {[]command.Command{resetPassword(3, 1), newPasskey(3, "x"), resetPassword(3, 2)}, 1, 3, false},
+		"the same, with the passkey removed":  {[]command.Command{resetPassword(3, 1), newPasskey(3, "x"), noPasskeys(3), resetPassword(3, 2)}, 1, 3, true},
+		"reset by one who was reset":          {[]command.Command{resetPassword(2, 1), resetPassword(3, 2), ownPassword(3)}, 1, 3, false},
+		"reset by one, who was reset later":   {[]command.Command{resetPassword(3, 2), resetPassword(2, 1)}, 1, 3, true},
+		"made":                                {[]command.Command{createAccount(20, 1), ownPassword(20)}, 1, 20, false},
+		"made by one who was made":            {[]command.Command{createAccount(20, 1), createAccount(21, 20), ownPassword(21)}, 1, 21, false},
+		"made by another":                     {[]command.Command{createAccount(20, 2), ownPassword(20)}, 1, 20, true},
+		"made by another, both":               {[]command.Command{createAccount(20, 2), createAccount(21, 2)}, 20, 21, false},
 		"invited":                             {[]command.Command{invite(1), accept("")}, 1, 20, false},
 		"invited, with an identity":           {[]command.Command{invite(1), accept("https://idp")}, 1, 20, true},
 		"invited by another":                  {[]command.Command{invite(2), accept("")}, 1, 20, true},
-		"given the role":                      {[]command.Command{by(1, rolesOf(3, directory.Admin))}, 1, 3, false},
-		"enabled":                             {[]command.Command{statusOf(3, directory.Disabled), by(1, statusOf(3, directory.Enabled))}, 1, 3, false},
-		"disabled by who wants it":            {[]command.Command{by(1, statusOf(3, directory.Disabled)), by(2, statusOf(3, directory.Enabled))}, 1, 3, true},
-		"asked through a colleague":           {[]command.Command{reset(2, 3)}, 2, 3, false},
-		"asked and approved through two":      {[]command.Command{reset(2, 1), reset(3, 1)}, 2, 3, false},
+		"given the role":                      {[]command.Command{guardedBy(1, rolesOf(3, directory.Admin))}, 1, 3, false},
+		"enabled":                             {[]command.Command{statusOf(3, directory.Disabled), guardedBy(1, statusOf(3, directory.Enabled))}, 1, 3, false},
+		"disabled by who wants it":            {[]command.Command{guardedBy(1, statusOf(3, directory.Disabled)), guardedBy(2, statusOf(3, directory.Enabled))}, 1, 3, true},
+		"asked through a colleague":           {[]command.Command{resetPassword(2, 3)}, 2, 3, false},
+		"asked and approved through two":      {[]command.Command{resetPassword(2, 1), resetPassword(3, 1)}, 2, 3, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := atVersion3(t)
@@ -110,10 +110,10 @@ func TestApproversAreOtherPeople(t *testing.T) {
 	}
 }
 
-// TestApproversAreDifferentPeople: two approvals are those of two people.
-func TestApproversAreDifferentPeople(t *testing.T) {
+// TestApproversAreIndependentOfEachOther: two approvals are those of two people.
+func TestApproversAreIndependentOfEachOther(t *testing.T) {
 	db := atVersion3(t)
-	mustApply(t, db, statetest.Settings(3, statetest.Rule(directory.ActDestroyKey, 2)), reset(3, 2))
+	mustApply(t, db, statetest.Settings(3, statetest.Rule(directory.ActDestroyKey, 2)), resetPassword(3, 2))
 	request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", 1), 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	here := func(v *command.DecideApproval) { v.ID = "approval_x" }
 	mustApply(t, db, request, vote(2, 200, here))
@@ -128,7 +128,7 @@ func TestApproversAreDifferentPeople(t *testing.T) {
 // TestControlsWaitForTheirVersion: until it is finalised all programs make the same records.
 func TestControlsWaitForTheirVersion(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, reset(3, 1), account(20, 1))
+	mustApply(t, db, resetPassword(3, 1), createAccount(20, 1))
 	for _, n := range []int{3, 20} {
 		if u := tenantA(db).User(statetest.UserID("ten-a", n)); u.Controls != nil {
 			t.Errorf("%+v", u)

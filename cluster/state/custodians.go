@@ -23,23 +23,23 @@ func setCustodians(txn *memdb.Txn, c command.SetCustodians) command.Outcome {
 		before = now.ID
 	}
 	if before != c.Replaces {
-		return refused(fault.Conflict, "the custodians were changed in between")
+		return rejection(fault.Conflict, "the custodians were changed in between")
 	}
 	if c.Custodians.Validate() != nil || len(c.Custodians.Keys) == 0 {
-		return refused(fault.Malformed, "the description of the ceremony is not whole")
+		return rejection(fault.Malformed, "the description of the ceremony is not whole")
 	}
 	for i := range c.Custodians.Keys {
 		if !validTransfer(&c.Custodians.Keys[i].Transfer) || len(c.Custodians.Keys[i].Proof) > sha256.Size {
-			return refused(fault.Malformed, "the keys for the custodians are not whole")
+			return rejection(fault.Malformed, "the keys for the custodians are not whole")
 		}
 	}
 	put(txn, tableCustodians, &c.Custodians)
-	return done
+	return accepted
 }
 
-// custodiansOnto gives the custodians of a backup to a cluster that has none, as one that was made in the place of a lost one: it has the same
+// restoreCustodians gives the custodians of a backup to a cluster that has none, as one that was made in the place of a lost one: it has the same
 // keys.
-func (b *Backup) custodiansOnto(txn *memdb.Txn) {
+func (b *Backup) restoreCustodians(txn *memdb.Txn) {
 	if c := b.view.Custodians(); c != nil && custodiansOf(txn) == nil {
 		put(txn, tableCustodians, c)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestSetCustodians(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	mustApply(t, db, statetest.NewCustodians("00000001", ""), statetest.NewCustodians("00000002", "00000001"))
 	for name, c := range map[string]struct {
 		how    func(*command.SetCustodians)
@@ -39,21 +39,21 @@ func TestSetCustodians(t *testing.T) {
 	}
 }
 
-// TestCustodiansComeBackWithTheSite: a cluster in the place of a lost one has its custodians, one that restores a backup keeps its own.
-func TestCustodiansComeBackWithTheSite(t *testing.T) {
-	db := finalisedWorld(t)
+// TestSiteRestoreRestoresCustodians: a cluster in the place of a lost one has its custodians, one that restores a backup keeps its own.
+func TestSiteRestoreRestoresCustodians(t *testing.T) {
+	db := finalizedWorld(t)
 	mustApply(t, db, statetest.NewCustodians("00000001", ""))
 	s, err := ReadBackup(bytes.NewReader(recordsOf(t, NewView(db, 7))), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for want, current := range map[string]*memdb.MemDB{"00000001": New(), "00000002": finalisedWorld(t)} {
+	for want, current := range map[string]*memdb.MemDB{"00000001": New(), "00000002": finalizedWorld(t)} {
 		if want == "00000002" {
 			mustApply(t, current, statetest.NewCustodians(want, ""))
 		} else {
 			mustApply(t, current, statetest.NewCluster())
 		}
-		if got := onto(s, NewView(current, 3), 10).Custodians(); got == nil || got.ID != want {
+		if got := mustMerge(s, NewView(current, 3), 10).Custodians(); got == nil || got.ID != want {
 			t.Errorf("got %+v, want %s", got, want)
 		}
 	}

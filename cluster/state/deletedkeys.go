@@ -28,9 +28,9 @@ func markDeleted(txn *memdb.Txn, tenant, version string, at int64) {
 	put(txn, tableDeleted, &deletedRecord{Tenant: tenant, Version: version, At: at})
 }
 
-// deletionsOnto adds the backup's deletion records to a restored state, so that they outlive the loss of a site.
-func (b *Backup) deletionsOnto(txn *memdb.Txn) {
-	for record := range each(b.view.txn, tableDeleted) {
+// restoreDeletions adds the backup's deletion records to a restored state, so that they outlive the loss of a site.
+func (b *Backup) restoreDeletions(txn *memdb.Txn) {
+	for record := range allRecords(b.view.txn, tableDeleted) {
 		put(txn, tableDeleted, record)
 	}
 }
@@ -40,7 +40,7 @@ func (b *Backup) deletionsOnto(txn *memdb.Txn) {
 func (m *merger) replayDeletions(b *Backup) {
 	// Before version 4 a deletion left no record. But a state that logged this backup descends from it, so any key
 	// that it lacks was deleted. Without that proof the state may have lost writes, which the restore must repair.
-	descends := m.same && slices.ContainsFunc(m.current.BackupRuns(), func(r *directory.BackupRun) bool {
+	descends := m.sameLineage && slices.ContainsFunc(m.current.BackupRuns(), func(r *directory.BackupRun) bool {
 		return r.Good() && !r.Restore && !r.Rehearse && r.Index == b.Index && r.Digest == b.Digest
 	})
 	var tenants []*directory.Tenant
@@ -68,15 +68,15 @@ func (m *merger) replayDeletions(b *Backup) {
 	}
 	txn := cloneState(b.view.txn)
 	for _, t := range tenants {
-		m.keep("tenant %s was deleted with its keys and stays deleted", t.Name)
+		m.notePreserved("tenant %s was deleted with its keys and stays deleted", t.Name)
 		dropTenant(txn, t)
 	}
 	for _, v := range versions {
-		m.keep("key version %s is destroyed; its context %s was deleted", v.ID, v.Context)
+		m.notePreserved("key version %s is destroyed; its context %s was deleted", v.ID, v.Context)
 		put(txn, tableVersions, v)
 	}
 	m.freeReusedNames(txn, versions)
-	m.backup, m.tenantDeleted = ViewWithin(txn, b.view.applied), len(tenants) > 0
+	m.backup, m.tenantDeleted = ViewInTxn(txn, b.view.applied), len(tenants) > 0
 }
 
 func (m *merger) deletion(tenant, version string) *deletedRecord {
@@ -135,7 +135,7 @@ func cloneState(from *memdb.Txn) *memdb.Txn {
 	db := New()
 	txn := db.Txn(true)
 	for table := range db.DBSchema().Tables {
-		for record := range eachInMemory(from, table) {
+		for record := range recordsInMemory(from, table) {
 			insert(txn, table, record)
 		}
 	}

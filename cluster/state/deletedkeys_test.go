@@ -36,7 +36,7 @@ func takeBackup(t *testing.T, db *memdb.MemDB) *Backup {
 // restoreConsistently restores b and checks that the result has no dangling references.
 func restoreConsistently(t *testing.T, b *Backup, current *View) *View {
 	t.Helper()
-	after := onto(b, current, 5000)
+	after := mustMerge(b, current, 5000)
 	if r := (&Backup{Cluster: after.Cluster().ID, view: after}).Report(); r.Found != 0 {
 		t.Errorf("the restored state is inconsistent: %q", r.Problems)
 	}
@@ -55,7 +55,7 @@ func eraseOrchard(t *testing.T, db *memdb.MemDB) {
 		}
 		dropGrants(txn, tenantA(db).Context(statetest.Orchard))
 		dropLegacy(txn, "ten-a", 1)
-		forgetMaster(txn, tenantA(db).LegacyMaster(1), tenantA(db).Contexts(), "ten-a")
+		eraseLegacyMaster(txn, tenantA(db).LegacyMaster(1), tenantA(db).Contexts(), "ten-a")
 	})
 	mustApply(t, db, command.DeleteContext{Tenant: "ten-a", Name: statetest.Orchard})
 }

@@ -11,14 +11,14 @@ import (
 
 // scheduledLegacy returns an imported master key of a tenant that awaits destruction.
 func scheduledLegacy(txn *memdb.Txn, tenant string, number uint32) (*keys.LegacyMaster, command.Outcome) {
-	m := first[keys.LegacyMaster](txn, tableMasters, indexID, digits(number))
+	m := first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(number))
 	switch {
 	case m == nil || m.Tenant != tenant || m.Destroyed():
-		return nil, refused(fault.NotFound, "there is no imported master key with this number")
+		return nil, rejection(fault.NotFound, "there is no imported master key with this number")
 	case !m.Scheduled():
-		return nil, refused(fault.Conflict, "the imported master key is not scheduled for destruction")
+		return nil, rejection(fault.Conflict, "the imported master key is not scheduled for destruction")
 	}
-	return m, done
+	return m, accepted
 }
 
 func cancelLegacyDestruction(txn *memdb.Txn, c command.CancelLegacyDestruction) command.Outcome {
@@ -35,16 +35,16 @@ func shredLegacy(txn *memdb.Txn, c command.ShredLegacy) command.Outcome {
 		return out
 	}
 	if c.At < m.DestroyAt {
-		return refused(fault.Conflict, "the imported master key is not due for destruction")
+		return rejection(fault.Conflict, "the imported master key is not due for destruction")
 	}
 	dropLegacy(txn, c.Tenant, c.Master)
-	forgetMaster(txn, m, all[directory.Context](txn, tableContexts, indexID+"_prefix", c.Tenant), c.Tenant)
-	return done
+	eraseLegacyMaster(txn, m, all[directory.Context](txn, tableContexts, indexID+"_prefix", c.Tenant), c.Tenant)
+	return accepted
 }
 
 func postponeDeletions(txn *memdb.Txn, c command.PostponeDeletions) command.Outcome {
 	if !validWait(c.Until, c.By) {
-		return refused(fault.Malformed, "the deletion has no valid time")
+		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
 	affected := func(at int64) bool { return at != 0 && at <= c.Until }
 	for _, v := range all[keys.Version](txn, tableVersions, indexID) {
@@ -62,5 +62,5 @@ func postponeDeletions(txn *memdb.Txn, c command.PostponeDeletions) command.Outc
 			replace(txn, tableTenants, t, func(n *directory.Tenant) { n.DeleteAt += c.By })
 		}
 	}
-	return done
+	return accepted
 }

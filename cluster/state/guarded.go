@@ -8,8 +8,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// guarded applies a command of a user whose record and session are as they were when the act was authorized.
-func guarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
+// applyGuarded applies a command of a user whose record and session are as they were when the act was authorized.
+func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	tenant := first[directory.Tenant](txn, tableTenants, indexID, g.Tenant)
 	user := first[directory.User](txn, tableUsers, indexID, g.User)
 	session := first[directory.Session](txn, tableSessions, indexID, string(g.Session[:]))
@@ -17,16 +17,16 @@ func guarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 	case tenant == nil || tenant.Status != directory.Enabled,
 		user == nil || user.Tenant != g.Tenant || user.Status != directory.Enabled || user.Revision != g.Revision,
 		session == nil || session.User != g.User || session.Tenant != g.Tenant || session.ExpiresAt <= g.At:
-		return noSession
+		return sessionInvalid
 	case g.NoPasskey && session.Passkey == "" && tenant.Of().NeedsPasskey(user.Roles):
-		return passkeyNeeded
+		return passkeyRequired
 	}
 	inside, err := g.Inner()
 	if err != nil {
-		return refused(fault.Malformed, "the guarded command is not valid") // Decode has read it: this does not happen
+		return rejection(fault.Malformed, "the guarded command is not valid") // Decode has read it: this does not happen
 	}
-	if name := inNameOf(inside); name != "" && name != g.User {
-		return refused(fault.Forbidden, "nobody decides in the name of another")
+	if name := actingUser(inside); name != "" && name != g.User {
+		return rejection(fault.Forbidden, "nobody decides in the name of another")
 	}
 	if !since3(txn) {
 		out := apply(txn, inside)
@@ -37,32 +37,32 @@ func guarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		}
 		return out
 	}
-	if out := refuseUndoingAdmin(txn, user, inside); out.Refused != 0 {
+	if out := checkAdminRestrictions(txn, user, inside); out.Refused != 0 {
 		return out
 	}
-	if d, ok := inside.(command.DeleteUser); ok && recovered(txn, d.User, g.At) {
-		return refused(fault.Conflict, "access was recovered for this user less than a week ago, and everybody is to see it: disable them instead")
+	if d, ok := inside.(command.DeleteUser); ok && recentlyRecovered(txn, d.User, g.At) {
+		return rejection(fault.Conflict, "access was recovered for this user less than a week ago, and everybody is to see it: disable them instead")
 	}
 	if end, ok := inside.(command.EndSession); ok {
-		endedByAnother(txn, g, end)
+		revokePendingOfSession(txn, g, end)
 	}
 	ended, others := hasEffect(inside, removesOperator), 0
 	if ended {
-		others = othersBeside(txn, g.User, g.At)
+		others = countOtherApprovers(txn, g.User, g.At)
 	}
 	out := apply(txn, inside)
 	if out.Refused == 0 {
 		recordAdminRestriction(txn, user, inside)
-		noteAppointment(txn, g.User, inside)
+		recordAppointment(txn, g.User, inside)
 		if ended {
-			noteEndedOperator(txn, g.User, others, g.At)
+			recordOperatorRemoval(txn, g.User, others, g.At)
 		}
 	}
 	return out
 }
 
-// inNameOf returns the user whose own word a command is; empty for what users do to records.
-func inNameOf(c command.Command) string {
+// actingUser returns the user on whose behalf a command speaks, or "" for a command that only changes records.
+func actingUser(c command.Command) string {
 	switch c := c.(type) {
 	case command.RequestApproval:
 		return c.Approval.Requester

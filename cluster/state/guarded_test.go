@@ -30,7 +30,7 @@ func TestGuardedRefuses(t *testing.T) {
 	}
 	other := statetest.UserID("ten-a", 2)
 	request := statetest.NewRequest("ten-a", "approval_2", other, 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"user disabled":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(directory.Disabled)}},
 		"user disabled, enabled":  {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(directory.Disabled), status(directory.Enabled)}},
 		"user deleted":            {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{command.DeleteUser{Tenant: "ten-a", User: own}}},
@@ -114,23 +114,23 @@ func TestGuardedApplies(t *testing.T) {
 	}
 }
 
-// TestChangesRightsOfGuarded: what is decided anew after a guarded command is what the command in it asks for.
-func TestChangesRightsOfGuarded(t *testing.T) {
+// TestChangesPermissionsOfGuarded: what is decided anew after a guarded command is what the command in it asks for.
+func TestChangesPermissionsOfGuarded(t *testing.T) {
 	for _, c := range []command.Command{
 		command.SetKeyDisabled{}, command.TouchSession{}, command.MergeUsage{}, command.EndSession{}, command.DecideApproval{},
 		command.SetVersionState{}, command.CreateDevice{}, command.ChangeSettings{},
 	} {
-		if ChangesRights(statetest.ByOwner(c)) != ChangesRights(c) {
+		if ChangesPermissions(statetest.ByOwner(c)) != ChangesPermissions(c) {
 			t.Errorf("%T", c)
 		}
 	}
-	if !ChangesRights(command.Guarded{Command: []byte{0xff}}) {
+	if !ChangesPermissions(command.Guarded{Command: []byte{0xff}}) {
 		t.Error("a command that cannot be read is taken for harmless")
 	}
 }
 
-// TestChangesRights lists what changes nothing that was decided before it; all other commands do.
-func TestChangesRights(t *testing.T) {
+// TestChangesPermissions lists what changes nothing that was decided before it; all other commands do.
+func TestChangesPermissions(t *testing.T) {
 	harmless := map[reflect.Type]bool{}
 	for _, c := range []command.Command{
 		command.LeaseUsage{}, command.CreateRefresh{}, command.RotateRefresh{}, command.CreateSession{}, command.CreateImport{}, command.DropImport{},
@@ -147,8 +147,8 @@ func TestChangesRights(t *testing.T) {
 	}
 	for _, c := range oneOfEachType() {
 		inside, _ := Innermost(c)
-		if ChangesRights(c) == harmless[reflect.TypeOf(inside)] {
-			t.Errorf("%T: %v", c, ChangesRights(c))
+		if ChangesPermissions(c) == harmless[reflect.TypeOf(inside)] {
+			t.Errorf("%T: %v", c, ChangesPermissions(c))
 		}
 	}
 }

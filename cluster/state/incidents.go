@@ -15,11 +15,11 @@ func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
 	t := c.Token
 	switch {
 	case applicationOf(txn, t.Tenant, t.Application) == nil:
-		return noApplication
-	case t.Token == [32]byte{} || t.ExpiresAt > c.At+directory.AccessTokenMost:
-		return refused(fault.Malformed, "the access token that is to end is not valid")
+		return applicationNotFound
+	case t.Token == [32]byte{} || t.ExpiresAt > c.At+directory.MaxAccessTokenLifetime:
+		return rejection(fault.Malformed, "the access token that is to end is not valid")
 	case t.ExpiresAt <= c.At || first[directory.RevokedToken](txn, tableRevoked, indexID, string(t.Token[:])) != nil:
-		return done
+		return accepted
 	}
 	var ended []*directory.RevokedToken
 	before := all[directory.RevokedToken](txn, tableRevoked, indexOwner, t.Application)
@@ -29,13 +29,13 @@ func revokeAccess(txn *memdb.Txn, c command.RevokeAccess) command.Outcome {
 		}
 	}
 	if len(before)-len(ended) >= maxRevoked {
-		return refused(fault.RateLimited, "too many access tokens of the application were ended one by one: end all of them at once")
+		return rejection(fault.RateLimited, "too many access tokens of the application were ended one by one: end all of them at once")
 	}
 	for _, old := range ended {
 		drop(txn, tableRevoked, old)
 	}
 	put(txn, tableRevoked, &t)
-	return done
+	return accepted
 }
 
 func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Outcome {
@@ -50,28 +50,28 @@ func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Ou
 	})
 }
 
-func containPerson(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
+func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	heir := userOf(txn, c.Tenant, c.Heir)
 	switch {
 	case u == nil:
-		return noUser
+		return userNotFound
 	case c.Heir != "" && (heir == nil || heir.Status != directory.Enabled || heir.ID == u.ID):
-		return refused(fault.Conflict, "who is to have the applications is no enabled user, or the same person")
+		return rejection(fault.Conflict, "who is to have the applications is no enabled user, or the same person")
 	case c.NotBefore < 0:
-		return refused(fault.Malformed, "the revocation has no valid time")
+		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
 	if c.RecoveredAt != 0 {
 		if u.Recovered(c.RecoveredAt) == 0 {
-			return refused(fault.Conflict, "the user did not come in by a recovery of access in the last week")
+			return rejection(fault.Conflict, "the user did not come in by a recovery of access in the last week")
 		}
-	} else if out := mayLose(txn, u); out.Refused != 0 { // without a password they could not come back either
+	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // without a password they could not come back either
 		return out
 	}
 	theirs := applicationsOf(txn, u)
 	for _, a := range theirs {
 		if heir != nil && first[directory.Application](txn, tableApplications, indexOwner, heir.ID, a.Tenant, a.Name, a.Environment) != nil {
-			return refused(fault.Conflict, "who is to have the applications has one with the same name and environment: rename or delete it first")
+			return rejection(fault.Conflict, "who is to have the applications has one with the same name and environment: rename or delete it first")
 		}
 	}
 	for _, a := range theirs {
@@ -92,8 +92,8 @@ func containPerson(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 			n.Status = directory.Disabled
 		}
 	})
-	endSignIns(txn, u.ID, [32]byte{})
-	return done
+	revokeSessions(txn, u.ID, [32]byte{})
+	return accepted
 }
 
 // applicationsOf returns the applications that a user made.
@@ -104,7 +104,7 @@ func applicationsOf(txn *memdb.Txn, u *directory.User) []*directory.Application 
 func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 	m := first[directory.Member](txn, tableMembers, indexID, c.Member)
 	if m == nil {
-		return noMember
+		return memberNotFound
 	}
 	if m.Status == directory.MemberActive { // else it was removed first, and the rest is still to be done
 		if out := removeMember(txn, command.RemoveMember{ID: c.Member, At: c.At}); out.Refused != 0 {
@@ -115,15 +115,15 @@ func containNode(txn *memdb.Txn, c command.ContainNode) command.Outcome {
 	dropDevices(txn, func(*directory.Device) bool { return true })
 	dropAll(txn, tableJoinCodes, indexID)
 	for _, j := range all[directory.Join](txn, tableJoins, indexID) {
-		if isOpen(j) {
-			deny(txn, j)
+		if isJoinOpen(j) {
+			denyJoin(txn, j)
 		}
 	}
 	dropAll(txn, tableInvitations, indexID)
-	return done
+	return accepted
 }
 
-// deny ends a request to join that was approved, or waits.
-func deny(txn *memdb.Txn, j *directory.Join) {
+// denyJoin ends a request to join that was approved, or waits.
+func denyJoin(txn *memdb.Txn, j *directory.Join) {
 	replace(txn, tableJoins, j, func(n *directory.Join) { n.State, n.Transfer = directory.JoinDenied, nil })
 }

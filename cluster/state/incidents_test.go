@@ -41,7 +41,7 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 		"disable once more, and then enable": {[]command.Command{status(directory.Disabled)}, status(directory.Disabled), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			db := finalisedWorld(t)
+			db := finalizedWorld(t)
 			developer := statetest.UserID("ten-a", 4)
 			mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: developer, Roles: []directory.Role{directory.Developer}})
 			session := statetest.NewSession("ten-a", developer, 0, 10, statetest.Lasting)
@@ -65,8 +65,8 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 	}
 }
 
-// TestOldClustersTakeNothingBack: until version 3 is finalised, nodes with the program before must have the same state.
-func TestOldClustersTakeNothingBack(t *testing.T) {
+// TestOldClustersKeepPendingGrants: until version 3 is finalised, nodes with the program before must have the same state.
+func TestOldClustersKeepPendingGrants(t *testing.T) {
 	db := world(t)
 	before := NewView(db, 0).Invitation(statetest.CodeHash(1, 3))
 	mustApply(t, db, statetest.ByOwner(command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled}),
@@ -78,13 +78,13 @@ func TestOldClustersTakeNothingBack(t *testing.T) {
 
 // TestContainANodeThatWasRemoved: what may have passed through it is still to be ended.
 func TestContainANodeThatWasRemoved(t *testing.T) {
-	db := withLeftovers(t)
+	db := worldWithPendingGrants(t)
 	mustApply(t, db, command.RemoveMember{ID: statetest.JoinNodeID(4), At: 140})
-	if !leftovers["session"](db) {
+	if !residualPermissions["session"](db) {
 		t.Fatal("the removal alone ends sessions")
 	}
 	mustApply(t, db, command.ContainNode{Member: statetest.JoinNodeID(4), At: 150})
-	if leftovers["session"](db) || leftovers["invitation"](db) {
+	if residualPermissions["session"](db) || residualPermissions["invitation"](db) {
 		t.Error("sessions and invitations are left")
 	}
 }
@@ -95,11 +95,11 @@ func TestRevokeAccessToken(t *testing.T) {
 			Token: [32]byte{b, byte(at), byte(at >> 8)}, Tenant: "ten-a", Application: statetest.AppID("ten-a"), ExpiresAt: until,
 		}}
 	}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"unknown application": {statetest.Changed(revoke(2, 5, 50), func(c *command.RevokeAccess) { c.Token.Application = "none" }), fault.NotFound, "does not exist", nil},
 		"of another tenant":   {statetest.Changed(revoke(2, 5, 50), func(c *command.RevokeAccess) { c.Token.Tenant = "ten-b" }), fault.NotFound, "does not exist", nil},
 		"no token":            {statetest.Changed(revoke(2, 5, 50), func(c *command.RevokeAccess) { c.Token.Token = [32]byte{} }), fault.Malformed, "not valid", nil},
-		"for too long":        {revoke(2, 5, 5+directory.AccessTokenMost+1), fault.Malformed, "not valid", nil},
+		"for too long":        {revoke(2, 5, 5+directory.MaxAccessTokenLifetime+1), fault.Malformed, "not valid", nil},
 	})
 	db := world(t)
 	var full []command.Command
@@ -124,7 +124,7 @@ func TestRevokeAccessToken(t *testing.T) {
 }
 
 func TestContainPersonHandsOver(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	one, three := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 3)
 	mustApply(t, db, command.ContainPerson{Tenant: "ten-a", User: one, Left: true, NotBefore: 300, Heir: three})
 	a, u := NewView(db, 0).Application(statetest.AppID("ten-a")), tenantA(db).User(one)
@@ -134,7 +134,7 @@ func TestContainPersonHandsOver(t *testing.T) {
 	if u.Status != directory.Disabled || u.Password != "" {
 		t.Fatalf("%+v", u)
 	}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"unknown":    {command.ContainPerson{Tenant: "ten-a", User: "none"}, fault.NotFound, "does not exist", nil},
 		"last owner": {command.ContainPerson{Tenant: "ten-a", User: one}, fault.Conflict, "no owner left", []command.Command{deletionOf(2)}},
 		"to himself": {command.ContainPerson{Tenant: "ten-a", User: one, Heir: one}, fault.Conflict, "the same person", nil},

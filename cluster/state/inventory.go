@@ -9,7 +9,7 @@ import (
 // KeyInventory lists the key material that has not been destroyed or retired. It reads every key version.
 func (v *View) KeyInventory() keys.Inventory {
 	found := keys.Inventory{}
-	for r := range each(v.txn, tableVersions) {
+	for r := range allRecords(v.txn, tableVersions) {
 		if k := r.(*keys.Version); k.State != keys.Destroyed {
 			found[k.ID] = keys.InventoryEntry{Count: 1, Generation: k.MasterKey()}
 		}
@@ -18,7 +18,7 @@ func (v *View) KeyInventory() keys.Inventory {
 		name := fmt.Sprintf("legacy/%s/%s/%d/%s", group.Tenant, group.Context, group.Master, group.Algorithm)
 		found[name] = keys.InventoryEntry{Count: found[name].Count + group.Keys, Generation: group.SealedUnder}
 	}
-	for r := range each(v.txn, tableMasters) {
+	for r := range allRecords(v.txn, tableMasters) {
 		if m := r.(*keys.LegacyMaster); !m.Destroyed() {
 			generation, _ := keys.WrappedUnder(m.Wrapped)
 			found[fmt.Sprintf("legacy-master/%d", m.Number)] = keys.InventoryEntry{Count: 1, Generation: generation}

@@ -28,20 +28,20 @@ const (
 const kcvBytes = 8
 
 var (
-	badJoinCode = unauthenticated("join-code", "the invitation code is unknown, used or over: ask for a new one")
-	noJoin      = refused(fault.NotFound, "the request to join does not exist, or is over")
+	badJoinCode  = unauthenticated("join-code", "the invitation code is unknown, used or over: ask for a new one")
+	joinNotFound = rejection(fault.NotFound, "the request to join does not exist, or is over")
 )
 
 func createJoinInvitation(txn *memdb.Txn, c command.CreateJoinInvitation) command.Outcome {
 	i := c.Invitation
 	switch {
 	case !validKey(i.ID) || i.ExpiresAt <= i.CreatedAt || i.Hash == [32]byte{}:
-		return refused(fault.Malformed, "the invitation is not valid")
+		return rejection(fault.Malformed, "the invitation is not valid")
 	case i.ExpiresAt-i.CreatedAt > directory.JoinInvitationMost.Milliseconds():
-		return refused(fault.Malformed, "the invitation would last longer than a day")
+		return rejection(fault.Malformed, "the invitation would last longer than a day")
 	case first[directory.JoinInvitation](txn, tableJoinCodes, indexID, i.ID) != nil,
 		first[directory.JoinInvitation](txn, tableJoinCodes, indexCode, string(i.Hash[:])) != nil:
-		return refused(fault.Conflict, "the invitation exists already")
+		return rejection(fault.Conflict, "the invitation exists already")
 	}
 	var ended []*directory.JoinInvitation
 	before := all[directory.JoinInvitation](txn, tableJoinCodes, indexID)
@@ -51,22 +51,22 @@ func createJoinInvitation(txn *memdb.Txn, c command.CreateJoinInvitation) comman
 		}
 	}
 	if len(before)-len(ended) >= maxJoinInvitations {
-		return refused(fault.Conflict, "too many invitations wait: withdraw some, or wait until they end")
+		return rejection(fault.Conflict, "too many invitations wait: withdraw some, or wait until they end")
 	}
 	for _, old := range ended {
 		drop(txn, tableJoinCodes, old)
 	}
 	put(txn, tableJoinCodes, &i)
-	return done
+	return accepted
 }
 
 func dropJoinInvitation(txn *memdb.Txn, c command.DropJoinInvitation) command.Outcome {
 	i := first[directory.JoinInvitation](txn, tableJoinCodes, indexID, c.ID)
 	if i == nil {
-		return refused(fault.NotFound, "the invitation does not exist")
+		return rejection(fault.NotFound, "the invitation does not exist")
 	}
 	drop(txn, tableJoinCodes, i)
-	return done
+	return accepted
 }
 
 // requestJoin uses up the invitation. That the keys are keys, and that the node has them, was checked by who proposed it: what a
@@ -74,7 +74,7 @@ func dropJoinInvitation(txn *memdb.Txn, c command.DropJoinInvitation) command.Ou
 func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	j := c.Join
 	i := first[directory.JoinInvitation](txn, tableJoinCodes, indexCode, string(j.Hash[:]))
-	if i == nil || i.ID != j.Invitation || i.ExpiresAt <= j.CreatedAt || !stillInvites(txn, i.CreatedBy) {
+	if i == nil || i.ID != j.Invitation || i.ExpiresAt <= j.CreatedAt || !isEnabledOperator(txn, i.CreatedBy) {
 		return badJoinCode
 	}
 	if out := checkJoin(&j); out.Refused != 0 {
@@ -87,18 +87,18 @@ func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 		case old.ExpiresAt <= j.CreatedAt:
 			ended = append(ended, old)
 		case old.ID == j.ID:
-			return refused(fault.Conflict, "the request to join exists already")
-		case !isOpen(old):
+			return rejection(fault.Conflict, "the request to join exists already")
+		case !isJoinOpen(old):
 		case old.Node == j.Node || old.Name == j.Name:
-			return refused(fault.Conflict, "another node that asks to join has this id or name")
+			return rejection(fault.Conflict, "another node that asks to join has this id or name")
 		default:
 			open++
 		}
 	}
 	if open >= maxJoins {
-		return refused(fault.RateLimited, "too many nodes ask to join: decide on some of them, or try again later")
+		return rejection(fault.RateLimited, "too many nodes ask to join: decide on some of them, or try again later")
 	}
-	if out := mayJoin(txn, &j); out.Refused != 0 {
+	if out := checkJoinEligibility(txn, &j); out.Refused != 0 {
 		return out
 	}
 	for _, old := range ended {
@@ -109,66 +109,66 @@ func requestJoin(txn *memdb.Txn, c command.RequestJoin) command.Outcome {
 	}
 	drop(txn, tableJoinCodes, i)
 	put(txn, tableJoins, &j)
-	return done
+	return accepted
 }
 
-// isOpen reports whether something can still become of a request.
-func isOpen(j *directory.Join) bool {
+// isJoinOpen reports whether something can still become of a request.
+func isJoinOpen(j *directory.Join) bool {
 	return j.State == directory.JoinWaiting || j.State == directory.JoinApproved
 }
 
 // checkJoin holds what is true of every new request.
 func checkJoin(j *directory.Join) command.Outcome {
 	wrap := j.Method == directory.JoinWrap
-	checked := validCheck(&j.Check)
+	checked := validCheckValues(&j.Check)
 	switch {
 	case !validKey(j.ID) || !directory.ValidNodeID(j.Node) || !directory.ValidNodeName(j.Name):
-		return refused(fault.Malformed, "the node has no valid id or name")
+		return rejection(fault.Malformed, "the node has no valid id or name")
 	case !directory.ValidNodeAddress(j.Address) || j.API != "" && !directory.ValidNodeAddress(j.API):
-		return refused(fault.Malformed, "the node has no valid address")
+		return rejection(fault.Malformed, "the node has no valid address")
 	case len(j.NodeKey) == 0 || len(j.NodeKey) > maxNodeKey:
-		return refused(fault.Malformed, "the node has no valid key")
+		return rejection(fault.Malformed, "the node has no valid key")
 	case !wrap && j.Method != directory.JoinShared && j.Method != directory.JoinPreloaded:
-		return refused(fault.Malformed, "the method of the key transfer is not known")
+		return rejection(fault.Malformed, "the method of the key transfer is not known")
 	case wrap && (len(j.JoinKey) == 0 || len(j.JoinKey) > maxJoinKey || j.OAEP == ""), !wrap && (len(j.JoinKey) > 0 || j.OAEP != ""):
-		return refused(fault.Malformed, "the join key does not fit the method of the key transfer")
+		return rejection(fault.Malformed, "the join key does not fit the method of the key transfer")
 	case !wrap && !checked, wrap && (len(j.Check.Master) > 0 || len(j.Check.WrapPrivate) > 0 || len(j.Check.WrapSecret) > 0):
-		return refused(fault.Malformed, "the key check values do not fit the method of the key transfer")
+		return rejection(fault.Malformed, "the key check values do not fit the method of the key transfer")
 	case len(j.Program) > directory.NodeNameMax || len(j.OAEP) > directory.NodeNameMax:
-		return refused(fault.Malformed, "the version of the program is too long")
+		return rejection(fault.Malformed, "the version of the program is too long")
 	case j.State != directory.JoinWaiting || j.Transfer != nil || j.DecidedBy != "" || j.DecidedAt != 0 || j.ExpiresAt <= j.CreatedAt:
-		return refused(fault.Malformed, "the request to join does not wait")
+		return rejection(fault.Malformed, "the request to join does not wait")
 	}
-	return done
+	return accepted
 }
 
-// validCheck reports whether all key check values are there.
-func validCheck(k *directory.KeyCheckValues) bool {
+// validCheckValues reports whether all key check values are there.
+func validCheckValues(k *directory.KeyCheckValues) bool {
 	return len(k.Master) == kcvBytes && len(k.WrapPrivate) == kcvBytes && len(k.WrapSecret) == kcvBytes
 }
 
-// mayJoin holds what must be true when a node asks, and still when it becomes a member: it is not, and was not, one already, and
+// checkJoinEligibility holds what must be true when a node asks, and still when it becomes a member: it is not, and was not, one already, and
 // knows the commands that the cluster writes.
-func mayJoin(txn *memdb.Txn, j *directory.Join) command.Outcome {
+func checkJoinEligibility(txn *memdb.Txn, j *directory.Join) command.Outcome {
 	key := sha256.Sum256(j.NodeKey)
 	for _, m := range all[directory.Member](txn, tableMembers, indexID) {
 		switch {
 		case m.ID == j.Node:
-			return refused(fault.Conflict, "the cluster has, or had, a node with this id: a removed node comes back under a new one")
+			return rejection(fault.Conflict, "the cluster has, or had, a node with this id: a removed node comes back under a new one")
 		case m.Key == key:
-			return refused(fault.Conflict, "the cluster has, or had, a node with this key: a removed node comes back with a new one")
+			return rejection(fault.Conflict, "the cluster has, or had, a node with this key: a removed node comes back with a new one")
 		case m.Status != directory.MemberActive:
 		case m.Name == j.Name:
-			return refused(fault.Conflict, "the cluster has a node with this name: choose another")
+			return rejection(fault.Conflict, "the cluster has a node with this name: choose another")
 		case m.Address == j.Address:
-			return refused(fault.Conflict, "the cluster has a node with this address")
+			return rejection(fault.Conflict, "the cluster has a node with this address")
 		}
 	}
 	if needed := first[directory.Cluster](txn, tableCluster, indexID, "").Commands(); j.CommandVersion < needed {
-		return refused(fault.Conflict, fmt.Sprintf(
+		return rejection(fault.Conflict, fmt.Sprintf(
 			"the cluster writes commands of version %d, which the node's program does not know: install a newer program on it", needed))
 	}
-	return done
+	return accepted
 }
 
 // openJoin returns a request that is not over, and nil when there is none.
@@ -184,21 +184,21 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 	j := openJoin(txn, c.ID, c.At)
 	switch {
 	case j == nil:
-		return noJoin
+		return joinNotFound
 	case j.State != directory.JoinWaiting:
-		return refused(fault.Conflict, "the request to join was decided already")
+		return rejection(fault.Conflict, "the request to join was decided already")
 	case c.Fingerprint != j.Fingerprint():
-		return refused(fault.Conflict, "the fingerprint is not that of the node that asks to join")
+		return rejection(fault.Conflict, "the fingerprint is not that of the node that asks to join")
 	case !validKey(c.By):
-		return refused(fault.Malformed, "nobody decided")
+		return rejection(fault.Malformed, "nobody decided")
 	case !c.Approve && c.Transfer != nil:
-		return refused(fault.Malformed, "a node that may not join gets no keys")
+		return rejection(fault.Malformed, "a node that may not join gets no keys")
 	case c.Approve && (j.Method == directory.JoinWrap) != (c.Transfer != nil):
-		return refused(fault.Malformed, "the key transfer does not fit its method")
+		return rejection(fault.Malformed, "the key transfer does not fit its method")
 	case c.Transfer != nil && !validTransfer(c.Transfer):
-		return refused(fault.Malformed, "the key transfer is not whole")
-	case c.Approve && !secondToJoin(txn, j, c):
-		return refused(fault.Forbidden, "a join needs two people: one who invites the node, and another one who approves it")
+		return rejection(fault.Malformed, "the key transfer is not whole")
+	case c.Approve && !joinHasSecondApprover(txn, j, c):
+		return rejection(fault.Forbidden, "a join needs two people: one who invites the node, and another one who approves it")
 	}
 	next := *j
 	next.State, next.DecidedBy, next.DecidedAt = directory.JoinDenied, c.By, c.At
@@ -206,13 +206,13 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 		next.State, next.Transfer = directory.JoinApproved, c.Transfer
 	}
 	put(txn, tableJoins, &next)
-	return done
+	return accepted
 }
 
-// secondToJoin reports whether whoever approves a node is another person than who invited it, where that is needed. The appliance is nobody.
-func secondToJoin(txn *memdb.Txn, j *directory.Join, c command.DecideJoin) bool {
+// joinHasSecondApprover reports whether whoever approves a node is another person than who invited it, where that is needed. The appliance is nobody.
+func joinHasSecondApprover(txn *memdb.Txn, j *directory.Join, c command.DecideJoin) bool {
 	approver := first[directory.User](txn, tableUsers, indexID, c.By)
-	return approver == nil || twoPeople(txn, c.At).Enough(first[directory.User](txn, tableUsers, indexID, j.InvitedBy), approver)
+	return approver == nil || dualControl(txn, c.At).Enough(first[directory.User](txn, tableUsers, indexID, j.InvitedBy), approver)
 }
 
 // validTransfer reports whether every key is there.
@@ -222,22 +222,22 @@ func validTransfer(t *directory.KeyTransfer) bool {
 			return false
 		}
 	}
-	return validCheck(&t.Check)
+	return validCheckValues(&t.Check)
 }
 
 func completeJoin(txn *memdb.Txn, c command.CompleteJoin) command.Outcome {
 	j := openJoin(txn, c.ID, c.At)
 	switch {
 	case j == nil:
-		return noJoin
+		return joinNotFound
 	case j.State == directory.JoinDone:
-		return refused(fault.Conflict, "the node has joined already")
+		return rejection(fault.Conflict, "the node has joined already")
 	case j.State != directory.JoinApproved:
-		return refused(fault.Conflict, "the request to join is not approved")
-	case !stillInvites(txn, j.DecidedBy):
-		return refused(fault.Conflict, "who let the node join may not any more: ask for a new invitation")
+		return rejection(fault.Conflict, "the request to join is not approved")
+	case !isEnabledOperator(txn, j.DecidedBy):
+		return rejection(fault.Conflict, "who let the node join may not any more: ask for a new invitation")
 	}
-	if out := mayJoin(txn, j); out.Refused != 0 {
+	if out := checkJoinEligibility(txn, j); out.Refused != 0 {
 		return out
 	}
 	replace(txn, tableJoins, j, func(n *directory.Join) { n.State, n.Transfer = directory.JoinDone, nil })
@@ -245,5 +245,5 @@ func completeJoin(txn *memdb.Txn, c command.CompleteJoin) command.Outcome {
 		ID: j.Node, Name: j.Name, Address: j.Address, Key: sha256.Sum256(j.NodeKey), Status: directory.MemberActive, API: j.API,
 		JoinedAt: c.At, CommandVersion: j.CommandVersion, Program: j.Program,
 	})
-	return done
+	return accepted
 }

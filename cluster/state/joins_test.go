@@ -30,7 +30,7 @@ func TestJoinsRefuse(t *testing.T) {
 	}
 	two, three := statetest.NewJoin(2, 20, statetest.Lasting), statetest.NewJoin(3, 20, statetest.Lasting)
 	decide := func(f func(*command.DecideJoin)) command.Command {
-		return statetest.Changed(statetest.Decided(&two.Join, true, 100), f)
+		return statetest.Changed(statetest.JoinDecision(&two.Join, true, 100), f)
 	}
 	sharedRequest := statetest.NewJoin(1, 20, statetest.Lasting)
 	sharedRequest.Join.Method, sharedRequest.Join.JoinKey, sharedRequest.Join.OAEP = directory.JoinShared, nil, ""
@@ -39,7 +39,7 @@ func TestJoinsRefuse(t *testing.T) {
 		code, node, address, key, method = "unknown, used or over", "no valid id or name", "no valid address", "no valid key", "does not fit the method"
 		values, waits, ended             = "key check values do not fit", "does not wait", "does not exist, or is over"
 	)
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"invite: no id":          {invite(func(i *directory.JoinInvitation) { i.ID = "" }), fault.Malformed, "is not valid", nil},
 		"invite: no hash":        {invite(func(i *directory.JoinInvitation) { i.Hash = [32]byte{} }), fault.Malformed, "is not valid", nil},
 		"invite: over":           {invite(func(i *directory.JoinInvitation) { i.ExpiresAt = 100 }), fault.Malformed, "is not valid", nil},
@@ -87,9 +87,9 @@ func TestJoinsRefuse(t *testing.T) {
 		"decide: unknown":        {decide(func(c *command.DecideJoin) { c.ID = statetest.JoinID(9) }), fault.NotFound, ended, nil},
 		"decide: over":           {decide(func(c *command.DecideJoin) { c.At = statetest.Lasting }), fault.NotFound, ended, nil},
 		"decide: fingerprint":    {decide(func(c *command.DecideJoin) { c.Fingerprint[31] ^= 1 }), fault.Conflict, "not that of the node", nil},
-		"decide: approved twice": {statetest.Decided(&three.Join, true, 100), fault.Conflict, "decided already", nil},
-		"decide: after approval": {statetest.Decided(&three.Join, false, 100), fault.Conflict, "decided already", nil},
-		"decide: after denial":   {statetest.Decided(&two.Join, true, 100), fault.Conflict, "decided already", []command.Command{statetest.Decided(&two.Join, false, 90)}},
+		"decide: approved twice": {statetest.JoinDecision(&three.Join, true, 100), fault.Conflict, "decided already", nil},
+		"decide: after approval": {statetest.JoinDecision(&three.Join, false, 100), fault.Conflict, "decided already", nil},
+		"decide: after denial":   {statetest.JoinDecision(&two.Join, true, 100), fault.Conflict, "decided already", []command.Command{statetest.JoinDecision(&two.Join, false, 90)}},
 		"decide: by nobody":      {decide(func(c *command.DecideJoin) { c.By = "" }), fault.Malformed, "nobody", nil},
 		"decide: no keys":        {decide(func(c *command.DecideJoin) { c.Transfer = nil }), fault.Malformed, "does not fit", nil},
 		"decide: half the keys":  {decide(func(c *command.DecideJoin) { c.Transfer.WrapSecret = nil }), fault.Malformed, "not whole", nil},
@@ -97,13 +97,13 @@ func TestJoinsRefuse(t *testing.T) {
 		"decide: no values":      {decide(func(c *command.DecideJoin) { c.Transfer.Check.Master = nil }), fault.Malformed, "not whole", nil},
 		"decide: denied, keys":   {decide(func(c *command.DecideJoin) { c.Approve = false }), fault.Malformed, "gets no keys", nil},
 		"decide: shared, keys": {
-			statetest.Changed(statetest.Decided(&sharedRequest.Join, true, 100), func(c *command.DecideJoin) { c.Transfer = statetest.NewKeyTransfer() }),
+			statetest.Changed(statetest.JoinDecision(&sharedRequest.Join, true, 100), func(c *command.DecideJoin) { c.Transfer = statetest.NewKeyTransfer() }),
 			fault.Malformed, "does not fit", []command.Command{sharedRequest},
 		},
 		"complete: unknown":        {command.CompleteJoin{ID: statetest.JoinID(9), At: 100}, fault.NotFound, ended, nil},
 		"complete: over":           {command.CompleteJoin{ID: statetest.JoinID(3), At: statetest.Lasting}, fault.NotFound, ended, nil},
 		"complete: not approved":   {command.CompleteJoin{ID: statetest.JoinID(2), At: 100}, fault.Conflict, "not approved", nil},
-		"complete: denied":         {command.CompleteJoin{ID: statetest.JoinID(2), At: 100}, fault.Conflict, "not approved", []command.Command{statetest.Decided(&two.Join, false, 90)}},
+		"complete: denied":         {command.CompleteJoin{ID: statetest.JoinID(2), At: 100}, fault.Conflict, "not approved", []command.Command{statetest.JoinDecision(&two.Join, false, 90)}},
 		"complete: twice":          {command.CompleteJoin{ID: statetest.JoinID(4), At: 100}, fault.Conflict, "joined already", nil},
 		"complete: twice in a row": {command.CompleteJoin{ID: statetest.JoinID(3), At: 100}, fault.Conflict, "joined already", []command.Command{command.CompleteJoin{ID: statetest.JoinID(3), At: 99}}},
 	})
@@ -121,7 +121,7 @@ func TestJoin(t *testing.T) {
 	if got := view().Join(statetest.JoinID(1)); !reflect.DeepEqual(*got, ask.Join) {
 		t.Fatalf("%+v", got)
 	}
-	mustApply(t, db, statetest.Decided(&ask.Join, true, 110))
+	mustApply(t, db, statetest.JoinDecision(&ask.Join, true, 110))
 	want := ask.Join
 	want.State, want.Transfer, want.DecidedBy, want.DecidedAt = directory.JoinApproved, statetest.NewKeyTransfer(), statetest.UserID("ten-b", 1), 110
 	if got := view().Join(statetest.JoinID(1)); !reflect.DeepEqual(*got, want) {
@@ -155,16 +155,16 @@ func TestJoinWithoutTransfer(t *testing.T) {
 		db := world(t)
 		ask := statetest.NewJoin(1, 100, 200)
 		ask.Join.Method, ask.Join.JoinKey, ask.Join.OAEP, ask.Join.Check, ask.Join.API = method, nil, "", statetest.JoinCheckValues(), ""
-		mustApply(t, db, ask, statetest.Decided(&ask.Join, true, 110), command.CompleteJoin{ID: statetest.JoinID(1), At: 120})
+		mustApply(t, db, ask, statetest.JoinDecision(&ask.Join, true, 110), command.CompleteJoin{ID: statetest.JoinID(1), At: 120})
 		if NewView(db, 0).Member(statetest.JoinNodeID(1)) == nil {
 			t.Fatalf("%s: it is no member", method)
 		}
 	}
 }
 
-// TestRemovedNodesStayAway: neither id nor key of a removed node serves again, its name and address do. What was true when a node
+// TestRemovedNodesCannotRejoin: neither id nor key of a removed node serves again, its name and address do. What was true when a node
 // asked is looked at again when it becomes a member.
-func TestRemovedNodesStayAway(t *testing.T) {
+func TestRemovedNodesCannotRejoin(t *testing.T) {
 	db := world(t)
 	remove := func(n int) {
 		edit(db, func(txn *memdb.Txn) {
@@ -188,7 +188,7 @@ func TestRemovedNodesStayAway(t *testing.T) {
 		t.Fatalf("%+v", out)
 	}
 	waiting := NewView(db, 0).Join(statetest.JoinID(1))
-	mustApply(t, db, statetest.Decided(waiting, true, 110))
+	mustApply(t, db, statetest.JoinDecision(waiting, true, 110))
 	edit(db, func(txn *memdb.Txn) {
 		c := *first[directory.Cluster](txn, tableCluster, indexID, "")
 		c.CommandVersion = 2
@@ -217,7 +217,7 @@ func TestJoinBounds(t *testing.T) {
 	if out := applyAll(t, db, statetest.NewJoin(1, 70, 5000))[0]; out.Refused != fault.RateLimited {
 		t.Fatalf("%+v", out)
 	}
-	mustApply(t, db, statetest.Decided(NewView(db, 0).Join(statetest.JoinID(10)), false, 80), statetest.NewJoin(1, 90, 5000))
+	mustApply(t, db, statetest.JoinDecision(NewView(db, 0).Join(statetest.JoinID(10)), false, 80), statetest.NewJoin(1, 90, 5000))
 	// All that ended makes room.
 	mustApply(t, db, statetest.NewJoinInvitation(600, statetest.Lasting, statetest.Lasting+10), statetest.NewJoin(600, statetest.Lasting+1, statetest.Lasting+10))
 	if len(NewView(db, 0).JoinInvitations()) != 0 || len(NewView(db, 0).Joins()) != 1 {

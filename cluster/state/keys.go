@@ -13,52 +13,52 @@ import (
 
 func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 	o, v := c.Object, c.Version
-	if o.Validate() != nil || longBefore3(txn, o.Description) {
-		return refused(fault.Malformed, "the key is not valid")
+	if o.Validate() != nil || tooLongBeforeVersion3(txn, o.Description) {
+		return rejection(fault.Malformed, "the key is not valid")
 	}
 	if out := checkNewObjectVersion(txn, &o, &v, 1); out.Refused != 0 {
 		return out
 	}
 	switch {
 	case o.ActiveKey != v.ID || o.Versions != 1 || o.MinimumVersion > 1 || o.Disabled:
-		return refused(fault.Malformed, "the key does not name its first version, closes it, or begins disabled")
+		return rejection(fault.Malformed, "the key does not name its first version, closes it, or begins disabled")
 	case first[directory.Context](txn, tableContexts, indexID, o.Tenant, o.Context) == nil:
-		return refused(fault.NotFound, "the context does not exist")
+		return rejection(fault.NotFound, "the context does not exist")
 	case first[keys.Object](txn, tableObjects, indexID, o.Tenant, o.Name) != nil:
-		return refused(fault.Conflict, "a key with this name exists already")
+		return rejection(fault.Conflict, "a key with this name exists already")
 	}
-	if out := room(txn, tableObjects, o.Tenant, ""); out.Refused != 0 {
+	if out := checkQuota(txn, tableObjects, o.Tenant, ""); out.Refused != 0 {
 		return out
 	}
-	if out := useImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
+	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
 	put(txn, tableObjects, &o)
 	put(txn, tableVersions, &v)
-	return done
+	return accepted
 }
 
 // checkNewObjectVersion holds what is true of a version that becomes the active one of a key object.
 func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, number uint32) command.Outcome {
-	if out := checkFresh(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number); out.Refused != 0 {
+	if out := checkNewActiveVersion(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number); out.Refused != 0 {
 		return out
 	}
 	if (len(v.Wrapped) != 0) != (o.Protection == keys.Token) {
-		return refused(fault.Malformed, "the key version is not protected as its key says")
+		return rejection(fault.Malformed, "the key version is not protected as its key says")
 	}
-	return done
+	return accepted
 }
 
-// useImport ends the pair that a version was imported with. It writes only when it does not refuse, and is the last check.
-func useImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.Protection) command.Outcome {
+// consumeImport ends the pair that a version was imported with. It writes only when it does not refuse, and is the last check.
+func consumeImport(txn *memdb.Txn, id string, v *keys.Version, protection keys.Protection) command.Outcome {
 	if id == "" {
 		if v.Imported {
-			return refused(fault.Malformed, "an imported key version names no import")
+			return rejection(fault.Malformed, "an imported key version names no import")
 		}
-		return done
+		return accepted
 	}
 	if !v.Imported {
-		return refused(fault.Malformed, "the key version is not marked as imported")
+		return rejection(fault.Malformed, "the key version is not marked as imported")
 	}
 	pair, out := pendingImport(txn, v.Tenant, id, protection, v.CreatedAt)
 	if out.Refused == 0 {
@@ -72,93 +72,93 @@ func pendingImport(txn *memdb.Txn, tenant, id string, protection keys.Protection
 	pair := first[keys.Import](txn, tableImports, indexID, tenant, id)
 	switch {
 	case pair == nil:
-		return nil, refused(fault.NotFound, "the import does not exist, or was used")
+		return nil, rejection(fault.NotFound, "the import does not exist, or was used")
 	case pair.Protection != protection:
-		return nil, refused(fault.Conflict, "the import is for another protection")
+		return nil, rejection(fault.Conflict, "the import is for another protection")
 	case pair.ExpiresAt < at:
-		return nil, refused(fault.Conflict, "the import has expired")
+		return nil, rejection(fault.Conflict, "the import has expired")
 	}
-	return pair, done
+	return pair, accepted
 }
 
 func rotateKey(txn *memdb.Txn, c command.RotateKey) command.Outcome {
 	v := c.Version
 	o := first[keys.Object](txn, tableObjects, indexID, v.Tenant, v.Object)
 	if o == nil {
-		return refused(fault.NotFound, "the key does not exist")
+		return rejection(fault.NotFound, "the key does not exist")
 	}
 	if out := checkNewObjectVersion(txn, o, &v, o.Versions+1); out.Refused != 0 {
 		return out
 	}
-	if out := useImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
+	if out := consumeImport(txn, c.Import, &v, o.Protection); out.Refused != 0 {
 		return out
 	}
 	deactivate(txn, o.ActiveKey, v.CreatedAt)
 	replace(txn, tableObjects, o, func(n *keys.Object) { n.ActiveKey, n.Versions = v.ID, v.Number })
 	put(txn, tableVersions, &v)
-	return done
+	return accepted
 }
 
 func setKeyDisabled(txn *memdb.Txn, c command.SetKeyDisabled) command.Outcome {
 	o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Name)
 	if o == nil {
-		return refused(fault.NotFound, "the key does not exist")
+		return rejection(fault.NotFound, "the key does not exist")
 	}
 	return replace(txn, tableObjects, o, func(n *keys.Object) { n.Disabled = c.Disabled })
 }
 
 // How many pairs of a tenant may wait for a wrapped key at once, and how many of one user. One more takes the place of an old one.
-// Before version 3 there are maxImportsEach in a tenant, and one more is refused.
+// Before version 3 there are maxImportsPerUser in a tenant, and one more is refused.
 const (
-	maxImports     = 256
-	maxImportsEach = 16
+	maxImports        = 256
+	maxImportsPerUser = 16
 )
 
 func createImport(txn *memdb.Txn, c command.CreateImport) command.Outcome {
 	i := c.Import
 	switch {
 	case i.Validate() != nil:
-		return refused(fault.Malformed, "the import is not valid")
+		return rejection(fault.Malformed, "the import is not valid")
 	case !validKey(i.Tenant) || first[directory.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
-		return refused(fault.NotFound, "the tenant does not exist")
+		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[keys.Import](txn, tableImports, indexID, i.Tenant, i.ID) != nil:
-		return refused(fault.Conflict, "an import with this id exists already")
+		return rejection(fault.Conflict, "an import with this id exists already")
 	}
 	var ended []*keys.Import
-	var waiting []waitingRecord[keys.Import]
+	var waiting []pendingRecord[keys.Import]
 	for _, old := range all[keys.Import](txn, tableImports, indexID+"_prefix", i.Tenant) {
 		if old.ExpiresAt < i.CreatedAt {
 			ended = append(ended, old)
 		} else {
-			waiting = append(waiting, waitingRecord[keys.Import]{old, old.CreatedBy, old.CreatedAt})
+			waiting = append(waiting, pendingRecord[keys.Import]{old, old.CreatedBy, old.CreatedAt})
 		}
 	}
 	if !since3(txn) {
-		if len(waiting) >= maxImportsEach {
-			return refused(fault.Conflict, "too many imports wait for their keys: use one of them, or wait until they expire")
+		if len(waiting) >= maxImportsPerUser {
+			return rejection(fault.Conflict, "too many imports wait for their keys: use one of them, or wait until they expire")
 		}
-	} else if gone := givesWay(waiting, i.CreatedBy, maxImportsEach, maxImports); gone != nil {
+	} else if gone := pickEviction(waiting, i.CreatedBy, maxImportsPerUser, maxImports); gone != nil {
 		ended = append(ended, gone)
 	}
 	for _, old := range ended {
 		drop(txn, tableImports, old)
 	}
 	put(txn, tableImports, &i)
-	return done
+	return accepted
 }
 
 func dropImport(txn *memdb.Txn, c command.DropImport) command.Outcome {
 	pair := first[keys.Import](txn, tableImports, indexID, c.Tenant, c.ID)
 	if pair == nil {
-		return refused(fault.NotFound, "the import does not exist, or was used")
+		return rejection(fault.NotFound, "the import does not exist, or was used")
 	}
 	drop(txn, tableImports, pair)
-	return done
+	return accepted
 }
 
 func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 	if !validKey(c.Tenant) || len(c.Masters) > 1 || len(c.Masters) == 1 && c.Import == "" {
-		return refused(fault.Malformed, "the import names no tenant, more than one master key, or one without its pair")
+		return rejection(fault.Malformed, "the import names no tenant, more than one master key, or one without its pair")
 	}
 	masters := map[uint32]bool{}
 	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexTenant, c.Tenant) {
@@ -168,14 +168,14 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		m := &c.Masters[i]
 		switch {
 		case m.Tenant != c.Tenant || m.Number == 0 || len(m.KCV) == 0 || len(m.Wrapped) == 0:
-			return refused(fault.Malformed, "the master key is not valid")
-		case first[keys.LegacyMaster](txn, tableMasters, indexID, digits(m.Number)) != nil:
-			return refused(fault.Conflict, "a master key with this number exists already")
+			return rejection(fault.Malformed, "the master key is not valid")
+		case first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(m.Number)) != nil:
+			return rejection(fault.Conflict, "a master key with this number exists already")
 		}
 		masters[m.Number] = true
 	}
 	if first[directory.Tenant](txn, tableTenants, indexID, c.Tenant) == nil {
-		return refused(fault.NotFound, "the tenant does not exist")
+		return rejection(fault.NotFound, "the tenant does not exist")
 	}
 	var pair *keys.Import
 	if c.Import != "" {
@@ -195,13 +195,13 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 		k := &c.Keys[i]
 		switch {
 		case named[k.KeyID]:
-			return refused(fault.Malformed, "an imported key version is named twice")
+			return rejection(fault.Malformed, "an imported key version is named twice")
 		case k.Validate() != nil || k.Tenant != c.Tenant || !masters[k.Master]:
-			return refused(fault.Malformed, "an imported key version is not valid")
+			return rejection(fault.Malformed, "an imported key version is not valid")
 		case first[directory.Context](txn, tableContexts, indexID, k.Tenant, k.Context) == nil:
-			return refused(fault.NotFound, "the context of an imported key version does not exist")
+			return rejection(fault.NotFound, "the context of an imported key version does not exist")
 		case first[keys.Version](txn, tableVersions, indexID, k.KeyID) != nil:
-			return refused(fault.Conflict, "an imported key version exists already, and is another")
+			return rejection(fault.Conflict, "an imported key version exists already, and is another")
 		}
 		named[k.KeyID] = true
 		before := legacyKey(txn, k.Tenant, k.KeyID)
@@ -209,8 +209,8 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			if sameLegacyKey(before, k) {
 				continue
 			}
-			if !since3(txn) || everOpened(txn, before) {
-				return refused(fault.Conflict, "an imported key version exists already, and is another")
+			if !since3(txn) || legacyKeyVerified(txn, before) {
+				return rejection(fault.Conflict, "an imported key version exists already, and is another")
 			}
 		}
 		changes = append(changes, change{before, k})
@@ -224,32 +224,32 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 	for _, c := range changes {
 		replaceLegacy(txn, c.before, c.k)
 	}
-	return done
+	return accepted
 }
 
-// everOpened reports whether an imported key version is known to be the right one: the private half of a pair opened when it was
+// legacyKeyVerified reports whether an imported key version is known to be the right one: the private half of a pair opened when it was
 // imported, and a derived key opened a ciphertext of its context. Any other may have come with a wrong master string or salt.
-func everOpened(txn *memdb.Txn, k *keys.LegacyKey) bool {
+func legacyKeyVerified(txn *memdb.Txn, k *keys.LegacyKey) bool {
 	u := first[keys.Usage](txn, tableUsage, indexID, keys.LegacyUse(k.Master, k.Context))
 	return k.Algorithm != "" || u != nil && u.Processed > 0
 }
 
 // destroyLegacy destroys an imported master key with its key versions, or since version 4 schedules that.
 func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
-	m := first[keys.LegacyMaster](txn, tableMasters, indexID, digits(c.Master))
+	m := first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(c.Master))
 	if m == nil || m.Tenant != c.Tenant || m.Destroyed() {
-		return refused(fault.NotFound, "there is no imported master key with this number")
+		return rejection(fault.NotFound, "there is no imported master key with this number")
 	}
 	schedule := since4(txn) && c.Wait != 0
 	switch {
 	case m.Scheduled():
-		return refused(fault.Conflict, "the imported master key is already scheduled for destruction")
+		return rejection(fault.Conflict, "the imported master key is already scheduled for destruction")
 	case schedule && !validWait(c.At, c.Wait):
-		return refused(fault.Malformed, "the deletion has no valid time")
+		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
 	since := first[directory.Cluster](txn, tableCluster, indexID, "").LegacyUsesSince
 	if m.CreatedAt < since && since+c.Wait > c.At {
-		return refused(fault.KeyState, "uses of imported keys are counted only since version 3 was finalised, which was within the waiting "+
+		return rejection(fault.KeyState, "uses of imported keys are counted only since version 3 was finalised, which was within the waiting "+
 			"period for destructions: try again when it is over")
 	}
 	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", c.Tenant)
@@ -259,7 +259,7 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 			continue // recorded by a clock that was ahead; the waiting period reveals any real use
 		}
 		if u != nil && u.LastProcess+c.Wait > c.At {
-			return refused(fault.KeyState, "the imported keys opened something within the waiting period for destructions: "+
+			return rejection(fault.KeyState, "the imported keys opened something within the waiting period for destructions: "+
 				"rewrap what they encrypted first")
 		}
 	}
@@ -267,13 +267,13 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = c.At + c.Wait })
 	}
 	dropLegacy(txn, c.Tenant, c.Master)
-	forgetMaster(txn, m, contexts, c.Tenant)
-	return done
+	eraseLegacyMaster(txn, m, contexts, c.Tenant)
+	return accepted
 }
 
-// forgetMaster leaves of a master key its number, which is never used again, what tells its object in a token, and the tenant while
+// eraseLegacyMaster leaves of a master key its number, which is never used again, what tells its object in a token, and the tenant while
 // that exists: a backup does not bring it back.
-func forgetMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Context, tenant string) {
+func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, contexts []*directory.Context, tenant string) {
 	for _, one := range contexts {
 		dropUsage(txn, keys.LegacyUse(m.Number, one.Name))
 	}

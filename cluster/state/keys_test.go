@@ -149,8 +149,8 @@ func TestKeysLiveAndRotate(t *testing.T) {
 	}
 }
 
-// TestImportServesOnce: the pair of an import ends with the key that used it, and with its time.
-func TestImportServesOnce(t *testing.T) {
+// TestImportIsSingleUse: the pair of an import ends with the key that used it, and with its time.
+func TestImportIsSingleUse(t *testing.T) {
 	db := seeded(t)
 	applyAll(t, db, seedKeys()...)
 	one := statetest.Imported(statetest.NewKey("ten-a", "apple", "one", statetest.KeyID("apple", 30)))
@@ -219,11 +219,11 @@ func TestHybridContextNeedsItsPair(t *testing.T) {
 	}
 }
 
-// TestImportsThatWaitAreBounded: before version 3 a tenant fills no state with pairs; another tenant's do not count, nor those that expired.
-func TestImportsThatWaitAreBounded(t *testing.T) {
+// TestPendingImportsAreBounded: before version 3 a tenant fills no state with pairs; another tenant's do not count, nor those that expired.
+func TestPendingImportsAreBounded(t *testing.T) {
 	db := seeded(t)
 	id := func(i int) string { return fmt.Sprintf("import_%016x", i) }
-	for i := range maxImportsEach {
+	for i := range maxImportsPerUser {
 		if out := applyAll(t, db, statetest.NewImport("ten-a", id(i), 10, 20+int64(i)), statetest.NewImport("ten-b", id(i), 10, 20)); out[0].Refused != 0 || out[1].Refused != 0 {
 			t.Fatalf("%d: %+v", i, out)
 		}

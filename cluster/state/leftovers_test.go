@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// madeBy says, of each table, which of the rights in leftovers its records are or lead to, or why they are none. A new table needs a
+// permissionsByTable says, of each table, which of the rights in leftovers its records are or lead to, or why they are none. A new table needs a
 // line here, and its rights one in leftovers: somebody has to decide what ends them.
-var madeBy = map[string]string{
+var permissionsByTable = map[string]string{
 	tableSessions:     "session",
 	tableDevices:      "sign-in of a program",
 	tableInvitations:  "invitation, invitation to another tenant",
@@ -28,15 +28,15 @@ var madeBy = map[string]string{
 	tableMasterKeys:   "none: a removed node gets no more keys",
 	tableImports:      "none: whoever has the public half needs a session of his own to import a key",
 	tableCluster:      "none", tableTenants: "none", tableContexts: "none", tableVersions: "none", tableObjects: "none",
-	tableMasters: "none", tableLegacy: "none", tablePolicies: "none", tableUsage: "none", tableBackupRuns: "none", tableAnswered: "none",
+	tableMasters: "none", tableLegacy: "none", tablePolicies: "none", tableUsage: "none", tableBackupRuns: "none", tableOutcomes: "none",
 	tableCustodians: "none: a share opens a backup, not a node",
 	tableAuditLogs:  "none",
 	tableAuditHolds: "none: it takes one away, and somebody else releases it",
 	tableMembers:    "none of a person's: an operator removes it",
 }
 
-// hers is the person whose rights end: user 2 of ten-a, an owner and operator. She has left everything open that can be.
-var hers = statetest.UserID("ten-a", 2)
+// revokedUser is the person whose rights end: user 2 of ten-a, an owner and operator. She has left everything open that can be.
+var revokedUser = statetest.UserID("ten-a", 2)
 
 const (
 	herInvite, abroad = "invitation_00000000000000aa", "invitation_00000000000000bb"
@@ -44,8 +44,8 @@ const (
 	herDevice         = "HERS-CODE"
 )
 
-// finalisedWorld is a world whose cluster is finalised at the newest version.
-func finalisedWorld(t testing.TB) *memdb.MemDB {
+// finalizedWorld is a world whose cluster is finalised at the newest version.
+func finalizedWorld(t testing.TB) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
@@ -56,16 +56,16 @@ func finalisedWorld(t testing.TB) *memdb.MemDB {
 	return db
 }
 
-func withLeftovers(t testing.TB) *memdb.MemDB {
-	db := finalisedWorld(t)
-	mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: hers, Roles: []directory.Role{directory.Owner, directory.Operator}},
+func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
+	db := finalizedWorld(t)
+	mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: revokedUser, Roles: []directory.Role{directory.Owner, directory.Operator}},
 		command.SetUserRoles{Tenant: "ten-b", User: statetest.UserID("ten-b", 3), Roles: []directory.Role{directory.Operator}},
-		command.SetPassword{Tenant: "ten-a", User: hers, Password: "$hers"}, newPasskey(2, "hers"),
-		statetest.Changed(statetest.NewSession("ten-a", hers, 0, 10, statetest.Lasting), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 5) }),
-		statetest.Changed(statetest.NewSession("ten-a", hers, 0, 50, statetest.Lasting), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 6) }),
+		command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$hers"}, newPasskey(2, "hers"),
+		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 10, statetest.Lasting), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 5) }),
+		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 50, statetest.Lasting), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 6) }),
 	)
 	invite := func(tenant, id string, hash byte) command.Command {
-		return statetest.Changed(statetest.NewInvitation(tenant, id, statetest.CodeHash(1, hash), 60, statetest.Lasting), func(c *command.CreateInvitation) { c.Invitation.CreatedBy = hers })
+		return statetest.Changed(statetest.NewInvitation(tenant, id, statetest.CodeHash(1, hash), 60, statetest.Lasting), func(c *command.CreateInvitation) { c.Invitation.CreatedBy = revokedUser })
 	}
 	edit(db, func(txn *memdb.Txn) { // another node, and a tenant without an owner, which an operator may invite one to
 		other := statetest.NewMember("node-other").Member
@@ -78,53 +78,53 @@ func withLeftovers(t testing.TB) *memdb.MemDB {
 			}
 		}
 	})
-	request := statetest.NewRequest("ten-a", herRequest, hers, 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
-	request.Approval.Revision = NewView(db, 0).Tenant("ten-a").User(hers).Revision
-	three := joinOfToday(8, 70)
-	decision := statetest.Decided(&three.Join, true, 80)
-	decision.By = hers
+	request := statetest.NewRequest("ten-a", herRequest, revokedUser, 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	request.Approval.Revision = NewView(db, 0).Tenant("ten-a").User(revokedUser).Revision
+	three := currentVersionJoin(8, 70)
+	decision := statetest.JoinDecision(&three.Join, true, 80)
+	decision.By = revokedUser
 	code := func(n int) command.Command {
-		return statetest.Changed(statetest.NewJoinInvitation(n, 60, statetest.Lasting), func(c *command.CreateJoinInvitation) { c.Invitation.CreatedBy = hers })
+		return statetest.Changed(statetest.NewJoinInvitation(n, 60, statetest.Lasting), func(c *command.CreateJoinInvitation) { c.Invitation.CreatedBy = revokedUser })
 	}
 	mustApply(t, db,
 		invite("ten-a", herInvite, 7), invite("ten-b", abroad, 8),
 		statetest.NewDevice(herDevice, statetest.CodeHash(1, 9), 60, statetest.Lasting),
-		command.DecideDevice{UserCode: herDevice, Tenant: "ten-a", User: hers, Approve: true, At: 61},
+		command.DecideDevice{UserCode: herDevice, Tenant: "ten-a", User: revokedUser, Approve: true, At: 61},
 		request,
-		command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{User: hers, At: 110, Approve: true}},
+		command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{User: revokedUser, At: 110, Approve: true}},
 		code(7), code(8), three, decision,
 	)
 	return db
 }
 
-// joinOfToday is NewJoin of a node whose program knows what the cluster writes.
-func joinOfToday(n int, at int64) command.RequestJoin {
+// currentVersionJoin is NewJoin of a node whose program knows what the cluster writes.
+func currentVersionJoin(n int, at int64) command.RequestJoin {
 	c := statetest.NewJoin(n, at, statetest.Lasting)
 	c.Join.CommandVersion = command.Newest()
 	return c
 }
 
-// leftovers are the rights of a person, and what was made out of them: each tells whether it would still give something.
-var leftovers = map[string]func(db *memdb.MemDB) bool{
+// residualPermissions are the rights of a person, and what was made out of them: each tells whether it would still give something.
+var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 	"password": func(db *memdb.MemDB) bool {
-		u := tenantA(db).User(hers)
+		u := tenantA(db).User(revokedUser)
 		return u != nil && u.Status == directory.Enabled && u.Password == "$hers"
 	},
-	"passkey": func(db *memdb.MemDB) bool { return would(db, showPasskey(2, "hers", 1, 1)) },
-	"session": func(db *memdb.MemDB) bool { return acts(db, statetest.CodeHash(1, 5)) },
+	"passkey": func(db *memdb.MemDB) bool { return wouldSucceed(db, showPasskey(2, "hers", 1, 1)) },
+	"session": func(db *memdb.MemDB) bool { return sessionCanWrite(db, statetest.CodeHash(1, 5)) },
 	"sign-in of a program": func(db *memdb.MemDB) bool {
-		s := statetest.NewSession("ten-a", hers, 0, 200, statetest.Lasting)
+		s := statetest.NewSession("ten-a", revokedUser, 0, 200, statetest.Lasting)
 		s.Session.Hash = statetest.CodeHash(1, 10)
-		return would(db, command.RedeemDevice{Hash: statetest.CodeHash(1, 9), Session: s.Session})
+		return wouldSucceed(db, command.RedeemDevice{Hash: statetest.CodeHash(1, 9), Session: s.Session})
 	},
 	"invitation": func(db *memdb.MemDB) bool {
-		return would(db, command.AcceptInvitation{Hash: statetest.CodeHash(1, 7), User: statetest.NewUser("ten-a", "usr-thief").User, At: 200})
+		return wouldSucceed(db, command.AcceptInvitation{Hash: statetest.CodeHash(1, 7), User: statetest.NewUser("ten-a", "usr-thief").User, At: 200})
 	},
 	"invitation to another tenant": func(db *memdb.MemDB) bool {
-		return would(db, command.AcceptInvitation{Hash: statetest.CodeHash(1, 8), User: statetest.NewUser("ten-b", "usr-thief").User, At: 200})
+		return wouldSucceed(db, command.AcceptInvitation{Hash: statetest.CodeHash(1, 8), User: statetest.NewUser("ten-b", "usr-thief").User, At: 200})
 	},
 	"approval given": func(db *memdb.MemDB) bool {
-		return would(db, command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{
+		return wouldSucceed(db, command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{
 			User: statetest.UserID("ten-a", 3), At: 200, Approve: true,
 		}}, directory.ApprovalExecuted)
 	},
@@ -139,23 +139,25 @@ var leftovers = map[string]func(db *memdb.MemDB) bool{
 		}
 		return out.Approval == directory.ApprovalExecuted
 	},
-	"code for a node": func(db *memdb.MemDB) bool { return would(db, joinOfToday(7, 200)) },
-	"node let in":     func(db *memdb.MemDB) bool { return would(db, command.CompleteJoin{ID: statetest.JoinID(8), At: 200}) },
+	"code for a node": func(db *memdb.MemDB) bool { return wouldSucceed(db, currentVersionJoin(7, 200)) },
+	"node let in": func(db *memdb.MemDB) bool {
+		return wouldSucceed(db, command.CompleteJoin{ID: statetest.JoinID(8), At: 200})
+	},
 }
 
-// would reports whether a command would succeed, and end in a state of an approval if one is named. It changes nothing.
-func would(db *memdb.MemDB, c command.Command, state ...directory.ApprovalState) bool {
+// wouldSucceed reports whether a command would succeed, and end in a state of an approval if one is named. It changes nothing.
+func wouldSucceed(db *memdb.MemDB, c command.Command, state ...directory.ApprovalState) bool {
 	txn := db.Txn(true)
 	defer txn.Abort()
 	out := apply(txn, c)
 	return out.Refused == 0 && (len(state) == 0 || out.Approval == state[0])
 }
 
-// acts reports whether a session could change something.
-func acts(db *memdb.MemDB, session [32]byte) bool {
-	u := tenantA(db).User(hers)
-	return u != nil && would(db, command.Guarded{
-		Tenant: "ten-a", User: hers, Revision: u.Revision, Session: session, At: 200, Command: statetest.Encoded(command.TouchSession{Hash: session, At: 200}),
+// sessionCanWrite reports whether a session could change something.
+func sessionCanWrite(db *memdb.MemDB, session [32]byte) bool {
+	u := tenantA(db).User(revokedUser)
+	return u != nil && wouldSucceed(db, command.Guarded{
+		Tenant: "ten-a", User: revokedUser, Revision: u.Revision, Session: session, At: 200, Command: statetest.Encoded(command.TouchSession{Hash: session, At: 200}),
 	})
 }
 
@@ -163,45 +165,45 @@ func acts(db *memdb.MemDB, session [32]byte) bool {
 // what the act is not about.
 func TestInvariant04NothingIsLeftBehind(t *testing.T) {
 	for _, table := range tables {
-		if madeBy[table.name] == "" {
+		if permissionsByTable[table.name] == "" {
 			t.Errorf("nobody has decided what ends the rights in table %s", table.name)
 		}
 	}
-	everything := make([]string, 0, len(leftovers))
-	for name := range leftovers {
+	everything := make([]string, 0, len(residualPermissions))
+	for name := range residualPermissions {
 		everything = append(everything, name)
 	}
 	herOwn := func(c command.Command) command.Command {
-		return command.Guarded{Tenant: "ten-a", User: hers, Revision: 1, Session: statetest.CodeHash(1, 6), At: 150, Command: statetest.Encoded(c)}
+		return command.Guarded{Tenant: "ten-a", User: revokedUser, Revision: 1, Session: statetest.CodeHash(1, 6), At: 150, Command: statetest.Encoded(c)}
 	}
 	for name, c := range map[string]struct {
 		act   command.Command
 		stays []string
 	}{
-		"she changes her password":            {herOwn(command.SetPassword{Tenant: "ten-a", User: hers, Password: "$new", Keep: statetest.CodeHash(1, 6)}), []string{"passkey"}},
-		"her password is reset":               {command.SetPassword{Tenant: "ten-a", User: hers, Password: "$new", By: statetest.UserID("ten-a", 1)}, []string{"passkey"}},
-		"her sessions are ended":              {command.EndSessions{Tenant: "ten-a", User: hers}, []string{"password", "passkey"}},
+		"she changes her password":            {herOwn(command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$new", Keep: statetest.CodeHash(1, 6)}), []string{"passkey"}},
+		"her password is reset":               {command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$new", By: statetest.UserID("ten-a", 1)}, []string{"passkey"}},
+		"her sessions are ended":              {command.EndSessions{Tenant: "ten-a", User: revokedUser}, []string{"password", "passkey"}},
 		"she ends a session that is not hers": {herOwn(command.EndSession{Hash: statetest.CodeHash(1, 5)}), []string{"password", "passkey"}},
 		"she signs out":                       {herOwn(command.EndSession{Hash: statetest.CodeHash(1, 6)}), slices.DeleteFunc(slices.Clone(everything), func(n string) bool { return n == "sign-in of a program" })},
-		"she is disabled":                     {command.SetUserStatus{Tenant: "ten-a", User: hers, Status: directory.Disabled}, nil},
-		"she is deleted":                      {command.DeleteUser{Tenant: "ten-a", User: hers}, nil},
-		"her role is taken":                   {command.SetUserRoles{Tenant: "ten-a", User: hers, Roles: []directory.Role{directory.Viewer}}, []string{"password", "passkey", "session", "sign-in of a program"}},
-		"her device was lost":                 {command.ContainPerson{Tenant: "ten-a", User: hers}, nil},
-		"she has left":                        {command.ContainPerson{Tenant: "ten-a", User: hers, Left: true}, nil},
+		"she is disabled":                     {command.SetUserStatus{Tenant: "ten-a", User: revokedUser, Status: directory.Disabled}, nil},
+		"she is deleted":                      {command.DeleteUser{Tenant: "ten-a", User: revokedUser}, nil},
+		"her role is taken":                   {command.SetUserRoles{Tenant: "ten-a", User: revokedUser, Roles: []directory.Role{directory.Viewer}}, []string{"password", "passkey", "session", "sign-in of a program"}},
+		"her device was lost":                 {command.ContainPerson{Tenant: "ten-a", User: revokedUser}, nil},
+		"she has left":                        {command.ContainPerson{Tenant: "ten-a", User: revokedUser, Left: true}, nil},
 		"her tenant is disabled":              {command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled}, []string{"password"}},
 		"a node was in somebody else's hands": {command.ContainNode{Member: statetest.JoinNodeID(4), At: 150}, []string{"password", "passkey", "approval given", "approval asked for"}},
-		"the same password is stored anew":    {command.SetPassword{Tenant: "ten-a", User: hers, Password: "$hers", Anew: "$hers"}, everything},
+		"the same password is stored anew":    {command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$hers", Anew: "$hers"}, everything},
 	} {
 		t.Run(name, func(t *testing.T) {
-			db := withLeftovers(t)
+			db := worldWithPendingGrants(t)
 			for _, right := range everything {
-				if !leftovers[right](db) {
+				if !residualPermissions[right](db) {
 					t.Errorf("%s gives nothing before the act", right)
 				}
 			}
 			mustApply(t, db, c.act)
 			for _, right := range everything {
-				if got, want := leftovers[right](db), slices.Contains(c.stays, right); got != want {
+				if got, want := residualPermissions[right](db), slices.Contains(c.stays, right); got != want {
 					t.Errorf("%s still gives something: %v, want %v", right, got, want)
 				}
 			}

@@ -17,13 +17,13 @@ import (
 //
 // None of the tables of this file is in snapshots or digests: like tallies they follow from the records.
 const (
-	tableShelf      = "shelf"      // one *shelf, or none
+	tableDiskKeys   = "shelf"      // one *shelf, or none
 	tableTombstones = "tombstones" // what lies on the shelf and is gone
 	tableCounts     = "legacycounts"
 )
 
-// legacyNumber is that of tableLegacy in snapshots.
-const legacyNumber = 12
+// legacyTableNumber is that of tableLegacy in snapshots.
+const legacyTableNumber = 12
 
 // tombstone says that keys on the shelf are gone: one that another replaced, all of a master key, or with neither all of a tenant.
 type tombstone struct {
@@ -33,10 +33,10 @@ type tombstone struct {
 }
 
 var legacyTables = map[string]memdb.Indexer{
-	tableShelf:      indexer[shelf]{parts: func(*shelf) []string { return []string{""} }},
-	tableTombstones: indexer[tombstone]{parts: func(h *tombstone) []string { return []string{h.tenant, digits(h.master), h.id} }},
+	tableDiskKeys:   indexer[diskKeys]{parts: func(*diskKeys) []string { return []string{""} }},
+	tableTombstones: indexer[tombstone]{parts: func(h *tombstone) []string { return []string{h.tenant, numberKey(h.master), h.id} }},
 	tableCounts: indexer[keys.LegacyCount]{parts: func(c *keys.LegacyCount) []string {
-		return []string{c.Tenant, digits(c.Master), c.Context, string(c.Algorithm), digits(c.SealedUnder)}
+		return []string{c.Tenant, numberKey(c.Master), c.Context, string(c.Algorithm), numberKey(c.SealedUnder)}
 	}},
 }
 
@@ -45,23 +45,23 @@ func legacyKey(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
 	if k := first[keys.LegacyKey](txn, tableLegacy, indexID, tenant, id); k != nil {
 		return k
 	}
-	if s := shelfOf(txn); s != nil {
-		return undeleted(txn, s.find(legacyID(tenant, id)))
+	if s := diskKeysOf(txn); s != nil {
+		return unlessDeleted(txn, s.find(legacyID(tenant, id)))
 	}
 	return nil
 }
 
-// legacyKeySteadily is legacyKey, but its time does not tell whether there is such a key, nor where it lies.
-func legacyKeySteadily(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
+// legacyKeyUniformTime is legacyKey, but its time does not tell whether there is such a key, nor where it lies.
+func legacyKeyUniformTime(txn *memdb.Txn, tenant, id string) *keys.LegacyKey {
 	var found *keys.LegacyKey
-	if s := shelfOf(txn); s != nil {
-		found = undeleted(txn, s.findSteadily(legacyID(tenant, id)))
+	if s := diskKeysOf(txn); s != nil {
+		found = unlessDeleted(txn, s.findUniformTime(legacyID(tenant, id)))
 	}
 	return cmp.Or(first[keys.LegacyKey](txn, tableLegacy, indexID, tenant, id), found)
 }
 
-// undeleted returns a key that lies on the shelf unless it is gone.
-func undeleted(txn *memdb.Txn, k *keys.LegacyKey) *keys.LegacyKey {
+// unlessDeleted returns a key that lies on the shelf unless it is gone.
+func unlessDeleted(txn *memdb.Txn, k *keys.LegacyKey) *keys.LegacyKey {
 	if k == nil || isDeleted(txn, k) {
 		return nil
 	}
@@ -75,13 +75,13 @@ func isDeleted(txn *memdb.Txn, k *keys.LegacyKey) bool {
 }
 
 func tombstoneOf(txn *memdb.Txn, t tombstone) *tombstone {
-	return first[tombstone](txn, tableTombstones, indexID, t.tenant, digits(t.master), t.id)
+	return first[tombstone](txn, tableTombstones, indexID, t.tenant, numberKey(t.master), t.id)
 }
 
 // legacyKeys iterates over the keys of a tenant's imported deployments in order of id; without a tenant over those of all.
 func legacyKeys(txn *memdb.Txn, tenant string) iter.Seq[*keys.LegacyKey] {
 	return func(yield func(*keys.LegacyKey) bool) {
-		for r := range legacyFrom(txn, tenant) {
+		for r := range legacyRecordsFrom(txn, tenant) {
 			if tenant != "" && r.record.Tenant != tenant || !yield(r.record) {
 				return
 			}
@@ -89,8 +89,8 @@ func legacyKeys(txn *memdb.Txn, tenant string) iter.Seq[*keys.LegacyKey] {
 	}
 }
 
-// legacyFrom iterates over the keys from those of a tenant on, in order of tenant and id.
-func legacyFrom(txn *memdb.Txn, tenant string) iter.Seq[legacyRecord] {
+// legacyRecordsFrom iterates over the keys from those of a tenant on, in order of tenant and id.
+func legacyRecordsFrom(txn *memdb.Txn, tenant string) iter.Seq[legacyRecord] {
 	return func(yield func(legacyRecord) bool) {
 		found, err := txn.LowerBound(tableLegacy, indexID, tenant)
 		if err != nil {
@@ -103,7 +103,7 @@ func legacyFrom(txn *memdb.Txn, tenant string) iter.Seq[legacyRecord] {
 			return r, more
 		}
 		inMemory, more := next()
-		for r := range shelfOf(txn).from(tenant + "\x00") {
+		for r := range diskKeysOf(txn).from(tenant + "\x00") {
 			for more && inMemory.key < r.key {
 				if !yield(inMemory) {
 					return
@@ -170,7 +170,7 @@ func legacyCounts(txn *memdb.Txn, tenant string) []*keys.LegacyCount {
 func countLegacy(txn *memdb.Txn, k *keys.LegacyKey, by int) { addCount(txn, k.Kind(), by) }
 
 func addCount(txn *memdb.Txn, kind keys.LegacyCount, by int) {
-	parts := []any{kind.Tenant, digits(kind.Master), kind.Context, string(kind.Algorithm), digits(kind.SealedUnder)}
+	parts := []any{kind.Tenant, numberKey(kind.Master), kind.Context, string(kind.Algorithm), numberKey(kind.SealedUnder)}
 	if before := first[keys.LegacyCount](txn, tableCounts, indexID, parts...); before != nil {
 		kind.Keys = before.Keys
 	}
@@ -183,11 +183,11 @@ func addCount(txn *memdb.Txn, kind keys.LegacyCount, by int) {
 
 // encodeLegacy is EncodeItems for these keys. Those on the shelf need not be encoded again.
 func (v *View) encodeLegacy(yield func(encoded []byte) error) error {
-	for r := range legacyFrom(v.txn, "") {
+	for r := range legacyRecordsFrom(v.txn, "") {
 		encoded := r.encoded
 		if encoded == nil {
 			var err error
-			if encoded, err = encodeItem(legacyNumber, r.record); err != nil {
+			if encoded, err = encodeItem(legacyTableNumber, r.record); err != nil {
 				return fmt.Errorf("encode an imported key: %w", err)
 			}
 		}
@@ -207,8 +207,8 @@ func (v *View) CountLegacyKeys() int {
 	return n
 }
 
-// partsOf returns tenant and id of a primary key.
-func partsOf(key string) (tenant, id string) {
+// splitLegacyID returns tenant and id of a primary key.
+func splitLegacyID(key string) (tenant, id string) {
 	tenant, id, _ = strings.Cut(key, "\x00")
 	return tenant, strings.TrimSuffix(id, "\x00")
 }

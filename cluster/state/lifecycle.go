@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-var noVersion = refused(fault.NotFound, "the key version does not exist")
+var versionNotFound = rejection(fault.NotFound, "the key version does not exist")
 
 func versionOf(txn *memdb.Txn, tenant, id string) *keys.Version {
 	v := first[keys.Version](txn, tableVersions, indexID, id)
@@ -39,13 +39,13 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 	v := versionOf(txn, c.Tenant, c.Key)
 	switch {
 	case v == nil:
-		return noVersion
+		return versionNotFound
 	case !validReason(txn, c.Reason) || c.At <= 0:
-		return refused(fault.Malformed, "the reason is too long, or the time missing")
+		return rejection(fault.Malformed, "the reason is too long, or the time missing")
 	case c.State == keys.Destroyed || !v.State.MayBecome(c.State):
-		return refused(fault.KeyState, "a version that is "+v.State.String()+" cannot become "+c.State.String())
+		return rejection(fault.KeyState, "a version that is "+v.State.String()+" cannot become "+c.State.String())
 	case c.State == keys.Active && activeKey(txn, v) != v.ID:
-		return refused(fault.KeyState, "another version protects by now")
+		return rejection(fault.KeyState, "another version protects by now")
 	}
 	next := *v
 	next.State, next.Reason = c.State, c.Reason
@@ -53,7 +53,7 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 		next.DeactivatedAt = c.At
 	}
 	put(txn, tableVersions, &next)
-	return done
+	return accepted
 }
 
 // validWait reports whether what begins at a time and takes so long has an end: a sum that is too large would be due at once.
@@ -63,13 +63,13 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 	v := versionOf(txn, c.Tenant, c.Key)
 	switch {
 	case v == nil:
-		return noVersion
+		return versionNotFound
 	case !validReason(txn, c.Reason) || !validWait(c.At, c.Wait):
-		return refused(fault.Malformed, "the reason is too long, or the time not valid")
+		return rejection(fault.Malformed, "the reason is too long, or the time not valid")
 	case c.Cancel == (v.DestroyAt == 0):
-		return refused(fault.Conflict, "the destruction of the version is already as asked")
+		return rejection(fault.Conflict, "the destruction of the version is already as asked")
 	case !v.State.MayBecome(keys.Destroyed):
-		return refused(fault.KeyState, "a version that is "+v.State.String()+" cannot be destroyed: rotate, deactivate or mark it as compromised first")
+		return rejection(fault.KeyState, "a version that is "+v.State.String()+" cannot be destroyed: rotate, deactivate or mark it as compromised first")
 	}
 	next := *v
 	next.DestroyAt, next.Reason = 0, c.Reason
@@ -77,45 +77,45 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 		next.DestroyAt = c.At + c.Wait
 	}
 	put(txn, tableVersions, &next)
-	return done
+	return accepted
 }
 
 func destroyVersion(txn *memdb.Txn, c command.DestroyVersion) command.Outcome {
 	v := versionOf(txn, c.Tenant, c.Key)
 	switch {
 	case v == nil:
-		return noVersion
+		return versionNotFound
 	case v.DestroyAt == 0 || c.At < v.DestroyAt || !v.State.MayBecome(keys.Destroyed):
-		return refused(fault.Conflict, "the version is not due to be destroyed")
+		return rejection(fault.Conflict, "the version is not due to be destroyed")
 	}
 	put(txn, tableVersions, v.Destroy(c.At))
-	return done
+	return accepted
 }
 
 func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outcome {
 	if c.Object != "" {
 		o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Object)
 		if o == nil {
-			return refused(fault.NotFound, "the key does not exist")
+			return rejection(fault.NotFound, "the key does not exist")
 		}
 		if c.Minimum > o.Versions {
-			return refused(fault.Conflict, "the key has no such version")
+			return rejection(fault.Conflict, "the key has no such version")
 		}
 		return replace(txn, tableObjects, o, func(n *keys.Object) { n.MinimumVersion = c.Minimum })
 	}
 	before := first[directory.Context](txn, tableContexts, indexID, c.Tenant, c.Context)
 	switch {
 	case before == nil:
-		return noContext
+		return contextNotFound
 	case c.Minimum > before.Versions:
-		return refused(fault.Conflict, "the context has no such version")
+		return rejection(fault.Conflict, "the context has no such version")
 	}
 	return replace(txn, tableContexts, before, func(n *directory.Context) { n.MinimumVersion = c.Minimum })
 }
 
 func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
 	for _, u := range c.Usage {
-		if versionOf(txn, u.Tenant, u.Key) == nil && !countsLegacy(txn, &u) {
+		if versionOf(txn, u.Tenant, u.Key) == nil && !isLegacyUsage(txn, &u) {
 			continue
 		}
 		if before := first[keys.Usage](txn, tableUsage, indexID, u.Key); before != nil {
@@ -123,16 +123,16 @@ func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
 		}
 		put(txn, tableUsage, &u)
 	}
-	return done
+	return accepted
 }
 
-// countsLegacy reports whether a usage is that of an imported deployment.
-func countsLegacy(txn *memdb.Txn, u *keys.Usage) bool {
+// isLegacyUsage reports whether a usage is that of an imported deployment.
+func isLegacyUsage(txn *memdb.Txn, u *keys.Usage) bool {
 	number, ok := keys.ParseLegacyUse(u.Key)
 	if !ok || !since3(txn) {
 		return false
 	}
-	m := first[keys.LegacyMaster](txn, tableMasters, indexID, digits(number))
+	m := first[keys.LegacyMaster](txn, tableMasters, indexID, numberKey(number))
 	return m != nil && m.Tenant == u.Tenant && !m.Destroyed()
 }
 
@@ -145,7 +145,7 @@ func dropUsage(txn *memdb.Txn, key string) {
 func setKeyRotation(txn *memdb.Txn, c command.SetKeyRotation) command.Outcome {
 	o := first[keys.Object](txn, tableObjects, indexID, c.Tenant, c.Name)
 	if o == nil {
-		return refused(fault.NotFound, "the key does not exist")
+		return rejection(fault.NotFound, "the key does not exist")
 	}
 	return replace(txn, tableObjects, o, func(n *keys.Object) { n.RotationDays = c.Days })
 }

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// move takes a version of ten-a to another state at 500.
-func move(key string, to keys.State) command.SetVersionState {
+// changeState takes a version of ten-a to another state at 500.
+func changeState(key string, to keys.State) command.SetVersionState {
 	return command.SetVersionState{Tenant: "ten-a", Key: key, State: to, At: 500, Reason: "told so"}
 }
 
@@ -26,7 +26,7 @@ func destroy(key string, at int64) command.DestroyVersion {
 	return command.DestroyVersion{Tenant: "ten-a", Key: key, At: at}
 }
 
-func cancelled(key string) command.ScheduleDestruction {
+func cancelDestruction(key string) command.ScheduleDestruction {
 	return command.ScheduleDestruction{Tenant: "ten-a", Key: key, At: 100, Cancel: true}
 }
 
@@ -40,7 +40,7 @@ func TestLifecycleRefuses(t *testing.T) {
 		return statetest.Changed(statetest.Destruction("ten-a", old), f)
 	}
 	state := func(f func(*command.SetVersionState)) command.Command {
-		return statetest.Changed(move(active, keys.Suspended), f)
+		return statetest.Changed(changeState(active, keys.Suspended), f)
 	}
 	free := []command.Command{noApprovals}
 	scheduled := []command.Command{noApprovals, statetest.Destruction("ten-a", old)}
@@ -48,15 +48,15 @@ func TestLifecycleRefuses(t *testing.T) {
 	minimum := func(context, object string, n uint32) command.SetMinimumVersion {
 		return command.SetMinimumVersion{Tenant: "ten-a", Context: context, Object: object, Minimum: n}
 	}
-	refuses(t, map[string]refusal{
-		"state: unknown version":  {move(statetest.OrchardKey(9, 9), keys.Suspended), fault.NotFound, none, nil},
-		"state: of ten-b":         {move(statetest.OrchardKey(2, 2), keys.Suspended), fault.NotFound, none, nil},
+	assertRejections(t, map[string]rejectionCase{
+		"state: unknown version":  {changeState(statetest.OrchardKey(9, 9), keys.Suspended), fault.NotFound, none, nil},
+		"state: of ten-b":         {changeState(statetest.OrchardKey(2, 2), keys.Suspended), fault.NotFound, none, nil},
 		"state: no time":          {state(func(c *command.SetVersionState) { c.At = 0 }), fault.Malformed, "or the time missing", nil},
 		"state: long reason":      {state(func(c *command.SetVersionState) { c.Reason = long }), fault.Malformed, "reason is too long", nil},
-		"state: the same":         {move(active, keys.Active), fault.KeyState, "cannot become", nil},
-		"state: destroyed":        {move(old, keys.Destroyed), fault.KeyState, "cannot become", nil},
-		"resume: replaced":        {move(active, keys.Active), fault.KeyState, "another version protects", []command.Command{move(active, keys.Suspended), changeOrchard(withVersion)}},
-		"resume: replaced object": {move(object, keys.Active), fault.KeyState, "another version protects", []command.Command{move(object, keys.Suspended), command.RotateKey{Version: statetest.NewObjectVersion("ten-a", statetest.Orchard, statetest.Press, 2, statetest.OrchardKey(1, 9))}}},
+		"state: the same":         {changeState(active, keys.Active), fault.KeyState, "cannot become", nil},
+		"state: destroyed":        {changeState(old, keys.Destroyed), fault.KeyState, "cannot become", nil},
+		"resume: replaced":        {changeState(active, keys.Active), fault.KeyState, "another version protects", []command.Command{changeState(active, keys.Suspended), changeOrchard(withVersion)}},
+		"resume: replaced object": {changeState(object, keys.Active), fault.KeyState, "another version protects", []command.Command{changeState(object, keys.Suspended), command.RotateKey{Version: statetest.NewObjectVersion("ten-a", statetest.Orchard, statetest.Press, 2, statetest.OrchardKey(1, 9))}}},
 
 		"schedule: unknown version": {schedule(func(c *command.ScheduleDestruction) { c.Key = statetest.OrchardKey(9, 9) }), fault.NotFound, none, free},
 		"schedule: of ten-b":        {statetest.Destruction("ten-a", statetest.OrchardKey(2, 1)), fault.NotFound, none, free},
@@ -66,17 +66,17 @@ func TestLifecycleRefuses(t *testing.T) {
 		"schedule: long reason":     {schedule(func(c *command.ScheduleDestruction) { c.Reason = long }), fault.Malformed, "reason is too long", free},
 		"schedule: twice":           {statetest.Destruction("ten-a", old), fault.Conflict, asAsked, scheduled},
 		"schedule: active":          {statetest.Destruction("ten-a", active), fault.KeyState, "cannot be destroyed", free},
-		"schedule: suspended":       {statetest.Destruction("ten-a", active), fault.KeyState, "cannot be destroyed", []command.Command{noApprovals, move(active, keys.Suspended)}},
+		"schedule: suspended":       {statetest.Destruction("ten-a", active), fault.KeyState, "cannot be destroyed", []command.Command{noApprovals, changeState(active, keys.Suspended)}},
 		"schedule: destroyed":       {statetest.Destruction("ten-a", old), fault.KeyState, "cannot be destroyed", append(slices.Clone(scheduled), destroy(old, 1100))},
-		"cancel: not scheduled":     {cancelled(old), fault.Conflict, asAsked, nil},
-		"cancel: twice":             {cancelled(old), fault.Conflict, asAsked, append(slices.Clone(scheduled), cancelled(old))},
-		"cancel: destroyed":         {cancelled(old), fault.Conflict, asAsked, append(slices.Clone(scheduled), destroy(old, 1100))},
+		"cancel: not scheduled":     {cancelDestruction(old), fault.Conflict, asAsked, nil},
+		"cancel: twice":             {cancelDestruction(old), fault.Conflict, asAsked, append(slices.Clone(scheduled), cancelDestruction(old))},
+		"cancel: destroyed":         {cancelDestruction(old), fault.Conflict, asAsked, append(slices.Clone(scheduled), destroy(old, 1100))},
 
 		"destroy: unknown version": {destroy(statetest.OrchardKey(9, 9), 5000), fault.NotFound, none, nil},
 		"destroy: of ten-b":        {destroy(statetest.OrchardKey(2, 1), 5000), fault.NotFound, none, nil},
 		"destroy: not scheduled":   {destroy(old, 5000), fault.Conflict, notDue, free},
 		"destroy: too early":       {destroy(old, 1099), fault.Conflict, notDue, scheduled},
-		"destroy: cancelled":       {destroy(old, 5000), fault.Conflict, notDue, append(slices.Clone(scheduled), cancelled(old))},
+		"destroy: cancelled":       {destroy(old, 5000), fault.Conflict, notDue, append(slices.Clone(scheduled), cancelDestruction(old))},
 		"destroy: twice":           {destroy(old, 5000), fault.Conflict, notDue, append(slices.Clone(scheduled), destroy(old, 1100))},
 
 		"minimum: no context":        {minimum("pear", "", 1), fault.NotFound, "context does not exist", nil},
@@ -129,9 +129,9 @@ func TestVersionStates(t *testing.T) {
 	}
 	for _, key := range []string{statetest.OrchardKey(1, 2), statetest.OrchardKey(1, 3)} {
 		commands := map[string]command.Command{
-			"unknown": move(key, keys.StateUnknown), "pre-activation": move(key, keys.PreActivation), toActive: move(key, keys.Active),
-			toSuspended: move(key, keys.Suspended), toDeactivated: move(key, keys.Deactivated), toCompromised: move(key, keys.Compromised),
-			"destroyed": move(key, keys.Destroyed), "no state": move(key, 7), schedule: statetest.Destruction("ten-a", key),
+			"unknown": changeState(key, keys.StateUnknown), "pre-activation": changeState(key, keys.PreActivation), toActive: changeState(key, keys.Active),
+			toSuspended: changeState(key, keys.Suspended), toDeactivated: changeState(key, keys.Deactivated), toCompromised: changeState(key, keys.Compromised),
+			"destroyed": changeState(key, keys.Destroyed), "no state": changeState(key, 7), schedule: statetest.Destruction("ten-a", key),
 			"destroy": destroy(key, 5000),
 		}
 		for _, state := range allStates {
@@ -174,11 +174,11 @@ func TestScheduledVersions(t *testing.T) {
 	if v := get(); v.DestroyAt != 1100 || v.Reason != "because" || v.Allows(keys.Process, true) || len(v.Salt) == 0 {
 		t.Fatalf("%+v", v)
 	}
-	mustApply(t, db, cancelled(old))
+	mustApply(t, db, cancelDestruction(old))
 	if v := get(); v.DestroyAt != 0 || !v.Allows(keys.Process, false) {
 		t.Fatalf("%+v", v)
 	}
-	mustApply(t, db, statetest.Destruction("ten-a", old), move(old, keys.Compromised))
+	mustApply(t, db, statetest.Destruction("ten-a", old), changeState(old, keys.Compromised))
 	if v := get(); v.DestroyAt != 1100 || v.State != keys.Compromised {
 		t.Fatalf("%+v", v)
 	}
@@ -202,7 +202,7 @@ func TestLongestWait(t *testing.T) {
 		t.Fatalf("%+v", out)
 	}
 	// No wait at all is due at once.
-	mustApply(t, db, cancelled(statetest.OrchardKey(1, 1)), statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) { c.Wait = 0 }),
+	mustApply(t, db, cancelDestruction(statetest.OrchardKey(1, 1)), statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) { c.Wait = 0 }),
 		destroy(statetest.OrchardKey(1, 1), 100))
 }
 
@@ -236,7 +236,7 @@ func TestDestructionOfEachKind(t *testing.T) {
 			db := world(t)
 			mustApply(t, db, noApprovals, deterministic, wrapped)
 			before := *tenantA(db).Version(key)
-			mustApply(t, db, move(key, keys.Compromised), statetest.Destruction("ten-a", key), destroy(key, 1100))
+			mustApply(t, db, changeState(key, keys.Compromised), statetest.Destruction("ten-a", key), destroy(key, 1100))
 			v := tenantA(db).Version(key)
 			if v.State != keys.Destroyed || len(v.Salt)+len(v.Sealed)+len(v.Wrapped) != 0 || v.Validate() != nil || v.Number != before.Number {
 				t.Fatalf("%+v", v)

@@ -21,10 +21,10 @@ const (
 	maxGenerations = 10_000
 )
 
-var noMasterKey = refused(fault.NotFound, "there is no master key of this generation")
+var masterKeyNotFound = rejection(fault.NotFound, "there is no master key of this generation")
 
 func masterKeyOf(txn *memdb.Txn, generation uint32) *directory.MasterKey {
-	return first[directory.MasterKey](txn, tableMasterKeys, indexID, digits(generation))
+	return first[directory.MasterKey](txn, tableMasterKeys, indexID, numberKey(generation))
 }
 
 // MasterKeys returns the generations of the master key from the second on, in order.
@@ -54,10 +54,10 @@ func activeGeneration(txn *memdb.Txn, tenant string) uint32 {
 func (v *View) Protects(m *directory.MasterKey) bool { return protects(v.txn, m) }
 
 func protects(txn *memdb.Txn, m *directory.MasterKey) bool {
-	return (m.Tenant == "" || isTenant(txn, m.Tenant)) && m.Generation == activeGeneration(txn, m.Tenant)
+	return (m.Tenant == "" || tenantExists(txn, m.Tenant)) && m.Generation == activeGeneration(txn, m.Tenant)
 }
 
-func isTenant(txn *memdb.Txn, id string) bool {
+func tenantExists(txn *memdb.Txn, id string) bool {
 	return first[directory.Tenant](txn, tableTenants, indexID, id) != nil
 }
 
@@ -83,8 +83,8 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 		switch last := list[len(list)-1]; {
 		case !last.Pending():
 			next = last.Generation + 1
-		case isActive(txn, last.Maker) || heldByMember(txn, last):
-			return refused(fault.Conflict, "a new master key is on its way to the nodes already: 'cryptoserve cluster master-key' says how far it is")
+		case isActiveMember(txn, last.Maker) || heldByMember(txn, last):
+			return rejection(fault.Conflict, "a new master key is on its way to the nodes already: 'cryptoserve cluster master-key' says how far it is")
 		default:
 			next = last.Generation
 		}
@@ -94,24 +94,24 @@ func beginMasterKey(txn *memdb.Txn, c command.BeginMasterKey) command.Outcome {
 	}
 	switch {
 	case c.Generation != next:
-		return refused(fault.Conflict, "another master key was made in between")
+		return rejection(fault.Conflict, "another master key was made in between")
 	case kept >= maxMasterKeys || next > maxGenerations:
-		return refused(fault.Conflict, fmt.Sprintf("the tokens have %d master keys, as many as they can have: retire some first", kept))
+		return rejection(fault.Conflict, fmt.Sprintf("the tokens have %d master keys, as many as they can have: retire some first", kept))
 	case firstOwn && kept >= maxFirstMasterKeys:
-		return refused(fault.Conflict, fmt.Sprintf("the tokens have %d master keys: from %d on no tenant gets its first own one, so that all can be "+
+		return rejection(fault.Conflict, fmt.Sprintf("the tokens have %d master keys: from %d on no tenant gets its first own one, so that all can be "+
 			"replaced: retire some first", kept, maxFirstMasterKeys))
 	case c.At <= 0:
-		return refused(fault.Malformed, "the master key has no time")
-	case !isActive(txn, c.Maker):
-		return noMember
-	case c.Tenant != "" && !isTenant(txn, c.Tenant):
-		return noTenant
+		return rejection(fault.Malformed, "the master key has no time")
+	case !isActiveMember(txn, c.Maker):
+		return memberNotFound
+	case c.Tenant != "" && !tenantExists(txn, c.Tenant):
+		return tenantNotFound
 	}
 	put(txn, tableMasterKeys, &directory.MasterKey{Generation: next, Maker: c.Maker, BeganAt: c.At, RotateKeys: c.RotateKeys, Tenant: c.Tenant})
-	return done
+	return accepted
 }
 
-func isActive(txn *memdb.Txn, node string) bool {
+func isActiveMember(txn *memdb.Txn, node string) bool {
 	m := first[directory.Member](txn, tableMembers, indexID, node)
 	return m != nil && m.Status == directory.MemberActive
 }
@@ -120,75 +120,75 @@ func askMasterKey(txn *memdb.Txn, c command.AskMasterKey) command.Outcome {
 	m, r := masterKeyOf(txn, c.Generation), c.Request
 	switch {
 	case m == nil || m.RetiredAt != 0:
-		return noMasterKey
-	case !isActive(txn, c.Node):
-		return noMember
+		return masterKeyNotFound
+	case !isActiveMember(txn, c.Node):
+		return memberNotFound
 	case len(r.NodeKey) == 0 || len(r.NodeKey) > maxNodeKey || len(r.JoinKey) == 0 || len(r.JoinKey) > maxJoinKey ||
 		r.OAEP == "" || len(r.OAEP) > directory.NodeNameMax || len(r.Signature) == 0 || len(r.Signature) > maxNodeKey:
-		return refused(fault.Malformed, "the request for the master key is not whole")
+		return rejection(fault.Malformed, "the request for the master key is not whole")
 	}
 	// A node that had the keys may have got an older copy of its token back.
 	put(txn, tableMasterKeys, m.With(directory.MasterHolder{Node: c.Node, Request: &r}))
-	return done
+	return accepted
 }
 
 func giveMasterKey(txn *memdb.Txn, c command.GiveMasterKey) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	if m == nil || m.RetiredAt != 0 {
-		return noMasterKey
+		return masterKeyNotFound
 	}
 	h := m.Holder(c.Node)
 	switch {
-	case !isActive(txn, c.Node):
-		return noMember
+	case !isActiveMember(txn, c.Node):
+		return memberNotFound
 	case h == nil || h.Request == nil || sha256.Sum256(h.Request.JoinKey) != c.JoinKey:
-		return refused(fault.Conflict, "the node does not ask for the master key with this key any more")
+		return rejection(fault.Conflict, "the node does not ask for the master key with this key any more")
 	case !validTransfer(&c.Transfer) || !c.Transfer.Check.Equal(&m.Check):
-		return refused(fault.Malformed, "the key transfer is not whole, or of other keys")
+		return rejection(fault.Malformed, "the key transfer is not whole, or of other keys")
 	}
 	put(txn, tableMasterKeys, m.With(directory.MasterHolder{Node: c.Node, Request: h.Request, Transfer: &c.Transfer}))
-	return done
+	return accepted
 }
 
 func holdMasterKey(txn *memdb.Txn, c command.HoldMasterKey) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
 	case m == nil || m.RetiredAt != 0:
-		return noMasterKey
-	case !isActive(txn, c.Node):
-		return noMember
-	case c.At <= 0 || !validCheck(&c.Check):
-		return refused(fault.Malformed, "the master key has no time or no check values")
-	case !m.Made() && c.Node != m.Maker && isActive(txn, m.Maker):
-		return refused(fault.Conflict, "the node that makes the master key does not have it yet")
+		return masterKeyNotFound
+	case !isActiveMember(txn, c.Node):
+		return memberNotFound
+	case c.At <= 0 || !validCheckValues(&c.Check):
+		return rejection(fault.Malformed, "the master key has no time or no check values")
+	case !m.Made() && c.Node != m.Maker && isActiveMember(txn, m.Maker):
+		return rejection(fault.Conflict, "the node that makes the master key does not have it yet")
 	case m.Made() && !m.Check.Equal(&c.Check):
-		return refused(fault.Conflict, "the token of the node has another master key of this generation")
+		return rejection(fault.Conflict, "the token of the node has another master key of this generation")
 	case m.Held(c.Node):
-		return done
+		return accepted
 	}
 	next := m.With(directory.MasterHolder{Node: c.Node, HeldAt: c.At})
 	next.Check = c.Check
 	put(txn, tableMasterKeys, next)
-	return done
+	return accepted
 }
 
 func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
 	case m == nil || m.Canceled():
-		return noMasterKey
+		return masterKeyNotFound
 	case m.ActiveAt != 0:
-		return refused(fault.Conflict, "the master key is active already")
+		return rejection(fault.Conflict, "the master key is active already")
 	case c.At <= 0:
-		return refused(fault.Malformed, "the activation has no time")
+		return rejection(fault.Malformed, "the activation has no time")
 	}
 	for _, member := range activeMembers(txn) {
 		if !m.Held(member.ID) {
-			return refused(fault.Conflict, "a node does not have the master key yet")
+			return rejection(fault.Conflict, "a node does not have the master key yet")
 		}
 	}
 	if c := custodiansOf(txn); c != nil && !c.Has(m) {
-		return refused(fault.Conflict, "the master key is not wrapped for the custodians yet")
+		return rejection(fault.Conflict, "the master key is not wrapped for the custodians yet")
 	}
 	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.ActiveAt = c.At })
 }
@@ -199,12 +199,12 @@ func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
 	case c.At <= 0:
-		return refused(fault.Malformed, "the cancellation has no time")
+		return rejection(fault.Malformed, "the cancellation has no time")
 	case m == nil || !m.Pending():
-		return refused(fault.Conflict, "no master key rotation is in progress")
+		return rejection(fault.Conflict, "no master key rotation is in progress")
 	case !m.Made():
 		drop(txn, tableMasterKeys, m)
-		return done
+		return accepted
 	}
 	dropCustodianCopy(txn, m.Generation)
 	return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.RetiredAt = c.At })
@@ -213,22 +213,22 @@ func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 func loseMasterKey(txn *memdb.Txn, c command.LoseMasterKey) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	if m == nil || m.RetiredAt != 0 {
-		return noMasterKey
+		return masterKeyNotFound
 	}
 	put(txn, tableMasterKeys, m.Without(c.Node))
-	return done
+	return accepted
 }
 
 // heldByMember reports whether an active member has a generation.
 func heldByMember(txn *memdb.Txn, m *directory.MasterKey) bool {
 	return slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
-		return h.HeldAt != 0 && isActive(txn, h.Node)
+		return h.HeldAt != 0 && isActiveMember(txn, h.Node)
 	})
 }
 
-// masterKeysOnto puts the generations that only a backup has into the state that it is restored into: its keys come from them. Who held them
+// restoreMasterKeys puts the generations that only a backup has into the state that it is restored into: its keys come from them. Who held them
 // is another matter in another cluster.
-func (b *Backup) masterKeysOnto(txn *memdb.Txn) {
+func (b *Backup) restoreMasterKeys(txn *memdb.Txn) {
 	for _, m := range b.view.MasterKeys() {
 		if m.ActiveAt != 0 && masterKeyOf(txn, m.Generation) == nil {
 			next := *m
@@ -245,9 +245,9 @@ func prepareAuthority(txn *memdb.Txn, c command.PrepareAuthority) command.Outcom
 	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
 	switch {
 	case len(c.Next.Certificate) == 0 || len(c.Next.Certificate) > maxAuthority || len(c.Next.Key) == 0 || len(c.Next.Key) > maxAuthority:
-		return refused(fault.Malformed, "the new CA is not whole")
+		return rejection(fault.Malformed, "the new CA is not whole")
 	case cluster.NextAuthority != nil:
-		return refused(fault.Conflict, "another new CA was made in between")
+		return rejection(fault.Conflict, "another new CA was made in between")
 	}
 	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.NextAuthority = &c.Next })
 }
@@ -256,9 +256,9 @@ func useAuthority(txn *memdb.Txn, c command.UseAuthority) command.Outcome {
 	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
 	switch {
 	case c.At <= 0:
-		return refused(fault.Malformed, "the new CA has no time")
+		return rejection(fault.Malformed, "the new CA has no time")
 	case cluster.NextAuthority == nil:
-		return refused(fault.Conflict, "there is no new CA")
+		return rejection(fault.Conflict, "there is no new CA")
 	}
 	return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.APIAuthority, n.NextAuthority = n.NextAuthority, nil })
 }

@@ -15,8 +15,8 @@ import (
 
 // The steps of a second master key, which the first member makes and another one asks for.
 var (
-	beginSecond = command.BeginMasterKey{Generation: 2, Maker: joined(), At: 60}
-	makeSecond  = command.HoldMasterKey{Generation: 2, Node: joined(), Check: statetest.JoinCheckValues(), At: 61}
+	beginSecond = command.BeginMasterKey{Generation: 2, Maker: joinedMember(), At: 60}
+	makeSecond  = command.HoldMasterKey{Generation: 2, Node: joinedMember(), Check: statetest.JoinCheckValues(), At: 61}
 	askSecond   = command.AskMasterKey{Generation: 2, Node: statetest.JoinNodeID(3), Request: directory.MasterRequest{
 		NodeKey: statetest.Fill(91, 1), JoinKey: statetest.Fill(550, 2), OAEP: "SHA-256", Signature: statetest.Fill(71, 3),
 	}}
@@ -36,9 +36,9 @@ func withSecond(check directory.KeyCheckValues) command.SetCustodians {
 	return c
 }
 
-func TestMasterKeyComesToEveryNode(t *testing.T) {
+func TestMasterKeyReachesEveryNode(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, more()...)
+	mustApply(t, db, joinRemainingNodes()...)
 	for _, c := range []command.Command{beginSecond, makeSecond, askSecond, giveSecond, holdSecond} {
 		mustApply(t, db, c)
 		if g := NewView(db, 0).Generation(""); g != 1 {
@@ -57,21 +57,21 @@ func TestMasterKeyComesToEveryNode(t *testing.T) {
 }
 
 func TestMasterKeysRefuse(t *testing.T) {
-	begun := append(more(), beginSecond)
+	begun := append(joinRemainingNodes(), beginSecond)
 	made := append(begun[:len(begun):len(begun)], makeSecond)
 	asked := append(made[:len(made):len(made)], askSecond)
 	active := append(asked[:len(asked):len(asked)], holdSecond, activateSecond)
-	removeMaker := command.RemoveMember{ID: joined(), At: 65}
+	removeMaker := command.RemoveMember{ID: joinedMember(), At: 65}
 	other := statetest.JoinCheckValues()
 	other.Master = statetest.Fill(8, 99)
-	refuses(t, map[string]refusal{
-		"begin: not the next":    {command.BeginMasterKey{Generation: 3, Maker: joined(), At: 60}, fault.Conflict, "in between", nil},
+	assertRejections(t, map[string]rejectionCase{
+		"begin: not the next":    {command.BeginMasterKey{Generation: 3, Maker: joinedMember(), At: 60}, fault.Conflict, "in between", nil},
 		"begin: on its way":      {beginSecond, fault.Conflict, "on its way", begun},
 		"begin: made":            {beginSecond, fault.Conflict, "on its way", append(made[:len(made):len(made)], holdSecond, removeMaker)},
 		"begin: no member":       {command.BeginMasterKey{Generation: 2, Maker: "node-9", At: 60}, fault.NotFound, "does not exist", nil},
 		"begin: no such tenant":  {statetest.Changed(beginSecond, func(c *command.BeginMasterKey) { c.Tenant = "ten-x" }), fault.NotFound, "tenant does not exist", nil},
-		"begin: no time":         {command.BeginMasterKey{Generation: 2, Maker: joined()}, fault.Malformed, "no time", nil},
-		"ask: none":              {askSecond, fault.NotFound, "no master key", more()},
+		"begin: no time":         {command.BeginMasterKey{Generation: 2, Maker: joinedMember()}, fault.Malformed, "no time", nil},
+		"ask: none":              {askSecond, fault.NotFound, "no master key", joinRemainingNodes()},
 		"ask: removed":           {askSecond, fault.NotFound, "does not exist", append(made[:len(made):len(made)], command.RemoveMember{ID: askSecond.Node, At: 65})},
 		"ask: not whole":         {command.AskMasterKey{Generation: 2, Node: askSecond.Node}, fault.Malformed, "not whole", made},
 		"give: nobody asks":      {giveSecond, fault.Conflict, "does not ask", made},
@@ -79,7 +79,7 @@ func TestMasterKeysRefuse(t *testing.T) {
 		"give: other keys":       {statetest.Changed(giveSecond, func(c *command.GiveMasterKey) { c.Transfer.Check = other }), fault.Malformed, "other keys", asked},
 		"hold: another key":      {statetest.Changed(holdSecond, func(c *command.HoldMasterKey) { c.Check = other }), fault.Conflict, "another master key", made},
 		"hold: before the maker": {holdSecond, fault.Conflict, "does not have it yet", begun},
-		"hold: no check values":  {command.HoldMasterKey{Generation: 2, Node: joined(), At: 60}, fault.Malformed, "no check values", begun},
+		"hold: no check values":  {command.HoldMasterKey{Generation: 2, Node: joinedMember(), At: 60}, fault.Malformed, "no check values", begun},
 		"activate: a node lacks": {activateSecond, fault.Conflict, "does not have", made},
 		"activate: custodians": {activateSecond, fault.Conflict, "for the custodians", append(asked[:len(asked):len(asked)], holdSecond,
 			statetest.NewCustodians("00000001", ""))},
@@ -98,7 +98,7 @@ func TestMasterKeysLeaveRoomToReplaceThem(t *testing.T) {
 				put(txn, tableMasterKeys, &directory.MasterKey{Generation: uint32(n), ActiveAt: 1, Tenant: map[bool]string{true: "ten-a"}[n == 2]})
 			}
 		})
-		return applyAll(t, db, command.BeginMasterKey{Generation: uint32(count + 1), Maker: joined(), At: 60, Tenant: tenant})[0]
+		return applyAll(t, db, command.BeginMasterKey{Generation: uint32(count + 1), Maker: joinedMember(), At: 60, Tenant: tenant})[0]
 	}
 	for _, c := range []struct {
 		count  int
@@ -117,11 +117,11 @@ func TestMasterKeysLeaveRoomToReplaceThem(t *testing.T) {
 func TestMasterKeyOfARemovedMaker(t *testing.T) {
 	for _, before := range [][]command.Command{{beginSecond}, {beginSecond, makeSecond}} {
 		db := world(t)
-		mustApply(t, db, more()...)
+		mustApply(t, db, joinRemainingNodes()...)
 		mustApply(t, db, before...)
 		anew := holdSecond
 		anew.Check.Master = statetest.Fill(8, 99)
-		mustApply(t, db, command.RemoveMember{ID: joined(), At: 61},
+		mustApply(t, db, command.RemoveMember{ID: joinedMember(), At: 61},
 			command.BeginMasterKey{Generation: 2, Maker: statetest.JoinNodeID(3), At: 62}, anew, activateSecond)
 	}
 }
@@ -151,7 +151,7 @@ func TestRestoreBringsMasterKeys(t *testing.T) {
 	mustApply(t, old, beginSecond, makeSecond, activateSecond)
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
-	after := onto((&Backup{view: NewView(old, 9)}), NewView(db, 1), 100)
+	after := mustMerge((&Backup{view: NewView(old, 9)}), NewView(db, 1), 100)
 	if m := after.MasterKeys(); len(m) != 1 || after.Generation("") != 2 || len(m[0].Holders) != 0 || !m[0].Made() {
 		t.Errorf("%+v", m)
 	}
@@ -180,7 +180,7 @@ func TestAuthorityIsReplacedInTwoSteps(t *testing.T) {
 
 // A master key of a tenant's own is for the keys of that tenant alone, also when the cluster gets a later one.
 func TestMasterKeyOfATenant(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	own := beginSecond
 	own.Tenant = "ten-a"
 	mustApply(t, db, own, makeSecond, activateSecond)
@@ -194,7 +194,7 @@ func TestMasterKeyOfATenant(t *testing.T) {
 	generations(1, 2, 1)
 	third := makeSecond
 	third.Generation = 3
-	mustApply(t, db, command.BeginMasterKey{Generation: 3, Maker: joined(), At: 70}, third, command.ActivateMasterKey{Generation: 3, At: 80})
+	mustApply(t, db, command.BeginMasterKey{Generation: 3, Maker: joinedMember(), At: 70}, third, command.ActivateMasterKey{Generation: 3, At: 80})
 	generations(3, 2, 3)
 
 	versionOf := func(tenant string, generation uint32) command.RotateContext {
@@ -220,12 +220,12 @@ func TestMasterKeyOfATenant(t *testing.T) {
 	old := db.Snapshot()
 	mustApply(t, db, deletion(100, 0), command.DeleteTenant{Tenant: "ten-a", At: 100}, retire)
 	backup := &Backup{Cluster: NewView(old, 9).Cluster().ID, Index: 9, view: NewView(old, 9)}
-	if onto(backup, NewView(db, 1), 110).Tenant("ten-a").Record() != nil {
+	if mustMerge(backup, NewView(db, 1), 110).Tenant("ten-a").Record() != nil {
 		t.Error("the deleted tenant is back")
 	}
 	// Without a record of the deletion, as before version 4, the tenant returns with those keys destroyed.
 	edit(db, func(txn *memdb.Txn) { dropAll(txn, tableDeleted, indexID) })
-	restored := onto(backup, NewView(db, 1), 110)
+	restored := mustMerge(backup, NewView(db, 1), 110)
 	if restored.Tenant("ten-a").Record() == nil || restored.Generation("ten-a") != 3 {
 		t.Errorf("after a restore ten-a has the generation %d", restored.Generation("ten-a"))
 	}

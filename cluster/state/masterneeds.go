@@ -28,10 +28,10 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 		}
 		if len(wrapped) > 0 {
 			generation, _ := keys.WrappedUnder(wrapped)
-			add(generation, keys.NeedTokenKey, state)
+			add(generation, keys.NeedHSMKey, state)
 		}
 	}
-	for r := range each(txn, tableVersions) {
+	for r := range allRecords(txn, tableVersions) {
 		switch v := r.(*keys.Version); {
 		case v.DestroyedAt != 0:
 		case v.Derived():
@@ -45,13 +45,13 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 			addMany(kind.SealedUnder, keys.NeedSealedKey, keys.Deactivated, kind.Keys)
 		}
 	}
-	for r := range each(txn, tableMasters) {
+	for r := range allRecords(txn, tableMasters) {
 		stored(nil, r.(*keys.LegacyMaster).Wrapped, "", keys.StateUnknown)
 	}
-	for r := range each(txn, tableApplications) {
+	for r := range allRecords(txn, tableApplications) {
 		stored(r.(*directory.Application).SealedKey, nil, keys.NeedSealedKey, keys.StateUnknown)
 	}
-	for r := range each(txn, tableImports) {
+	for r := range allRecords(txn, tableImports) {
 		i := r.(*keys.Import)
 		if i.ExpiresAt < at {
 			continue // it stays until the next one begins
@@ -62,7 +62,7 @@ func masterNeeds(txn *memdb.Txn, at int64) map[uint32]map[keys.Need]int {
 			add(generation, keys.NeedImport, keys.StateUnknown)
 		}
 	}
-	for r := range each(txn, tableRefresh) {
+	for r := range allRecords(txn, tableRefresh) {
 		if !r.(*directory.RefreshFamily).Revoked {
 			add(1, keys.NeedRefresh, keys.StateUnknown)
 		}

@@ -12,14 +12,14 @@ import (
 )
 
 var (
-	noMember      = refused(fault.NotFound, "the member does not exist")
-	removedMember = refused(fault.Conflict, "the member was removed: the node can only come back as a new one")
-	oldProgram    = refused(fault.Conflict, "the node's program is older than the version that the cluster was finalised at")
+	memberNotFound    = rejection(fault.NotFound, "the member does not exist")
+	removedMember     = rejection(fault.Conflict, "the member was removed: the node can only come back as a new one")
+	nodeVersionTooOld = rejection(fault.Conflict, "the node's program is older than the version that the cluster was finalised at")
 )
 
-// longBefore3 reports whether one of some texts is longer than programs take that know commands up to version 2, while the cluster
+// tooLongBeforeVersion3 reports whether one of some texts is longer than programs take that know commands up to version 2, while the cluster
 // may have such.
-func longBefore3(txn *memdb.Txn, texts ...string) bool {
+func tooLongBeforeVersion3(txn *memdb.Txn, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(s string) bool { return len(s) > directory.TextBytesBefore3 }) && !since3(txn)
 }
 
@@ -28,8 +28,8 @@ func validReason(txn *memdb.Txn, reason string) bool {
 	return len(reason) <= directory.ReasonMax || utf8.RuneCountInString(reason) <= directory.ReasonMax && since3(txn)
 }
 
-// finalised returns the newest version of commands that may be written.
-func finalised(txn *memdb.Txn) uint32 {
+// finalizedVersion returns the newest version of commands that may be written.
+func finalizedVersion(txn *memdb.Txn) uint32 {
 	return first[directory.Cluster](txn, tableCluster, indexID, "").Commands()
 }
 
@@ -43,48 +43,48 @@ func since4(txn *memdb.Txn) bool {
 	return first[directory.Cluster](txn, tableCluster, indexID, "").Since4()
 }
 
-// checkSelf holds what is true of what a member says of itself.
-func checkSelf(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
+// checkMemberInfo holds what is true of what a member says of itself.
+func checkMemberInfo(txn *memdb.Txn, address, api, program string, version uint32) command.Outcome {
 	switch {
 	case !directory.ValidNodeAddress(address) || api != "" && !directory.ValidNodeAddress(api) || len(program) > directory.NodeNameMax:
-		return refused(fault.Malformed, "the member has no valid address or program")
-	case version < finalised(txn):
-		return oldProgram
+		return rejection(fault.Malformed, "the member has no valid address or program")
+	case version < finalizedVersion(txn):
+		return nodeVersionTooOld
 	}
-	return done
+	return accepted
 }
 
 func addMember(txn *memdb.Txn, c command.AddMember) command.Outcome {
 	m := c.Member
 	switch {
 	case !directory.ValidNodeID(m.ID) || !directory.ValidNodeName(m.Name):
-		return refused(fault.Malformed, "the member has no valid id or name")
+		return rejection(fault.Malformed, "the member has no valid id or name")
 	case m.Status != directory.MemberActive || m.RemovedAt != 0 || m.Key == [32]byte{}:
-		return refused(fault.Malformed, "the member is not active, or has no key")
+		return rejection(fault.Malformed, "the member is not active, or has no key")
 	case len(all[directory.Member](txn, tableMembers, indexID)) > 0:
-		return refused(fault.Conflict, "the cluster has members already: others join it")
+		return rejection(fault.Conflict, "the cluster has members already: others join it")
 	}
-	if out := checkSelf(txn, m.Address, m.API, m.Program, m.CommandVersion); out.Refused != 0 {
+	if out := checkMemberInfo(txn, m.Address, m.API, m.Program, m.CommandVersion); out.Refused != 0 {
 		return out
 	}
 	put(txn, tableMembers, &m)
-	return done
+	return accepted
 }
 
 func updateMember(txn *memdb.Txn, c command.UpdateMember) command.Outcome {
 	m := first[directory.Member](txn, tableMembers, indexID, c.ID)
 	switch {
 	case m == nil:
-		return noMember
+		return memberNotFound
 	case m.Status != directory.MemberActive:
 		return removedMember
 	}
-	if out := checkSelf(txn, c.Address, c.API, c.Program, c.CommandVersion); out.Refused != 0 {
+	if out := checkMemberInfo(txn, c.Address, c.API, c.Program, c.CommandVersion); out.Refused != 0 {
 		return out
 	}
 	for _, o := range activeMembers(txn) {
 		if o.ID != c.ID && o.Address == c.Address {
-			return refused(fault.Conflict, "another member has this address")
+			return rejection(fault.Conflict, "another member has this address")
 		}
 	}
 	return replace(txn, tableMembers, m, func(n *directory.Member) {
@@ -96,20 +96,20 @@ func removeMember(txn *memdb.Txn, c command.RemoveMember) command.Outcome {
 	m := first[directory.Member](txn, tableMembers, indexID, c.ID)
 	switch {
 	case m == nil:
-		return noMember
+		return memberNotFound
 	case m.Status != directory.MemberActive:
-		return refused(fault.Conflict, "the member was removed before")
+		return rejection(fault.Conflict, "the member was removed before")
 	case c.At <= 0:
-		return refused(fault.Malformed, "the removal has no time")
+		return rejection(fault.Malformed, "the removal has no time")
 	case len(activeMembers(txn)) == 1:
-		return refused(fault.Conflict, "the last active member cannot be removed")
+		return rejection(fault.Conflict, "the last active member cannot be removed")
 	}
-	retire(txn, m, c.At)
-	return done
+	markMemberRemoved(txn, m, c.At)
+	return accepted
 }
 
-// retire makes a member a removed one. Its record stays: it says whose certificate is refused.
-func retire(txn *memdb.Txn, m *directory.Member, at int64) {
+// markMemberRemoved makes a member a removed one. Its record stays: it says whose certificate is refused.
+func markMemberRemoved(txn *memdb.Txn, m *directory.Member, at int64) {
 	replace(txn, tableMembers, m, func(n *directory.Member) { n.Status, n.RemovedAt = directory.MemberRemoved, at })
 }
 
@@ -123,20 +123,20 @@ func activeMembers(txn *memdb.Txn) []*directory.Member {
 	return active
 }
 
-func finaliseVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome {
+func finalizeVersion(txn *memdb.Txn, c command.FinaliseVersion) command.Outcome {
 	cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
 	members := activeMembers(txn)
 	switch {
 	case c.Version == 0:
-		return refused(fault.Malformed, "there is no version 0")
-	case c.Version < finalised(txn):
-		return refused(fault.Conflict, "the cluster was finalised at a newer version")
+		return rejection(fault.Malformed, "there is no version 0")
+	case c.Version < finalizedVersion(txn):
+		return rejection(fault.Conflict, "the cluster was finalised at a newer version")
 	case len(members) == 0:
-		return refused(fault.Conflict, "the cluster has no member that says which version it knows")
+		return rejection(fault.Conflict, "the cluster has no member that says which version it knows")
 	}
 	for _, m := range members {
 		if m.CommandVersion < c.Version {
-			return refused(fault.Conflict, "an active member has a program that does not know the version; upgrade it or remove it first")
+			return rejection(fault.Conflict, "an active member has a program that does not know the version; upgrade it or remove it first")
 		}
 	}
 	began := !since3(txn) && c.Version >= 3
@@ -162,20 +162,20 @@ func resetMembers(txn *memdb.Txn, c command.ResetMembers) command.Outcome {
 	survivor := first[directory.Member](txn, tableMembers, indexID, c.Survivor)
 	switch {
 	case survivor == nil:
-		return noMember
+		return memberNotFound
 	case survivor.Status != directory.MemberActive:
 		return removedMember
 	case c.At <= 0:
-		return refused(fault.Malformed, "the removal has no time")
+		return rejection(fault.Malformed, "the removal has no time")
 	}
 	for _, m := range activeMembers(txn) {
 		if m.ID != c.Survivor {
-			retire(txn, m, c.At)
+			markMemberRemoved(txn, m, c.At)
 		}
 	}
 	if since4(txn) {
 		cluster := first[directory.Cluster](txn, tableCluster, indexID, "")
 		return replace(txn, tableCluster, cluster, func(n *directory.Cluster) { n.TimesForced++ })
 	}
-	return done
+	return accepted
 }

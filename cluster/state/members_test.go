@@ -9,11 +9,11 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// joined is the member of world.
-func joined() string { return statetest.JoinNodeID(4) }
+// joinedMember is the member of world.
+func joinedMember() string { return statetest.JoinNodeID(4) }
 
-// more makes the requests of world members too: 3 is approved already.
-func more() []command.Command {
+// joinRemainingNodes makes the requests of world members too: 3 is approved already.
+func joinRemainingNodes() []command.Command {
 	return []command.Command{command.CompleteJoin{ID: statetest.JoinID(3), At: 50}}
 }
 
@@ -51,21 +51,21 @@ func TestAddMember(t *testing.T) {
 }
 
 func TestMembersRefuse(t *testing.T) {
-	update := command.UpdateMember{ID: joined(), Address: "192.0.2.9:8444", CommandVersion: 1}
-	remove := command.RemoveMember{ID: joined(), At: 60}
-	gone := append(more(), command.RemoveMember{ID: statetest.JoinNodeID(3), At: 60})
-	refuses(t, map[string]refusal{
+	update := command.UpdateMember{ID: joinedMember(), Address: "192.0.2.9:8444", CommandVersion: 1}
+	remove := command.RemoveMember{ID: joinedMember(), At: 60}
+	gone := append(joinRemainingNodes(), command.RemoveMember{ID: statetest.JoinNodeID(3), At: 60})
+	assertRejections(t, map[string]rejectionCase{
 		"add: there are members":     {statetest.NewMember("node-1"), fault.Conflict, "others join it", nil},
 		"update: unknown":            {statetest.Changed(update, func(c *command.UpdateMember) { c.ID = "node-9" }), fault.NotFound, "does not exist", nil},
 		"update: removed":            {statetest.Changed(update, func(c *command.UpdateMember) { c.ID = statetest.JoinNodeID(3) }), fault.Conflict, "was removed", gone},
 		"update: no address":         {statetest.Changed(update, func(c *command.UpdateMember) { c.Address = "host" }), fault.Malformed, "no valid address", nil},
-		"update: of another":         {statetest.Changed(update, func(c *command.UpdateMember) { c.Address = "192.0.2.3:8444" }), fault.Conflict, "another member", more()},
+		"update: of another":         {statetest.Changed(update, func(c *command.UpdateMember) { c.Address = "192.0.2.3:8444" }), fault.Conflict, "another member", joinRemainingNodes()},
 		"update: older than written": {statetest.Changed(update, func(c *command.UpdateMember) { c.CommandVersion = 0 }), fault.Conflict, "older", nil},
 		"remove: unknown":            {command.RemoveMember{ID: "node-9", At: 60}, fault.NotFound, "does not exist", nil},
 		"remove: the last":           {remove, fault.Conflict, "last active", nil},
 		"remove: the last, of two":   {remove, fault.Conflict, "last active", gone},
 		"remove: twice":              {command.RemoveMember{ID: statetest.JoinNodeID(3), At: 61}, fault.Conflict, "removed before", gone},
-		"remove: no time":            {command.RemoveMember{ID: statetest.JoinNodeID(3)}, fault.Malformed, "no time", more()},
+		"remove: no time":            {command.RemoveMember{ID: statetest.JoinNodeID(3)}, fault.Malformed, "no time", joinRemainingNodes()},
 		"finalise: 0":                {command.FinaliseVersion{}, fault.Malformed, "no version 0", nil},
 		"finalise: not known":        {command.FinaliseVersion{Version: 2}, fault.Conflict, "does not know", nil},
 		"finalise: back": {command.FinaliseVersion{Version: 1}, fault.Conflict, "newer version", []command.Command{
@@ -73,11 +73,11 @@ func TestMembersRefuse(t *testing.T) {
 		}},
 		"reset: unknown": {command.ResetMembers{Survivor: "node-9", At: 60}, fault.NotFound, "does not exist", nil},
 		"reset: removed": {command.ResetMembers{Survivor: statetest.JoinNodeID(3), At: 60}, fault.Conflict, "was removed", gone},
-		"reset: no time": {command.ResetMembers{Survivor: joined()}, fault.Malformed, "no time", nil},
+		"reset: no time": {command.ResetMembers{Survivor: joinedMember()}, fault.Malformed, "no time", nil},
 	})
 }
 
-func TestFinaliseWithoutMembers(t *testing.T) {
+func TestFinalizeWithoutMembers(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
 	if out := applyAll(t, db, command.FinaliseVersion{Version: 2})[0]; out.Refused != fault.Conflict {
@@ -87,18 +87,18 @@ func TestFinaliseWithoutMembers(t *testing.T) {
 
 func TestMembersLive(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, more()...)
+	mustApply(t, db, joinRemainingNodes()...)
 	mustApply(t, db,
-		command.UpdateMember{ID: joined(), Address: "192.0.2.9:8444", API: "192.0.2.9:8443", CommandVersion: 2, Program: "2.0"},
+		command.UpdateMember{ID: joinedMember(), Address: "192.0.2.9:8444", API: "192.0.2.9:8443", CommandVersion: 2, Program: "2.0"},
 		command.RemoveMember{ID: statetest.JoinNodeID(3), At: 60}, command.FinaliseVersion{Version: 2})
 	v := NewView(db, 0)
-	m, gone := v.Member(joined()), v.Member(statetest.JoinNodeID(3))
+	m, gone := v.Member(joinedMember()), v.Member(statetest.JoinNodeID(3))
 	if m.Address != "192.0.2.9:8444" || m.CommandVersion != 2 || m.Name == "" || gone.Status != directory.MemberRemoved || gone.RemovedAt != 60 ||
 		v.Cluster().CommandVersion != 2 {
 		t.Fatalf("%+v, %+v, %+v", m, gone, v.Cluster())
 	}
 	// The same again changes nothing and is no mistake: whoever finalises or resets may have to repeat it.
-	mustApply(t, db, command.FinaliseVersion{Version: 2}, command.ResetMembers{Survivor: joined(), At: 70})
+	mustApply(t, db, command.FinaliseVersion{Version: 2}, command.ResetMembers{Survivor: joinedMember(), At: 70})
 	if v := NewView(db, 0); v.Member(statetest.JoinNodeID(3)).RemovedAt != 60 || len(v.ActiveMembers()) != 1 {
 		t.Fatal("a removed member was removed again")
 	}
@@ -106,17 +106,17 @@ func TestMembersLive(t *testing.T) {
 
 func TestResetMembers(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, more()...)
+	mustApply(t, db, joinRemainingNodes()...)
 	mustApply(t, db, command.ResetMembers{Survivor: statetest.JoinNodeID(3), At: 60})
 	v := NewView(db, 0)
-	if m := v.Member(joined()); m.Status != directory.MemberRemoved || m.RemovedAt != 60 || v.Member(statetest.JoinNodeID(3)).Status != directory.MemberActive {
+	if m := v.Member(joinedMember()); m.Status != directory.MemberRemoved || m.RemovedAt != 60 || v.Member(statetest.JoinNodeID(3)).Status != directory.MemberActive {
 		t.Fatalf("%+v", m)
 	}
 }
 
 func TestResetMembersIsCountedSinceVersion4(t *testing.T) {
 	for version, want := range map[uint32]uint32{3: 0, 4: 1} {
-		db := finalisedAt(t, version)
+		db := finalizedAt(t, version)
 		txn := db.Txn(true)
 		put(txn, tableMembers, &directory.Member{ID: "survivor", Status: directory.MemberActive})
 		txn.Commit()

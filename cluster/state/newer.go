@@ -11,46 +11,46 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// newer returns what a restore makes of a record of the present state that the backup lacks; nil drops it.
+// mergeNewer returns what a restore makes of a record of the present state that the backup lacks; nil drops it.
 //
 // Keys stay, since something may be encrypted with them: invariant 6. In a tenant that the backup has, that is every key version, with
 // its context or key object where the backup lacks that too. A version whose context or key object the backup has is deactivated: the
 // one of the backup protects. A tenant that the backup lacks stays as it is when it has keys. Policies in force stay too.
-func (m *merger) newer(record any) any {
+func (m *merger) mergeNewer(record any) any {
 	tenant := tenantOf(record)
 	if master, ok := record.(*keys.LegacyMaster); ok && tenant == "" {
 		return master // its tenant was deleted: what is left says that the number was used
 	}
 	if m.backup.Tenant(tenant).Record() == nil {
-		return m.newerTenant(tenant, record)
+		return m.mergeNewerTenant(tenant, record)
 	}
 	switch r := record.(type) {
 	case *keys.Version:
-		return m.newerVersion(r)
+		return m.mergeNewerVersion(r)
 	case *directory.Context:
-		m.keep("context %s of tenant %s, which is newer, with its keys", r.Name, r.Tenant)
+		m.notePreserved("context %s of tenant %s, which is newer, with its keys", r.Name, r.Tenant)
 		return r
 	case *keys.Object:
 		if m.backup.Tenant(tenant).Context(r.Context) != nil { // else the context was told
-			m.keep("key %s of tenant %s, which is newer", r.Name, r.Tenant)
+			m.notePreserved("key %s of tenant %s, which is newer", r.Name, r.Tenant)
 		}
 		return r
 	case *keys.LegacyMaster:
-		m.keep("master key %d of an imported deployment, which is newer", r.Number)
+		m.notePreserved("master key %d of an imported deployment, which is newer", r.Number)
 		return m.renumbered(r)
 	case *keys.LegacyKey, *keys.Usage:
 		return m.renumbered(r)
 	case *directory.Policy:
 		if r.Status == directory.Enabled {
-			m.keep("policy %s of tenant %s, which is newer", r.Name, r.Tenant)
+			m.notePreserved("policy %s of tenant %s, which is newer", r.Name, r.Tenant)
 			return r
 		}
 	}
 	return nil
 }
 
-// newerTenant keeps a record of a tenant that the backup lacks.
-func (m *merger) newerTenant(tenant string, record any) any {
+// mergeNewerTenant keeps a record of a tenant that the backup lacks.
+func (m *merger) mergeNewerTenant(tenant string, record any) any {
 	// After a tenant was deleted, even one without keys may have the only remaining operators.
 	if now := m.current.Tenant(tenant); len(now.Versions()) == 0 && len(now.LegacyMasters()) == 0 && !m.tenantDeleted {
 		return nil
@@ -62,10 +62,10 @@ func (m *merger) newerTenant(tenant string, record any) any {
 			next.Name = fmt.Sprintf("%.50s-%d", r.Name, n)
 		}
 		if next.Name == r.Name {
-			m.keep("tenant %s, which is newer, with all that it has", r.Name)
+			m.notePreserved("tenant %s, which is newer, with all that it has", r.Name)
 			return r
 		}
-		m.keep("tenant %s, which is newer, with all that it has, as tenant %s", r.Name, next.Name)
+		m.notePreserved("tenant %s, which is newer, with all that it has, as tenant %s", r.Name, next.Name)
 		return &next
 	case *directory.Application:
 		if r.NotBefore >= m.at {
@@ -78,7 +78,7 @@ func (m *merger) newerTenant(tenant string, record any) any {
 	return m.renumbered(record)
 }
 
-func (m *merger) newerVersion(v *keys.Version) *keys.Version {
+func (m *merger) mergeNewerVersion(v *keys.Version) *keys.Version {
 	backup := m.backup.Tenant(v.Tenant)
 	of := "context " + v.Context
 	replaced := backup.Context(v.Context) != nil
@@ -97,21 +97,21 @@ func (m *merger) newerVersion(v *keys.Version) *keys.Version {
 		if u := m.current.Tenant(v.Tenant).Usage(v.ID); u != nil {
 			uses = u.Protected
 		}
-		m.keep("key version %s, which is newer, number %d of %s of tenant %s: it is %s and opens what it protected, %d times by the last count",
+		m.notePreserved("key version %s, which is newer, number %d of %s of tenant %s: it is %s and opens what it protected, %d times by the last count",
 			v.ID, v.Number, of, v.Tenant, next.State, uses)
 	}
 	return &next
 }
 
-// numberMasters finds new numbers for the imported master keys of the present state whose numbers the backup has given to others.
-func (m *merger) numberMasters() {
+// renumberLegacyMasters finds new numbers for the imported master keys of the present state whose numbers the backup has given to others.
+func (m *merger) renumberLegacyMasters() {
 	last := uint32(max(m.backup.LegacyMasters(), m.current.LegacyMasters())) //nolint:gosec // a few
-	for record := range each(m.current.txn, tableMasters) {
+	for record := range allRecords(m.current.txn, tableMasters) {
 		now := record.(*keys.LegacyMaster)
-		other := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, digits(now.Number))
+		other := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, numberKey(now.Number))
 		if other != nil && !now.Destroyed() && !bytes.Equal(other.KCV, now.KCV) {
 			last++
-			m.numbers[now.Number] = last
+			m.newMasterNumbers[now.Number] = last
 		}
 	}
 }
@@ -120,38 +120,38 @@ func (m *merger) numberMasters() {
 func (m *merger) renumbered(record any) any {
 	switch r := record.(type) {
 	case *keys.LegacyMaster:
-		if n := m.numbers[r.Number]; n != 0 {
+		if n := m.newMasterNumbers[r.Number]; n != 0 {
 			next := *r
 			next.Number = n
 			return &next
 		}
 	case *keys.LegacyKey:
-		if n := m.numbers[r.Master]; n != 0 {
+		if n := m.newMasterNumbers[r.Master]; n != 0 {
 			next := *r
 			next.Master = n
 			return &next
 		}
 	case *keys.Usage:
-		if master, imported := keys.ParseLegacyUse(r.Key); imported && m.numbers[master] != 0 {
+		if master, imported := keys.ParseLegacyUse(r.Key); imported && m.newMasterNumbers[master] != 0 {
 			next := *r
 			_, context, _ := strings.Cut(r.Key, "/")
-			next.Key = keys.LegacyUse(m.numbers[master], context)
+			next.Key = keys.LegacyUse(m.newMasterNumbers[master], context)
 			return &next
 		}
 	}
 	return record
 }
 
-// lacks reports whether the backup lacks a record of the present state.
-func (m *merger) lacks(t table, record any) bool {
+// backupLacks reports whether the backup lacks a record of the present state.
+func (m *merger) backupLacks(t table, record any) bool {
 	if _, imported := record.(*keys.LegacyKey); !imported && m.renumbered(record) != record {
 		return true
 	}
-	return find(m.backup.txn, t, record) == nil
+	return findByPrimaryKey(m.backup.txn, t, record) == nil
 }
 
-// find returns the record of a state with the primary key of another one; nil is none.
-func find(txn *memdb.Txn, t table, record any) any {
+// findByPrimaryKey returns the record of a state with the primary key of another one; nil is none.
+func findByPrimaryKey(txn *memdb.Txn, t table, record any) any {
 	if k, ok := record.(*keys.LegacyKey); ok {
 		if found := legacyKey(txn, k.Tenant, k.KeyID); found != nil {
 			return found
@@ -167,12 +167,12 @@ func find(txn *memdb.Txn, t table, record any) any {
 
 // tenantOf returns the tenant that a record of a table belongs to which a restore takes from the backup.
 func tenantOf(record any) string {
-	tenant, _ := named(record)
+	tenant, _ := describeRecord(record)
 	return tenant
 }
 
-// named returns the tenant of such a record, and what people call the record.
-func named(record any) (tenant, name string) {
+// describeRecord returns the tenant and the display name of such a record.
+func describeRecord(record any) (tenant, name string) {
 	switch r := record.(type) {
 	case *directory.Tenant:
 		return r.ID, "tenant " + r.Name

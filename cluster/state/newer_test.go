@@ -20,11 +20,11 @@ func backupOf(db *memdb.MemDB) *Backup {
 
 // restoreOver replaces a state by what a restore makes of it.
 func restoreOver(db *memdb.MemDB, b *Backup, at int64) *memdb.MemDB {
-	after := onto(b, NewView(db, 60), at)
+	after := mustMerge(b, NewView(db, 60), at)
 	next := New()
 	edit(next, func(txn *memdb.Txn) {
 		for _, t := range tables {
-			for record := range each(after.txn, t.name) {
+			for record := range allRecords(after.txn, t.name) {
 				put(txn, t.name, record)
 			}
 		}
@@ -32,8 +32,8 @@ func restoreOver(db *memdb.MemDB, b *Backup, at int64) *memdb.MemDB {
 	return next
 }
 
-// opens says whether a state has what a key version's key is made of, in its context, and lets it process.
-func opens(v *View, want *keys.Version) bool {
+// canDecrypt says whether a state has what a key version's key is made of, in its context, and lets it process.
+func canDecrypt(v *View, want *keys.Version) bool {
 	got := v.Tenant(want.Tenant).Version(want.ID)
 	if got == nil || !got.Allows(keys.Process, false) || v.Tenant(want.Tenant).Context(want.Context) == nil {
 		return false
@@ -76,7 +76,7 @@ func TestInvariant06MistakenRestoreIsUndone(t *testing.T) {
 		t.Helper()
 		v := NewView(db, 70)
 		for _, version := range all {
-			if !opens(v, version) {
+			if !canDecrypt(v, version) {
 				t.Errorf("%s: %s opens nothing any more", what, version.ID)
 			}
 		}
@@ -127,7 +127,7 @@ func TestRestoreKeepsGrantsOfNewerContexts(t *testing.T) {
 	mustApply(t, db, statetest.NewContext("ten-a", "newer", statetest.KeyID("newer", 1)), command.ChangeApplication{
 		Tenant: "ten-a", Application: statetest.AppID("ten-a"), Before: grants, Grants: append(grants[:len(grants):len(grants)], directory.Grant{Context: "newer", Decrypt: true}),
 	})
-	after := onto(backup, NewView(db, 60), 5000)
+	after := mustMerge(backup, NewView(db, 60), 5000)
 	if g, ok := app(after).Grant("newer"); !ok || !g.Decrypt || g.Encrypt {
 		t.Errorf("%+v", app(after).Grants)
 	}
@@ -151,7 +151,7 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 		put(txn, tableLegacy, &legacy.Keys[0])
 		put(txn, tableUsage, &keys.Usage{Key: keys.LegacyUse(1, "own"), Tenant: "ten-new", Processed: 5})
 	})
-	after := onto(backup, NewView(db, 3), 5000)
+	after := mustMerge(backup, NewView(db, 3), 5000)
 	tenant := after.Tenant("ten-new")
 	key := tenant.LegacyKey("old-key")
 	if key == nil || tenant.LegacyMaster(key.Master) == nil || string(tenant.LegacyMaster(key.Master).KCV) != string(master.KCV) ||
@@ -181,7 +181,7 @@ func TestRestoreEndsTokensOfNewerTenants(t *testing.T) {
 	if lost, _ := backup.Losses(NewView(db, 60)); strings.Contains(strings.Join(lost, "\n"), "app-late") {
 		t.Errorf("a loss is announced: %q", lost)
 	}
-	after := onto(backup, NewView(db, 60), 5000)
+	after := mustMerge(backup, NewView(db, 60), 5000)
 	for id, want := range map[string]int64{"app-late": 5000, "app-later": 7000} {
 		if app := after.Application(id); app == nil || app.NotBefore != want {
 			t.Errorf("%s after the restore: %+v", id, app)

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	noPasskey     = refused(fault.NotFound, "the passkey does not exist")
-	passkeyNeeded = refused(fault.Forbidden, "the tenant requires a passkey by now: sign in with it")
+	passkeyNotFound = rejection(fault.NotFound, "the passkey does not exist")
+	passkeyRequired = rejection(fault.Forbidden, "the tenant requires a passkey by now: sign in with it")
 )
 
 func addPasskey(txn *memdb.Txn, c command.AddPasskey) command.Outcome {
@@ -20,15 +20,15 @@ func addPasskey(txn *memdb.Txn, c command.AddPasskey) command.Outcome {
 	k := c.Passkey
 	switch {
 	case u == nil:
-		return noUser
+		return userNotFound
 	case !k.Valid() || len(k.Answers) > 0:
-		return refused(fault.Malformed, "the passkey is not valid")
+		return rejection(fault.Malformed, "the passkey is not valid")
 	case u.PasskeyOf(k.Credential) != nil || u.Passkey(k.ID) != nil:
-		return refused(fault.Conflict, "the passkey is there already")
+		return rejection(fault.Conflict, "the passkey is there already")
 	case c.First && u.HasPasskeyFor(k.RelyingParty):
-		return passkeyNeeded
+		return passkeyRequired
 	case len(u.Passkeys) >= directory.PasskeysMax:
-		return refused(fault.Conflict, "the user has as many passkeys as one can have: remove one first")
+		return rejection(fault.Conflict, "the user has as many passkeys as one can have: remove one first")
 	}
 	if s := first[directory.Session](txn, tableSessions, indexID, string(c.Session[:])); s != nil && s.User == u.ID {
 		replace(txn, tableSessions, s, func(n *directory.Session) { n.Passkey = k.ID })
@@ -39,12 +39,12 @@ func addPasskey(txn *memdb.Txn, c command.AddPasskey) command.Outcome {
 func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	if u == nil {
-		return noUser
+		return userNotFound
 	}
 	k := u.Passkey(c.Passkey)
 	switch {
 	case k == nil:
-		return noPasskey
+		return passkeyNotFound
 	case k.Answered(c.Answer.Challenge):
 		return unauthenticated("replay", "the sign-in was used before")
 	case k.Copied(c.Counter):
@@ -52,7 +52,7 @@ func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 	}
 	next := k.Answer(c.Answer, c.Counter)
 	if next == nil {
-		return refused(fault.RateLimited, "too many sign-ins with this passkey: try again in some minutes")
+		return rejection(fault.RateLimited, "too many sign-ins with this passkey: try again in some minutes")
 	}
 	s := c.Session
 	s.User, s.Tenant, s.Passkey = u.ID, u.Tenant, k.ID
@@ -69,9 +69,9 @@ func removePasskey(txn *memdb.Txn, c command.RemovePasskey) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	switch {
 	case u == nil:
-		return noUser
+		return userNotFound
 	case c.Passkey != "" && u.Passkey(c.Passkey) == nil:
-		return noPasskey
+		return passkeyNotFound
 	}
 	gone := func(id string) bool { return id != "" && (c.Passkey == "" || id == c.Passkey) }
 	dropDevices(txn, func(d *directory.Device) bool { return d.User == u.ID && gone(d.Passkey) })

@@ -46,7 +46,7 @@ func TestPasskeysRefuse(t *testing.T) {
 	for n := range 20 {
 		often = append(often, showPasskey(3, "first", byte(n), uint32(n)+1))
 	}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"add: unknown user":        {newPasskey(99, "x"), fault.NotFound, "user does not exist", nil},
 		"add: user of ten-b":       {with(func(c *command.AddPasskey) { c.User = statetest.UserID("ten-b", 1) }), fault.NotFound, "user does not exist", nil},
 		"add: no credential":       {with(func(c *command.AddPasskey) { c.Passkey.Credential = nil }), fault.Malformed, "not valid", nil},
@@ -73,7 +73,7 @@ func TestPasskeysAreRestored(t *testing.T) {
 		}
 		return list
 	}
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	mustApply(t, db, newPasskey(3, "stolen"), newPasskey(4, "hers"))
 	backup := &Backup{Cluster: NewView(db, 50).Cluster().ID, Index: 50, view: NewView(db, 50)}
 	mustApply(t, db, noPasskeys(3), newPasskey(3, "next"), deletionOf(4))
@@ -88,7 +88,7 @@ func TestPasskeysAreRestored(t *testing.T) {
 
 // TestWeakSessionsEndWithTheRule: what was authorized without a passkey is not applied once the tenant requires one.
 func TestWeakSessionsEndWithTheRule(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	weak := statetest.ByOwner(command.TouchSession{At: 1}, func(g *command.Guarded) { g.NoPasskey = true })
 	if out := applyAll(t, db, weak)[0]; out.Refused != 0 {
 		t.Fatalf("without the rule: %+v", out)

@@ -24,10 +24,10 @@ func atVersion(db *memdb.MemDB, version uint32) *memdb.MemDB {
 	return db
 }
 
-// fillUp makes a tally say that there are n records.
-func fillUp(db *memdb.MemDB, table, tenant, maker string, n int) {
+// setRecordCount makes a tally say that there are n records.
+func setRecordCount(db *memdb.MemDB, table, tenant, maker string, n int) {
 	edit(db, func(txn *memdb.Txn) {
-		if err := txn.Insert(tableTallies, &tally{table: table, tenant: tenant, maker: maker, n: n}); err != nil {
+		if err := txn.Insert(tableRecordCounts, &recordCount{table: table, tenant: tenant, creator: maker, n: n}); err != nil {
 			panic(err)
 		}
 	})
@@ -68,7 +68,7 @@ func TestQuotas(t *testing.T) {
 			db := atVersion(world(t), tt.version)
 			setRole(db, maker, directory.Developer)
 			setRole(db, admin, directory.Admin)
-			fillUp(db, tableApplications, tt.tenant, tt.maker, tt.most)
+			setRecordCount(db, tableApplications, tt.tenant, tt.maker, tt.most)
 			out := applyAll(t, db, tt.make)[0]
 			if (out.Refused != 0) != (tt.says != "") || !strings.Contains(out.Detail, tt.says) {
 				t.Errorf("%+v, want that it says %q", out, tt.says)
@@ -77,26 +77,26 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// TestTallies: the tallies are what counting the records gives, also when the state comes out of a snapshot and when a tenant is gone.
-func TestTallies(t *testing.T) {
+// TestRecordCounts: the tallies are what counting the records gives, also when the state comes out of a snapshot and when a tenant is gone.
+func TestRecordCounts(t *testing.T) {
 	check := func(db *memdb.MemDB) {
 		t.Helper()
-		want := map[tally]int{}
+		want := map[recordCount]int{}
 		eachRecord(t, db, func(table string, record any, _ []byte) {
 			tenant, maker, counted := ownerOf(record)
 			if !counted {
 				return
 			}
-			want[tally{table: table}]++
+			want[recordCount{table: table}]++
 			if tenant != "" {
-				want[tally{table: table, tenant: tenant}]++
+				want[recordCount{table: table, tenant: tenant}]++
 			}
 			if maker != "" {
-				want[tally{table: table, tenant: tenant, maker: maker}]++
+				want[recordCount{table: table, tenant: tenant, creator: maker}]++
 			}
 		})
 		got := 0
-		for _, has := range all[tally](db.Txn(false), tableTallies, indexID) {
+		for _, has := range all[recordCount](db.Txn(false), tableRecordCounts, indexID) {
 			n := has.n
 			key := *has
 			key.n = 0
@@ -131,9 +131,9 @@ func TestTallies(t *testing.T) {
 	check(db)
 }
 
-// TestImportsGiveWay: a user who begins more imports than he can have loses his oldest, and nobody else's. When the tenant is full
+// TestImportsAreEvicted: a user who begins more imports than he can have loses his oldest, and nobody else's. When the tenant is full
 // whoever has most gives way.
-func TestImportsGiveWay(t *testing.T) {
+func TestImportsAreEvicted(t *testing.T) {
 	db := atVersion(seeded(t), 3)
 	n := 0
 	begin := func(by string) string {
@@ -155,18 +155,18 @@ func TestImportsGiveWay(t *testing.T) {
 	}
 	kept := begin("ben")
 	oldest := begin("ann")
-	for range maxImportsEach {
+	for range maxImportsPerUser {
 		begin("ann")
 	}
 	view := NewView(db, 0).Tenant("ten-a")
-	if view.Import(oldest) != nil || view.Import(kept) == nil || has()["ann"] != maxImportsEach {
+	if view.Import(oldest) != nil || view.Import(kept) == nil || has()["ann"] != maxImportsPerUser {
 		t.Errorf("the wrong one gave way: %v", has())
 	}
 	for i := 0; n < maxImports+1; i++ { // one of them is gone
 		begin(fmt.Sprintf("user-%d", i))
 	}
 	begin("cat")
-	if count := has(); count["ann"] != maxImportsEach-1 || count["ben"] != 1 || count["cat"] != 1 {
+	if count := has(); count["ann"] != maxImportsPerUser-1 || count["ben"] != 1 || count["cat"] != 1 {
 		t.Errorf("in a full tenant: %d, %d, %d", count["ann"], count["ben"], count["cat"])
 	}
 	if out := applyAll(t, db, command.DropImport{Tenant: "ten-a", ID: kept}, command.DropImport{Tenant: "ten-a", ID: kept}); out[0].Refused != 0 ||

@@ -70,7 +70,7 @@ func setVersion(txn *memdb.Txn, version uint32) {
 // TestRecoveryIsSeen: who came in by a recovery of access bears the mark of it for a week, whatever is done with the account, and so do
 // those whom they let in. Until then they are no second person.
 func TestRecoveryIsSeen(t *testing.T) {
-	const at, week = 100, directory.RecoveryShown
+	const at, week = 100, directory.RecoveryNoticePeriod
 	db := withOperators(t)
 	invitation := statetest.NewInvitation("ten-a", "invite-back", statetest.CodeHash(1, 9), at, at+1000)
 	invitation.Invitation.CreatedBy = ""
@@ -85,7 +85,7 @@ func TestRecoveryIsSeen(t *testing.T) {
 		}
 	}
 	recovered("after the invitation")
-	mustApply(t, db, by(1, command.SetPassword{Tenant: "ten-a", User: back.ID, Password: "$y", By: statetest.UserID("ten-a", 1)}))
+	mustApply(t, db, guardedBy(1, command.SetPassword{Tenant: "ten-a", User: back.ID, Password: "$y", By: statetest.UserID("ten-a", 1)}))
 	recovered("with another password")
 	for name, issuer := range map[string]string{"friend": "", "colleague": "https://id.example.org"} {
 		hash := statetest.CodeHash(1, byte(len(name)))
@@ -100,10 +100,10 @@ func TestRecoveryIsSeen(t *testing.T) {
 			t.Errorf("%s, whom they let in: %+v", name, u)
 		}
 	}
-	if out := applyAll(t, db, by(1, command.DeleteUser{Tenant: "ten-a", User: back.ID}))[0]; out.Refused != fault.Conflict {
+	if out := applyAll(t, db, guardedBy(1, command.DeleteUser{Tenant: "ten-a", User: back.ID}))[0]; out.Refused != fault.Conflict {
 		t.Errorf("deleted at once: %+v", out)
 	}
-	if !twoPeopleNeeded(t, db, back.ID, at+2) || twoPeopleNeeded(t, db, back.ID, at+week) {
+	if !needsSecondApprover(t, db, back.ID, at+2) || needsSecondApprover(t, db, back.ID, at+week) {
 		t.Error("the word of a recovered operator counts at once, or never")
 	}
 	end := func(user string, at int64) command.Outcome {
@@ -165,9 +165,9 @@ func TestRecoveredIsFirst(t *testing.T) {
 	}
 }
 
-// twoPeopleNeeded reports whether an act that operator 2 began still waits for another one when a user goes on with it.
-func twoPeopleNeeded(t *testing.T, db *memdb.MemDB, user string, at int64) bool {
+// needsSecondApprover reports whether an act that operator 2 began still waits for another one when a user goes on with it.
+func needsSecondApprover(t *testing.T, db *memdb.MemDB, user string, at int64) bool {
 	t.Helper()
 	txn := db.Txn(false)
-	return !twoPeople(txn, at).Enough(userOf(txn, "ten-a", statetest.UserID("ten-a", 2)), userOf(txn, "ten-a", user))
+	return !dualControl(txn, at).Enough(userOf(txn, "ten-a", statetest.UserID("ten-a", 2)), userOf(txn, "ten-a", user))
 }

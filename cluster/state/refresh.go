@@ -15,19 +15,19 @@ func createRefresh(txn *memdb.Txn, c command.CreateRefresh) command.Outcome {
 	app := first[directory.Application](txn, tableApplications, indexID, f.Application)
 	switch {
 	case !validKey(f.ID):
-		return refused(fault.Malformed, "the family of refresh tokens has no valid id")
+		return rejection(fault.Malformed, "the family of refresh tokens has no valid id")
 	case f.Generation != 0 || f.Revoked:
-		return refused(fault.Malformed, "the family of refresh tokens is not new")
+		return rejection(fault.Malformed, "the family of refresh tokens is not new")
 	case f.ExpiresAt <= f.CreatedAt:
-		return refused(fault.Malformed, "the refresh token ends before it begins")
+		return rejection(fault.Malformed, "the refresh token ends before it begins")
 	case app == nil || app.Tenant != f.Tenant:
-		return refused(fault.NotFound, "the application does not exist")
+		return rejection(fault.NotFound, "the application does not exist")
 	case first[directory.RefreshFamily](txn, tableRefresh, indexID, f.ID) != nil:
-		return refused(fault.Conflict, "the family of refresh tokens exists already")
+		return rejection(fault.Conflict, "the family of refresh tokens exists already")
 	}
 	dropWhere(txn, tableRefresh, func(old *directory.RefreshFamily) bool { return old.ExpiresAt < f.CreatedAt }, indexOwner, f.Application)
 	put(txn, tableRefresh, &f)
-	return done
+	return accepted
 }
 
 func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
@@ -58,12 +58,12 @@ func rotateRefresh(txn *memdb.Txn, c command.RotateRefresh) command.Outcome {
 		return unauthenticated(CauseReuse, "the refresh token was used before: all tokens that came from it are revoked")
 	}
 	if c.Next == c.Presented || c.ExpiresAt <= c.At {
-		return refused(fault.Malformed, "the next refresh token is not new, or ends before it begins")
+		return rejection(fault.Malformed, "the next refresh token is not new, or ends before it begins")
 	}
 	next.Hash, next.ExpiresAt = c.Next, c.ExpiresAt
 	next.Generation++
 	put(txn, tableRefresh, &next)
-	return done
+	return accepted
 }
 
 // CauseReuse says that a refresh token was used twice, which ended its family.
@@ -88,7 +88,7 @@ func revokeFamiliesAt(txn *memdb.Txn, application string, at int64) {
 func revokeRefresh(txn *memdb.Txn, c command.RevokeRefresh) command.Outcome {
 	f := first[directory.RefreshFamily](txn, tableRefresh, indexID, c.Family)
 	if f == nil || f.Tenant != c.Tenant {
-		return done
+		return accepted
 	}
 	return replace(txn, tableRefresh, f, func(n *directory.RefreshFamily) { n.Revoked = true })
 }

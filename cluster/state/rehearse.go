@@ -43,12 +43,12 @@ func Rehearse(r io.Reader) (Report, error) {
 // Report looks at everything in the state.
 func (b *Backup) Report() Report {
 	r := Report{Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records}
-	c := &checker{view: b.view, report: &r}
+	c := &consistencyChecker{view: b.view, report: &r}
 	for _, t := range tables {
 		count := TableCount{Name: t.name}
-		for record := range each(b.view.txn, t.name) {
+		for record := range allRecords(b.view.txn, t.name) {
 			count.Records++
-			c.record(record)
+			c.checkRecord(record)
 		}
 		r.Tables = append(r.Tables, count)
 	}
@@ -64,20 +64,20 @@ func (b *Backup) Report() Report {
 	return r
 }
 
-// checker looks at records, whose ids are no secrets.
-type checker struct {
+// consistencyChecker looks at records, whose ids are no secrets.
+type consistencyChecker struct {
 	view   *View
 	report *Report
 }
 
-func (c *checker) problem(format string, args ...any) {
+func (c *consistencyChecker) problem(format string, args ...any) {
 	if c.report.Found++; c.report.Found <= maxProblems {
 		c.report.Problems = append(c.report.Problems, fmt.Sprintf(format, args...))
 	}
 }
 
-// tenant returns the view of a tenant that must exist.
-func (c *checker) tenant(id, what string) *TenantView {
+// requireTenant returns the view of a tenant that must exist.
+func (c *consistencyChecker) requireTenant(id, what string) *TenantView {
 	t := c.view.Tenant(id)
 	if t.Record() == nil {
 		c.problem("%s belongs to tenant %q, which does not exist", what, id)
@@ -85,85 +85,85 @@ func (c *checker) tenant(id, what string) *TenantView {
 	return t
 }
 
-// record looks at one record: what it refers to must be there.
-func (c *checker) record(record any) {
+// checkRecord looks at one record: what it refers to must be there.
+func (c *consistencyChecker) checkRecord(record any) {
 	switch r := record.(type) {
 	case *directory.Context:
-		c.context(r)
+		c.checkContext(r)
 	case *keys.Object:
-		c.object(r)
+		c.checkNamedKey(r)
 	case *keys.Version:
-		c.version(r)
+		c.checkVersion(r)
 	case *directory.Application:
-		t := c.tenant(r.Tenant, "application "+r.ID)
+		t := c.requireTenant(r.Tenant, "application "+r.ID)
 		for _, g := range r.Grants {
 			if t.Context(g.Context) == nil {
 				c.problem("application %s is granted context %s, which does not exist", r.ID, g.Context)
 			}
 		}
 	case *directory.User:
-		c.tenant(r.Tenant, "user "+r.ID)
+		c.requireTenant(r.Tenant, "user "+r.ID)
 	case *directory.Session:
-		c.user(r.Tenant, r.User, "a session")
+		c.checkUser(r.Tenant, r.User, "a session")
 	case *directory.Device:
 		if r.User != "" {
-			c.user(r.Tenant, r.User, "a sign-in of a device")
+			c.checkUser(r.Tenant, r.User, "a sign-in of a device")
 		}
 	case *directory.RefreshFamily:
 		if a := c.view.Application(r.Application); a == nil || a.Tenant != r.Tenant {
 			c.problem("refresh tokens %s belong to application %s, which does not exist", r.ID, r.Application)
 		}
 	case *keys.Import:
-		c.valid(r.Validate())
-		c.tenant(r.Tenant, "import "+r.ID)
+		c.checkValid(r.Validate())
+		c.requireTenant(r.Tenant, "import "+r.ID)
 	case *keys.LegacyMaster:
 		if r.Tenant != "" { // of a tenant that was deleted, the number stays
-			c.tenant(r.Tenant, fmt.Sprintf("imported master key %d", r.Number))
+			c.requireTenant(r.Tenant, fmt.Sprintf("imported master key %d", r.Number))
 		}
 	case *keys.LegacyKey:
-		c.legacy(r)
+		c.checkLegacyKey(r)
 	case *directory.Invitation:
-		c.tenant(r.Tenant, "invitation "+r.ID)
+		c.requireTenant(r.Tenant, "invitation "+r.ID)
 	case *directory.Policy:
-		c.tenant(r.Tenant, "policy "+r.Name)
+		c.requireTenant(r.Tenant, "policy "+r.Name)
 	case *directory.Approval:
-		c.tenant(r.Tenant, "approval "+r.ID)
+		c.requireTenant(r.Tenant, "approval "+r.ID)
 	case *keys.Usage:
-		if c.view.Tenant(r.Tenant).Version(r.Key) == nil && !countsLegacy(c.view.txn, r) {
+		if c.view.Tenant(r.Tenant).Version(r.Key) == nil && !isLegacyUsage(c.view.txn, r) {
 			c.problem("usage is counted of key version %s, which does not exist", r.Key)
 		}
 	}
 }
 
-func (c *checker) valid(err error) {
+func (c *consistencyChecker) checkValid(err error) {
 	if err != nil {
 		c.problem("%v", err)
 	}
 }
 
-func (c *checker) user(tenant, id, what string) {
+func (c *consistencyChecker) checkUser(tenant, id, what string) {
 	if c.view.Tenant(tenant).User(id) == nil {
 		c.problem("%s belongs to user %s, who does not exist", what, id)
 	}
 }
 
-func (c *checker) context(r *directory.Context) {
-	t := c.tenant(r.Tenant, "context "+r.Name)
-	c.versions("context "+r.Name, r.ActiveKey, r.Versions, t.ContextVersions(r.Name))
+func (c *consistencyChecker) checkContext(r *directory.Context) {
+	t := c.requireTenant(r.Tenant, "context "+r.Name)
+	c.checkVersions("context "+r.Name, r.ActiveKey, r.Versions, t.ContextVersions(r.Name))
 }
 
-func (c *checker) object(r *keys.Object) {
-	c.valid(r.Validate())
-	t := c.tenant(r.Tenant, "key "+r.Name)
+func (c *consistencyChecker) checkNamedKey(r *keys.Object) {
+	c.checkValid(r.Validate())
+	t := c.requireTenant(r.Tenant, "key "+r.Name)
 	if t.Context(r.Context) == nil {
 		c.problem("key %s of tenant %s is in context %s, which does not exist", r.Name, r.Tenant, r.Context)
 	}
-	c.versions("key "+r.Name, r.ActiveKey, r.Versions, t.ObjectVersions(r.Name))
+	c.checkVersions("key "+r.Name, r.ActiveKey, r.Versions, t.ObjectVersions(r.Name))
 }
 
-// versions looks at the versions of a context or key: the one that protects is there, and so is each number from 1 to count. After a restore
+// checkVersions looks at the versions of a context or key: the one that protects is there, and so is each number from 1 to count. After a restore
 // two versions can have one number: merger.newer.
-func (c *checker) versions(of, active string, count uint32, versions []*keys.Version) {
+func (c *consistencyChecker) checkVersions(of, active string, count uint32, versions []*keys.Version) {
 	seen := map[uint32]bool{}
 	named := false
 	for _, v := range versions {
@@ -181,9 +181,9 @@ func (c *checker) versions(of, active string, count uint32, versions []*keys.Ver
 	}
 }
 
-func (c *checker) version(v *keys.Version) {
-	c.valid(v.Validate())
-	t := c.tenant(v.Tenant, "key version "+v.ID)
+func (c *consistencyChecker) checkVersion(v *keys.Version) {
+	c.checkValid(v.Validate())
+	t := c.requireTenant(v.Tenant, "key version "+v.ID)
 	if t.Context(v.Context) == nil {
 		c.problem("key version %s belongs to context %s, which does not exist", v.ID, v.Context)
 	}
@@ -192,13 +192,13 @@ func (c *checker) version(v *keys.Version) {
 	}
 }
 
-func (c *checker) legacy(k *keys.LegacyKey) {
-	c.valid(k.Validate())
-	t := c.tenant(k.Tenant, "imported key version "+k.KeyID)
+func (c *consistencyChecker) checkLegacyKey(k *keys.LegacyKey) {
+	c.checkValid(k.Validate())
+	t := c.requireTenant(k.Tenant, "imported key version "+k.KeyID)
 	if t.Context(k.Context) == nil {
 		c.problem("imported key version %s belongs to context %s, which does not exist", k.KeyID, k.Context)
 	}
-	if first[keys.LegacyMaster](c.view.txn, tableMasters, indexID, digits(k.Master)) == nil {
+	if first[keys.LegacyMaster](c.view.txn, tableMasters, indexID, numberKey(k.Master)) == nil {
 		c.problem("imported key version %s is derived from master key %d, which does not exist", k.KeyID, k.Master)
 	}
 }

@@ -52,7 +52,10 @@ func TestRejectionTextsAreFrozen(t *testing.T) {
 	}
 }
 
-// rejectionsInSource returns the arguments of each call of refused and unauthenticated in this package.
+// rejectionLabels maps each function that constructs a rejection to its label in rejectionsFile.
+var rejectionLabels = map[string]string{"rejection": "refused", "unauthenticated": "unauthenticated"}
+
+// rejectionsInSource returns the arguments of each call in this package of a function in rejectionLabels.
 func rejectionsInSource(t *testing.T) (lines []string) {
 	names, err := filepath.Glob("*.go")
 	if err != nil {
@@ -71,8 +74,9 @@ func rejectionsInSource(t *testing.T) (lines []string) {
 			if !ok {
 				continue
 			}
-			if f, ok := call.Fun.(*ast.Ident); ok && (f.Name == "refused" || f.Name == "unauthenticated") {
-				lines = append(lines, fmt.Sprintf("%s %s: %s", f.Name, template(call.Args[0]), template(call.Args[1])))
+			if f, ok := call.Fun.(*ast.Ident); ok && rejectionLabels[f.Name] != "" {
+				kind, text := template(call.Args[0]), template(call.Args[1])
+				lines = append(lines, fmt.Sprintf("%s %s: %s", rejectionLabels[f.Name], kind, text))
 			}
 		}
 	}
@@ -104,7 +108,7 @@ func template(e ast.Expr) string {
 func interpolatedWords() []string {
 	lines := []string{"word for a reused refresh token: " + string(CauseReuse)}
 	for _, q := range quotas {
-		lines = append(lines, fmt.Sprintf("word for table %s: %s", q.table, q.what))
+		lines = append(lines, fmt.Sprintf("word for table %s: %s", q.table, q.noun))
 	}
 	for s := keys.PreActivation; s <= keys.Destroyed; s++ {
 		lines = append(lines, fmt.Sprintf("word for key state %d: %s", s, s))

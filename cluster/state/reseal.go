@@ -14,19 +14,19 @@ import (
 // resealKeys leaves a key alone that is not what was sealed anew any more.
 func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 	if c.At <= 0 {
-		return refused(fault.Malformed, "the keys were sealed anew at no time")
+		return rejection(fault.Malformed, "the keys were sealed anew at no time")
 	}
 	var change []func()
 	left := map[uint32]bool{}
 	for _, k := range c.Keys {
-		now, set := sealedIn(txn, &k)
+		now, set := sealedKeyField(txn, &k)
 		if set == nil || sha256.Sum256(now) != k.Was {
 			continue
 		}
 		before, old := keys.SealedUnder(now)
 		after, next := keys.SealedUnder(k.Sealed)
 		if after <= before || !mayProtect(txn, k.Tenant, after) || len(next) != len(old) {
-			return refused(fault.Malformed, "a key is not sealed under a later master key that every node has and that is for its tenant")
+			return rejection(fault.Malformed, "a key is not sealed under a later master key that every node has and that is for its tenant")
 		}
 		change, left[before] = append(change, set), true
 	}
@@ -38,11 +38,11 @@ func resealKeys(txn *memdb.Txn, c command.ResealKeys) command.Outcome {
 			replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) { n.LeftAt = max(n.LeftAt, c.At) })
 		}
 	}
-	return done
+	return accepted
 }
 
-// sealedIn returns the sealed key of a record, and what replaces it; nil when there is no such record.
-func sealedIn(txn *memdb.Txn, k *command.ResealedKey) (now []byte, set func()) {
+// sealedKeyField returns the sealed key of a record, and what replaces it; nil when there is no such record.
+func sealedKeyField(txn *memdb.Txn, k *command.ResealedKey) (now []byte, set func()) {
 	switch k.Of {
 	case command.InVersion:
 		if v := first[keys.Version](txn, tableVersions, indexID, k.ID); v != nil && v.Tenant == k.Tenant && len(v.Sealed) > 0 {

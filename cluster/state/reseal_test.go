@@ -16,7 +16,7 @@ import (
 )
 
 // Stored keys go to the active master key one by one, and to no other; what changed meanwhile stays.
-func TestStoredKeysAreSealedAnew(t *testing.T) {
+func TestStoredKeysAreResealed(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, beginSecond, makeSecond)
 	edit(db, func(txn *memdb.Txn) {
@@ -76,13 +76,13 @@ func TestStoredKeysAreSealedAnew(t *testing.T) {
 	again := list[0]
 	again.Was, again.Sealed = sha256.Sum256(again.Sealed), append(keys.Mark(3), again.Sealed[5:]...)
 	later := db.Snapshot()
-	mustApply(t, later, command.BeginMasterKey{Generation: 3, Maker: joined(), At: 71}, third, command.ActivateMasterKey{Generation: 3, At: 72},
+	mustApply(t, later, command.BeginMasterKey{Generation: 3, Maker: joinedMember(), At: 71}, third, command.ActivateMasterKey{Generation: 3, At: 72},
 		command.ResealKeys{At: 73, Keys: []command.ResealedKey{again}}, command.ResealKeys{At: 74, Keys: []command.ResealedKey{again}})
 	if m := NewView(later, 0).MasterKeys(); m[0].LeftAt != 73 || m[1].LeftAt != 0 {
 		t.Errorf("the last key left the second master key at %d, and the third at %d", m[0].LeftAt, m[1].LeftAt)
 	}
 	// A backup from before does not bring the old ones back.
-	restored := onto((&Backup{Cluster: view.Cluster().ID, view: NewView(old, 9)}), NewView(db, 1), 100).MasterNeeds(100)
+	restored := mustMerge((&Backup{Cluster: view.Cluster().ID, view: NewView(old, 9)}), NewView(db, 1), 100).MasterNeeds(100)
 	if sealed(restored[1]) != 0 {
 		t.Errorf("after a restore %d keys need the first master key again", sealed(restored[1]))
 	}

@@ -12,19 +12,19 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// treatment is what a restore does with a table.
-type treatment uint8
+// restoreMode is what a restore does with a table.
+type restoreMode uint8
 
 const (
-	// taken: the records of the backup replace those that are there.
-	taken treatment = iota + 1
-	// local: the records that are there stay. They are who the cluster and its nodes are, and what was answered or ended for good.
-	local
-	// emptied: nothing is left. The records let somebody in who may have been shut out since the backup was made.
-	emptied
+	// restoreFromBackup: the records of the backup replace those that are there.
+	restoreFromBackup restoreMode = iota + 1
+	// restoreKeepCurrent: the records that are there stay. They are who the cluster and its nodes are, and what was answered or ended for good.
+	restoreKeepCurrent
+	// restoreClear: nothing is left. The records let somebody in who may have been shut out since the backup was made.
+	restoreClear
 )
 
-// Onto returns the state that a cluster has whose state was current and that restores this backup at a time, in Unix
+// MergeInto returns the state that a cluster has whose state was current and that restores this backup at a time, in Unix
 // milliseconds. It changes neither. It is a pure function of its arguments.
 //
 // What is not taken over as it stands:
@@ -36,38 +36,38 @@ const (
 //   - so does one whose context or tenant was deleted since: merger.replayDeletions
 //   - access tokens that were issued before the restore are refused: some may have been revoked since the backup
 //   - requests for approval that wait are left out: they may have been decided since
-//   - the message budgets of keys that count (format 3) are used up but for leftBudget, because nobody knows what was drawn
+//   - the message budgets of keys that count (format 3) are used up but for budgetAfterRestore, because nobody knows what was drawn
 //     from them since: the contexts rotate with the first message
 //
 // Keys of imported deployments go into a Scratch when they are many; with nil all of them stay in memory.
-func (b *Backup) Onto(current *View, at int64, newScratch func() (Scratch, error)) (*View, error) {
+func (b *Backup) MergeInto(current *View, at int64, newScratch func() (Scratch, error)) (*View, error) {
 	db := New()
 	txn := db.Txn(true)
 	for _, t := range tables {
-		if t.restored == local {
-			for record := range each(current.txn, t.name) {
+		if t.restoreMode == restoreKeepCurrent {
+			for record := range allRecords(current.txn, t.name) {
 				put(txn, t.name, record)
 			}
 		}
 	}
-	b.custodiansOnto(txn)
-	b.deletionsOnto(txn)
-	b.masterKeysOnto(txn)
+	b.restoreCustodians(txn)
+	b.restoreDeletions(txn)
+	b.restoreMasterKeys(txn)
 	m := newMerger(b, current, at)
-	legacy := &spill{newScratch: newScratch, loader: NewLoader(txn)}
+	legacy := &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
 	var err error
 	m.records(func(table string, record any) {
 		if table != tableLegacy || newScratch == nil {
 			put(txn, table, record)
 			return
 		}
-		encoded, wrong := encodeItem(legacyNumber, record)
+		encoded, wrong := encodeItem(legacyTableNumber, record)
 		err = cmp.Or(err, wrong, legacy.add(encoded))
 	})
-	if err := cmp.Or(err, legacy.end()); err != nil {
+	if err := cmp.Or(err, legacy.finish()); err != nil {
 		return nil, err
 	}
-	for _, u := range m.indispensable() {
+	for _, u := range m.essentialUsers() {
 		if other := first[directory.User](txn, tableUsers, indexName, u.Tenant, u.Name); other != nil && other.ID != u.ID {
 			drop(txn, tableUsers, other) // deleted since, and the name was given away
 		}
@@ -80,26 +80,26 @@ func (b *Backup) Onto(current *View, at int64, newScratch func() (Scratch, error
 // records yields the records of the tables that a restore takes from the backup, as they are after it.
 func (m *merger) records(yield func(table string, record any)) {
 	for _, t := range tables {
-		if t.restored != taken {
+		if t.restoreMode != restoreFromBackup {
 			continue
 		}
 		if t.name == tableLegacy {
 			m.legacyRecords(func(record any) { yield(t.name, record) })
 			continue
 		}
-		for record := range each(m.backup.txn, t.name) {
-			if waits(record) {
+		for record := range allRecords(m.backup.txn, t.name) {
+			if isPendingApproval(record) {
 				continue
 			}
 			if merged := m.merge(record); merged != nil {
 				yield(t.name, merged)
 			}
 		}
-		for record := range each(m.current.txn, t.name) {
-			if waits(record) || !m.lacks(t, record) {
+		for record := range allRecords(m.current.txn, t.name) {
+			if isPendingApproval(record) || !m.backupLacks(t, record) {
 				continue
 			}
-			if kept := m.newer(record); kept != nil {
+			if kept := m.mergeNewer(record); kept != nil {
 				yield(t.name, kept)
 			}
 		}
@@ -108,9 +108,9 @@ func (m *merger) records(yield func(table string, record any)) {
 
 // legacyRecords yields the keys of imported deployments as records does, but in order of both states together: there can be too many to sort.
 func (m *merger) legacyRecords(yield func(record any)) {
-	nextBackup, stopBackup := iter.Pull(legacyFrom(m.backup.txn, ""))
+	nextBackup, stopBackup := iter.Pull(legacyRecordsFrom(m.backup.txn, ""))
 	defer stopBackup()
-	nextCurrent, stopCurrent := iter.Pull(legacyFrom(m.current.txn, ""))
+	nextCurrent, stopCurrent := iter.Pull(legacyRecordsFrom(m.current.txn, ""))
 	defer stopCurrent()
 	backup, inBackup := nextBackup()
 	current, inCurrent := nextCurrent()
@@ -118,13 +118,13 @@ func (m *merger) legacyRecords(yield func(record any)) {
 		var after any
 		switch {
 		case inCurrent && (!inBackup || current.key < backup.key):
-			after = m.newer(current.record)
+			after = m.mergeNewer(current.record)
 			current, inCurrent = nextCurrent()
 		default:
 			after = m.merge(backup.record)
 			if inCurrent && current.key == backup.key {
 				if after == nil { // destroyed, then imported again
-					after = m.newer(current.record)
+					after = m.mergeNewer(current.record)
 				}
 				current, inCurrent = nextCurrent()
 			}
@@ -136,8 +136,8 @@ func (m *merger) legacyRecords(yield func(record any)) {
 	}
 }
 
-// waits reports whether a record is a request for approval that nobody has decided.
-func waits(record any) bool {
+// isPendingApproval reports whether a record is a request for approval that nobody has decided.
+func isPendingApproval(record any) bool {
 	a, ok := record.(*directory.Approval)
 	return ok && a.State == directory.ApprovalPending
 }
@@ -147,10 +147,10 @@ func waits(record any) bool {
 func (b *Backup) Keeps(current *View) (kept []string, count int) {
 	m := newMerger(b, current, 0)
 	m.records(func(string, any) {})
-	for _, u := range m.indispensable() {
-		m.keep("user %s, without whom nobody could manage the tenant or the appliance", u.Name)
+	for _, u := range m.essentialUsers() {
+		m.notePreserved("user %s, without whom nobody could manage the tenant or the appliance", u.Name)
 	}
-	return m.kept, m.count
+	return m.preserved, m.preservedCount
 }
 
 // Losses names the records of a state that a restore of this backup would change or drop, but for counts of use: the first hundred, and how
@@ -158,13 +158,13 @@ func (b *Backup) Keeps(current *View) (kept []string, count int) {
 func (b *Backup) Losses(current *View) (names []string, count int) {
 	m := newMerger(b, current, 0)
 	for _, t := range tables {
-		if t.restored != taken || t.name == tableUsage {
+		if t.restoreMode != restoreFromBackup || t.name == tableUsage {
 			continue
 		}
-		for record := range each(current.txn, t.name) {
+		for record := range allRecords(current.txn, t.name) {
 			what := "goes back to what the backup has"
-			if m.lacks(t, record) {
-				switch after := m.newer(record); after {
+			if m.backupLacks(t, record) {
+				switch after := m.mergeNewer(record); after {
 				case record:
 					continue
 				case nil:
@@ -172,11 +172,11 @@ func (b *Backup) Losses(current *View) (names []string, count int) {
 				default:
 					what = "is kept, but changed"
 				}
-			} else if bytes.Equal(encodedRecord(record), encodedRecord(find(m.backup.txn, t, record))) {
+			} else if bytes.Equal(encodedRecord(record), encodedRecord(findByPrimaryKey(m.backup.txn, t, record))) {
 				continue
 			}
-			if count++; count <= maxKept {
-				_, name := named(record)
+			if count++; count <= maxPreservedListed {
+				_, name := describeRecord(record)
 				names = append(names, name+" "+what)
 			}
 		}
@@ -205,15 +205,15 @@ func encodedRecord(record any) []byte {
 const (
 	// countedFormat is the ciphertext format whose keys have a budget of messages.
 	countedFormat = 3
-	// leftBudget lets a node draw what it needs to go on while the context rotates. Should the whole budget have been drawn
+	// budgetAfterRestore lets a node draw what it needs to go on while the context rotates. Should the whole budget have been drawn
 	// since the backup, a key encrypts 2^32 + 2^20 messages: 0.02 % above the limit of SP 800-38D section 8.3.
-	leftBudget uint64 = 1 << 20
+	budgetAfterRestore uint64 = 1 << 20
 )
 
-// each returns the records of a table in order.
-func each(txn *memdb.Txn, table string) iter.Seq[any] {
+// allRecords returns the records of a table in order.
+func allRecords(txn *memdb.Txn, table string) iter.Seq[any] {
 	if table != tableLegacy {
-		return eachInMemory(txn, table)
+		return recordsInMemory(txn, table)
 	}
 	return func(yield func(any) bool) {
 		for k := range legacyKeys(txn, "") {
@@ -224,8 +224,8 @@ func each(txn *memdb.Txn, table string) iter.Seq[any] {
 	}
 }
 
-// eachInMemory is like each, but omits imported keys that are kept on disk.
-func eachInMemory(txn *memdb.Txn, table string) iter.Seq[any] {
+// recordsInMemory is like each, but omits imported keys that are kept on disk.
+func recordsInMemory(txn *memdb.Txn, table string) iter.Seq[any] {
 	return func(yield func(any) bool) {
 		it, err := txn.Get(table, indexID)
 		if err != nil {

@@ -9,9 +9,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// onto restores a backup in memory, which has no errors.
-func onto(b *Backup, current *View, at int64) *View {
-	v, err := b.Onto(current, at, nil)
+// mustMerge restores a backup in memory, which has no errors.
+func mustMerge(b *Backup, current *View, at int64) *View {
+	v, err := b.MergeInto(current, at, nil)
 	if err != nil {
 		panic(err)
 	}
@@ -32,11 +32,11 @@ func restoredOnto(t *testing.T, at int64) (before, after *View) {
 	applyAll(t, db, c, statetest.NewTenant("ten-new"))
 	current := NewView(db, 3)
 	was := current.Digest()
-	after = onto(s, current, at)
+	after = mustMerge(s, current, at)
 	if current.Digest() != was || s.View().Digest() != before.Digest() {
 		t.Fatal("a state was changed")
 	}
-	if again := onto(s, current, at); again.Digest() != after.Digest() {
+	if again := mustMerge(s, current, at); again.Digest() != after.Digest() {
 		t.Fatal("two restores of one backup differ")
 	}
 	return before, after
@@ -70,7 +70,7 @@ func TestInvariant06RestoreKeepsKeys(t *testing.T) {
 }
 
 func encodedTable(v *View, table string) (b []byte) {
-	for r := range each(v.txn, table) {
+	for r := range allRecords(v.txn, table) {
 		b = append(b, encodedRecord(r)...)
 	}
 	return b
@@ -90,8 +90,8 @@ func TestRestoreKeepsTheClusterItself(t *testing.T) {
 	}
 }
 
-// TestRestoreBringsNoOldRightBack: sessions, refresh tokens, codes, sign-ins and pending requests may have ended since.
-func TestRestoreBringsNoOldRightBack(t *testing.T) {
+// TestRestoreKeepsRevocations: sessions, refresh tokens, codes, sign-ins and pending requests may have ended since.
+func TestRestoreKeepsRevocations(t *testing.T) {
 	before, after := restoredOnto(t, 5000)
 	for _, table := range []string{tableSessions, tableRefresh, tableInvitations, tableDevices, tableImports} {
 		if len(encodedTable(before, table)) == 0 || len(encodedTable(after, table)) != 0 {
@@ -133,15 +133,15 @@ func TestRestoreUsesUpBudgets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	after := onto(s, NewView(New(), 0), 1)
+	after := mustMerge(s, NewView(New(), 0), 1)
 	for name, want := range map[string]uint64{
-		"counted": keys.GCMRandomNonceLimit - leftBudget, "drawn": keys.GCMRandomNonceLimit, "free": 0,
+		"counted": keys.GCMRandomNonceLimit - budgetAfterRestore, "drawn": keys.GCMRandomNonceLimit, "free": 0,
 	} {
 		if got := after.Tenant("ten-a").Version(statetest.KeyID(name, 1)).Leased; got != want {
 			t.Errorf("%s: %d drawn, not %d", name, got, want)
 		}
 	}
-	if keys.GCMRandomNonceLimit-leftBudget < keys.RotateAt {
+	if keys.GCMRandomNonceLimit-budgetAfterRestore < keys.RotateAt {
 		t.Error("a restored context does not rotate with its first message")
 	}
 }

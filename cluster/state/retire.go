@@ -18,19 +18,19 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 	m, by := masterKeyOf(txn, c.Generation), first[directory.User](txn, tableUsers, indexID, c.By)
 	switch {
 	case m == nil:
-		return noMasterKey
+		return masterKeyNotFound
 	case c.At <= 0 || by == nil:
-		return refused(fault.Malformed, "nobody retires the master key, or at no time")
+		return rejection(fault.Malformed, "nobody retires the master key, or at no time")
 	case c.Abandon && !since4(txn):
-		return refused(fault.Conflict, "abandoning a master key requires cluster protocol version 4")
+		return rejection(fault.Conflict, "abandoning a master key requires cluster protocol version 4")
 	case m.RetiredAt != 0:
-		return refused(fault.Conflict, "the master key was retired already")
+		return rejection(fault.Conflict, "the master key was retired already")
 	case m.ActiveAt == 0 || protects(txn, m):
-		return refused(fault.Conflict, "new keys are made under this master key: replace it first")
+		return rejection(fault.Conflict, "new keys are made under this master key: replace it first")
 	}
 	lost := c.Abandon && !heldByMember(txn, m)
 	if !lost && recentlyReplaced(txn, m, c.At) {
-		return refused(fault.Conflict, "the master key was replaced less than ten minutes ago, and a request that runs may still bring a key under it: "+
+		return rejection(fault.Conflict, "the master key was replaced less than ten minutes ago, and a request that runs may still bring a key under it: "+
 			"try again after that")
 	}
 	if needs := masterNeeds(txn, c.At)[m.Generation]; !lost && len(needs) > 0 {
@@ -38,13 +38,13 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 		for _, n := range needs {
 			count += n
 		}
-		return refused(fault.Conflict, fmt.Sprintf("%d records need this master key still: 'cryptoserve cluster master-key' says which", count))
+		return rejection(fault.Conflict, fmt.Sprintf("%d records need this master key still: 'cryptoserve cluster master-key' says which", count))
 	}
 	var asked *directory.User
 	if id := m.RetireRequester(c.At, c.Abandon); id != "" {
 		asked = first[directory.User](txn, tableUsers, indexID, id)
 	}
-	if !twoPeople(txn, c.At).Enough(asked, by) {
+	if !dualControl(txn, c.At).Enough(asked, by) {
 		return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) {
 			n.RetireBy, n.RetireAskedAt, n.Abandon = c.By, c.At, c.Abandon
 		})
@@ -67,14 +67,14 @@ func dropCustodianCopy(txn *memdb.Txn, generation uint32) {
 	}
 }
 
-// settles is how long after its replacement, in milliseconds, a master key may still come with new records: longer than any request runs.
-const settles = 10 * 60 * 1000
+// masterKeyDrainMillis is how long after its replacement, in milliseconds, a master key may still come with new records: longer than any request runs.
+const masterKeyDrainMillis = 10 * 60 * 1000
 
 // recentlyReplaced reports whether a running request may still create a record under a generation. A replacement that
 // is dated far in the future comes from a clock that has since been corrected, and does not extend the wait.
 func recentlyReplaced(txn *memdb.Txn, m *directory.MasterKey, now int64) bool {
 	at := replacedAt(txn, m)
-	return at != 0 && now < at+settles && (at <= now+settles || !since4(txn))
+	return at != 0 && now < at+masterKeyDrainMillis && (at <= now+masterKeyDrainMillis || !since4(txn))
 }
 
 // replacedAt returns when the next generation, of the cluster or of the same tenant, became active; 0 is never, since the tenant was deleted.
@@ -91,27 +91,27 @@ func dropMasterKey(txn *memdb.Txn, c command.DropMasterKey) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
 	case m == nil:
-		return noMasterKey
+		return masterKeyNotFound
 	case m.RetiredAt == 0:
-		return refused(fault.Conflict, "the master key was not retired")
+		return rejection(fault.Conflict, "the master key was not retired")
 	}
 	put(txn, tableMasterKeys, m.Without(c.Node))
-	return done
+	return accepted
 }
 
-// coverDisk notes under which generation a member's disk is sealed.
-func coverDisk(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
+// recordDiskGeneration notes under which generation a member's disk is sealed.
+func recordDiskGeneration(txn *memdb.Txn, c command.CoverDisk) command.Outcome {
 	m := masterKeyOf(txn, c.Generation)
 	switch {
 	case m == nil || m.RetiredAt != 0:
-		return noMasterKey
-	case !m.Held(c.Node) || !isActive(txn, c.Node):
-		return refused(fault.Conflict, "the node does not have this master key")
+		return masterKeyNotFound
+	case !m.Held(c.Node) || !isActiveMember(txn, c.Node):
+		return rejection(fault.Conflict, "the node does not have this master key")
 	}
 	h := *m.Holder(c.Node)
 	h.Covers = true
 	put(txn, tableMasterKeys, m.With(h))
-	return done
+	return accepted
 }
 
 // isRetired reports whether a key version needs a master key that was retired: nothing opens it any more.

@@ -16,22 +16,22 @@ func secondReplaced() []command.Command {
 	third.Generation = 3
 	return []command.Command{
 		beginSecond, makeSecond, activateSecond,
-		command.BeginMasterKey{Generation: 3, Maker: joined(), At: 70}, third, command.ActivateMasterKey{Generation: 3, At: 80},
-		command.CoverDisk{Generation: 3, Node: joined()},
+		command.BeginMasterKey{Generation: 3, Maker: joinedMember(), At: 70}, third, command.ActivateMasterKey{Generation: 3, At: 80},
+		command.CoverDisk{Generation: 3, Node: joinedMember()},
 	}
 }
 
-var retireSecond = command.RetireMasterKey{Generation: 2, By: statetest.UserID("ten-a", 2), At: 80 + settles}
+var retireSecond = command.RetireMasterKey{Generation: 2, By: statetest.UserID("ten-a", 2), At: 80 + masterKeyDrainMillis}
 
 func TestMasterKeyIsRetired(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	mustApply(t, db, secondReplaced()...)
-	drop := command.DropMasterKey{Generation: 2, Node: joined()}
+	drop := command.DropMasterKey{Generation: 2, Node: joinedMember()}
 	if out := applyAll(t, db, drop)[0]; out.Refused != fault.Conflict {
 		t.Errorf("a node drops what is not retired: %+v", out)
 	}
 	mustApply(t, db, retireSecond)
-	if m := NewView(db, 0).MasterKeys()[0]; m.RetiredAt != retireSecond.At || !m.Held(joined()) {
+	if m := NewView(db, 0).MasterKeys()[0]; m.RetiredAt != retireSecond.At || !m.Held(joinedMember()) {
 		t.Errorf("%+v", m)
 	}
 	mustApply(t, db, drop, drop)
@@ -51,7 +51,7 @@ func TestNeededMasterKeyStays(t *testing.T) {
 		return command.RetireMasterKey{Generation: generation, By: retireSecond.By, At: at}
 	}
 	ca := command.PrepareAuthority{Next: directory.Authority{Certificate: []byte("certificate"), Key: append(keys.Mark(2), statetest.Fill(48, 1)...)}}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"the first":      {with(1, retireSecond.At), fault.NotFound, "no master key", replaced},
 		"the active one": {with(3, retireSecond.At), fault.Conflict, "replace it first", replaced},
 		"at once":        {with(2, 81), fault.Conflict, "ten minutes", replaced},
@@ -65,7 +65,7 @@ func TestFutureDatedReplacementDoesNotBlockRetirement(t *testing.T) {
 		version uint32
 		ahead   int64
 		want    fault.Kind
-	}{{4, settles, fault.Conflict}, {4, settles + 1, 0}, {3, settles + 1, fault.Conflict}} {
+	}{{4, masterKeyDrainMillis, fault.Conflict}, {4, masterKeyDrainMillis + 1, 0}, {3, masterKeyDrainMillis + 1, fault.Conflict}} {
 		db := world(t)
 		txn := db.Txn(true)
 		replace(txn, tableCluster, NewView(db, 0).Cluster(), func(n *directory.Cluster) { n.CommandVersion = c.version })
@@ -82,7 +82,7 @@ func TestFutureDatedReplacementDoesNotBlockRetirement(t *testing.T) {
 // A key that waits for an import needs its master key until the import ends.
 func TestExpiredImportNeedsNoMasterKey(t *testing.T) {
 	for to, want := range map[int64]fault.Kind{retireSecond.At: fault.Conflict, retireSecond.At - 1: 0} {
-		db := finalisedWorld(t)
+		db := finalizedWorld(t)
 		waits := statetest.NewImport("ten-a", "import_0123456789abcdef", 65, to)
 		waits.Import.Sealed = append(keys.Mark(2), waits.Import.Sealed...)
 		replaced := secondReplaced()
@@ -94,7 +94,7 @@ func TestExpiredImportNeedsNoMasterKey(t *testing.T) {
 }
 
 // Where there are two operators both have to ask for it within a day.
-func TestRetirementNeedsTwoPeople(t *testing.T) {
+func TestRetirementNeedsDualControl(t *testing.T) {
 	db := withOperators(t)
 	mustApply(t, db, secondReplaced()...)
 	for _, c := range []struct {
@@ -102,7 +102,7 @@ func TestRetirementNeedsTwoPeople(t *testing.T) {
 		at      int64
 		retired bool
 	}{
-		{1, 1, false}, {1, 2, false}, {2, 3 + directory.RetireWithin, false}, {1, 4 + directory.RetireWithin, true},
+		{1, 1, false}, {1, 2, false}, {2, 3 + directory.RetireRequestLifetime, false}, {1, 4 + directory.RetireRequestLifetime, true},
 	} {
 		mustApply(t, db, command.RetireMasterKey{Generation: 2, By: statetest.UserID("ten-a", c.by), At: retireSecond.At + c.at})
 		if m := NewView(db, 0).MasterKeys()[0]; (m.RetiredAt != 0) != c.retired {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestCanceledRotationNeverActivates(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	cancel := command.CancelRotation{Generation: 2, At: 62}
 	mustApply(t, db, beginSecond, cancel, beginSecond, makeSecond, withSecond(statetest.JoinCheckValues()), cancel)
 	for _, c := range []command.Command{activateSecond, makeSecond, cancel, beginSecond} {
@@ -21,13 +21,13 @@ func TestCanceledRotationNeverActivates(t *testing.T) {
 	if v := NewView(db, 0); v.Generation("") != 1 || v.Custodians().Wrapped(2) != nil {
 		t.Errorf("generation %d is active; custodians: %+v", v.Generation(""), v.Custodians())
 	}
-	mustApply(t, db, command.BeginMasterKey{Generation: 3, Maker: joined(), At: 70})
+	mustApply(t, db, command.BeginMasterKey{Generation: 3, Maker: joinedMember(), At: 70})
 }
 
 func TestSkippingAndAbandoningRequireVersion4(t *testing.T) {
 	abandon := retireSecond
 	abandon.Abandon = true
-	for _, c := range []command.Command{abandon, command.BeginMasterKey{Generation: 9, Maker: joined(), At: 90}} {
+	for _, c := range []command.Command{abandon, command.BeginMasterKey{Generation: 9, Maker: joinedMember(), At: 90}} {
 		for version, want := range map[uint32]fault.Kind{3: fault.Conflict, 4: 0} {
 			db := world(t)
 			txn := db.Txn(true)
@@ -42,7 +42,7 @@ func TestSkippingAndAbandoningRequireVersion4(t *testing.T) {
 }
 
 func TestNeededMasterKeyIsAbandonedOnlyIfLost(t *testing.T) {
-	db := finalisedWorld(t)
+	db := finalizedWorld(t)
 	steps := secondReplaced()
 	mustApply(t, db, steps[:len(steps)-1]...) // the disk still needs generation 2
 	abandon := retireSecond
@@ -50,7 +50,7 @@ func TestNeededMasterKeyIsAbandonedOnlyIfLost(t *testing.T) {
 	if out := applyAll(t, db, abandon)[0]; out.Refused != fault.Conflict {
 		t.Errorf("while a member has it: %+v", out)
 	}
-	mustApply(t, db, command.LoseMasterKey{Generation: 2, Node: joined()}, abandon)
+	mustApply(t, db, command.LoseMasterKey{Generation: 2, Node: joinedMember()}, abandon)
 	if m := NewView(db, 0).MasterKeys()[0]; !m.Abandoned() {
 		t.Errorf("%+v", m)
 	}

@@ -13,22 +13,22 @@ import (
 
 // rule is how a type of command is applied, and what that may do besides changing records.
 type rule struct {
-	of      reflect.Type
-	apply   func(*memdb.Txn, command.Command) command.Outcome
-	effects effect
+	commandType reflect.Type
+	apply       func(*memdb.Txn, command.Command) command.Outcome
+	effects     effect
 }
 
 type effect uint8
 
 const (
-	quiet effect = 0
-	// changesRights: a right, a context or a key version's state may be another, so that what was decided before must be decided again. New
+	noEffects effect = 0
+	// changesPermissions: a right, a context or a key version's state may be another, so that what was decided before must be decided again. New
 	// credentials, counters and requests take nothing away from anyone.
-	changesRights effect = 1 << iota
-	// revokesRights: a right may be taken away, so that the proposer answers only when no node honours it any more. What is only
+	changesPermissions effect = 1 << iota
+	// revokesPermissions: a right may be taken away, so that the proposer answers only when no node honours it any more. What is only
 	// ever used by a command needs no wait, since commands stand in one order: one-time codes, refresh tokens in exchange, budgets,
 	// requests. A rotation takes nothing away: what is encrypted under the version before stays as good as it was.
-	revokesRights
+	revokesPermissions
 	// removesKeys: key material leaves the state, which older entries of the log and older snapshots still hold.
 	removesKeys
 	// changesCluster: the record of the cluster, or one of a member, is another.
@@ -36,7 +36,7 @@ const (
 	// removesOperator: an operator may be gone, or what they approved.
 	removesOperator
 
-	changesAndRevokes = changesRights | revokesRights
+	changesAndRevokes = changesPermissions | revokesPermissions
 )
 
 // rules has each type of command but those that hold another one.
@@ -44,21 +44,21 @@ var rules = map[reflect.Type]rule{}
 
 func init() { // the rule of approvals applies commands itself
 	for _, r := range []rule{
-		ruleFor(createCluster, changesRights|changesCluster),
-		ruleFor(createTenant, changesRights),
-		ruleFor(createContext, changesRights),
-		ruleFor(rotateContext, changesRights),
-		ruleFor(createApplication, changesRights),
-		ruleFor(createUser, changesRights),
-		ruleFor(createSession, quiet),
-		ruleFor(createRefresh, quiet),
-		ruleFor(rotateRefresh, quiet),
-		ruleFor(leaseUsage, quiet),
-		ruleFor(createKey, changesRights),
-		ruleFor(rotateKey, changesRights),
+		ruleFor(createCluster, changesPermissions|changesCluster),
+		ruleFor(createTenant, changesPermissions),
+		ruleFor(createContext, changesPermissions),
+		ruleFor(rotateContext, changesPermissions),
+		ruleFor(createApplication, changesPermissions),
+		ruleFor(createUser, changesPermissions),
+		ruleFor(createSession, noEffects),
+		ruleFor(createRefresh, noEffects),
+		ruleFor(rotateRefresh, noEffects),
+		ruleFor(leaseUsage, noEffects),
+		ruleFor(createKey, changesPermissions),
+		ruleFor(rotateKey, changesPermissions),
 		ruleFor(setKeyDisabled, changesAndRevokes),
-		ruleFor(createImport, quiet),
-		ruleFor(importLegacy, changesRights),
+		ruleFor(createImport, noEffects),
+		ruleFor(importLegacy, changesPermissions),
 		ruleFor(setTenantStatus, changesAndRevokes|removesOperator),
 		ruleFor(scheduleTenantDeletion, changesAndRevokes),
 		ruleFor(deleteTenant, changesAndRevokes|removesKeys|removesOperator),
@@ -73,15 +73,15 @@ func init() { // the rule of approvals applies commands itself
 		ruleFor(setUserStatus, changesAndRevokes|removesOperator),
 		ruleFor(deleteUser, changesAndRevokes|removesOperator),
 		ruleFor(setPassword, changesAndRevokes|removesOperator),
-		ruleFor(touchSession, quiet),
+		ruleFor(touchSession, noEffects),
 		ruleFor(endSession, changesAndRevokes),
 		ruleFor(endSessions, changesAndRevokes),
-		ruleFor(createInvitation, quiet),
-		ruleFor(dropInvitation, quiet),
-		ruleFor(acceptInvitation, changesRights),
-		ruleFor(createDevice, quiet),
-		ruleFor(decideDevice, quiet),
-		ruleFor(redeemDevice, quiet),
+		ruleFor(createInvitation, noEffects),
+		ruleFor(dropInvitation, noEffects),
+		ruleFor(acceptInvitation, changesPermissions),
+		ruleFor(createDevice, noEffects),
+		ruleFor(decideDevice, noEffects),
+		ruleFor(redeemDevice, noEffects),
 		ruleFor(putPolicy, changesAndRevokes),
 		ruleFor(deletePolicy, changesAndRevokes),
 		ruleFor(changeContext, changesAndRevokes),
@@ -91,55 +91,55 @@ func init() { // the rule of approvals applies commands itself
 		ruleFor(scheduleDestruction, changesAndRevokes),
 		ruleFor(destroyVersion, changesAndRevokes|removesKeys),
 		ruleFor(setMinimumVersion, changesAndRevokes),
-		ruleFor(mergeUsage, quiet),
-		ruleFor(setKeyRotation, changesRights),
-		ruleFor(requestApproval, quiet),
+		ruleFor(mergeUsage, noEffects),
+		ruleFor(setKeyRotation, changesPermissions),
+		ruleFor(requestApproval, noEffects),
 		ruleFor(decideApproval, changesAndRevokes),
-		ruleFor(cancelApproval, quiet),
-		ruleFor(func(*memdb.Txn, command.Tick) command.Outcome { return done }, quiet), // it is about leases and places in the log
+		ruleFor(cancelApproval, noEffects),
+		ruleFor(func(*memdb.Txn, command.Tick) command.Outcome { return accepted }, noEffects), // it is about leases and places in the log
 		ruleFor(addMember, changesCluster),
-		ruleFor(createJoinInvitation, quiet),
-		ruleFor(dropJoinInvitation, quiet),
-		ruleFor(requestJoin, quiet),
-		ruleFor(decideJoin, quiet),
+		ruleFor(createJoinInvitation, noEffects),
+		ruleFor(dropJoinInvitation, noEffects),
+		ruleFor(requestJoin, noEffects),
+		ruleFor(decideJoin, noEffects),
 		ruleFor(completeJoin, changesCluster),
 		ruleFor(removeMember, changesAndRevokes|changesCluster),
 		ruleFor(updateMember, changesCluster),
-		ruleFor(finaliseVersion, changesRights|changesCluster),
-		ruleFor(setBackupSchedule, quiet),
-		ruleFor(recordBackup, quiet),
+		ruleFor(finalizeVersion, changesPermissions|changesCluster),
+		ruleFor(setBackupSchedule, noEffects),
+		ruleFor(recordBackup, noEffects),
 		ruleFor(resetMembers, changesAndRevokes|changesCluster),
-		ruleFor(dropImport, quiet),
+		ruleFor(dropImport, noEffects),
 		ruleFor(destroyLegacy, changesAndRevokes|removesKeys),
-		ruleFor(cancelLegacyDestruction, changesRights),
+		ruleFor(cancelLegacyDestruction, changesPermissions),
 		ruleFor(shredLegacy, changesAndRevokes|removesKeys),
-		ruleFor(postponeDeletions, changesRights),
+		ruleFor(postponeDeletions, changesPermissions),
 		ruleFor(revokeAccess, changesAndRevokes),
 		ruleFor(containApplication, changesAndRevokes),
-		ruleFor(containPerson, changesAndRevokes|removesOperator),
+		ruleFor(containUser, changesAndRevokes|removesOperator),
 		ruleFor(containNode, changesAndRevokes|changesCluster),
-		ruleFor(setCustodians, quiet),
-		ruleFor(recordCheckpoint, quiet),
+		ruleFor(setCustodians, noEffects),
+		ruleFor(recordCheckpoint, noEffects),
 		ruleFor(setAuditHold, changesAndRevokes), // the right of every node to remove its records
-		ruleFor(releaseAuditHold, quiet),
-		ruleFor(beginMasterKey, quiet),
-		ruleFor(askMasterKey, quiet),
-		ruleFor(giveMasterKey, quiet),
-		ruleFor(holdMasterKey, quiet),
-		ruleFor(activateMasterKey, quiet),
-		ruleFor(prepareAuthority, quiet),
-		ruleFor(useAuthority, quiet),
-		ruleFor(retireMasterKey, quiet),
-		ruleFor(cancelRotation, quiet),
-		ruleFor(loseMasterKey, quiet),
-		ruleFor(dropMasterKey, quiet),
-		ruleFor(coverDisk, quiet),
-		ruleFor(addPasskey, changesRights),
-		ruleFor(usePasskey, quiet),
+		ruleFor(releaseAuditHold, noEffects),
+		ruleFor(beginMasterKey, noEffects),
+		ruleFor(askMasterKey, noEffects),
+		ruleFor(giveMasterKey, noEffects),
+		ruleFor(holdMasterKey, noEffects),
+		ruleFor(activateMasterKey, noEffects),
+		ruleFor(prepareAuthority, noEffects),
+		ruleFor(useAuthority, noEffects),
+		ruleFor(retireMasterKey, noEffects),
+		ruleFor(cancelRotation, noEffects),
+		ruleFor(loseMasterKey, noEffects),
+		ruleFor(dropMasterKey, noEffects),
+		ruleFor(recordDiskGeneration, noEffects),
+		ruleFor(addPasskey, changesPermissions),
+		ruleFor(usePasskey, noEffects),
 		ruleFor(removePasskey, changesAndRevokes),
-		ruleFor(resealKeys, changesRights|removesKeys), // what was decided before has the key as it was sealed
+		ruleFor(resealKeys, changesPermissions|removesKeys), // what was decided before has the key as it was sealed
 	} {
-		rules[r.of] = r
+		rules[r.commandType] = r
 	}
 }
 
@@ -184,11 +184,11 @@ func Innermost(c command.Command) (inside command.Command, ok bool) {
 	}
 }
 
-// ChangesRights reports whether what was decided before a command must be decided again.
-func ChangesRights(c command.Command) bool { return hasEffect(c, changesRights) }
+// ChangesPermissions reports whether what was decided before a command must be decided again.
+func ChangesPermissions(c command.Command) bool { return hasEffect(c, changesPermissions) }
 
-// TakesRights reports whether a command's proposer must wait until no node honours the old right.
-func TakesRights(c command.Command) bool {
+// RevokesPermissions reports whether a command's proposer must wait until no node honors the previous permissions.
+func RevokesPermissions(c command.Command) bool {
 	inside, _ := Innermost(c)
 	switch c := inside.(type) {
 	case command.SetKeyDisabled:
@@ -212,7 +212,7 @@ func TakesRights(c command.Command) bool {
 	case command.DecideApproval:
 		return c.Decision.Approve // it may carry out the act
 	default:
-		return hasEffect(c, revokesRights)
+		return hasEffect(c, revokesPermissions)
 	}
 }
 

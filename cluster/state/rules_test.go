@@ -8,10 +8,10 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestRightsAreTaken: every command that takes a right away waits for the other nodes, and nothing else does.
-func TestRightsAreTaken(t *testing.T) {
+// TestRevokesPermissions: every command that takes a right away waits for the other nodes, and nothing else does.
+func TestRevokesPermissions(t *testing.T) {
 	for _, c := range oneOfEachType() {
-		if TakesRights(c) && !ChangesRights(c) {
+		if RevokesPermissions(c) && !ChangesPermissions(c) {
 			t.Errorf("%T takes a right and changes none", c)
 		}
 	}
@@ -26,18 +26,18 @@ func TestRightsAreTaken(t *testing.T) {
 		command.DeleteContext{}, command.DestroyVersion{}, command.SetMinimumVersion{}, command.RemoveMember{}, command.ResetMembers{},
 		command.RemovePasskey{}, command.RevokeAccess{}, command.ContainApplication{}, command.ContainPerson{}, command.ContainNode{},
 	} {
-		if !TakesRights(c) || !TakesRights(statetest.ByOwner(c)) || !TakesRights(command.Once{Command: statetest.Encoded(statetest.ByOwner(c))}) {
+		if !RevokesPermissions(c) || !RevokesPermissions(statetest.ByOwner(c)) || !RevokesPermissions(command.Once{Command: statetest.Encoded(statetest.ByOwner(c))}) {
 			t.Errorf("%T does not wait", c)
 		}
 	}
-	if !TakesRights(command.Guarded{Command: []byte{0xff}}) || !TakesRights(command.Once{Command: []byte{0xff}}) {
+	if !RevokesPermissions(command.Guarded{Command: []byte{0xff}}) || !RevokesPermissions(command.Once{Command: []byte{0xff}}) {
 		t.Error("what cannot be read is taken for harmless")
 	}
 	for _, c := range []command.Command{
 		command.SetKeyDisabled{}, command.SetTenantStatus{Status: directory.Enabled}, statetest.LeaseOne, command.RotateContext{}, command.Tick{},
 		command.ScheduleDestruction{Cancel: true}, command.DecideApproval{}, command.CreateUser{}, command.UpdateMember{},
 	} {
-		if TakesRights(c) {
+		if RevokesPermissions(c) {
 			t.Errorf("%T waits", c)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // span, in order of that part. It seeks the first of them, so what it costs does not depend on what comes before.
 func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, within ...any) iter.Seq[*R] {
 	if span == (directory.Span{}) && len(within) == 1 {
-		return whole[R](txn, table, index, within[0])
+		return scanTenant[R](txn, table, index, within[0])
 	}
 	return func(yield func(*R) bool) {
 		keys := indexerOf[R](table, index)
@@ -40,8 +40,8 @@ func scan[R any](txn *memdb.Txn, table, index string, span directory.Span, withi
 	}
 }
 
-// whole is scan of everything of one tenant. It makes no key to see where that ends, which takes most of the time of a long list.
-func whole[R any](txn *memdb.Txn, table, index string, tenant any) iter.Seq[*R] {
+// scanTenant is scan of everything of one tenant. It makes no key to see where that ends, which takes most of the time of a long list.
+func scanTenant[R any](txn *memdb.Txn, table, index string, tenant any) iter.Seq[*R] {
 	return func(yield func(*R) bool) {
 		found, err := txn.Get(table, index+"_prefix", tenant)
 		if err != nil {

@@ -18,28 +18,29 @@ type Frames interface {
 	Frame(i int) ([]byte, error)
 }
 
-// shelf finds keys of imported deployments in frames. What it finds never changes, so goroutines may share it.
-type shelf struct {
-	*shelfIndex
+// diskKeys looks up imported keys in the frames of a snapshot file. What it finds never changes, so goroutines may
+// share it.
+type diskKeys struct {
+	*diskKeyIndex
 	frames Frames
-	recent [recentFrames]atomic.Pointer[recentFrame]
+	cache  [frameCacheSize]atomic.Pointer[cachedFrame]
 
-	tell       func(error) // that a frame cannot be read
-	unreadable atomic.Pointer[error]
+	onReadError func(error) // that a frame cannot be read
+	readErr     atomic.Pointer[error]
 }
 
-// newShelf returns nil when no frame stayed in its file.
-func newShelf(index *shelfIndex, frames Frames, unreadable func(error)) *shelf {
+// newDiskKeys returns nil when no frame stayed in its file.
+func newDiskKeys(index *diskKeyIndex, frames Frames, unreadable func(error)) *diskKeys {
 	if len(index.first) == 0 {
 		return nil
 	}
-	return &shelf{shelfIndex: index, frames: frames, tell: unreadable}
+	return &diskKeys{diskKeyIndex: index, frames: frames, onReadError: unreadable}
 }
 
-// recentFrames is how many frames that were read last stay in memory, each in the place of its number: callers come back to the same keys.
-const recentFrames = 16
+// frameCacheSize is how many frames that were read last stay in memory, each in the place of its number: callers come back to the same keys.
+const frameCacheSize = 16
 
-type recentFrame struct {
+type cachedFrame struct {
 	number  int
 	encoded []byte
 }
@@ -51,10 +52,10 @@ type legacyRecord struct {
 	encoded []byte // the item of the snapshot; nil for one in memory
 }
 
-func shelfOf(txn *memdb.Txn) *shelf { return first[shelf](txn, tableShelf, indexID, "") }
+func diskKeysOf(txn *memdb.Txn) *diskKeys { return first[diskKeys](txn, tableDiskKeys, indexID, "") }
 
 // frameOf returns the number of the frame that has a primary key if there is such a record, -1 for none.
-func (s *shelf) frameOf(key string) int {
+func (s *diskKeys) frameOf(key string) int {
 	if key > s.last {
 		return -1
 	}
@@ -62,21 +63,21 @@ func (s *shelf) frameOf(key string) int {
 }
 
 // find returns a key, nil for none. What surely is not there costs no read.
-func (s *shelf) find(key string) *keys.LegacyKey {
+func (s *diskKeys) find(key string) *keys.LegacyKey {
 	i := s.frameOf(key)
-	if i < 0 || !s.mayHave(i, key) {
+	if i < 0 || !s.mayContain(i, key) {
 		return nil
 	}
-	return s.findIn(i, key)
+	return s.findInFrame(i, key)
 }
 
-// findSteadily is find, but reads a frame for every key.
-func (s *shelf) findSteadily(key string) *keys.LegacyKey {
-	return s.findIn(max(s.frameOf(key), 0), key)
+// findUniformTime is find, but reads a frame for every key.
+func (s *diskKeys) findUniformTime(key string) *keys.LegacyKey {
+	return s.findInFrame(max(s.frameOf(key), 0), key)
 }
 
-// mayHave reports whether a key with the same fingerprint is in a frame.
-func (s *shelf) mayHave(i int, key string) bool {
+// mayContain reports whether a key with the same fingerprint is in a frame.
+func (s *diskKeys) mayContain(i int, key string) bool {
 	of := fingerprint(key)
 	for all := s.fingerprints[i]; len(all) > 0; all = all[2:] {
 		if uint16(all[0])<<8|uint16(all[1]) == of {
@@ -86,32 +87,32 @@ func (s *shelf) mayHave(i int, key string) bool {
 	return false
 }
 
-// fingerprint also stands in files: see summaryHead.
+// fingerprint also stands in files: see summaryHeader.
 func fingerprint(key string) uint16 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(key)) // never returns an error
 	return uint16(h.Sum32())    //nolint:gosec // half of it
 }
 
-// findIn looks through a frame. It decodes only records with the fingerprint of the key.
-func (s *shelf) findIn(i int, key string) (found *keys.LegacyKey) {
-	place := &s.recent[i%recentFrames]
+// findInFrame looks through a frame. It decodes only records with the fingerprint of the key.
+func (s *diskKeys) findInFrame(i int, key string) (found *keys.LegacyKey) {
+	place := &s.cache[i%frameCacheSize]
 	frame := place.Load()
 	if frame == nil || frame.number != i {
 		encoded, err := s.frames.Frame(i)
 		if err != nil {
-			s.lose(err)
+			s.fail(err)
 			return nil
 		}
-		frame = &recentFrame{i, encoded}
+		frame = &cachedFrame{i, encoded}
 		place.Store(frame)
 	}
 	of, fingerprints := fingerprint(key), s.fingerprints[i]
 	for rest := frame.encoded; len(rest) > 0 && len(fingerprints) > 0; fingerprints = fingerprints[2:] {
 		var one item
-		next, err := command.Next(rest, &one)
+		next, err := command.UnmarshalFirstTrusted(rest, &one)
 		if err != nil {
-			s.lose(err)
+			s.fail(err)
 			return nil
 		}
 		rest = next
@@ -119,8 +120,8 @@ func (s *shelf) findIn(i int, key string) (found *keys.LegacyKey) {
 			continue
 		}
 		k := new(keys.LegacyKey)
-		if _, err := command.Next(one.Record, k); err != nil {
-			s.lose(err)
+		if _, err := command.UnmarshalFirstTrusted(one.Record, k); err != nil {
+			s.fail(err)
 			return nil
 		}
 		if legacyID(k.Tenant, k.KeyID) == key {
@@ -131,7 +132,7 @@ func (s *shelf) findIn(i int, key string) (found *keys.LegacyKey) {
 }
 
 // from iterates over the keys from one on. Nobody's shelf has none.
-func (s *shelf) from(key string) iter.Seq[legacyRecord] {
+func (s *diskKeys) from(key string) iter.Seq[legacyRecord] {
 	return func(yield func(legacyRecord) bool) {
 		if s == nil {
 			return
@@ -147,46 +148,46 @@ func (s *shelf) from(key string) iter.Seq[legacyRecord] {
 }
 
 // read returns the keys in a frame. When it cannot be read the state has lost them, and whoever owns it is told.
-func (s *shelf) read(i int) []legacyRecord {
+func (s *diskKeys) read(i int) []legacyRecord {
 	encoded, err := s.frames.Frame(i)
 	var list []legacyRecord
 	if err == nil {
 		list, err = decodeLegacy(encoded)
 	}
 	if err != nil {
-		s.lose(err)
+		s.fail(err)
 		return nil
 	}
 	return list
 }
 
-func (s *shelf) lose(why error) {
-	s.unreadable.Store(&why)
-	s.tell(why)
+func (s *diskKeys) fail(why error) {
+	s.readErr.Store(&why)
+	s.onReadError(why)
 }
 
-// Shelved reports whether some keys of imported deployments lie on the disk.
-func (v *View) Shelved() bool { return shelfOf(v.txn) != nil }
+// HasDiskKeys reports whether some keys of imported deployments lie on the disk.
+func (v *View) HasDiskKeys() bool { return diskKeysOf(v.txn) != nil }
 
 // Unreadable returns why some of them could not be read, nil when all could. What was made out of the state does not count then.
 func (v *View) Unreadable() error {
-	if s := shelfOf(v.txn); s != nil {
-		if why := s.unreadable.Load(); why != nil {
+	if s := diskKeysOf(v.txn); s != nil {
+		if why := s.readErr.Load(); why != nil {
 			return fmt.Errorf("keys of imported deployments cannot be read: %w", *why)
 		}
 	}
 	return nil
 }
 
-// ReadShelf reads all that lie there, which finds damage. It asks between two frames whether to go on.
-func (v *View) ReadShelf(next func() bool) {
-	s := shelfOf(v.txn)
+// VerifyDiskKeys reads every key that is stored on disk, to detect damage. It asks between two frames whether to go on.
+func (v *View) VerifyDiskKeys(next func() bool) {
+	s := diskKeysOf(v.txn)
 	if s == nil {
 		return
 	}
 	for i := range s.first {
 		if _, err := s.frames.Frame(i); err != nil {
-			s.lose(err)
+			s.fail(err)
 		}
 		if !next() {
 			return

@@ -35,8 +35,8 @@ func (f frames) Frame(i int) ([]byte, error) {
 
 var errDisk = errors.New("the disk is dead")
 
-// written returns the frames of a snapshot with some records each.
-func written(t testing.TB, v *View, each int) (all frames) {
+// snapshotFrames returns the frames of a snapshot with some records each.
+func snapshotFrames(t testing.TB, v *View, each int) (all frames) {
 	t.Helper()
 	n := 0
 	if err := v.EncodeItems(func(encoded []byte) error {
@@ -56,7 +56,7 @@ func written(t testing.TB, v *View, each int) (all frames) {
 func load(t testing.TB, l *Loader, all frames) (left frames) {
 	t.Helper()
 	for _, f := range all {
-		_, leave, err := l.Take(f)
+		_, leave, err := l.LoadFrame(f)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func load(t testing.TB, l *Loader, all frames) (left frames) {
 	return left
 }
 
-func unread(err error) { panic(err) }
+func panicOnReadError(err error) { panic(err) }
 
 // restarted is the state that a node has after a start from a snapshot. With known it goes by what an earlier start has left.
 func restarted(t testing.TB, all frames, known []byte, shelf frames) (db *memdb.MemDB, left frames, summary []byte) {
@@ -76,7 +76,7 @@ func restarted(t testing.TB, all frames, known []byte, shelf frames) (db *memdb.
 	edit(db, func(txn *memdb.Txn) {
 		l := NewLoader(txn)
 		if known != nil {
-			if err := l.Skip(known); err != nil {
+			if err := l.LoadSummary(known); err != nil {
 				t.Fatal(err)
 			}
 			all = slices.DeleteFunc(slices.Clone(all), func(f []byte) bool {
@@ -90,7 +90,7 @@ func restarted(t testing.TB, all frames, known []byte, shelf frames) (db *memdb.
 		if summary, err = l.Summary(); err != nil {
 			t.Fatal(err)
 		}
-		l.Shelve(left, unread)
+		l.AttachFrames(left, panicOnReadError)
 	})
 	return db, left, summary
 }
@@ -107,7 +107,7 @@ func (i *importer) draw(t *rapid.T) func(*memdb.Txn) command.Outcome {
 		i.masters++
 		m := statetest.NewMaster([]string{"ten-a", "ten-b"}[number("tenant", 2)], i.masters)
 		i.tenants[m.Number] = m.Tenant
-		return func(txn *memdb.Txn) command.Outcome { put(txn, tableMasters, &m); return done }
+		return func(txn *memdb.Txn) command.Outcome { put(txn, tableMasters, &m); return accepted }
 	}
 	all := slices.Sorted(maps.Keys(i.tenants))
 	master := all[number("master key", len(all))]
@@ -123,7 +123,7 @@ func (i *importer) draw(t *rapid.T) func(*memdb.Txn) command.Outcome {
 		return func(txn *memdb.Txn) command.Outcome {
 			k := legacyKey(txn, tenant, id)
 			if k == nil || len(k.Sealed) == 0 {
-				return noContext
+				return contextNotFound
 			}
 			return replace(txn, tableLegacy, k, func(n *keys.LegacyKey) { n.Sealed = sealed })
 		}
@@ -165,9 +165,9 @@ func sameImported(t *rapid.T, want, got *View) {
 	}
 }
 
-// TestShelfIsLikeMemory changes two states in the same way. One has all keys in memory, the other leaves them in snapshots of any kind of
+// TestDiskKeysMatchMemory changes two states in the same way. One has all keys in memory, the other leaves them in snapshots of any kind of
 // frames, which are written while changes go on, and starts from them again.
-func TestShelfIsLikeMemory(t *testing.T) {
+func TestDiskKeysMatchMemory(t *testing.T) {
 	base := world(t)
 	edit(base, func(txn *memdb.Txn) {
 		replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""), func(c *directory.Cluster) { c.CommandVersion = 3 })
@@ -193,7 +193,7 @@ func TestShelfIsLikeMemory(t *testing.T) {
 			each := rapid.IntRange(1, 9).Draw(rt, "records in a frame")
 			before := NewView(disk, 0)
 			if rapid.Bool().Draw(rt, "restart") {
-				all := written(t, before, each)
+				all := snapshotFrames(t, before, each)
 				again, left, summary := restarted(t, all, nil, nil)
 				if disk = again; left != nil && rapid.Bool().Draw(rt, "once more") {
 					disk, _, _ = restarted(t, all, summary, left)
@@ -202,11 +202,11 @@ func TestShelfIsLikeMemory(t *testing.T) {
 				continue
 			}
 			l := NewLoader(nil)
-			left := load(t, l, written(t, before, each))
+			left := load(t, l, snapshotFrames(t, before, each))
 			for range rapid.IntRange(0, 3).Draw(rt, "while it is written") {
 				change()
 			}
-			edit(disk, func(txn *memdb.Txn) { l.Move(txn, before, left, unread) })
+			edit(disk, func(txn *memdb.Txn) { l.SwitchFrames(txn, before, left, panicOnReadError) })
 			sameImported(rt, NewView(memory, 0), NewView(disk, 0))
 			for part := range slices.Chunk(before.LegacyKeysInMemory(), 3) {
 				if rapid.Bool().Draw(rt, "change meanwhile") {
@@ -231,17 +231,17 @@ func manyImported(t testing.TB, n int) *memdb.MemDB {
 	return db
 }
 
-// TestShelvedKeysLeaveTheMemory: but for those in a frame with other records.
-func TestShelvedKeysLeaveTheMemory(t *testing.T) {
+// TestOffloadedKeysLeaveMemory: but for those in a frame with other records.
+func TestOffloadedKeysLeaveMemory(t *testing.T) {
 	db := manyImported(t, 1000)
 	before := NewView(db, 0)
 	l := NewLoader(nil)
-	left := load(t, l, written(t, before, 7))
-	edit(db, func(txn *memdb.Txn) { l.Move(txn, before, left, unread) })
+	left := load(t, l, snapshotFrames(t, before, 7))
+	edit(db, func(txn *memdb.Txn) { l.SwitchFrames(txn, before, left, panicOnReadError) })
 	edit(db, func(txn *memdb.Txn) { Unload(txn, before.LegacyKeysInMemory()) })
-	again, _, _ := restarted(t, written(t, before, 7), nil, nil)
+	again, _, _ := restarted(t, snapshotFrames(t, before, 7), nil, nil)
 	for name, v := range map[string]*View{"at run time": NewView(db, 0), "after a start": NewView(again, 0)} {
-		if in := len(v.LegacyKeysInMemory()); in > 2*6 || v.CountLegacyKeys() != 1002 || !v.Shelved() {
+		if in := len(v.LegacyKeysInMemory()); in > 2*6 || v.CountLegacyKeys() != 1002 || !v.HasDiskKeys() {
 			t.Errorf("%s: %d of %d keys are in memory", name, in, v.CountLegacyKeys())
 		}
 	}
@@ -249,25 +249,25 @@ func TestShelvedKeysLeaveTheMemory(t *testing.T) {
 	edit(db, func(txn *memdb.Txn) { dropLegacy(txn, "ten-a", 1) })
 	after := NewView(db, 0)
 	l = NewLoader(nil)
-	if left := load(t, l, written(t, after, 7)); left != nil {
+	if left := load(t, l, snapshotFrames(t, after, 7)); left != nil {
 		t.Fatal("a frame stays there")
 	}
-	edit(db, func(txn *memdb.Txn) { l.Move(txn, after, nil, unread) })
-	if v := NewView(db, 0); v.Shelved() || len(v.LegacyKeysInMemory()) != 1 || v.Digest() != after.Digest() {
+	edit(db, func(txn *memdb.Txn) { l.SwitchFrames(txn, after, nil, panicOnReadError) })
+	if v := NewView(db, 0); v.HasDiskKeys() || len(v.LegacyKeysInMemory()) != 1 || v.Digest() != after.Digest() {
 		t.Errorf("%d keys are in memory", len(v.LegacyKeysInMemory()))
 	}
 }
 
-// TestShelfOnADeadDisk: who owns the state is told, and no snapshot is made without the keys.
-func TestShelfOnADeadDisk(t *testing.T) {
+// TestDiskKeysOnFailedDisk: who owns the state is told, and no snapshot is made without the keys.
+func TestDiskKeysOnFailedDisk(t *testing.T) {
 	db := New()
 	var told error
-	all := written(t, NewView(manyImported(t, 100), 0), 7)
+	all := snapshotFrames(t, NewView(manyImported(t, 100), 0), 7)
 	edit(db, func(txn *memdb.Txn) {
 		l := NewLoader(txn)
 		left := load(t, l, all)
 		clear(left)
-		l.Shelve(left, func(err error) { told = err })
+		l.AttachFrames(left, func(err error) { told = err })
 	})
 	v := NewView(db, 0)
 	if k := v.Tenant("ten-a").LegacyKey("old-000050"); k != nil || !errors.Is(told, errDisk) {
@@ -280,7 +280,7 @@ func TestShelfOnADeadDisk(t *testing.T) {
 
 // TestLegacyKeysAreReadInOnePlace: first, all, drop and their like see only the keys in memory.
 func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
-	direct := regexp.MustCompile(`\b(first|all|drop|dropAll|dropWhere|stored|First|Get|LowerBound)(\[[^]]*\])?\(([\w.]+, )?tableLegacy\b`)
+	direct := regexp.MustCompile(`\b(first|all|drop|dropAll|dropWhere|recordExists|First|Get|LowerBound)(\[[^]]*\])?\(([\w.]+, )?tableLegacy\b`)
 	files, err := filepath.Glob("*.go")
 	if err != nil || len(files) < 20 {
 		t.Fatal(files, err)
@@ -299,24 +299,24 @@ func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
 	}
 }
 
-// TestBringsLegacyKeys: stored keys of other kinds that are sealed anew are in memory anyway.
-func TestBringsLegacyKeys(t *testing.T) {
+// TestLegacyKeysAdded: stored keys of other kinds that are sealed anew are in memory anyway.
+func TestLegacyKeysAdded(t *testing.T) {
 	sealed := command.ResealKeys{Keys: []command.ResealedKey{{Of: command.InVersion}, {Of: command.InLegacyKey}, {Of: command.InApplication}}}
-	if n := BringsLegacyKeys(sealed); n != 1 {
+	if n := LegacyKeysAdded(sealed); n != 1 {
 		t.Errorf("%d", n)
 	}
-	if n := BringsLegacyKeys(statetest.NewLegacy("ten-a", "orchard", "old", 1)); n != 1 {
+	if n := LegacyKeysAdded(statetest.NewLegacy("ten-a", "orchard", "old", 1)); n != 1 {
 		t.Errorf("%d", n)
 	}
 }
 
-// TestSummaryStays: what stands in files keeps its bytes, or the number of its format changes.
-func TestSummaryStays(t *testing.T) {
+// TestSummaryFormatIsStable: what stands in files keeps its bytes, or the number of its format changes.
+func TestSummaryFormatIsStable(t *testing.T) {
 	var frame []byte
 	for _, id := range []string{"old-1", "old-2"} {
 		pair := statetest.NewLegacy("ten-a", "orchard", id, 1).Keys[0]
 		pair.Algorithm, pair.Sealed = algs.AES256GCMMLKEM768, statetest.Fill(90, 1)
-		encoded, err := encodeItem(legacyNumber, &pair)
+		encoded, err := encodeItem(legacyTableNumber, &pair)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -332,11 +332,11 @@ func TestSummaryStays(t *testing.T) {
 	if hex.EncodeToString(got) != want {
 		t.Errorf("%x", got)
 	}
-	if err := NewLoader(nil).Skip(got[:len(got)-1]); err == nil {
+	if err := NewLoader(nil).LoadSummary(got[:len(got)-1]); err == nil {
 		t.Error("a part of a summary is taken")
 	}
 	// A key that stands twice is no state that anybody wrote.
-	if _, _, err := NewLoader(nil).Take(append(frame, frame...)); !errors.Is(err, errOrder) {
+	if _, _, err := NewLoader(nil).LoadFrame(append(frame, frame...)); !errors.Is(err, errOrder) {
 		t.Error(err)
 	}
 }

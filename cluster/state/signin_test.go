@@ -29,7 +29,7 @@ func TestInvitationsRefuse(t *testing.T) {
 		return statetest.Changed(fresh, func(c *command.CreateInvitation) { f(&c.Invitation) })
 	}
 	const over = "unknown, used or over"
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"no id":            {with(func(i *directory.Invitation) { i.ID = "" }), fault.Malformed, "invitation is not valid", nil},
 		"zero in id":       {with(func(i *directory.Invitation) { i.ID = "i\x00" }), fault.Malformed, "invitation is not valid", nil},
 		"no roles":         {with(func(i *directory.Invitation) { i.Roles = nil }), fault.Malformed, "invitation is not valid", nil},
@@ -136,7 +136,7 @@ func TestDevicesRefuse(t *testing.T) {
 	}
 	const invalid, none, over = "sign-in is not valid", "no sign-in waits", "unknown, used or over"
 	waiting := []command.Command{fresh}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"no code":        {with(func(d *directory.Device) { d.UserCode = "" }), fault.Malformed, invalid, nil},
 		"zero in code":   {with(func(d *directory.Device) { d.UserCode = "c\x00" }), fault.Malformed, invalid, nil},
 		"approved":       {with(func(d *directory.Device) { d.State = directory.DeviceApproved }), fault.Malformed, invalid, nil},

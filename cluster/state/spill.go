@@ -12,15 +12,15 @@ type Scratch interface {
 // spillBytes is how long the frames are that a spill makes, and how much it keeps in memory.
 const spillBytes = 64 << 10
 
-// spill takes keys of imported deployments, in order, for a state that has no memory for all. If they fill a frame they go to a Scratch.
-type spill struct {
+// spillWriter takes keys of imported deployments, in order, for a state that has no memory for all. If they fill a frame they go to a Scratch.
+type spillWriter struct {
 	newScratch func() (Scratch, error)
 	scratch    Scratch // nil until there is a frame
 	loader     *Loader
 	frame      []byte
 }
 
-func (s *spill) add(encoded []byte) error {
+func (s *spillWriter) add(encoded []byte) error {
 	if len(s.frame) > 0 && len(s.frame)+len(encoded) > spillBytes {
 		if err := s.flush(); err != nil {
 			return err
@@ -30,22 +30,22 @@ func (s *spill) add(encoded []byte) error {
 	return nil
 }
 
-func (s *spill) flush() (err error) {
+func (s *spillWriter) flush() (err error) {
 	if s.scratch == nil {
 		if s.scratch, err = s.newScratch(); err != nil {
 			return err
 		}
 	}
-	if _, leave, err := s.loader.Take(s.frame); err != nil || !leave {
-		return cmp.Or(err, errMixed)
+	if _, leave, err := s.loader.LoadFrame(s.frame); err != nil || !leave {
+		return cmp.Or(err, errMixedFrame)
 	}
 	err = s.scratch.Add(s.frame)
 	s.frame = s.frame[:0]
 	return err
 }
 
-// end completes what add was given since the last time, if anything.
-func (s *spill) end() error {
+// finish completes what add was given since the last time, if anything.
+func (s *spillWriter) finish() error {
 	if len(s.frame) == 0 {
 		return nil
 	}
@@ -60,6 +60,6 @@ func (s *spill) end() error {
 	if err := s.scratch.Complete(); err != nil {
 		return err
 	}
-	s.loader.Shelve(s.scratch, func(error) {}) // who uses the state asks Unreadable
+	s.loader.AttachFrames(s.scratch, func(error) {}) // who uses the state asks Unreadable
 	return nil
 }

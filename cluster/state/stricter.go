@@ -15,43 +15,43 @@ import (
 // A planned destruction is no safeguard. There the present state decides, and a period that ended meanwhile begins anew.
 type merger struct {
 	backup, current *View
-	// same reports that the present state belongs to the backup's cluster or was restored from this backup, so that
+	// sameLineage reports that the present state belongs to the backup's cluster or was restored from this backup, so that
 	// what it lacks was deleted since.
-	same bool
-	at   int64
+	sameLineage bool
+	at          int64
 	// tenantDeleted reports that a tenant of the backup was deleted since.
 	tenantDeleted bool
-	// kept describes the first maxKept safeguards that were kept; count is how many there were.
-	kept  []string
-	count int
-	// numbers has the new numbers of imported master keys whose old ones are taken.
-	numbers map[uint32]uint32
+	// preserved describes the first maxPreservedListed safeguards that were kept; count is how many there were.
+	preserved      []string
+	preservedCount int
+	// newMasterNumbers has the new numbers of imported master keys whose old ones are taken.
+	newMasterNumbers map[uint32]uint32
 }
 
-// maxKept is how many kept safeguards a report lists.
-const maxKept = 100
+// maxPreservedListed is how many kept safeguards a report lists.
+const maxPreservedListed = 100
 
 func newMerger(s *Backup, current *View, at int64) *merger {
 	now := current.Cluster()
-	m := &merger{backup: s.view, current: current, same: now != nil && now.ID == s.Cluster, at: at, numbers: map[uint32]uint32{}}
-	m.same = m.same || slices.ContainsFunc(current.BackupRuns(), func(r *directory.BackupRun) bool {
+	m := &merger{backup: s.view, current: current, sameLineage: now != nil && now.ID == s.Cluster, at: at, newMasterNumbers: map[uint32]uint32{}}
+	m.sameLineage = m.sameLineage || slices.ContainsFunc(current.BackupRuns(), func(r *directory.BackupRun) bool {
 		return r.Restore && r.Good() && r.Index == s.Index && r.Digest == s.Digest
 	})
 	m.replayDeletions(s)
-	m.numberMasters()
+	m.renumberLegacyMasters()
 	return m
 }
 
-func (m *merger) keep(format string, args ...any) {
-	if m.count++; m.count <= maxKept {
-		m.kept = append(m.kept, fmt.Sprintf(format, args...))
+func (m *merger) notePreserved(format string, args ...any) {
+	if m.preservedCount++; m.preservedCount <= maxPreservedListed {
+		m.preserved = append(m.preserved, fmt.Sprintf(format, args...))
 	}
 }
 
-// deleted reports whether somebody has deleted a record of a tenant that is there, which the backup has. What an earlier restore dropped,
+// deletedSinceBackup reports whether somebody has deleted a record of a tenant that is there, which the backup has. What an earlier restore dropped,
 // because it came after the backup that was restored then, nobody has deleted.
-func (m *merger) deleted(tenant string, created int64) bool {
-	return m.same && m.current.Tenant(tenant).Record() != nil && !m.droppedByRestore(created)
+func (m *merger) deletedSinceBackup(tenant string, created int64) bool {
+	return m.sameLineage && m.current.Tenant(tenant).Record() != nil && !m.droppedByRestore(created)
 }
 
 // droppedByRestore reports whether an earlier restore went back to a backup from before a record was created.
@@ -72,13 +72,13 @@ func (m *merger) droppedByRestore(created int64) bool {
 
 // destroyedMaster returns the record of an imported master key that was destroyed since, nil for any other.
 func (m *merger) destroyedMaster(tenant string, number uint32) *keys.LegacyMaster {
-	now := first[keys.LegacyMaster](m.current.txn, tableMasters, indexID, digits(number))
+	now := first[keys.LegacyMaster](m.current.txn, tableMasters, indexID, numberKey(number))
 	if now == nil || now.Tenant != tenant || !now.Destroyed() {
 		return nil
 	}
 	// A cluster that was restored from this backup's cluster has another ID, but the same keys.
-	then := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, digits(number))
-	if m.same || then != nil && slices.Equal(then.KCV, now.KCV) {
+	then := first[keys.LegacyMaster](m.backup.txn, tableMasters, indexID, numberKey(number))
+	if m.sameLineage || then != nil && slices.Equal(then.KCV, now.KCV) {
 		return now
 	}
 	return nil
@@ -88,28 +88,28 @@ func (m *merger) destroyedMaster(tenant string, number uint32) *keys.LegacyMaste
 func (m *merger) merge(record any) any {
 	switch r := record.(type) {
 	case *directory.Tenant:
-		return m.tenant(r)
+		return m.mergeTenant(r)
 	case *directory.User:
-		return m.user(r)
+		return m.mergeUser(r)
 	case *directory.Application:
-		return m.application(r)
+		return m.mergeApplication(r)
 	case *directory.Context:
-		return m.context(r)
+		return m.mergeContext(r)
 	case *keys.Object:
-		return m.object(r)
+		return m.mergeNamedKey(r)
 	case *keys.Version:
-		return m.version(r)
+		return m.mergeVersion(r)
 	case *directory.Policy:
 		if now := m.current.Tenant(r.Tenant).Policy(r.Name); now != nil && now.Status == directory.Enabled && now.UpdatedAt != r.UpdatedAt {
-			m.keep("policy %s of tenant %s as it is now", r.Name, r.Tenant)
+			m.notePreserved("policy %s of tenant %s as it is now", r.Name, r.Tenant)
 			return now
 		}
 	case *keys.LegacyMaster:
 		if now := m.destroyedMaster(r.Tenant, r.Number); now != nil {
-			m.keep("master key %d of an imported deployment, which was destroyed", r.Number)
+			m.notePreserved("master key %d of an imported deployment, which was destroyed", r.Number)
 			return now
 		}
-		return m.legacyMaster(r)
+		return m.mergeLegacyMaster(r)
 	case *keys.LegacyKey:
 		if m.destroyedMaster(r.Tenant, r.Master) != nil {
 			return nil
@@ -122,29 +122,29 @@ func (m *merger) merge(record any) any {
 		}
 	case *keys.Usage:
 		if now := first[keys.Usage](m.current.txn, tableUsage, indexID, r.Key); now != nil && now.Tenant == r.Tenant && m.renumbered(now) == any(now) {
-			return r.Most(now)
+			return r.Max(now)
 		}
 	}
 	return record
 }
 
-// disabled returns the status that is left of two.
-func disabled(a, b directory.Status) directory.Status {
+// stricterStatus returns the status that is left of two.
+func stricterStatus(a, b directory.Status) directory.Status {
 	if a == directory.Enabled {
 		return b
 	}
 	return a
 }
 
-func (m *merger) tenant(r *directory.Tenant) *directory.Tenant {
+func (m *merger) mergeTenant(r *directory.Tenant) *directory.Tenant {
 	next := *r
 	now := m.current.Tenant(r.ID).Record()
 	if now == nil {
-		next.DeleteAt = m.later(r.DeleteAt)
+		next.DeleteAt = m.postponedDeadline(r.DeleteAt)
 		return &next
 	}
-	if next.Status = disabled(r.Status, now.Status); next.Status != r.Status {
-		m.keep("tenant %s is disabled", r.Name)
+	if next.Status = stricterStatus(r.Status, now.Status); next.Status != r.Status {
+		m.notePreserved("tenant %s is disabled", r.Name)
 	}
 	next.DeleteAt, next.FirstUser = now.DeleteAt, cmp.Or(now.FirstUser, r.FirstUser)
 	if r.Settings == nil && now.Settings == nil {
@@ -152,17 +152,17 @@ func (m *merger) tenant(r *directory.Tenant) *directory.Tenant {
 	}
 	settings := now.Of().Stricter(r.Of())
 	if settings.Revision = r.Of().Revision; !settings.Equal(r.Of()) {
-		m.keep("tenant %s: limits, waiting periods and the acts that need approval, where they are stricter now", r.Name)
+		m.notePreserved("tenant %s: limits, waiting periods and the acts that need approval, where they are stricter now", r.Name)
 	}
 	settings.Revision = max(r.Of().Revision, now.Of().Revision) + 1 // readers of either revision read again
 	next.Settings = settings
 	return &next
 }
 
-// legacyMaster keeps the present schedule of an imported master key's destruction, as version does.
-func (m *merger) legacyMaster(r *keys.LegacyMaster) *keys.LegacyMaster {
+// mergeLegacyMaster keeps the present schedule of an imported master key's destruction, as version does.
+func (m *merger) mergeLegacyMaster(r *keys.LegacyMaster) *keys.LegacyMaster {
 	next := *r
-	next.DestroyAt = m.later(r.DestroyAt)
+	next.DestroyAt = m.postponedDeadline(r.DestroyAt)
 	for _, now := range m.current.Tenant(r.Tenant).LegacyMasters() {
 		if slices.Equal(now.KCV, r.KCV) {
 			next.DestroyAt = now.DestroyAt
@@ -171,33 +171,33 @@ func (m *merger) legacyMaster(r *keys.LegacyMaster) *keys.LegacyMaster {
 	return &next
 }
 
-// later returns when something is deleted whose time may have passed since the backup: not before people can have seen it.
-func (m *merger) later(at int64) int64 {
+// postponedDeadline returns when something is deleted whose time may have passed since the backup: not before people can have seen it.
+func (m *merger) postponedDeadline(at int64) int64 {
 	if at == 0 {
 		return 0
 	}
 	return max(at, m.at+directory.DefaultDestroyWait)
 }
 
-// user keeps the present password and passkeys too: those of the backup may have been replaced because somebody had them.
-func (m *merger) user(r *directory.User) *directory.User {
+// mergeUser keeps the present password and passkeys too: those of the backup may have been replaced because somebody had them.
+func (m *merger) mergeUser(r *directory.User) *directory.User {
 	next := *r
 	now := m.current.Tenant(r.Tenant).User(r.ID)
 	if now == nil {
-		if m.deleted(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
+		if m.deletedSinceBackup(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
 			next.Status = directory.Disabled
-			m.keep("user %s, who was deleted since, comes back disabled", r.Name)
+			m.notePreserved("user %s, who was deleted since, comes back disabled", r.Name)
 		}
 		return &next
 	}
-	if next.Status = disabled(r.Status, now.Status); next.Status != r.Status {
-		m.keep("user %s is disabled", r.Name)
+	if next.Status = stricterStatus(r.Status, now.Status); next.Status != r.Status {
+		m.notePreserved("user %s is disabled", r.Name)
 	}
 	if roles := directory.WeakerRoles(r.Roles, now.Roles); !slices.Equal(roles, r.Roles) {
 		if next.Roles = roles; len(roles) == 0 {
 			next.Roles, next.Status = r.Roles, directory.Disabled
 		}
-		m.keep("user %s has no role that was taken away since", r.Name)
+		m.notePreserved("user %s has no role that was taken away since", r.Name)
 	}
 	next.Password, next.PasswordBy, next.Controls, next.Issuer, next.Subject = now.Password, now.PasswordBy, now.Controls, now.Issuer, now.Subject
 	next.Passkeys = now.Passkeys
@@ -205,19 +205,19 @@ func (m *merger) user(r *directory.User) *directory.User {
 	return &next
 }
 
-// indispensable returns the users of the present state without whom nobody could manage a tenant, or the appliance, after the restore.
-func (m *merger) indispensable() []*directory.User {
+// essentialUsers returns the users of the present state without whom nobody could manage a tenant, or the appliance, after the restore.
+func (m *merger) essentialUsers() []*directory.User {
 	left := map[string]bool{}
 	silent := *m
-	silent.count = maxKept
-	for record := range each(m.backup.txn, tableUsers) {
-		if u := silent.user(record.(*directory.User)); u.Status == directory.Enabled {
+	silent.preservedCount = maxPreservedListed
+	for record := range allRecords(m.backup.txn, tableUsers) {
+		if u := silent.mergeUser(record.(*directory.User)); u.Status == directory.Enabled {
 			left[u.Tenant] = left[u.Tenant] || u.Has(directory.Owner)
 			left[""] = left[""] || u.Has(directory.Operator)
 		}
 	}
 	var list []*directory.User
-	for record := range each(m.current.txn, tableUsers) {
+	for record := range allRecords(m.current.txn, tableUsers) {
 		u := record.(*directory.User)
 		needed := u.Has(directory.Owner) && !left[u.Tenant] || u.Has(directory.Operator) && !left[""]
 		if needed && u.Status == directory.Enabled && m.backup.Tenant(u.Tenant).Record() != nil {
@@ -227,15 +227,15 @@ func (m *merger) indispensable() []*directory.User {
 	return list
 }
 
-// application keeps the present key and certificate: those of the backup may have been replaced because somebody had them.
-func (m *merger) application(r *directory.Application) *directory.Application {
+// mergeApplication keeps the present key and certificate: those of the backup may have been replaced because somebody had them.
+func (m *merger) mergeApplication(r *directory.Application) *directory.Application {
 	next := *r
 	next.NotBefore = max(r.NotBefore, m.at)
 	now := m.current.Tenant(r.Tenant).Application(r.ID)
 	if now == nil {
-		if m.deleted(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
+		if m.deletedSinceBackup(r.Tenant, r.CreatedAt) && r.Status == directory.Enabled {
 			next.Status, next.DisabledByAdmin = directory.Disabled, m.current.Cluster().Since3()
-			m.keep("application %s, which was deleted since, comes back disabled", r.ID)
+			m.notePreserved("application %s, which was deleted since, comes back disabled", r.ID)
 		}
 		if len(r.Certificate) == 32 && m.current.ApplicationByCertificate([32]byte(r.Certificate)) != nil {
 			next.Certificate = nil // another one has it by now
@@ -246,8 +246,8 @@ func (m *merger) application(r *directory.Application) *directory.Application {
 		next.NotBefore = m.at
 	}
 	next.NotBefore = max(next.NotBefore, now.NotBefore)
-	if next.Status = disabled(r.Status, now.Status); next.Status != r.Status {
-		m.keep("application %s is disabled", r.ID)
+	if next.Status = stricterStatus(r.Status, now.Status); next.Status != r.Status {
+		m.notePreserved("application %s is disabled", r.ID)
 	}
 	next.KeyID, next.PublicKey, next.SealedKey, next.Certificate = now.KeyID, now.PublicKey, now.SealedKey, now.Certificate
 	next.Grants = r.Grants[:0:0]
@@ -260,7 +260,7 @@ func (m *merger) application(r *directory.Application) *directory.Application {
 			next.Grants = append(next.Grants, left)
 		}
 		if left.Encrypt != g.Encrypt || left.Decrypt != g.Decrypt || left.Compromised != g.Compromised {
-			m.keep("application %s has no right in context %s that was taken away since", r.ID, g.Context)
+			m.notePreserved("application %s has no right in context %s that was taken away since", r.ID, g.Context)
 		}
 	}
 	for _, g := range now.Grants {
@@ -268,11 +268,11 @@ func (m *merger) application(r *directory.Application) *directory.Application {
 			next.Grants = append(next.Grants, g)
 		}
 	}
-	next.DisabledByAdmin, next.RevokedByAdmin = r.DisabledByAdmin || now.DisabledByAdmin, takenAfter(now.RevokedByAdmin, r.RevokedByAdmin, next.Grants)
+	next.DisabledByAdmin, next.RevokedByAdmin = r.DisabledByAdmin || now.DisabledByAdmin, updatedAdminRevocations(now.RevokedByAdmin, r.RevokedByAdmin, next.Grants)
 	return &next
 }
 
-func (m *merger) context(r *directory.Context) *directory.Context {
+func (m *merger) mergeContext(r *directory.Context) *directory.Context {
 	now := m.current.Tenant(r.Tenant).Context(r.Name)
 	if now == nil {
 		return r
@@ -280,14 +280,14 @@ func (m *merger) context(r *directory.Context) *directory.Context {
 	next := r.Stricter(now)
 	same := *next
 	if same.Revision = r.Revision; !slices.Equal(encodedRecord(&same), encodedRecord(r)) {
-		m.keep("context %s of tenant %s: status, algorithm policy and minimum version, where they are stricter now", r.Name, r.Tenant)
+		m.notePreserved("context %s of tenant %s: status, algorithm policy and minimum version, where they are stricter now", r.Name, r.Tenant)
 		next.Revision = max(r.Revision, now.Revision) + 1
 	}
 	next.Versions = max(r.Versions, now.Versions) // newer versions stay, and their numbers with them
 	return next
 }
 
-func (m *merger) object(r *keys.Object) *keys.Object {
+func (m *merger) mergeNamedKey(r *keys.Object) *keys.Object {
 	now := m.current.Tenant(r.Tenant).Object(r.Name)
 	if now == nil {
 		return r
@@ -297,27 +297,27 @@ func (m *merger) object(r *keys.Object) *keys.Object {
 	next.MinimumVersion = max(r.MinimumVersion, min(now.MinimumVersion, r.Versions))
 	next.RotationDays = directory.StricterBound(r.RotationDays, now.RotationDays)
 	if next != *r {
-		m.keep("key %s of tenant %s: disabled, minimum version and rotation, where they are stricter now", r.Name, r.Tenant)
+		m.notePreserved("key %s of tenant %s: disabled, minimum version and rotation, where they are stricter now", r.Name, r.Tenant)
 	}
 	next.Versions = max(r.Versions, now.Versions)
 	return &next
 }
 
-// version keeps what is destroyed, suspended and compromised. A version that only another one has replaced protects again if it is the
+// mergeVersion keeps what is destroyed, suspended and compromised. A version that only another one has replaced protects again if it is the
 // newest that the backup knows.
-func (m *merger) version(r *keys.Version) *keys.Version {
+func (m *merger) mergeVersion(r *keys.Version) *keys.Version {
 	next := *r
 	now := first[keys.Version](m.current.txn, tableVersions, indexID, r.ID)
 	switch {
 	case r.State == keys.Destroyed:
 		return r
 	case now == nil && isRetired(m.current.txn, r):
-		m.keep("key version %s is destroyed, with the master key that it needs", r.ID)
+		m.notePreserved("key version %s is destroyed, with the master key that it needs", r.ID)
 		return r.Destroy(m.at)
 	case now == nil:
-		next.DestroyAt = m.later(r.DestroyAt)
+		next.DestroyAt = m.postponedDeadline(r.DestroyAt)
 	case now.State == keys.Destroyed:
-		m.keep("key version %s is destroyed", r.ID)
+		m.notePreserved("key version %s is destroyed", r.ID)
 		return now
 	default:
 		if next.DestroyAt = now.DestroyAt; now.DestroyAt != r.DestroyAt {
@@ -329,14 +329,14 @@ func (m *merger) version(r *keys.Version) *keys.Version {
 		compromised := r.State != keys.Compromised && now.State == keys.Compromised
 		if weak && now.State == keys.Suspended || compromised || pending {
 			next.State, next.DeactivatedAt, next.Reason = now.State, now.DeactivatedAt, now.Reason
-			m.keep("key version %s is %s", r.ID, now.State)
+			m.notePreserved("key version %s is %s", r.ID, now.State)
 		}
 		next.Leased = max(r.Leased, now.Leased)
 		next.Sealed, next.Origin = now.Sealed, now.Origin // the same key, which may have been sealed anew since
 	}
 	c := m.backup.Tenant(r.Tenant).Context(r.Context)
 	if r.Object == "" && (r.Leased > 0 || c != nil && c.Format == countedFormat) {
-		next.Leased = max(next.Leased, keys.GCMRandomNonceLimit-leftBudget)
+		next.Leased = max(next.Leased, keys.GCMRandomNonceLimit-budgetAfterRestore)
 	}
 	return &next
 }

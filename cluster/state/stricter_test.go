@@ -26,7 +26,7 @@ func restoredAfter(t *testing.T, before, since []command.Command) (*View, []stri
 	if count != len(kept) {
 		t.Fatalf("%d of %d are told", len(kept), count)
 	}
-	return onto(backup, current, 5000), kept
+	return mustMerge(backup, current, 5000), kept
 }
 
 // TestRestoreKeepsTheStricter: a restore is no way round a safeguard, whichever of the two states has it, and says what it keeps.
@@ -137,7 +137,7 @@ func TestRestoreOfWhatARestoreDropped(t *testing.T) {
 		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-2", Backup: "backup-old", At: 100})
 		put(txn, tableBackupRuns, &directory.BackupRun{ID: "run-3", Backup: "backup-old", At: 300, Restore: true})
 	})
-	if u := onto(backup, NewView(db, 60), 5000).Tenant("ten-a").User(statetest.UserID("ten-a", 30)); u.Status != directory.Enabled {
+	if u := mustMerge(backup, NewView(db, 60), 5000).Tenant("ten-a").User(statetest.UserID("ten-a", 30)); u.Status != directory.Enabled {
 		t.Errorf("%+v", u)
 	}
 }

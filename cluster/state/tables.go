@@ -35,7 +35,7 @@ const (
 	tableJoinCodes    = "joincodes"
 	tableJoins        = "joins"
 	tableBackupRuns   = "backupruns"
-	tableAnswered     = "answered"
+	tableOutcomes     = "answered"
 	tableRevoked      = "revoked"
 	tableCustodians   = "custodians"
 	tableMasterKeys   = "masterkeys"
@@ -57,32 +57,32 @@ const (
 	indexCertificate = "certificate"
 	indexIdentity    = "identity"
 	indexCode        = "code"
-	indexPlace       = "place" // of an entry in the log
+	indexLogIndex    = "place" // of an entry in the log
 )
 
 // table describes one kind of record: where it is kept, how it is found and how it travels in a snapshot.
 type table struct {
-	name     string
-	number   uint8     // names the table in snapshots: never change or reuse one
-	restored treatment // what a restore does with it
-	indexes  map[string]*memdb.IndexSchema
-	decode   func(data []byte) (any, error) // the record, as a pointer
-	id       func(record any) []string      // the parts of its primary key
+	name        string
+	number      uint8       // names the table in snapshots: never change or reuse one
+	restoreMode restoreMode // what a restore does with it
+	indexes     map[string]*memdb.IndexSchema
+	decode      func(data []byte) (any, error) // the record, as a pointer
+	id          func(record any) []string      // the parts of its primary key
 }
 
 // tables is every table, in the order in which snapshots and digests walk them.
 var tables = []table{
-	newTable(1, tableCluster, local, func(*directory.Cluster) []string { return []string{""} }, nil),
-	newTable(2, tableTenants, taken, func(r *directory.Tenant) []string { return []string{r.ID} }, keysOf[directory.Tenant]{
+	newTable(1, tableCluster, restoreKeepCurrent, func(*directory.Cluster) []string { return []string{""} }, nil),
+	newTable(2, tableTenants, restoreFromBackup, func(r *directory.Tenant) []string { return []string{r.ID} }, secondaryIndexes[directory.Tenant]{
 		indexName: {unique: true, of: func(r *directory.Tenant) []string { return []string{r.Name} }},
 	}),
-	newTable(3, tableContexts, taken, func(r *directory.Context) []string { return []string{r.Tenant, r.Name} }, nil),
-	newTable(4, tableVersions, taken, func(r *keys.Version) []string { return []string{r.ID} }, keysOf[keys.Version]{
+	newTable(3, tableContexts, restoreFromBackup, func(r *directory.Context) []string { return []string{r.Tenant, r.Name} }, nil),
+	newTable(4, tableVersions, restoreFromBackup, func(r *keys.Version) []string { return []string{r.ID} }, secondaryIndexes[keys.Version]{
 		// The object is empty for the context's own key.
-		indexContext: {of: func(r *keys.Version) []string { return []string{r.Tenant, r.Context, r.Object, digits(r.Number)} }},
+		indexContext: {of: func(r *keys.Version) []string { return []string{r.Tenant, r.Context, r.Object, numberKey(r.Number)} }},
 	}),
-	newTable(5, tableApplications, taken, func(r *directory.Application) []string { return []string{r.ID} },
-		keysOf[directory.Application]{
+	newTable(5, tableApplications, restoreFromBackup, func(r *directory.Application) []string { return []string{r.ID} },
+		secondaryIndexes[directory.Application]{
 			indexTenant: {of: func(r *directory.Application) []string { return []string{r.Tenant} }},
 			indexOwner: {optional: true, unique: true, of: func(r *directory.Application) []string {
 				return []string{r.CreatedBy, r.Tenant, r.Name, r.Environment}
@@ -91,59 +91,59 @@ var tables = []table{
 				return []string{string(r.Certificate)}
 			}},
 		}),
-	newTable(6, tableUsers, taken, func(r *directory.User) []string { return []string{r.ID} }, keysOf[directory.User]{
+	newTable(6, tableUsers, restoreFromBackup, func(r *directory.User) []string { return []string{r.ID} }, secondaryIndexes[directory.User]{
 		indexName: {unique: true, of: func(r *directory.User) []string { return []string{r.Tenant, r.Name} }},
 		indexIdentity: {optional: true, unique: true, of: func(r *directory.User) []string {
 			return []string{r.Issuer, r.Tenant, r.Subject}
 		}},
 	}),
-	newTable(7, tableSessions, emptied, func(r *directory.Session) []string { return []string{string(r.Hash[:])} },
-		keysOf[directory.Session]{
+	newTable(7, tableSessions, restoreClear, func(r *directory.Session) []string { return []string{string(r.Hash[:])} },
+		secondaryIndexes[directory.Session]{
 			indexOwner: {of: func(r *directory.Session) []string { return []string{r.User} }},
 		}),
-	newTable(8, tableRefresh, emptied, func(r *directory.RefreshFamily) []string { return []string{r.ID} },
-		keysOf[directory.RefreshFamily]{
+	newTable(8, tableRefresh, restoreClear, func(r *directory.RefreshFamily) []string { return []string{r.ID} },
+		secondaryIndexes[directory.RefreshFamily]{
 			indexOwner: {of: func(r *directory.RefreshFamily) []string { return []string{r.Application} }},
 		}),
-	newTable(9, tableObjects, taken, func(r *keys.Object) []string { return []string{r.Tenant, r.Name} }, nil),
-	newTable(10, tableImports, emptied, func(r *keys.Import) []string { return []string{r.Tenant, r.ID} }, nil),
-	newTable(11, tableMasters, taken, func(r *keys.LegacyMaster) []string { return []string{digits(r.Number)} },
-		keysOf[keys.LegacyMaster]{
+	newTable(9, tableObjects, restoreFromBackup, func(r *keys.Object) []string { return []string{r.Tenant, r.Name} }, nil),
+	newTable(10, tableImports, restoreClear, func(r *keys.Import) []string { return []string{r.Tenant, r.ID} }, nil),
+	newTable(11, tableMasters, restoreFromBackup, func(r *keys.LegacyMaster) []string { return []string{numberKey(r.Number)} },
+		secondaryIndexes[keys.LegacyMaster]{
 			indexTenant: {of: func(r *keys.LegacyMaster) []string { return []string{r.Tenant} }},
 		}),
-	newTable(legacyNumber, tableLegacy, taken, func(r *keys.LegacyKey) []string { return []string{r.Tenant, r.KeyID} }, nil),
-	newTable(13, tableInvitations, emptied, func(r *directory.Invitation) []string { return []string{r.Tenant, r.ID} },
-		keysOf[directory.Invitation]{
+	newTable(legacyTableNumber, tableLegacy, restoreFromBackup, func(r *keys.LegacyKey) []string { return []string{r.Tenant, r.KeyID} }, nil),
+	newTable(13, tableInvitations, restoreClear, func(r *directory.Invitation) []string { return []string{r.Tenant, r.ID} },
+		secondaryIndexes[directory.Invitation]{
 			indexCode: {unique: true, of: func(r *directory.Invitation) []string { return []string{string(r.Hash[:])} }},
 		}),
-	newTable(14, tableDevices, emptied, func(r *directory.Device) []string { return []string{string(r.Hash[:])} },
-		keysOf[directory.Device]{
+	newTable(14, tableDevices, restoreClear, func(r *directory.Device) []string { return []string{string(r.Hash[:])} },
+		secondaryIndexes[directory.Device]{
 			indexCode: {unique: true, of: func(r *directory.Device) []string { return []string{r.UserCode} }},
 		}),
-	newTable(15, tablePolicies, taken, func(r *directory.Policy) []string { return []string{r.Tenant, r.Name} }, nil),
-	newTable(16, tableUsage, taken, func(r *keys.Usage) []string { return []string{r.Key} }, nil),
-	newTable(17, tableApprovals, taken, func(r *directory.Approval) []string { return []string{r.Tenant, r.ID} }, nil),
-	newTable(18, tableMembers, local, func(r *directory.Member) []string { return []string{r.ID} }, nil),
-	newTable(19, tableJoinCodes, local, func(r *directory.JoinInvitation) []string { return []string{r.ID} },
-		keysOf[directory.JoinInvitation]{
+	newTable(15, tablePolicies, restoreFromBackup, func(r *directory.Policy) []string { return []string{r.Tenant, r.Name} }, nil),
+	newTable(16, tableUsage, restoreFromBackup, func(r *keys.Usage) []string { return []string{r.Key} }, nil),
+	newTable(17, tableApprovals, restoreFromBackup, func(r *directory.Approval) []string { return []string{r.Tenant, r.ID} }, nil),
+	newTable(18, tableMembers, restoreKeepCurrent, func(r *directory.Member) []string { return []string{r.ID} }, nil),
+	newTable(19, tableJoinCodes, restoreKeepCurrent, func(r *directory.JoinInvitation) []string { return []string{r.ID} },
+		secondaryIndexes[directory.JoinInvitation]{
 			indexCode: {unique: true, of: func(r *directory.JoinInvitation) []string { return []string{string(r.Hash[:])} }},
 		}),
-	newTable(20, tableJoins, local, func(r *directory.Join) []string { return []string{r.ID} }, nil),
-	newTable(21, tableBackupRuns, local, func(r *directory.BackupRun) []string { return []string{r.ID} }, nil),
-	newTable(22, tableAnswered, local, func(r *Answered) []string { return []string{string(r.ID[:])} }, keysOf[Answered]{
-		indexPlace: {unique: true, of: func(r *Answered) []string { return []string{place(r.Index)} }},
+	newTable(20, tableJoins, restoreKeepCurrent, func(r *directory.Join) []string { return []string{r.ID} }, nil),
+	newTable(21, tableBackupRuns, restoreKeepCurrent, func(r *directory.BackupRun) []string { return []string{r.ID} }, nil),
+	newTable(22, tableOutcomes, restoreKeepCurrent, func(r *StoredOutcome) []string { return []string{string(r.ID[:])} }, secondaryIndexes[StoredOutcome]{
+		indexLogIndex: {unique: true, of: func(r *StoredOutcome) []string { return []string{logIndexKey(r.Index)} }},
 	}),
-	newTable(23, tableRevoked, local, func(r *directory.RevokedToken) []string { return []string{string(r.Token[:])} },
-		keysOf[directory.RevokedToken]{
+	newTable(23, tableRevoked, restoreKeepCurrent, func(r *directory.RevokedToken) []string { return []string{string(r.Token[:])} },
+		secondaryIndexes[directory.RevokedToken]{
 			indexOwner: {of: func(r *directory.RevokedToken) []string { return []string{r.Application} }},
 		}),
-	newTable(24, tableMasterKeys, local, func(r *directory.MasterKey) []string { return []string{digits(r.Generation)} }, nil),
-	newTable(25, tableCustodians, local, func(*directory.Custodians) []string { return []string{""} }, nil),
-	newTable(26, tableAuditLogs, local, func(r *directory.AuditLog) []string { return []string{r.Origin} }, nil),
-	newTable(27, tableAuditHolds, local, func(r *directory.AuditHold) []string { return []string{r.ID} }, keysOf[directory.AuditHold]{
+	newTable(24, tableMasterKeys, restoreKeepCurrent, func(r *directory.MasterKey) []string { return []string{numberKey(r.Generation)} }, nil),
+	newTable(25, tableCustodians, restoreKeepCurrent, func(*directory.Custodians) []string { return []string{""} }, nil),
+	newTable(26, tableAuditLogs, restoreKeepCurrent, func(r *directory.AuditLog) []string { return []string{r.Origin} }, nil),
+	newTable(27, tableAuditHolds, restoreKeepCurrent, func(r *directory.AuditHold) []string { return []string{r.ID} }, secondaryIndexes[directory.AuditHold]{
 		indexName: {unique: true, of: func(r *directory.AuditHold) []string { return []string{r.Tenant, r.Name} }},
 	}),
-	newTable(31, tableDeleted, local, func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} }, nil),
+	newTable(31, tableDeleted, restoreKeepCurrent, func(r *deletedRecord) []string { return []string{r.Tenant, r.Version} }, nil),
 }
 
 // tableNamed returns what describes a table.
@@ -151,18 +151,18 @@ func tableNamed(name string) table {
 	return tables[slices.IndexFunc(tables, func(t table) bool { return t.name == name })]
 }
 
-// digits writes a number as a part of a key: ten digits, so that the order of keys is that of numbers.
-func digits(number uint32) string { return fmt.Sprintf("%010d", number) }
+// numberKey writes a number as a part of a key: ten digits, so that the order of keys is that of numbers.
+func numberKey(number uint32) string { return fmt.Sprintf("%010d", number) }
 
-// keysOf names the further indexes of a table and the parts of their keys.
-type keysOf[R any] map[string]struct {
+// secondaryIndexes names the further indexes of a table and the parts of their keys.
+type secondaryIndexes[R any] map[string]struct {
 	unique bool
 	// optional leaves records out whose first part is empty.
 	optional bool
 	of       func(*R) []string
 }
 
-func newTable[R any](number uint8, name string, restored treatment, id func(*R) []string, further keysOf[R]) table {
+func newTable[R any](number uint8, name string, restored restoreMode, id func(*R) []string, further secondaryIndexes[R]) table {
 	indexes := map[string]*memdb.IndexSchema{
 		indexID: {Name: indexID, Unique: true, Indexer: indexer[R]{parts: id}},
 	}
@@ -171,7 +171,7 @@ func newTable[R any](number uint8, name string, restored treatment, id func(*R) 
 			Name: name, Unique: k.unique, AllowMissing: k.optional, Indexer: indexer[R]{parts: k.of, optional: k.optional},
 		}
 	}
-	return table{name: name, number: number, restored: restored, indexes: indexes, decode: func(data []byte) (any, error) {
+	return table{name: name, number: number, restoreMode: restored, indexes: indexes, decode: func(data []byte) (any, error) {
 		r := new(R)
 		return r, command.Unmarshal(data, r)
 	}, id: func(record any) []string {
@@ -228,7 +228,7 @@ func (x indexer[R]) PrefixFromArgs(args ...any) ([]byte, error) { return x.FromA
 // New returns an empty state.
 func New() *memdb.MemDB {
 	schema := &memdb.DBSchema{Tables: map[string]*memdb.TableSchema{}}
-	schema.Tables[tableTallies] = &memdb.TableSchema{Name: tableTallies, Indexes: tallyIndexes}
+	schema.Tables[tableRecordCounts] = &memdb.TableSchema{Name: tableRecordCounts, Indexes: recordCountIndexes}
 	for name, index := range legacyTables {
 		schema.Tables[name] = &memdb.TableSchema{Name: name, Indexes: map[string]*memdb.IndexSchema{
 			indexID: {Name: indexID, Unique: true, Indexer: index},
@@ -274,8 +274,8 @@ func put(txn *memdb.Txn, table string, record any) {
 		putLegacy(txn, k)
 		return
 	}
-	if !stored(txn, table, record) {
-		count(txn, table, record, 1)
+	if !recordExists(txn, table, record) {
+		adjustRecordCounts(txn, table, record, 1)
 	}
 	insert(txn, table, record)
 }
@@ -298,11 +298,11 @@ func replace[R any](txn *memdb.Txn, table string, r *R, how func(*R)) command.Ou
 	next := *r
 	how(&next)
 	put(txn, table, &next)
-	return done
+	return accepted
 }
 
 func drop(txn *memdb.Txn, table string, record any) {
-	count(txn, table, record, -1)
+	adjustRecordCounts(txn, table, record, -1)
 	remove(txn, table, record)
 }
 
@@ -347,7 +347,7 @@ func (v *View) EncodeItems(yield func(encoded []byte) error) error {
 			}
 			continue
 		}
-		for r := range each(v.txn, t.name) {
+		for r := range allRecords(v.txn, t.name) {
 			encoded, err := encodeItem(t.number, r)
 			if err != nil {
 				return fmt.Errorf("encode a record of %s: %w", t.name, err)
@@ -372,7 +372,7 @@ func encodeItem(table uint8, r any) ([]byte, error) {
 func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 	for len(b) > 0 {
 		var i item
-		if b, err = command.First(b, &i); err != nil {
+		if b, err = command.UnmarshalFirst(b, &i); err != nil {
 			return n, err
 		}
 		if err := putItem(txn, i); err != nil {
@@ -398,7 +398,7 @@ func putItem(txn *memdb.Txn, i item) error {
 		putLegacy(txn, k)
 		return nil
 	}
-	count(txn, t.name, r, 1)
+	adjustRecordCounts(txn, t.name, r, 1)
 	if err := txn.Insert(t.name, r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
 	}

@@ -22,7 +22,7 @@ func FuzzItems(f *testing.F) {
 		}
 		var out []byte
 		count := uint64(0)
-		if err := ViewWithin(txn, 0).EncodeItems(func(encoded []byte) error {
+		if err := ViewInTxn(txn, 0).EncodeItems(func(encoded []byte) error {
 			count++
 			out = append(out, encoded...)
 			return nil

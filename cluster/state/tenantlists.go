@@ -55,7 +55,7 @@ func (t *TenantView) ImportsIn(s directory.Span) iter.Seq[*keys.Import] {
 // with a number below the given one, or with 0 all.
 func (t *TenantView) VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version] {
 	return func(yield func(*keys.Version) bool) {
-		from := digits(number)
+		from := numberKey(number)
 		if number == 0 {
 			from = ":" // behind all digits
 		}

@@ -10,40 +10,40 @@ import (
 )
 
 var (
-	noTenant  = refused(fault.NotFound, "the tenant does not exist")
-	noSession = unauthenticated("session", "the session has ended, or the user's rights have changed")
+	tenantNotFound = rejection(fault.NotFound, "the tenant does not exist")
+	sessionInvalid = unauthenticated("session", "the session has ended, or the user's rights have changed")
 )
 
 func createTenant(txn *memdb.Txn, c command.CreateTenant) command.Outcome {
 	t := c.Tenant
 	switch {
 	case !validKey(t.ID) || !validKey(t.Name):
-		return refused(fault.Malformed, "the tenant has no valid id or name")
+		return rejection(fault.Malformed, "the tenant has no valid id or name")
 	case !validStatus(t.Status):
-		return refused(fault.Malformed, "the tenant has an unknown status")
+		return rejection(fault.Malformed, "the tenant has an unknown status")
 	case t.DeleteAt != 0 || t.Settings != nil && t.Settings.Validate() != nil:
-		return refused(fault.Malformed, "the tenant begins with its deletion, or with settings that are not valid")
+		return rejection(fault.Malformed, "the tenant begins with its deletion, or with settings that are not valid")
 	case first[directory.Tenant](txn, tableTenants, indexID, t.ID) != nil:
-		return refused(fault.Conflict, "a tenant with this id exists already")
+		return rejection(fault.Conflict, "a tenant with this id exists already")
 	case first[directory.Tenant](txn, tableTenants, indexName, t.Name) != nil:
-		return refused(fault.Conflict, "a tenant with this name exists already")
+		return rejection(fault.Conflict, "a tenant with this name exists already")
 	}
-	if out := room(txn, tableTenants, "", ""); out.Refused != 0 {
+	if out := checkQuota(txn, tableTenants, "", ""); out.Refused != 0 {
 		return out
 	}
 	put(txn, tableTenants, &t)
-	return done
+	return accepted
 }
 
 func setTenantStatus(txn *memdb.Txn, c command.SetTenantStatus) command.Outcome {
 	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
-		return noTenant
+		return tenantNotFound
 	case !validStatus(c.Status):
-		return refused(fault.Malformed, "the tenant's status is unknown")
+		return rejection(fault.Malformed, "the tenant's status is unknown")
 	case t.DeleteAt != 0 && c.Status == directory.Enabled:
-		return refused(fault.Conflict, "the tenant waits for its deletion: cancel that first")
+		return rejection(fault.Conflict, "the tenant waits for its deletion: cancel that first")
 	}
 	return replace(txn, tableTenants, t, func(n *directory.Tenant) { n.Status = c.Status })
 }
@@ -52,11 +52,11 @@ func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) co
 	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
-		return noTenant
+		return tenantNotFound
 	case c.Cancel == (t.DeleteAt == 0):
-		return refused(fault.Conflict, "the tenant's deletion is already as asked")
+		return rejection(fault.Conflict, "the tenant's deletion is already as asked")
 	case !validWait(c.At, c.Wait):
-		return refused(fault.Malformed, "the deletion has no valid time")
+		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
 	next := *t
 	next.Status, next.DeleteAt = directory.Disabled, 0
@@ -64,7 +64,7 @@ func scheduleTenantDeletion(txn *memdb.Txn, c command.ScheduleTenantDeletion) co
 		next.DeleteAt = c.At + c.Wait
 	}
 	put(txn, tableTenants, &next)
-	return done
+	return accepted
 }
 
 // deleteTenant removes everything of a tenant. Of an imported master key the number stays taken: a token object has it in its
@@ -73,13 +73,13 @@ func deleteTenant(txn *memdb.Txn, c command.DeleteTenant) command.Outcome {
 	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
-		return noTenant
+		return tenantNotFound
 	case t.DeleteAt == 0 || c.At < t.DeleteAt:
-		return refused(fault.Conflict, "the tenant is not due to be deleted")
+		return rejection(fault.Conflict, "the tenant is not due to be deleted")
 	}
 	dropTenant(txn, t)
 	markDeleted(txn, t.ID, "", c.At)
-	return done
+	return accepted
 }
 
 func dropTenant(txn *memdb.Txn, t *directory.Tenant) {
@@ -92,7 +92,7 @@ func dropTenant(txn *memdb.Txn, t *directory.Tenant) {
 	}
 	contexts := all[directory.Context](txn, tableContexts, indexID+"_prefix", t.ID)
 	for _, m := range all[keys.LegacyMaster](txn, tableMasters, indexTenant, t.ID) {
-		forgetMaster(txn, m, contexts, "")
+		eraseLegacyMaster(txn, m, contexts, "")
 	}
 	dropDevices(txn, func(d *directory.Device) bool { return d.Tenant == t.ID })
 	for _, table := range []string{tableContexts, tableObjects, tableImports, tableInvitations, tablePolicies, tableApprovals} {
@@ -109,11 +109,11 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 	t := first[directory.Tenant](txn, tableTenants, indexID, c.Tenant)
 	switch {
 	case t == nil:
-		return noTenant
+		return tenantNotFound
 	case c.Settings.Validate() != nil:
-		return refused(fault.Malformed, "the settings are not valid")
+		return rejection(fault.Malformed, "the settings are not valid")
 	case c.Settings.Revision != t.Of().Revision+1:
-		return refused(fault.Conflict, "the settings were changed in between: read them again")
+		return rejection(fault.Conflict, "the settings were changed in between: read them again")
 	}
 	return replace(txn, tableTenants, t, func(n *directory.Tenant) { n.Settings = &c.Settings })
 }

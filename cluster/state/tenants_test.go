@@ -20,7 +20,7 @@ func deletion(at, wait int64) command.ScheduleTenantDeletion {
 var cancelDeletion = command.ScheduleTenantDeletion{Tenant: "ten-a", At: 1, Cancel: true}
 
 func TestTenantsRefuse(t *testing.T) {
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"create: begins with its deletion": {
 			statetest.Changed(statetest.NewTenant("ten-z"), func(c *command.CreateTenant) { c.Tenant.DeleteAt = 1 }), fault.Malformed, "begins with its deletion", nil,
 		},
@@ -93,8 +93,8 @@ func TestSettingsChange(t *testing.T) {
 func TestDeleteTenantLeavesNothing(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, deletion(10, 5))
-	before := holding(t, db, "ten-a")
-	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableAnswered, tableMasterKeys, tableCustodians, tableAuditLogs, tableDeleted}
+	before := countRecordsContaining(t, db, "ten-a")
+	ofNoTenant := []string{tableCluster, tableMembers, tableJoinCodes, tableJoins, tableBackupRuns, tableOutcomes, tableMasterKeys, tableCustodians, tableAuditLogs, tableDeleted}
 	for _, table := range tables {
 		if before[table.name] == 0 && !slices.Contains(ofNoTenant, table.name) {
 			t.Errorf("everything has no record in %s: this test would not see one that stays", table.name)
@@ -107,7 +107,7 @@ func TestDeleteTenantLeavesNothing(t *testing.T) {
 		}
 	})
 	mustApply(t, db, command.DeleteTenant{Tenant: "ten-a", At: 15})
-	if left := holding(t, db, "ten-a"); len(left) != 0 {
+	if left := countRecordsContaining(t, db, "ten-a"); len(left) != 0 {
 		t.Errorf("left: %v", left)
 	}
 	after := map[string][]byte{}
@@ -131,22 +131,22 @@ func TestDeleteTenantLeavesNothing(t *testing.T) {
 		t.Error("the number of a master key is free again, or somebody's")
 	}
 	// The same names and ids serve again.
-	again := statetest.Everything("ten-a", 3)
+	again := statetest.FullTenant("ten-a", 3)
 	mustApply(t, db, again...)
 }
 
-// TestUsageOfDeletedVersionsGoes also for the versions of key objects.
-func TestUsageOfDeletedVersionsGoes(t *testing.T) {
+// TestUsageOfDeletedVersionsIsDropped also for the versions of key objects.
+func TestUsageOfDeletedVersionsIsDropped(t *testing.T) {
 	db := world(t)
 	mustApply(t, db, command.MergeUsage{Usage: []keys.Usage{{Key: statetest.OrchardKey(1, 3), Tenant: "ten-a", Processed: 1}}},
 		deletion(10, 5), command.DeleteTenant{Tenant: "ten-a", At: 16})
-	if left := holding(t, db, "ten-a"); len(left) != 0 {
+	if left := countRecordsContaining(t, db, "ten-a"); len(left) != 0 {
 		t.Fatalf("left: %v", left)
 	}
 }
 
-// TestActsNeedApproval: what a tenant's settings want, no command goes around.
-func TestActsNeedApproval(t *testing.T) {
+// TestActionsNeedApproval: what a tenant's settings want, no command goes around.
+func TestActionsNeedApproval(t *testing.T) {
 	wanted := statetest.Settings(2, statetest.Rule(directory.ActDestroyKey, 1), statetest.Rule(directory.ActDeleteTenant, 1), statetest.Rule(directory.ActChangeSettings, 1))
 	for name, c := range map[string]struct{ act, cancel command.Command }{
 		"destroy key":     {statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), command.ScheduleDestruction{Tenant: "ten-a", Key: statetest.OrchardKey(1, 1), At: 1, Cancel: true}},

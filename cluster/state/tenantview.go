@@ -84,7 +84,7 @@ func (t *TenantView) LegacyKey(keyID string) *keys.LegacyKey {
 
 // LegacyKeySteadily is LegacyKey, but its time does not tell whether there is such a key: it reads from the disk in any case, when some lie there.
 func (t *TenantView) LegacyKeySteadily(keyID string) *keys.LegacyKey {
-	return legacyKeySteadily(t.view.txn, t.id, keyID)
+	return legacyKeyUniformTime(t.view.txn, t.id, keyID)
 }
 
 // LegacyKeys iterates over the key versions of all imported deployments, in order of id. There can be millions, which it reads from the disk.
@@ -110,7 +110,7 @@ func (t *TenantView) LegacyMasters() []*keys.LegacyMaster {
 
 // LegacyMaster returns a master key of an imported deployment by its number. One of another tenant is not found.
 func (t *TenantView) LegacyMaster(number uint32) *keys.LegacyMaster {
-	m := first[keys.LegacyMaster](t.view.txn, tableMasters, indexID, digits(number))
+	m := first[keys.LegacyMaster](t.view.txn, tableMasters, indexID, numberKey(number))
 	if m == nil || m.Tenant != t.id || m.Destroyed() {
 		return nil
 	}

@@ -46,8 +46,8 @@ func waitingJoinOf(t *testing.T, db *memdb.MemDB) *directory.Join {
 	return nil
 }
 
-// TestJoinNeedsTwoPeople: who has invited a node does not approve it while another operator can, nor right after taking that one away.
-func TestJoinNeedsTwoPeople(t *testing.T) {
+// TestJoinNeedsDualControl: who has invited a node does not approve it while another operator can, nor right after taking that one away.
+func TestJoinNeedsDualControl(t *testing.T) {
 	for name, c := range map[string]struct {
 		before []command.Command
 		by     int
@@ -55,8 +55,8 @@ func TestJoinNeedsTwoPeople(t *testing.T) {
 	}{
 		"who invited it":                   {nil, 1, fault.Forbidden},
 		"another one":                      {nil, 2, 0},
-		"another one, taken over":          {[]command.Command{by(1, reset(2, 1))}, 2, fault.Forbidden},
-		"who invited it, and ended others": {[]command.Command{by(1, statusOf(2, directory.Disabled))}, 1, fault.Forbidden},
+		"another one, taken over":          {[]command.Command{guardedBy(1, resetPassword(2, 1))}, 2, fault.Forbidden},
+		"who invited it, and ended others": {[]command.Command{guardedBy(1, statusOf(2, directory.Disabled))}, 1, fault.Forbidden},
 		"who invited it, alone for long":   {[]command.Command{statusOf(2, directory.Disabled)}, 1, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

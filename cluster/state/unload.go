@@ -9,12 +9,12 @@ import (
 
 // Keys of imported deployments leave the memory of a running state in two steps: Move, and then Unload for some at a time.
 
-// Move has a state find its keys in the snapshot that this Loader has read, which was written when it was as before. What changed since
+// SwitchFrames has a state find its keys in the snapshot that this Loader has read, which was written when it was as before. What changed since
 // still counts.
-func (l *Loader) Move(txn *memdb.Txn, before *View, frames Frames, unreadable func(error)) {
-	next := newShelf(&l.index, frames, unreadable)
-	for _, key := range l.beside { // which the new shelf does not have
-		tenant, id := partsOf(key)
+func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, unreadable func(error)) {
+	next := newDiskKeys(&l.index, frames, unreadable)
+	for _, key := range l.mixedFrameKeys { // which the new shelf does not have
+		tenant, id := splitLegacyID(key)
 		if k := legacyKey(txn, tenant, id); k != nil {
 			insert(txn, tableLegacy, k)
 		}
@@ -24,11 +24,11 @@ func (l *Loader) Move(txn *memdb.Txn, before *View, frames Frames, unreadable fu
 			remove(txn, tableTombstones, t)
 		}
 	}
-	if now := shelfOf(txn); now != nil {
-		remove(txn, tableShelf, now)
+	if now := diskKeysOf(txn); now != nil {
+		remove(txn, tableDiskKeys, now)
 	}
 	if next != nil {
-		insert(txn, tableShelf, next)
+		insert(txn, tableDiskKeys, next)
 	}
 }
 
@@ -39,7 +39,7 @@ func (v *View) LegacyKeysInMemory() []*keys.LegacyKey {
 
 // Unload drops keys from memory that were there before Move, unless they have changed since or do not lie on the shelf.
 func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
-	s := shelfOf(txn)
+	s := diskKeysOf(txn)
 	for _, k := range list {
 		if s != nil && s.frameOf(legacyID(k.Tenant, k.KeyID)) >= 0 && first[keys.LegacyKey](txn, tableLegacy, indexID, k.Tenant, k.KeyID) == k {
 			remove(txn, tableLegacy, k)
@@ -47,8 +47,8 @@ func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	}
 }
 
-// BringsLegacyKeys returns how many keys of imported deployments a command may bring into memory.
-func BringsLegacyKeys(c command.Command) (n int) {
+// LegacyKeysAdded returns how many keys of imported deployments a command may bring into memory.
+func LegacyKeysAdded(c command.Command) (n int) {
 	switch c := c.(type) {
 	case command.ImportLegacy:
 		return len(c.Keys)

@@ -18,10 +18,10 @@ const (
 )
 
 var (
-	noUser       = refused(fault.NotFound, "the user does not exist")
+	userNotFound = rejection(fault.NotFound, "the user does not exist")
 	disabledUser = unauthenticated("disabled", "the user or the tenant is disabled")
-	lastOwner    = refused(fault.Conflict, "the tenant would have no owner left: make another user an owner first")
-	lastOperator = refused(fault.Conflict, "the appliance would have no operator left: make another user an operator first")
+	lastOwner    = rejection(fault.Conflict, "the tenant would have no owner left: make another user an owner first")
+	lastOperator = rejection(fault.Conflict, "the appliance would have no operator left: make another user an operator first")
 )
 
 func userOf(txn *memdb.Txn, tenant, id string) *directory.User {
@@ -32,16 +32,16 @@ func userOf(txn *memdb.Txn, tenant, id string) *directory.User {
 	return u
 }
 
-// mayLose refuses to leave a user no more than these roles when they are the last who could give one of the others: a tenant keeps
+// checkLastRoleHolder refuses to leave a user no more than these roles when they are the last who could give one of the others: a tenant keeps
 // an owner, the appliance an operator.
-func mayLose(txn *memdb.Txn, u *directory.User, left ...directory.Role) command.Outcome {
+func checkLastRoleHolder(txn *memdb.Txn, u *directory.User, left ...directory.Role) command.Outcome {
 	switch {
 	case !slices.Contains(left, directory.Owner) && u.IsLast(directory.Owner, all[directory.User](txn, tableUsers, indexName+"_prefix", u.Tenant)):
 		return lastOwner
 	case !slices.Contains(left, directory.Operator) && since3(txn) && maySignIn(txn, u) && u.IsLast(directory.Operator, operators(txn)):
 		return lastOperator
 	}
-	return done
+	return accepted
 }
 
 // maySignIn reports whether a user and their tenant are enabled.
@@ -57,9 +57,9 @@ func changeUser(txn *memdb.Txn, u *directory.User, change func(*directory.User))
 	change(&next)
 	next.Revision++
 	put(txn, tableUsers, &next)
-	takeBackApprovals(txn, u)
+	withdrawApprovals(txn, u)
 	dropInvitationsOf(txn, u)
-	leaveNothing(txn, u)
+	revokeAllPending(txn, u)
 }
 
 // dropInvitationsOf withdraws the invitations that a user wrote: they may no longer be allowed to give its roles.
@@ -71,58 +71,58 @@ func setUserRoles(txn *memdb.Txn, c command.SetUserRoles) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	switch {
 	case u == nil:
-		return noUser
+		return userNotFound
 	case !directory.ValidRoles(c.Roles):
-		return refused(fault.Malformed, "the roles are not valid")
+		return rejection(fault.Malformed, "the roles are not valid")
 	}
-	if out := mayLose(txn, u, c.Roles...); out.Refused != 0 {
+	if out := checkLastRoleHolder(txn, u, c.Roles...); out.Refused != 0 {
 		return out
 	}
 	changeUser(txn, u, func(n *directory.User) { n.Roles = c.Roles })
-	return done
+	return accepted
 }
 
 func setUserStatus(txn *memdb.Txn, c command.SetUserStatus) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	switch {
 	case u == nil:
-		return noUser
+		return userNotFound
 	case !validStatus(c.Status):
-		return refused(fault.Malformed, "the user's status is unknown")
+		return rejection(fault.Malformed, "the user's status is unknown")
 	}
 	if c.Status != directory.Enabled {
-		if out := mayLose(txn, u); out.Refused != 0 {
+		if out := checkLastRoleHolder(txn, u); out.Refused != 0 {
 			return out
 		}
 	}
 	changeUser(txn, u, func(n *directory.User) { n.Status = c.Status })
 	if c.Status != directory.Enabled {
-		endSignIns(txn, u.ID, [32]byte{})
+		revokeSessions(txn, u.ID, [32]byte{})
 	}
-	return done
+	return accepted
 }
 
 func deleteUser(txn *memdb.Txn, c command.DeleteUser) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	if u == nil {
-		return noUser
+		return userNotFound
 	}
-	if out := mayLose(txn, u); out.Refused != 0 {
+	if out := checkLastRoleHolder(txn, u); out.Refused != 0 {
 		return out
 	}
-	endSignIns(txn, u.ID, [32]byte{})
-	takeBackApprovals(txn, u)
+	revokeSessions(txn, u.ID, [32]byte{})
+	withdrawApprovals(txn, u)
 	if t := first[directory.Tenant](txn, tableTenants, indexID, u.Tenant); since3(txn) && t.FirstUser == "" && firstUser(txn, u.Tenant) == u.ID {
 		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID }) // nobody takes their place
 	}
-	leaveNothing(txn, u)
+	revokeAllPending(txn, u)
 	dropUser(txn, u)
-	return done
+	return accepted
 }
 
-// endSignIns ends a user's sessions but one, and the sign-ins that they approved and that are no sessions yet: whoever had one of the
+// revokeSessions ends a user's sessions but one, and the sign-ins that they approved and that are no sessions yet: whoever had one of the
 // sessions could have approved them.
-func endSignIns(txn *memdb.Txn, user string, keep [32]byte) {
+func revokeSessions(txn *memdb.Txn, user string, keep [32]byte) {
 	dropDevices(txn, func(d *directory.Device) bool { return d.User == user })
 	dropWhere(txn, tableSessions, func(s *directory.Session) bool { return s.Hash != keep }, indexOwner, user)
 }
@@ -132,7 +132,7 @@ func dropDevices(txn *memdb.Txn, which func(*directory.Device) bool) {
 }
 
 func dropUser(txn *memdb.Txn, u *directory.User) {
-	endSignIns(txn, u.ID, [32]byte{})
+	revokeSessions(txn, u.ID, [32]byte{})
 	drop(txn, tableUsers, u)
 }
 
@@ -140,11 +140,11 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	switch {
 	case u == nil:
-		return noUser
+		return userNotFound
 	case c.Password == "" || u.Issuer != "":
-		return refused(fault.Conflict, "the user signs in at an identity provider, or the password is empty")
+		return rejection(fault.Conflict, "the user signs in at an identity provider, or the password is empty")
 	case c.Anew != "" && c.Anew != u.Password:
-		return refused(fault.Conflict, "the password was changed meanwhile")
+		return rejection(fault.Conflict, "the password was changed meanwhile")
 	}
 	next := *u
 	next.Password, next.PasswordBy = c.Password, c.By
@@ -162,16 +162,16 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 	}
 	put(txn, tableUsers, &next)
 	if c.Anew == "" {
-		endSignIns(txn, u.ID, c.Keep)
-		leaveNothing(txn, u)
+		revokeSessions(txn, u.ID, c.Keep)
+		revokeAllPending(txn, u)
 	}
-	return done
+	return accepted
 }
 
 func touchSession(txn *memdb.Txn, c command.TouchSession) command.Outcome {
 	s := first[directory.Session](txn, tableSessions, indexID, string(c.Hash[:]))
 	if s == nil || c.At <= s.SeenAt && (!since4(txn) || !directory.FutureDated(s.SeenAt, c.At)) {
-		return done
+		return accepted
 	}
 	return replace(txn, tableSessions, s, func(n *directory.Session) { n.SeenAt = c.At })
 }
@@ -182,29 +182,29 @@ func endSession(txn *memdb.Txn, c command.EndSession) command.Outcome {
 		// Whoever had it could have approved sign-ins that are no sessions yet.
 		dropDevices(txn, func(d *directory.Device) bool { return d.User == s.User })
 	}
-	return done
+	return accepted
 }
 
 func endSessions(txn *memdb.Txn, c command.EndSessions) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	if u == nil {
-		return noUser
+		return userNotFound
 	}
-	endSignIns(txn, u.ID, c.Keep)
-	leaveNothing(txn, u)
-	return done
+	revokeSessions(txn, u.ID, c.Keep)
+	revokeAllPending(txn, u)
+	return accepted
 }
 
 func createInvitation(txn *memdb.Txn, c command.CreateInvitation) command.Outcome {
 	i := c.Invitation
 	switch {
 	case !validKey(i.ID) || !directory.ValidRoles(i.Roles) || len(i.Email) > directory.EmailMax || i.ExpiresAt <= i.CreatedAt:
-		return refused(fault.Malformed, "the invitation is not valid")
+		return rejection(fault.Malformed, "the invitation is not valid")
 	case !validKey(i.Tenant) || first[directory.Tenant](txn, tableTenants, indexID, i.Tenant) == nil:
-		return noTenant
+		return tenantNotFound
 	case first[directory.Invitation](txn, tableInvitations, indexID, i.Tenant, i.ID) != nil,
 		first[directory.Invitation](txn, tableInvitations, indexCode, string(i.Hash[:])) != nil:
-		return refused(fault.Conflict, "the invitation exists already")
+		return rejection(fault.Conflict, "the invitation exists already")
 	}
 	waiting := 0
 	for _, old := range all[directory.Invitation](txn, tableInvitations, indexID+"_prefix", i.Tenant) {
@@ -213,20 +213,20 @@ func createInvitation(txn *memdb.Txn, c command.CreateInvitation) command.Outcom
 		}
 	}
 	if waiting >= maxInvitations {
-		return refused(fault.Conflict, "too many invitations wait: withdraw some, or wait until they expire")
+		return rejection(fault.Conflict, "too many invitations wait: withdraw some, or wait until they expire")
 	}
 	dropWhere(txn, tableInvitations, func(old *directory.Invitation) bool { return old.ExpiresAt < i.CreatedAt }, indexID+"_prefix", i.Tenant)
 	put(txn, tableInvitations, &i)
-	return done
+	return accepted
 }
 
 func dropInvitation(txn *memdb.Txn, c command.DropInvitation) command.Outcome {
 	i := first[directory.Invitation](txn, tableInvitations, indexID, c.Tenant, c.ID)
 	if i == nil {
-		return refused(fault.NotFound, "the invitation does not exist")
+		return rejection(fault.NotFound, "the invitation does not exist")
 	}
 	drop(txn, tableInvitations, i)
-	return done
+	return accepted
 }
 
 // acceptInvitation makes the user that the invitation is for. It decides tenant and roles, whatever the record says, and ends
@@ -271,7 +271,7 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 		replace(txn, tableTenants, t, func(n *directory.Tenant) { n.FirstUser = u.ID })
 	}
 	drop(txn, tableInvitations, i)
-	return done
+	return accepted
 }
 
 // hasOwner reports whether a tenant has an owner, enabled or not.
@@ -292,18 +292,18 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 	d := c.Device
 	switch {
 	case !validKey(d.UserCode) || d.State != directory.DevicePending || d.User != "" || d.Tenant != "" || d.ExpiresAt <= d.CreatedAt:
-		return refused(fault.Malformed, "the sign-in is not valid")
+		return rejection(fault.Malformed, "the sign-in is not valid")
 	case first[directory.Device](txn, tableDevices, indexID, string(d.Hash[:])) != nil,
 		first[directory.Device](txn, tableDevices, indexCode, d.UserCode) != nil:
-		return refused(fault.Conflict, "the sign-in exists already")
+		return rejection(fault.Conflict, "the sign-in exists already")
 	}
 	waiting := all[directory.Device](txn, tableDevices, indexID)
 	ended := slices.DeleteFunc(slices.Clone(waiting), func(o *directory.Device) bool { return o.ExpiresAt >= d.CreatedAt })
 	switch full := len(waiting)-len(ended) >= maxDevices; {
 	case full && !since3(txn):
-		return refused(fault.RateLimited, "too many sign-ins wait: try again later")
+		return rejection(fault.RateLimited, "too many sign-ins wait: try again later")
 	case full:
-		if gone := givesWay(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); gone != nil {
+		if gone := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); gone != nil {
 			ended = append(ended, gone)
 		}
 	}
@@ -311,15 +311,15 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 		drop(txn, tableDevices, old)
 	}
 	put(txn, tableDevices, &d)
-	return done
+	return accepted
 }
 
 // pendingDevices are the sign-ins that nobody has decided on at a time, each of the network that asked for it.
-func pendingDevices(list []*directory.Device, at int64) []waitingRecord[directory.Device] {
-	var pending []waitingRecord[directory.Device]
+func pendingDevices(list []*directory.Device, at int64) []pendingRecord[directory.Device] {
+	var pending []pendingRecord[directory.Device]
 	for _, d := range list {
 		if d.State == directory.DevicePending && d.ExpiresAt >= at {
-			pending = append(pending, waitingRecord[directory.Device]{d, networkOf(d.Source), d.CreatedAt})
+			pending = append(pending, pendingRecord[directory.Device]{d, networkOf(d.Source), d.CreatedAt})
 		}
 	}
 	return pending
@@ -343,11 +343,11 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 	u := userOf(txn, c.Tenant, c.User)
 	switch {
 	case u == nil:
-		return noUser
+		return userNotFound
 	case !maySignIn(txn, u):
 		return disabledUser
 	case d == nil || d.State != directory.DevicePending || d.ExpiresAt <= c.At:
-		return refused(fault.NotFound, "no sign-in waits under this code")
+		return rejection(fault.NotFound, "no sign-in waits under this code")
 	}
 	next := *d
 	next.State, next.User, next.Tenant, next.Passkey = directory.DeviceDenied, u.ID, u.Tenant, c.Passkey
@@ -358,7 +358,7 @@ func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
 		next.State = directory.DeviceApproved
 	}
 	put(txn, tableDevices, &next)
-	return done
+	return accepted
 }
 
 // redeemDevice ends a sign-in in a session. Who approved it must still be there and enabled, and so must their tenant.
@@ -377,7 +377,7 @@ func redeemDevice(txn *memdb.Txn, c command.RedeemDevice) command.Outcome {
 		return out
 	}
 	drop(txn, tableDevices, d)
-	return done
+	return accepted
 }
 
 // firstUser returns the id of a tenant's first user.
@@ -394,8 +394,8 @@ func controlBy(txn *memdb.Txn, by, of string, made bool) []directory.Control {
 	return slices.DeleteFunc(directory.ControlBy(u, made), func(c directory.Control) bool { return c.User == of })
 }
 
-// noteAppointment records who gave a user a role or enabled them: a requester must not choose who approves.
-func noteAppointment(txn *memdb.Txn, by string, c command.Command) {
+// recordAppointment records who gave a user a role or enabled them: a requester must not choose who approves.
+func recordAppointment(txn *memdb.Txn, by string, c command.Command) {
 	var of string
 	switch c := c.(type) {
 	case command.SetUserRoles:
@@ -424,31 +424,31 @@ func createUser(txn *memdb.Txn, c command.CreateUser) command.Outcome {
 func addUser(txn *memdb.Txn, u *directory.User) command.Outcome {
 	switch {
 	case !validKey(u.ID) || !validKey(u.Name):
-		return refused(fault.Malformed, "the user has no valid id or name")
+		return rejection(fault.Malformed, "the user has no valid id or name")
 	case len(u.Name) > directory.UserNameMax || len(u.Email) > directory.EmailMax:
-		return refused(fault.Malformed, "the user's name or address is too long")
+		return rejection(fault.Malformed, "the user's name or address is too long")
 	case !validStatus(u.Status):
-		return refused(fault.Malformed, "the user has an unknown status")
+		return rejection(fault.Malformed, "the user has an unknown status")
 	case !directory.ValidRoles(u.Roles):
-		return refused(fault.Malformed, "the user's roles are not valid")
+		return rejection(fault.Malformed, "the user's roles are not valid")
 	case !validKey(u.Tenant) || first[directory.Tenant](txn, tableTenants, indexID, u.Tenant) == nil:
-		return refused(fault.NotFound, "the tenant does not exist")
+		return rejection(fault.NotFound, "the tenant does not exist")
 	case first[directory.User](txn, tableUsers, indexID, u.ID) != nil:
-		return refused(fault.Conflict, "a user with this id exists already")
+		return rejection(fault.Conflict, "a user with this id exists already")
 	case first[directory.User](txn, tableUsers, indexName, u.Tenant, u.Name) != nil:
-		return refused(fault.Conflict, "a user with this name exists already")
+		return rejection(fault.Conflict, "a user with this name exists already")
 	case (u.Issuer == "") != (u.Subject == "") || u.Issuer != "" && (!validKey(u.Issuer) || !validKey(u.Subject)):
-		return refused(fault.Malformed, "the user has no valid name at an identity provider")
+		return rejection(fault.Malformed, "the user has no valid name at an identity provider")
 	case u.Issuer != "" && u.Password != "":
-		return refused(fault.Malformed, "the user signs in at an identity provider and has a password")
+		return rejection(fault.Malformed, "the user signs in at an identity provider and has a password")
 	case u.Issuer != "" && first[directory.User](txn, tableUsers, indexIdentity, u.Issuer, u.Tenant, u.Subject) != nil:
-		return refused(fault.Conflict, "a user with this name at the identity provider exists already")
+		return rejection(fault.Conflict, "a user with this name at the identity provider exists already")
 	}
-	if out := room(txn, tableUsers, u.Tenant, ""); out.Refused != 0 {
+	if out := checkQuota(txn, tableUsers, u.Tenant, ""); out.Refused != 0 {
 		return out
 	}
 	put(txn, tableUsers, u)
-	return done
+	return accepted
 }
 
 func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
@@ -456,19 +456,19 @@ func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
 	user := first[directory.User](txn, tableUsers, indexID, s.User)
 	switch {
 	case user == nil || user.Tenant != s.Tenant:
-		return refused(fault.NotFound, "the user does not exist")
+		return rejection(fault.NotFound, "the user does not exist")
 	case !maySignIn(txn, user):
 		// The proposer may have read the record before the user was disabled: enabling them would revive the session.
 		return disabledUser
 	case s.Hash == [32]byte{}:
 		// It stands for none where commands say which session to keep.
-		return refused(fault.Malformed, "the session has no hash")
+		return rejection(fault.Malformed, "the session has no hash")
 	case s.ExpiresAt <= s.CreatedAt:
-		return refused(fault.Malformed, "the session ends before it begins")
+		return rejection(fault.Malformed, "the session ends before it begins")
 	case first[directory.Session](txn, tableSessions, indexID, string(s.Hash[:])) != nil:
-		return refused(fault.Conflict, "the session exists already")
+		return rejection(fault.Conflict, "the session exists already")
 	}
 	dropWhere(txn, tableSessions, func(old *directory.Session) bool { return old.ExpiresAt < s.CreatedAt }, indexOwner, s.User)
 	put(txn, tableSessions, &s)
-	return done
+	return accepted
 }

@@ -37,7 +37,7 @@ func TestUsersRefuse(t *testing.T) {
 	password := func(user, password string) command.SetPassword {
 		return command.SetPassword{Tenant: "ten-a", User: user, Password: password}
 	}
-	refuses(t, map[string]refusal{
+	assertRejections(t, map[string]rejectionCase{
 		"create: no roles":           {with(func(u *directory.User) { u.Roles = nil }), fault.Malformed, "roles are not valid", nil},
 		"create: unknown role":       {with(func(u *directory.User) { u.Roles = []directory.Role{"king"} }), fault.Malformed, "roles are not valid", nil},
 		"create: role twice":         {with(func(u *directory.User) { u.Roles = []directory.Role{directory.Viewer, directory.Viewer} }), fault.Malformed, "roles are not valid", nil},
@@ -152,8 +152,8 @@ func TestOwnersThatDoNotCount(t *testing.T) {
 	}
 }
 
-// TestSignInsEnd: what ends a user's sessions also ends what he approved that would become one, and nobody else's.
-func TestSignInsEnd(t *testing.T) {
+// TestSessionsAreRevoked: what ends a user's sessions also ends what he approved that would become one, and nobody else's.
+func TestSessionsAreRevoked(t *testing.T) {
 	own := statetest.UserID("ten-a", 1)
 	for name, c := range map[string]struct {
 		command command.Command

@@ -23,8 +23,8 @@ func NewView(db *memdb.MemDB, applied uint64) *View {
 	return &View{txn: db.Txn(false), applied: applied}
 }
 
-// ViewWithin returns the state in the middle of a transaction, after the entry at an index.
-func ViewWithin(txn *memdb.Txn, applied uint64) *View {
+// ViewInTxn returns the state in the middle of a transaction, after the entry at an index.
+func ViewInTxn(txn *memdb.Txn, applied uint64) *View {
 	return &View{txn: txn.Snapshot(), applied: applied}
 }
 
@@ -169,9 +169,9 @@ func (v *View) Join(id string) *directory.Join {
 // ActiveMembers returns the members that were not removed, in order of id.
 func (v *View) ActiveMembers() []*directory.Member { return activeMembers(v.txn) }
 
-// Answered returns the kept outcome of what takes effect once.
-func (v *View) Answered(id [16]byte) *Answered {
-	return first[Answered](v.txn, tableAnswered, indexID, string(id[:]))
+// StoredOutcome returns the outcome of the command.Once with this ID, or nil.
+func (v *View) StoredOutcome(id [16]byte) *StoredOutcome {
+	return first[StoredOutcome](v.txn, tableOutcomes, indexID, string(id[:]))
 }
 
 // BackupRuns returns the newest backups and rehearsals, in order of id.
@@ -183,7 +183,7 @@ func (v *View) BackupRuns() []*directory.BackupRun {
 func (v *View) Records() iter.Seq2[string, any] {
 	return func(yield func(string, any) bool) {
 		for _, t := range tables {
-			for r := range each(v.txn, t.name) {
+			for r := range allRecords(v.txn, t.name) {
 				if !yield(t.name, r) {
 					return
 				}

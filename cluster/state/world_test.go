@@ -42,16 +42,16 @@ func edit(db *memdb.MemDB, change func(txn *memdb.Txn)) {
 
 func tenantA(db *memdb.MemDB) *TenantView { return NewView(db, 0).Tenant("ten-a") }
 
-// refusal is a command that must be refused, after others that must not be.
-type refusal struct {
+// rejectionCase is a command that must be refused, after others that must not be.
+type rejectionCase struct {
 	command command.Command
 	want    fault.Kind
 	text    string // part of the detail, which tells the rules of one kind apart
 	after   []command.Command
 }
 
-// refuses applies each command to a world of its own. A refusal leaves the state as it was, and names nothing of the command.
-func refuses(t *testing.T, cases map[string]refusal) {
+// assertRejections applies each command to a world of its own. A refusal leaves the state as it was, and names nothing of the command.
+func assertRejections(t *testing.T, cases map[string]rejectionCase) {
 	t.Helper()
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -101,8 +101,8 @@ func texts(v reflect.Value) []string {
 	return found
 }
 
-// holding counts the records of each table whose encoding holds a text.
-func holding(t testing.TB, db *memdb.MemDB, text string) map[string]int {
+// countRecordsContaining counts the records of each table whose encoding holds a text.
+func countRecordsContaining(t testing.TB, db *memdb.MemDB, text string) map[string]int {
 	t.Helper()
 	found := map[string]int{}
 	eachRecord(t, db, func(table string, _ any, data []byte) {

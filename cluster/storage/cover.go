@@ -24,200 +24,200 @@ import (
 //
 //	magic(8) = "cscover" version(1) || uint32(generation) || a stream of frames, with "cryptoserve/snapshot-cover/1"
 //
-// whose frames have coverFrame bytes, but for the last.
+// whose frames have outerFrameBytes bytes, but for the last.
 const (
-	coverMark      = 0xFF // no sealed blob begins so
-	coverMarkBytes = 1 + 4
+	outerMarker      = 0xFF // no sealed blob begins so
+	outerMarkerBytes = 1 + 4
 
-	coverMagic = "cscover\x01"
-	coverHead  = len(coverMagic) + 4
-	coverFrame = 64 << 10
+	outerMagic       = "cscover\x01"
+	outerHeaderBytes = len(outerMagic) + 4
+	outerFrameBytes  = 64 << 10
 )
 
-// ErrNoCover means that the token does not have the master key under which this disk is sealed.
-var ErrNoCover = errors.New("the token of this node lacks the master key under which its disk is sealed: put back the token that it had, or " +
+// ErrNoOuterKey means that the token does not have the master key under which this disk is sealed.
+var ErrNoOuterKey = errors.New("the token of this node lacks the master key under which its disk is sealed: put back the token that it had, or " +
 	"remove the node from the cluster and have the machine join again as a new one")
 
-// covers are the keys of the later master keys. Goroutines may share them.
-type covers struct {
+// outerKeys holds the storage keys of later master key generations. Goroutines may share them.
+type outerKeys struct {
 	mu   sync.RWMutex
 	keys map[uint32]*seal.Key
-	// now is the generation under which this disk is written, 0 for none: the newest that was read from it, or that somebody set.
-	now uint32
+	// current is the generation under which this disk is written, 0 for none: the newest that was read from it, or that somebody set.
+	current uint32
 }
 
-// AddCover gives the storage key of a later generation, which must stay as it is while the keys are used.
-func (k *Keys) AddCover(generation uint32, storageKey secret.Bytes) error {
+// AddOuterKey gives the storage key of a later generation, which must stay as it is while the keys are used.
+func (k *Keys) AddOuterKey(generation uint32, storageKey secret.Bytes) error {
 	key, err := seal.New(storageKey)
 	if err != nil {
 		return err
 	}
-	k.covers.mu.Lock()
-	defer k.covers.mu.Unlock()
-	if k.covers.keys == nil {
-		k.covers.keys = map[uint32]*seal.Key{}
+	k.outer.mu.Lock()
+	defer k.outer.mu.Unlock()
+	if k.outer.keys == nil {
+		k.outer.keys = map[uint32]*seal.Key{}
 	}
-	k.covers.keys[generation] = key
+	k.outer.keys[generation] = key
 	return nil
 }
 
-// SetCover has everything written under a generation from here on, unless that is a later one already.
-func (k *Keys) SetCover(generation uint32) error {
-	_, err := k.coverOf(generation)
+// UseOuterKey has everything written under a generation from here on, unless that is a later one already.
+func (k *Keys) UseOuterKey(generation uint32) error {
+	_, err := k.activateOuterKey(generation)
 	return err
 }
 
-// coverOf returns the key of a generation that is on the disk, or comes there now. The disk is never written under an earlier one again.
-func (k *Keys) coverOf(generation uint32) (*seal.Key, error) {
-	key, err := k.coverKey(generation)
+// activateOuterKey returns the key of a generation that is on the disk, or comes there now. The disk is never written under an earlier one again.
+func (k *Keys) activateOuterKey(generation uint32) (*seal.Key, error) {
+	key, err := k.outerKey(generation)
 	if err == nil {
-		k.found(generation)
+		k.observeGeneration(generation)
 	}
 	return key, err
 }
 
-// coverKey returns the key of a generation that the disk claims to be under.
-func (k *Keys) coverKey(generation uint32) (*seal.Key, error) {
-	k.covers.mu.RLock()
-	defer k.covers.mu.RUnlock()
-	key := k.covers.keys[generation]
+// outerKey returns the key of a generation that the disk claims to be under.
+func (k *Keys) outerKey(generation uint32) (*seal.Key, error) {
+	k.outer.mu.RLock()
+	defer k.outer.mu.RUnlock()
+	key := k.outer.keys[generation]
 	if key == nil {
-		return nil, fmt.Errorf("%w: generation %d", ErrNoCover, generation)
+		return nil, fmt.Errorf("%w: generation %d", ErrNoOuterKey, generation)
 	}
 	return key, nil
 }
 
-// found notes a generation that is on the disk.
-func (k *Keys) found(generation uint32) {
-	k.covers.mu.RLock()
-	known := k.covers.now >= generation
-	k.covers.mu.RUnlock()
+// observeGeneration notes a generation that is on the disk.
+func (k *Keys) observeGeneration(generation uint32) {
+	k.outer.mu.RLock()
+	known := k.outer.current >= generation
+	k.outer.mu.RUnlock()
 	if known {
 		return
 	}
-	k.covers.mu.Lock()
-	defer k.covers.mu.Unlock()
-	k.covers.now = max(k.covers.now, generation)
+	k.outer.mu.Lock()
+	defer k.outer.mu.Unlock()
+	k.outer.current = max(k.outer.current, generation)
 }
 
-// writing returns the key under which the disk is written; nil is none.
-func (k *Keys) writing() (generation uint32, key *seal.Key) {
-	k.covers.mu.RLock()
-	defer k.covers.mu.RUnlock()
-	return k.covers.now, k.covers.keys[k.covers.now]
+// currentOuterKey returns the key under which the disk is written; nil is none.
+func (k *Keys) currentOuterKey() (generation uint32, key *seal.Key) {
+	k.outer.mu.RLock()
+	defer k.outer.mu.RUnlock()
+	return k.outer.current, k.outer.keys[k.outer.current]
 }
 
-// cover seals the command of an entry for this disk.
-func (k *Keys) cover(l *raft.Log) error {
-	generation, key := k.writing()
+// sealOuter seals the command of an entry for this disk.
+func (k *Keys) sealOuter(l *raft.Log) error {
+	generation, key := k.currentOuterKey()
 	if key == nil || l.Type != raft.LogCommand || len(l.Data) == 0 {
 		return nil
 	}
-	data, err := key.Seal(binary.BigEndian.AppendUint32([]byte{coverMark}, generation), k.associated("cryptoserve/log-cover/1"), l.Data)
+	data, err := key.Seal(binary.BigEndian.AppendUint32([]byte{outerMarker}, generation), k.associatedData("cryptoserve/log-cover/1"), l.Data)
 	if err == nil {
 		l.Data = data
 	}
 	return err
 }
 
-// uncover is the reverse of cover. The entry's code was verified.
-func (k *Keys) uncover(l *raft.Log) error {
-	generation, sealed := coverUnder(l)
+// openOuter is the reverse of cover. The entry's code was verified.
+func (k *Keys) openOuter(l *raft.Log) error {
+	generation, sealed := outerGeneration(l)
 	if generation <= 1 {
 		return nil
 	}
-	key, err := k.coverOf(generation)
+	key, err := k.activateOuterKey(generation)
 	if err != nil {
 		return err
 	}
-	data, err := key.Open(nil, k.associated("cryptoserve/log-cover/1"), sealed)
+	data, err := key.Open(nil, k.associatedData("cryptoserve/log-cover/1"), sealed)
 	if err == nil {
 		l.Data = data
 	}
 	return err
 }
 
-// coverUnder returns the generation that covers an entry, 1 for none.
-func coverUnder(l *raft.Log) (generation uint32, sealed []byte) {
-	if l.Type != raft.LogCommand || len(l.Data) < coverMarkBytes || l.Data[0] != coverMark {
+// outerGeneration returns the generation of an entry's outer layer, or 1 if it has none.
+func outerGeneration(l *raft.Log) (generation uint32, sealed []byte) {
+	if l.Type != raft.LogCommand || len(l.Data) < outerMarkerBytes || l.Data[0] != outerMarker {
 		return 1, l.Data
 	}
-	return binary.BigEndian.Uint32(l.Data[1:]), l.Data[coverMarkBytes:]
+	return binary.BigEndian.Uint32(l.Data[1:]), l.Data[outerMarkerBytes:]
 }
 
-// coverWriter covers a snapshot.
-type coverWriter struct {
+// outerWriter adds the outer layer to a snapshot.
+type outerWriter struct {
 	frames *seal.FrameWriter
 	buffer []byte
 }
 
-// newCoverWriter returns nil when the disk has no cover.
-func (k *Keys) newCoverWriter(w io.Writer) (*coverWriter, error) {
-	generation, key := k.writing()
+// newOuterWriter returns nil if the disk has no outer layer.
+func (k *Keys) newOuterWriter(w io.Writer) (*outerWriter, error) {
+	generation, key := k.currentOuterKey()
 	if key == nil {
 		return nil, nil
 	}
-	if _, err := w.Write(binary.BigEndian.AppendUint32([]byte(coverMagic), generation)); err != nil {
+	if _, err := w.Write(binary.BigEndian.AppendUint32([]byte(outerMagic), generation)); err != nil {
 		return nil, err
 	}
-	frames, err := seal.NewFrameWriter(w, key, k.associated("cryptoserve/snapshot-cover/1"))
-	return &coverWriter{frames, make([]byte, 0, coverFrame)}, err
+	frames, err := seal.NewFrameWriter(w, key, k.associatedData("cryptoserve/snapshot-cover/1"))
+	return &outerWriter{frames, make([]byte, 0, outerFrameBytes)}, err
 }
 
 // Write keeps the last frame back, which end seals as such.
-func (c *coverWriter) Write(b []byte) (int, error) {
+func (c *outerWriter) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
-		if len(c.buffer) == coverFrame {
+		if len(c.buffer) == outerFrameBytes {
 			if err := c.frames.Write(c.buffer, false); err != nil {
 				return 0, err
 			}
 			c.buffer = c.buffer[:0]
 		}
-		n := min(len(rest), coverFrame-len(c.buffer))
+		n := min(len(rest), outerFrameBytes-len(c.buffer))
 		c.buffer, rest = append(c.buffer, rest[:n]...), rest[n:]
 	}
 	return len(b), nil
 }
 
-func (c *coverWriter) end() error { return c.frames.Write(c.buffer, true) }
+func (c *outerWriter) finish() error { return c.frames.Write(c.buffer, true) }
 
-// uncovered returns a snapshot without its cover, and how long it is then.
-func (k *Keys) uncovered(r io.ReaderAt, size int64) (io.ReaderAt, int64, error) {
-	head := make([]byte, coverHead)
-	if n, _ := r.ReadAt(head, 0); n < coverHead || string(head[:len(coverMagic)]) != coverMagic {
+// openOuterSnapshot returns a snapshot without its outer layer, and the resulting size.
+func (k *Keys) openOuterSnapshot(r io.ReaderAt, size int64) (io.ReaderAt, int64, error) {
+	head := make([]byte, outerHeaderBytes)
+	if n, _ := r.ReadAt(head, 0); n < outerHeaderBytes || string(head[:len(outerMagic)]) != outerMagic {
 		return r, size, nil // what is too short is told by whoever reads it
 	}
-	generation := binary.BigEndian.Uint32(head[len(coverMagic):])
-	key, err := k.coverKey(generation)
+	generation := binary.BigEndian.Uint32(head[len(outerMagic):])
+	key, err := k.outerKey(generation)
 	if err != nil {
 		return nil, 0, err
 	}
-	stream := io.NewSectionReader(r, int64(coverHead), size-int64(coverHead))
-	frames, err := seal.OpenFrames(stream, stream.Size(), key, k.associated("cryptoserve/snapshot-cover/1"))
+	stream := io.NewSectionReader(r, int64(outerHeaderBytes), size-int64(outerHeaderBytes))
+	frames, err := seal.OpenFrames(stream, stream.Size(), key, k.associatedData("cryptoserve/snapshot-cover/1"))
 	if err != nil {
 		return nil, 0, err
 	}
 	rest := stream.Size() - seal.StreamIDBytes
-	count := (rest + coverEach - 1) / coverEach
+	count := (rest + outerSealedFrameBytes - 1) / outerSealedFrameBytes
 	content := rest - count*seal.FrameOverhead
-	return &coverReader{frames: frames, size: content, proven: func() { k.found(generation) }}, content, nil
+	return &outerReader{frames: frames, size: content, onVerified: func() { k.observeGeneration(generation) }}, content, nil
 }
 
-// coverEach is how long a frame of a cover is, but for the last.
-const coverEach = coverFrame + seal.FrameOverhead
+// outerSealedFrameBytes is how long a frame of a cover is, but for the last.
+const outerSealedFrameBytes = outerFrameBytes + seal.FrameOverhead
 
-// coverReader reads what is under a cover. Goroutines may share it.
-type coverReader struct {
-	frames *seal.FrameFile
-	size   int64
-	proven func() // called when a frame has opened: anybody can write a head
+// outerReader decrypts the outer layer of a snapshot. Goroutines may share it.
+type outerReader struct {
+	frames     *seal.FrameFile
+	size       int64
+	onVerified func() // called when a frame has opened: anybody can write a head
 
-	mu     sync.Mutex
-	number int64  // of the frame that was read last
-	opened []byte // its content, nil for none
+	mu        sync.Mutex
+	number    int64  // of the frame that was read last
+	plaintext []byte // its content, nil for none
 }
 
-func (c *coverReader) ReadAt(b []byte, from int64) (n int, err error) {
+func (c *outerReader) ReadAt(b []byte, from int64) (n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n < len(b) {
@@ -225,44 +225,44 @@ func (c *coverReader) ReadAt(b []byte, from int64) (n int, err error) {
 		if at >= c.size {
 			return n, io.EOF
 		}
-		if err := c.open(at / coverFrame); err != nil {
+		if err := c.open(at / outerFrameBytes); err != nil {
 			return n, err
 		}
-		in := at % coverFrame
-		if in >= int64(len(c.opened)) {
+		in := at % outerFrameBytes
+		if in >= int64(len(c.plaintext)) {
 			return n, io.ErrUnexpectedEOF
 		}
-		n += copy(b[n:], c.opened[in:])
+		n += copy(b[n:], c.plaintext[in:])
 	}
 	return n, nil
 }
 
 // open reads a frame unless it was the last that was read.
-func (c *coverReader) open(number int64) (err error) {
-	if c.opened != nil && c.number == number {
+func (c *outerReader) open(number int64) (err error) {
+	if c.plaintext != nil && c.number == number {
 		return nil
 	}
-	frame := c.frames.From(uint64(number), seal.StreamIDBytes+number*coverEach) //nolint:gosec // a place in a file is not negative
+	frame := c.frames.From(uint64(number), seal.StreamIDBytes+number*outerSealedFrameBytes) //nolint:gosec // a place in a file is not negative
 	c.number = number
-	if c.opened, _, err = frame.Next(); err == nil {
-		c.proven()
+	if c.plaintext, _, err = frame.Next(); err == nil {
+		c.onVerified()
 	}
 	return err
 }
 
-// CoveredBy reports whether nothing on the disk is sealed under an earlier master key alone.
-func (s *Store) CoveredBy(generation uint32) (bool, error) {
+// EncryptedUnder reports whether nothing on the disk is sealed under an earlier master key alone.
+func (s *Store) EncryptedUnder(generation uint32) (bool, error) {
 	metas, err := s.snaps.List()
 	if err != nil {
 		return false, err
 	}
 	for _, m := range metas {
-		under, err := s.snaps.coverOf(m.ID)
+		under, err := s.snaps.outerGeneration(m.ID)
 		if err != nil || under < generation {
 			return false, err
 		}
 	}
-	if s.snaps.old() {
+	if s.snaps.hasOld() {
 		return false, nil
 	}
 	first, err := s.logs.FirstIndex()
@@ -281,26 +281,26 @@ func (s *Store) CoveredBy(generation uint32) (bool, error) {
 			}
 			return false, err
 		}
-		if under, _ := coverUnder(&l); l.Type == raft.LogCommand && len(l.Data) > 0 && under < generation {
+		if under, _ := outerGeneration(&l); l.Type == raft.LogCommand && len(l.Data) > 0 && under < generation {
 			return false, nil
 		}
 	}
 	return true, nil
 }
 
-// coverOf returns the generation that covers a snapshot, 1 for none.
-func (s *snapshotStore) coverOf(id string) (uint32, error) {
+// outerGeneration returns the generation of a snapshot's outer layer, or 1 if it has none.
+func (s *snapshotStore) outerGeneration(id string) (uint32, error) {
 	f, err := s.file(id)
 	if err != nil {
 		return 0, err
 	}
-	head := make([]byte, coverHead)
+	head := make([]byte, outerHeaderBytes)
 	_, err = io.ReadFull(f, head)
 	if err := errors.Join(err, f.Close()); err != nil {
 		return 0, err
 	}
-	if string(head[:len(coverMagic)]) != coverMagic {
+	if string(head[:len(outerMagic)]) != outerMagic {
 		return 1, nil
 	}
-	return binary.BigEndian.Uint32(head[len(coverMagic):]), nil
+	return binary.BigEndian.Uint32(head[len(outerMagic):]), nil
 }

@@ -11,11 +11,11 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// covered adds the keys of two later master keys.
-func covered(t testing.TB, k *Keys) *Keys {
+// withOuterKeys adds the keys of two later master keys.
+func withOuterKeys(t testing.TB, k *Keys) *Keys {
 	t.Helper()
 	for generation := uint32(2); generation <= 3; generation++ {
-		if err := k.AddCover(generation, secret.New(bytes.Repeat([]byte{byte(generation)}, 32))); err != nil {
+		if err := k.AddOuterKey(generation, secret.New(bytes.Repeat([]byte{byte(generation)}, 32))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -23,15 +23,15 @@ func covered(t testing.TB, k *Keys) *Keys {
 }
 
 // What is read without its cover is what was written, of every length around that of a frame, and so is its length.
-func TestCoverOfEveryLength(t *testing.T) {
-	k := covered(t, testKeys(t, "cls"))
-	if err := k.SetCover(2); err != nil {
+func TestOuterLayerOfEveryLength(t *testing.T) {
+	k := withOuterKeys(t, testKeys(t, "cls"))
+	if err := k.UseOuterKey(2); err != nil {
 		t.Fatal(err)
 	}
-	for _, n := range []int{0, 1, 7, coverFrame - 1, coverFrame, coverFrame + 1, 2*coverFrame - 1, 2 * coverFrame, 2*coverFrame + 1, 5*coverFrame + 99} {
+	for _, n := range []int{0, 1, 7, outerFrameBytes - 1, outerFrameBytes, outerFrameBytes + 1, 2*outerFrameBytes - 1, 2 * outerFrameBytes, 2*outerFrameBytes + 1, 5*outerFrameBytes + 99} {
 		content := bytes.Repeat([]byte{1, 2, 3, 4, 5, 6, 7}, n/7+1)[:n]
 		var disk bytes.Buffer
-		w, err := k.newCoverWriter(&disk)
+		w, err := k.newOuterWriter(&disk)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,11 +42,11 @@ func TestCoverOfEveryLength(t *testing.T) {
 			}
 			rest = rest[part:]
 		}
-		if err := w.end(); err != nil {
+		if err := w.finish(); err != nil {
 			t.Fatal(err)
 		}
 		size := int64(disk.Len())
-		r, length, err := k.uncovered(bytes.NewReader(disk.Bytes()), size)
+		r, length, err := k.openOuterSnapshot(bytes.NewReader(disk.Bytes()), size)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,16 +57,16 @@ func TestCoverOfEveryLength(t *testing.T) {
 }
 
 // A directory goes on under the newest master key that it was written under, and names the one that is missing.
-func TestCoverOfADirectory(t *testing.T) {
+func TestOuterLayerOfADirectory(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
-	covered(t, cfg.Keys)
+	withOuterKeys(t, cfg.Keys)
 	s := mustOpen(t, cfg)
 	write(t, s, 20)
-	if err := cfg.Keys.SetCover(3); err != nil {
+	if err := cfg.Keys.UseOuterKey(3); err != nil {
 		t.Fatal(err)
 	}
 	write(t, s, 20)
-	if done, err := s.CoveredBy(3); err != nil || done {
+	if done, err := s.EncryptedUnder(3); err != nil || done {
 		t.Errorf("the entries before are covered: %v", err)
 	}
 	var stored raft.Log
@@ -76,19 +76,19 @@ func TestCoverOfADirectory(t *testing.T) {
 	mustClose(t, s)
 
 	cfg.Keys = testKeys(t, "cls")
-	if err := openFails(t, cfg); !errors.Is(err, ErrNoCover) || errors.Is(err, ErrDamaged) {
+	if err := openFails(t, cfg); !errors.Is(err, ErrNoOuterKey) || errors.Is(err, ErrDamaged) {
 		t.Errorf("without the key: %v", err)
 	}
-	cfg.Keys = covered(t, testKeys(t, "cls"))
+	cfg.Keys = withOuterKeys(t, testKeys(t, "cls"))
 	s = mustOpen(t, cfg)
 	defer mustClose(t, s)
-	if now, _ := cfg.Keys.writing(); now != 3 {
+	if now, _ := cfg.Keys.currentOuterKey(); now != 3 {
 		t.Errorf("it goes on under %d", now)
 	}
-	if err := cfg.Keys.SetCover(2); err != nil {
+	if err := cfg.Keys.UseOuterKey(2); err != nil {
 		t.Fatal(err)
 	}
-	if now, _ := cfg.Keys.writing(); now != 3 {
+	if now, _ := cfg.Keys.currentOuterKey(); now != 3 {
 		t.Errorf("it went back to %d", now)
 	}
 }

@@ -10,22 +10,22 @@ var (
 	ErrDamaged = errors.New("damaged")
 	// ErrWrongKey is a storage key, or a cluster id, under which nothing in the directory opens.
 	ErrWrongKey = errors.New("wrong storage key")
-	// ErrContradicted is a leader whose log lacks what this node knows to be committed: the records of other nodes were put back.
-	ErrContradicted = errors.New("the other nodes contradict what was committed")
+	// ErrLogConflict is a leader whose log lacks what this node knows to be committed: the records of other nodes were put back.
+	ErrLogConflict = errors.New("the other nodes contradict what was committed")
 	// ErrInUse is a directory that another process, or another node of this process, has open.
 	ErrInUse = errors.New("in use")
 )
 
-const afterDamage = "nothing was changed: keep a copy of the directory, check the disk, and put back a copy of the whole " +
+const damageAdvice = "nothing was changed: keep a copy of the directory, check the disk, and put back a copy of the whole " +
 	"directory that was made before the damage"
 
 // Damaged returns an error that names what is damaged, how that shows, and what an operator does next.
 func Damaged(what, how string) error {
-	return fmt.Errorf("%s is %w: %s; %s", what, ErrDamaged, how, afterDamage)
+	return fmt.Errorf("%s is %w: %s; %s", what, ErrDamaged, how, damageAdvice)
 }
 
-// Guard turns a panic of a library that met damaged data into an error. It is deferred by functions that read from the stores.
-func Guard(what string, err *error) {
+// RecoverDamage turns a panic of a library that met damaged data into an error. It is deferred by functions that read from the stores.
+func RecoverDamage(what string, err *error) {
 	if r := recover(); r != nil {
 		*err = Damaged(what, fmt.Sprintf("reading it failed with %v", r))
 	}

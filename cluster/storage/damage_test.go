@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// written is a directory with a log, and what is in its entries.
-type written struct {
+// logFixture is a directory with a log, and what is in its entries.
+type logFixture struct {
 	cfg    Config
 	first  uint64
 	last   uint64
@@ -24,13 +24,13 @@ type written struct {
 	data   []byte // of raft.db
 }
 
-func writeLog(t *testing.T) written {
+func writeLog(t *testing.T) logFixture {
 	t.Helper()
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
 	write(t, s, 16)
 	mustClose(t, s)
-	w := written{cfg: cfg, values: map[uint64][]byte{}, logs: map[uint64]raft.Log{}, data: readFile(t, cfg.Dir, databaseFile)}
+	w := logFixture{cfg: cfg, values: map[uint64][]byte{}, logs: map[uint64]raft.Log{}, data: readFile(t, cfg.Dir, databaseFile)}
 	db, err := bbolt.Open(filepath.Join(cfg.Dir, databaseFile), 0o600, &bbolt.Options{ReadOnly: true})
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func writeLog(t *testing.T) written {
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.opened(t, t.TempDir(), w.data); err != nil {
+	if err := w.openCopy(t, t.TempDir(), w.data); err != nil {
 		t.Fatal(err)
 	}
 	if w.first != 1 || len(w.values) != 16 || len(w.logs) != 16 {
@@ -57,9 +57,9 @@ func writeLog(t *testing.T) written {
 	return w
 }
 
-// opened is what Open finds in a copy of the directory whose raft.db is data: everything that is verified before Raft runs. The files
+// openCopy is what Open finds in a copy of the directory whose raft.db is data: everything that is verified before Raft runs. The files
 // of scratch are reused.
-func (w written) opened(t *testing.T, scratch string, data []byte) error {
+func (w logFixture) openCopy(t *testing.T, scratch string, data []byte) error {
 	t.Helper()
 	if err := errors.Join(os.WriteFile(filepath.Join(scratch, databaseFile), data, 0o600),
 		os.WriteFile(filepath.Join(scratch, markFile), readFile(t, w.cfg.Dir, markFile), 0o600)); err != nil {
@@ -113,7 +113,7 @@ func TestInvariant02FlippedByteInEntry(t *testing.T) {
 				at += len(value)
 				flips++
 			}
-			err := w.opened(t, scratch, data)
+			err := w.openCopy(t, scratch, data)
 			// An entry of type 0 whose field Type is named otherwise is the same entry: opened compares.
 			if name := bytes.Index(value, []byte("Type")); err == nil && i >= name && i < name+4 && w.logs[index].Type == 0 {
 				continue
@@ -141,7 +141,7 @@ func TestInvariant02FlippedBitInPages(t *testing.T) {
 	flip := func(at int, bit int) error {
 		data := bytes.Clone(w.data)
 		data[at] ^= 1 << bit
-		err := w.opened(t, scratch, data)
+		err := w.openCopy(t, scratch, data)
 		switch {
 		case err == nil:
 			harmless++
@@ -185,7 +185,7 @@ func TestInvariant02FlippedBitInPages(t *testing.T) {
 	if detected < 1000 {
 		t.Fatalf("only %d flips detected", detected)
 	}
-	if err := w.opened(t, scratch, w.data); err != nil {
+	if err := w.openCopy(t, scratch, w.data); err != nil {
 		t.Fatalf("the undamaged log: %v", err)
 	}
 }
@@ -237,7 +237,7 @@ func TestIndexBecameZero(t *testing.T) {
 	s := mustOpen(t, cfg)
 	write(t, s, 3)
 	var entry raft.Log
-	if err := errors.Join(s.tail.clear(), s.bolt.GetLog(1, &entry), s.bolt.DeleteRange(1, 1)); err != nil {
+	if err := errors.Join(s.wal.clear(), s.bolt.GetLog(1, &entry), s.bolt.DeleteRange(1, 1)); err != nil {
 		t.Fatal(err)
 	}
 	entry.Index = 0
@@ -302,7 +302,7 @@ func TestDirectoryWithoutAPart(t *testing.T) {
 	}
 }
 
-func TestOpenAfterCreationWasCutShort(t *testing.T) {
+func TestOpenAfterInterruptedCreation(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	mustClose(t, mustOpen(t, cfg))
 	whole := cfg.Dir

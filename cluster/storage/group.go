@@ -20,8 +20,8 @@ import (
 // The code is an HMAC over the tail's id, the place of the group in the file and the entries. So no group counts elsewhere, or after the tail
 // has begun anew. Nothing but the length is read before the code is verified.
 const (
-	blockBytes  = 4096
-	tailIDBytes = 16
+	blockBytes = 4096
+	walIDBytes = 16
 )
 
 // groupBytes returns how much room a group takes whose entries have a length.
@@ -74,14 +74,14 @@ func readEntries(b []byte) (list []raft.Log, err error) {
 func (k *Keys) sealGroup(id []byte, at int64, entries []byte) []byte {
 	b := make([]byte, 0, groupBytes(len(entries)))
 	b = append(binary.BigEndian.AppendUint32(b, uint32(len(entries))), entries...) //nolint:gosec // as above
-	b = append(b, k.groupCode(id, at, entries)...)
+	b = append(b, k.groupMAC(id, at, entries)...)
 	return b[:cap(b)]
 }
 
-func (k *Keys) groupCode(id []byte, at int64, entries []byte) []byte {
+func (k *Keys) groupMAC(id []byte, at int64, entries []byte) []byte {
 	data := make([]byte, 0, len(id)+8+len(entries))
 	data = binary.BigEndian.AppendUint64(append(data, id...), uint64(at)) //nolint:gosec // a place in a file is not negative
-	return k.code("tail", append(data, entries...))
+	return k.computeMAC("tail", append(data, entries...))
 }
 
 // openGroup returns the entries of the group at a place in the tail, false when there is none that counts.
@@ -94,7 +94,7 @@ func (k *Keys) openGroup(id []byte, tail []byte, at int64) ([]byte, bool) {
 	if n == 0 || n > int64(len(rest)-macBytes) {
 		return nil, false
 	}
-	return rest[:n], hmac.Equal(rest[n:n+macBytes], k.groupCode(id, at, rest[:n]))
+	return rest[:n], hmac.Equal(rest[n:n+macBytes], k.groupMAC(id, at, rest[:n]))
 }
 
 // readGroups returns the entries of all groups from the beginning of a tail to the first that does not count. A power cut leaves such a one where

@@ -27,7 +27,7 @@ type Keys struct {
 	cluster string
 	seal    *seal.Key
 	mac     []byte
-	covers  covers
+	outer   outerKeys
 }
 
 // NewKeys derives the key of authentication codes as HKDF-Expand-SHA256(storage key, lp("cryptoserve/log-mac/1"), 32). The storage key
@@ -44,45 +44,45 @@ func NewKeys(storageKey secret.Bytes, cluster string) (*Keys, error) {
 	return &Keys{cluster: cluster, seal: sealing, mac: mac}, nil
 }
 
-// associated returns the associated data of what is sealed for a purpose.
-func (k *Keys) associated(purpose string) []byte {
+// associatedData returns the associated data of what is sealed for a purpose.
+func (k *Keys) associatedData(purpose string) []byte {
 	return lp.Append(lp.Append(nil, purpose), k.cluster)
 }
 
 // SealCommand seals the command of a log entry. Neither term nor index take part: who proposes a command does not know them yet.
 func (k *Keys) SealCommand(encoded []byte) ([]byte, error) {
-	return k.seal.Seal(nil, k.associated("cryptoserve/log/1"), encoded)
+	return k.seal.Seal(nil, k.associatedData("cryptoserve/log/1"), encoded)
 }
 
 // OpenCommand returns what SealCommand sealed.
 func (k *Keys) OpenCommand(data []byte) ([]byte, error) {
-	return k.seal.Open(nil, k.associated("cryptoserve/log/1"), data)
+	return k.seal.Open(nil, k.associatedData("cryptoserve/log/1"), data)
 }
 
-// code returns HMAC(key, lp(purpose) lp(cluster id) data).
-func (k *Keys) code(purpose string, data []byte) []byte {
+// computeMAC returns HMAC(key, lp(purpose) lp(cluster id) data).
+func (k *Keys) computeMAC(purpose string, data []byte) []byte {
 	h := hmac.New(sha256.New, k.mac)
-	h.Write(k.associated(purpose))
+	h.Write(k.associatedData(purpose))
 	h.Write(data)
 	return h.Sum(nil)
 }
 
-// appendCode returns data || code.
-func (k *Keys) appendCode(purpose string, data []byte) []byte {
-	return append(bytes.Clone(data), k.code(purpose, data)...)
+// appendMAC returns data || code.
+func (k *Keys) appendMAC(purpose string, data []byte) []byte {
+	return append(bytes.Clone(data), k.computeMAC(purpose, data)...)
 }
 
-// checkCode returns the data of data || code, false when the code does not fit.
-func (k *Keys) checkCode(purpose string, b []byte) ([]byte, bool) {
+// verifyMAC returns the data of data || MAC, or false if the MAC is invalid.
+func (k *Keys) verifyMAC(purpose string, b []byte) ([]byte, bool) {
 	if len(b) < macBytes {
 		return nil, false
 	}
 	data, code := b[:len(b)-macBytes], b[len(b)-macBytes:]
-	return data, hmac.Equal(code, k.code(purpose, data))
+	return data, hmac.Equal(code, k.computeMAC(purpose, data))
 }
 
-// entryCode returns the code of a log entry over all its fields but Extensions, where the code is kept.
-func (k *Keys) entryCode(l *raft.Log) ([]byte, error) {
+// entryMAC returns the MAC of a log entry over all fields except Extensions, which stores it.
+func (k *Keys) entryMAC(l *raft.Log) ([]byte, error) {
 	at, err := l.AppendedAt.MarshalBinary()
 	if err != nil {
 		return nil, fmt.Errorf("time of log entry %d: %w", l.Index, err)
@@ -92,5 +92,5 @@ func (k *Keys) entryCode(l *raft.Log) ([]byte, error) {
 	data = binary.BigEndian.AppendUint64(data, l.Term)
 	data = append(data, byte(l.Type))
 	data = lp.Append(data, at)
-	return k.code("entry", append(data, l.Data...)), nil
+	return k.computeMAC("entry", append(data, l.Data...)), nil
 }

@@ -18,11 +18,11 @@ func (l *largestDrop) DeleteRange(lowest, highest uint64) error {
 	return l.LogStore.DeleteRange(lowest, highest)
 }
 
-// TestOldEntriesGoInParts: a write waits for as many as go at once, and after long trouble with snapshots there may be a million.
-func TestOldEntriesGoInParts(t *testing.T) {
+// TestOldEntriesAreDeletedInBatches: a write waits for as many as go at once, and after long trouble with snapshots there may be a million.
+func TestOldEntriesAreDeletedInBatches(t *testing.T) {
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	defer mustClose(t, s)
-	const last = 2*dropEach + 10
+	const last = 2*deleteBatchSize + 10
 	entries := make([]*raft.Log, last)
 	for i := range entries {
 		entries[i] = &raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogNoop}
@@ -32,7 +32,7 @@ func TestOldEntriesGoInParts(t *testing.T) {
 	}
 	counted := &largestDrop{LogStore: s.logs.store}
 	s.logs.store = counted
-	for _, highest := range []uint64{1, dropEach + 1, last - 1} { // one, exactly a part, and the rest
+	for _, highest := range []uint64{1, deleteBatchSize + 1, last - 1} { // one, exactly a part, and the rest
 		first, err := s.Logs().FirstIndex()
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func TestOldEntriesGoInParts(t *testing.T) {
 			t.Errorf("after the entries up to %d went, the log begins at %d, %v", highest, first, err)
 		}
 	}
-	if counted.largest > dropEach {
+	if counted.largest > deleteBatchSize {
 		t.Errorf("%d entries went at once", counted.largest)
 	}
 	if end, err := s.Logs().LastIndex(); err != nil || end != last {

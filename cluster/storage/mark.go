@@ -14,14 +14,14 @@ const (
 	markBytes = len(markMagic) + 8 + macBytes
 )
 
-// mark is the high-water mark of the log, in a file of its own: magic(8) || index(8) || HMAC(32). It holds the index of
+// highWaterMark is the high-water mark of the log, in a file of its own: magic(8) || index(8) || HMAC(32). It holds the index of
 // the newest entry that was durable in the log when the mark was written, so the log must reach at least that far. bbolt
 // has no checksum over its pages: without the mark, a log whose newest entries became unreachable looks like a log that
 // never had them.
 //
 // Raising the mark is one write to the page cache and is not synced, but for the first group in the tail: after a power cut it may be
 // lower than the log, which is harmless; it is never higher. Lowering it is synced before the entries go.
-type mark struct {
+type highWaterMark struct {
 	file *os.File
 	keys *Keys
 	name string
@@ -31,8 +31,8 @@ type mark struct {
 const (
 	// appliedFile holds up to where the state machine has applied the log: what is before is committed, and no leader may take it back.
 	appliedFile = "applied"
-	// witnessFile stands outside of the directory and says what the log had reached. A directory that was put back ends before.
-	witnessFile = "raft.mark"
+	// externalMarkFile stands outside of the directory and says what the log had reached. A directory that was put back ends before.
+	externalMarkFile = "raft.mark"
 )
 
 // createMark makes the file, whole or not at all.
@@ -42,7 +42,7 @@ func createMark(dir, name string, keys *Keys, index uint64) error {
 	if err != nil {
 		return err
 	}
-	m := &mark{f, keys, name}
+	m := &highWaterMark{f, keys, name}
 	if err := errors.Join(m.set(index), f.Sync(), f.Close()); err != nil {
 		return err
 	}
@@ -50,12 +50,12 @@ func createMark(dir, name string, keys *Keys, index uint64) error {
 }
 
 // openMark returns the mark and its index. ok is false when the file is not as this key wrote it.
-func openMark(dir, name string, keys *Keys) (m *mark, index uint64, ok bool, err error) {
+func openMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, ok bool, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {
 		return nil, 0, false, err
 	}
-	m = &mark{f, keys, name}
+	m = &highWaterMark{f, keys, name}
 	b := make([]byte, markBytes+1)
 	n, err := f.ReadAt(b, 0)
 	if n != markBytes || string(b[:len(markMagic)]) != markMagic {
@@ -64,15 +64,15 @@ func openMark(dir, name string, keys *Keys) (m *mark, index uint64, ok bool, err
 		}
 		return m, 0, false, nil
 	}
-	data, ok := keys.checkCode(name, b[len(markMagic):markBytes])
+	data, ok := keys.verifyMAC(name, b[len(markMagic):markBytes])
 	if !ok {
 		return m, 0, false, nil
 	}
 	return m, binary.BigEndian.Uint64(data), true, nil
 }
 
-// openHint opens a mark that may be missing or damaged, and then is 0.
-func openHint(dir, name string, keys *Keys) (m *mark, index uint64, err error) {
+// openOptionalMark opens a mark that may be missing or damaged, and then is 0.
+func openOptionalMark(dir, name string, keys *Keys) (m *highWaterMark, index uint64, err error) {
 	m, index, _, err = openMark(dir, name, keys)
 	if errors.Is(err, os.ErrNotExist) {
 		if err = createMark(dir, name, keys, 0); err == nil {
@@ -85,8 +85,8 @@ func openHint(dir, name string, keys *Keys) (m *mark, index uint64, err error) {
 	return m, index, nil
 }
 
-func (m *mark) set(index uint64) error {
-	b := append([]byte(markMagic), m.keys.appendCode(m.name, binary.BigEndian.AppendUint64(nil, index))...)
+func (m *highWaterMark) set(index uint64) error {
+	b := append([]byte(markMagic), m.keys.appendMAC(m.name, binary.BigEndian.AppendUint64(nil, index))...)
 	if _, err := m.file.WriteAt(b, 0); err != nil {
 		return fmt.Errorf("write the high-water mark of the log: %w", err)
 	}
@@ -94,7 +94,7 @@ func (m *mark) set(index uint64) error {
 }
 
 // setSynced sets the mark durably.
-func (m *mark) setSynced(index uint64) error {
+func (m *highWaterMark) setSynced(index uint64) error {
 	if err := m.set(index); err != nil {
 		return err
 	}
@@ -104,4 +104,4 @@ func (m *mark) setSynced(index uint64) error {
 	return nil
 }
 
-func (m *mark) close() error { return errors.Join(m.file.Sync(), m.file.Close()) }
+func (m *highWaterMark) close() error { return errors.Join(m.file.Sync(), m.file.Close()) }

@@ -34,16 +34,16 @@ func (s *scrubber) scrub(ctx context.Context) (err error) {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
-		if from, size, err = s.part(f, from); err != nil {
+		if from, size, err = s.scrubRange(f, from); err != nil {
 			return err
 		}
 	}
 	return f.Sync()
 }
 
-// part overwrites the free ones of the pages that begin at an offset, and returns the offset of the next and the size of the
+// scrubRange overwrites the free ones of the pages that begin at an offset, and returns the offset of the next and the size of the
 // file.
-func (s *scrubber) part(f *os.File, from int64) (next, size int64, err error) {
+func (s *scrubber) scrubRange(f *os.File, from int64) (next, size int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	info, err := f.Stat()
@@ -79,75 +79,75 @@ func (s *scrubber) part(f *os.File, from int64) (next, size int64, err error) {
 	return next, c.size, nil
 }
 
-// log returns a log store whose every use waits for the scrubber.
-func (s *scrubber) log(store raft.LogStore) raft.LogStore { return &waitingLog{store, &s.mu} }
+// wrapLog returns a log store whose every use waits for the scrubber.
+func (s *scrubber) wrapLog(store raft.LogStore) raft.LogStore { return &lockedLogStore{store, &s.mu} }
 
-// stable does the same for a stable store.
-func (s *scrubber) stable(store raft.StableStore) raft.StableStore {
-	return &waitingStable{store, &s.mu}
+// wrapStable does the same for a stable store.
+func (s *scrubber) wrapStable(store raft.StableStore) raft.StableStore {
+	return &lockedStableStore{store, &s.mu}
 }
 
-type waitingLog struct {
+type lockedLogStore struct {
 	store raft.LogStore
 	mu    *sync.RWMutex
 }
 
-func (w *waitingLog) FirstIndex() (uint64, error) {
+func (w *lockedLogStore) FirstIndex() (uint64, error) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.FirstIndex()
 }
 
-func (w *waitingLog) LastIndex() (uint64, error) {
+func (w *lockedLogStore) LastIndex() (uint64, error) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.LastIndex()
 }
 
-func (w *waitingLog) GetLog(index uint64, l *raft.Log) error {
+func (w *lockedLogStore) GetLog(index uint64, l *raft.Log) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.GetLog(index, l)
 }
 
-func (w *waitingLog) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}) }
+func (w *lockedLogStore) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}) }
 
-func (w *waitingLog) StoreLogs(logs []*raft.Log) error {
+func (w *lockedLogStore) StoreLogs(logs []*raft.Log) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.StoreLogs(logs)
 }
 
-func (w *waitingLog) DeleteRange(lowest, highest uint64) error {
+func (w *lockedLogStore) DeleteRange(lowest, highest uint64) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.DeleteRange(lowest, highest)
 }
 
-type waitingStable struct {
+type lockedStableStore struct {
 	store raft.StableStore
 	mu    *sync.RWMutex
 }
 
-func (w *waitingStable) Set(key, value []byte) error {
+func (w *lockedStableStore) Set(key, value []byte) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.Set(key, value)
 }
 
-func (w *waitingStable) Get(key []byte) ([]byte, error) {
+func (w *lockedStableStore) Get(key []byte) ([]byte, error) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.Get(key)
 }
 
-func (w *waitingStable) SetUint64(key []byte, n uint64) error {
+func (w *lockedStableStore) SetUint64(key []byte, n uint64) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.SetUint64(key, n)
 }
 
-func (w *waitingStable) GetUint64(key []byte) (uint64, error) {
+func (w *lockedStableStore) GetUint64(key []byte) (uint64, error) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.store.GetUint64(key)

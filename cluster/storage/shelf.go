@@ -20,8 +20,8 @@ import (
 
 // Names in the folder of a snapshot.
 const (
-	stateFile = "state.bin" // the name that raft.FileSnapshotStore gives it
-	shelfFile = "shelf"
+	stateFile      = "state.bin" // the name that raft.FileSnapshotStore gives it
+	frameIndexFile = "shelf"
 )
 
 // SnapshotFile is a snapshot on this disk. As a stream it is what another node is sent; this node loads it.
@@ -34,12 +34,12 @@ type SnapshotFile struct {
 
 // newSnapshotFile returns a snapshot whose header agrees with its metadata. They get the size that it has without a cover.
 func newSnapshotFile(file *os.File, keys *Keys, meta *raft.SnapshotMeta) (*SnapshotFile, error) {
-	content, size, err := keys.uncovered(file, meta.Size)
+	content, size, err := keys.openOuterSnapshot(file, meta.Size)
 	if err != nil {
 		return nil, err
 	}
 	meta.Size = size
-	_, err = keys.openFor(io.NewSectionReader(content, 0, size), meta)
+	_, err = keys.openVerified(io.NewSectionReader(content, 0, size), meta)
 	return &SnapshotFile{io.NewSectionReader(content, 0, size), file, keys, meta.ID}, err
 }
 
@@ -51,26 +51,27 @@ func (f *SnapshotFile) Close() error {
 	return f.file.Close()
 }
 
-// Taker takes the records of a snapshot.
-type Taker interface {
-	// Take takes those of one frame and returns how many they are. With leave they stay on the shelf, which is one row of frames.
-	Take(encoded []byte) (records uint64, leave bool, err error)
+// RecordLoader receives the records of a snapshot.
+type RecordLoader interface {
+	// LoadFrame loads the records of one frame and returns their number. With leave they stay on the shelf, which is
+	// one row of frames.
+	LoadFrame(encoded []byte) (records uint64, leave bool, err error)
 	// Summary returns what Skip takes at the next start in place of the frames that were left. When Skip fails it has changed nothing.
 	Summary() ([]byte, error)
-	Skip(summary []byte) error
+	LoadSummary(summary []byte) error
 }
 
-// Shelf is the frames of a snapshot whose records this node has left there, to read them when somebody needs them. It counts from 0.
+// LazyFrames is the run of snapshot frames whose records stay on disk and are read on demand. It counts from 0.
 // Goroutines may share it. Its file is closed when nobody holds the shelf any more.
-type Shelf struct {
+type LazyFrames struct {
 	snapshot string
 	file     *os.File
 	frames   *seal.FrameFile
-	index    shelfIndex
+	index    frameIndex
 }
 
 // Frame returns the records in one of them.
-func (s *Shelf) Frame(i int) ([]byte, error) {
+func (s *LazyFrames) Frame(i int) ([]byte, error) {
 	offset := binary.BigEndian.Uint64(s.index.Offsets[i*offsetBytes:])
 	encoded, _, err := s.frames.From(s.index.First.Number+uint64(i), int64(offset)).Next() //nolint:gosec // as they were written
 	if err != nil {
@@ -79,9 +80,9 @@ func (s *Shelf) Frame(i int) ([]byte, error) {
 	return encoded, nil
 }
 
-// shelfIndex leads to the frames of a shelf. It also stands in a file beside the snapshot, sealed, so that the next start need not read
-// them. That file can be made again: one that is missing or does not open is none.
-type shelfIndex struct {
+// frameIndex locates the frames of a LazyFrames. It also stands in a file beside the snapshot, sealed, so that the next
+// start need not read them. That file can be made again: one that is missing or does not open is none.
+type frameIndex struct {
 	First   position `cbor:"1,keyasint"` // of the first of them
 	Behind  position `cbor:"2,keyasint"` // of the frame behind the last
 	Offsets []byte   `cbor:"3,keyasint"` // uint64 big-endian each
@@ -113,14 +114,14 @@ func (r *recordReader) position() (position, error) {
 
 // Load hands the records over, as ReadSnapshot does. The shelf is nil when none were left there. What was handed over counts only when there
 // is no error.
-func (f *SnapshotFile) Load(take Taker) (applied uint64, _ *Shelf, err error) {
+func (f *SnapshotFile) Load(take RecordLoader) (applied uint64, _ *LazyFrames, err error) {
 	frames, header, err := f.keys.openSnapshot(io.NewSectionReader(f, 0, f.Size()))
 	if err != nil {
 		return 0, nil, err
 	}
 	stream := io.NewSectionReader(f, int64(len(snapshotMagic)), f.Size()-int64(len(snapshotMagic)))
-	s := &Shelf{snapshot: f.id, file: f.file}
-	if s.frames, err = seal.OpenFrames(stream, stream.Size(), f.keys.seal, f.keys.associated(snapshotPurpose)); err != nil {
+	s := &LazyFrames{snapshot: f.id, file: f.file}
+	if s.frames, err = seal.OpenFrames(stream, stream.Size(), f.keys.seal, f.keys.associatedData(snapshotPurpose)); err != nil {
 		return 0, nil, err
 	}
 	jumped, err := s.load(&recordReader{frames: frames, digest: sha256.New()}, take, f.keys.readIndex(s))
@@ -141,14 +142,14 @@ func (f *SnapshotFile) Load(take Taker) (applied uint64, _ *Shelf, err error) {
 }
 
 // load reads the records. With an index that is known it jumps over those on the shelf.
-func (s *Shelf) load(r *recordReader, take Taker, known *shelfIndex) (jumped bool, err error) {
+func (s *LazyFrames) load(r *recordReader, take RecordLoader, known *frameIndex) (jumped bool, err error) {
 	for {
 		at, err := r.position()
 		if err != nil {
 			return jumped, err
 		}
 		if known != nil && at.equal(known.First) {
-			if jumped = s.jump(r, take, known) == nil; jumped { // an index that does not fit is made again
+			if jumped = s.skip(r, take, known) == nil; jumped { // an index that does not fit is made again
 				at = known.Behind
 			}
 			known = nil
@@ -160,7 +161,7 @@ func (s *Shelf) load(r *recordReader, take Taker, known *shelfIndex) (jumped boo
 		leave := false
 		if !last {
 			var n uint64
-			if n, leave, err = take.Take(encoded); err != nil {
+			if n, leave, err = take.LoadFrame(encoded); err != nil {
 				return jumped, fmt.Errorf("frame %d: %w", at.Number, err)
 			}
 			r.count += n
@@ -171,13 +172,13 @@ func (s *Shelf) load(r *recordReader, take Taker, known *shelfIndex) (jumped boo
 	}
 }
 
-// jump goes on behind the shelf.
-func (s *Shelf) jump(r *recordReader, take Taker, known *shelfIndex) error {
+// skip goes on behind the shelf.
+func (s *LazyFrames) skip(r *recordReader, take RecordLoader, known *frameIndex) error {
 	digest := sha256.New()
 	if err := digest.(encoding.BinaryUnmarshaler).UnmarshalBinary(known.Behind.Digest); err != nil {
 		return err
 	}
-	if err := take.Skip(known.Summary); err != nil {
+	if err := take.LoadSummary(known.Summary); err != nil {
 		return err
 	}
 	s.index = *known
@@ -185,10 +186,10 @@ func (s *Shelf) jump(r *recordReader, take Taker, known *shelfIndex) error {
 	return nil
 }
 
-func (s *Shelf) size() int { return len(s.index.Offsets) / offsetBytes }
+func (s *LazyFrames) size() int { return len(s.index.Offsets) / offsetBytes }
 
 // add notes a frame that was read.
-func (s *Shelf) add(at position, leave bool) error {
+func (s *LazyFrames) add(at position, leave bool) error {
 	begun, ended := s.size() > 0, s.index.Behind.Number > 0
 	switch {
 	case leave && ended:
@@ -205,25 +206,27 @@ func (s *Shelf) add(at position, leave bool) error {
 }
 
 // indexPath is where the index of a shelf stands.
-func (s *Shelf) indexPath() string { return filepath.Join(filepath.Dir(s.file.Name()), shelfFile) }
+func (s *LazyFrames) indexPath() string {
+	return filepath.Join(filepath.Dir(s.file.Name()), frameIndexFile)
+}
 
-// indexData binds an index to its snapshot.
-func (k *Keys) indexData(s *Shelf) []byte {
-	return append(k.associated(indexPurpose), s.frames.ID()...)
+// indexAssociatedData binds an index to its snapshot.
+func (k *Keys) indexAssociatedData(s *LazyFrames) []byte {
+	return append(k.associatedData(indexPurpose), s.frames.ID()...)
 }
 
 // writeIndex seals the index, with a cover if the disk has one.
-func (k *Keys) writeIndex(s *Shelf) error {
+func (k *Keys) writeIndex(s *LazyFrames) error {
 	encoded, err := command.Marshal(s.index)
 	if err != nil {
 		return err
 	}
-	sealed, err := k.seal.Seal(nil, k.indexData(s), encoded)
+	sealed, err := k.seal.Seal(nil, k.indexAssociatedData(s), encoded)
 	if err != nil {
 		return err
 	}
 	var file bytes.Buffer
-	cover, err := k.newCoverWriter(&file)
+	cover, err := k.newOuterWriter(&file)
 	if err != nil {
 		return err
 	}
@@ -233,19 +236,19 @@ func (k *Keys) writeIndex(s *Shelf) error {
 	if _, err := cover.Write(sealed); err != nil {
 		return err
 	}
-	if err := cover.end(); err != nil {
+	if err := cover.finish(); err != nil {
 		return err
 	}
 	return atomicfile.Replace(s.indexPath(), file.Bytes())
 }
 
 // readIndex returns the index that was written, nil for none.
-func (k *Keys) readIndex(s *Shelf) *shelfIndex {
+func (k *Keys) readIndex(s *LazyFrames) *frameIndex {
 	file, err := os.ReadFile(s.indexPath())
 	if err != nil {
 		return nil
 	}
-	content, size, err := k.uncovered(bytes.NewReader(file), int64(len(file)))
+	content, size, err := k.openOuterSnapshot(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
 		return nil
 	}
@@ -253,8 +256,8 @@ func (k *Keys) readIndex(s *Shelf) *shelfIndex {
 	if err != nil {
 		return nil
 	}
-	encoded, err := k.seal.Open(nil, k.indexData(s), sealed)
-	index := new(shelfIndex)
+	encoded, err := k.seal.Open(nil, k.indexAssociatedData(s), sealed)
+	index := new(frameIndex)
 	if err != nil || command.Unmarshal(encoded, index) != nil {
 		return nil
 	}

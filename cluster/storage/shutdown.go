@@ -19,13 +19,13 @@ type shutdownMarker struct {
 	keys *Keys
 }
 
-func (m shutdownMarker) mac(end rollback.Place) []byte {
-	return m.keys.code(shutdownFile, binary.BigEndian.AppendUint64(encodeUint64(end.Term), end.Index))
+func (m shutdownMarker) mac(end rollback.Position) []byte {
+	return m.keys.computeMAC(shutdownFile, binary.BigEndian.AppendUint64(encodeUint64(end.Term), end.Index))
 }
 
 // MarkShutdown durably records that the log ends at a cluster shutdown. Raft must have stopped.
 func (s *Store) MarkShutdown() error {
-	end, err := s.End()
+	end, err := s.LastPosition()
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (s *Store) MarkShutdown() error {
 
 // ShutDownAt reports whether MarkShutdown was last called with the log ending at end. A missing or damaged marker
 // proves nothing and yields false.
-func (s *Store) ShutDownAt(end rollback.Place) bool {
+func (s *Store) ShutDownAt(end rollback.Position) bool {
 	mac, err := os.ReadFile(s.shutdown.path)
 	return err == nil && hmac.Equal(mac, s.shutdown.mac(end))
 }

@@ -57,7 +57,7 @@ func (k *Keys) WriteSnapshot(w io.Writer, meta *raft.SnapshotMeta, applied uint6
 	if _, err := io.WriteString(w, snapshotMagic); err != nil {
 		return err
 	}
-	f, err := seal.NewFrameWriter(w, k.seal, k.associated(snapshotPurpose))
+	f, err := seal.NewFrameWriter(w, k.seal, k.associatedData(snapshotPurpose))
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (k *Keys) openSnapshot(r io.Reader) (f *seal.FrameReader, header snapshotHe
 	if v := head[len(snapshotMagic)-1]; v != snapshotMagic[len(snapshotMagic)-1] {
 		return nil, header, fmt.Errorf("its format is version %d, which this program does not know", v)
 	}
-	if f, err = seal.NewFrameReader(r, k.seal, k.associated(snapshotPurpose)); err != nil {
+	if f, err = seal.NewFrameReader(r, k.seal, k.associatedData(snapshotPurpose)); err != nil {
 		return nil, header, err
 	}
 	b, last, err := f.Next()

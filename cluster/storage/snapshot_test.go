@@ -34,7 +34,7 @@ func longRecords(n int) Records {
 
 func countLong(b []byte) (uint64, error) { return uint64(len(b) / 1000), nil }
 
-func written200(t testing.TB, k *Keys) []byte {
+func snapshotOf200Records(t testing.TB, k *Keys) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := k.WriteSnapshot(&b, &raft.SnapshotMeta{Index: 9, Term: 1}, 7, longRecords(200)); err != nil {
@@ -61,7 +61,7 @@ func join(head []byte, frames ...[]byte) []byte {
 
 func TestSnapshotOfManyFrames(t *testing.T) {
 	k := testKeys(t, "cls")
-	stream := written200(t, k)
+	stream := snapshotOf200Records(t, k)
 	if applied, err := k.ReadSnapshot(bytes.NewReader(stream), countLong); err != nil || applied != 7 {
 		t.Fatalf("%d, %v", applied, err)
 	}
@@ -78,8 +78,8 @@ func TestSnapshotOfManyFrames(t *testing.T) {
 
 func TestSnapshotRefuses(t *testing.T) {
 	k := testKeys(t, "cls")
-	head, fr := split(t, written200(t, k))
-	otherHead, other := split(t, written200(t, k))
+	head, fr := split(t, snapshotOf200Records(t, k))
+	otherHead, other := split(t, snapshotOf200Records(t, k))
 	last := len(fr) - 1
 	for name, c := range map[string]struct {
 		stream []byte
@@ -136,7 +136,7 @@ func TestSnapshotContentRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := bytes.NewBufferString(snapshotMagic)
-			w, err := seal.NewFrameWriter(b, k.seal, k.associated("cryptoserve/snapshot/1"))
+			w, err := seal.NewFrameWriter(b, k.seal, k.associatedData("cryptoserve/snapshot/1"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -167,9 +167,9 @@ func TestInvariant02FlippedByteInSnapshot(t *testing.T) {
 	mustClose(t, s)
 	meta := filepath.Join(snapshotsDir, id, "meta.json")
 
-	covered(t, cfg.Keys)
+	withOuterKeys(t, cfg.Keys)
 	read := func(b []byte) error {
-		r, size, err := cfg.Keys.uncovered(bytes.NewReader(b), int64(len(b)))
+		r, size, err := cfg.Keys.openOuterSnapshot(bytes.NewReader(b), int64(len(b)))
 		if err == nil {
 			_, err = cfg.Keys.ReadSnapshot(io.NewSectionReader(r, 0, size), countBytes)
 		}
@@ -194,14 +194,14 @@ func TestInvariant02FlippedByteInSnapshot(t *testing.T) {
 	t.Run("state", func(t *testing.T) { notices(t, readFile(t, cfg.Dir, snapshotsDir, id, "state.bin")) })
 	t.Run("state with a cover", func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
-		if err := covered(t, cfg.Keys).SetCover(2); err != nil {
+		if err := withOuterKeys(t, cfg.Keys).UseOuterKey(2); err != nil {
 			t.Fatal(err)
 		}
 		s := mustOpen(t, cfg)
 		defer mustClose(t, s)
 		write(t, s, 5)
 		whole := readFile(t, cfg.Dir, snapshotsDir, snapshot(t, s, 5), "state.bin")
-		if !bytes.HasPrefix(whole, []byte(coverMagic)) {
+		if !bytes.HasPrefix(whole, []byte(outerMagic)) {
 			t.Fatal("it has no cover")
 		}
 		notices(t, whole)
@@ -214,7 +214,7 @@ func TestInvariant02FlippedByteInSnapshot(t *testing.T) {
 		}
 		want := list[0]
 		dir := copyDir(t, cfg.Dir)
-		files, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, hclog.NewNullLogger())
+		files, err := raft.NewFileSnapshotStoreWithLogger(dir, retainedSnapshots, hclog.NewNullLogger())
 		if err != nil {
 			t.Fatal(err)
 		}

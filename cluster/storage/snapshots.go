@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// snapshotsKept is how many snapshots stay on disk: the newest, and one that an operator can look at.
-const snapshotsKept = 2
+// retainedSnapshots is how many snapshots stay on disk: the newest, and one that an operator can look at.
+const retainedSnapshots = 2
 
 // SnapshotVersion is what Raft calls the version of a snapshot's metadata under protocol version 3.
 const SnapshotVersion raft.SnapshotVersion = 1
@@ -29,10 +29,10 @@ const SnapshotVersion raft.SnapshotVersion = 1
 // cannot read, and Raft goes on with an older snapshot when the newest does not load; either way acknowledged state would
 // be gone without a word. Here the newest snapshot is the only one, and a damaged one is an error that names it.
 type snapshotStore struct {
-	files *raft.FileSnapshotStore
-	dir   string
-	keys  *Keys
-	begin func() error // before each snapshot; may be nil
+	files        *raft.FileSnapshotStore
+	dir          string
+	keys         *Keys
+	beforeCreate func() error // before each snapshot; may be nil
 
 	mu  sync.Mutex
 	err error // why a snapshot did not open: Raft drops the reason
@@ -46,59 +46,59 @@ type Sink struct {
 	raft.SnapshotSink
 	Meta  raft.SnapshotMeta
 	keys  *Keys
-	cover *coverWriter // nil for none
-	own   bool         // this node writes it
+	outer *outerWriter // nil for none
+	local bool         // this node writes it
 	ended bool
-	check *streamCheck
+	check *streamVerifier
 }
 
 // WriteState writes the state of this node after the entry applied.
 func (s *Sink) WriteState(applied uint64, records Records) error {
-	s.own = true
+	s.local = true
 	return s.keys.WriteSnapshot(s, &s.Meta, applied, records)
 }
 
 // Write writes a part, and has it checked when a leader sent it.
 func (s *Sink) Write(b []byte) (int, error) {
-	if s.sent() {
+	if s.fromLeader() {
 		if err := s.check.write(b); err != nil {
-			return 0, unusable(err)
+			return 0, unusableSnapshot(err)
 		}
 	}
-	if s.cover != nil {
-		return s.cover.Write(b)
+	if s.outer != nil {
+		return s.outer.Write(b)
 	}
 	return s.SnapshotSink.Write(b)
 }
 
-// sent reports whether a leader sends what is written, and begins the check of it.
-func (s *Sink) sent() bool {
-	if s.own || s.ended {
+// fromLeader reports whether a leader sends what is written, and begins the check of it.
+func (s *Sink) fromLeader() bool {
+	if s.local || s.ended {
 		return false
 	}
 	if s.check == nil {
-		s.check = newStreamCheck(s.keys, &s.Meta)
+		s.check = newStreamVerifier(s.keys, &s.Meta)
 	}
 	return true
 }
 
-func unusable(err error) error {
+func unusableSnapshot(err error) error {
 	return fmt.Errorf("the snapshot that the leader sent is not used: %w", err)
 }
 
 // Close makes what was written a snapshot, unless a leader sent it and it is not whole.
 func (s *Sink) Close() error {
-	if s.sent() {
+	if s.fromLeader() {
 		s.ended = true
-		if err := s.check.end(); err != nil {
-			return errors.Join(unusable(err), s.SnapshotSink.Cancel())
+		if err := s.check.finish(); err != nil {
+			return errors.Join(unusableSnapshot(err), s.SnapshotSink.Cancel())
 		}
 	}
-	if s.cover != nil {
-		if err := s.cover.end(); err != nil {
+	if s.outer != nil {
+		if err := s.outer.finish(); err != nil {
 			return errors.Join(err, s.SnapshotSink.Cancel())
 		}
-		s.cover = nil // Raft may close it twice
+		s.outer = nil // Raft may close it twice
 	}
 	return s.SnapshotSink.Close()
 }
@@ -107,22 +107,22 @@ func (s *Sink) Close() error {
 func (s *Sink) Cancel() error {
 	if s.check != nil && !s.ended {
 		s.ended = true
-		_ = s.check.end() // it is dropped in any case
+		_ = s.check.finish() // it is dropped in any case
 	}
 	return s.SnapshotSink.Cancel()
 }
 
-// streamCheck reads a snapshot while it is being written.
-type streamCheck struct {
+// streamVerifier reads a snapshot while it is being written.
+type streamVerifier struct {
 	pipe   *io.PipeWriter
 	result chan error
 }
 
-func newStreamCheck(keys *Keys, meta *raft.SnapshotMeta) *streamCheck {
+func newStreamVerifier(keys *Keys, meta *raft.SnapshotMeta) *streamVerifier {
 	r, w := io.Pipe()
-	c := &streamCheck{w, make(chan error, 1)}
+	c := &streamVerifier{w, make(chan error, 1)}
 	go func() {
-		f, err := keys.openFor(r, meta)
+		f, err := keys.openVerified(r, meta)
 		if err == nil {
 			err = readRecords(f, nil)
 		}
@@ -132,19 +132,19 @@ func newStreamCheck(keys *Keys, meta *raft.SnapshotMeta) *streamCheck {
 	return c
 }
 
-func (c *streamCheck) write(b []byte) error {
+func (c *streamVerifier) write(b []byte) error {
 	_, err := c.pipe.Write(b)
 	return err
 }
 
-// end tells that there is no more, and returns what is wrong with the stream.
-func (c *streamCheck) end() error {
+// finish tells that there is no more, and returns what is wrong with the stream.
+func (c *streamVerifier) finish() error {
 	_ = c.pipe.Close() // returns no error
 	return <-c.result
 }
 
-// openFor opens a snapshot whose sealed header must agree with these metadata.
-func (k *Keys) openFor(r io.Reader, meta *raft.SnapshotMeta) (*seal.FrameReader, error) {
+// openVerified opens a snapshot whose sealed header must agree with these metadata.
+func (k *Keys) openVerified(r io.Reader, meta *raft.SnapshotMeta) (*seal.FrameReader, error) {
 	f, header, err := k.openSnapshot(r)
 	if err == nil && header != k.header(header.Applied, meta) {
 		err = errors.New("its metadata do not agree with its sealed header: it is of another place in the log")
@@ -156,8 +156,8 @@ func (k *Keys) openFor(r io.Reader, meta *raft.SnapshotMeta) (*seal.FrameReader,
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport,
 ) (raft.SnapshotSink, error) {
-	if s.begin != nil {
-		if err := s.begin(); err != nil {
+	if s.beforeCreate != nil {
+		if err := s.beforeCreate(); err != nil {
 			return nil, err
 		}
 	}
@@ -165,15 +165,15 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		return nil, err
 	}
-	sink, err := newSteadySink(file, s.dir)
+	sink, err := newSyncingSink(file, s.dir)
 	if err != nil {
 		return nil, errors.Join(err, file.Cancel())
 	}
-	cover, err := s.keys.newCoverWriter(sink)
+	cover, err := s.keys.newOuterWriter(sink)
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
-	return &Sink{SnapshotSink: sink, keys: s.keys, cover: cover, Meta: raft.SnapshotMeta{
+	return &Sink{SnapshotSink: sink, keys: s.keys, outer: cover, Meta: raft.SnapshotMeta{
 		Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}}, nil
 }
@@ -185,7 +185,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		if !e.IsDir() || strings.HasSuffix(e.Name(), unfinished) {
+		if !e.IsDir() || strings.HasSuffix(e.Name(), unfinishedSuffix) {
 			continue // a snapshot that was never finished: the log still has what it would have held
 		}
 		if err := s.checkMeta(e.Name()); err != nil {
@@ -199,8 +199,8 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return metas[:1], nil
 }
 
-// old reports whether there are snapshots besides the newest one.
-func (s *snapshotStore) old() bool {
+// hasOld reports whether there are snapshots besides the newest one.
+func (s *snapshotStore) hasOld() bool {
 	metas, err := s.files.List()
 	return err == nil && len(metas) > 1
 }
@@ -222,20 +222,20 @@ func (s *snapshotStore) dropOld() error {
 // drop removes a snapshot. A crash leaves all of it, or what counts as one that was never finished.
 func (s *snapshotStore) drop(id string) error {
 	path := filepath.Join(s.dir, id)
-	if err := os.Rename(path, path+unfinished); err != nil {
+	if err := os.Rename(path, path+unfinishedSuffix); err != nil {
 		return err
 	}
-	return errors.Join(atomicfile.SyncDir(s.dir), os.RemoveAll(path+unfinished))
+	return errors.Join(atomicfile.SyncDir(s.dir), os.RemoveAll(path+unfinishedSuffix))
 }
 
-// unfinished ends the name of a folder that Raft has not finished yet.
-const unfinished = ".tmp"
+// unfinishedSuffix ends the name of a folder that Raft has not finished yet.
+const unfinishedSuffix = ".tmp"
 
 // dropUnfinished removes what a crash left of snapshots that were being written. Raft must not run yet.
 func (s *snapshotStore) dropUnfinished() error {
-	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinished))
+	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinishedSuffix))
 	// An index that was written while its snapshot was removed is alone in its folder.
-	indexes, wrong := filepath.Glob(filepath.Join(s.dir, "*", shelfFile))
+	indexes, wrong := filepath.Glob(filepath.Join(s.dir, "*", frameIndexFile))
 	err = errors.Join(err, wrong)
 	for _, path := range indexes {
 		folder := filepath.Dir(path)
@@ -280,7 +280,7 @@ func (s *snapshotStore) checkMeta(name string) error {
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.open(id)
 	if err != nil {
-		if !errors.Is(err, ErrNoCover) {
+		if !errors.Is(err, ErrNoOuterKey) {
 			err = damagedSnapshot(id, err.Error())
 		}
 		s.mu.Lock()

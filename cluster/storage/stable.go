@@ -30,11 +30,11 @@ var (
 // until it succeeds, and Raft waits: a node that cannot write its term must not take part in an election anyway. When the
 // node is closed meanwhile, the goroutine of Raft that waits ends.
 type stableStore struct {
-	store  raft.StableStore
-	keys   *Keys
-	closed <-chan struct{}
-	retry  time.Duration         // between tries; 0 gives up after the first, before Raft runs
-	stuck  atomic.Pointer[error] // why the last write failed, nil when it did not
+	store    raft.StableStore
+	keys     *Keys
+	closed   <-chan struct{}
+	retry    time.Duration         // between tries; 0 gives up after the first, before Raft runs
+	writeErr atomic.Pointer[error] // why the last write failed, nil when it did not
 
 	// voteTerm is the term of the vote that is being written. Only Raft's main goroutine votes.
 	voteTerm uint64
@@ -86,7 +86,7 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 
 func (s *stableStore) get(key []byte) (_ []byte, err error) {
 	what := fmt.Sprintf("the record %s of the Raft log", key)
-	defer Guard(what, &err)
+	defer RecoverDamage(what, &err)
 	b, err := s.store.Get(key)
 	if err != nil {
 		if err.Error() == errKeyNotFound.Error() {
@@ -94,7 +94,7 @@ func (s *stableStore) get(key []byte) (_ []byte, err error) {
 		}
 		return nil, Damaged(what, err.Error())
 	}
-	value, ok := s.keys.checkCode("stable/"+string(key), b)
+	value, ok := s.keys.verifyMAC("stable/"+string(key), b)
 	if !ok || len(value) < 8 {
 		return nil, Damaged(what, "its authentication code does not fit")
 	}
@@ -115,19 +115,19 @@ func (s *stableStore) verify() error {
 
 // put stores value || code and does not return before that is durable.
 func (s *stableStore) put(key, value []byte) error {
-	coded := s.keys.appendCode("stable/"+string(key), value)
+	coded := s.keys.appendMAC("stable/"+string(key), value)
 	for {
-		err := s.try(key, coded)
+		err := s.writeOnce(key, coded)
 		if err == nil {
-			if s.stuck.Load() != nil {
-				s.stuck.Store(nil)
+			if s.writeErr.Load() != nil {
+				s.writeErr.Store(nil)
 			}
 			return nil
 		}
 		if s.retry == 0 {
 			return err
 		}
-		s.stuck.Store(&err)
+		s.writeErr.Store(&err)
 		select {
 		case <-time.After(s.retry):
 		case <-s.closed:
@@ -137,8 +137,8 @@ func (s *stableStore) put(key, value []byte) error {
 	}
 }
 
-func (s *stableStore) try(key, coded []byte) (err error) {
-	defer Guard("the Raft log", &err)
+func (s *stableStore) writeOnce(key, coded []byte) (err error) {
+	defer RecoverDamage("the Raft log", &err)
 	return s.store.Set(key, coded)
 }
 

@@ -21,9 +21,9 @@ func openStable(t *testing.T, path string, closed <-chan struct{}) (*stableStore
 	return &stableStore{store: bolt, keys: testKeys(t, "cls"), closed: closed, retry: time.Millisecond}, bolt
 }
 
-// TestTrapF7VoteIsOneWrite stops between the two writes that Raft makes for a vote: what is on disk then is the vote
+// TestVoteIsOneWrite stops between the two writes that Raft makes for a vote: what is on disk then is the vote
 // before, term and candidate, and not the new term with the old candidate.
-func TestTrapF7VoteIsOneWrite(t *testing.T) {
+func TestVoteIsOneWrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stable.db")
 	vote := func(s *stableStore) (uint64, string) {
 		term, err := s.GetUint64([]byte("LastVoteTerm"))
@@ -108,8 +108,8 @@ func (f *failingStable) Set(key, value []byte) error {
 	return f.StableStore.Set(key, value)
 }
 
-// TestStableWriteIsTriedAgain: Raft would end the process on the first error.
-func TestStableWriteIsTriedAgain(t *testing.T) {
+// TestStableWriteIsRetried: Raft would end the process on the first error.
+func TestStableWriteIsRetried(t *testing.T) {
 	s, bolt := openStable(t, filepath.Join(t.TempDir(), "stable.db"), nil)
 	defer bolt.Close()
 	tries := 0
@@ -119,7 +119,7 @@ func TestStableWriteIsTriedAgain(t *testing.T) {
 		}
 		return nil
 	}}
-	if err := s.SetUint64(keyTerm, 9); err != nil || tries != 4 || s.stuck.Load() != nil {
+	if err := s.SetUint64(keyTerm, 9); err != nil || tries != 4 || s.writeErr.Load() != nil {
 		t.Fatalf("%d tries, %v", tries, err)
 	}
 	if term, err := s.GetUint64(keyTerm); err != nil || term != 9 {

@@ -27,26 +27,26 @@ func (fullSink) Cancel() error               { return errFull }
 
 func TestSnapshotsAreSyncedWhileTheyAreWritten(t *testing.T) {
 	file := &countedSyncs{}
-	sink := &steadySink{SnapshotSink: fullSink{}, file: file}
+	sink := &syncingSink{SnapshotSink: fullSink{}, file: file}
 	part := make([]byte, 64<<10)
-	for range 2*syncEach/len(part) + 1 {
+	for range 2*syncIntervalBytes/len(part) + 1 {
 		if _, err := sink.Write(part); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if file.syncs != 2 {
-		t.Errorf("%d syncs, want one each %d bytes", file.syncs, syncEach)
+		t.Errorf("%d syncs, want one each %d bytes", file.syncs, syncIntervalBytes)
 	}
 }
 
 // TestFailedSnapshotLeavesNothing: it would take the space that the log needs, and hold keys that are destroyed later.
 func TestFailedSnapshotLeavesNothing(t *testing.T) {
-	for name, end := range map[string]func(*steadySink) error{"closed": (*steadySink).Close, "cancelled": (*steadySink).Cancel} {
+	for name, end := range map[string]func(*syncingSink) error{"closed": (*syncingSink).Close, "cancelled": (*syncingSink).Cancel} {
 		folder := filepath.Join(t.TempDir(), "1-2-3.tmp")
 		if err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, "state.bin"), []byte("x"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		err := end(&steadySink{SnapshotSink: fullSink{}, folder: folder, file: &countedSyncs{}})
+		err := end(&syncingSink{SnapshotSink: fullSink{}, tempDir: folder, file: &countedSyncs{}})
 		if !errors.Is(err, errFull) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -39,14 +39,14 @@ type Config struct {
 	Dir  string // of this node alone
 	Keys *Keys
 	Log  hclog.Logger
-	// Fill makes the first records of an empty directory. Nil leaves them to a leader, which sends them.
-	Fill func(raft.LogStore, raft.StableStore, raft.SnapshotStore) error
-	// Outside is a folder that is not put back together with Dir, for a mark that shows when Dir was; empty for none.
-	Outside string
+	// Bootstrap makes the first records of an empty directory. Nil leaves them to a leader, which sends them.
+	Bootstrap func(raft.LogStore, raft.StableStore, raft.SnapshotStore) error
+	// ExternalMarkDir is a folder that is not put back together with Dir, for a mark that shows when Dir was; empty for none.
+	ExternalMarkDir string
 	// MustExist refuses a directory without a log.
 	MustExist bool
-	// Contradicted is told when a leader wants to take back what is committed, which is refused: ErrContradicted.
-	Contradicted func(error)
+	// OnLogConflict is told when a leader wants to take back what is committed, which is refused: ErrLogConflict.
+	OnLogConflict func(error)
 	// Closed ends the wait for a disk that cannot save a term: see stableStore.
 	Closed <-chan struct{}
 	// Wrap puts something between these stores and the database; nil does not. It is for tests.
@@ -55,23 +55,23 @@ type Config struct {
 
 // Store is the directory of a node, opened: everything that Raft keeps. Goroutines may share it.
 type Store struct {
-	lock   *os.File
-	bolt   *raftboltdb.BoltStore
-	mark   *mark
-	tail   *tail
-	logs   *logStore
-	stable *stableStore
-	snaps  *snapshotStore
-	newest *raft.SnapshotMeta
-	pages  *scrubber
+	lock     *os.File
+	bolt     *raftboltdb.BoltStore
+	mark     *highWaterMark
+	wal      *wal
+	logs     *logStore
+	stable   *stableStore
+	snaps    *snapshotStore
+	newest   *raft.SnapshotMeta
+	scrubber *scrubber
 
-	applied *mark
-	witness *mark // nil without a folder outside
-	putBack bool
+	applied      *highWaterMark
+	externalMark *highWaterMark // nil without a folder outside
+	rolledBack   bool
 
 	shutdown shutdownMarker
 
-	leftovers bool
+	hasObsoleteData bool
 }
 
 // Open opens the directory, or makes it when it is empty, and verifies all that can be verified before Raft runs: the structure of the
@@ -100,7 +100,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if missing != nil && !errors.Is(missing, os.ErrNotExist) {
 		return nil, missing
 	}
-	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, snapshotsKept, cfg.Log)
+	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, retainedSnapshots, cfg.Log)
 	if err != nil {
 		return nil, fmt.Errorf("open the snapshots: %w", err)
 	}
@@ -127,19 +127,19 @@ func Open(cfg Config) (_ *Store, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	s.pages = &scrubber{path: path}
-	stable := s.pages.stable(s.bolt)
-	s.tail = &tail{
-		store: s.pages.log(s.bolt), records: &stableStore{store: stable, keys: cfg.Keys}, mark: s.mark, keys: cfg.Keys,
-		path: filepath.Join(cfg.Dir, tailFile),
+	s.scrubber = &scrubber{path: path}
+	stable := s.scrubber.wrapStable(s.bolt)
+	s.wal = &wal{
+		store: s.scrubber.wrapLog(s.bolt), stable: &stableStore{store: stable, keys: cfg.Keys}, mark: s.mark, keys: cfg.Keys,
+		path: filepath.Join(cfg.Dir, walFile),
 	}
-	s.snaps.begin = s.tail.move
-	tailErr := s.tail.read()
-	var logs raft.LogStore = s.tail
+	s.snaps.beforeCreate = s.wal.flushAndMark
+	tailErr := s.wal.replay()
+	var logs raft.LogStore = s.wal
 	if cfg.Wrap != nil {
 		logs, stable = cfg.Wrap(logs, stable)
 	}
-	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, contradicted: cfg.Contradicted}
+	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, onLogConflict: cfg.OnLogConflict}
 	s.stable = &stableStore{store: stable, keys: cfg.Keys, closed: cfg.Closed, retry: stableRetry}
 	err = s.verify(reach, marked)
 	if tailErr != nil && !errors.Is(err, ErrWrongKey) { // which is why the tail does not open either
@@ -148,67 +148,67 @@ func Open(cfg Config) (_ *Store, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.openHints(cfg); err != nil {
+	if err := s.openOptionalMarks(cfg); err != nil {
 		return nil, err
 	}
-	if err := s.tail.start(); err != nil {
+	if err := s.wal.start(); err != nil {
 		return nil, fmt.Errorf("make room for the end of the Raft log: %w", err)
 	}
 	return s, nil
 }
 
-// openHints opens what tells that the past was changed: by a leader, or by whoever put the directory back.
-func (s *Store) openHints(cfg Config) error {
+// openOptionalMarks opens what tells that the past was changed: by a leader, or by whoever put the directory back.
+func (s *Store) openOptionalMarks(cfg Config) error {
 	var applied, reached uint64
 	var err error
-	if s.applied, applied, err = openHint(cfg.Dir, appliedFile, cfg.Keys); err != nil {
+	if s.applied, applied, err = openOptionalMark(cfg.Dir, appliedFile, cfg.Keys); err != nil {
 		return err
 	}
 	s.logs.applied.Store(applied)
-	if cfg.Outside == "" {
+	if cfg.ExternalMarkDir == "" {
 		return nil
 	}
-	if s.witness, reached, err = openHint(cfg.Outside, witnessFile, cfg.Keys); err != nil {
+	if s.externalMark, reached, err = openOptionalMark(cfg.ExternalMarkDir, externalMarkFile, cfg.Keys); err != nil {
 		return err
 	}
-	end, err := s.End()
-	s.putBack = end.Index < reached
-	s.logs.witness, s.logs.reached = s.witness, reached
+	end, err := s.LastPosition()
+	s.rolledBack = end.Index < reached
+	s.logs.externalMark, s.logs.externalMarkAtOpen = s.externalMark, reached
 	return err
 }
 
-// PutBack reports whether the directory is an older copy of itself. That it does not does not prove the contrary: the folder outside may
+// RolledBack reports whether the directory is an older copy of itself. That it does not does not prove the contrary: the folder outside may
 // have been put back with it.
-func (s *Store) PutBack() bool { return s.putBack }
+func (s *Store) RolledBack() bool { return s.rolledBack }
 
-// Applied notes that the state machine has applied the log up to an entry: what is before is never removed from the end of the log.
-func (s *Store) Applied(index uint64) {
+// SetApplied notes that the state machine has applied the log up to an entry: what is before is never removed from the end of the log.
+func (s *Store) SetApplied(index uint64) {
 	s.logs.applied.Store(index)
-	if unread := s.logs.unread.Load(); unread != nil && unread.get(index+1) == nil {
-		s.logs.unread.Store(nil)
+	if unread := s.logs.startupCache.Load(); unread != nil && unread.get(index+1) == nil {
+		s.logs.startupCache.Store(nil)
 	}
 	_ = s.applied.set(index) // a hint: the next one makes up for it
 }
 
-// End returns the place of the newest entry, in the log or in the newest snapshot.
-func (s *Store) End() (rollback.Place, error) {
+// LastPosition returns the place of the newest entry, in the log or in the newest snapshot.
+func (s *Store) LastPosition() (rollback.Position, error) {
 	last, err := s.logs.LastIndex()
 	if err != nil {
-		return rollback.Place{}, err
+		return rollback.Position{}, err
 	}
 	metas, err := s.snaps.List()
 	if err != nil {
-		return rollback.Place{}, err
+		return rollback.Position{}, err
 	}
 	if len(metas) > 0 && metas[0].Index >= last {
-		return rollback.Place{Term: metas[0].Term, Index: metas[0].Index}, nil
+		return rollback.Position{Term: metas[0].Term, Index: metas[0].Index}, nil
 	}
 	if last == 0 {
-		return rollback.Place{}, nil
+		return rollback.Position{}, nil
 	}
 	var l raft.Log
 	err = s.logs.GetLog(last, &l)
-	return rollback.Place{Term: l.Term, Index: last}, err
+	return rollback.Position{Term: l.Term, Index: last}, err
 }
 
 // verify reads everything but the content of snapshots, which Raft loads next.
@@ -245,7 +245,7 @@ func (s *Store) verify(reach uint64, marked bool) error {
 	if err != nil {
 		return err
 	}
-	s.leftovers = len(metas) > 0 && (first != 0 && first < covered || s.snaps.old())
+	s.hasObsoleteData = len(metas) > 0 && (first != 0 && first < covered || s.snaps.hasOld())
 	if first > covered+1 {
 		return Damaged(fmt.Sprintf("log entry %d", covered+1),
 			fmt.Sprintf("it is missing: the log begins at %d and no snapshot holds what was before", first))
@@ -268,25 +268,25 @@ func (s *Store) DropSnapshot(id string) error { return s.snaps.drop(id) }
 // Newest returns the snapshot that was the newest when the directory was opened, nil when there was none.
 func (s *Store) Newest() *raft.SnapshotMeta { return s.newest }
 
-// Leftovers reports whether there were entries or snapshots that the newest snapshot makes useless: they may hold keys that were
+// HasObsoleteData reports whether there were entries or snapshots that the newest snapshot makes useless: they may hold keys that were
 // destroyed before a crash.
-func (s *Store) Leftovers() bool { return s.leftovers }
+func (s *Store) HasObsoleteData() bool { return s.hasObsoleteData }
 
 // SnapshotFailure returns why a snapshot could not be opened, which Raft does not tell; nil when that did not happen.
 func (s *Store) SnapshotFailure() error { return s.snaps.failure() }
 
 // SlowestWrite returns the longest time that a write to the log took in the last ten to twenty seconds, or has taken until now.
 func (s *Store) SlowestWrite() time.Duration {
-	longest := s.logs.times.longest()
-	if began := s.logs.writing.Load(); began != 0 {
+	longest := s.logs.writeLatency.longest()
+	if began := s.logs.writeStartedAt.Load(); began != 0 {
 		longest = max(longest, time.Since(time.Unix(0, began)))
 	}
 	return longest
 }
 
-// Trouble returns why something cannot be saved now, nil while all can.
-func (s *Store) Trouble() error {
-	if err := s.stable.stuck.Load(); err != nil {
+// WriteError returns why something cannot be saved now, nil while all can.
+func (s *Store) WriteError() error {
+	if err := s.stable.writeErr.Load(); err != nil {
 		return fmt.Errorf("Raft cannot save its term: %w", *err) //nolint:staticcheck // a name
 	}
 	if err := s.logs.markErr.Load(); err != nil {
@@ -319,12 +319,12 @@ func (s *Store) TermOf(index uint64) (uint64, error) {
 // ClearLog drops all entries, which a snapshot must make useless.
 func (s *Store) ClearLog() error { return s.logs.clear() }
 
-// Accept notes outside of the directory that the log ends at an entry: what it had reached before is given up.
-func (s *Store) Accept(index uint64) error {
-	if s.witness == nil {
+// ResetExternalMark notes outside of the directory that the log ends at an entry: what it had reached before is given up.
+func (s *Store) ResetExternalMark(index uint64) error {
+	if s.externalMark == nil {
 		return nil
 	}
-	return s.witness.setSynced(index)
+	return s.externalMark.setSynced(index)
 }
 
 // Shred removes all snapshots but the newest one and overwrites what the tail and the database do not use any more. The log may be written
@@ -333,24 +333,24 @@ func (s *Store) Shred(ctx context.Context) error {
 	if err := s.snaps.dropOld(); err != nil {
 		return err
 	}
-	if err := s.tail.clear(); err != nil {
+	if err := s.wal.clear(); err != nil {
 		return err
 	}
-	return s.pages.scrub(ctx)
+	return s.scrubber.scrub(ctx)
 }
 
 // Close closes what is open. The transport and Raft must be closed before.
 func (s *Store) Close() error {
 	var errs []error
-	if s.tail != nil {
-		errs = append(errs, s.tail.close())
+	if s.wal != nil {
+		errs = append(errs, s.wal.close())
 	}
 	for _, c := range []io.Closer{closerOf(s.bolt), closerOf(s.lock)} {
 		if c != nil {
 			errs = append(errs, c.Close())
 		}
 	}
-	for _, m := range []*mark{s.mark, s.applied, s.witness} {
+	for _, m := range []*highWaterMark{s.mark, s.applied, s.externalMark} {
 		if m != nil {
 			errs = append(errs, m.close())
 		}
@@ -393,7 +393,7 @@ func inUse(dir string) error {
 // openBolt opens the database without a persisted list of free pages: that list makes each write slower the more a log
 // was cut, and is found again on opening.
 func openBolt(path string) (_ *raftboltdb.BoltStore, err error) {
-	defer Guard(databaseFile, &err)
+	defer RecoverDamage(databaseFile, &err)
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
 		Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
 	}})
@@ -442,10 +442,10 @@ func fillDatabase(cfg Config, snaps *snapshotStore, path string) (err error) {
 	defer func() { err = errors.Join(err, bolt.Close()) }()
 	stable := &stableStore{store: bolt, keys: cfg.Keys}
 	// Term 0, and in it a vote for nobody: from now on a missing term or vote is damage.
-	if err := errors.Join(stable.Set(keyVoteCand, nil), stable.SetUint64(keyTerm, 0)); err != nil || cfg.Fill == nil {
+	if err := errors.Join(stable.Set(keyVoteCand, nil), stable.SetUint64(keyTerm, 0)); err != nil || cfg.Bootstrap == nil {
 		return err
 	}
-	return cfg.Fill(&logStore{store: bolt, keys: cfg.Keys, mark: m}, stable, snaps)
+	return cfg.Bootstrap(&logStore{store: bolt, keys: cfg.Keys, mark: m}, stable, snaps)
 }
 
 // checkEmpty refuses to make a new log where there was one: that would look like a cluster that lost everything.

@@ -15,39 +15,40 @@ import (
 )
 
 const (
-	tailFile = "tail"
-	// tailBytes is how much goes into raft.db at once: the write that finds the file full waits for that, 5 to 40 ms.
-	tailBytes = 1 << 20
+	walFile = "tail"
+	// walBytes is how much goes into raft.db at once: the write that finds the file full waits for that, 5 to 40 ms.
+	walBytes = 1 << 20
 )
 
-// keyTail is the record in raft.db that holds the id of the tail.
-var keyTail = []byte("Tail")
+// keyWALID is the record in raft.db that holds the id of the tail.
+var keyWALID = []byte("Tail")
 
-// tail is a log whose newest entries stand in a file in front of raft.db. The file has its room from the beginning on, so what one call stores
-// costs one sync; bbolt needs two. The entries are in memory too. When the file is full, when the end of the log is cut, and when the node is
-// closed, they go into raft.db in one transaction, and the file begins anew under another id. A node that is closed has no such file.
+// wal is a log store with a write-ahead log file in front of raft.db. The file has its room from the beginning on, so
+// what one call stores costs one sync; bbolt needs two. The entries are in memory too. When the file is full, when the
+// end of the log is cut, and when the node is closed, they go into raft.db in one transaction, and the file begins anew
+// under another id. A node that is closed has no such file.
 //
 // The mark is durable from the first group on. So a log that lost its tail ends before the mark, also after a power cut, and also for an older
 // program, which does not know the file.
-type tail struct {
-	store   raft.LogStore // raft.db
-	records *stableStore  // there too
-	mark    *mark
-	keys    *Keys
-	path    string
+type wal struct {
+	store  raft.LogStore // raft.db
+	stable *stableStore  // there too
+	mark   *highWaterMark
+	keys   *Keys
+	path   string
 
-	held atomic.Pointer[entries] // what is not in raft.db yet; nil for nothing
+	pending atomic.Pointer[entryRun] // what is not in raft.db yet; nil for nothing
 
-	writing sync.Mutex // held by whoever changes the log or what is below
-	file    *os.File   // nil before start
-	id      []byte
-	at      int64  // where the next group goes
-	doubt   uint64 // from here on raft.db may hold what was not acknowledged; 0 for nothing
+	writeMu            sync.Mutex // held by whoever changes the log or what is below
+	file               *os.File   // nil before start
+	id                 []byte
+	offset             int64  // where the next group goes
+	unacknowledgedFrom uint64 // from here on raft.db may hold what was not acknowledged; 0 for nothing
 }
 
-// read finds what the tail of a node holds that was not closed. It changes nothing.
-func (t *tail) read() error {
-	id, err := t.records.Get(keyTail)
+// replay finds what the tail of a node holds that was not closed. It changes nothing.
+func (t *wal) replay() error {
+	id, err := t.stable.Get(keyWALID)
 	if errors.Is(err, errKeyNotFound) {
 		return nil // the directory is new, or of an older program
 	} else if err != nil {
@@ -57,11 +58,11 @@ func (t *tail) read() error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	} else if err != nil {
-		return damagedTail(err)
+		return damagedWAL(err)
 	}
 	list, damaged, err := t.keys.readGroups(id, b)
 	if err != nil {
-		return damagedTail(err)
+		return damagedWAL(err)
 	}
 	last, err := t.store.LastIndex()
 	if err != nil {
@@ -71,21 +72,21 @@ func (t *tail) read() error {
 		if list[0].Index <= last {
 			return nil // all of them went into raft.db, and a crash came before the new id
 		}
-		t.held.Store(&entries{first: list[0].Index, list: list})
+		t.pending.Store(&entryRun{first: list[0].Index, list: list})
 		last = list[len(list)-1].Index
 	}
 	if damaged {
-		return Damaged(fmt.Sprintf("log entry %d", last+1), "its authentication code in the file "+tailFile+" does not fit")
+		return Damaged(fmt.Sprintf("log entry %d", last+1), "its authentication code in the file "+walFile+" does not fit")
 	}
 	return nil
 }
 
-func damagedTail(err error) error {
-	return Damaged("the end of the Raft log (file "+tailFile+")", err.Error())
+func damagedWAL(err error) error {
+	return Damaged("the end of the Raft log (file "+walFile+")", err.Error())
 }
 
 // start lets the tail take entries. What it holds goes into raft.db before.
-func (t *tail) start() error {
+func (t *wal) start() error {
 	f, err := os.OpenFile(t.path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -95,32 +96,32 @@ func (t *tail) start() error {
 }
 
 // clear empties the tail and overwrites the file with zeros. That also gives it its room.
-func (t *tail) clear() error {
-	t.writing.Lock()
-	defer t.writing.Unlock()
-	if err := t.renew(); err != nil {
+func (t *wal) clear() error {
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
+	if err := t.checkpoint(); err != nil {
 		return err
 	}
-	if _, err := t.file.WriteAt(make([]byte, tailBytes), 0); err != nil {
+	if _, err := t.file.WriteAt(make([]byte, walBytes), 0); err != nil {
 		return err
 	}
 	return t.file.Sync()
 }
 
-// move begins the tail anew, so that the next group's mark is behind all that there is.
-func (t *tail) move() error {
-	t.writing.Lock()
-	defer t.writing.Unlock()
-	return t.renew()
+// flushAndMark begins the tail anew, so that the next group's mark is behind all that there is.
+func (t *wal) flushAndMark() error {
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
+	return t.checkpoint()
 }
 
-// renew puts what the tail holds into raft.db. Nothing in the file counts from then on.
-func (t *tail) renew() error {
-	if t.id != nil && t.at == 0 {
+// checkpoint puts what the tail holds into raft.db. Nothing in the file counts from then on.
+func (t *wal) checkpoint() error {
+	if t.id != nil && t.offset == 0 {
 		return nil
 	}
-	t.at = tailBytes // until all of it has succeeded nothing may follow in the file
-	if held := t.held.Load(); held != nil {
+	t.offset = walBytes // until all of it has succeeded nothing may follow in the file
+	if held := t.pending.Load(); held != nil {
 		logs := make([]*raft.Log, len(held.list))
 		for i := range held.list {
 			logs[i] = &held.list[i]
@@ -129,18 +130,18 @@ func (t *tail) renew() error {
 			return err
 		}
 	}
-	id := make([]byte, tailIDBytes)
+	id := make([]byte, walIDBytes)
 	_, _ = rand.Read(id) // never fails
-	if err := t.records.Set(keyTail, id); err != nil {
+	if err := t.stable.Set(keyWALID, id); err != nil {
 		return err
 	}
-	t.id, t.at = id, 0
-	t.held.Store(nil)
+	t.id, t.offset = id, 0
+	t.pending.Store(nil)
 	return nil
 }
 
 // close leaves a directory without a tail. When the disk has no room for that the file stays, and the next start reads it.
-func (t *tail) close() error {
+func (t *wal) close() error {
 	if t.file == nil {
 		return nil
 	}
@@ -151,8 +152,8 @@ func (t *tail) close() error {
 }
 
 // FirstIndex returns the index of the oldest entry, 0 when there is none.
-func (t *tail) FirstIndex() (uint64, error) {
-	held := t.held.Load() // before raft.db is asked, where they go
+func (t *wal) FirstIndex() (uint64, error) {
+	held := t.pending.Load() // before raft.db is asked, where they go
 	first, err := t.store.FirstIndex()
 	if first == 0 && held != nil {
 		first = held.first
@@ -161,16 +162,16 @@ func (t *tail) FirstIndex() (uint64, error) {
 }
 
 // LastIndex returns the index of the newest entry, 0 when there is none.
-func (t *tail) LastIndex() (uint64, error) {
-	if held := t.held.Load(); held != nil {
+func (t *wal) LastIndex() (uint64, error) {
+	if held := t.pending.Load(); held != nil {
 		return held.last(), nil
 	}
 	return t.store.LastIndex()
 }
 
 // GetLog reads an entry.
-func (t *tail) GetLog(index uint64, l *raft.Log) error {
-	if known := t.held.Load().get(index); known != nil {
+func (t *wal) GetLog(index uint64, l *raft.Log) error {
+	if known := t.pending.Load().get(index); known != nil {
 		*l = *known
 		return nil
 	}
@@ -178,13 +179,13 @@ func (t *tail) GetLog(index uint64, l *raft.Log) error {
 }
 
 // StoreLog stores one entry.
-func (t *tail) StoreLog(l *raft.Log) error { return t.StoreLogs([]*raft.Log{l}) }
+func (t *wal) StoreLog(l *raft.Log) error { return t.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs stores entries durably, all or none. What does not follow the newest entry, or is larger than the tail, goes into raft.db.
-func (t *tail) StoreLogs(logs []*raft.Log) (err error) {
-	t.writing.Lock()
-	defer t.writing.Unlock()
-	if err := t.settle(); err != nil {
+func (t *wal) StoreLogs(logs []*raft.Log) (err error) {
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
+	if err := t.dropUnacknowledged(); err != nil {
 		return err
 	}
 	var group []byte
@@ -193,41 +194,41 @@ func (t *tail) StoreLogs(logs []*raft.Log) (err error) {
 			return err
 		}
 	}
-	follow, err := t.follow(logs)
+	follow, err := t.contiguous(logs)
 	if err != nil {
 		return err
 	}
 	size := groupBytes(len(group))
-	if !follow || t.at+size > tailBytes {
-		if err := t.renew(); err != nil {
+	if !follow || t.offset+size > walBytes {
+		if err := t.checkpoint(); err != nil {
 			return err
 		}
 	}
-	if !follow || size > tailBytes {
+	if !follow || size > walBytes {
 		if err := t.store.StoreLogs(logs); err != nil {
 			if follow { // else it replaces some in the middle, which Raft does not do
-				t.doubt = logs[0].Index
-				_ = t.settle()
+				t.unacknowledgedFrom = logs[0].Index
+				_ = t.dropUnacknowledged()
 			}
 			return err
 		}
 		return nil
 	}
-	if err := t.write(t.keys.sealGroup(t.id, t.at, group), logs[len(logs)-1].Index); err != nil {
+	if err := t.write(t.keys.sealGroup(t.id, t.offset, group), logs[len(logs)-1].Index); err != nil {
 		// Nobody knows what of it is on the disk, so it must not count, and nothing may stand behind it.
-		t.at = tailBytes
+		t.offset = walBytes
 		return err
 	}
-	t.at += size
-	t.held.Store(t.held.Load().with(logs))
+	t.offset += size
+	t.pending.Store(t.pending.Load().extend(logs))
 	return nil
 }
 
-func (t *tail) write(group []byte, last uint64) error {
-	if _, err := t.file.WriteAt(group, t.at); err != nil {
+func (t *wal) write(group []byte, last uint64) error {
+	if _, err := t.file.WriteAt(group, t.offset); err != nil {
 		return err
 	}
-	if err := datasync(t.file); err != nil || t.at > 0 {
+	if err := datasync(t.file); err != nil || t.offset > 0 {
 		return err
 	}
 	if err := t.mark.setSynced(last); err != nil {
@@ -239,8 +240,8 @@ func (t *tail) write(group []byte, last uint64) error {
 	return nil
 }
 
-// follow reports whether entries follow each other and the newest one.
-func (t *tail) follow(logs []*raft.Log) (bool, error) {
+// contiguous reports whether entries follow each other and the newest one.
+func (t *wal) contiguous(logs []*raft.Log) (bool, error) {
 	last, err := t.LastIndex()
 	if err != nil {
 		return false, err
@@ -255,29 +256,29 @@ func (t *tail) follow(logs []*raft.Log) (bool, error) {
 }
 
 // DeleteRange drops the entries from lowest to highest. They go from raft.db, so those in the tail come there first.
-func (t *tail) DeleteRange(lowest, highest uint64) error {
-	if held := t.held.Load(); held != nil && highest < held.first {
+func (t *wal) DeleteRange(lowest, highest uint64) error {
+	if held := t.pending.Load(); held != nil && highest < held.first {
 		return t.store.DeleteRange(lowest, highest) // old ones, for which no write waits
 	}
-	t.writing.Lock()
-	defer t.writing.Unlock()
-	if err := errors.Join(t.settle(), t.renew()); err != nil {
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
+	if err := errors.Join(t.dropUnacknowledged(), t.checkpoint()); err != nil {
 		return err
 	}
 	return t.store.DeleteRange(lowest, highest)
 }
 
-// settle removes what a transaction that failed may have left in raft.db all the same: its last sync comes when it counts already.
-func (t *tail) settle() error {
-	if t.doubt == 0 {
+// dropUnacknowledged removes what a transaction that failed may have left in raft.db all the same: its last sync comes when it counts already.
+func (t *wal) dropUnacknowledged() error {
+	if t.unacknowledgedFrom == 0 {
 		return nil
 	}
 	last, err := t.store.LastIndex()
-	if err == nil && last >= t.doubt {
-		err = t.store.DeleteRange(t.doubt, last)
+	if err == nil && last >= t.unacknowledgedFrom {
+		err = t.store.DeleteRange(t.unacknowledgedFrom, last)
 	}
 	if err == nil {
-		t.doubt = 0
+		t.unacknowledgedFrom = 0
 	}
 	return err
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// modelled is a directory whose log is compared with a plain list: after each step, and as a crash would leave it before and after each
+// modelStore is a directory whose log is compared with a plain list: after each step, and as a crash would leave it before and after each
 // transaction of raft.db.
-type modelled struct {
+type modelStore struct {
 	t   *testing.T
 	cfg Config
 	r   *rand.Rand
@@ -30,51 +30,51 @@ type modelled struct {
 	crashes int
 }
 
-// steps has a crash tried around each transaction.
-type steps struct {
+// crashPoints has a crash tried around each transaction.
+type crashPoints struct {
 	raft.LogStore
 	raft.StableStore
 	at func()
 }
 
-func (s *steps) StoreLogs(logs []*raft.Log) error {
+func (s *crashPoints) StoreLogs(logs []*raft.Log) error {
 	s.at()
 	defer s.at()
 	return s.LogStore.StoreLogs(logs)
 }
 
-func (s *steps) DeleteRange(lowest, highest uint64) error {
+func (s *crashPoints) DeleteRange(lowest, highest uint64) error {
 	s.at()
 	defer s.at()
 	return s.LogStore.DeleteRange(lowest, highest)
 }
 
-func (s *steps) Set(key, value []byte) error {
+func (s *crashPoints) Set(key, value []byte) error {
 	s.at()
 	defer s.at()
 	return s.StableStore.Set(key, value)
 }
 
-func (m *modelled) open() {
+func (m *modelStore) open() {
 	m.t.Helper()
 	m.s = mustOpen(m.t, m.cfg)
-	between := &steps{m.s.tail.store, m.s.tail.records.store, func() {
+	between := &crashPoints{m.s.wal.store, m.s.wal.stable.store, func() {
 		if m.r.IntN(4) == 0 {
 			m.crash()
 		}
 	}}
-	m.s.tail.store, m.s.tail.records.store = between, between
-	m.same(m.s, m.log)
+	m.s.wal.store, m.s.wal.stable.store = between, between
+	m.assertLog(m.s, m.log)
 }
 
 // crash opens a copy of the directory as it is now, and returns it with its log.
-func (m *modelled) crash() (dir string, log []raft.Log) {
+func (m *modelStore) crash() (dir string, log []raft.Log) {
 	m.t.Helper()
 	m.crashes++
 	allowed := slices.Clone(m.allowed)
 	for _, log := range m.allowed {
 		if len(m.failed) > 0 && len(log) > 0 && log[len(log)-1].Index+1 == m.failed[0].Index {
-			allowed = append(allowed, with(log, m.failed))
+			allowed = append(allowed, appendLogs(log, m.failed))
 		}
 	}
 	cfg := m.cfg
@@ -82,7 +82,7 @@ func (m *modelled) crash() (dir string, log []raft.Log) {
 	s := mustOpen(m.t, cfg)
 	var differences []error
 	for _, want := range allowed {
-		err := differs(s, want)
+		err := compareLog(s, want)
 		if err == nil {
 			mustClose(m.t, s)
 			return cfg.Dir, want
@@ -93,15 +93,15 @@ func (m *modelled) crash() (dir string, log []raft.Log) {
 	return "", nil
 }
 
-func (m *modelled) same(s *Store, want []raft.Log) {
+func (m *modelStore) assertLog(s *Store, want []raft.Log) {
 	m.t.Helper()
-	if err := differs(s, want); err != nil {
+	if err := compareLog(s, want); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-// differs compares a log with a list.
-func differs(s *Store, want []raft.Log) error {
+// compareLog compares a log with a list.
+func compareLog(s *Store, want []raft.Log) error {
 	first, firstErr := s.Logs().FirstIndex()
 	last, lastErr := s.Logs().LastIndex()
 	if err := errors.Join(firstErr, lastErr); err != nil {
@@ -128,7 +128,7 @@ func differs(s *Store, want []raft.Log) error {
 	return nil
 }
 
-func (m *modelled) last() uint64 {
+func (m *modelStore) last() uint64 {
 	if len(m.log) == 0 {
 		return m.covered
 	}
@@ -136,14 +136,14 @@ func (m *modelled) last() uint64 {
 }
 
 // next returns some entries that follow.
-func (m *modelled) next() []*raft.Log {
+func (m *modelStore) next() []*raft.Log {
 	m.term++
 	most := 300
 	switch m.r.IntN(8) {
 	case 0:
 		most = 300 << 10
 	case 1:
-		most = tailBytes * 5 / 4
+		most = walBytes * 5 / 4
 	}
 	var logs []*raft.Log
 	for i := range 1 + m.r.IntN(4) {
@@ -153,7 +153,7 @@ func (m *modelled) next() []*raft.Log {
 	return logs
 }
 
-func with(log []raft.Log, logs []*raft.Log) []raft.Log {
+func appendLogs(log []raft.Log, logs []*raft.Log) []raft.Log {
 	log = slices.Clone(log)
 	for _, l := range logs {
 		log = append(log, *l)
@@ -161,19 +161,19 @@ func with(log []raft.Log, logs []*raft.Log) []raft.Log {
 	return log
 }
 
-// becomes does what changes the log, and has crashes leave it as it is, as it becomes, or as one of those between.
-func (m *modelled) becomes(after []raft.Log, do func() error, between ...[]raft.Log) {
+// transition does what changes the log, and has crashes leave it as it is, as it becomes, or as one of those between.
+func (m *modelStore) transition(after []raft.Log, do func() error, between ...[]raft.Log) {
 	m.t.Helper()
 	m.allowed = append([][]raft.Log{m.log, after}, between...)
 	if err := do(); err != nil {
 		m.t.Fatal(err)
 	}
 	m.log, m.allowed, m.failed = after, [][]raft.Log{after}, nil
-	m.same(m.s, after)
+	m.assertLog(m.s, after)
 }
 
 // snapshotAt makes a snapshot that covers all up to an index.
-func (m *modelled) snapshotAt(index uint64) {
+func (m *modelStore) snapshotAt(index uint64) {
 	m.t.Helper()
 	if index <= m.covered {
 		return
@@ -190,7 +190,7 @@ func (m *modelled) snapshotAt(index uint64) {
 }
 
 // step does one thing at random.
-func (m *modelled) step() {
+func (m *modelStore) step() {
 	m.t.Helper()
 	switch m.r.IntN(16) {
 	case 0: // the old entries go
@@ -200,27 +200,27 @@ func (m *modelled) step() {
 		m.snapshotAt(m.last())
 		n := 1 + m.r.IntN(len(m.log)-1)
 		failed := m.failed
-		m.becomes(m.log[n:], func() error { return m.s.Logs().DeleteRange(m.log[0].Index, m.log[n-1].Index) })
+		m.transition(m.log[n:], func() error { return m.s.Logs().DeleteRange(m.log[0].Index, m.log[n-1].Index) })
 		m.failed = failed
 	case 1, 2: // another leader takes the newest ones back
 		n := len(m.log) - 1 - m.r.IntN(5)
 		if n < 0 || m.log[n].Index <= m.covered {
 			return
 		}
-		m.becomes(m.log[:n:n], func() error { return m.s.Logs().DeleteRange(m.log[n].Index, m.last()) })
+		m.transition(m.log[:n:n], func() error { return m.s.Logs().DeleteRange(m.log[n].Index, m.last()) })
 	case 3: // a leader has sent a snapshot of what is far ahead
 		m.snapshotAt(m.last() + 9)
 		logs := m.next()
 		for i := range logs {
 			logs[i].Index = m.covered + 1 + uint64(i)
 		}
-		m.becomes(with(nil, logs), func() error { return m.s.Logs().StoreLogs(logs) }, nil)
+		m.transition(appendLogs(nil, logs), func() error { return m.s.Logs().StoreLogs(logs) }, nil)
 	case 4:
-		m.becomes(m.log, func() error { return m.s.Shred(m.t.Context()) })
+		m.transition(m.log, func() error { return m.s.Shred(m.t.Context()) })
 	case 5:
 		mustClose(m.t, m.s)
 		m.failed = nil
-		if _, err := os.Stat(filepath.Join(m.cfg.Dir, tailFile)); !errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(m.cfg.Dir, walFile)); !errors.Is(err, os.ErrNotExist) {
 			m.t.Fatalf("a closed directory has a tail: %v", err)
 		}
 		m.open()
@@ -239,10 +239,10 @@ func (m *modelled) step() {
 		log := slices.Clone(m.log)
 		l := &log[m.r.IntN(len(log))]
 		l.Term = m.term
-		m.becomes(log, func() error { return m.s.Logs().StoreLog(l) })
+		m.transition(log, func() error { return m.s.Logs().StoreLog(l) })
 	default:
 		logs := m.next()
-		m.becomes(with(m.log, logs), func() error { return m.s.Logs().StoreLogs(logs) })
+		m.transition(appendLogs(m.log, logs), func() error { return m.s.Logs().StoreLogs(logs) })
 	}
 	if m.r.IntN(3) == 0 {
 		m.crash()
@@ -251,9 +251,9 @@ func (m *modelled) step() {
 
 // fail stores entries that come to the disk although their sync fails. They may be there after a crash, and never once something else was
 // stored or cut.
-func (m *modelled) fail() {
+func (m *modelStore) fail() {
 	m.t.Helper()
-	tail, logs := m.s.tail, m.next()
+	tail, logs := m.s.wal, m.next()
 	works := tail.file
 	defer func() { tail.file = works }()
 	var err error
@@ -261,15 +261,15 @@ func (m *modelled) fail() {
 		m.t.Fatal(err)
 	}
 	defer tail.file.Close()
-	id, at := tail.id, tail.at
-	stored := with(m.log, logs)
+	id, at := tail.id, tail.offset
+	stored := appendLogs(m.log, logs)
 	m.allowed = [][]raft.Log{m.log, stored}
 	err = m.s.Logs().StoreLogs(logs)
 	if err == nil { // in raft.db, since there are too many for the tail
 		m.log, m.allowed, m.failed = stored, [][]raft.Log{stored}, nil
 		return
 	}
-	m.same(m.s, m.log)
+	m.assertLog(m.s, m.log)
 	m.allowed, m.failed = [][]raft.Log{m.log}, logs
 	if !bytes.Equal(tail.id, id) {
 		at = 0 // it began anew before
@@ -278,7 +278,7 @@ func (m *modelled) fail() {
 	for _, l := range logs {
 		c := *l
 		c.AppendedAt = time.Unix(0, 0).UTC()
-		code, codeErr := m.cfg.Keys.entryCode(&c)
+		code, codeErr := m.cfg.Keys.entryMAC(&c)
 		c.Extensions = code
 		group, err = appendEntry(group, &c)
 		if err := errors.Join(codeErr, err); err != nil {
@@ -290,11 +290,11 @@ func (m *modelled) fail() {
 	}
 }
 
-// TestTailIsALog does what Raft does with a log, at random, and crashes at any time.
-func TestTailIsALog(t *testing.T) {
+// TestWALMatchesModel does what Raft does with a log, at random, and crashes at any time.
+func TestWALMatchesModel(t *testing.T) {
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			m := &modelled{t: t, cfg: testConfig(t, t.TempDir()), r: rand.New(rand.NewPCG(seed, 1)), allowed: [][]raft.Log{nil}}
+			m := &modelStore{t: t, cfg: testConfig(t, t.TempDir()), r: rand.New(rand.NewPCG(seed, 1)), allowed: [][]raft.Log{nil}}
 			m.open()
 			for range 50 {
 				m.step()

@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// cutOff is what a node leaves that was not closed: its directory, and the entries that were durable.
-type cutOff struct {
+// crashImage is what a node leaves that was not closed: its directory, and the entries that were durable.
+type crashImage struct {
 	cfg  Config
 	log  []raft.Log
 	tail []byte
@@ -29,13 +29,13 @@ type cutOff struct {
 	mark []byte  // as it is after a power cut: of the first group
 }
 
-// cut writes groups of entries over an older tail and copies the directory while it is open.
-func cut(t *testing.T, groups ...int) cutOff {
+// newCrashImage writes groups of entries over an older tail and copies the directory while it is open.
+func newCrashImage(t *testing.T, groups ...int) crashImage {
 	t.Helper()
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
 	defer mustClose(t, s)
-	c := cutOff{}
+	c := crashImage{}
 	store := func(count, size int) {
 		logs := make([]*raft.Log, count)
 		for i := range logs {
@@ -52,23 +52,23 @@ func cut(t *testing.T, groups ...int) cutOff {
 	if err := s.Logs().DeleteRange(6, 6); err != nil { // which begins it anew
 		t.Fatal(err)
 	}
-	c.log, c.old = c.log[:5], readFile(t, cfg.Dir, tailFile)
+	c.log, c.old = c.log[:5], readFile(t, cfg.Dir, walFile)
 	for _, size := range groups {
-		c.at = append(c.at, s.tail.at)
+		c.at = append(c.at, s.wal.offset)
 		store(2, size)
 		if c.mark == nil {
 			c.mark = readFile(t, cfg.Dir, markFile)
 		}
 	}
-	c.at, c.id = append(c.at, s.tail.at), s.tail.id
+	c.at, c.id = append(c.at, s.wal.offset), s.wal.id
 	c.cfg = cfg
 	c.cfg.Dir = copyDir(t, cfg.Dir)
-	c.tail = readFile(t, cfg.Dir, tailFile)
+	c.tail = readFile(t, cfg.Dir, walFile)
 	return c
 }
 
-// with returns the configuration of a copy with another tail, which may be none, and the mark as it was or as after a power cut.
-func (c cutOff) with(t *testing.T, tail []byte, powerCut bool) Config {
+// configWith returns the configuration of a copy with another tail, which may be none, and the mark as it was or as after a power cut.
+func (c crashImage) configWith(t *testing.T, tail []byte, powerCut bool) Config {
 	t.Helper()
 	cfg := c.cfg
 	cfg.Dir = copyDir(t, c.cfg.Dir)
@@ -77,7 +77,7 @@ func (c cutOff) with(t *testing.T, tail []byte, powerCut bool) Config {
 			t.Fatal(err)
 		}
 	}
-	path := filepath.Join(cfg.Dir, tailFile)
+	path := filepath.Join(cfg.Dir, walFile)
 	if tail == nil {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestPowerCutInAGroup(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	const sector = 512
 	whole := 0
-	c := cut(t, 90, 9000, 70, 3000, 500)
+	c := newCrashImage(t, 90, 9000, 70, 3000, 500)
 	for last := 1; last+1 < len(c.at); last++ {
 		for try := range 10 {
 			tail := slices.Clone(c.tail)
@@ -105,10 +105,10 @@ func TestPowerCutInAGroup(t *testing.T) {
 				}
 			}
 			written := 5 + 2*(last+1)
-			s := mustOpen(t, c.with(t, tail, true))
-			if err := differs(s, c.log[:written]); err == nil {
+			s := mustOpen(t, c.configWith(t, tail, true))
+			if err := compareLog(s, c.log[:written]); err == nil {
 				whole++
-			} else if err := differs(s, c.log[:written-2]); err != nil || try == 0 {
+			} else if err := compareLog(s, c.log[:written-2]); err != nil || try == 0 {
 				t.Errorf("group %d, try %d: %v", last, try, err)
 			}
 			mustClose(t, s)
@@ -123,7 +123,7 @@ func TestPowerCutInAGroup(t *testing.T) {
 // named, or changes nothing. After a power cut the mark does not tell whether the last group was durable, so that one may be taken for
 // unfinished: never one before.
 func TestInvariant02FlippedByteInTail(t *testing.T) {
-	c := cut(t, 30, 30, 30)
+	c := newCrashImage(t, 30, 30, 30)
 	lengthOf := func(group int) int { return 4 + int(binary.BigEndian.Uint32(c.tail[c.at[group]:])) + macBytes }
 	for group := range 3 {
 		for at := range int(c.at[group+1] - c.at[group]) {
@@ -145,7 +145,7 @@ func TestInvariant02FlippedByteInTail(t *testing.T) {
 				if at >= 8 && at < length-8 && at%7 != group { // all of both ends, and some of what is between
 					continue
 				}
-				cfg := c.with(t, flip(c.tail, int(c.at[group])+at), powerCut)
+				cfg := c.configWith(t, flip(c.tail, int(c.at[group])+at), powerCut)
 				s, err := Open(cfg)
 				switch {
 				case err == nil:
@@ -155,7 +155,7 @@ func TestInvariant02FlippedByteInTail(t *testing.T) {
 					} else if at < length {
 						t.Errorf("group %d, byte %d: it was not noticed", group, at)
 					}
-					if err := differs(s, want); err != nil {
+					if err := compareLog(s, want); err != nil {
 						t.Errorf("group %d, byte %d: %v", group, at, err)
 					}
 					mustClose(t, s)
@@ -170,10 +170,10 @@ func TestInvariant02FlippedByteInTail(t *testing.T) {
 	}
 }
 
-// TestTailOfAnotherTime: no group counts at another place, twice, or after the tail has begun anew, and a tail that is gone is missed, also after a
+// TestStaleWAL: no group counts at another place, twice, or after the tail has begun anew, and a tail that is gone is missed, also after a
 // power cut and by the program before this one, which does not know the file.
-func TestTailOfAnotherTime(t *testing.T) {
-	c, other := cut(t, 30, 30, 30), cut(t, 30, 30, 30)
+func TestStaleWAL(t *testing.T) {
+	c, other := newCrashImage(t, 30, 30, 30), newCrashImage(t, 30, 30, 30)
 	move := func(from, to int) []byte {
 		tail := slices.Clone(c.tail)
 		copy(tail[c.at[to]:], c.tail[c.at[from]:c.at[from+1]])
@@ -191,30 +191,30 @@ func TestTailOfAnotherTime(t *testing.T) {
 		"the second group first": move(1, 0),
 	} {
 		for _, powerCut := range []bool{false, true} {
-			if err := openFails(t, c.with(t, tail, powerCut)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "log entry ") {
+			if err := openFails(t, c.configWith(t, tail, powerCut)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "log entry ") {
 				t.Errorf("%s, after a power cut: %v: %v", name, powerCut, err)
 			}
 		}
 	}
-	s := mustOpen(t, c.with(t, move(0, 3), false))
+	s := mustOpen(t, c.configWith(t, move(0, 3), false))
 	defer mustClose(t, s)
-	if err := differs(s, c.log); err != nil {
+	if err := compareLog(s, c.log); err != nil {
 		t.Errorf("with the first group once more behind the last one: %v", err)
 	}
 }
 
 // TestFailedStartChangesNothing: what an operator is told to copy is as it was.
 func TestFailedStartChangesNothing(t *testing.T) {
-	c := cut(t, 30, 30)
-	cfg := c.with(t, flip(c.tail, 50), false)
-	before := readFile(t, cfg.Dir, tailFile)
+	c := newCrashImage(t, 30, 30)
+	cfg := c.configWith(t, flip(c.tail, 50), false)
+	before := readFile(t, cfg.Dir, walFile)
 	if err := openFails(t, cfg); !errors.Is(err, ErrDamaged) {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(readFile(t, cfg.Dir, tailFile), before) {
+	if !bytes.Equal(readFile(t, cfg.Dir, walFile), before) {
 		t.Error("the tail was changed")
 	}
-	cfg = c.with(t, c.tail, false)
+	cfg = c.configWith(t, c.tail, false)
 	cfg.Keys = testKeys(t, "another")
 	if err := openFails(t, cfg); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("under another key: %v", err)
@@ -222,7 +222,7 @@ func TestFailedStartChangesNothing(t *testing.T) {
 	cfg.Keys = c.cfg.Keys
 	s := mustOpen(t, cfg)
 	defer mustClose(t, s)
-	if err := differs(s, c.log); err != nil {
+	if err := compareLog(s, c.log); err != nil {
 		t.Error(err)
 	}
 }
@@ -232,13 +232,13 @@ type fullLog struct{ raft.LogStore }
 
 func (fullLog) StoreLogs([]*raft.Log) error { return syscall.ENOSPC }
 
-// TestTailOnAFullDisk: the tail takes entries as long as it has room. Then a write fails, nothing is lost, not even when the node ends, and
+// TestWALOnAFullDisk: the tail takes entries as long as it has room. Then a write fails, nothing is lost, not even when the node ends, and
 // the next write after there is room succeeds.
-func TestTailOnAFullDisk(t *testing.T) {
+func TestWALOnAFullDisk(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
-	works := s.tail.store
-	s.tail.store = fullLog{works}
+	works := s.wal.store
+	s.wal.store = fullLog{works}
 	var log []raft.Log
 	store := func() error {
 		l := &raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: make([]byte, 50_000)}
@@ -255,29 +255,29 @@ func TestTailOnAFullDisk(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) || len(log) < 15 {
 		t.Fatalf("after %d entries: %v", len(log), err)
 	}
-	if err := errors.Join(store(), differs(s, log)); !errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), "want") {
+	if err := errors.Join(store(), compareLog(s, log)); !errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), "want") {
 		t.Error(err)
 	}
 	copied := cfg
 	copied.Dir = copyDir(t, cfg.Dir)
-	s.tail.store = works
-	if err := errors.Join(store(), differs(s, log)); err != nil {
+	s.wal.store = works
+	if err := errors.Join(store(), compareLog(s, log)); err != nil {
 		t.Errorf("with room again: %v", err)
 	}
 	mustClose(t, s)
 
 	s = mustOpen(t, copied)
-	if err := differs(s, log[:len(log)-1]); err != nil {
+	if err := compareLog(s, log[:len(log)-1]); err != nil {
 		t.Errorf("after a crash on the full disk: %v", err)
 	}
 	if err := s.Logs().StoreLog(&log[len(log)-1]); err != nil {
 		t.Error(err)
 	}
-	s.tail.store = fullLog{s.tail.store}
+	s.wal.store = fullLog{s.wal.store}
 	mustClose(t, s)
 	s = mustOpen(t, copied)
 	defer mustClose(t, s)
-	if err := differs(s, log); err != nil {
+	if err := compareLog(s, log); err != nil {
 		t.Errorf("after a node was closed on the full disk: %v", err)
 	}
 }
@@ -292,29 +292,29 @@ func TestFailedSyncIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer null.Close()
-	for name, file := range map[string]**os.File{"the tail": &s.tail.file, "the mark": &s.mark.file} {
+	for name, file := range map[string]**os.File{"the tail": &s.wal.file, "the mark": &s.mark.file} {
 		works := *file
 		*file = null
 		if err := s.Logs().StoreLog(&raft.Log{Index: 1, Term: 1}); !errors.Is(err, syscall.EINVAL) {
 			t.Errorf("%s was not synced: %v", name, err)
 		}
 		*file = works
-		if err := differs(s, nil); err != nil {
+		if err := compareLog(s, nil); err != nil {
 			t.Errorf("%s was not synced: %v", name, err)
 		}
 	}
 	write(t, s, 2)
 }
 
-// TestReleasedProgram opens, as the program before this one does, what was closed, and what a crash left after all had gone into raft.db. What it
+// TestPreviousVersionAndWAL opens, as the program before this one does, what was closed, and what a crash left after all had gone into raft.db. What it
 // changes there stays changed.
-func TestReleasedProgram(t *testing.T) {
+func TestPreviousVersionAndWAL(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
 	write(t, s, 9)
 	var crashed string
-	records := s.tail.records.store
-	s.tail.records.store = &steps{StableStore: records, at: func() {
+	records := s.wal.stable.store
+	s.wal.stable.store = &crashPoints{StableStore: records, at: func() {
 		if crashed == "" {
 			crashed = copyDir(t, cfg.Dir)
 		}
@@ -323,7 +323,7 @@ func TestReleasedProgram(t *testing.T) {
 	for name, dir := range map[string]string{"closed": cfg.Dir, "a crash": crashed} {
 		cfg.Dir = dir
 		released := openReleased(t, cfg)
-		if err := differs(released, nil); !strings.Contains(err.Error(), "entries 1 to 9,") {
+		if err := compareLog(released, nil); !strings.Contains(err.Error(), "entries 1 to 9,") {
 			t.Errorf("%s: it finds %v", name, err)
 		}
 		// Another leader takes two entries back, and has another one for their place.
@@ -361,8 +361,8 @@ func openReleased(t *testing.T, cfg Config) *Store {
 	return s
 }
 
-// TestShredClearsTheTail looks for an old command in every file.
-func TestShredClearsTheTail(t *testing.T) {
+// TestShredClearsWAL looks for an old command in every file.
+func TestShredClearsWAL(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
 	defer mustClose(t, s)
@@ -372,7 +372,7 @@ func TestShredClearsTheTail(t *testing.T) {
 	}
 	write(t, s, 9)
 	holds := func() (in []string) {
-		for _, name := range []string{databaseFile, tailFile} {
+		for _, name := range []string{databaseFile, walFile} {
 			if bytes.Contains(readFile(t, cfg.Dir, name), old) {
 				in = append(in, name)
 			}
@@ -380,7 +380,7 @@ func TestShredClearsTheTail(t *testing.T) {
 		return in
 	}
 	snapshot(t, s, 1)
-	if in := holds(); !slices.Contains(in, tailFile) {
+	if in := holds(); !slices.Contains(in, walFile) {
 		t.Fatalf("before, it is in %v", in)
 	}
 	if err := s.Shred(t.Context()); err != nil {
@@ -389,40 +389,40 @@ func TestShredClearsTheTail(t *testing.T) {
 	if in := holds(); in != nil {
 		t.Errorf("it is in %v", in)
 	}
-	if tail := readFile(t, cfg.Dir, tailFile); !bytes.Equal(tail, make([]byte, tailBytes)) {
+	if tail := readFile(t, cfg.Dir, walFile); !bytes.Equal(tail, make([]byte, walBytes)) {
 		t.Errorf("the tail of %d bytes does not hold zeros alone", len(tail))
 	}
 }
 
-// TestCoverOfTheTail: what is in the tail is sealed under the newest master key as all else, and counts when that is asked.
-func TestCoverOfTheTail(t *testing.T) {
+// TestOuterLayerOfWAL: what is in the tail is sealed under the newest master key as all else, and counts when that is asked.
+func TestOuterLayerOfWAL(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
-	covered(t, cfg.Keys)
+	withOuterKeys(t, cfg.Keys)
 	s := mustOpen(t, cfg)
 	defer mustClose(t, s)
 	write(t, s, 4)
-	if done, err := s.CoveredBy(2); err != nil || done {
+	if done, err := s.EncryptedUnder(2); err != nil || done {
 		t.Errorf("an entry in the tail has no cover: %v", err)
 	}
-	if err := errors.Join(cfg.Keys.SetCover(2), s.Logs().DeleteRange(3, 4)); err != nil {
+	if err := errors.Join(cfg.Keys.UseOuterKey(2), s.Logs().DeleteRange(3, 4)); err != nil {
 		t.Fatal(err)
 	}
 	write(t, s, 2)
 	if err := s.Logs().DeleteRange(1, 2); err != nil {
 		t.Fatal(err)
 	}
-	if done, err := s.CoveredBy(2); err != nil || !done {
+	if done, err := s.EncryptedUnder(2); err != nil || !done {
 		t.Errorf("all entries in the tail have a cover: %v", err)
 	}
 	cfg.Dir, cfg.Keys = copyDir(t, cfg.Dir), testKeys(t, "cls")
-	if err := openFails(t, cfg); !errors.Is(err, ErrNoCover) || errors.Is(err, ErrDamaged) {
+	if err := openFails(t, cfg); !errors.Is(err, ErrNoOuterKey) || errors.Is(err, ErrDamaged) {
 		t.Errorf("without the key: %v", err)
 	}
 }
 
-// TestReadsWhileTheTailMoves: Raft reads and shortens the log while it writes. An entry is there from when it was stored on, also while it goes
+// TestReadsDuringCheckpoint: Raft reads and shortens the log while it writes. An entry is there from when it was stored on, also while it goes
 // from the tail into raft.db.
-func TestReadsWhileTheTailMoves(t *testing.T) {
+func TestReadsDuringCheckpoint(t *testing.T) {
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	defer mustClose(t, s)
 	const count, kept = 500, 50
@@ -467,7 +467,7 @@ func TestReadsWhileTheTailMoves(t *testing.T) {
 }
 
 func FuzzGroups(f *testing.F) {
-	keys, id := testKeys(f, "cls"), make([]byte, tailIDBytes)
+	keys, id := testKeys(f, "cls"), make([]byte, walIDBytes)
 	entry, err := appendEntry(nil, &raft.Log{Index: 5, Term: 2, Data: []byte("data"), Extensions: []byte("code")})
 	if err != nil {
 		f.Fatal(err)

@@ -46,8 +46,8 @@ func entriesFrom(first, term uint64, n, size int) (logs []*raft.Log) {
 	return logs
 }
 
-// TestErrorWhileTheTailMoves: what is acknowledged after a move into raft.db that failed half way is there after a kill and after a power cut.
-func TestErrorWhileTheTailMoves(t *testing.T) {
+// TestErrorDuringCheckpoint: what is acknowledged after a move into raft.db that failed half way is there after a kill and after a power cut.
+func TestErrorDuringCheckpoint(t *testing.T) {
 	for _, fault := range []failingOnce{{entries: true}, {entries: true, counts: true}, {id: true}, {id: true, counts: true}} {
 		for _, powerCut := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%+v, power cut %v", fault, powerCut), func(t *testing.T) {
@@ -71,12 +71,12 @@ func TestErrorWhileTheTailMoves(t *testing.T) {
 				}
 				must(store(100))
 				mark := readFile(t, cfg.Dir, markFile) // of the first group, and so on the disk
-				for s.tail.at+300_000 < tailBytes {
+				for s.wal.offset+300_000 < walBytes {
 					must(store(200_000))
 				}
 				broken := fault
-				broken.LogStore, broken.StableStore = s.tail.store, s.tail.records.store
-				s.tail.store, s.tail.records.store = &broken, &broken
+				broken.LogStore, broken.StableStore = s.wal.store, s.wal.stable.store
+				s.wal.store, s.wal.stable.store = &broken, &broken
 				if err := store(400_000); !errors.Is(err, syscall.EIO) {
 					t.Fatal(err)
 				}
@@ -90,7 +90,7 @@ func TestErrorWhileTheTailMoves(t *testing.T) {
 				}
 				after := mustOpen(t, crashed)
 				defer mustClose(t, after)
-				if err := differs(after, log); err != nil {
+				if err := compareLog(after, log); err != nil {
 					t.Errorf("acknowledged entries are gone: %v", err)
 				}
 			})
@@ -98,8 +98,8 @@ func TestErrorWhileTheTailMoves(t *testing.T) {
 	}
 }
 
-// TestEntriesThatFailedDoNotStay: a group that is larger than the tail was refused, and counts in raft.db. Raft goes on without it.
-func TestEntriesThatFailedDoNotStay(t *testing.T) {
+// TestFailedEntriesAreDropped: a group that is larger than the tail was refused, and counts in raft.db. Raft goes on without it.
+func TestFailedEntriesAreDropped(t *testing.T) {
 	for name, next := range map[string]func(raft.LogStore) error{
 		"a new leader's entry":        func(l raft.LogStore) error { return l.StoreLogs(entriesFrom(4, 2, 1, 10)) },
 		"the newest entry taken back": func(l raft.LogStore) error { return l.DeleteRange(3, 3) },
@@ -111,36 +111,36 @@ func TestEntriesThatFailedDoNotStay(t *testing.T) {
 			if err := errors.Join(s.Logs().StoreLogs(entriesFrom(1, 1, 3, 10)), s.Shred(t.Context())); err != nil {
 				t.Fatal(err)
 			}
-			s.tail.store = &failingOnce{LogStore: s.tail.store, entries: true, counts: true}
+			s.wal.store = &failingOnce{LogStore: s.wal.store, entries: true, counts: true}
 			if err := s.Logs().StoreLogs(entriesFrom(4, 1, 5, 250_000)); !errors.Is(err, syscall.EIO) {
 				t.Fatal(err)
 			}
 			if err := next(s.Logs()); err != nil {
 				t.Fatal(err)
 			}
-			want, err := s.End()
+			want, err := s.LastPosition()
 			if err != nil {
 				t.Fatal(err)
 			}
 			cfg.Dir = copyDir(t, cfg.Dir)
 			after := mustOpen(t, cfg)
 			defer mustClose(t, after)
-			if end, err := after.End(); err != nil || end != want || end.Index > 4 {
+			if end, err := after.LastPosition(); err != nil || end != want || end.Index > 4 {
 				t.Errorf("after a crash the log ends at %+v, not %+v: %v", end, want, err)
 			}
 		})
 	}
 }
 
-// TestLostTailBehindASnapshot: the mark that is surely on the disk is behind each snapshot, so a tail that is lost after a power cut is missed.
-func TestLostTailBehindASnapshot(t *testing.T) {
+// TestLostWALAfterSnapshot: the mark that is surely on the disk is behind each snapshot, so a tail that is lost after a power cut is missed.
+func TestLostWALAfterSnapshot(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	s := mustOpen(t, cfg)
 	defer mustClose(t, s)
 	var mark []byte
 	writeMany := func(n int) {
 		for range n {
-			if write(t, s, 1); s.tail.at == blockBytes { // the first group
+			if write(t, s, 1); s.wal.offset == blockBytes { // the first group
 				mark = readFile(t, cfg.Dir, markFile)
 			}
 		}
@@ -156,7 +156,7 @@ func TestLostTailBehindASnapshot(t *testing.T) {
 	}
 	writeMany(6)
 	cfg.Dir = copyDir(t, cfg.Dir)
-	if err := errors.Join(os.WriteFile(filepath.Join(cfg.Dir, markFile), mark, 0o600), os.Remove(filepath.Join(cfg.Dir, tailFile))); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(cfg.Dir, markFile), mark, 0o600), os.Remove(filepath.Join(cfg.Dir, walFile))); err != nil {
 		t.Fatal(err)
 	}
 	if err := openFails(t, cfg); !errors.Is(err, ErrDamaged) {

@@ -50,9 +50,9 @@ func TestEntriesAreReadOnce(t *testing.T) {
 	}
 	s = mustOpen(t, cfg)
 	reads(0, "after the start")
-	s.Applied(last - 1)
+	s.SetApplied(last - 1)
 	reads(0, "when all but one are applied")
-	s.Applied(last)
+	s.SetApplied(last)
 	reads(last, "when all are applied")
 	mustClose(t, s)
 

@@ -20,8 +20,8 @@ func (t *Transport) accept() {
 		conn, err := t.listener.Accept()
 		if err == nil {
 			// In the order in which they came, so that the oldest is the oldest.
-			p := t.pending.add(conn)
-			if p == nil || !t.spawn(func() { t.admit(conn, p) }) {
+			p := t.handshakes.add(conn)
+			if p == nil || !t.spawn(func() { t.handleIncoming(conn, p) }) {
 				_ = conn.Close()
 			}
 			continue
@@ -29,7 +29,7 @@ func (t *Transport) accept() {
 		if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		t.notices.warn(noticeAccept, slog.Any("error", err))
+		t.warnings.warn(msgAcceptFailed, slog.Any("error", err))
 		select { // out of file descriptors, for example
 		case <-t.ctx.Done():
 			return
@@ -38,15 +38,15 @@ func (t *Transport) accept() {
 	}
 }
 
-// admit does the handshake of an incoming connection and hands it to what serves its protocol.
-func (t *Transport) admit(raw net.Conn, p *pendingConn) {
+// handleIncoming does the handshake of an incoming connection and hands it to what serves its protocol.
+func (t *Transport) handleIncoming(raw net.Conn, p *pendingConn) {
 	conn := tls.Server(raw, t.tls.choose)
-	ctx, cancel := context.WithTimeout(t.ctx, handshakeLimit)
+	ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
 	err := conn.HandshakeContext(ctx)
 	cancel()
-	t.pending.remove(p)
+	t.handshakes.remove(p)
 	if err != nil {
-		t.noticeHandshake(err, slog.String("from", raw.RemoteAddr().String()))
+		t.logHandshakeFailure(err, slog.String("from", raw.RemoteAddr().String()))
 		_ = raw.Close()
 		return
 	}
@@ -55,12 +55,12 @@ func (t *Transport) admit(raw net.Conn, p *pendingConn) {
 		t.join.accept(conn)
 		return
 	}
-	c, err := t.enlist(conn, proto, true)
+	c, err := t.register(conn, proto, true)
 	if err == nil {
-		err = c.welcome(t.cfg.now())
+		err = c.sendWelcome(t.cfg.now())
 	}
 	if err != nil {
-		t.noticeHandshake(err, slog.String("from", raw.RemoteAddr().String()))
+		t.logHandshakeFailure(err, slog.String("from", raw.RemoteAddr().String()))
 		_ = raw.Close()
 		if c != nil {
 			_ = c.Close()
@@ -80,21 +80,21 @@ func (t *Transport) admit(raw net.Conn, p *pendingConn) {
 	}
 }
 
-func (t *Transport) noticeHandshake(err error, attrs ...slog.Attr) {
+func (t *Transport) logHandshakeFailure(err error, attrs ...slog.Attr) {
 	if t.ctx.Err() != nil {
 		return
 	}
-	kind := noticeHandshake
-	if r, ok := errors.AsType[*refusal](err); ok {
-		kind = noticePeer
+	kind := msgHandshakeFailed
+	if r, ok := errors.AsType[*certificateError](err); ok {
+		kind = msgCertificateRejected
 		attrs = append(attrs, slog.String("node", r.node))
 	}
-	t.notices.warn(kind, append(attrs, slog.Any("error", err))...)
+	t.warnings.warn(kind, append(attrs, slog.Any("error", err))...)
 }
 
-// enlist takes a connection whose handshake is over among those of members. It asks for the member once more when a Drop or
+// register takes a connection whose handshake is over among those of members. It asks for the member once more when a Drop or
 // a Recheck already sees it, so that none falls between the handshake and the list.
-func (t *Transport) enlist(conn *tls.Conn, proto string, inbound bool) (*memberConn, error) {
+func (t *Transport) register(conn *tls.Conn, proto string, inbound bool) (*memberConn, error) {
 	cs := conn.ConnectionState()
 	if cs.NegotiatedProtocol != proto || len(cs.PeerCertificates) == 0 {
 		return nil, fmt.Errorf("the peer does not speak %s", proto)
@@ -109,16 +109,16 @@ func (t *Transport) enlist(conn *tls.Conn, proto string, inbound bool) (*memberC
 	if !t.conns.add(c) {
 		return nil, ErrClosed
 	}
-	if err := t.still(c); err != nil {
+	if err := t.verifyStillMember(c); err != nil {
 		_ = c.Close()
 		return nil, err
 	}
 	return c, nil
 }
 
-// welcome tells the dialling side that it was accepted, and this node's clock.
-func (c *memberConn) welcome(now time.Time) error {
-	if err := c.SetWriteDeadline(time.Now().Add(handshakeLimit)); err != nil {
+// sendWelcome tells the dialling side that it was accepted, and this node's clock.
+func (c *memberConn) sendWelcome(now time.Time) error {
+	if err := c.SetWriteDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, welcomeBytes), uint64(now.UnixNano()))
@@ -134,17 +134,17 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 	c, err := t.dial(ctx, peer, proto)
 	switch {
 	case err == nil:
-		t.refusals.Delete(peer.ID)
+		t.rejectedBy.Delete(peer.ID)
 		return c, nil
 	case t.ctx.Err() != nil:
 		return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, ErrClosed)
-	case refusedByPeer(err):
-		t.refusals.Store(peer.ID, struct{}{})
-		t.notices.warn(noticeRefused, slog.String("by", peer.String()))
+	case rejectedByPeer(err):
+		t.rejectedBy.Store(peer.ID, struct{}{})
+		t.warnings.warn(msgRejectedByPeer, slog.String("by", peer.String()))
 		return nil, fmt.Errorf("node %s: %w: this node is %w there: %w", peer, ErrUnreachable, ErrRefused, err)
 	}
-	if r, ok := errors.AsType[*refusal](err); ok {
-		t.notices.warn(noticePeer, slog.String("to", peer.String()), slog.String("node", r.node), slog.Any("error", err))
+	if r, ok := errors.AsType[*certificateError](err); ok {
+		t.warnings.warn(msgCertificateRejected, slog.String("to", peer.String()), slog.String("node", r.node), slog.Any("error", err))
 	}
 	return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, err)
 }
@@ -153,7 +153,7 @@ func (t *Transport) connect(ctx context.Context, peer Peer, proto string) (*memb
 // learns of it in no other way.
 func (t *Transport) RefusedBy() int {
 	n := 0
-	t.refusals.Range(func(_, _ any) bool { n++; return true })
+	t.rejectedBy.Range(func(_, _ any) bool { n++; return true })
 	return n
 }
 
@@ -162,11 +162,11 @@ func (t *Transport) dial(ctx context.Context, peer Peer, proto string) (*memberC
 		return nil, errors.New("a node does not dial itself")
 	}
 	if _, ok := t.cfg.Member(peer.ID); !ok {
-		return nil, refuse(peer.ID, "node %s is not a member", peer.ID)
+		return nil, rejectCertificate(peer.ID, "node %s is not a member", peer.ID)
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeLimit)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	tcp, cancelTCP := context.WithTimeout(ctx, connectLimit)
+	tcp, cancelTCP := context.WithTimeout(ctx, connectTimeout)
 	raw, err := t.cfg.Dial(tcp, "tcp", peer.Address)
 	cancelTCP()
 	if err != nil {
@@ -180,7 +180,7 @@ func (t *Transport) dial(ctx context.Context, peer Peer, proto string) (*memberC
 		_ = raw.Close()
 		return nil, err
 	}
-	c, err := t.enlist(conn, proto, false)
+	c, err := t.register(conn, proto, false)
 	if err != nil {
 		_ = raw.Close()
 		return nil, err
@@ -203,6 +203,6 @@ func (t *Transport) awaitWelcome(ctx context.Context, c *memberConn) error {
 	if err != nil {
 		return err
 	}
-	t.measure(c.node, time.Unix(0, int64(binary.BigEndian.Uint64(b[:]))), time.Since(began)) //nolint:gosec // as i64
+	t.recordSkew(c.node, time.Unix(0, int64(binary.BigEndian.Uint64(b[:]))), time.Since(began)) //nolint:gosec // as i64
 	return c.SetDeadline(time.Time{})
 }

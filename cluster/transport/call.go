@@ -13,13 +13,13 @@ import (
 const (
 	// maxCallsPerNode bounds the calls to one node that are under way, and those of one node that run here.
 	maxCallsPerNode = 256
-	// holdOff is how long a node that could not be reached is not dialled again: a caller that tries in a loop must not cost a
+	// redialDelay is how long a node that could not be reached is not dialled again: a caller that tries in a loop must not cost a
 	// handshake, and the token a signature, each time.
-	holdOff = 100 * time.Millisecond
+	redialDelay = 100 * time.Millisecond
 
-	watchInterval = 500 * time.Millisecond
-	silentTicks   = 4  // without a byte after a ping, and the peer is given up
-	idleTicks     = 30 // between pings while nothing is asked
+	watchInterval  = 500 * time.Millisecond
+	maxSilentTicks = 4  // without a byte after a ping, and the peer is given up
+	idlePingTicks  = 30 // between pings while nothing is asked
 )
 
 // Call sends a request to a node and returns its answer. ctx bounds it, and the peer learns how long that is. The request must
@@ -58,8 +58,8 @@ func (t *Transport) call(ctx context.Context, peer Peer, method string, request 
 		if err != nil {
 			return nil, err
 		}
-		if err := t.still(c.conn); err != nil {
-			c.end(err)
+		if err := t.verifyStillMember(c.conn); err != nil {
+			c.closeWithError(err)
 			if !fresh {
 				continue
 			}
@@ -74,21 +74,21 @@ func (t *Transport) call(ctx context.Context, peer Peer, method string, request 
 	}
 }
 
-// link is the way to one node: at most one connection, dialled when it is needed, by one goroutine for all that wait.
-type link struct {
+// peerLink manages the connection to one node: at most one, dialed on demand by one goroutine for all waiting callers.
+type peerLink struct {
 	t     *Transport
 	peer  Peer
 	slots chan struct{}
 
-	mu      sync.Mutex
-	caller  *caller
-	dialing chan struct{} // closed when the dial is over; nil while there is none
-	err     error         // of the last dial
-	failed  time.Time
+	mu       sync.Mutex
+	client   *clientConn
+	dialing  chan struct{} // closed when the dial is over; nil while there is none
+	err      error         // of the last dial
+	failedAt time.Time
 }
 
 // link returns the way to a node. A node that has another address now gets a new one.
-func (t *Transport) link(peer Peer) (*link, error) {
+func (t *Transport) link(peer Peer) (*peerLink, error) {
 	if !validID(peer.ID) || peer.Address == "" {
 		return nil, fmt.Errorf("%w: %q is not a node and its address", ErrUnreachable, peer.String())
 	}
@@ -103,33 +103,33 @@ func (t *Transport) link(peer Peer) (*link, error) {
 	l := t.links[peer.ID]
 	if l == nil || l.peer != peer {
 		if l != nil {
-			l.retire()
+			l.close()
 		}
-		l = &link{t: t, peer: peer, slots: make(chan struct{}, maxCallsPerNode)}
+		l = &peerLink{t: t, peer: peer, slots: make(chan struct{}, maxCallsPerNode)}
 		t.links[peer.ID] = l
 	}
 	return l, nil
 }
 
-// retire ends the connection of a link that is no longer used.
-func (l *link) retire() {
+// close ends the connection of a link that is no longer used.
+func (l *peerLink) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.caller != nil {
-		l.caller.end(errors.New("the node has another address now"))
+	if l.client != nil {
+		l.client.closeWithError(errors.New("the node has another address now"))
 	}
 }
 
 // get returns the connection; fresh tells that it was dialled for this.
-func (l *link) get(ctx context.Context) (c *caller, fresh bool, err error) {
+func (l *peerLink) get(ctx context.Context) (c *clientConn, fresh bool, err error) {
 	l.mu.Lock()
-	if l.caller != nil && !l.caller.ended() {
-		c := l.caller
+	if l.client != nil && !l.client.isClosed() {
+		c := l.client
 		l.mu.Unlock()
 		return c, false, nil
 	}
 	if l.dialing == nil {
-		if l.err != nil && time.Since(l.failed) < holdOff {
+		if l.err != nil && time.Since(l.failedAt) < redialDelay {
 			err := l.err
 			l.mu.Unlock()
 			return nil, false, err
@@ -153,46 +153,46 @@ func (l *link) get(ctx context.Context) (c *caller, fresh bool, err error) {
 	if l.err != nil {
 		return nil, false, l.err
 	}
-	return l.caller, true, nil
+	return l.client, true, nil
 }
 
 // dial makes the connection, on the transport's time: who asked first may give up sooner than the others.
-func (l *link) dial(dialing chan struct{}) {
+func (l *peerLink) dial(dialing chan struct{}) {
 	conn, err := l.t.connect(l.t.ctx, l.peer, protoNode)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer close(dialing)
 	l.dialing = nil
 	if l.err = err; err != nil {
-		l.failed = time.Now()
+		l.failedAt = time.Now()
 		return
 	}
-	c := &caller{pipe: newPipe(conn), t: l.t, waiting: map[uint64]*waiting{}}
-	if !l.t.spawn(c.write) || !l.t.spawn(c.read) || !l.t.spawn(c.watch) {
-		c.end(ErrClosed)
+	c := &clientConn{framedConn: newFramedConn(conn), t: l.t, pending: map[uint64]*pendingCall{}}
+	if !l.t.spawn(c.writeLoop) || !l.t.spawn(c.readLoop) || !l.t.spawn(c.keepAliveLoop) {
+		c.closeWithError(ErrClosed)
 	}
-	l.caller = c
+	l.client = c
 }
 
-// caller is the calling side of a connection.
-type caller struct {
-	*pipe
+// clientConn is the client side of an RPC connection.
+type clientConn struct {
+	*framedConn
 	t *Transport
 
 	mu      sync.Mutex
-	last    uint64
-	waiting map[uint64]*waiting
+	lastID  uint64
+	pending map[uint64]*pendingCall
 	pinged  time.Time // of the last ping, guarded by mu
 }
 
-// waiting is a call that has no answer yet.
-type waiting struct {
+// pendingCall is a call that awaits its response.
+type pendingCall struct {
 	state  atomic.Int32
 	began  time.Time
-	answer chan answer // one place
+	result chan callResult // one place
 }
 
-type answer struct {
+type callResult struct {
 	body []byte
 	err  error
 }
@@ -203,21 +203,21 @@ const (
 	stateAbandoned // before it was sent; it never will be
 )
 
-func (c *caller) call(ctx context.Context, method string, request []byte) ([]byte, error) {
-	w := &waiting{began: time.Now(), answer: make(chan answer, 1)}
+func (c *clientConn) call(ctx context.Context, method string, request []byte) ([]byte, error) {
+	w := &pendingCall{began: time.Now(), result: make(chan callResult, 1)}
 	c.mu.Lock()
-	c.last++
-	id := c.last
-	c.waiting[id] = w
+	c.lastID++
+	id := c.lastID
+	c.pending[id] = w
 	c.mu.Unlock()
-	defer c.forget(id)
+	defer c.removePending(id)
 
 	var limit time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = max(time.Until(deadline), time.Millisecond)
 	}
-	o := outgoing{
-		head: requestHead(id, limit, method, len(request)), payload: request,
+	o := outgoingFrame{
+		head: requestHeader(id, limit, method, len(request)), payload: request,
 		claim: func() bool { return w.state.CompareAndSwap(stateQueued, stateSent) },
 	}
 	select {
@@ -226,64 +226,64 @@ func (c *caller) call(ctx context.Context, method string, request []byte) ([]byt
 	case <-ctx.Done():
 	}
 	select {
-	case a := <-w.answer:
+	case a := <-w.result:
 		return a.body, a.err
 	case <-c.done:
 		select {
-		case a := <-w.answer: // the last thing that arrived
+		case a := <-w.result: // the last thing that arrived
 			return a.body, a.err
 		default:
-			return nil, c.lost(w, c.err)
+			return nil, c.noResponseError(w, c.err)
 		}
 	case <-ctx.Done():
-		err := c.lost(w, ctx.Err())
+		err := c.noResponseError(w, ctx.Err())
 		if errors.Is(err, ErrInterrupted) {
-			c.offer(outgoing{head: appendHead(nil, kindCancel, id, 0)})
+			c.tryEnqueue(outgoingFrame{head: appendHeader(nil, kindCancel, id, 0)})
 		}
 		return nil, err
 	}
 }
 
-// lost says what a call without an answer comes to: a request that was not sent by now never will be.
-func (c *caller) lost(w *waiting, cause error) error {
+// noResponseError says what a call without an answer comes to: a request that was not sent by now never will be.
+func (c *clientConn) noResponseError(w *pendingCall, cause error) error {
 	if w.state.CompareAndSwap(stateQueued, stateAbandoned) {
 		return fmt.Errorf("node %s: %w: %w", c.conn.node, ErrUnreachable, cause)
 	}
 	return fmt.Errorf("node %s: %w: %w", c.conn.node, ErrInterrupted, cause)
 }
 
-func (c *caller) forget(id uint64) {
+func (c *clientConn) removePending(id uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.waiting, id)
+	delete(c.pending, id)
 }
 
-// read hands answers to those that wait, until the connection ends.
-func (c *caller) read() {
-	r := bufio.NewReaderSize(c.pipe, bufferBytes)
+// readLoop hands answers to those that wait, until the connection ends.
+func (c *clientConn) readLoop() {
+	r := bufio.NewReaderSize(c.framedConn, bufferBytes)
 	for {
 		f, err := readFrame(r)
 		if err == nil {
-			err = c.take(f)
+			err = c.handleFrame(f)
 		}
 		if err != nil {
-			c.end(err)
+			c.closeWithError(err)
 			return
 		}
 	}
 }
 
-func (c *caller) take(f frame) error {
-	clock, body, err := parseClock(f.body)
+func (c *clientConn) handleFrame(f frame) error {
+	clock, body, err := parseTiming(f.body)
 	if err != nil {
 		return err
 	}
-	var a answer
+	var a callResult
 	switch f.kind {
-	case kindAnswer:
+	case kindResponse:
 		a.body = body
-	case kindRefusal:
-		refused, err := parseRefusal(body)
+	case kindError:
+		refused, err := parseErrorFrame(body)
 		if err != nil {
 			return err
 		}
@@ -295,26 +295,26 @@ func (c *caller) take(f frame) error {
 		c.mu.Lock()
 		pinged := c.pinged
 		c.mu.Unlock()
-		c.t.measure(c.conn.node, clock.wall, time.Since(pinged))
+		c.t.recordSkew(c.conn.node, clock.wall, time.Since(pinged))
 		return nil
 	default:
 		return fmt.Errorf("%w: kind %d from the side that answers", errFrame, f.kind)
 	}
 	c.mu.Lock()
-	w := c.waiting[f.id]
-	delete(c.waiting, f.id)
+	w := c.pending[f.id]
+	delete(c.pending, f.id)
 	c.mu.Unlock()
 	if w == nil { // its caller has gone
 		return nil
 	}
-	c.t.measure(c.conn.node, clock.wall, time.Since(w.began)-clock.taken)
-	w.answer <- a
+	c.t.recordSkew(c.conn.node, clock.wall, time.Since(w.began)-clock.elapsed)
+	w.result <- a
 	return nil
 }
 
-// watch gives the connection up when the peer is silent. It counts its own ticks, so that a pause of this process is no
+// keepAliveLoop gives the connection up when the peer is silent. It counts its own ticks, so that a pause of this process is no
 // silence of the peer.
-func (c *caller) watch() {
+func (c *clientConn) keepAliveLoop() {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	var heard uint64
@@ -326,26 +326,26 @@ func (c *caller) watch() {
 			return
 		case <-tick.C:
 		}
-		if now := c.heard.Load(); now != heard || c.large.Load() {
+		if now := c.bytesRead.Load(); now != heard || c.writingLarge.Load() {
 			heard, quiet, asked = now, 0, false
 			continue
 		}
 		quiet++
 		if asked {
-			if quiet >= silentTicks {
-				c.end(errors.New("the node is silent"))
+			if quiet >= maxSilentTicks {
+				c.closeWithError(errors.New("the node is silent"))
 				return
 			}
 			continue
 		}
 		c.mu.Lock()
-		ping := len(c.waiting) > 0 || quiet >= idleTicks
+		ping := len(c.pending) > 0 || quiet >= idlePingTicks
 		if ping {
 			c.pinged = time.Now()
 		}
 		c.mu.Unlock()
 		if ping {
-			c.offer(outgoing{head: appendHead(nil, kindPing, 0, 0)})
+			c.tryEnqueue(outgoingFrame{head: appendHeader(nil, kindPing, 0, 0)})
 			asked, quiet = true, 0
 		}
 	}

@@ -20,7 +20,7 @@ func TestCall(t *testing.T) {
 	a, b := w.node("node_a"), w.node("node_b")
 	for _, size := range []int{0, 1, bufferBytes, bufferBytes + 1, 1 << 20} {
 		request := bytes.Repeat([]byte{byte(size)}, size)
-		answer, err := a.Call(within(t, patience), b.peer, "echo", request)
+		answer, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "echo", request)
 		if want := append([]byte("node_a echo "), request...); err != nil || !bytes.Equal(answer, want) {
 			t.Errorf("%d bytes: %d bytes, %v", size, len(answer), err)
 		}
@@ -93,9 +93,9 @@ func TestCallErrors(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			limit := tt.limit
 			if limit == 0 {
-				limit = patience
+				limit = testTimeout
 			}
-			_, err := a.Call(within(t, limit), tt.peer, tt.method, tt.request)
+			_, err := a.Call(contextWithTimeout(t, limit), tt.peer, tt.method, tt.request)
 			for _, is := range tt.is {
 				if !errors.Is(err, is) {
 					t.Errorf("error %v, want it to be %v", err, is)
@@ -122,7 +122,7 @@ func TestCallErrors(t *testing.T) {
 		t.Errorf("the value of a panic is in the log: %s", b.log)
 	}
 	b.Handle(nil)
-	if _, err := a.Call(within(t, patience), b.peer, "echo", nil); !hasCode(err, CodeNotReady) {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "echo", nil); !hasCode(err, CodeNotReady) {
 		t.Errorf("without a handler: %v", err)
 	}
 }
@@ -132,8 +132,8 @@ func hasCode(err error, code string) bool {
 	return ok && e.Code == code
 }
 
-// TestCallCancelled tells the handler when its caller has gone, and leaves the connection to the other calls.
-func TestCallCancelled(t *testing.T) {
+// TestCallCanceled tells the handler when its caller has gone, and leaves the connection to the other calls.
+func TestCallCanceled(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
 	running, ended := make(chan time.Time, 1), make(chan struct{})
@@ -146,14 +146,14 @@ func TestCallCancelled(t *testing.T) {
 		}
 		return nil, nil
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	result := make(chan error, 1)
 	go func() {
 		_, err := a.Call(ctx, b.peer, "wait", nil)
 		result <- err
 	}()
-	if left := time.Until(<-running); left > patience || left < patience/2 {
-		t.Errorf("the handler has %v left, the caller %v", left, patience)
+	if left := time.Until(<-running); left > testTimeout || left < testTimeout/2 {
+		t.Errorf("the handler has %v left, the caller %v", left, testTimeout)
 	}
 	before := a.conns.list()
 	cancel()
@@ -162,10 +162,10 @@ func TestCallCancelled(t *testing.T) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("the handler is not told")
 	}
-	if _, err := a.Call(within(t, patience), b.peer, "next", nil); err != nil {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "next", nil); err != nil {
 		t.Error(err)
 	}
 	if after := a.conns.list(); len(after) != 1 || !slices.Equal(before, after) {
@@ -173,8 +173,8 @@ func TestCallCancelled(t *testing.T) {
 	}
 }
 
-// TestCallsTogether runs calls of all sizes at once, in both directions, while connections are dropped.
-func TestCallsTogether(t *testing.T) {
+// TestConcurrentCalls runs calls of all sizes at once, in both directions, while connections are dropped.
+func TestConcurrentCalls(t *testing.T) {
 	w := newWorld(t)
 	nodes := []*node{w.node("node_a"), w.node("node_b"), w.node("node_c")}
 	var wg sync.WaitGroup
@@ -193,7 +193,7 @@ func TestCallsTogether(t *testing.T) {
 				if i%50 == 49 {
 					request = bytes.Repeat([]byte{byte(g)}, 200_000)
 				}
-				limit := patience
+				limit := testTimeout
 				if i%20 == 7 {
 					limit = 300 * time.Microsecond
 				}
@@ -257,20 +257,20 @@ func TestCallsBounded(t *testing.T) {
 	var wg sync.WaitGroup
 	for range maxCallsPerNode + 50 {
 		wg.Go(func() {
-			if _, err := a.Call(within(t, patience), b.peer, "m", nil); err != nil {
+			if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	eventually(t, "all places are taken", func() bool { return running.Load() == maxCallsPerNode })
-	if _, err := a.Call(within(t, 20*time.Millisecond), b.peer, "m", nil); !errors.Is(err, ErrUnreachable) {
+	if _, err := a.Call(contextWithTimeout(t, 20*time.Millisecond), b.peer, "m", nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("one call too many: %v, want it not sent", err)
 	}
 	c, _, err := a.links["node_b"].get(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.call(within(t, patience), "m", nil); !hasCode(err, CodeBusy) {
+	if _, err := c.call(contextWithTimeout(t, testTimeout), "m", nil); !hasCode(err, CodeBusy) {
 		t.Errorf("one call too many, sent: %v", err)
 	}
 	close(release)
@@ -340,20 +340,20 @@ func TestPartition(t *testing.T) {
 	w := newWorld(t)
 	g := &gate{}
 	a, b := w.node("node_a", func(c *Config) { c.Dial = g.dial }), w.node("node_b")
-	if _, err := a.Call(within(t, patience), b.peer, "m", nil); err != nil {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); err != nil {
 		t.Fatal(err)
 	}
 	g.shut()
-	ctx := within(t, patience)
+	ctx := contextWithTimeout(t, testTimeout)
 	if _, err := a.Call(ctx, b.peer, "m", nil); !errors.Is(err, ErrInterrupted) || ctx.Err() != nil {
 		t.Errorf("Call = %v, want it interrupted before its time is over", err)
 	}
-	if _, err := a.Call(within(t, 100*time.Millisecond), b.peer, "m", nil); !errors.Is(err, ErrUnreachable) {
+	if _, err := a.Call(contextWithTimeout(t, 100*time.Millisecond), b.peer, "m", nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("Call = %v, want the node unreachable", err)
 	}
 	g.open()
 	eventually(t, "a call after the partition", func() bool {
-		_, err := a.Call(within(t, patience), b.peer, "m", nil)
+		_, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil)
 		return err == nil
 	})
 }
@@ -364,16 +364,16 @@ func TestSlowHandlerIsNotSilent(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
 	b.Handle(func(context.Context, string, string, []byte) ([]byte, error) {
-		time.Sleep((silentTicks + 2) * watchInterval)
+		time.Sleep((maxSilentTicks + 2) * watchInterval)
 		return nil, nil
 	})
-	if _, err := a.Call(within(t, patience), b.peer, "m", nil); err != nil {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestHoldOff does not dial a node that cannot be reached for each call of a loop.
-func TestHoldOff(t *testing.T) {
+// TestRedialDelay does not dial a node that cannot be reached for each call of a loop.
+func TestRedialDelay(t *testing.T) {
 	w := newWorld(t)
 	var dials atomic.Int32
 	a := w.node("node_a", func(c *Config) {
@@ -387,16 +387,16 @@ func TestHoldOff(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			for time.Since(began) < 3*holdOff {
-				if _, err := a.Call(within(t, patience), Peer{"node_b", "127.0.0.1:1"}, "m", nil); !errors.Is(err, ErrUnreachable) {
+			for time.Since(began) < 3*redialDelay {
+				if _, err := a.Call(contextWithTimeout(t, testTimeout), Peer{"node_b", "127.0.0.1:1"}, "m", nil); !errors.Is(err, ErrUnreachable) {
 					t.Error(err)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	if took := time.Since(began); int(dials.Load()) > 2+int(took/holdOff) {
-		t.Errorf("%d dials in %v, want at most one in %v", dials.Load(), took, holdOff)
+	if took := time.Since(began); int(dials.Load()) > 2+int(took/redialDelay) {
+		t.Errorf("%d dials in %v, want at most one in %v", dials.Load(), took, redialDelay)
 	}
 }
 
@@ -404,29 +404,29 @@ func TestHoldOff(t *testing.T) {
 func TestRestart(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
-	if _, err := a.Call(within(t, patience), b.peer, "m", nil); err != nil {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "unreachable", func() bool {
-		_, err := a.Call(within(t, patience), b.peer, "m", nil)
+		_, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil)
 		return errors.Is(err, ErrUnreachable)
 	})
 	again := w.node("node_b", func(c *Config) { c.Listen = b.peer.Address })
 	eventually(t, "a call after the restart", func() bool {
-		_, err := a.Call(within(t, patience), again.peer, "m", nil)
+		_, err := a.Call(contextWithTimeout(t, testTimeout), again.peer, "m", nil)
 		return err == nil
 	})
 	if err := again.Close(); err != nil {
 		t.Fatal(err)
 	}
 	moved := w.node("node_b")
-	if _, err := a.Call(within(t, patience), moved.peer, "m", nil); err != nil {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), moved.peer, "m", nil); err != nil {
 		t.Errorf("a call to the new address: %v", err)
 	}
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); !errors.Is(err, ErrClosed) || !errors.Is(err, ErrUnreachable) {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrClosed) || !errors.Is(err, ErrUnreachable) {
 		t.Errorf("a call on a closed transport: %v", err)
 	}
 }
@@ -437,14 +437,14 @@ func TestCallersBounded(t *testing.T) {
 	a, b := w.node("node_a"), w.node("node_b")
 	for range 3 * maxCallersPerNode {
 		conn, err := client(t, a.Addr(), &tls.Config{NextProtos: []string{protoNode}, Certificates: []tls.Certificate{*b.cert}})
-		if err := welcomed(conn, err); err != nil {
+		if err := checkAccepted(conn, err); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if n := len(a.conns.list()); n != maxCallersPerNode {
 		t.Errorf("%d connections, want %d", n, maxCallersPerNode)
 	}
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); err != nil {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -453,7 +453,7 @@ func TestCallersBounded(t *testing.T) {
 func TestSkew(t *testing.T) {
 	w := newWorld(t)
 	a := w.node("node_a")
-	b := w.node("node_b", func(c *Config) { c.Skewed = 90 * time.Second })
+	b := w.node("node_b", func(c *Config) { c.ClockOffset = 90 * time.Second })
 	if d := a.Skew("node_b"); d != 0 {
 		t.Errorf("skew of a node that was never heard: %v", d)
 	}
@@ -468,7 +468,7 @@ func TestSkew(t *testing.T) {
 	}
 	call := func(n *node, peer Peer) {
 		t.Helper()
-		if _, err := n.Call(within(t, patience), peer, "m", nil); err != nil {
+		if _, err := n.Call(contextWithTimeout(t, testTimeout), peer, "m", nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -481,14 +481,14 @@ func TestSkew(t *testing.T) {
 	for _, s := range []*StreamLayer[string]{sa, sb} {
 		go func() { _, _ = s.Accept() }()
 	}
-	if _, err := sa.Dial(b.peer.String(), patience); err != nil {
+	if _, err := sa.Dial(b.peer.String(), testTimeout); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := sb.Dial(a.peer.String(), patience); err != nil {
+	if _, err := sb.Dial(a.peer.String(), testTimeout); err != nil {
 		t.Fatal(err)
 	}
 	check("streams")
-	a.measure("node_b", time.Now().Add(time.Hour), 2*time.Second) // over a pause of this process
+	a.recordSkew("node_b", time.Now().Add(time.Hour), 2*time.Second) // over a pause of this process
 	check("a pause")
 }
 
@@ -500,17 +500,17 @@ func TestFramesRefused(t *testing.T) {
 		<-ctx.Done()
 		return nil, nil
 	})
-	request := requestHead(1, 0, "m", 0)
+	request := requestHeader(1, 0, "m", 0)
 	for name, bytes := range map[string][]byte{
 		"an id twice":      append(slices.Clone(request), request...),
 		"an unknown kind":  {0, 0, 0, 9, 9, 0, 0, 0, 0, 0, 0, 0, 0},
 		"too long":         {0x7f, 0, 0, 0, kindRequest, 0, 0, 0, 0, 0, 0, 0, 0},
 		"too short":        {0, 0, 0, 8, kindRequest, 0, 0, 0, 0, 0, 0, 0, 0},
-		"an empty request": appendHead(nil, kindRequest, 1, 0),
-		"an answer":        answerHead(1, clock{}, 0),
+		"an empty request": appendHeader(nil, kindRequest, 1, 0),
+		"an answer":        responseHeader(1, timing{}, 0),
 	} {
 		conn, err := client(t, a.Addr(), &tls.Config{NextProtos: []string{protoNode}, Certificates: []tls.Certificate{*b.cert}})
-		if err := welcomed(conn, err); err != nil {
+		if err := checkAccepted(conn, err); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := conn.Write(bytes); err != nil {
@@ -524,7 +524,7 @@ func TestFramesRefused(t *testing.T) {
 			t.Errorf("%s: the connection is still open", name)
 		}
 	}
-	if !strings.Contains(a.log.String(), noticeFrame) {
+	if !strings.Contains(a.log.String(), msgMalformedFrame) {
 		t.Errorf("nothing in the log:\n%s", a.log)
 	}
 }
@@ -541,7 +541,7 @@ func TestClose(t *testing.T) {
 	})
 	result := make(chan error, 1)
 	go func() {
-		_, err := a.Call(within(t, patience), b.peer, "m", nil)
+		_, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil)
 		result <- err
 	}()
 	<-running
@@ -550,7 +550,7 @@ func TestClose(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took >= closeLimit {
+	if took := time.Since(began); took >= closeTimeout {
 		t.Errorf("only its limit ended Close, after %v", took)
 	}
 	if err := <-result; !errors.Is(err, ErrInterrupted) {
@@ -559,7 +559,7 @@ func TestClose(t *testing.T) {
 	if _, err := streams.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Accept = %v", err)
 	}
-	if _, err := streams.Dial(a.peer.String(), patience); err == nil {
+	if _, err := streams.Dial(a.peer.String(), testTimeout); err == nil {
 		t.Error("a closed transport dials")
 	}
 	if n := len(b.conns.list()); n != 0 {
@@ -570,23 +570,23 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// from is a connection that says where it comes from.
-type from struct {
+// addressedConn is a connection that says where it comes from.
+type addressedConn struct {
 	net.Conn
 	addr string
 	shut bool
 }
 
-func (f *from) RemoteAddr() net.Addr { return peerAddr{Peer{Address: f.addr}} }
-func (f *from) Close() error         { f.shut = true; return nil }
+func (f *addressedConn) RemoteAddr() net.Addr { return peerAddr{Peer{Address: f.addr}} }
+func (f *addressedConn) Close() error         { f.shut = true; return nil }
 
 // TestPending closes the oldest handshake of an address that has too many, and the oldest of all when all have too many.
 func TestPending(t *testing.T) {
-	var p pending
+	var p handshakeSet
 	p.init()
-	var all []*from
+	var all []*addressedConn
 	add := func(host string) {
-		f := &from{addr: host}
+		f := &addressedConn{addr: host}
 		all = append(all, f)
 		p.add(f)
 	}
@@ -634,7 +634,7 @@ func TestStreamsBounded(t *testing.T) {
 		}
 	}()
 	open := func(n *node) net.Conn {
-		conn, err := streams[n].Dial(a.peer.String(), patience)
+		conn, err := streams[n].Dial(a.peer.String(), testTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -644,7 +644,7 @@ func TestStreamsBounded(t *testing.T) {
 	for range maxStreamsPerNode {
 		open(b)
 	}
-	_ = first.SetReadDeadline(time.Now().Add(patience))
+	_ = first.SetReadDeadline(time.Now().Add(testTimeout))
 	_, err := first.Read(make([]byte, 1))
 	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
 		t.Error("the oldest stream is still open")

@@ -14,9 +14,9 @@ import (
 const (
 	uriScheme = "cryptoserve"
 
-	// CertificateLife is how long a node certificate is valid from its issue, CertificateBackdate how long before it,
+	// CertificateLifetime is how long a node certificate is valid from its issue, CertificateBackdate how long before it,
 	// for peers whose clocks are behind.
-	CertificateLife     = 24 * time.Hour
+	CertificateLifetime = 24 * time.Hour
 	CertificateBackdate = 5 * time.Minute
 )
 
@@ -29,7 +29,7 @@ func NodeURI(clusterID, nodeID string) *url.URL {
 func KeyHash(c *x509.Certificate) [32]byte { return sha256.Sum256(c.RawSubjectPublicKeyInfo) }
 
 // NodeCertificate issues the certificate of a node's key for the cluster port, DER: for both ends of TLS, valid from
-// CertificateBackdate before now for CertificateLife after it, but never beyond the CA's own.
+// CertificateBackdate before now for CertificateLifetime after it, but never beyond the CA's own.
 func NodeCertificate(ca *x509.Certificate, caKey crypto.Signer, clusterID, nodeID string, key crypto.PublicKey, now time.Time) (
 	[]byte, error,
 ) {
@@ -37,7 +37,7 @@ func NodeCertificate(ca *x509.Certificate, caKey crypto.Signer, clusterID, nodeI
 	if err != nil {
 		return nil, err
 	}
-	until := now.Add(CertificateLife)
+	until := now.Add(CertificateLifetime)
 	if until.After(ca.NotAfter) {
 		until = ca.NotAfter
 	}

@@ -27,8 +27,8 @@ type memberConn struct {
 	proto   string
 	inbound bool
 
-	owner *registry
-	place *list.Element
+	owner   *connRegistry
+	element *list.Element
 }
 
 // Close ends the connection.
@@ -37,18 +37,18 @@ func (c *memberConn) Close() error {
 	return c.NetConn().Close()
 }
 
-// registry knows the open connections with members, oldest first.
-type registry struct {
+// connRegistry knows the open connections with members, oldest first.
+type connRegistry struct {
 	mu   sync.Mutex
 	all  *list.List // of *memberConn
 	done bool
 }
 
-func (r *registry) init() { r.all = list.New() }
+func (r *connRegistry) init() { r.all = list.New() }
 
 // add takes a connection; false when the transport is closed. Of too many that the node opened for this protocol it closes
 // the oldest.
-func (r *registry) add(c *memberConn) bool {
+func (r *connRegistry) add(c *memberConn) bool {
 	limit := maxStreamsPerNode
 	if c.proto == protoNode {
 		limit = maxCallersPerNode
@@ -75,7 +75,7 @@ func (r *registry) add(c *memberConn) bool {
 		}
 	}
 	c.owner = r
-	c.place = r.all.PushBack(c)
+	c.element = r.all.PushBack(c)
 	r.mu.Unlock()
 	if oldest != nil {
 		_ = oldest.Close()
@@ -83,17 +83,17 @@ func (r *registry) add(c *memberConn) bool {
 	return true
 }
 
-func (r *registry) remove(c *memberConn) {
+func (r *connRegistry) remove(c *memberConn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c.place != nil {
-		r.all.Remove(c.place)
-		c.place = nil
+	if c.element != nil {
+		r.all.Remove(c.element)
+		c.element = nil
 	}
 }
 
 // closeIf closes the connections that f picks, and returns how many. f runs without the lock.
-func (r *registry) closeIf(f func(*memberConn) bool) int {
+func (r *connRegistry) closeIf(f func(*memberConn) bool) int {
 	n := 0
 	for _, c := range r.list() {
 		if f(c) {
@@ -104,7 +104,7 @@ func (r *registry) closeIf(f func(*memberConn) bool) int {
 	return n
 }
 
-func (r *registry) list() []*memberConn {
+func (r *connRegistry) list() []*memberConn {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := make([]*memberConn, 0, r.all.Len())
@@ -115,30 +115,30 @@ func (r *registry) list() []*memberConn {
 }
 
 // stop refuses connections from now on.
-func (r *registry) stop() {
+func (r *connRegistry) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.done = true
 }
 
-// pending knows the connections that are in their handshake, oldest first. A stranger that keeps connections open without
-// a handshake pushes out its own.
-type pending struct {
+// handshakeSet tracks the connections that are in their handshake, oldest first. A stranger that keeps connections open
+// without a handshake pushes out its own.
+type handshakeSet struct {
 	mu   sync.Mutex
 	all  *list.List // of *pendingConn
 	done bool
 }
 
 type pendingConn struct {
-	conn  net.Conn
-	host  string
-	place *list.Element
+	conn    net.Conn
+	host    string
+	element *list.Element
 }
 
-func (p *pending) init() { p.all = list.New() }
+func (p *handshakeSet) init() { p.all = list.New() }
 
 // add takes a connection; nil when the transport is closed.
-func (p *pending) add(conn net.Conn) *pendingConn {
+func (p *handshakeSet) add(conn net.Conn) *pendingConn {
 	c := &pendingConn{conn: conn, host: hostOf(conn)}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -162,27 +162,27 @@ func (p *pending) add(conn net.Conn) *pendingConn {
 	case p.all.Len() >= maxHandshakes:
 		p.evict(p.all.Front().Value.(*pendingConn))
 	}
-	c.place = p.all.PushBack(c)
+	c.element = p.all.PushBack(c)
 	return c
 }
 
-func (p *pending) evict(c *pendingConn) {
-	p.all.Remove(c.place)
-	c.place = nil
+func (p *handshakeSet) evict(c *pendingConn) {
+	p.all.Remove(c.element)
+	c.element = nil
 	_ = c.conn.Close()
 }
 
 // remove tells that the handshake of a connection is over.
-func (p *pending) remove(c *pendingConn) {
+func (p *handshakeSet) remove(c *pendingConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.place != nil {
-		p.all.Remove(c.place)
-		c.place = nil
+	if c.element != nil {
+		p.all.Remove(c.element)
+		c.element = nil
 	}
 }
 
-func (p *pending) closeAll() {
+func (p *handshakeSet) closeAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done = true

@@ -44,23 +44,23 @@ func (e *RemoteError) Error() string {
 	return "the node refused: " + e.Code + ": " + e.Detail
 }
 
-// refusal is why this node does not accept a certificate. The reason names what an operator can look at.
-type refusal struct {
+// certificateError is the reason why this node rejects a certificate. The reason names what an operator can look at.
+type certificateError struct {
 	reason string
 	node   string // from the certificate, empty before it was read
 }
 
-func (r *refusal) Error() string { return r.reason }
+func (r *certificateError) Error() string { return r.reason }
 
-func (r *refusal) Unwrap() error { return ErrRefused }
+func (r *certificateError) Unwrap() error { return ErrRefused }
 
-func refuse(node, format string, args ...any) error {
-	return &refusal{reason: fmt.Sprintf(format, args...), node: node}
+func rejectCertificate(node, format string, args ...any) error {
+	return &certificateError{reason: fmt.Sprintf(format, args...), node: node}
 }
 
-// refusedByPeer reports whether err is the alert that TLS sends when VerifyConnection of the other side said no, or when it
+// rejectedByPeer reports whether err is the alert that TLS sends when VerifyConnection of the other side said no, or when it
 // wants a certificate (RFC 8446 section 6.2: bad_certificate, certificate_required).
-func refusedByPeer(err error) bool {
+func rejectedByPeer(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "remote error" || op.Err == nil {
 		return false

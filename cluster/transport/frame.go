@@ -20,24 +20,24 @@ const (
 	maxCodeBytes   = 255
 	maxDetailBytes = 4 << 10
 
-	frameHeadBytes = 4 + 1 + 8
+	frameHeaderBytes = 4 + 1 + 8
 	// maxBodyBytes is what can follow the head of a frame.
 	maxBodyBytes = MaxMessageBytes + 1<<10
 	clockBytes   = 8 + 8
 
-	bufferBytes = 32 << 10
-	queueFrames = 256
-	writeLimit  = 10 * time.Second // for what lies in the queue
+	bufferBytes  = 32 << 10
+	queueFrames  = 256
+	writeTimeout = 10 * time.Second // for what lies in the queue
 )
 
 // The kinds of frames.
 const (
-	kindRequest byte = 1
-	kindAnswer  byte = 2
-	kindRefusal byte = 3
-	kindCancel  byte = 4
-	kindPing    byte = 5
-	kindPong    byte = 6
+	kindRequest  byte = 1
+	kindResponse byte = 2
+	kindError    byte = 3
+	kindCancel   byte = 4
+	kindPing     byte = 5
+	kindPong     byte = 6
 )
 
 var errFrame = errors.New("not a frame of calls")
@@ -51,44 +51,44 @@ type frame struct {
 
 // readFrame reads one frame. It takes memory as the bytes arrive, not as the length promises.
 func readFrame(r *bufio.Reader) (frame, error) {
-	var head [frameHeadBytes]byte
+	var head [frameHeaderBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return frame{}, err
 	}
 	n := int(binary.BigEndian.Uint32(head[:4]))
 	f := frame{kind: head[4], id: binary.BigEndian.Uint64(head[5:])}
-	if n < frameHeadBytes-4 || n > frameHeadBytes-4+maxBodyBytes || f.kind < kindRequest || f.kind > kindPong {
+	if n < frameHeaderBytes-4 || n > frameHeaderBytes-4+maxBodyBytes || f.kind < kindRequest || f.kind > kindPong {
 		return frame{}, fmt.Errorf("%w: kind %d, length %d", errFrame, f.kind, n)
 	}
-	n -= frameHeadBytes - 4
+	n -= frameHeaderBytes - 4
 	if n <= bufferBytes {
 		f.body = make([]byte, n)
 		_, err := io.ReadFull(r, f.body)
-		return f, unexpected(err)
+		return f, unexpectedEOF(err)
 	}
 	var b bytes.Buffer
 	_, err := io.CopyN(&b, r, int64(n))
 	f.body = b.Bytes()
-	return f, unexpected(err)
+	return f, unexpectedEOF(err)
 }
 
-func unexpected(err error) error {
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// appendHead begins a frame of which after bytes follow those that the caller appends to the head, extra.
-func appendHead(b []byte, kind byte, id uint64, extra int) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(frameHeadBytes-4+extra)) //nolint:gosec // bounded by maxBodyBytes
+// appendHeader begins a frame of which after bytes follow those that the caller appends to the head, extra.
+func appendHeader(b []byte, kind byte, id uint64, extra int) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(frameHeaderBytes-4+extra)) //nolint:gosec // bounded by maxBodyBytes
 	return binary.BigEndian.AppendUint64(append(b, kind), id)
 }
 
-// requestHead returns a request up to its payload. A limit of 0 is none.
-func requestHead(id uint64, limit time.Duration, method string, payload int) []byte {
+// requestHeader returns a request up to its payload. A limit of 0 is none.
+func requestHeader(id uint64, limit time.Duration, method string, payload int) []byte {
 	extra := 4 + 1 + len(method) + payload
-	b := appendHead(make([]byte, 0, frameHeadBytes+5+len(method)), kindRequest, id, extra)
+	b := appendHeader(make([]byte, 0, frameHeaderBytes+5+len(method)), kindRequest, id, extra)
 	ms := min(max(limit.Milliseconds(), 0), 1<<31)
 	if limit > 0 && ms == 0 {
 		ms = 1
@@ -106,37 +106,37 @@ func parseRequest(body []byte) (limit time.Duration, method string, payload []by
 	return limit, string(body[5:n]), body[n:], nil
 }
 
-// clock is what an answer tells about time: the wall clock of the peer and how long it worked.
-type clock struct {
-	wall  time.Time
-	taken time.Duration
+// timing is what an answer tells about time: the wall clock of the peer and how long it worked.
+type timing struct {
+	wall    time.Time
+	elapsed time.Duration
 }
 
-func (c clock) append(b []byte) []byte {
+func (c timing) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.wall.UnixNano()))
-	return binary.BigEndian.AppendUint64(b, uint64(max(c.taken, 0).Nanoseconds())) //nolint:gosec // as i64
+	return binary.BigEndian.AppendUint64(b, uint64(max(c.elapsed, 0).Nanoseconds())) //nolint:gosec // as i64
 }
 
-func parseClock(body []byte) (clock, []byte, error) {
+func parseTiming(body []byte) (timing, []byte, error) {
 	if len(body) < clockBytes {
-		return clock{}, nil, fmt.Errorf("%w: clock", errFrame)
+		return timing{}, nil, fmt.Errorf("%w: clock", errFrame)
 	}
 	wall, taken := int64(binary.BigEndian.Uint64(body)), int64(binary.BigEndian.Uint64(body[8:])) //nolint:gosec // as i64
-	return clock{wall: time.Unix(0, wall), taken: time.Duration(taken)}, body[clockBytes:], nil
+	return timing{wall: time.Unix(0, wall), elapsed: time.Duration(taken)}, body[clockBytes:], nil
 }
 
-// answerHead returns an answer up to its payload.
-func answerHead(id uint64, c clock, payload int) []byte {
-	return c.append(appendHead(make([]byte, 0, frameHeadBytes+clockBytes), kindAnswer, id, clockBytes+payload))
+// responseHeader returns an answer up to its payload.
+func responseHeader(id uint64, c timing, payload int) []byte {
+	return c.append(appendHeader(make([]byte, 0, frameHeaderBytes+clockBytes), kindResponse, id, clockBytes+payload))
 }
 
-func refusalFrame(id uint64, c clock, e *RemoteError) []byte {
-	code, detail := cut(e.Code, maxCodeBytes), cut(e.Detail, maxDetailBytes)
-	b := c.append(appendHead(nil, kindRefusal, id, clockBytes+1+len(code)+len(detail)))
+func errorFrame(id uint64, c timing, e *RemoteError) []byte {
+	code, detail := truncate(e.Code, maxCodeBytes), truncate(e.Detail, maxDetailBytes)
+	b := c.append(appendHeader(nil, kindError, id, clockBytes+1+len(code)+len(detail)))
 	return append(append(append(b, byte(len(code))), code...), detail...) //nolint:gosec // cut
 }
 
-func parseRefusal(body []byte) (*RemoteError, error) {
+func parseErrorFrame(body []byte) (*RemoteError, error) {
 	if len(body) < 1 || len(body) < 1+int(body[0]) {
 		return nil, fmt.Errorf("%w: refusal", errFrame)
 	}
@@ -144,34 +144,34 @@ func parseRefusal(body []byte) (*RemoteError, error) {
 	return &RemoteError{Code: string(body[1:n]), Detail: string(body[n:])}, nil
 }
 
-func cut(s string, n int) string { return s[:min(len(s), n)] }
+func truncate(s string, n int) string { return s[:min(len(s), n)] }
 
-// outgoing is a frame on its way out, in two parts so that a large payload is not copied.
-type outgoing struct {
+// outgoingFrame is a frame on its way out, in two parts so that a large payload is not copied.
+type outgoingFrame struct {
 	head, payload []byte
 	// claim is asked before the first byte is sent; the frame is left out if it says no. May be nil.
 	claim func() bool
 }
 
-// pipe is one connection of calls: a queue of frames with one goroutine that writes them, and its end.
-type pipe struct {
-	conn  *memberConn
-	queue chan outgoing
-	done  chan struct{} // closed after the connection
-	heard atomic.Uint64 // bytes that arrived
-	// large is true while a large payload is written: a ping behind it gets no answer yet.
-	large atomic.Bool
+// framedConn is one connection of calls: a queue of frames with one goroutine that writes them, and its end.
+type framedConn struct {
+	conn      *memberConn
+	queue     chan outgoingFrame
+	done      chan struct{} // closed after the connection
+	bytesRead atomic.Uint64 // bytes that arrived
+	// writingLarge is true while a large payload is written: a ping behind it gets no answer yet.
+	writingLarge atomic.Bool
 
 	once sync.Once
 	err  error // why it ended; set before done is closed
 }
 
-func newPipe(c *memberConn) *pipe {
-	return &pipe{conn: c, queue: make(chan outgoing, queueFrames), done: make(chan struct{})}
+func newFramedConn(c *memberConn) *framedConn {
+	return &framedConn{conn: c, queue: make(chan outgoingFrame, queueFrames), done: make(chan struct{})}
 }
 
-// end closes the connection. Nothing is sent any more when done is closed.
-func (p *pipe) end(err error) {
+// closeWithError closes the connection. Nothing is sent any more when done is closed.
+func (p *framedConn) closeWithError(err error) {
 	p.once.Do(func() {
 		p.err = err
 		_ = p.conn.Close()
@@ -179,7 +179,7 @@ func (p *pipe) end(err error) {
 	})
 }
 
-func (p *pipe) ended() bool {
+func (p *framedConn) isClosed() bool {
 	select {
 	case <-p.done:
 		return true
@@ -189,30 +189,30 @@ func (p *pipe) ended() bool {
 }
 
 // Read counts what arrives.
-func (p *pipe) Read(b []byte) (int, error) {
+func (p *framedConn) Read(b []byte) (int, error) {
 	n, err := p.conn.Read(b)
-	p.heard.Add(uint64(n)) //nolint:gosec // a count
+	p.bytesRead.Add(uint64(n)) //nolint:gosec // a count
 	return n, err
 }
 
-// put queues a frame, unless the connection ends before there is room.
-func (p *pipe) put(o outgoing) {
+// enqueue queues a frame, unless the connection ends before there is room.
+func (p *framedConn) enqueue(o outgoingFrame) {
 	select {
 	case p.queue <- o:
 	case <-p.done:
 	}
 }
 
-// offer queues a frame if there is room.
-func (p *pipe) offer(o outgoing) {
+// tryEnqueue queues a frame if there is room.
+func (p *framedConn) tryEnqueue(o outgoingFrame) {
 	select {
 	case p.queue <- o:
 	default:
 	}
 }
 
-// write sends what is queued until the connection ends. Frames that wait go out together.
-func (p *pipe) write() {
+// writeLoop sends what is queued until the connection ends. Frames that wait go out together.
+func (p *framedConn) writeLoop() {
 	w := bufio.NewWriterSize(p.conn, bufferBytes)
 	for {
 		select {
@@ -220,15 +220,15 @@ func (p *pipe) write() {
 			return
 		case o := <-p.queue:
 			if err := p.send(w, o); err != nil {
-				p.end(err)
+				p.closeWithError(err)
 				return
 			}
 		}
 	}
 }
 
-func (p *pipe) send(w *bufio.Writer, o outgoing) error {
-	if err := p.conn.SetWriteDeadline(time.Now().Add(writeLimit)); err != nil {
+func (p *framedConn) send(w *bufio.Writer, o outgoingFrame) error {
+	if err := p.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
 	for {
@@ -237,9 +237,9 @@ func (p *pipe) send(w *bufio.Writer, o outgoing) error {
 				return err
 			}
 			large := len(o.payload) > bufferBytes
-			p.large.Store(large)
+			p.writingLarge.Store(large)
 			_, err := w.Write(o.payload)
-			p.large.Store(false)
+			p.writingLarge.Store(false)
 			if err != nil {
 				return err
 			}

@@ -11,12 +11,12 @@ import (
 // FuzzFrame reads frames and their contents from anything. What is read and can be written again comes out the same.
 func FuzzFrame(f *testing.F) {
 	seeds := [][]byte{
-		append(requestHead(7, 1500*time.Millisecond, "propose", 3), "abc"...),
-		append(answerHead(8, clock{wall: time.Unix(1, 2), taken: 3}, 2), "xy"...),
-		refusalFrame(9, clock{wall: time.Unix(1, 2)}, &RemoteError{Code: "conflict", Detail: "why"}),
-		appendHead(nil, kindCancel, 10, 0),
-		appendHead(nil, kindPing, 0, 0),
-		clock{wall: time.Unix(5, 0)}.append(appendHead(nil, kindPong, 0, clockBytes)),
+		append(requestHeader(7, 1500*time.Millisecond, "propose", 3), "abc"...),
+		append(responseHeader(8, timing{wall: time.Unix(1, 2), elapsed: 3}, 2), "xy"...),
+		errorFrame(9, timing{wall: time.Unix(1, 2)}, &RemoteError{Code: "conflict", Detail: "why"}),
+		appendHeader(nil, kindCancel, 10, 0),
+		appendHeader(nil, kindPing, 0, 0),
+		timing{wall: time.Unix(5, 0)}.append(appendHeader(nil, kindPong, 0, clockBytes)),
 	}
 	for _, s := range seeds {
 		f.Add(s)
@@ -29,8 +29,8 @@ func FuzzFrame(f *testing.F) {
 			if err != nil {
 				return
 			}
-			n := frameHeadBytes + len(got.body)
-			if again := append(appendHead(nil, got.kind, got.id, len(got.body)), got.body...); !bytes.Equal(again, rest[:n]) {
+			n := frameHeaderBytes + len(got.body)
+			if again := append(appendHeader(nil, got.kind, got.id, len(got.body)), got.body...); !bytes.Equal(again, rest[:n]) {
 				t.Fatalf("% x became % x", rest[:n], again)
 			}
 			rest = rest[n:]
@@ -40,16 +40,16 @@ func FuzzFrame(f *testing.F) {
 				if err != nil || limit > 1<<31*time.Millisecond {
 					continue
 				}
-				if again := append(requestHead(got.id, limit, method, len(payload)), payload...); !bytes.Equal(again[frameHeadBytes:], got.body) {
+				if again := append(requestHeader(got.id, limit, method, len(payload)), payload...); !bytes.Equal(again[frameHeaderBytes:], got.body) {
 					t.Fatalf("request % x became % x", got.body, again)
 				}
-			case kindAnswer, kindPong, kindRefusal:
-				c, body, err := parseClock(got.body)
-				if err != nil || c.taken < 0 {
+			case kindResponse, kindPong, kindError:
+				c, body, err := parseTiming(got.body)
+				if err != nil || c.elapsed < 0 {
 					continue
 				}
-				if e, err := parseRefusal(body); got.kind == kindRefusal && err == nil && len(e.Detail) <= maxDetailBytes {
-					if again := refusalFrame(got.id, c, e); !bytes.Equal(again[frameHeadBytes:], got.body) {
+				if e, err := parseErrorFrame(body); got.kind == kindError && err == nil && len(e.Detail) <= maxDetailBytes {
+					if again := errorFrame(got.id, c, e); !bytes.Equal(again[frameHeaderBytes:], got.body) {
 						t.Fatalf("refusal % x became % x", got.body, again)
 					}
 				}

@@ -117,7 +117,7 @@ type node struct {
 	err  error
 }
 
-func (n *node) show(c *tls.Certificate, err error) {
+func (n *node) setCertificate(c *tls.Certificate, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cert, n.err = c, err
@@ -183,11 +183,11 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
-// patience is far above what a step takes: it ends a test that hangs.
-const patience = time.Minute
+// testTimeout is far above what a step takes: it ends a test that hangs.
+const testTimeout = time.Minute
 
-// within returns a context for one test step.
-func within(t testing.TB, d time.Duration) context.Context {
+// contextWithTimeout returns a context for one test step.
+func contextWithTimeout(t testing.TB, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
@@ -197,9 +197,9 @@ func within(t testing.TB, d time.Duration) context.Context {
 // eventually waits until f holds.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !f(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !f(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", patience, what)
+			t.Fatalf("not within %v: %s", testTimeout, what)
 		}
 	}
 }
@@ -207,19 +207,19 @@ func eventually(t testing.TB, what string, f func() bool) {
 // client makes a connection as a stranger with its own TLS library may: it verifies nothing.
 func client(t testing.TB, address string, c *tls.Config) (*tls.Conn, error) {
 	t.Helper()
-	raw, err := net.DialTimeout("tcp", address, patience)
+	raw, err := net.DialTimeout("tcp", address, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
 	c.InsecureSkipVerify = true
 	conn := tls.Client(raw, c)
-	_ = raw.SetDeadline(time.Now().Add(patience))
+	_ = raw.SetDeadline(time.Now().Add(testTimeout))
 	return conn, conn.Handshake()
 }
 
-// welcomed tells whether the server lets the connection in: it sends the first byte.
-func welcomed(conn *tls.Conn, err error) error {
+// checkAccepted tells whether the server lets the connection in: it sends the first byte.
+func checkAccepted(conn *tls.Conn, err error) error {
 	if err != nil {
 		return err
 	}

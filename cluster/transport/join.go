@@ -19,9 +19,9 @@ const (
 	maxJoins           = 32
 	maxJoinsPerAddress = 4
 	maxJoinBytes       = 1 << 20
-	joinReadLimit      = 10 * time.Second // for a whole request
-	joinAnswerLimit    = 60 * time.Second
-	joinIdleLimit      = 30 * time.Second
+	joinReadTimeout    = 10 * time.Second // for a whole request
+	joinWriteTimeout   = 60 * time.Second
+	joinIdleTimeout    = 30 * time.Second
 )
 
 // joinServer is an HTTP/1.1 server for connections of protoJoin.
@@ -42,7 +42,7 @@ func newJoinServer(h http.Handler, addr net.Addr, log *slog.Logger) *joinServer 
 		addr: addr, conns: make(chan net.Conn), done: make(chan struct{}), open: map[string]int{},
 		server: &http.Server{
 			Handler:           http.MaxBytesHandler(h, maxJoinBytes),
-			ReadHeaderTimeout: joinReadLimit, ReadTimeout: joinReadLimit, WriteTimeout: joinAnswerLimit, IdleTimeout: joinIdleLimit,
+			ReadHeaderTimeout: joinReadTimeout, ReadTimeout: joinReadTimeout, WriteTimeout: joinWriteTimeout, IdleTimeout: joinIdleTimeout,
 			MaxHeaderBytes: 16 << 10,
 			ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		},
@@ -126,7 +126,7 @@ func JoinClient(fingerprint [32]byte, clusterID string) *http.Client {
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection verifies chain and name
 		VerifyConnection:   func(cs tls.ConnectionState) error { return verifyJoin(cs, fingerprint, clusterID) },
 	}
-	dialer := &net.Dialer{Timeout: handshakeLimit, KeepAliveConfig: keepAlive}
+	dialer := &net.Dialer{Timeout: handshakeTimeout, KeepAliveConfig: keepAlive}
 	return &http.Client{
 		Transport: &http.Transport{
 			DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -135,7 +135,7 @@ func JoinClient(fingerprint [32]byte, clusterID string) *http.Client {
 					return nil, err
 				}
 				conn := tls.Client(raw, config)
-				ctx, cancel := context.WithTimeout(ctx, handshakeLimit)
+				ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 				defer cancel()
 				if err := conn.HandshakeContext(ctx); err != nil {
 					_ = raw.Close()
@@ -147,8 +147,8 @@ func JoinClient(fingerprint [32]byte, clusterID string) *http.Client {
 				return nil, errors.New("a node joins over https only")
 			},
 			MaxIdleConnsPerHost:   1,
-			IdleConnTimeout:       joinIdleLimit / 2,
-			ResponseHeaderTimeout: joinAnswerLimit,
+			IdleConnTimeout:       joinIdleTimeout / 2,
+			ResponseHeaderTimeout: joinWriteTimeout,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -159,13 +159,13 @@ func verifyJoin(cs tls.ConnectionState, fingerprint [32]byte, clusterID string) 
 		return fmt.Errorf("the server does not speak %s: is this the address of a cluster port?", protoJoin)
 	}
 	if len(cs.PeerCertificates) < 2 {
-		return refuse("", "the server does not show the certificate of its CA")
+		return rejectCertificate("", "the server does not show the certificate of its CA")
 	}
 	ca := cs.PeerCertificates[len(cs.PeerCertificates)-1]
 	if sha256.Sum256(ca.Raw) != fingerprint {
-		return refuse("", "the CA of the server is not the one of the invitation, or was renewed since: check the address and ask "+
+		return rejectCertificate("", "the CA of the server is not the one of the invitation, or was renewed since: check the address and ask "+
 			"for a new invitation")
 	}
-	_, err := issued(cs.PeerCertificates[0], ca, x509.ExtKeyUsageServerAuth, clusterID, time.Now())
+	_, err := verifyIssued(cs.PeerCertificates[0], ca, x509.ExtKeyUsageServerAuth, clusterID, time.Now())
 	return err
 }

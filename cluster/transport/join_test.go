@@ -66,7 +66,7 @@ func TestJoin(t *testing.T) {
 		return ln.Addr().String()
 	}
 	expired := w.node("node_e", withJoin)
-	expired.show(w.ca.issue(t, testCluster, "node_e", expired.key, time.Now().Add(-2*CertificateLife)), nil)
+	expired.setCertificate(w.ca.issue(t, testCluster, "node_e", expired.key, time.Now().Add(-2*CertificateLifetime)), nil)
 	tests := []struct {
 		name        string
 		address     string
@@ -136,7 +136,7 @@ func TestJoin(t *testing.T) {
 			t.Fatal(err)
 		}
 		// A frame of calls on the connection of a joiner.
-		if _, err := conn.Write(append(requestHead(1, time.Second, "propose", 4), "\r\n\r\n"...)); err != nil {
+		if _, err := conn.Write(append(requestHeader(1, time.Second, "propose", 4), "\r\n\r\n"...)); err != nil {
 			t.Fatal(err)
 		}
 		answer, _ := io.ReadAll(conn)
@@ -175,7 +175,7 @@ func TestJoinsBounded(t *testing.T) {
 	if ne, ok := errors.AsType[net.Error](err); err == nil || ok && ne.Timeout() {
 		t.Errorf("one connection too many: %v", err)
 	}
-	if _, err := w.node("node_b").Call(within(t, patience), a.peer, "m", nil); err != nil {
+	if _, err := w.node("node_b").Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 		t.Errorf("a member meanwhile: %v", err)
 	}
 	for _, c := range open {
@@ -198,7 +198,7 @@ func TestNodeCertificate(t *testing.T) {
 		t.Errorf("URIs %v", c.URIs)
 	}
 	from, to := now.Sub(c.NotBefore), c.NotAfter.Sub(now)
-	if from.Round(time.Minute) != CertificateBackdate || to.Round(time.Minute) != CertificateLife {
+	if from.Round(time.Minute) != CertificateBackdate || to.Round(time.Minute) != CertificateLifetime {
 		t.Errorf("valid from %v before to %v after", from, to)
 	}
 	if late := ca.issue(t, testCluster, "node_a", newKey(t), ca.cert.NotAfter.Add(-time.Hour)).Leaf; !late.NotAfter.Equal(ca.cert.NotAfter) {
@@ -206,12 +206,12 @@ func TestNodeCertificate(t *testing.T) {
 	}
 	for _, id := range []string{"", "a/b", "a b", "a%2fb", strings.Repeat("n", maxNodeIDBytes+1)} {
 		bad := ca.issue(t, testCluster, id, newKey(t), now).Leaf
-		if got, err := issued(bad, ca.cert, x509.ExtKeyUsageClientAuth, testCluster, now); !errors.Is(err, ErrRefused) {
+		if got, err := verifyIssued(bad, ca.cert, x509.ExtKeyUsageClientAuth, testCluster, now); !errors.Is(err, ErrRefused) {
 			t.Errorf("node id %q: %q, %v", id, got, err)
 		}
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
-		if id, err := issued(c, ca.cert, usage, testCluster, now); err != nil || id != "node_a" {
+		if id, err := verifyIssued(c, ca.cert, usage, testCluster, now); err != nil || id != "node_a" {
 			t.Errorf("issued = %q, %v", id, err)
 		}
 	}

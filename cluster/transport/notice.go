@@ -7,40 +7,40 @@ import (
 	"time"
 )
 
-// noticeInterval is how often one kind of event is written to the log, whoever causes it.
-const noticeInterval = time.Second
+// logInterval is how often one kind of event is written to the log, whoever causes it.
+const logInterval = time.Second
 
-// notices writes to the log what strangers can cause as often as they like: of each kind one line in a second, with the
+// throttledLog writes to the log what strangers can cause as often as they like: of each kind one line in a second, with the
 // number of those left out before it.
-type notices struct {
+type throttledLog struct {
 	log *slog.Logger
 
 	mu   sync.Mutex
-	last map[string]*noticed
+	last map[string]*logThrottle
 }
 
-type noticed struct {
+type logThrottle struct {
 	at      time.Time
 	omitted int
 }
 
-func newNotices(log *slog.Logger) *notices {
+func newThrottledLog(log *slog.Logger) *throttledLog {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &notices{log: log, last: map[string]*noticed{}}
+	return &throttledLog{log: log, last: map[string]*logThrottle{}}
 }
 
 // warn writes a line. The kinds are constants, so that there are few.
-func (n *notices) warn(kind string, attrs ...slog.Attr) {
+func (n *throttledLog) warn(kind string, attrs ...slog.Attr) {
 	now := time.Now()
 	n.mu.Lock()
 	k := n.last[kind]
 	if k == nil {
-		k = &noticed{}
+		k = &logThrottle{}
 		n.last[kind] = k
 	}
-	if !k.at.IsZero() && now.Sub(k.at) < noticeInterval {
+	if !k.at.IsZero() && now.Sub(k.at) < logInterval {
 		k.omitted++
 		n.mu.Unlock()
 		return
@@ -56,12 +56,12 @@ func (n *notices) warn(kind string, attrs ...slog.Attr) {
 
 // The kinds of notices.
 const (
-	noticeHandshake = "cluster port: a connection was refused in its handshake"
-	noticePeer      = "cluster port: a certificate was refused"
-	noticeRefused   = "cluster port: another node does not accept this one; was it removed from the cluster?"
-	noticeToken     = "cluster port: the node's own certificate cannot be used; is its token away?" //nolint:gosec // no credential
-	noticeAccept    = "cluster port: connections cannot be accepted"
-	noticeDropped   = "cluster port: connections of a node were closed"
-	noticeFrame     = "cluster port: a node sent what is no frame of calls"
-	noticePanic     = "cluster port: the handler of calls panicked"
+	msgHandshakeFailed        = "cluster port: a connection was refused in its handshake"
+	msgCertificateRejected    = "cluster port: a certificate was refused"
+	msgRejectedByPeer         = "cluster port: another node does not accept this one; was it removed from the cluster?"
+	msgOwnCertificateUnusable = "cluster port: the node's own certificate cannot be used; is its token away?" //nolint:gosec // no credential
+	msgAcceptFailed           = "cluster port: connections cannot be accepted"
+	msgConnectionsClosed      = "cluster port: connections of a node were closed"
+	msgMalformedFrame         = "cluster port: a node sent what is no frame of calls"
+	msgHandlerPanicked        = "cluster port: the handler of calls panicked"
 )

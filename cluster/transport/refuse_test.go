@@ -88,7 +88,7 @@ func TestClientsRefused(t *testing.T) {
 		{"the server's own certificate with another key", &tls.Certificate{Certificate: server.cert.Certificate, PrivateKey: key}, false},
 		{"the server's own certificate and key, as a copy of the node has them", server.cert, false},
 		{"a member's certificate without its key", &tls.Certificate{Certificate: good.Certificate, PrivateKey: removed}, false},
-		{"expired", w.ca.issue(t, testCluster, "node_b", key, now.Add(-CertificateLife-time.Minute)), false},
+		{"expired", w.ca.issue(t, testCluster, "node_b", key, now.Add(-CertificateLifetime-time.Minute)), false},
 		{"not valid yet", w.ca.issue(t, testCluster, "node_b", key, now.Add(CertificateBackdate+time.Minute)), false},
 		{"backdated for a clock that is behind", w.ca.issue(t, testCluster, "node_b", key, now.Add(CertificateBackdate-time.Minute)), true},
 		{"another cluster", w.ca.issue(t, "cluster_other", "node_b", key, now), false},
@@ -113,7 +113,7 @@ func TestClientsRefused(t *testing.T) {
 					// Whatever the server's hints about certificates are.
 					c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return tt.cert, nil }
 				}
-				err := welcomed(client(t, server.Addr(), c))
+				err := checkAccepted(client(t, server.Addr(), c))
 				if (err == nil) != tt.ok {
 					t.Errorf("answer %v, want accepted=%v", err, tt.ok)
 				}
@@ -157,7 +157,7 @@ func TestHandshakesRefused(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			err := welcomed(client(t, tt.server.Addr(), tt.client))
+			err := checkAccepted(client(t, tt.server.Addr(), tt.client))
 			if (err == nil) != tt.ok {
 				t.Errorf("answer %v, want accepted=%v", err, tt.ok)
 			}
@@ -166,7 +166,7 @@ func TestHandshakesRefused(t *testing.T) {
 	t.Run("no sessions to resume", func(t *testing.T) {
 		cache := &countingCache{}
 		conn, err := client(t, server.Addr(), with(&tls.Config{NextProtos: []string{protoNode}, ClientSessionCache: cache, ServerName: "x"}))
-		if err := welcomed(conn, err); err != nil {
+		if err := checkAccepted(conn, err); err != nil {
 			t.Fatal(err)
 		}
 		_ = conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -183,7 +183,7 @@ func TestHandshakesRefused(t *testing.T) {
 			}
 			_, _ = conn.Write([]byte(garbage))
 			_ = conn.(*net.TCPConn).CloseWrite()
-			_ = conn.SetReadDeadline(time.Now().Add(handshakeLimit))
+			_ = conn.SetReadDeadline(time.Now().Add(handshakeTimeout))
 			answer, err := io.ReadAll(conn)
 			if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
 				t.Errorf("%q: not closed", garbage)
@@ -194,7 +194,7 @@ func TestHandshakesRefused(t *testing.T) {
 			conn.Close()
 		}
 	})
-	if _, err := server.world.node("node_c").Call(within(t, patience), server.peer, "m", nil); err != nil {
+	if _, err := server.world.node("node_c").Call(contextWithTimeout(t, testTimeout), server.peer, "m", nil); err != nil {
 		t.Errorf("a member, after all this: %v", err)
 	}
 }
@@ -228,19 +228,19 @@ func TestSlowHandshakes(t *testing.T) {
 			ended <- time.Since(began)
 		}()
 	}
-	if _, err := b.Call(within(t, handshakeLimit), a.peer, "m", nil); err != nil {
+	if _, err := b.Call(contextWithTimeout(t, handshakeTimeout), a.peer, "m", nil); err != nil {
 		t.Errorf("a member beside %d slow strangers: %v", 2*maxHandshakes, err)
 	}
-	a.pending.mu.Lock()
-	held := a.pending.all.Len()
-	a.pending.mu.Unlock()
+	a.handshakes.mu.Lock()
+	held := a.handshakes.all.Len()
+	a.handshakes.mu.Unlock()
 	if held > maxHandshakesPerAddress {
 		t.Errorf("%d handshakes from one address are under way, want at most %d", held, maxHandshakesPerAddress)
 	}
 	for range 2 * maxHandshakes {
 		select {
 		case <-ended:
-		case <-time.After(handshakeLimit + patience):
+		case <-time.After(handshakeTimeout + testTimeout):
 			t.Fatal("a slow handshake is not ended")
 		}
 	}
@@ -255,17 +255,17 @@ func TestImpersonation(t *testing.T) {
 	sa := Streams[string](a.Transport)
 	defer sa.Close()
 	wrong := Peer{ID: b.peer.ID, Address: c.peer.Address}
-	_, err := a.Call(within(t, patience), wrong, "m", nil)
+	_, err := a.Call(contextWithTimeout(t, testTimeout), wrong, "m", nil)
 	if !errors.Is(err, ErrUnreachable) || !errors.Is(err, ErrRefused) {
 		t.Errorf("Call = %v, want it unreachable and refused", err)
 	}
-	if conn, err := sa.Dial(wrong.String(), patience); !errors.Is(err, ErrRefused) {
+	if conn, err := sa.Dial(wrong.String(), testTimeout); !errors.Is(err, ErrRefused) {
 		t.Errorf("Dial = %v, %v, want it refused", conn, err)
 	}
-	if _, err := sa.Dial(c.peer.Address, patience); err == nil {
+	if _, err := sa.Dial(c.peer.Address, testTimeout); err == nil {
 		t.Error("Raft dialled an address without the node that it expects there")
 	}
-	if _, err := a.Call(within(t, patience), Peer{ID: "node_a", Address: a.Addr()}, "m", nil); !errors.Is(err, ErrUnreachable) {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), Peer{ID: "node_a", Address: a.Addr()}, "m", nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("Call of itself = %v", err)
 	}
 	// The node that was dialled was removed, took its name from its own minted certificate and knows the CA key.
@@ -285,7 +285,7 @@ func TestImpersonation(t *testing.T) {
 			_, _ = conn.Write(make([]byte, welcomeBytes))
 		}
 	}()
-	if _, err := a.Call(within(t, patience), Peer{ID: "node_b", Address: ln.Addr().String()}, "m", nil); !errors.Is(err, ErrRefused) {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), Peer{ID: "node_b", Address: ln.Addr().String()}, "m", nil); !errors.Is(err, ErrRefused) {
 		t.Errorf("Call of a node with a minted certificate = %v, want it refused", err)
 	}
 }
@@ -327,7 +327,7 @@ func TestRemoval(t *testing.T) {
 				conn, _ := sa.Accept()
 				in <- conn
 			}()
-			out, err := sb.Dial(a.peer.String(), patience)
+			out, err := sb.Dial(a.peer.String(), testTimeout)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -340,24 +340,24 @@ func TestRemoval(t *testing.T) {
 			})
 			result := make(chan error, 1)
 			go func() {
-				_, err := a.Call(within(t, patience), b.peer, "m", nil)
+				_, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil)
 				result <- err
 			}()
 			<-waits
-			if _, err := b.Call(within(t, patience), a.peer, "m", nil); err != nil {
+			if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := c.Call(within(t, patience), a.peer, "m", nil); err != nil {
+			if _, err := c.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 				t.Fatal(err)
 			}
 
 			tt.do(a)
-			_ = out.SetReadDeadline(time.Now().Add(patience))
+			_ = out.SetReadDeadline(time.Now().Add(testTimeout))
 			_, err = out.Read(make([]byte, 1))
 			if ne, ok := errors.AsType[net.Error](err); err == nil || ok && ne.Timeout() {
 				t.Errorf("the stream of the removed member: %v, want its end", err)
 			}
-			_ = inbound.SetReadDeadline(time.Now().Add(patience))
+			_ = inbound.SetReadDeadline(time.Now().Add(testTimeout))
 			_, err = inbound.Read(make([]byte, 1))
 			if ne, ok := errors.AsType[net.Error](err); err == nil || ok && ne.Timeout() {
 				t.Errorf("the stream from the removed member: %v, want its end", err)
@@ -368,17 +368,17 @@ func TestRemoval(t *testing.T) {
 			_ = out.Close()
 			eventually(t, "the removed member sees the end", func() bool { return len(b.conns.list()) == 0 })
 			// New ones, in each direction; the node may also make itself a new certificate.
-			b.show(w.ca.issue(t, testCluster, "node_b", b.key, time.Now()), nil)
-			if _, err := b.Call(within(t, patience), a.peer, "m", nil); !errors.Is(err, ErrRefused) {
+			b.setCertificate(w.ca.issue(t, testCluster, "node_b", b.key, time.Now()), nil)
+			if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrRefused) {
 				t.Errorf("a call from the removed member: %v", err)
 			}
-			if _, err := sb.Dial(a.peer.String(), patience); !errors.Is(err, ErrRefused) {
+			if _, err := sb.Dial(a.peer.String(), testTimeout); !errors.Is(err, ErrRefused) {
 				t.Errorf("a stream from the removed member: %v", err)
 			}
-			if _, err := a.Call(within(t, patience), b.peer, "m", nil); !errors.Is(err, ErrRefused) {
+			if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); !errors.Is(err, ErrRefused) {
 				t.Errorf("a call to the removed member: %v", err)
 			}
-			if _, err := c.Call(within(t, patience), a.peer, "m", nil); err != nil {
+			if _, err := c.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 				t.Errorf("another member: %v", err)
 			}
 			if b.RefusedBy() != 1 || a.RefusedBy() != 0 || c.RefusedBy() != 0 {
@@ -386,7 +386,7 @@ func TestRemoval(t *testing.T) {
 			}
 			w.add("node_b", b.cert.Leaf)
 			eventually(t, "it is a member again", func() bool {
-				_, err := b.Call(within(t, patience), a.peer, "m", nil)
+				_, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil)
 				return err == nil && b.RefusedBy() == 0
 			})
 		})
@@ -405,25 +405,25 @@ func TestRemovedCallerWithoutDrop(t *testing.T) {
 		handled.Add(1)
 		return nil, nil
 	})
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); err != nil {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 		t.Fatal(err)
 	}
 	w.remove("node_b")
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); err == nil || handled.Load() != 1 {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err == nil || handled.Load() != 1 {
 		t.Errorf("call of a removed member = %v, handled %d times", err, handled.Load())
 	}
 	own.remove("node_a")
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); !errors.Is(err, ErrRefused) {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrRefused) {
 		t.Errorf("call to a removed member = %v", err)
 	}
 	w.add("node_b", b.cert.Leaf)
 	own.add("node_a", a.cert.Leaf)
-	time.Sleep(holdOff)
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); err != nil || handled.Load() != 2 {
+	time.Sleep(redialDelay)
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil || handled.Load() != 2 {
 		t.Fatalf("call of a member again = %v", err)
 	}
 	own.add("node_a", b.cert.Leaf) // the connection proved another key
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); !errors.Is(err, ErrRefused) || handled.Load() != 2 {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrRefused) || handled.Load() != 2 {
 		t.Errorf("call to a member that has another key now = %v", err)
 	}
 }
@@ -445,7 +445,7 @@ func TestRemovalDuringHandshake(t *testing.T) {
 		}
 	})
 	b := w.node("node_b")
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); !errors.Is(err, ErrUnreachable) {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("Call = %v, want the node unreachable", err)
 	}
 	if n := len(a.conns.list()); n != 0 {
@@ -460,9 +460,9 @@ func TestExpiry(t *testing.T) {
 	a, b := w.node("node_a"), w.node("node_b")
 	var short *tls.Certificate
 	for life := 2200 * time.Millisecond; ; life *= 2 { // a busy machine needs longer
-		short = w.ca.issue(t, testCluster, "node_b", b.key, time.Now().Add(life-CertificateLife))
-		b.show(short, nil)
-		_, err := b.Call(within(t, patience), a.peer, "m", nil)
+		short = w.ca.issue(t, testCluster, "node_b", b.key, time.Now().Add(life-CertificateLifetime))
+		b.setCertificate(short, nil)
+		_, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil)
 		a.Recheck()
 		n := len(a.conns.list())
 		if time.Now().After(short.Leaf.NotAfter) {
@@ -480,14 +480,14 @@ func TestExpiry(t *testing.T) {
 		t.Errorf("%d connections after Recheck of an expired certificate, want 0", n)
 	}
 	eventually(t, "the other end closed", func() bool { return len(b.conns.list()) == 0 })
-	b.show(w.ca.issue(t, testCluster, "node_b", b.key, time.Now()), nil)
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); err != nil {
+	b.setCertificate(w.ca.issue(t, testCluster, "node_b", b.key, time.Now()), nil)
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 		t.Errorf("with the renewed certificate: %v", err)
 	}
 }
 
-// TestTokenAway lets the node's own certificate and its key fail, at either end.
-func TestTokenAway(t *testing.T) {
+// TestHSMUnavailable lets the node's own certificate and its key fail, at either end.
+func TestHSMUnavailable(t *testing.T) {
 	away := errors.New("C_Sign: the token was removed")
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
@@ -495,36 +495,36 @@ func TestTokenAway(t *testing.T) {
 	broken := *good
 	broken.PrivateKey = failingKey{a.key, away}
 	for name, show := range map[string]func(){
-		"certificate": func() { a.show(nil, away) },
-		"none yet":    func() { a.show(nil, nil) },
-		"sign":        func() { a.show(&broken, nil) },
+		"certificate": func() { a.setCertificate(nil, away) },
+		"none yet":    func() { a.setCertificate(nil, nil) },
+		"sign":        func() { a.setCertificate(&broken, nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			show()
-			time.Sleep(holdOff)
-			a.notices.mu.Lock()
-			clear(a.notices.last)
-			a.notices.mu.Unlock()
-			before := strings.Count(a.log.String(), noticeToken)
+			time.Sleep(redialDelay)
+			a.warnings.mu.Lock()
+			clear(a.warnings.last)
+			a.warnings.mu.Unlock()
+			before := strings.Count(a.log.String(), msgOwnCertificateUnusable)
 			for range 3 {
-				if _, err := a.Call(within(t, patience), b.peer, "m", nil); !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrRefused) {
+				if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrRefused) {
 					t.Errorf("a call from the node without token: %v", err)
 				}
-				if _, err := b.Call(within(t, patience), a.peer, "m", nil); !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrRefused) {
+				if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrRefused) {
 					t.Errorf("a call to the node without token: %v", err)
 				}
 			}
-			if n := strings.Count(a.log.String(), noticeToken) - before; n != 1 {
+			if n := strings.Count(a.log.String(), msgOwnCertificateUnusable) - before; n != 1 {
 				t.Errorf("%d lines in the log, want 1:\n%s", n, a.log)
 			}
 		})
 	}
-	a.show(good, nil)
-	time.Sleep(holdOff)
-	if _, err := a.Call(within(t, patience), b.peer, "m", nil); err != nil {
+	a.setCertificate(good, nil)
+	time.Sleep(redialDelay)
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); err != nil {
 		t.Errorf("with the token again: %v", err)
 	}
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); err != nil {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 		t.Errorf("with the token again: %v", err)
 	}
 }
@@ -546,25 +546,25 @@ func TestUnknown(t *testing.T) {
 		}
 	})
 	foreign := newAuthority(t).issue(t, testCluster, "node_b", b.key, time.Now())
-	b.show(foreign, nil)
+	b.setCertificate(foreign, nil)
 	shown := &tls.Config{NextProtos: []string{protoNode}, Certificates: []tls.Certificate{*foreign}}
-	if err := welcomed(client(t, a.Addr(), shown)); err == nil {
+	if err := checkAccepted(client(t, a.Addr(), shown)); err == nil {
 		t.Error("a certificate of another CA is accepted")
 	}
 	if asked.Load() != 0 {
 		t.Error("asked about a certificate of another CA")
 	}
-	b.show(cert, nil)
+	b.setCertificate(cert, nil)
 	for range 10 {
-		_ = welcomed(client(t, a.Addr(), &tls.Config{NextProtos: []string{protoNode}, Certificates: []tls.Certificate{*cert}}))
+		_ = checkAccepted(client(t, a.Addr(), &tls.Config{NextProtos: []string{protoNode}, Certificates: []tls.Certificate{*cert}}))
 	}
 	eventually(t, "the question", func() bool { return asked.Load() > 0 })
-	if _, err := b.Call(within(t, patience), a.peer, "m", nil); err != nil {
+	if _, err := b.Call(contextWithTimeout(t, testTimeout), a.peer, "m", nil); err != nil {
 		t.Errorf("after the list is newer: %v", err)
 	}
 	w.remove("node_b")
 	again := &tls.Config{NextProtos: []string{protoNode}, Certificates: []tls.Certificate{*cert}}
-	_ = welcomed(client(t, a.Addr(), again))
+	_ = checkAccepted(client(t, a.Addr(), again))
 	time.Sleep(50 * time.Millisecond)
 	if took := time.Since(began); int(asked.Load()) > 1+int(took/time.Second) {
 		t.Errorf("asked %d times in %v, want at most once in a second", asked.Load(), took)

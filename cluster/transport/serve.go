@@ -14,13 +14,13 @@ import (
 const (
 	// maxCallTime is how long a handler may work for a caller that set no limit, or a longer one.
 	maxCallTime = time.Minute
-	// callsIdleLimit ends a connection from which nothing comes; a caller that lives pings more often.
-	callsIdleLimit = time.Minute
+	// rpcIdleTimeout ends a connection from which nothing comes; a caller that lives pings more often.
+	rpcIdleTimeout = time.Minute
 )
 
-// served is the answering side of a connection of calls.
-type served struct {
-	*pipe
+// serverConn is the server side of an RPC connection.
+type serverConn struct {
+	*framedConn
 	t      *Transport
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -33,43 +33,43 @@ type served struct {
 // serveCalls answers calls until the connection ends.
 func (t *Transport) serveCalls(c *memberConn) {
 	slots, _ := t.slots.LoadOrStore(c.node, make(chan struct{}, maxCallsPerNode))
-	s := &served{
-		pipe: newPipe(c), t: t, slots: slots.(chan struct{}),
+	s := &serverConn{
+		framedConn: newFramedConn(c), t: t, slots: slots.(chan struct{}),
 		running: map[uint64]context.CancelFunc{},
 	}
 	s.ctx, s.cancel = context.WithCancel(t.ctx)
 	defer s.cancel()
-	if !t.spawn(s.write) {
-		s.end(ErrClosed)
+	if !t.spawn(s.writeLoop) {
+		s.closeWithError(ErrClosed)
 		return
 	}
-	err := s.read()
-	s.end(err)
+	err := s.readLoop()
+	s.closeWithError(err)
 	if errors.Is(err, errFrame) {
-		t.notices.warn(noticeFrame, slog.String("node", c.node), slog.Any("error", err))
+		t.warnings.warn(msgMalformedFrame, slog.String("node", c.node), slog.Any("error", err))
 	}
 }
 
-func (s *served) read() error {
-	r := bufio.NewReaderSize(s.pipe, bufferBytes)
+func (s *serverConn) readLoop() error {
+	r := bufio.NewReaderSize(s.framedConn, bufferBytes)
 	for {
-		if err := s.conn.SetReadDeadline(time.Now().Add(callsIdleLimit)); err != nil {
+		if err := s.conn.SetReadDeadline(time.Now().Add(rpcIdleTimeout)); err != nil {
 			return err
 		}
 		f, err := readFrame(r)
 		if err != nil {
 			return err
 		}
-		if err := s.take(f); err != nil {
+		if err := s.handleFrame(f); err != nil {
 			return err
 		}
 	}
 }
 
-func (s *served) take(f frame) error {
+func (s *serverConn) handleFrame(f frame) error {
 	switch f.kind {
 	case kindRequest:
-		return s.request(f)
+		return s.startRequest(f)
 	case kindCancel:
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -78,34 +78,34 @@ func (s *served) take(f frame) error {
 		}
 		return nil
 	case kindPing:
-		b := clock{wall: s.t.cfg.now()}.append(appendHead(nil, kindPong, f.id, clockBytes))
-		s.put(outgoing{head: b})
+		b := timing{wall: s.t.cfg.now()}.append(appendHeader(nil, kindPong, f.id, clockBytes))
+		s.enqueue(outgoingFrame{head: b})
 		return nil
 	default:
 		return fmt.Errorf("%w: kind %d from the side that calls", errFrame, f.kind)
 	}
 }
 
-// request starts the handler of a request. That the caller is a member still is asked each time: a removal counts from the
+// startRequest starts the handler of a request. That the caller is a member still is asked each time: a removal counts from the
 // moment in which this node has it.
-func (s *served) request(f frame) error {
+func (s *serverConn) startRequest(f frame) error {
 	limit, method, payload, err := parseRequest(f.body)
 	if err != nil {
 		return err
 	}
-	if err := s.t.still(s.conn); err != nil {
+	if err := s.t.verifyStillMember(s.conn); err != nil {
 		return err
 	}
 	began := time.Now()
 	h := s.t.handler.Load()
 	if h == nil {
-		s.refuse(f.id, began, &RemoteError{Code: CodeNotReady, Detail: "the node has not started yet, or is sealed"})
+		s.sendError(f.id, began, &RemoteError{Code: CodeNotReady, Detail: "the node has not started yet, or is sealed"})
 		return nil
 	}
 	select {
 	case s.slots <- struct{}{}:
 	default:
-		s.refuse(f.id, began, &RemoteError{Code: CodeBusy, Detail: fmt.Sprintf("%d calls of this node are under way", maxCallsPerNode)})
+		s.sendError(f.id, began, &RemoteError{Code: CodeBusy, Detail: fmt.Sprintf("%d calls of this node are under way", maxCallsPerNode)})
 		return nil
 	}
 	if limit <= 0 || limit > maxCallTime {
@@ -126,7 +126,7 @@ func (s *served) request(f frame) error {
 			cancel()
 			<-s.slots
 		}()
-		s.answer(ctx, *h, f.id, began, method, payload)
+		s.respond(ctx, *h, f.id, began, method, payload)
 	})
 	if !started {
 		cancel()
@@ -139,7 +139,7 @@ func (s *served) request(f frame) error {
 	return nil
 }
 
-func (s *served) answer(ctx context.Context, h Handler, id uint64, began time.Time, method string, request []byte) {
+func (s *serverConn) respond(ctx context.Context, h Handler, id uint64, began time.Time, method string, request []byte) {
 	answer, err := s.handle(ctx, h, method, request)
 	if err == nil && len(answer) > MaxMessageBytes {
 		err = &RemoteError{Code: CodeTooLarge, Detail: fmt.Sprintf("the answer has %d bytes", len(answer))}
@@ -152,20 +152,20 @@ func (s *served) answer(ctx context.Context, h Handler, id uint64, began time.Ti
 			refused = &RemoteError{Code: codeTimeout}
 		default:
 			refused = &RemoteError{Code: CodeInternal}
-			s.t.notices.log.DebugContext(ctx, "a call of a node failed", slog.String("node", s.conn.node), slog.String("method", method),
+			s.t.warnings.log.DebugContext(ctx, "a call of a node failed", slog.String("node", s.conn.node), slog.String("method", method),
 				slog.Any("error", err))
 		}
-		s.refuse(id, began, refused)
+		s.sendError(id, began, refused)
 		return
 	}
-	s.put(outgoing{head: answerHead(id, s.clock(began), len(answer)), payload: answer})
+	s.enqueue(outgoingFrame{head: responseHeader(id, s.timing(began), len(answer)), payload: answer})
 }
 
 // handle calls the handler. A panic in it is the end of the call, not of the node.
-func (s *served) handle(ctx context.Context, h Handler, method string, request []byte) (answer []byte, err error) {
+func (s *serverConn) handle(ctx context.Context, h Handler, method string, request []byte) (answer []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.t.notices.warn(noticePanic, slog.String("node", s.conn.node), slog.String("method", method),
+			s.t.warnings.warn(msgHandlerPanicked, slog.String("node", s.conn.node), slog.String("method", method),
 				slog.String("stack", string(debug.Stack())))
 			answer, err = nil, &RemoteError{Code: CodeInternal}
 		}
@@ -173,10 +173,10 @@ func (s *served) handle(ctx context.Context, h Handler, method string, request [
 	return h(ctx, s.conn.node, method, request)
 }
 
-func (s *served) refuse(id uint64, began time.Time, e *RemoteError) {
-	s.put(outgoing{head: refusalFrame(id, s.clock(began), e)})
+func (s *serverConn) sendError(id uint64, began time.Time, e *RemoteError) {
+	s.enqueue(outgoingFrame{head: errorFrame(id, s.timing(began), e)})
 }
 
-func (s *served) clock(began time.Time) clock {
-	return clock{wall: s.t.cfg.now(), taken: time.Since(began)}
+func (s *serverConn) timing(began time.Time) timing {
+	return timing{wall: s.t.cfg.now(), elapsed: time.Since(began)}
 }

@@ -37,7 +37,7 @@ type streamQueue struct {
 
 // put hands over a stream; false when Raft has ended or does not accept.
 func (q *streamQueue) put(c net.Conn) bool {
-	limit := time.NewTimer(handshakeLimit)
+	limit := time.NewTimer(handshakeTimeout)
 	defer limit.Stop()
 	select {
 	case <-q.done: // also when somebody accepts

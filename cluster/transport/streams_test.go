@@ -29,7 +29,7 @@ func TestStreams(t *testing.T) {
 			_, _ = io.Copy(conn, conn)
 		}
 	}()
-	conn, err := sa.Dial(raft.ServerAddress(b.peer.String()), patience)
+	conn, err := sa.Dial(raft.ServerAddress(b.peer.String()), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,25 +50,25 @@ func TestStreams(t *testing.T) {
 	if _, err := sb.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Accept = %v", err)
 	}
-	if _, err := sb.Dial(raft.ServerAddress(a.peer.String()), patience); !errors.Is(err, net.ErrClosed) {
+	if _, err := sb.Dial(raft.ServerAddress(a.peer.String()), testTimeout); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Dial after Close = %v", err)
 	}
-	if _, err := sa.Dial(raft.ServerAddress(b.peer.String()), patience); !errors.Is(err, ErrUnreachable) {
+	if _, err := sa.Dial(raft.ServerAddress(b.peer.String()), testTimeout); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("Dial of a node without Raft = %v", err)
 	}
-	if _, err := a.Call(within(t, patience), b.peer, "m", nil); err != nil {
+	if _, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "m", nil); err != nil {
 		t.Error(err)
 	}
 	again := Streams[raft.ServerAddress](b.Transport)
 	go func() { _, _ = again.Accept() }()
-	if _, err := sa.Dial(raft.ServerAddress(b.peer.String()), patience); err != nil {
+	if _, err := sa.Dial(raft.ServerAddress(b.peer.String()), testTimeout); err != nil {
 		t.Errorf("Dial after Raft began again = %v", err)
 	}
 	if err := sb.Close(); err != nil { // of the old one, again
 		t.Fatal(err)
 	}
 	go func() { _, _ = again.Accept() }()
-	if _, err := sa.Dial(raft.ServerAddress(b.peer.String()), patience); err != nil {
+	if _, err := sa.Dial(raft.ServerAddress(b.peer.String()), testTimeout); err != nil {
 		t.Errorf("Dial after the old streams were closed twice = %v", err)
 	}
 }
@@ -86,35 +86,35 @@ func TestDialTimeout(t *testing.T) {
 	w.add("node_b", a.cert.Leaf)
 	began := time.Now()
 	_, err = sa.Dial(raft.ServerAddress("node_b@"+silent.Addr().String()), 100*time.Millisecond)
-	if took := time.Since(began); !errors.Is(err, ErrUnreachable) || took >= handshakeLimit {
+	if took := time.Since(began); !errors.Is(err, ErrUnreachable) || took >= handshakeTimeout {
 		t.Errorf("Dial = %v after %v", err, took)
 	}
 }
 
-// kept is a state machine that keeps what was committed.
-type kept struct {
+// recordingFSM is a state machine that keeps what was committed.
+type recordingFSM struct {
 	mu   sync.Mutex
 	data []string
 }
 
-func (k *kept) Apply(l *raft.Log) any {
+func (k *recordingFSM) Apply(l *raft.Log) any {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.data = append(k.data, string(l.Data))
 	return nil
 }
 
-func (k *kept) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
+func (k *recordingFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
 
-func (k *kept) Restore(io.ReadCloser) error { return errors.ErrUnsupported }
+func (k *recordingFSM) Restore(io.ReadCloser) error { return errors.ErrUnsupported }
 
-func (k *kept) count() int {
+func (k *recordingFSM) count() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return len(k.data)
 }
 
-func (k *kept) list() string {
+func (k *recordingFSM) list() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return fmt.Sprint(k.data)
@@ -127,13 +127,13 @@ func TestRaft(t *testing.T) {
 	type member struct {
 		*node
 		raft *raft.Raft
-		kept *kept
+		kept *recordingFSM
 	}
 	var members []*member
 	var servers []raft.Server
 	for i := range 3 {
 		n := w.node(fmt.Sprintf("node_%d", i))
-		members = append(members, &member{node: n, kept: &kept{}})
+		members = append(members, &member{node: n, kept: &recordingFSM{}})
 		servers = append(servers, raft.Server{ID: raft.ServerID(n.peer.ID), Address: raft.ServerAddress(n.peer.String())})
 	}
 	for i, m := range members {

@@ -17,12 +17,12 @@ const (
 	protoJoin = "cryptoserve-join/1"
 )
 
-// handshakeLimit is how long a handshake may take, at either end.
-const handshakeLimit = 5 * time.Second
+// handshakeTimeout is how long a handshake may take, at either end.
+const handshakeTimeout = 5 * time.Second
 
-// connectLimit is how long the TCP part of a dial may take. TCP asks again after 1, 3 and 7 seconds, so that a dial that
+// connectTimeout is how long the TCP part of a dial may take. TCP asks again after 1, 3 and 7 seconds, so that a dial that
 // began in a partition would go on waiting long after it.
-const connectLimit = time.Second
+const connectTimeout = time.Second
 
 // serverTLS holds the settings of the port. None has session tickets, so that every connection is judged by a full
 // handshake.
@@ -89,31 +89,31 @@ func (t *Transport) certificate() (*tls.Certificate, error) {
 		err = errors.New("there is no certificate yet")
 	}
 	if err != nil {
-		t.notices.warn(noticeToken, slog.Any("error", err))
+		t.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
 		return nil, err
 	}
 	key, ok := c.PrivateKey.(crypto.Signer)
 	if !ok {
 		err := errors.New("the key of the certificate cannot sign")
-		t.notices.warn(noticeToken, slog.Any("error", err))
+		t.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
 		return nil, err
 	}
 	watched := *c
-	watched.PrivateKey = watchedKey{key, t.notices}
+	watched.PrivateKey = loggingSigner{key, t.warnings}
 	return &watched, nil
 }
 
-// watchedKey logs the failures of a key.
-type watchedKey struct {
+// loggingSigner logs the failures of a key.
+type loggingSigner struct {
 	crypto.Signer
-	notices *notices
+	warnings *throttledLog
 }
 
 // Sign signs a digest.
-func (k watchedKey) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+func (k loggingSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	s, err := k.Signer.Sign(random, digest, opts)
 	if err != nil {
-		k.notices.warn(noticeToken, slog.Any("error", err))
+		k.warnings.warn(msgOwnCertificateUnusable, slog.Any("error", err))
 	}
 	return s, err
 }

@@ -18,8 +18,8 @@ import (
 // recheckInterval is how often the transport judges its open connections by itself, for certificates that run out.
 const recheckInterval = time.Minute
 
-// closeLimit bounds the wait of Close for handlers that do not heed their context.
-const closeLimit = 5 * time.Second
+// closeTimeout bounds the wait of Close for handlers that do not heed their context.
+const closeTimeout = 5 * time.Second
 
 // Config is what Listen needs. Its functions are called by many goroutines, at every handshake and call, and must be fast.
 type Config struct {
@@ -42,9 +42,9 @@ type Config struct {
 	Join http.Handler
 	// Dial makes the TCP connections; nil means a net.Dialer. Tests put delays and partitions here.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Skewed is what is added to the clock of this node. For tests.
-	Skewed time.Duration
-	Log    *slog.Logger // nil discards
+	// ClockOffset is what is added to the clock of this node. For tests.
+	ClockOffset time.Duration
+	Log         *slog.Logger // nil discards
 }
 
 func (c Config) validate() error {
@@ -57,7 +57,7 @@ func (c Config) validate() error {
 	return nil
 }
 
-func (c Config) now() time.Time { return time.Now().Add(c.Skewed) }
+func (c Config) now() time.Time { return time.Now().Add(c.ClockOffset) }
 
 // Peer is a node and where it listens. Its text form is ID@host:port.
 type Peer struct {
@@ -83,22 +83,22 @@ type Handler func(ctx context.Context, from, method string, request []byte) ([]b
 
 // Transport is the cluster port of this node and its connections to other nodes. Goroutines may share it.
 type Transport struct {
-	cfg      Config
-	listener net.Listener
-	address  string // advertised
-	notices  *notices
-	tls      serverTLS
-	pending  pending
-	conns    registry
-	join     *joinServer
-	handler  atomic.Pointer[Handler]
-	streams  atomic.Pointer[streamQueue]
-	skews    sync.Map // node id -> time.Duration
-	refusals sync.Map // node id -> struct{}, of nodes that did not accept this one when it last dialled them
-	slots    sync.Map // node id -> chan struct{}, for calls of that node that run here
+	cfg        Config
+	listener   net.Listener
+	address    string // advertised
+	warnings   *throttledLog
+	tls        serverTLS
+	handshakes handshakeSet
+	conns      connRegistry
+	join       *joinServer
+	handler    atomic.Pointer[Handler]
+	streams    atomic.Pointer[streamQueue]
+	skews      sync.Map // node id -> time.Duration
+	rejectedBy sync.Map // node id -> struct{}, of nodes that did not accept this one when it last dialled them
+	slots      sync.Map // node id -> chan struct{}, for calls of that node that run here
 
 	linksMu sync.Mutex
-	links   map[string]*link // by node id
+	links   map[string]*peerLink // by node id
 
 	unknownMu   sync.Mutex
 	unknownAt   time.Time
@@ -125,18 +125,18 @@ func Listen(cfg Config) (*Transport, error) {
 		cfg.Dial = (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext
 	}
 	t := &Transport{
-		cfg: cfg, listener: listener, address: cfg.Advertise, notices: newNotices(cfg.Log),
-		links: map[string]*link{},
+		cfg: cfg, listener: listener, address: cfg.Advertise, warnings: newThrottledLog(cfg.Log),
+		links: map[string]*peerLink{},
 	}
 	if t.address == "" {
 		t.address = listener.Addr().String()
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.tls = t.newServerTLS()
-	t.pending.init()
+	t.handshakes.init()
 	t.conns.init()
 	if cfg.Join != nil {
-		t.join = newJoinServer(cfg.Join, listener.Addr(), t.notices.log)
+		t.join = newJoinServer(cfg.Join, listener.Addr(), t.warnings.log)
 		t.spawn(t.join.serve)
 	}
 	t.spawn(t.accept)
@@ -163,7 +163,7 @@ func (t *Transport) Handle(h Handler) {
 // refuse it already.
 func (t *Transport) Drop(nodeID string) {
 	if n := t.conns.closeIf(func(c *memberConn) bool { return c.node == nodeID }); n > 0 {
-		t.notices.warn(noticeDropped, slog.String("node", nodeID), slog.Int("connections", n))
+		t.warnings.warn(msgConnectionsClosed, slog.String("node", nodeID), slog.Int("connections", n))
 	}
 }
 
@@ -171,11 +171,11 @@ func (t *Transport) Drop(nodeID string) {
 // It happens by itself once a minute.
 func (t *Transport) Recheck() {
 	t.conns.closeIf(func(c *memberConn) bool {
-		node, err := t.member(c.leaf, c.usage)
+		node, err := t.verifyMember(c.leaf, c.usage)
 		if err == nil && node == c.node {
 			return false
 		}
-		t.notices.warn(noticeDropped, slog.String("node", c.node), slog.Any("error", err))
+		t.warnings.warn(msgConnectionsClosed, slog.String("node", c.node), slog.Any("error", err))
 		return true
 	})
 }
@@ -202,23 +202,23 @@ func (t *Transport) Skew(nodeID string) time.Duration {
 	return 0
 }
 
-// measure notes the clock of a node: peer is what it said, waited how long the message and its answer were under way. A
+// recordSkew notes the clock of a node: peer is what it said, waited how long the message and its answer were under way. A
 // measurement across a pause of this process is worth nothing and left out.
-func (t *Transport) measure(nodeID string, peer time.Time, waited time.Duration) {
+func (t *Transport) recordSkew(nodeID string, peer time.Time, waited time.Duration) {
 	if waited < 0 || waited > time.Second {
 		return
 	}
 	t.skews.Store(nodeID, peer.Add(waited/2).Sub(t.cfg.now()))
 }
 
-// unknown tells the owner of a node that has a certificate and is no member here.
-func (t *Transport) unknown(nodeID string) {
+// reportUnknownNode tells the owner of a node that has a certificate and is no member here.
+func (t *Transport) reportUnknownNode(nodeID string) {
 	if t.cfg.Unknown == nil {
 		return
 	}
 	t.unknownMu.Lock()
 	defer t.unknownMu.Unlock()
-	if t.unknownBusy || !t.unknownAt.IsZero() && time.Since(t.unknownAt) < noticeInterval {
+	if t.unknownBusy || !t.unknownAt.IsZero() && time.Since(t.unknownAt) < logInterval {
 		return
 	}
 	t.unknownAt = time.Now()
@@ -256,7 +256,7 @@ func (t *Transport) Close() error {
 	t.mu.Unlock()
 	t.cancel()
 	err := t.listener.Close()
-	t.pending.closeAll()
+	t.handshakes.closeAll()
 	if q := t.streams.Swap(nil); q != nil {
 		q.close()
 	}
@@ -270,7 +270,7 @@ func (t *Transport) Close() error {
 		t.wg.Wait()
 		close(ended)
 	}()
-	limit := time.NewTimer(closeLimit)
+	limit := time.NewTimer(closeTimeout)
 	defer limit.Stop()
 	select {
 	case <-ended:

@@ -39,8 +39,8 @@ func NewKeyTransfer() *directory.KeyTransfer {
 	return &directory.KeyTransfer{Master: Fill(512, 1), WrapPrivate: Fill(512, 2), WrapSecret: Fill(512, 3), Check: JoinCheckValues()}
 }
 
-// Decided is a decision about a request as it should be.
-func Decided(j *directory.Join, approve bool, at int64) command.DecideJoin {
+// JoinDecision is a decision about a request as it should be.
+func JoinDecision(j *directory.Join, approve bool, at int64) command.DecideJoin {
 	c := command.DecideJoin{ID: j.ID, Approve: approve, Fingerprint: j.Fingerprint(), By: UserID("ten-b", 1), At: at}
 	if approve && j.Method == directory.JoinWrap {
 		c.Transfer = NewKeyTransfer()
@@ -55,14 +55,14 @@ func NewMember(id string) command.AddMember {
 	}}
 }
 
-// OfCluster makes an invitation (1), a request that waits (2), one that is approved (3), and a member that joined (4).
-func OfCluster() []command.Command {
+// MembershipCommands makes an invitation (1), a request that waits (2), one that is approved (3), and a member that joined (4).
+func MembershipCommands() []command.Command {
 	var list []command.Command
 	for n := 1; n <= 4; n++ {
 		list = append(list, NewJoinInvitation(n, 10, Lasting))
 	}
 	two, three, four := NewJoin(2, 20, Lasting), NewJoin(3, 20, Lasting), NewJoin(4, 20, Lasting)
-	return append(list, two, three, Decided(&three.Join, true, 30), four, Decided(&four.Join, true, 30),
+	return append(list, two, three, JoinDecision(&three.Join, true, 30), four, JoinDecision(&four.Join, true, 30),
 		command.CompleteJoin{ID: JoinID(4), At: 40})
 }
 

@@ -60,9 +60,9 @@ func OrchardKey(n byte, i int) string { return KeyID(Orchard, int(n)<<8|i) }
 // CodeHash is the hash of the n-th tenant's: 1 session, 2 refresh token, 3 invitation, 4 device code, 5 session of user 2.
 func CodeHash(n byte, i byte) [32]byte { return [32]byte(Fill(32, n<<4|i)) }
 
-// Everything is a tenant with a record in every table. Destroying a key needs two approvals, and user 1 has asked for those
+// FullTenant is a tenant with a record in every table. Destroying a key needs two approvals, and user 1 has asked for those
 // of OrchardKey(n, 1).
-func Everything(tenant string, n byte) []command.Command {
+func FullTenant(tenant string, n byte) []command.Command {
 	app := NewApplication(tenant, AppID(tenant), Orchard)
 	app.Application.CreatedBy, app.Application.Environment = UserID(tenant, 1), "production"
 	app.Application.Certificate = Fill(32, n)
@@ -101,7 +101,7 @@ func Everything(tenant string, n byte) []command.Command {
 // World makes two tenants that have Everything, ten-a with number 1 and ten-b with number 2, what OfCluster makes, and a record in
 // each table that is left.
 func World() []command.Command {
-	return slices.Concat([]command.Command{NewCluster()}, Everything("ten-a", 1), Everything("ten-b", 2), OfCluster(), []command.Command{
+	return slices.Concat([]command.Command{NewCluster()}, FullTenant("ten-a", 1), FullTenant("ten-b", 2), MembershipCommands(), []command.Command{
 		command.RevokeAccess{At: 5, Token: directory.RevokedToken{
 			Token: [32]byte{1}, Tenant: "ten-a", Application: AppID("ten-a"), ExpiresAt: Lasting,
 		}},

@@ -46,9 +46,9 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestDefaultsAgreeWithTheOriginal compares with what the public original resolves its default contexts to. Where an
+// TestDefaultsMatchUpstream compares with what the public original resolves its default contexts to. Where an
 // algorithm here differs, the row says which the original's is.
-func TestDefaultsAgreeWithTheOriginal(t *testing.T) {
+func TestDefaultsMatchUpstream(t *testing.T) {
 	type original struct {
 		algorithm          algs.Name
 		bits, rotation     int

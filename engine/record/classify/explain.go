@@ -11,9 +11,9 @@ import (
 func summary(l *Layers, d *Derived) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s with new keys every %d days and %s audit protects %s data (%s) %s",
-		d.Algorithm, d.KeyRotationDays, d.AuditLevel, l.DataIdentity.Sensitivity, plain(l.DataIdentity.Category), plain(l.usage()))
+		d.Algorithm, d.KeyRotationDays, d.AuditLevel, l.DataIdentity.Sensitivity, humanize(l.DataIdentity.Category), humanize(l.usage()))
 	if days := l.ThreatModel.ProtectionLifetimeDays; days > 0 {
-		b.WriteString(", for " + spell(days))
+		b.WriteString(", for " + formatDays(days))
 	}
 	for i, a := range l.ThreatModel.Adversaries {
 		switch {
@@ -24,7 +24,7 @@ func summary(l *Layers, d *Derived) string {
 		default:
 			b.WriteString(", ")
 		}
-		b.WriteString(people(a))
+		b.WriteString(describeAdversary(a))
 	}
 	if d.QuantumResistant {
 		b.WriteString("; it is quantum-resistant")
@@ -34,9 +34,9 @@ func summary(l *Layers, d *Derived) string {
 
 // Why an algorithm was not taken, where the reason is the same whatever was.
 const (
-	notAskedQuantum = "nothing here asks for quantum resistance, and each message would be 1120 bytes longer"
-	notAskedSIV     = "it reads each message twice to forgive a repeated nonce, which only the usage in_use has to fear"
-	notApprovedFast = "not FIPS-approved, and slower where the processor has AES instructions"
+	reasonNoQuantumNeed = "nothing here asks for quantum resistance, and each message would be 1120 bytes longer"
+	reasonNoSIVNeed     = "it reads each message twice to forgive a repeated nonce, which only the usage in_use has to fear"
+	reasonNotApproved   = "not FIPS-approved, and slower where the processor has AES instructions"
 )
 
 // alternatives returns the three nearest algorithms and why they were not chosen.
@@ -45,14 +45,14 @@ func alternatives(l *Layers, d *Derived) []Alternative {
 	case algs.AES128GCM:
 		return []Alternative{
 			{algs.AES256GCM, fmt.Sprintf("%d bits are enough; take it where the sensitivity may rise", d.MinimumSecurityBits)},
-			{algs.AES256GCMSIV, notAskedSIV},
-			{algs.X25519MLKEM768AES256GCM, notAskedQuantum},
+			{algs.AES256GCMSIV, reasonNoSIVNeed},
+			{algs.X25519MLKEM768AES256GCM, reasonNoQuantumNeed},
 		}
 	case algs.AES256GCMSIV:
 		return []Alternative{
 			{algs.AES256GCM, "a nonce used twice under one key would give away its authentication key"},
 			{algs.AES256CCM, "as sensitive to nonces as GCM, and takes 64 KiB at most"},
-			{algs.X25519MLKEM768AES256GCM, notAskedQuantum},
+			{algs.X25519MLKEM768AES256GCM, reasonNoQuantumNeed},
 		}
 	case algs.X25519MLKEM768AES256GCM:
 		return []Alternative{
@@ -61,12 +61,12 @@ func alternatives(l *Layers, d *Derived) []Alternative {
 			{algs.P256MLKEM768AES256GCM, "of equal strength; it takes the place of this one in FIPS mode"},
 		}
 	default:
-		return []Alternative{smaller(l, d), hybrid(l, d), {algs.ChaCha20Poly1305, notApprovedFast}}
+		return []Alternative{aes128Alternative(l, d), hybridAlternative(l, d), {algs.ChaCha20Poly1305, reasonNotApproved}}
 	}
 }
 
-// smaller says why AES-256-GCM is not AES-128-GCM.
-func smaller(l *Layers, d *Derived) Alternative {
+// aes128Alternative says why AES-256-GCM is not AES-128-GCM.
+func aes128Alternative(l *Layers, d *Derived) Alternative {
 	why := fmt.Sprintf("128 bits, where at least %d are asked for", d.MinimumSecurityBits)
 	switch {
 	case d.MinimumSecurityBits > 128:
@@ -78,17 +78,17 @@ func smaller(l *Layers, d *Derived) Alternative {
 	return Alternative{algs.AES128GCM, why}
 }
 
-// hybrid says why AES-256-GCM is not the hybrid.
-func hybrid(l *Layers, d *Derived) Alternative {
-	why := notAskedQuantum
+// hybridAlternative says why AES-256-GCM is not the hybrid.
+func hybridAlternative(l *Layers, d *Derived) Alternative {
+	why := reasonNoQuantumNeed
 	if d.QuantumResistant && l.usage() == Streaming {
 		why = "streams need a context whose key is derived; take it in a second context for what is not streamed"
 	}
 	return Alternative{algs.X25519MLKEM768AES256GCM, why}
 }
 
-// people names an adversary in a sentence.
-func people(a Adversary) string {
+// describeAdversary names an adversary in a sentence.
+func describeAdversary(a Adversary) string {
 	switch a {
 	case OpportunisticAttacker:
 		return "opportunistic attackers"
@@ -99,15 +99,15 @@ func people(a Adversary) string {
 	case QuantumComputer:
 		return "quantum computers"
 	default:
-		return plain(a)
+		return humanize(a)
 	}
 }
 
-// plain turns a word of the model into words for people.
-func plain[E ~string](word E) string { return strings.ReplaceAll(string(word), "_", " ") }
+// humanize turns a word of the model into words for people.
+func humanize[E ~string](word E) string { return strings.ReplaceAll(string(word), "_", " ") }
 
-// spell gives days in words, in years where they are whole years.
-func spell(days uint32) string {
+// formatDays gives days in words, in years where they are whole years.
+func formatDays(days uint32) string {
 	n, unit := days, "day"
 	if days > 0 && days%DaysPerYear == 0 {
 		n, unit = days/DaysPerYear, "year"

@@ -167,4 +167,4 @@ func (l *Layers) usage() Usage {
 	return l.DataIdentity.UsageContext
 }
 
-func (l *Layers) fears(a Adversary) bool { return slices.Contains(l.ThreatModel.Adversaries, a) }
+func (l *Layers) hasAdversary(a Adversary) bool { return slices.Contains(l.ThreatModel.Adversaries, a) }

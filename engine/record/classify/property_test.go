@@ -53,19 +53,19 @@ func layersOf() *rapid.Generator[*Layers] {
 
 // lifetimes generates days, often those about which the rules turn.
 func lifetimes() *rapid.Generator[uint32] {
-	edges := []uint32{0, longAgainstState, longAgainstState + 1, longDays, longDays + 1}
+	edges := []uint32{0, nationStateHorizonDays, nationStateHorizonDays + 1, quantumHorizonDays, quantumHorizonDays + 1}
 	return rapid.OneOf(rapid.SampledFrom(edges), rapid.Uint32Range(0, DaysMax))
 }
 
-// raised returns layers of more need for protection: more sensitive, longer-lived, with more adversaries or under more rules.
-func raised(t *rapid.T, l *Layers) *Layers {
+// withHigherNeeds returns layers of more need for protection: more sensitive, longer-lived, with more adversaries or under more rules.
+func withHigherNeeds(t *rapid.T, l *Layers) *Layers {
 	r := *l
 	if at := slices.Index(sensitivities, l.DataIdentity.Sensitivity); at >= 0 {
 		r.DataIdentity.Sensitivity = sensitivities[rapid.IntRange(0, at).Draw(t, "more sensitive")]
 	}
 	r.ThreatModel.ProtectionLifetimeDays = max(l.ThreatModel.ProtectionLifetimeDays, lifetimes().Draw(t, "longer"))
 	for _, a := range rapid.SliceOf(rapid.SampledFrom(adversaries)).Draw(t, "more adversaries") {
-		if !r.fears(a) {
+		if !r.hasAdversary(a) {
 			r.ThreatModel.Adversaries = append(slices.Clone(r.ThreatModel.Adversaries), a)
 		}
 	}
@@ -81,7 +81,7 @@ func TestMoreNeedIsNeverLessProtection(t *testing.T) {
 	levels := []AuditLevel{AuditFull, AuditDetailed, AuditStandard, AuditMinimal}
 	rapid.Check(t, func(t *rapid.T) {
 		low := layersOf().Draw(t, "layers")
-		high := raised(t, low)
+		high := withHigherNeeds(t, low)
 		a, b := Resolve(low), Resolve(high)
 		before, after := row(t, a.Algorithm), row(t, b.Algorithm)
 		signed, signs := row(t, a.Suite.Signing), row(t, b.Suite.Signing)
@@ -139,14 +139,14 @@ func TestEveryResolutionCanBeUsed(t *testing.T) {
 				t.Fatalf("%s in the suite: %+v", name, r)
 			}
 		}
-		explained(t, l, &d)
+		checkRationale(t, l, &d)
 		if again := Resolve(l); !reflect.DeepEqual(again, d) {
 			t.Fatal("another answer the second time")
 		}
 	})
 }
 
-func explained(t *rapid.T, l *Layers, d *Derived) {
+func checkRationale(t *rapid.T, l *Layers, d *Derived) {
 	if len(d.Rationale) != len(d.Detail.Factors) || !strings.Contains(d.Detail.Summary, string(d.Algorithm)+" ") {
 		t.Fatalf("%d lines for %d factors; %q", len(d.Rationale), len(d.Detail.Factors), d.Detail.Summary)
 	}
@@ -166,7 +166,7 @@ func explained(t *rapid.T, l *Layers, d *Derived) {
 		if slices.Contains(seen, a.Algorithm) || a.WhyNot == "" || !protects {
 			t.Fatalf("alternative %+v", a)
 		}
-		if a.WhyNot == notAskedQuantum && d.QuantumResistant {
+		if a.WhyNot == reasonNoQuantumNeed && d.QuantumResistant {
 			t.Fatalf("%s was asked for, usage %s", a.Algorithm, l.usage())
 		}
 		seen = append(seen, a.Algorithm)

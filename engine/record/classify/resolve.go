@@ -61,38 +61,38 @@ type Alternative struct {
 
 // What the rules compare with.
 const (
-	longDays         = 10 * DaysPerYear // a quantum computer may come within more than this
-	longAgainstState = 5 * DaysPerYear  // a nation state records today what it opens within more than this
-	frameworkDays    = 90               // rotation under PCI-DSS and HIPAA
-	lowLatencyMS     = 10
-	manyPerSecond    = 1000
+	quantumHorizonDays     = 10 * DaysPerYear // a quantum computer may come within more than this
+	nationStateHorizonDays = 5 * DaysPerYear  // a nation state records today what it opens within more than this
+	frameworkDays          = 90               // rotation under PCI-DSS and HIPAA
+	lowLatencyMS           = 10
+	highOperationRate      = 1000
 )
 
-// grade is what sensitivity alone decides.
-type grade struct {
-	bits            uint16
-	rotation        uint32
-	audit           AuditLevel
-	signing, safely algs.Name // safely is against quantum computers
+// sensitivityProfile is what sensitivity alone decides.
+type sensitivityProfile struct {
+	bits                    uint16
+	rotation                uint32
+	audit                   AuditLevel
+	signing, quantumSigning algs.Name // safely is against quantum computers
 }
 
-// gradeOf takes a sensitivity that it does not know for critical.
-func gradeOf(s Sensitivity) grade {
+// profileFor takes a sensitivity that it does not know for critical.
+func profileFor(s Sensitivity) sensitivityProfile {
 	switch s {
 	case SensitivityHigh:
-		return grade{bits: 256, rotation: 90, audit: AuditDetailed, signing: algs.ECDSAP256, safely: algs.MLDSA65}
+		return sensitivityProfile{bits: 256, rotation: 90, audit: AuditDetailed, signing: algs.ECDSAP256, quantumSigning: algs.MLDSA65}
 	case SensitivityMedium:
-		return grade{bits: 128, rotation: 180, audit: AuditStandard, signing: algs.ECDSAP256, safely: algs.MLDSA44}
+		return sensitivityProfile{bits: 128, rotation: 180, audit: AuditStandard, signing: algs.ECDSAP256, quantumSigning: algs.MLDSA44}
 	case SensitivityLow:
-		return grade{bits: 128, rotation: 365, audit: AuditMinimal, signing: algs.ECDSAP256, safely: algs.MLDSA44}
+		return sensitivityProfile{bits: 128, rotation: 365, audit: AuditMinimal, signing: algs.ECDSAP256, quantumSigning: algs.MLDSA44}
 	default:
-		return grade{bits: 256, rotation: 30, audit: AuditFull, signing: algs.ECDSAP384, safely: algs.MLDSA87}
+		return sensitivityProfile{bits: 256, rotation: 30, audit: AuditFull, signing: algs.ECDSAP384, quantumSigning: algs.MLDSA87}
 	}
 }
 
 // Resolve derives what protects the data of a context. The layers must be valid; it never fails.
 func Resolve(l *Layers) Derived {
-	r := resolver{l: l, grade: gradeOf(l.DataIdentity.Sensitivity)}
+	r := resolver{l: l, profile: profileFor(l.DataIdentity.Sensitivity)}
 	r.sensitivity()
 	r.threats()
 	r.frameworks()
@@ -110,56 +110,56 @@ func Resolve(l *Layers) Derived {
 
 // resolver fills out in, and gives a factor for each thing it reads.
 type resolver struct {
-	l     *Layers
-	grade grade
-	out   Derived
+	l       *Layers
+	profile sensitivityProfile
+	out     Derived
 }
 
-func (r *resolver) because(field, input, format string, args ...any) {
+func (r *resolver) addFactor(field, input, format string, args ...any) {
 	r.out.Detail.Factors = append(r.out.Detail.Factors, Factor{Field: field, Input: input, Consequence: fmt.Sprintf(format, args...)})
 }
 
 func (r *resolver) sensitivity() {
-	g := r.grade
+	g := r.profile
 	r.out.MinimumSecurityBits, r.out.KeyRotationDays, r.out.AuditLevel = g.bits, g.rotation, g.audit
-	r.because("data_identity.sensitivity", "Sensitivity "+string(r.l.DataIdentity.Sensitivity),
+	r.addFactor("data_identity.sensitivity", "Sensitivity "+string(r.l.DataIdentity.Sensitivity),
 		"at least %d bits, new keys every %d days, audit level %s", g.bits, g.rotation, g.audit)
 }
 
 // threats decides about quantum resistance and raises the bits.
 func (r *resolver) threats() {
 	const adversaries, lifetime = "threat_model.adversaries", "threat_model.protection_lifetime_days"
-	state, quantum, days := r.l.fears(NationState), r.l.fears(QuantumComputer), r.l.ThreatModel.ProtectionLifetimeDays
+	state, quantum, days := r.l.hasAdversary(NationState), r.l.hasAdversary(QuantumComputer), r.l.ThreatModel.ProtectionLifetimeDays
 	if state {
-		r.because(adversaries, "Adversary "+string(NationState), "%s 256 bits", r.raise())
+		r.addFactor(adversaries, "Adversary "+string(NationState), "%s 256 bits", r.raiseBits())
 	}
 	if quantum {
-		r.because(adversaries, "Adversary "+string(QuantumComputer), "quantum resistance")
+		r.addFactor(adversaries, "Adversary "+string(QuantumComputer), "quantum resistance")
 	}
 	if others := r.otherAdversaries(); len(others) > 0 {
-		r.because(adversaries, counted("Adversary", "Adversaries", others), "no more than the sensitivity asks for")
+		r.addFactor(adversaries, listWithNoun("Adversary", "Adversaries", others), "no more than the sensitivity asks for")
 	}
-	span := "Protection lifetime " + spell(days)
+	span := "Protection lifetime " + formatDays(days)
 	switch {
-	case days > longDays:
+	case days > quantumHorizonDays:
 		r.out.QuantumResistant = true
-		r.because(lifetime, span, "more than 10 years, within which a quantum computer may come, so quantum resistance")
-	case state && days > longAgainstState:
+		r.addFactor(lifetime, span, "more than 10 years, within which a quantum computer may come, so quantum resistance")
+	case state && days > nationStateHorizonDays:
 		r.out.QuantumResistant = true
-		r.because(lifetime, span, "more than 5 years against a nation state, which records today what it opens later, "+
+		r.addFactor(lifetime, span, "more than 5 years against a nation state, which records today what it opens later, "+
 			"so quantum resistance")
 	case days == 0:
-		r.because(lifetime, "Protection lifetime not stated", "no quantum resistance on its account")
+		r.addFactor(lifetime, "Protection lifetime not stated", "no quantum resistance on its account")
 	case state:
-		r.because(lifetime, span, "not more than 5 years, so no quantum resistance on its account, even against a nation state")
+		r.addFactor(lifetime, span, "not more than 5 years, so no quantum resistance on its account, even against a nation state")
 	default:
-		r.because(lifetime, span, "not more than 10 years, so no quantum resistance on its account")
+		r.addFactor(lifetime, span, "not more than 10 years, so no quantum resistance on its account")
 	}
 	if quantum {
 		r.out.QuantumResistant = true
 	}
 	if r.out.QuantumResistant {
-		r.because("", "Quantum resistance", "%s 256 bits, of which a quantum search leaves enough", r.raise())
+		r.addFactor("", "Quantum resistance", "%s 256 bits, of which a quantum search leaves enough", r.raiseBits())
 	}
 }
 
@@ -174,8 +174,8 @@ func (r *resolver) otherAdversaries() []string {
 	return others
 }
 
-// raise raises the bits to 256 and returns the verb that says whether this changed them.
-func (r *resolver) raise() string {
+// raiseBits raises the bits to 256 and returns the verb that says whether this changed them.
+func (r *resolver) raiseBits() string {
 	if r.out.MinimumSecurityBits >= 256 {
 		return "also asks for"
 	}
@@ -195,25 +195,25 @@ func (r *resolver) frameworks() {
 		}
 	}
 	if len(capped) > 0 {
-		r.limit(field, counted("Framework", "Frameworks", capped))
+		r.capRotation(field, listWithNoun("Framework", "Frameworks", capped))
 	}
 	if len(others) > 0 {
-		r.because(field, counted("Framework", "Frameworks", others), "no limit on rotation that this model knows")
+		r.addFactor(field, listWithNoun("Framework", "Frameworks", others), "no limit on rotation that this model knows")
 	}
 	if r.l.DataIdentity.PCI {
-		r.limit("data_identity.pci", "Card data (pci)")
+		r.capRotation("data_identity.pci", "Card data (pci)")
 	}
 	if r.l.DataIdentity.PHI {
-		r.limit("data_identity.phi", "Health data of persons (phi)")
+		r.capRotation("data_identity.phi", "Health data of persons (phi)")
 	}
 }
 
-func (r *resolver) limit(field, input string) {
+func (r *resolver) capRotation(field, input string) {
 	if r.out.KeyRotationDays <= frameworkDays {
-		r.because(field, input, "new keys at least every %d days, which %d days already keep", frameworkDays, r.out.KeyRotationDays)
+		r.addFactor(field, input, "new keys at least every %d days, which %d days already keep", frameworkDays, r.out.KeyRotationDays)
 		return
 	}
-	r.because(field, input, "new keys at least every %d days, not every %d", frameworkDays, r.out.KeyRotationDays)
+	r.addFactor(field, input, "new keys at least every %d days, not every %d", frameworkDays, r.out.KeyRotationDays)
 	r.out.KeyRotationDays = frameworkDays
 }
 
@@ -236,51 +236,51 @@ func (r *resolver) algorithm() {
 	switch {
 	case r.out.QuantumResistant && usage == Streaming:
 		r.out.Algorithm = algs.AES256GCM
-		r.because(field, input+" with quantum resistance", "%s, since streams need a context that is not hybrid; 256 bits under a "+
+		r.addFactor(field, input+" with quantum resistance", "%s, since streams need a context that is not hybrid; 256 bits under a "+
 			"derived key hold against quantum computers, but the key that protects also opens", r.out.Algorithm)
 	case r.out.QuantumResistant:
 		r.out.Algorithm = algs.X25519MLKEM768AES256GCM
-		r.because(field, input+" with quantum resistance", "%s, which gives each message a key of its own, secret as "+
+		r.addFactor(field, input+" with quantum resistance", "%s, which gives each message a key of its own, secret as "+
 			"long as X25519 or ML-KEM-768 holds", r.out.Algorithm)
 	case usage == InUse:
 		r.out.Algorithm = algs.AES256GCMSIV
-		r.because(field, input, "%s, with which a nonce used twice shows only whether two messages are equal", r.out.Algorithm)
+		r.addFactor(field, input, "%s, with which a nonce used twice shows only whether two messages are equal", r.out.Algorithm)
 	case usage == Streaming:
 		r.out.Algorithm = algs.AES256GCM
-		r.because(field, input, "%s, which streams are encrypted with", r.out.Algorithm)
+		r.addFactor(field, input, "%s, which streams are encrypted with", r.out.Algorithm)
 	case usage == InTransit:
 		r.out.Algorithm = algs.AES256GCM
-		r.because(field, input, "%s, whatever the sensitivity, since others may record it", r.out.Algorithm)
+		r.addFactor(field, input, "%s, whatever the sensitivity, since others may record it", r.out.Algorithm)
 	default:
 		r.out.Algorithm = algs.AES128GCM
 		if bits > 128 {
 			r.out.Algorithm = algs.AES256GCM
 		}
-		r.because(field, fmt.Sprintf("%s with at least %d bits", input, bits), "%s", r.out.Algorithm)
+		r.addFactor(field, fmt.Sprintf("%s with at least %d bits", input, bits), "%s", r.out.Algorithm)
 	}
 	row, _ := algs.Lookup(r.out.Algorithm)
 	if row.SecurityBits < bits {
-		r.because("", "Strength of "+string(row.Name), "%d bits in the cipher and %d in the key encapsulation (ML-KEM-768 is "+
+		r.addFactor("", "Strength of "+string(row.Name), "%d bits in the cipher and %d in the key encapsulation (ML-KEM-768 is "+
 			"NIST category 3)", row.KeyBits, row.SecurityBits)
 	}
 	if row.Approval != algs.Approved {
-		r.because("", string(row.Name)+" is not FIPS-approved", "in FIPS mode %s takes its place", row.Instead)
+		r.addFactor("", string(row.Name)+" is not FIPS-approved", "in FIPS mode %s takes its place", row.Instead)
 	}
 }
 
 func (r *resolver) suite() {
-	s := Suite{Signing: r.grade.signing, Hash: algs.SHA256, KDF: algs.HKDFSHA256, MAC: algs.HMACSHA256}
-	if r.grade.audit == AuditFull {
+	s := Suite{Signing: r.profile.signing, Hash: algs.SHA256, KDF: algs.HKDFSHA256, MAC: algs.HMACSHA256}
+	if r.profile.audit == AuditFull {
 		s.Hash, s.KDF, s.MAC = algs.SHA384, algs.HKDFSHA384, algs.HMACSHA384
 	}
 	input := "Sensitivity " + string(r.l.DataIdentity.Sensitivity)
 	if r.out.QuantumResistant {
-		s.Signing = r.grade.safely
+		s.Signing = r.profile.quantumSigning
 		input += " with quantum resistance"
 	}
 	r.out.Suite = s
 	row, _ := algs.Lookup(s.Signing)
-	r.because("data_identity.sensitivity", input, "other keys of the context should be %s (%d bits), %s, %s and %s",
+	r.addFactor("data_identity.sensitivity", input, "other keys of the context should be %s (%d bits), %s, %s and %s",
 		s.Signing, row.SecurityBits, s.MAC, s.KDF, s.Hash)
 }
 
@@ -290,51 +290,51 @@ func (r *resolver) access() {
 	case a.Frequency == FrequencyHigh:
 		r.hardware("access_patterns.frequency", "Frequency high")
 	case a.Frequency != "":
-		r.because("access_patterns.frequency", "Frequency "+string(a.Frequency), "no hardware acceleration needed on its account")
+		r.addFactor("access_patterns.frequency", "Frequency "+string(a.Frequency), "no hardware acceleration needed on its account")
 	}
 	switch ms := a.LatencyRequirementMS; {
 	case ms >= lowLatencyMS:
-		r.because("access_patterns.latency_requirement_ms", fmt.Sprintf("Latency of %d ms", ms),
+		r.addFactor("access_patterns.latency_requirement_ms", fmt.Sprintf("Latency of %d ms", ms),
 			"not below %d ms, so no hardware acceleration needed on its account", lowLatencyMS)
 	case ms > 0:
 		r.hardware("access_patterns.latency_requirement_ms", fmt.Sprintf("Latency of %d ms", ms))
 	}
 	switch n := a.OperationsPerSecond; {
-	case n > manyPerSecond:
+	case n > highOperationRate:
 		r.hardware("access_patterns.operations_per_second", fmt.Sprintf("%d operations a second", n))
 	case n > 0:
-		r.because("access_patterns.operations_per_second", fmt.Sprintf("%d operations a second", n),
-			"not more than %d, so no hardware acceleration needed on its account", manyPerSecond)
+		r.addFactor("access_patterns.operations_per_second", fmt.Sprintf("%d operations a second", n),
+			"not more than %d, so no hardware acceleration needed on its account", highOperationRate)
 	}
 }
 
 func (r *resolver) hardware(field, input string) {
 	r.out.HardwareAcceleration = true
-	r.because(field, input, "processors with AES instructions are preferred")
+	r.addFactor(field, input, "processors with AES instructions are preferred")
 }
 
 // handling says who has to act on what no algorithm can do.
 func (r *resolver) handling() {
 	g, a := &r.l.Regulatory, &r.l.AccessPatterns
 	if a.SearchRequired {
-		r.because("access_patterns.search_required", "Search required",
+		r.addFactor("access_patterns.search_required", "Search required",
 			"equal values encrypt differently, so an application that searches stores a MAC of the value beside it")
 	}
 	if len(g.DataResidency.AllowedRegions)+len(g.DataResidency.ProhibitedRegions) > 0 {
-		r.because("regulatory.data_residency", "Data residency",
+		r.addFactor("regulatory.data_residency", "Data residency",
 			"no algorithm keeps data in a region, so the operator places nodes and backups by it")
 	}
 	if g.Retention.DeletionMethod == DeletionCryptoShred {
-		r.because("regulatory.retention.deletion_method", "Deletion method "+string(DeletionCryptoShred),
+		r.addFactor("regulatory.retention.deletion_method", "Deletion method "+string(DeletionCryptoShred),
 			"destroying the keys must destroy the data, so their derivation must be salted and not deterministic")
 	}
 	if d := r.l.ThreatModel.ProtectionLifetimeDays; d > 0 && g.Retention.MinimumDays > d {
-		r.because("regulatory.retention.minimum_days", "Retention of at least "+spell(g.Retention.MinimumDays),
+		r.addFactor("regulatory.retention.minimum_days", "Retention of at least "+formatDays(g.Retention.MinimumDays),
 			"longer than the protection lifetime, which alone counted: raise it if the data stays secret as long as it is kept")
 	}
 }
 
-func counted(one, many string, items []string) string {
+func listWithNoun(one, many string, items []string) string {
 	if len(items) > 1 {
 		one = many
 	}

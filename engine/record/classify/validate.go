@@ -25,7 +25,7 @@ const DaysPerYear = 365
 // Validate reports the first thing that is wrong as fault.Malformed, with the dotted path of its field such as
 // regulatory.retention.maximum_days. Texts are UTF-8 that can be printed; lists hold nothing twice.
 func (l *Layers) Validate() error {
-	var c checker
+	var c validator
 	d := &l.DataIdentity
 	oneOf(&c, "data_identity.category", d.Category, categories, true)
 	c.text("data_identity.subcategory", d.Subcategory, TextMax)
@@ -39,18 +39,18 @@ func (l *Layers) Validate() error {
 	c.texts("regulatory.data_residency.prohibited_regions", r.DataResidency.ProhibitedRegions, TextMax)
 	for i, region := range r.DataResidency.ProhibitedRegions {
 		if slices.Contains(r.DataResidency.AllowedRegions, region) {
-			c.refuse(item("regulatory.data_residency.prohibited_regions", i), "this region is also allowed")
+			c.reject(itemPath("regulatory.data_residency.prohibited_regions", i), "this region is also allowed")
 		}
 	}
 	c.days("regulatory.retention.minimum_days", r.Retention.MinimumDays)
 	c.days("regulatory.retention.maximum_days", r.Retention.MaximumDays)
 	if r.Retention.MaximumDays != 0 && r.Retention.MaximumDays < r.Retention.MinimumDays {
-		c.refuse("regulatory.retention.maximum_days", "less than the minimum")
+		c.reject("regulatory.retention.maximum_days", "less than the minimum")
 	}
 	oneOf(&c, "regulatory.retention.deletion_method", r.Retention.DeletionMethod, deletions, false)
 
 	m := &l.ThreatModel
-	list(&c, "threat_model.adversaries", m.Adversaries, func(path string, a Adversary) {
+	validateList(&c, "threat_model.adversaries", m.Adversaries, func(path string, a Adversary) {
 		oneOf(&c, path, a, adversaries, true)
 	})
 	c.texts("threat_model.attack_vectors", m.AttackVectors, TextMax)
@@ -63,10 +63,10 @@ func (l *Layers) Validate() error {
 	return nil
 }
 
-// checker keeps the first refusal.
-type checker struct{ first *fault.Error }
+// validator keeps the first refusal.
+type validator struct{ first *fault.Error }
 
-func (c *checker) refuse(path, detail string) {
+func (c *validator) reject(path, detail string) {
 	if c.first == nil {
 		c.first = &fault.Error{
 			Kind: fault.Malformed, Op: "classify.validate", Detail: "the layers of the context are not valid",
@@ -76,44 +76,44 @@ func (c *checker) refuse(path, detail string) {
 }
 
 // text checks a text that may be empty.
-func (c *checker) text(path, s string, most int) {
+func (c *validator) text(path, s string, most int) {
 	switch {
 	case len(s) > most:
-		c.refuse(path, fmt.Sprintf("more than %d bytes", most))
+		c.reject(path, fmt.Sprintf("more than %d bytes", most))
 	case !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }):
-		c.refuse(path, "a character that cannot be printed")
+		c.reject(path, "a character that cannot be printed")
 	}
 }
 
-func (c *checker) texts(path string, items []string, most int) {
-	list(c, path, items, func(path, s string) {
+func (c *validator) texts(path string, items []string, most int) {
+	validateList(c, path, items, func(path, s string) {
 		if s == "" {
-			c.refuse(path, "empty")
+			c.reject(path, "empty")
 		}
 		c.text(path, s, most)
 	})
 }
 
-func (c *checker) days(path string, n uint32) {
+func (c *validator) days(path string, n uint32) {
 	if n > DaysMax {
-		c.refuse(path, fmt.Sprintf("more than %d years", DaysMax/DaysPerYear))
+		c.reject(path, fmt.Sprintf("more than %d years", DaysMax/DaysPerYear))
 	}
 }
 
-func list[T comparable](c *checker, path string, items []T, check func(path string, t T)) {
+func validateList[T comparable](c *validator, path string, items []T, check func(path string, t T)) {
 	if len(items) > ListMax {
-		c.refuse(path, fmt.Sprintf("more than %d items", ListMax))
+		c.reject(path, fmt.Sprintf("more than %d items", ListMax))
 		return
 	}
 	for i, t := range items {
-		check(item(path, i), t)
+		check(itemPath(path, i), t)
 		if slices.Contains(items[:i], t) {
-			c.refuse(item(path, i), "in the list twice")
+			c.reject(itemPath(path, i), "in the list twice")
 		}
 	}
 }
 
-func oneOf[E ~string](c *checker, path string, word E, known []E, required bool) {
+func oneOf[E ~string](c *validator, path string, word E, known []E, required bool) {
 	if word == "" && !required || slices.Contains(known, word) {
 		return
 	}
@@ -121,7 +121,7 @@ func oneOf[E ~string](c *checker, path string, word E, known []E, required bool)
 	for i, k := range known {
 		words[i] = string(k)
 	}
-	c.refuse(path, "none of "+strings.Join(words, ", "))
+	c.reject(path, "none of "+strings.Join(words, ", "))
 }
 
-func item(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
+func itemPath(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }

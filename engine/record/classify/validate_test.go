@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// full returns valid layers in which everything is stated.
-func full() *Layers {
+// fullLayers returns valid layers in which everything is stated.
+func fullLayers() *Layers {
 	return &Layers{
 		DataIdentity: DataIdentity{
 			Category: Financial, Subcategory: "payment", Sensitivity: SensitivityHigh, UsageContext: InTransit,
@@ -41,17 +41,17 @@ func numbered(n int) []string {
 }
 
 func TestValidateAccepts(t *testing.T) {
-	longest := full()
+	longest := fullLayers()
 	longest.DataIdentity.Subcategory = strings.Repeat("s", TextMax)
 	longest.DataIdentity.Examples = append(numbered(ListMax-1), strings.Repeat("e", ExampleMax))
 	longest.Regulatory.Frameworks = append(numbered(ListMax-1), strings.Repeat("f", TextMax))
 	longest.Regulatory.Retention = Retention{MinimumDays: DaysMax, MaximumDays: DaysMax}
 	longest.ThreatModel.ProtectionLifetimeDays = DaysMax
 	longest.ThreatModel.Adversaries = Adversaries()
-	unlimited := full()
+	unlimited := fullLayers()
 	unlimited.Regulatory.Retention.MaximumDays = 0
 	for name, l := range map[string]*Layers{
-		"everything stated": full(), "everything longest": longest, "no maximum of retention": unlimited,
+		"everything stated": fullLayers(), "everything longest": longest, "no maximum of retention": unlimited,
 		"least": {DataIdentity: DataIdentity{Category: GeneralData, Sensitivity: SensitivityLow}},
 	} {
 		if err := l.Validate(); err != nil {
@@ -63,7 +63,7 @@ func TestValidateAccepts(t *testing.T) {
 func TestValidateAcceptsEveryWord(t *testing.T) {
 	try := func(word string, change func(l *Layers)) {
 		t.Helper()
-		l := full()
+		l := fullLayers()
 		change(l)
 		if err := l.Validate(); err != nil {
 			t.Errorf("%s: %v", word, err)
@@ -145,7 +145,7 @@ func TestValidateRefuses(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.field+" "+tt.detail, func(t *testing.T) {
-			l := full()
+			l := fullLayers()
 			tt.change(l)
 			err := l.Validate()
 			var f *fault.Error
@@ -159,8 +159,8 @@ func TestValidateRefuses(t *testing.T) {
 	}
 }
 
-func TestValidateTellsTheFirst(t *testing.T) {
-	l := full()
+func TestValidateReportsFirstError(t *testing.T) {
+	l := fullLayers()
 	l.DataIdentity.Sensitivity, l.AccessPatterns.Frequency = "?", "?"
 	var f *fault.Error
 	if err := l.Validate(); !errors.As(err, &f) || len(f.Fields) != 1 || f.Fields[0].Name != "data_identity.sensitivity" {

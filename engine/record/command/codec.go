@@ -33,7 +33,7 @@ type envelope struct {
 
 // Encode returns the envelope of a command. Equal commands give equal bytes.
 func Encode(c Command) ([]byte, error) {
-	number := numbers[reflect.TypeOf(c)]
+	number := kindNumbers[reflect.TypeOf(c)]
 	if number == 0 {
 		return nil, fmt.Errorf("%w: a %T is none", ErrUnknown, c)
 	}
@@ -46,24 +46,24 @@ func Encode(c Command) ([]byte, error) {
 
 // Decode returns the command that an envelope holds. It accepts exactly the bytes that Encode makes: anything else gives
 // ErrMalformed, and a version or type from a later program gives ErrUnknown.
-func Decode(data []byte) (Command, error) { return decodeIn(nil, data) }
+func Decode(data []byte) (Command, error) { return decodeNested(nil, data) }
 
-// decodeIn decodes a command that stands in another one, nil when it stands by itself.
-func decodeIn(outer Command, data []byte) (Command, error) {
+// decodeNested decodes a command that stands in another one, nil when it stands by itself.
+func decodeNested(outer Command, data []byte) (Command, error) {
 	var e envelope
 	if err := Unmarshal(data, &e); err != nil {
 		return nil, err
 	}
-	if e.Version != Version || e.Type == 0 || e.Type >= uint64(len(kinds)) || kinds[e.Type].since > newest {
+	if e.Version != Version || e.Type == 0 || e.Type >= uint64(len(kinds)) || kinds[e.Type].since > latestVersion {
 		return nil, fmt.Errorf("%w of version %d and type %d: this program knows version %d and types 1 to %d, up to command version %d; "+
-			"the node needs a newer program", ErrUnknown, e.Version, e.Type, Version, len(kinds)-1, newest)
+			"the node needs a newer program", ErrUnknown, e.Version, e.Type, Version, len(kinds)-1, latestVersion)
 	}
 	k := kinds[e.Type]
-	if outer != nil && k.level >= levelOf(outer) {
-		return nil, fmt.Errorf("%w: a command of type %d in one of type %d", ErrMalformed, e.Type, numbers[reflect.TypeOf(outer)])
+	if outer != nil && k.level >= nestingLevel(outer) {
+		return nil, fmt.Errorf("%w: a command of type %d in one of type %d", ErrMalformed, e.Type, kindNumbers[reflect.TypeOf(outer)])
 	}
 	c, err := k.decode(e.Body)
-	if n, ok := c.(nesting); ok && err == nil {
+	if n, ok := c.(wrapper); ok && err == nil {
 		_, err = n.Inner()
 	}
 	if err != nil {
@@ -72,22 +72,22 @@ func decodeIn(outer Command, data []byte) (Command, error) {
 	return c, nil
 }
 
-// nesting is a command that holds another one. Decode reads that too, so that a node stops at the entry that brings what it
+// wrapper is a command that holds another one. Decode reads that too, so that a node stops at the entry that brings what it
 // does not know, and not when it is carried out.
-type nesting interface{ Inner() (Command, error) }
+type wrapper interface{ Inner() (Command, error) }
 
 // Inner returns the command that takes effect once.
-func (o Once) Inner() (Command, error) { return decodeIn(o, o.Command) }
+func (o Once) Inner() (Command, error) { return decodeNested(o, o.Command) }
 
 // Inner returns the command that is guarded.
-func (g Guarded) Inner() (Command, error) { return decodeIn(g, g.Command) }
+func (g Guarded) Inner() (Command, error) { return decodeNested(g, g.Command) }
 
 // Inner returns the command that waits for approval.
-func (r RequestApproval) Inner() (Command, error) { return decodeIn(r, r.Approval.Command) }
+func (r RequestApproval) Inner() (Command, error) { return decodeNested(r, r.Approval.Command) }
 
-// levelOf bounds how deep commands stand in each other: one holds only commands of a lower level. So there are at most four, a guarded
+// nestingLevel bounds how deep commands stand in each other: one holds only commands of a lower level. So there are at most four, a guarded
 // request for approval of an act, made once. It is asked before a body is read, so that no chain of them is followed to its end.
-func levelOf(c Command) int {
+func nestingLevel(c Command) int {
 	switch c.(type) {
 	case Once, Tick:
 		return 3
@@ -141,8 +141,8 @@ func Unmarshal(data []byte, v any) error {
 	return nil
 }
 
-// First reads the first value of a sequence of encoded values into v, as strictly as Unmarshal, and returns the rest.
-func First(data []byte, v any) (rest []byte, err error) {
+// UnmarshalFirst reads the first value of a sequence of encoded values into v, as strictly as Unmarshal, and returns the rest.
+func UnmarshalFirst(data []byte, v any) (rest []byte, err error) {
 	var raw cbor.RawMessage
 	rest, err = decoding.UnmarshalFirst(data, &raw)
 	if err != nil {
@@ -151,9 +151,9 @@ func First(data []byte, v any) (rest []byte, err error) {
 	return rest, Unmarshal(raw, v)
 }
 
-// Next reads the first value of a sequence into v and returns the rest. Unlike First it takes for granted that the encoding is the one that
+// UnmarshalFirstTrusted reads the first value of a sequence into v and returns the rest. Unlike First it takes for granted that the encoding is the one that
 // Marshal gives: it is for bytes under a seal, which this program has written.
-func Next(data []byte, v any) (rest []byte, err error) {
+func UnmarshalFirstTrusted(data []byte, v any) (rest []byte, err error) {
 	if rest, err = decoding.UnmarshalFirst(data, v); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}

@@ -42,12 +42,12 @@ func TestGolden(t *testing.T) {
 			checkGolden(t, c, goldenPath(typ, reflect.TypeOf(c).Name()))
 		})
 	}
-	for name, c := range wider {
+	for name, c := range extendedExamples {
 		t.Run(name, func(t *testing.T) { checkGolden(t, c, goldenPath(numberOf(c), name)) })
 	}
 }
 
-func numberOf(c Command) uint64 { return numbers[reflect.TypeOf(c)] }
+func numberOf(c Command) uint64 { return kindNumbers[reflect.TypeOf(c)] }
 
 func checkGolden(t *testing.T, c Command, path string) {
 	t.Helper()
@@ -83,7 +83,7 @@ func checkGolden(t *testing.T, c Command, path string) {
 // when records had fewer fields; wider has those. Of several examples of a type one is full.
 func TestExamplesAreFull(t *testing.T) {
 	wide := map[uint64][]Command{}
-	for _, c := range wider {
+	for _, c := range extendedExamples {
 		wide[numberOf(c)] = append(wide[numberOf(c)], c)
 	}
 	guarded := numberOf(Guarded{})
@@ -137,7 +137,7 @@ func TestEveryGoldenFileStillDecodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := len(kinds) - 1 + len(wider); len(files) < want {
+	if want := len(kinds) - 1 + len(extendedExamples); len(files) < want {
 		t.Fatalf("%d golden files for %d examples", len(files), want)
 	}
 	for _, f := range files {
@@ -236,7 +236,7 @@ func TestNestedCommands(t *testing.T) {
 	request := func(c []byte) []byte {
 		return raw(t, envelope{1, numberOf(RequestApproval{}), raw(t, RequestApproval{directory.Approval{Command: c}})})
 	}
-	lease := inside(LeaseUsage{Key: "k", Count: 1})
+	lease := mustEncodeInner(LeaseUsage{Key: "k", Count: 1})
 	later := raw(t, envelope{1, uint64(len(kinds)), []byte{0xa0}})
 	laterVersion := raw(t, envelope{2, 1, []byte{0xa0}})
 	for name, c := range map[string]struct {
@@ -283,7 +283,7 @@ func TestNestingIsBounded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			chain := raw(t, envelope{1, uint64(len(kinds)), []byte{0xa0}})
 			for range 500 {
-				chain = inside(link(chain))
+				chain = mustEncodeInner(link(chain))
 			}
 			if _, err := Decode(chain); !errors.Is(err, ErrMalformed) || strings.Count(err.Error(), "in one of type") != 1 ||
 				strings.Count(err.Error(), ": type ") > 1 {
@@ -296,15 +296,15 @@ func TestNestingIsBounded(t *testing.T) {
 func TestFirstReadsASequence(t *testing.T) {
 	data := append(raw(t, LeaseUsage{Key: "a", Count: 1}), raw(t, LeaseUsage{Key: "b", Count: 2})...)
 	var a, b LeaseUsage
-	rest, err := First(data, &a)
+	rest, err := UnmarshalFirst(data, &a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rest, err = First(rest, &b)
+	rest, err = UnmarshalFirst(rest, &b)
 	if err != nil || len(rest) != 0 || a.Key != "a" || b.Count != 2 {
 		t.Fatalf("%+v %+v, %d bytes left, %v", a, b, len(rest), err)
 	}
-	if _, err := First(nil, &LeaseUsage{}); !errors.Is(err, ErrMalformed) {
+	if _, err := UnmarshalFirst(nil, &LeaseUsage{}); !errors.Is(err, ErrMalformed) {
 		t.Fatalf("the end of the sequence: %v", err)
 	}
 }
@@ -314,7 +314,7 @@ func FuzzDecode(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	if len(files) < len(kinds)-1+len(wider) {
+	if len(files) < len(kinds)-1+len(extendedExamples) {
 		f.Fatalf("only %d seeds", len(files))
 	}
 	for _, path := range files {

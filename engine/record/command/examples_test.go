@@ -99,7 +99,7 @@ var examples = [len(kinds)]Command{
 	},
 	16: Guarded{
 		Tenant: tenantID, User: userID, Revision: 7, Session: [32]byte(fill(32, 22)), At: 1760000000013,
-		Command: inside(fullApplication),
+		Command: mustEncodeInner(fullApplication),
 	},
 	17: SetTenantStatus{Tenant: tenantID, Status: directory.Disabled},
 	18: ScheduleTenantDeletion{Tenant: tenantID, At: 1760000000014, Wait: 604800000, Cancel: true},
@@ -186,7 +186,7 @@ var examples = [len(kinds)]Command{
 	50: SetKeyRotation{Tenant: tenantID, Name: "invoices", Days: 365},
 	51: RequestApproval{directory.Approval{
 		ID: "approval_0123456789abcdef", Tenant: tenantID, Act: directory.ActDestroyKey, Resource: "key_user-pii_0123456789abcdef",
-		Command: inside(ScheduleDestruction{
+		Command: mustEncodeInner(ScheduleDestruction{
 			Tenant: tenantID, Key: "key_user-pii_0123456789abcdef", At: 1760000000033, Wait: 604800000, Reason: "at the end of its time",
 		}),
 		Required: 2, Requester: userID, Revision: 7, Reason: "at the end of its time",
@@ -199,7 +199,7 @@ var examples = [len(kinds)]Command{
 	},
 	53: CancelApproval{Tenant: tenantID, ID: "approval_0123456789abcdef", User: userID, At: 1760000000036},
 	54: Tick{Refreshes: []Refresh{{Node: "node_0123456789abcdef", Nonce: [16]byte(fill(16, 60))}}, Mark: true},
-	55: Once{ID: [16]byte(fill(16, 61)), Command: inside(LeaseUsage{Key: "key_user-pii_0123456789abcdef", Count: 5}), After: 1234},
+	55: Once{ID: [16]byte(fill(16, 61)), Command: mustEncodeInner(LeaseUsage{Key: "key_user-pii_0123456789abcdef", Count: 5}), After: 1234},
 	56: AddMember{directory.Member{
 		ID: "node_0123456789abcdef", Name: "node-1", Address: "192.0.2.1:8444", Key: [32]byte(fill(32, 62)), Status: directory.MemberActive,
 		API: "192.0.2.1:8443", JoinedAt: 1760000000046, RemovedAt: 1760000000047, CommandVersion: 2, Program: "1.2.3",
@@ -282,8 +282,8 @@ var examples = [len(kinds)]Command{
 	96: LoseMasterKey{Generation: 2, Node: "node-2"},
 }
 
-// wider are commands whose records had fewer fields when their type's example was written.
-var wider = map[string]Command{
+// extendedExamples are commands whose records had fewer fields when their type's example was written.
+var extendedExamples = map[string]Command{
 	"ImportLegacy-scheduled": ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
 	"BeginMasterKey-tenant":  BeginMasterKey{Generation: 3, Maker: "node-1", RotateKeys: true, At: 1760000000055, Tenant: tenantID},
 	"SetApplicationKey-not-before": SetApplicationKey{
@@ -493,10 +493,10 @@ var (
 )
 
 // example returns the example of a type of command.
-func example[C any]() C { return examples[numbers[reflect.TypeFor[C]()]].(C) }
+func example[C any]() C { return examples[kindNumbers[reflect.TypeFor[C]()]].(C) }
 
-// inside is a command as another one holds it.
-func inside(c Command) []byte {
+// mustEncodeInner is a command as another one holds it.
+func mustEncodeInner(c Command) []byte {
 	data, err := Encode(c)
 	if err != nil {
 		panic(err)

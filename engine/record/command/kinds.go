@@ -2,13 +2,13 @@ package command
 
 import "reflect"
 
-// newest is the newest version of commands that this program writes and reads.
+// latestVersion is the newest version of commands that this program writes and reads.
 // A test lowers it to be an older program.
-var newest uint32 = 4
+var latestVersion uint32 = 4
 
 // Newest returns the newest version of commands that this program knows. A cluster writes commands up to the version that was
 // finalised, which every active member knows.
-func Newest() uint32 { return newest }
+func Newest() uint32 { return latestVersion }
 
 // kinds has every type of command under its number, which stands in the envelope: a number is never changed, and never used again.
 // With it stands the version that the type belongs to: no cluster that is not finalised at it, or a later one, writes it.
@@ -120,15 +120,15 @@ type kind struct {
 }
 
 func kindOf[C any](since uint32) kind {
-	return kind{reflect.TypeFor[C](), since, levelOf(*new(C)), func(body []byte) (Command, error) {
+	return kind{reflect.TypeFor[C](), since, nestingLevel(*new(C)), func(body []byte) (Command, error) {
 		var c C
 		err := Unmarshal(body, &c)
 		return c, err
 	}}
 }
 
-// numbers has the number of each type.
-var numbers = func() map[reflect.Type]uint64 {
+// kindNumbers has the number of each type.
+var kindNumbers = func() map[reflect.Type]uint64 {
 	m := map[reflect.Type]uint64{}
 	for number, k := range kinds[1:] {
 		m[k.body] = uint64(number) + 1 // #nosec G115 -- an index
@@ -145,10 +145,10 @@ func Kinds() []reflect.Type {
 	return list
 }
 
-// Needs returns the version that a command needs: its own, and that of the commands in it.
-func Needs(c Command) (uint32, error) {
-	v := kinds[numbers[reflect.TypeOf(c)]].since
-	n, ok := c.(nesting)
+// RequiredVersion returns the version that a command needs: its own, and that of the commands in it.
+func RequiredVersion(c Command) (uint32, error) {
+	v := kinds[kindNumbers[reflect.TypeOf(c)]].since
+	n, ok := c.(wrapper)
 	if !ok {
 		return v, nil
 	}
@@ -156,6 +156,6 @@ func Needs(c Command) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	w, err := Needs(inside)
+	w, err := RequiredVersion(inside)
 	return max(v, w), err
 }

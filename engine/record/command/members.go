@@ -16,12 +16,12 @@ type Refresh struct {
 	Nonce [16]byte `cbor:"2,keyasint"`
 }
 
-// OnceSpan is over how many log entries the state keeps the outcome of a Once.
-const OnceSpan = 16384
+// DedupWindow is over how many log entries the state keeps the outcome of a Once.
+const DedupWindow = 16384
 
 // Once is a command that takes effect once, however often it comes: a member repeats it when it does not know what became of
-// it. The state keeps the outcomes of the last OnceSpan entries; one that comes again has the outcome of the first. One that
-// comes more than OnceSpan entries behind After is refused as fault.LedgerUnavailable: it may have taken effect and been
+// it. The state keeps the outcomes of the last DedupWindow entries; one that comes again has the outcome of the first. One that
+// comes more than DedupWindow entries behind After is refused as fault.LedgerUnavailable: it may have taken effect and been
 // forgotten.
 type Once struct {
 	ID      [16]byte `cbor:"1,keyasint"` // random, of this proposal
@@ -92,7 +92,7 @@ type SetBackupSchedule struct {
 	Schedule directory.BackupSchedule `cbor:"1,keyasint"`
 }
 
-// RecordBackup adds a run, or ends one that is pending. The oldest go when there are more than directory.BackupRunsKept.
+// RecordBackup adds a run, or ends one that is pending. The oldest go when there are more than directory.MaxBackupRuns.
 type RecordBackup struct {
 	Run directory.BackupRun `cbor:"1,keyasint"`
 	// Follows is, for a pending run that is scheduled, the newest scheduled run of its kind that the proposer knew: another one is

@@ -60,8 +60,8 @@ func (a *Application) Grant(context string) (Grant, bool) {
 	return a.Grants[i], true
 }
 
-// AccessTokenMost is the longest life of an access token, with what the clocks of nodes may differ, in milliseconds.
-const AccessTokenMost = 61 * 60 * 1000
+// MaxAccessTokenLifetime is the longest life of an access token, with what the clocks of nodes may differ, in milliseconds.
+const MaxAccessTokenLifetime = 61 * 60 * 1000
 
 // RevokedToken is an access token that was ended before its time.
 type RevokedToken struct {

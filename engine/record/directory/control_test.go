@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestCouldBeBoth: who wants an act and who approves it are two people only if nobody could have acted as both.
-func TestCouldBeBoth(t *testing.T) {
+// TestCommonController: who wants an act and who approves it are two people only if nobody could have acted as both.
+func TestCommonController(t *testing.T) {
 	person := func(id string, controls ...Control) *User { return &User{ID: id, Controls: controls} }
 	made := func(by string) Control { return Control{User: by, Made: true} }
 	reset := func(by string) Control { return Control{User: by} }

@@ -34,26 +34,26 @@ type CustodianKeys struct {
 const CustodiansMost = 16
 
 const (
-	custodiansID         = 8
-	custodiansPublic     = 1 << 10
-	custodiansPrivate    = 4 << 10
-	custodiansCommitment = 64
+	custodiansIDLength      = 8
+	maxCustodiansPublicKey  = 1 << 10
+	maxCustodiansPrivateKey = 4 << 10
+	maxCustodiansCommitment = 64
 )
 
 // Validate refuses what no ceremony makes.
 func (c *Custodians) Validate() error {
 	switch {
-	case len(c.ID) != custodiansID || c.MadeAt <= 0:
+	case len(c.ID) != custodiansIDLength || c.MadeAt <= 0:
 		return errors.New("the ceremony has no id or no time")
 	case c.Needed < 2 || c.Needed > c.Shares || c.Shares > CustodiansMost:
 		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", c.Needed, c.Shares, CustodiansMost)
-	case len(c.PublicKey) == 0 || len(c.PublicKey) > custodiansPublic || len(c.PrivateKey) == 0 || len(c.PrivateKey) > custodiansPrivate:
+	case len(c.PublicKey) == 0 || len(c.PublicKey) > maxCustodiansPublicKey || len(c.PrivateKey) == 0 || len(c.PrivateKey) > maxCustodiansPrivateKey:
 		return errors.New("the ceremony has no recovery key")
 	case len(c.Commitments) != int(c.Needed):
 		return errors.New("the ceremony has not as many commitments as shares are needed")
 	}
 	for _, b := range c.Commitments {
-		if len(b) == 0 || len(b) > custodiansCommitment {
+		if len(b) == 0 || len(b) > maxCustodiansCommitment {
 			return errors.New("a commitment of the ceremony is none")
 		}
 	}

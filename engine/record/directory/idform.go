@@ -2,8 +2,8 @@ package directory
 
 import "regexp"
 
-var idForm = regexp.MustCompile(`^(app_[a-z0-9-]*|user|node|hold)_[0-9a-f]{16}$`)
+var idPattern = regexp.MustCompile(`^(app_[a-z0-9-]*|user|node|hold)_[0-9a-f]{16}$`)
 
 // LooksLikeID reports whether a name has the form of the ID of an application, user, node or audit hold. Commands take
 // either a name or an ID for these, so such a name would select a different record.
-func LooksLikeID(name string) bool { return idForm.MatchString(name) }
+func LooksLikeID(name string) bool { return idPattern.MatchString(name) }

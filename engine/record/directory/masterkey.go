@@ -50,14 +50,14 @@ func (m *MasterKey) Abandoned() bool { return m.Abandon && m.RetiredAt != 0 }
 
 // RetireRequester returns the ID of the operator whose matching request awaits a second approver, or "".
 func (m *MasterKey) RetireRequester(at int64, abandon bool) string {
-	if m.RetireAskedAt+RetireWithin > at && m.Abandon == abandon {
+	if m.RetireAskedAt+RetireRequestLifetime > at && m.Abandon == abandon {
 		return m.RetireBy
 	}
 	return ""
 }
 
-// RetireWithin is for how long, in milliseconds, a request to retire a master key waits for the second operator.
-const RetireWithin = 24 * 60 * 60 * 1000
+// RetireRequestLifetime is for how long, in milliseconds, a request to retire a master key waits for the second operator.
+const RetireRequestLifetime = 24 * 60 * 60 * 1000
 
 // MasterHolder is one node with the keys of a generation, or on the way to them.
 type MasterHolder struct {

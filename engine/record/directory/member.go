@@ -235,12 +235,12 @@ func (r *BackupRun) Good() bool { return !r.Pending && r.Failed == "" }
 
 // The limits of schedules and runs.
 const (
-	BackupRunsKept    = 200
-	TriggeredRunsKept = 50 // of BackupRunsKept
-	BackupMinutesMax  = 366 * 24 * 60
-	BackupKeepMax     = 10000 // of each kind of retention
-	BackupTextMax     = 500   // bytes of why a run failed
-	BackupNameMax     = 64    // bytes of the name of a target
+	MaxBackupRuns    = 200
+	MaxTriggeredRuns = 50 // of MaxBackupRuns
+	BackupMinutesMax = 366 * 24 * 60
+	BackupKeepMax    = 10000 // of each kind of retention
+	BackupTextMax    = 500   // bytes of why a run failed
+	BackupNameMax    = 64    // bytes of the name of a target
 )
 
 // Validate reports what is wrong with a schedule.

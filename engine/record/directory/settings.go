@@ -28,8 +28,8 @@ const (
 	ActChangeSettings Act = "settings.change"
 )
 
-// Acts are all acts that can need approval.
-var Acts = []Act{ActDestroyKey, ActDeleteTenant, ActChangeSettings}
+// ApprovalActions are all acts that can need approval.
+var ApprovalActions = []Act{ActDestroyKey, ActDeleteTenant, ActChangeSettings}
 
 // ApprovalRule asks for the approval of so many users other than the one who wants the act.
 type ApprovalRule struct {
@@ -81,7 +81,7 @@ func (s *Settings) Validate() error {
 	}
 	for i, r := range s.Approvals {
 		switch {
-		case !slices.Contains(Acts, r.Act):
+		case !slices.Contains(ApprovalActions, r.Act):
 			return fmt.Errorf("the act %q is not one that can need approval", r.Act)
 		case r.Approvers == 0 || r.Approvers > MaxApprovers:
 			return fmt.Errorf("the act %s needs 1 to %d approvers, not %d", r.Act, MaxApprovers, r.Approvers)

@@ -107,8 +107,8 @@ func (c *Context) Stricter(o *Context) *Context {
 		next.Status = o.Status
 	}
 	next.Enforcement = stricterEnforcement(c.Enforcement, o.Enforcement)
-	next.Allowed = narrower(c.Allowed, o.Allowed)
-	next.Ciphers, next.Modes = narrower(c.Ciphers, o.Ciphers), narrower(c.Modes, o.Modes)
+	next.Allowed = intersectAllowed(c.Allowed, o.Allowed)
+	next.Ciphers, next.Modes = intersectAllowed(c.Ciphers, o.Ciphers), intersectAllowed(c.Modes, o.Modes)
 	next.MinimumBits = max(c.MinimumBits, o.MinimumBits)
 	next.QuantumSafe = c.QuantumSafe || o.QuantumSafe
 	next.MinimumVersion = max(c.MinimumVersion, min(o.MinimumVersion, c.Versions))
@@ -128,9 +128,9 @@ func stricterEnforcement(a, b Enforcement) Enforcement {
 	return a
 }
 
-// narrower returns the intersection of two lists, where an empty list allows everything. If they have nothing in common it
+// intersectAllowed returns the intersection of two lists, where an empty list allows everything. If they have nothing in common it
 // returns b, the list of the present state.
-func narrower[T algs.Name | string](a, b []T) []T {
+func intersectAllowed[T algs.Name | string](a, b []T) []T {
 	if len(a) == 0 || len(b) == 0 {
 		return slices.Concat(a, b)
 	}

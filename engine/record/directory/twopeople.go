@@ -2,8 +2,8 @@ package directory
 
 import "slices"
 
-// aloneAfter is how long, in milliseconds, acts still need two operators after somebody has removed the last other one.
-const aloneAfter = 24 * 60 * 60 * 1000
+// dualControlHoldover is how long, in milliseconds, acts still need two operators after somebody has removed the last other one.
+const dualControlHoldover = 24 * 60 * 60 * 1000
 
 // TwoPeople decides about acts that open the data of all tenants: a node that joins gets the keys, a restore may bring back any state. On an
 // appliance that asks for it they need two operators, as long as there are two who are different people.
@@ -16,16 +16,16 @@ type TwoPeople struct {
 	At int64
 }
 
-// different reports whether b counts as a second person beside a. An account over which a has any control does not, even if a is
+// independent reports whether b counts as a second person beside a. An account over which a has any control does not, even if a is
 // the first user of the tenant.
-func (p TwoPeople) different(a, b *User) bool {
+func (p TwoPeople) independent(a, b *User) bool {
 	_, made := b.controlOf(a.ID)
 	return !made && CouldBeBoth(a, b, p.First(b.Tenant)) == ""
 }
 
 // Others returns the operators whose word counts beside a user's.
 func (p TwoPeople) Others(u *User) []*User {
-	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.different(u, o) || o.Recovered(p.At) != 0 })
+	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.independent(u, o) || o.Recovered(p.At) != 0 })
 }
 
 // Enough reports whether the user does may complete what began has begun. A nil began, such as a deleted user, counts as the same
@@ -34,9 +34,9 @@ func (p TwoPeople) Enough(began, does *User) bool {
 	if p.Cluster == nil || !p.Cluster.TwoPeople || !p.Cluster.Since3() {
 		return true
 	}
-	if began != nil && p.different(began, does) && began.Recovered(p.At) == 0 && does.Recovered(p.At) == 0 {
+	if began != nil && p.independent(began, does) && began.Recovered(p.At) == 0 && does.Recovered(p.At) == 0 {
 		return true
 	}
 	ended := p.Cluster.OperatorEnded
-	return len(p.Others(does)) == 0 && (ended == 0 || ended+aloneAfter <= p.At)
+	return len(p.Others(does)) == 0 && (ended == 0 || ended+dualControlHoldover <= p.At)
 }

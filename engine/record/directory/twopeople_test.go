@@ -2,14 +2,14 @@ package directory
 
 import "testing"
 
-// TestTwoPeople: one operator alone never waits, two do what opens all tenants together, and none of them gets rid of the other first.
-func TestTwoPeople(t *testing.T) {
-	const now = 10 * aloneAfter
+// TestDualControl: one operator alone never waits, two do what opens all tenants together, and none of them gets rid of the other first.
+func TestDualControl(t *testing.T) {
+	const now = 10 * dualControlHoldover
 	ann, bob, puppet := &User{ID: "ann"}, &User{ID: "bob"}, &User{ID: "puppet", Controls: []Control{{User: "ann", Made: true}}}
 	team := &User{ID: "team", Controls: []Control{{User: "first", Made: true}}}
 	owner := &User{ID: "first"}
-	back := &User{ID: "back", Controls: []Control{Recovery(now - RecoveryShown + 1)}}
-	longBack := &User{ID: "back", Controls: []Control{Recovery(now - RecoveryShown)}}
+	back := &User{ID: "back", Controls: []Control{Recovery(now - RecoveryNoticePeriod + 1)}}
+	longBack := &User{ID: "back", Controls: []Control{Recovery(now - RecoveryNoticePeriod)}}
 	for name, c := range map[string]struct {
 		operators   []*User
 		begun, does *User
@@ -25,8 +25,8 @@ func TestTwoPeople(t *testing.T) {
 		"their account beside another one":   {operators: []*User{ann, bob, puppet}, begun: ann, does: puppet},
 		"made by the first user":             {operators: []*User{owner, team}, begun: team, does: team},
 		"the first user, who made the rest":  {operators: []*User{owner, team}, begun: owner, does: owner, enough: true},
-		"just after the other one was ended": {operators: []*User{ann}, begun: ann, does: ann, ended: now - aloneAfter + 1},
-		"a day after that":                   {operators: []*User{ann}, begun: ann, does: ann, ended: now - aloneAfter, enough: true},
+		"just after the other one was ended": {operators: []*User{ann}, begun: ann, does: ann, ended: now - dualControlHoldover + 1},
+		"a day after that":                   {operators: []*User{ann}, begun: ann, does: ann, ended: now - dualControlHoldover, enough: true},
 		"came by a recovery, beside another": {operators: []*User{ann, back}, begun: ann, does: back},
 		"one who came by a recovery began":   {operators: []*User{ann, bob, back}, begun: back, does: ann},
 		"another, who was alone before":      {operators: []*User{ann, back}, begun: ann, does: ann, enough: true},

@@ -42,7 +42,7 @@ func TestTransitions(t *testing.T) {
 	}
 }
 
-func good() Version {
+func validVersion() Version {
 	return Version{
 		ID: NewID("user-pii", [8]byte{1, 2}), Tenant: "tenant_1", Context: "user-pii", Number: 1, State: Active,
 		Algorithm: algs.AES256GCM, Bits: 256, Salt: make([]byte, SaltBytes),
@@ -50,7 +50,7 @@ func good() Version {
 }
 
 func TestValidate(t *testing.T) {
-	v := good()
+	v := validVersion()
 	if err := v.Validate(); err != nil || v.ID != "key_user-pii_0102000000000000" {
 		t.Fatalf("%s: %v", v.ID, err)
 	}
@@ -73,7 +73,7 @@ func TestValidate(t *testing.T) {
 	}
 	for name, breakIt := range cases {
 		t.Run(name, func(t *testing.T) {
-			v := good()
+			v := validVersion()
 			breakIt(&v)
 			if v.Validate() == nil {
 				t.Fatal("accepted")

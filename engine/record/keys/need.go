@@ -4,8 +4,8 @@ package keys
 const (
 	// NeedDataKey is a key version that is derived from the master key: what it encrypted opens with that one only.
 	NeedDataKey = "data-key"
-	// NeedTokenKey is a stored key that only a token opens, with the wrapping keys of the generation, and that no token gives away.
-	NeedTokenKey = "token-key"
+	// NeedHSMKey is a stored key that only a token opens, with the wrapping keys of the generation, and that no token gives away.
+	NeedHSMKey = "token-key"
 	// NeedSealedKey is a stored key that a node opens. It is sealed anew under a new master key.
 	NeedSealedKey = "sealed-key"
 	// NeedImport is a pair that waits for a wrapped key.
@@ -33,7 +33,7 @@ func (n Need) Ends() string {
 	switch n.What {
 	case NeedDataKey:
 		return "when the key version is destroyed: rewrap what it encrypted first"
-	case NeedTokenKey:
+	case NeedHSMKey:
 		return "when the key version is destroyed, because no token gives the key away"
 	case NeedSealedKey:
 		return "by itself, within minutes: the key is sealed under the newest master key"

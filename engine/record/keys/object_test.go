@@ -7,14 +7,14 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-func goodObject() Object {
+func validObject() Object {
 	return Object{
 		Tenant: "t", Name: "invoices", Context: "user-pii", Purpose: PurposeSign, Algorithm: algs.Ed25519, Protection: Host,
 	}
 }
 
 func TestObjectValidate(t *testing.T) {
-	o := goodObject()
+	o := validObject()
 	if err := o.Validate(); err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestObjectValidate(t *testing.T) {
 		"description":        func(o *Object) { o.Description = strings.Repeat("x", DescriptionMax+1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := goodObject()
+			o := validObject()
 			breakIt(&o)
 			if o.Validate() == nil {
 				t.Fatal("accepted")
@@ -86,7 +86,7 @@ func TestVersionMaterial(t *testing.T) {
 		return v
 	}
 	context := func(change func(*Version)) Version {
-		v := good()
+		v := validVersion()
 		change(&v)
 		return v
 	}

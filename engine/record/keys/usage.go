@@ -20,8 +20,8 @@ func (u Usage) Add(more Usage) Usage {
 	return u
 }
 
-// Most returns the larger counts and the later times of two states of one usage.
-func (u *Usage) Most(o *Usage) *Usage {
+// Max returns the larger counts and the later times of two states of one usage.
+func (u *Usage) Max(o *Usage) *Usage {
 	return &Usage{
 		Key: u.Key, Tenant: u.Tenant, Protected: max(u.Protected, o.Protected), Processed: max(u.Processed, o.Processed),
 		LastProtect: max(u.LastProtect, o.LastProtect), LastProcess: max(u.LastProcess, o.LastProcess),
