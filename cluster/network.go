@@ -2,17 +2,13 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/transport"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -29,9 +25,6 @@ type Network interface {
 	Drop(node string)
 	Recheck()
 }
-
-// rpcTimeout bounds one call between nodes that should not wait.
-const rpcTimeout = time.Second
 
 // resolver is a stream layer that is given node ids and looks up where the nodes are: in Raft's configuration the address of a
 // node is its id, so that it can move without a change there.
@@ -131,158 +124,6 @@ func (n *Node) learnedMember(id string) *directory.Member {
 
 // Current reports whether this node holds a lease: then its state has every member that was recorded before the lease began.
 func (n *Node) Current() bool { return !n.Expired(n.Lease()) }
-
-// The methods of calls between nodes.
-const (
-	methodPropose     = "propose"
-	methodBarrier     = "place"
-	methodRefresh     = "refresh"
-	methodApplied     = "applied"
-	methodStatus      = "status"
-	methodDigest      = "digest"
-	methodTransfer    = "transfer"
-	methodCompareLogs = "recall"
-	methodNodes       = "nodes"
-	methodGuard       = "guard"
-	methodResume      = "resume"
-)
-
-// resultCode is how a call ended on the other node.
-type resultCode uint8
-
-const (
-	resultUnknown       resultCode = 0 // nobody knows
-	resultOK            resultCode = 1
-	resultNotLeader     resultCode = 2 // nothing was done
-	resultIndeterminate resultCode = 3 // it was begun, and how it ended is not known
-	resultRejected      resultCode = 4 // nothing was done, and asking again gives the same
-)
-
-// proposeRequest asks the leader to make a sealed entry part of the log.
-type proposeRequest struct {
-	Data []byte `cbor:"1,keyasint"`
-}
-
-// leaderResponse is the leader's response to a forwarded request.
-type leaderResponse struct {
-	Code    resultCode           `cbor:"1,keyasint"`
-	Index   uint64               `cbor:"2,keyasint,omitempty"` // of the entry
-	Outcome *state.StoredOutcome `cbor:"3,keyasint,omitempty"`
-	Detail  string               `cbor:"4,keyasint,omitempty"`
-}
-
-// barrierRequest asks the leader for an entry behind everything that was committed before.
-type barrierRequest struct {
-	Mark bool `cbor:"1,keyasint,omitempty"` // every node keeps its state at the entry
-}
-
-type refreshRequest struct {
-	Nonce [16]byte `cbor:"1,keyasint"`
-}
-
-// indexRequest is about the state at an index: "applied" answers when it is reached, "digest" with a digestResponse.
-type indexRequest struct {
-	Index uint64 `cbor:"1,keyasint"`
-}
-
-type digestResponse struct {
-	Digest [32]byte `cbor:"1,keyasint"`
-}
-
-type transferRequest struct {
-	To string `cbor:"1,keyasint,omitempty"`
-}
-
-type nodesResponse struct {
-	Nodes []directory.NodeStatus `cbor:"1,keyasint"`
-}
-
-type statusResponse struct {
-	Status directory.NodeStatus `cbor:"1,keyasint"`
-	Now    int64                `cbor:"2,keyasint"` // its wall clock, milliseconds since 1970
-}
-
-// call asks another member. response may be nil.
-func (n *Node) call(ctx context.Context, to, method string, request, response any) error {
-	if n.net == nil {
-		return fmt.Errorf("ask node %s: this node has no network", to)
-	}
-	address, ok := n.Address(to)
-	if !ok {
-		return fmt.Errorf("ask node %s: it is not an active member", to)
-	}
-	sent, err := command.Marshal(request)
-	if err != nil {
-		return err
-	}
-	got, err := n.net.Call(ctx, to, address, method, sent)
-	if err != nil {
-		return fmt.Errorf("ask node %s: %w", to, err)
-	}
-	if response == nil {
-		return nil
-	}
-	return command.Unmarshal(got, response)
-}
-
-// serve answers a call of another node. from is authenticated.
-func (n *Node) serve(ctx context.Context, from, method string, request []byte) ([]byte, error) {
-	if _, ok := n.Member(from); !ok {
-		return nil, fmt.Errorf("the node %s is not an active member", from)
-	}
-	var response any
-	var err error
-	switch method {
-	case methodPropose:
-		response, err = decodeAndHandle(request, func(c proposeRequest) (leaderResponse, error) { return n.servePropose(ctx, from, c), nil })
-	case methodBarrier:
-		response, err = decodeAndHandle(request, func(c barrierRequest) (leaderResponse, error) { return n.serveBarrier(ctx, c), nil })
-	case methodRefresh:
-		response, err = decodeAndHandle(request, func(c refreshRequest) (struct{}, error) { return struct{}{}, n.serveRefresh(from, c) })
-	case methodApplied:
-		response, err = decodeAndHandle(request, func(c indexRequest) (struct{}, error) { return struct{}{}, n.serveApplied(ctx, c) })
-	case methodStatus:
-		response, err = decodeAndHandle(request, func(struct{}) (statusResponse, error) {
-			return statusResponse{n.nodeStatus(), time.Now().UnixMilli()}, nil
-		})
-	case methodDigest:
-		response, err = decodeAndHandle(request, func(c indexRequest) (digestResponse, error) { return n.serveDigest(ctx, c) })
-	case methodTransfer:
-		response, err = decodeAndHandle(request, func(c transferRequest) (leaderResponse, error) { return n.serveTransfer(ctx, c), nil })
-	case methodNodes:
-		response, err = decodeAndHandle(request, func(struct{}) (nodesResponse, error) { return nodesResponse{n.collectNodeStatus(ctx)}, nil })
-	case methodCompareLogs:
-		response, err = decodeAndHandle(request, func(c compareLogsRequest) (compareLogsResponse, error) { return n.serveCompareLogs(ctx, from, c) })
-	case methodGuard:
-		response, err = decodeAndHandle(request, func(struct{}) (guardResponse, error) { return n.guardState(), nil })
-	case methodResume:
-		response, err = decodeAndHandle(request, func(c resumeRequest) (struct{}, error) {
-			return struct{}{}, n.serveResume(from, c)
-		})
-	default:
-		return nil, fmt.Errorf("the method %q is not known; the node may need a newer program", method)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return command.Marshal(response)
-}
-
-func decodeAndHandle[Q, A any](request []byte, answer func(Q) (A, error)) (any, error) {
-	var q Q
-	if err := command.Unmarshal(request, &q); err != nil {
-		return nil, err
-	}
-	return answer(q)
-}
-
-// isUnknownMethod reports whether a call failed because the other node runs a version without the method.
-func isUnknownMethod(err error, method string) bool {
-	return strings.Contains(err.Error(), fmt.Sprintf("the method %q is not known", method))
-}
-
-// isUnreachable reports whether a call surely did not reach the other node.
-func isUnreachable(err error) bool { return errors.Is(err, transport.ErrUnreachable) }
 
 // Over returns a cluster port as a Network.
 func Over(t *transport.Transport) Network { return transportNetwork{t} }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,110 +15,11 @@ import (
 	"cryptoserve/cluster/rollback"
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
-	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/secret"
-)
-
-// The timers of Raft: writes go on 0.7 s after the leader died, and no election starts under full load. A log write
-// must take less than half of leaderLease.
-const (
-	electionTimeout = 300 * time.Millisecond // and heartbeat timeout
-	leaderLease     = 200 * time.Millisecond
-	commitTimeout   = 20 * time.Millisecond
-
-	// commitWatchdogTimeout is how long an entry of a leader may wait for its commit before the node counts as unhealthy.
-	commitWatchdogTimeout = time.Second
-	// closeTimeout bounds the wait for Raft when the node is closed, for a disk that does not answer.
-	closeTimeout = 10 * time.Second
-	// leadershipTransferTimeout bounds how long a leader that is closed tries to hand the leadership over.
-	leadershipTransferTimeout = 2 * time.Second
-
-	defaultSnapshotThreshold = 8192
-	defaultTrailingLogs      = 10240
 )
 
 // ErrClosed is what calls of a closed node give.
 var ErrClosed = errors.New("the node is closed")
-
-// Config is what Open needs.
-type Config struct {
-	Dir       string       // of this node alone; made when it does not exist
-	Outside   string       // a folder that is not put back together with Dir: see storage.Config; empty for none
-	NodeID    string       // unique in the cluster, the same at every start
-	ClusterID string       // as in the record of the cluster, the same at every start
-	Log       *slog.Logger // nil discards
-	// StorageKey is 32 uniformly random bytes, the same at every start. Everything in Dir is sealed or authenticated
-	// under keys derived from it. The node keeps a reference: destroy it after Close.
-	StorageKey secret.Bytes
-	// Covers are the storage keys of the later master keys that the token has, by generation: see Node.Cover. The node keeps references.
-	Covers map[uint32]secret.Bytes
-	// SnapshotThreshold is after how many entries Raft takes a snapshot, TrailingLogs how many entries stay in the log
-	// behind one. Zero means 8192 and 10240.
-	SnapshotThreshold uint64
-	TrailingLogs      uint64
-	// ElectionTimeout is after how long without a leader an election begins, which a node of one voter waits for at each start.
-	// Zero means 300 ms. Less is for tests, and for a node that stays alone.
-	ElectionTimeout time.Duration
-
-	// Network is the way to the other nodes. Nil makes a cluster of one that stays so.
-	Network Network
-	// Address is where the other nodes reach this one. It tells them when it starts: they may have been off since it moved. May be empty.
-	Address string
-	// Join has a node with an empty directory wait until a leader sends it configuration and log, in place of making a new cluster.
-	// Seeds are the members that the node knew before it started, or was told of when it joined. They count where its state, which
-	// is old until there is a leader, has no record.
-	Join  bool
-	Seeds []directory.Member
-	// Learn is given the active members that another node knows when this one starts and may be behind, so that the Network lets it
-	// speak with them. Nil when the Network goes by Node.Member.
-	Learn func([]directory.Member)
-	// Clock is what leases are counted on: fence.BootClock if nil.
-	Clock fence.Clock
-	// Program is the version of the program, for people.
-	Program string
-	// Unfit tells why this node could not take the place of another one although its replicated state is well, such as a lost token;
-	// empty when it could. Nil is never.
-	Unfit func() string
-	// Resuming is called before Resume on another member unblocks this node; an error prevents that. May be nil.
-	Resuming func(from string, acceptLoss bool) error
-
-	disableRollbackGuard bool                                                                    // for tests: without the guard of package rollback
-	promotionDelay       time.Duration                                                           // for tests: in place of promotionDelay
-	wrapStores           func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore) // for tests: faults below the stores
-}
-
-func (c Config) validate() error {
-	switch {
-	case c.Dir == "" || c.NodeID == "" || c.ClusterID == "":
-		return errors.New("cluster: directory, node id and cluster id must be given")
-	case c.StorageKey.Len() != seal.KeyBytes:
-		return fmt.Errorf("cluster: the storage key has %d bytes, not %d", c.StorageKey.Len(), seal.KeyBytes)
-	}
-	return nil
-}
-
-func (c Config) raftConfig() *raft.Config {
-	r := raft.DefaultConfig()
-	r.ProtocolVersion = 3
-	r.LocalID = raft.ServerID(c.NodeID)
-	r.HeartbeatTimeout, r.ElectionTimeout = electionTimeout, electionTimeout
-	r.LeaderLeaseTimeout, r.CommitTimeout = leaderLease, commitTimeout
-	if c.ElectionTimeout != 0 {
-		r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = c.ElectionTimeout, c.ElectionTimeout, c.ElectionTimeout
-	}
-	r.BatchApplyCh = true
-	r.NoLegacyTelemetry = true
-	r.SnapshotThreshold, r.TrailingLogs = defaultSnapshotThreshold, defaultTrailingLogs
-	if c.SnapshotThreshold != 0 {
-		r.SnapshotThreshold = c.SnapshotThreshold
-	}
-	if c.TrailingLogs != 0 {
-		r.TrailingLogs = c.TrailingLogs
-	}
-	r.Logger = c.raftLog()
-	return r
-}
 
 // memoryTransport is that of a cluster of one voter: it reaches nobody.
 func memoryTransport(node string) raftTransport {
@@ -423,69 +323,6 @@ func (n *Node) Snapshot() error {
 // open, was removed from the cluster, or led and could not commit. It then refuses proposals, has no lease and must be closed; its
 // views stay at the entry before.
 func (n *Node) Failed() <-chan error { return n.fsm.failures }
-
-// Status is what an operator asks a node.
-type Status struct {
-	Leader    bool
-	Voter     bool
-	Term      uint64
-	Applied   uint64 // index of the last entry in the state
-	LastIndex uint64 // index of the last entry in the log
-	Healthy   bool   // proposals can succeed
-	Reason    string // why not, when not healthy
-	PutBack   bool   // when it started, its records were those of an older copy
-	Voteless  string // why it takes part in no election since it started, and which nodes it needs; empty when it does
-	Waits     bool   // it is voteless because it needs more voters, not because it is catching up
-	Resumed   bool   // an operator has unblocked it since it started
-	// Blocked is set while this node is voteless and Resume would let its quorum continue.
-	Blocked *Blockage
-	// LogWrite is the slowest recent write to the Raft log. From a quarter of the leader lease on (50 ms) an operator should look
-	// at the disk; from half of it on leaders change.
-	LogWrite time.Duration
-}
-
-// Status returns how the node is now.
-func (n *Node) Status() Status {
-	s := Status{
-		Leader: n.isLeader(), Voter: n.isVoter(n.cfg.NodeID), PutBack: n.rolledBack.Load(), Voteless: n.votingSuspendedReason(),
-		Term: n.raft.CurrentTerm(), Applied: n.View().Applied(),
-		LastIndex: n.raft.LastIndex(), LogWrite: n.storage.SlowestWrite(),
-	}
-	s.Waits, s.Resumed = n.guard.Waiting(), n.resumed.Load()
-	if s.Voteless != "" {
-		s.Blocked = n.blockage.Load()
-	}
-	s.Reason = n.unhealthyReason(s.Leader)
-	s.Healthy = s.Reason == ""
-	return s
-}
-
-func (n *Node) unhealthyReason(leads bool) string {
-	select {
-	case <-n.closed:
-		return ErrClosed.Error()
-	default:
-	}
-	if err := n.fsm.failure(); err != nil {
-		return "the node has stopped: " + err.Error()
-	}
-	if err := n.storage.WriteError(); err != nil {
-		return err.Error()
-	}
-	if n.watchdog.tripped() {
-		return fmt.Sprintf("an entry was not committed within %v: the disk of the Raft log is slow, here or on the other nodes, or they have just started", commitWatchdogTimeout)
-	}
-	if reason := n.votingSuspendedReason(); reason != "" {
-		return reason
-	}
-	if !leads && n.leader() == "" {
-		return "there is no leader"
-	}
-	if n.Expired(n.Lease()) {
-		return "this node has no lease: it does not keep up with the leader, or cannot reach it"
-	}
-	return ""
-}
 
 // Close stops the node. What was acknowledged stays. It is safe to call it more than once.
 func (n *Node) Close() error {

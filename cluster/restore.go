@@ -23,7 +23,7 @@ const (
 	restoreLeaseWait = fence.Lease + fence.Lease/10
 )
 
-// Restore replaces the state of the cluster by what s.Onto makes of the backup and of the state at that moment, and returns when a
+// Restore replaces the state of the cluster by what s.MergeInto makes of the backup and of the state at that moment, and returns when a
 // majority of the nodes has it, this one among them, and no other serves from the state before. At is in Unix milliseconds.
 //
 // Only the node that leads can do it; elsewhere the error is of kind NotLeader and names the leader. When it fails with kind
@@ -102,34 +102,6 @@ func (n *Node) restore(ctx context.Context, s *state.Backup, at int64) error {
 	default:
 		return fault.Wrap(fault.LedgerUnavailable, opRestore, "nothing was restored", err)
 	}
-}
-
-// renewSoloLease gives a node that is still alone its lease without end back: the fence takes it with every snapshot. What is restored is
-// this node's own choice and published by now.
-func (n *Node) renewSoloLease() {
-	n.soloMu.Lock()
-	defer n.soloMu.Unlock()
-	if n.solo.Load() {
-		n.fence.SetAlone(true)
-	}
-}
-
-// beginSolo gives a node that is the only one a lease without end, unless it has stopped.
-func (n *Node) beginSolo() {
-	n.soloMu.Lock()
-	defer n.soloMu.Unlock()
-	if n.fsm.failure() == nil {
-		n.solo.Store(true)
-		n.fence.SetAlone(true)
-	}
-}
-
-// endSolo ends it before Raft is asked to add a node.
-func (n *Node) endSolo() {
-	n.soloMu.Lock()
-	defer n.soloMu.Unlock()
-	n.solo.Store(false)
-	n.fence.SetAlone(false)
 }
 
 // restoreSource writes the state when Raft has chosen the place in the log that the snapshot gets: the header repeats it.

@@ -20,7 +20,7 @@ type watchdog struct {
 	// onTrip is called when the watchdog has tripped, and may be nil.
 	onTrip func()
 	stuck  atomic.Bool
-	// transferStartedAt is since when Raft refuses every entry because a transfer is in progress, refusedAt when it did last, in
+	// transferStartedAt is since when Raft refuses every entry because a transfer is in progress, lastRejectedAt when it did last, in
 	// nanoseconds since 1970. A transfer takes an election timeout at most.
 	transferStartedAt, lastRejectedAt atomic.Int64
 }

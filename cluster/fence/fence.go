@@ -135,7 +135,7 @@ func (f *Fence) Applied(index uint64, ticks []Refresh) {
 	now := f.now()
 	for node, at := range f.lastTick {
 		if at+f.peerLeaseBound <= now {
-			delete(f.lastTick, node) // f.began, which then counts, is older still
+			delete(f.lastTick, node) // f.startedAt, which then counts, is older still
 		}
 	}
 	for _, t := range ticks {
@@ -189,7 +189,7 @@ func (f *Fence) Restored() {
 }
 
 // Revoke ends this node's lease, also that of being alone, and voids nonces that are on their way. Unlike Restored it keeps the index
-// up to which this node has applied the log, so Reached still returns for entries up to there.
+// up to which this node has applied the log, so WaitApplied still returns for entries up to there.
 func (f *Fence) Revoke() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -17,11 +17,11 @@ const (
 	maxSleep = 100 * time.Millisecond
 )
 
-// WaitPeerFunc returns nil when a node reports that it has published everything up to index, which it may wait for: see Reached.
+// WaitPeerFunc returns nil when a node reports that it has published everything up to index, which it may wait for: see WaitApplied.
 // It returns soon after ctx ends.
 type WaitPeerFunc func(ctx context.Context, node string, index uint64) error
 
-// WaitApplied waits until this node has applied and published everything up to index. It is the other end of Ask.
+// WaitApplied waits until this node has applied and published everything up to index. It is the other end of WaitPeerFunc.
 func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		f.mu.Lock()
@@ -116,7 +116,7 @@ func (f *Fence) peerDeadlines(others []string) map[string]peerDeadline {
 		add(node, f.startedAt)
 	}
 	for node, at := range f.lastTick {
-		add(node, at) // never earlier than f.began
+		add(node, at) // never earlier than f.startedAt
 	}
 	return left
 }

@@ -98,7 +98,7 @@ func (m *model) run(steps int) {
 	}
 }
 
-// runRollbackCheck is what a node does after its start: package cluster has the same in Node.recall.
+// runRollbackCheck is what a node does after its start: package cluster has the same in Node.runRollbackCheck.
 func (m *model) runRollbackCheck(n *modelNode) {
 	voters, answers := []string{}, map[string]Comparison{}
 	for _, o := range m.nodes {

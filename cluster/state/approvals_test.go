@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// The request of statetest.Everything: user 1 of ten-a wants OrchardKey(1, 1) destroyed, which needs two approvals, until
+// The request of statetest.FullTenant: user 1 of ten-a wants OrchardKey(1, 1) destroyed, which needs two approvals, until
 // statetest.Lasting.
 
 func vote(user int, at int64, changes ...func(*command.DecideApproval)) command.DecideApproval {

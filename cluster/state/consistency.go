@@ -162,7 +162,7 @@ func (c *consistencyChecker) checkNamedKey(r *keys.Object) {
 }
 
 // checkVersions looks at the versions of a context or key: the one that protects is there, and so is each number from 1 to count. After a restore
-// two versions can have one number: merger.newer.
+// two versions can have one number: merger.mergeNewer.
 func (c *consistencyChecker) checkVersions(of, active string, count uint32, versions []*keys.Version) {
 	seen := map[uint32]bool{}
 	named := false

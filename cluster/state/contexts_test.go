@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// changeOrchard changes the context of ten-a: what is not named stays as statetest.Everything made it.
+// changeOrchard changes the context of ten-a: what is not named stays as statetest.FullTenant made it.
 func changeOrchard(changes ...func(*command.ChangeContext)) command.ChangeContext {
 	c := command.ChangeContext{Context: statetest.NewContext("ten-a", statetest.Orchard, statetest.OrchardKey(1, 2)).Context}
 	c.Context.Revision = 1
@@ -182,7 +182,7 @@ func TestChangedContextKeepsSuspension(t *testing.T) {
 	}
 }
 
-// TestDeleteContextWhenEmpty takes away, one after the other, what keeps the context of statetest.Everything from being deleted.
+// TestDeleteContextWhenEmpty takes away, one after the other, what keeps the context of statetest.FullTenant from being deleted.
 func TestDeleteContextWhenEmpty(t *testing.T) {
 	db := world(t)
 	remove := command.DeleteContext{Tenant: "ten-a", Name: statetest.Orchard}

@@ -286,7 +286,7 @@ func TestLegacyKeysAreReadInOnePlace(t *testing.T) {
 		t.Fatal(files, err)
 	}
 	for _, name := range files {
-		if strings.HasSuffix(name, "_test.go") || name == "legacykeys.go" || name == "unload.go" {
+		if strings.HasSuffix(name, "_test.go") || name == "legacykeys.go" || name == "offload.go" {
 			continue
 		}
 		source, err := os.ReadFile(name)

@@ -16,11 +16,11 @@
 //   - tables.go has the tables, how their records are found, and how they stand in snapshots
 //   - apply.go leads from each command to its rule in rules.go; the rules are in the files named after the records that they change
 //   - rules.go tells how each command is applied, and what it does to the rights of others, on which caches and leases depend
-//   - legacykeys.go has the keys of imported deployments, of which most lie on a shelf: shelf.go finds them there, loader.go reads snapshots
-//     and leaves them in their file, unload.go takes them out of memory, and spill.go does the same for backups
+//   - legacykeys.go has the keys of imported deployments, of which most lie on a shelf: diskkeys.go finds them there, loader.go reads snapshots
+//     and leaves them in their file, offload.go takes them out of memory, and spill.go does the same for backups
 //   - view.go, tenantview.go and tenantlists.go read
-//   - backup.go writes and reads a state, rehearse.go looks for what does not fit together in one, and restore.go merges one with
-//     the present state, of which stricter.go keeps the safeguards
+//   - backup.go writes and reads a state, consistency.go looks for what does not fit together in one, and restore.go merges one with
+//     the present state, of which restoremerge.go keeps the safeguards
 //
 // Package cluster owns the log, the snapshots and the members, and drives this one.
 package state

@@ -13,7 +13,7 @@ import (
 
 // The original had a key pair for each message of some contexts, so an imported deployment can have millions of keys. Only those stand in
 // tableLegacy that came or changed since the newest snapshot. The others lie on a shelf, which is a part of that snapshot's file. The
-// functions here make one table of both. Besides them only unload.go touches either.
+// functions here make one table of both. Besides them only offload.go touches either.
 //
 // None of the tables of this file is in snapshots or digests: like tallies they follow from the records.
 const (

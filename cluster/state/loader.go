@@ -11,7 +11,7 @@ import (
 )
 
 // Loader reads a snapshot into a state. Frames that hold nothing but keys of imported deployments stay in their file: it only notes where
-// which keys are. It is a storage.Taker.
+// which keys are. It is a storage.RecordLoader.
 type Loader struct {
 	txn            *memdb.Txn // nil leaves out whatever does not stay in the file
 	index          diskKeyIndex
@@ -23,7 +23,7 @@ type Loader struct {
 // diskKeyIndex is what a state knows about the frames that stay in their file.
 type diskKeyIndex struct {
 	first        []string // the primary key of the first record in each frame, in order
-	fingerprints []string // of the keys in each frame, two bytes each: see shelf.mayHave
+	fingerprints []string // of the keys in each frame, two bytes each: see diskKeys.mayContain
 	last         string   // the primary key of the last record of all
 	counts       map[keys.LegacyCount]int
 }
@@ -109,7 +109,7 @@ type summaryHeader struct {
 	Counts []keys.LegacyCount `cbor:"2,keyasint"`
 }
 
-// Summary returns what Skip needs at the next start.
+// Summary returns what LoadSummary needs at the next start.
 func (l *Loader) Summary() ([]byte, error) {
 	head := summaryHeader{Last: l.index.last}
 	for kind, n := range l.index.counts {

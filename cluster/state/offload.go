@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Keys of imported deployments leave the memory of a running state in two steps: Move, and then Unload for some at a time.
+// Keys of imported deployments leave the memory of a running state in two steps: SwitchFrames, and then Unload for some at a time.
 
 // SwitchFrames has a state find its keys in the snapshot that this Loader has read, which was written when it was as before. What changed since
 // still counts.
@@ -37,7 +37,7 @@ func (v *View) LegacyKeysInMemory() []*keys.LegacyKey {
 	return all[keys.LegacyKey](v.txn, tableLegacy, indexID)
 }
 
-// Unload drops keys from memory that were there before Move, unless they have changed since or do not lie on the shelf.
+// Unload drops keys from memory that were there before SwitchFrames, unless they have changed since or do not lie on the shelf.
 func Unload(txn *memdb.Txn, list []*keys.LegacyKey) {
 	s := diskKeysOf(txn)
 	for _, k := range list {

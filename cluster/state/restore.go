@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/hashicorp/go-memdb"
-
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 )
@@ -31,7 +29,7 @@ const (
 //
 //   - of each safeguard, such as a status, a right, a limit, a rule for approvals or a policy, the stricter of both states counts:
 //     merger has them
-//   - no key is lost that the backup does not know: merger.newer. Whatever else it does not know is gone
+//   - no key is lost that the backup does not know: merger.mergeNewer. Whatever else it does not know is gone
 //   - a key version that is destroyed in the current state stays so, and the backup's salt or key of it is left out
 //   - so does one whose context or tenant was deleted since: merger.replayDeletions
 //   - access tokens that were issued before the restore are refused: some may have been revoked since the backup
@@ -209,32 +207,3 @@ const (
 	// since the backup, a key encrypts 2^32 + 2^20 messages: 0.02 % above the limit of SP 800-38D section 8.3.
 	budgetAfterRestore uint64 = 1 << 20
 )
-
-// allRecords returns the records of a table in order.
-func allRecords(txn *memdb.Txn, table string) iter.Seq[any] {
-	if table != tableLegacy {
-		return recordsInMemory(txn, table)
-	}
-	return func(yield func(any) bool) {
-		for k := range legacyKeys(txn, "") {
-			if !yield(k) {
-				return
-			}
-		}
-	}
-}
-
-// recordsInMemory is like each, but omits imported keys that are kept on disk.
-func recordsInMemory(txn *memdb.Txn, table string) iter.Seq[any] {
-	return func(yield func(any) bool) {
-		it, err := txn.Get(table, indexID)
-		if err != nil {
-			panic(fmt.Sprintf("cluster: list %s: %v", table, err)) // the schema is fixed
-		}
-		for r := it.Next(); r != nil; r = it.Next() {
-			if !yield(r) {
-				return
-			}
-		}
-	}
-}

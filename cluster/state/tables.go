@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/fxamacker/cbor/v2"
@@ -403,4 +404,33 @@ func putItem(txn *memdb.Txn, i item) error {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
 	}
 	return nil
+}
+
+// allRecords returns the records of a table in order.
+func allRecords(txn *memdb.Txn, table string) iter.Seq[any] {
+	if table != tableLegacy {
+		return recordsInMemory(txn, table)
+	}
+	return func(yield func(any) bool) {
+		for k := range legacyKeys(txn, "") {
+			if !yield(k) {
+				return
+			}
+		}
+	}
+}
+
+// recordsInMemory is like each, but omits imported keys that are kept on disk.
+func recordsInMemory(txn *memdb.Txn, table string) iter.Seq[any] {
+	return func(yield func(any) bool) {
+		it, err := txn.Get(table, indexID)
+		if err != nil {
+			panic(fmt.Sprintf("cluster: list %s: %v", table, err)) // the schema is fixed
+		}
+		for r := it.Next(); r != nil; r = it.Next() {
+			if !yield(r) {
+				return
+			}
+		}
+	}
 }

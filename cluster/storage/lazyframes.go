@@ -56,7 +56,7 @@ type RecordLoader interface {
 	// LoadFrame loads the records of one frame and returns their number. With leave they stay on the shelf, which is
 	// one row of frames.
 	LoadFrame(encoded []byte) (records uint64, leave bool, err error)
-	// Summary returns what Skip takes at the next start in place of the frames that were left. When Skip fails it has changed nothing.
+	// Summary returns what LoadSummary takes at the next start in place of the frames that were left. When LoadSummary fails it has changed nothing.
 	Summary() ([]byte, error)
 	LoadSummary(summary []byte) error
 }
@@ -86,12 +86,12 @@ type frameIndex struct {
 	First   position `cbor:"1,keyasint"` // of the first of them
 	Behind  position `cbor:"2,keyasint"` // of the frame behind the last
 	Offsets []byte   `cbor:"3,keyasint"` // uint64 big-endian each
-	Summary []byte   `cbor:"4,keyasint"` // of the Taker
+	Summary []byte   `cbor:"4,keyasint"` // of the RecordLoader
 }
 
 const (
 	offsetBytes = 8
-	// indexPurpose ends with the number of the format, in which the Taker's summary takes part. An index of another format does not open.
+	// indexPurpose ends with the number of the format, in which the RecordLoader's summary takes part. An index of another format does not open.
 	indexPurpose = "cryptoserve/snapshot-shelf/1"
 )
 

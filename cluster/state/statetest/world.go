@@ -15,7 +15,7 @@ const (
 	SecretApplication = "walrus-application" // #nosec G101 -- a name, no credential
 )
 
-// Seed is a small state without records of keys and of what people do; Everything has one in every table.
+// Seed is a small state without records of keys and of what people do; FullTenant has one in every table.
 func Seed() []command.Command {
 	app := NewApplication("ten-a", "app-1", SecretContext)
 	app.Application.Name = SecretApplication
@@ -28,7 +28,7 @@ func Seed() []command.Command {
 	}
 }
 
-// The names in Everything. Those that are unique in a tenant only are the same in all.
+// The names in FullTenant. Those that are unique in a tenant only are the same in all.
 const (
 	Orchard     = "orchard"
 	Press       = "press"
@@ -38,11 +38,11 @@ const (
 	HoldOne     = "case-1"
 	SubjectOne  = "subject-one"
 	IssuerOne   = "https://id.example.com"
-	// Lasting is when the sessions, codes and requests of Everything end.
+	// Lasting is when the sessions, codes and requests of FullTenant end.
 	Lasting = 9000
 )
 
-// UserID is a user of Everything: 1 and 2 are owners, 3 and 4 administrators, 5 is a viewer whom an identity provider knows.
+// UserID is a user of FullTenant: 1 and 2 are owners, 3 and 4 administrators, 5 is a viewer whom an identity provider knows.
 func UserID(tenant string, n int) string { return fmt.Sprintf("usr-%s-%d", tenant, n) }
 
 func User(tenant string, n int, roles ...directory.Role) command.CreateUser {
@@ -54,7 +54,7 @@ func User(tenant string, n int, roles ...directory.Role) command.CreateUser {
 func AppID(tenant string) string    { return "app-" + tenant }
 func FamilyID(tenant string) string { return "ref-" + tenant }
 
-// OrchardKey is a key version in Everything: 1 is deactivated and 2 active in the context, 3 is active in the key press.
+// OrchardKey is a key version in FullTenant: 1 is deactivated and 2 active in the context, 3 is active in the key press.
 func OrchardKey(n byte, i int) string { return KeyID(Orchard, int(n)<<8|i) }
 
 // CodeHash is the hash of the n-th tenant's: 1 session, 2 refresh token, 3 invitation, 4 device code, 5 session of user 2.
@@ -98,7 +98,7 @@ func FullTenant(tenant string, n byte) []command.Command {
 	}
 }
 
-// World makes two tenants that have Everything, ten-a with number 1 and ten-b with number 2, what OfCluster makes, and a record in
+// World makes two tenants that have FullTenant, ten-a with number 1 and ten-b with number 2, what OfCluster makes, and a record in
 // each table that is left.
 func World() []command.Command {
 	return slices.Concat([]command.Command{NewCluster()}, FullTenant("ten-a", 1), FullTenant("ten-b", 2), MembershipCommands(), []command.Command{

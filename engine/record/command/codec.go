@@ -151,7 +151,7 @@ func UnmarshalFirst(data []byte, v any) (rest []byte, err error) {
 	return rest, Unmarshal(raw, v)
 }
 
-// UnmarshalFirstTrusted reads the first value of a sequence into v and returns the rest. Unlike First it takes for granted that the encoding is the one that
+// UnmarshalFirstTrusted reads the first value of a sequence into v and returns the rest. Unlike UnmarshalFirst it takes for granted that the encoding is the one that
 // Marshal gives: it is for bytes under a seal, which this program has written.
 func UnmarshalFirstTrusted(data []byte, v any) (rest []byte, err error) {
 	if rest, err = decoding.UnmarshalFirst(data, v); err != nil {

@@ -148,7 +148,7 @@ type Guarded struct {
 // Outcome is what applying a command gave: the same on every node. When Refused is not zero the state did not change,
 // except where the command says so.
 type Outcome struct {
-	// 1 and 2 are those of state.Answered, which keeps an outcome.
+	// 1 and 2 are those of state.StoredOutcome, which keeps an outcome.
 	Refused fault.Kind  `cbor:"3,keyasint,omitempty"`
 	Detail  string      `cbor:"4,keyasint,omitempty"`
 	Cause   fault.Cause `cbor:"5,keyasint,omitempty"` // for the audit log; may be empty

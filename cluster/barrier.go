@@ -1,0 +1,150 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+)
+
+// barrierGroup lets concurrent callers share one barrier entry. A caller joins the round that has not begun yet: its
+// entry comes after everything that was committed before the call.
+type barrierGroup struct {
+	mu      sync.Mutex
+	next    *barrierRound
+	running bool
+}
+
+type barrierRound struct {
+	done  chan struct{}
+	index uint64
+	err   error
+}
+
+// join waits for a round that begins after the call. One that has begun goes on when ctx ends.
+func (r *barrierGroup) join(ctx context.Context, do func() (uint64, error)) (uint64, error) {
+	r.mu.Lock()
+	if r.next == nil {
+		r.next = &barrierRound{done: make(chan struct{})}
+	}
+	mine := r.next
+	if !r.running {
+		r.running = true
+		go r.run(do)
+	}
+	r.mu.Unlock()
+	select {
+	case <-mine.done:
+		return mine.index, mine.err
+	case <-ctx.Done():
+		return 0, context.Cause(ctx)
+	}
+}
+
+func (r *barrierGroup) run(do func() (uint64, error)) {
+	for {
+		r.mu.Lock()
+		now := r.next
+		r.next = nil
+		r.running = now != nil
+		r.mu.Unlock()
+		if now == nil {
+			return
+		}
+		now.index, now.err = do()
+		close(now.done)
+	}
+}
+
+// Barrier returns once this node has applied all that was committed anywhere before the call. Many callers share one entry of the
+// log. A context without a deadline is given five seconds.
+func (n *Node) Barrier(ctx context.Context) error {
+	ctx, cancel := withDefaultTimeout(ctx)
+	defer cancel()
+	_, err := n.awaitBarrier(ctx, n.sharedBarrierIndex)
+	return err
+}
+
+// awaitBarrier obtains a barrier index from get, retrying while there is no leader, and waits until this node has
+// applied it.
+func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint64, error)) (uint64, error) {
+	for pause := pollInterval; ; pause = min(2*pause, 100*time.Millisecond) {
+		err := n.stoppedErr()
+		if err != nil {
+			return 0, unavailable(err)
+		}
+		var index uint64
+		if index, err = get(ctx); err == nil {
+			err = errors.Join(n.fence.WaitApplied(ctx, index), n.stoppedErr()) // a node that has ended meanwhile is up to date no more
+		}
+		if err == nil {
+			return index, nil
+		}
+		if !n.sleep(ctx, pause) {
+			return 0, fault.Wrap(fault.LedgerUnavailable, "cluster.Barrier", "this node cannot tell whether it is up to date", err)
+		}
+	}
+}
+
+// sharedBarrierIndex returns the barrier index of a round that starts after the call.
+func (n *Node) sharedBarrierIndex(ctx context.Context) (uint64, error) {
+	return n.barriers.join(ctx, func() (uint64, error) {
+		ctx, cancel := context.WithTimeout(n.ctx, forwardTimeout)
+		defer cancel()
+		return n.barrierIndex(ctx, false)
+	})
+}
+
+// barrierIndex returns the index of an entry that is appended after the call.
+func (n *Node) barrierIndex(ctx context.Context, mark bool) (uint64, error) {
+	leader := n.leader()
+	switch leader {
+	case "":
+		return 0, errNoLeader
+	case n.cfg.NodeID:
+		return n.appendBarrier(ctx, mark)
+	}
+	ctx, cancel := n.leaderContext(ctx, leader)
+	defer cancel()
+	var r leaderResponse
+	if err := n.call(ctx, leader, methodBarrier, barrierRequest{mark}, &r); err != nil {
+		return 0, err
+	}
+	if r.Code != resultOK {
+		return 0, errors.New(r.Detail)
+	}
+	return r.Index, nil
+}
+
+// appendBarrier appends the entry on the leader.
+func (n *Node) appendBarrier(ctx context.Context, mark bool) (uint64, error) {
+	encoded := encodedTick
+	if mark {
+		encoded = mustEncode(command.Tick{Mark: true})
+	}
+	data, err := n.fsm.keys.SealCommand(encoded)
+	if err != nil {
+		return 0, err
+	}
+	index, _, err := n.raftApply(ctx, data)
+	return index, err
+}
+
+func (n *Node) serveBarrier(ctx context.Context, c barrierRequest) leaderResponse {
+	if !n.isLeader() {
+		return leaderResponse{Code: resultNotLeader, Detail: "the node that was asked does not lead"}
+	}
+	get := n.sharedBarrierIndex
+	if c.Mark {
+		get = func(ctx context.Context) (uint64, error) { return n.appendBarrier(ctx, true) }
+	}
+	index, err := get(ctx)
+	if err != nil {
+		return leaderResponse{Code: resultNotLeader, Detail: err.Error()}
+	}
+	n.announceCommit()
+	return leaderResponse{Code: resultOK, Index: index}
+}

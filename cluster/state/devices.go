@@ -1,0 +1,108 @@
+package state
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+)
+
+func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
+	d := c.Device
+	switch {
+	case !validKey(d.UserCode) || d.State != directory.DevicePending || d.User != "" || d.Tenant != "" || d.ExpiresAt <= d.CreatedAt:
+		return rejection(fault.Malformed, "the sign-in is not valid")
+	case first[directory.Device](txn, tableDevices, indexID, string(d.Hash[:])) != nil,
+		first[directory.Device](txn, tableDevices, indexCode, d.UserCode) != nil:
+		return rejection(fault.Conflict, "the sign-in exists already")
+	}
+	waiting := all[directory.Device](txn, tableDevices, indexID)
+	ended := slices.DeleteFunc(slices.Clone(waiting), func(o *directory.Device) bool { return o.ExpiresAt >= d.CreatedAt })
+	switch full := len(waiting)-len(ended) >= maxDevices; {
+	case full && !since3(txn):
+		return rejection(fault.RateLimited, "too many sign-ins wait: try again later")
+	case full:
+		if gone := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); gone != nil {
+			ended = append(ended, gone)
+		}
+	}
+	for _, old := range ended {
+		drop(txn, tableDevices, old)
+	}
+	put(txn, tableDevices, &d)
+	return accepted
+}
+
+// pendingDevices are the sign-ins that nobody has decided on at a time, each of the network that asked for it.
+func pendingDevices(list []*directory.Device, at int64) []pendingRecord[directory.Device] {
+	var pending []pendingRecord[directory.Device]
+	for _, d := range list {
+		if d.State == directory.DevicePending && d.ExpiresAt >= at {
+			pending = append(pending, pendingRecord[directory.Device]{d, networkOf(d.Source), d.CreatedAt})
+		}
+	}
+	return pending
+}
+
+// networkOf returns what of an address counts as one caller: of IPv6 the first 64 bits, for a host has all the others.
+func networkOf(address string) string {
+	ip, err := netip.ParseAddr(address)
+	if err != nil || ip.Unmap().Is4() {
+		return address
+	}
+	network, err := ip.WithZone("").Prefix(64)
+	if err != nil {
+		return address
+	}
+	return network.String()
+}
+
+func decideDevice(txn *memdb.Txn, c command.DecideDevice) command.Outcome {
+	d := first[directory.Device](txn, tableDevices, indexCode, c.UserCode)
+	u := userOf(txn, c.Tenant, c.User)
+	switch {
+	case u == nil:
+		return userNotFound
+	case !maySignIn(txn, u):
+		return disabledUser
+	case d == nil || d.State != directory.DevicePending || d.ExpiresAt <= c.At:
+		return rejection(fault.NotFound, "no sign-in waits under this code")
+	}
+	next := *d
+	next.State, next.User, next.Tenant, next.Passkey = directory.DeviceDenied, u.ID, u.Tenant, c.Passkey
+	if since4(txn) {
+		next.SessionEnds = c.SessionEnds
+	}
+	if c.Approve {
+		next.State = directory.DeviceApproved
+	}
+	put(txn, tableDevices, &next)
+	return accepted
+}
+
+// redeemDevice ends a sign-in in a session. Who approved it must still be there and enabled, and so must their tenant.
+func redeemDevice(txn *memdb.Txn, c command.RedeemDevice) command.Outcome {
+	d := first[directory.Device](txn, tableDevices, indexID, string(c.Hash[:]))
+	if d == nil || d.State != directory.DeviceApproved || d.ExpiresAt <= c.Session.CreatedAt {
+		return unauthenticated("device", "the sign-in is unknown, used or over")
+	}
+	u := userOf(txn, d.Tenant, d.User)
+	if u == nil || !maySignIn(txn, u) {
+		return unauthenticated("device", "the sign-in is unknown, used or over")
+	}
+	s := c.Session
+	s.User, s.Tenant, s.Passkey = u.ID, u.Tenant, d.Passkey
+	if out := createSession(txn, command.CreateSession{Session: s}); out.Refused != 0 {
+		return out
+	}
+	drop(txn, tableDevices, d)
+	return accepted
+}
+
+func dropDevices(txn *memdb.Txn, which func(*directory.Device) bool) {
+	dropWhere(txn, tableDevices, which, indexID)
+}
