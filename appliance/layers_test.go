@@ -99,7 +99,7 @@ var layers = []layer{
 	{path: "cluster/transport", alone: true, std: true},
 	{path: "cluster/state", only: append([]string{"engine/record/command", "engine/audit/checkpoint"}, values...)},
 	{path: "cluster/rollback", alone: true, std: true},
-	{path: "cluster/storage", only: []string{"engine/sys/atomicfile", "cluster/rollback", "engine/record/command", "engine/secret", "engine/format/lp", "engine/format/seal"}},
+	{path: "cluster/storage", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "cluster/rollback", "engine/record/command", "engine/secret", "engine/format/lp", "engine/format/seal"}},
 	{path: "cluster", only: append([]string{"engine/record/command", "cluster/state", "cluster/storage", "cluster/rollback", "cluster/fence", "cluster/transport"}, values...)},
 
 	// The service, free of transport and device.

@@ -18,22 +18,35 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/tools/testenv"
 )
 
-// smallDisk mounts a tmpfs of 4 MiB, of which the tail of the log takes one. Without the right to mount it reports false.
-func smallDisk(t *testing.T) (dir string, ok bool) {
+// onFullDisk runs a test against a simulated full disk and against a real file system, which needs the permission to
+// mount one. dir is empty for the simulation.
+func onFullDisk(t *testing.T, test func(t *testing.T, dir string)) {
+	t.Run("simulated", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(t, "") })
+	})
+	t.Run("tmpfs", func(t *testing.T) {
+		testenv.Slow(t)
+		testenv.Require(t, testenv.CanMount())
+		synctest.Test(t, func(t *testing.T) { test(t, smallDisk(t)) })
+	})
+}
+
+// smallDisk mounts a tmpfs of 4 MiB, of which the WAL takes one.
+func smallDisk(t *testing.T) string {
 	t.Helper()
-	dir = t.TempDir()
+	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=4m"); err != nil {
-		t.Logf("cannot mount a tmpfs (%v): only the failing store is tested", err)
-		return "", false
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {
 			t.Errorf("unmount: %v", err)
 		}
 	})
-	return dir, true
+	return dir
 }
 
 // fillDisk writes until there is no space left and returns how to free it.
@@ -111,21 +124,21 @@ func assertReadsWork(t *testing.T, n *Node) {
 
 // TestDiskFull fills a real file system under the log.
 func TestDiskFull(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir, ok := smallDisk(t)
-		if !ok {
+	onFullDisk(t, func(t *testing.T, dir string) {
+		mounted := dir != ""
+		if !mounted {
 			dir = t.TempDir()
 		}
 		cfg := testConfig(t, filepath.Join(dir, "raft"))
 		cfg.Log = nil
 		var full atomic.Bool
-		if !ok {
+		if !mounted {
 			cfg.wrapStores = noSpaceWhile(&full)
 		}
 		n := mustOpen(t, cfg)
 		mustPropose(t, n, statetest.Seed()...)
 		free := func() { full.Store(false) }
-		if ok {
+		if mounted {
 			free = fillDisk(t, dir)
 		} else {
 			full.Store(true)
@@ -211,10 +224,10 @@ func TestCloseOnAFullDisk(t *testing.T) {
 
 // TestOpenOnAFullDisk: an error, and no half-made log.
 func TestOpenOnAFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir, ok := smallDisk(t)
+	onFullDisk(t, func(t *testing.T, dir string) {
+		mounted := dir != ""
 		var free func()
-		if ok {
+		if mounted {
 			free = fillDisk(t, dir)
 		} else {
 			// Without a file system that can be filled: a file of the new log that has no space.
@@ -224,7 +237,7 @@ func TestOpenOnAFullDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 			free = func() {
-				if err := os.Remove(path); err != nil {
+				if err := os.RemoveAll(path); err != nil { // the failed write may have removed it
 					t.Fatal(err)
 				}
 			}

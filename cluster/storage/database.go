@@ -6,29 +6,25 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/filelock"
 )
 
 // lockDir takes the directory for this node. The lock ends with the process, however that ends.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+func lockDir(dir string) (*filelock.Lock, error) {
+	lock, err := filelock.Try(filepath.Join(dir, lockFile))
+	if errors.Is(err, filelock.ErrLocked) {
+		return nil, inUse(dir)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("lock the directory of the Raft log: %w", err)
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		_ = f.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, inUse(dir)
-		}
-		return nil, fmt.Errorf("lock the directory of the Raft log: %w", err)
-	}
-	return f, nil
+	return lock, nil
 }
 
 func inUse(dir string) error {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -38,15 +40,7 @@ const (
 // createMark makes the file, whole or not at all.
 func createMark(dir, name string, keys *Keys, index uint64) error {
 	path := filepath.Join(dir, name)
-	f, err := os.OpenFile(path+newSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	m := &highWaterMark{f, keys, name}
-	if err := errors.Join(m.set(index), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(path+newSuffix, path)
+	return atomicfile.Write(path, keys.encodeMark(name, index), atomicfile.Options{TempPath: path + newSuffix})
 }
 
 // openMark returns the mark and its index. ok is false when the file is not as this key wrote it.
@@ -85,9 +79,13 @@ func openOptionalMark(dir, name string, keys *Keys) (m *highWaterMark, index uin
 	return m, index, nil
 }
 
+// encodeMark returns the content of the mark file with this name.
+func (k *Keys) encodeMark(name string, index uint64) []byte {
+	return append([]byte(markMagic), k.appendMAC(name, binary.BigEndian.AppendUint64(nil, index))...)
+}
+
 func (m *highWaterMark) set(index uint64) error {
-	b := append([]byte(markMagic), m.keys.appendMAC(m.name, binary.BigEndian.AppendUint64(nil, index))...)
-	if _, err := m.file.WriteAt(b, 0); err != nil {
+	if _, err := m.file.WriteAt(m.keys.encodeMark(m.name, index), 0); err != nil {
 		return fmt.Errorf("write the high-water mark of the log: %w", err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"cryptoserve/cluster/rollback"
+	"cryptoserve/engine/sys/filelock"
 )
 
 // Names in the node's directory.
@@ -50,7 +50,7 @@ type Config struct {
 
 // Store is the directory of a node, opened: everything that Raft keeps. Goroutines may share it.
 type Store struct {
-	lock     *os.File
+	lock     *filelock.Lock
 	bolt     *raftboltdb.BoltStore
 	mark     *highWaterMark
 	wal      *wal
@@ -340,26 +340,14 @@ func (s *Store) Close() error {
 	if s.wal != nil {
 		errs = append(errs, s.wal.close())
 	}
-	for _, c := range []io.Closer{closerOf(s.bolt), closerOf(s.lock)} {
-		if c != nil {
-			errs = append(errs, c.Close())
-		}
+	if s.bolt != nil {
+		errs = append(errs, s.bolt.Close())
 	}
+	errs = append(errs, s.lock.Close())
 	for _, m := range []*highWaterMark{s.mark, s.applied, s.externalMark} {
 		if m != nil {
 			errs = append(errs, m.close())
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// closerOf returns nil for a nil pointer, which a plain conversion to an interface would hide.
-func closerOf[T any, P interface {
-	*T
-	io.Closer
-}](p P) io.Closer {
-	if p == nil {
-		return nil
-	}
-	return p
 }
