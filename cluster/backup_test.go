@@ -27,6 +27,15 @@ func manifestOf(b *state.Backup) backup.Manifest {
 	}
 }
 
+// rehearse reads a backup into memory and checks its consistency.
+func rehearse(r io.Reader) (state.Report, error) {
+	b, err := state.ReadBackup(r, nil)
+	if err != nil {
+		return state.Report{}, err
+	}
+	return b.Report(), nil
+}
+
 // newestCluster is a cluster that takes all commands.
 func newestCluster() command.CreateCluster {
 	c := statetest.NewCluster()
@@ -54,7 +63,7 @@ func TestBackupOfANode(t *testing.T) {
 			if err := b.Write(&out); err != nil {
 				t.Fatalf("%s: %v", what, err)
 			}
-			r, err := state.Rehearse(&out)
+			r, err := rehearse(&out)
 			if err != nil || r.Digest != wantDigest || b.Digest != wantDigest || r.Index != wantIndex || r.Term == 0 || r.Records != b.Records ||
 				r.Found != 0 || r.Cluster != cfg.ClusterID {
 				t.Fatalf("%s: %+v, %v", what, r, err)
@@ -124,7 +133,7 @@ func TestRehearsalOfRandomState(t *testing.T) {
 		if err := b.Write(&records); err != nil {
 			t.Fatal(err)
 		}
-		r, err := state.Rehearse(&records)
+		r, err := rehearse(&records)
 		if err != nil || r.Digest != v.Digest() || r.Found != 0 {
 			t.Fatalf("%+v, %v", r, err)
 		}
@@ -154,14 +163,14 @@ func TestSealedBackup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := state.Rehearse(body)
+		r, err := rehearse(body)
 		if err != nil || !bytes.Equal(m.StateDigest, r.Digest[:]) || m.Records != r.Records || m.Index != r.Index || r.Found != 0 {
 			t.Fatalf("%+v, %+v, %v", m, r, err)
 		}
 		// Cut at the end, where all records were read already: it is refused all the same.
 		_, body, err = backup.Open(bytes.NewReader(file.Bytes()[:file.Len()-1]), key)
 		if err == nil {
-			_, err = state.Rehearse(body)
+			_, err = rehearse(body)
 		}
 		if !errors.Is(err, backup.ErrDamaged) {
 			t.Fatalf("a cut backup: %v", err)

@@ -119,7 +119,7 @@ func tablesOf(t testing.TB, v *state.View) []state.TableCount {
 	if err := b.Write(&records); err != nil {
 		t.Fatal(err)
 	}
-	r, err := state.Rehearse(&records)
+	r, err := rehearse(&records)
 	if err != nil {
 		t.Fatal(err)
 	}

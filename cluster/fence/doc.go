@@ -39,7 +39,7 @@
 //     before anybody else could coordinate. Who ever had another member goes on with ticks, for few small entries: what
 //     removed members still do then needs no case of its own.
 //   - Clocks. Forward (a suspended machine) ends leases and waits, rightly. Backward is a broken clock: it is noticed against
-//     the newest reading of Refresh and Applied, every lease and nonce is void at once, and bounds begin anew; SteppedBack
+//     the newest reading of Refresh and Applied, every lease and nonce is void at once, and bounds begin anew; steppedBack
 //     counts it. What is smaller than the time since that reading, 100 ms while ticks come, cannot be noticed. A virtual
 //     machine whose clock stopped with it is beyond any lease: such hosts ask the log for each use (strict).
 //   - L is the same on all nodes. Nobody's report is believed but that of the member itself.

@@ -245,13 +245,6 @@ func (f *Fence) Remaining() time.Duration {
 	return time.Duration(max(0, lease-f.clock()))
 }
 
-// SteppedBack returns how often the clock was seen to run backward. It is an alarm: the host's clock cannot be trusted.
-func (f *Fence) SteppedBack() uint64 {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.steppedBack
-}
-
 // now reads the clock; f.mu is held. When it has run backward nothing noted before means anything: it is as after Restored.
 func (f *Fence) now() int64 {
 	now := f.clock()

@@ -278,7 +278,7 @@ func TestClockForward(t *testing.T) {
 		t.Error("a lease outlived a night")
 	}
 	grantLease(f, 2)
-	if f.Expired(f.Lease()) || f.SteppedBack() != 0 {
+	if f.Expired(f.Lease()) || f.timesSteppedBack() != 0 {
 		t.Error("no lease in the morning")
 	}
 }
@@ -298,8 +298,8 @@ func TestClockBackward(t *testing.T) {
 			lease, nonce := f.Lease(), f.Refresh()
 			c.advance(-time.Minute)
 			notice(f)
-			if f.Lease() != 0 || !f.Expired(lease) || f.SteppedBack() != 1 {
-				t.Errorf("lease %d, expired %v, stepped back %d times", f.Lease(), f.Expired(lease), f.SteppedBack())
+			if f.Lease() != 0 || !f.Expired(lease) || f.timesSteppedBack() != 1 {
+				t.Errorf("lease %d, expired %v, stepped back %d times", f.Lease(), f.Expired(lease), f.timesSteppedBack())
 			}
 			f.Applied(3, []Refresh{{"a", nonce}})
 			f.Advance(3)
@@ -342,7 +342,7 @@ func TestSharedFence(t *testing.T) {
 	}
 	stop.Store(true)
 	wait.Wait()
-	if f.SteppedBack() != 0 {
+	if f.timesSteppedBack() != 0 {
 		t.Error("CLOCK_BOOTTIME ran backward")
 	}
 }
@@ -432,4 +432,11 @@ func BenchmarkExpired(b *testing.B) {
 			BootClock()
 		}
 	})
+}
+
+// timesSteppedBack returns how often the clock was seen to run backward.
+func (f *Fence) timesSteppedBack() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.steppedBack
 }

@@ -192,12 +192,22 @@ func TestRehearsalFinds(t *testing.T) {
 			txn := db.Txn(true)
 			c.change(txn)
 			txn.Commit()
-			r, err := Rehearse(bytes.NewReader(recordsOf(t, NewView(db, 5))))
-			if err != nil || r.Found == 0 || r.Found != len(r.Problems) || !strings.Contains(strings.Join(r.Problems, "\n"), c.text) {
-				t.Fatalf("%d problems: %q, %v", r.Found, r.Problems, err)
+			r := reportOf(t, recordsOf(t, NewView(db, 5)))
+			if r.Found == 0 || r.Found != len(r.Problems) || !strings.Contains(strings.Join(r.Problems, "\n"), c.text) {
+				t.Fatalf("%d problems: %q", r.Found, r.Problems)
 			}
 		})
 	}
+}
+
+// reportOf reads the records of a backup and checks their consistency.
+func reportOf(t testing.TB, records []byte) Report {
+	t.Helper()
+	b, err := ReadBackup(bytes.NewReader(records), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b.Report()
 }
 
 func TestReportIsBounded(t *testing.T) {
@@ -208,9 +218,9 @@ func TestReportIsBounded(t *testing.T) {
 		put(txn, tableUsers, &directory.User{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Tenant: "gone"})
 	}
 	txn.Commit()
-	r, err := Rehearse(bytes.NewReader(recordsOf(t, NewView(db, 5))))
-	if err != nil || r.Found != 500 || len(r.Problems) != maxProblems {
-		t.Fatalf("%d of %d problems, %v", len(r.Problems), r.Found, err)
+	r := reportOf(t, recordsOf(t, NewView(db, 5)))
+	if r.Found != 500 || len(r.Problems) != maxProblems {
+		t.Fatalf("%d of %d problems", len(r.Problems), r.Found)
 	}
 }
 
@@ -254,9 +264,7 @@ func BenchmarkBackup(b *testing.B) {
 	b.Run("rehearse", func(b *testing.B) {
 		b.SetBytes(int64(len(records)))
 		for b.Loop() {
-			if _, err := Rehearse(bytes.NewReader(records)); err != nil {
-				b.Fatal(err)
-			}
+			reportOf(b, records)
 		}
 	})
 }

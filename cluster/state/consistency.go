@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"io"
 
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -30,17 +29,7 @@ type TableCount struct {
 	Records uint64
 }
 
-// Rehearse reads a backup into a state of its own and looks at everything in it, without touching the node's. An error
-// means that it cannot be restored; problems in the report, that something in it does not fit together.
-func Rehearse(r io.Reader) (Report, error) {
-	s, err := ReadBackup(r, nil)
-	if err != nil {
-		return Report{}, err
-	}
-	return s.Report(), nil
-}
-
-// Report looks at everything in the state.
+// Report checks every record of the backup for consistency with the others.
 func (b *Backup) Report() Report {
 	r := Report{Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records}
 	c := &consistencyChecker{view: b.view, report: &r}

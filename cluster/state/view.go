@@ -28,11 +28,6 @@ func ViewInTxn(txn *memdb.Txn, applied uint64) *View {
 	return &View{txn: txn.Snapshot(), applied: applied}
 }
 
-// At returns the same state as that after another entry.
-func (v *View) At(applied uint64) *View {
-	return &View{txn: v.txn, applied: applied}
-}
-
 // Applied returns the index of the last log entry that the view contains.
 func (v *View) Applied() uint64 { return v.applied }
 

@@ -81,24 +81,6 @@ var (
 	frequencies   = []Frequency{FrequencyHigh, FrequencyMedium, FrequencyLow, FrequencyRare}
 )
 
-// Categories returns all categories.
-func Categories() []Category { return slices.Clone(categories) }
-
-// Sensitivities returns all sensitivities, from the greatest harm.
-func Sensitivities() []Sensitivity { return slices.Clone(sensitivities) }
-
-// Usages returns all usages.
-func Usages() []Usage { return slices.Clone(usages) }
-
-// Deletions returns all deletion methods.
-func Deletions() []Deletion { return slices.Clone(deletions) }
-
-// Adversaries returns all adversaries.
-func Adversaries() []Adversary { return slices.Clone(adversaries) }
-
-// Frequencies returns all frequencies.
-func Frequencies() []Frequency { return slices.Clone(frequencies) }
-
 // Layers is what people say about a context's data. It is stored in replicated state: names of fields in storage are
 // numbers, never change or reuse one; there are no floating-point numbers, which encoders round differently. Layers are
 // replaced, never changed in place, so goroutines share them freely.

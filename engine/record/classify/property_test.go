@@ -22,7 +22,7 @@ func layersOf() *rapid.Generator[*Layers] {
 			DataIdentity: DataIdentity{
 				Category:     rapid.SampledFrom(categories).Draw(t, "category"),
 				Sensitivity:  rapid.SampledFrom(sensitivities).Draw(t, "sensitivity"),
-				UsageContext: rapid.SampledFrom(append(Usages(), "")).Draw(t, "usage"),
+				UsageContext: rapid.SampledFrom(append(slices.Clone(usages), "")).Draw(t, "usage"),
 				PII:          rapid.Bool().Draw(t, "pii"), PHI: rapid.Bool().Draw(t, "phi"), PCI: rapid.Bool().Draw(t, "pci"),
 			},
 			Regulatory: Regulatory{
@@ -30,7 +30,7 @@ func layersOf() *rapid.Generator[*Layers] {
 				DataResidency: Residency{AllowedRegions: some("eu", "us").Draw(t, "regions")},
 				Retention: Retention{
 					MinimumDays:    rapid.Uint32Range(0, DaysMax).Draw(t, "retention"),
-					DeletionMethod: rapid.SampledFrom(append(Deletions(), "")).Draw(t, "deletion"),
+					DeletionMethod: rapid.SampledFrom(append(slices.Clone(deletions), "")).Draw(t, "deletion"),
 				},
 			},
 			ThreatModel: ThreatModel{
@@ -38,7 +38,7 @@ func layersOf() *rapid.Generator[*Layers] {
 				ProtectionLifetimeDays: lifetimes().Draw(t, "lifetime"),
 			},
 			AccessPatterns: AccessPatterns{
-				Frequency:            rapid.SampledFrom(append(Frequencies(), "")).Draw(t, "frequency"),
+				Frequency:            rapid.SampledFrom(append(slices.Clone(frequencies), "")).Draw(t, "frequency"),
 				OperationsPerSecond:  rapid.Uint32().Draw(t, "operations"),
 				LatencyRequirementMS: rapid.Uint32Range(0, 20).Draw(t, "latency"),
 				SearchRequired:       rapid.Bool().Draw(t, "search"),

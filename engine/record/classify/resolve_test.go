@@ -137,7 +137,7 @@ func TestRationaleNamesInputAndConsequence(t *testing.T) {
 			"X25519MLKEM768+AES-256-GCM is not FIPS-approved: in FIPS mode P256MLKEM768+AES-256-GCM takes its place.",
 			"other keys of the context should be ML-DSA-44 (128 bits)",
 		}},
-		{"adversaries", func(l *Layers) { l.ThreatModel.Adversaries = Adversaries() }, []string{
+		{"adversaries", func(l *Layers) { l.ThreatModel.Adversaries = slices.Clone(adversaries) }, []string{
 			"Adversary nation_state: raises the minimum to 256 bits.",
 			"Adversaries opportunistic_attacker, organized_crime, insider_threat: no more than the sensitivity asks for.",
 		}},

@@ -2,6 +2,7 @@ package classify
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -47,7 +48,7 @@ func TestValidateAccepts(t *testing.T) {
 	longest.Regulatory.Frameworks = append(numbered(ListMax-1), strings.Repeat("f", TextMax))
 	longest.Regulatory.Retention = Retention{MinimumDays: DaysMax, MaximumDays: DaysMax}
 	longest.ThreatModel.ProtectionLifetimeDays = DaysMax
-	longest.ThreatModel.Adversaries = Adversaries()
+	longest.ThreatModel.Adversaries = slices.Clone(adversaries)
 	unlimited := fullLayers()
 	unlimited.Regulatory.Retention.MaximumDays = 0
 	for name, l := range map[string]*Layers{
@@ -69,22 +70,22 @@ func TestValidateAcceptsEveryWord(t *testing.T) {
 			t.Errorf("%s: %v", word, err)
 		}
 	}
-	for _, w := range Categories() {
+	for _, w := range categories {
 		try(string(w), func(l *Layers) { l.DataIdentity.Category = w })
 	}
-	for _, w := range Sensitivities() {
+	for _, w := range sensitivities {
 		try(string(w), func(l *Layers) { l.DataIdentity.Sensitivity = w })
 	}
-	for _, w := range Usages() {
+	for _, w := range usages {
 		try(string(w), func(l *Layers) { l.DataIdentity.UsageContext = w })
 	}
-	for _, w := range Deletions() {
+	for _, w := range deletions {
 		try(string(w), func(l *Layers) { l.Regulatory.Retention.DeletionMethod = w })
 	}
-	for _, w := range Adversaries() {
+	for _, w := range adversaries {
 		try(string(w), func(l *Layers) { l.ThreatModel.Adversaries = []Adversary{w} })
 	}
-	for _, w := range Frequencies() {
+	for _, w := range frequencies {
 		try(string(w), func(l *Layers) { l.AccessPatterns.Frequency = w })
 	}
 }
