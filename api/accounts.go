@@ -49,46 +49,37 @@ const (
 func accountRoutes(l Limits) []route {
 	user := usersPath + "/:user"
 	return append(append(signInRoutes(l), passkeyRoutes(l)...),
-		changing(l, http.MethodPost, "/api/v1/auth/logout", rights.Logout, noBody((*Server).logout)),
-		reading(l, "/api/v1/session", rights.WhoAmI, (*Server).whoAmI),
-		listRow(l, sessionsPath, rights.ListSessions, (*Server).sessions),
-		ending(l, sessionsPath+"/:session", rights.EndSession, (*Server).endSession),
-		changing(l, http.MethodPut, "/api/v1/account/password", rights.ChangePassword, (*Server).changePassword),
-		reading(l, "/api/v1/roles", rights.ListRoles, (*Server).roles),
-		listRow(l, usersPath, rights.ListUsers, (*Server).users),
-		changing(l, http.MethodPost, usersPath, rights.CreateUser, body((*Server).createUser)),
-		reading(l, user, rights.ReadUser, (*Server).user),
-		ending(l, user, rights.DeleteUser, (*Server).deleteUser),
-		changing(l, http.MethodPut, user+"/roles", rights.ChangeRoles, body((*Server).setUserRoles)),
-		changing(l, http.MethodPost, user+"/disable", rights.DisableUser, setUserDisabled(true)),
-		changing(l, http.MethodPost, user+"/enable", rights.EnableUser, setUserDisabled(false)),
-		changing(l, http.MethodPost, user+"/password", rights.ResetPassword, (*Server).resetPassword),
-		changing(l, http.MethodPost, user+"/end-sessions", rights.EndUserSessions, noBody((*Server).endUserSessions)),
-		listRow(l, invitationsPath, rights.ListInvitations, (*Server).invitations),
-		secretly(changing(l, http.MethodPost, invitationsPath, rights.CreateInvitation, body((*Server).createInvitation))),
-		ending(l, invitationsPath+"/:invitation", rights.DropInvitation, (*Server).dropInvitation),
+		writeRoute(l, http.MethodPost, "/api/v1/auth/logout", rights.Logout, withoutBody((*Server).logout)),
+		getRoute(l, "/api/v1/session", rights.WhoAmI, (*Server).whoAmI),
+		listRoute(l, sessionsPath, rights.ListSessions, (*Server).listSessions),
+		deleteRoute(l, sessionsPath+"/:session", rights.EndSession, (*Server).endSession),
+		writeRoute(l, http.MethodPut, "/api/v1/account/password", rights.ChangePassword, (*Server).changePassword),
+		getRoute(l, "/api/v1/roles", rights.ListRoles, (*Server).listRoles),
+		listRoute(l, usersPath, rights.ListUsers, (*Server).listUsers),
+		writeRoute(l, http.MethodPost, usersPath, rights.CreateUser, withBody((*Server).createUser)),
+		getRoute(l, user, rights.ReadUser, (*Server).getUser),
+		deleteRoute(l, user, rights.DeleteUser, (*Server).deleteUser),
+		writeRoute(l, http.MethodPut, user+"/roles", rights.ChangeRoles, withBody((*Server).setUserRoles)),
+		writeRoute(l, http.MethodPost, user+"/disable", rights.DisableUser, setUserDisabled(true)),
+		writeRoute(l, http.MethodPost, user+"/enable", rights.EnableUser, setUserDisabled(false)),
+		writeRoute(l, http.MethodPost, user+"/password", rights.ResetPassword, (*Server).resetPassword),
+		writeRoute(l, http.MethodPost, user+"/end-sessions", rights.EndUserSessions, withoutBody((*Server).endUserSessions)),
+		listRoute(l, invitationsPath, rights.ListInvitations, (*Server).listInvitations),
+		withSecretResponse(writeRoute(l, http.MethodPost, invitationsPath, rights.CreateInvitation, withBody((*Server).createInvitation))),
+		deleteRoute(l, invitationsPath+"/:invitation", rights.DropInvitation, (*Server).deleteInvitation),
 	)
 }
 
 func wireUser(u *directory.User) wire.User {
 	out := wire.User{
-		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: texts(u.Roles), Status: u.Status.String(),
-		HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer, CreatedAt: milliseconds(u.CreatedAt),
+		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles), Status: u.Status.String(),
+		HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer, CreatedAt: formatUnixMilli(u.CreatedAt),
 	}
 	return out
 }
 
-// texts returns words of other types as strings; never nil.
-func texts[T ~string](list []T) []string {
-	out := make([]string, 0, len(list))
-	for _, word := range list {
-		out = append(out, string(word))
-	}
-	return out
-}
-
-// rolesOf returns the role names of a body. The engine validates them.
-func rolesOf(names []string) []directory.Role {
+// parseRoles returns the role names of a body. The engine validates them.
+func parseRoles(names []string) []directory.Role {
 	roles := make([]directory.Role, 0, len(names))
 	for _, name := range names {
 		roles = append(roles, directory.Role(name))
@@ -98,8 +89,8 @@ func rolesOf(names []string) []directory.Role {
 
 func wireSession(s *directory.Session, current [32]byte) wire.Session {
 	return wire.Session{
-		ID: people.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: milliseconds(s.CreatedAt),
-		LastSeenAt: milliseconds(s.LastSeen()), ExpiresAt: milliseconds(s.ExpiresAt), Current: s.Hash == current,
+		ID: people.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: formatUnixMilli(s.CreatedAt),
+		LastSeenAt: formatUnixMilli(s.LastSeen()), ExpiresAt: formatUnixMilli(s.ExpiresAt), Current: s.Hash == current,
 		Passkey: s.Passkey,
 	}
 }
@@ -108,8 +99,8 @@ func (s *Server) logout(x *exchange) error {
 	if err := s.config.Engine.Logout(x.r.Context(), &x.call); err != nil {
 		return err
 	}
-	x.setSession("", time.Time{})
-	return x.done(nil)
+	x.setSessionCookie("", time.Time{})
+	return x.respondEmpty(nil)
 }
 
 func (s *Server) whoAmI(x *exchange) error {
@@ -117,21 +108,21 @@ func (s *Server) whoAmI(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.WhoAmIResponse{
+	return x.respond(wire.WhoAmIResponse{
 		User: wireUser(self.User), Tenant: self.Tenant.Name, TenantID: self.Tenant.ID,
-		Session: wireSession(self.Record, self.Record.Hash), Actions: texts(self.Actions), PasskeyNeeded: string(self.Needs),
-		PasskeyAddress: s.passkeyAddress(),
+		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions), PasskeyNeeded: string(self.Needs),
+		PasskeyAddress: s.passkeyOrigin(),
 	})
 }
 
-func (s *Server) sessions(x *exchange) error {
-	return answerList(x, "sessions", s.config.Engine.Sessions, func(session *directory.Session) wire.Session {
+func (s *Server) listSessions(x *exchange) error {
+	return respondList(x, "sessions", s.config.Engine.Sessions, func(session *directory.Session) wire.Session {
 		return wireSession(session, x.call.Subject.Session)
 	})
 }
 
 func (s *Server) endSession(x *exchange) error {
-	return x.done(s.config.Engine.EndSession(x.r.Context(), &x.call, x.params.ByName("session")))
+	return x.respondEmpty(s.config.Engine.EndSession(x.r.Context(), &x.call, x.params.ByName("session")))
 }
 
 var changePasswordFields = []field{
@@ -141,104 +132,104 @@ var changePasswordFields = []field{
 
 // changePassword keeps the passwords in memory that is overwritten.
 func (s *Server) changePassword(x *exchange) error {
-	if err := x.json.object(x.body, changePasswordFields); err != nil {
+	if err := x.decoder.object(x.body, changePasswordFields); err != nil {
 		return err
 	}
-	v := &x.json.values
-	return x.done(s.config.Engine.ChangePassword(x.r.Context(), &x.call, v[0].bytes, v[1].bytes))
+	v := &x.decoder.values
+	return x.respondEmpty(s.config.Engine.ChangePassword(x.r.Context(), &x.call, v[0].bytes, v[1].bytes))
 }
 
-func (s *Server) roles(x *exchange) error {
+func (s *Server) listRoles(x *exchange) error {
 	list, err := s.config.Engine.Roles(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
-	answer := wire.RolesResponse{Roles: make([]wire.Role, 0, len(list))}
+	resp := wire.RolesResponse{Roles: make([]wire.Role, 0, len(list))}
 	for _, r := range list {
-		answer.Roles = append(answer.Roles, wire.Role{Role: string(r.Role), Actions: texts(r.Actions)})
+		resp.Roles = append(resp.Roles, wire.Role{Role: string(r.Role), Actions: toStrings(r.Actions)})
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-func (s *Server) users(x *exchange) error {
-	return answerList(x, "users", s.config.Engine.Users, wireUser, "prefix")
+func (s *Server) listUsers(x *exchange) error {
+	return respondList(x, "users", s.config.Engine.Users, wireUser, "prefix")
 }
 
-func (s *Server) user(x *exchange) error {
-	return x.answerUser(s.config.Engine.User(x.r.Context(), &x.call, x.params.ByName("user")))
+func (s *Server) getUser(x *exchange) error {
+	return x.respondUser(s.config.Engine.User(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
-func (x *exchange) answerUser(u *directory.User, err error) error {
+func (x *exchange) respondUser(u *directory.User, err error) error {
 	switch {
 	case err != nil:
 		return err
 	case u == nil: // gone since
-		return errNoUser
+		return errUserNotFound
 	}
-	return x.answer(wireUser(u))
+	return x.respond(wireUser(u))
 }
 
 func (s *Server) createUser(x *exchange, in *wire.CreateUserRequest) error {
 	u, err := s.config.Engine.CreateUser(x.r.Context(), &x.call, people.UserSpec{
-		Name: in.Name, Email: in.Email, Roles: rolesOf(in.Roles), Password: []byte(in.Password),
+		Name: in.Name, Email: in.Email, Roles: parseRoles(in.Roles), Password: []byte(in.Password),
 	})
 	if err != nil {
 		return err
 	}
-	x.created(usersPath + "/" + u.ID)
-	return x.answer(wireUser(u))
+	x.setCreated(usersPath + "/" + u.ID)
+	return x.respond(wireUser(u))
 }
 
 func (s *Server) deleteUser(x *exchange) error {
-	return x.done(s.config.Engine.DeleteUser(x.r.Context(), &x.call, x.params.ByName("user")))
+	return x.respondEmpty(s.config.Engine.DeleteUser(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
 func (s *Server) setUserRoles(x *exchange, in *wire.RolesRequest) error {
-	return x.answerUser(s.config.Engine.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"), rolesOf(in.Roles)))
+	return x.respondUser(s.config.Engine.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"), parseRoles(in.Roles)))
 }
 
 func setUserDisabled(disabled bool) handler {
-	return noBody(func(s *Server, x *exchange) error {
-		return x.answerUser(s.config.Engine.SetUserDisabled(x.r.Context(), &x.call, x.params.ByName("user"), disabled))
+	return withoutBody(func(s *Server, x *exchange) error {
+		return x.respondUser(s.config.Engine.SetUserDisabled(x.r.Context(), &x.call, x.params.ByName("user"), disabled))
 	})
 }
 
 var passwordFields = []field{{name: "password", kind: hidden, required: true, max: people.PasswordMax}}
 
 func (s *Server) resetPassword(x *exchange) error {
-	if err := x.json.object(x.body, passwordFields); err != nil {
+	if err := x.decoder.object(x.body, passwordFields); err != nil {
 		return err
 	}
-	return x.done(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"), x.json.values[0].bytes))
+	return x.respondEmpty(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"), x.decoder.values[0].bytes))
 }
 
 func (s *Server) endUserSessions(x *exchange) error {
-	return x.done(s.config.Engine.EndUserSessions(x.r.Context(), &x.call, x.params.ByName("user")))
+	return x.respondEmpty(s.config.Engine.EndUserSessions(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 
 func wireInvitation(i *directory.Invitation) wire.Invitation {
 	return wire.Invitation{
-		ID: i.ID, Email: i.Email, Roles: texts(i.Roles), CreatedBy: i.CreatedBy, CreatedAt: milliseconds(i.CreatedAt),
-		ExpiresAt: milliseconds(i.ExpiresAt),
+		ID: i.ID, Email: i.Email, Roles: toStrings(i.Roles), CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt),
+		ExpiresAt: formatUnixMilli(i.ExpiresAt),
 	}
 }
 
-func (s *Server) invitations(x *exchange) error {
-	return answerList(x, "invitations", s.config.Engine.Invitations, wireInvitation)
+func (s *Server) listInvitations(x *exchange) error {
+	return respondList(x, "invitations", s.config.Engine.Invitations, wireInvitation)
 }
 
 func (s *Server) createInvitation(x *exchange, in *wire.CreateInvitationRequest) error {
 	code, hash := auth.NewInviteCode()
 	i, err := s.config.Engine.CreateInvitation(x.r.Context(), &x.call, people.InvitationSpec{
-		Email: in.Email, Roles: rolesOf(in.Roles), Hash: hash,
+		Email: in.Email, Roles: parseRoles(in.Roles), Hash: hash,
 	})
 	if err != nil {
 		return err
 	}
-	x.created(invitationsPath + "/" + i.ID)
-	return x.answer(wire.InvitationResponse{Invitation: wireInvitation(i), Code: code})
+	x.setCreated(invitationsPath + "/" + i.ID)
+	return x.respond(wire.InvitationResponse{Invitation: wireInvitation(i), Code: code})
 }
 
-func (s *Server) dropInvitation(x *exchange) error {
-	return x.done(s.config.Engine.DropInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
+func (s *Server) deleteInvitation(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.DropInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
 }

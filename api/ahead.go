@@ -12,13 +12,13 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// standsStill is how long a client may stop reading before the rest of its stream is read ahead. Some clients, such as those of
+// stallThreshold is how long a client may stop reading before the rest of its stream is read ahead. Some clients, such as those of
 // Python's and Java's standard libraries, write the whole request before they read: without read-ahead, both sides would wait
 // for each other.
-const standsStill = time.Second
+const stallThreshold = time.Second
 
-// fullPatience is how long such a client has to start reading once there is no room for more.
-const fullPatience = 5 * time.Second
+// fullSpoolTimeout is how long such a client has to start reading once there is no room for more.
+const fullSpoolTimeout = 5 * time.Second
 
 // ahead is the body of a stream. While the client takes what it gets, reading it is reading from the connection. When it does not, the rest
 // is read into a queue on disk, from which the engine goes on: so all that the engine asks before each segment still holds when the segment
@@ -68,9 +68,9 @@ func (a *ahead) writing() (done func()) {
 		return func() {}
 	}
 	if a.watch == nil {
-		a.watch = time.AfterFunc(standsStill, a.begin)
+		a.watch = time.AfterFunc(stallThreshold, a.begin)
 	} else {
-		a.watch.Reset(standsStill)
+		a.watch.Reset(stallThreshold)
 	}
 	return func() { a.watch.Stop() }
 }
@@ -111,7 +111,7 @@ func (a *ahead) pump(q *spool.Queue) error {
 				return full
 			}
 			a.full.Store(true)
-			a.hurry(fullPatience)
+			a.hurry(fullSpoolTimeout)
 			if !q.Drained() {
 				return errStoodStill
 			}

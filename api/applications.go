@@ -32,41 +32,41 @@ const applicationsPath = "/api/v1/applications"
 // applicationRoutes are the routes of applications.
 func applicationRoutes(l Limits) []route {
 	one := applicationsPath + "/:application"
-	register := secretly(changing(l, http.MethodPost, applicationsPath+"/sdk/register", rights.RegisterApplication, body((*Server).register)))
+	register := withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath+"/sdk/register", rights.RegisterApplication, withBody((*Server).registerApplication)))
 	register.exact, register.sdkCookie = true, true
-	revoke := changing(l, http.MethodPost, "/api/v1/auth/revoke", rights.RevokeToken, body((*Server).revokeToken))
-	revoke.access = anybody
+	revoke := writeRoute(l, http.MethodPost, "/api/v1/auth/revoke", rights.RevokeToken, withBody((*Server).revokeToken))
+	revoke.access = accessPublic
 	return []route{
-		listRow(l, applicationsPath, rights.ListApplications, (*Server).applications),
-		secretly(changing(l, http.MethodPost, applicationsPath, rights.CreateApplication, body((*Server).createApplication))),
+		listRoute(l, applicationsPath, rights.ListApplications, (*Server).listApplications),
+		withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath, rights.CreateApplication, withBody((*Server).createApplication))),
 		register,
-		reading(l, one, rights.ReadApplication, (*Server).application),
-		changing(l, http.MethodPut, one, rights.ChangeApplication, body((*Server).changeApplication)),
-		changing(l, http.MethodPost, one+"/disable", rights.DisableApplication, setApplicationStatus(directory.Disabled)),
-		changing(l, http.MethodPost, one+"/enable", rights.EnableApplication, setApplicationStatus(directory.Enabled)),
-		changing(l, http.MethodDelete, one, rights.DeleteApplication, noBody((*Server).deleteApplication)),
-		reading(l, one+"/tokens", rights.ReadTokens, (*Server).applicationTokens),
-		secretly(changing(l, http.MethodPost, one+"/tokens/rotate", rights.RotateTokens, optionalBody((*Server).rotateTokens))),
-		changing(l, http.MethodPost, one+"/tokens/revoke", rights.RevokeTokens, noBody((*Server).revokeTokens)),
-		changing(l, http.MethodPost, "/api/v1/auth/verify", rights.VerifyToken, body((*Server).verifyToken)),
+		getRoute(l, one, rights.ReadApplication, (*Server).getApplication),
+		writeRoute(l, http.MethodPut, one, rights.ChangeApplication, withBody((*Server).updateApplication)),
+		writeRoute(l, http.MethodPost, one+"/disable", rights.DisableApplication, setApplicationStatus(directory.Disabled)),
+		writeRoute(l, http.MethodPost, one+"/enable", rights.EnableApplication, setApplicationStatus(directory.Enabled)),
+		writeRoute(l, http.MethodDelete, one, rights.DeleteApplication, withoutBody((*Server).deleteApplication)),
+		getRoute(l, one+"/tokens", rights.ReadTokens, (*Server).getApplicationTokens),
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rights.RotateTokens, withOptionalBody((*Server).rotateTokens))),
+		writeRoute(l, http.MethodPost, one+"/tokens/revoke", rights.RevokeTokens, withoutBody((*Server).revokeTokens)),
+		writeRoute(l, http.MethodPost, "/api/v1/auth/verify", rights.VerifyToken, withBody((*Server).verifyToken)),
 		revoke,
 	}
 }
 
-func (s *Server) applications(x *exchange) error {
-	return answerList(x, "applications", s.config.Engine.Applications, wireApplication, "prefix")
+func (s *Server) listApplications(x *exchange) error {
+	return respondList(x, "applications", s.config.Engine.Applications, wireApplication, "prefix")
 }
 
-func (s *Server) application(x *exchange) error {
-	return answerAs(x, wireApplication)(s.config.Engine.ReadApplication(x.r.Context(), &x.call, x.params.ByName("application")))
+func (s *Server) getApplication(x *exchange) error {
+	return respondAs(x, wireApplication)(s.config.Engine.ReadApplication(x.r.Context(), &x.call, x.params.ByName("application")))
 }
 
 func wireApplication(a *directory.Application) wire.Application {
 	out := wire.Application{
 		ID: a.ID, Name: a.Name, Team: a.Team, Environment: a.Environment, Description: a.Description, Status: a.Status.String(),
 		Grants: make([]wire.Grant, 0, len(a.Grants)), KeyID: a.KeyID, PublicKey: a.PublicKey, KeptHere: len(a.SealedKey) > 0,
-		CertificateKey: hex.EncodeToString(a.Certificate), CreatedBy: a.CreatedBy, CreatedAt: milliseconds(a.CreatedAt),
-		TokensRevokedAt: orNever(a.NotBefore),
+		CertificateKey: hex.EncodeToString(a.Certificate), CreatedBy: a.CreatedBy, CreatedAt: formatUnixMilli(a.CreatedAt),
+		TokensRevokedAt: formatOptionalTime(a.NotBefore),
 	}
 	for _, g := range a.Grants {
 		grant := wire.Grant{Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised}
@@ -78,8 +78,8 @@ func wireApplication(a *directory.Application) wire.Application {
 	return out
 }
 
-// grantsOf reads grants. What they may be is the engine's decision.
-func grantsOf(list []wire.Grant) []directory.Grant {
+// parseGrants reads grants. What they may be is the engine's decision.
+func parseGrants(list []wire.Grant) []directory.Grant {
 	grants := make([]directory.Grant, 0, len(list))
 	for _, g := range list {
 		grant := directory.Grant{Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised}
@@ -92,52 +92,52 @@ func grantsOf(list []wire.Grant) []directory.Grant {
 }
 
 func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationRequest) error {
-	key, err := applicationKey(&in.ApplicationKey)
+	key, err := parseApplicationKey(&in.ApplicationKey)
 	if err != nil {
 		return err
 	}
 	app, err := s.config.Engine.CreateApplication(x.r.Context(), &x.call, people.ApplicationSpec{
-		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description, Grants: grantsOf(in.Grants), Key: key,
+		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description, Grants: parseGrants(in.Grants), Key: key,
 	})
 	if err != nil {
 		return err
 	}
-	return x.answerIssued(app, http.StatusCreated)
+	return x.respondApplicationWithTokens(app, http.StatusCreated)
 }
 
-// answerIssued answers with an application and its first tokens, if it has any.
-func (x *exchange) answerIssued(app *directory.Application, status int) error {
-	answer := wire.IssuedApplication{Application: wireApplication(app)}
+// respondApplicationWithTokens responds with an application and its initial tokens, if it has any.
+func (x *exchange) respondApplicationWithTokens(app *directory.Application, status int) error {
+	resp := wire.IssuedApplication{Application: wireApplication(app)}
 	if len(app.SealedKey) > 0 && app.Status == directory.Enabled {
 		t, err := x.server.config.Tokens.Issue(x.r.Context(), &x.call, app)
 		if err != nil {
 			return err
 		}
-		answer.IssuedTokens = wire.IssuedTokens{
-			AccessToken: t.Access, TokenType: "bearer", ExpiresAt: timestamp(t.AccessExpires), RefreshToken: t.Refresh,
-			RefreshExpiresAt: timestamp(t.RefreshExpires),
+		resp.IssuedTokens = wire.IssuedTokens{
+			AccessToken: t.Access, TokenType: "bearer", ExpiresAt: formatTime(t.AccessExpires), RefreshToken: t.Refresh,
+			RefreshExpiresAt: formatTime(t.RefreshExpires),
 		}
 	}
 	if status == http.StatusCreated {
-		x.created(applicationsPath + "/" + app.ID)
+		x.setCreated(applicationsPath + "/" + app.ID)
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-func (s *Server) changeApplication(x *exchange, in *wire.ChangeApplicationRequest) error {
-	change := people.ApplicationChange{Team: in.Team, Description: in.Description, Grants: grantsOf(in.Grants)}
+func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationRequest) error {
+	change := people.ApplicationChange{Team: in.Team, Description: in.Description, Grants: parseGrants(in.Grants)}
 	if in.PreviousGrants != nil {
-		change.Before = grantsOf(*in.PreviousGrants)
+		change.Before = parseGrants(*in.PreviousGrants)
 	}
-	return answerAs(x, wireApplication)(s.config.Engine.ChangeApplication(x.r.Context(), &x.call, x.params.ByName("application"), change))
+	return respondAs(x, wireApplication)(s.config.Engine.ChangeApplication(x.r.Context(), &x.call, x.params.ByName("application"), change))
 }
 
 func setApplicationStatus(status directory.Status) handler {
-	return noBody(func(s *Server, x *exchange) error {
-		return answerAs(x, wireApplication)(s.config.Engine.SetApplicationStatus(x.r.Context(), &x.call, x.params.ByName("application"), status))
+	return withoutBody(func(s *Server, x *exchange) error {
+		return respondAs(x, wireApplication)(s.config.Engine.SetApplicationStatus(x.r.Context(), &x.call, x.params.ByName("application"), status))
 	})
 }
 
 func (s *Server) deleteApplication(x *exchange) error {
-	return x.done(s.config.Engine.DeleteApplication(x.r.Context(), &x.call, x.params.ByName("application")))
+	return x.respondEmpty(s.config.Engine.DeleteApplication(x.r.Context(), &x.call, x.params.ByName("application")))
 }

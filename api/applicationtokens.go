@@ -20,18 +20,18 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// applicationKey reads the credential of an application that keeps its own key.
-func applicationKey(in *wire.ApplicationKey) (people.ApplicationKey, error) {
+// parseApplicationKey reads the credential of an application that keeps its own key.
+func parseApplicationKey(in *wire.ApplicationKey) (people.ApplicationKey, error) {
 	var key people.ApplicationKey
 	if in.PublicKey != "" {
-		public, ok := ed25519Key(in.PublicKey)
+		public, ok := parseEd25519Key(in.PublicKey)
 		if !ok {
 			return key, malformedField("public_key", "is neither an Ed25519 key in PEM (PUBLIC KEY) nor base64 of its 32 bytes")
 		}
 		key.PublicKey = public
 	}
 	if in.ClientCertificate != "" {
-		certificate, problem := clientCertificate(in.ClientCertificate)
+		certificate, problem := parseClientCertificate(in.ClientCertificate)
 		if problem != "" {
 			return key, malformedField("client_certificate", problem)
 		}
@@ -39,14 +39,14 @@ func applicationKey(in *wire.ApplicationKey) (people.ApplicationKey, error) {
 		key.Certificate = hash[:]
 	}
 	var problem string
-	if key.Proofs, problem = keyProofs(in.Proof); problem != "" {
+	if key.Proofs, problem = parseKeyProofs(in.Proof); problem != "" {
 		return key, malformedField("proof", problem)
 	}
 	return key, nil
 }
 
-// keyProofs reads certificate requests in PEM, each signed by the key in it.
-func keyProofs(text string) (proofs []people.KeyProof, problem string) {
+// parseKeyProofs reads certificate requests in PEM, each signed by the key in it.
+func parseKeyProofs(text string) (proofs []people.KeyProof, problem string) {
 	for rest := []byte(strings.TrimSpace(text)); len(rest) > 0; rest = bytes.TrimSpace(rest) {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil || !strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") {
@@ -68,8 +68,8 @@ func keyProofs(text string) (proofs []people.KeyProof, problem string) {
 	return proofs, ""
 }
 
-// ed25519Key reads a public key: SubjectPublicKeyInfo in PEM (RFC 8410), or standard base64 of the 32 bytes (RFC 8032).
-func ed25519Key(text string) (ed25519.PublicKey, bool) {
+// parseEd25519Key reads a public key: SubjectPublicKeyInfo in PEM (RFC 8410), or standard base64 of the 32 bytes (RFC 8032).
+func parseEd25519Key(text string) (ed25519.PublicKey, bool) {
 	if !strings.HasPrefix(text, "-----") {
 		raw, err := base64.StdEncoding.Strict().DecodeString(text)
 		return raw, err == nil && len(raw) == ed25519.PublicKeySize
@@ -86,8 +86,8 @@ func ed25519Key(text string) (ed25519.PublicKey, bool) {
 	return public, ok
 }
 
-// clientCertificate reads a certificate in PEM, or says what is wrong with it.
-func clientCertificate(text string) (certificate *x509.Certificate, problem string) {
+// parseClientCertificate reads a certificate in PEM, or says what is wrong with it.
+func parseClientCertificate(text string) (certificate *x509.Certificate, problem string) {
 	block, rest := pem.Decode([]byte(text))
 	if block == nil || block.Type != "CERTIFICATE" || len(strings.TrimSpace(string(rest))) != 0 {
 		return nil, "is not one PEM block CERTIFICATE"
@@ -112,31 +112,31 @@ func clientCertificate(text string) (certificate *x509.Certificate, problem stri
 	return certificate, ""
 }
 
-func (s *Server) applicationTokens(x *exchange) error {
+func (s *Server) getApplicationTokens(x *exchange) error {
 	info, err := s.config.Engine.ApplicationTokens(x.r.Context(), &x.call, x.params.ByName("application"))
 	if err != nil {
 		return err
 	}
 	app := info.Application
-	answer := wire.TokensResponse{
-		KeyID: app.KeyID, KeptHere: len(app.SealedKey) > 0, AccessSeconds: lifetime(auth.AccessLifetime),
-		RefreshSeconds: lifetime(auth.RefreshLifetime), RefreshFamilies: make([]wire.TokensFamily, 0, len(info.Families)),
-		TokensRevokedAt: orNever(app.NotBefore),
+	resp := wire.TokensResponse{
+		KeyID: app.KeyID, KeptHere: len(app.SealedKey) > 0, AccessSeconds: toSeconds(auth.AccessLifetime),
+		RefreshSeconds: toSeconds(auth.RefreshLifetime), RefreshFamilies: make([]wire.TokensFamily, 0, len(info.Families)),
+		TokensRevokedAt: formatOptionalTime(app.NotBefore),
 	}
 	if len(app.PublicKey) > 0 {
-		answer.Algorithm = "EdDSA"
+		resp.Algorithm = "EdDSA"
 	}
 	for _, f := range info.Families {
-		answer.RefreshFamilies = append(answer.RefreshFamilies, wire.TokensFamily{
-			CreatedAt: milliseconds(f.CreatedAt), ExpiresAt: milliseconds(f.ExpiresAt), Refreshed: int(f.Generation),
+		resp.RefreshFamilies = append(resp.RefreshFamilies, wire.TokensFamily{
+			CreatedAt: formatUnixMilli(f.CreatedAt), ExpiresAt: formatUnixMilli(f.ExpiresAt), Refreshed: int(f.Generation),
 		})
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
 // rotateTokens takes no body for an application whose key is kept here.
 func (s *Server) rotateTokens(x *exchange, in *wire.ApplicationKey) error {
-	key, err := applicationKey(in)
+	key, err := parseApplicationKey(in)
 	if err != nil {
 		return err
 	}
@@ -144,14 +144,14 @@ func (s *Server) rotateTokens(x *exchange, in *wire.ApplicationKey) error {
 	if err != nil {
 		return err
 	}
-	return x.answerIssued(app, http.StatusOK)
+	return x.respondApplicationWithTokens(app, http.StatusOK)
 }
 
 func (s *Server) revokeTokens(x *exchange) error {
-	return x.done(s.config.Engine.RevokeTokens(x.r.Context(), &x.call, x.params.ByName("application")))
+	return x.respondEmpty(s.config.Engine.RevokeTokens(x.r.Context(), &x.call, x.params.ByName("application")))
 }
 
-func (s *Server) register(x *exchange, in *wire.RegisterRequest) error {
+func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) error {
 	found, err := s.config.Engine.RegisterApplication(x.r.Context(), &x.call, people.RegisterSpec{
 		Name: in.AppName, Team: in.Team, Environment: in.Environment, Contexts: in.Contexts, Description: in.Description,
 	})
@@ -163,24 +163,24 @@ func (s *Server) register(x *exchange, in *wire.RegisterRequest) error {
 	if err != nil {
 		return err
 	}
-	answer := wire.RegisterResponse{
+	resp := wire.RegisterResponse{
 		AppID: app.ID, AppName: app.Name, Environment: app.Environment, AccessToken: tokens.Access, RefreshToken: tokens.Refresh,
-		Contexts: contextsOf(app), IsNew: found.New, Message: "the application was registered",
+		Contexts: grantedContexts(app), IsNew: found.New, Message: "the application was registered",
 	}
 	for _, address := range found.Nodes {
-		answer.Servers = append(answer.Servers, "https://"+address)
+		resp.Servers = append(resp.Servers, "https://"+address)
 	}
 	if !found.New {
-		answer.Message = "the application exists: it has new tokens, and those that it had go on working"
+		resp.Message = "the application exists: it has new tokens, and those that it had go on working"
 	}
 	if len(found.Missing) > 0 {
-		answer.Message += "; it may not use " + strings.Join(found.Missing, ", ") + ": ask an administrator to grant that"
+		resp.Message += "; it may not use " + strings.Join(found.Missing, ", ") + ": ask an administrator to grant that"
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-// contextsOf returns the contexts that an application may use, in order of name.
-func contextsOf(app *directory.Application) []string {
+// grantedContexts returns the contexts that an application may use, in order of name.
+func grantedContexts(app *directory.Application) []string {
 	names := make([]string, 0, len(app.Grants))
 	for _, g := range app.Grants {
 		names = append(names, g.Context)
@@ -191,27 +191,49 @@ func contextsOf(app *directory.Application) []string {
 
 // verifyToken verifies an access token. Those of other tenants are reported as invalid.
 func (s *Server) verifyToken(x *exchange, in *wire.TokenVerifyRequest) error {
-	proved, err := s.config.Auth.Verify(in.AccessToken)
+	verified, err := s.config.Auth.Verify(in.AccessToken)
 	if err != nil {
-		proved = nil // the reason is not revealed
+		verified = nil // the reason is not revealed
 	}
-	app, err := s.config.Engine.VerifyToken(x.r.Context(), &x.call, proved)
+	app, err := s.config.Engine.VerifyToken(x.r.Context(), &x.call, verified)
 	if err != nil {
 		return err
 	}
-	if app == nil || proved == nil {
-		return x.answer(wire.TokenVerifyResponse{})
+	if app == nil || verified == nil {
+		return x.respond(wire.TokenVerifyResponse{})
 	}
-	contexts := slices.DeleteFunc(contextsOf(app), func(name string) bool {
-		return proved.Narrowed != nil && !slices.Contains(proved.Narrowed, name)
+	contexts := slices.DeleteFunc(grantedContexts(app), func(name string) bool {
+		return verified.Narrowed != nil && !slices.Contains(verified.Narrowed, name)
 	})
-	return x.answer(wire.TokenVerifyResponse{
+	return x.respond(wire.TokenVerifyResponse{
 		Valid: true, AppID: app.ID, AppName: app.Name, Team: app.Team, Environment: app.Environment, Contexts: contexts,
-		ExpiresAt: timestamp(proved.Expires),
+		ExpiresAt: formatTime(verified.Expires),
 	})
 }
 
 // revokeToken revokes the token that the caller presents (RFC 7009). An unknown token gets the same answer.
 func (s *Server) revokeToken(x *exchange, in *wire.TokenRevokeRequest) error {
-	return x.done(s.config.Tokens.Revoke(x.r.Context(), &x.call, in.Token))
+	return x.respondEmpty(s.config.Tokens.Revoke(x.r.Context(), &x.call, in.Token))
+}
+
+var refreshFields = []field{
+	{name: "refresh_token", kind: text, required: true, max: auth.MaxTokenBytes},
+}
+
+// refreshToken takes a refresh token, which is the credential, and gives new tokens.
+func (s *Server) refreshToken(x *exchange) error {
+	if err := x.decoder.object(x.body, refreshFields); err != nil {
+		return err
+	}
+	t, err := s.config.Tokens.Refresh(x.r.Context(), &x.call, x.decoder.values[0].text)
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.RefreshResponse{
+		AccessToken:      t.Access,
+		TokenType:        "bearer",
+		ExpiresAt:        formatTime(t.AccessExpires),
+		RefreshToken:     t.Refresh,
+		RefreshExpiresAt: formatTime(t.RefreshExpires),
+	})
 }

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/people"
 )
 
-// openssl is what openssl 3.0 makes of an Ed25519 key by: openssl req -new -key key.pem -subj "/O=default/CN=billing"
-const openssl = `-----BEGIN CERTIFICATE REQUEST-----
+// opensslCSR is what openssl 3.0 makes of an Ed25519 key by: openssl req -new -key key.pem -subj "/O=default/CN=billing"
+const opensslCSR = `-----BEGIN CERTIFICATE REQUEST-----
 MIGjMFcCAQAwJDEQMA4GA1UECgwHZGVmYXVsdDEQMA4GA1UEAwwHYmlsbGluZzAq
 MAUGAytlcAMhADI9N9jHT3TD7PEEI4Lb3VW5ol7U3Vlq6OLpvxInl1sboAAwBQYD
 K2VwA0EAZvgJ8a+nwP3eqsYZ3YDL62q6IheM5igenmaCtzpVncLvLjbYkClGJeqV
@@ -53,22 +53,22 @@ func TestProofs(t *testing.T) {
 		want = append(want, people.KeyProof{Key: sha256.Sum256(spki), Tenant: "default", Application: "billing"})
 	}
 	for _, text := range []string{all, "\n" + strings.ReplaceAll(all, "\n", "\r\n")} {
-		if got, problem := keyProofs(text); problem != "" || !slices.Equal(got, want) {
+		if got, problem := parseKeyProofs(text); problem != "" || !slices.Equal(got, want) {
 			t.Errorf("%+v, %s", got, problem)
 		}
 	}
-	if got, problem := keyProofs(openssl); problem != "" || len(got) != 1 || got[0].Tenant != "default" || got[0].Application != "billing" {
+	if got, problem := parseKeyProofs(opensslCSR); problem != "" || len(got) != 1 || got[0].Tenant != "default" || got[0].Application != "billing" {
 		t.Errorf("of openssl: %+v, %s", got, problem)
 	}
-	block, _ := pem.Decode([]byte(openssl))
+	block, _ := pem.Decode([]byte(opensslCSR))
 	forged := slices.Clone(block.Bytes)
 	forged[len(forged)-1] ^= 1
 	for text, says := range map[string]string{
 		"hello": "is not a certificate request in PEM", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})): "in PEM",
 		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: []byte("x")})): "is not a certificate request",
-		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: forged})):      "is not signed by the key in it", openssl + "and more": "in PEM",
+		string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: forged})):      "is not signed by the key in it", opensslCSR + "and more": "in PEM",
 	} {
-		if got, problem := keyProofs(text); !strings.Contains(problem, says) || got != nil {
+		if got, problem := parseKeyProofs(text); !strings.Contains(problem, says) || got != nil {
 			t.Errorf("%q: %+v, %s", text, got, problem)
 		}
 	}

@@ -14,36 +14,49 @@ func wireApproval(a *directory.Approval, now time.Time) wire.Approval {
 	out := wire.Approval{
 		ID: a.ID, Act: string(a.Act), Resource: a.Resource, State: a.State.String(), Required: int(a.Required),
 		Details: []string{}, Decisions: make([]wire.ApprovalDecision, 0, len(a.Decisions)), Requester: a.Requester, Reason: a.Reason,
-		CreatedAt: milliseconds(a.CreatedAt), ExpiresAt: milliseconds(a.ExpiresAt), DecidedAt: optionalTime(a.DecidedAt),
+		CreatedAt: formatUnixMilli(a.CreatedAt), ExpiresAt: formatUnixMilli(a.ExpiresAt), DecidedAt: formatOptionalTime(a.DecidedAt),
 	}
 	if a.State == directory.ApprovalPending && a.ExpiresAt <= now.UnixMilli() {
 		out.State = "expired"
 	}
 	out.Details = append(out.Details, people.ApprovalDetails(a)...)
 	for _, d := range a.Decisions {
-		out.Decisions = append(out.Decisions, wire.ApprovalDecision{User: d.User, At: milliseconds(d.At), Approve: d.Approve, Reason: d.Reason})
+		out.Decisions = append(out.Decisions, wire.ApprovalDecision{User: d.User, At: formatUnixMilli(d.At), Approve: d.Approve, Reason: d.Reason})
 	}
 	return out
 }
 
-func (x *exchange) answerApproval(a *directory.Approval, err error) error {
+func (x *exchange) respondApproval(a *directory.Approval, err error) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wireApproval(a, x.server.config.Now()))
+	return x.respond(wireApproval(a, x.server.config.Now()))
 }
 
-// waits answers that an act waits for approval: accepted, and not carried out yet.
-func (x *exchange) waits(a *directory.Approval) error {
-	x.created(approvalsPath + "/" + a.ID)
+// respondPendingApproval responds with 202 Accepted for an operation that awaits approval.
+func (x *exchange) respondPendingApproval(a *directory.Approval) error {
+	x.setCreated(approvalsPath + "/" + a.ID)
 	x.status = http.StatusAccepted
-	return x.answer(wireApproval(a, x.server.config.Now()))
+	return x.respond(wireApproval(a, x.server.config.Now()))
 }
 
-// optionalTime is empty for a time that has not come.
-func optionalTime(unix int64) string {
-	if unix == 0 {
-		return ""
-	}
-	return milliseconds(unix)
+func (s *Server) listApprovals(x *exchange) error {
+	return respondList(x, "approvals", s.config.Engine.Approvals, func(a *directory.Approval) wire.Approval {
+		return wireApproval(a, s.config.Now())
+	})
+}
+
+func (s *Server) getApproval(x *exchange) error {
+	return x.respondApproval(s.config.Engine.Approval(x.r.Context(), &x.call, x.params.ByName("approval")))
+}
+
+func decideApproval(approve bool) handler {
+	return withBody(func(s *Server, x *exchange, in *wire.DecisionRequest) error {
+		return x.respondApproval(s.config.Engine.DecideApproval(x.r.Context(), &x.call, x.params.ByName("approval"), approve, in.Reason))
+	})
+}
+
+// cancelApproval takes no body, or an empty object.
+func (s *Server) cancelApproval(x *exchange) error {
+	return x.respondApproval(s.config.Engine.CancelApproval(x.r.Context(), &x.call, x.params.ByName("approval")))
 }

@@ -12,7 +12,7 @@ func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
 	if err != nil {
 		return err
 	}
-	m := x.object(len(res.Ciphertext) + len(res.SharedSecret))
+	m := x.newObjectWriter(len(res.Ciphertext) + len(res.SharedSecret))
 	m.binary("ciphertext", res.Ciphertext)
 	m.secret("shared_secret", res.SharedSecret)
 	m.text("key_id", res.KeyID)
@@ -24,7 +24,7 @@ func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
 
 func (s *Server) decapsulate(x *exchange, in *wire.DecapsulateRequest) error {
 	res, err := s.config.Engine.Decapsulate(x.r.Context(), &x.call, engine.KeyUse{Key: in.Key, KeyID: in.KeyID}, in.Ciphertext)
-	return x.answerSecret("shared_secret", &res, err)
+	return x.respondSecret("shared_secret", &res, err)
 }
 
 func (s *Server) agree(x *exchange, in *wire.AgreeRequest) error {
@@ -32,7 +32,7 @@ func (s *Server) agree(x *exchange, in *wire.AgreeRequest) error {
 		KeyUse: engine.KeyUse{Key: in.Key, KeyID: in.KeyID}, Peer: in.PeerPublicKey, PeerPEM: in.PeerPublicKeyPEM,
 		Salt: in.Salt, Info: in.Info, Bytes: in.Bytes,
 	})
-	return x.answerSecret("derived_key", &res, err)
+	return x.respondSecret("derived_key", &res, err)
 }
 
 func (s *Server) keyEncrypt(x *exchange, in *wire.KeyEncryptRequest) error {
@@ -42,7 +42,7 @@ func (s *Server) keyEncrypt(x *exchange, in *wire.KeyEncryptRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.KeyEncryptResponse{
+	return x.respond(wire.KeyEncryptResponse{
 		Ciphertext: res.Ciphertext, KeyID: res.KeyID, Algorithm: res.Algorithm, Warnings: res.Warnings,
 	})
 }
@@ -51,16 +51,16 @@ func (s *Server) keyDecrypt(x *exchange, in *wire.KeyDecryptRequest) error {
 	res, err := s.config.Engine.KeyDecrypt(x.r.Context(), &x.call, &engine.KeyDecryptRequest{
 		Key: in.Key, KeyID: in.KeyID, Ciphertext: in.Ciphertext, Info: in.Info, AssociatedData: in.AssociatedData,
 	})
-	return x.answerSecret("plaintext", &res, err)
+	return x.respondSecret("plaintext", &res, err)
 }
 
-// answerSecret appends the answer that carries a secret under a name: wire.DecapsulateResponse, wire.AgreeResponse and
-// wire.KeyDecryptResponse.
-func (x *exchange) answerSecret(name string, res *engine.SecretResult, err error) error {
+// respondSecret writes a response that has a secret in the named member: wire.DecapsulateResponse, wire.AgreeResponse
+// or wire.KeyDecryptResponse.
+func (x *exchange) respondSecret(name string, res *engine.SecretResult, err error) error {
 	if err != nil {
 		return err
 	}
-	m := x.object(len(res.Secret))
+	m := x.newObjectWriter(len(res.Secret))
 	m.secret(name, res.Secret)
 	m.text("key_id", res.KeyID)
 	m.text("algorithm", res.Algorithm)

@@ -18,28 +18,28 @@ type HoldEngine interface {
 	ReleaseAuditHold(ctx context.Context, call *usecase.Call, ref string) error
 }
 
-const holdsPath = "/api/v1/audit/holds"
+const auditHoldsPath = "/api/v1/audit/holds"
 
-func holdRoutes(l Limits) []route {
+func auditHoldRoutes(l Limits) []route {
 	return []route{
-		listRow(l, holdsPath, rights.ListAuditHolds, (*Server).auditHolds),
-		changing(l, http.MethodPost, holdsPath, rights.SetAuditHold, body((*Server).setAuditHold)),
-		ending(l, holdsPath+"/:hold", rights.ReleaseAuditHold, (*Server).releaseAuditHold),
+		listRoute(l, auditHoldsPath, rights.ListAuditHolds, (*Server).listAuditHolds),
+		writeRoute(l, http.MethodPost, auditHoldsPath, rights.SetAuditHold, withBody((*Server).setAuditHold)),
+		deleteRoute(l, auditHoldsPath+"/:hold", rights.ReleaseAuditHold, (*Server).releaseAuditHold),
 	}
 }
 
-func (s *Server) auditHolds(x *exchange) error {
-	return answerList(x, "holds", s.config.Engine.AuditHolds, wireHold)
+func (s *Server) listAuditHolds(x *exchange) error {
+	return respondList(x, "holds", s.config.Engine.AuditHolds, wireAuditHold)
 }
 
 func (s *Server) setAuditHold(x *exchange, in *wire.SetAuditHoldRequest) error {
 	spec := auditquery.HoldSpec{Name: in.Name, Reason: in.Reason}
 	var err error
-	if spec.From, err = timeOf("from", in.From); err != nil {
+	if spec.From, err = parseTime("from", in.From); err != nil {
 		return err
 	}
 	if in.To != "" {
-		if spec.To, err = timeOf("to", in.To); err != nil {
+		if spec.To, err = parseTime("to", in.To); err != nil {
 			return err
 		}
 	}
@@ -47,16 +47,16 @@ func (s *Server) setAuditHold(x *exchange, in *wire.SetAuditHoldRequest) error {
 	if err != nil {
 		return err
 	}
-	x.created(holdsPath + "/" + h.ID)
-	return x.answer(wireHold(h))
+	x.setCreated(auditHoldsPath + "/" + h.ID)
+	return x.respond(wireAuditHold(h))
 }
 
 func (s *Server) releaseAuditHold(x *exchange) error {
-	return x.done(s.config.Engine.ReleaseAuditHold(x.r.Context(), &x.call, x.params.ByName("hold")))
+	return x.respondEmpty(s.config.Engine.ReleaseAuditHold(x.r.Context(), &x.call, x.params.ByName("hold")))
 }
 
-func wireHold(h *directory.AuditHold) wire.AuditHold {
+func wireAuditHold(h *directory.AuditHold) wire.AuditHold {
 	return wire.AuditHold{
-		ID: h.ID, Tenant: h.Tenant, Name: h.Name, Reason: h.Reason, From: milliseconds(h.From), To: orNever(h.To), SetBy: h.By, SetAt: milliseconds(h.At),
+		ID: h.ID, Tenant: h.Tenant, Name: h.Name, Reason: h.Reason, From: formatUnixMilli(h.From), To: formatOptionalTime(h.To), SetBy: h.By, SetAt: formatUnixMilli(h.At),
 	}
 }

@@ -14,18 +14,19 @@ type ProofEngine interface {
 	AuditFile(ctx context.Context, call *usecase.Call, node, path string) ([]byte, error)
 }
 
-func proofRoutes(l Limits) []route {
+func auditProofRoutes(l Limits) []route {
 	return []route{
-		reading(l, "/api/v1/audit/proofs/:node/:sequence/:hash", rights.ProveAudit, (*Server).proveRecord),
-		reading(l, "/api/v1/audit/policy", rights.ProveAudit, (*Server).auditPolicy),
-		listRow(l, "/api/v1/audit/files", rights.SearchAudit, (*Server).auditFile),
+		getRoute(l, "/api/v1/audit/proofs/:node/:sequence/:hash", rights.ProveAudit, (*Server).getInclusionProof),
+		getRoute(l, "/api/v1/audit/policy", rights.ProveAudit, (*Server).getAuditPolicy),
+		listRoute(l, "/api/v1/audit/files", rights.SearchAudit, (*Server).getAuditFile),
 	}
 }
 
 var textPlain = []string{"text/plain; charset=utf-8"}
 
-// proveRecord answers with a file of c2sp.org/tlog-proof. The path ends with the receipt as the header Audit-Receipt has it.
-func (s *Server) proveRecord(x *exchange) error {
+// getInclusionProof returns a proof in the format of c2sp.org/tlog-proof. The path ends with the receipt as the header
+// Audit-Receipt has it.
+func (s *Server) getInclusionProof(x *exchange) error {
 	receipt := x.params.ByName("node") + "/" + x.params.ByName("sequence") + "/" + x.params.ByName("hash")
 	proof, err := s.config.Engine.ProveRecord(x.r.Context(), &x.call, receipt)
 	if err != nil {
@@ -35,8 +36,8 @@ func (s *Server) proveRecord(x *exchange) error {
 	return nil
 }
 
-// auditPolicy answers with a file of c2sp.org/tlog-policy.
-func (s *Server) auditPolicy(x *exchange) error {
+// getAuditPolicy returns a policy in the format of c2sp.org/tlog-policy.
+func (s *Server) getAuditPolicy(x *exchange) error {
 	policy, err := s.config.Engine.AuditPolicy(x.r.Context(), &x.call)
 	if err != nil {
 		return err
@@ -45,16 +46,16 @@ func (s *Server) auditPolicy(x *exchange) error {
 	return nil
 }
 
-// auditFile answers with a checkpoint or a tile (c2sp.org/tlog-tiles).
-func (s *Server) auditFile(x *exchange) error {
+// getAuditFile returns a checkpoint or a tile (c2sp.org/tlog-tiles).
+func (s *Server) getAuditFile(x *exchange) error {
 	var node, path string
-	if err := readQuery(x.r.URL.RawQuery, &auditQuery{texts: map[string]*string{"node": &node, "path": &path}}); err != nil {
+	if err := parseQuery(x.r.URL.RawQuery, &queryParams{texts: map[string]*string{"node": &node, "path": &path}}); err != nil {
 		return err
 	}
 	file, err := s.config.Engine.AuditFile(x.r.Context(), &x.call, node, path)
 	if err != nil {
 		return err
 	}
-	x.contentType, x.out, x.shared = applicationOctetStream, file, true // the node may keep it
+	x.contentType, x.out, x.outShared = applicationOctetStream, file, true // the node may keep it
 	return nil
 }

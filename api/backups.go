@@ -35,23 +35,23 @@ const (
 
 // backupRoutes are the routes of backups.
 func backupRoutes(l Limits) []route {
-	list := lasting(reading(l, backupsPath, rights.ListBackups, (*Server).backups))
+	list := withBackupTimeout(getRoute(l, backupsPath, rights.ListBackups, (*Server).listBackups))
 	return []route{
 		list,
-		lasting(changing(l, http.MethodPost, backupsPath, rights.CreateBackup, optionalBody((*Server).createBackup))),
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath, rights.CreateBackup, withOptionalBody((*Server).createBackup))),
 		{
-			method: http.MethodGet, path: backupsPath + "/:backup", action: rights.ReadBackup, access: subjects,
-			handle: (*Server).readBackup, streams: true,
+			method: http.MethodGet, path: backupsPath + "/:backup", action: rights.ReadBackup, access: accessAuthenticated,
+			handle: (*Server).downloadBackup, streams: true,
 		},
-		lasting(changing(l, http.MethodPost, backupsPath+"/:backup/rehearse", rights.RehearseBackup, optionalBody((*Server).rehearseBackup))),
-		lasting(changing(l, http.MethodPost, backupsPath+"/:backup/restore", rights.RestoreBackup, body((*Server).restoreBackup))),
-		reading(l, backupSchedulePath, rights.ListBackups, (*Server).backupSchedule),
-		changing(l, http.MethodPut, backupSchedulePath, rights.SetBackupSchedule, body((*Server).setBackupSchedule)),
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/rehearse", rights.RehearseBackup, withOptionalBody((*Server).rehearseBackup))),
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/restore", rights.RestoreBackup, withBody((*Server).restoreBackup))),
+		getRoute(l, backupSchedulePath, rights.ListBackups, (*Server).getBackupSchedule),
+		writeRoute(l, http.MethodPut, backupSchedulePath, rights.SetBackupSchedule, withBody((*Server).setBackupSchedule)),
 	}
 }
 
-// lasting gives a row as long as a backup may take.
-func lasting(r route) route {
+// withBackupTimeout extends a route's timeout and its connection deadlines to backupTimeout.
+func withBackupTimeout(r route) route {
 	handle := r.handle
 	r.timeout = backupTimeout
 	r.handle = func(s *Server, x *exchange) error {
@@ -64,49 +64,49 @@ func lasting(r route) route {
 	return r
 }
 
-func (s *Server) backups(x *exchange) error {
+func (s *Server) listBackups(x *exchange) error {
 	list, err := s.config.Engine.ListBackups(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
-	answer := wire.Backups{
+	resp := wire.Backups{
 		Targets: make([]wire.BackupTarget, 0, len(list.Targets)), Backups: make([]wire.Backup, 0, len(list.Backups)),
 		Runs: make([]wire.BackupRun, 0, len(list.Runs)),
 	}
 	for _, t := range list.Targets {
-		answer.Targets = append(answer.Targets, wire.BackupTarget(t))
+		resp.Targets = append(resp.Targets, wire.BackupTarget(t))
 	}
 	for i := range list.Backups {
-		answer.Backups = append(answer.Backups, wireBackup(&list.Backups[i]))
+		resp.Backups = append(resp.Backups, wireBackup(&list.Backups[i]))
 	}
 	for _, r := range list.Runs {
-		answer.Runs = append(answer.Runs, wireBackupRun(r))
+		resp.Runs = append(resp.Runs, wireBackupRun(r))
 	}
 	if list.Schedule != nil {
 		schedule := wireSchedule(list.Schedule)
-		answer.Schedule = &schedule
+		resp.Schedule = &schedule
 	}
 	if list.Trouble != nil {
-		answer.Problem = list.Trouble.String()
+		resp.Problem = list.Trouble.String()
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
 func wireBackup(b *fleet.BackupInfo) wire.Backup {
-	out := wire.Backup{ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: milliseconds(b.Stored.UnixMilli()), Problem: b.Problem}
+	out := wire.Backup{ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: formatUnixMilli(b.Stored.UnixMilli()), Problem: b.Problem}
 	if b.Manifest != nil {
 		m := wireManifest(b.Manifest)
 		out.Manifest = &m
 	}
 	if b.Rehearsed != nil {
-		out.RehearsedAt, out.RehearsalFailed = milliseconds(b.Rehearsed.At), b.Rehearsed.Failed
+		out.RehearsedAt, out.RehearsalFailed = formatUnixMilli(b.Rehearsed.At), b.Rehearsed.Failed
 	}
 	return out
 }
 
 func wireManifest(m *backup.Manifest) wire.BackupManifest {
 	return wire.BackupManifest{
-		ClusterID: m.Cluster, NodeID: m.Node, CreatedAt: milliseconds(m.CreatedAt.UnixMilli()), Index: m.Index, Term: m.Term,
+		ClusterID: m.Cluster, NodeID: m.Node, CreatedAt: formatUnixMilli(m.CreatedAt.UnixMilli()), Index: m.Index, Term: m.Term,
 		Records: m.Records, StateDigest: m.StateDigest.String(), MasterKCV: m.MasterKCV.String(), ProgramVersion: m.Program,
 		CommandVersion: m.Commands,
 	}
@@ -114,7 +114,7 @@ func wireManifest(m *backup.Manifest) wire.BackupManifest {
 
 func wireBackupRun(r *directory.BackupRun) wire.BackupRun {
 	out := wire.BackupRun{
-		ID: r.ID, Kind: "backup", State: "done", Backup: r.Backup, Target: r.Target, Node: r.Node, At: milliseconds(r.At), TookMS: r.Took,
+		ID: r.ID, Kind: "backup", State: "done", Backup: r.Backup, Target: r.Target, Node: r.Node, At: formatUnixMilli(r.At), TookMS: r.Took,
 		Bytes: r.Bytes, Index: r.Index, Scheduled: r.Scheduled, Reason: r.Failed,
 	}
 	switch {
@@ -137,23 +137,23 @@ func (s *Server) createBackup(x *exchange, in *wire.CreateBackupRequest) error {
 	if err != nil {
 		return err
 	}
-	x.created(backupsPath + "/" + run.Backup)
-	answer := wireBackupRun(run)
+	x.setCreated(backupsPath + "/" + run.Backup)
+	resp := wireBackupRun(run)
 	if words, safe := s.config.Engine.TokenCopies(x.r.Context()); !safe {
-		answer.Warning = words
+		resp.Warning = words
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-// readBackup answers with the file. Whether it is whole stands behind it, as with streams.
-func (s *Server) readBackup(x *exchange) error {
+// downloadBackup streams a backup file. Whether it is whole stands behind it, as with streams.
+func (s *Server) downloadBackup(x *exchange) error {
 	if !x.r.ProtoAtLeast(1, 1) {
-		return errOldHTTP
+		return errStreamOverHTTP10
 	}
 	if err := x.readBody(); err != nil { // there is none
 		return err
 	}
-	release, err := x.takeStream()
+	release, err := x.acquireStreamSlot()
 	if err != nil {
 		return err
 	}
@@ -165,9 +165,9 @@ func (s *Server) readBackup(x *exchange) error {
 		h := x.w.Header()
 		h["Trailer"] = streamTrailer
 		x.contentType = applicationOctetStream
-		x.setHeaders(h, make([]string, 1))
-		t.begun = true
-		t.arm()
+		x.setCommonHeaders(h, make([]string, 1))
+		t.started = true
+		t.extendDeadlines()
 		x.w.WriteHeader(x.status)
 		return t, t.control.Flush()
 	})
@@ -178,9 +178,9 @@ func (s *Server) rehearseBackup(x *exchange, in *wire.RehearseBackupRequest) err
 	if err != nil {
 		return err
 	}
-	answer := wireReport(&found.Manifest, &found.Report)
-	answer.TookMS, answer.Tokens = found.Run.Took, found.Tokens
-	return x.answer(answer)
+	resp := wireReport(&found.Manifest, &found.Report)
+	resp.TookMS, resp.Tokens = found.Run.Took, found.Tokens
+	return x.respond(resp)
 }
 
 func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
@@ -203,9 +203,9 @@ func (s *Server) restoreBackup(x *exchange, in *wire.RestoreBackupRequest) error
 	if err != nil {
 		return err
 	}
-	answer := wireReport(&done.Manifest, &done.Report)
-	answer.Before, answer.Replaced, answer.TookMS = done.Before, done.Replaced, time.Since(x.call.Start).Milliseconds()
-	return x.answer(answer)
+	resp := wireReport(&done.Manifest, &done.Report)
+	resp.Before, resp.Replaced, resp.TookMS = done.Before, done.Replaced, time.Since(x.call.Start).Milliseconds()
+	return x.respond(resp)
 }
 
 func wireSchedule(s *directory.BackupSchedule) wire.BackupSchedule {
@@ -215,8 +215,8 @@ func wireSchedule(s *directory.BackupSchedule) wire.BackupSchedule {
 	}
 }
 
-// backupSchedule answers a schedule of nothing before there is one.
-func (s *Server) backupSchedule(x *exchange) error {
+// getBackupSchedule returns the backup schedule, or an empty one if none is set.
+func (s *Server) getBackupSchedule(x *exchange) error {
 	schedule, err := s.config.Engine.BackupSchedule(x.r.Context(), &x.call)
 	if err != nil {
 		return err
@@ -224,11 +224,11 @@ func (s *Server) backupSchedule(x *exchange) error {
 	if schedule == nil {
 		schedule = &directory.BackupSchedule{}
 	}
-	return x.answer(wireSchedule(schedule))
+	return x.respond(wireSchedule(schedule))
 }
 
 func (s *Server) setBackupSchedule(x *exchange, in *wire.BackupSchedule) error {
-	return answerAs(x, wireSchedule)(s.config.Engine.SetBackupSchedule(x.r.Context(), &x.call, directory.BackupSchedule{
+	return respondAs(x, wireSchedule)(s.config.Engine.SetBackupSchedule(x.r.Context(), &x.call, directory.BackupSchedule{
 		EveryMinutes: in.EveryMinutes, Target: in.Target, Keep: in.Keep, Days: in.Days, Weeks: in.Weeks, Months: in.Months,
 		RehearseMinutes: in.RehearseMinutes, Revision: in.Revision,
 	}))

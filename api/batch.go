@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// longestReference bounds what a caller may call an item, in bytes.
-const longestReference = 128
+// maxReferenceBytes is the maximum length of the caller's reference for a batch item.
+const maxReferenceBytes = 128
 
 // The fields of a batch and of an item, and their places. The shapes are wire.BatchEncryptRequest and
 // wire.BatchDecryptRequest.
@@ -39,8 +39,8 @@ func itemFields(data string) []field {
 	return []field{
 		itemData:           {name: data, kind: binary, required: true},
 		itemAssociatedData: {name: "associated_data", kind: binary},
-		itemReference:      {name: "reference", kind: hidden, max: longestReference},
-		itemID:             {name: "id", kind: hidden, max: longestReference},
+		itemReference:      {name: "reference", kind: hidden, max: maxReferenceBytes},
+		itemID:             {name: "id", kind: hidden, max: maxReferenceBytes},
 	}
 }
 
@@ -57,7 +57,7 @@ var (
 	}
 )
 
-var errBatch = &fault.Error{
+var errBatchTooLarge = &fault.Error{
 	Kind: fault.TooLarge, Op: "api.batch", Detail: "the batch has more than " + strconv.Itoa(engine.MaxBatch) + " items",
 	Fields: []fault.Field{{Name: "items", Detail: "at most " + strconv.Itoa(engine.MaxBatch) + " are taken at once"}},
 }
@@ -68,26 +68,26 @@ func (d *decoder) items(f *field) error {
 		return err
 	}
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	d.batch, d.references = d.batch[:0], d.references[:0]
 	for d.json.PeekKind() != ']' {
 		if len(d.batch) == engine.MaxBatch {
-			return errBatch
+			return errBatchTooLarge
 		}
 		if d.json.PeekKind() != '{' {
 			return d.want('{', f.name+"["+strconv.Itoa(len(d.batch))+"]", "an object")
 		}
 		var values [maxFields]value
 		if err := d.members(f.item, &values); err != nil {
-			return within(f.name+"["+strconv.Itoa(len(d.batch))+"]", err)
+			return prefixFields(f.name+"["+strconv.Itoa(len(d.batch))+"]", err)
 		}
 		if !d.item(f, &values) {
-			return within(f.name+"["+strconv.Itoa(len(d.batch))+"]", malformedField("id", "cannot be used together with reference"))
+			return prefixFields(f.name+"["+strconv.Itoa(len(d.batch))+"]", malformedField("id", "cannot be used together with reference"))
 		}
 	}
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	return nil
 }
@@ -110,15 +110,15 @@ func (d *decoder) item(f *field, values *[maxFields]value) bool {
 const frameOverhead = 320
 
 func (s *Server) encryptBatch(x *exchange) error {
-	return x.runBatch(batchEncryptFields, frameOverhead, s.config.Engine.EncryptBatch, (*exchange).answerFrames)
+	return x.runBatch(batchEncryptFields, frameOverhead, s.config.Engine.EncryptBatch, (*exchange).respondCiphertexts)
 }
 
 func (s *Server) decryptBatch(x *exchange) error {
-	return x.runBatch(batchDecryptFields, 0, s.config.Engine.DecryptBatch, (*exchange).answerPlaintexts)
+	return x.runBatch(batchDecryptFields, 0, s.config.Engine.DecryptBatch, (*exchange).respondPlaintexts)
 }
 
 func (s *Server) rewrapBatch(x *exchange) error {
-	return x.runBatch(batchDecryptFields, 0, s.config.Engine.RewrapBatch, (*exchange).answerFrames)
+	return x.runBatch(batchDecryptFields, 0, s.config.Engine.RewrapBatch, (*exchange).respondCiphertexts)
 }
 
 // runBatch reads a batch, has an operation done on it and appends the answer. overhead is what a result is longer than its
@@ -126,37 +126,37 @@ func (s *Server) rewrapBatch(x *exchange) error {
 func (x *exchange) runBatch(
 	fields []field, overhead int,
 	operate func(context.Context, *usecase.Call, *engine.BatchRequest) (engine.BatchResult, error),
-	answer func(*exchange, *engine.BatchResult),
+	resp func(*exchange, *engine.BatchResult),
 ) error {
-	if err := x.json.object(x.body, fields); err != nil {
+	if err := x.decoder.object(x.body, fields); err != nil {
 		return err
 	}
 	size := 0
-	for i := range x.json.batch {
-		size += len(x.json.batch[i].Data) + overhead
+	for i := range x.decoder.batch {
+		size += len(x.decoder.batch[i].Data) + overhead
 	}
 	x.result = grow(x.result, size)
-	v := &x.json.values
+	v := &x.decoder.values
 	x.batch = engine.BatchRequest{
 		Context: v[batchContext].text, Usage: v[batchUsage].text, Algorithm: v[batchAlgorithm].text,
-		Items: x.json.batch, Dst: x.result,
+		Items: x.decoder.batch, Dst: x.result,
 	}
 	res, err := operate(x.r.Context(), &x.call, &x.batch)
 	if err != nil {
 		return err
 	}
 	x.result = res.Dst
-	answer(x, &res)
+	resp(x, &res)
 	return nil
 }
 
-// answerFrames appends the answer of a batch that gives frames: wire.BatchEncryptResponse. Like all answers with data it is
-// made by hand, and tests hold it equal to what its wire type encodes to.
-func (x *exchange) answerFrames(res *engine.BatchResult) {
+// respondCiphertexts writes a wire.BatchEncryptResponse. Like all answers with data it is made by hand, and tests hold
+// it equal to what its wire type encodes to.
+func (x *exchange) respondCiphertexts(res *engine.BatchResult) {
 	out := x.beginBatch(res)
 	var same *engine.BatchItemResult // an item whose answer ended with tail; the next one usually ends so too
 	var tail []byte
-	var failure itemFailure
+	var failure itemErrorCache
 	for i := range res.Items {
 		item := &res.Items[i]
 		out = x.beginItem(out, item, i)
@@ -167,7 +167,7 @@ func (x *exchange) answerFrames(res *engine.BatchResult) {
 		out = append(out, `"ciphertext":"`...)
 		out = appendBase64(out, item.Data)
 		if same == nil || same.KeyID != item.KeyID || same.Algorithm != item.Algorithm || same.Format != item.Format {
-			same, tail = item, appendTail(tail[:0], item)
+			same, tail = item, appendItemSuffix(tail[:0], item)
 		}
 		out = append(out, tail...)
 	}
@@ -176,8 +176,8 @@ func (x *exchange) answerFrames(res *engine.BatchResult) {
 	x.out = append(appendTexts(out, res.Warnings), '}')
 }
 
-// appendTail appends what follows a frame in an answer.
-func appendTail(tail []byte, item *engine.BatchItemResult) []byte {
+// appendItemSuffix appends the members that follow the ciphertext of a batch item.
+func appendItemSuffix(tail []byte, item *engine.BatchItemResult) []byte {
 	tail = append(tail, `","algorithm":`...)
 	tail = appendQuoted(tail, item.Algorithm)
 	tail = append(tail, `,"key_id":`...)
@@ -187,10 +187,10 @@ func appendTail(tail []byte, item *engine.BatchItemResult) []byte {
 	return append(tail, '}')
 }
 
-// answerPlaintexts appends the answer of a batch that gives plaintexts: wire.BatchDecryptResponse.
-func (x *exchange) answerPlaintexts(res *engine.BatchResult) {
+// respondPlaintexts writes a wire.BatchDecryptResponse.
+func (x *exchange) respondPlaintexts(res *engine.BatchResult) {
 	out := x.beginBatch(res)
-	var failure itemFailure
+	var failure itemErrorCache
 	for i := range res.Items {
 		item := &res.Items[i]
 		out = x.beginItem(out, item, i)
@@ -213,14 +213,14 @@ func (x *exchange) answerPlaintexts(res *engine.BatchResult) {
 // itemOverhead is room for all of an item in an answer but its data, its reference and the text of its error.
 const itemOverhead = 256
 
-// longestEscape is what one byte of a text takes in JSON at most.
-const longestEscape = 6
+// maxEscapeBytes is the maximum length of one byte after JSON escaping.
+const maxEscapeBytes = 6
 
 // beginBatch makes room for the answer, so that it is seldom moved.
 func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
-	size := overhead
+	size := responseOverhead
 	for i := range res.Items {
-		size += itemOverhead + standard.EncodedLen(len(res.Items[i].Data)) + len(x.json.references[i].text)
+		size += itemOverhead + standard.EncodedLen(len(res.Items[i].Data)) + len(x.decoder.references[i].text)
 	}
 	return append(grow(x.out, size), `{"results":[`...)
 }
@@ -228,12 +228,12 @@ func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
 // beginItem makes sure of the room for an item, so that no plaintext is left behind where an answer moved away from, and
 // begins it.
 func (x *exchange) beginItem(out []byte, item *engine.BatchItemResult, i int) []byte {
-	out = extend(out, itemOverhead+standard.EncodedLen(len(item.Data))+longestEscape*len(x.json.references[i].text))
+	out = extend(out, itemOverhead+standard.EncodedLen(len(item.Data))+maxEscapeBytes*len(x.decoder.references[i].text))
 	if i > 0 {
 		out = append(out, ',')
 	}
 	out = append(out, '{')
-	if named := &x.json.references[i]; len(named.text) > 0 {
+	if named := &x.decoder.references[i]; len(named.text) > 0 {
 		out = append(out, '"')
 		out = append(out, named.member...)
 		out = append(out, `":`...)
@@ -243,14 +243,14 @@ func (x *exchange) beginItem(out []byte, item *engine.BatchItemResult, i int) []
 	return out
 }
 
-// itemFailure is why an item failed, and the text that says so: the next one usually fails for the same reason.
-type itemFailure struct {
+// itemErrorCache holds the last item error and its JSON, because consecutive items usually fail for the same reason.
+type itemErrorCache struct {
 	err  *fault.Error
 	text []byte
 }
 
 // append appends why an item failed, as a problem would tell it, and ends the item.
-func (f *itemFailure) append(out []byte, err error) []byte {
+func (f *itemErrorCache) append(out []byte, err error) []byte {
 	e, ok := err.(*fault.Error) //nolint:errorlint // only the very same error has the same text for sure
 	if !ok || e != f.err {
 		p := problemOf(err)

@@ -25,12 +25,12 @@ func benchmark(b *testing.B, path, field string) {
 	for _, size := range []int{32, 1 << 10, 64 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			b.SetBytes(int64(size))
-			serve(b, path, `{"`+field+`":"`+base64.StdEncoding.EncodeToString(make([]byte, size))+`","context":"user-pii"}`)
+			benchmarkRequest(b, path, `{"`+field+`":"`+base64.StdEncoding.EncodeToString(make([]byte, size))+`","context":"user-pii"}`)
 		})
 	}
 }
 
-func serve(b *testing.B, path, text string) {
+func benchmarkRequest(b *testing.B, path, text string) {
 	s := echoServer(b)
 	body := []byte(text)
 	b.ReportAllocs()
@@ -63,7 +63,7 @@ func benchmarkBatch(b *testing.B, path, field string) {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			item := `{"` + field + `":"` + base64.StdEncoding.EncodeToString(make([]byte, size)) + `"}`
 			b.SetBytes(int64(count * size))
-			serve(b, path, `{"context":"user-pii","items":[`+strings.Repeat(item+",", count-1)+item+`]}`)
+			benchmarkRequest(b, path, `{"context":"user-pii","items":[`+strings.Repeat(item+",", count-1)+item+`]}`)
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/count, "ns/item")
 		})
 	}

@@ -23,13 +23,13 @@ type wireField struct {
 	required bool
 }
 
-// shapes remembers the members of each wire type: reflect.Type to []wireField.
-var shapes sync.Map
+// wireFieldCache maps each wire type (reflect.Type) to its members ([]wireField).
+var wireFieldCache sync.Map
 
-// shapeOf returns the members of a wire type, those of embedded types included. A member is required unless its tag lets it
+// wireFieldsOf returns the members of a wire type, those of embedded types included. A member is required unless its tag lets it
 // be omitted.
-func shapeOf(t reflect.Type) []wireField {
-	if known, ok := shapes.Load(t); ok {
+func wireFieldsOf(t reflect.Type) []wireField {
+	if known, ok := wireFieldCache.Load(t); ok {
 		return known.([]wireField)
 	}
 	var list []wireField
@@ -40,13 +40,13 @@ func shapeOf(t reflect.Type) []wireField {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		list = append(list, wireField{name, f.Index, !strings.HasPrefix(options, "omit")})
 	}
-	shapes.Store(t, list)
+	wireFieldCache.Store(t, list)
 	return list
 }
 
-// longest bounds the texts of bodies, in characters as the contract counts them, by the names of their members. All others are names of things, which
+// maxLengths bounds the texts of bodies, in characters as the contract counts them, by the names of their members. All others are names of things, which
 // longestName bounds; 0 means that only the body is a bound.
-var longest = map[string]int{
+var maxLengths = map[string]int{
 	"description":         people.ApplicationDescriptionMax, // the longest; the engine knows the others
 	"name":                directory.ApplicationNameMax,     // the longest too
 	"app_name":            directory.ApplicationNameMax,
@@ -115,12 +115,12 @@ func (d *decoder) bindText(v reflect.Value, name string) error {
 		return err
 	}
 	list, _, _ := strings.Cut(name, "[") // an item is bounded as its list says
-	most, ok := longest[list]
+	limit, ok := maxLengths[list]
 	if !ok {
-		most = longestName
+		limit = longestName
 	}
-	if most != 0 && utf8.RuneCount(content) > most {
-		return malformedField(name, "is longer than "+strconv.Itoa(most)+" characters")
+	if limit != 0 && utf8.RuneCount(content) > limit {
+		return malformedField(name, "is longer than "+strconv.Itoa(limit)+" characters")
 	}
 	v.SetString(string(content))
 	return nil
@@ -133,7 +133,7 @@ func (d *decoder) bindBool(v reflect.Value, name string) error {
 	}
 	token, err := d.json.ReadToken()
 	if err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	v.SetBool(token.Bool())
 	return nil
@@ -145,7 +145,7 @@ func (d *decoder) bindNumber(v reflect.Value, name string) error {
 	}
 	digits, err := d.json.ReadValue()
 	if err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	n, err := strconv.ParseInt(string(digits), 10, 64)
 	switch {
@@ -166,7 +166,7 @@ func (d *decoder) bindList(v reflect.Value, name string) error {
 		return err
 	}
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	if v.IsNil() { // an empty list says something else than none
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
@@ -181,7 +181,7 @@ func (d *decoder) bindList(v reflect.Value, name string) error {
 	}
 	_, err := d.json.ReadToken()
 	if err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	return nil
 }
@@ -193,16 +193,16 @@ func (d *decoder) bindObject(v reflect.Value, name string, optional bool) error 
 	}
 	err := d.bindMembers(v, optional)
 	if err != nil && name != "" {
-		return within(name, err)
+		return prefixFields(name, err)
 	}
 	return err
 }
 
 func (d *decoder) bindMembers(v reflect.Value, optional bool) error {
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
-	shape := shapeOf(v.Type())
+	shape := wireFieldsOf(v.Type())
 	var present uint64
 	for d.json.PeekKind() == '"' {
 		name, err := d.name()
@@ -228,7 +228,7 @@ func (d *decoder) bindMembers(v reflect.Value, optional bool) error {
 		present |= 1 << i
 	}
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	if optional {
 		return nil
@@ -236,8 +236,8 @@ func (d *decoder) bindMembers(v reflect.Value, optional bool) error {
 	var list []fault.Field
 	for i := range shape {
 		if shape[i].required && present&(1<<i) == 0 {
-			list = append(list, fault.Field{Name: shape[i].name, Detail: required})
+			list = append(list, fault.Field{Name: shape[i].name, Detail: detailRequired})
 		}
 	}
-	return lacks(list)
+	return missingFields(list)
 }

@@ -9,12 +9,12 @@ const (
 	// largestOwn is the largest buffer that stays with an exchange. Whoever sends a small request slowly holds it, and is counted for little more.
 	largestOwn = 16 << 10
 	// largestPooled is the largest buffer that is kept for another request at all.
-	largestPooled = 1 << largestClass
-	largestClass  = 21
+	largestPooled = 1 << maxSizeClass
+	maxSizeClass  = 21
 )
 
 // largeBuffers are for requests that need them, by the power of two for which they have room.
-var largeBuffers [largestClass + 1]sync.Pool
+var largeBuffers [maxSizeClass + 1]sync.Pool
 
 // grow returns an empty buffer with room for n bytes: b when it is large enough. It never copies.
 func grow(b []byte, n int) []byte {

@@ -5,8 +5,8 @@ import (
 	"cryptoserve/engine/record/classify"
 )
 
-// layersOf reads what a request says of data. Whether the words are known is the engine's decision.
-func layersOf(in *wire.Layers) *classify.Layers {
+// parseLayers converts the data classification of a request. Whether the words are known is the engine's decision.
+func parseLayers(in *wire.Layers) *classify.Layers {
 	if in == nil {
 		return nil
 	}

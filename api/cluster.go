@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/pem"
 	"net/http"
 	"strconv"
 	"strings"
@@ -52,67 +51,67 @@ const (
 	masterKeysPath      = clusterPath + "/master-keys"
 )
 
-// Shares of calls. The time of mostAnswers stands for all: a few are always slow.
+// The latency quantiles that the cluster status reports.
 const (
-	mostAnswers = 0.99
-	half        = 0.5
+	quantile99 = 0.99
+	quantile50 = 0.5
 )
 
 // clusterRoutes are the routes of the cluster.
 func clusterRoutes(l Limits) []route {
-	approve := changing(l, http.MethodPost, joinsPath+"/:join/approve", rights.DecideJoin, body((*Server).approveJoin))
+	approve := writeRoute(l, http.MethodPost, joinsPath+"/:join/approve", rights.DecideJoin, withBody((*Server).approveJoin))
 	approve.timeout = l.KeyTimeout // the token wraps its keys, and the security officer signs in for it
 	return []route{
-		reading(l, clusterPath, rights.ReadCluster, (*Server).cluster),
-		secretly(changing(l, http.MethodPost, joinInvitationsPath, rights.InviteMember, optionalBody((*Server).inviteMember))),
-		listRow(l, joinInvitationsPath, rights.ListJoins, (*Server).joinInvitations),
-		ending(l, joinInvitationsPath+"/:invitation", rights.DropJoinInvitation, (*Server).dropJoinInvitation),
-		listRow(l, joinsPath, rights.ListJoins, (*Server).joins),
+		getRoute(l, clusterPath, rights.ReadCluster, (*Server).getCluster),
+		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rights.InviteMember, withOptionalBody((*Server).inviteMember))),
+		listRoute(l, joinInvitationsPath, rights.ListJoins, (*Server).listJoinInvitations),
+		deleteRoute(l, joinInvitationsPath+"/:invitation", rights.DropJoinInvitation, (*Server).deleteJoinInvitation),
+		listRoute(l, joinsPath, rights.ListJoins, (*Server).listJoins),
 		approve,
-		changing(l, http.MethodPost, joinsPath+"/:join/deny", rights.DecideJoin, noBody((*Server).denyJoin)),
-		changing(l, http.MethodDelete, clusterPath+"/members/:member", rights.RemoveMember, optionalBody((*Server).removeMember)),
-		changing(l, http.MethodPost, clusterPath+"/transfer", rights.TransferLeadership, optionalBody((*Server).transferLeadership)),
-		changing(l, http.MethodPost, clusterPath+"/confirm-clock", rights.ConfirmClock, noBody((*Server).confirmClock)),
-		changing(l, http.MethodPost, clusterPath+"/seal", rights.SealNode, optionalBody((*Server).seal)),
-		changing(l, http.MethodPost, clusterPath+"/shutdown", rights.ShutdownCluster, noBody((*Server).shutdownCluster)),
-		changing(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode, optionalBody((*Server).upgradeNode)),
-		reading(l, clusterPath+"/digest", rights.ReadDigest, (*Server).clusterDigest),
-		changing(l, http.MethodPost, clusterPath+"/finalise", rights.FinaliseVersion, body((*Server).finaliseVersion)),
-		reading(l, masterKeysPath, rights.ReadMasterKeys, (*Server).masterKeys),
-		changing(l, http.MethodPost, masterKeysPath, rights.RotateMasterKey, optionalBody((*Server).rotateMasterKey)),
-		changing(l, http.MethodPost, masterKeysPath+"/cancel", rights.CancelRotation, noBody((*Server).cancelRotation)),
-		changing(l, http.MethodDelete, masterKeysPath+"/:generation", rights.RetireMasterKey, optionalBody((*Server).retireMasterKey)),
-		changing(l, http.MethodPost, clusterPath+"/ca", rights.ReplaceAuthority, optionalBody((*Server).rotateCA)),
+		writeRoute(l, http.MethodPost, joinsPath+"/:join/deny", rights.DecideJoin, withoutBody((*Server).denyJoin)),
+		writeRoute(l, http.MethodDelete, clusterPath+"/members/:member", rights.RemoveMember, withOptionalBody((*Server).removeMember)),
+		writeRoute(l, http.MethodPost, clusterPath+"/transfer", rights.TransferLeadership, withOptionalBody((*Server).transferLeadership)),
+		writeRoute(l, http.MethodPost, clusterPath+"/confirm-clock", rights.ConfirmClock, withoutBody((*Server).confirmClock)),
+		writeRoute(l, http.MethodPost, clusterPath+"/seal", rights.SealNode, withOptionalBody((*Server).seal)),
+		writeRoute(l, http.MethodPost, clusterPath+"/shutdown", rights.ShutdownCluster, withoutBody((*Server).shutdownCluster)),
+		writeRoute(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode, withOptionalBody((*Server).upgradeNode)),
+		getRoute(l, clusterPath+"/digest", rights.ReadDigest, (*Server).getClusterDigest),
+		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rights.FinaliseVersion, withBody((*Server).finalizeVersion)),
+		getRoute(l, masterKeysPath, rights.ReadMasterKeys, (*Server).listMasterKeys),
+		writeRoute(l, http.MethodPost, masterKeysPath, rights.RotateMasterKey, withOptionalBody((*Server).rotateMasterKey)),
+		writeRoute(l, http.MethodPost, masterKeysPath+"/cancel", rights.CancelRotation, withoutBody((*Server).cancelRotation)),
+		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rights.RetireMasterKey, withOptionalBody((*Server).retireMasterKey)),
+		writeRoute(l, http.MethodPost, clusterPath+"/ca", rights.ReplaceAuthority, withOptionalBody((*Server).rotateCA)),
 	}
 }
 
-func (s *Server) cluster(x *exchange) error {
+func (s *Server) getCluster(x *exchange) error {
 	status, err := s.config.Engine.ClusterStatus(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
 	ca := sha256.Sum256(status.Trusted[0])
-	answer := wire.Cluster{
-		ID: status.Record.ID, CreatedAt: milliseconds(status.Record.CreatedAt), CommandVersion: status.Record.Commands(),
+	resp := wire.Cluster{
+		ID: status.Record.ID, CreatedAt: formatUnixMilli(status.Record.CreatedAt), CommandVersion: status.Record.Commands(),
 		MasterKCV: hex.EncodeToString(status.Record.MasterKCV), CAFingerprint: hex.EncodeToString(ca[:]), Node: status.Node,
 		Leader: status.Leader, Voters: status.Quorum.Voters, Healthy: status.Quorum.Healthy, Majority: status.Quorum.Majority,
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups, Tokens: status.Tokens,
 		CACertificate: certificatesPEM(status.Trusted), Members: make([]wire.ClusterMember, 0, len(status.Members)),
 	}
 	if u := status.Upgrade; u != nil {
-		answer.Upgrade = u.Detail + " " + u.NextStep
+		resp.Upgrade = u.Detail + " " + u.NextStep
 	}
 	for _, n := range status.Notices {
 		if len(n.Names) > 0 {
 			n.Detail += " " + strings.Join(n.Names, ", ") + "."
 		}
-		answer.Notices = append(answer.Notices, wire.Reason{Code: n.Code, Detail: n.Detail, NextStep: n.NextStep})
+		resp.Notices = append(resp.Notices, wire.Reason{Code: n.Code, Detail: n.Detail, NextStep: n.NextStep})
 	}
 	for i := range status.Activity {
 		m := &status.Activity[i]
-		answer.Activity = append(answer.Activity, wire.Minute{
-			At: milliseconds(m.At * time.Minute.Milliseconds()), Answered: m.Answered, Refused: m.Refused,
-			WithinUS: m.Took.Within(mostAnswers).Microseconds(), TokenWithinUS: m.Token.Within(mostAnswers).Microseconds(),
+		resp.Activity = append(resp.Activity, wire.Minute{
+			At: formatUnixMilli(m.At * time.Minute.Milliseconds()), Answered: m.Answered, Refused: m.Refused,
+			WithinUS: m.Took.Within(quantile99).Microseconds(), TokenWithinUS: m.Token.Within(quantile99).Microseconds(),
 		})
 	}
 	for _, m := range status.Members {
@@ -121,12 +120,12 @@ func (s *Server) cluster(x *exchange) error {
 		if t := m.Token; t != nil {
 			one.Token = &wire.MemberToken{
 				Profile: t.Profile, Keys: t.Keys, Answers: t.Answers, Busy: t.Busy, Sessions: t.Open, Lacks: t.Lacks,
-				MedianUS: m.TokenTook.Within(half).Microseconds(), WithinUS: m.TokenTook.Within(mostAnswers).Microseconds(),
+				MedianUS: m.TokenTook.Within(quantile50).Microseconds(), WithinUS: m.TokenTook.Within(quantile99).Microseconds(),
 			}
 		}
 		for _, c := range m.Certificates {
-			answer.Certificates = append(answer.Certificates, wire.NodeCertificate{
-				Node: m.Record.ID, Use: c.Use, NotBefore: milliseconds(c.NotBefore.UnixMilli()), NotAfter: milliseconds(c.NotAfter.UnixMilli()),
+			resp.Certificates = append(resp.Certificates, wire.NodeCertificate{
+				Node: m.Record.ID, Use: c.Use, NotBefore: formatUnixMilli(c.NotBefore.UnixMilli()), NotAfter: formatUnixMilli(c.NotAfter.UnixMilli()),
 			})
 		}
 		if n := m.Now; n != nil {
@@ -136,22 +135,22 @@ func (s *Server) cluster(x *exchange) error {
 				Applied: n.Applied, LastIndex: n.LastIndex, Term: n.Term, LeaseMS: n.Lease, SkewMS: n.Skew, LogWriteUS: n.LogWrite,
 			}
 		}
-		answer.Members = append(answer.Members, one)
+		resp.Members = append(resp.Members, one)
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-// stillKnows is what whoever removes a node must know.
-const stillKnows = "its token still has the keys of the cluster: whoever has it and its PIN can decrypt the data of all tenants, and the backups. " +
+// removedNodeWarning is shown to the operator who removes a node.
+const removedNodeWarning = "its token still has the keys of the cluster: whoever has it and its PIN can decrypt the data of all tenants, and the backups. " +
 	"Clear or destroy the token and the disk, or replace the keys: 'cryptoserve cluster rotate-master-key --rotate-keys'"
 
 func wireMember(m *directory.Member) wire.ClusterMember {
 	out := wire.ClusterMember{
 		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.ClusterAddress(), API: m.API, KeyFingerprint: hex.EncodeToString(m.Key[:]),
-		JoinedAt: milliseconds(m.JoinedAt), RemovedAt: optionalTime(m.RemovedAt), CommandVersion: m.CommandVersion, Program: m.Program,
+		JoinedAt: formatUnixMilli(m.JoinedAt), RemovedAt: formatOptionalTime(m.RemovedAt), CommandVersion: m.CommandVersion, Program: m.Program,
 	}
 	if m.Status == directory.MemberRemoved {
-		out.StillKnows = stillKnows
+		out.StillKnows = removedNodeWarning
 	}
 	return out
 }
@@ -165,72 +164,72 @@ func (s *Server) inviteMember(x *exchange, in *wire.InviteMemberRequest) error {
 	if err != nil {
 		return err
 	}
-	x.created(joinInvitationsPath + "/" + invitation.ID)
-	return x.answer(wire.InvitedMember{JoinInvitation: wireJoinInvitation(invitation), Code: text})
+	x.setCreated(joinInvitationsPath + "/" + invitation.ID)
+	return x.respond(wire.InvitedMember{JoinInvitation: wireJoinInvitation(invitation), Code: text})
 }
 
 func wireJoinInvitation(i *directory.JoinInvitation) wire.JoinInvitation {
 	return wire.JoinInvitation{
-		ID: i.ID, CreatedBy: i.CreatedBy, CreatedAt: milliseconds(i.CreatedAt), ExpiresAt: milliseconds(i.ExpiresAt),
+		ID: i.ID, CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt), ExpiresAt: formatUnixMilli(i.ExpiresAt),
 	}
 }
 
-func (s *Server) joinInvitations(x *exchange) error {
-	return answerList(x, "invitations", s.config.Engine.JoinInvitations, wireJoinInvitation)
+func (s *Server) listJoinInvitations(x *exchange) error {
+	return respondList(x, "invitations", s.config.Engine.JoinInvitations, wireJoinInvitation)
 }
 
-func (s *Server) dropJoinInvitation(x *exchange) error {
-	return x.done(s.config.Engine.DropJoinInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
+func (s *Server) deleteJoinInvitation(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.DropJoinInvitation(x.r.Context(), &x.call, x.params.ByName("invitation")))
 }
 
-func (s *Server) joins(x *exchange) error {
-	return answerList(x, "joins", s.config.Engine.Joins, wireJoin)
+func (s *Server) listJoins(x *exchange) error {
+	return respondList(x, "joins", s.config.Engine.Joins, wireJoin)
 }
 
-// opensAll is what whoever approves a node must know.
-const opensAll = "the node gets the keys of the cluster: whoever has it and the PIN of its token can decrypt the data of all tenants"
+// joinAccessWarning is shown to the operator who approves a join.
+const joinAccessWarning = "the node gets the keys of the cluster: whoever has it and the PIN of its token can decrypt the data of all tenants"
 
-// noProof is what whoever approves a key transfer must know.
-const noProof = "nothing proves that the join key is in a token: the fingerprint says whose key it is, and the node's own operator " +
+// joinKeyWarning is shown to the operator who approves a key transfer.
+const joinKeyWarning = "nothing proves that the join key is in a token: the fingerprint says whose key it is, and the node's own operator " +
 	"must answer for where it is"
 
 func wireJoin(info fleet.JoinInfo) wire.Join {
 	j := info.Record
 	out := wire.Join{
 		ID: j.ID, State: j.State.String(), Fingerprint: info.Fingerprint, Node: j.Node, Name: j.Name, Address: j.Address, API: j.API,
-		Method: string(j.Method), CommandVersion: j.CommandVersion, Program: j.Program, CreatedAt: milliseconds(j.CreatedAt),
-		ExpiresAt: milliseconds(j.ExpiresAt), DecidedBy: j.DecidedBy, DecidedAt: optionalTime(j.DecidedAt), Warnings: []string{},
+		Method: string(j.Method), CommandVersion: j.CommandVersion, Program: j.Program, CreatedAt: formatUnixMilli(j.CreatedAt),
+		ExpiresAt: formatUnixMilli(j.ExpiresAt), DecidedBy: j.DecidedBy, DecidedAt: formatOptionalTime(j.DecidedAt), Warnings: []string{},
 	}
 	if j.State == directory.JoinWaiting {
-		out.Warnings = append(out.Warnings, opensAll)
+		out.Warnings = append(out.Warnings, joinAccessWarning)
 	}
 	if j.Method == directory.JoinWrap && (j.State == directory.JoinWaiting || j.State == directory.JoinApproved) {
-		out.Warnings = append(out.Warnings, noProof)
+		out.Warnings = append(out.Warnings, joinKeyWarning)
 	}
 	return out
 }
 
 func (s *Server) approveJoin(x *exchange, in *wire.ApproveJoinRequest) error {
-	return answerAs(x, wireJoin)(s.config.Engine.ApproveJoin(x.r.Context(), &x.call, x.params.ByName("join"), in.Fingerprint))
+	return respondAs(x, wireJoin)(s.config.Engine.ApproveJoin(x.r.Context(), &x.call, x.params.ByName("join"), in.Fingerprint))
 }
 
 // denyJoin takes no body, or an empty object.
 func (s *Server) denyJoin(x *exchange) error {
-	return answerAs(x, wireJoin)(s.config.Engine.DenyJoin(x.r.Context(), &x.call, x.params.ByName("join")))
+	return respondAs(x, wireJoin)(s.config.Engine.DenyJoin(x.r.Context(), &x.call, x.params.ByName("join")))
 }
 
 func (s *Server) removeMember(x *exchange, in *wire.RemoveMemberRequest) error {
-	return answerAs(x, wireMember)(s.config.Engine.RemoveMember(x.r.Context(), &x.call, x.params.ByName("member"), fleet.RemovalSpec{
+	return respondAs(x, wireMember)(s.config.Engine.RemoveMember(x.r.Context(), &x.call, x.params.ByName("member"), fleet.RemovalSpec{
 		Force: in.Force, Reason: in.Reason,
 	}))
 }
 
 func (s *Server) transferLeadership(x *exchange, in *wire.TransferRequest) error {
-	return x.done(s.config.Engine.TransferLeadership(x.r.Context(), &x.call, in.To))
+	return x.respondEmpty(s.config.Engine.TransferLeadership(x.r.Context(), &x.call, in.To))
 }
 
 func (s *Server) confirmClock(x *exchange) error {
-	return x.done(s.config.Engine.ConfirmClock(x.r.Context(), &x.call))
+	return x.respondEmpty(s.config.Engine.ConfirmClock(x.r.Context(), &x.call))
 }
 
 func (s *Server) seal(x *exchange, in *wire.SealRequest) error {
@@ -238,11 +237,11 @@ func (s *Server) seal(x *exchange, in *wire.SealRequest) error {
 	if err != nil {
 		return err
 	}
-	answer := wire.SealResponse{Nodes: make([]wire.SealedNode, len(nodes))}
+	resp := wire.SealResponse{Nodes: make([]wire.SealedNode, len(nodes))}
 	for i, n := range nodes {
-		answer.Nodes[i] = wire.SealedNode{ID: n.ID, Name: n.Name, Sealed: n.Reason == "", Reason: n.Reason}
+		resp.Nodes[i] = wire.SealedNode{ID: n.ID, Name: n.Name, Sealed: n.Reason == "", Reason: n.Reason}
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
 func (s *Server) shutdownCluster(x *exchange) error {
@@ -254,7 +253,7 @@ func (s *Server) shutdownCluster(x *exchange) error {
 	for i, n := range nodes {
 		response.Nodes[i] = wire.StoppedNode{ID: n.ID, Name: n.Name, Stopping: n.Reason == "", Reason: n.Reason}
 	}
-	return x.answer(response)
+	return x.respond(response)
 }
 
 func (s *Server) upgradeNode(x *exchange, in *wire.UpgradeNodeRequest) error {
@@ -262,44 +261,44 @@ func (s *Server) upgradeNode(x *exchange, in *wire.UpgradeNodeRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.UpgradedNode(*u))
+	return x.respond(wire.UpgradedNode(*u))
 }
 
-func (s *Server) clusterDigest(x *exchange) error {
+func (s *Server) getClusterDigest(x *exchange) error {
 	list, verdict, err := s.config.Engine.Digests(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
-	answer := wire.ClusterDigest{Agreement: string(verdict), Nodes: make([]wire.NodeDigest, 0, len(list))}
+	resp := wire.ClusterDigest{Agreement: string(verdict), Nodes: make([]wire.NodeDigest, 0, len(list))}
 	for _, d := range list {
 		one := wire.NodeDigest{ID: d.ID, Applied: d.Applied, Reason: d.Reason}
 		if d.Reason == "" {
 			one.Digest = hex.EncodeToString(d.Digest[:])
 		}
-		answer.Nodes = append(answer.Nodes, one)
+		resp.Nodes = append(resp.Nodes, one)
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-func (s *Server) finaliseVersion(x *exchange, in *wire.FinaliseRequest) error {
+func (s *Server) finalizeVersion(x *exchange, in *wire.FinaliseRequest) error {
 	record, err := s.config.Engine.FinaliseVersion(x.r.Context(), &x.call, in.Version)
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.FinaliseResponse{CommandVersion: record.Commands()})
+	return x.respond(wire.FinaliseResponse{CommandVersion: record.Commands()})
 }
 
-func (s *Server) masterKeys(x *exchange) error {
-	return answerAs(x, wireMasterKeys)(s.config.Engine.MasterKeys(x.r.Context(), &x.call))
+func (s *Server) listMasterKeys(x *exchange) error {
+	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys(x.r.Context(), &x.call))
 }
 
 func (s *Server) rotateMasterKey(x *exchange, in *wire.RotateMasterKeyRequest) error {
 	spec := fleet.RotationSpec{Tenant: in.Tenant, RotateKeys: in.RotateKeys, Generation: in.Generation}
-	return answerAs(x, wireMasterKeys)(s.config.Engine.RotateMasterKey(x.r.Context(), &x.call, spec))
+	return respondAs(x, wireMasterKeys)(s.config.Engine.RotateMasterKey(x.r.Context(), &x.call, spec))
 }
 
 func (s *Server) cancelRotation(x *exchange) error {
-	return answerAs(x, wireMasterKeys)(s.config.Engine.CancelRotation(x.r.Context(), &x.call))
+	return respondAs(x, wireMasterKeys)(s.config.Engine.CancelRotation(x.r.Context(), &x.call))
 }
 
 func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) error {
@@ -308,15 +307,15 @@ func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) e
 		return fault.New(fault.NotFound, "api.master-key", "there is no such master key: its generation is a number such as 2")
 	}
 	spec := fleet.RetirementSpec(*in)
-	return answerAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation), spec))
+	return respondAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation), spec))
 }
 
 func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
 	out := wire.MasterKeys{Active: k.Active, Generations: make([]wire.MasterKey, 0, len(k.List)), NextStep: k.NextStep}
 	for _, m := range k.List {
 		one := wire.MasterKey{
-			Generation: m.Generation, KCV: hex.EncodeToString(m.Check), BeganAt: milliseconds(m.BeganAt), ActiveAt: optionalTime(m.ActiveAt),
-			RetiredAt: optionalTime(m.RetiredAt), Tenant: m.TenantName, TenantID: m.Tenant, Protects: m.Protects,
+			Generation: m.Generation, KCV: hex.EncodeToString(m.Check), BeganAt: formatUnixMilli(m.BeganAt), ActiveAt: formatOptionalTime(m.ActiveAt),
+			RetiredAt: formatOptionalTime(m.RetiredAt), Tenant: m.TenantName, TenantID: m.Tenant, Protects: m.Protects,
 			KeyVersions: m.Versions, Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed,
 			Abandoned: m.Abandoned,
 		}
@@ -340,13 +339,5 @@ func (s *Server) rotateCA(x *exchange, in *wire.RotateCARequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.RotateCAResponse{CACertificate: certificatesPEM(done.Certificates), NextStep: done.NextStep})
-}
-
-func certificatesPEM(list [][]byte) string {
-	var text []byte
-	for _, der := range list {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-	}
-	return string(text)
+	return x.respond(wire.RotateCAResponse{CACertificate: certificatesPEM(done.Certificates), NextStep: done.NextStep})
 }

@@ -14,7 +14,7 @@ func (s *Server) hash(x *exchange, in *wire.HashRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.HashResponse{
+	return x.respond(wire.HashResponse{
 		Digest: res.Value, Hex: hex.EncodeToString(res.Value), Algorithm: res.Algorithm, Warnings: res.Warnings,
 	})
 }
@@ -32,7 +32,7 @@ func (s *Server) deriveKey(x *exchange, in *wire.KDFRequest) error {
 	if err != nil {
 		return err
 	}
-	m := x.object(len(res.Value))
+	m := x.newObjectWriter(len(res.Value))
 	m.secret("key", res.Value)
 	m.text("algorithm", res.Algorithm)
 	m.warnings(res.Warnings)
@@ -45,14 +45,14 @@ func (s *Server) random(x *exchange, in *wire.RandomRequest) error {
 	if err != nil {
 		return err
 	}
-	m := x.object(len(res))
+	m := x.newObjectWriter(len(res))
 	m.secret("random", res)
 	x.out = m.end()
 	return nil
 }
 
-// longestStoredPassword is the longest string that a password is stored as, in bytes.
-const longestStoredPassword = 1 << 10
+// maxPasswordHashBytes is the maximum length of an encoded password hash.
+const maxPasswordHashBytes = 1 << 10
 
 // The fields of the password bodies, and their places. The shapes are wire.PasswordHashRequest and
 // wire.PasswordVerifyRequest, whose strings nobody could overwrite.
@@ -69,32 +69,32 @@ var (
 	}
 	passwordVerifyFields = []field{
 		passwordField:     {name: "password", kind: hidden, required: true, max: kdf.MaxPasswordBytes},
-		passwordHashField: {name: "hash", kind: text, required: true, max: longestStoredPassword},
+		passwordHashField: {name: "hash", kind: text, required: true, max: maxPasswordHashBytes},
 	}
 )
 
 func (s *Server) hashPassword(x *exchange) error {
-	if err := x.json.object(x.body, passwordHashFields); err != nil {
+	if err := x.decoder.object(x.body, passwordHashFields); err != nil {
 		return err
 	}
-	v := &x.json.values
+	v := &x.decoder.values
 	res, err := s.config.Engine.HashPassword(x.r.Context(), &x.call, v[passwordAlgorithmField].text, v[passwordField].bytes)
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.PasswordHashResponse{Hash: res.Hash, Algorithm: res.Algorithm, Warnings: res.Warnings})
+	return x.respond(wire.PasswordHashResponse{Hash: res.Hash, Algorithm: res.Algorithm, Warnings: res.Warnings})
 }
 
 func (s *Server) verifyPassword(x *exchange) error {
-	if err := x.json.object(x.body, passwordVerifyFields); err != nil {
+	if err := x.decoder.object(x.body, passwordVerifyFields); err != nil {
 		return err
 	}
-	v := &x.json.values
+	v := &x.decoder.values
 	res, err := s.config.Engine.VerifyPassword(x.r.Context(), &x.call, v[passwordHashField].text, v[passwordField].bytes)
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.PasswordVerifyResponse{
+	return x.respond(wire.PasswordVerifyResponse{
 		Valid: res.Valid, NeedsRehash: res.NeedsRehash, Algorithm: res.Algorithm, Warnings: res.Warnings,
 	})
 }

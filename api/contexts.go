@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/go-json-experiment/json"
+	"math"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
@@ -11,8 +11,8 @@ import (
 
 const contextsPath = "/api/v1/contexts"
 
-func (s *Server) contexts(x *exchange) error {
-	return answerList(x, "contexts", s.config.Engine.Contexts, wireContext, "prefix")
+func (s *Server) listContexts(x *exchange) error {
+	return respondList(x, "contexts", s.config.Engine.Contexts, wireContext, "prefix")
 }
 
 func wireContext(info engine.ContextInfo) wire.Context {
@@ -20,7 +20,7 @@ func wireContext(info engine.ContextInfo) wire.Context {
 	out := wire.Context{
 		Name: c.Name, Description: c.Description, Algorithm: string(c.Algorithm), Format: int(c.Format),
 		Derivation: c.Derivation.String(), Status: c.Status.String(), KeyID: c.ActiveKey, Version: c.Versions,
-		CreatedAt: milliseconds(c.CreatedAt),
+		CreatedAt: formatUnixMilli(c.CreatedAt),
 		AlgorithmPolicy: wire.AlgorithmPolicy{
 			Enforcement: c.Enforcement.String(), AllowedAlgorithms: make([]string, 0, len(c.Allowed)),
 			MinimumBits: int(c.MinimumBits), RequireQuantumSafe: c.QuantumSafe, AllowedCiphers: c.Ciphers, AllowedModes: c.Modes,
@@ -39,7 +39,7 @@ func wireContext(info engine.ContextInfo) wire.Context {
 }
 
 func (s *Server) createContext(x *exchange, in *wire.CreateContextRequest) error {
-	spec, err := contextSpec(in)
+	spec, err := parseContextSpec(in)
 	if err != nil {
 		return err
 	}
@@ -47,19 +47,20 @@ func (s *Server) createContext(x *exchange, in *wire.CreateContextRequest) error
 	if err != nil {
 		return err
 	}
-	x.created(contextsPath + "/" + record.Name)
-	answer := wireContext(engine.ContextInfo{Record: record})
-	answer.Warnings = engine.ContextAdvice(record)
-	return x.answer(answer)
+	x.setCreated(contextsPath + "/" + record.Name)
+	resp := wireContext(engine.ContextInfo{Record: record})
+	resp.Warnings = engine.ContextAdvice(record)
+	return x.respond(resp)
 }
 
-// contextSpec reads what a new context is to be. What the names and numbers mean together is the engine's decision.
-func contextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error) {
+// parseContextSpec converts a request to create a context. What the names and numbers mean together is the engine's
+// decision.
+func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error) {
 	spec := engine.ContextSpec{
-		Name: in.Name, Description: in.Description, Algorithm: algs.Canonical(in.Algorithm), Layers: layersOf(in.Layers),
+		Name: in.Name, Description: in.Description, Algorithm: algs.Canonical(in.Algorithm), Layers: parseLayers(in.Layers),
 		RotateAfter: uint64(in.RotateAfter), SelfService: in.SelfService,
 	}
-	if err := formatAndRotation(&spec, in.Format, in.RotationDays); err != nil {
+	if err := parseFormatAndRotation(&spec, in.Format, in.RotationDays); err != nil {
 		return spec, err
 	}
 	switch in.Derivation {
@@ -70,16 +71,16 @@ func contextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error) {
 	default:
 		return spec, malformedField("derivation", "is neither salted nor deterministic")
 	}
-	if err := consistency(&spec, in.Consistency); err != nil {
+	if err := parseConsistency(&spec, in.Consistency); err != nil {
 		return spec, err
 	}
-	if err := clientKeys(&spec, in.ClientKeySeconds); err != nil {
+	if err := parseClientKeySeconds(&spec, in.ClientKeySeconds); err != nil {
 		return spec, err
 	}
-	return spec, algorithmPolicy(&spec, in.AlgorithmPolicy)
+	return spec, parseAlgorithmPolicy(&spec, in.AlgorithmPolicy)
 }
 
-func consistency(spec *engine.ContextSpec, name string) error {
+func parseConsistency(spec *engine.ContextSpec, name string) error {
 	var known bool
 	if spec.Consistency, known = directory.ParseConsistency(name); !known {
 		return malformedField("consistency", "is neither lease nor strict")
@@ -87,7 +88,7 @@ func consistency(spec *engine.ContextSpec, name string) error {
 	return nil
 }
 
-func clientKeys(spec *engine.ContextSpec, seconds int) error {
+func parseClientKeySeconds(spec *engine.ContextSpec, seconds int) error {
 	if seconds < 0 || seconds > directory.ClientKeySecondsMax {
 		return malformedField("client_key_seconds", "is not between 0 and 3600")
 	}
@@ -101,20 +102,123 @@ func (s *Server) rotateContext(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.RotateResponse{
+	return x.respond(wire.RotateResponse{
 		Context: res.Context, KeyID: res.Version.ID, Version: res.Version.Number, Previous: res.Previous,
 	})
 }
 
-// answer makes a wire type the body of the answer.
-func (x *exchange) answer(v any) error {
-	body, err := json.Marshal(v, json.Deterministic(true))
+func (s *Server) getContext(x *exchange) error {
+	detail, err := s.config.Engine.Context(x.r.Context(), &x.call, x.params.ByName("context"))
+	return x.respondContext(&detail, err)
+}
+
+func (s *Server) updateContext(x *exchange, in *wire.ChangeContextRequest) error {
+	change := engine.ContextChange{Revision: in.Revision}
+	spec := &change.ContextSpec
+	spec.Description, spec.Algorithm, spec.Layers = in.Description, algs.Canonical(in.Algorithm), parseLayers(in.Layers)
+	spec.RotateAfter, spec.SelfService = uint64(in.RotateAfter), in.SelfService
+	if err := parseFormatAndRotation(spec, in.Format, in.RotationDays); err != nil {
+		return err
+	}
+	if err := parseConsistency(spec, in.Consistency); err != nil {
+		return err
+	}
+	if err := parseClientKeySeconds(spec, in.ClientKeySeconds); err != nil {
+		return err
+	}
+	if err := parseAlgorithmPolicy(spec, in.AlgorithmPolicy); err != nil {
+		return err
+	}
+	detail, err := s.config.Engine.ChangeContext(x.r.Context(), &x.call, x.params.ByName("context"), change)
+	return x.respondContext(&detail, err)
+}
+
+func (s *Server) deleteContext(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.DeleteContext(x.r.Context(), &x.call, x.params.ByName("context")))
+}
+
+func setContextDisabled(disabled bool) handler {
+	return withoutBody(func(s *Server, x *exchange) error {
+		detail, err := s.config.Engine.SetContextDisabled(x.r.Context(), &x.call, x.params.ByName("context"), disabled)
+		return x.respondContext(&detail, err)
+	})
+}
+
+func (s *Server) explainContext(x *exchange, in *wire.ExplainRequest) error {
+	res, err := s.config.Engine.ExplainContext(x.r.Context(), &x.call, parseLayers(&in.Layers))
 	if err != nil {
 		return err
 	}
-	x.out = append(grow(x.out, len(body)), body...)
-	if x.route.secretAnswer {
-		clear(body)
+	return x.respond(wire.ExplainResponse{Algorithm: string(res.Algorithm), Derived: wireDerived(&res.Derived)})
+}
+
+func (x *exchange) respondContext(detail *engine.ContextDetail, err error) error {
+	if err != nil {
+		return err
+	}
+	out := wire.ContextDetail{
+		Context: wireContext(detail.ContextInfo), Versions: make([]wire.ContextVersion, 0, len(detail.Versions)),
+	}
+	out.Warnings = detail.Warnings
+	if detail.Derived != nil {
+		d := wireDerived(detail.Derived)
+		out.Derived = &d
+	}
+	for _, v := range detail.Versions {
+		out.Versions = append(out.Versions, wire.ContextVersion{
+			KeyID: v.ID, Version: v.Number, State: v.State.String(), Algorithm: string(v.Algorithm), CreatedAt: formatUnixMilli(v.CreatedAt),
+		})
+	}
+	if detail.Grants >= 0 {
+		out.Grants = &detail.Grants
+	}
+	return x.respond(out)
+}
+
+// parseFormatAndRotation validates and sets a context's ciphertext format and rotation period.
+func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) error {
+	switch format {
+	case 0, 3, 4:
+		spec.Format = uint8(format)
+	default:
+		return malformedField("format", "is neither 3 nor 4")
+	}
+	if days == nil {
+		return nil
+	}
+	if *days < 0 || *days > engine.MaxRotationDays {
+		return malformedField("rotation_days", "is out of range")
+	}
+	n := uint16(*days)
+	spec.RotationDays = &n
+	return nil
+}
+
+// parseAlgorithmPolicy converts a context's algorithm policy. What the names and numbers mean together is the engine's
+// decision.
+func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) error {
+	if p == nil {
+		return nil
+	}
+	var err error
+	if spec.Enforcement, err = parseEnforcement("algorithm_policy.enforcement", p.Enforcement); err != nil {
+		return err
+	}
+	if p.MinimumBits < 0 || p.MinimumBits > math.MaxUint16 {
+		return malformedField("algorithm_policy.minimum_bits", "is out of range")
+	}
+	spec.MinimumBits, spec.QuantumSafe = uint16(p.MinimumBits), p.RequireQuantumSafe
+	spec.Ciphers, spec.Modes = p.AllowedCiphers, p.AllowedModes
+	for _, name := range p.AllowedAlgorithms {
+		spec.Allowed = append(spec.Allowed, algs.Canonical(name))
 	}
 	return nil
+}
+
+func parseEnforcement(field, name string) (directory.Enforcement, error) {
+	e, known := directory.ParseEnforcement(name)
+	if !known {
+		return e, malformedField(field, "is none of none, warn, enforce")
+	}
+	return e, nil
 }

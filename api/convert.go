@@ -1,20 +1,57 @@
 package api
 
-import "time"
+import (
+	"encoding/pem"
+	"time"
+)
 
-// timestamp is how the API writes a time: RFC 3339 in UTC.
-func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+// formatTime formats a time as RFC 3339 in UTC.
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// milliseconds is how the API writes a time that a record has in Unix milliseconds.
-func milliseconds(unix int64) string { return timestamp(time.UnixMilli(unix)) }
+// formatUnixMilli is like formatTime for a time in Unix milliseconds.
+func formatUnixMilli(unix int64) string { return formatTime(time.UnixMilli(unix)) }
 
-// orNever is how the API writes a time that may be absent.
-func orNever(unix int64) string {
+// toSeconds converts a duration to whole seconds.
+func toSeconds(d time.Duration) int { return int(d / time.Second) }
+
+// formatOptionalTime is like formatUnixMilli, but returns the empty string for zero.
+func formatOptionalTime(unix int64) string {
 	if unix == 0 {
 		return ""
 	}
-	return milliseconds(unix)
+	return formatUnixMilli(unix)
 }
 
-// lifetime is how the API writes how long something lasts.
-func lifetime(d time.Duration) int { return int(d / time.Second) }
+// parseTime reads a time in a field of a body.
+func parseTime(field, text string) (time.Time, error) {
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return at, malformedField(field, "is no time such as 2026-12-24T18:00:00Z")
+	}
+	return at, nil
+}
+
+// toStrings converts a list of any string type to a non-nil []string.
+func toStrings[T ~string](list []T) []string {
+	out := make([]string, 0, len(list))
+	for _, word := range list {
+		out = append(out, string(word))
+	}
+	return out
+}
+
+// nonNil returns a list that is never null.
+func nonNil(list []string) []string {
+	if list == nil {
+		return []string{}
+	}
+	return list
+}
+
+func certificatesPEM(list [][]byte) string {
+	var text []byte
+	for _, der := range list {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return string(text)
+}

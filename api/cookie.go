@@ -13,8 +13,8 @@ import (
 // set (RFC 6265bis section 4.1.3.2).
 const sessionCookie = "__Host-session"
 
-// setSession gives the browser a session, or takes it away when the token is empty.
-func (x *exchange) setSession(token string, expires time.Time) {
+// setSessionCookie sets the session cookie, or clears it if the token is empty.
+func (x *exchange) setSessionCookie(token string, expires time.Time) {
 	seconds := -1
 	if token != "" {
 		seconds = max(int(time.Until(expires)/time.Second), 1)
@@ -35,30 +35,31 @@ func (x *exchange) authenticateBrowser() (*rights.Subject, error) {
 	if err != nil {
 		return nil, err
 	}
-	return subject, x.sameOrigin()
+	return subject, x.checkSameOrigin()
 }
 
-// originalCookie is where the SDK of the public original puts the session when it registers an application.
-const originalCookie = "access_token"
+// upstreamSDKCookie is the cookie in which the upstream CryptoServe SDK sends the session when it registers an
+// application.
+const upstreamSDKCookie = "access_token"
 
-// bringsSDKCookie reports whether a program brings that cookie. A browser never sends it: this node sets no such cookie, and one
+// hasSDKCookie reports whether a program brings that cookie. A browser never sends it: this node sets no such cookie, and one
 // that another host has set for it would come with one of the header fields that only browsers send.
-func (x *exchange) bringsSDKCookie() bool {
+func (x *exchange) hasSDKCookie() bool {
 	h := x.r.Header
-	return len(h["Origin"]) == 0 && len(h["Sec-Fetch-Site"]) == 0 && len(x.r.CookiesNamed(originalCookie)) > 0
+	return len(h["Origin"]) == 0 && len(h["Sec-Fetch-Site"]) == 0 && len(x.r.CookiesNamed(upstreamSDKCookie)) > 0
 }
 
 func (x *exchange) authenticateSDK() (*rights.Subject, error) {
-	cookies := x.r.CookiesNamed(originalCookie)
+	cookies := x.r.CookiesNamed(upstreamSDKCookie)
 	if len(cookies) != 1 || !strings.HasPrefix(cookies[0].Value, auth.SessionPrefix) {
 		return x.server.config.Auth.Authenticate("")
 	}
 	return x.server.config.Auth.Authenticate("Bearer " + cookies[0].Value)
 }
 
-// sameOrigin refuses a request that changes something and that a browser sends for a page of another site. Programs send neither
+// checkSameOrigin refuses a request that changes something and that a browser sends for a page of another site. Programs send neither
 // Sec-Fetch-Site nor Origin, and pass.
-func (x *exchange) sameOrigin() error {
+func (x *exchange) checkSameOrigin() error {
 	if x.server.origins.Check(x.r) != nil {
 		return errCrossOrigin
 	}

@@ -37,18 +37,19 @@ var decryptFields = []field{
 	associatedDataField: {name: "associated_data", kind: binary},
 }
 
-// overhead is room for all of an answer or a frame but its data, so that neither is moved while it grows.
-const overhead = 1 << 10
+// responseOverhead is the space reserved for everything but the data in a response or ciphertext, so that its buffer is
+// not reallocated.
+const responseOverhead = 1 << 10
 
 // The answers of encrypt, decrypt and of batches are appended by hand: they are most of what this server does, and their
 // base64 goes straight to where it is sent from. Tests hold them equal to what wire's types encode to.
 
 func (s *Server) encrypt(x *exchange) error {
-	if err := x.json.object(x.body, encryptFields); err != nil {
+	if err := x.decoder.object(x.body, encryptFields); err != nil {
 		return err
 	}
-	v := &x.json.values
-	x.result = grow(x.result, len(v[dataField].bytes)+overhead)
+	v := &x.decoder.values
+	x.result = grow(x.result, len(v[dataField].bytes)+responseOverhead)
 	x.encrypt = engine.EncryptRequest{
 		Context:        v[contextField].text,
 		Plaintext:      v[dataField].bytes,
@@ -61,14 +62,14 @@ func (s *Server) encrypt(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	x.answerFrame(&res)
+	x.respondCiphertext(&res)
 	return nil
 }
 
-// answerFrame appends the answer that carries a frame: wire.EncryptResponse.
-func (x *exchange) answerFrame(res *engine.EncryptResult) {
+// respondCiphertext writes a wire.EncryptResponse.
+func (x *exchange) respondCiphertext(res *engine.EncryptResult) {
 	x.result = res.Ciphertext
-	out := grow(x.out, standard.EncodedLen(len(res.Ciphertext))+overhead)
+	out := grow(x.out, standard.EncodedLen(len(res.Ciphertext))+responseOverhead)
 	out = append(out, `{"ciphertext":"`...)
 	out = appendBase64(out, res.Ciphertext)
 	out = append(out, `","algorithm":`...)
@@ -83,18 +84,18 @@ func (x *exchange) answerFrame(res *engine.EncryptResult) {
 
 // rewrap takes what decrypt takes and answers as encrypt does.
 func (s *Server) rewrap(x *exchange) error {
-	if err := x.json.object(x.body, decryptFields); err != nil {
+	if err := x.decoder.object(x.body, decryptFields); err != nil {
 		return err
 	}
-	v := &x.json.values
-	x.result = grow(x.result, len(v[dataField].bytes)+overhead)
+	v := &x.decoder.values
+	x.result = grow(x.result, len(v[dataField].bytes)+responseOverhead)
 	res, err := s.config.Engine.Rewrap(x.r.Context(), &x.call, &engine.RewrapRequest{
 		Context: v[contextField].text, Ciphertext: v[dataField].bytes, AssociatedData: v[associatedDataField].bytes, Dst: x.result,
 	})
 	if err != nil {
 		return err
 	}
-	x.answerFrame(&res)
+	x.respondCiphertext(&res)
 	return nil
 }
 
@@ -104,7 +105,7 @@ func (s *Server) dataKeyWrapped(x *exchange) error { return x.dataKey(false) }
 
 func (x *exchange) dataKey(plaintext bool) error {
 	var in wire.DataKeyRequest
-	if err := x.json.into(x.body, &in); err != nil {
+	if err := x.decoder.into(x.body, &in); err != nil {
 		return err
 	}
 	res, err := x.server.config.Engine.DataKey(x.r.Context(), &x.call, &engine.DataKeyRequest{
@@ -113,7 +114,7 @@ func (x *exchange) dataKey(plaintext bool) error {
 	if err != nil {
 		return err
 	}
-	m := x.object(len(res.Plaintext) + len(res.Wrapped.Ciphertext))
+	m := x.newObjectWriter(len(res.Plaintext) + len(res.Wrapped.Ciphertext))
 	if plaintext {
 		m.secret("plaintext", res.Plaintext)
 	}
@@ -127,10 +128,10 @@ func (x *exchange) dataKey(plaintext bool) error {
 }
 
 func (s *Server) decrypt(x *exchange) error {
-	if err := x.json.object(x.body, decryptFields); err != nil {
+	if err := x.decoder.object(x.body, decryptFields); err != nil {
 		return err
 	}
-	v := &x.json.values
+	v := &x.decoder.values
 	x.result = grow(x.result, len(v[dataField].bytes))
 	x.decrypt = engine.DecryptRequest{
 		Context:        v[contextField].text,
@@ -143,7 +144,7 @@ func (s *Server) decrypt(x *exchange) error {
 		return err
 	}
 	x.result = res.Plaintext
-	out := grow(x.out, standard.EncodedLen(len(res.Plaintext))+overhead)
+	out := grow(x.out, standard.EncodedLen(len(res.Plaintext))+responseOverhead)
 	out = append(out, `{"plaintext":"`...)
 	out = appendBase64(out, res.Plaintext)
 	out = append(out, `","key_id":`...)

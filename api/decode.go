@@ -101,7 +101,7 @@ func (d *decoder) end() error {
 // members reads the object that comes next, which must hold the fields, into the values at their places.
 func (d *decoder) members(fields []field, values *[maxFields]value) error {
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	for d.json.PeekKind() == '"' {
 		name, err := d.name()
@@ -123,15 +123,15 @@ func (d *decoder) members(fields []field, values *[maxFields]value) error {
 		}
 	}
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
-	return missing(fields, values)
+	return checkRequired(fields, values)
 }
 
 // skipNull reads the null of an optional member. Many JSON libraries write an absent value so.
 func (d *decoder) skipNull() error {
 	if _, err := d.json.ReadToken(); err != nil {
-		return syntax(err)
+		return syntaxError(err)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (d *decoder) skipNull() error {
 func (d *decoder) name() ([]byte, error) {
 	quoted, err := d.json.ReadValue()
 	if err != nil {
-		return nil, syntax(err)
+		return nil, syntaxError(err)
 	}
 	return d.unquote(quoted), nil
 }
@@ -176,8 +176,8 @@ func (d *decoder) keep(content []byte) []byte {
 	return d.arena[start:len(d.arena):len(d.arena)]
 }
 
-func tooLong(name string, most int) error {
-	return malformedField(name, "is longer than "+strconv.Itoa(most)+" bytes")
+func tooLong(name string, limit int) error {
+	return malformedField(name, "is longer than "+strconv.Itoa(limit)+" bytes")
 }
 
 // want makes sure that a value of a kind comes next, which the caller names with its article.
@@ -191,7 +191,7 @@ func (d *decoder) want(kind jsontext.Kind, name, called string) error {
 		return malformedField(name, "must be "+called)
 	default: // no value at all
 		_, err := d.json.ReadToken()
-		return syntax(err)
+		return syntaxError(err)
 	}
 }
 
@@ -202,7 +202,7 @@ func (d *decoder) string(name string) ([]byte, error) {
 	}
 	quoted, err := d.json.ReadValue()
 	if err != nil {
-		return nil, syntax(err)
+		return nil, syntaxError(err)
 	}
 	return d.unquote(quoted), nil
 }
@@ -234,21 +234,21 @@ func (d *decoder) decode(content []byte) ([]byte, bool) {
 
 const notBase64 = "is not standard base64 with padding"
 
-// missing reports every required field that an object does not have.
-func missing(fields []field, values *[maxFields]value) error {
+// checkRequired reports every required field that an object does not have.
+func checkRequired(fields []field, values *[maxFields]value) error {
 	var list []fault.Field
 	for i := range fields {
 		if fields[i].required && !values[i].present {
-			list = append(list, fault.Field{Name: fields[i].name, Detail: required})
+			list = append(list, fault.Field{Name: fields[i].name, Detail: detailRequired})
 		}
 	}
-	return lacks(list)
+	return missingFields(list)
 }
 
-const required = "is required"
+const detailRequired = "is required"
 
-// lacks refuses a body for the fields that it lacks, if it does.
-func lacks(list []fault.Field) error {
+// missingFields returns the error for a body that lacks the listed fields, or nil if there are none.
+func missingFields(list []fault.Field) error {
 	if list == nil {
 		return nil
 	}
@@ -294,8 +294,8 @@ func indexOf(fields []field, name []byte) int {
 	return -1
 }
 
-// syntax turns an error of the JSON reader into a refusal that quotes nothing of the body but a repeated name.
-func syntax(err error) error {
+// syntaxError converts an error of the JSON reader into one that quotes nothing from the body except a duplicate name.
+func syntaxError(err error) error {
 	s, ok := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
 	case ok && errors.Is(s.Err, jsontext.ErrDuplicateName):
@@ -311,11 +311,11 @@ func syntax(err error) error {
 
 // printable bounds a name that the caller chose, for an answer to the same caller.
 func printable(name []byte) string {
-	const most = 64
-	if len(name) <= most {
+	const limit = 64
+	if len(name) <= limit {
 		return string(name)
 	}
-	cut := most
+	cut := limit
 	for cut > 0 && !utf8.RuneStart(name[cut]) {
 		cut--
 	}
@@ -324,8 +324,8 @@ func printable(name []byte) string {
 
 func malformed(detail string) error { return fault.New(fault.Malformed, "api.body", detail) }
 
-// within names the fields of a refusal by their place in the body: those of an object that stands in another.
-func within(place string, err error) error {
+// prefixFields qualifies the field names in an error with the path of the enclosing object.
+func prefixFields(place string, err error) error {
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok {
 		return err

@@ -40,37 +40,37 @@ type exchange struct {
 	call   usecase.Call
 
 	body    []byte // the request's body
-	json    decoder
+	decoder decoder
 	result  []byte // what the engine appends its result to
 	encrypt engine.EncryptRequest
 	decrypt engine.DecryptRequest
 	batch   engine.BatchRequest
 
-	transfer *transfer // of a stream that is running
-	unread   bool      // there is a body that was not read to its end
-	shared   bool      // out is a document that all answers share
+	transfer   *transfer // of a stream that is running
+	bodyUnread bool      // there is a body that was not read to its end
+	outShared  bool      // out is a document that all answers share
 
-	hold    quota.Hold // what the request holds of Server.memory
-	counted int64      // bytes of the body that are counted there
-	cutter  *cutter    // nil until the request has to wait for its client
+	reservation   quota.Hold   // what the request holds of Server.memory
+	reservedBytes int64        // bytes of the body that are counted there
+	interrupter   *interrupter // nil until the request has to wait for its client
 
-	begun bool // a long list is on its way
-	works bool // one of Server.working is taken
-	inUse bool // the node works for the request: busy
-	turn  bool // one of Server.strangers is taken
+	listStarted      bool // a long list is on its way
+	hasListSlot      bool // one of Server.listSlots is taken
+	connBusy         bool // the node works for the request: setBusy
+	hasAnonymousSlot bool // one of Server.anonymousSlots is taken
 
 	status      int
 	contentType []string
 	out         []byte // the answer's body
-	problem     string // code of the problem in the answer, if it is one
+	problemCode string // code of the problem in the answer, if it is one
 	err         error  // why, for the log
-	answered    bool
+	responded   bool
 	reusable    bool // nothing holds the memory any more, which is not sure after a panic
 }
 
 // serve answers one request.
 func (s *Server) serve(row *route, w http.ResponseWriter, r *http.Request, p httprouter.Params) {
-	if row.stream != nil && bringsStream(r.Header) {
+	if row.stream != nil && isStream(r.Header) {
 		row = row.stream
 	}
 	x := s.exchanges.Get().(*exchange)
@@ -78,36 +78,36 @@ func (s *Server) serve(row *route, w http.ResponseWriter, r *http.Request, p htt
 	x.status, x.contentType = http.StatusOK, applicationJSON
 	x.call.Start = time.Now()
 	x.call.RequestID = s.requestID(r)
-	x.call.Source = s.source(r)
+	x.call.Source = s.clientAddress(r)
 	x.call.UserAgent = r.UserAgent()
-	x.reusable, x.unread = true, r.ContentLength != 0
+	x.reusable, x.bodyUnread = true, r.ContentLength != 0
 	// A panic beyond run ends the connection and nothing else: what is held comes back.
-	defer x.end()
+	defer x.finish()
 
 	err := x.run()
 	switch {
-	case !x.begun && (x.transfer == nil || !x.transfer.begun):
+	case !x.listStarted && (x.transfer == nil || !x.transfer.started):
 		if err != nil {
-			x.fail(err)
+			x.respondError(err)
 		}
-		x.send()
+		x.writeResponse()
 		if x.route.streams {
 			x.linger()
 		}
 	case err != nil:
-		x.cut(err)
+		x.abort(err)
 	case x.transfer != nil:
-		x.transfer.end()
+		x.transfer.setTrailers()
 	}
 	x.log()
-	x.answered = true
+	x.responded = true
 }
 
-// end gives back what the exchange holds.
-func (x *exchange) end() {
-	x.leave()
-	if x.answered && x.reusable {
-		x.release()
+// finish releases the resources of the exchange.
+func (x *exchange) finish() {
+	x.releaseReservation()
+	if x.responded && x.reusable {
+		x.recycle()
 	}
 }
 
@@ -116,22 +116,22 @@ func (x *exchange) run() (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			x.reusable = false
-			err = x.server.panicked(x, v)
+			err = x.server.handlePanic(x, v)
 		}
 	}()
-	if !x.bringsCredential() {
+	if !x.hasCredential() {
 		if x.r.ProtoMajor > 1 { // a connection has many
-			if err := x.enter(); err != nil {
+			if err := x.reserveRequest(); err != nil {
 				return err
 			}
 		}
-		x.takeTurn()
-		defer x.endTurn()
+		x.acquireAnonymousSlot()
+		defer x.releaseAnonymousSlot()
 	}
-	if err := x.checkHeaders(); err != nil {
+	if err := x.checkHeaderSize(); err != nil {
 		return err
 	}
-	if x.route.access != anybody {
+	if x.route.access != accessPublic {
 		if x.call.Subject, err = x.authenticate(); err != nil {
 			return err
 		}
@@ -139,12 +139,12 @@ func (x *exchange) run() (err error) {
 			return err
 		}
 	}
-	if x.route.audited() && !x.hold.Taken() { // a probe holds next to nothing, and must not fail because of others
-		if err := x.enter(); err != nil {
+	if x.route.audited() && !x.reservation.Taken() { // a probe holds next to nothing, and must not fail because of others
+		if err := x.reserveRequest(); err != nil {
 			return err
 		}
 	}
-	if x.takesInput() && !x.route.query && x.r.URL.RawQuery != "" {
+	if x.acceptsInput() && !x.route.query && x.r.URL.RawQuery != "" {
 		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "the route takes no query parameters"}
 	}
 	if !x.route.streams {
@@ -153,15 +153,15 @@ func (x *exchange) run() (err error) {
 		}
 	}
 	if !x.route.streams { // a stream that stands still waits for its client
-		x.busy(true)
-		defer x.busy(false)
+		x.setBusy(true)
+		defer x.setBusy(false)
 	}
 	if x.route.timeout > 0 {
 		ctx, cancel := context.WithTimeout(x.r.Context(), x.route.timeout)
 		defer cancel()
 		x.r = x.r.WithContext(ctx)
 	}
-	if x.route.access != anybody {
+	if x.route.access != accessPublic {
 		if err := x.server.config.Engine.CatchUp(x.r.Context(), &x.call, x.route.action); err != nil {
 			return err
 		}
@@ -170,54 +170,55 @@ func (x *exchange) run() (err error) {
 		}
 	}
 	if x.route.audited() { // it may wait for others
-		x.endTurn()
+		x.releaseAnonymousSlot()
 	}
 	return x.route.handle(x.server, x)
 }
 
-func (x *exchange) bringsCredential() bool {
+func (x *exchange) hasCredential() bool {
 	h := x.r.Header
 	return len(h["Authorization"]) > 0 || len(h["Cookie"]) > 0 || x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0
 }
 
-// takeTurn waits until few others without a credential take a processor. A thousand of them at once would keep everybody else waiting for
-// theirs. The turn ends with endTurn, and before anything that waits.
-func (x *exchange) takeTurn() {
-	x.server.strangers <- struct{}{}
-	x.turn = true
+// acquireAnonymousSlot limits how many requests without a credential use the CPU concurrently. A thousand of them at
+// once would keep everybody else waiting for theirs. The turn ends with releaseAnonymousSlot, and before anything that
+// waits.
+func (x *exchange) acquireAnonymousSlot() {
+	x.server.anonymousSlots <- struct{}{}
+	x.hasAnonymousSlot = true
 }
 
-func (x *exchange) endTurn() {
-	if x.turn {
-		x.turn = false
-		<-x.server.strangers
+func (x *exchange) releaseAnonymousSlot() {
+	if x.hasAnonymousSlot {
+		x.hasAnonymousSlot = false
+		<-x.server.anonymousSlots
 	}
 }
 
 // authenticate returns who makes the request. A credential may have been made on another node a moment ago: one that is not known
 // is looked up once more.
 func (x *exchange) authenticate() (*rights.Subject, error) {
-	subject, err := x.credential()
+	subject, err := x.verifyCredential()
 	if !auth.NotKnown(err) {
 		return subject, err
 	}
 	if err := x.server.config.Engine.Reconsider(x.r.Context(), &x.call, err); err != nil {
 		return nil, err
 	}
-	return x.credential()
+	return x.verifyCredential()
 }
 
-// credential returns the subject that the request's credential proves by what this node knows now.
-func (x *exchange) credential() (*rights.Subject, error) {
+// verifyCredential authenticates the request against this node's current state.
+func (x *exchange) verifyCredential() (*rights.Subject, error) {
 	values := x.r.Header["Authorization"]
 	switch {
-	case len(values) == 0 && x.route.sdkCookie && x.bringsSDKCookie():
+	case len(values) == 0 && x.route.sdkCookie && x.hasSDKCookie():
 		return x.authenticateSDK()
 	case len(values) == 0 && len(x.r.CookiesNamed(sessionCookie)) > 0:
 		return x.authenticateBrowser()
 	case len(values) == 0 && x.r.TLS != nil && len(x.r.TLS.PeerCertificates) > 0:
 		// Any page can make a browser send its certificate.
-		if err := x.sameOrigin(); err != nil {
+		if err := x.checkSameOrigin(); err != nil {
 			return nil, err
 		}
 		return x.server.config.Auth.Certificate(x.r.TLS.PeerCertificates[0])
@@ -229,8 +230,8 @@ func (x *exchange) credential() (*rights.Subject, error) {
 	return x.server.config.Auth.Authenticate(values[0])
 }
 
-// takesInput reports whether query and body are looked at. Probes ignore theirs, and what no route takes is refused anyhow.
-func (x *exchange) takesInput() bool { return x.route.known() && x.route.audited() }
+// acceptsInput reports whether query and body are looked at. Probes ignore theirs, and what no route takes is refused anyhow.
+func (x *exchange) acceptsInput() bool { return x.route.known() && x.route.audited() }
 
 // resource is what a refused request was about, as far as its path tells.
 func (x *exchange) resource() string {
@@ -247,7 +248,7 @@ func (x *exchange) resource() string {
 func (x *exchange) readBody() error {
 	limit, length := x.route.bodyBytes, x.r.ContentLength
 	switch {
-	case !x.takesInput():
+	case !x.acceptsInput():
 		return nil
 	case limit == 0 && length == 0:
 		return nil
@@ -261,22 +262,22 @@ func (x *exchange) readBody() error {
 	if err := checkMediaType(x.r.Header); err != nil {
 		return err
 	}
-	if x.call.Subject != nil && (length < 0 || length > countedBytes) {
+	if x.call.Subject != nil && (length < 0 || length > baseBodyBytes) {
 		if err := x.server.config.Engine.MayBring(x.r.Context(), &x.call, x.route.action); err != nil {
 			return err
 		}
 	}
 	var err error
-	if length > 0 && length <= countedBytes && x.call.Subject != nil {
+	if length > 0 && length <= baseBodyBytes && x.call.Subject != nil {
 		x.body = grow(x.body, int(length))[:length]
 		_, err = io.ReadFull(x.r.Body, x.body)
 	} else {
-		err = x.readAsItComes(length, limit)
+		err = x.readBodyIncrementally(length, limit)
 	}
 	if err != nil && fault.Of(err) == fault.Internal {
 		return fault.Wrap(fault.Malformed, "api.body", "the body could not be read to its end", err)
 	}
-	x.unread = err != nil
+	x.bodyUnread = err != nil
 	return err
 }
 
@@ -310,11 +311,11 @@ func checkMediaType(h http.Header) error {
 	return nil
 }
 
-// send writes the answer.
-func (x *exchange) send() {
+// writeResponse sends the buffered response.
+func (x *exchange) writeResponse() {
 	h := x.w.Header()
 	own := make([]string, 3)
-	x.setHeaders(h, own[0:1:1])
+	x.setCommonHeaders(h, own[0:1:1])
 	own[1] = strconv.Itoa(len(x.out))
 	h["Content-Length"] = own[1:2:2]
 	if receipt := x.call.Receipt; receipt.Sequence != 0 {
@@ -329,15 +330,15 @@ func (x *exchange) send() {
 		h["Connection"] = connectionClose
 	}
 	x.w.WriteHeader(x.status)
-	if err := x.write(); err != nil {
+	if err := x.writeBody(); err != nil {
 		// The HTTP/2 server may still be writing from the buffer when it reports that the stream has ended, so the
 		// buffer is neither wiped nor used again.
 		x.out = nil
 	}
 }
 
-// setHeaders sets the header fields that each answer has. id is where the request id has room.
-func (x *exchange) setHeaders(h http.Header, id []string) {
+// setCommonHeaders sets the headers that every response has. id is where the request id has room.
+func (x *exchange) setCommonHeaders(h http.Header, id []string) {
 	h["Content-Type"] = x.contentType
 	h["Cache-Control"] = noStore
 	h["X-Content-Type-Options"] = noSniff
@@ -351,39 +352,39 @@ func (x *exchange) setHeaders(h http.Header, id []string) {
 // log reports what an operator should look at. The audit log is the record of each request.
 func (x *exchange) log() {
 	took := time.Since(x.call.Start)
-	x.count(took)
+	x.recordTraffic(took)
 	// How long a stream or a long list takes is its client's doing.
-	slow := took >= x.server.config.Limits.SlowRequest && !x.route.streams && !x.begun
+	slow := took >= x.server.config.Limits.SlowRequest && !x.route.streams && !x.listStarted
 	if x.status < http.StatusInternalServerError && !slow {
 		return
 	}
 	log := x.server.config.Log.With("request_id", x.call.RequestID, "method", x.r.Method, "route", x.route.path,
 		"status", x.status, "duration_us", took.Microseconds())
 	switch {
-	case x.problem == fault.Internal.Code():
-		log.Error("request failed", "code", x.problem, "error", x.err)
-	case x.problem != "" && x.status >= http.StatusInternalServerError:
+	case x.problemCode == fault.Internal.Code():
+		log.Error("request failed", "code", x.problemCode, "error", x.err)
+	case x.problemCode != "" && x.status >= http.StatusInternalServerError:
 		// While the token or the disk is away every request is refused: a line a second says it. The audit log has them all.
-		x.server.refusals.Do(func() { log.Warn("request refused", "code", x.problem, "error", x.err) })
+		x.server.rejectionLog.Do(func() { log.Warn("request refused", "code", x.problemCode, "error", x.err) })
 	case slow:
-		x.server.slow.Do(func() { log.Warn("slow request") })
+		x.server.slowLog.Do(func() { log.Warn("slow request") })
 	}
 }
 
-// release overwrites what was secret and returns the exchange to the pool.
-func (x *exchange) release() {
+// recycle zeroizes the secrets of the exchange and returns it to the pool.
+func (x *exchange) recycle() {
 	clear(x.body)
-	x.json.wipe()
-	if x.route.secretAnswer {
+	x.decoder.wipe()
+	if x.route.secretResponse {
 		clear(x.result)
 		clear(x.out)
 	}
-	if x.shared {
-		x.out, x.shared = nil, false
+	if x.outShared {
+		x.out, x.outShared = nil, false
 	}
 	x.body, x.result, x.out = poolable(x.body), poolable(x.result), poolable(x.out)
 	x.w, x.r, x.params, x.route, x.transfer = nil, nil, nil, nil, nil
 	x.call, x.encrypt, x.decrypt, x.batch = usecase.Call{}, engine.EncryptRequest{}, engine.DecryptRequest{}, engine.BatchRequest{}
-	x.problem, x.err, x.answered, x.begun = "", nil, false, false
+	x.problemCode, x.err, x.responded, x.listStarted = "", nil, false, false
 	x.server.exchanges.Put(x)
 }

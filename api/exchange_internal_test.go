@@ -23,34 +23,34 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// echo is an engine that gives back what it gets: the frame is the plaintext. It has nothing but what encrypts and decrypts.
-func (echo) Admit(*usecase.Call, rights.Action) error { return nil }
+func (echoEngine) Admit(*usecase.Call, rights.Action) error { return nil }
 
-func (echo) CatchUp(context.Context, *usecase.Call, rights.Action) error { return nil }
+func (echoEngine) CatchUp(context.Context, *usecase.Call, rights.Action) error { return nil }
 
-func (echo) MayBring(context.Context, *usecase.Call, rights.Action) error { return nil }
+func (echoEngine) MayBring(context.Context, *usecase.Call, rights.Action) error { return nil }
 
-type echo struct {
+// echoEngine returns its input as the ciphertext or plaintext. It implements only encryption and decryption.
+type echoEngine struct {
 	Engine
 
 	failure error
 	given   *[]byte
 }
 
-func (e echo) Encrypt(_ context.Context, c *usecase.Call, in *engine.EncryptRequest) (engine.EncryptResult, error) {
+func (e echoEngine) Encrypt(_ context.Context, c *usecase.Call, in *engine.EncryptRequest) (engine.EncryptResult, error) {
 	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
 	return engine.EncryptResult{
 		Ciphertext: append(in.Dst[:0], in.Plaintext...), Algorithm: "AES-256-GCM", KeyID: "key_user-pii_0123456789abcdef", Format: 4,
 	}, e.failure
 }
 
-func (e echo) Decrypt(_ context.Context, c *usecase.Call, in *engine.DecryptRequest) (engine.DecryptResult, error) {
+func (e echoEngine) Decrypt(_ context.Context, c *usecase.Call, in *engine.DecryptRequest) (engine.DecryptResult, error) {
 	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
 	return engine.DecryptResult{Plaintext: append(in.Dst[:0], in.Ciphertext...), KeyID: "key_user-pii_0123456789abcdef"}, e.failure
 }
 
 // batch gives the items back.
-func (echo) batch(c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
+func (echoEngine) batch(c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
 	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
 	out := engine.BatchResult{Items: make([]engine.BatchItemResult, len(in.Items)), Dst: in.Dst[:0]}
 	for i := range in.Items {
@@ -63,53 +63,53 @@ func (echo) batch(c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult,
 	return out, nil
 }
 
-func (e echo) EncryptBatch(_ context.Context, c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
+func (e echoEngine) EncryptBatch(_ context.Context, c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
 	return e.batch(c, in)
 }
 
-func (e echo) DecryptBatch(_ context.Context, c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
+func (e echoEngine) DecryptBatch(_ context.Context, c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
 	return e.batch(c, in)
 }
 
-func (echo) HashPassword(_ context.Context, c *usecase.Call, _ string, pass []byte) (engine.PasswordResult, error) {
+func (echoEngine) HashPassword(_ context.Context, c *usecase.Call, _ string, pass []byte) (engine.PasswordResult, error) {
 	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
 	return engine.PasswordResult{Hash: strconv.Itoa(len(pass)), Algorithm: "scrypt"}, nil
 }
 
 // KeyDecrypt keeps what it returns, to see what becomes of it.
-func (e echo) KeyDecrypt(_ context.Context, c *usecase.Call, in *engine.KeyDecryptRequest) (engine.SecretResult, error) {
+func (e echoEngine) KeyDecrypt(_ context.Context, c *usecase.Call, in *engine.KeyDecryptRequest) (engine.SecretResult, error) {
 	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
 	*e.given = bytes.Clone(in.Ciphertext)
 	return engine.SecretResult{Secret: *e.given, KeyID: "key_user-pii_0123456789abcdef", Algorithm: "RSA-OAEP-2048"}, nil
 }
 
-func (echo) Refuse(_ context.Context, _ *usecase.Call, _ rights.Action, _ string, cause error) error {
+func (echoEngine) Refuse(_ context.Context, _ *usecase.Call, _ rights.Action, _ string, cause error) error {
 	return cause
 }
 
-type anyone struct{ subject *rights.Subject }
+type allowAllAuth struct{ subject *rights.Subject }
 
-func (a anyone) Authenticate(string) (*rights.Subject, error) { return a.subject, nil }
+func (a allowAllAuth) Authenticate(string) (*rights.Subject, error) { return a.subject, nil }
 
-func (a anyone) Verify(string) (*rights.Subject, error) { return a.subject, nil }
+func (a allowAllAuth) Verify(string) (*rights.Subject, error) { return a.subject, nil }
 
-func (a anyone) Certificate(*x509.Certificate) (*rights.Subject, error) { return a.subject, nil }
+func (a allowAllAuth) Certificate(*x509.Certificate) (*rights.Subject, error) { return a.subject, nil }
 
-func (anyone) Issue(context.Context, *usecase.Call, *directory.Application) (auth.Tokens, error) {
+func (allowAllAuth) Issue(context.Context, *usecase.Call, *directory.Application) (auth.Tokens, error) {
 	return auth.Tokens{}, nil
 }
 
-func (anyone) Revoke(context.Context, *usecase.Call, string) error { return nil }
+func (allowAllAuth) Revoke(context.Context, *usecase.Call, string) error { return nil }
 
-func (anyone) Refresh(context.Context, *usecase.Call, string) (auth.Tokens, error) {
+func (allowAllAuth) Refresh(context.Context, *usecase.Call, string) (auth.Tokens, error) {
 	return auth.Tokens{}, nil
 }
 
 func echoServer(tb testing.TB) *Server {
 	tb.Helper()
-	a := anyone{&rights.Subject{Kind: rights.KindApplication, ID: "app"}}
+	a := allowAllAuth{&rights.Subject{Kind: rights.KindApplication, ID: "app"}}
 	s, err := New(Config{
-		Engine: echo{given: new([]byte)}, Auth: a, Tokens: a, Log: slog.New(slog.DiscardHandler), TLS: TLSConfig(false, false, nil),
+		Engine: echoEngine{given: new([]byte)}, Auth: a, Tokens: a, Log: slog.New(slog.DiscardHandler), TLS: TLSConfig(false, false, nil),
 		State: func() wire.State { return wire.State{State: "operational"} }, Ready: func() error { return nil },
 	})
 	if err != nil {
@@ -158,11 +158,11 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 			if want := map[bool]int{true: 400, false: 200}[strings.Contains(name, "refuse") || strings.Contains(name, "broken")]; w.Code != want {
 				t.Fatalf("status %d: %s", w.Code, w.Body)
 			}
-			buffers := map[string][]byte{"body": x.body, "arena": x.json.arena, "plain": x.json.plain}
+			buffers := map[string][]byte{"body": x.body, "arena": x.decoder.arena, "plain": x.decoder.plain}
 			if strings.HasSuffix(r.URL.Path, "/decrypt") {
-				buffers["result"], buffers["out"], buffers["given"] = x.result, x.out, *s.config.Engine.(echo).given
+				buffers["result"], buffers["out"], buffers["given"] = x.result, x.out, *s.config.Engine.(echoEngine).given
 			}
-			for _, list := range [][]engine.BatchItem{x.json.batch[:cap(x.json.batch)], x.batch.Items} {
+			for _, list := range [][]engine.BatchItem{x.decoder.batch[:cap(x.decoder.batch)], x.batch.Items} {
 				if slices.ContainsFunc(list, func(i engine.BatchItem) bool { return i.Data != nil }) {
 					t.Error("an item is still held")
 				}
@@ -192,7 +192,7 @@ func TestLargeBuffersAreNotKept(t *testing.T) {
 		if w.Code != http.StatusOK {
 			t.Fatal(w.Body)
 		}
-		for part, b := range map[string][]byte{"body": x.body, "arena": x.json.arena, "plain": x.json.plain, "result": x.result, "out": x.out} {
+		for part, b := range map[string][]byte{"body": x.body, "arena": x.decoder.arena, "plain": x.decoder.plain, "result": x.result, "out": x.out} {
 			if cap(b) > 16<<10 {
 				t.Errorf("%s keeps %d bytes of a request of %d", part, cap(b), size)
 			}
@@ -227,12 +227,12 @@ func TestABufferThatMayStillBeReadIsNotReused(t *testing.T) {
 
 func TestProblemTableIsComplete(t *testing.T) {
 	for _, kind := range fault.Kinds() {
-		if r, ok := problems[kind]; !ok || r.status < 400 || r.title == "" {
+		if r, ok := mappings[kind]; !ok || r.status < 400 || r.title == "" {
 			t.Errorf("%s has no row", kind.Code())
 		}
 	}
-	if len(problems) != len(fault.Kinds()) {
-		t.Errorf("%d rows for %d kinds", len(problems), len(fault.Kinds()))
+	if len(mappings) != len(fault.Kinds()) {
+		t.Errorf("%d rows for %d kinds", len(mappings), len(fault.Kinds()))
 	}
 }
 

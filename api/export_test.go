@@ -22,7 +22,7 @@ func (l *Limits) LingerFor(d time.Duration) { l.linger = d }
 func RouteTable() []RouteInfo {
 	var list []RouteInfo
 	for _, r := range routes(DefaultLimits()) {
-		list = append(list, RouteInfo{r.method, r.path, r.action, r.access == anybody, r.bodyBytes})
+		list = append(list, RouteInfo{r.method, r.path, r.action, r.access == accessPublic, r.bodyBytes})
 	}
 	return list
 }

@@ -19,9 +19,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// reference reads an encrypt body by other means: the strict decoder of the JSON library into text fields, and a
+// referenceDecode reads an encrypt body by other means: the strict decoder of the JSON library into text fields, and a
 // comparison of base64 with its own encoding.
-func reference(body []byte) (want wire.EncryptRequest, ok bool) {
+func referenceDecode(body []byte) (want wire.EncryptRequest, ok bool) {
 	var in struct {
 		Plaintext      *string `json:"plaintext"`
 		Context        *string `json:"context"`
@@ -40,11 +40,11 @@ func reference(body []byte) (want wire.EncryptRequest, ok bool) {
 		ok = ok && err == nil && base64.StdEncoding.EncodeToString(b) == *s
 		return b
 	}
-	str := func(s *string, most int) string {
+	str := func(s *string, limit int) string {
 		if s == nil {
 			return ""
 		}
-		ok = ok && len(*s) <= most
+		ok = ok && len(*s) <= limit
 		return *s
 	}
 	ok = true
@@ -75,7 +75,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	var d decoder
 	f.Fuzz(func(t *testing.T, body []byte) {
-		want, good := reference(body)
+		want, good := referenceDecode(body)
 		err := d.object(bytes.Clone(body), encryptFields)
 		defer d.wipe()
 		if (err == nil) != good {
@@ -96,8 +96,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// batchReference reads a batch to encrypt by other means, as reference does a single request.
-func batchReference(body []byte) (want wire.BatchEncryptRequest, ok bool) {
+// referenceDecodeBatch reads a batch to encrypt by other means, as referenceDecode does a single request.
+func referenceDecodeBatch(body []byte) (want wire.BatchEncryptRequest, ok bool) {
 	type item struct {
 		Reference      *string `json:"reference"`
 		ID             *string `json:"id"`
@@ -118,11 +118,11 @@ func batchReference(body []byte) (want wire.BatchEncryptRequest, ok bool) {
 		return want, false
 	}
 	ok = true
-	text := func(s *string, most int) string {
+	text := func(s *string, limit int) string {
 		if s == nil {
 			return ""
 		}
-		ok = ok && len(*s) <= most
+		ok = ok && len(*s) <= limit
 		return *s
 	}
 	decode := func(s *string) []byte {
@@ -159,7 +159,7 @@ func FuzzBatch(f *testing.F) {
 	}
 	var d, generic decoder
 	f.Fuzz(func(t *testing.T, body []byte) {
-		want, good := batchReference(body)
+		want, good := referenceDecodeBatch(body)
 		err := d.object(bytes.Clone(body), batchEncryptFields)
 		defer d.wipe()
 		if (err == nil) != good {
@@ -193,14 +193,14 @@ func FuzzBatch(f *testing.F) {
 				t.Fatalf("%q: item %d was read as %+v, %q", body, i, got, d.references[i])
 			}
 		}
-		if wireErr == nil && !reflect.DeepEqual(clean(wired), clean(want)) {
+		if wireErr == nil && !reflect.DeepEqual(normalizeBatch(wired), normalizeBatch(want)) {
 			t.Fatalf("%q: into read %+v, want %+v", body, wired, want)
 		}
 	})
 }
 
-// clean makes absent and empty alike.
-func clean(r wire.BatchEncryptRequest) wire.BatchEncryptRequest {
+// normalizeBatch makes absent and empty alike.
+func normalizeBatch(r wire.BatchEncryptRequest) wire.BatchEncryptRequest {
 	list := make([]wire.BatchEncryptItem, 0, len(r.Items))
 	for _, item := range r.Items {
 		item.Plaintext, item.AssociatedData = append([]byte{}, item.Plaintext...), append([]byte{}, item.AssociatedData...)
@@ -238,7 +238,7 @@ func FuzzRange(f *testing.F) {
 	}
 	form := regexp.MustCompile(`^[Bb][Yy][Tt][Ee][Ss]=([0-9]+)-([0-9]*)$`)
 	f.Fuzz(func(t *testing.T, value string) {
-		part, err := rangeOf([]string{value})
+		part, err := parseRange([]string{value})
 		m := form.FindStringSubmatch(value)
 		if m == nil || (m[2] != "" && number(m[2]).Cmp(number(m[1])) < 0 && number(m[1]).IsInt64()) {
 			if err == nil || fault.Of(err) != fault.Malformed {

@@ -1,22 +1,31 @@
 package api
 
+import (
+	"context"
+	"net/http"
+
+	"github.com/go-json-experiment/json"
+
+	"cryptoserve/engine/fault"
+)
+
 // handler answers the request of an exchange.
 type handler func(*Server, *exchange) error
 
-// body returns a handler that reads the body into a wire type first.
-func body[In any](handle func(*Server, *exchange, *In) error) handler {
+// withBody returns a handler that reads the body into a wire type first.
+func withBody[In any](handle func(*Server, *exchange, *In) error) handler {
 	return func(s *Server, x *exchange) error {
 		var in In
-		if err := x.json.into(x.body, &in); err != nil {
+		if err := x.decoder.into(x.body, &in); err != nil {
 			return err
 		}
 		return handle(s, x, &in)
 	}
 }
 
-// optionalBody is body for a route that takes no body for an empty object.
-func optionalBody[In any](handle func(*Server, *exchange, *In) error) handler {
-	withBody := body(handle)
+// withOptionalBody is like withBody, but treats a missing body as an empty object.
+func withOptionalBody[In any](handle func(*Server, *exchange, *In) error) handler {
+	withBody := withBody(handle)
 	return func(s *Server, x *exchange) error {
 		if len(x.body) > 0 {
 			return withBody(s, x)
@@ -25,11 +34,11 @@ func optionalBody[In any](handle func(*Server, *exchange, *In) error) handler {
 	}
 }
 
-// noBody returns a handler whose body must be absent or an empty object.
-func noBody(handle handler) handler {
+// withoutBody returns a handler whose body must be absent or an empty object.
+func withoutBody(handle handler) handler {
 	return func(s *Server, x *exchange) error {
 		if len(x.body) > 0 {
-			if err := x.json.object(x.body, nil); err != nil {
+			if err := x.decoder.object(x.body, nil); err != nil {
 				return err
 			}
 		}
@@ -37,23 +46,92 @@ func noBody(handle handler) handler {
 	}
 }
 
-// answerAs answers with the result of a use case, as the API writes it.
-func answerAs[T, W any](x *exchange, show func(T) W) func(T, error) error {
+// respondAs returns a function that converts the result of a use case to its wire type and responds with it.
+func respondAs[T, W any](x *exchange, convert func(T) W) func(T, error) error {
 	return func(result T, err error) error {
 		if err != nil {
 			return err
 		}
-		return x.answer(show(result))
+		return x.respond(convert(result))
 	}
 }
 
-// answerOr answers with a wire type, or with an error.
-func (x *exchange) answerOr(v any, err error) error {
+// respondOrError responds with a wire type, unless err is set.
+func (x *exchange) respondOrError(v any, err error) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(v)
+	return x.respond(v)
 }
 
-// done answers an act without a result by an empty object.
-func (x *exchange) done(err error) error { return x.answerOr(struct{}{}, err) }
+// respondEmpty responds with an empty object, unless err is set.
+func (x *exchange) respondEmpty(err error) error { return x.respondOrError(struct{}{}, err) }
+
+// respond encodes a wire type as the response body.
+func (x *exchange) respond(v any) error {
+	body, err := json.Marshal(v, json.Deterministic(true))
+	if err != nil {
+		return err
+	}
+	x.out = append(grow(x.out, len(body)), body...)
+	if x.route.secretResponse {
+		clear(body)
+	}
+	return nil
+}
+
+// setCreated sets the status 201 Created and the location of the new resource.
+func (x *exchange) setCreated(path string) {
+	x.status = http.StatusCreated
+	x.w.Header()["Location"] = []string{path}
+}
+
+// redirect sends a browser elsewhere.
+func (x *exchange) redirect(status int, to string) error {
+	x.status = status
+	x.w.Header()["Location"] = []string{to}
+	return x.respondEmpty(nil)
+}
+
+// appendJSON appends the JSON encoding of a value to the response.
+func (x *exchange) appendJSON(v any) error {
+	text, err := json.Marshal(v, json.Deterministic(true))
+	x.out = append(x.out, text...)
+	return err
+}
+
+// newObjectWriter starts a response whose byte strings have the given total size.
+func (x *exchange) newObjectWriter(size int) objectWriter {
+	return append(grow(x.out, standard.EncodedLen(size)+responseOverhead), '{')
+}
+
+// respondError makes an error the response. It is recorded first unless a use case of the engine has already done so.
+func (x *exchange) respondError(err error) {
+	s := x.server
+	if x.route.audited() && x.call.Receipt.Sequence == 0 && !x.call.Counted && fault.Of(err) != fault.AuditUnavailable {
+		// The record is written even when the caller has gone.
+		ctx := context.WithoutCancel(x.r.Context())
+		if resp := s.config.Engine.Refuse(ctx, &x.call, x.route.action, x.resource(), err); resp != nil {
+			err = resp
+		}
+	}
+	p := problemOf(err)
+	p.RequestID = x.call.RequestID
+	p.Instance = requestInstance + x.call.RequestID
+	p.State = s.config.State().State
+	x.problemCode, x.err = p.Code, err
+
+	h := x.w.Header()
+	switch p.Status {
+	case http.StatusUnauthorized:
+		h["Www-Authenticate"] = challenge
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		h["Retry-After"] = retryAfterOf(err)
+	}
+	body, err := json.Marshal(p)
+	if err != nil {
+		panic(err) // a struct of strings, numbers and booleans
+	}
+	x.out = append(x.out[:0], body...)
+	x.status, x.contentType = p.Status, problemJSON
+}

@@ -10,30 +10,30 @@ import (
 )
 
 // live reports that the process answers. It checks nothing else: a node must not be restarted because its HSM is unavailable.
-func (s *Server) live(x *exchange) error { return x.answer(wire.Health{Status: "ok"}) }
+func (s *Server) live(x *exchange) error { return x.respond(wire.Health{Status: "ok"}) }
 
 // ready reports whether the node can serve requests.
 func (s *Server) ready(x *exchange) error {
 	err := s.config.Ready()
 	if err == nil && !s.draining.Load() {
-		return x.answer(wire.Health{Status: "ok"})
+		return x.respond(wire.Health{Status: "ok"})
 	}
-	answer := wire.Health{Status: "unavailable"}
+	resp := wire.Health{Status: "unavailable"}
 	var why *fault.Error
 	switch {
 	case errors.As(err, &why):
-		answer.Reason = why.Detail
+		resp.Reason = why.Detail
 	case err == nil:
-		answer.Reason = "the node is shutting down"
+		resp.Reason = "the node is shutting down"
 	}
 	x.status = http.StatusServiceUnavailable
 	x.w.Header()["Retry-After"] = retryAfter
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-// state describes the node's state, the reason and the next step, for people.
-func (s *Server) state(x *exchange) error {
-	return x.answer(s.health())
+// getState describes the node's state, the reason and the next step, for people.
+func (s *Server) getState(x *exchange) error {
+	return x.respond(s.health())
 }
 
 // health is the state with everything that needs a person.
@@ -55,8 +55,8 @@ var openAPIDocument []byte
 // OpenAPI returns the document that describes this API, in YAML. The caller must not change it.
 func OpenAPI() []byte { return openAPIDocument }
 
-func (s *Server) openAPI(x *exchange) error {
-	x.out, x.shared = openAPIDocument, true
+func (s *Server) getOpenAPI(x *exchange) error {
+	x.out, x.outShared = openAPIDocument, true
 	x.contentType = applicationYAML
 	return nil
 }

@@ -24,50 +24,50 @@ const incidentsPath = "/api/v1/incidents"
 // incidentRoutes are the routes of incidents.
 func incidentRoutes(l Limits) []route {
 	return []route{
-		changing(l, "POST", incidentsPath+"/application", rights.ContainApplication, body((*Server).containApplication)),
-		changing(l, "POST", incidentsPath+"/person", rights.ContainPerson, body((*Server).containPerson)),
-		changing(l, "POST", incidentsPath+"/node", rights.ContainNode, body((*Server).containNode)),
-		changing(l, "POST", incidentsPath+"/recovery", rights.ContainRecovered, body((*Server).containRecovered)),
+		writeRoute(l, "POST", incidentsPath+"/application", rights.ContainApplication, withBody((*Server).containApplication)),
+		writeRoute(l, "POST", incidentsPath+"/person", rights.ContainPerson, withBody((*Server).containPerson)),
+		writeRoute(l, "POST", incidentsPath+"/node", rights.ContainNode, withBody((*Server).containNode)),
+		writeRoute(l, "POST", incidentsPath+"/recovery", rights.ContainRecovered, withBody((*Server).containRecovered)),
 	}
 }
 
 func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) error {
 	plan, err := s.config.Engine.ContainApplication(x.r.Context(), &x.call, in.Application, in.Disable, in.Plan)
-	return x.answerPlan(plan, in.Plan != "", err)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
 func (s *Server) containPerson(x *exchange, in *wire.PersonIncident) error {
 	plan, err := s.config.Engine.ContainPerson(x.r.Context(), &x.call, in.User, people.PersonIncident{
 		Left: in.Left, Revoke: in.RevokeApplications, Heir: in.HandOverTo,
 	}, in.Plan)
-	return x.answerPlan(plan, in.Plan != "", err)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
 func (s *Server) containNode(x *exchange, in *wire.NodeIncident) error {
 	plan, err := s.config.Engine.ContainNode(x.r.Context(), &x.call, in.Node, in.Force, in.Plan)
-	return x.answerPlan(plan, in.Plan != "", err)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
 func (s *Server) containRecovered(x *exchange, in *wire.RecoveryIncident) error {
 	plan, err := s.config.Engine.ContainRecovered(x.r.Context(), &x.call, in.Who, in.Plan)
-	return x.answerPlan(plan, in.Plan != "", err)
+	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
-func (x *exchange) answerPlan(plan *incident.Plan, done bool, err error) error {
+func (x *exchange) respondIncidentPlan(plan *incident.Plan, done bool, err error) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wirePlan(plan, done))
+	return x.respond(wirePlan(plan, done))
 }
 
-// maxThings bounds the things of one kind that a plan lists. Count has their full number.
-const maxThings = 100
+// maxPlanEntries limits how many entries of one kind a plan lists. Count has their full number.
+const maxPlanEntries = 100
 
 func wirePlan(p *incident.Plan, done bool) wire.IncidentPlan {
 	items := func(list []incident.Item) []wire.IncidentItem {
 		out := make([]wire.IncidentItem, 0, len(list))
 		for _, i := range list {
-			things := i.Things[:min(len(i.Things), maxThings)]
+			things := i.Things[:min(len(i.Things), maxPlanEntries)]
 			out = append(out, wire.IncidentItem{What: i.What, Count: len(i.Things), Things: things, Next: i.Next})
 		}
 		return out
@@ -78,8 +78,8 @@ func wirePlan(p *incident.Plan, done bool) wire.IncidentPlan {
 	}
 }
 
-// newPlan returns the current plan of an act that was refused because its plan has changed.
-func newPlan(err error) *wire.IncidentPlan {
+// changedIncidentPlan returns the current incident plan if err reports that the plan has changed.
+func changedIncidentPlan(err error) *wire.IncidentPlan {
 	changed, ok := errors.AsType[*usecase.PlanChanged](err)
 	if !ok {
 		return nil

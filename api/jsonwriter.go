@@ -1,17 +1,10 @@
 package api
 
-import (
-	"strconv"
-)
+import "strconv"
 
 // objectWriter appends the members of a JSON object, for answers that hold secrets: their bytes go straight to where they are
 // sent from, and to no buffer of a library. Tests hold each answer equal to what its wire type encodes to.
 type objectWriter []byte
-
-// object begins an answer whose byte strings have so many bytes together.
-func (x *exchange) object(size int) objectWriter {
-	return append(grow(x.out, standard.EncodedLen(size)+overhead), '{')
-}
 
 // secret appends a byte string and overwrites it.
 func (w *objectWriter) secret(name string, b []byte) {

@@ -21,43 +21,43 @@ func (s *Server) createImport(x *exchange, in *wire.CreateImportRequest) error {
 	protection := keys.Host
 	if in.Protection != "" {
 		if protection = keys.ParseProtection(in.Protection); protection == keys.ProtectionUnknown {
-			return errProtection()
+			return invalidProtection()
 		}
 	}
 	pair, err := s.config.Engine.CreateImport(x.r.Context(), &x.call, protection)
 	if err != nil {
 		return err
 	}
-	x.created(importsPath + "/" + pair.ID)
-	return x.answer(wire.ImportResponse{
+	x.setCreated(importsPath + "/" + pair.ID)
+	return x.respond(wire.ImportResponse{
 		ImportID: pair.ID, Protection: pair.Protection.String(), OAEPHash: string(pair.Hash),
 		PublicKey: string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: pair.Public})),
-		ExpiresAt: milliseconds(pair.ExpiresAt),
+		ExpiresAt: formatUnixMilli(pair.ExpiresAt),
 	})
 }
 
-func (s *Server) imports(x *exchange) error {
-	return answerList(x, "imports", s.config.Engine.Imports, func(i *keys.Import) wire.Import {
+func (s *Server) listImports(x *exchange) error {
+	return respondList(x, "imports", s.config.Engine.Imports, func(i *keys.Import) wire.Import {
 		return wire.Import{
-			ImportID: i.ID, Protection: i.Protection.String(), CreatedBy: i.CreatedBy, CreatedAt: milliseconds(i.CreatedAt),
-			ExpiresAt: milliseconds(i.ExpiresAt),
+			ImportID: i.ID, Protection: i.Protection.String(), CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt),
+			ExpiresAt: formatUnixMilli(i.ExpiresAt),
 		}
 	})
 }
 
-func (s *Server) dropImport(x *exchange) error {
-	return x.done(s.config.Engine.DropImport(x.r.Context(), &x.call, x.params.ByName("import")))
+func (s *Server) deleteImport(x *exchange) error {
+	return x.respondEmpty(s.config.Engine.DropImport(x.r.Context(), &x.call, x.params.ByName("import")))
 }
 
 func (s *Server) importKey(x *exchange, in *wire.ImportKeyRequest) error {
-	spec, err := keySpec(&in.CreateKeyRequest)
+	spec, err := parseKeySpec(&in.CreateKeyRequest)
 	if err != nil {
 		return err
 	}
 	info, err := s.config.Engine.ImportKey(x.r.Context(), &x.call, spec, engine.ImportRequest{
 		Import: x.params.ByName("import"), Wrapped: in.WrappedKey, Public: in.PublicKey,
 	})
-	return x.answerNewKey(&info, err)
+	return x.respondCreatedKey(&info, err)
 }
 
 func (s *Server) importLegacy(x *exchange, in *wire.LegacyImportRequest) error {
@@ -78,32 +78,32 @@ func (s *Server) importLegacy(x *exchange, in *wire.LegacyImportRequest) error {
 		return err
 	}
 	x.status = http.StatusCreated
-	return x.answer(wire.LegacyImportResponse{Master: res.Master, Keys: res.Keys})
+	return x.respond(wire.LegacyImportResponse{Master: res.Master, Keys: res.Keys})
 }
 
-func (s *Server) legacies(x *exchange) error {
+func (s *Server) listLegacyImports(x *exchange) error {
 	list, err := s.config.Engine.Legacies(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
-	answer := wire.LegacyImportsResponse{Imports: make([]wire.LegacyImport, 0, len(list))}
+	resp := wire.LegacyImportsResponse{Imports: make([]wire.LegacyImport, 0, len(list))}
 	for _, info := range list {
 		one := wire.LegacyImport{
-			Master: info.Master.Number, CreatedAt: milliseconds(info.Master.CreatedAt), Contexts: make([]wire.LegacyContext, 0, len(info.Contexts)),
-			DestroyAt: optionalTime(info.Master.DestroyAt),
+			Master: info.Master.Number, CreatedAt: formatUnixMilli(info.Master.CreatedAt), Contexts: make([]wire.LegacyContext, 0, len(info.Contexts)),
+			DestroyAt: formatOptionalTime(info.Master.DestroyAt),
 		}
 		for _, c := range info.Contexts {
 			one.Contexts = append(one.Contexts, wire.LegacyContext{
-				Context: c.Name, Keys: c.Keys, HybridKeys: c.HybridKeys, Opened: c.Usage.Processed, LastOpenedAt: optionalTime(c.Usage.LastProcess),
+				Context: c.Name, Keys: c.Keys, HybridKeys: c.HybridKeys, Opened: c.Usage.Processed, LastOpenedAt: formatOptionalTime(c.Usage.LastProcess),
 			})
 		}
-		answer.Imports = append(answer.Imports, one)
+		resp.Imports = append(resp.Imports, one)
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-// legacyNumber returns the number of the imported master key in the request path.
-func legacyNumber(x *exchange) (uint32, error) {
+// parseLegacyMasterNumber returns the number of the imported master key in the request path.
+func parseLegacyMasterNumber(x *exchange) (uint32, error) {
 	number, err := strconv.ParseUint(x.params.ByName("master"), 10, 32)
 	if err != nil {
 		return 0, fault.New(fault.NotFound, "api.legacy", "there is no imported master key with this number")
@@ -112,21 +112,21 @@ func legacyNumber(x *exchange) (uint32, error) {
 }
 
 func (s *Server) cancelLegacyDestruction(x *exchange) error {
-	number, err := legacyNumber(x)
+	number, err := parseLegacyMasterNumber(x)
 	if err != nil {
 		return err
 	}
-	return x.done(s.config.Engine.CancelLegacyDestruction(x.r.Context(), &x.call, number))
+	return x.respondEmpty(s.config.Engine.CancelLegacyDestruction(x.r.Context(), &x.call, number))
 }
 
 func (s *Server) destroyLegacy(x *exchange, in *wire.CompromiseRequest) error {
-	number, err := legacyNumber(x)
+	number, err := parseLegacyMasterNumber(x)
 	if err != nil {
 		return err
 	}
 	approval, err := s.config.Engine.DestroyLegacy(x.r.Context(), &x.call, number, in.Reason)
 	if err == nil && approval != nil {
-		return x.waits(approval)
+		return x.respondPendingApproval(approval)
 	}
-	return x.done(err)
+	return x.respondEmpty(err)
 }

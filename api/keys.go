@@ -2,7 +2,6 @@ package api
 
 import (
 	"crypto/fips140"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -18,35 +17,35 @@ import (
 
 const keysPath = "/api/v1/keys"
 
-func (s *Server) keys(x *exchange) error {
-	return answerList(x, "keys", s.config.Engine.Keys, wireKey, "prefix")
+func (s *Server) listKeys(x *exchange) error {
+	return respondList(x, "keys", s.config.Engine.Keys, wireKey, "prefix")
 }
 
-func (s *Server) key(x *exchange) error {
-	return answerAs(x, wireKey)(s.config.Engine.Key(x.r.Context(), &x.call, x.params.ByName("key")))
+func (s *Server) getKey(x *exchange) error {
+	return respondAs(x, wireKey)(s.config.Engine.Key(x.r.Context(), &x.call, x.params.ByName("key")))
 }
 
 func (s *Server) createKey(x *exchange, in *wire.CreateKeyRequest) error {
-	spec, err := keySpec(in)
+	spec, err := parseKeySpec(in)
 	if err != nil {
 		return err
 	}
 	info, err := s.config.Engine.CreateKey(x.r.Context(), &x.call, spec)
-	return x.answerNewKey(&info, err)
+	return x.respondCreatedKey(&info, err)
 }
 
 func (s *Server) rotateKey(x *exchange) error {
-	return answerAs(x, wireKey)(s.config.Engine.RotateKey(x.r.Context(), &x.call, x.params.ByName("key")))
+	return respondAs(x, wireKey)(s.config.Engine.RotateKey(x.r.Context(), &x.call, x.params.ByName("key")))
 }
 
 func setKeyDisabled(disabled bool) handler {
-	return noBody(func(s *Server, x *exchange) error {
-		return answerAs(x, wireKey)(s.config.Engine.SetKeyDisabled(x.r.Context(), &x.call, x.params.ByName("key"), disabled))
+	return withoutBody(func(s *Server, x *exchange) error {
+		return respondAs(x, wireKey)(s.config.Engine.SetKeyDisabled(x.r.Context(), &x.call, x.params.ByName("key"), disabled))
 	})
 }
 
-// keySpec reads what a new key is to be.
-func keySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
+// parseKeySpec converts a request to create a key.
+func parseKeySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
 	spec := engine.KeySpec{
 		Name: in.Name, Context: in.Context, Description: in.Description, Algorithm: in.Algorithm,
 		Purpose: keys.ParsePurpose(in.Purpose), Protection: keys.ParseProtection(in.Protection),
@@ -55,26 +54,26 @@ func keySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
 	case in.Purpose != "" && spec.Purpose == keys.PurposeUnknown:
 		return spec, malformedField("purpose", "is none of sign, mac, kem, agree, encrypt")
 	case in.Protection != "" && spec.Protection == keys.ProtectionUnknown:
-		return spec, errProtection()
+		return spec, invalidProtection()
 	}
 	return spec, nil
 }
 
-func errProtection() error { return malformedField("protection", "is neither host nor hsm") }
+func invalidProtection() error { return malformedField("protection", "is neither host nor hsm") }
 
-func (x *exchange) answerNewKey(info *engine.KeyInfo, err error) error {
+func (x *exchange) respondCreatedKey(info *engine.KeyInfo, err error) error {
 	if err != nil {
 		return err
 	}
-	x.created(keysPath + "/" + info.Record.Name)
-	return x.answer(wireKey(*info))
+	x.setCreated(keysPath + "/" + info.Record.Name)
+	return x.respond(wireKey(*info))
 }
 
 func wireKey(info engine.KeyInfo) wire.Key {
 	o := info.Record
 	out := wire.Key{
 		Name: o.Name, Context: o.Context, Description: o.Description, Purpose: o.Purpose.String(), Algorithm: string(o.Algorithm),
-		Protection: o.Protection.String(), Status: "active", KeyID: o.ActiveKey, CreatedAt: milliseconds(o.CreatedAt),
+		Protection: o.Protection.String(), Status: "active", KeyID: o.ActiveKey, CreatedAt: formatUnixMilli(o.CreatedAt),
 		FIPS: keyFIPS(o), Versions: make([]wire.KeyVersion, 0, len(info.Versions)),
 	}
 	if o.Disabled {
@@ -82,7 +81,7 @@ func wireKey(info engine.KeyInfo) wire.Key {
 	}
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{
-			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported, CreatedAt: milliseconds(v.CreatedAt),
+			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported, CreatedAt: formatUnixMilli(v.CreatedAt),
 			PublicKey: v.Public,
 		})
 	}
@@ -101,9 +100,9 @@ func keyFIPS(o *keys.Object) wire.KeyFIPS {
 	return f
 }
 
-// publicKey answers with the public half of the version that protects, or of the one that the query names.
-func (s *Server) publicKey(x *exchange) error {
-	number, err := versionOf(x.r.URL.RawQuery)
+// getPublicKey returns the public key of the active version, or of the version that the query names.
+func (s *Server) getPublicKey(x *exchange) error {
+	number, err := parseVersionQuery(x.r.URL.RawQuery)
 	if err != nil {
 		return err
 	}
@@ -113,21 +112,22 @@ func (s *Server) publicKey(x *exchange) error {
 	}
 	for _, v := range info.Versions {
 		if v.Number == number || number == 0 && v.ID == info.Record.ActiveKey {
-			return x.answerPublic(v)
+			return x.respondPublicKey(v)
 		}
 	}
 	return fault.New(fault.NotFound, "api.key", "the key has no such version")
 }
 
-// versionOf reads the query of publicKey: nothing, or version=N. It is 0 for the version that protects.
-func versionOf(query string) (uint32, error) {
+// parseVersionQuery parses the query of getPublicKey, which is empty or version=N. It is 0 for the version that
+// protects.
+func parseVersionQuery(query string) (uint32, error) {
 	if query == "" {
 		return 0, nil
 	}
 	values, err := url.ParseQuery(query)
 	given := values["version"]
 	if err != nil || len(values) != 1 || len(given) != 1 {
-		return 0, malformedQuery("version=N and nothing else")
+		return 0, invalidQuery("version=N and nothing else")
 	}
 	n, err := strconv.ParseUint(given[0], 10, 32)
 	if err != nil || n == 0 || given[0][0] == '0' {
@@ -139,36 +139,26 @@ func versionOf(query string) (uint32, error) {
 	return uint32(n), nil
 }
 
-func malformedQuery(takes string) error {
-	return fault.New(fault.Malformed, "api.query", "the query of this route is "+takes)
-}
-
-func (x *exchange) answerPublic(v *keys.Version) error {
+func (x *exchange) respondPublicKey(v *keys.Version) error {
 	if len(v.Public) == 0 {
 		return fault.New(fault.NotFound, "api.key", "the key is secret: it has no public half")
 	}
-	answer := wire.PublicKeyResponse{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), PublicKey: v.Public}
+	resp := wire.PublicKeyResponse{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), PublicKey: v.Public}
 	// Both say fault.Malformed of an algorithm that has no such form.
 	text, err := keyenc.PEM(v.Algorithm, v.Public)
 	if err != nil && fault.Of(err) != fault.Malformed {
 		return err
 	}
-	answer.PEM = string(text)
+	resp.PEM = string(text)
 	jwk, err := keyenc.JWK(v.Algorithm, v.ID, v.Public)
 	switch {
 	case err == nil:
-		err = json.Unmarshal(jwk, &answer.JWK)
+		err = json.Unmarshal(jwk, &resp.JWK)
 	case fault.Of(err) == fault.Malformed:
 		err = nil
 	}
 	if err != nil {
 		return err
 	}
-	return x.answer(answer)
-}
-
-// created answers with a new resource and its location.
-func (x *exchange) created(path string) {
-	x.status = http.StatusCreated
-	x.w.Header()["Location"] = []string{path}
+	return x.respond(resp)
 }

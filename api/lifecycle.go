@@ -36,51 +36,51 @@ type LifecycleEngine interface {
 // lifecycleRoutes are the routes of key lifecycles.
 func lifecycleRoutes(l Limits) []route {
 	act := func(name string, action rights.Action, handle handler) route {
-		return changing(l, http.MethodPost, versionsPath+"/:version/"+name, action, handle)
+		return writeRoute(l, http.MethodPost, versionsPath+"/:version/"+name, action, handle)
 	}
 	return []route{
-		listRow(l, contextsPath+"/:context/versions", rights.ListVersions, (*Server).contextVersions),
-		listRow(l, keysPath+"/:key/versions", rights.ListVersions, (*Server).keyVersions),
-		listRow(l, usagePath, rights.KeyUsage, (*Server).keyUsage),
-		reading(l, versionsPath+"/:version", rights.ListVersions, (*Server).version),
+		listRoute(l, contextsPath+"/:context/versions", rights.ListVersions, (*Server).listContextVersions),
+		listRoute(l, keysPath+"/:key/versions", rights.ListVersions, (*Server).listKeyVersions),
+		listRoute(l, usagePath, rights.KeyUsage, (*Server).listKeyUsage),
+		getRoute(l, versionsPath+"/:version", rights.ListVersions, (*Server).getVersion),
 		act("suspend", rights.SuspendVersion, versionChange(LifecycleEngine.SuspendVersion)),
 		act("resume", rights.ResumeVersion, versionChange(LifecycleEngine.ResumeVersion)),
 		act("deactivate", rights.DeactivateVersion, versionChange(LifecycleEngine.DeactivateVersion)),
-		act("compromise", rights.CompromiseVersion, body((*Server).compromiseVersion)),
-		act("destroy", rights.DestroyVersion, body((*Server).destroyVersion)),
+		act("compromise", rights.CompromiseVersion, withBody((*Server).compromiseVersion)),
+		act("destroy", rights.DestroyVersion, withBody((*Server).destroyVersion)),
 		act("cancel-destroy", rights.CancelDestruction, versionChange(LifecycleEngine.CancelDestruction)),
-		changing(l, http.MethodPut, contextsPath+"/:context/minimum-version", rights.SetMinimumVersion, body((*Server).contextMinimum)),
-		changing(l, http.MethodPut, keysPath+"/:key/minimum-version", rights.SetMinimumVersion, body((*Server).keyMinimum)),
-		changing(l, http.MethodPut, keysPath+"/:key/rotation", rights.SetKeyRotation, body((*Server).keyRotation)),
+		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rights.SetMinimumVersion, withBody((*Server).setContextMinimumVersion)),
+		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rights.SetMinimumVersion, withBody((*Server).setKeyMinimumVersion)),
+		writeRoute(l, http.MethodPut, keysPath+"/:key/rotation", rights.SetKeyRotation, withBody((*Server).setKeyRotation)),
 	}
 }
 
-func (s *Server) version(x *exchange) error {
-	return answerAs(x, wireVersion)(s.config.Engine.Version(x.r.Context(), &x.call, x.params.ByName("version")))
+func (s *Server) getVersion(x *exchange) error {
+	return respondAs(x, wireVersion)(s.config.Engine.Version(x.r.Context(), &x.call, x.params.ByName("version")))
 }
 
-func (s *Server) contextVersions(x *exchange) error {
-	return x.answerVersions(s.config.Engine.ContextVersions, x.params.ByName("context"))
+func (s *Server) listContextVersions(x *exchange) error {
+	return x.respondVersions(s.config.Engine.ContextVersions, x.params.ByName("context"))
 }
 
-func (s *Server) keyVersions(x *exchange) error {
-	return x.answerVersions(s.config.Engine.KeyVersions, x.params.ByName("key"))
+func (s *Server) listKeyVersions(x *exchange) error {
+	return x.respondVersions(s.config.Engine.KeyVersions, x.params.ByName("key"))
 }
 
-// keyUsage may be asked for one context.
-func (s *Server) keyUsage(x *exchange) error {
-	return x.answerVersions(s.config.Engine.KeyUsage, "", "context")
+// listKeyUsage lists key usage, optionally for one context.
+func (s *Server) listKeyUsage(x *exchange) error {
+	return x.respondVersions(s.config.Engine.KeyUsage, "", "context")
 }
 
-// answerVersions lists versions of what has the name, or the query's context.
-func (x *exchange) answerVersions(
-	use func(context.Context, *usecase.Call, string, usecase.Part) (usecase.List[engine.VersionInfo], error), name string, further ...string,
+// respondVersions lists versions of what has the name, or the query's context.
+func (x *exchange) respondVersions(
+	use func(context.Context, *usecase.Call, string, usecase.Part) (usecase.List[engine.VersionInfo], error), name string, extraParams ...string,
 ) error {
-	p, err := x.page(further...)
+	p, err := x.parsePage(extraParams...)
 	if err != nil {
 		return err
 	}
-	return answerPage(x, &p, "versions", func(ctx context.Context, c *usecase.Call, part usecase.Part) (usecase.List[engine.VersionInfo], error) {
+	return respondPage(x, &p, "versions", func(ctx context.Context, c *usecase.Call, part usecase.Part) (usecase.List[engine.VersionInfo], error) {
 		return use(ctx, c, cmp.Or(name, p.context), part)
 	}, wireVersion)
 }
@@ -89,13 +89,13 @@ func (x *exchange) answerVersions(
 func versionChange(
 	act func(LifecycleEngine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
 ) handler {
-	return optionalBody(func(s *Server, x *exchange, in *wire.VersionChangeRequest) error {
-		return answerAs(x, wireVersion)(act(s.config.Engine, x.r.Context(), &x.call, x.params.ByName("version"), in.Reason))
+	return withOptionalBody(func(s *Server, x *exchange, in *wire.VersionChangeRequest) error {
+		return respondAs(x, wireVersion)(act(s.config.Engine, x.r.Context(), &x.call, x.params.ByName("version"), in.Reason))
 	})
 }
 
 func (s *Server) compromiseVersion(x *exchange, in *wire.CompromiseRequest) error {
-	return answerAs(x, wireVersion)(s.config.Engine.CompromiseVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason))
+	return respondAs(x, wireVersion)(s.config.Engine.CompromiseVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason))
 }
 
 func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
@@ -104,34 +104,34 @@ func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
 	case err != nil:
 		return err
 	case out.Approval != nil:
-		return x.waits(out.Approval)
+		return x.respondPendingApproval(out.Approval)
 	}
-	answer := wire.DestroyResponse{Version: wireVersion(out.Version), Warnings: out.Warnings}
-	if answer.Warnings == nil {
-		answer.Warnings = []string{}
+	resp := wire.DestroyResponse{Version: wireVersion(out.Version), Warnings: out.Warnings}
+	if resp.Warnings == nil {
+		resp.Warnings = []string{}
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-func (s *Server) contextMinimum(x *exchange, in *wire.MinimumVersion) error {
-	return x.answerOr(in, s.config.Engine.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
+func (s *Server) setContextMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
+	return x.respondOrError(in, s.config.Engine.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
 }
 
-func (s *Server) keyMinimum(x *exchange, in *wire.MinimumVersion) error {
-	return x.answerOr(in, s.config.Engine.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
+func (s *Server) setKeyMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
+	return x.respondOrError(in, s.config.Engine.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
 }
 
-func (s *Server) keyRotation(x *exchange, in *wire.KeyRotation) error {
-	return x.answerOr(in, s.config.Engine.SetKeyRotation(x.r.Context(), &x.call, x.params.ByName("key"), in.Days))
+func (s *Server) setKeyRotation(x *exchange, in *wire.KeyRotation) error {
+	return x.respondOrError(in, s.config.Engine.SetKeyRotation(x.r.Context(), &x.call, x.params.ByName("key"), in.Days))
 }
 
 func wireVersion(info engine.VersionInfo) wire.Version {
 	v, u := info.Record, info.Usage
 	return wire.Version{
 		KeyID: v.ID, Version: v.Number, Context: v.Context, Key: v.Object, State: v.State.String(), Active: info.Active,
-		Algorithm: string(v.Algorithm), Imported: v.Imported, CreatedAt: milliseconds(v.CreatedAt),
-		DeactivatedAt: optionalTime(v.DeactivatedAt), DestroyAt: optionalTime(v.DestroyAt), DestroyedAt: optionalTime(v.DestroyedAt),
-		Reason: v.Reason, Protected: u.Protected, Processed: u.Processed, LastProtectedAt: optionalTime(u.LastProtect),
-		LastProcessedAt: optionalTime(u.LastProcess), Shreddable: info.Shreddable,
+		Algorithm: string(v.Algorithm), Imported: v.Imported, CreatedAt: formatUnixMilli(v.CreatedAt),
+		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(v.DestroyAt), DestroyedAt: formatOptionalTime(v.DestroyedAt),
+		Reason: v.Reason, Protected: u.Protected, Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
+		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable,
 	}
 }

@@ -10,13 +10,13 @@ import (
 // ServerLog returns the logger of http.Server. Failed handshakes are logged at debug level: port scans and load balancers cause
 // many.
 func ServerLog(l *slog.Logger) *log.Logger {
-	return log.New(serverLines{l}, "", 0)
+	return log.New(logWriter{l}, "", 0)
 }
 
-type serverLines struct{ log *slog.Logger }
+type logWriter struct{ log *slog.Logger }
 
 // Write takes one line.
-func (s serverLines) Write(line []byte) (int, error) {
+func (s logWriter) Write(line []byte) (int, error) {
 	level := slog.LevelWarn
 	if bytes.Contains(line, []byte("TLS handshake error")) {
 		level = slog.LevelDebug

@@ -13,8 +13,9 @@ import (
 // LogFilesPath is where the files of the signed audit logs begin, /tlog/NODE/FILE, if everybody may read them.
 const LogFilesPath = "/tlog/"
 
-// logFile answers with a checkpoint or a tile of a node's audit log. They have hashes alone. What is whole never changes.
-func (s *Server) logFile(w http.ResponseWriter, q *http.Request) {
+// serveLogFile serves a checkpoint or a tile of a node's audit log. They have hashes alone. What is whole never
+// changes.
+func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 	if q.Method != http.MethodGet && q.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
 		http.Error(w, "The files of the audit log can only be read.", http.StatusMethodNotAllowed)
@@ -40,22 +41,22 @@ func (s *Server) logFile(w http.ResponseWriter, q *http.Request) {
 	_, _ = w.Write(file) // #nosec G705 -- hashes, and no browser takes them for a page; who has gone asks again
 }
 
-// logFileTime bounds the wait for a turn and the reading of a file.
-const logFileTime = 5 * time.Second
+// logFileTimeout bounds the wait for a turn and the reading of a file.
+const logFileTimeout = 5 * time.Second
 
 // readLogFile reads a file when it is the turn of the network that asks. A tile may have to be made from the log, or fetched from another node:
 // that goes on beside all other requests, one after the other for each network and few at once for all.
 func (s *Server) readLogFile(q *http.Request, node, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(q.Context(), logFileTime)
+	ctx, cancel := context.WithTimeout(q.Context(), logFileTimeout)
 	defer cancel()
-	leave, ok := s.logReaders.Take(ctx, quota.NetworkOf(s.source(q)), logFileTime)
+	leave, ok := s.logFileLocks.Take(ctx, quota.NetworkOf(s.clientAddress(q)), logFileTimeout)
 	if !ok {
 		return nil, errLogBusy
 	}
 	defer leave()
 	select {
-	case s.logReads <- struct{}{}:
-		defer func() { <-s.logReads }()
+	case s.logFileSlots <- struct{}{}:
+		defer func() { <-s.logFileSlots }()
 	case <-ctx.Done():
 		return nil, errLogBusy
 	}

@@ -13,22 +13,22 @@ type OverviewEngine interface {
 	Waiting(ctx context.Context, call *usecase.Call) ([]engine.Waiting, error)
 }
 
-// overview answers how things are and what waits for the subject.
-func (s *Server) overview(x *exchange) error {
+// getOverview returns the node's status and the items that await the subject.
+func (s *Server) getOverview(x *exchange) error {
 	list, err := s.config.Engine.Waiting(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
 	health := s.health()
-	answer := wire.Overview{Summary: health.Summary, State: health.State, Reasons: health.Reasons, Waiting: make([]wire.Waiting, 0, len(list))}
+	resp := wire.Overview{Summary: health.Summary, State: health.State, Reasons: health.Reasons, Waiting: make([]wire.Waiting, 0, len(list))}
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve' or 'reject' with the same id."
 		if w.Kind == engine.WaitingJoin {
 			next = "Run 'cryptoserve cluster joins' and compare the fingerprint with the one on the new node."
 		}
-		answer.Waiting = append(answer.Waiting, wire.Waiting{
-			Kind: w.Kind, ID: w.ID, What: w.What, Due: milliseconds(w.Due.UnixMilli()), NextStep: next,
+		resp.Waiting = append(resp.Waiting, wire.Waiting{
+			Kind: w.Kind, ID: w.ID, What: w.What, Due: formatUnixMilli(w.Due.UnixMilli()), NextStep: next,
 		})
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }

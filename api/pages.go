@@ -10,14 +10,14 @@ import (
 // PagesPath is where the pages for people begin.
 const PagesPath = "/console"
 
-// front answers a request with a page for people, a file of an audit log, or by the route table.
-func (s *Server) front(w http.ResponseWriter, q *http.Request) {
+// serveHTTP dispatches a request to the console, the public audit log files or the route table.
+func (s *Server) serveHTTP(w http.ResponseWriter, q *http.Request) {
 	if s.pages != nil && isPage(q) {
-		s.page(w, q)
+		s.servePage(w, q)
 		return
 	}
 	if s.config.LogFiles != nil && strings.HasPrefix(q.URL.Path, LogFilesPath) {
-		s.logFile(w, q)
+		s.serveLogFile(w, q)
 		return
 	}
 	s.dispatch(w, q)
@@ -26,14 +26,14 @@ func (s *Server) front(w http.ResponseWriter, q *http.Request) {
 // pageBytes is what a page holds at most besides what every request does: a form that was sent, and what is made of it.
 const pageBytes = 96 << 10
 
-// page has a page answered when there is memory for it. Nobody knows yet who asks, so it counts for their network; the calls that the page
-// makes count for the person.
-func (s *Server) page(w http.ResponseWriter, q *http.Request) {
+// servePage reserves memory for a console page and serves it. Nobody knows yet who asks, so it counts for their
+// network; the calls that the page makes count for the person.
+func (s *Server) servePage(w http.ResponseWriter, q *http.Request) {
 	size, hold := int64(quota.RequestBytes), new(quota.Hold)
 	if q.ContentLength != 0 {
 		size += pageBytes
 	}
-	if err := s.memory.Take(hold, &quota.Caller{Network: quota.NetworkOf(s.source(q))}, size); err != nil {
+	if err := s.memory.Take(hold, &quota.Caller{Network: quota.NetworkOf(s.clientAddress(q))}, size); err != nil {
 		w.Header()["Retry-After"] = retryAfter
 		http.Error(w, "The node has too much to do. Nothing was done: try again in a moment.", http.StatusServiceUnavailable)
 		return

@@ -27,22 +27,22 @@ type PasskeyEngine interface {
 const (
 	passkeysPath = "/api/v1/passkeys" // #nosec G101 -- an address
 
-	longestState  = 2048
-	longestAnswer = 16 << 10
+	maxCeremonyStateBytes         = 2048
+	maxAuthenticatorResponseBytes = 16 << 10
 )
 
 // passkeyRoutes are the routes of passkeys.
 func passkeyRoutes(l Limits) []route {
-	begin := changing(l, http.MethodPost, "/api/v1/auth/passkey/begin", rights.AskPasskey, body((*Server).beginPasskeySignIn))
-	signIn := secretly(changing(l, http.MethodPost, "/api/v1/auth/passkey", rights.ShowPasskey, (*Server).signInWithPasskey))
-	begin.access, signIn.access = anybody, anybody
+	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rights.AskPasskey, withBody((*Server).beginPasskeySignIn))
+	signIn := withSecretResponse(writeRoute(l, http.MethodPost, "/api/v1/auth/passkey", rights.ShowPasskey, (*Server).signInWithPasskey))
+	begin.access, signIn.access = accessPublic, accessPublic
 	return []route{
 		begin, signIn,
-		listRow(l, passkeysPath, rights.ListPasskeys, (*Server).passkeys),
-		changing(l, http.MethodPost, passkeysPath+"/begin", rights.AddPasskey, (*Server).beginPasskey),
-		changing(l, http.MethodPost, passkeysPath, rights.AddPasskey, (*Server).addPasskey),
-		ending(l, passkeysPath+"/:passkey", rights.RemovePasskey, (*Server).removePasskey),
-		changing(l, http.MethodPost, usersPath+"/:user/remove-passkeys", rights.RemovePasskeys, noBody((*Server).removePasskeys)),
+		listRoute(l, passkeysPath, rights.ListPasskeys, (*Server).listPasskeys),
+		writeRoute(l, http.MethodPost, passkeysPath+"/begin", rights.AddPasskey, (*Server).beginPasskey),
+		writeRoute(l, http.MethodPost, passkeysPath, rights.AddPasskey, (*Server).addPasskey),
+		deleteRoute(l, passkeysPath+"/:passkey", rights.RemovePasskey, (*Server).removePasskey),
+		writeRoute(l, http.MethodPost, usersPath+"/:user/remove-passkeys", rights.RemovePasskeys, withoutBody((*Server).removePasskeys)),
 	}
 }
 
@@ -54,16 +54,16 @@ func (s *Server) relyingParty() (*passkey.RelyingParty, error) {
 	return s.config.Passkeys, nil
 }
 
-// passkeyAddress is where passkeys work; empty is nowhere.
-func (s *Server) passkeyAddress() string {
+// passkeyOrigin returns the origin for which passkeys are valid, or the empty string if they are disabled.
+func (s *Server) passkeyOrigin() string {
 	if s.config.Passkeys == nil {
 		return ""
 	}
 	return s.config.Passkeys.Origin()
 }
 
-// answerCeremony answers with a ceremony that the engine allows.
-func answerCeremony[T any](x *exchange, allowed T, err error, begin func(*passkey.RelyingParty, T) (passkey.Ceremony, error)) error {
+// respondCeremony begins a WebAuthn ceremony that the engine has allowed and responds with it.
+func respondCeremony[T any](x *exchange, allowed T, err error, begin func(*passkey.RelyingParty, T) (passkey.Ceremony, error)) error {
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func answerCeremony[T any](x *exchange, allowed T, err error, begin func(*passke
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.PasskeyCeremony{Options: string(c.Options), State: c.State})
+	return x.respond(wire.PasskeyCeremony{Options: string(c.Options), State: c.State})
 }
 
 func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequest) (err error) {
@@ -85,26 +85,26 @@ func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequ
 		}
 	}
 	u, err := s.config.Engine.BeginShowPasskey(x.r.Context(), &x.call)
-	return answerCeremony(x, u, err, (*passkey.RelyingParty).BeginShow)
+	return respondCeremony(x, u, err, (*passkey.RelyingParty).BeginShow)
 }
 
-var passkeyAnswerFields = []field{
-	{name: "state", kind: text, required: true, max: longestState}, {name: "answer", kind: text, required: true, max: longestAnswer},
+var passkeyResponseFields = []field{
+	{name: "state", kind: text, required: true, max: maxCeremonyStateBytes}, {name: "answer", kind: text, required: true, max: maxAuthenticatorResponseBytes},
 }
 
 // signInWithPasskey makes a new session. It takes the place of the one that the request brings where that is what the ceremony was for.
 func (s *Server) signInWithPasskey(x *exchange) error {
-	if err := x.json.object(x.body, passkeyAnswerFields); err != nil {
+	if err := x.decoder.object(x.body, passkeyResponseFields); err != nil {
 		return err
 	}
-	if err := x.sameOrigin(); err != nil {
+	if err := x.checkSameOrigin(); err != nil {
 		return err
 	}
 	party, err := s.relyingParty()
 	if err != nil {
 		return err
 	}
-	proof, err := party.FinishShow(x.json.values[0].text, []byte(x.json.values[1].text))
+	proof, err := party.FinishShow(x.decoder.values[0].text, []byte(x.decoder.values[1].text))
 	if err != nil {
 		return err
 	}
@@ -118,17 +118,17 @@ func (s *Server) signInWithPasskey(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.answerBoth(token, info)
+	return x.respondSessionWithCookie(token, info)
 }
 
-func (s *Server) passkeys(x *exchange) error {
-	return answerList(x, "passkeys", s.config.Engine.Passkeys, wirePasskey)
+func (s *Server) listPasskeys(x *exchange) error {
+	return respondList(x, "passkeys", s.config.Engine.Passkeys, wirePasskey)
 }
 
 func wirePasskey(k *directory.Passkey) wire.Passkey {
-	out := wire.Passkey{ID: k.ID, Name: k.Name, Site: k.RelyingParty, Synced: k.Synced, CreatedAt: milliseconds(k.CreatedAt)}
+	out := wire.Passkey{ID: k.ID, Name: k.Name, Site: k.RelyingParty, Synced: k.Synced, CreatedAt: formatUnixMilli(k.CreatedAt)}
 	if k.UsedAt != 0 {
-		out.UsedAt = milliseconds(k.UsedAt)
+		out.UsedAt = formatUnixMilli(k.UsedAt)
 	}
 	return out
 }
@@ -136,40 +136,40 @@ func wirePasskey(k *directory.Passkey) wire.Passkey {
 var beginPasskeyFields = []field{{name: "password", kind: hidden, max: people.PasswordMax}}
 
 func (s *Server) beginPasskey(x *exchange) error {
-	if err := x.json.object(x.body, beginPasskeyFields); err != nil {
+	if err := x.decoder.object(x.body, beginPasskeyFields); err != nil {
 		return err
 	}
-	owner, err := s.config.Engine.BeginPasskey(x.r.Context(), &x.call, x.json.values[0].bytes)
-	return answerCeremony(x, owner, err, func(p *passkey.RelyingParty, owner people.PasskeyOwner) (passkey.Ceremony, error) {
+	owner, err := s.config.Engine.BeginPasskey(x.r.Context(), &x.call, x.decoder.values[0].bytes)
+	return respondCeremony(x, owner, err, func(p *passkey.RelyingParty, owner people.PasskeyOwner) (passkey.Ceremony, error) {
 		return p.BeginAdd(owner, x.call.Subject.Session)
 	})
 }
 
-var addPasskeyFields = append([]field{{name: "name", kind: text, required: true, max: directory.PasskeyNameMax}}, passkeyAnswerFields...)
+var addPasskeyFields = append([]field{{name: "name", kind: text, required: true, max: directory.PasskeyNameMax}}, passkeyResponseFields...)
 
 func (s *Server) addPasskey(x *exchange) error {
-	if err := x.json.object(x.body, addPasskeyFields); err != nil {
+	if err := x.decoder.object(x.body, addPasskeyFields); err != nil {
 		return err
 	}
-	v, who := &x.json.values, x.call.Subject
+	v, caller := &x.decoder.values, x.call.Subject
 	k, err := s.config.Engine.AddPasskey(x.r.Context(), &x.call, v[0].text, func() (directory.Passkey, error) {
 		party, err := s.relyingParty()
 		if err != nil {
 			return directory.Passkey{}, err
 		}
-		return party.FinishAdd(v[1].text, []byte(v[2].text), who.ID, who.Session)
+		return party.FinishAdd(v[1].text, []byte(v[2].text), caller.ID, caller.Session)
 	})
 	if err != nil {
 		return err
 	}
-	x.created(passkeysPath + "/" + k.ID)
-	return x.answer(wirePasskey(k))
+	x.setCreated(passkeysPath + "/" + k.ID)
+	return x.respond(wirePasskey(k))
 }
 
 func (s *Server) removePasskey(x *exchange) error {
-	return x.done(s.config.Engine.RemovePasskey(x.r.Context(), &x.call, x.params.ByName("passkey")))
+	return x.respondEmpty(s.config.Engine.RemovePasskey(x.r.Context(), &x.call, x.params.ByName("passkey")))
 }
 
 func (s *Server) removePasskeys(x *exchange) error {
-	return x.done(s.config.Engine.RemovePasskeys(x.r.Context(), &x.call, x.params.ByName("user")))
+	return x.respondEmpty(s.config.Engine.RemovePasskeys(x.r.Context(), &x.call, x.params.ByName("user")))
 }

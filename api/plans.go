@@ -21,12 +21,12 @@ type ActEngine interface {
 	CheckPlan(ctx context.Context, call *usecase.Call, action rights.Action, seen string) error
 }
 
-func actRoutes(l Limits) []route {
-	return []route{changing(l, http.MethodPost, "/api/v1/plan", rights.PlanAct, body((*Server).planAct))}
+func planRoutes(l Limits) []route {
+	return []route{writeRoute(l, http.MethodPost, "/api/v1/plan", rights.PlanAct, withBody((*Server).planOperation))}
 }
 
-func (s *Server) planAct(x *exchange, in *wire.ActRequest) error {
-	return answerAs(x, wireActPlan)(s.config.Engine.PlanAct(x.r.Context(), &x.call, in.Act, in.Target))
+func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
+	return respondAs(x, wireActPlan)(s.config.Engine.PlanAct(x.r.Context(), &x.call, in.Act, in.Target))
 }
 
 func wireActPlan(p *danger.Plan) wire.ActPlan {
@@ -53,8 +53,8 @@ func (x *exchange) checkPlan() error {
 	return x.server.config.Engine.CheckPlan(x.r.Context(), &x.call, x.route.action, seen[0])
 }
 
-// newActPlan returns the current plan of an act that was refused because its plan has changed.
-func newActPlan(err error) *wire.ActPlan {
+// changedOperationPlan returns the current operation plan if err reports that the plan has changed.
+func changedOperationPlan(err error) *wire.ActPlan {
 	changed, ok := errors.AsType[*danger.Changed](err)
 	if !ok {
 		return nil

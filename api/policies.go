@@ -37,49 +37,49 @@ const (
 // policyRoutes are the routes of policies.
 func policyRoutes(l Limits) []route {
 	return []route{
-		reading(l, contextPath, rights.ListContexts, (*Server).context),
-		changing(l, http.MethodPut, contextPath, rights.ChangeContext, body((*Server).changeContext)),
-		ending(l, contextPath, rights.DeleteContext, (*Server).deleteContext),
-		changing(l, http.MethodPost, contextPath+"/disable", rights.DisableContext, setContextDisabled(true)),
-		changing(l, http.MethodPost, contextPath+"/enable", rights.EnableContext, setContextDisabled(false)),
-		changing(l, http.MethodPost, "/api/v1/context-explanations", rights.ExplainContext, body((*Server).explainContext)),
-		listRow(l, policiesPath, rights.ListPolicies, (*Server).policies),
-		changing(l, http.MethodPost, policiesPath, rights.CreatePolicy, body((*Server).createPolicy)),
-		changing(l, http.MethodPost, policiesPath+"/test", rights.TestPolicy, body((*Server).testPolicy)),
-		changing(l, http.MethodPost, policiesPath+"/replay", rights.ReplayPolicy, body((*Server).replayPolicy)),
-		reading(l, policyPath, rights.ReadPolicy, (*Server).policy),
-		changing(l, http.MethodPut, policyPath, rights.ChangePolicy, body((*Server).changePolicy)),
-		ending(l, policyPath, rights.DeletePolicy, (*Server).deletePolicy),
-		reading(l, "/api/v1/policy-defaults", rights.ListPolicies, (*Server).policyDefaults),
+		getRoute(l, contextPath, rights.ListContexts, (*Server).getContext),
+		writeRoute(l, http.MethodPut, contextPath, rights.ChangeContext, withBody((*Server).updateContext)),
+		deleteRoute(l, contextPath, rights.DeleteContext, (*Server).deleteContext),
+		writeRoute(l, http.MethodPost, contextPath+"/disable", rights.DisableContext, setContextDisabled(true)),
+		writeRoute(l, http.MethodPost, contextPath+"/enable", rights.EnableContext, setContextDisabled(false)),
+		writeRoute(l, http.MethodPost, "/api/v1/context-explanations", rights.ExplainContext, withBody((*Server).explainContext)),
+		listRoute(l, policiesPath, rights.ListPolicies, (*Server).listPolicies),
+		writeRoute(l, http.MethodPost, policiesPath, rights.CreatePolicy, withBody((*Server).createPolicy)),
+		writeRoute(l, http.MethodPost, policiesPath+"/test", rights.TestPolicy, withBody((*Server).testPolicy)),
+		writeRoute(l, http.MethodPost, policiesPath+"/replay", rights.ReplayPolicy, withBody((*Server).replayPolicy)),
+		getRoute(l, policyPath, rights.ReadPolicy, (*Server).getPolicy),
+		writeRoute(l, http.MethodPut, policyPath, rights.ChangePolicy, withBody((*Server).updatePolicy)),
+		deleteRoute(l, policyPath, rights.DeletePolicy, (*Server).deletePolicy),
+		getRoute(l, "/api/v1/policy-defaults", rights.ListPolicies, (*Server).listDefaultPolicies),
 	}
 }
 
-func (s *Server) policies(x *exchange) error {
-	return answerList(x, "policies", s.config.Engine.Policies, wirePolicy, "prefix")
+func (s *Server) listPolicies(x *exchange) error {
+	return respondList(x, "policies", s.config.Engine.Policies, wirePolicy, "prefix")
 }
 
-func (s *Server) policyDefaults(x *exchange) error {
+func (s *Server) listDefaultPolicies(x *exchange) error {
 	list, err := s.config.Engine.DefaultPolicies(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
-	answer := wire.PoliciesResponse{Policies: make([]wire.Policy, 0, len(list))}
+	resp := wire.PoliciesResponse{Policies: make([]wire.Policy, 0, len(list))}
 	for i := range list {
 		d := &list[i]
-		answer.Policies = append(answer.Policies, wire.Policy{
+		resp.Policies = append(resp.Policies, wire.Policy{
 			Name: d.Name, Description: d.Description, Expression: d.Expression, Message: d.Message,
-			Enforcement: d.Enforcement.String(), Contexts: some(d.Contexts), Operations: some(d.Operations), Enabled: !d.Disabled,
+			Enforcement: d.Enforcement.String(), Contexts: nonNil(d.Contexts), Operations: nonNil(d.Operations), Enabled: !d.Disabled,
 		})
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-func (s *Server) policy(x *exchange) error {
-	return answerAs(x, wirePolicy)(s.config.Engine.Policy(x.r.Context(), &x.call, x.params.ByName("policy")))
+func (s *Server) getPolicy(x *exchange) error {
+	return respondAs(x, wirePolicy)(s.config.Engine.Policy(x.r.Context(), &x.call, x.params.ByName("policy")))
 }
 
 func (s *Server) createPolicy(x *exchange, in *wire.CreatePolicyRequest) error {
-	spec, err := policySpec(in.Name, &in.PolicySpec)
+	spec, err := parsePolicySpec(in.Name, &in.PolicySpec)
 	if err != nil {
 		return err
 	}
@@ -87,12 +87,12 @@ func (s *Server) createPolicy(x *exchange, in *wire.CreatePolicyRequest) error {
 	if err != nil {
 		return err
 	}
-	x.created(policiesPath + "/" + info.Record.Name)
-	return x.answerPolicy(&info)
+	x.setCreated(policiesPath + "/" + info.Record.Name)
+	return x.respondPolicy(&info)
 }
 
-func (s *Server) changePolicy(x *exchange, in *wire.PolicySpec) error {
-	spec, err := policySpec(x.params.ByName("policy"), in)
+func (s *Server) updatePolicy(x *exchange, in *wire.PolicySpec) error {
+	spec, err := parsePolicySpec(x.params.ByName("policy"), in)
 	if err != nil {
 		return err
 	}
@@ -100,11 +100,11 @@ func (s *Server) changePolicy(x *exchange, in *wire.PolicySpec) error {
 	if err != nil {
 		return err
 	}
-	return x.answerPolicy(&info)
+	return x.respondPolicy(&info)
 }
 
 func (s *Server) deletePolicy(x *exchange) error {
-	return x.done(s.config.Engine.DeletePolicy(x.r.Context(), &x.call, x.params.ByName("policy")))
+	return x.respondEmpty(s.config.Engine.DeletePolicy(x.r.Context(), &x.call, x.params.ByName("policy")))
 }
 
 func (s *Server) testPolicy(x *exchange, in *wire.PolicyTestRequest) error {
@@ -115,47 +115,39 @@ func (s *Server) testPolicy(x *exchange, in *wire.PolicyTestRequest) error {
 	if err != nil {
 		return err
 	}
-	answer := wire.PolicyTestResponse{
-		Allowed: res.Allowed, Reason: res.Reason, Algorithm: res.Algorithm, Warnings: some(res.Warnings),
+	resp := wire.PolicyTestResponse{
+		Allowed: res.Allowed, Reason: res.Reason, Algorithm: res.Algorithm, Warnings: nonNil(res.Warnings),
 		Decisions: make([]wire.PolicyDecision, 0, len(res.Decisions)),
 	}
 	for _, d := range res.Decisions {
-		answer.Decisions = append(answer.Decisions, wire.PolicyDecision{
+		resp.Decisions = append(resp.Decisions, wire.PolicyDecision{
 			Policy: d.Policy, Enforcement: d.Enforcement.String(), Met: d.Met, Error: d.Error, Message: d.Message,
 		})
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-// policySpec reads what a policy is to be.
-func policySpec(name string, in *wire.PolicySpec) (engine.PolicySpec, error) {
+// parsePolicySpec converts a request to create or update a policy.
+func parsePolicySpec(name string, in *wire.PolicySpec) (engine.PolicySpec, error) {
 	spec := engine.PolicySpec{
 		Name: name, Description: in.Description, Expression: in.Expression, Message: in.Message, Contexts: in.Contexts,
 		Operations: in.Operations, Disabled: in.Enabled != nil && !*in.Enabled,
 	}
 	var err error
-	spec.Enforcement, err = enforcement("enforcement", in.Enforcement)
+	spec.Enforcement, err = parseEnforcement("enforcement", in.Enforcement)
 	return spec, err
 }
 
-func (x *exchange) answerPolicy(info *engine.PolicyInfo) error {
+func (x *exchange) respondPolicy(info *engine.PolicyInfo) error {
 	p := wirePolicy(info.Record)
 	p.Warnings = info.Warnings
-	return x.answer(p)
+	return x.respond(p)
 }
 
 func wirePolicy(p *directory.Policy) wire.Policy {
 	return wire.Policy{
 		Name: p.Name, Description: p.Description, Expression: p.Expression, Message: p.Message,
-		Enforcement: p.Enforcement.String(), Contexts: some(p.Contexts), Operations: some(p.Operations),
-		Enabled: p.Status == directory.Enabled, CreatedAt: milliseconds(p.CreatedAt), UpdatedAt: milliseconds(p.UpdatedAt),
+		Enforcement: p.Enforcement.String(), Contexts: nonNil(p.Contexts), Operations: nonNil(p.Operations),
+		Enabled: p.Status == directory.Enabled, CreatedAt: formatUnixMilli(p.CreatedAt), UpdatedAt: formatUnixMilli(p.UpdatedAt),
 	}
-}
-
-// some returns a list that is never null.
-func some(list []string) []string {
-	if list == nil {
-		return []string{}
-	}
-	return list
 }

@@ -7,30 +7,28 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/redact"
 )
 
-// problemType begins the type URI of each problem; the code follows (RFC 9457 section 3.1.1, RFC 8141).
-const problemType = "urn:cryptoserve:problem:"
+// typePrefix begins the type URI of each problem; the code follows (RFC 9457 section 3.1.1, RFC 8141).
+const typePrefix = "urn:cryptoserve:problem:"
 
 // requestInstance begins the URI of one occurrence of a problem; the request id follows.
 const requestInstance = "urn:cryptoserve:request:"
 
-// row is the HTTP form of a kind of failure.
-type row struct {
+// mapping is the HTTP form of a kind of failure.
+type mapping struct {
 	status int
 	title  string
 	// detail, if set, replaces the error's detail, so that the caller cannot distinguish causes.
 	detail string
 }
 
-// problems is the one map from kinds to HTTP.
-var problems = map[fault.Kind]row{
+// mappings is the one map from kinds to HTTP.
+var mappings = map[fault.Kind]mapping{
 	fault.Malformed:            {http.StatusBadRequest, "The request is malformed", ""},
 	fault.Unauthenticated:      {http.StatusUnauthorized, "Authentication is required", auth.Detail},
 	fault.Forbidden:            {http.StatusForbidden, "The subject may not do this", ""},
@@ -68,7 +66,7 @@ var challenge = []string{`Bearer realm="cryptoserve"`}
 
 // httpError is a refusal that only HTTP knows: it has a status and code of its own, and a kind for the audit log.
 type httpError struct {
-	row
+	mapping
 	code  string
 	cause *fault.Error
 }
@@ -79,25 +77,25 @@ func (e *httpError) Unwrap() error { return e.cause }
 var (
 	errNoRoute  = fault.New(fault.NotFound, "api.route", "there is no such route")
 	errNoMethod = &httpError{
-		row{http.StatusMethodNotAllowed, "The route does not have this method", ""}, "method-not-allowed",
+		mapping{http.StatusMethodNotAllowed, "The route does not have this method", ""}, "method-not-allowed",
 		fault.New(fault.Malformed, "api.route", "the header Allow lists the methods of this route"),
 	}
 	errMediaType = &httpError{
-		row{http.StatusUnsupportedMediaType, "The media type is not supported", ""}, "unsupported-media-type",
+		mapping{http.StatusUnsupportedMediaType, "The media type is not supported", ""}, "unsupported-media-type",
 		fault.New(fault.Malformed, "api.body", "the body must be application/json in UTF-8, without a content encoding"),
 	}
 	errLength = &httpError{
-		row{http.StatusLengthRequired, "The length of the body is required", ""}, "length-required",
+		mapping{http.StatusLengthRequired, "The length of the body is required", ""}, "length-required",
 		fault.New(fault.Malformed, "api.stream", "a range needs the Content-Length of the whole stream that it is a part of"),
 	}
 	errHeaders = &httpError{
-		row{http.StatusRequestHeaderFieldsTooLarge, "The headers are too large", ""}, "headers-too-large",
+		mapping{http.StatusRequestHeaderFieldsTooLarge, "The headers are too large", ""}, "headers-too-large",
 		fault.New(fault.TooLarge, "api.header", "the request line and the headers are too large together: bring associated data in a JSON "+
 			"body, and look for cookies and tokens that grew"),
 	}
 	errCrossOrigin = fault.New(fault.Forbidden, "api.origin", "a page of another site may not use the browser's session")
 	errRange       = &httpError{
-		row{http.StatusRequestedRangeNotSatisfiable, "There is no such range", ""}, "range-not-satisfiable",
+		mapping{http.StatusRequestedRangeNotSatisfiable, "There is no such range", ""}, "range-not-satisfiable",
 		fault.New(fault.Malformed, "api.stream", "the range begins behind the end of the plaintext"),
 	}
 )
@@ -111,13 +109,13 @@ func problemOf(err error) wire.Problem {
 	if kind == fault.Internal && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
 		kind = fault.Unavailable
 	}
-	r, code := problems[kind], kind.Code()
+	r, code := mappings[kind], kind.Code()
 	if h, ok := errors.AsType[*httpError](err); ok {
-		r, code = h.row, h.code
+		r, code = h.mapping, h.code
 	}
 	p := wire.Problem{
-		Type: problemType + code, Title: r.title, Status: r.status, Detail: r.detail, Code: code, Retryable: kind.Retryable(),
-		Plan: newPlan(err), ActPlan: newActPlan(err),
+		Type: typePrefix + code, Title: r.title, Status: r.status, Detail: r.detail, Code: code, Retryable: kind.Retryable(),
+		Plan: changedIncidentPlan(err), ActPlan: changedOperationPlan(err),
 	}
 	if e, ok := errors.AsType[*fault.Error](err); ok && r.detail == "" && e.Kind == kind {
 		p.Detail = redact.Text(e.Detail) // which may repeat what was typed
@@ -126,35 +124,4 @@ func problemOf(err error) wire.Problem {
 		}
 	}
 	return p
-}
-
-// fail makes an error the answer. It is recorded first unless a use case of the engine has already done so.
-func (x *exchange) fail(err error) {
-	s := x.server
-	if x.route.audited() && x.call.Receipt.Sequence == 0 && !x.call.Counted && fault.Of(err) != fault.AuditUnavailable {
-		// The record is written even when the caller has gone.
-		ctx := context.WithoutCancel(x.r.Context())
-		if answer := s.config.Engine.Refuse(ctx, &x.call, x.route.action, x.resource(), err); answer != nil {
-			err = answer
-		}
-	}
-	p := problemOf(err)
-	p.RequestID = x.call.RequestID
-	p.Instance = requestInstance + x.call.RequestID
-	p.State = s.config.State().State
-	x.problem, x.err = p.Code, err
-
-	h := x.w.Header()
-	switch p.Status {
-	case http.StatusUnauthorized:
-		h["Www-Authenticate"] = challenge
-	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		h["Retry-After"] = retryAfterOf(err)
-	}
-	body, err := json.Marshal(p)
-	if err != nil {
-		panic(err) // a struct of strings, numbers and booleans
-	}
-	x.out = append(x.out[:0], body...)
-	x.status, x.contentType = p.Status, problemJSON
 }

@@ -10,51 +10,51 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// countedBytes is the largest body that is part of what each request holds, quota.RequestBytes. Larger ones are counted as they
+// baseBodyBytes is the largest body that is part of what each request holds, quota.RequestBytes. Larger ones are counted as they
 // arrive.
-const countedBytes = 8 << 10
+const baseBodyBytes = 8 << 10
 
-// enter counts the request, once it is known who makes it and before its body is read.
-func (x *exchange) enter() error {
-	who := x.call.Caller()
-	return x.server.memory.Take(&x.hold, &who, quota.RequestBytes)
+// reserveRequest reserves the request's base memory, after authentication and before its body is read.
+func (x *exchange) reserveRequest() error {
+	caller := x.call.Caller()
+	return x.server.memory.Take(&x.reservation, &caller, quota.RequestBytes)
 }
 
-// takeStream takes one of the places for streams, until release is called.
-func (x *exchange) takeStream() (release func(), err error) {
-	place, who := new(quota.Hold), x.call.Caller()
-	if err := x.server.streams.Take(place, &who, 1); err != nil {
+// acquireStreamSlot takes one of the limited stream slots until release is called.
+func (x *exchange) acquireStreamSlot() (release func(), err error) {
+	place, caller := new(quota.Hold), x.call.Caller()
+	if err := x.server.streams.Take(place, &caller, 1); err != nil {
 		return nil, err
 	}
 	return place.Give, nil
 }
 
-// holdBody makes sure that the exchange may keep so many bytes of a body.
-func (x *exchange) holdBody(n int64) error {
-	if n <= max(countedBytes, x.counted) {
+// reserveBody reserves memory for n bytes of a body.
+func (x *exchange) reserveBody(n int64) error {
+	if n <= max(baseBodyBytes, x.reservedBytes) {
 		return nil
 	}
-	if err := x.hold.Resize(quota.RequestBytes + n); err != nil {
+	if err := x.reservation.Resize(quota.RequestBytes + n); err != nil {
 		return err
 	}
-	x.counted = n
+	x.reservedBytes = n
 	return nil
 }
 
-// cutter ends a request from outside that waits for its client: only the request, as an HTTP/2 connection may have good ones too.
-type cutter struct {
+// interrupter ends a request from outside that waits for its client: only the request, as an HTTP/2 connection may have good ones too.
+type interrupter struct {
 	mu      sync.Mutex
 	control *http.ResponseController // nil when the request has ended
-	writes  bool
+	writing bool
 }
 
-// cut has what reads or writes end with an error.
-func (c *cutter) cut() {
+// interrupt makes a pending read or write fail.
+func (c *interrupter) interrupt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch past := time.Unix(1, 0); {
 	case c.control == nil:
-	case c.writes:
+	case c.writing:
 		_ = c.control.SetWriteDeadline(past)
 	default:
 		_ = c.control.SetReadDeadline(past)
@@ -63,24 +63,24 @@ func (c *cutter) cut() {
 
 // awaitClient says that the client is to send or to take something. While others need the room, it must not stand still.
 func (x *exchange) awaitClient(writes bool) {
-	x.endTurn()
-	if x.cutter == nil {
-		x.cutter = &cutter{control: http.NewResponseController(x.w)}
-		x.hold.End = x.cutter.cut
+	x.releaseAnonymousSlot()
+	if x.interrupter == nil {
+		x.interrupter = &interrupter{control: http.NewResponseController(x.w)}
+		x.reservation.End = x.interrupter.interrupt
 	}
-	x.cutter.mu.Lock()
-	x.cutter.writes = writes
-	x.cutter.mu.Unlock()
-	x.hold.Waiting()
+	x.interrupter.mu.Lock()
+	x.interrupter.writing = writes
+	x.interrupter.mu.Unlock()
+	x.reservation.Waiting()
 }
 
-// busy says whether the node works for the request now, so that its connection does not count as idle.
-func (x *exchange) busy(now bool) {
+// setBusy records whether the node is working on the request, so that its connection does not count as idle.
+func (x *exchange) setBusy(now bool) {
 	c, _ := x.r.Context().Value(connKey{}).(*conn)
-	if c == nil || now == x.inUse {
+	if c == nil || now == x.connBusy {
 		return
 	}
-	x.inUse = now
+	x.connBusy = now
 	if now {
 		c.work(1)
 	} else {
@@ -88,33 +88,33 @@ func (x *exchange) busy(now bool) {
 	}
 }
 
-// leave gives back what the request holds.
-func (x *exchange) leave() {
-	x.hold.Give()
-	if x.cutter != nil {
-		x.cutter.mu.Lock()
-		x.cutter.control = nil
-		x.cutter.mu.Unlock()
+// releaseReservation releases the memory that the request has reserved.
+func (x *exchange) releaseReservation() {
+	x.reservation.Give()
+	if x.interrupter != nil {
+		x.interrupter.mu.Lock()
+		x.interrupter.control = nil
+		x.interrupter.mu.Unlock()
 	}
-	x.hold.End, x.cutter, x.counted = nil, nil, 0
+	x.reservation.End, x.interrupter, x.reservedBytes = nil, nil, 0
 }
 
-// readAsItComes reads a body of length bytes, or of an unknown number when length is negative, and takes room for it as it arrives:
+// readBodyIncrementally reads a body of length bytes, or of an unknown number when length is negative, and takes room for it as it arrives:
 // for four times of what is there.
-func (x *exchange) readAsItComes(length, limit int64) error {
+func (x *exchange) readBodyIncrementally(length, limit int64) error {
 	x.awaitClient(false)
-	defer x.hold.Working()
-	most := length
+	defer x.reservation.Working()
+	maxBytes := length
 	if length < 0 {
-		most = limit + 1 // one more tells that there is more
+		maxBytes = limit + 1 // one more tells that there is more
 	}
 	x.body = grow(x.body, 0)
-	for room := int64(countedBytes); int64(len(x.body)) != length; {
+	for room := int64(baseBodyBytes); int64(len(x.body)) != length; {
 		if int64(len(x.body)) == room {
 			room *= 4
 		}
-		room = min(room, most)
-		if err := x.holdBody(room); err != nil {
+		room = min(room, maxBytes)
+		if err := x.reserveBody(room); err != nil {
 			return err
 		}
 		if before := x.body; int(room) > cap(before) {
@@ -122,7 +122,7 @@ func (x *exchange) readAsItComes(length, limit int64) error {
 			poolable(before)
 		}
 		n, err := x.r.Body.Read(x.body[len(x.body):room])
-		x.hold.Moved(n)
+		x.reservation.Moved(n)
 		x.body = x.body[:len(x.body)+n]
 		switch {
 		case int64(len(x.body)) > limit:
@@ -132,7 +132,7 @@ func (x *exchange) readAsItComes(length, limit int64) error {
 		case errors.Is(err, io.EOF) && int64(len(x.body)) < length:
 			return io.ErrUnexpectedEOF
 		case err != nil && !errors.Is(err, io.EOF):
-			if ended := x.hold.Err(); ended != nil {
+			if ended := x.reservation.Err(); ended != nil {
 				return ended
 			}
 			return err
@@ -141,8 +141,8 @@ func (x *exchange) readAsItComes(length, limit int64) error {
 	return nil
 }
 
-// checkHeaders refuses a request line and headers that are too large together.
-func (x *exchange) checkHeaders() error {
+// checkHeaderSize rejects a request whose request line and headers together exceed the limit.
+func (x *exchange) checkHeaderSize() error {
 	if !x.route.audited() { // a probe looks at none
 		return nil
 	}
@@ -158,29 +158,29 @@ func (x *exchange) checkHeaders() error {
 	return nil
 }
 
-// piece is how much of an answer is written at once, so that it shows how the client gets on.
-const piece = 64 << 10
+// writeChunkBytes is the size of each write of a response, so that the client's progress is visible.
+const writeChunkBytes = 64 << 10
 
-// unreadBytes is what net/http buffers of the bodies of an HTTP/2 connection while nobody reads them.
-const unreadBytes = 1 << 20
+// http2ConnBufferBytes is what net/http buffers of the bodies of an HTTP/2 connection while nobody reads them.
+const http2ConnBufferBytes = 1 << 20
 
-// write writes the answer's body. What the client takes late is counted until it has it.
+// writeBody writes the response body. What the client takes late is counted until it has it.
 //
 // HTTP/1.1 has one answer at a time for each connection, and a small one is in the buffers that the connection has anyway. Of HTTP/2
 // net/http would write the end of the answer when nothing counts the request any more.
-func (x *exchange) write() error {
-	if x.r.ProtoMajor == 1 && len(x.out) <= countedBytes {
+func (x *exchange) writeBody() error {
+	if x.r.ProtoMajor == 1 && len(x.out) <= baseBodyBytes {
 		_, err := x.w.Write(x.out)
 		return err
 	}
-	if err := x.holdAnswer(); err != nil {
-		x.answered = true
+	if err := x.reserveResponse(); err != nil {
+		x.responded = true
 		panic(http.ErrAbortHandler)
 	}
 	x.awaitClient(true)
 	for rest := x.out; len(rest) > 0; {
-		n, err := x.w.Write(rest[:min(piece, len(rest))])
-		x.hold.Moved(n)
+		n, err := x.w.Write(rest[:min(writeChunkBytes, len(rest))])
+		x.reservation.Moved(n)
 		if err != nil {
 			return err
 		}
@@ -192,12 +192,13 @@ func (x *exchange) write() error {
 	return nil
 }
 
-// holdAnswer counts an answer in the place of the body that it came from, which a slow client does not keep.
-func (x *exchange) holdAnswer() error {
-	if !x.hold.Taken() { // refused before it was counted, or a probe
-		if err := x.enter(); err != nil && len(x.out) <= countedBytes {
-			who := x.call.Caller()
-			return x.server.refused.Take(&x.hold, &who, 1) // so that the caller gets the error
+// reserveResponse replaces the reservation for the request body with one for the response, so that a slow client does
+// not hold both.
+func (x *exchange) reserveResponse() error {
+	if !x.reservation.Taken() { // refused before it was counted, or a probe
+		if err := x.reserveRequest(); err != nil && len(x.out) <= baseBodyBytes {
+			caller := x.call.Caller()
+			return x.server.errorResponses.Take(&x.reservation, &caller, 1) // so that the caller gets the error
 		} else if err != nil {
 			return err
 		}
@@ -207,17 +208,17 @@ func (x *exchange) holdAnswer() error {
 		x.body = poolable(x.body)
 	}
 	n := int64(0)
-	if len(x.out) > countedBytes && !x.shared {
+	if len(x.out) > baseBodyBytes && !x.outShared {
 		n = int64(len(x.out))
 	}
-	if x.unread && x.r.ProtoMajor > 1 {
-		n += unreadBytes
+	if x.bodyUnread && x.r.ProtoMajor > 1 {
+		n += http2ConnBufferBytes
 	}
-	if n == x.counted {
+	if n == x.reservedBytes {
 		return nil
 	}
-	x.counted = n
-	if err := x.hold.Resize(quota.RequestBytes + n); err != nil && x.call.Receipt.Sequence == 0 {
+	x.reservedBytes = n
+	if err := x.reservation.Resize(quota.RequestBytes + n); err != nil && x.call.Receipt.Sequence == 0 {
 		return err
 	}
 	return nil // what was done is answered: only what comes next has to wait

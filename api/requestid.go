@@ -29,19 +29,19 @@ func (r requestIDs) next() string {
 	return string(strconv.AppendUint(b, r.count.Add(1), 10))
 }
 
-// longestRequestID is the longest id that a client may give.
-const longestRequestID = 64
+// maxRequestIDLength is the longest id that a client may give.
+const maxRequestIDLength = 64
 
 // requestID returns the id that the client gave, when it is harmless and no token in the wrong header, or a new one.
 func (s *Server) requestID(r *http.Request) string {
 	if v := r.Header["X-Request-Id"]; len(v) == 1 && validRequestID(v[0]) && !redact.Secret(v[0]) {
 		return v[0]
 	}
-	return s.ids.next()
+	return s.requestIDs.next()
 }
 
 func validRequestID(id string) bool {
-	if id == "" || len(id) > longestRequestID {
+	if id == "" || len(id) > maxRequestIDLength {
 		return false
 	}
 	for i := range len(id) {

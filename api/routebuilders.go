@@ -6,47 +6,54 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-// reading returns a row that lists or shows records.
-func reading(l Limits, path string, action rights.Action, handle handler) route {
-	return route{method: http.MethodGet, path: path, action: action, access: subjects, timeout: l.ChangeTimeout, handle: handle}
+// getRoute returns a GET route that reads records.
+func getRoute(l Limits, path string, action rights.Action, handle handler) route {
+	return route{method: http.MethodGet, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout, handle: handle}
 }
 
-// changing returns a row that changes records.
-func changing(l Limits, method, path string, action rights.Action, handle handler) route {
+// writeRoute returns a route that modifies records.
+func writeRoute(l Limits, method, path string, action rights.Action, handle handler) route {
 	return route{
-		method: method, path: path, action: action, access: subjects, bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, handle: handle,
+		method: method, path: path, action: action, access: accessAuthenticated, bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, handle: handle,
 	}
 }
 
-// ending returns a row that deletes something and takes no body.
-func ending(l Limits, path string, action rights.Action, handle handler) route {
-	return route{method: http.MethodDelete, path: path, action: action, access: subjects, timeout: l.ChangeTimeout, handle: handle}
+// deleteRoute returns a DELETE route that takes no body.
+func deleteRoute(l Limits, path string, action rights.Action, handle handler) route {
+	return route{method: http.MethodDelete, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout, handle: handle}
 }
 
-// listRow returns a row that answers with a list, whose query its handler reads with page.
-func listRow(l Limits, path string, action rights.Action, handle handler) route {
-	r := reading(l, path, action, handle)
+// listRoute returns a GET route whose handler reads the query, usually with parsePage.
+func listRoute(l Limits, path string, action rights.Action, handle handler) route {
+	r := getRoute(l, path, action, handle)
 	r.query = true
 	return r
 }
 
-// withKey returns a row that makes or brings a key, which takes longer than other changes.
-func withKey(l Limits, path string, action rights.Action, handle handler) route {
-	r := changing(l, http.MethodPost, path, action, handle)
+// keygenRoute returns a route that generates or imports a key, which takes longer than other writes.
+func keygenRoute(l Limits, path string, action rights.Action, handle handler) route {
+	r := writeRoute(l, http.MethodPost, path, action, handle)
 	r.timeout = l.KeyTimeout
 	return r
 }
 
-// secretly marks the answer of a row as a secret.
-func secretly(r route) route {
-	r.secretAnswer = true
+// withSecretResponse marks a route's response as secret.
+func withSecretResponse(r route) route {
+	r.secretResponse = true
 	return r
 }
 
-// orStream lets a row also take a stream.
-func orStream(r route, action rights.Action, handle handler) route {
+// withStream lets a route also accept a stream.
+func withStream(r route, action rights.Action, handle handler) route {
 	r.stream = &route{
 		method: r.method, path: r.path, action: action, access: r.access, query: true, handle: handle, streams: true,
 	}
 	return r
+}
+
+// cryptoRoute returns the route of a cryptographic operation.
+func cryptoRoute(name string, action rights.Action, bodyBytes int64, handle handler) route {
+	return route{
+		method: http.MethodPost, path: "/api/v1/crypto/" + name, action: action, access: accessAuthenticated, bodyBytes: bodyBytes, handle: handle,
+	}
 }

@@ -3,10 +3,7 @@ package api
 import (
 	"net/http"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/julienschmidt/httprouter"
 
 	"cryptoserve/engine/access/rights"
 )
@@ -15,8 +12,8 @@ import (
 type access uint8
 
 const (
-	anybody access = iota + 1
-	subjects
+	accessPublic access = iota + 1
+	accessAuthenticated
 )
 
 // route is one row of the API.
@@ -30,11 +27,11 @@ type route struct {
 	// timeout bounds the engine's work. 0 leaves it to the bounded waits inside the engine: operations with data are too
 	// many to arm a timer for each.
 	timeout time.Duration
-	// secretAnswer marks an answer that must not stay in a pooled buffer.
-	secretAnswer bool
+	// secretResponse marks an answer that must not stay in a pooled buffer.
+	secretResponse bool
 	// query marks a route that reads its query. All others refuse one.
 	query bool
-	// sdkCookie lets programs, and no browser, bring their session in the cookie originalCookie.
+	// sdkCookie lets programs, and no browser, bring their session in the cookie upstreamSDKCookie.
 	sdkCookie bool
 	// exact marks a row that is found by its whole path, before the router is asked: httprouter has no place for a fixed
 	// segment beside a parameter.
@@ -44,8 +41,8 @@ type route struct {
 	stream *route
 	// streams marks such a route: it reads query and body itself, in constant memory, and its answer can break off.
 	streams bool
-	// tally counts its answers; a server makes one for each row.
-	tally *tally
+	// stats counts its answers; a server makes one for each row.
+	stats *routeStats
 }
 
 // audited reports whether each request to the route has a record in the audit log.
@@ -65,77 +62,70 @@ func (r *route) known() bool { return r.path != "" }
 
 // The rows that catch what the table has no row for. They are the two that have no path.
 var (
-	unknownRoute = route{action: rights.Request, access: anybody, handle: (*Server).noRoute}
-	unknownVerb  = route{action: rights.Request, access: anybody, handle: (*Server).noMethod}
+	notFoundRoute         = route{action: rights.Request, access: accessPublic, handle: (*Server).notFound}
+	methodNotAllowedRoute = route{action: rights.Request, access: accessPublic, handle: (*Server).methodNotAllowed}
 )
 
 // routes returns the route table. Each row is an operation of openapi.yaml, and the other way round.
 func routes(l Limits) []route {
 	return slices.Concat(dataRoutes(l), keyUseRoutes(l), computeRoutes(l), managementRoutes(l),
 		tenantRoutes(l), applicationRoutes(l), accountRoutes(l), policyRoutes(l), lifecycleRoutes(l), settingsRoutes(l),
-		clusterRoutes(l), backupRoutes(l), incidentRoutes(l), actRoutes(l), auditRoutes(l), proofRoutes(l), holdRoutes(l), []route{
+		clusterRoutes(l), backupRoutes(l), incidentRoutes(l), planRoutes(l), auditRoutes(l), auditProofRoutes(l), auditHoldRoutes(l), []route{
 			{
-				method: http.MethodPost, path: "/api/v1/auth/refresh", action: rights.RefreshToken, access: anybody,
-				bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, secretAnswer: true, handle: (*Server).refresh,
+				method: http.MethodPost, path: "/api/v1/auth/refresh", action: rights.RefreshToken, access: accessPublic,
+				bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, secretResponse: true, handle: (*Server).refreshToken,
 			},
-			{method: http.MethodGet, path: "/health/live", access: anybody, handle: (*Server).live},
-			{method: http.MethodGet, path: "/health/ready", access: anybody, handle: (*Server).ready},
-			{method: http.MethodGet, path: "/health/state", access: anybody, handle: (*Server).state},
-			{method: http.MethodGet, path: "/openapi.yaml", access: anybody, handle: (*Server).openAPI},
+			{method: http.MethodGet, path: "/health/live", access: accessPublic, handle: (*Server).live},
+			{method: http.MethodGet, path: "/health/ready", access: accessPublic, handle: (*Server).ready},
+			{method: http.MethodGet, path: "/health/state", access: accessPublic, handle: (*Server).getState},
+			{method: http.MethodGet, path: "/openapi.yaml", access: accessPublic, handle: (*Server).getOpenAPI},
 		})
-}
-
-// crypto returns a row of an operation with data.
-func crypto(name string, action rights.Action, bodyBytes int64, handle handler) route {
-	return route{
-		method: http.MethodPost, path: "/api/v1/crypto/" + name, action: action, access: subjects, bodyBytes: bodyBytes, handle: handle,
-	}
 }
 
 // dataRoutes protect data in contexts.
 func dataRoutes(l Limits) []route {
-	most := l.CryptoBodyBytes
-	encrypt := orStream(crypto("encrypt", rights.Encrypt, most, (*Server).encrypt), rights.EncryptStream, (*Server).encryptStream)
-	decrypt := secretly(crypto("decrypt", rights.Decrypt, most, (*Server).decrypt))
-	decrypt = orStream(decrypt, rights.DecryptStream, (*Server).decryptStream)
+	limit := l.CryptoBodyBytes
+	encrypt := withStream(cryptoRoute("encrypt", rights.Encrypt, limit, (*Server).encrypt), rights.EncryptStream, (*Server).encryptStream)
+	decrypt := withSecretResponse(cryptoRoute("decrypt", rights.Decrypt, limit, (*Server).decrypt))
+	decrypt = withStream(decrypt, rights.DecryptStream, (*Server).decryptStream)
 	return []route{
 		encrypt,
 		decrypt,
-		crypto("rewrap", rights.Rewrap, most, (*Server).rewrap),
-		crypto("batch/encrypt", rights.EncryptBatch, most, (*Server).encryptBatch),
-		secretly(crypto("batch/decrypt", rights.DecryptBatch, most, (*Server).decryptBatch)),
-		crypto("batch/rewrap", rights.RewrapBatch, most, (*Server).rewrapBatch),
-		secretly(crypto("datakey", rights.DataKey, most, (*Server).dataKey)),
-		crypto("datakey/wrapped", rights.DataKeyWrapped, most, (*Server).dataKeyWrapped),
-		secretly(crypto("message-key", rights.MessageKey, l.BodyBytes, body((*Server).messageKey))),
-		secretly(crypto("message-key/open", rights.OpenMessageKey, l.BodyBytes, body((*Server).openMessageKey))),
+		cryptoRoute("rewrap", rights.Rewrap, limit, (*Server).rewrap),
+		cryptoRoute("batch/encrypt", rights.EncryptBatch, limit, (*Server).encryptBatch),
+		withSecretResponse(cryptoRoute("batch/decrypt", rights.DecryptBatch, limit, (*Server).decryptBatch)),
+		cryptoRoute("batch/rewrap", rights.RewrapBatch, limit, (*Server).rewrapBatch),
+		withSecretResponse(cryptoRoute("datakey", rights.DataKey, limit, (*Server).dataKey)),
+		cryptoRoute("datakey/wrapped", rights.DataKeyWrapped, limit, (*Server).dataKeyWrapped),
+		withSecretResponse(cryptoRoute("message-key", rights.MessageKey, l.BodyBytes, withBody((*Server).messageKey))),
+		withSecretResponse(cryptoRoute("message-key/open", rights.OpenMessageKey, l.BodyBytes, withBody((*Server).openMessageKey))),
 	}
 }
 
 // keyUseRoutes work with key objects.
 func keyUseRoutes(l Limits) []route {
-	most := l.CryptoBodyBytes
+	limit := l.CryptoBodyBytes
 	return []route{
-		crypto("sign", rights.Sign, most, body((*Server).sign)),
-		crypto("verify", rights.Verify, most, body((*Server).verify)),
-		crypto("mac", rights.MAC, most, body((*Server).mac)),
-		crypto("mac/verify", rights.VerifyMAC, most, body((*Server).verifyMAC)),
-		secretly(crypto("kem/encapsulate", rights.Encapsulate, l.BodyBytes, body((*Server).encapsulate))),
-		secretly(crypto("kem/decapsulate", rights.Decapsulate, l.BodyBytes, body((*Server).decapsulate))),
-		secretly(crypto("agree", rights.Agree, l.BodyBytes, body((*Server).agree))),
-		crypto("key/encrypt", rights.KeyEncrypt, most, body((*Server).keyEncrypt)),
-		secretly(crypto("key/decrypt", rights.KeyDecrypt, most, body((*Server).keyDecrypt))),
+		cryptoRoute("sign", rights.Sign, limit, withBody((*Server).sign)),
+		cryptoRoute("verify", rights.Verify, limit, withBody((*Server).verify)),
+		cryptoRoute("mac", rights.MAC, limit, withBody((*Server).mac)),
+		cryptoRoute("mac/verify", rights.VerifyMAC, limit, withBody((*Server).verifyMAC)),
+		withSecretResponse(cryptoRoute("kem/encapsulate", rights.Encapsulate, l.BodyBytes, withBody((*Server).encapsulate))),
+		withSecretResponse(cryptoRoute("kem/decapsulate", rights.Decapsulate, l.BodyBytes, withBody((*Server).decapsulate))),
+		withSecretResponse(cryptoRoute("agree", rights.Agree, l.BodyBytes, withBody((*Server).agree))),
+		cryptoRoute("key/encrypt", rights.KeyEncrypt, limit, withBody((*Server).keyEncrypt)),
+		withSecretResponse(cryptoRoute("key/decrypt", rights.KeyDecrypt, limit, withBody((*Server).keyDecrypt))),
 	}
 }
 
 // computeRoutes compute with what the request holds.
 func computeRoutes(l Limits) []route {
 	return []route{
-		crypto("hash", rights.Hash, l.CryptoBodyBytes, body((*Server).hash)),
-		secretly(crypto("kdf", rights.DeriveKey, l.BodyBytes, body((*Server).deriveKey))),
-		secretly(crypto("random", rights.Random, l.BodyBytes, body((*Server).random))),
-		crypto("password/hash", rights.HashPassword, l.BodyBytes, (*Server).hashPassword),
-		crypto("password/verify", rights.VerifyPassword, l.BodyBytes, (*Server).verifyPassword),
+		cryptoRoute("hash", rights.Hash, l.CryptoBodyBytes, withBody((*Server).hash)),
+		withSecretResponse(cryptoRoute("kdf", rights.DeriveKey, l.BodyBytes, withBody((*Server).deriveKey))),
+		withSecretResponse(cryptoRoute("random", rights.Random, l.BodyBytes, withBody((*Server).random))),
+		cryptoRoute("password/hash", rights.HashPassword, l.BodyBytes, (*Server).hashPassword),
+		cryptoRoute("password/verify", rights.VerifyPassword, l.BodyBytes, (*Server).verifyPassword),
 	}
 }
 
@@ -145,127 +135,29 @@ func managementRoutes(l Limits) []route {
 		r.bodyBytes = l.ImportBodyBytes
 		return r
 	}
-	public := reading(l, keysPath+"/:key/public", rights.ReadKey, (*Server).publicKey)
+	public := getRoute(l, keysPath+"/:key/public", rights.ReadKey, (*Server).getPublicKey)
 	public.query = true
 	return []route{
-		reading(l, "/api/v1/algorithms", rights.ListAlgorithms, (*Server).algorithms),
-		reading(l, "/api/v1/system/fips", rights.ReadFIPS, (*Server).fips),
-		reading(l, "/api/v1/overview", rights.ReadOverview, (*Server).overview),
-		listRow(l, contextsPath, rights.ListContexts, (*Server).contexts),
-		changing(l, http.MethodPost, contextsPath, rights.CreateContext, body((*Server).createContext)),
-		changing(l, http.MethodPost, contextsPath+"/:context/rotate", rights.RotateContext, noBody((*Server).rotateContext)),
-		listRow(l, keysPath, rights.ListKeys, (*Server).keys),
-		withKey(l, keysPath, rights.CreateKey, body((*Server).createKey)),
-		reading(l, keysPath+"/:key", rights.ReadKey, (*Server).key),
+		getRoute(l, "/api/v1/algorithms", rights.ListAlgorithms, (*Server).listAlgorithms),
+		getRoute(l, "/api/v1/system/fips", rights.ReadFIPS, (*Server).getFIPSStatus),
+		getRoute(l, "/api/v1/overview", rights.ReadOverview, (*Server).getOverview),
+		listRoute(l, contextsPath, rights.ListContexts, (*Server).listContexts),
+		writeRoute(l, http.MethodPost, contextsPath, rights.CreateContext, withBody((*Server).createContext)),
+		writeRoute(l, http.MethodPost, contextsPath+"/:context/rotate", rights.RotateContext, withoutBody((*Server).rotateContext)),
+		listRoute(l, keysPath, rights.ListKeys, (*Server).listKeys),
+		keygenRoute(l, keysPath, rights.CreateKey, withBody((*Server).createKey)),
+		getRoute(l, keysPath+"/:key", rights.ReadKey, (*Server).getKey),
 		public,
-		withKey(l, keysPath+"/:key/rotate", rights.RotateKey, noBody((*Server).rotateKey)),
-		changing(l, http.MethodPost, keysPath+"/:key/disable", rights.DisableKey, setKeyDisabled(true)),
-		changing(l, http.MethodPost, keysPath+"/:key/enable", rights.EnableKey, setKeyDisabled(false)),
-		listRow(l, importsPath, rights.ListImports, (*Server).imports),
-		ending(l, importsPath+"/:import", rights.DropImport, (*Server).dropImport),
-		withKey(l, importsPath, rights.CreateImport, optionalBody((*Server).createImport)),
-		imports(withKey(l, importsPath+"/:import", rights.ImportKey, body((*Server).importKey))),
-		imports(withKey(l, legacyPath, rights.ImportLegacy, body((*Server).importLegacy))),
-		reading(l, legacyPath, rights.ListVersions, (*Server).legacies),
-		withKey(l, legacyPath+"/:master/destroy", rights.DestroyVersion, body((*Server).destroyLegacy)),
-		withKey(l, legacyPath+"/:master/cancel-destroy", rights.CancelDestruction, noBody((*Server).cancelLegacyDestruction)),
+		keygenRoute(l, keysPath+"/:key/rotate", rights.RotateKey, withoutBody((*Server).rotateKey)),
+		writeRoute(l, http.MethodPost, keysPath+"/:key/disable", rights.DisableKey, setKeyDisabled(true)),
+		writeRoute(l, http.MethodPost, keysPath+"/:key/enable", rights.EnableKey, setKeyDisabled(false)),
+		listRoute(l, importsPath, rights.ListImports, (*Server).listImports),
+		deleteRoute(l, importsPath+"/:import", rights.DropImport, (*Server).deleteImport),
+		keygenRoute(l, importsPath, rights.CreateImport, withOptionalBody((*Server).createImport)),
+		imports(keygenRoute(l, importsPath+"/:import", rights.ImportKey, withBody((*Server).importKey))),
+		imports(keygenRoute(l, legacyPath, rights.ImportLegacy, withBody((*Server).importLegacy))),
+		getRoute(l, legacyPath, rights.ListVersions, (*Server).listLegacyImports),
+		keygenRoute(l, legacyPath+"/:master/destroy", rights.DestroyVersion, withBody((*Server).destroyLegacy)),
+		keygenRoute(l, legacyPath+"/:master/cancel-destroy", rights.CancelDestruction, withoutBody((*Server).cancelLegacyDestruction)),
 	}
-}
-
-// newRouter returns a router over the table that never redirects: a client that is sent elsewhere may drop its token, or
-// send it.
-func (s *Server) newRouter() *httprouter.Router {
-	r := httprouter.New()
-	r.RedirectTrailingSlash = false
-	r.RedirectFixedPath = false
-	r.HandleOPTIONS = false
-	s.exact = map[string][]*route{}
-	for i := range s.routes {
-		row := &s.routes[i]
-		if row.exact {
-			s.exact[row.path] = append(s.exact[row.path], row)
-			continue
-		}
-		for _, method := range row.methods() {
-			r.Handle(method, row.path, func(w http.ResponseWriter, q *http.Request, p httprouter.Params) { s.serve(row, w, q, p) })
-		}
-	}
-	r.NotFound = http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { s.serve(&unknownRoute, w, q, nil) })
-	r.MethodNotAllowed = http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { s.serve(&unknownVerb, w, q, nil) })
-	return r
-}
-
-// dispatch answers a request: by a row that is found by its path, or else by what the router finds.
-func (s *Server) dispatch(w http.ResponseWriter, q *http.Request) {
-	if path := ownPath(q.URL.Path); path != q.URL.Path {
-		address := *q.URL
-		address.Path, address.RawPath = path, ""
-		q.URL = &address
-	}
-	rows, ok := s.exact[q.URL.Path]
-	if !ok {
-		s.router.ServeHTTP(w, q)
-		return
-	}
-	for _, row := range rows {
-		if slices.Contains(row.methods(), q.Method) {
-			s.serve(row, w, q, nil)
-			return
-		}
-	}
-	s.serve(&unknownVerb, w, q, nil)
-}
-
-// ownPath returns the path of a route for one that clients of the public original ask for: they put /v1 behind the address that
-// they are given, or /api/v1 behind one that ends in /api.
-func ownPath(path string) string {
-	switch {
-	case strings.HasPrefix(path, "/v1/"):
-		path = "/api" + path
-	case strings.HasPrefix(path, "/api/api/v1/"):
-		path = path[len("/api"):]
-	}
-	switch path {
-	case "/health", "/api/health":
-		return "/health/live"
-	case "/api/v1/signatures/sign", "/api/v1/signatures/verify":
-		return "/api/v1/crypto/" + path[len("/api/v1/signatures/"):]
-	default:
-		return path
-	}
-}
-
-func (s *Server) noRoute(*exchange) error { return errNoRoute }
-
-func (s *Server) noMethod(x *exchange) error {
-	// The router counts OPTIONS among what is allowed, which it is not.
-	x.w.Header()["Allow"] = []string{s.allowed(x.r.URL.Path)}
-	return errNoMethod
-}
-
-// methods returns the methods of a table, each once and in order.
-func methods(table []route) []string {
-	var list []string
-	for _, r := range table {
-		list = append(list, r.methods()...)
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
-}
-
-// allowed returns the methods that the table has for a path, as the header Allow lists them.
-func (s *Server) allowed(path string) string {
-	var list []string
-	for _, row := range s.exact[path] {
-		list = append(list, row.methods()...)
-	}
-	if list != nil {
-		return strings.Join(list, ", ")
-	}
-	for _, method := range s.methods {
-		if h, _, _ := s.router.Lookup(method, path); h != nil {
-			list = append(list, method)
-		}
-	}
-	return strings.Join(list, ", ")
 }

@@ -132,8 +132,8 @@ type Config struct {
 	Now func() time.Time
 }
 
-// spoolKeeps is what the spool leaves free of its disk, in bytes: the audit log may be on it.
-const spoolKeeps = 2 << 30
+// spoolMinFreeBytes is the disk space that the spool leaves free, because the audit log may share the disk.
+const spoolMinFreeBytes = 2 << 30
 
 // streamWindow is how much a client may send of one HTTP/2 request before its window is renewed. Package http does that behind the answer's data,
 // which waits while the client takes none, so a client that writes all before it reads would never learn it. What is in memory is bounded
@@ -145,36 +145,36 @@ const linesAtOnce = 10
 
 // Server is the API's HTTPS server. Goroutines share it.
 type Server struct {
-	config    Config
-	routes    []route
-	methods   []string // of the routes
-	router    *httprouter.Router
-	exact     map[string][]*route // of the rows that the router has no place for, by path
-	unmatched *tally              // of requests that no row takes
-	http      *http.Server
-	exchanges sync.Pool
-	ids       requestIDs
-	origins   *http.CrossOriginProtection
-	forwarded realclientip.RightmostTrustedRangeStrategy
-	pages     http.Handler // nil for none
+	config      Config
+	routes      []route
+	methods     []string // of the routes
+	router      *httprouter.Router
+	exactRoutes map[string][]*route // of the rows that the router has no place for, by path
+	unmatched   *routeStats         // of requests that no row takes
+	http        *http.Server
+	exchanges   sync.Pool
+	requestIDs  requestIDs
+	origins     *http.CrossOriginProtection
+	forwarded   realclientip.RightmostTrustedRangeStrategy
+	pages       http.Handler // nil for none
 
 	// What callers hold.
-	connections, memory, streams, spooled *quota.Pool
-	refused                               *quota.Pool        // answers to those who got no memory
-	spool                                 *spool.Store       // nil for none
-	wholeLists                            *usecase.KeyedLock // one for each subject at a time
-	logReaders                            *usecase.KeyedLock // one for each network at a time
-	logReads                              chan struct{}      // a token for each file of an audit log that a stranger reads
-	working                               chan struct{}      // a token for each long list that is being written
-	strangers                             chan struct{}      // a token for each request without a credential that takes a processor
+	connections, memory, streams, spoolQuota *quota.Pool
+	errorResponses                           *quota.Pool        // answers to those who got no memory
+	spool                                    *spool.Store       // nil for none
+	fullListLocks                            *usecase.KeyedLock // one for each subject at a time
+	logFileLocks                             *usecase.KeyedLock // one for each network at a time
+	logFileSlots                             chan struct{}      // a token for each file of an audit log that a stranger reads
+	listSlots                                chan struct{}      // a token for each long list that is being written
+	anonymousSlots                           chan struct{}      // a token for each request without a credential that takes a processor
 
-	refusals rate.Sometimes // lines about refusals that pass
-	slow     rate.Sometimes // lines about slow requests
+	rejectionLog rate.Sometimes // lines about refusals that pass
+	slowLog      rate.Sometimes // lines about slow requests
 
-	draining atomic.Bool
-	open     atomic.Int64  // connections
-	empty    chan struct{} // gets a token when the last connection closes while draining
-	stopped  chan struct{} // closed when Shutdown is done
+	draining  atomic.Bool
+	openConns atomic.Int64  // connections
+	drained   chan struct{} // gets a token when the last connection closes while draining
+	stopped   chan struct{} // closed when Shutdown is done
 
 	mu        sync.Mutex
 	listeners []net.Listener
@@ -201,31 +201,31 @@ func New(c Config) (*Server, error) {
 	}
 	table := routes(c.Limits)
 	for i := range table {
-		table[i].tally = newTally()
+		table[i].stats = newRouteStats()
 		if table[i].stream != nil {
-			table[i].stream.tally = newTally()
+			table[i].stream.stats = newRouteStats()
 		}
 	}
 	s := &Server{
-		config: c, routes: table, methods: methods(table), unmatched: newTally(), origins: http.NewCrossOriginProtection(),
-		connections: quota.NewPool(quota.Connections().Of(int64(c.Limits.Connections))),
-		memory:      quota.NewPool(quota.RequestMemory().Of(c.Limits.RequestMemory)),
-		streams:     quota.NewPool(quota.Streams().Of(int64(c.Limits.Streams))),
-		spooled:     quota.NewPool(quota.Spool()),
-		refused:     quota.NewPool(quota.Refusals()),
-		empty:       make(chan struct{}, 1), stopped: make(chan struct{}), ids: newRequestIDs(),
-		refusals: rate.Sometimes{First: linesAtOnce, Interval: time.Second},
-		slow:     rate.Sometimes{First: linesAtOnce, Interval: time.Second},
+		config: c, routes: table, methods: routeMethods(table), unmatched: newRouteStats(), origins: http.NewCrossOriginProtection(),
+		connections:    quota.NewPool(quota.Connections().Of(int64(c.Limits.Connections))),
+		memory:         quota.NewPool(quota.RequestMemory().Of(c.Limits.RequestMemory)),
+		streams:        quota.NewPool(quota.Streams().Of(int64(c.Limits.Streams))),
+		spoolQuota:     quota.NewPool(quota.Spool()),
+		errorResponses: quota.NewPool(quota.Refusals()),
+		drained:        make(chan struct{}, 1), stopped: make(chan struct{}), requestIDs: newRequestIDs(),
+		rejectionLog: rate.Sometimes{First: linesAtOnce, Interval: time.Second},
+		slowLog:      rate.Sometimes{First: linesAtOnce, Interval: time.Second},
 	}
 	var err error
 	if s.forwarded, err = realclientip.NewRightmostTrustedRangeStrategy(forwardedFor, c.Proxies); err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	half := max(1, runtime.GOMAXPROCS(0)/2)
-	s.wholeLists, s.working, s.strangers = usecase.NewKeyedLock(), make(chan struct{}, half), make(chan struct{}, half)
-	s.logReaders, s.logReads = usecase.NewKeyedLock(), make(chan struct{}, half)
+	s.fullListLocks, s.listSlots, s.anonymousSlots = usecase.NewKeyedLock(), make(chan struct{}, half), make(chan struct{}, half)
+	s.logFileLocks, s.logFileSlots = usecase.NewKeyedLock(), make(chan struct{}, half)
 	if c.SpoolDir != "" {
-		if s.spool, err = spool.New(c.SpoolDir, spoolKeeps); err != nil {
+		if s.spool, err = spool.New(c.SpoolDir, spoolMinFreeBytes); err != nil {
 			return nil, fmt.Errorf("api: %w", err)
 		}
 	}
@@ -237,7 +237,7 @@ func New(c Config) (*Server, error) {
 		}
 	}
 	s.http = &http.Server{
-		Handler:           http.HandlerFunc(s.front),
+		Handler:           http.HandlerFunc(s.serveHTTP),
 		TLSConfig:         c.TLS,
 		ReadHeaderTimeout: c.Limits.ReadHeaderTimeout,
 		ReadTimeout:       c.Limits.ReadTimeout,
@@ -297,7 +297,7 @@ func (s *Server) Handler() http.Handler { return s.http.Handler }
 // Serve answers connections of a listener until Shutdown, which it then waits for, and returns nil. Any other end is an
 // error. It closes the listener.
 func (s *Server) Serve(l net.Listener) error {
-	l = newListener(l, s.connections, s.refusedConnection)
+	l = newListener(l, s.connections, s.logRejectedConn)
 	s.mu.Lock()
 	if s.draining.Load() {
 		s.mu.Unlock()
@@ -359,9 +359,9 @@ func (s *Server) stopAccepting() bool {
 func (s *Server) waitForIdle(ctx context.Context) {
 	timer := time.NewTimer(s.config.Limits.ShutdownGrace)
 	defer timer.Stop()
-	for s.open.Load() > 0 {
+	for s.openConns.Load() > 0 {
 		select {
-		case <-s.empty:
+		case <-s.drained:
 		case <-timer.C:
 			return
 		case <-ctx.Done():
@@ -370,18 +370,18 @@ func (s *Server) waitForIdle(ctx context.Context) {
 	}
 }
 
-func (s *Server) refusedConnection(err error) {
-	s.refusals.Do(func() { s.config.Log.Warn("connection refused", "error", err) })
+func (s *Server) logRejectedConn(err error) {
+	s.rejectionLog.Do(func() { s.config.Log.Warn("connection refused", "error", err) })
 }
 
 func (s *Server) connState(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
-		s.open.Add(1)
+		s.openConns.Add(1)
 	case http.StateClosed, http.StateHijacked:
-		if s.open.Add(-1) == 0 && s.draining.Load() {
+		if s.openConns.Add(-1) == 0 && s.draining.Load() {
 			select {
-			case s.empty <- struct{}{}:
+			case s.drained <- struct{}{}:
 			default:
 			}
 		}
@@ -392,9 +392,9 @@ func (s *Server) connState(c net.Conn, state http.ConnState) {
 	}
 }
 
-// panicked logs a panic of a handler and returns what to answer. Its value is logged only when the runtime made it: any
-// other may hold anything.
-func (s *Server) panicked(x *exchange, v any) error {
+// handlePanic logs a panic of a handler and returns the error to respond with. Its value is logged only when the
+// runtime made it: any other may hold anything.
+func (s *Server) handlePanic(x *exchange, v any) error {
 	what := fmt.Sprintf("%T", v)
 	if e, ok := v.(runtime.Error); ok {
 		what = e.Error()

@@ -31,27 +31,27 @@ const (
 // settingsRoutes are the routes of settings.
 func settingsRoutes(l Limits) []route {
 	return []route{
-		reading(l, settingsPath, rights.ReadSettings, (*Server).settings),
-		changing(l, http.MethodPut, settingsPath, rights.ChangeSettings, body((*Server).changeSettings)),
-		listRow(l, approvalsPath, rights.ListApprovals, (*Server).approvals),
-		reading(l, approvalPath, rights.ReadApproval, (*Server).approval),
-		changing(l, http.MethodPost, approvalPath+"/approve", rights.DecideApproval, decide(true)),
-		changing(l, http.MethodPost, approvalPath+"/reject", rights.DecideApproval, decide(false)),
-		changing(l, http.MethodPost, approvalPath+"/cancel", rights.CancelApproval, noBody((*Server).cancelApproval)),
+		getRoute(l, settingsPath, rights.ReadSettings, (*Server).getSettings),
+		writeRoute(l, http.MethodPut, settingsPath, rights.ChangeSettings, withBody((*Server).updateSettings)),
+		listRoute(l, approvalsPath, rights.ListApprovals, (*Server).listApprovals),
+		getRoute(l, approvalPath, rights.ReadApproval, (*Server).getApproval),
+		writeRoute(l, http.MethodPost, approvalPath+"/approve", rights.DecideApproval, decideApproval(true)),
+		writeRoute(l, http.MethodPost, approvalPath+"/reject", rights.DecideApproval, decideApproval(false)),
+		writeRoute(l, http.MethodPost, approvalPath+"/cancel", rights.CancelApproval, withoutBody((*Server).cancelApproval)),
 	}
 }
 
 const day = 24 * time.Hour
 
-func (s *Server) settings(x *exchange) error {
-	return answerAs(x, wireSettings)(s.config.Engine.Settings(x.r.Context(), &x.call))
+func (s *Server) getSettings(x *exchange) error {
+	return respondAs(x, wireSettings)(s.config.Engine.Settings(x.r.Context(), &x.call))
 }
 
 func wireSettings(s *directory.Settings) wire.Settings {
 	out := wire.Settings{
 		AddressRate: wire.Rate(s.AddressRate), SubjectRate: wire.Rate(s.SubjectRate), ContextRate: wire.Rate(s.ContextRate),
 		DecryptBudget: wireBudget(s.Budget), Approvals: make([]wire.ApprovalRule, 0, len(s.Approvals)),
-		DestroyWaitDays: int(s.DestroyWait / day.Milliseconds()), Revision: s.Revision, PasskeyRoles: texts(s.PasskeyRoles),
+		DestroyWaitDays: int(s.DestroyWait / day.Milliseconds()), Revision: s.Revision, PasskeyRoles: toStrings(s.PasskeyRoles),
 	}
 	for _, r := range s.Approvals {
 		out.Approvals = append(out.Approvals, wire.ApprovalRule{Act: string(r.Act), Approvers: int(r.Approvers)})
@@ -63,24 +63,24 @@ func wireBudget(b *directory.Budget) *wire.Budget {
 	if b == nil {
 		return nil
 	}
-	most := func(n uint64) uint32 { return uint32(min(n, math.MaxUint32)) }
-	return &wire.Budget{Records: most(b.Records), Bytes: most(b.Bytes), Seconds: b.Seconds}
+	clamp := func(n uint64) uint32 { return uint32(min(n, math.MaxUint32)) }
+	return &wire.Budget{Records: clamp(b.Records), Bytes: clamp(b.Bytes), Seconds: b.Seconds}
 }
 
-func budgetOf(b *wire.Budget) *directory.Budget {
+func parseBudget(b *wire.Budget) *directory.Budget {
 	if b == nil {
 		return nil
 	}
 	return &directory.Budget{Records: uint64(b.Records), Bytes: uint64(b.Bytes), Seconds: b.Seconds}
 }
 
-func (s *Server) changeSettings(x *exchange, in *wire.ChangeSettingsRequest) error {
+func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) error {
 	next := directory.Settings{
 		AddressRate: directory.Rate(in.AddressRate), SubjectRate: directory.Rate(in.SubjectRate), ContextRate: directory.Rate(in.ContextRate),
-		Budget: budgetOf(in.DecryptBudget), DestroyWait: int64(in.DestroyWaitDays) * day.Milliseconds(), Revision: in.Revision,
+		Budget: parseBudget(in.DecryptBudget), DestroyWait: int64(in.DestroyWaitDays) * day.Milliseconds(), Revision: in.Revision,
 	}
 	if in.PasskeyRoles != nil {
-		next.PasskeyRoles = rolesOf(in.PasskeyRoles)
+		next.PasskeyRoles = parseRoles(in.PasskeyRoles)
 	}
 	for _, r := range in.Approvals {
 		if r.Approvers < 1 || r.Approvers > directory.MaxApprovers {
@@ -93,33 +93,12 @@ func (s *Server) changeSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 		return err
 	}
 	if waiting != nil {
-		return x.waits(waiting)
+		return x.respondPendingApproval(waiting)
 	}
 	next.Revision++
 	changed := wireSettings(&next)
 	if in.PasskeyRoles == nil {
 		changed.PasskeyRoles = nil // they are what they were
 	}
-	return x.answer(changed)
-}
-
-func (s *Server) approvals(x *exchange) error {
-	return answerList(x, "approvals", s.config.Engine.Approvals, func(a *directory.Approval) wire.Approval {
-		return wireApproval(a, s.config.Now())
-	})
-}
-
-func (s *Server) approval(x *exchange) error {
-	return x.answerApproval(s.config.Engine.Approval(x.r.Context(), &x.call, x.params.ByName("approval")))
-}
-
-func decide(approve bool) handler {
-	return body(func(s *Server, x *exchange, in *wire.DecisionRequest) error {
-		return x.answerApproval(s.config.Engine.DecideApproval(x.r.Context(), &x.call, x.params.ByName("approval"), approve, in.Reason))
-	})
-}
-
-// cancelApproval takes no body, or an empty object.
-func (s *Server) cancelApproval(x *exchange) error {
-	return x.answerApproval(s.config.Engine.CancelApproval(x.r.Context(), &x.call, x.params.ByName("approval")))
+	return x.respond(changed)
 }

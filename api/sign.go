@@ -13,19 +13,19 @@ func signRequest(in *wire.SignRequest) engine.SignRequest {
 	}
 }
 
-// named takes key_id for the name of the key where key is absent: so do clients of the public original name it.
-func named(key, keyID *string) error {
+// resolveKeyName uses key_id as the key name if key is absent, as upstream CryptoServe clients expect.
+func resolveKeyName(key, keyID *string) error {
 	if *key == "" {
 		*key, *keyID = *keyID, ""
 	}
 	if *key == "" {
-		return lacks([]fault.Field{{Name: "key", Detail: required}})
+		return missingFields([]fault.Field{{Name: "key", Detail: detailRequired}})
 	}
 	return nil
 }
 
 func (s *Server) sign(x *exchange, in *wire.SignRequest) error {
-	if err := named(&in.Key, &in.KeyID); err != nil {
+	if err := resolveKeyName(&in.Key, &in.KeyID); err != nil {
 		return err
 	}
 	request := signRequest(in)
@@ -33,14 +33,14 @@ func (s *Server) sign(x *exchange, in *wire.SignRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.SignResponse{
+	return x.respond(wire.SignResponse{
 		Signature: res.Signature, JWS: res.JWS, KeyID: res.KeyID, Version: res.Version, Algorithm: res.Algorithm,
 		Warnings: res.Warnings,
 	})
 }
 
 func (s *Server) verify(x *exchange, in *wire.VerifyRequest) error {
-	if err := named(&in.Key, &in.KeyID); err != nil {
+	if err := resolveKeyName(&in.Key, &in.KeyID); err != nil {
 		return err
 	}
 	res, err := s.config.Engine.Verify(x.r.Context(), &x.call, &engine.VerifyRequest{
@@ -49,7 +49,7 @@ func (s *Server) verify(x *exchange, in *wire.VerifyRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(verifyResponse(&res))
+	return x.respond(verifyResponse(&res))
 }
 
 func verifyResponse(res *engine.VerifyResult) wire.VerifyResponse {
@@ -66,7 +66,7 @@ func (s *Server) mac(x *exchange, in *wire.MACRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(wire.MACResponse{
+	return x.respond(wire.MACResponse{
 		MAC: res.MAC, KeyID: res.KeyID, Version: res.Version, Algorithm: res.Algorithm, Warnings: res.Warnings,
 	})
 }
@@ -78,5 +78,5 @@ func (s *Server) verifyMAC(x *exchange, in *wire.MACVerifyRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(verifyResponse(&res))
+	return x.respond(verifyResponse(&res))
 }

@@ -39,9 +39,9 @@ type SignIn interface {
 }
 
 var (
-	errNoUser     = fault.New(fault.NotFound, "api.user", "there is no such user")
-	errNoProvider = fault.New(fault.NotFound, "api.sign-in", "there is no such sign-in provider")
-	errNoCode     = fault.New(fault.Unauthenticated, "api.sign-in", "the code is not one")
+	errUserNotFound     = fault.New(fault.NotFound, "api.user", "there is no such user")
+	errProviderNotFound = fault.New(fault.NotFound, "api.sign-in", "there is no such sign-in provider")
+	errInvalidCode      = fault.New(fault.Unauthenticated, "api.sign-in", "the code is not one")
 )
 
 const (
@@ -55,11 +55,11 @@ const (
 // signInRoutes lead to a session.
 func signInRoutes(l Limits) []route {
 	open := func(r route) route {
-		r.access = anybody
+		r.access = accessPublic
 		return r
 	}
 	browser := func(path string, action rights.Action, handle handler) route {
-		r := open(reading(l, path, action, handle))
+		r := open(getRoute(l, path, action, handle))
 		r.query = true
 		// The provider is asked first, then the cluster.
 		r.timeout += signin.DefaultTimeout
@@ -67,29 +67,29 @@ func signInRoutes(l Limits) []route {
 	}
 	const v1 = "/api/v1/auth/"
 	return []route{
-		open(secretly(changing(l, http.MethodPost, v1+"login", rights.Login, (*Server).login))),
-		open(secretly(changing(l, http.MethodPost, v1+"invitations/accept", rights.AcceptInvitation, (*Server).acceptInvitation))),
-		open(reading(l, v1+"providers", rights.ListProviders, (*Server).providers)),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"login", rights.Login, (*Server).login))),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"invitations/accept", rights.AcceptInvitation, (*Server).acceptInvitation))),
+		open(getRoute(l, v1+"providers", rights.ListProviders, (*Server).listProviders)),
 		browser(loginPath+":provider", rights.BeginSignIn, (*Server).beginSignIn),
 		browser(CallbackPath+":provider", rights.FinishSignIn, (*Server).finishSignIn),
-		open(secretly(changing(l, http.MethodPost, v1+"device", rights.CreateDevice, body((*Server).createDevice)))),
-		open(secretly(changing(l, http.MethodPost, v1+"device/token", rights.RedeemDevice, (*Server).redeemDevice))),
-		changing(l, http.MethodPost, v1+"device/decide", rights.DecideDevice, body((*Server).decideDevice)),
-		reading(l, "/api/v1/device-requests/:code", rights.DecideDevice, (*Server).device),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device", rights.CreateDevice, withBody((*Server).createDevice)))),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device/token", rights.RedeemDevice, (*Server).redeemDevice))),
+		writeRoute(l, http.MethodPost, v1+"device/decide", rights.DecideDevice, withBody((*Server).decideDevice)),
+		getRoute(l, "/api/v1/device-requests/:code", rights.DecideDevice, (*Server).getDevice),
 	}
 }
 
-// answerSession gives a program the token of a new session.
-func (x *exchange) answerSession(token string, info people.SessionInfo) error {
-	return x.answer(wire.SessionResponse{
-		Token: token, ExpiresAt: milliseconds(info.Record.ExpiresAt), User: wireUser(info.User), PasskeyNeeded: string(info.Needs),
+// respondSession responds with the token of a new session.
+func (x *exchange) respondSession(token string, info people.SessionInfo) error {
+	return x.respond(wire.SessionResponse{
+		Token: token, ExpiresAt: formatUnixMilli(info.Record.ExpiresAt), User: wireUser(info.User), PasskeyNeeded: string(info.Needs),
 	})
 }
 
-// answerBoth gives it to a program and a browser.
-func (x *exchange) answerBoth(token string, info people.SessionInfo) error {
-	x.setSession(token, time.UnixMilli(info.Record.ExpiresAt))
-	return x.answerSession(token, info)
+// respondSessionWithCookie is like respondSession, and also sets the session cookie.
+func (x *exchange) respondSessionWithCookie(token string, info people.SessionInfo) error {
+	x.setSessionCookie(token, time.UnixMilli(info.Record.ExpiresAt))
+	return x.respondSession(token, info)
 }
 
 var loginFields = []field{
@@ -101,13 +101,13 @@ var loginFields = []field{
 // login always makes a new session, whatever cookie comes with the request. A page of another site must not sign its visitor in
 // as somebody else.
 func (s *Server) login(x *exchange) error {
-	if err := x.json.object(x.body, loginFields); err != nil {
+	if err := x.decoder.object(x.body, loginFields); err != nil {
 		return err
 	}
-	if err := x.sameOrigin(); err != nil {
+	if err := x.checkSameOrigin(); err != nil {
 		return err
 	}
-	v := &x.json.values
+	v := &x.decoder.values
 	token, hash := auth.NewSessionToken()
 	info, err := s.config.Engine.Login(x.r.Context(), &x.call, &people.LoginRequest{
 		Tenant: v[0].text, Name: v[1].text, Password: v[2].bytes, Session: hash,
@@ -115,29 +115,29 @@ func (s *Server) login(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.answerBoth(token, info)
+	return x.respondSessionWithCookie(token, info)
 }
 
-// longestCode is above the length of every code that this node makes.
-const longestCode = 64
+// maxCodeLength is above the length of every code that this node makes.
+const maxCodeLength = 64
 
 var acceptFields = []field{
-	{name: "code", kind: text, required: true, max: longestCode},
+	{name: "code", kind: text, required: true, max: maxCodeLength},
 	{name: "name", kind: text, required: true, max: directory.UserNameMax},
 	{name: "password", kind: hidden, required: true, max: people.PasswordMax},
 }
 
 func (s *Server) acceptInvitation(x *exchange) error {
-	if err := x.json.object(x.body, acceptFields); err != nil {
+	if err := x.decoder.object(x.body, acceptFields); err != nil {
 		return err
 	}
-	if err := x.sameOrigin(); err != nil {
+	if err := x.checkSameOrigin(); err != nil {
 		return err
 	}
-	v := &x.json.values
+	v := &x.decoder.values
 	code, ok := auth.HashInvite(v[0].text)
 	if !ok {
-		return errNoCode
+		return errInvalidCode
 	}
 	token, hash := auth.NewSessionToken()
 	info, err := s.config.Engine.AcceptInvitation(x.r.Context(), &x.call, &people.AcceptRequest{
@@ -146,17 +146,17 @@ func (s *Server) acceptInvitation(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.answerBoth(token, info)
+	return x.respondSessionWithCookie(token, info)
 }
 
-func (s *Server) providers(x *exchange) error {
+func (s *Server) listProviders(x *exchange) error {
 	if err := s.config.Engine.VisitNode(x.r.Context(), &x.call, rights.ListProviders, ""); err != nil {
 		return err
 	}
-	answer := wire.ProvidersResponse{Providers: []wire.Provider{}, PasskeyAddress: s.passkeyAddress()}
+	resp := wire.ProvidersResponse{Providers: []wire.Provider{}, PasskeyAddress: s.passkeyOrigin()}
 	if s.config.SignIn != nil {
 		for _, p := range s.config.SignIn.Providers() {
-			answer.Providers = append(answer.Providers, wire.Provider{
+			resp.Providers = append(resp.Providers, wire.Provider{
 				Name: p.Name, Preset: string(p.Preset), DisplayName: p.DisplayName, LoginPath: loginPath + p.Name,
 			})
 		}
@@ -164,20 +164,13 @@ func (s *Server) providers(x *exchange) error {
 	if err := s.config.Engine.Note(x.r.Context(), &x.call, rights.ListProviders, "", nil); err != nil {
 		return err
 	}
-	return x.answer(answer)
-}
-
-// redirect sends a browser elsewhere.
-func (x *exchange) redirect(status int, to string) error {
-	x.status = status
-	x.w.Header()["Location"] = []string{to}
-	return x.done(nil)
+	return x.respond(resp)
 }
 
 // beginSignIn sends a browser to an identity provider. The query may hold where it goes afterwards, and an invitation.
 func (s *Server) beginSignIn(x *exchange) error {
 	provider := x.params.ByName("provider")
-	options, err := beginOptions(x.r.URL.RawQuery)
+	options, err := parseSignInOptions(x.r.URL.RawQuery)
 	if err != nil {
 		return err
 	}
@@ -185,7 +178,7 @@ func (s *Server) beginSignIn(x *exchange) error {
 		return err
 	}
 	if s.config.SignIn == nil {
-		return errNoProvider
+		return errProviderNotFound
 	}
 	to, state, err := s.config.SignIn.Begin(x.r.Context(), provider, options)
 	if err := s.config.Engine.Note(x.r.Context(), &x.call, rights.BeginSignIn, provider, err); err != nil {
@@ -195,7 +188,7 @@ func (s *Server) beginSignIn(x *exchange) error {
 	return x.redirect(http.StatusFound, to)
 }
 
-func beginOptions(raw string) (signin.BeginOptions, error) {
+func parseSignInOptions(raw string) (signin.BeginOptions, error) {
 	var o signin.BeginOptions
 	query, err := url.ParseQuery(raw)
 	if err != nil {
@@ -228,7 +221,7 @@ func (s *Server) finishSignIn(x *exchange) error {
 		return &fault.Error{Kind: fault.Malformed, Op: "api.query", Detail: "the query cannot be read"}
 	}
 	if s.config.SignIn == nil {
-		return errNoCode
+		return errInvalidCode
 	}
 	cookie := ""
 	if list := x.r.CookiesNamed(signin.CookieName); len(list) == 1 {
@@ -238,19 +231,19 @@ func (s *Server) finishSignIn(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	who := &people.Identity{
+	identity := &people.Identity{
 		Provider: found.Provider, Tenant: found.Tenant, Issuer: found.Issuer, Subject: found.Subject, Email: found.Email,
-		Name: found.Name, Roles: rolesOf(found.Roles), Rules: s.config.Rules[found.Provider],
+		Name: found.Name, Roles: parseRoles(found.Roles), Rules: s.config.Rules[found.Provider],
 	}
 	if hash, ok := auth.HashInvite(found.Invitation); ok {
-		who.Invitation = &hash
+		identity.Invitation = &hash
 	}
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.SignIn(x.r.Context(), &x.call, who, hash)
+	info, err := s.config.Engine.SignIn(x.r.Context(), &x.call, identity, hash)
 	if err != nil {
 		return err
 	}
-	x.setSession(token, time.UnixMilli(info.Record.ExpiresAt))
+	x.setSessionCookie(token, time.UnixMilli(info.Record.ExpiresAt))
 	return x.redirect(http.StatusSeeOther, to)
 }
 
@@ -264,19 +257,19 @@ func (s *Server) createDevice(x *exchange, in *wire.DeviceRequest) error {
 	if base == "" {
 		base = "https://" + x.r.Host
 	}
-	return x.answer(wire.DeviceResponse{
+	return x.respond(wire.DeviceResponse{
 		DeviceCode: code, UserCode: d.UserCode, VerificationURI: base + devicePath,
 		ExpiresIn: int(people.DeviceLifetime / time.Second), Interval: int(people.DeviceInterval / time.Second),
 	})
 }
 
-var deviceTokenFields = []field{{name: "device_code", kind: text, required: true, max: longestCode}}
+var deviceTokenFields = []field{{name: "device_code", kind: text, required: true, max: maxCodeLength}}
 
 func (s *Server) redeemDevice(x *exchange) error {
-	if err := x.json.object(x.body, deviceTokenFields); err != nil {
+	if err := x.decoder.object(x.body, deviceTokenFields); err != nil {
 		return err
 	}
-	code, ok := auth.HashDevice(x.json.values[0].text)
+	code, ok := auth.HashDevice(x.decoder.values[0].text)
 	if !ok {
 		return devicePending(people.ErrDeviceExpired)
 	}
@@ -285,7 +278,7 @@ func (s *Server) redeemDevice(x *exchange) error {
 	if err != nil {
 		return devicePending(err)
 	}
-	return x.answerSession(token, info)
+	return x.respondSession(token, info)
 }
 
 // devicePending gives the errors of a sign-in that is not a session yet their codes (RFC 8628 section 3.5).
@@ -293,14 +286,14 @@ func devicePending(err error) error {
 	switch {
 	case errors.Is(err, people.ErrDevicePending):
 		return &httpError{
-			row{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending", people.ErrDevicePending,
+			mapping{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending", people.ErrDevicePending,
 		}
 	case errors.Is(err, people.ErrDeviceSlowDown):
-		return &httpError{row{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", people.ErrDeviceSlowDown}
+		return &httpError{mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", people.ErrDeviceSlowDown}
 	case errors.Is(err, people.ErrDeviceExpired):
-		return &httpError{row{http.StatusBadRequest, "The sign-in is over", ""}, "expired", people.ErrDeviceExpired}
+		return &httpError{mapping{http.StatusBadRequest, "The sign-in is over", ""}, "expired", people.ErrDeviceExpired}
 	case errors.Is(err, people.ErrDeviceDenied):
-		return &httpError{row{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", people.ErrDeviceDenied}
+		return &httpError{mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", people.ErrDeviceDenied}
 	default:
 		return err
 	}
@@ -308,17 +301,17 @@ func devicePending(err error) error {
 
 func wireDevice(d *directory.Device, state string) wire.Device {
 	return wire.Device{
-		UserCode: d.UserCode, Client: d.Client, Source: d.Source, State: state, CreatedAt: milliseconds(d.CreatedAt),
-		ExpiresAt: milliseconds(d.ExpiresAt),
+		UserCode: d.UserCode, Client: d.Client, Source: d.Source, State: state, CreatedAt: formatUnixMilli(d.CreatedAt),
+		ExpiresAt: formatUnixMilli(d.ExpiresAt),
 	}
 }
 
-func (s *Server) device(x *exchange) error {
+func (s *Server) getDevice(x *exchange) error {
 	d, err := s.config.Engine.Device(x.r.Context(), &x.call, x.params.ByName("code"))
 	if err != nil {
 		return err
 	}
-	return x.answer(wireDevice(d, "pending"))
+	return x.respond(wireDevice(d, "pending"))
 }
 
 func (s *Server) decideDevice(x *exchange, in *wire.DecideDeviceRequest) error {
@@ -330,5 +323,5 @@ func (s *Server) decideDevice(x *exchange, in *wire.DecideDeviceRequest) error {
 	if in.Approve {
 		state = "approved"
 	}
-	return x.answer(wireDevice(d, state))
+	return x.respond(wireDevice(d, state))
 }

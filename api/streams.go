@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -39,8 +38,8 @@ var (
 	streamComplete         = []string{"complete"}
 )
 
-// bringsStream reports whether a request brings a stream instead of JSON.
-func bringsStream(h http.Header) bool {
+// isStream reports whether a request body is a stream instead of JSON.
+func isStream(h http.Header) bool {
 	values := h["Content-Type"]
 	if len(values) != 1 || len(values[0]) < len(octetStream) {
 		return false
@@ -51,40 +50,40 @@ func bringsStream(h http.Header) bool {
 
 func (s *Server) encryptStream(x *exchange) error {
 	if len(x.r.Header["Range"]) > 0 {
-		return malformedHeader("Range", "is for decryption only")
+		return invalidHeader("Range", "is for decryption only")
 	}
 	return x.runStream(&transfer{}, s.config.Engine.EncryptStream)
 }
 
 func (s *Server) decryptStream(x *exchange) error {
-	part, err := rangeOf(x.r.Header["Range"])
+	part, err := parseRange(x.r.Header["Range"])
 	if err != nil {
 		return err
 	}
 	if part != nil && x.r.ContentLength < 0 {
 		return errLength // without it nobody knows where the plaintext ends, which Content-Range has to tell
 	}
-	return x.runStream(&transfer{decrypts: true, part: part}, s.config.Engine.DecryptStream)
+	return x.runStream(&transfer{decrypts: true, byteRange: part}, s.config.Engine.DecryptStream)
 }
 
 // runStream has an operation done on the body. Once the answer has begun, an error breaks it off (serve).
 func (x *exchange) runStream(
 	t *transfer, operate func(context.Context, *usecase.Call, *engine.StreamRequest, io.Reader, engine.Begin) error,
 ) error {
-	in, err := x.streamRequest()
+	in, err := x.parseStreamRequest()
 	if err != nil {
 		return err
 	}
-	in.Range = t.part
-	release, err := x.takeStream()
+	in.Range = t.byteRange
+	release, err := x.acquireStreamSlot()
 	if err != nil {
 		return err
 	}
 	defer release()
 	t.x, t.control, t.idle = x, http.NewResponseController(x.w), x.server.config.Limits.StreamIdle
 	t.body = ahead{
-		source: x.r.Body, store: x.server.spool, pool: x.server.spooled, owner: x.call.Caller(), moves: t.arm,
-		hurry: t.hurry,
+		source: x.r.Body, store: x.server.spool, pool: x.server.spoolQuota, owner: x.call.Caller(), moves: t.extendDeadlines,
+		hurry: t.setWriteTimeout,
 	}
 	defer t.body.end(func() { _ = t.control.SetReadDeadline(time.Unix(1, 0)) })
 	x.transfer = t
@@ -92,8 +91,8 @@ func (x *exchange) runStream(
 	switch {
 	case errors.Is(err, stream.ErrRange):
 		return errRange
-	case err == nil && t.part != nil:
-		return t.finish()
+	case err == nil && t.byteRange != nil:
+		return t.finishRange()
 	case err != nil && t.body.full.Load():
 		return errStoodStill
 	default:
@@ -101,41 +100,41 @@ func (x *exchange) runStream(
 	}
 }
 
-var errOldHTTP = fault.New(fault.Malformed, "api.stream",
+var errStreamOverHTTP10 = fault.New(fault.Malformed, "api.stream",
 	"streams need HTTP/1.1 or HTTP/2: HTTP/1.0 cannot tell a whole answer from a cut one")
 
-// streamRequest reads what stands beside the body of a stream.
-func (x *exchange) streamRequest() (*engine.StreamRequest, error) {
+// parseStreamRequest parses the query and headers of a stream request.
+func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
 	h := x.r.Header
 	if len(h["Content-Encoding"]) > 0 {
 		return nil, errMediaType
 	}
 	if !x.r.ProtoAtLeast(1, 1) {
-		return nil, errOldHTTP
+		return nil, errStreamOverHTTP10
 	}
 	in := &engine.StreamRequest{Length: x.r.ContentLength}
 	var err error
-	if in.Context, err = contextOf(x.r.URL.RawQuery); err != nil {
+	if in.Context, err = parseStreamQuery(x.r.URL.RawQuery); err != nil {
 		return nil, err
 	}
 	switch values := h[associatedDataHeader]; len(values) {
 	case 0:
 	case 1:
 		if in.AssociatedData, err = standard.DecodeString(values[0]); err != nil || strings.ContainsAny(values[0], "\r\n") {
-			return nil, malformedHeader(associatedDataHeader, notBase64)
+			return nil, invalidHeader(associatedDataHeader, notBase64)
 		}
 	default:
-		return nil, malformedHeader(associatedDataHeader, "appears more than once")
+		return nil, invalidHeader(associatedDataHeader, "appears more than once")
 	}
 	return in, nil
 }
 
-// contextOf reads the query of a stream.
-func contextOf(query string) (string, error) {
+// parseStreamQuery reads the query of a stream.
+func parseStreamQuery(query string) (string, error) {
 	values, err := url.ParseQuery(query)
 	given := values["context"]
 	if err != nil || len(values) != 1 || len(given) != 1 {
-		return "", malformedQuery("context=NAME and nothing else")
+		return "", invalidQuery("context=NAME and nothing else")
 	}
 	if len(given[0]) > directory.ContextNameMax {
 		return "", tooLong("context", directory.ContextNameMax)
@@ -143,115 +142,64 @@ func contextOf(query string) (string, error) {
 	return given[0], nil
 }
 
-func malformedHeader(name, detail string) error {
-	return &fault.Error{
-		Kind: fault.Malformed, Op: "api.header", Detail: "a header field of the request is not valid",
-		Fields: []fault.Field{{Name: name, Detail: detail}},
-	}
-}
-
-// rangeOf reads the header Range: nothing, or one range of bytes that begins at its first byte (RFC 9110 section 14.1.2).
-// Where a plaintext ends only the engine knows, so a range that is counted from there is refused.
-func rangeOf(values []string) (*engine.ByteRange, error) {
-	if len(values) == 0 {
-		return nil, nil
-	}
-	unit, set, ok := strings.Cut(values[0], "=")
-	from, to, dash := strings.Cut(set, "-")
-	switch {
-	case len(values) > 1 || strings.Contains(set, ","):
-		return nil, malformedHeader("Range", "must be one range")
-	case !ok || !dash || !strings.EqualFold(unit, "bytes"):
-		return nil, malformedHeader("Range", "must be bytes=FIRST-LAST or bytes=FIRST-")
-	case from == "":
-		return nil, malformedHeader("Range", "must name its first byte: ranges from the end are not taken")
-	}
-	part := engine.ByteRange{To: math.MaxInt64}
-	first, valid := bytePosition(from)
-	part.From = first
-	if to != "" && valid {
-		var last int64
-		if last, valid = bytePosition(to); valid && last < first {
-			return nil, malformedHeader("Range", "ends before it begins")
-		}
-		part.To = last + 1
-	}
-	if !valid {
-		return nil, malformedHeader("Range", "must be bytes=FIRST-LAST or bytes=FIRST-")
-	}
-	return &part, nil
-}
-
-// bytePosition reads a number of any length. One that no plaintext reaches becomes one that none reaches either.
-func bytePosition(digits string) (int64, bool) {
-	if strings.Trim(digits, "0123456789") != "" {
-		return 0, false
-	}
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || n == math.MaxInt64 {
-		n = math.MaxInt64 - 1
-	}
-	return n, true
-}
-
 // transfer is a stream that is running: where the engine reads from and writes to. It keeps the deadlines of the connection
 // ahead of a stream that moves, in the place of those that bound a whole request.
 type transfer struct {
-	decrypts bool
-	part     *engine.ByteRange // nil for all of it
+	decrypts  bool
+	byteRange *engine.ByteRange // nil for all of it
 
-	x       *exchange
-	control *http.ResponseController
-	idle    time.Duration
-	armed   atomic.Int64 // when the deadlines were set, in nanoseconds
-	body    ahead
-	read    int64  // bytes of the body that the engine has
-	begun   bool   // the answer has begun
-	held    []byte // the last byte of a range
+	x             *exchange
+	control       *http.ResponseController
+	idle          time.Duration
+	deadlineSetAt atomic.Int64 // when the deadlines were set, in nanoseconds
+	body          ahead
+	bytesRead     int64  // bytes of the body that the engine has
+	started       bool   // the answer has begun
+	lastByte      []byte // the last byte of a range
 }
 
 // Read reads from the body. What is read before the answer begins is held in memory by the engine, which is little for a
 // stream and all of a frame that is none: that much is counted like a body.
 func (t *transfer) Read(p []byte) (int, error) {
-	t.arm()
+	t.extendDeadlines()
 	n, err := t.body.Read(p)
-	t.read += int64(n)
+	t.bytesRead += int64(n)
 	const free, step = 128 << 10, 1 << 20
-	if !t.begun && t.read > max(free, t.x.counted) {
-		if err := t.x.holdBody(t.read + step); err != nil {
+	if !t.started && t.bytesRead > max(free, t.x.reservedBytes) {
+		if err := t.x.reserveBody(t.bytesRead + step); err != nil {
 			return n, err
 		}
 	}
 	return n, err
 }
 
-// Write writes to the answer. Of a range it holds the last byte back for finish.
+// Write writes to the answer. Of a range it holds the last byte back for finishRange.
 func (t *transfer) Write(p []byte) (int, error) {
-	t.arm()
+	t.extendDeadlines()
 	defer t.body.writing()()
-	if t.part == nil || len(p) == 0 {
+	if t.byteRange == nil || len(p) == 0 {
 		return t.x.w.Write(p)
 	}
-	if len(t.held) > 0 {
-		if _, err := t.x.w.Write(t.held); err != nil {
+	if len(t.lastByte) > 0 {
+		if _, err := t.x.w.Write(t.lastByte); err != nil {
 			return 0, err
 		}
 	}
 	last := len(p) - 1
-	t.held = append(t.held[:0], p[last])
+	t.lastByte = append(t.lastByte[:0], p[last])
 	_, err := t.x.w.Write(p[:last])
 	return len(p), err
 }
 
-// arm resets the deadlines, unless that has just been done: for HTTP/2 it costs a turn of the connection's loop. So a stream
+// extendDeadlines resets the deadlines, unless that has just been done: for HTTP/2 it costs a turn of the connection's loop. So a stream
 // breaks off after the idle time or up to an eighth of it before.
-func (t *transfer) arm() {
+func (t *transfer) extendDeadlines() {
 	const part = 8
 	now := time.Now()
-	if armed := t.armed.Load(); now.UnixNano()-armed < int64(t.idle/part) && armed != 0 {
+	if armed := t.deadlineSetAt.Load(); now.UnixNano()-armed < int64(t.idle/part) && armed != 0 {
 		return
 	}
-	t.armed.Store(now.UnixNano())
+	t.deadlineSetAt.Store(now.UnixNano())
 	// Errors come from writers of tests, which have no deadlines.
 	if !t.body.ended.Load() { // else the server watches the connection, and that nothing more comes must not end the request
 		_ = t.control.SetReadDeadline(now.Add(t.idle))
@@ -260,31 +208,31 @@ func (t *transfer) arm() {
 	_ = t.control.SetWriteDeadline(now.Add(t.idle + t.idle/4))
 }
 
-// hurry gives the client so long to take something, whatever arm said.
-func (t *transfer) hurry(d time.Duration) {
+// setWriteTimeout overrides the write deadline that extendDeadlines set.
+func (t *transfer) setWriteTimeout(d time.Duration) {
 	_ = t.control.SetWriteDeadline(time.Now().Add(d))
-	t.armed.Store(0) // after it, so that no arm of before takes the deadline for its own
+	t.deadlineSetAt.Store(0) // after it, so that no earlier extendDeadlines takes the deadline for its own
 }
 
 // begin begins the answer. It is engine.Begin.
 func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 	x := t.x
-	if t.read == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {
+	if t.bytesRead == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {
 		// The client may wait to be asked for the body, which is read after the answer has begun. Of HTTP/2 the server does
 		// not tell; a client that does not wait ignores it.
 		x.w.WriteHeader(http.StatusContinue)
 	}
 	h := x.w.Header()
-	if t.part == nil {
+	if t.byteRange == nil {
 		h["Trailer"] = streamTrailer
 	} else {
-		if t.part.From >= info.Total {
+		if t.byteRange.From >= info.Total {
 			return nil, stream.ErrRange
 		}
 		x.status = http.StatusPartialContent
-		last := min(t.part.To, info.Total) - 1
+		last := min(t.byteRange.To, info.Total) - 1
 		h["Content-Range"] = []string{
-			"bytes " + strconv.FormatInt(t.part.From, 10) + "-" + strconv.FormatInt(last, 10) + "/" + strconv.FormatInt(info.Total, 10),
+			"bytes " + strconv.FormatInt(t.byteRange.From, 10) + "-" + strconv.FormatInt(last, 10) + "/" + strconv.FormatInt(info.Total, 10),
 		}
 		h["Content-Length"] = []string{strconv.FormatInt(info.Length, 10)}
 		h[receiptHeader] = []string{x.call.Receipt.String()}
@@ -299,29 +247,29 @@ func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 		h["X-Warning"] = info.Warnings
 	}
 	x.contentType = applicationOctetStream
-	x.setHeaders(h, make([]string, 1))
+	x.setCommonHeaders(h, make([]string, 1))
 	// Without it an HTTP/1 server reads the whole body before it writes.
 	_ = t.control.EnableFullDuplex()
-	t.begun = true
-	t.arm()
+	t.started = true
+	t.extendDeadlines()
 	x.w.WriteHeader(x.status)
 	// At once: the client may wait for it before it sends more.
 	return t, t.control.Flush()
 }
 
-// end adds what only a whole stream has.
-func (t *transfer) end() {
-	if t.part == nil {
+// setTrailers sets the trailers that mark a stream as complete.
+func (t *transfer) setTrailers() {
+	if t.byteRange == nil {
 		h := t.x.w.Header()
 		h[receiptHeader] = []string{t.x.call.Receipt.String()}
 		h[streamStatusHeader] = streamComplete
 	}
 }
 
-// finish reads what the client still sends behind the range that it wanted, and then gives it the last byte. Ending an
-// HTTP/1 connection with data on its way could take the answer with it; and there are clients that read nothing more, and so
-// can send nothing more over HTTP/2, once they have the whole answer (curl 7.88).
-func (t *transfer) finish() error {
+// finishRange drains the request body beyond the requested range, then sends the last byte of the response. Ending an
+// HTTP/1 connection with data on its way could take the answer with it; and there are clients that read nothing more,
+// and so can send nothing more over HTTP/2, once they have the whole answer (curl 7.88).
+func (t *transfer) finishRange() error {
 	var err error
 	if !t.body.ended.Load() {
 		if err = t.control.Flush(); err == nil {
@@ -329,8 +277,8 @@ func (t *transfer) finish() error {
 		}
 	}
 	if err == nil {
-		t.arm()
-		_, err = t.x.w.Write(t.held)
+		t.extendDeadlines()
+		_, err = t.x.w.Write(t.lastByte)
 	}
 	if err != nil {
 		return fault.Wrap(fault.Malformed, "api.stream", "the stream broke off", err)
@@ -347,7 +295,7 @@ const (
 // linger reads for a moment what a client still sends whose stream was refused, so that it gets to know why. One that waits
 // to be asked for its stream is not asked.
 func (x *exchange) linger() {
-	asked := x.transfer != nil && x.transfer.read > 0 || len(x.r.Header["Expect"]) == 0
+	asked := x.transfer != nil && x.transfer.bytesRead > 0 || len(x.r.Header["Expect"]) == 0
 	if !asked || x.r.ContentLength == 0 || (x.transfer != nil && x.transfer.body.ended.Load()) {
 		return
 	}
@@ -361,10 +309,11 @@ func (x *exchange) linger() {
 	}
 }
 
-// cut ends an answer that has begun so that nobody takes it for whole. It does not return.
-func (x *exchange) cut(err error) {
-	x.problem = problemOf(err).Code
-	x.count(0)
+// abort breaks off a response that has started, so that the client cannot mistake it for a complete one. It does not
+// return.
+func (x *exchange) abort(err error) {
+	x.problemCode = problemOf(err).Code
+	x.recordTraffic(0)
 	if !x.reusable && x.route.audited() {
 		// After a panic the record of the end is missing.
 		_ = x.server.config.Engine.Refuse(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(), err)
@@ -373,8 +322,8 @@ func (x *exchange) cut(err error) {
 	if kind := fault.Of(err); kind == fault.Internal {
 		log.Error("stream failed", "code", kind.Code(), "error", err)
 	} else {
-		x.server.refusals.Do(func() { log.Warn("stream broke off", "code", kind.Code(), "error", err) })
+		x.server.rejectionLog.Do(func() { log.Warn("stream broke off", "code", kind.Code(), "error", err) })
 	}
-	x.answered = true
+	x.responded = true
 	panic(http.ErrAbortHandler)
 }

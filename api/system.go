@@ -2,42 +2,42 @@ package api
 
 import "cryptoserve/api/wire"
 
-func (s *Server) algorithms(x *exchange) error {
+func (s *Server) listAlgorithms(x *exchange) error {
 	list, err := s.config.Engine.Algorithms(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
-	answer := wire.AlgorithmsResponse{Algorithms: make([]wire.Algorithm, 0, len(list))}
+	resp := wire.AlgorithmsResponse{Algorithms: make([]wire.Algorithm, 0, len(list))}
 	for i := range list {
 		info := &list[i]
 		row := &info.Row
-		answer.Algorithms = append(answer.Algorithms, wire.Algorithm{
+		resp.Algorithms = append(resp.Algorithms, wire.Algorithm{
 			Name: string(row.Name), Class: row.Class.String(), KeyBits: int(row.KeyBits), SecurityBits: int(row.SecurityBits),
 			QuantumSafe: row.QuantumSafe, Source: row.Source, ApprovedAlgorithm: row.Approval.String(), RunsIn: row.Runs.String(),
 			ValidatedModule: info.Validated, TokenKeys: info.Token, Protect: info.Protect, Process: info.Process,
 			MaxPlaintext: row.MaxPlaintext,
 		})
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-func (s *Server) fips(x *exchange) error {
+func (s *Server) getFIPSStatus(x *exchange) error {
 	status, err := s.config.Engine.FIPS(x.r.Context(), &x.call)
 	if err != nil {
 		return err
 	}
-	answer := wire.FIPSResponse{
+	resp := wire.FIPSResponse{
 		Mode: status.Mode.String(), Module: status.Module, ModuleEnabled: status.ModuleEnabled, ModuleEnforced: status.Enforced,
 		ValidatedModule: status.Validated, ApprovedAlgorithms: status.Approved, Algorithms: status.Total,
 		OutsideModule: make([]string, 0, len(status.Outside)),
-		Token:         tokenValidation,
+		Token:         hsmValidationNotice,
 	}
 	for _, name := range status.Outside {
-		answer.OutsideModule = append(answer.OutsideModule, string(name))
+		resp.OutsideModule = append(resp.OutsideModule, string(name))
 	}
-	return x.answer(answer)
+	return x.respond(resp)
 }
 
-// tokenValidation is what can be said of the HSM: PKCS#11 has no question for it.
-const tokenValidation = "the appliance cannot tell whether the HSM is a validated module; its maker's certificate and the " +
+// hsmValidationNotice is reported in place of the HSM's FIPS validation status, which PKCS#11 does not expose.
+const hsmValidationNotice = "the appliance cannot tell whether the HSM is a validated module; its maker's certificate and the " +
 	"settings it asks for say so"

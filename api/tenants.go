@@ -28,23 +28,23 @@ const tenantsPath = "/api/v1/tenants"
 func tenantRoutes(l Limits) []route {
 	one := tenantsPath + "/:tenant"
 	return []route{
-		listRow(l, tenantsPath, rights.ListTenants, (*Server).tenants),
-		secretly(changing(l, http.MethodPost, tenantsPath, rights.CreateTenant, body((*Server).createTenant))),
-		secretly(changing(l, http.MethodPost, one+"/invite", rights.CreateTenant, optionalBody((*Server).inviteOwner))),
-		changing(l, http.MethodPost, one+"/disable", rights.DisableTenant, setTenantStatus(directory.Disabled)),
-		changing(l, http.MethodPost, one+"/enable", rights.EnableTenant, setTenantStatus(directory.Enabled)),
-		changing(l, http.MethodDelete, one, rights.DeleteTenant, optionalBody((*Server).deleteTenant)),
-		changing(l, http.MethodPost, one+"/restore", rights.RestoreTenant, noBody((*Server).restoreTenant)),
+		listRoute(l, tenantsPath, rights.ListTenants, (*Server).listTenants),
+		withSecretResponse(writeRoute(l, http.MethodPost, tenantsPath, rights.CreateTenant, withBody((*Server).createTenant))),
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/invite", rights.CreateTenant, withOptionalBody((*Server).inviteOwner))),
+		writeRoute(l, http.MethodPost, one+"/disable", rights.DisableTenant, setTenantStatus(directory.Disabled)),
+		writeRoute(l, http.MethodPost, one+"/enable", rights.EnableTenant, setTenantStatus(directory.Enabled)),
+		writeRoute(l, http.MethodDelete, one, rights.DeleteTenant, withOptionalBody((*Server).deleteTenant)),
+		writeRoute(l, http.MethodPost, one+"/restore", rights.RestoreTenant, withoutBody((*Server).restoreTenant)),
 	}
 }
 
-func (s *Server) tenants(x *exchange) error {
-	return answerList(x, "tenants", s.config.Engine.Tenants, wireTenant, "prefix")
+func (s *Server) listTenants(x *exchange) error {
+	return respondList(x, "tenants", s.config.Engine.Tenants, wireTenant, "prefix")
 }
 
 func wireTenant(t *directory.Tenant) wire.Tenant {
 	return wire.Tenant{
-		ID: t.ID, Name: t.Name, Status: t.Status.String(), CreatedAt: milliseconds(t.CreatedAt), DeleteAt: orNever(t.DeleteAt),
+		ID: t.ID, Name: t.Name, Status: t.Status.String(), CreatedAt: formatUnixMilli(t.CreatedAt), DeleteAt: formatOptionalTime(t.DeleteAt),
 	}
 }
 
@@ -56,8 +56,8 @@ func (s *Server) createTenant(x *exchange, in *wire.CreateTenantRequest) error {
 	if err != nil {
 		return err
 	}
-	x.created(tenantsPath + "/" + tenant.ID)
-	return x.answer(invited(tenant, invitation, code))
+	x.setCreated(tenantsPath + "/" + tenant.ID)
+	return x.respond(wireInvitedTenant(tenant, invitation, code))
 }
 
 func (s *Server) inviteOwner(x *exchange, in *wire.InviteOwnerRequest) error {
@@ -68,18 +68,18 @@ func (s *Server) inviteOwner(x *exchange, in *wire.InviteOwnerRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.answer(invited(tenant, invitation, code))
+	return x.respond(wireInvitedTenant(tenant, invitation, code))
 }
 
-func invited(t *directory.Tenant, i *directory.Invitation, code string) wire.InvitedTenant {
+func wireInvitedTenant(t *directory.Tenant, i *directory.Invitation, code string) wire.InvitedTenant {
 	return wire.InvitedTenant{
-		Tenant: wireTenant(t), InvitationID: i.ID, InvitationCode: code, InvitationExpiresAt: milliseconds(i.ExpiresAt),
+		Tenant: wireTenant(t), InvitationID: i.ID, InvitationCode: code, InvitationExpiresAt: formatUnixMilli(i.ExpiresAt),
 	}
 }
 
 func setTenantStatus(status directory.Status) handler {
-	return noBody(func(s *Server, x *exchange) error {
-		return answerAs(x, wireTenant)(s.config.Engine.SetTenantStatus(x.r.Context(), &x.call, x.params.ByName("tenant"), status))
+	return withoutBody(func(s *Server, x *exchange) error {
+		return respondAs(x, wireTenant)(s.config.Engine.SetTenantStatus(x.r.Context(), &x.call, x.params.ByName("tenant"), status))
 	})
 }
 
@@ -89,11 +89,11 @@ func (s *Server) deleteTenant(x *exchange, in *wire.DeleteTenantRequest) error {
 		Reason: in.Reason, WaitDays: in.WaitDays,
 	})
 	if err == nil && waiting != nil {
-		return x.waits(waiting)
+		return x.respondPendingApproval(waiting)
 	}
-	return answerAs(x, wireTenant)(tenant, err)
+	return respondAs(x, wireTenant)(tenant, err)
 }
 
 func (s *Server) restoreTenant(x *exchange) error {
-	return answerAs(x, wireTenant)(s.config.Engine.RestoreTenant(x.r.Context(), &x.call, x.params.ByName("tenant")))
+	return respondAs(x, wireTenant)(s.config.Engine.RestoreTenant(x.r.Context(), &x.call, x.params.ByName("tenant")))
 }

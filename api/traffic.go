@@ -19,8 +19,8 @@ var httpCodes = []string{
 	"authorization-pending", "slow-down", "expired", "access-denied",
 }
 
-// problemCodes are the codes that a refusal can have, each once, and places says where each stands.
-var problemCodes, places = func() (list []string, places map[string]int) {
+// allCodes lists every problem code once, and codeIndexes maps each code to its index.
+var allCodes, codeIndexes = func() (list []string, places map[string]int) {
 	for _, k := range fault.Kinds() {
 		list = append(list, k.Code())
 	}
@@ -32,30 +32,30 @@ var problemCodes, places = func() (list []string, places map[string]int) {
 	return list, places
 }()
 
-// tally counts the answers of a route.
-type tally struct {
-	took    latency.Histogram // of answers without a problem
-	untimed atomic.Uint64     // such answers whose time is their client's doing
-	refused []atomic.Uint64   // by place in problemCodes
+// routeStats counts the responses of a route.
+type routeStats struct {
+	latency  latency.Histogram // of answers without a problem
+	untimed  atomic.Uint64     // such answers whose time is their client's doing
+	rejected []atomic.Uint64   // by place in allCodes
 }
 
-func newTally() *tally { return &tally{refused: make([]atomic.Uint64, len(problemCodes))} }
+func newRouteStats() *routeStats { return &routeStats{rejected: make([]atomic.Uint64, len(allCodes))} }
 
-func (t *tally) refuse(code string) { t.refused[places[code]].Add(1) }
+func (t *routeStats) recordRejection(code string) { t.rejected[codeIndexes[code]].Add(1) }
 
-// count counts an answer.
-func (x *exchange) count(took time.Duration) {
-	t := x.route.tally
+// recordTraffic counts the response in the route's statistics.
+func (x *exchange) recordTraffic(took time.Duration) {
+	t := x.route.stats
 	if t == nil { // of a row that catches what the table has none for
 		t = x.server.unmatched
 	}
 	switch {
-	case x.problem != "":
-		t.refuse(x.problem)
-	case x.route.streams, x.begun:
+	case x.problemCode != "":
+		t.recordRejection(x.problemCode)
+	case x.route.streams, x.listStarted:
 		t.untimed.Add(1)
 	default:
-		t.took.Observe(took)
+		t.latency.Observe(took)
 	}
 }
 
@@ -75,30 +75,30 @@ func (s *Server) Traffic() []Traffic {
 	list := make([]Traffic, 0, len(s.routes)+1)
 	for i := range s.routes {
 		r := &s.routes[i]
-		list = append(list, r.tally.read(r.title(), operationOf(r.path)))
+		list = append(list, r.stats.snapshot(r.displayName(), operationOf(r.path)))
 		if r.stream != nil {
-			list = append(list, r.stream.tally.read(r.title()+" (stream)", ""))
+			list = append(list, r.stream.stats.snapshot(r.displayName()+" (stream)", ""))
 		}
 	}
-	return append(list, s.unmatched.read("other", ""))
+	return append(list, s.unmatched.snapshot("other", ""))
 }
 
-func (t *tally) read(route, operation string) Traffic {
-	out := Traffic{Route: route, Operation: operation, Took: t.took.Read()}
+func (t *routeStats) snapshot(route, operation string) Traffic {
+	out := Traffic{Route: route, Operation: operation, Took: t.latency.Read()}
 	out.Answered = out.Took.Total() + t.untimed.Load()
-	for i := range t.refused {
-		if n := t.refused[i].Load(); n > 0 {
+	for i := range t.rejected {
+		if n := t.rejected[i].Load(); n > 0 {
 			if out.Refused == nil {
 				out.Refused = map[string]uint64{}
 			}
-			out.Refused[problemCodes[i]] = n
+			out.Refused[allCodes[i]] = n
 		}
 	}
 	return out
 }
 
-// signInWays are the actions that end a sign-in, and how people do it.
-var signInWays = map[rights.Action]string{
+// signInMethods maps the actions that complete a sign-in to the name of the method.
+var signInMethods = map[rights.Action]string{
 	rights.Login: "password", rights.FinishSignIn: "provider", rights.RedeemDevice: "device", rights.AcceptInvitation: "invitation",
 	rights.ShowPasskey: "passkey",
 }
@@ -114,11 +114,11 @@ func (s *Server) SignIns() []SignIns {
 	var list []SignIns
 	for i := range s.routes {
 		r := &s.routes[i]
-		way := signInWays[r.action]
+		way := signInMethods[r.action]
 		if way == "" {
 			continue
 		}
-		tried := r.tally.read("", "")
+		tried := r.stats.snapshot("", "")
 		one := SignIns{Way: way, Good: tried.Answered}
 		for code, n := range tried.Refused {
 			switch {
@@ -136,7 +136,7 @@ func (s *Server) SignIns() []SignIns {
 
 // nodesFault reports whether a problem is none of the request.
 func nodesFault(code string) bool {
-	for kind, row := range problems {
+	for kind, row := range mappings {
 		if kind.Code() == code {
 			return row.status >= http.StatusInternalServerError
 		}
@@ -144,8 +144,8 @@ func nodesFault(code string) bool {
 	return false
 }
 
-// title is how openapi.yaml names a route.
-func (r *route) title() string {
+// displayName returns the route's method and path as openapi.yaml writes them.
+func (r *route) displayName() string {
 	parts := strings.Split(r.path, "/")
 	for i, p := range parts {
 		if name, ok := strings.CutPrefix(p, ":"); ok {
@@ -167,7 +167,7 @@ func operationOf(path string) string {
 }
 
 // ProblemCodes returns the codes that refusals can have.
-func ProblemCodes() []string { return slices.Clone(problemCodes) }
+func ProblemCodes() []string { return slices.Clone(allCodes) }
 
 // Held is how much callers hold of a limited thing.
 type Held struct {
@@ -179,6 +179,6 @@ type Held struct {
 func (s *Server) Held() []Held {
 	of := func(name string, p *quota.Pool) Held { return Held{name, p.Held(), p.Sum} }
 	return []Held{
-		of("connections", s.connections), of("request_memory_bytes", s.memory), of("streams", s.streams), of("spool_bytes", s.spooled),
+		of("connections", s.connections), of("request_memory_bytes", s.memory), of("streams", s.streams), of("spool_bytes", s.spoolQuota),
 	}
 }

@@ -40,7 +40,7 @@ func TestProblemCodes(t *testing.T) {
 	if !slices.Equal(slices.Compact(coded), listed) {
 		t.Errorf("the code has %v, the list %v", coded, listed)
 	}
-	if len(places) != len(problemCodes) {
-		t.Errorf("a code is in the list twice: %v", problemCodes)
+	if len(codeIndexes) != len(allCodes) {
+		t.Errorf("a code is in the list twice: %v", allCodes)
 	}
 }

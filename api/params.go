@@ -1,0 +1,111 @@
+package api
+
+import (
+	"math"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/fault"
+)
+
+// queryParams maps the names of query parameters to their destinations.
+type queryParams struct {
+	limit   *int
+	texts   map[string]*string
+	numbers map[string]*uint64
+	times   map[string]*time.Time
+	flags   map[string]*bool
+}
+
+func parseQuery(raw string, q *queryParams) error {
+	query, err := url.ParseQuery(raw)
+	if err != nil {
+		return invalidQuery("parameters that can be read")
+	}
+	for name, values := range query {
+		switch {
+		case len(values) != 1:
+			return malformedField(printable([]byte(name)), "appears more than once")
+		case q.texts[name] != nil:
+			*q.texts[name] = values[0]
+		case q.numbers[name] != nil:
+			if *q.numbers[name], err = strconv.ParseUint(values[0], 10, 62); err != nil {
+				return malformedField(name, "is no number of a record")
+			}
+		case q.times[name] != nil:
+			if *q.times[name], err = time.Parse(time.RFC3339, values[0]); err != nil {
+				return malformedField(name, "is no time such as 2026-12-24T18:00:00Z")
+			}
+		case q.flags[name] != nil:
+			if *q.flags[name] = values[0] == "true"; !*q.flags[name] && values[0] != "false" {
+				return malformedField(name, "is neither true nor false")
+			}
+		case name == "limit" && q.limit != nil:
+			if *q.limit, err = strconv.Atoi(values[0]); err != nil || *q.limit < 1 {
+				return malformedField(name, "is not 1 to "+strconv.Itoa(auditquery.MaxLimit))
+			}
+		default:
+			return malformedField(printable([]byte(name)), "is not known")
+		}
+	}
+	return nil
+}
+
+func invalidQuery(takes string) error {
+	return fault.New(fault.Malformed, "api.query", "the query of this route is "+takes)
+}
+
+func invalidHeader(name, detail string) error {
+	return &fault.Error{
+		Kind: fault.Malformed, Op: "api.header", Detail: "a header field of the request is not valid",
+		Fields: []fault.Field{{Name: name, Detail: detail}},
+	}
+}
+
+// parseRange reads the header Range: nothing, or one range of bytes that begins at its first byte (RFC 9110 section 14.1.2).
+// Where a plaintext ends only the engine knows, so a range that is counted from there is refused.
+func parseRange(values []string) (*engine.ByteRange, error) {
+	if len(values) == 0 {
+		return nil, nil
+	}
+	unit, set, ok := strings.Cut(values[0], "=")
+	from, to, dash := strings.Cut(set, "-")
+	switch {
+	case len(values) > 1 || strings.Contains(set, ","):
+		return nil, invalidHeader("Range", "must be one range")
+	case !ok || !dash || !strings.EqualFold(unit, "bytes"):
+		return nil, invalidHeader("Range", "must be bytes=FIRST-LAST or bytes=FIRST-")
+	case from == "":
+		return nil, invalidHeader("Range", "must name its first byte: ranges from the end are not taken")
+	}
+	part := engine.ByteRange{To: math.MaxInt64}
+	first, valid := parseBytePosition(from)
+	part.From = first
+	if to != "" && valid {
+		var last int64
+		if last, valid = parseBytePosition(to); valid && last < first {
+			return nil, invalidHeader("Range", "ends before it begins")
+		}
+		part.To = last + 1
+	}
+	if !valid {
+		return nil, invalidHeader("Range", "must be bytes=FIRST-LAST or bytes=FIRST-")
+	}
+	return &part, nil
+}
+
+// parseBytePosition reads a number of any length. One that no plaintext reaches becomes one that none reaches either.
+func parseBytePosition(digits string) (int64, bool) {
+	if strings.Trim(digits, "0123456789") != "" {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil || n == math.MaxInt64 {
+		n = math.MaxInt64 - 1
+	}
+	return n, true
+}

@@ -1,0 +1,107 @@
+package api
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/julienschmidt/httprouter"
+)
+
+// newRouter returns a router over the table that never redirects: a client that is sent elsewhere may drop its token, or
+// send it.
+func (s *Server) newRouter() *httprouter.Router {
+	r := httprouter.New()
+	r.RedirectTrailingSlash = false
+	r.RedirectFixedPath = false
+	r.HandleOPTIONS = false
+	s.exactRoutes = map[string][]*route{}
+	for i := range s.routes {
+		row := &s.routes[i]
+		if row.exact {
+			s.exactRoutes[row.path] = append(s.exactRoutes[row.path], row)
+			continue
+		}
+		for _, method := range row.methods() {
+			r.Handle(method, row.path, func(w http.ResponseWriter, q *http.Request, p httprouter.Params) { s.serve(row, w, q, p) })
+		}
+	}
+	r.NotFound = http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { s.serve(&notFoundRoute, w, q, nil) })
+	r.MethodNotAllowed = http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { s.serve(&methodNotAllowedRoute, w, q, nil) })
+	return r
+}
+
+// dispatch answers a request: by a row that is found by its path, or else by what the router finds.
+func (s *Server) dispatch(w http.ResponseWriter, q *http.Request) {
+	if path := canonicalPath(q.URL.Path); path != q.URL.Path {
+		address := *q.URL
+		address.Path, address.RawPath = path, ""
+		q.URL = &address
+	}
+	rows, ok := s.exactRoutes[q.URL.Path]
+	if !ok {
+		s.router.ServeHTTP(w, q)
+		return
+	}
+	for _, row := range rows {
+		if slices.Contains(row.methods(), q.Method) {
+			s.serve(row, w, q, nil)
+			return
+		}
+	}
+	s.serve(&methodNotAllowedRoute, w, q, nil)
+}
+
+// canonicalPath maps the paths that upstream CryptoServe clients use to those of the route table: they append /v1 to
+// the server URL, or /api/v1 to one that ends in /api.
+func canonicalPath(path string) string {
+	switch {
+	case strings.HasPrefix(path, "/v1/"):
+		path = "/api" + path
+	case strings.HasPrefix(path, "/api/api/v1/"):
+		path = path[len("/api"):]
+	}
+	switch path {
+	case "/health", "/api/health":
+		return "/health/live"
+	case "/api/v1/signatures/sign", "/api/v1/signatures/verify":
+		return "/api/v1/crypto/" + path[len("/api/v1/signatures/"):]
+	default:
+		return path
+	}
+}
+
+func (s *Server) notFound(*exchange) error { return errNoRoute }
+
+func (s *Server) methodNotAllowed(x *exchange) error {
+	// The router counts OPTIONS among what is allowed, which it is not.
+	x.w.Header()["Allow"] = []string{s.allowedMethods(x.r.URL.Path)}
+	return errNoMethod
+}
+
+// routeMethods returns the methods of a table, each once and in order.
+func routeMethods(table []route) []string {
+	var list []string
+	for _, r := range table {
+		list = append(list, r.methods()...)
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// allowedMethods returns the methods that the table has for a path, as the header Allow lists them.
+func (s *Server) allowedMethods(path string) string {
+	var list []string
+	for _, row := range s.exactRoutes[path] {
+		list = append(list, row.methods()...)
+	}
+	if list != nil {
+		return strings.Join(list, ", ")
+	}
+	for _, method := range s.methods {
+		if h, _, _ := s.router.Lookup(method, path); h != nil {
+			list = append(list, method)
+		}
+	}
+	return strings.Join(list, ", ")
+}
