@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/people"
@@ -125,18 +126,18 @@ func (s *Server) endSession(x *exchange) error {
 	return x.respondEmpty(s.config.Engine.EndSession(x.r.Context(), &x.call, x.params.ByName("session")))
 }
 
-var changePasswordFields = []field{
-	{name: "current", kind: hidden, required: true, max: people.PasswordMax},
-	{name: "new", kind: hidden, required: true, max: people.PasswordMax},
+var changePasswordFields = []codec.Field{
+	{Name: "current", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
+	{Name: "new", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
 }
 
 // changePassword keeps the passwords in memory that is overwritten.
 func (s *Server) changePassword(x *exchange) error {
-	if err := x.decoder.object(x.body, changePasswordFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, changePasswordFields); err != nil {
 		return err
 	}
-	v := &x.decoder.values
-	return x.respondEmpty(s.config.Engine.ChangePassword(x.r.Context(), &x.call, v[0].bytes, v[1].bytes))
+	v := &x.decoder.Values
+	return x.respondEmpty(s.config.Engine.ChangePassword(x.r.Context(), &x.call, v[0].Bytes, v[1].Bytes))
 }
 
 func (s *Server) listRoles(x *exchange) error {
@@ -194,13 +195,13 @@ func setUserDisabled(disabled bool) handler {
 	})
 }
 
-var passwordFields = []field{{name: "password", kind: hidden, required: true, max: people.PasswordMax}}
+var passwordFields = []codec.Field{{Name: "password", Kind: codec.Secret, Required: true, Max: people.PasswordMax}}
 
 func (s *Server) resetPassword(x *exchange) error {
-	if err := x.decoder.object(x.body, passwordFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, passwordFields); err != nil {
 		return err
 	}
-	return x.respondEmpty(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"), x.decoder.values[0].bytes))
+	return x.respondEmpty(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"), x.decoder.Values[0].Bytes))
 }
 
 func (s *Server) endUserSessions(x *exchange) error {

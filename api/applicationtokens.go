@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
@@ -26,21 +27,21 @@ func parseApplicationKey(in *wire.ApplicationKey) (people.ApplicationKey, error)
 	if in.PublicKey != "" {
 		public, ok := parseEd25519Key(in.PublicKey)
 		if !ok {
-			return key, malformedField("public_key", "is neither an Ed25519 key in PEM (PUBLIC KEY) nor base64 of its 32 bytes")
+			return key, codec.InvalidField("public_key", "is neither an Ed25519 key in PEM (PUBLIC KEY) nor base64 of its 32 bytes")
 		}
 		key.PublicKey = public
 	}
 	if in.ClientCertificate != "" {
 		certificate, problem := parseClientCertificate(in.ClientCertificate)
 		if problem != "" {
-			return key, malformedField("client_certificate", problem)
+			return key, codec.InvalidField("client_certificate", problem)
 		}
 		hash := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
 		key.Certificate = hash[:]
 	}
 	var problem string
 	if key.Proofs, problem = parseKeyProofs(in.Proof); problem != "" {
-		return key, malformedField("proof", problem)
+		return key, codec.InvalidField("proof", problem)
 	}
 	return key, nil
 }
@@ -216,16 +217,16 @@ func (s *Server) revokeToken(x *exchange, in *wire.TokenRevokeRequest) error {
 	return x.respondEmpty(s.config.Tokens.Revoke(x.r.Context(), &x.call, in.Token))
 }
 
-var refreshFields = []field{
-	{name: "refresh_token", kind: text, required: true, max: auth.MaxTokenBytes},
+var refreshFields = []codec.Field{
+	{Name: "refresh_token", Kind: codec.Text, Required: true, Max: auth.MaxTokenBytes},
 }
 
 // refreshToken takes a refresh token, which is the credential, and gives new tokens.
 func (s *Server) refreshToken(x *exchange) error {
-	if err := x.decoder.object(x.body, refreshFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, refreshFields); err != nil {
 		return err
 	}
-	t, err := s.config.Tokens.Refresh(x.r.Context(), &x.call, x.decoder.values[0].text)
+	t, err := s.config.Tokens.Refresh(x.r.Context(), &x.call, x.decoder.Values[0].Text)
 	if err != nil {
 		return err
 	}

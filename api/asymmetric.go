@@ -13,12 +13,12 @@ func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
 		return err
 	}
 	m := x.newObjectWriter(len(res.Ciphertext) + len(res.SharedSecret))
-	m.binary("ciphertext", res.Ciphertext)
-	m.secret("shared_secret", res.SharedSecret)
-	m.text("key_id", res.KeyID)
-	m.text("algorithm", res.Algorithm)
-	m.warnings(res.Warnings)
-	x.out = m.end()
+	m.Binary("ciphertext", res.Ciphertext)
+	m.Secret("shared_secret", res.SharedSecret)
+	m.Text("key_id", res.KeyID)
+	m.Text("algorithm", res.Algorithm)
+	m.Warnings(res.Warnings)
+	x.out = m.End()
 	return nil
 }
 
@@ -61,10 +61,10 @@ func (x *exchange) respondSecret(name string, res *engine.SecretResult, err erro
 		return err
 	}
 	m := x.newObjectWriter(len(res.Secret))
-	m.secret(name, res.Secret)
-	m.text("key_id", res.KeyID)
-	m.text("algorithm", res.Algorithm)
-	m.warnings(res.Warnings)
-	x.out = m.end()
+	m.Secret(name, res.Secret)
+	m.Text("key_id", res.KeyID)
+	m.Text("algorithm", res.Algorithm)
+	m.Warnings(res.Warnings)
+	x.out = m.End()
 	return nil
 }

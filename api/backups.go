@@ -159,7 +159,7 @@ func (s *Server) downloadBackup(x *exchange) error {
 	}
 	defer release()
 	t := &transfer{x: x, control: http.NewResponseController(x.w), idle: s.config.Limits.StreamIdle}
-	t.body.ended.Store(true)
+	t.body.SetEOF()
 	x.transfer = t
 	return s.config.Engine.ReadBackup(x.r.Context(), &x.call, x.params.ByName("backup"), "", func(int64) (io.Writer, error) {
 		h := x.w.Header()

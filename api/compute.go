@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/hex"
 
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/kdf"
 )
@@ -33,10 +34,10 @@ func (s *Server) deriveKey(x *exchange, in *wire.KDFRequest) error {
 		return err
 	}
 	m := x.newObjectWriter(len(res.Value))
-	m.secret("key", res.Value)
-	m.text("algorithm", res.Algorithm)
-	m.warnings(res.Warnings)
-	x.out = m.end()
+	m.Secret("key", res.Value)
+	m.Text("algorithm", res.Algorithm)
+	m.Warnings(res.Warnings)
+	x.out = m.End()
 	return nil
 }
 
@@ -46,8 +47,8 @@ func (s *Server) random(x *exchange, in *wire.RandomRequest) error {
 		return err
 	}
 	m := x.newObjectWriter(len(res))
-	m.secret("random", res)
-	x.out = m.end()
+	m.Secret("random", res)
+	x.out = m.End()
 	return nil
 }
 
@@ -63,22 +64,22 @@ const (
 )
 
 var (
-	passwordHashFields = []field{
-		passwordField:          {name: "password", kind: hidden, required: true, max: kdf.MaxPasswordBytes},
-		passwordAlgorithmField: {name: "algorithm", kind: text, max: longestName},
+	passwordHashFields = []codec.Field{
+		passwordField:          {Name: "password", Kind: codec.Secret, Required: true, Max: kdf.MaxPasswordBytes},
+		passwordAlgorithmField: {Name: "algorithm", Kind: codec.Text, Max: codec.MaxNameLength},
 	}
-	passwordVerifyFields = []field{
-		passwordField:     {name: "password", kind: hidden, required: true, max: kdf.MaxPasswordBytes},
-		passwordHashField: {name: "hash", kind: text, required: true, max: maxPasswordHashBytes},
+	passwordVerifyFields = []codec.Field{
+		passwordField:     {Name: "password", Kind: codec.Secret, Required: true, Max: kdf.MaxPasswordBytes},
+		passwordHashField: {Name: "hash", Kind: codec.Text, Required: true, Max: maxPasswordHashBytes},
 	}
 )
 
 func (s *Server) hashPassword(x *exchange) error {
-	if err := x.decoder.object(x.body, passwordHashFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, passwordHashFields); err != nil {
 		return err
 	}
-	v := &x.decoder.values
-	res, err := s.config.Engine.HashPassword(x.r.Context(), &x.call, v[passwordAlgorithmField].text, v[passwordField].bytes)
+	v := &x.decoder.Values
+	res, err := s.config.Engine.HashPassword(x.r.Context(), &x.call, v[passwordAlgorithmField].Text, v[passwordField].Bytes)
 	if err != nil {
 		return err
 	}
@@ -86,11 +87,11 @@ func (s *Server) hashPassword(x *exchange) error {
 }
 
 func (s *Server) verifyPassword(x *exchange) error {
-	if err := x.decoder.object(x.body, passwordVerifyFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, passwordVerifyFields); err != nil {
 		return err
 	}
-	v := &x.decoder.values
-	res, err := s.config.Engine.VerifyPassword(x.r.Context(), &x.call, v[passwordHashField].text, v[passwordField].bytes)
+	v := &x.decoder.Values
+	res, err := s.config.Engine.VerifyPassword(x.r.Context(), &x.call, v[passwordHashField].Text, v[passwordField].Bytes)
 	if err != nil {
 		return err
 	}

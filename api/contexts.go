@@ -3,6 +3,7 @@ package api
 import (
 	"math"
 
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
@@ -69,7 +70,7 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 	case directory.Deterministic.String():
 		spec.Derivation = directory.Deterministic
 	default:
-		return spec, malformedField("derivation", "is neither salted nor deterministic")
+		return spec, codec.InvalidField("derivation", "is neither salted nor deterministic")
 	}
 	if err := parseConsistency(&spec, in.Consistency); err != nil {
 		return spec, err
@@ -83,14 +84,14 @@ func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error)
 func parseConsistency(spec *engine.ContextSpec, name string) error {
 	var known bool
 	if spec.Consistency, known = directory.ParseConsistency(name); !known {
-		return malformedField("consistency", "is neither lease nor strict")
+		return codec.InvalidField("consistency", "is neither lease nor strict")
 	}
 	return nil
 }
 
 func parseClientKeySeconds(spec *engine.ContextSpec, seconds int) error {
 	if seconds < 0 || seconds > directory.ClientKeySecondsMax {
-		return malformedField("client_key_seconds", "is not between 0 and 3600")
+		return codec.InvalidField("client_key_seconds", "is not between 0 and 3600")
 	}
 	spec.ClientKeySeconds = uint16(seconds)
 	return nil
@@ -181,13 +182,13 @@ func parseFormatAndRotation(spec *engine.ContextSpec, format int, days *int) err
 	case 0, 3, 4:
 		spec.Format = uint8(format)
 	default:
-		return malformedField("format", "is neither 3 nor 4")
+		return codec.InvalidField("format", "is neither 3 nor 4")
 	}
 	if days == nil {
 		return nil
 	}
 	if *days < 0 || *days > engine.MaxRotationDays {
-		return malformedField("rotation_days", "is out of range")
+		return codec.InvalidField("rotation_days", "is out of range")
 	}
 	n := uint16(*days)
 	spec.RotationDays = &n
@@ -205,7 +206,7 @@ func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) err
 		return err
 	}
 	if p.MinimumBits < 0 || p.MinimumBits > math.MaxUint16 {
-		return malformedField("algorithm_policy.minimum_bits", "is out of range")
+		return codec.InvalidField("algorithm_policy.minimum_bits", "is out of range")
 	}
 	spec.MinimumBits, spec.QuantumSafe = uint16(p.MinimumBits), p.RequireQuantumSafe
 	spec.Ciphers, spec.Modes = p.AllowedCiphers, p.AllowedModes
@@ -218,7 +219,7 @@ func parseAlgorithmPolicy(spec *engine.ContextSpec, p *wire.AlgorithmPolicy) err
 func parseEnforcement(field, name string) (directory.Enforcement, error) {
 	e, known := directory.ParseEnforcement(name)
 	if !known {
-		return e, malformedField(field, "is none of none, warn, enforce")
+		return e, codec.InvalidField(field, "is none of none, warn, enforce")
 	}
 	return e, nil
 }

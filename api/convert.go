@@ -3,6 +3,8 @@ package api
 import (
 	"encoding/pem"
 	"time"
+
+	"cryptoserve/api/internal/codec"
 )
 
 // formatTime formats a time as RFC 3339 in UTC.
@@ -26,7 +28,7 @@ func formatOptionalTime(unix int64) string {
 func parseTime(field, text string) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return at, malformedField(field, "is no time such as 2026-12-24T18:00:00Z")
+		return at, codec.InvalidField(field, "is no time such as 2026-12-24T18:00:00Z")
 	}
 	return at, nil
 }

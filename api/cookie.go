@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/access/rights"
 )
 
@@ -61,7 +62,7 @@ func (x *exchange) authenticateSDK() (*rights.Subject, error) {
 // Sec-Fetch-Site nor Origin, and pass.
 func (x *exchange) checkSameOrigin() error {
 	if x.server.origins.Check(x.r) != nil {
-		return errCrossOrigin
+		return problem.ErrCrossOrigin
 	}
 	return nil
 }

@@ -4,12 +4,13 @@
 //
 //	router -> request id, source -> subject (api/auth) -> body, within its limit -> strict JSON -> engine -> answer
 //
-// JSON is read by one decoder (decode.go), by hand for what comes most and into the types of package wire for the rest
-// (bind.go), with the same strictness and the same words for what is refused.
+// Package internal/codec decodes JSON, by hand for the most frequent bodies and into the types of package wire for the
+// rest, with the same strictness and the same errors. Package internal/conn has the connection plumbing, and package
+// bootstrap serves a node that is unprovisioned or sealed.
 //
 // Package engine decides and writes the audit record of the operation. A request that is refused before it gets there is
 // recorded through Engine.Refuse, so that each request to an audited route has its record before its answer leaves. Every
-// failure becomes one application/problem+json body by one table (problem.go).
+// failure becomes one application/problem+json body by one table (package internal/problem).
 //
 // # Buffers
 //

@@ -3,15 +3,15 @@ package api
 import (
 	"context"
 	"io"
-	"mime"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/julienschmidt/httprouter"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/internal/conn"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
@@ -20,15 +20,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Header values that never change are shared by all answers: net/http does not write to them.
-var (
-	applicationJSON = []string{"application/json"}
-	problemJSON     = []string{"application/problem+json"}
-	applicationYAML = []string{"application/yaml"} // RFC 9512
-	noStore         = []string{"no-store"}
-	noSniff         = []string{"nosniff"}
-	connectionClose = []string{"close"}
-)
+var connectionClose = []string{"close"}
 
 // exchange is one request and its answer, with all the memory they need. It belongs to one goroutine and is pooled.
 type exchange struct {
@@ -40,7 +32,7 @@ type exchange struct {
 	call   usecase.Call
 
 	body    []byte // the request's body
-	decoder decoder
+	decoder codec.Decoder
 	result  []byte // what the engine appends its result to
 	encrypt engine.EncryptRequest
 	decrypt engine.DecryptRequest
@@ -75,9 +67,9 @@ func (s *Server) serve(row *route, w http.ResponseWriter, r *http.Request, p htt
 	}
 	x := s.exchanges.Get().(*exchange)
 	x.server, x.w, x.r, x.params, x.route = s, w, r, p, row
-	x.status, x.contentType = http.StatusOK, applicationJSON
+	x.status, x.contentType = http.StatusOK, conn.ApplicationJSON
 	x.call.Start = time.Now()
-	x.call.RequestID = s.requestID(r)
+	x.call.RequestID = s.requestIDs.For(r)
 	x.call.Source = s.clientAddress(r)
 	x.call.UserAgent = r.UserAgent()
 	x.reusable, x.bodyUnread = true, r.ContentLength != 0
@@ -253,13 +245,13 @@ func (x *exchange) readBody() error {
 	case limit == 0 && length == 0:
 		return nil
 	case limit == 0:
-		return malformed("the route takes no body")
+		return codec.Malformed("the route takes no body")
 	case length > limit:
-		return tooLarge(limit)
+		return codec.BodyTooLarge(limit)
 	case length == 0:
 		return nil
 	}
-	if err := checkMediaType(x.r.Header); err != nil {
+	if err := codec.CheckMediaType(x.r.Header); err != nil {
 		return err
 	}
 	if x.call.Subject != nil && (length < 0 || length > baseBodyBytes) {
@@ -269,7 +261,7 @@ func (x *exchange) readBody() error {
 	}
 	var err error
 	if length > 0 && length <= baseBodyBytes && x.call.Subject != nil {
-		x.body = grow(x.body, int(length))[:length]
+		x.body = codec.Grow(x.body, int(length))[:length]
 		_, err = io.ReadFull(x.r.Body, x.body)
 	} else {
 		err = x.readBodyIncrementally(length, limit)
@@ -279,36 +271,6 @@ func (x *exchange) readBody() error {
 	}
 	x.bodyUnread = err != nil
 	return err
-}
-
-func tooLarge(limit int64) error {
-	return fault.New(fault.TooLarge, "api.body", "the body is longer than "+strconv.FormatInt(limit, 10)+" bytes")
-}
-
-// checkMediaType accepts JSON: application/json, no media type at all, and application/x-www-form-urlencoded, which curl -d
-// sends by default. There is no form to confuse it with: the body must be a JSON object either way, and
-// requests with a cookie must come from this site.
-func checkMediaType(h http.Header) error {
-	if len(h["Content-Encoding"]) > 0 {
-		return errMediaType
-	}
-	values := h["Content-Type"]
-	switch {
-	case len(values) == 0:
-		return nil
-	case len(values) > 1:
-		return errMediaType
-	case values[0] == "application/json", values[0] == "application/x-www-form-urlencoded":
-		return nil
-	}
-	mediaType, params, err := mime.ParseMediaType(values[0])
-	if err != nil || (mediaType != "application/json" && mediaType != "application/x-www-form-urlencoded") {
-		return errMediaType
-	}
-	if charset, ok := params["charset"]; ok && !strings.EqualFold(charset, "utf-8") {
-		return errMediaType
-	}
-	return nil
 }
 
 // writeResponse sends the buffered response.
@@ -325,7 +287,7 @@ func (x *exchange) writeResponse() {
 	if took := x.call.Fenced; took > 0 && x.status < http.StatusBadRequest {
 		h[wire.FenceHeader] = []string{strconv.FormatInt(max(took.Microseconds(), 1), 10)}
 	}
-	if x.route.streams && x.r.ProtoMajor == 1 && x.r.ContentLength != 0 && (x.transfer == nil || !x.transfer.body.ended.Load()) {
+	if x.route.streams && x.r.ProtoMajor == 1 && x.r.ContentLength != 0 && (x.transfer == nil || !x.transfer.body.EOF()) {
 		// What the client still sends is not read, however much it is.
 		h["Connection"] = connectionClose
 	}
@@ -340,8 +302,8 @@ func (x *exchange) writeResponse() {
 // setCommonHeaders sets the headers that every response has. id is where the request id has room.
 func (x *exchange) setCommonHeaders(h http.Header, id []string) {
 	h["Content-Type"] = x.contentType
-	h["Cache-Control"] = noStore
-	h["X-Content-Type-Options"] = noSniff
+	h["Cache-Control"] = conn.NoStore
+	h["X-Content-Type-Options"] = conn.NoSniff
 	id[0] = x.call.RequestID
 	h["X-Request-Id"] = id
 	if x.server.draining.Load() {
@@ -374,7 +336,7 @@ func (x *exchange) log() {
 // recycle zeroizes the secrets of the exchange and returns it to the pool.
 func (x *exchange) recycle() {
 	clear(x.body)
-	x.decoder.wipe()
+	x.decoder.Wipe()
 	if x.route.secretResponse {
 		clear(x.result)
 		clear(x.out)
@@ -382,7 +344,7 @@ func (x *exchange) recycle() {
 	if x.outShared {
 		x.out, x.outShared = nil, false
 	}
-	x.body, x.result, x.out = poolable(x.body), poolable(x.result), poolable(x.out)
+	x.body, x.result, x.out = codec.Recycle(x.body), codec.Recycle(x.result), codec.Recycle(x.out)
 	x.w, x.r, x.params, x.route, x.transfer = nil, nil, nil, nil, nil
 	x.call, x.encrypt, x.decrypt, x.batch = usecase.Call{}, engine.EncryptRequest{}, engine.DecryptRequest{}, engine.BatchRequest{}
 	x.problemCode, x.err, x.responded, x.listStarted = "", nil, false, false

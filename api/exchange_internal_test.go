@@ -9,16 +9,17 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -122,6 +123,21 @@ func post(path, body string) *http.Request {
 	return httptest.NewRequest(http.MethodPost, path, strings.NewReader(body))
 }
 
+// decoderBuffers returns the private byte buffers of the exchange's decoder by field name.
+func decoderBuffers(t *testing.T, x *exchange) map[string][]byte {
+	t.Helper()
+	buffers := map[string][]byte{}
+	for field, value := range reflect.ValueOf(&x.decoder).Elem().Fields() {
+		if field.Type == reflect.TypeFor[[]byte]() {
+			buffers[field.Name] = value.Bytes()
+		}
+	}
+	if len(buffers) < 2 {
+		t.Fatalf("found %d decoder buffers, want at least the arena and the unescaped string", len(buffers))
+	}
+	return buffers
+}
+
 // TestNothingSecretStaysInTheBuffers looks at the pooled memory after each kind of request (invariant 7).
 func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 	const secretText = "correct horse battery staple"
@@ -158,11 +174,12 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 			if want := map[bool]int{true: 400, false: 200}[strings.Contains(name, "refuse") || strings.Contains(name, "broken")]; w.Code != want {
 				t.Fatalf("status %d: %s", w.Code, w.Body)
 			}
-			buffers := map[string][]byte{"body": x.body, "arena": x.decoder.arena, "plain": x.decoder.plain}
+			buffers := decoderBuffers(t, x)
+			buffers["body"] = x.body
 			if strings.HasSuffix(r.URL.Path, "/decrypt") {
 				buffers["result"], buffers["out"], buffers["given"] = x.result, x.out, *s.config.Engine.(echoEngine).given
 			}
-			for _, list := range [][]engine.BatchItem{x.decoder.batch[:cap(x.decoder.batch)], x.batch.Items} {
+			for _, list := range [][]engine.BatchItem{x.decoder.Batch[:cap(x.decoder.Batch)], x.batch.Items} {
 				if slices.ContainsFunc(list, func(i engine.BatchItem) bool { return i.Data != nil }) {
 					t.Error("an item is still held")
 				}
@@ -185,14 +202,16 @@ func TestLargeBuffersAreNotKept(t *testing.T) {
 	s := echoServer(t)
 	x := new(exchange)
 	s.exchanges.New = func() any { return x }
-	for _, size := range []int{64 << 10, 1 << 20, largestPooled} {
+	for _, size := range []int{64 << 10, 1 << 20, codec.MaxPooledBytes} {
 		body := `{"ciphertext":"` + base64.StdEncoding.EncodeToString(make([]byte, size)) + `","context":"user-pii"}`
 		w := httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, post("/api/v1/crypto/decrypt", body))
 		if w.Code != http.StatusOK {
 			t.Fatal(w.Body)
 		}
-		for part, b := range map[string][]byte{"body": x.body, "arena": x.decoder.arena, "plain": x.decoder.plain, "result": x.result, "out": x.out} {
+		buffers := decoderBuffers(t, x)
+		buffers["body"], buffers["result"], buffers["out"] = x.body, x.result, x.out
+		for part, b := range buffers {
 			if cap(b) > 16<<10 {
 				t.Errorf("%s keeps %d bytes of a request of %d", part, cap(b), size)
 			}
@@ -225,17 +244,6 @@ func TestABufferThatMayStillBeReadIsNotReused(t *testing.T) {
 	}
 }
 
-func TestProblemTableIsComplete(t *testing.T) {
-	for _, kind := range fault.Kinds() {
-		if r, ok := mappings[kind]; !ok || r.status < 400 || r.title == "" {
-			t.Errorf("%s has no row", kind.Code())
-		}
-	}
-	if len(mappings) != len(fault.Kinds()) {
-		t.Errorf("%d rows for %d kinds", len(mappings), len(fault.Kinds()))
-	}
-}
-
 func TestSlowRequestsAreLogged(t *testing.T) {
 	for name, slow := range map[string]bool{"slow": true, "usual": false} {
 		t.Run(name, func(t *testing.T) {
@@ -250,18 +258,5 @@ func TestSlowRequestsAreLogged(t *testing.T) {
 				t.Errorf("the log is %q", log.String())
 			}
 		})
-	}
-}
-
-func TestServerLogLevels(t *testing.T) {
-	var log bytes.Buffer
-	l := ServerLog(slog.New(slog.NewTextHandler(&log, nil)))
-	l.Print("http: TLS handshake error from 192.0.2.1:5: EOF")
-	if log.Len() != 0 {
-		t.Errorf("a failed handshake is logged at info: %s", log.String())
-	}
-	l.Print("http: Accept error: too many open files; retrying in 5ms")
-	if !strings.Contains(log.String(), "level=WARN") {
-		t.Errorf("an accept error gives %q", log.String())
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"cryptoserve/api/bootstrap"
 	"cryptoserve/engine/access/rights"
 )
 
@@ -30,8 +31,8 @@ func RouteTable() []RouteInfo {
 // ClosedRoutes returns the methods and paths of a closed node, in order.
 func ClosedRoutes() []string {
 	var list []string
-	for _, r := range closedRoutes() {
-		list = append(list, r.method+" "+r.path)
+	for _, r := range bootstrap.Routes() {
+		list = append(list, r.Method+" "+r.Path)
 	}
 	slices.Sort(list)
 	return list

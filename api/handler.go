@@ -6,6 +6,9 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/fault"
 )
 
@@ -16,7 +19,7 @@ type handler func(*Server, *exchange) error
 func withBody[In any](handle func(*Server, *exchange, *In) error) handler {
 	return func(s *Server, x *exchange) error {
 		var in In
-		if err := x.decoder.into(x.body, &in); err != nil {
+		if err := x.decoder.DecodeInto(x.body, &in); err != nil {
 			return err
 		}
 		return handle(s, x, &in)
@@ -38,7 +41,7 @@ func withOptionalBody[In any](handle func(*Server, *exchange, *In) error) handle
 func withoutBody(handle handler) handler {
 	return func(s *Server, x *exchange) error {
 		if len(x.body) > 0 {
-			if err := x.decoder.object(x.body, nil); err != nil {
+			if err := x.decoder.DecodeFields(x.body, nil); err != nil {
 				return err
 			}
 		}
@@ -73,7 +76,7 @@ func (x *exchange) respond(v any) error {
 	if err != nil {
 		return err
 	}
-	x.out = append(grow(x.out, len(body)), body...)
+	x.out = append(codec.Grow(x.out, len(body)), body...)
 	if x.route.secretResponse {
 		clear(body)
 	}
@@ -101,8 +104,8 @@ func (x *exchange) appendJSON(v any) error {
 }
 
 // newObjectWriter starts a response whose byte strings have the given total size.
-func (x *exchange) newObjectWriter(size int) objectWriter {
-	return append(grow(x.out, standard.EncodedLen(size)+responseOverhead), '{')
+func (x *exchange) newObjectWriter(size int) codec.ObjectWriter {
+	return append(codec.Grow(x.out, codec.Base64.EncodedLen(size)+responseOverhead), '{')
 }
 
 // respondError makes an error the response. It is recorded first unless a use case of the engine has already done so.
@@ -115,23 +118,23 @@ func (x *exchange) respondError(err error) {
 			err = resp
 		}
 	}
-	p := problemOf(err)
+	p := problem.Of(err)
 	p.RequestID = x.call.RequestID
-	p.Instance = requestInstance + x.call.RequestID
+	p.Instance = problem.InstancePrefix + x.call.RequestID
 	p.State = s.config.State().State
 	x.problemCode, x.err = p.Code, err
 
 	h := x.w.Header()
 	switch p.Status {
 	case http.StatusUnauthorized:
-		h["Www-Authenticate"] = challenge
+		h["Www-Authenticate"] = problem.Challenge
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		h["Retry-After"] = retryAfterOf(err)
+		h["Retry-After"] = problem.RetryAfter(err)
 	}
 	body, err := json.Marshal(p)
 	if err != nil {
 		panic(err) // a struct of strings, numbers and booleans
 	}
 	x.out = append(x.out[:0], body...)
-	x.status, x.contentType = p.Status, problemJSON
+	x.status, x.contentType = p.Status, conn.ProblemJSON
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
 )
@@ -27,7 +29,7 @@ func (s *Server) ready(x *exchange) error {
 		resp.Reason = "the node is shutting down"
 	}
 	x.status = http.StatusServiceUnavailable
-	x.w.Header()["Retry-After"] = retryAfter
+	x.w.Header()["Retry-After"] = problem.DefaultRetryAfter
 	return x.respond(resp)
 }
 
@@ -57,6 +59,6 @@ func OpenAPI() []byte { return openAPIDocument }
 
 func (s *Server) getOpenAPI(x *exchange) error {
 	x.out, x.outShared = openAPIDocument, true
-	x.contentType = applicationYAML
+	x.contentType = conn.ApplicationYAML
 	return nil
 }

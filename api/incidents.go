@@ -2,8 +2,8 @@ package api
 
 import (
 	"context"
-	"errors"
 
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rights"
@@ -57,33 +57,5 @@ func (x *exchange) respondIncidentPlan(plan *incident.Plan, done bool, err error
 	if err != nil {
 		return err
 	}
-	return x.respond(wirePlan(plan, done))
-}
-
-// maxPlanEntries limits how many entries of one kind a plan lists. Count has their full number.
-const maxPlanEntries = 100
-
-func wirePlan(p *incident.Plan, done bool) wire.IncidentPlan {
-	items := func(list []incident.Item) []wire.IncidentItem {
-		out := make([]wire.IncidentItem, 0, len(list))
-		for _, i := range list {
-			things := i.Things[:min(len(i.Things), maxPlanEntries)]
-			out = append(out, wire.IncidentItem{What: i.What, Count: len(i.Things), Things: things, Next: i.Next})
-		}
-		return out
-	}
-	return wire.IncidentPlan{
-		Incident: p.Incident, ID: p.ID, Name: p.Name, Done: done, Plan: p.Digest(), Ends: items(p.Ends), Stays: items(p.Stays),
-		ToDo: items(p.ToDo),
-	}
-}
-
-// changedIncidentPlan returns the current incident plan if err reports that the plan has changed.
-func changedIncidentPlan(err error) *wire.IncidentPlan {
-	changed, ok := errors.AsType[*usecase.PlanChanged](err)
-	if !ok {
-		return nil
-	}
-	plan := wirePlan(changed.Plan, false)
-	return &plan
+	return x.respond(problem.IncidentPlan(plan, done))
 }

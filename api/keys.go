@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
@@ -52,14 +53,14 @@ func parseKeySpec(in *wire.CreateKeyRequest) (engine.KeySpec, error) {
 	}
 	switch {
 	case in.Purpose != "" && spec.Purpose == keys.PurposeUnknown:
-		return spec, malformedField("purpose", "is none of sign, mac, kem, agree, encrypt")
+		return spec, codec.InvalidField("purpose", "is none of sign, mac, kem, agree, encrypt")
 	case in.Protection != "" && spec.Protection == keys.ProtectionUnknown:
 		return spec, invalidProtection()
 	}
 	return spec, nil
 }
 
-func invalidProtection() error { return malformedField("protection", "is neither host nor hsm") }
+func invalidProtection() error { return codec.InvalidField("protection", "is neither host nor hsm") }
 
 func (x *exchange) respondCreatedKey(info *engine.KeyInfo, err error) error {
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -52,7 +53,7 @@ func (x *exchange) parsePage(extraParams ...string) (page, error) {
 	p.After, p.Prefix, p.context = values.Get("after"), values.Get("prefix"), values.Get("context")
 	if text, ok := values["limit"]; ok {
 		if p.limit, err = strconv.Atoi(text[0]); err != nil || p.limit < 1 || p.limit > maxPageSize {
-			return p, malformedField("limit", "is not 1 to "+strconv.Itoa(maxPageSize))
+			return p, codec.InvalidField("limit", "is not 1 to "+strconv.Itoa(maxPageSize))
 		}
 	}
 	return p, nil
@@ -87,7 +88,7 @@ func respondPage[T, W any](
 		return err
 	}
 	defer x.releaseListSlot()
-	x.out = append(grow(x.out, 0), `{"`+name+`":[`...)
+	x.out = append(codec.Grow(x.out, 0), `{"`+name+`":[`...)
 	last, next, n := "", "", 0
 	for cursor, item := range list {
 		if n > 0 && n == p.limit {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/fault"
 )
@@ -28,7 +29,7 @@ func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 		http.Error(w, "There is no such file of an audit log.", http.StatusNotFound)
 		return
 	case err != nil:
-		w.Header()["Retry-After"] = retryAfter
+		w.Header()["Retry-After"] = problem.DefaultRetryAfter
 		http.Error(w, "This file cannot be read now: try again in a moment.", http.StatusServiceUnavailable)
 		return
 	}

@@ -4,15 +4,17 @@ import (
 	"net/http"
 	"strings"
 
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/access/quota"
 )
 
 // PagesPath is where the pages for people begin.
-const PagesPath = "/console"
+const PagesPath = conn.PagesPath
 
 // serveHTTP dispatches a request to the console, the public audit log files or the route table.
 func (s *Server) serveHTTP(w http.ResponseWriter, q *http.Request) {
-	if s.pages != nil && isPage(q) {
+	if s.pages != nil && conn.IsPage(q) {
 		s.servePage(w, q)
 		return
 	}
@@ -34,24 +36,10 @@ func (s *Server) servePage(w http.ResponseWriter, q *http.Request) {
 		size += pageBytes
 	}
 	if err := s.memory.Take(hold, &quota.Caller{Network: quota.NetworkOf(s.clientAddress(q))}, size); err != nil {
-		w.Header()["Retry-After"] = retryAfter
+		w.Header()["Retry-After"] = problem.DefaultRetryAfter
 		http.Error(w, "The node has too much to do. Nothing was done: try again in a moment.", http.StatusServiceUnavailable)
 		return
 	}
 	defer hold.Give()
 	s.pages.ServeHTTP(w, q)
-}
-
-// isPage reports whether a request is for a page. Programs that ask for the root keep their problem document: browsers say that they
-// want HTML.
-func isPage(q *http.Request) bool {
-	path := q.URL.Path
-	switch {
-	case path == PagesPath, strings.HasPrefix(path, PagesPath+"/"), path == devicePath:
-		return true
-	case path == "/":
-		return q.Method == http.MethodGet && strings.Contains(q.Header.Get("Accept"), "text/html")
-	default:
-		return false
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/engine"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
@@ -29,27 +30,27 @@ func parseQuery(raw string, q *queryParams) error {
 	for name, values := range query {
 		switch {
 		case len(values) != 1:
-			return malformedField(printable([]byte(name)), "appears more than once")
+			return codec.InvalidField(codec.TruncateName([]byte(name)), "appears more than once")
 		case q.texts[name] != nil:
 			*q.texts[name] = values[0]
 		case q.numbers[name] != nil:
 			if *q.numbers[name], err = strconv.ParseUint(values[0], 10, 62); err != nil {
-				return malformedField(name, "is no number of a record")
+				return codec.InvalidField(name, "is no number of a record")
 			}
 		case q.times[name] != nil:
 			if *q.times[name], err = time.Parse(time.RFC3339, values[0]); err != nil {
-				return malformedField(name, "is no time such as 2026-12-24T18:00:00Z")
+				return codec.InvalidField(name, "is no time such as 2026-12-24T18:00:00Z")
 			}
 		case q.flags[name] != nil:
 			if *q.flags[name] = values[0] == "true"; !*q.flags[name] && values[0] != "false" {
-				return malformedField(name, "is neither true nor false")
+				return codec.InvalidField(name, "is neither true nor false")
 			}
 		case name == "limit" && q.limit != nil:
 			if *q.limit, err = strconv.Atoi(values[0]); err != nil || *q.limit < 1 {
-				return malformedField(name, "is not 1 to "+strconv.Itoa(auditquery.MaxLimit))
+				return codec.InvalidField(name, "is not 1 to "+strconv.Itoa(auditquery.MaxLimit))
 			}
 		default:
-			return malformedField(printable([]byte(name)), "is not known")
+			return codec.InvalidField(codec.TruncateName([]byte(name)), "is not known")
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/passkey"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
@@ -88,13 +89,13 @@ func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequ
 	return respondCeremony(x, u, err, (*passkey.RelyingParty).BeginShow)
 }
 
-var passkeyResponseFields = []field{
-	{name: "state", kind: text, required: true, max: maxCeremonyStateBytes}, {name: "answer", kind: text, required: true, max: maxAuthenticatorResponseBytes},
+var passkeyResponseFields = []codec.Field{
+	{Name: "state", Kind: codec.Text, Required: true, Max: maxCeremonyStateBytes}, {Name: "answer", Kind: codec.Text, Required: true, Max: maxAuthenticatorResponseBytes},
 }
 
 // signInWithPasskey makes a new session. It takes the place of the one that the request brings where that is what the ceremony was for.
 func (s *Server) signInWithPasskey(x *exchange) error {
-	if err := x.decoder.object(x.body, passkeyResponseFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, passkeyResponseFields); err != nil {
 		return err
 	}
 	if err := x.checkSameOrigin(); err != nil {
@@ -104,7 +105,7 @@ func (s *Server) signInWithPasskey(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	proof, err := party.FinishShow(x.decoder.values[0].text, []byte(x.decoder.values[1].text))
+	proof, err := party.FinishShow(x.decoder.Values[0].Text, []byte(x.decoder.Values[1].Text))
 	if err != nil {
 		return err
 	}
@@ -133,31 +134,31 @@ func wirePasskey(k *directory.Passkey) wire.Passkey {
 	return out
 }
 
-var beginPasskeyFields = []field{{name: "password", kind: hidden, max: people.PasswordMax}}
+var beginPasskeyFields = []codec.Field{{Name: "password", Kind: codec.Secret, Max: people.PasswordMax}}
 
 func (s *Server) beginPasskey(x *exchange) error {
-	if err := x.decoder.object(x.body, beginPasskeyFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, beginPasskeyFields); err != nil {
 		return err
 	}
-	owner, err := s.config.Engine.BeginPasskey(x.r.Context(), &x.call, x.decoder.values[0].bytes)
+	owner, err := s.config.Engine.BeginPasskey(x.r.Context(), &x.call, x.decoder.Values[0].Bytes)
 	return respondCeremony(x, owner, err, func(p *passkey.RelyingParty, owner people.PasskeyOwner) (passkey.Ceremony, error) {
 		return p.BeginAdd(owner, x.call.Subject.Session)
 	})
 }
 
-var addPasskeyFields = append([]field{{name: "name", kind: text, required: true, max: directory.PasskeyNameMax}}, passkeyResponseFields...)
+var addPasskeyFields = append([]codec.Field{{Name: "name", Kind: codec.Text, Required: true, Max: directory.PasskeyNameMax}}, passkeyResponseFields...)
 
 func (s *Server) addPasskey(x *exchange) error {
-	if err := x.decoder.object(x.body, addPasskeyFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, addPasskeyFields); err != nil {
 		return err
 	}
-	v, caller := &x.decoder.values, x.call.Subject
-	k, err := s.config.Engine.AddPasskey(x.r.Context(), &x.call, v[0].text, func() (directory.Passkey, error) {
+	v, caller := &x.decoder.Values, x.call.Subject
+	k, err := s.config.Engine.AddPasskey(x.r.Context(), &x.call, v[0].Text, func() (directory.Passkey, error) {
 		party, err := s.relyingParty()
 		if err != nil {
 			return directory.Passkey{}, err
 		}
-		return party.FinishAdd(v[1].text, []byte(v[2].text), caller.ID, caller.Session)
+		return party.FinishAdd(v[1].Text, []byte(v[2].Text), caller.ID, caller.Session)
 	})
 	if err != nil {
 		return err

@@ -2,13 +2,14 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/julienschmidt/httprouter"
 
+	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/danger"
 	"cryptoserve/engine/access/rights"
@@ -26,17 +27,7 @@ func planRoutes(l Limits) []route {
 }
 
 func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
-	return respondAs(x, wireActPlan)(s.config.Engine.PlanAct(x.r.Context(), &x.call, in.Act, in.Target))
-}
-
-func wireActPlan(p *danger.Plan) wire.ActPlan {
-	out := wire.ActPlan{
-		Act: p.Act, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)), Approvers: p.Approvers, Plan: p.Digest(),
-	}
-	for _, e := range p.Effects {
-		out.Effects = append(out.Effects, e.Text)
-	}
-	return out
+	return respondAs(x, problem.OperationPlan)(s.config.Engine.PlanAct(x.r.Context(), &x.call, in.Act, in.Target))
 }
 
 // checkPlan refuses a change whose caller has seen another plan than it has now. Without the header there is nothing to compare.
@@ -48,17 +39,7 @@ func (x *exchange) checkPlan() error {
 	if _, target, err := danger.ParseDigest(seen[0]); err == nil && len(x.params) > 0 && !slices.ContainsFunc(x.params, func(p httprouter.Param) bool {
 		return target == p.Value || strings.HasPrefix(target, p.Value+"/")
 	}) {
-		return malformedField(wire.PlanHeader, "is of a plan for something else")
+		return codec.InvalidField(wire.PlanHeader, "is of a plan for something else")
 	}
 	return x.server.config.Engine.CheckPlan(x.r.Context(), &x.call, x.route.action, seen[0])
-}
-
-// changedOperationPlan returns the current operation plan if err reports that the plan has changed.
-func changedOperationPlan(err error) *wire.ActPlan {
-	changed, ok := errors.AsType[*danger.Changed](err)
-	if !ok {
-		return nil
-	}
-	plan := wireActPlan(changed.Plan)
-	return &plan
 }

@@ -7,6 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/access/quota"
 )
 
@@ -76,15 +79,15 @@ func (x *exchange) awaitClient(writes bool) {
 
 // setBusy records whether the node is working on the request, so that its connection does not count as idle.
 func (x *exchange) setBusy(now bool) {
-	c, _ := x.r.Context().Value(connKey{}).(*conn)
+	c := conn.FromContext(x.r.Context())
 	if c == nil || now == x.connBusy {
 		return
 	}
 	x.connBusy = now
 	if now {
-		c.work(1)
+		c.AddBusy(1)
 	} else {
-		c.work(-1)
+		c.AddBusy(-1)
 	}
 }
 
@@ -108,7 +111,7 @@ func (x *exchange) readBodyIncrementally(length, limit int64) error {
 	if length < 0 {
 		maxBytes = limit + 1 // one more tells that there is more
 	}
-	x.body = grow(x.body, 0)
+	x.body = codec.Grow(x.body, 0)
 	for room := int64(baseBodyBytes); int64(len(x.body)) != length; {
 		if int64(len(x.body)) == room {
 			room *= 4
@@ -118,15 +121,15 @@ func (x *exchange) readBodyIncrementally(length, limit int64) error {
 			return err
 		}
 		if before := x.body; int(room) > cap(before) {
-			x.body = extend(before, int(room)-len(before))
-			poolable(before)
+			x.body = codec.Extend(before, int(room)-len(before))
+			codec.Recycle(before)
 		}
 		n, err := x.r.Body.Read(x.body[len(x.body):room])
 		x.reservation.Moved(n)
 		x.body = x.body[:len(x.body)+n]
 		switch {
 		case int64(len(x.body)) > limit:
-			return tooLarge(limit)
+			return codec.BodyTooLarge(limit)
 		case errors.Is(err, io.EOF) && length < 0:
 			return nil
 		case errors.Is(err, io.EOF) && int64(len(x.body)) < length:
@@ -153,7 +156,7 @@ func (x *exchange) checkHeaderSize() error {
 		}
 	}
 	if n > x.server.config.Limits.HeaderBytes {
-		return errHeaders
+		return problem.ErrHeadersTooLarge
 	}
 	return nil
 }
@@ -203,9 +206,9 @@ func (x *exchange) reserveResponse() error {
 			return err
 		}
 	}
-	if cap(x.body) > largestOwn {
+	if cap(x.body) > codec.MaxRetainedBytes {
 		clear(x.body)
-		x.body = poolable(x.body)
+		x.body = codec.Recycle(x.body)
 	}
 	n := int64(0)
 	if len(x.out) > baseBodyBytes && !x.outShared {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/julienschmidt/httprouter"
+
+	"cryptoserve/api/internal/problem"
 )
 
 // newRouter returns a router over the table that never redirects: a client that is sent elsewhere may drop its token, or
@@ -71,12 +73,12 @@ func canonicalPath(path string) string {
 	}
 }
 
-func (s *Server) notFound(*exchange) error { return errNoRoute }
+func (s *Server) notFound(*exchange) error { return problem.ErrNoRoute }
 
 func (s *Server) methodNotAllowed(x *exchange) error {
 	// The router counts OPTIONS among what is allowed, which it is not.
 	x.w.Header()["Allow"] = []string{s.allowedMethods(x.r.URL.Path)}
-	return errNoMethod
+	return problem.ErrNoMethod
 }
 
 // routeMethods returns the methods of a table, each once and in order.

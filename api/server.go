@@ -21,6 +21,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/conn"
 	"cryptoserve/api/passkey"
 	"cryptoserve/api/spool"
 	"cryptoserve/api/wire"
@@ -81,7 +82,7 @@ func DefaultLimits() Limits {
 		ImportBodyBytes:   1 << 20,
 		BodyBytes:         64 << 10,
 		RequestMemory:     quota.RequestMemory().Sum,
-		HeaderBytes:       16 << 10,
+		HeaderBytes:       conn.DefaultHeaderBytes,
 		ReadHeaderTimeout: 15 * time.Second,
 		ReadTimeout:       30 * time.Second,
 		WriteTimeout:      time.Minute,
@@ -140,9 +141,6 @@ const spoolMinFreeBytes = 2 << 30
 // by the window of the connection, 1 MiB. TestWriteAllThenRead shows that the package takes a value above those that it documents.
 const streamWindow = math.MaxInt32
 
-// linesAtOnce is how many lines of a kind go into the log before it is one a second.
-const linesAtOnce = 10
-
 // Server is the API's HTTPS server. Goroutines share it.
 type Server struct {
 	config      Config
@@ -153,7 +151,7 @@ type Server struct {
 	unmatched   *routeStats         // of requests that no row takes
 	http        *http.Server
 	exchanges   sync.Pool
-	requestIDs  requestIDs
+	requestIDs  conn.RequestIDs
 	origins     *http.CrossOriginProtection
 	forwarded   realclientip.RightmostTrustedRangeStrategy
 	pages       http.Handler // nil for none
@@ -213,9 +211,9 @@ func New(c Config) (*Server, error) {
 		streams:        quota.NewPool(quota.Streams().Of(int64(c.Limits.Streams))),
 		spoolQuota:     quota.NewPool(quota.Spool()),
 		errorResponses: quota.NewPool(quota.Refusals()),
-		drained:        make(chan struct{}, 1), stopped: make(chan struct{}), requestIDs: newRequestIDs(),
-		rejectionLog: rate.Sometimes{First: linesAtOnce, Interval: time.Second},
-		slowLog:      rate.Sometimes{First: linesAtOnce, Interval: time.Second},
+		drained:        make(chan struct{}, 1), stopped: make(chan struct{}), requestIDs: conn.NewRequestIDs(),
+		rejectionLog: rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
+		slowLog:      rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
 	}
 	var err error
 	if s.forwarded, err = realclientip.NewRightmostTrustedRangeStrategy(forwardedFor, c.Proxies); err != nil {
@@ -247,9 +245,7 @@ func New(c Config) (*Server, error) {
 		MaxHeaderBytes: 2 * c.Limits.HeaderBytes,
 		ErrorLog:       ServerLog(c.Log),
 		ConnState:      s.connState,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, connKey{}, connOf(c))
-		},
+		ConnContext:    conn.NewContext,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: c.Limits.HTTP2Streams, MaxReceiveBufferPerStream: streamWindow,
 			// A connection holds a buffer of the largest frame that it was ever told of.
@@ -297,7 +293,7 @@ func (s *Server) Handler() http.Handler { return s.http.Handler }
 // Serve answers connections of a listener until Shutdown, which it then waits for, and returns nil. Any other end is an
 // error. It closes the listener.
 func (s *Server) Serve(l net.Listener) error {
-	l = newListener(l, s.connections, s.logRejectedConn)
+	l = conn.NewListener(l, s.connections, s.logRejectedConn)
 	s.mu.Lock()
 	if s.draining.Load() {
 		s.mu.Unlock()
@@ -386,9 +382,9 @@ func (s *Server) connState(c net.Conn, state http.ConnState) {
 			}
 		}
 	case http.StateActive:
-		connOf(c).hold.Waiting()
+		conn.From(c).Hold.Waiting()
 	case http.StateIdle:
-		connOf(c).hold.Idle()
+		conn.From(c).Hold.Idle()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/record/directory"
@@ -84,7 +85,7 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 	}
 	for _, r := range in.Approvals {
 		if r.Approvers < 1 || r.Approvers > directory.MaxApprovers {
-			return malformedField("approvals.approvers", "is not 1 to 10")
+			return codec.InvalidField("approvals.approvers", "is not 1 to 10")
 		}
 		next.Approvals = append(next.Approvals, directory.ApprovalRule{Act: directory.Act(r.Act), Approvers: uint8(r.Approvers)})
 	}

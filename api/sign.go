@@ -1,9 +1,9 @@
 package api
 
 import (
+	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/fault"
 )
 
 func signRequest(in *wire.SignRequest) engine.SignRequest {
@@ -19,7 +19,7 @@ func resolveKeyName(key, keyID *string) error {
 		*key, *keyID = *keyID, ""
 	}
 	if *key == "" {
-		return missingFields([]fault.Field{{Name: "key", Detail: detailRequired}})
+		return codec.MissingField("key")
 	}
 	return nil
 }

@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
 
 	"cryptoserve/api/auth"
+	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/signin"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
@@ -48,8 +50,6 @@ const (
 	loginPath = "/auth/login/"
 	// CallbackPath is where identity providers send people back to; the provider's name follows.
 	CallbackPath = "/auth/callback/"
-	// devicePath is where people type a user code.
-	devicePath = "/device"
 )
 
 // signInRoutes lead to a session.
@@ -92,25 +92,25 @@ func (x *exchange) respondSessionWithCookie(token string, info people.SessionInf
 	return x.respondSession(token, info)
 }
 
-var loginFields = []field{
-	{name: "tenant", kind: text, max: longestName},
-	{name: "username", kind: text, required: true, max: directory.UserNameMax},
-	{name: "password", kind: hidden, required: true, max: people.PasswordMax},
+var loginFields = []codec.Field{
+	{Name: "tenant", Kind: codec.Text, Max: codec.MaxNameLength},
+	{Name: "username", Kind: codec.Text, Required: true, Max: directory.UserNameMax},
+	{Name: "password", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
 }
 
 // login always makes a new session, whatever cookie comes with the request. A page of another site must not sign its visitor in
 // as somebody else.
 func (s *Server) login(x *exchange) error {
-	if err := x.decoder.object(x.body, loginFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, loginFields); err != nil {
 		return err
 	}
 	if err := x.checkSameOrigin(); err != nil {
 		return err
 	}
-	v := &x.decoder.values
+	v := &x.decoder.Values
 	token, hash := auth.NewSessionToken()
 	info, err := s.config.Engine.Login(x.r.Context(), &x.call, &people.LoginRequest{
-		Tenant: v[0].text, Name: v[1].text, Password: v[2].bytes, Session: hash,
+		Tenant: v[0].Text, Name: v[1].Text, Password: v[2].Bytes, Session: hash,
 	})
 	if err != nil {
 		return err
@@ -121,27 +121,27 @@ func (s *Server) login(x *exchange) error {
 // maxCodeLength is above the length of every code that this node makes.
 const maxCodeLength = 64
 
-var acceptFields = []field{
-	{name: "code", kind: text, required: true, max: maxCodeLength},
-	{name: "name", kind: text, required: true, max: directory.UserNameMax},
-	{name: "password", kind: hidden, required: true, max: people.PasswordMax},
+var acceptFields = []codec.Field{
+	{Name: "code", Kind: codec.Text, Required: true, Max: maxCodeLength},
+	{Name: "name", Kind: codec.Text, Required: true, Max: directory.UserNameMax},
+	{Name: "password", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
 }
 
 func (s *Server) acceptInvitation(x *exchange) error {
-	if err := x.decoder.object(x.body, acceptFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, acceptFields); err != nil {
 		return err
 	}
 	if err := x.checkSameOrigin(); err != nil {
 		return err
 	}
-	v := &x.decoder.values
-	code, ok := auth.HashInvite(v[0].text)
+	v := &x.decoder.Values
+	code, ok := auth.HashInvite(v[0].Text)
 	if !ok {
 		return errInvalidCode
 	}
 	token, hash := auth.NewSessionToken()
 	info, err := s.config.Engine.AcceptInvitation(x.r.Context(), &x.call, &people.AcceptRequest{
-		Invitation: code, Name: v[1].text, Password: v[2].bytes, Session: hash,
+		Invitation: code, Name: v[1].Text, Password: v[2].Bytes, Session: hash,
 	})
 	if err != nil {
 		return err
@@ -197,16 +197,16 @@ func parseSignInOptions(raw string) (signin.BeginOptions, error) {
 	for name, values := range query {
 		switch {
 		case len(values) != 1:
-			return o, malformedField(printable([]byte(name)), "appears more than once")
+			return o, codec.InvalidField(codec.TruncateName([]byte(name)), "appears more than once")
 		case name == "redirect":
 			o.Redirect = values[0]
 		case name == "invitation":
 			if _, ok := auth.HashInvite(values[0]); !ok {
-				return o, malformedField(name, "is not the code of an invitation")
+				return o, codec.InvalidField(name, "is not the code of an invitation")
 			}
 			o.Invitation = values[0]
 		default:
-			return o, malformedField(printable([]byte(name)), "is not known")
+			return o, codec.InvalidField(codec.TruncateName([]byte(name)), "is not known")
 		}
 	}
 	return o, nil
@@ -258,45 +258,27 @@ func (s *Server) createDevice(x *exchange, in *wire.DeviceRequest) error {
 		base = "https://" + x.r.Host
 	}
 	return x.respond(wire.DeviceResponse{
-		DeviceCode: code, UserCode: d.UserCode, VerificationURI: base + devicePath,
+		DeviceCode: code, UserCode: d.UserCode, VerificationURI: base + conn.DevicePath,
 		ExpiresIn: int(people.DeviceLifetime / time.Second), Interval: int(people.DeviceInterval / time.Second),
 	})
 }
 
-var deviceTokenFields = []field{{name: "device_code", kind: text, required: true, max: maxCodeLength}}
+var deviceTokenFields = []codec.Field{{Name: "device_code", Kind: codec.Text, Required: true, Max: maxCodeLength}}
 
 func (s *Server) redeemDevice(x *exchange) error {
-	if err := x.decoder.object(x.body, deviceTokenFields); err != nil {
+	if err := x.decoder.DecodeFields(x.body, deviceTokenFields); err != nil {
 		return err
 	}
-	code, ok := auth.HashDevice(x.decoder.values[0].text)
+	code, ok := auth.HashDevice(x.decoder.Values[0].Text)
 	if !ok {
-		return devicePending(people.ErrDeviceExpired)
+		return problem.DeviceLoginError(people.ErrDeviceExpired)
 	}
 	token, hash := auth.NewSessionToken()
 	info, err := s.config.Engine.RedeemDevice(x.r.Context(), &x.call, code, hash)
 	if err != nil {
-		return devicePending(err)
+		return problem.DeviceLoginError(err)
 	}
 	return x.respondSession(token, info)
-}
-
-// devicePending gives the errors of a sign-in that is not a session yet their codes (RFC 8628 section 3.5).
-func devicePending(err error) error {
-	switch {
-	case errors.Is(err, people.ErrDevicePending):
-		return &httpError{
-			mapping{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending", people.ErrDevicePending,
-		}
-	case errors.Is(err, people.ErrDeviceSlowDown):
-		return &httpError{mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", people.ErrDeviceSlowDown}
-	case errors.Is(err, people.ErrDeviceExpired):
-		return &httpError{mapping{http.StatusBadRequest, "The sign-in is over", ""}, "expired", people.ErrDeviceExpired}
-	case errors.Is(err, people.ErrDeviceDenied):
-		return &httpError{mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", people.ErrDeviceDenied}
-	default:
-		return err
-	}
 }
 
 func wireDevice(d *directory.Device, state string) wire.Device {

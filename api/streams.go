@@ -11,6 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/stream"
@@ -61,7 +64,7 @@ func (s *Server) decryptStream(x *exchange) error {
 		return err
 	}
 	if part != nil && x.r.ContentLength < 0 {
-		return errLength // without it nobody knows where the plaintext ends, which Content-Range has to tell
+		return problem.ErrLengthRequired // without it nobody knows where the plaintext ends, which Content-Range has to tell
 	}
 	return x.runStream(&transfer{decrypts: true, byteRange: part}, s.config.Engine.DecryptStream)
 }
@@ -81,20 +84,20 @@ func (x *exchange) runStream(
 	}
 	defer release()
 	t.x, t.control, t.idle = x, http.NewResponseController(x.w), x.server.config.Limits.StreamIdle
-	t.body = ahead{
-		source: x.r.Body, store: x.server.spool, pool: x.server.spoolQuota, owner: x.call.Caller(), moves: t.extendDeadlines,
-		hurry: t.setWriteTimeout,
+	t.body = conn.ReadAhead{
+		Source: x.r.Body, Store: x.server.spool, Pool: x.server.spoolQuota, Owner: x.call.Caller(), OnProgress: t.extendDeadlines,
+		SetWriteTimeout: t.setWriteTimeout,
 	}
-	defer t.body.end(func() { _ = t.control.SetReadDeadline(time.Unix(1, 0)) })
+	defer t.body.Stop(func() { _ = t.control.SetReadDeadline(time.Unix(1, 0)) })
 	x.transfer = t
 	err = operate(x.r.Context(), &x.call, in, t, t.begin)
 	switch {
 	case errors.Is(err, stream.ErrRange):
-		return errRange
+		return problem.ErrRange
 	case err == nil && t.byteRange != nil:
 		return t.finishRange()
-	case err != nil && t.body.full.Load():
-		return errStoodStill
+	case err != nil && t.body.Full():
+		return conn.ErrStalled
 	default:
 		return err
 	}
@@ -107,7 +110,7 @@ var errStreamOverHTTP10 = fault.New(fault.Malformed, "api.stream",
 func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
 	h := x.r.Header
 	if len(h["Content-Encoding"]) > 0 {
-		return nil, errMediaType
+		return nil, problem.ErrMediaType
 	}
 	if !x.r.ProtoAtLeast(1, 1) {
 		return nil, errStreamOverHTTP10
@@ -120,8 +123,8 @@ func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
 	switch values := h[associatedDataHeader]; len(values) {
 	case 0:
 	case 1:
-		if in.AssociatedData, err = standard.DecodeString(values[0]); err != nil || strings.ContainsAny(values[0], "\r\n") {
-			return nil, invalidHeader(associatedDataHeader, notBase64)
+		if in.AssociatedData, err = codec.Base64.DecodeString(values[0]); err != nil || strings.ContainsAny(values[0], "\r\n") {
+			return nil, invalidHeader(associatedDataHeader, codec.NotBase64)
 		}
 	default:
 		return nil, invalidHeader(associatedDataHeader, "appears more than once")
@@ -137,7 +140,7 @@ func parseStreamQuery(query string) (string, error) {
 		return "", invalidQuery("context=NAME and nothing else")
 	}
 	if len(given[0]) > directory.ContextNameMax {
-		return "", tooLong("context", directory.ContextNameMax)
+		return "", codec.TooLong("context", directory.ContextNameMax)
 	}
 	return given[0], nil
 }
@@ -152,7 +155,7 @@ type transfer struct {
 	control       *http.ResponseController
 	idle          time.Duration
 	deadlineSetAt atomic.Int64 // when the deadlines were set, in nanoseconds
-	body          ahead
+	body          conn.ReadAhead
 	bytesRead     int64  // bytes of the body that the engine has
 	started       bool   // the answer has begun
 	lastByte      []byte // the last byte of a range
@@ -176,7 +179,7 @@ func (t *transfer) Read(p []byte) (int, error) {
 // Write writes to the answer. Of a range it holds the last byte back for finishRange.
 func (t *transfer) Write(p []byte) (int, error) {
 	t.extendDeadlines()
-	defer t.body.writing()()
+	defer t.body.WatchWrite()()
 	if t.byteRange == nil || len(p) == 0 {
 		return t.x.w.Write(p)
 	}
@@ -201,7 +204,7 @@ func (t *transfer) extendDeadlines() {
 	}
 	t.deadlineSetAt.Store(now.UnixNano())
 	// Errors come from writers of tests, which have no deadlines.
-	if !t.body.ended.Load() { // else the server watches the connection, and that nothing more comes must not end the request
+	if !t.body.EOF() { // else the server watches the connection, and that nothing more comes must not end the request
 		_ = t.control.SetReadDeadline(now.Add(t.idle))
 	}
 	// Later, so that an upload that stalls can be answered.
@@ -271,7 +274,7 @@ func (t *transfer) setTrailers() {
 // and so can send nothing more over HTTP/2, once they have the whole answer (curl 7.88).
 func (t *transfer) finishRange() error {
 	var err error
-	if !t.body.ended.Load() {
+	if !t.body.EOF() {
 		if err = t.control.Flush(); err == nil {
 			_, err = io.Copy(io.Discard, t)
 		}
@@ -296,7 +299,7 @@ const (
 // to be asked for its stream is not asked.
 func (x *exchange) linger() {
 	asked := x.transfer != nil && x.transfer.bytesRead > 0 || len(x.r.Header["Expect"]) == 0
-	if !asked || x.r.ContentLength == 0 || (x.transfer != nil && x.transfer.body.ended.Load()) {
+	if !asked || x.r.ContentLength == 0 || (x.transfer != nil && x.transfer.body.EOF()) {
 		return
 	}
 	moment := x.server.config.Limits.linger
@@ -312,7 +315,7 @@ func (x *exchange) linger() {
 // abort breaks off a response that has started, so that the client cannot mistake it for a complete one. It does not
 // return.
 func (x *exchange) abort(err error) {
-	x.problemCode = problemOf(err).Code
+	x.problemCode = problem.Of(err).Code
 	x.recordTraffic(0)
 	if !x.reusable && x.route.audited() {
 		// After a panic the record of the end is missing.

@@ -1,47 +1,28 @@
 package api
 
 import (
-	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/latency"
 )
-
-// httpCodes are the codes of the problems that only HTTP knows: those of each httpError.
-var httpCodes = []string{
-	"method-not-allowed", "unsupported-media-type", "length-required", "headers-too-large", "range-not-satisfiable",
-	"authorization-pending", "slow-down", "expired", "access-denied",
-}
-
-// allCodes lists every problem code once, and codeIndexes maps each code to its index.
-var allCodes, codeIndexes = func() (list []string, places map[string]int) {
-	for _, k := range fault.Kinds() {
-		list = append(list, k.Code())
-	}
-	list = append(list, httpCodes...)
-	places = map[string]int{}
-	for i, code := range list {
-		places[code] = i
-	}
-	return list, places
-}()
 
 // routeStats counts the responses of a route.
 type routeStats struct {
 	latency  latency.Histogram // of answers without a problem
 	untimed  atomic.Uint64     // such answers whose time is their client's doing
-	rejected []atomic.Uint64   // by place in allCodes
+	rejected []atomic.Uint64   // by place in problem.Codes()
 }
 
-func newRouteStats() *routeStats { return &routeStats{rejected: make([]atomic.Uint64, len(allCodes))} }
+func newRouteStats() *routeStats {
+	return &routeStats{rejected: make([]atomic.Uint64, len(problem.Codes()))}
+}
 
-func (t *routeStats) recordRejection(code string) { t.rejected[codeIndexes[code]].Add(1) }
+func (t *routeStats) recordRejection(code string) { t.rejected[problem.Index(code)].Add(1) }
 
 // recordTraffic counts the response in the route's statistics.
 func (x *exchange) recordTraffic(took time.Duration) {
@@ -91,7 +72,7 @@ func (t *routeStats) snapshot(route, operation string) Traffic {
 			if out.Refused == nil {
 				out.Refused = map[string]uint64{}
 			}
-			out.Refused[allCodes[i]] = n
+			out.Refused[problem.Codes()[i]] = n
 		}
 	}
 	return out
@@ -123,7 +104,7 @@ func (s *Server) SignIns() []SignIns {
 		for code, n := range tried.Refused {
 			switch {
 			case code == "authorization-pending" || code == "slow-down":
-			case nodesFault(code):
+			case problem.IsServerError(code):
 				one.Failed += n
 			default:
 				one.Denied += n
@@ -132,16 +113,6 @@ func (s *Server) SignIns() []SignIns {
 		list = append(list, one)
 	}
 	return list
-}
-
-// nodesFault reports whether a problem is none of the request.
-func nodesFault(code string) bool {
-	for kind, row := range mappings {
-		if kind.Code() == code {
-			return row.status >= http.StatusInternalServerError
-		}
-	}
-	return false
 }
 
 // displayName returns the route's method and path as openapi.yaml writes them.
@@ -165,9 +136,6 @@ func operationOf(path string) string {
 	}
 	return name
 }
-
-// ProblemCodes returns the codes that refusals can have.
-func ProblemCodes() []string { return slices.Clone(allCodes) }
 
 // Held is how much callers hold of a limited thing.
 type Held struct {

@@ -119,6 +119,16 @@ var layers = []layer{
 	{path: "api/ticket", only: []string{"engine/secret"}},
 	{path: "api/signin", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/passkey", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
+	{path: "api/internal/problem", only: []string{
+		"api/auth", "api/wire", "engine/fault", "engine/redact", "engine/usecase", "engine/people", "engine/access/danger",
+		"engine/access/incident",
+	}},
+	{path: "api/internal/codec", only: []string{
+		"api/auth", "api/internal/problem", "engine", "engine/fault", "engine/people", "engine/record/classify",
+		"engine/record/directory",
+	}},
+	{path: "api/internal/conn", std: true, only: []string{"api/spool", "engine/access/quota", "engine/fault", "engine/redact"}},
+	{path: "api/bootstrap", only: []string{"api/internal/...", "api/wire", "engine/access/quota", "engine/fault"}},
 	{path: "api", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/join", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/client", std: true, only: []string{"api/wire"}},

@@ -1,4 +1,4 @@
-package api
+package conn
 
 import (
 	"bytes"
@@ -24,3 +24,6 @@ func (s logWriter) Write(line []byte) (int, error) {
 	s.log.Log(context.Background(), level, "http server", "message", string(bytes.TrimSpace(line)))
 	return len(line), nil
 }
+
+// LogBurst is how many log lines of one kind are written before they are limited to one per second.
+const LogBurst = 10

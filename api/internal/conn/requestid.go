@@ -1,4 +1,4 @@
-package api
+package conn
 
 import (
 	"crypto/rand"
@@ -10,34 +10,36 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// requestIDs makes ids that are unique among all processes, without asking the random generator each time: 8 random bytes
-// of this process in hex, a hyphen, and a counter.
-type requestIDs struct {
+// RequestIDs generates IDs that are unique across processes without reading random bytes each time: 8 random bytes per
+// process in hex, a hyphen, and a counter.
+type RequestIDs struct {
 	prefix string
 	count  *atomic.Uint64
 }
 
-func newRequestIDs() requestIDs {
+// NewRequestIDs returns a generator with a random prefix.
+func NewRequestIDs() RequestIDs {
 	var b [8]byte
 	rand.Read(b[:])
-	return requestIDs{prefix: hex.EncodeToString(b[:]) + "-", count: new(atomic.Uint64)}
+	return RequestIDs{prefix: hex.EncodeToString(b[:]) + "-", count: new(atomic.Uint64)}
 }
 
-func (r requestIDs) next() string {
+// Next returns a new ID.
+func (ids RequestIDs) Next() string {
 	b := make([]byte, 0, 40)
-	b = append(b, r.prefix...)
-	return string(strconv.AppendUint(b, r.count.Add(1), 10))
+	b = append(b, ids.prefix...)
+	return string(strconv.AppendUint(b, ids.count.Add(1), 10))
 }
 
 // maxRequestIDLength is the longest id that a client may give.
 const maxRequestIDLength = 64
 
-// requestID returns the id that the client gave, when it is harmless and no token in the wrong header, or a new one.
-func (s *Server) requestID(r *http.Request) string {
+// For returns the client's request ID if it is well-formed and does not look like a credential, or else a new one.
+func (ids RequestIDs) For(r *http.Request) string {
 	if v := r.Header["X-Request-Id"]; len(v) == 1 && validRequestID(v[0]) && !redact.Secret(v[0]) {
 		return v[0]
 	}
-	return s.requestIDs.next()
+	return ids.Next()
 }
 
 func validRequestID(id string) bool {

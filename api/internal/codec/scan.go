@@ -1,4 +1,4 @@
-package api
+package codec
 
 import (
 	"bytes"
@@ -11,33 +11,33 @@ import (
 // readers go through both.
 type scanner struct{ rest []byte }
 
-// scan reads a usual body into d.values. It returns false for one that the strict reader has to judge.
-func (d *decoder) scan(body []byte, fields []field) bool {
-	d.arena = grow(d.arena, len(body))
-	d.values = [maxFields]value{}
+// scan reads a usual body into d.Values. It returns false for one that the strict reader has to judge.
+func (d *Decoder) scan(body []byte, fields []Field) bool {
+	d.arena = Grow(d.arena, len(body))
+	d.Values = [maxFields]Value{}
 	s := scanner{body}
-	if s.members(d, fields, &d.values) && s.ended() {
+	if s.members(d, fields, &d.Values) && s.atEnd() {
 		return true
 	}
-	d.forget()
+	d.reset()
 	return false
 }
 
-// space passes over white space.
-func (s *scanner) space() {
+// skipSpace skips white space.
+func (s *scanner) skipSpace() {
 	for len(s.rest) > 0 && (s.rest[0] == ' ' || s.rest[0] == '\n' || s.rest[0] == '\r' || s.rest[0] == '\t') {
 		s.rest = s.rest[1:]
 	}
 }
 
-func (s *scanner) ended() bool {
-	s.space()
+func (s *scanner) atEnd() bool {
+	s.skipSpace()
 	return len(s.rest) == 0
 }
 
-// take passes over a character if it comes next.
-func (s *scanner) take(c byte) bool {
-	s.space()
+// consume skips the next character if it is c.
+func (s *scanner) consume(c byte) bool {
+	s.skipSpace()
 	if len(s.rest) == 0 || s.rest[0] != c {
 		return false
 	}
@@ -47,7 +47,7 @@ func (s *scanner) take(c byte) bool {
 
 // quoted returns what stands between the quotation marks that come next. It can have anything but those.
 func (s *scanner) quoted() ([]byte, bool) {
-	if !s.take('"') {
+	if !s.consume('"') {
 		return nil, false
 	}
 	end := bytes.IndexByte(s.rest, '"')
@@ -69,56 +69,56 @@ func isPlain(content []byte) bool {
 	return true
 }
 
-func (s *scanner) members(d *decoder, fields []field, values *[maxFields]value) bool {
-	if !s.take('{') {
+func (s *scanner) members(d *Decoder, fields []Field, values *[maxFields]Value) bool {
+	if !s.consume('{') {
 		return false
 	}
-	for more := true; more; more = s.take(',') {
+	for more := true; more; more = s.consume(',') {
 		name, ok := s.quoted()
 		i := indexOf(fields, name)
-		if !ok || i < 0 || values[i].present || !s.take(':') || !s.value(d, &fields[i], &values[i]) {
+		if !ok || i < 0 || values[i].present || !s.consume(':') || !s.value(d, &fields[i], &values[i]) {
 			return false
 		}
 		values[i].present = true
 	}
 	for i := range fields {
-		if fields[i].required && !values[i].present {
+		if fields[i].Required && !values[i].present {
 			return false
 		}
 	}
-	return s.take('}')
+	return s.consume('}')
 }
 
-func (s *scanner) value(d *decoder, f *field, v *value) (ok bool) {
-	if f.kind == items {
+func (s *scanner) value(d *Decoder, f *Field, v *Value) (ok bool) {
+	if f.Kind == Items {
 		return s.items(d, f)
 	}
 	content, ok := s.quoted()
 	switch {
 	case !ok:
 		return false
-	case f.kind == binary:
-		v.bytes, ok = d.decode(content)
+	case f.Kind == Binary:
+		v.Bytes, ok = d.decodeBase64(content)
 		return ok
-	case len(content) > f.max || !isPlain(content):
+	case len(content) > f.Max || !isPlain(content):
 		return false
-	case f.kind == text:
-		v.text = string(content)
+	case f.Kind == Text:
+		v.Text = string(content)
 	default:
-		v.bytes = d.keep(content)
+		v.Bytes = d.storeSecret(content)
 	}
 	return true
 }
 
-func (s *scanner) items(d *decoder, f *field) bool {
-	if !s.take('[') {
+func (s *scanner) items(d *Decoder, f *Field) bool {
+	if !s.consume('[') {
 		return false
 	}
-	for more := true; more; more = s.take(',') {
-		var values [maxFields]value
-		if len(d.batch) == engine.MaxBatch || !s.members(d, f.item, &values) || !d.item(f, &values) {
+	for more := true; more; more = s.consume(',') {
+		var values [maxFields]Value
+		if len(d.Batch) == engine.MaxBatch || !s.members(d, f.itemFields, &values) || !d.addItem(f, &values) {
 			return false
 		}
 	}
-	return s.take(']')
+	return s.consume(']')
 }

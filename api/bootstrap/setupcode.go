@@ -1,4 +1,4 @@
-package api
+package bootstrap
 
 import (
 	"crypto/rand"
@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// readable are the letters and digits that nobody confuses: five bits each.
-const readable = "abcdefghijkmnpqrstuvwxyz23456789"
+// codeAlphabet has 32 letters and digits that are hard to confuse.
+const codeAlphabet = "abcdefghijkmnpqrstuvwxyz23456789"
 
 // Readable returns a random secret of 100 bits for people to read and type: four groups of five letters and digits.
 func Readable() string {
@@ -22,7 +22,7 @@ func Readable() string {
 		if i > 0 && i%5 == 0 {
 			b.WriteByte('-')
 		}
-		b.WriteByte(readable[r%32])
+		b.WriteByte(codeAlphabet[r%32])
 	}
 	return b.String()
 }

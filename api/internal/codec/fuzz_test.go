@@ -1,19 +1,17 @@
-package api
+package codec
 
 import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
-	"math"
-	"math/big"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/go-json-experiment/json"
 
+	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
@@ -73,11 +71,11 @@ func FuzzDecode(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	var d decoder
+	var d Decoder
 	f.Fuzz(func(t *testing.T, body []byte) {
 		want, good := referenceDecode(body)
-		err := d.object(bytes.Clone(body), encryptFields)
-		defer d.wipe()
+		err := d.DecodeFields(bytes.Clone(body), EncryptFields)
+		defer d.Wipe()
 		if (err == nil) != good {
 			t.Fatalf("%q: %v, the reference says %v", body, err, good)
 		}
@@ -87,10 +85,10 @@ func FuzzDecode(f *testing.F) {
 			}
 			return
 		}
-		v := &d.values
-		if !bytes.Equal(v[dataField].bytes, want.Plaintext) || v[contextField].text != want.Context ||
-			!bytes.Equal(v[associatedDataField].bytes, want.AssociatedData) || v[usageField].text != want.Usage ||
-			v[algorithmField].text != want.Algorithm {
+		v := &d.Values
+		if !bytes.Equal(v[DataField].Bytes, want.Plaintext) || v[ContextField].Text != want.Context ||
+			!bytes.Equal(v[AssociatedDataField].Bytes, want.AssociatedData) || v[UsageField].Text != want.Usage ||
+			v[AlgorithmField].Text != want.Algorithm {
 			t.Fatalf("%q was read as %+v", body, v)
 		}
 	})
@@ -157,40 +155,40 @@ func FuzzBatch(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	var d, generic decoder
+	var d, generic Decoder
 	f.Fuzz(func(t *testing.T, body []byte) {
 		want, good := referenceDecodeBatch(body)
-		err := d.object(bytes.Clone(body), batchEncryptFields)
-		defer d.wipe()
+		err := d.DecodeFields(bytes.Clone(body), BatchEncryptFields)
+		defer d.Wipe()
 		if (err == nil) != good {
 			t.Fatalf("%q: %v, the reference says %v", body, err, good)
 		}
 		var wired wire.BatchEncryptRequest
-		wireErr := generic.into(bytes.Clone(body), &wired)
-		defer generic.wipe()
+		wireErr := generic.DecodeInto(bytes.Clone(body), &wired)
+		defer generic.Wipe()
 		if err != nil {
 			if kind := fault.Of(err); kind != fault.Malformed && kind != fault.TooLarge {
 				t.Fatalf("%q: %v", body, err)
 			}
 			// References are longer than the names of things that into takes, and it neither counts nor compares members.
-			if wireErr == nil && fault.Of(err) == fault.Malformed && !strings.Contains(fmt.Sprint(problemOf(err).Errors), "together") {
+			if wireErr == nil && fault.Of(err) == fault.Malformed && !strings.Contains(fmt.Sprint(problem.Of(err).Errors), "together") {
 				t.Fatalf("%q: %v, and yet into takes it", body, err)
 			}
 			return
 		}
-		if wireErr != nil && !strings.Contains(fmt.Sprint(problemOf(wireErr).Errors), "is longer than") {
+		if wireErr != nil && !strings.Contains(fmt.Sprint(problem.Of(wireErr).Errors), "is longer than") {
 			t.Fatalf("%q: into says %v", body, wireErr)
 		}
-		v := &d.values
-		if v[batchContext].text != want.Context || v[batchUsage].text != want.Usage || v[batchAlgorithm].text != want.Algorithm ||
-			len(d.batch) != len(want.Items) || len(d.references) != len(want.Items) {
-			t.Fatalf("%q was read as %+v with %d items", body, v, len(d.batch))
+		v := &d.Values
+		if v[BatchContext].Text != want.Context || v[BatchUsage].Text != want.Usage || v[BatchAlgorithm].Text != want.Algorithm ||
+			len(d.Batch) != len(want.Items) || len(d.References) != len(want.Items) {
+			t.Fatalf("%q was read as %+v with %d items", body, v, len(d.Batch))
 		}
 		for i, item := range want.Items {
-			got := &d.batch[i]
+			got := &d.Batch[i]
 			if !bytes.Equal(got.Data, item.Plaintext) || !bytes.Equal(got.AssociatedData, item.AssociatedData) ||
-				string(d.references[i].text) != item.Reference+item.ID || (d.references[i].member == "id") != (item.ID != "") {
-				t.Fatalf("%q: item %d was read as %+v, %q", body, i, got, d.references[i])
+				string(d.References[i].Text) != item.Reference+item.ID || (d.References[i].Member == "id") != (item.ID != "") {
+				t.Fatalf("%q: item %d was read as %+v, %q", body, i, got, d.References[i])
 			}
 		}
 		if wireErr == nil && !reflect.DeepEqual(normalizeBatch(wired), normalizeBatch(want)) {
@@ -215,9 +213,9 @@ func FuzzAnswer(f *testing.F) {
 	f.Add("AES-256-GCM", "warning")
 	f.Add(`"`, "\\\x00\u2028é")
 	f.Fuzz(func(t *testing.T, algorithm, warning string) {
-		out := appendQuoted(appendQuoted([]byte(`[`), algorithm), "")
+		out := AppendQuoted(AppendQuoted([]byte(`[`), algorithm), "")
 		out = append(out[:len(out)-2], ',')
-		out = append(appendQuoted(out, warning), ']')
+		out = append(AppendQuoted(out, warning), ']')
 		var got [2]string
 		if err := json.Unmarshal(out, &got); err != nil {
 			t.Fatalf("%q: %v", out, err)
@@ -226,45 +224,4 @@ func FuzzAnswer(f *testing.F) {
 			t.Fatalf("%q became %q", want, got)
 		}
 	})
-}
-
-// FuzzRange: whatever the header says, a range is refused or has the bytes that it names.
-func FuzzRange(f *testing.F) {
-	for _, seed := range []string{
-		"bytes=0-", "bytes=0-0", "Bytes=1-2", "bytes=2-1", "bytes=-1", "bytes=", "bytes", "=", "-", "", "bytes=1-2,3-4", "bytes=+1-",
-		"bytes=9223372036854775806-9223372036854775807", "bytes=99999999999999999999-99999999999999999999", "bytes=\u0661-",
-	} {
-		f.Add(seed)
-	}
-	form := regexp.MustCompile(`^[Bb][Yy][Tt][Ee][Ss]=([0-9]+)-([0-9]*)$`)
-	f.Fuzz(func(t *testing.T, value string) {
-		part, err := parseRange([]string{value})
-		m := form.FindStringSubmatch(value)
-		if m == nil || (m[2] != "" && number(m[2]).Cmp(number(m[1])) < 0 && number(m[1]).IsInt64()) {
-			if err == nil || fault.Of(err) != fault.Malformed {
-				t.Fatalf("%q: %+v, %v", value, part, err)
-			}
-			return
-		}
-		if err != nil && number(m[1]).IsInt64() {
-			t.Fatalf("%q: %v", value, err)
-		}
-		if err != nil {
-			return // beyond any plaintext
-		}
-		if part.From < 0 || part.To <= part.From {
-			t.Fatalf("%q became %+v", value, part)
-		}
-		if first := number(m[1]); part.From < math.MaxInt64-1 && first.Cmp(big.NewInt(part.From)) != 0 {
-			t.Fatalf("%q begins at %d", value, part.From)
-		}
-		if part.To < math.MaxInt64 && (m[2] == "" || number(m[2]).Cmp(big.NewInt(part.To-1)) != 0) {
-			t.Fatalf("%q ends before %d", value, part.To)
-		}
-	})
-}
-
-func number(digits string) *big.Int {
-	n, _ := new(big.Int).SetString(digits, 10)
-	return n
 }

@@ -1,4 +1,4 @@
-package api
+package conn
 
 import "crypto/tls"
 
@@ -8,7 +8,9 @@ import "crypto/tls"
 // With clientCertificates it asks each client for a certificate, of which the handshake proves no more than that the client
 // has its private key: what it is worth is decided for each request (auth.Verifier.Certificate). A client without one is
 // served all the same.
-func TLSConfig(allow12, clientCertificates bool, getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)) *tls.Config {
+func TLSConfig(
+	allow12, clientCertificates bool, getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
+) *tls.Config {
 	c := &tls.Config{
 		MinVersion:     tls.VersionTLS13,
 		GetCertificate: getCertificate,

@@ -1,4 +1,4 @@
-package api
+package problem
 
 import (
 	"context"
@@ -10,14 +10,15 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/people"
 	"cryptoserve/engine/redact"
 )
 
 // typePrefix begins the type URI of each problem; the code follows (RFC 9457 section 3.1.1, RFC 8141).
 const typePrefix = "urn:cryptoserve:problem:"
 
-// requestInstance begins the URI of one occurrence of a problem; the request id follows.
-const requestInstance = "urn:cryptoserve:request:"
+// InstancePrefix precedes the request ID in the URI of one occurrence of a problem.
+const InstancePrefix = "urn:cryptoserve:request:"
 
 // mapping is the HTTP form of a kind of failure.
 type mapping struct {
@@ -50,19 +51,20 @@ var mappings = map[fault.Kind]mapping{
 	fault.Internal:             {http.StatusInternalServerError, "Internal error", "something went wrong on this node; its log has the request id"},
 }
 
-// retryAfter is the default of the header Retry-After, in seconds.
-var retryAfter = []string{"1"}
+// DefaultRetryAfter is the default of the header Retry-After, in seconds.
+var DefaultRetryAfter = []string{"1"}
 
-// retryAfterOf returns what the header Retry-After says of an error: whole seconds, rounded up.
-func retryAfterOf(err error) []string {
+// RetryAfter returns the Retry-After header for an error, in whole seconds, rounded up.
+func RetryAfter(err error) []string {
 	wait := fault.RetryAfterOf(err)
 	if wait <= time.Second {
-		return retryAfter
+		return DefaultRetryAfter
 	}
 	return []string{strconv.FormatInt(int64((wait-1)/time.Second)+1, 10)}
 }
 
-var challenge = []string{`Bearer realm="cryptoserve"`}
+// Challenge is the value of the WWW-Authenticate header of a 401 response.
+var Challenge = []string{`Bearer realm="cryptoserve"`}
 
 // httpError is a refusal that only HTTP knows: it has a status and code of its own, and a kind for the audit log.
 type httpError struct {
@@ -74,37 +76,35 @@ type httpError struct {
 func (e *httpError) Error() string { return e.cause.Error() }
 func (e *httpError) Unwrap() error { return e.cause }
 
+// Errors that arise in HTTP handling, before a request reaches the engine.
 var (
-	errNoRoute  = fault.New(fault.NotFound, "api.route", "there is no such route")
-	errNoMethod = &httpError{
+	ErrNoRoute  = fault.New(fault.NotFound, "api.route", "there is no such route")
+	ErrNoMethod = &httpError{
 		mapping{http.StatusMethodNotAllowed, "The route does not have this method", ""}, "method-not-allowed",
 		fault.New(fault.Malformed, "api.route", "the header Allow lists the methods of this route"),
 	}
-	errMediaType = &httpError{
+	ErrMediaType = &httpError{
 		mapping{http.StatusUnsupportedMediaType, "The media type is not supported", ""}, "unsupported-media-type",
 		fault.New(fault.Malformed, "api.body", "the body must be application/json in UTF-8, without a content encoding"),
 	}
-	errLength = &httpError{
+	ErrLengthRequired = &httpError{
 		mapping{http.StatusLengthRequired, "The length of the body is required", ""}, "length-required",
 		fault.New(fault.Malformed, "api.stream", "a range needs the Content-Length of the whole stream that it is a part of"),
 	}
-	errHeaders = &httpError{
+	ErrHeadersTooLarge = &httpError{
 		mapping{http.StatusRequestHeaderFieldsTooLarge, "The headers are too large", ""}, "headers-too-large",
 		fault.New(fault.TooLarge, "api.header", "the request line and the headers are too large together: bring associated data in a JSON "+
 			"body, and look for cookies and tokens that grew"),
 	}
-	errCrossOrigin = fault.New(fault.Forbidden, "api.origin", "a page of another site may not use the browser's session")
-	errRange       = &httpError{
+	ErrCrossOrigin = fault.New(fault.Forbidden, "api.origin", "a page of another site may not use the browser's session")
+	ErrRange       = &httpError{
 		mapping{http.StatusRequestedRangeNotSatisfiable, "There is no such range", ""}, "range-not-satisfiable",
 		fault.New(fault.Malformed, "api.stream", "the range begins behind the end of the plaintext"),
 	}
 )
 
-// ProblemOf returns the problem document of an error for the other handlers of a node: what the API would answer.
-func ProblemOf(err error) wire.Problem { return problemOf(err) }
-
-// problemOf returns the problem document of an error. Request id and state are for the caller to add.
-func problemOf(err error) wire.Problem {
+// Of returns the problem document of an error. Request id and state are for the caller to add.
+func Of(err error) wire.Problem {
 	kind := fault.Of(err)
 	if kind == fault.Internal && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
 		kind = fault.Unavailable
@@ -124,4 +124,22 @@ func problemOf(err error) wire.Problem {
 		}
 	}
 	return p
+}
+
+// DeviceLoginError gives the errors of an incomplete device login their codes (RFC 8628 section 3.5).
+func DeviceLoginError(err error) error {
+	switch {
+	case errors.Is(err, people.ErrDevicePending):
+		return &httpError{
+			mapping{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending", people.ErrDevicePending,
+		}
+	case errors.Is(err, people.ErrDeviceSlowDown):
+		return &httpError{mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", people.ErrDeviceSlowDown}
+	case errors.Is(err, people.ErrDeviceExpired):
+		return &httpError{mapping{http.StatusBadRequest, "The sign-in is over", ""}, "expired", people.ErrDeviceExpired}
+	case errors.Is(err, people.ErrDeviceDenied):
+		return &httpError{mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", people.ErrDeviceDenied}
+	default:
+		return err
+	}
 }

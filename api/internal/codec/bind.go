@@ -1,4 +1,4 @@
-package api
+package codec
 
 import (
 	"errors"
@@ -44,8 +44,8 @@ func wireFieldsOf(t reflect.Type) []wireField {
 	return list
 }
 
-// maxLengths bounds the texts of bodies, in characters as the contract counts them, by the names of their members. All others are names of things, which
-// longestName bounds; 0 means that only the body is a bound.
+// maxLengths maps member names to the maximum length of their strings, in characters as OpenAPI counts them. All others
+// are names of things, which MaxNameLength bounds; 0 means that only the body is a bound.
 var maxLengths = map[string]int{
 	"description":         people.ApplicationDescriptionMax, // the longest; the engine knows the others
 	"name":                directory.ApplicationNameMax,     // the longest too
@@ -71,9 +71,9 @@ var maxLengths = map[string]int{
 	"after":               4 << 10, // it has a place for each node
 }
 
-// into decodes a body into a wire type that it points to. It may change the body. Errors are those of object, and fields of
+// DecodeInto decodes a body into a wire type that it points to. It may change the body. Errors are those of DecodeFields, and fields of
 // inner objects are named by their place, such as keys[2].version. Byte strings stay in the arena.
-func (d *decoder) into(body []byte, to any) error {
+func (d *Decoder) DecodeInto(body []byte, to any) error {
 	if err := d.begin(body); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (d *decoder) into(body []byte, to any) error {
 }
 
 // bind reads the value of a member. In an optional object no member is required.
-func (d *decoder) bind(v reflect.Value, name string, optional bool) error {
+func (d *Decoder) bind(v reflect.Value, name string, optional bool) error {
 	switch v.Kind() {
 	case reflect.String:
 		return d.bindText(v, name)
@@ -101,7 +101,7 @@ func (d *decoder) bind(v reflect.Value, name string, optional bool) error {
 		if v.Type().Elem().Kind() != reflect.Uint8 {
 			return d.bindList(v, name)
 		}
-		decoded, err := d.bytes(name)
+		decoded, err := d.readBytes(name)
 		v.SetBytes(decoded)
 		return err
 	default:
@@ -109,29 +109,29 @@ func (d *decoder) bind(v reflect.Value, name string, optional bool) error {
 	}
 }
 
-func (d *decoder) bindText(v reflect.Value, name string) error {
-	content, err := d.string(name)
+func (d *Decoder) bindText(v reflect.Value, name string) error {
+	content, err := d.readString(name)
 	if err != nil {
 		return err
 	}
 	list, _, _ := strings.Cut(name, "[") // an item is bounded as its list says
 	limit, ok := maxLengths[list]
 	if !ok {
-		limit = longestName
+		limit = MaxNameLength
 	}
 	if limit != 0 && utf8.RuneCount(content) > limit {
-		return malformedField(name, "is longer than "+strconv.Itoa(limit)+" characters")
+		return InvalidField(name, "is longer than "+strconv.Itoa(limit)+" characters")
 	}
 	v.SetString(string(content))
 	return nil
 }
 
-func (d *decoder) bindBool(v reflect.Value, name string) error {
-	kind := d.json.PeekKind()
+func (d *Decoder) bindBool(v reflect.Value, name string) error {
+	kind := d.reader.PeekKind()
 	if kind != 't' && kind != 'f' {
-		return d.want('t', name, "true or false")
+		return d.expect('t', name, "true or false")
 	}
-	token, err := d.json.ReadToken()
+	token, err := d.reader.ReadToken()
 	if err != nil {
 		return syntaxError(err)
 	}
@@ -139,11 +139,11 @@ func (d *decoder) bindBool(v reflect.Value, name string) error {
 	return nil
 }
 
-func (d *decoder) bindNumber(v reflect.Value, name string) error {
-	if err := d.want('0', name, "an integer"); err != nil {
+func (d *Decoder) bindNumber(v reflect.Value, name string) error {
+	if err := d.expect('0', name, "an integer"); err != nil {
 		return err
 	}
-	digits, err := d.json.ReadValue()
+	digits, err := d.reader.ReadValue()
 	if err != nil {
 		return syntaxError(err)
 	}
@@ -154,32 +154,32 @@ func (d *decoder) bindNumber(v reflect.Value, name string) error {
 	case err == nil && v.CanInt() && n >= math.MinInt32 && n <= math.MaxInt32: // no integer of this API is longer
 		v.SetInt(n)
 	case err == nil || errors.Is(err, strconv.ErrRange):
-		return malformedField(name, "is out of range")
+		return InvalidField(name, "is out of range")
 	default:
-		return malformedField(name, "must be an integer")
+		return InvalidField(name, "must be an integer")
 	}
 	return nil
 }
 
-func (d *decoder) bindList(v reflect.Value, name string) error {
-	if err := d.want('[', name, "a list"); err != nil {
+func (d *Decoder) bindList(v reflect.Value, name string) error {
+	if err := d.expect('[', name, "a list"); err != nil {
 		return err
 	}
-	if _, err := d.json.ReadToken(); err != nil {
+	if _, err := d.reader.ReadToken(); err != nil {
 		return syntaxError(err)
 	}
 	if v.IsNil() { // an empty list says something else than none
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	}
 	v.SetLen(0)
-	for kind := d.json.PeekKind(); kind != ']'; kind = d.json.PeekKind() {
+	for kind := d.reader.PeekKind(); kind != ']'; kind = d.reader.PeekKind() {
 		place := name + "[" + strconv.Itoa(v.Len()) + "]"
 		v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem())))
 		if err := d.bind(v.Index(v.Len()-1), place, false); err != nil {
 			return err
 		}
 	}
-	_, err := d.json.ReadToken()
+	_, err := d.reader.ReadToken()
 	if err != nil {
 		return syntaxError(err)
 	}
@@ -187,8 +187,8 @@ func (d *decoder) bindList(v reflect.Value, name string) error {
 }
 
 // bindObject reads an object, whose name is empty for the body itself.
-func (d *decoder) bindObject(v reflect.Value, name string, optional bool) error {
-	if err := d.want('{', name, "an object"); err != nil {
+func (d *Decoder) bindObject(v reflect.Value, name string, optional bool) error {
+	if err := d.expect('{', name, "an object"); err != nil {
 		return err
 	}
 	err := d.bindMembers(v, optional)
@@ -198,14 +198,14 @@ func (d *decoder) bindObject(v reflect.Value, name string, optional bool) error 
 	return err
 }
 
-func (d *decoder) bindMembers(v reflect.Value, optional bool) error {
-	if _, err := d.json.ReadToken(); err != nil {
+func (d *Decoder) bindMembers(v reflect.Value, optional bool) error {
+	if _, err := d.reader.ReadToken(); err != nil {
 		return syntaxError(err)
 	}
 	shape := wireFieldsOf(v.Type())
 	var present uint64
-	for d.json.PeekKind() == '"' {
-		name, err := d.name()
+	for d.reader.PeekKind() == '"' {
+		name, err := d.readName()
 		if err != nil {
 			return err
 		}
@@ -214,9 +214,9 @@ func (d *decoder) bindMembers(v reflect.Value, optional bool) error {
 			i++
 		}
 		if i == len(shape) {
-			return malformedField(printable(name), "is not known")
+			return InvalidField(TruncateName(name), "is not known")
 		}
-		if (optional || !shape[i].required) && d.json.PeekKind() == 'n' {
+		if (optional || !shape[i].required) && d.reader.PeekKind() == 'n' {
 			if err := d.skipNull(); err != nil {
 				return err
 			}
@@ -227,7 +227,7 @@ func (d *decoder) bindMembers(v reflect.Value, optional bool) error {
 		}
 		present |= 1 << i
 	}
-	if _, err := d.json.ReadToken(); err != nil {
+	if _, err := d.reader.ReadToken(); err != nil {
 		return syntaxError(err)
 	}
 	if optional {

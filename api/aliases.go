@@ -1,0 +1,56 @@
+package api
+
+import (
+	"crypto/tls"
+	"log"
+	"log/slog"
+	"net"
+	"slices"
+
+	"cryptoserve/api/bootstrap"
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/quota"
+)
+
+// The names in this file are implemented in subpackages and remain part of this package's API.
+
+type (
+	// Closed serves a node that is unprovisioned or sealed. See bootstrap.Server.
+	Closed = bootstrap.Server
+	// ClosedConfig configures a Closed. See bootstrap.Config.
+	ClosedConfig = bootstrap.Config
+	// Setup provisions a node. See bootstrap.Setup.
+	Setup = bootstrap.Setup
+	// SetupCode authenticates the administrator of a Closed. See bootstrap.SetupCode.
+	SetupCode = bootstrap.SetupCode
+)
+
+// NewClosed returns a Closed that does not listen yet.
+func NewClosed(config ClosedConfig) (*Closed, error) { return bootstrap.New(config) }
+
+// Readable returns a random 100-bit secret that is easy to read and type: four groups of five letters and digits.
+func Readable() string { return bootstrap.Readable() }
+
+// Bounded limits the number of open connections of a listener, for the node's other servers.
+func Bounded(l net.Listener, connections int) net.Listener {
+	return conn.NewListener(l, quota.NewPool(quota.Connections().Of(int64(connections))), func(error) {})
+}
+
+// TLSConfig returns the TLS settings of the API: TLS 1.3, HTTP/2 and HTTP/1.1. With allow12 it also accepts TLS 1.2
+// with forward secrecy and an AEAD. With clientCertificates it requests, but does not require, a client certificate.
+func TLSConfig(
+	allow12, clientCertificates bool, getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
+) *tls.Config {
+	return conn.TLSConfig(allow12, clientCertificates, getCertificate)
+}
+
+// ServerLog returns an error log for an http.Server. It logs failed TLS handshakes at debug level.
+func ServerLog(l *slog.Logger) *log.Logger { return conn.ServerLog(l) }
+
+// ProblemOf returns the problem document that the API would send for an error, for the node's other handlers.
+func ProblemOf(err error) wire.Problem { return problem.Of(err) }
+
+// ProblemCodes returns every code that a problem document can have.
+func ProblemCodes() []string { return slices.Clone(problem.Codes()) }

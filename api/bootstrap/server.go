@@ -1,0 +1,294 @@
+package bootstrap
+
+import (
+	"context"
+	"crypto/tls"
+	_ "embed" // for the document
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"golang.org/x/time/rate"
+
+	"cryptoserve/api/internal/codec"
+	"cryptoserve/api/internal/conn"
+	"cryptoserve/api/internal/problem"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/fault"
+)
+
+// Setup makes a node. It is the appliance.
+type Setup interface {
+	// SetupPlace tells about the machine.
+	SetupPlace(context.Context) (wire.SetupPlace, error)
+	// CheckFirstRun tries the answers of a first run and keeps nothing.
+	CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error)
+	// FirstRun makes the node. Until the record is confirmed, the same answers give the same record and others begin again.
+	FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecord, error)
+	ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error
+	// JoinCluster begins to join, or says how far that has come.
+	JoinCluster(context.Context, *wire.JoinCluster) (wire.JoinProgress, error)
+}
+
+// Config configures a Server.
+type Config struct {
+	State wire.State // with a reason
+	Code  *SetupCode
+	// Setup makes the node when it is unprovisioned, Unseal opens its token when it is sealed.
+	Setup  Setup
+	Unseal func(context.Context, *wire.UnsealRequest) error
+	// Pages makes what browsers are shown, as in Config. Nil is nothing.
+	Pages func(api http.Handler) (http.Handler, error)
+	TLS   *tls.Config
+	Log   *slog.Logger
+}
+
+// Server serves the API of a node that has no keys, before initial setup or while it is sealed. It tells what state the
+// node is in, and does the rest for those who have the setup code.
+type Server struct {
+	config       Config
+	http         *http.Server
+	connections  *quota.Pool
+	requestIDs   conn.RequestIDs
+	rejectionLog rate.Sometimes
+}
+
+const (
+	maxConnections = 64
+	maxBodyBytes   = 64 << 10
+	idleTimeout    = 15 * time.Second
+	// setupTimeout bounds provisioning: an HSM may take minutes to generate keys.
+	setupTimeout = 10 * time.Minute
+)
+
+// Route is a route that requires the setup code.
+type Route struct {
+	Method, Path string
+	state        string // in which the node answers
+	handle       func(s *Server, w http.ResponseWriter, r *http.Request) error
+}
+
+// Routes returns the routes that require the setup code.
+func Routes() []Route {
+	return []Route{
+		{http.MethodGet, "/api/v1/setup", wire.StateUnprovisioned, (*Server).hostInfo},
+		{http.MethodPost, "/api/v1/setup/check", wire.StateUnprovisioned, withSetupCode(
+			func(ctx context.Context, c *Config, in *wire.FirstRun) (wire.FirstRunCheck, error) {
+				return c.Setup.CheckFirstRun(ctx, in)
+			})},
+		{http.MethodPost, "/api/v1/setup", wire.StateUnprovisioned, withSetupCode(
+			func(ctx context.Context, c *Config, in *wire.FirstRun) (wire.FirstRunRecord, error) {
+				return c.Setup.FirstRun(ctx, in)
+			})},
+		{http.MethodPost, "/api/v1/setup/confirm", wire.StateUnprovisioned, withSetupCode(
+			func(ctx context.Context, c *Config, in *wire.ConfirmFirstRun) (struct{}, error) {
+				return struct{}{}, c.Setup.ConfirmFirstRun(ctx, in)
+			})},
+		{http.MethodPost, "/api/v1/setup/join", wire.StateUnprovisioned, withSetupCode(
+			func(ctx context.Context, c *Config, in *wire.JoinCluster) (wire.JoinProgress, error) {
+				return c.Setup.JoinCluster(ctx, in)
+			})},
+		{http.MethodPost, "/api/v1/unseal", wire.StateSealed, withSetupCode(
+			func(ctx context.Context, c *Config, in *wire.UnsealRequest) (struct{}, error) {
+				return struct{}{}, c.Unseal(ctx, in)
+			})},
+	}
+}
+
+// New returns a Server that does not listen yet.
+func New(config Config) (*Server, error) {
+	s := &Server{
+		config: config, connections: quota.NewPool(quota.Connections().Of(maxConnections)),
+		requestIDs:   conn.NewRequestIDs(),
+		rejectionLog: rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
+	}
+	mux := http.NewServeMux()
+	for _, r := range Routes() {
+		if r.state == config.State.State {
+			mux.Handle(r.Method+" "+r.Path, s.handler(r.handle))
+		}
+	}
+	mux.Handle("GET /health/live", s.handler((*Server).live))
+	mux.Handle("GET /health/ready", s.handler((*Server).ready))
+	mux.Handle("GET /health/state", s.handler((*Server).state))
+	mux.Handle("GET /openapi.yaml", s.handler((*Server).openAPI))
+	mux.Handle("/", s.handler((*Server).unavailable))
+	var handler http.Handler = mux
+	if config.Pages != nil {
+		pages, err := config.Pages(mux)
+		if err != nil {
+			return nil, err
+		}
+		handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if conn.IsPage(r) {
+				pages.ServeHTTP(w, r)
+				return
+			}
+			mux.ServeHTTP(w, r)
+		})
+	}
+	s.http = &http.Server{
+		Handler: handler, TLSConfig: config.TLS, ErrorLog: conn.ServerLog(config.Log),
+		ReadHeaderTimeout: idleTimeout, ReadTimeout: idleTimeout, IdleTimeout: idleTimeout, WriteTimeout: setupTimeout,
+		MaxHeaderBytes: conn.DefaultHeaderBytes, Protocols: new(http.Protocols),
+		ConnState: func(c net.Conn, state http.ConnState) {
+			switch state { //nolint:exhaustive // the listener does the rest
+			case http.StateActive:
+				conn.From(c).Hold.Working()
+			case http.StateIdle:
+				conn.From(c).Hold.Idle()
+			}
+		},
+	}
+	s.http.Protocols.SetHTTP1(true) // one request a connection: what callers hold is counted by connections alone
+	return s, nil
+}
+
+// Handler returns the API without its listener, for tests.
+func (s *Server) Handler() http.Handler { return s.http.Handler }
+
+// Serve answers connections of a listener until Shutdown, and returns nil then.
+func (s *Server) Serve(l net.Listener) error {
+	l = conn.NewListener(l, s.connections, func(err error) {
+		s.rejectionLog.Do(func() { s.config.Log.Warn("connection refused", "error", err) })
+	})
+	if err := s.http.ServeTLS(l, "", ""); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Shutdown ends the server when the requests that run are answered, or cuts them off when ctx ends.
+func (s *Server) Shutdown(ctx context.Context) error {
+	if err := s.http.Shutdown(ctx); err != nil {
+		return errors.Join(err, s.http.Close())
+	}
+	return nil
+}
+
+func (s *Server) handler(handle func(*Server, http.ResponseWriter, *http.Request) error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		id := s.requestIDs.Next()
+		h := w.Header()
+		h["Cache-Control"], h["X-Content-Type-Options"], h["X-Request-Id"] = conn.NoStore, conn.NoSniff, []string{id}
+		err := handle(s, w, r)
+		if err == nil {
+			return
+		}
+		p := problem.Of(err)
+		if p.Status == http.StatusUnauthorized {
+			p.Detail = "this needs the setup code, which stands in setup.json in the data directory of the node"
+			h["Www-Authenticate"] = problem.Challenge
+		}
+		p.RequestID, p.Instance, p.State = id, problem.InstancePrefix+id, s.config.State.State
+		if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
+			h["Retry-After"] = problem.RetryAfter(err)
+		}
+		s.rejectionLog.Do(func() {
+			s.config.Log.Warn("request refused",
+				"request_id", id, "method", r.Method, "source", r.RemoteAddr, "code", p.Code, "error", err)
+		})
+		s.respond(w, p.Status, conn.ProblemJSON, p)
+	})
+}
+
+func (s *Server) respond(w http.ResponseWriter, status int, contentType []string, v any) {
+	body, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // structs of strings
+	}
+	w.Header()["Content-Type"] = contentType
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // whoever asked may have gone
+}
+
+func (s *Server) live(w http.ResponseWriter, _ *http.Request) error {
+	s.respond(w, http.StatusOK, conn.ApplicationJSON, wire.Health{Status: "ok"})
+	return nil
+}
+
+func (s *Server) ready(w http.ResponseWriter, _ *http.Request) error {
+	w.Header()["Retry-After"] = problem.DefaultRetryAfter
+	s.respond(w, http.StatusServiceUnavailable, conn.ApplicationJSON, wire.Health{
+		Status: "unavailable", Reason: s.config.State.Reasons[0].Detail,
+	})
+	return nil
+}
+
+func (s *Server) state(w http.ResponseWriter, _ *http.Request) error {
+	s.respond(w, http.StatusOK, conn.ApplicationJSON, s.config.State)
+	return nil
+}
+
+//go:embed openapi.yaml
+var bootstrapDocument []byte
+
+func (s *Server) openAPI(w http.ResponseWriter, _ *http.Request) error {
+	w.Header()["Content-Type"] = conn.ApplicationYAML
+	_, _ = w.Write(bootstrapDocument) // whoever asked may have gone
+	return nil
+}
+
+// unavailable rejects the requests that only an operational node can serve.
+func (s *Server) unavailable(http.ResponseWriter, *http.Request) error {
+	return fault.New(fault.Unavailable, "api.closed", s.config.State.Reasons[0].Detail)
+}
+
+// hostInfo describes the host.
+func (s *Server) hostInfo(w http.ResponseWriter, r *http.Request) error {
+	if err := s.config.Code.check(r.Header.Get("Authorization")); err != nil {
+		return err
+	}
+	place, err := s.config.Setup.SetupPlace(r.Context())
+	if err != nil {
+		return err
+	}
+	s.respond(w, http.StatusOK, conn.ApplicationJSON, place)
+	return nil
+}
+
+// withSetupCode returns a handler that checks the setup code, decodes the body and runs an operation.
+func withSetupCode[In, Out any](
+	operation func(context.Context, *Config, *In) (Out, error),
+) func(*Server, http.ResponseWriter, *http.Request) error {
+	return func(s *Server, w http.ResponseWriter, r *http.Request) error {
+		if err := s.config.Code.check(r.Header.Get("Authorization")); err != nil {
+			return err
+		}
+		if err := codec.CheckMediaType(r.Header); err != nil {
+			return err
+		}
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
+		defer clear(body)
+		var long *http.MaxBytesError
+		switch {
+		case errors.As(err, &long):
+			return codec.BodyTooLarge(maxBodyBytes)
+		case err != nil:
+			return fault.Wrap(fault.Malformed, "api.body", "the body could not be read to its end", err)
+		}
+		var in In
+		if err := json.Unmarshal(body, &in, json.RejectUnknownMembers(true)); err != nil {
+			return codec.Malformed("the body is not the JSON object that this route takes: " + errorLocation(err))
+		}
+		out, err := operation(r.Context(), &s.config, &in)
+		if err != nil {
+			return err
+		}
+		s.respond(w, http.StatusOK, conn.ApplicationJSON, out)
+		return nil
+	}
+}
+
+// errorLocation describes where a body is invalid, without quoting its contents.
+func errorLocation(err error) string {
+	if e, ok := errors.AsType[*json.SemanticError](err); ok {
+		return "look at " + codec.TruncateName([]byte(e.JSONPointer))
+	}
+	return "it is no JSON"
+}

@@ -1,0 +1,91 @@
+package codec
+
+import (
+	"errors"
+	"io"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cryptoserve/engine/fault"
+)
+
+// NotBase64 is the detail of an error for a value that is not valid base64.
+const NotBase64 = "is not standard base64 with padding"
+
+const detailRequired = "is required"
+
+// Malformed returns the error for a body that is invalid as a whole.
+func Malformed(detail string) error { return fault.New(fault.Malformed, "api.body", detail) }
+
+// InvalidField returns the error for an invalid field. The detail completes a sentence that starts with the name.
+func InvalidField(name, detail string) error {
+	return &fault.Error{
+		Kind: fault.Malformed, Op: "api.body", Detail: "a field of the body is not valid",
+		Fields: []fault.Field{{Name: name, Detail: detail}},
+	}
+}
+
+// TooLong returns the error for a field that exceeds its limit in bytes.
+func TooLong(name string, limit int) error {
+	return InvalidField(name, "is longer than "+strconv.Itoa(limit)+" bytes")
+}
+
+// MissingField returns the error for a body that lacks one required field.
+func MissingField(name string) error {
+	return missingFields([]fault.Field{{Name: name, Detail: detailRequired}})
+}
+
+// missingFields returns the error for a body that lacks the listed fields, or nil if there are none.
+func missingFields(list []fault.Field) error {
+	if list == nil {
+		return nil
+	}
+	return &fault.Error{Kind: fault.Malformed, Op: "api.body", Detail: "the body lacks a field", Fields: list}
+}
+
+// prefixFields qualifies the field names in an error with the path of the enclosing object.
+func prefixFields(place string, err error) error {
+	e, ok := errors.AsType[*fault.Error](err)
+	if !ok {
+		return err
+	}
+	for i := range e.Fields {
+		e.Fields[i].Name = place + "." + e.Fields[i].Name
+	}
+	return err
+}
+
+// syntaxError converts an error of the JSON reader into one that quotes nothing from the body except a duplicate name.
+func syntaxError(err error) error {
+	s, ok := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case ok && errors.Is(s.Err, jsontext.ErrDuplicateName):
+		return InvalidField(TruncateName([]byte(s.JSONPointer.LastToken())), "appears more than once")
+	case ok && errors.Is(s.Err, io.ErrUnexpectedEOF):
+		return Malformed("the body ends in the middle of the JSON object")
+	case ok:
+		return Malformed("the body is not valid JSON in UTF-8 at byte " + strconv.FormatInt(s.ByteOffset, 10))
+	default:
+		return Malformed("the body is not valid JSON in UTF-8")
+	}
+}
+
+// TruncateName shortens a name chosen by the caller, so that an error can quote it.
+func TruncateName(name []byte) string {
+	const limit = 64
+	if len(name) <= limit {
+		return string(name)
+	}
+	cut := limit
+	for cut > 0 && !utf8.RuneStart(name[cut]) {
+		cut--
+	}
+	return string(name[:cut]) + "…"
+}
+
+// BodyTooLarge returns the error for a body that exceeds its limit in bytes.
+func BodyTooLarge(limit int64) error {
+	return fault.New(fault.TooLarge, "api.body", "the body is longer than "+strconv.FormatInt(limit, 10)+" bytes")
+}

@@ -1,0 +1,117 @@
+package conn
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"syscall"
+
+	"cryptoserve/engine/access/quota"
+)
+
+// listener counts the connections that it accepts. When there are too many, it closes the longest idle one of the network that
+// has the most, so that a new client is always served. Close may be called repeatedly, since both Shutdown and http.Server call
+// it.
+type listener struct {
+	net.Listener
+	connections *quota.Pool // shared by the listeners of a server
+	onReject    func(error)
+	close       func() error
+}
+
+// NewListener returns a listener whose connections count against a pool, which several listeners may share. It calls
+// onReject for each connection that it closes because the pool is full.
+func NewListener(l net.Listener, connections *quota.Pool, onReject func(error)) net.Listener {
+	return &listener{l, connections, onReject, sync.OnceValue(l.Close)}
+}
+
+// Accept waits for a connection that has a place.
+func (l *listener) Accept() (net.Conn, error) {
+	for {
+		raw, err := l.Listener.Accept()
+		if err != nil {
+			if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && l.connections.EndIdle() {
+				continue
+			}
+			return nil, err
+		}
+		c := &Conn{Conn: raw}
+		c.Hold.End = c.evict
+		if err := l.connections.Take(&c.Hold, &quota.Caller{Network: quota.NetworkOf(raw.RemoteAddr().String())}, 1); err != nil {
+			l.onReject(err)
+			_ = raw.Close()
+			continue
+		}
+		c.Hold.Idle()
+		return c, nil
+	}
+}
+
+func (l *listener) Close() error { return l.close() }
+
+// Conn is an accepted connection. It reports its activity to its pool.
+type Conn struct {
+	net.Conn
+	Hold quota.Hold
+
+	mu   sync.Mutex
+	busy int // requests that the node works for
+}
+
+// AddBusy records that work on a request has started (n = 1) or finished (n = -1). While it works for any, the
+// connection is not idle, however little moves.
+func (c *Conn) AddBusy(n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch c.busy += n; c.busy {
+	case 0:
+		c.Hold.Waiting()
+	case n: // the first
+		c.Hold.Working()
+	}
+}
+
+func (c *Conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.Hold.Moved(n)
+	return n, err
+}
+
+func (c *Conn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.Hold.Moved(n)
+	return n, err
+}
+
+// Close gives the place back.
+func (c *Conn) Close() error {
+	defer c.Hold.Give()
+	return c.Conn.Close()
+}
+
+// evict closes the connection from another goroutine.
+func (c *Conn) evict() { _ = c.Conn.Close() }
+
+// From returns the Conn beneath a TLS connection, or nil if the connection did not come from NewListener.
+func From(c net.Conn) *Conn {
+	if t, ok := c.(*tls.Conn); ok {
+		c = t.NetConn()
+	}
+	own, _ := c.(*Conn)
+	return own
+}
+
+type contextKey struct{}
+
+// NewContext returns a context that carries the connection. It has the signature of http.Server.ConnContext.
+func NewContext(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, contextKey{}, From(c))
+}
+
+// FromContext returns the connection that NewContext stored, or nil.
+func FromContext(ctx context.Context) *Conn {
+	c, _ := ctx.Value(contextKey{}).(*Conn)
+	return c
+}

@@ -1,0 +1,60 @@
+package problem
+
+import (
+	"errors"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/danger"
+	"cryptoserve/engine/access/incident"
+	"cryptoserve/engine/usecase"
+)
+
+// maxPlanEntries limits how many entries of one kind a plan lists. Count has their full number.
+const maxPlanEntries = 100
+
+// IncidentPlan converts an incident plan to its wire type, for a response or a problem document.
+func IncidentPlan(p *incident.Plan, done bool) wire.IncidentPlan {
+	items := func(list []incident.Item) []wire.IncidentItem {
+		out := make([]wire.IncidentItem, 0, len(list))
+		for _, i := range list {
+			things := i.Things[:min(len(i.Things), maxPlanEntries)]
+			out = append(out, wire.IncidentItem{What: i.What, Count: len(i.Things), Things: things, Next: i.Next})
+		}
+		return out
+	}
+	return wire.IncidentPlan{
+		Incident: p.Incident, ID: p.ID, Name: p.Name, Done: done, Plan: p.Digest(), Ends: items(p.Ends), Stays: items(p.Stays),
+		ToDo: items(p.ToDo),
+	}
+}
+
+// changedIncidentPlan returns the current incident plan if err reports that the plan has changed.
+func changedIncidentPlan(err error) *wire.IncidentPlan {
+	changed, ok := errors.AsType[*usecase.PlanChanged](err)
+	if !ok {
+		return nil
+	}
+	plan := IncidentPlan(changed.Plan, false)
+	return &plan
+}
+
+// OperationPlan converts the plan of a destructive operation to its wire type, for a response or a problem document.
+func OperationPlan(p *danger.Plan) wire.ActPlan {
+	out := wire.ActPlan{
+		Act: p.Act, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)), Approvers: p.Approvers, Plan: p.Digest(),
+	}
+	for _, e := range p.Effects {
+		out.Effects = append(out.Effects, e.Text)
+	}
+	return out
+}
+
+// changedOperationPlan returns the current operation plan if err reports that the plan has changed.
+func changedOperationPlan(err error) *wire.ActPlan {
+	changed, ok := errors.AsType[*danger.Changed](err)
+	if !ok {
+		return nil
+	}
+	plan := OperationPlan(changed.Plan)
+	return &plan
+}
