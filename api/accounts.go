@@ -64,17 +64,20 @@ func accountRoutes(l Limits) []route {
 		writeRoute(l, http.MethodPost, user+"/disable", rights.DisableUser, setUserDisabled(true)),
 		writeRoute(l, http.MethodPost, user+"/enable", rights.EnableUser, setUserDisabled(false)),
 		writeRoute(l, http.MethodPost, user+"/password", rights.ResetPassword, (*Server).resetPassword),
-		writeRoute(l, http.MethodPost, user+"/end-sessions", rights.EndUserSessions, withoutBody((*Server).endUserSessions)),
+		writeRoute(l, http.MethodPost, user+"/end-sessions", rights.EndUserSessions,
+			withoutBody((*Server).endUserSessions)),
 		listRoute(l, invitationsPath, rights.ListInvitations, (*Server).listInvitations),
-		withSecretResponse(writeRoute(l, http.MethodPost, invitationsPath, rights.CreateInvitation, withBody((*Server).createInvitation))),
+		withSecretResponse(writeRoute(l, http.MethodPost, invitationsPath, rights.CreateInvitation,
+			withBody((*Server).createInvitation))),
 		deleteRoute(l, invitationsPath+"/:invitation", rights.DropInvitation, (*Server).deleteInvitation),
 	)
 }
 
 func wireUser(u *directory.User) wire.User {
 	out := wire.User{
-		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles), Status: u.Status.String(),
-		HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer, CreatedAt: formatUnixMilli(u.CreatedAt),
+		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles),
+		Status: u.Status.String(), HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer,
+		CreatedAt: formatUnixMilli(u.CreatedAt),
 	}
 	return out
 }
@@ -111,8 +114,8 @@ func (s *Server) whoAmI(x *exchange) error {
 	}
 	return x.respond(wire.WhoAmIResponse{
 		User: wireUser(self.User), Tenant: self.Tenant.Name, TenantID: self.Tenant.ID,
-		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions), PasskeyNeeded: string(self.Needs),
-		PasskeyAddress: s.passkeyOrigin(),
+		Session: wireSession(self.Record, self.Record.Hash), Actions: toStrings(self.Actions),
+		PasskeyNeeded: string(self.Needs), PasskeyAddress: s.passkeyOrigin(),
 	})
 }
 
@@ -186,7 +189,8 @@ func (s *Server) deleteUser(x *exchange) error {
 }
 
 func (s *Server) setUserRoles(x *exchange, in *wire.RolesRequest) error {
-	return x.respondUser(s.config.Engine.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"), parseRoles(in.Roles)))
+	return x.respondUser(s.config.Engine.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"),
+		parseRoles(in.Roles)))
 }
 
 func setUserDisabled(disabled bool) handler {
@@ -201,7 +205,8 @@ func (s *Server) resetPassword(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, passwordFields); err != nil {
 		return err
 	}
-	return x.respondEmpty(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"), x.decoder.Values[0].Bytes))
+	return x.respondEmpty(s.config.Engine.ResetPassword(x.r.Context(), &x.call, x.params.ByName("user"),
+		x.decoder.Values[0].Bytes))
 }
 
 func (s *Server) endUserSessions(x *exchange) error {
@@ -210,8 +215,8 @@ func (s *Server) endUserSessions(x *exchange) error {
 
 func wireInvitation(i *directory.Invitation) wire.Invitation {
 	return wire.Invitation{
-		ID: i.ID, Email: i.Email, Roles: toStrings(i.Roles), CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt),
-		ExpiresAt: formatUnixMilli(i.ExpiresAt),
+		ID: i.ID, Email: i.Email, Roles: toStrings(i.Roles), CreatedBy: i.CreatedBy,
+		CreatedAt: formatUnixMilli(i.CreatedAt), ExpiresAt: formatUnixMilli(i.ExpiresAt),
 	}
 }
 

@@ -32,21 +32,26 @@ const applicationsPath = "/api/v1/applications"
 // applicationRoutes are the routes of applications.
 func applicationRoutes(l Limits) []route {
 	one := applicationsPath + "/:application"
-	register := withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath+"/sdk/register", rights.RegisterApplication, withBody((*Server).registerApplication)))
+	register := withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath+"/sdk/register",
+		rights.RegisterApplication, withBody((*Server).registerApplication)))
 	register.exact, register.sdkCookie = true, true
 	revoke := writeRoute(l, http.MethodPost, "/api/v1/auth/revoke", rights.RevokeToken, withBody((*Server).revokeToken))
 	revoke.access = accessPublic
 	return []route{
 		listRoute(l, applicationsPath, rights.ListApplications, (*Server).listApplications),
-		withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath, rights.CreateApplication, withBody((*Server).createApplication))),
+		withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath, rights.CreateApplication,
+			withBody((*Server).createApplication))),
 		register,
 		getRoute(l, one, rights.ReadApplication, (*Server).getApplication),
 		writeRoute(l, http.MethodPut, one, rights.ChangeApplication, withBody((*Server).updateApplication)),
-		writeRoute(l, http.MethodPost, one+"/disable", rights.DisableApplication, setApplicationStatus(directory.Disabled)),
-		writeRoute(l, http.MethodPost, one+"/enable", rights.EnableApplication, setApplicationStatus(directory.Enabled)),
+		writeRoute(l, http.MethodPost, one+"/disable", rights.DisableApplication,
+			setApplicationStatus(directory.Disabled)),
+		writeRoute(l, http.MethodPost, one+"/enable", rights.EnableApplication,
+			setApplicationStatus(directory.Enabled)),
 		writeRoute(l, http.MethodDelete, one, rights.DeleteApplication, withoutBody((*Server).deleteApplication)),
 		getRoute(l, one+"/tokens", rights.ReadTokens, (*Server).getApplicationTokens),
-		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rights.RotateTokens, withOptionalBody((*Server).rotateTokens))),
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rights.RotateTokens,
+			withOptionalBody((*Server).rotateTokens))),
 		writeRoute(l, http.MethodPost, one+"/tokens/revoke", rights.RevokeTokens, withoutBody((*Server).revokeTokens)),
 		writeRoute(l, http.MethodPost, "/api/v1/auth/verify", rights.VerifyToken, withBody((*Server).verifyToken)),
 		revoke,
@@ -58,15 +63,16 @@ func (s *Server) listApplications(x *exchange) error {
 }
 
 func (s *Server) getApplication(x *exchange) error {
-	return respondAs(x, wireApplication)(s.config.Engine.ReadApplication(x.r.Context(), &x.call, x.params.ByName("application")))
+	return respondAs(x, wireApplication)(s.config.Engine.ReadApplication(x.r.Context(), &x.call,
+		x.params.ByName("application")))
 }
 
 func wireApplication(a *directory.Application) wire.Application {
 	out := wire.Application{
-		ID: a.ID, Name: a.Name, Team: a.Team, Environment: a.Environment, Description: a.Description, Status: a.Status.String(),
-		Grants: make([]wire.Grant, 0, len(a.Grants)), KeyID: a.KeyID, PublicKey: a.PublicKey, KeptHere: len(a.SealedKey) > 0,
-		CertificateKey: hex.EncodeToString(a.Certificate), CreatedBy: a.CreatedBy, CreatedAt: formatUnixMilli(a.CreatedAt),
-		TokensRevokedAt: formatOptionalTime(a.NotBefore),
+		ID: a.ID, Name: a.Name, Team: a.Team, Environment: a.Environment, Description: a.Description,
+		Status: a.Status.String(), Grants: make([]wire.Grant, 0, len(a.Grants)), KeyID: a.KeyID, PublicKey: a.PublicKey,
+		KeptHere: len(a.SealedKey) > 0, CertificateKey: hex.EncodeToString(a.Certificate), CreatedBy: a.CreatedBy,
+		CreatedAt: formatUnixMilli(a.CreatedAt), TokensRevokedAt: formatOptionalTime(a.NotBefore),
 	}
 	for _, g := range a.Grants {
 		grant := wire.Grant{Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised}
@@ -97,7 +103,8 @@ func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationReques
 		return err
 	}
 	app, err := s.config.Engine.CreateApplication(x.r.Context(), &x.call, people.ApplicationSpec{
-		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description, Grants: parseGrants(in.Grants), Key: key,
+		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description,
+		Grants: parseGrants(in.Grants), Key: key,
 	})
 	if err != nil {
 		return err
@@ -129,12 +136,14 @@ func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationReques
 	if in.PreviousGrants != nil {
 		change.Before = parseGrants(*in.PreviousGrants)
 	}
-	return respondAs(x, wireApplication)(s.config.Engine.ChangeApplication(x.r.Context(), &x.call, x.params.ByName("application"), change))
+	return respondAs(x, wireApplication)(s.config.Engine.ChangeApplication(x.r.Context(), &x.call,
+		x.params.ByName("application"), change))
 }
 
 func setApplicationStatus(status directory.Status) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return respondAs(x, wireApplication)(s.config.Engine.SetApplicationStatus(x.r.Context(), &x.call, x.params.ByName("application"), status))
+		return respondAs(x, wireApplication)(s.config.Engine.SetApplicationStatus(x.r.Context(), &x.call,
+			x.params.ByName("application"), status))
 	})
 }
 

@@ -27,7 +27,8 @@ func parseApplicationKey(in *wire.ApplicationKey) (people.ApplicationKey, error)
 	if in.PublicKey != "" {
 		public, ok := parseEd25519Key(in.PublicKey)
 		if !ok {
-			return key, codec.InvalidField("public_key", "is neither an Ed25519 key in PEM (PUBLIC KEY) nor base64 of its 32 bytes")
+			return key, codec.InvalidField("public_key",
+				"is neither an Ed25519 key in PEM (PUBLIC KEY) nor base64 of its 32 bytes")
 		}
 		key.PublicKey = public
 	}
@@ -60,7 +61,9 @@ func parseKeyProofs(text string) (proofs []people.KeyProof, problem string) {
 		if request.CheckSignature() != nil {
 			return nil, "is not signed by the key in it"
 		}
-		proof := people.KeyProof{Key: sha256.Sum256(request.RawSubjectPublicKeyInfo), Application: request.Subject.CommonName}
+		proof := people.KeyProof{
+			Key: sha256.Sum256(request.RawSubjectPublicKeyInfo), Application: request.Subject.CommonName,
+		}
 		if len(request.Subject.Organization) == 1 {
 			proof.Tenant = request.Subject.Organization[0]
 		}
@@ -69,7 +72,8 @@ func parseKeyProofs(text string) (proofs []people.KeyProof, problem string) {
 	return proofs, ""
 }
 
-// parseEd25519Key reads a public key: SubjectPublicKeyInfo in PEM (RFC 8410), or standard base64 of the 32 bytes (RFC 8032).
+// parseEd25519Key reads a public key: SubjectPublicKeyInfo in PEM (RFC 8410), or standard base64 of the 32 bytes (RFC
+// 8032).
 func parseEd25519Key(text string) (ed25519.PublicKey, bool) {
 	if !strings.HasPrefix(text, "-----") {
 		raw, err := base64.StdEncoding.Strict().DecodeString(text)
@@ -121,7 +125,8 @@ func (s *Server) getApplicationTokens(x *exchange) error {
 	app := info.Application
 	resp := wire.TokensResponse{
 		KeyID: app.KeyID, KeptHere: len(app.SealedKey) > 0, AccessSeconds: toSeconds(auth.AccessLifetime),
-		RefreshSeconds: toSeconds(auth.RefreshLifetime), RefreshFamilies: make([]wire.TokensFamily, 0, len(info.Families)),
+		RefreshSeconds:  toSeconds(auth.RefreshLifetime),
+		RefreshFamilies: make([]wire.TokensFamily, 0, len(info.Families)),
 		TokensRevokedAt: formatOptionalTime(app.NotBefore),
 	}
 	if len(app.PublicKey) > 0 {
@@ -129,7 +134,8 @@ func (s *Server) getApplicationTokens(x *exchange) error {
 	}
 	for _, f := range info.Families {
 		resp.RefreshFamilies = append(resp.RefreshFamilies, wire.TokensFamily{
-			CreatedAt: formatUnixMilli(f.CreatedAt), ExpiresAt: formatUnixMilli(f.ExpiresAt), Refreshed: int(f.Generation),
+			CreatedAt: formatUnixMilli(f.CreatedAt), ExpiresAt: formatUnixMilli(f.ExpiresAt),
+			Refreshed: int(f.Generation),
 		})
 	}
 	return x.respond(resp)
@@ -154,7 +160,8 @@ func (s *Server) revokeTokens(x *exchange) error {
 
 func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) error {
 	found, err := s.config.Engine.RegisterApplication(x.r.Context(), &x.call, people.RegisterSpec{
-		Name: in.AppName, Team: in.Team, Environment: in.Environment, Contexts: in.Contexts, Description: in.Description,
+		Name: in.AppName, Team: in.Team, Environment: in.Environment, Contexts: in.Contexts,
+		Description: in.Description,
 	})
 	if err != nil {
 		return err
@@ -165,8 +172,9 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 		return err
 	}
 	resp := wire.RegisterResponse{
-		AppID: app.ID, AppName: app.Name, Environment: app.Environment, AccessToken: tokens.Access, RefreshToken: tokens.Refresh,
-		Contexts: grantedContexts(app), IsNew: found.New, Message: "the application was registered",
+		AppID: app.ID, AppName: app.Name, Environment: app.Environment, AccessToken: tokens.Access,
+		RefreshToken: tokens.Refresh, Contexts: grantedContexts(app), IsNew: found.New,
+		Message: "the application was registered",
 	}
 	for _, address := range found.Nodes {
 		resp.Servers = append(resp.Servers, "https://"+address)

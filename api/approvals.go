@@ -13,15 +13,18 @@ import (
 func wireApproval(a *directory.Approval, now time.Time) wire.Approval {
 	out := wire.Approval{
 		ID: a.ID, Act: string(a.Act), Resource: a.Resource, State: a.State.String(), Required: int(a.Required),
-		Details: []string{}, Decisions: make([]wire.ApprovalDecision, 0, len(a.Decisions)), Requester: a.Requester, Reason: a.Reason,
-		CreatedAt: formatUnixMilli(a.CreatedAt), ExpiresAt: formatUnixMilli(a.ExpiresAt), DecidedAt: formatOptionalTime(a.DecidedAt),
+		Details: []string{}, Decisions: make([]wire.ApprovalDecision, 0, len(a.Decisions)), Requester: a.Requester,
+		Reason: a.Reason, CreatedAt: formatUnixMilli(a.CreatedAt), ExpiresAt: formatUnixMilli(a.ExpiresAt),
+		DecidedAt: formatOptionalTime(a.DecidedAt),
 	}
 	if a.State == directory.ApprovalPending && a.ExpiresAt <= now.UnixMilli() {
 		out.State = "expired"
 	}
 	out.Details = append(out.Details, people.ApprovalDetails(a)...)
 	for _, d := range a.Decisions {
-		out.Decisions = append(out.Decisions, wire.ApprovalDecision{User: d.User, At: formatUnixMilli(d.At), Approve: d.Approve, Reason: d.Reason})
+		out.Decisions = append(out.Decisions, wire.ApprovalDecision{
+			User: d.User, At: formatUnixMilli(d.At), Approve: d.Approve, Reason: d.Reason,
+		})
 	}
 	return out
 }
@@ -52,7 +55,8 @@ func (s *Server) getApproval(x *exchange) error {
 
 func decideApproval(approve bool) handler {
 	return withBody(func(s *Server, x *exchange, in *wire.DecisionRequest) error {
-		return x.respondApproval(s.config.Engine.DecideApproval(x.r.Context(), &x.call, x.params.ByName("approval"), approve, in.Reason))
+		return x.respondApproval(s.config.Engine.DecideApproval(x.r.Context(), &x.call, x.params.ByName("approval"),
+			approve, in.Reason))
 	})
 }
 

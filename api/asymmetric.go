@@ -23,7 +23,8 @@ func (s *Server) encapsulate(x *exchange, in *wire.EncapsulateRequest) error {
 }
 
 func (s *Server) decapsulate(x *exchange, in *wire.DecapsulateRequest) error {
-	res, err := s.config.Engine.Decapsulate(x.r.Context(), &x.call, engine.KeyUse{Key: in.Key, KeyID: in.KeyID}, in.Ciphertext)
+	res, err := s.config.Engine.Decapsulate(x.r.Context(), &x.call, engine.KeyUse{Key: in.Key, KeyID: in.KeyID},
+		in.Ciphertext)
 	return x.respondSecret("shared_secret", &res, err)
 }
 

@@ -36,7 +36,9 @@ func (s *Server) searchAudit(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	resp := wire.AuditResponse{Records: make([]wire.AuditRecord, len(found.Records)), Missing: wireMissingLogs(found.Missing)}
+	resp := wire.AuditResponse{
+		Records: make([]wire.AuditRecord, len(found.Records)), Missing: wireMissingLogs(found.Missing),
+	}
 	for i := range found.Records {
 		resp.Records[i] = wire.AuditRecord(found.Records[i])
 	}
@@ -60,8 +62,11 @@ func wireMissingLogs(parts []auditquery.NodeResult) []wire.AuditMissing {
 
 func (s *Server) getAuditUsage(x *exchange) error {
 	query := new(auditquery.UsageRequest)
-	err := parseQuery(x.r.URL.RawQuery, &queryParams{limit: &query.Limit, texts: map[string]*string{"month": &query.Month, "after": &query.After},
-		flags: map[string]*bool{"tenants": &query.Tenants}})
+	err := parseQuery(x.r.URL.RawQuery, &queryParams{
+		limit: &query.Limit,
+		texts: map[string]*string{"month": &query.Month, "after": &query.After},
+		flags: map[string]*bool{"tenants": &query.Tenants},
+	})
 	if err != nil {
 		return err
 	}
@@ -69,12 +74,15 @@ func (s *Server) getAuditUsage(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	resp := wire.AuditUsageResponse{Usage: make([]wire.AuditUsage, 0, len(found.Rows)), Missing: wireMissingLogs(found.Missing), More: wire.More{Next: found.Next}}
+	resp := wire.AuditUsageResponse{
+		Usage: make([]wire.AuditUsage, 0, len(found.Rows)), Missing: wireMissingLogs(found.Missing),
+		More: wire.More{Next: found.Next},
+	}
 	for i := range found.Rows {
 		row := &found.Rows[i]
 		resp.Usage = append(resp.Usage, wire.AuditUsage{
-			Month: row.Month, Tenant: row.Tenant, TenantName: row.TenantName, Subject: row.Subject, Name: row.Name, Action: row.Action,
-			Calls: row.Calls, Items: row.Items, Refused: row.Refused,
+			Month: row.Month, Tenant: row.Tenant, TenantName: row.TenantName, Subject: row.Subject, Name: row.Name,
+			Action: row.Action, Calls: row.Calls, Items: row.Items, Refused: row.Refused,
 		})
 	}
 	if !found.Since.IsZero() {
@@ -109,7 +117,8 @@ var ndjson = []string{"application/x-ndjson"}
 func (s *Server) getAuditLines(x *exchange) error {
 	var query auditquery.LinesRequest
 	err := parseQuery(x.r.URL.RawQuery, &queryParams{
-		texts: map[string]*string{"node": &query.Node}, numbers: map[string]*uint64{"after": &query.After, "last": &query.Last},
+		texts:   map[string]*string{"node": &query.Node},
+		numbers: map[string]*uint64{"after": &query.After, "last": &query.Last},
 	})
 	if err != nil {
 		return err
@@ -128,8 +137,13 @@ func (s *Server) getAuditLines(x *exchange) error {
 // parseAuditSearch reads the query of a search.
 func parseAuditSearch(raw string) (*auditquery.SearchRequest, error) {
 	w := new(auditquery.SearchRequest)
-	return w, parseQuery(raw, &queryParams{limit: &w.Limit, texts: map[string]*string{
-		"receipt": &w.Receipt, "request_id": &w.RequestID, "subject": &w.Subject, "action": &w.Action, "context": &w.Context, "key_id": &w.KeyID,
-		"result": &w.Result, "code": &w.Code, "after": &w.After,
-	}, times: map[string]*time.Time{"from": &w.From, "to": &w.To}, flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed}})
+	return w, parseQuery(raw, &queryParams{
+		limit: &w.Limit,
+		texts: map[string]*string{
+			"receipt": &w.Receipt, "request_id": &w.RequestID, "subject": &w.Subject, "action": &w.Action,
+			"context": &w.Context, "key_id": &w.KeyID, "result": &w.Result, "code": &w.Code, "after": &w.After,
+		},
+		times: map[string]*time.Time{"from": &w.From, "to": &w.To},
+		flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed},
+	})
 }

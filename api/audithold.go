@@ -57,6 +57,7 @@ func (s *Server) releaseAuditHold(x *exchange) error {
 
 func wireAuditHold(h *directory.AuditHold) wire.AuditHold {
 	return wire.AuditHold{
-		ID: h.ID, Tenant: h.Tenant, Name: h.Name, Reason: h.Reason, From: formatUnixMilli(h.From), To: formatOptionalTime(h.To), SetBy: h.By, SetAt: formatUnixMilli(h.At),
+		ID: h.ID, Tenant: h.Tenant, Name: h.Name, Reason: h.Reason, From: formatUnixMilli(h.From),
+		To: formatOptionalTime(h.To), SetBy: h.By, SetAt: formatUnixMilli(h.At),
 	}
 }

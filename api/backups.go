@@ -38,15 +38,19 @@ func backupRoutes(l Limits) []route {
 	list := withBackupTimeout(getRoute(l, backupsPath, rights.ListBackups, (*Server).listBackups))
 	return []route{
 		list,
-		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath, rights.CreateBackup, withOptionalBody((*Server).createBackup))),
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath, rights.CreateBackup,
+			withOptionalBody((*Server).createBackup))),
 		{
-			method: http.MethodGet, path: backupsPath + "/:backup", action: rights.ReadBackup, access: accessAuthenticated,
-			handle: (*Server).downloadBackup, streams: true,
+			method: http.MethodGet, path: backupsPath + "/:backup", action: rights.ReadBackup,
+			access: accessAuthenticated, handle: (*Server).downloadBackup, streams: true,
 		},
-		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/rehearse", rights.RehearseBackup, withOptionalBody((*Server).rehearseBackup))),
-		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/restore", rights.RestoreBackup, withBody((*Server).restoreBackup))),
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/rehearse", rights.RehearseBackup,
+			withOptionalBody((*Server).rehearseBackup))),
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/restore", rights.RestoreBackup,
+			withBody((*Server).restoreBackup))),
 		getRoute(l, backupSchedulePath, rights.ListBackups, (*Server).getBackupSchedule),
-		writeRoute(l, http.MethodPut, backupSchedulePath, rights.SetBackupSchedule, withBody((*Server).setBackupSchedule)),
+		writeRoute(l, http.MethodPut, backupSchedulePath, rights.SetBackupSchedule,
+			withBody((*Server).setBackupSchedule)),
 	}
 }
 
@@ -93,7 +97,10 @@ func (s *Server) listBackups(x *exchange) error {
 }
 
 func wireBackup(b *fleet.BackupInfo) wire.Backup {
-	out := wire.Backup{ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: formatUnixMilli(b.Stored.UnixMilli()), Problem: b.Problem}
+	out := wire.Backup{
+		ID: b.ID, Target: b.Target, Node: b.Node, Bytes: b.Bytes, StoredAt: formatUnixMilli(b.Stored.UnixMilli()),
+		Problem: b.Problem,
+	}
 	if b.Manifest != nil {
 		m := wireManifest(b.Manifest)
 		out.Manifest = &m
@@ -106,16 +113,17 @@ func wireBackup(b *fleet.BackupInfo) wire.Backup {
 
 func wireManifest(m *backup.Manifest) wire.BackupManifest {
 	return wire.BackupManifest{
-		ClusterID: m.Cluster, NodeID: m.Node, CreatedAt: formatUnixMilli(m.CreatedAt.UnixMilli()), Index: m.Index, Term: m.Term,
-		Records: m.Records, StateDigest: m.StateDigest.String(), MasterKCV: m.MasterKCV.String(), ProgramVersion: m.Program,
-		CommandVersion: m.Commands,
+		ClusterID: m.Cluster, NodeID: m.Node, CreatedAt: formatUnixMilli(m.CreatedAt.UnixMilli()), Index: m.Index,
+		Term: m.Term, Records: m.Records, StateDigest: m.StateDigest.String(), MasterKCV: m.MasterKCV.String(),
+		ProgramVersion: m.Program, CommandVersion: m.Commands,
 	}
 }
 
 func wireBackupRun(r *directory.BackupRun) wire.BackupRun {
 	out := wire.BackupRun{
-		ID: r.ID, Kind: "backup", State: "done", Backup: r.Backup, Target: r.Target, Node: r.Node, At: formatUnixMilli(r.At), TookMS: r.Took,
-		Bytes: r.Bytes, Index: r.Index, Scheduled: r.Scheduled, Reason: r.Failed,
+		ID: r.ID, Kind: "backup", State: "done", Backup: r.Backup, Target: r.Target, Node: r.Node,
+		At: formatUnixMilli(r.At), TookMS: r.Took, Bytes: r.Bytes, Index: r.Index, Scheduled: r.Scheduled,
+		Reason: r.Failed,
 	}
 	switch {
 	case r.Restore:
@@ -229,7 +237,7 @@ func (s *Server) getBackupSchedule(x *exchange) error {
 
 func (s *Server) setBackupSchedule(x *exchange, in *wire.BackupSchedule) error {
 	return respondAs(x, wireSchedule)(s.config.Engine.SetBackupSchedule(x.r.Context(), &x.call, directory.BackupSchedule{
-		EveryMinutes: in.EveryMinutes, Target: in.Target, Keep: in.Keep, Days: in.Days, Weeks: in.Weeks, Months: in.Months,
-		RehearseMinutes: in.RehearseMinutes, Revision: in.Revision,
+		EveryMinutes: in.EveryMinutes, Target: in.Target, Keep: in.Keep, Days: in.Days, Weeks: in.Weeks,
+		Months: in.Months, RehearseMinutes: in.RehearseMinutes, Revision: in.Revision,
 	}))
 }

@@ -17,7 +17,8 @@ import (
 const frameOverhead = 320
 
 func (s *Server) encryptBatch(x *exchange) error {
-	return x.runBatch(codec.BatchEncryptFields, frameOverhead, s.config.Engine.EncryptBatch, (*exchange).respondCiphertexts)
+	return x.runBatch(codec.BatchEncryptFields, frameOverhead, s.config.Engine.EncryptBatch,
+		(*exchange).respondCiphertexts)
 }
 
 func (s *Server) decryptBatch(x *exchange) error {
@@ -28,8 +29,8 @@ func (s *Server) rewrapBatch(x *exchange) error {
 	return x.runBatch(codec.BatchDecryptFields, 0, s.config.Engine.RewrapBatch, (*exchange).respondCiphertexts)
 }
 
-// runBatch reads a batch, has an operation done on it and appends the answer. overhead is what a result is longer than its
-// item.
+// runBatch reads a batch, has an operation done on it and appends the answer. overhead is what a result is longer than
+// its item.
 func (x *exchange) runBatch(
 	fields []codec.Field, overhead int,
 	operate func(context.Context, *usecase.Call, *engine.BatchRequest) (engine.BatchResult, error),
@@ -132,10 +133,11 @@ func (x *exchange) beginBatch(res *engine.BatchResult) []byte {
 	return append(codec.Grow(x.out, size), `{"results":[`...)
 }
 
-// beginItem makes sure of the room for an item, so that no plaintext is left behind where an answer moved away from, and
-// begins it.
+// beginItem makes sure of the room for an item, so that no plaintext is left behind where an answer moved away from,
+// and begins it.
 func (x *exchange) beginItem(out []byte, item *engine.BatchItemResult, i int) []byte {
-	out = codec.Extend(out, itemOverhead+codec.Base64.EncodedLen(len(item.Data))+maxEscapeBytes*len(x.decoder.References[i].Text))
+	out = codec.Extend(out,
+		itemOverhead+codec.Base64.EncodedLen(len(item.Data))+maxEscapeBytes*len(x.decoder.References[i].Text))
 	if i > 0 {
 		out = append(out, ',')
 	}

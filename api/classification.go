@@ -13,9 +13,9 @@ func parseLayers(in *wire.Layers) *classify.Layers {
 	d, r, m, a := &in.DataIdentity, &in.Regulatory, &in.ThreatModel, &in.AccessPatterns
 	out := &classify.Layers{
 		DataIdentity: classify.DataIdentity{
-			Category: classify.Category(d.Category), Subcategory: d.Subcategory, Sensitivity: classify.Sensitivity(d.Sensitivity),
-			UsageContext: classify.Usage(d.UsageContext), PII: d.PII, PHI: d.PHI, PCI: d.PCI,
-			NotificationRequired: d.NotificationRequired, Examples: d.Examples,
+			Category: classify.Category(d.Category), Subcategory: d.Subcategory,
+			Sensitivity: classify.Sensitivity(d.Sensitivity), UsageContext: classify.Usage(d.UsageContext), PII: d.PII,
+			PHI: d.PHI, PCI: d.PCI, NotificationRequired: d.NotificationRequired, Examples: d.Examples,
 		},
 		Regulatory: classify.Regulatory{
 			Frameworks: r.Frameworks,
@@ -28,10 +28,13 @@ func parseLayers(in *wire.Layers) *classify.Layers {
 			},
 			CrossBorderAllowed: r.CrossBorderAllowed,
 		},
-		ThreatModel: classify.ThreatModel{AttackVectors: m.AttackVectors, ProtectionLifetimeDays: m.ProtectionLifetimeDays},
+		ThreatModel: classify.ThreatModel{
+			AttackVectors: m.AttackVectors, ProtectionLifetimeDays: m.ProtectionLifetimeDays,
+		},
 		AccessPatterns: classify.AccessPatterns{
 			Frequency: classify.Frequency(a.Frequency), OperationsPerSecond: a.OperationsPerSecond,
-			LatencyRequirementMS: a.LatencyRequirementMS, BatchOperations: a.BatchOperations, SearchRequired: a.SearchRequired,
+			LatencyRequirementMS: a.LatencyRequirementMS, BatchOperations: a.BatchOperations,
+			SearchRequired: a.SearchRequired,
 		},
 	}
 	for _, name := range m.Adversaries {
@@ -64,8 +67,9 @@ func wireLayers(in *classify.Layers) *wire.Layers {
 		},
 		ThreatModel: wire.ThreatModel{AttackVectors: m.AttackVectors, ProtectionLifetimeDays: m.ProtectionLifetimeDays},
 		AccessPatterns: wire.AccessPatterns{
-			Frequency: string(a.Frequency), OperationsPerSecond: a.OperationsPerSecond, LatencyRequirementMS: a.LatencyRequirementMS,
-			BatchOperations: a.BatchOperations, SearchRequired: a.SearchRequired,
+			Frequency: string(a.Frequency), OperationsPerSecond: a.OperationsPerSecond,
+			LatencyRequirementMS: a.LatencyRequirementMS, BatchOperations: a.BatchOperations,
+			SearchRequired: a.SearchRequired,
 		},
 	}
 	for _, name := range m.Adversaries {
@@ -76,10 +80,12 @@ func wireLayers(in *classify.Layers) *wire.Layers {
 
 func wireDerived(d *classify.Derived) wire.Derived {
 	out := wire.Derived{
-		MinimumSecurityBits: int(d.MinimumSecurityBits), QuantumResistant: d.QuantumResistant, RotationDays: d.KeyRotationDays,
-		Algorithm: string(d.Algorithm), AuditLevel: string(d.AuditLevel), HardwareAcceleration: d.HardwareAcceleration,
+		MinimumSecurityBits: int(d.MinimumSecurityBits), QuantumResistant: d.QuantumResistant,
+		RotationDays: d.KeyRotationDays, Algorithm: string(d.Algorithm), AuditLevel: string(d.AuditLevel),
+		HardwareAcceleration: d.HardwareAcceleration,
 		Suite: wire.DerivedSuite{
-			Signing: string(d.Suite.Signing), Hash: string(d.Suite.Hash), KDF: string(d.Suite.KDF), MAC: string(d.Suite.MAC),
+			Signing: string(d.Suite.Signing), Hash: string(d.Suite.Hash), KDF: string(d.Suite.KDF),
+			MAC: string(d.Suite.MAC),
 		},
 		Rationale: d.Rationale, Detail: wire.DerivedDetail{Summary: d.Detail.Summary},
 	}

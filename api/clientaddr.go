@@ -12,8 +12,8 @@ import (
 // forwardedFor is the header in which proxies say whom they speak for, each at the end of the list.
 const forwardedFor = "X-Forwarded-For"
 
-// clientAddress returns the network address of the client: of the peer of the connection, or, if that is a proxy that the configuration
-// names, the last address before the proxies. What others say in the header is ignored.
+// clientAddress returns the network address of the client: of the peer of the connection, or, if that is a proxy that
+// the configuration names, the last address before the proxies. What others say in the header is ignored.
 func (s *Server) clientAddress(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {

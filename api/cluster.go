@@ -59,29 +59,41 @@ const (
 
 // clusterRoutes are the routes of the cluster.
 func clusterRoutes(l Limits) []route {
-	approve := writeRoute(l, http.MethodPost, joinsPath+"/:join/approve", rights.DecideJoin, withBody((*Server).approveJoin))
+	approve := writeRoute(l, http.MethodPost, joinsPath+"/:join/approve", rights.DecideJoin,
+		withBody((*Server).approveJoin))
 	approve.timeout = l.KeyTimeout // the token wraps its keys, and the security officer signs in for it
 	return []route{
 		getRoute(l, clusterPath, rights.ReadCluster, (*Server).getCluster),
-		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rights.InviteMember, withOptionalBody((*Server).inviteMember))),
+		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rights.InviteMember,
+			withOptionalBody((*Server).inviteMember))),
 		listRoute(l, joinInvitationsPath, rights.ListJoins, (*Server).listJoinInvitations),
 		deleteRoute(l, joinInvitationsPath+"/:invitation", rights.DropJoinInvitation, (*Server).deleteJoinInvitation),
 		listRoute(l, joinsPath, rights.ListJoins, (*Server).listJoins),
 		approve,
 		writeRoute(l, http.MethodPost, joinsPath+"/:join/deny", rights.DecideJoin, withoutBody((*Server).denyJoin)),
-		writeRoute(l, http.MethodDelete, clusterPath+"/members/:member", rights.RemoveMember, withOptionalBody((*Server).removeMember)),
-		writeRoute(l, http.MethodPost, clusterPath+"/transfer", rights.TransferLeadership, withOptionalBody((*Server).transferLeadership)),
-		writeRoute(l, http.MethodPost, clusterPath+"/confirm-clock", rights.ConfirmClock, withoutBody((*Server).confirmClock)),
+		writeRoute(l, http.MethodDelete, clusterPath+"/members/:member", rights.RemoveMember,
+			withOptionalBody((*Server).removeMember)),
+		writeRoute(l, http.MethodPost, clusterPath+"/transfer", rights.TransferLeadership,
+			withOptionalBody((*Server).transferLeadership)),
+		writeRoute(l, http.MethodPost, clusterPath+"/confirm-clock", rights.ConfirmClock,
+			withoutBody((*Server).confirmClock)),
 		writeRoute(l, http.MethodPost, clusterPath+"/seal", rights.SealNode, withOptionalBody((*Server).seal)),
-		writeRoute(l, http.MethodPost, clusterPath+"/shutdown", rights.ShutdownCluster, withoutBody((*Server).shutdownCluster)),
-		writeRoute(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode, withOptionalBody((*Server).upgradeNode)),
+		writeRoute(l, http.MethodPost, clusterPath+"/shutdown", rights.ShutdownCluster,
+			withoutBody((*Server).shutdownCluster)),
+		writeRoute(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode,
+			withOptionalBody((*Server).upgradeNode)),
 		getRoute(l, clusterPath+"/digest", rights.ReadDigest, (*Server).getClusterDigest),
-		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rights.FinaliseVersion, withBody((*Server).finalizeVersion)),
+		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rights.FinaliseVersion,
+			withBody((*Server).finalizeVersion)),
 		getRoute(l, masterKeysPath, rights.ReadMasterKeys, (*Server).listMasterKeys),
-		writeRoute(l, http.MethodPost, masterKeysPath, rights.RotateMasterKey, withOptionalBody((*Server).rotateMasterKey)),
-		writeRoute(l, http.MethodPost, masterKeysPath+"/cancel", rights.CancelRotation, withoutBody((*Server).cancelRotation)),
-		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rights.RetireMasterKey, withOptionalBody((*Server).retireMasterKey)),
-		writeRoute(l, http.MethodPost, clusterPath+"/ca", rights.ReplaceAuthority, withOptionalBody((*Server).rotateCA)),
+		writeRoute(l, http.MethodPost, masterKeysPath, rights.RotateMasterKey,
+			withOptionalBody((*Server).rotateMasterKey)),
+		writeRoute(l, http.MethodPost, masterKeysPath+"/cancel", rights.CancelRotation,
+			withoutBody((*Server).cancelRotation)),
+		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rights.RetireMasterKey,
+			withOptionalBody((*Server).retireMasterKey)),
+		writeRoute(l, http.MethodPost, clusterPath+"/ca", rights.ReplaceAuthority,
+			withOptionalBody((*Server).rotateCA)),
 	}
 }
 
@@ -92,11 +104,13 @@ func (s *Server) getCluster(x *exchange) error {
 	}
 	ca := sha256.Sum256(status.Trusted[0])
 	resp := wire.Cluster{
-		ID: status.Record.ID, CreatedAt: formatUnixMilli(status.Record.CreatedAt), CommandVersion: status.Record.Commands(),
-		MasterKCV: hex.EncodeToString(status.Record.MasterKCV), CAFingerprint: hex.EncodeToString(ca[:]), Node: status.Node,
-		Leader: status.Leader, Voters: status.Quorum.Voters, Healthy: status.Quorum.Healthy, Majority: status.Quorum.Majority,
-		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups, Tokens: status.Tokens,
-		CACertificate: certificatesPEM(status.Trusted), Members: make([]wire.ClusterMember, 0, len(status.Members)),
+		ID: status.Record.ID, CreatedAt: formatUnixMilli(status.Record.CreatedAt),
+		CommandVersion: status.Record.Commands(), MasterKCV: hex.EncodeToString(status.Record.MasterKCV),
+		CAFingerprint: hex.EncodeToString(ca[:]), Node: status.Node, Leader: status.Leader,
+		Voters: status.Quorum.Voters, Healthy: status.Quorum.Healthy, Majority: status.Quorum.Majority,
+		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
+		Tokens: status.Tokens, CACertificate: certificatesPEM(status.Trusted),
+		Members: make([]wire.ClusterMember, 0, len(status.Members)),
 	}
 	if u := status.Upgrade; u != nil {
 		resp.Upgrade = u.Detail + " " + u.NextStep
@@ -111,7 +125,8 @@ func (s *Server) getCluster(x *exchange) error {
 		m := &status.Activity[i]
 		resp.Activity = append(resp.Activity, wire.Minute{
 			At: formatUnixMilli(m.At * time.Minute.Milliseconds()), Answered: m.Answered, Refused: m.Refused,
-			WithinUS: m.Took.Within(quantile99).Microseconds(), TokenWithinUS: m.Token.Within(quantile99).Microseconds(),
+			WithinUS:      m.Took.Within(quantile99).Microseconds(),
+			TokenWithinUS: m.Token.Within(quantile99).Microseconds(),
 		})
 	}
 	for _, m := range status.Members {
@@ -120,19 +135,22 @@ func (s *Server) getCluster(x *exchange) error {
 		if t := m.Token; t != nil {
 			one.Token = &wire.MemberToken{
 				Profile: t.Profile, Keys: t.Keys, Answers: t.Answers, Busy: t.Busy, Sessions: t.Open, Lacks: t.Lacks,
-				MedianUS: m.TokenTook.Within(quantile50).Microseconds(), WithinUS: m.TokenTook.Within(quantile99).Microseconds(),
+				MedianUS: m.TokenTook.Within(quantile50).Microseconds(),
+				WithinUS: m.TokenTook.Within(quantile99).Microseconds(),
 			}
 		}
 		for _, c := range m.Certificates {
 			resp.Certificates = append(resp.Certificates, wire.NodeCertificate{
-				Node: m.Record.ID, Use: c.Use, NotBefore: formatUnixMilli(c.NotBefore.UnixMilli()), NotAfter: formatUnixMilli(c.NotAfter.UnixMilli()),
+				Node: m.Record.ID, Use: c.Use, NotBefore: formatUnixMilli(c.NotBefore.UnixMilli()),
+				NotAfter: formatUnixMilli(c.NotAfter.UnixMilli()),
 			})
 		}
 		if n := m.Now; n != nil {
 			one.Program = cmp.Or(n.Program, one.Program) // what a node says itself is newer than its record
 			one.Now = &wire.MemberState{
-				Reachable: n.Reachable, Healthy: n.Healthy, Reason: n.Reason, Leader: n.ID == status.Leader, Voter: n.Voter,
-				Applied: n.Applied, LastIndex: n.LastIndex, Term: n.Term, LeaseMS: n.Lease, SkewMS: n.Skew, LogWriteUS: n.LogWrite,
+				Reachable: n.Reachable, Healthy: n.Healthy, Reason: n.Reason, Leader: n.ID == status.Leader,
+				Voter: n.Voter, Applied: n.Applied, LastIndex: n.LastIndex, Term: n.Term, LeaseMS: n.Lease,
+				SkewMS: n.Skew, LogWriteUS: n.LogWrite,
 			}
 		}
 		resp.Members = append(resp.Members, one)
@@ -146,8 +164,9 @@ const removedNodeWarning = "its token still has the keys of the cluster: whoever
 
 func wireMember(m *directory.Member) wire.ClusterMember {
 	out := wire.ClusterMember{
-		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.ClusterAddress(), API: m.API, KeyFingerprint: hex.EncodeToString(m.Key[:]),
-		JoinedAt: formatUnixMilli(m.JoinedAt), RemovedAt: formatOptionalTime(m.RemovedAt), CommandVersion: m.CommandVersion, Program: m.Program,
+		ID: m.ID, Name: m.Name, Status: m.Status.String(), Address: m.ClusterAddress(), API: m.API,
+		KeyFingerprint: hex.EncodeToString(m.Key[:]), JoinedAt: formatUnixMilli(m.JoinedAt),
+		RemovedAt: formatOptionalTime(m.RemovedAt), CommandVersion: m.CommandVersion, Program: m.Program,
 	}
 	if m.Status == directory.MemberRemoved {
 		out.StillKnows = removedNodeWarning
@@ -156,7 +175,8 @@ func wireMember(m *directory.Member) wire.ClusterMember {
 }
 
 func (s *Server) inviteMember(x *exchange, in *wire.InviteMemberRequest) error {
-	invitation, code, err := s.config.Engine.InviteMember(x.r.Context(), &x.call, time.Duration(in.ExpiresMinutes)*time.Minute)
+	invitation, code, err := s.config.Engine.InviteMember(x.r.Context(), &x.call,
+		time.Duration(in.ExpiresMinutes)*time.Minute)
 	if err != nil {
 		return err
 	}
@@ -170,7 +190,8 @@ func (s *Server) inviteMember(x *exchange, in *wire.InviteMemberRequest) error {
 
 func wireJoinInvitation(i *directory.JoinInvitation) wire.JoinInvitation {
 	return wire.JoinInvitation{
-		ID: i.ID, CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt), ExpiresAt: formatUnixMilli(i.ExpiresAt),
+		ID: i.ID, CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt),
+		ExpiresAt: formatUnixMilli(i.ExpiresAt),
 	}
 }
 
@@ -196,9 +217,10 @@ const joinKeyWarning = "nothing proves that the join key is in a token: the fing
 func wireJoin(info fleet.JoinInfo) wire.Join {
 	j := info.Record
 	out := wire.Join{
-		ID: j.ID, State: j.State.String(), Fingerprint: info.Fingerprint, Node: j.Node, Name: j.Name, Address: j.Address, API: j.API,
-		Method: string(j.Method), CommandVersion: j.CommandVersion, Program: j.Program, CreatedAt: formatUnixMilli(j.CreatedAt),
-		ExpiresAt: formatUnixMilli(j.ExpiresAt), DecidedBy: j.DecidedBy, DecidedAt: formatOptionalTime(j.DecidedAt), Warnings: []string{},
+		ID: j.ID, State: j.State.String(), Fingerprint: info.Fingerprint, Node: j.Node, Name: j.Name,
+		Address: j.Address, API: j.API, Method: string(j.Method), CommandVersion: j.CommandVersion, Program: j.Program,
+		CreatedAt: formatUnixMilli(j.CreatedAt), ExpiresAt: formatUnixMilli(j.ExpiresAt), DecidedBy: j.DecidedBy,
+		DecidedAt: formatOptionalTime(j.DecidedAt), Warnings: []string{},
 	}
 	if j.State == directory.JoinWaiting {
 		out.Warnings = append(out.Warnings, joinAccessWarning)
@@ -210,7 +232,8 @@ func wireJoin(info fleet.JoinInfo) wire.Join {
 }
 
 func (s *Server) approveJoin(x *exchange, in *wire.ApproveJoinRequest) error {
-	return respondAs(x, wireJoin)(s.config.Engine.ApproveJoin(x.r.Context(), &x.call, x.params.ByName("join"), in.Fingerprint))
+	return respondAs(x, wireJoin)(s.config.Engine.ApproveJoin(x.r.Context(), &x.call, x.params.ByName("join"),
+		in.Fingerprint))
 }
 
 // denyJoin takes no body, or an empty object.
@@ -304,20 +327,22 @@ func (s *Server) cancelRotation(x *exchange) error {
 func (s *Server) retireMasterKey(x *exchange, in *wire.RetireMasterKeyRequest) error {
 	generation, err := strconv.ParseUint(x.params.ByName("generation"), 10, 32)
 	if err != nil {
-		return fault.New(fault.NotFound, "api.master-key", "there is no such master key: its generation is a number such as 2")
+		return fault.New(fault.NotFound, "api.master-key",
+			"there is no such master key: its generation is a number such as 2")
 	}
 	spec := fleet.RetirementSpec(*in)
-	return respondAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation), spec))
+	return respondAs(x, wireMasterKeys)(s.config.Engine.RetireMasterKey(x.r.Context(), &x.call, uint32(generation),
+		spec))
 }
 
 func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
 	out := wire.MasterKeys{Active: k.Active, Generations: make([]wire.MasterKey, 0, len(k.List)), NextStep: k.NextStep}
 	for _, m := range k.List {
 		one := wire.MasterKey{
-			Generation: m.Generation, KCV: hex.EncodeToString(m.Check), BeganAt: formatUnixMilli(m.BeganAt), ActiveAt: formatOptionalTime(m.ActiveAt),
-			RetiredAt: formatOptionalTime(m.RetiredAt), Tenant: m.TenantName, TenantID: m.Tenant, Protects: m.Protects,
-			KeyVersions: m.Versions, Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed,
-			Abandoned: m.Abandoned,
+			Generation: m.Generation, KCV: hex.EncodeToString(m.Check), BeganAt: formatUnixMilli(m.BeganAt),
+			ActiveAt: formatOptionalTime(m.ActiveAt), RetiredAt: formatOptionalTime(m.RetiredAt), Tenant: m.TenantName,
+			TenantID: m.Tenant, Protects: m.Protects, KeyVersions: m.Versions,
+			Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed, Abandoned: m.Abandoned,
 		}
 		for _, n := range m.Needs {
 			need := wire.MasterKeyNeed{What: n.What, Count: n.Count, Ends: n.Ends()}

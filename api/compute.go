@@ -22,11 +22,13 @@ func (s *Server) hash(x *exchange, in *wire.HashRequest) error {
 
 func (s *Server) deriveKey(x *exchange, in *wire.KDFRequest) error {
 	params := kdf.Params{
-		Secret: in.Secret, Salt: in.Salt, Info: in.Info, Label: in.Label, Context: in.Context, OutputBytes: in.OutputBytes,
+		Secret: in.Secret, Salt: in.Salt, Info: in.Info, Label: in.Label, Context: in.Context,
+		OutputBytes: in.OutputBytes,
 	}
 	if c := in.Cost; c != nil {
 		params.Cost = kdf.Cost{
-			Iterations: c.Iterations, MemoryKiB: c.MemoryKiB, Time: c.Time, Parallelism: c.Parallelism, N: c.N, R: c.R, P: c.P,
+			Iterations: c.Iterations, MemoryKiB: c.MemoryKiB, Time: c.Time, Parallelism: c.Parallelism, N: c.N, R: c.R,
+			P: c.P,
 		}
 	}
 	res, err := s.config.Engine.DeriveKey(x.r.Context(), &x.call, in.Algorithm, &params)
@@ -79,7 +81,8 @@ func (s *Server) hashPassword(x *exchange) error {
 		return err
 	}
 	v := &x.decoder.Values
-	res, err := s.config.Engine.HashPassword(x.r.Context(), &x.call, v[passwordAlgorithmField].Text, v[passwordField].Bytes)
+	res, err := s.config.Engine.HashPassword(x.r.Context(), &x.call, v[passwordAlgorithmField].Text,
+		v[passwordField].Bytes)
 	if err != nil {
 		return err
 	}
@@ -91,7 +94,8 @@ func (s *Server) verifyPassword(x *exchange) error {
 		return err
 	}
 	v := &x.decoder.Values
-	res, err := s.config.Engine.VerifyPassword(x.r.Context(), &x.call, v[passwordHashField].Text, v[passwordField].Bytes)
+	res, err := s.config.Engine.VerifyPassword(x.r.Context(), &x.call, v[passwordHashField].Text,
+		v[passwordField].Bytes)
 	if err != nil {
 		return err
 	}

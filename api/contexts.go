@@ -24,11 +24,12 @@ func wireContext(info engine.ContextInfo) wire.Context {
 		CreatedAt: formatUnixMilli(c.CreatedAt),
 		AlgorithmPolicy: wire.AlgorithmPolicy{
 			Enforcement: c.Enforcement.String(), AllowedAlgorithms: make([]string, 0, len(c.Allowed)),
-			MinimumBits: int(c.MinimumBits), RequireQuantumSafe: c.QuantumSafe, AllowedCiphers: c.Ciphers, AllowedModes: c.Modes,
+			MinimumBits: int(c.MinimumBits), RequireQuantumSafe: c.QuantumSafe, AllowedCiphers: c.Ciphers,
+			AllowedModes: c.Modes,
 		},
-		Layers: wireLayers(c.Layers), RotationDays: int(c.RotationDays), RotateAfter: c.RotateAfter, SelfService: c.SelfService,
-		MinimumVersion: c.MinimumVersion, Revision: c.Revision, Consistency: c.Consistency.String(),
-		ClientKeySeconds: int(c.ClientKeySeconds),
+		Layers: wireLayers(c.Layers), RotationDays: int(c.RotationDays), RotateAfter: c.RotateAfter,
+		SelfService: c.SelfService, MinimumVersion: c.MinimumVersion, Revision: c.Revision,
+		Consistency: c.Consistency.String(), ClientKeySeconds: int(c.ClientKeySeconds),
 	}
 	for _, name := range c.Allowed {
 		out.AlgorithmPolicy.AllowedAlgorithms = append(out.AlgorithmPolicy.AllowedAlgorithms, string(name))
@@ -58,8 +59,8 @@ func (s *Server) createContext(x *exchange, in *wire.CreateContextRequest) error
 // decision.
 func parseContextSpec(in *wire.CreateContextRequest) (engine.ContextSpec, error) {
 	spec := engine.ContextSpec{
-		Name: in.Name, Description: in.Description, Algorithm: algs.Canonical(in.Algorithm), Layers: parseLayers(in.Layers),
-		RotateAfter: uint64(in.RotateAfter), SelfService: in.SelfService,
+		Name: in.Name, Description: in.Description, Algorithm: algs.Canonical(in.Algorithm),
+		Layers: parseLayers(in.Layers), RotateAfter: uint64(in.RotateAfter), SelfService: in.SelfService,
 	}
 	if err := parseFormatAndRotation(&spec, in.Format, in.RotationDays); err != nil {
 		return spec, err
@@ -167,7 +168,8 @@ func (x *exchange) respondContext(detail *engine.ContextDetail, err error) error
 	}
 	for _, v := range detail.Versions {
 		out.Versions = append(out.Versions, wire.ContextVersion{
-			KeyID: v.ID, Version: v.Number, State: v.State.String(), Algorithm: string(v.Algorithm), CreatedAt: formatUnixMilli(v.CreatedAt),
+			KeyID: v.ID, Version: v.Number, State: v.State.String(), Algorithm: string(v.Algorithm),
+			CreatedAt: formatUnixMilli(v.CreatedAt),
 		})
 	}
 	if detail.Grants >= 0 {

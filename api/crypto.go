@@ -12,8 +12,8 @@ import (
 // not reallocated.
 const responseOverhead = 1 << 10
 
-// The answers of encrypt, decrypt and of batches are appended by hand: they are most of what this server does, and their
-// base64 goes straight to where it is sent from. Tests hold them equal to what wire's types encode to.
+// The answers of encrypt, decrypt and of batches are appended by hand: they are most of what this server does, and
+// their base64 goes straight to where it is sent from. Tests hold them equal to what wire's types encode to.
 
 func (s *Server) encrypt(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, codec.EncryptFields); err != nil {
@@ -61,7 +61,8 @@ func (s *Server) rewrap(x *exchange) error {
 	v := &x.decoder.Values
 	x.result = codec.Grow(x.result, len(v[codec.DataField].Bytes)+responseOverhead)
 	res, err := s.config.Engine.Rewrap(x.r.Context(), &x.call, &engine.RewrapRequest{
-		Context: v[codec.ContextField].Text, Ciphertext: v[codec.DataField].Bytes, AssociatedData: v[codec.AssociatedDataField].Bytes, Dst: x.result,
+		Context: v[codec.ContextField].Text, Ciphertext: v[codec.DataField].Bytes,
+		AssociatedData: v[codec.AssociatedDataField].Bytes, Dst: x.result,
 	})
 	if err != nil {
 		return err

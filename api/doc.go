@@ -8,22 +8,22 @@
 // rest, with the same strictness and the same errors. Package internal/conn has the connection plumbing, and package
 // bootstrap serves a node that is unprovisioned or sealed.
 //
-// Package engine decides and writes the audit record of the operation. A request that is refused before it gets there is
-// recorded through Engine.Refuse, so that each request to an audited route has its record before its answer leaves. Every
-// failure becomes one application/problem+json body by one table (package internal/problem).
+// Package engine decides and writes the audit record of the operation. A request that is refused before it gets there
+// is recorded through Engine.Refuse, so that each request to an audited route has its record before its answer leaves.
+// Every failure becomes one application/problem+json body by one table (package internal/problem).
 //
 // # Buffers
 //
-// All memory of a request comes from one pooled exchange: the body, the decoded byte strings, the engine's result and the
-// answer. What was secret in it is overwritten before it goes back, and buffers that grew large are left to the collector.
-// Copies inside net/http and crypto/tls are out of reach.
+// All memory of a request comes from one pooled exchange: the body, the decoded byte strings, the engine's result and
+// the answer. What was secret in it is overwritten before it goes back, and buffers that grew large are left to the
+// collector. Copies inside net/http and crypto/tls are out of reach.
 //
 // # Streams
 //
-// A stream (streams.go) has no body in memory: the engine reads from the connection and writes to it, a segment at a time.
-// Its limits are how many run at once and how long each may stand still, in the place of the timeouts of a whole request.
-// An error before the answer has begun is a problem like any other; after that the connection is broken off, and the trailer
-// that tells a whole answer is missing.
+// A stream (streams.go) has no body in memory: the engine reads from the connection and writes to it, a segment at a
+// time. Its limits are how many run at once and how long each may stand still, in the place of the timeouts of a whole
+// request. An error before the answer has begun is a problem like any other; after that the connection is broken off,
+// and the trailer that tells a whole answer is missing.
 //
 // # Shutdown
 //

@@ -187,8 +187,8 @@ func (x *exchange) releaseAnonymousSlot() {
 	}
 }
 
-// authenticate returns who makes the request. A credential may have been made on another node a moment ago: one that is not known
-// is looked up once more.
+// authenticate returns who makes the request. A credential may have been made on another node a moment ago: one that is
+// not known is looked up once more.
 func (x *exchange) authenticate() (*rights.Subject, error) {
 	subject, err := x.verifyCredential()
 	if !auth.NotKnown(err) {
@@ -222,7 +222,8 @@ func (x *exchange) verifyCredential() (*rights.Subject, error) {
 	return x.server.config.Auth.Authenticate(values[0])
 }
 
-// acceptsInput reports whether query and body are looked at. Probes ignore theirs, and what no route takes is refused anyhow.
+// acceptsInput reports whether query and body are looked at. Probes ignore theirs, and what no route takes is refused
+// anyhow.
 func (x *exchange) acceptsInput() bool { return x.route.known() && x.route.audited() }
 
 // resource is what a refused request was about, as far as its path tells.
@@ -287,7 +288,8 @@ func (x *exchange) writeResponse() {
 	if took := x.call.Fenced; took > 0 && x.status < http.StatusBadRequest {
 		h[wire.FenceHeader] = []string{strconv.FormatInt(max(took.Microseconds(), 1), 10)}
 	}
-	if x.route.streams && x.r.ProtoMajor == 1 && x.r.ContentLength != 0 && (x.transfer == nil || !x.transfer.body.EOF()) {
+	if x.route.streams && x.r.ProtoMajor == 1 && x.r.ContentLength != 0 &&
+		(x.transfer == nil || !x.transfer.body.EOF()) {
 		// What the client still sends is not read, however much it is.
 		h["Connection"] = connectionClose
 	}
@@ -326,7 +328,8 @@ func (x *exchange) log() {
 	case x.problemCode == fault.Internal.Code():
 		log.Error("request failed", "code", x.problemCode, "error", x.err)
 	case x.problemCode != "" && x.status >= http.StatusInternalServerError:
-		// While the token or the disk is away every request is refused: a line a second says it. The audit log has them all.
+		// While the token or the disk is away every request is refused: a line a second says it. The audit log has them
+		// all.
 		x.server.rejectionLog.Do(func() { log.Warn("request refused", "code", x.problemCode, "error", x.err) })
 	case slow:
 		x.server.slowLog.Do(func() { log.Warn("slow request") })
@@ -346,7 +349,8 @@ func (x *exchange) recycle() {
 	}
 	x.body, x.result, x.out = codec.Recycle(x.body), codec.Recycle(x.result), codec.Recycle(x.out)
 	x.w, x.r, x.params, x.route, x.transfer = nil, nil, nil, nil, nil
-	x.call, x.encrypt, x.decrypt, x.batch = usecase.Call{}, engine.EncryptRequest{}, engine.DecryptRequest{}, engine.BatchRequest{}
+	x.call = usecase.Call{}
+	x.encrypt, x.decrypt, x.batch = engine.EncryptRequest{}, engine.DecryptRequest{}, engine.BatchRequest{}
 	x.problemCode, x.err, x.responded, x.listStarted = "", nil, false, false
 	x.server.exchanges.Put(x)
 }

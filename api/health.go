@@ -11,7 +11,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// live reports that the process answers. It checks nothing else: a node must not be restarted because its HSM is unavailable.
+// live reports that the process answers. It checks nothing else: a node must not be restarted because its HSM is
+// unavailable.
 func (s *Server) live(x *exchange) error { return x.respond(wire.Health{Status: "ok"}) }
 
 // ready reports whether the node can serve requests.

@@ -24,7 +24,8 @@ const incidentsPath = "/api/v1/incidents"
 // incidentRoutes are the routes of incidents.
 func incidentRoutes(l Limits) []route {
 	return []route{
-		writeRoute(l, "POST", incidentsPath+"/application", rights.ContainApplication, withBody((*Server).containApplication)),
+		writeRoute(l, "POST", incidentsPath+"/application", rights.ContainApplication,
+			withBody((*Server).containApplication)),
 		writeRoute(l, "POST", incidentsPath+"/person", rights.ContainPerson, withBody((*Server).containPerson)),
 		writeRoute(l, "POST", incidentsPath+"/node", rights.ContainNode, withBody((*Server).containNode)),
 		writeRoute(l, "POST", incidentsPath+"/recovery", rights.ContainRecovered, withBody((*Server).containRecovered)),

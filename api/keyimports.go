@@ -39,8 +39,8 @@ func (s *Server) createImport(x *exchange, in *wire.CreateImportRequest) error {
 func (s *Server) listImports(x *exchange) error {
 	return respondList(x, "imports", s.config.Engine.Imports, func(i *keys.Import) wire.Import {
 		return wire.Import{
-			ImportID: i.ID, Protection: i.Protection.String(), CreatedBy: i.CreatedBy, CreatedAt: formatUnixMilli(i.CreatedAt),
-			ExpiresAt: formatUnixMilli(i.ExpiresAt),
+			ImportID: i.ID, Protection: i.Protection.String(), CreatedBy: i.CreatedBy,
+			CreatedAt: formatUnixMilli(i.CreatedAt), ExpiresAt: formatUnixMilli(i.ExpiresAt),
 		}
 	})
 }
@@ -69,8 +69,8 @@ func (s *Server) importLegacy(x *exchange, in *wire.LegacyImportRequest) error {
 	}
 	for _, p := range in.HybridKeys {
 		request.Pairs = append(request.Pairs, engine.LegacyPair{
-			KeyID: p.KeyID, Context: p.Context, Algorithm: p.Algorithm, Nonce: p.Nonce, Encrypted: p.EncryptedPrivateKey,
-			WrapInfo: p.WrapInfo,
+			KeyID: p.KeyID, Context: p.Context, Algorithm: p.Algorithm, Nonce: p.Nonce,
+			Encrypted: p.EncryptedPrivateKey, WrapInfo: p.WrapInfo,
 		})
 	}
 	res, err := s.config.Engine.ImportLegacy(x.r.Context(), &x.call, &request)
@@ -89,12 +89,14 @@ func (s *Server) listLegacyImports(x *exchange) error {
 	resp := wire.LegacyImportsResponse{Imports: make([]wire.LegacyImport, 0, len(list))}
 	for _, info := range list {
 		one := wire.LegacyImport{
-			Master: info.Master.Number, CreatedAt: formatUnixMilli(info.Master.CreatedAt), Contexts: make([]wire.LegacyContext, 0, len(info.Contexts)),
+			Master: info.Master.Number, CreatedAt: formatUnixMilli(info.Master.CreatedAt),
+			Contexts:  make([]wire.LegacyContext, 0, len(info.Contexts)),
 			DestroyAt: formatOptionalTime(info.Master.DestroyAt),
 		}
 		for _, c := range info.Contexts {
 			one.Contexts = append(one.Contexts, wire.LegacyContext{
-				Context: c.Name, Keys: c.Keys, HybridKeys: c.HybridKeys, Opened: c.Usage.Processed, LastOpenedAt: formatOptionalTime(c.Usage.LastProcess),
+				Context: c.Name, Keys: c.Keys, HybridKeys: c.HybridKeys, Opened: c.Usage.Processed,
+				LastOpenedAt: formatOptionalTime(c.Usage.LastProcess),
 			})
 		}
 		resp.Imports = append(resp.Imports, one)

@@ -41,7 +41,8 @@ func (s *Server) rotateKey(x *exchange) error {
 
 func setKeyDisabled(disabled bool) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return respondAs(x, wireKey)(s.config.Engine.SetKeyDisabled(x.r.Context(), &x.call, x.params.ByName("key"), disabled))
+		return respondAs(x, wireKey)(s.config.Engine.SetKeyDisabled(x.r.Context(), &x.call, x.params.ByName("key"),
+			disabled))
 	})
 }
 
@@ -73,17 +74,18 @@ func (x *exchange) respondCreatedKey(info *engine.KeyInfo, err error) error {
 func wireKey(info engine.KeyInfo) wire.Key {
 	o := info.Record
 	out := wire.Key{
-		Name: o.Name, Context: o.Context, Description: o.Description, Purpose: o.Purpose.String(), Algorithm: string(o.Algorithm),
-		Protection: o.Protection.String(), Status: "active", KeyID: o.ActiveKey, CreatedAt: formatUnixMilli(o.CreatedAt),
-		FIPS: keyFIPS(o), Versions: make([]wire.KeyVersion, 0, len(info.Versions)),
+		Name: o.Name, Context: o.Context, Description: o.Description, Purpose: o.Purpose.String(),
+		Algorithm: string(o.Algorithm), Protection: o.Protection.String(), Status: "active", KeyID: o.ActiveKey,
+		CreatedAt: formatUnixMilli(o.CreatedAt), FIPS: keyFIPS(o),
+		Versions: make([]wire.KeyVersion, 0, len(info.Versions)),
 	}
 	if o.Disabled {
 		out.Status = "disabled"
 	}
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{
-			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported, CreatedAt: formatUnixMilli(v.CreatedAt),
-			PublicKey: v.Public,
+			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported,
+			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public,
 		})
 	}
 	return out

@@ -49,9 +49,12 @@ func lifecycleRoutes(l Limits) []route {
 		act("compromise", rights.CompromiseVersion, withBody((*Server).compromiseVersion)),
 		act("destroy", rights.DestroyVersion, withBody((*Server).destroyVersion)),
 		act("cancel-destroy", rights.CancelDestruction, versionChange(LifecycleEngine.CancelDestruction)),
-		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rights.SetMinimumVersion, withBody((*Server).setContextMinimumVersion)),
-		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rights.SetMinimumVersion, withBody((*Server).setKeyMinimumVersion)),
-		writeRoute(l, http.MethodPut, keysPath+"/:key/rotation", rights.SetKeyRotation, withBody((*Server).setKeyRotation)),
+		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rights.SetMinimumVersion,
+			withBody((*Server).setContextMinimumVersion)),
+		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rights.SetMinimumVersion,
+			withBody((*Server).setKeyMinimumVersion)),
+		writeRoute(l, http.MethodPut, keysPath+"/:key/rotation", rights.SetKeyRotation,
+			withBody((*Server).setKeyRotation)),
 	}
 }
 
@@ -74,7 +77,8 @@ func (s *Server) listKeyUsage(x *exchange) error {
 
 // respondVersions lists versions of what has the name, or the query's context.
 func (x *exchange) respondVersions(
-	use func(context.Context, *usecase.Call, string, usecase.Part) (usecase.List[engine.VersionInfo], error), name string, extraParams ...string,
+	use func(context.Context, *usecase.Call, string, usecase.Part) (usecase.List[engine.VersionInfo], error),
+	name string, extraParams ...string,
 ) error {
 	p, err := x.parsePage(extraParams...)
 	if err != nil {
@@ -90,16 +94,19 @@ func versionChange(
 	act func(LifecycleEngine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
 ) handler {
 	return withOptionalBody(func(s *Server, x *exchange, in *wire.VersionChangeRequest) error {
-		return respondAs(x, wireVersion)(act(s.config.Engine, x.r.Context(), &x.call, x.params.ByName("version"), in.Reason))
+		return respondAs(x, wireVersion)(act(s.config.Engine, x.r.Context(), &x.call, x.params.ByName("version"),
+			in.Reason))
 	})
 }
 
 func (s *Server) compromiseVersion(x *exchange, in *wire.CompromiseRequest) error {
-	return respondAs(x, wireVersion)(s.config.Engine.CompromiseVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason))
+	return respondAs(x, wireVersion)(s.config.Engine.CompromiseVersion(x.r.Context(), &x.call,
+		x.params.ByName("version"), in.Reason))
 }
 
 func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
-	out, err := s.config.Engine.DestroyVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason, in.WaitDays)
+	out, err := s.config.Engine.DestroyVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason,
+		in.WaitDays)
 	switch {
 	case err != nil:
 		return err
@@ -114,11 +121,13 @@ func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
 }
 
 func (s *Server) setContextMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
-	return x.respondOrError(in, s.config.Engine.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
+	return x.respondOrError(in,
+		s.config.Engine.SetContextMinimum(x.r.Context(), &x.call, x.params.ByName("context"), in.Version))
 }
 
 func (s *Server) setKeyMinimumVersion(x *exchange, in *wire.MinimumVersion) error {
-	return x.respondOrError(in, s.config.Engine.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
+	return x.respondOrError(in,
+		s.config.Engine.SetKeyMinimum(x.r.Context(), &x.call, x.params.ByName("key"), in.Version))
 }
 
 func (s *Server) setKeyRotation(x *exchange, in *wire.KeyRotation) error {
@@ -130,8 +139,9 @@ func wireVersion(info engine.VersionInfo) wire.Version {
 	return wire.Version{
 		KeyID: v.ID, Version: v.Number, Context: v.Context, Key: v.Object, State: v.State.String(), Active: info.Active,
 		Algorithm: string(v.Algorithm), Imported: v.Imported, CreatedAt: formatUnixMilli(v.CreatedAt),
-		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(v.DestroyAt), DestroyedAt: formatOptionalTime(v.DestroyedAt),
-		Reason: v.Reason, Protected: u.Protected, Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
+		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(v.DestroyAt),
+		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,
+		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
 		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable,
 	}
 }

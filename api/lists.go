@@ -61,7 +61,8 @@ func (x *exchange) parsePage(extraParams ...string) (page, error) {
 
 // respondList responds with the part of a list that the query selects. The name is that of the list in the answer.
 func respondList[T, W any](
-	x *exchange, name string, use func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error), convert func(T) W,
+	x *exchange, name string, use func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error),
+	convert func(T) W,
 	extraParams ...string,
 ) error {
 	p, err := x.parsePage(extraParams...)
@@ -74,7 +75,8 @@ func respondList[T, W any](
 // respondPage responds with one page of a list, encoding it item by item. The field next of the answer is where the
 // list goes on.
 func respondPage[T, W any](
-	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error), convert func(T) W,
+	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error),
+	convert func(T) W,
 ) error {
 	if s := x.call.Subject; p.limit == 0 && s != nil {
 		done, ok := x.server.fullListLocks.Take(x.r.Context(), s.ID, fullListWait)

@@ -45,8 +45,9 @@ func (s *Server) serveLogFile(w http.ResponseWriter, q *http.Request) {
 // logFileTimeout bounds the wait for a turn and the reading of a file.
 const logFileTimeout = 5 * time.Second
 
-// readLogFile reads a file when it is the turn of the network that asks. A tile may have to be made from the log, or fetched from another node:
-// that goes on beside all other requests, one after the other for each network and few at once for all.
+// readLogFile reads a file when it is the turn of the network that asks. A tile may have to be made from the log, or
+// fetched from another node: that goes on beside all other requests, one after the other for each network and few at
+// once for all.
 func (s *Server) readLogFile(q *http.Request, node, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), logFileTimeout)
 	defer cancel()

@@ -23,8 +23,8 @@ func (x *exchange) respondMessageKey(key engine.MessageKeyResult, err error) err
 	}
 	defer clear(key.Key)
 	resp := wire.MessageKeyResponse{
-		Head: key.Head, Key: key.Key, Algorithm: key.Algorithm, KeyID: key.KeyID, Messages: key.Messages, Seconds: key.Seconds,
-		Rewrap: key.Rewrap, Warnings: key.Warnings,
+		Head: key.Head, Key: key.Key, Algorithm: key.Algorithm, KeyID: key.KeyID, Messages: key.Messages,
+		Seconds: key.Seconds, Rewrap: key.Rewrap, Warnings: key.Warnings,
 	}
 	if resp.Warnings == nil {
 		resp.Warnings = []string{}

@@ -20,7 +20,10 @@ func (s *Server) getOverview(x *exchange) error {
 		return err
 	}
 	health := s.health()
-	resp := wire.Overview{Summary: health.Summary, State: health.State, Reasons: health.Reasons, Waiting: make([]wire.Waiting, 0, len(list))}
+	resp := wire.Overview{
+		Summary: health.Summary, State: health.State, Reasons: health.Reasons,
+		Waiting: make([]wire.Waiting, 0, len(list)),
+	}
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve' or 'reject' with the same id."
 		if w.Kind == engine.WaitingJoin {

@@ -67,8 +67,8 @@ func invalidHeader(name, detail string) error {
 	}
 }
 
-// parseRange reads the header Range: nothing, or one range of bytes that begins at its first byte (RFC 9110 section 14.1.2).
-// Where a plaintext ends only the engine knows, so a range that is counted from there is refused.
+// parseRange reads the header Range: nothing, or one range of bytes that begins at its first byte (RFC 9110 section
+// 14.1.2). Where a plaintext ends only the engine knows, so a range that is counted from there is refused.
 func parseRange(values []string) (*engine.ByteRange, error) {
 	if len(values) == 0 {
 		return nil, nil

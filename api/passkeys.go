@@ -34,8 +34,10 @@ const (
 
 // passkeyRoutes are the routes of passkeys.
 func passkeyRoutes(l Limits) []route {
-	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rights.AskPasskey, withBody((*Server).beginPasskeySignIn))
-	signIn := withSecretResponse(writeRoute(l, http.MethodPost, "/api/v1/auth/passkey", rights.ShowPasskey, (*Server).signInWithPasskey))
+	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rights.AskPasskey,
+		withBody((*Server).beginPasskeySignIn))
+	signIn := withSecretResponse(writeRoute(l, http.MethodPost, "/api/v1/auth/passkey", rights.ShowPasskey,
+		(*Server).signInWithPasskey))
 	begin.access, signIn.access = accessPublic, accessPublic
 	return []route{
 		begin, signIn,
@@ -43,7 +45,8 @@ func passkeyRoutes(l Limits) []route {
 		writeRoute(l, http.MethodPost, passkeysPath+"/begin", rights.AddPasskey, (*Server).beginPasskey),
 		writeRoute(l, http.MethodPost, passkeysPath, rights.AddPasskey, (*Server).addPasskey),
 		deleteRoute(l, passkeysPath+"/:passkey", rights.RemovePasskey, (*Server).removePasskey),
-		writeRoute(l, http.MethodPost, usersPath+"/:user/remove-passkeys", rights.RemovePasskeys, withoutBody((*Server).removePasskeys)),
+		writeRoute(l, http.MethodPost, usersPath+"/:user/remove-passkeys", rights.RemovePasskeys,
+			withoutBody((*Server).removePasskeys)),
 	}
 }
 
@@ -64,7 +67,9 @@ func (s *Server) passkeyOrigin() string {
 }
 
 // respondCeremony begins a WebAuthn ceremony that the engine has allowed and responds with it.
-func respondCeremony[T any](x *exchange, allowed T, err error, begin func(*passkey.RelyingParty, T) (passkey.Ceremony, error)) error {
+func respondCeremony[T any](
+	x *exchange, allowed T, err error, begin func(*passkey.RelyingParty, T) (passkey.Ceremony, error),
+) error {
 	if err != nil {
 		return err
 	}
@@ -90,10 +95,12 @@ func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequ
 }
 
 var passkeyResponseFields = []codec.Field{
-	{Name: "state", Kind: codec.Text, Required: true, Max: maxCeremonyStateBytes}, {Name: "answer", Kind: codec.Text, Required: true, Max: maxAuthenticatorResponseBytes},
+	{Name: "state", Kind: codec.Text, Required: true, Max: maxCeremonyStateBytes},
+	{Name: "answer", Kind: codec.Text, Required: true, Max: maxAuthenticatorResponseBytes},
 }
 
-// signInWithPasskey makes a new session. It takes the place of the one that the request brings where that is what the ceremony was for.
+// signInWithPasskey makes a new session. It takes the place of the one that the request brings where that is what the
+// ceremony was for.
 func (s *Server) signInWithPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, passkeyResponseFields); err != nil {
 		return err
@@ -127,7 +134,9 @@ func (s *Server) listPasskeys(x *exchange) error {
 }
 
 func wirePasskey(k *directory.Passkey) wire.Passkey {
-	out := wire.Passkey{ID: k.ID, Name: k.Name, Site: k.RelyingParty, Synced: k.Synced, CreatedAt: formatUnixMilli(k.CreatedAt)}
+	out := wire.Passkey{
+		ID: k.ID, Name: k.Name, Site: k.RelyingParty, Synced: k.Synced, CreatedAt: formatUnixMilli(k.CreatedAt),
+	}
 	if k.UsedAt != 0 {
 		out.UsedAt = formatUnixMilli(k.UsedAt)
 	}
@@ -146,7 +155,9 @@ func (s *Server) beginPasskey(x *exchange) error {
 	})
 }
 
-var addPasskeyFields = append([]codec.Field{{Name: "name", Kind: codec.Text, Required: true, Max: directory.PasskeyNameMax}}, passkeyResponseFields...)
+var addPasskeyFields = append([]codec.Field{
+	{Name: "name", Kind: codec.Text, Required: true, Max: directory.PasskeyNameMax},
+}, passkeyResponseFields...)
 
 func (s *Server) addPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, addPasskeyFields); err != nil {

@@ -30,15 +30,17 @@ func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
 	return respondAs(x, problem.OperationPlan)(s.config.Engine.PlanAct(x.r.Context(), &x.call, in.Act, in.Target))
 }
 
-// checkPlan refuses a change whose caller has seen another plan than it has now. Without the header there is nothing to compare.
+// checkPlan refuses a change whose caller has seen another plan than it has now. Without the header there is nothing to
+// compare.
 func (x *exchange) checkPlan() error {
 	seen := x.r.Header[wire.PlanHeader]
 	if len(seen) == 0 || x.r.Method == http.MethodGet || x.r.Method == http.MethodHead {
 		return nil
 	}
-	if _, target, err := danger.ParseDigest(seen[0]); err == nil && len(x.params) > 0 && !slices.ContainsFunc(x.params, func(p httprouter.Param) bool {
-		return target == p.Value || strings.HasPrefix(target, p.Value+"/")
-	}) {
+	if _, target, err := danger.ParseDigest(seen[0]); err == nil && len(x.params) > 0 &&
+		!slices.ContainsFunc(x.params, func(p httprouter.Param) bool {
+			return target == p.Value || strings.HasPrefix(target, p.Value+"/")
+		}) {
 		return codec.InvalidField(wire.PlanHeader, "is of a plan for something else")
 	}
 	return x.server.config.Engine.CheckPlan(x.r.Context(), &x.call, x.route.action, seen[0])

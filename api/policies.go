@@ -42,7 +42,8 @@ func policyRoutes(l Limits) []route {
 		deleteRoute(l, contextPath, rights.DeleteContext, (*Server).deleteContext),
 		writeRoute(l, http.MethodPost, contextPath+"/disable", rights.DisableContext, setContextDisabled(true)),
 		writeRoute(l, http.MethodPost, contextPath+"/enable", rights.EnableContext, setContextDisabled(false)),
-		writeRoute(l, http.MethodPost, "/api/v1/context-explanations", rights.ExplainContext, withBody((*Server).explainContext)),
+		writeRoute(l, http.MethodPost, "/api/v1/context-explanations", rights.ExplainContext,
+			withBody((*Server).explainContext)),
 		listRoute(l, policiesPath, rights.ListPolicies, (*Server).listPolicies),
 		writeRoute(l, http.MethodPost, policiesPath, rights.CreatePolicy, withBody((*Server).createPolicy)),
 		writeRoute(l, http.MethodPost, policiesPath+"/test", rights.TestPolicy, withBody((*Server).testPolicy)),
@@ -68,7 +69,8 @@ func (s *Server) listDefaultPolicies(x *exchange) error {
 		d := &list[i]
 		resp.Policies = append(resp.Policies, wire.Policy{
 			Name: d.Name, Description: d.Description, Expression: d.Expression, Message: d.Message,
-			Enforcement: d.Enforcement.String(), Contexts: nonNil(d.Contexts), Operations: nonNil(d.Operations), Enabled: !d.Disabled,
+			Enforcement: d.Enforcement.String(), Contexts: nonNil(d.Contexts), Operations: nonNil(d.Operations),
+			Enabled: !d.Disabled,
 		})
 	}
 	return x.respond(resp)
@@ -148,6 +150,7 @@ func wirePolicy(p *directory.Policy) wire.Policy {
 	return wire.Policy{
 		Name: p.Name, Description: p.Description, Expression: p.Expression, Message: p.Message,
 		Enforcement: p.Enforcement.String(), Contexts: nonNil(p.Contexts), Operations: nonNil(p.Operations),
-		Enabled: p.Status == directory.Enabled, CreatedAt: formatUnixMilli(p.CreatedAt), UpdatedAt: formatUnixMilli(p.UpdatedAt),
+		Enabled: p.Status == directory.Enabled, CreatedAt: formatUnixMilli(p.CreatedAt),
+		UpdatedAt: formatUnixMilli(p.UpdatedAt),
 	}
 }

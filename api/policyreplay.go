@@ -14,7 +14,9 @@ type ReplayEngine interface {
 }
 
 func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
-	replay := &engine.PolicyReplay{Name: in.Name, Expression: in.Expression, Contexts: in.Contexts, Operations: in.Operations, After: in.After}
+	replay := &engine.PolicyReplay{
+		Name: in.Name, Expression: in.Expression, Contexts: in.Contexts, Operations: in.Operations, After: in.After,
+	}
 	var err error
 	if replay.From, err = parseTime("from", in.From); err != nil {
 		return err
@@ -29,13 +31,15 @@ func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
 		return err
 	}
 	resp := wire.PolicyReplayResponse{
-		Judged: found.Judged, Unmet: make([]wire.UnmetCalls, 0, len(found.Unmet)), RefusedAlready: found.Already, Unjudged: found.Unjudged, Lacking: make([]wire.MissingInput, 0, len(found.Lacking)),
+		Judged: found.Judged, Unmet: make([]wire.UnmetCalls, 0, len(found.Unmet)), RefusedAlready: found.Already,
+		Unjudged: found.Unjudged, Lacking: make([]wire.MissingInput, 0, len(found.Lacking)),
 		Missing: wireMissingLogs(found.Missing), More: wire.More{Next: found.Next},
 	}
 	for i := range found.Unmet {
 		u := &found.Unmet[i]
 		resp.Unmet = append(resp.Unmet, wire.UnmetCalls{
-			Subject: u.Subject, Name: u.Name, Action: u.Action, Context: u.Context, Calls: u.Calls, First: formatTime(u.First), Last: formatTime(u.Last), Error: u.Error,
+			Subject: u.Subject, Name: u.Name, Action: u.Action, Context: u.Context, Calls: u.Calls,
+			First: formatTime(u.First), Last: formatTime(u.Last), Error: u.Error,
 		})
 	}
 	for _, l := range found.Lacking {

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// baseBodyBytes is the largest body that is part of what each request holds, quota.RequestBytes. Larger ones are counted as they
-// arrive.
+// baseBodyBytes is the largest body that is part of what each request holds, quota.RequestBytes. Larger ones are
+// counted as they arrive.
 const baseBodyBytes = 8 << 10
 
 // reserveRequest reserves the request's base memory, after authentication and before its body is read.
@@ -44,7 +44,8 @@ func (x *exchange) reserveBody(n int64) error {
 	return nil
 }
 
-// interrupter ends a request from outside that waits for its client: only the request, as an HTTP/2 connection may have good ones too.
+// interrupter ends a request from outside that waits for its client: only the request, as an HTTP/2 connection may have
+// good ones too.
 type interrupter struct {
 	mu      sync.Mutex
 	control *http.ResponseController // nil when the request has ended
@@ -64,7 +65,8 @@ func (c *interrupter) interrupt() {
 	}
 }
 
-// awaitClient says that the client is to send or to take something. While others need the room, it must not stand still.
+// awaitClient says that the client is to send or to take something. While others need the room, it must not stand
+// still.
 func (x *exchange) awaitClient(writes bool) {
 	x.releaseAnonymousSlot()
 	if x.interrupter == nil {
@@ -102,8 +104,8 @@ func (x *exchange) releaseReservation() {
 	x.reservation.End, x.interrupter, x.reservedBytes = nil, nil, 0
 }
 
-// readBodyIncrementally reads a body of length bytes, or of an unknown number when length is negative, and takes room for it as it arrives:
-// for four times of what is there.
+// readBodyIncrementally reads a body of length bytes, or of an unknown number when length is negative, and takes room
+// for it as it arrives: for four times of what is there.
 func (x *exchange) readBodyIncrementally(length, limit int64) error {
 	x.awaitClient(false)
 	defer x.reservation.Working()
@@ -169,8 +171,8 @@ const http2ConnBufferBytes = 1 << 20
 
 // writeBody writes the response body. What the client takes late is counted until it has it.
 //
-// HTTP/1.1 has one answer at a time for each connection, and a small one is in the buffers that the connection has anyway. Of HTTP/2
-// net/http would write the end of the answer when nothing counts the request any more.
+// HTTP/1.1 has one answer at a time for each connection, and a small one is in the buffers that the connection has
+// anyway. Of HTTP/2 net/http would write the end of the answer when nothing counts the request any more.
 func (x *exchange) writeBody() error {
 	if x.r.ProtoMajor == 1 && len(x.out) <= baseBodyBytes {
 		_, err := x.w.Write(x.out)

@@ -8,19 +8,26 @@ import (
 
 // getRoute returns a GET route that reads records.
 func getRoute(l Limits, path string, action rights.Action, handle handler) route {
-	return route{method: http.MethodGet, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout, handle: handle}
+	return route{
+		method: http.MethodGet, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout,
+		handle: handle,
+	}
 }
 
 // writeRoute returns a route that modifies records.
 func writeRoute(l Limits, method, path string, action rights.Action, handle handler) route {
 	return route{
-		method: method, path: path, action: action, access: accessAuthenticated, bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, handle: handle,
+		method: method, path: path, action: action, access: accessAuthenticated, bodyBytes: l.BodyBytes,
+		timeout: l.ChangeTimeout, handle: handle,
 	}
 }
 
 // deleteRoute returns a DELETE route that takes no body.
 func deleteRoute(l Limits, path string, action rights.Action, handle handler) route {
-	return route{method: http.MethodDelete, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout, handle: handle}
+	return route{
+		method: http.MethodDelete, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout,
+		handle: handle,
+	}
 }
 
 // listRoute returns a GET route whose handler reads the query, usually with parsePage.
@@ -54,6 +61,7 @@ func withStream(r route, action rights.Action, handle handler) route {
 // cryptoRoute returns the route of a cryptographic operation.
 func cryptoRoute(name string, action rights.Action, bodyBytes int64, handle handler) route {
 	return route{
-		method: http.MethodPost, path: "/api/v1/crypto/" + name, action: action, access: accessAuthenticated, bodyBytes: bodyBytes, handle: handle,
+		method: http.MethodPost, path: "/api/v1/crypto/" + name, action: action, access: accessAuthenticated,
+		bodyBytes: bodyBytes, handle: handle,
 	}
 }

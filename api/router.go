@@ -10,8 +10,8 @@ import (
 	"cryptoserve/api/internal/problem"
 )
 
-// newRouter returns a router over the table that never redirects: a client that is sent elsewhere may drop its token, or
-// send it.
+// newRouter returns a router over the table that never redirects: a client that is sent elsewhere may drop its token,
+// or send it.
 func (s *Server) newRouter() *httprouter.Router {
 	r := httprouter.New()
 	r.RedirectTrailingSlash = false
@@ -25,11 +25,15 @@ func (s *Server) newRouter() *httprouter.Router {
 			continue
 		}
 		for _, method := range row.methods() {
-			r.Handle(method, row.path, func(w http.ResponseWriter, q *http.Request, p httprouter.Params) { s.serve(row, w, q, p) })
+			r.Handle(method, row.path,
+				func(w http.ResponseWriter, q *http.Request, p httprouter.Params) { s.serve(row, w, q, p) })
 		}
 	}
 	r.NotFound = http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { s.serve(&notFoundRoute, w, q, nil) })
-	r.MethodNotAllowed = http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { s.serve(&methodNotAllowedRoute, w, q, nil) })
+	r.MethodNotAllowed = http.HandlerFunc(func(w http.ResponseWriter,
+		q *http.Request) {
+		s.serve(&methodNotAllowedRoute, w, q, nil)
+	})
 	return r
 }
 

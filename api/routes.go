@@ -24,8 +24,8 @@ type route struct {
 	access access
 	// bodyBytes is the largest body; 0 means that the route takes none.
 	bodyBytes int64
-	// timeout bounds the engine's work. 0 leaves it to the bounded waits inside the engine: operations with data are too
-	// many to arm a timer for each.
+	// timeout bounds the engine's work. 0 leaves it to the bounded waits inside the engine: operations with data are
+	// too many to arm a timer for each.
 	timeout time.Duration
 	// secretResponse marks an answer that must not stay in a pooled buffer.
 	secretResponse bool
@@ -33,8 +33,8 @@ type route struct {
 	query bool
 	// sdkCookie lets programs, and no browser, bring their session in the cookie upstreamSDKCookie.
 	sdkCookie bool
-	// exact marks a row that is found by its whole path, before the router is asked: httprouter has no place for a fixed
-	// segment beside a parameter.
+	// exact marks a row that is found by its whole path, before the router is asked: httprouter has no place for a
+	// fixed segment beside a parameter.
 	exact  bool
 	handle handler
 	// stream, if set, is what serves a request that brings a stream instead of JSON.
@@ -48,8 +48,8 @@ type route struct {
 // audited reports whether each request to the route has a record in the audit log.
 func (r *route) audited() bool { return r.action != "" }
 
-// methods returns the methods that the row answers: HEAD too where there is GET (RFC 9110 section 9.1). Package http leaves the body of its
-// answer out.
+// methods returns the methods that the row answers: HEAD too where there is GET (RFC 9110 section 9.1). Package http
+// leaves the body of its answer out.
 func (r *route) methods() []string {
 	if r.method == http.MethodGet {
 		return []string{http.MethodGet, http.MethodHead}
@@ -70,10 +70,12 @@ var (
 func routes(l Limits) []route {
 	return slices.Concat(dataRoutes(l), keyUseRoutes(l), computeRoutes(l), managementRoutes(l),
 		tenantRoutes(l), applicationRoutes(l), accountRoutes(l), policyRoutes(l), lifecycleRoutes(l), settingsRoutes(l),
-		clusterRoutes(l), backupRoutes(l), incidentRoutes(l), planRoutes(l), auditRoutes(l), auditProofRoutes(l), auditHoldRoutes(l), []route{
+		clusterRoutes(l), backupRoutes(l), incidentRoutes(l), planRoutes(l),
+		auditRoutes(l), auditProofRoutes(l), auditHoldRoutes(l), []route{
 			{
-				method: http.MethodPost, path: "/api/v1/auth/refresh", action: rights.RefreshToken, access: accessPublic,
-				bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, secretResponse: true, handle: (*Server).refreshToken,
+				method: http.MethodPost, path: "/api/v1/auth/refresh", action: rights.RefreshToken,
+				access: accessPublic, bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, secretResponse: true,
+				handle: (*Server).refreshToken,
 			},
 			{method: http.MethodGet, path: "/health/live", access: accessPublic, handle: (*Server).live},
 			{method: http.MethodGet, path: "/health/ready", access: accessPublic, handle: (*Server).ready},
@@ -85,7 +87,8 @@ func routes(l Limits) []route {
 // dataRoutes protect data in contexts.
 func dataRoutes(l Limits) []route {
 	limit := l.CryptoBodyBytes
-	encrypt := withStream(cryptoRoute("encrypt", rights.Encrypt, limit, (*Server).encrypt), rights.EncryptStream, (*Server).encryptStream)
+	encrypt := withStream(cryptoRoute("encrypt", rights.Encrypt, limit, (*Server).encrypt), rights.EncryptStream,
+		(*Server).encryptStream)
 	decrypt := withSecretResponse(cryptoRoute("decrypt", rights.Decrypt, limit, (*Server).decrypt))
 	decrypt = withStream(decrypt, rights.DecryptStream, (*Server).decryptStream)
 	return []route{
@@ -98,7 +101,8 @@ func dataRoutes(l Limits) []route {
 		withSecretResponse(cryptoRoute("datakey", rights.DataKey, limit, (*Server).dataKey)),
 		cryptoRoute("datakey/wrapped", rights.DataKeyWrapped, limit, (*Server).dataKeyWrapped),
 		withSecretResponse(cryptoRoute("message-key", rights.MessageKey, l.BodyBytes, withBody((*Server).messageKey))),
-		withSecretResponse(cryptoRoute("message-key/open", rights.OpenMessageKey, l.BodyBytes, withBody((*Server).openMessageKey))),
+		withSecretResponse(cryptoRoute("message-key/open", rights.OpenMessageKey, l.BodyBytes,
+			withBody((*Server).openMessageKey))),
 	}
 }
 
@@ -110,8 +114,10 @@ func keyUseRoutes(l Limits) []route {
 		cryptoRoute("verify", rights.Verify, limit, withBody((*Server).verify)),
 		cryptoRoute("mac", rights.MAC, limit, withBody((*Server).mac)),
 		cryptoRoute("mac/verify", rights.VerifyMAC, limit, withBody((*Server).verifyMAC)),
-		withSecretResponse(cryptoRoute("kem/encapsulate", rights.Encapsulate, l.BodyBytes, withBody((*Server).encapsulate))),
-		withSecretResponse(cryptoRoute("kem/decapsulate", rights.Decapsulate, l.BodyBytes, withBody((*Server).decapsulate))),
+		withSecretResponse(cryptoRoute("kem/encapsulate", rights.Encapsulate, l.BodyBytes,
+			withBody((*Server).encapsulate))),
+		withSecretResponse(cryptoRoute("kem/decapsulate", rights.Decapsulate, l.BodyBytes,
+			withBody((*Server).decapsulate))),
 		withSecretResponse(cryptoRoute("agree", rights.Agree, l.BodyBytes, withBody((*Server).agree))),
 		cryptoRoute("key/encrypt", rights.KeyEncrypt, limit, withBody((*Server).keyEncrypt)),
 		withSecretResponse(cryptoRoute("key/decrypt", rights.KeyDecrypt, limit, withBody((*Server).keyDecrypt))),
@@ -143,7 +149,8 @@ func managementRoutes(l Limits) []route {
 		getRoute(l, "/api/v1/overview", rights.ReadOverview, (*Server).getOverview),
 		listRoute(l, contextsPath, rights.ListContexts, (*Server).listContexts),
 		writeRoute(l, http.MethodPost, contextsPath, rights.CreateContext, withBody((*Server).createContext)),
-		writeRoute(l, http.MethodPost, contextsPath+"/:context/rotate", rights.RotateContext, withoutBody((*Server).rotateContext)),
+		writeRoute(l, http.MethodPost, contextsPath+"/:context/rotate", rights.RotateContext,
+			withoutBody((*Server).rotateContext)),
 		listRoute(l, keysPath, rights.ListKeys, (*Server).listKeys),
 		keygenRoute(l, keysPath, rights.CreateKey, withBody((*Server).createKey)),
 		getRoute(l, keysPath+"/:key", rights.ReadKey, (*Server).getKey),
@@ -158,6 +165,7 @@ func managementRoutes(l Limits) []route {
 		imports(keygenRoute(l, legacyPath, rights.ImportLegacy, withBody((*Server).importLegacy))),
 		getRoute(l, legacyPath, rights.ListVersions, (*Server).listLegacyImports),
 		keygenRoute(l, legacyPath+"/:master/destroy", rights.DestroyVersion, withBody((*Server).destroyLegacy)),
-		keygenRoute(l, legacyPath+"/:master/cancel-destroy", rights.CancelDestruction, withoutBody((*Server).cancelLegacyDestruction)),
+		keygenRoute(l, legacyPath+"/:master/cancel-destroy", rights.CancelDestruction,
+			withoutBody((*Server).cancelLegacyDestruction)),
 	}
 }

@@ -113,19 +113,21 @@ type Config struct {
 	Log    *slog.Logger
 	TLS    *tls.Config // as TLSConfig makes it
 	Limits Limits
-	// SignIn are the identity providers; nil means that there are none. Rules says, by a provider's name, what it may decide.
+	// SignIn are the identity providers; nil means that there are none. Rules says, by a provider's name, what it may
+	// decide.
 	SignIn SignIn
 	Rules  map[string]people.ProviderRules
 	// Passkeys speaks WebAuthn; nil means that there are no passkeys.
 	Passkeys *passkey.RelyingParty
-	// SpoolDir is a folder for what clients send of streams while they do not take the answer. Empty means that they must take it.
+	// SpoolDir is a folder for what clients send of streams while they do not take the answer. Empty means that they
+	// must take it.
 	SpoolDir string
 	// Proxies are the networks whose word counts about the address that a request comes from.
 	Proxies []net.IPNet
 	// BaseURL is what people reach this node under, without a slash at the end. Empty means the host of each request.
 	BaseURL string
-	// Pages makes what browsers are shown, below PagesPath and at the address for user codes. It gets the API, to ask it without a
-	// connection. Nil is none.
+	// Pages makes what browsers are shown, below PagesPath and at the address for user codes. It gets the API, to ask
+	// it without a connection. Nil is none.
 	Pages func(api http.Handler) (http.Handler, error)
 	// LogFiles reads files of the signed audit logs, which everybody may read below LogFilesPath. Nil is nobody.
 	LogFiles func(ctx context.Context, node, path string) ([]byte, error)
@@ -136,9 +138,10 @@ type Config struct {
 // spoolMinFreeBytes is the disk space that the spool leaves free, because the audit log may share the disk.
 const spoolMinFreeBytes = 2 << 30
 
-// streamWindow is how much a client may send of one HTTP/2 request before its window is renewed. Package http does that behind the answer's data,
-// which waits while the client takes none, so a client that writes all before it reads would never learn it. What is in memory is bounded
-// by the window of the connection, 1 MiB. TestWriteAllThenRead shows that the package takes a value above those that it documents.
+// streamWindow is how much a client may send of one HTTP/2 request before its window is renewed. Package http does that
+// behind the answer's data, which waits while the client takes none, so a client that writes all before it reads would
+// never learn it. What is in memory is bounded by the window of the connection, 1 MiB. TestWriteAllThenRead shows that
+// the package takes a value above those that it documents.
 const streamWindow = math.MaxInt32
 
 // Server is the API's HTTPS server. Goroutines share it.
@@ -158,13 +161,14 @@ type Server struct {
 
 	// What callers hold.
 	connections, memory, streams, spoolQuota *quota.Pool
-	errorResponses                           *quota.Pool        // answers to those who got no memory
-	spool                                    *spool.Store       // nil for none
-	fullListLocks                            *usecase.KeyedLock // one for each subject at a time
-	logFileLocks                             *usecase.KeyedLock // one for each network at a time
-	logFileSlots                             chan struct{}      // a token for each file of an audit log that a stranger reads
-	listSlots                                chan struct{}      // a token for each long list that is being written
-	anonymousSlots                           chan struct{}      // a token for each request without a credential that takes a processor
+
+	errorResponses *quota.Pool        // answers to those who got no memory
+	spool          *spool.Store       // nil for none
+	fullListLocks  *usecase.KeyedLock // one for each subject at a time
+	logFileLocks   *usecase.KeyedLock // one for each network at a time
+	logFileSlots   chan struct{}      // a token for each file of an audit log that a stranger reads
+	listSlots      chan struct{}      // a token for each long list that is being written
+	anonymousSlots chan struct{}      // a token for each request without a credential that takes a processor
 
 	rejectionLog rate.Sometimes // lines about refusals that pass
 	slowLog      rate.Sometimes // lines about slow requests
@@ -205,22 +209,29 @@ func New(c Config) (*Server, error) {
 		}
 	}
 	s := &Server{
-		config: c, routes: table, methods: routeMethods(table), unmatched: newRouteStats(), origins: http.NewCrossOriginProtection(),
+		config:         c,
+		routes:         table,
+		methods:        routeMethods(table),
+		unmatched:      newRouteStats(),
+		origins:        http.NewCrossOriginProtection(),
 		connections:    quota.NewPool(quota.Connections().Of(int64(c.Limits.Connections))),
 		memory:         quota.NewPool(quota.RequestMemory().Of(c.Limits.RequestMemory)),
 		streams:        quota.NewPool(quota.Streams().Of(int64(c.Limits.Streams))),
 		spoolQuota:     quota.NewPool(quota.Spool()),
 		errorResponses: quota.NewPool(quota.Refusals()),
-		drained:        make(chan struct{}, 1), stopped: make(chan struct{}), requestIDs: conn.NewRequestIDs(),
-		rejectionLog: rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
-		slowLog:      rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
+		drained:        make(chan struct{}, 1),
+		stopped:        make(chan struct{}),
+		requestIDs:     conn.NewRequestIDs(),
+		rejectionLog:   rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
+		slowLog:        rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
 	}
 	var err error
 	if s.forwarded, err = realclientip.NewRightmostTrustedRangeStrategy(forwardedFor, c.Proxies); err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	half := max(1, runtime.GOMAXPROCS(0)/2)
-	s.fullListLocks, s.listSlots, s.anonymousSlots = usecase.NewKeyedLock(), make(chan struct{}, half), make(chan struct{}, half)
+	s.fullListLocks, s.listSlots = usecase.NewKeyedLock(), make(chan struct{}, half)
+	s.anonymousSlots = make(chan struct{}, half)
 	s.logFileLocks, s.logFileSlots = usecase.NewKeyedLock(), make(chan struct{}, half)
 	if c.SpoolDir != "" {
 		if s.spool, err = spool.New(c.SpoolDir, spoolMinFreeBytes); err != nil {
@@ -311,8 +322,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return fmt.Errorf("serve %s: %w", l.Addr(), err)
 }
 
-// Shutdown ends the server and loses no request that reached it. It returns when the last answer is written, or with the
-// context's error when that takes too long; then what still ran was cut off. A second call is an error.
+// Shutdown ends the server and loses no request that reached it. It returns when the last answer is written, or with
+// the context's error when that takes too long; then what still ran was cut off. A second call is an error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	if !s.stopAccepting() {
 		return http.ErrServerClosed

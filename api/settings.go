@@ -38,7 +38,8 @@ func settingsRoutes(l Limits) []route {
 		getRoute(l, approvalPath, rights.ReadApproval, (*Server).getApproval),
 		writeRoute(l, http.MethodPost, approvalPath+"/approve", rights.DecideApproval, decideApproval(true)),
 		writeRoute(l, http.MethodPost, approvalPath+"/reject", rights.DecideApproval, decideApproval(false)),
-		writeRoute(l, http.MethodPost, approvalPath+"/cancel", rights.CancelApproval, withoutBody((*Server).cancelApproval)),
+		writeRoute(l, http.MethodPost, approvalPath+"/cancel", rights.CancelApproval,
+			withoutBody((*Server).cancelApproval)),
 	}
 }
 
@@ -50,9 +51,11 @@ func (s *Server) getSettings(x *exchange) error {
 
 func wireSettings(s *directory.Settings) wire.Settings {
 	out := wire.Settings{
-		AddressRate: wire.Rate(s.AddressRate), SubjectRate: wire.Rate(s.SubjectRate), ContextRate: wire.Rate(s.ContextRate),
-		DecryptBudget: wireBudget(s.Budget), Approvals: make([]wire.ApprovalRule, 0, len(s.Approvals)),
-		DestroyWaitDays: int(s.DestroyWait / day.Milliseconds()), Revision: s.Revision, PasskeyRoles: toStrings(s.PasskeyRoles),
+		AddressRate: wire.Rate(s.AddressRate), SubjectRate: wire.Rate(s.SubjectRate),
+		ContextRate: wire.Rate(s.ContextRate), DecryptBudget: wireBudget(s.Budget),
+		Approvals:       make([]wire.ApprovalRule, 0, len(s.Approvals)),
+		DestroyWaitDays: int(s.DestroyWait / day.Milliseconds()), Revision: s.Revision,
+		PasskeyRoles: toStrings(s.PasskeyRoles),
 	}
 	for _, r := range s.Approvals {
 		out.Approvals = append(out.Approvals, wire.ApprovalRule{Act: string(r.Act), Approvers: int(r.Approvers)})
@@ -77,8 +80,9 @@ func parseBudget(b *wire.Budget) *directory.Budget {
 
 func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) error {
 	next := directory.Settings{
-		AddressRate: directory.Rate(in.AddressRate), SubjectRate: directory.Rate(in.SubjectRate), ContextRate: directory.Rate(in.ContextRate),
-		Budget: parseBudget(in.DecryptBudget), DestroyWait: int64(in.DestroyWaitDays) * day.Milliseconds(), Revision: in.Revision,
+		AddressRate: directory.Rate(in.AddressRate), SubjectRate: directory.Rate(in.SubjectRate),
+		ContextRate: directory.Rate(in.ContextRate), Budget: parseBudget(in.DecryptBudget),
+		DestroyWait: int64(in.DestroyWaitDays) * day.Milliseconds(), Revision: in.Revision,
 	}
 	if in.PasskeyRoles != nil {
 		next.PasskeyRoles = parseRoles(in.PasskeyRoles)
@@ -87,7 +91,9 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 		if r.Approvers < 1 || r.Approvers > directory.MaxApprovers {
 			return codec.InvalidField("approvals.approvers", "is not 1 to 10")
 		}
-		next.Approvals = append(next.Approvals, directory.ApprovalRule{Act: directory.Act(r.Act), Approvers: uint8(r.Approvers)})
+		next.Approvals = append(next.Approvals, directory.ApprovalRule{
+			Act: directory.Act(r.Act), Approvers: uint8(r.Approvers),
+		})
 	}
 	waiting, err := s.config.Engine.ChangeSettings(x.r.Context(), &x.call, next, in.Reason)
 	if err != nil {

@@ -57,7 +57,9 @@ func verifyResponse(res *engine.VerifyResult) wire.VerifyResponse {
 }
 
 func macRequest(in *wire.MACRequest) engine.MACRequest {
-	return engine.MACRequest{Key: in.Key, Message: in.Message, Customization: in.Customization, OutputBytes: in.OutputBytes}
+	return engine.MACRequest{
+		Key: in.Key, Message: in.Message, Customization: in.Customization, OutputBytes: in.OutputBytes,
+	}
 }
 
 func (s *Server) mac(x *exchange, in *wire.MACRequest) error {

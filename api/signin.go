@@ -68,12 +68,15 @@ func signInRoutes(l Limits) []route {
 	const v1 = "/api/v1/auth/"
 	return []route{
 		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"login", rights.Login, (*Server).login))),
-		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"invitations/accept", rights.AcceptInvitation, (*Server).acceptInvitation))),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"invitations/accept", rights.AcceptInvitation,
+			(*Server).acceptInvitation))),
 		open(getRoute(l, v1+"providers", rights.ListProviders, (*Server).listProviders)),
 		browser(loginPath+":provider", rights.BeginSignIn, (*Server).beginSignIn),
 		browser(CallbackPath+":provider", rights.FinishSignIn, (*Server).finishSignIn),
-		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device", rights.CreateDevice, withBody((*Server).createDevice)))),
-		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device/token", rights.RedeemDevice, (*Server).redeemDevice))),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device", rights.CreateDevice,
+			withBody((*Server).createDevice)))),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device/token", rights.RedeemDevice,
+			(*Server).redeemDevice))),
 		writeRoute(l, http.MethodPost, v1+"device/decide", rights.DecideDevice, withBody((*Server).decideDevice)),
 		getRoute(l, "/api/v1/device-requests/:code", rights.DecideDevice, (*Server).getDevice),
 	}
@@ -82,7 +85,8 @@ func signInRoutes(l Limits) []route {
 // respondSession responds with the token of a new session.
 func (x *exchange) respondSession(token string, info people.SessionInfo) error {
 	return x.respond(wire.SessionResponse{
-		Token: token, ExpiresAt: formatUnixMilli(info.Record.ExpiresAt), User: wireUser(info.User), PasskeyNeeded: string(info.Needs),
+		Token: token, ExpiresAt: formatUnixMilli(info.Record.ExpiresAt), User: wireUser(info.User),
+		PasskeyNeeded: string(info.Needs),
 	})
 }
 
@@ -98,8 +102,8 @@ var loginFields = []codec.Field{
 	{Name: "password", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
 }
 
-// login always makes a new session, whatever cookie comes with the request. A page of another site must not sign its visitor in
-// as somebody else.
+// login always makes a new session, whatever cookie comes with the request. A page of another site must not sign its
+// visitor in as somebody else.
 func (s *Server) login(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, loginFields); err != nil {
 		return err
@@ -212,8 +216,8 @@ func parseSignInOptions(raw string) (signin.BeginOptions, error) {
 	return o, nil
 }
 
-// finishSignIn takes a browser back from an identity provider and gives it a session. What its query holds beyond what is
-// needed is the provider's business.
+// finishSignIn takes a browser back from an identity provider and gives it a session. What its query holds beyond what
+// is needed is the provider's business.
 func (s *Server) finishSignIn(x *exchange) error {
 	http.SetCookie(x.w, signin.ClearCookie())
 	query, err := url.ParseQuery(x.r.URL.RawQuery)
@@ -232,8 +236,8 @@ func (s *Server) finishSignIn(x *exchange) error {
 		return err
 	}
 	identity := &people.Identity{
-		Provider: found.Provider, Tenant: found.Tenant, Issuer: found.Issuer, Subject: found.Subject, Email: found.Email,
-		Name: found.Name, Roles: parseRoles(found.Roles), Rules: s.config.Rules[found.Provider],
+		Provider: found.Provider, Tenant: found.Tenant, Issuer: found.Issuer, Subject: found.Subject,
+		Email: found.Email, Name: found.Name, Roles: parseRoles(found.Roles), Rules: s.config.Rules[found.Provider],
 	}
 	if hash, ok := auth.HashInvite(found.Invitation); ok {
 		identity.Invitation = &hash

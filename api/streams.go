@@ -85,8 +85,8 @@ func (x *exchange) runStream(
 	defer release()
 	t.x, t.control, t.idle = x, http.NewResponseController(x.w), x.server.config.Limits.StreamIdle
 	t.body = conn.ReadAhead{
-		Source: x.r.Body, Store: x.server.spool, Pool: x.server.spoolQuota, Owner: x.call.Caller(), OnProgress: t.extendDeadlines,
-		SetWriteTimeout: t.setWriteTimeout,
+		Source: x.r.Body, Store: x.server.spool, Pool: x.server.spoolQuota, Owner: x.call.Caller(),
+		OnProgress: t.extendDeadlines, SetWriteTimeout: t.setWriteTimeout,
 	}
 	defer t.body.Stop(func() { _ = t.control.SetReadDeadline(time.Unix(1, 0)) })
 	x.transfer = t
@@ -123,7 +123,8 @@ func (x *exchange) parseStreamRequest() (*engine.StreamRequest, error) {
 	switch values := h[associatedDataHeader]; len(values) {
 	case 0:
 	case 1:
-		if in.AssociatedData, err = codec.Base64.DecodeString(values[0]); err != nil || strings.ContainsAny(values[0], "\r\n") {
+		if in.AssociatedData, err = codec.Base64.DecodeString(values[0]); err != nil ||
+			strings.ContainsAny(values[0], "\r\n") {
 			return nil, invalidHeader(associatedDataHeader, codec.NotBase64)
 		}
 	default:
@@ -145,8 +146,8 @@ func parseStreamQuery(query string) (string, error) {
 	return given[0], nil
 }
 
-// transfer is a stream that is running: where the engine reads from and writes to. It keeps the deadlines of the connection
-// ahead of a stream that moves, in the place of those that bound a whole request.
+// transfer is a stream that is running: where the engine reads from and writes to. It keeps the deadlines of the
+// connection ahead of a stream that moves, in the place of those that bound a whole request.
 type transfer struct {
 	decrypts  bool
 	byteRange *engine.ByteRange // nil for all of it
@@ -161,8 +162,8 @@ type transfer struct {
 	lastByte      []byte // the last byte of a range
 }
 
-// Read reads from the body. What is read before the answer begins is held in memory by the engine, which is little for a
-// stream and all of a frame that is none: that much is counted like a body.
+// Read reads from the body. What is read before the answer begins is held in memory by the engine, which is little for
+// a stream and all of a frame that is none: that much is counted like a body.
 func (t *transfer) Read(p []byte) (int, error) {
 	t.extendDeadlines()
 	n, err := t.body.Read(p)
@@ -194,8 +195,8 @@ func (t *transfer) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// extendDeadlines resets the deadlines, unless that has just been done: for HTTP/2 it costs a turn of the connection's loop. So a stream
-// breaks off after the idle time or up to an eighth of it before.
+// extendDeadlines resets the deadlines, unless that has just been done: for HTTP/2 it costs a turn of the connection's
+// loop. So a stream breaks off after the idle time or up to an eighth of it before.
 func (t *transfer) extendDeadlines() {
 	const part = 8
 	now := time.Now()
@@ -221,8 +222,8 @@ func (t *transfer) setWriteTimeout(d time.Duration) {
 func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 	x := t.x
 	if t.bytesRead == 0 && (x.r.ProtoMajor != 1 || len(x.r.Header["Expect"]) > 0) {
-		// The client may wait to be asked for the body, which is read after the answer has begun. Of HTTP/2 the server does
-		// not tell; a client that does not wait ignores it.
+		// The client may wait to be asked for the body, which is read after the answer has begun. Of HTTP/2 the server
+		// does not tell; a client that does not wait ignores it.
 		x.w.WriteHeader(http.StatusContinue)
 	}
 	h := x.w.Header()
@@ -235,7 +236,8 @@ func (t *transfer) begin(info engine.StreamInfo) (io.Writer, error) {
 		x.status = http.StatusPartialContent
 		last := min(t.byteRange.To, info.Total) - 1
 		h["Content-Range"] = []string{
-			"bytes " + strconv.FormatInt(t.byteRange.From, 10) + "-" + strconv.FormatInt(last, 10) + "/" + strconv.FormatInt(info.Total, 10),
+			"bytes " + strconv.FormatInt(t.byteRange.From, 10) + "-" + strconv.FormatInt(last,
+				10) + "/" + strconv.FormatInt(info.Total, 10),
 		}
 		h["Content-Length"] = []string{strconv.FormatInt(info.Length, 10)}
 		h[receiptHeader] = []string{x.call.Receipt.String()}
@@ -295,8 +297,8 @@ const (
 	lingerHTTP2   = 100 * time.Millisecond
 )
 
-// linger reads for a moment what a client still sends whose stream was refused, so that it gets to know why. One that waits
-// to be asked for its stream is not asked.
+// linger reads for a moment what a client still sends whose stream was refused, so that it gets to know why. One that
+// waits to be asked for its stream is not asked.
 func (x *exchange) linger() {
 	asked := x.transfer != nil && x.transfer.bytesRead > 0 || len(x.r.Header["Expect"]) == 0
 	if !asked || x.r.ContentLength == 0 || (x.transfer != nil && x.transfer.body.EOF()) {
@@ -319,7 +321,8 @@ func (x *exchange) abort(err error) {
 	x.recordTraffic(0)
 	if !x.reusable && x.route.audited() {
 		// After a panic the record of the end is missing.
-		_ = x.server.config.Engine.Refuse(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(), err)
+		_ = x.server.config.Engine.Refuse(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(),
+			err)
 	}
 	log := x.server.config.Log.With("request_id", x.call.RequestID, "method", x.r.Method, "route", x.route.path)
 	if kind := fault.Of(err); kind == fault.Internal {

@@ -12,10 +12,10 @@ func (s *Server) listAlgorithms(x *exchange) error {
 		info := &list[i]
 		row := &info.Row
 		resp.Algorithms = append(resp.Algorithms, wire.Algorithm{
-			Name: string(row.Name), Class: row.Class.String(), KeyBits: int(row.KeyBits), SecurityBits: int(row.SecurityBits),
-			QuantumSafe: row.QuantumSafe, Source: row.Source, ApprovedAlgorithm: row.Approval.String(), RunsIn: row.Runs.String(),
-			ValidatedModule: info.Validated, TokenKeys: info.Token, Protect: info.Protect, Process: info.Process,
-			MaxPlaintext: row.MaxPlaintext,
+			Name: string(row.Name), Class: row.Class.String(), KeyBits: int(row.KeyBits),
+			SecurityBits: int(row.SecurityBits), QuantumSafe: row.QuantumSafe, Source: row.Source,
+			ApprovedAlgorithm: row.Approval.String(), RunsIn: row.Runs.String(), ValidatedModule: info.Validated,
+			TokenKeys: info.Token, Protect: info.Protect, Process: info.Process, MaxPlaintext: row.MaxPlaintext,
 		})
 	}
 	return x.respond(resp)
@@ -27,10 +27,10 @@ func (s *Server) getFIPSStatus(x *exchange) error {
 		return err
 	}
 	resp := wire.FIPSResponse{
-		Mode: status.Mode.String(), Module: status.Module, ModuleEnabled: status.ModuleEnabled, ModuleEnforced: status.Enforced,
-		ValidatedModule: status.Validated, ApprovedAlgorithms: status.Approved, Algorithms: status.Total,
-		OutsideModule: make([]string, 0, len(status.Outside)),
-		Token:         hsmValidationNotice,
+		Mode: status.Mode.String(), Module: status.Module, ModuleEnabled: status.ModuleEnabled,
+		ModuleEnforced: status.Enforced, ValidatedModule: status.Validated, ApprovedAlgorithms: status.Approved,
+		Algorithms: status.Total, OutsideModule: make([]string, 0, len(status.Outside)),
+		Token: hsmValidationNotice,
 	}
 	for _, name := range status.Outside {
 		resp.OutsideModule = append(resp.OutsideModule, string(name))

@@ -29,8 +29,10 @@ func tenantRoutes(l Limits) []route {
 	one := tenantsPath + "/:tenant"
 	return []route{
 		listRoute(l, tenantsPath, rights.ListTenants, (*Server).listTenants),
-		withSecretResponse(writeRoute(l, http.MethodPost, tenantsPath, rights.CreateTenant, withBody((*Server).createTenant))),
-		withSecretResponse(writeRoute(l, http.MethodPost, one+"/invite", rights.CreateTenant, withOptionalBody((*Server).inviteOwner))),
+		withSecretResponse(writeRoute(l, http.MethodPost, tenantsPath, rights.CreateTenant,
+			withBody((*Server).createTenant))),
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/invite", rights.CreateTenant,
+			withOptionalBody((*Server).inviteOwner))),
 		writeRoute(l, http.MethodPost, one+"/disable", rights.DisableTenant, setTenantStatus(directory.Disabled)),
 		writeRoute(l, http.MethodPost, one+"/enable", rights.EnableTenant, setTenantStatus(directory.Enabled)),
 		writeRoute(l, http.MethodDelete, one, rights.DeleteTenant, withOptionalBody((*Server).deleteTenant)),
@@ -44,7 +46,8 @@ func (s *Server) listTenants(x *exchange) error {
 
 func wireTenant(t *directory.Tenant) wire.Tenant {
 	return wire.Tenant{
-		ID: t.ID, Name: t.Name, Status: t.Status.String(), CreatedAt: formatUnixMilli(t.CreatedAt), DeleteAt: formatOptionalTime(t.DeleteAt),
+		ID: t.ID, Name: t.Name, Status: t.Status.String(), CreatedAt: formatUnixMilli(t.CreatedAt),
+		DeleteAt: formatOptionalTime(t.DeleteAt),
 	}
 }
 
@@ -73,13 +76,15 @@ func (s *Server) inviteOwner(x *exchange, in *wire.InviteOwnerRequest) error {
 
 func wireInvitedTenant(t *directory.Tenant, i *directory.Invitation, code string) wire.InvitedTenant {
 	return wire.InvitedTenant{
-		Tenant: wireTenant(t), InvitationID: i.ID, InvitationCode: code, InvitationExpiresAt: formatUnixMilli(i.ExpiresAt),
+		Tenant: wireTenant(t), InvitationID: i.ID, InvitationCode: code,
+		InvitationExpiresAt: formatUnixMilli(i.ExpiresAt),
 	}
 }
 
 func setTenantStatus(status directory.Status) handler {
 	return withoutBody(func(s *Server, x *exchange) error {
-		return respondAs(x, wireTenant)(s.config.Engine.SetTenantStatus(x.r.Context(), &x.call, x.params.ByName("tenant"), status))
+		return respondAs(x, wireTenant)(s.config.Engine.SetTenantStatus(x.r.Context(), &x.call,
+			x.params.ByName("tenant"), status))
 	})
 }
 

@@ -42,7 +42,8 @@ func (x *exchange) recordTraffic(took time.Duration) {
 
 // Traffic is what a server has answered on one route since it started.
 type Traffic struct {
-	// Route is method and path as in openapi.yaml, with " (stream)" for requests that bring one; "other" is what no route takes.
+	// Route is method and path as in openapi.yaml, with " (stream)" for requests that bring one; "other" is what no
+	// route takes.
 	Route string
 	// Operation is what a route that works with data does, such as "encrypt" or "mac/verify"; empty for others.
 	Operation string
@@ -80,8 +81,11 @@ func (t *routeStats) snapshot(route, operation string) Traffic {
 
 // signInMethods maps the actions that complete a sign-in to the name of the method.
 var signInMethods = map[rights.Action]string{
-	rights.Login: "password", rights.FinishSignIn: "provider", rights.RedeemDevice: "device", rights.AcceptInvitation: "invitation",
-	rights.ShowPasskey: "passkey",
+	rights.Login:            "password",
+	rights.FinishSignIn:     "provider",
+	rights.RedeemDevice:     "device",
+	rights.AcceptInvitation: "invitation",
+	rights.ShowPasskey:      "passkey",
 }
 
 // SignIns are the sign-ins of people in one way since the server started.
@@ -90,7 +94,8 @@ type SignIns struct {
 	Good, Denied, Failed uint64 // Failed by the fault of this node or cluster
 }
 
-// SignIns returns how people signed in, or tried to. Programs that ask whether their sign-in was approved by now are not counted.
+// SignIns returns how people signed in, or tried to. Programs that ask whether their sign-in was approved by now are
+// not counted.
 func (s *Server) SignIns() []SignIns {
 	var list []SignIns
 	for i := range s.routes {
@@ -147,6 +152,7 @@ type Held struct {
 func (s *Server) Held() []Held {
 	of := func(name string, p *quota.Pool) Held { return Held{name, p.Held(), p.Sum} }
 	return []Held{
-		of("connections", s.connections), of("request_memory_bytes", s.memory), of("streams", s.streams), of("spool_bytes", s.spoolQuota),
+		of("connections", s.connections), of("request_memory_bytes", s.memory), of("streams", s.streams),
+		of("spool_bytes", s.spoolQuota),
 	}
 }

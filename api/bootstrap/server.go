@@ -28,7 +28,8 @@ type Setup interface {
 	SetupPlace(context.Context) (wire.SetupPlace, error)
 	// CheckFirstRun tries the answers of a first run and keeps nothing.
 	CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error)
-	// FirstRun makes the node. Until the record is confirmed, the same answers give the same record and others begin again.
+	// FirstRun makes the node. Until the record is confirmed, the same answers give the same record and others begin
+	// again.
 	FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecord, error)
 	ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error
 	// JoinCluster begins to join, or says how far that has come.
@@ -42,7 +43,7 @@ type Config struct {
 	// Setup makes the node when it is unprovisioned, Unseal opens its token when it is sealed.
 	Setup  Setup
 	Unseal func(context.Context, *wire.UnsealRequest) error
-	// Pages makes what browsers are shown, as in Config. Nil is nothing.
+	// Pages makes what browsers are shown, as in api.Config. Nil is nothing.
 	Pages func(api http.Handler) (http.Handler, error)
 	TLS   *tls.Config
 	Log   *slog.Logger

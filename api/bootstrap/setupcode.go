@@ -27,8 +27,9 @@ func Readable() string {
 	return b.String()
 }
 
-// SetupCode is a secret that the machine of a node shows to those who administer it. Its zero value holds for nobody. Goroutines may share it.
-// Nobody guesses 100 bits, so wrong tries are not counted: whoever could use them up would keep a node closed.
+// SetupCode is a secret that the machine of a node shows to those who administer it. Its zero value holds for nobody.
+// Goroutines may share it. Nobody guesses 100 bits, so wrong tries are not counted: whoever could use them up would
+// keep a node closed.
 type SetupCode struct {
 	hash atomic.Pointer[[sha256.Size]byte]
 }

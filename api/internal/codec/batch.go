@@ -15,7 +15,8 @@ type ItemReference struct {
 }
 
 var errBatchTooLarge = &fault.Error{
-	Kind: fault.TooLarge, Op: "api.batch", Detail: "the batch has more than " + strconv.Itoa(engine.MaxBatch) + " items",
+	Kind: fault.TooLarge, Op: "api.batch",
+	Detail: "the batch has more than " + strconv.Itoa(engine.MaxBatch) + " items",
 	Fields: []fault.Field{{Name: "items", Detail: "at most " + strconv.Itoa(engine.MaxBatch) + " are taken at once"}},
 }
 
@@ -40,7 +41,8 @@ func (d *Decoder) readItems(f *Field) error {
 			return prefixFields(f.Name+"["+strconv.Itoa(len(d.Batch))+"]", err)
 		}
 		if !d.addItem(f, &values) {
-			return prefixFields(f.Name+"["+strconv.Itoa(len(d.Batch))+"]", InvalidField("id", "cannot be used together with reference"))
+			return prefixFields(f.Name+"["+strconv.Itoa(len(d.Batch))+"]",
+				InvalidField("id", "cannot be used together with reference"))
 		}
 	}
 	if _, err := d.reader.ReadToken(); err != nil {
@@ -58,7 +60,9 @@ func (d *Decoder) addItem(f *Field, values *[maxFields]Value) bool {
 	if named == itemID && values[itemReference].present {
 		return false
 	}
-	d.Batch = append(d.Batch, engine.BatchItem{Data: values[itemData].Bytes, AssociatedData: values[itemAssociatedData].Bytes})
+	d.Batch = append(d.Batch, engine.BatchItem{
+		Data: values[itemData].Bytes, AssociatedData: values[itemAssociatedData].Bytes,
+	})
 	d.References = append(d.References, ItemReference{f.itemFields[named].Name, values[named].Bytes})
 	return true
 }

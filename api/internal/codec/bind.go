@@ -26,8 +26,8 @@ type wireField struct {
 // wireFieldCache maps each wire type (reflect.Type) to its members ([]wireField).
 var wireFieldCache sync.Map
 
-// wireFieldsOf returns the members of a wire type, those of embedded types included. A member is required unless its tag lets it
-// be omitted.
+// wireFieldsOf returns the members of a wire type, those of embedded types included. A member is required unless its
+// tag lets it be omitted.
 func wireFieldsOf(t reflect.Type) []wireField {
 	if known, ok := wireFieldCache.Load(t); ok {
 		return known.([]wireField)
@@ -71,8 +71,9 @@ var maxLengths = map[string]int{
 	"after":               4 << 10, // it has a place for each node
 }
 
-// DecodeInto decodes a body into a wire type that it points to. It may change the body. Errors are those of DecodeFields, and fields of
-// inner objects are named by their place, such as keys[2].version. Byte strings stay in the arena.
+// DecodeInto decodes a body into a wire type that it points to. It may change the body. Errors are those of
+// DecodeFields, and fields of inner objects are named by their place, such as keys[2].version. Byte strings stay in the
+// arena.
 func (d *Decoder) DecodeInto(body []byte, to any) error {
 	if err := d.begin(body); err != nil {
 		return err

@@ -44,9 +44,9 @@ type Value struct {
 	Bytes   []byte // valid until the exchange ends
 }
 
-// Decoder reads JSON objects. It refuses what a lenient reader would guess at: unknown and repeated members, other letter
-// case, null for what is required, trailing data and text that is not UTF-8 (RFC 8725 asks the same of tokens). Byte strings are decoded
-// straight from the body, without a copy of their base64 text.
+// Decoder reads JSON objects. It refuses what a lenient reader would guess at: unknown and repeated members, other
+// letter case, null for what is required, trailing data and text that is not UTF-8 (RFC 8725 asks the same of tokens).
+// Byte strings are decoded straight from the body, without a copy of their base64 text.
 //
 // DecodeFields reads flat bodies and batches, which are the most frequent, without allocating per field, and has a
 // fast path for typical input (scan.go). DecodeInto (bind.go) reads all other bodies into their wire types by the same
@@ -281,8 +281,8 @@ func indexOf(fields []Field, name []byte) int {
 	return -1
 }
 
-// CheckMediaType accepts JSON: application/json, no media type at all, and application/x-www-form-urlencoded, which curl -d
-// sends by default. There is no form to confuse it with: the body must be a JSON object either way, and
+// CheckMediaType accepts JSON: application/json, no media type at all, and application/x-www-form-urlencoded, which
+// curl -d sends by default. There is no form to confuse it with: the body must be a JSON object either way, and
 // requests with a cookie must come from this site.
 func CheckMediaType(h http.Header) error {
 	if len(h["Content-Encoding"]) > 0 {

@@ -6,9 +6,9 @@ import (
 	"cryptoserve/engine"
 )
 
-// scanner goes through a body as programs usually write it: the members that are wanted, each once, with strings that have no escapes. It stops at
-// anything else, be it right or wrong. What it takes the strict reader takes, too, with the same values: the tests that compare that one with other
-// readers go through both.
+// scanner goes through a body as programs usually write it: the members that are wanted, each once, with strings that
+// have no escapes. It stops at anything else, be it right or wrong. What it takes the strict reader takes, too, with
+// the same values: the tests that compare that one with other readers go through both.
 type scanner struct{ rest []byte }
 
 // scan reads a usual body into d.Values. It returns false for one that the strict reader has to judge.

@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/access/quota"
 )
 
-// listener counts the connections that it accepts. When there are too many, it closes the longest idle one of the network that
-// has the most, so that a new client is always served. Close may be called repeatedly, since both Shutdown and http.Server call
-// it.
+// listener counts the connections that it accepts. When there are too many, it closes the longest idle one of the
+// network that has the most, so that a new client is always served. Close may be called repeatedly, since both Shutdown
+// and http.Server call it.
 type listener struct {
 	net.Listener
 	connections *quota.Pool // shared by the listeners of a server
@@ -39,7 +39,8 @@ func (l *listener) Accept() (net.Conn, error) {
 		}
 		c := &Conn{Conn: raw}
 		c.Hold.End = c.evict
-		if err := l.connections.Take(&c.Hold, &quota.Caller{Network: quota.NetworkOf(raw.RemoteAddr().String())}, 1); err != nil {
+		caller := quota.Caller{Network: quota.NetworkOf(raw.RemoteAddr().String())}
+		if err := l.connections.Take(&c.Hold, &caller, 1); err != nil {
 			l.onReject(err)
 			_ = raw.Close()
 			continue
@@ -60,8 +61,8 @@ type Conn struct {
 	busy int // requests that the node works for
 }
 
-// AddBusy records that work on a request has started (n = 1) or finished (n = -1). While it works for any, the
-// connection is not idle, however little moves.
+// AddBusy records that work on a request has started (n = 1) or finished (n = -1). While any request is in
+// progress, the connection does not count as idle.
 func (c *Conn) AddBusy(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

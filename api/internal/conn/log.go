@@ -7,8 +7,8 @@ import (
 	"log/slog"
 )
 
-// ServerLog returns the logger of http.Server. Failed handshakes are logged at debug level: port scans and load balancers cause
-// many.
+// ServerLog returns the logger of http.Server. Failed handshakes are logged at debug level: port scans and load
+// balancers cause many.
 func ServerLog(l *slog.Logger) *log.Logger {
 	return log.New(logWriter{l}, "", 0)
 }

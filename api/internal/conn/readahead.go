@@ -12,9 +12,9 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// stallThreshold is how long a client may stop reading before the rest of its stream is read ahead. Some clients, such as those of
-// Python's and Java's standard libraries, write the whole request before they read: without read-ahead, both sides would wait
-// for each other.
+// stallThreshold is how long a client may stop reading before the rest of its stream is read ahead. Some clients, such
+// as those of Python's and Java's standard libraries, write the whole request before they read: without read-ahead,
+// both sides would wait for each other.
 const stallThreshold = time.Second
 
 // fullSpoolTimeout is how long a stalled client has to start reading once the spool is full.
@@ -138,8 +138,9 @@ func (a *ReadAhead) pump(q *spool.Queue) error {
 }
 
 // ErrStalled is the error for a client that does not read its response although the spool is full.
-var ErrStalled = fault.New(fault.Malformed, "api.stream", "the client sends its whole stream before it takes any of the answer, "+
-	"and the node has no room for so much: read while you send, as curl and this product's SDK do, or send less at once")
+var ErrStalled = fault.New(fault.Malformed, "api.stream",
+	"the client sends its whole stream before it takes any of the answer, and the node has no room for so much: "+
+		"read while you send, as curl and this product's SDK do, or send less at once")
 
 // Stop waits until nothing reads from the connection, and releases the spool. interrupt ends a read that waits.
 func (a *ReadAhead) Stop(interrupt func()) {

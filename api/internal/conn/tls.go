@@ -5,9 +5,9 @@ import "crypto/tls"
 // TLSConfig returns the TLS settings of the API: TLS 1.3, HTTP/2 and HTTP/1.1, and the certificate that getCertificate
 // gives for each handshake. With allow12 it also takes TLS 1.2 with forward secrecy and an AEAD (RFC 9325 section 4.2).
 //
-// With clientCertificates it asks each client for a certificate, of which the handshake proves no more than that the client
-// has its private key: what it is worth is decided for each request (auth.Verifier.Certificate). A client without one is
-// served all the same.
+// With clientCertificates it asks each client for a certificate, of which the handshake proves no more than that the
+// client has its private key: what it is worth is decided for each request (auth.Verifier.Certificate). A client
+// without one is served all the same.
 func TLSConfig(
 	allow12, clientCertificates bool, getCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error),
 ) *tls.Config {

@@ -23,8 +23,8 @@ func IncidentPlan(p *incident.Plan, done bool) wire.IncidentPlan {
 		return out
 	}
 	return wire.IncidentPlan{
-		Incident: p.Incident, ID: p.ID, Name: p.Name, Done: done, Plan: p.Digest(), Ends: items(p.Ends), Stays: items(p.Stays),
-		ToDo: items(p.ToDo),
+		Incident: p.Incident, ID: p.ID, Name: p.Name, Done: done, Plan: p.Digest(), Ends: items(p.Ends),
+		Stays: items(p.Stays), ToDo: items(p.ToDo),
 	}
 }
 
@@ -41,7 +41,8 @@ func changedIncidentPlan(err error) *wire.IncidentPlan {
 // OperationPlan converts the plan of a destructive operation to its wire type, for a response or a problem document.
 func OperationPlan(p *danger.Plan) wire.ActPlan {
 	out := wire.ActPlan{
-		Act: p.Act, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)), Approvers: p.Approvers, Plan: p.Digest(),
+		Act: p.Act, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)),
+		Approvers: p.Approvers, Plan: p.Digest(),
 	}
 	for _, e := range p.Effects {
 		out.Effects = append(out.Effects, e.Text)

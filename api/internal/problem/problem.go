@@ -85,19 +85,22 @@ var (
 	}
 	ErrMediaType = &httpError{
 		mapping{http.StatusUnsupportedMediaType, "The media type is not supported", ""}, "unsupported-media-type",
-		fault.New(fault.Malformed, "api.body", "the body must be application/json in UTF-8, without a content encoding"),
+		fault.New(fault.Malformed, "api.body",
+			"the body must be application/json in UTF-8, without a content encoding"),
 	}
 	ErrLengthRequired = &httpError{
 		mapping{http.StatusLengthRequired, "The length of the body is required", ""}, "length-required",
-		fault.New(fault.Malformed, "api.stream", "a range needs the Content-Length of the whole stream that it is a part of"),
+		fault.New(fault.Malformed, "api.stream",
+			"a range needs the Content-Length of the whole stream that it is a part of"),
 	}
 	ErrHeadersTooLarge = &httpError{
 		mapping{http.StatusRequestHeaderFieldsTooLarge, "The headers are too large", ""}, "headers-too-large",
-		fault.New(fault.TooLarge, "api.header", "the request line and the headers are too large together: bring associated data in a JSON "+
-			"body, and look for cookies and tokens that grew"),
+		fault.New(fault.TooLarge, "api.header", "the request line and the headers are too large together: "+
+			"bring associated data in a JSON body, and look for cookies and tokens that grew"),
 	}
-	ErrCrossOrigin = fault.New(fault.Forbidden, "api.origin", "a page of another site may not use the browser's session")
-	ErrRange       = &httpError{
+	ErrCrossOrigin = fault.New(fault.Forbidden, "api.origin",
+		"a page of another site may not use the browser's session")
+	ErrRange = &httpError{
 		mapping{http.StatusRequestedRangeNotSatisfiable, "There is no such range", ""}, "range-not-satisfiable",
 		fault.New(fault.Malformed, "api.stream", "the range begins behind the end of the plaintext"),
 	}
@@ -114,8 +117,8 @@ func Of(err error) wire.Problem {
 		r, code = h.mapping, h.code
 	}
 	p := wire.Problem{
-		Type: typePrefix + code, Title: r.title, Status: r.status, Detail: r.detail, Code: code, Retryable: kind.Retryable(),
-		Plan: changedIncidentPlan(err), ActPlan: changedOperationPlan(err),
+		Type: typePrefix + code, Title: r.title, Status: r.status, Detail: r.detail, Code: code,
+		Retryable: kind.Retryable(), Plan: changedIncidentPlan(err), ActPlan: changedOperationPlan(err),
 	}
 	if e, ok := errors.AsType[*fault.Error](err); ok && r.detail == "" && e.Kind == kind {
 		p.Detail = redact.Text(e.Detail) // which may repeat what was typed
@@ -131,14 +134,19 @@ func DeviceLoginError(err error) error {
 	switch {
 	case errors.Is(err, people.ErrDevicePending):
 		return &httpError{
-			mapping{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending", people.ErrDevicePending,
+			mapping{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending",
+			people.ErrDevicePending,
 		}
 	case errors.Is(err, people.ErrDeviceSlowDown):
-		return &httpError{mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", people.ErrDeviceSlowDown}
+		return &httpError{
+			mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", people.ErrDeviceSlowDown,
+		}
 	case errors.Is(err, people.ErrDeviceExpired):
 		return &httpError{mapping{http.StatusBadRequest, "The sign-in is over", ""}, "expired", people.ErrDeviceExpired}
 	case errors.Is(err, people.ErrDeviceDenied):
-		return &httpError{mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", people.ErrDeviceDenied}
+		return &httpError{
+			mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", people.ErrDeviceDenied,
+		}
 	default:
 		return err
 	}
