@@ -23,14 +23,14 @@ func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (s
 		return secret.Bytes{}, err
 	}
 	if _, err := k.curve.ecdh.NewPublicKey(peer); err != nil {
-		return secret.Bytes{}, field(op, "peer_public_key", "it is not an uncompressed point on the curve of "+string(name))
+		return secret.Bytes{}, fieldError(op, "peer_public_key", "it is not an uncompressed point on the curve of "+string(name))
 	}
 	var out []byte
 	err = t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, k); err != nil {
+		if err := t.checkSupported(op, k); err != nil {
 			return err
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *heldKey) error {
+		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
 			out, err = t.agree(s, k.curve, held.handle, peer)
 			return err
 		})
@@ -44,7 +44,7 @@ func (t *Token) Agree(ctx context.Context, name algs.Name, blob, peer []byte) (s
 // agree is C_DeriveKey with CKM_ECDH1_DERIVE and no KDF. The result is a session object that can be read, and is deleted.
 func (t *Token) agree(s *session, c *curve, h pkcs11.ObjectHandle, peer []byte) (out []byte, err error) {
 	mechanism := p11.Mechanism{Type: pkcs11.CKM_ECDH1_DERIVE, ECDH: pkcs11.NewECDH1DeriveParams(pkcs11.CKD_NULL, nil, peer)}
-	derived, err := t.module.DeriveKey(s.handle, mechanism, h, append(encode(usages(secretUsages)),
+	derived, err := t.module.DeriveKey(s.handle, mechanism, h, append(encodeAttributes(usages(secretUsages)),
 		pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY),
 		pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_GENERIC_SECRET),
 		pkcs11.NewAttribute(pkcs11.CKA_VALUE_LEN, c.bytes),
@@ -55,7 +55,7 @@ func (t *Token) agree(s *session, c *curve, h pkcs11.ObjectHandle, peer []byte) 
 	if err != nil {
 		return nil, err
 	}
-	out, err = read(t.module, s, derived, pkcs11.CKA_VALUE)
+	out, err = readAttribute(t.module, s, derived, pkcs11.CKA_VALUE)
 	if derr := t.destroy(s, derived); err == nil {
 		err = derr
 	}

@@ -70,20 +70,20 @@ func BenchmarkSignDigest(b *testing.B) {
 	r := newToken(b)
 	h := hashes[algs.SHA256]
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.ECDSAP384, algs.RSAPSS2048, algs.RSAPSS3072} {
-		key, kind := r.newKey(b, name), kinds[name]
+		key, kind := r.newKey(b, name), keyKindsByName[name]
 		pub := key.parsed(b)
 		bare := func(s *session, loaded pkcs11.ObjectHandle) ([]byte, error) {
-			mechanism, input := kind.signs(h, testDigest[:])
+			mechanism, input := kind.signingInput(h, testDigest[:])
 			return r.module.Sign(s.handle, mechanism, loaded, input)
 		}
 		withLoaded := func(f func(*session, pkcs11.ObjectHandle) error) func(*testing.B) {
 			return func(b *testing.B) {
 				err := r.do(b.Context(), "bench", func(s *session) error {
-					keys, err := r.loaded("bench")
+					keys, err := r.loadedKeys("bench")
 					if err != nil {
 						return err
 					}
-					loaded, err := r.module.UnwrapKey(s.handle, keyWrap(), kind.wrapping(&keys.masterKeys), key.blob, kind.unwrapTemplate())
+					loaded, err := r.module.UnwrapKey(s.handle, keyWrap(), kind.wrappingKey(&keys.masterKeys), key.blob, kind.unwrapTemplate())
 					if err != nil {
 						return err
 					}

@@ -15,7 +15,7 @@ var ErrPINKept = errors.New("the token has its former PIN")
 
 // CheckPIN logs the user in to the token with the PIN of the configuration, once, and out again. ErrPIN is in the chain of a refusal.
 func CheckPIN(c Config) error {
-	return c.loggedIn("hsm.CheckPIN", func(p11.Module, *connection) error { return nil })
+	return c.withLogin("hsm.CheckPIN", func(p11.Module, *connection) error { return nil })
 }
 
 // ChangePIN gives the user of a token another PIN. Between the login with the PIN of the configuration and the change it calls ready, whose
@@ -24,18 +24,18 @@ func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 	const op = "hsm.ChangePIN"
 	begun := false
 	c.soPIN = next // so that no line of the log has it
-	err := c.loggedIn(op, func(m p11.Module, conn *connection) error {
+	err := c.withLogin(op, func(m p11.Module, conn *connection) error {
 		if err := ready(); err != nil {
 			return err
 		}
 		begun = true
 		err := m.SetPIN(conn.sessions[0], c.PIN.Reveal(), next.Reveal())
 		if err == nil {
-			c.accept(next)
+			c.markPINAccepted(next)
 			return nil
 		}
-		if !refusesPIN(err) {
-			return fault.Wrap(fault.HSMUnavailable, op, "the token did not say whether it has taken the new PIN", describe(op, err))
+		if !pinChangeRejected(err) {
+			return fault.Wrap(fault.HSMUnavailable, op, "the token did not say whether it has taken the new PIN", toFault(op, err))
 		}
 		return fault.Wrap(fault.Malformed, op, "the token does not take the new PIN: see its manual for length and characters", errors.Join(ErrPINKept, err))
 	})
@@ -45,10 +45,10 @@ func ChangePIN(c Config, next secret.Bytes, ready func() error) error {
 	return err
 }
 
-// refusesPIN reports whether an error of C_SetPIN says that the token has looked at the call and changed nothing. After any other one it may
+// pinChangeRejected reports whether an error of C_SetPIN says that the token has looked at the call and changed nothing. After any other one it may
 // have the new PIN: a device on the network can lose its connection before it answers.
-func refusesPIN(err error) bool {
-	code, row, _ := lookUp(err)
+func pinChangeRejected(err error) bool {
+	code, row, _ := lookUpCKR(err)
 	switch code {
 	case pkcs11.CKR_CANCEL, pkcs11.CKR_FUNCTION_CANCELED: // at some point of its work
 		return false
@@ -57,13 +57,13 @@ func refusesPIN(err error) bool {
 	}
 }
 
-// loggedIn calls f with a session of the user.
-func (c Config) loggedIn(op string, f func(p11.Module, *connection) error) error {
+// withLogin calls f with a session of the user.
+func (c Config) withLogin(op string, f func(p11.Module, *connection) error) error {
 	c, err := c.withDefaults()
 	if err != nil {
 		return err
 	}
-	m, _, err := c.module(nil)
+	m, _, err := c.loadModule(nil)
 	if err != nil {
 		return err
 	}
@@ -71,5 +71,5 @@ func (c Config) loggedIn(op string, f func(p11.Module, *connection) error) error
 	if err != nil {
 		return err
 	}
-	return errors.Join(f(m, conn), describe(op, finalizeQuietly(m)))
+	return errors.Join(f(m, conn), toFault(op, finalizeQuietly(m)))
 }

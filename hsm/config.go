@@ -74,24 +74,24 @@ type Config struct {
 // DefaultSessions is how many calls to the token run at once unless Config or the profile says otherwise.
 const DefaultSessions = 8
 
-// defaultLimit bounds a call to the module unless Config says otherwise.
-const defaultLimit = 10 * time.Second
+// defaultCallTimeout bounds a call to the module unless Config says otherwise.
+const defaultCallTimeout = 10 * time.Second
 
 const (
-	maxLabel     = 32 // CK_TOKEN_INFO.label, PKCS#11 v2.40 section 3.2
-	maxNodeLabel = 64
-	maxSessions  = 1024
-	maxKeys      = 65536
+	maxTokenLabelBytes = 32 // CK_TOKEN_INFO.label, PKCS#11 v2.40 section 3.2
+	maxNodeLabelBytes  = 64
+	maxSessions        = 1024
+	maxUnwrappedKeys   = 65536
 )
 
-var nodeLabels = regexp.MustCompile(`^` + LabelNode + `(-[a-z0-9-]+)?$`)
+var nodeLabelPattern = regexp.MustCompile(`^` + LabelNode + `(-[a-z0-9-]+)?$`)
 
 // specs returns the keys of a token of this profile, with the label of this node's key. Without transfers the master key stays in
 // its token for good.
-func (c *Config) specs(p *Profile) []spec {
-	own := slices.Clone(specs)
+func (c *Config) specs(p *Profile) []keySpec {
+	own := slices.Clone(keySpecs)
 	if !p.Wraps() {
-		own = slices.DeleteFunc(own, func(s spec) bool { return s.label == LabelWrapPrivate || s.label == LabelWrapSecret })
+		own = slices.DeleteFunc(own, func(s keySpec) bool { return s.label == LabelWrapPrivate || s.label == LabelWrapSecret })
 	}
 	for i := range own {
 		if own[i].label == LabelNode {
@@ -128,7 +128,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.ProbeInterval = time.Second
 	}
 	if c.Limit == 0 {
-		c.Limit = defaultLimit
+		c.Limit = defaultCallTimeout
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()
@@ -140,14 +140,14 @@ func (c Config) withDefaults() (Config, error) {
 	if err := checkLabel(c.TokenLabel); err != nil {
 		problems = append(problems, err)
 	}
-	if !nodeLabels.MatchString(c.NodeLabel) || len(c.NodeLabel) > maxNodeLabel {
+	if !nodeLabelPattern.MatchString(c.NodeLabel) || len(c.NodeLabel) > maxNodeLabelBytes {
 		problems = append(problems, errors.New("the label of the node key is neither cs-node nor cs-node- with a suffix of lower-case "+
 			"letters, digits and hyphens, 64 bytes in all"))
 	}
 	if c.Sessions < 0 || c.Sessions > maxSessions {
 		problems = append(problems, errors.New("the number of sessions is not between 0 and 1024"))
 	}
-	if c.UnwrappedKeys < 1 || c.UnwrappedKeys > maxKeys {
+	if c.UnwrappedKeys < 1 || c.UnwrappedKeys > maxUnwrappedKeys {
 		problems = append(problems, errors.New("the number of unwrapped keys is not between 1 and 65536"))
 	}
 	if c.Wait < 0 || c.ProbeInterval < 0 || c.Limit < 0 {
@@ -160,7 +160,7 @@ func (c Config) withDefaults() (Config, error) {
 }
 
 func checkLabel(label string) error {
-	if label == "" || len(label) > maxLabel || strings.TrimSpace(label) != label || strings.ContainsRune(label, 0) {
+	if label == "" || len(label) > maxTokenLabelBytes || strings.TrimSpace(label) != label || strings.ContainsRune(label, 0) {
 		return errors.New("the token's label must have 1 to 32 bytes and no space at either end")
 	}
 	return nil

@@ -25,19 +25,19 @@ type connection struct {
 	sessions   []pkcs11.SessionHandle
 }
 
-// module returns the PKCS#11 module, behind the fault injector of a test if there is one, and its process, nil if that is this one.
+// loadModule returns the PKCS#11 module, behind the fault injector of a test if there is one, and its process, nil if that is this one.
 // lost is called when the process ends by itself.
-func (c *Config) module(lost func(error)) (m p11.Module, process *subprocess.Client, err error) {
+func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess.Client, err error) {
 	if c.InProcess {
 		library, err := p11.LoadWith(c.Module, c.parameters())
 		if err != nil {
-			return nil, nil, notLoaded("hsm.Config", err)
+			return nil, nil, moduleLoadError("hsm.Config", err)
 		}
 		m = library
 	} else {
 		process = subprocess.New(subprocess.Config{
 			Module: c.Module, Parameters: c.parameters(), Env: c.Env,
-			Limit: c.Limit, Log: c.Log, Hide: []secret.Bytes{c.PIN, c.soPIN}, Lost: lost,
+			Timeout: c.Limit, Log: c.Log, Redact: []secret.Bytes{c.PIN, c.soPIN}, OnExit: lost,
 		})
 		m = process
 	}
@@ -47,7 +47,7 @@ func (c *Config) module(lost func(error)) (m p11.Module, process *subprocess.Cli
 	return m, process, nil
 }
 
-func notLoaded(op string, err error) error {
+func moduleLoadError(op string, err error) error {
 	return fault.Wrap(fault.HSMUnavailable, op, "the PKCS#11 module cannot be loaded; check its path", err)
 }
 
@@ -55,9 +55,9 @@ func initialize(m p11.Module, op string) error {
 	err := m.Initialize()
 	var load *subprocess.LoadError
 	if errors.As(err, &load) {
-		return notLoaded(op, err)
+		return moduleLoadError(op, err)
 	}
-	return describe(op, err)
+	return toFault(op, err)
 }
 
 // connect initialises the module, finds the token, opens n sessions and logs in; zero is as many as the configuration and the profile
@@ -65,7 +65,7 @@ func initialize(m p11.Module, op string) error {
 // or says that the next wrong one would lock it.
 func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	const op = "hsm.connect"
-	if err := c.mayTryPIN(op, 0); err != nil {
+	if err := c.checkPINAttempt(op, 0); err != nil {
 		return nil, err
 	}
 	if err := initialize(m, op); err != nil {
@@ -73,7 +73,7 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, describe(op, finalizeQuietly(m)))
+			err = errors.Join(err, toFault(op, finalizeQuietly(m)))
 		}
 	}()
 
@@ -84,12 +84,12 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	if err := checkLoginFlags(op, info.Flags); err != nil {
 		return nil, err
 	}
-	profile, err := c.profile(m, info)
+	profile, err := c.selectProfile(m, info)
 	if err != nil {
-		return nil, describe(op, err)
+		return nil, toFault(op, err)
 	}
 	if n == 0 {
-		n = c.sessions(profile, info) + setAside
+		n = c.sessionCount(profile, info) + reservedSessions
 	}
 	if err := checkSessions(op, info, n); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	conn := &connection{slot: slot, profile: profile, mechanisms: map[uint]bool{}}
 	mechanisms, err := m.GetMechanismList(slot)
 	if err != nil {
-		return nil, describe(op, err)
+		return nil, toFault(op, err)
 	}
 	for _, mech := range mechanisms {
 		conn.mechanisms[mech] = true
@@ -105,7 +105,7 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	for range n {
 		s, err := m.OpenSession(slot, sessionFlags)
 		if err != nil {
-			return nil, describe(op, err)
+			return nil, toFault(op, err)
 		}
 		conn.sessions = append(conn.sessions, s)
 	}
@@ -114,7 +114,7 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 
 // finalizeQuietly finalises a module and ignores errors, since its token may already be gone.
 func finalizeQuietly(m p11.Module) error {
-	if err := m.Finalize(); classOf(err) != classGone {
+	if err := m.Finalize(); classOf(err) != classUnavailable {
 		return err
 	}
 	return nil
@@ -124,14 +124,14 @@ func finalizeQuietly(m p11.Module) error {
 func findToken(m p11.Module, op, label string) (slot uint, info pkcs11.TokenInfo, err error) {
 	slots, err := m.GetSlotList(true)
 	if err != nil {
-		return 0, info, describe(op, err)
+		return 0, info, toFault(op, err)
 	}
 	found := 0
 	var others []string
 	for _, s := range slots {
 		ti, err := m.GetTokenInfo(s)
 		if err != nil {
-			return 0, info, describe(op, err)
+			return 0, info, toFault(op, err)
 		}
 		if ti.Flags&pkcs11.CKF_TOKEN_INITIALIZED == 0 {
 			continue
@@ -174,8 +174,8 @@ func checkLoginFlags(op string, flags uint) error {
 	}
 }
 
-// profile returns the configured profile, or that of the module's maker.
-func (c *Config) profile(m p11.Module, token pkcs11.TokenInfo) (*Profile, error) {
+// selectProfile returns the configured profile, or that of the module's maker.
+func (c *Config) selectProfile(m p11.Module, token pkcs11.TokenInfo) (*Profile, error) {
 	if c.Profile != nil {
 		return c.Profile, nil
 	}
@@ -186,14 +186,14 @@ func (c *Config) profile(m p11.Module, token pkcs11.TokenInfo) (*Profile, error)
 	return profileOf(info.ManufacturerID, token.ManufacturerID), nil
 }
 
-// sessions is how many calls may run at once.
-func (c *Config) sessions(p *Profile, token pkcs11.TokenInfo) int {
+// sessionCount is how many calls may run at once.
+func (c *Config) sessionCount(p *Profile, token pkcs11.TokenInfo) int {
 	if c.Sessions > 0 {
 		return c.Sessions
 	}
 	want := cmp.Or(p.Sessions, DefaultSessions)
-	if most, known := mostSessions(token); known {
-		want = max(1, min(want, most-setAside))
+	if most, known := sessionLimit(token); known {
+		want = max(1, min(want, most-reservedSessions))
 	}
 	return want
 }
@@ -206,8 +206,8 @@ func (c *Config) parameters() string {
 	return c.Parameters
 }
 
-// mostSessions returns the session limit of a token. Many report zero or all ones, which means unknown.
-func mostSessions(token pkcs11.TokenInfo) (most int, known bool) {
+// sessionLimit returns the session limit of a token. Many report zero or all ones, which means unknown.
+func sessionLimit(token pkcs11.TokenInfo) (most int, known bool) {
 	for _, n := range []uint{token.MaxSessionCount, token.MaxRwSessionCount} {
 		if n == pkcs11.CK_EFFECTIVELY_INFINITE || n > 1<<31 || known && int(n) >= most { // #nosec G115 -- bounded before
 			continue
@@ -219,7 +219,7 @@ func mostSessions(token pkcs11.TokenInfo) (most int, known bool) {
 
 // checkSessions refuses a token whose session limit is too low.
 func checkSessions(op string, token pkcs11.TokenInfo, want int) error {
-	if most, known := mostSessions(token); known && most < want {
+	if most, known := sessionLimit(token); known && most < want {
 		return fault.New(fault.Malformed, op, fmt.Sprintf("the token allows %d sessions and %d are wanted; configure fewer", most, want))
 	}
 	return nil
@@ -238,9 +238,9 @@ func login(m p11.Module, c *Config, op string, s pkcs11.SessionHandle, info pkcs
 	if err == nil {
 		return nil
 	}
-	_, row, _ := lookUp(err)
+	_, row, _ := lookUpCKR(err)
 	if row.class != classPIN {
-		return describe(op, err)
+		return toFault(op, err)
 	}
 	return fault.Wrap(fault.HSMUnavailable, op, "the token refused the PIN ("+row.name+
 		"); it was tried once and will not be tried again before a restart: correct the PIN first", errors.Join(ErrPIN, err))

@@ -30,7 +30,7 @@ func (t *Token) ExpandWith(ctx context.Context, generation uint32, info []byte, 
 	}
 	var out []byte
 	err := t.do(ctx, op, func(s *session) error {
-		keys, err := t.loaded(op)
+		keys, err := t.loadedKeys(op)
 		if err != nil {
 			return err
 		}

@@ -18,8 +18,8 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// hash is a hash function whose digests are signed.
-type hash struct {
+// hashSpec is a hash function whose digests are signed.
+type hashSpec struct {
 	host crypto.Hash
 	// arc is the last number of its object identifier 2.16.840.1.101.3.4.2.arc (RFC 8017 appendix A.2.4, RFC 8702).
 	arc int
@@ -27,7 +27,7 @@ type hash struct {
 	mechanism, mgf uint
 }
 
-var hashes = map[algs.Name]*hash{
+var hashes = map[algs.Name]*hashSpec{
 	algs.SHA224:     {crypto.SHA224, 4, pkcs11.CKM_SHA224, pkcs11.CKG_MGF1_SHA224},
 	algs.SHA256:     {crypto.SHA256, 1, pkcs11.CKM_SHA256, pkcs11.CKG_MGF1_SHA256},
 	algs.SHA384:     {crypto.SHA384, 2, pkcs11.CKM_SHA384, pkcs11.CKG_MGF1_SHA384},
@@ -54,28 +54,28 @@ func (t *Token) SignDigest(ctx context.Context, name algs.Name, blob, public []b
 		return nil, err
 	}
 	h := hashes[hashName]
-	if h == nil || k.use == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
+	if h == nil || k.mechanism == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
 		return nil, fault.New(fault.AlgorithmDisallowed, op, "the token does not sign digests of this hash with "+string(name))
 	}
 	if len(digest) != h.host.Size() {
-		return nil, field(op, "digest", fmt.Sprintf("a %s digest has %d bytes", hashName, h.host.Size()))
+		return nil, fieldError(op, "digest", fmt.Sprintf("a %s digest has %d bytes", hashName, h.host.Size()))
 	}
-	return t.signDigest(ctx, op, k, blob, h, digest, func(held *heldKey) (crypto.PublicKey, error) {
+	return t.signDigest(ctx, op, k, blob, h, digest, func(held *cachedKey) (crypto.PublicKey, error) {
 		pub, err := held.public(public)
-		if err != nil || !k.fits(pub) {
-			return nil, field(op, "public_key", "it is not the public key of a pair of "+string(name))
+		if err != nil || !k.matchesPublicKey(pub) {
+			return nil, fieldError(op, "public_key", "it is not the public key of a pair of "+string(name))
 		}
 		return pub, nil
 	})
 }
 
-// field is the error of one bad field of a request.
-func field(op, name, detail string) error {
+// fieldError is the error of one bad field of a request.
+func fieldError(op, name, detail string) error {
 	return &fault.Error{Kind: fault.Malformed, Op: op, Detail: detail, Fields: []fault.Field{{Name: name, Detail: detail}}}
 }
 
-// fits reports whether a public key is of this kind.
-func (k *kind) fits(pub crypto.PublicKey) bool {
+// matchesPublicKey reports whether a public key is of this kind.
+func (k *keyKind) matchesPublicKey(pub crypto.PublicKey) bool {
 	switch pub := pub.(type) {
 	case *ecdsa.PublicKey:
 		return k.curve != nil && pub.Curve == k.curve.elliptic
@@ -86,16 +86,16 @@ func (k *kind) fits(pub crypto.PublicKey) bool {
 	}
 }
 
-func (t *Token) signDigest(ctx context.Context, op string, k *kind, blob []byte, h *hash, digest []byte,
-	public func(*heldKey) (crypto.PublicKey, error)) (signature []byte, err error) {
-	mechanism, input := k.signs(h, digest)
+func (t *Token) signDigest(ctx context.Context, op string, k *keyKind, blob []byte, h *hashSpec, digest []byte,
+	public func(*cachedKey) (crypto.PublicKey, error)) (signature []byte, err error) {
+	mechanism, input := k.signingInput(h, digest)
 	var pub crypto.PublicKey
 	var generation uint64
 	err = t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, k); err != nil {
+		if err := t.checkSupported(op, k); err != nil {
 			return err
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *heldKey) error {
+		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
 			generation = held.generation
 			if pub, err = public(held); err != nil {
 				return err
@@ -109,15 +109,15 @@ func (t *Token) signDigest(ctx context.Context, op string, k *kind, blob []byte,
 	}
 	// Without a session: the token can work for others meanwhile.
 	if err := k.verify(pub, h, digest, signature); err != nil {
-		t.ring.lose(generation) // in case the token gave the handle to another key
+		t.ring.invalidate(generation) // in case the token gave the handle to another key
 		return nil, err
 	}
 	return signature, nil
 }
 
-// signs returns the mechanism by which a kind signs a digest, and what the token is given to sign.
-func (k *kind) signs(h *hash, digest []byte) (mechanism p11.Mechanism, input []byte) {
-	switch k.use {
+// signingInput returns the mechanism by which a kind signs a digest, and what the token is given to sign.
+func (k *keyKind) signingInput(h *hashSpec, digest []byte) (mechanism p11.Mechanism, input []byte) {
+	switch k.mechanism {
 	case pkcs11.CKM_RSA_PKCS:
 		return p11.Mechanism{Type: pkcs11.CKM_RSA_PKCS}, digestInfo(h, digest)
 	case pkcs11.CKM_RSA_PKCS_PSS:
@@ -131,7 +131,7 @@ func (k *kind) signs(h *hash, digest []byte) (mechanism p11.Mechanism, input []b
 }
 
 // digestInfo is the DER of DigestInfo, RFC 8017 section 9.2 step 2, with the parameters of its hashes: NULL.
-func digestInfo(h *hash, digest []byte) []byte {
+func digestInfo(h *hashSpec, digest []byte) []byte {
 	type algorithm struct {
 		ID         asn1.ObjectIdentifier
 		Parameters asn1.RawValue
@@ -147,7 +147,7 @@ func digestInfo(h *hash, digest []byte) []byte {
 }
 
 // verify checks a signature that the token made.
-func (k *kind) verify(pub crypto.PublicKey, h *hash, digest, signature []byte) (err error) {
+func (k *keyKind) verify(pub crypto.PublicKey, h *hashSpec, digest, signature []byte) (err error) {
 	switch pub := pub.(type) {
 	case *ecdsa.PublicKey:
 		der, err := k.curve.derSignature(signature)
@@ -156,7 +156,7 @@ func (k *kind) verify(pub crypto.PublicKey, h *hash, digest, signature []byte) (
 		}
 		return checkSignature(pub, digest, der)
 	case *rsa.PublicKey:
-		if k.use == pkcs11.CKM_RSA_PKCS_PSS {
+		if k.mechanism == pkcs11.CKM_RSA_PKCS_PSS {
 			err = rsa.VerifyPSS(pub, h.host, digest, signature, &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash})
 		} else {
 			err = rsa.VerifyPKCS1v15(pub, h.host, digest, signature)
@@ -166,6 +166,6 @@ func (k *kind) verify(pub crypto.PublicKey, h *hash, digest, signature []byte) (
 		}
 		return nil
 	default:
-		return errOtherKey
+		return errKeyMismatch
 	}
 }

@@ -26,8 +26,8 @@ var drills = []struct {
 	name  string
 	cause func(*Token, context.Context) error
 }{
-	{"the module's process is killed", signalled(syscall.SIGKILL)},
-	{"the module hangs", signalled(syscall.SIGSTOP)},
+	{"the module's process is killed", signalHelper(syscall.SIGKILL)},
+	{"the module hangs", signalHelper(syscall.SIGSTOP)},
 	{"every session and the login are lost", func(t *Token, ctx context.Context) error {
 		return t.exclusively(ctx, "hsm.Drill", func(all []*session) (err error) {
 			for _, s := range all {
@@ -38,8 +38,9 @@ var drills = []struct {
 	}},
 }
 
-// signalled sends a signal to the process of the module, and waits until that is noticed.
-func signalled(s syscall.Signal) func(*Token, context.Context) error {
+// signalHelper returns a fault that sends a signal to the PKCS#11 helper process and waits until the failure is
+// detected.
+func signalHelper(s syscall.Signal) func(*Token, context.Context) error {
 	return func(t *Token, ctx context.Context) error {
 		health := t.health.Load()
 		if err := t.process.Signal(s); err != nil {
@@ -71,9 +72,9 @@ func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 		if err := d.cause(t, ctx); err != nil {
 			return outages, fault.Wrap(fault.HSMUnavailable, op, "the fault could not be caused: "+d.name, err)
 		}
-		for err := t.works(ctx); err != nil; err = t.works(ctx) {
+		for err := t.checkOperational(ctx); err != nil; err = t.checkOperational(ctx) {
 			h := t.health.Load()
-			if ctx.Err() != nil || h.latched || h.closed {
+			if ctx.Err() != nil || h.pinRejected || h.closed {
 				return outages, fault.Wrap(fault.HSMUnavailable, op, "the token did not come back from this: "+d.name, err)
 			}
 			if h.down() {
@@ -93,8 +94,8 @@ func (t *Token) Drill(ctx context.Context) (outages []Outage, err error) {
 	return outages, nil
 }
 
-// works uses the master key, or the random generator of a token without one.
-func (t *Token) works(ctx context.Context) error {
+// checkOperational uses the master key, or the random generator of a token without one.
+func (t *Token) checkOperational(ctx context.Context) error {
 	if t.keys.Load() == nil {
 		_, err := t.Random(ctx, 1)
 		return err

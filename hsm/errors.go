@@ -10,23 +10,23 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// class is what a CKR code means for the next step.
-type class uint8
+// errorClass is what a CKR code means for the next step.
+type errorClass uint8
 
 const (
-	classNone       class = iota // no CKR code at all
-	classRequest                 // this call was wrong or not allowed; the token is well
-	classSession                 // this session is lost or in a bad state: replace it and try once more
-	classObject                  // a handle names nothing: ask whether the token is well
-	classUnspecific              // could be anything: ask whether the token is well
-	classGone                    // the token, the module or the login is gone: recover
-	classPIN                     // the PIN was refused: never try it again
+	classNone        errorClass = iota // no CKR code at all
+	classRequest                       // this call was wrong or not allowed; the token is well
+	classSession                       // this session is lost or in a bad state: replace it and try once more
+	classObject                        // a handle names nothing: ask whether the token is well
+	classUnspecific                    // could be anything: ask whether the token is well
+	classUnavailable                   // the token, the module or the login is gone: recover
+	classPIN                           // the PIN was refused: never try it again
 )
 
-// ckr is a row of the table of CKR codes: the code, its class, and the public detail.
-type ckr struct {
+// ckrInfo is a row of the table of CKR codes: the code, its class, and the public detail.
+type ckrInfo struct {
 	name  string
-	class class
+	class errorClass
 	kind  fault.Kind
 }
 
@@ -35,11 +35,11 @@ const (
 	internal    = fault.Internal
 )
 
-// ckrs has a row for each code of PKCS#11 v2.40 but CKR_OK. Codes outside it (vendor-defined ones) count as unspecific.
-var ckrs = map[pkcs11.Error]ckr{
+// ckrTable has a row for each code of PKCS#11 v2.40 but CKR_OK. Codes outside it (vendor-defined ones) count as unspecific.
+var ckrTable = map[pkcs11.Error]ckrInfo{
 	pkcs11.CKR_CANCEL:                           {"CKR_CANCEL", classRequest, unavailable},
 	pkcs11.CKR_HOST_MEMORY:                      {"CKR_HOST_MEMORY", classUnspecific, unavailable},
-	pkcs11.CKR_SLOT_ID_INVALID:                  {"CKR_SLOT_ID_INVALID", classGone, unavailable},
+	pkcs11.CKR_SLOT_ID_INVALID:                  {"CKR_SLOT_ID_INVALID", classUnavailable, unavailable},
 	pkcs11.CKR_GENERAL_ERROR:                    {"CKR_GENERAL_ERROR", classUnspecific, unavailable},
 	pkcs11.CKR_FUNCTION_FAILED:                  {"CKR_FUNCTION_FAILED", classUnspecific, unavailable},
 	pkcs11.CKR_ARGUMENTS_BAD:                    {"CKR_ARGUMENTS_BAD", classRequest, internal},
@@ -55,7 +55,7 @@ var ckrs = map[pkcs11.Error]ckr{
 	pkcs11.CKR_DATA_LEN_RANGE:                   {"CKR_DATA_LEN_RANGE", classRequest, internal},
 	pkcs11.CKR_DEVICE_ERROR:                     {"CKR_DEVICE_ERROR", classUnspecific, unavailable},
 	pkcs11.CKR_DEVICE_MEMORY:                    {"CKR_DEVICE_MEMORY", classUnspecific, unavailable},
-	pkcs11.CKR_DEVICE_REMOVED:                   {"CKR_DEVICE_REMOVED", classGone, unavailable},
+	pkcs11.CKR_DEVICE_REMOVED:                   {"CKR_DEVICE_REMOVED", classUnavailable, unavailable},
 	pkcs11.CKR_ENCRYPTED_DATA_INVALID:           {"CKR_ENCRYPTED_DATA_INVALID", classRequest, fault.DecryptFailed},
 	pkcs11.CKR_ENCRYPTED_DATA_LEN_RANGE:         {"CKR_ENCRYPTED_DATA_LEN_RANGE", classRequest, fault.DecryptFailed},
 	pkcs11.CKR_FUNCTION_CANCELED:                {"CKR_FUNCTION_CANCELED", classRequest, unavailable},
@@ -93,14 +93,14 @@ var ckrs = map[pkcs11.Error]ckr{
 	pkcs11.CKR_SIGNATURE_LEN_RANGE:              {"CKR_SIGNATURE_LEN_RANGE", classRequest, fault.DecryptFailed},
 	pkcs11.CKR_TEMPLATE_INCOMPLETE:              {"CKR_TEMPLATE_INCOMPLETE", classRequest, internal},
 	pkcs11.CKR_TEMPLATE_INCONSISTENT:            {"CKR_TEMPLATE_INCONSISTENT", classRequest, fault.Forbidden},
-	pkcs11.CKR_TOKEN_NOT_PRESENT:                {"CKR_TOKEN_NOT_PRESENT", classGone, unavailable},
-	pkcs11.CKR_TOKEN_NOT_RECOGNIZED:             {"CKR_TOKEN_NOT_RECOGNIZED", classGone, unavailable},
+	pkcs11.CKR_TOKEN_NOT_PRESENT:                {"CKR_TOKEN_NOT_PRESENT", classUnavailable, unavailable},
+	pkcs11.CKR_TOKEN_NOT_RECOGNIZED:             {"CKR_TOKEN_NOT_RECOGNIZED", classUnavailable, unavailable},
 	pkcs11.CKR_TOKEN_WRITE_PROTECTED:            {"CKR_TOKEN_WRITE_PROTECTED", classRequest, internal},
 	pkcs11.CKR_UNWRAPPING_KEY_HANDLE_INVALID:    {"CKR_UNWRAPPING_KEY_HANDLE_INVALID", classObject, unavailable},
 	pkcs11.CKR_UNWRAPPING_KEY_SIZE_RANGE:        {"CKR_UNWRAPPING_KEY_SIZE_RANGE", classRequest, internal},
 	pkcs11.CKR_UNWRAPPING_KEY_TYPE_INCONSISTENT: {"CKR_UNWRAPPING_KEY_TYPE_INCONSISTENT", classRequest, internal},
 	pkcs11.CKR_USER_ALREADY_LOGGED_IN:           {"CKR_USER_ALREADY_LOGGED_IN", classRequest, internal},
-	pkcs11.CKR_USER_NOT_LOGGED_IN:               {"CKR_USER_NOT_LOGGED_IN", classGone, unavailable},
+	pkcs11.CKR_USER_NOT_LOGGED_IN:               {"CKR_USER_NOT_LOGGED_IN", classUnavailable, unavailable},
 	pkcs11.CKR_USER_PIN_NOT_INITIALIZED:         {"CKR_USER_PIN_NOT_INITIALIZED", classPIN, unavailable},
 	pkcs11.CKR_USER_TYPE_INVALID:                {"CKR_USER_TYPE_INVALID", classRequest, internal},
 	pkcs11.CKR_USER_ANOTHER_ALREADY_LOGGED_IN:   {"CKR_USER_ANOTHER_ALREADY_LOGGED_IN", classRequest, internal},
@@ -118,39 +118,39 @@ var ckrs = map[pkcs11.Error]ckr{
 	pkcs11.CKR_SAVED_STATE_INVALID:              {"CKR_SAVED_STATE_INVALID", classRequest, internal},
 	pkcs11.CKR_INFORMATION_SENSITIVE:            {"CKR_INFORMATION_SENSITIVE", classRequest, fault.Forbidden},
 	pkcs11.CKR_STATE_UNSAVEABLE:                 {"CKR_STATE_UNSAVEABLE", classRequest, internal},
-	pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED:         {"CKR_CRYPTOKI_NOT_INITIALIZED", classGone, unavailable},
+	pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED:         {"CKR_CRYPTOKI_NOT_INITIALIZED", classUnavailable, unavailable},
 	pkcs11.CKR_CRYPTOKI_ALREADY_INITIALIZED:     {"CKR_CRYPTOKI_ALREADY_INITIALIZED", classRequest, fault.Conflict},
 	pkcs11.CKR_MUTEX_BAD:                        {"CKR_MUTEX_BAD", classUnspecific, unavailable},
 	pkcs11.CKR_MUTEX_NOT_LOCKED:                 {"CKR_MUTEX_NOT_LOCKED", classUnspecific, unavailable},
 	pkcs11.CKR_NEW_PIN_MODE:                     {"CKR_NEW_PIN_MODE", classPIN, unavailable},
 	pkcs11.CKR_NEXT_OTP:                         {"CKR_NEXT_OTP", classPIN, unavailable},
 	pkcs11.CKR_EXCEEDED_MAX_ITERATIONS:          {"CKR_EXCEEDED_MAX_ITERATIONS", classRequest, internal},
-	pkcs11.CKR_FIPS_SELF_TEST_FAILED:            {"CKR_FIPS_SELF_TEST_FAILED", classGone, unavailable},
-	pkcs11.CKR_LIBRARY_LOAD_FAILED:              {"CKR_LIBRARY_LOAD_FAILED", classGone, unavailable},
+	pkcs11.CKR_FIPS_SELF_TEST_FAILED:            {"CKR_FIPS_SELF_TEST_FAILED", classUnavailable, unavailable},
+	pkcs11.CKR_LIBRARY_LOAD_FAILED:              {"CKR_LIBRARY_LOAD_FAILED", classUnavailable, unavailable},
 	pkcs11.CKR_PIN_TOO_WEAK:                     {"CKR_PIN_TOO_WEAK", classPIN, unavailable},
 	pkcs11.CKR_PUBLIC_KEY_INVALID:               {"CKR_PUBLIC_KEY_INVALID", classRequest, internal},
 	pkcs11.CKR_FUNCTION_REJECTED:                {"CKR_FUNCTION_REJECTED", classRequest, fault.Forbidden},
 }
 
-// lookUp finds the row of the CKR code in err's chain.
-func lookUp(err error) (code pkcs11.Error, row ckr, ok bool) {
+// lookUpCKR finds the row of the CKR code in err's chain.
+func lookUpCKR(err error) (code pkcs11.Error, row ckrInfo, ok bool) {
 	if !errors.As(err, &code) {
-		return 0, ckr{class: classNone, kind: internal}, false
+		return 0, ckrInfo{class: classNone, kind: internal}, false
 	}
-	row, ok = ckrs[code]
+	row, ok = ckrTable[code]
 	if !ok {
-		row = ckr{fmt.Sprintf("CKR code 0x%X of the vendor", uint(code)), classUnspecific, unavailable}
+		row = ckrInfo{fmt.Sprintf("CKR code 0x%X of the vendor", uint(code)), classUnspecific, unavailable}
 	}
 	return code, row, true
 }
 
-func classOf(err error) class {
-	_, row, _ := lookUp(err)
+func classOf(err error) errorClass {
+	_, row, _ := lookUpCKR(err)
 	return row.class
 }
 
-// details is what a caller may learn of a CKR code: its kind and nothing more.
-var details = map[fault.Kind]string{
+// publicDetails is what a caller may learn of a CKR code: its kind and nothing more.
+var publicDetails = map[fault.Kind]string{
 	fault.HSMUnavailable: "the token cannot be used now; try again",
 	fault.Forbidden:      "the token does not allow this with this key",
 	fault.DecryptFailed:  "the token does not accept this input",
@@ -158,27 +158,27 @@ var details = map[fault.Kind]string{
 	fault.Internal:       "the token refused the call",
 }
 
-// describe turns a PKCS#11 error into a fault whose cause has the code's name. Errors that carry a fault or no CKR code pass
+// toFault turns a PKCS#11 error into a fault whose cause has the code's name. Errors that carry a fault or no CKR code pass
 // unchanged.
-func describe(op string, err error) error {
+func toFault(op string, err error) error {
 	var f *fault.Error
 	if err == nil || errors.As(err, &f) {
 		return err
 	}
-	code, row, ok := lookUp(err)
+	code, row, ok := lookUpCKR(err)
 	if !ok {
 		return fault.Wrap(internal, op, "", err)
 	}
-	return fault.Wrap(row.kind, op, details[row.kind], &cause{row.name, code, err})
+	return fault.Wrap(row.kind, op, publicDetails[row.kind], &ckrError{row.name, code, err})
 }
 
-// explain returns err as a fault whose detail names the failed step and its cause, including the CKR code. It is for
+// operatorError returns err as a fault whose detail names the failed step and its cause, including the CKR code. It is for
 // steps that only operators start; other callers learn no more than describe tells them.
-func explain(op, step string, err error) *fault.Error {
-	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" && f.Detail != details[f.Kind] {
+func operatorError(op, step string, err error) *fault.Error {
+	if f, ok := errors.AsType[*fault.Error](err); ok && f.Detail != "" && f.Detail != publicDetails[f.Kind] {
 		return fault.Wrap(f.Kind, op, step+": "+f.Detail, err)
 	}
-	if _, row, ok := lookUp(err); ok {
+	if _, row, ok := lookUpCKR(err); ok {
 		return fault.Wrap(row.kind, op, step+": "+row.name, err)
 	}
 	return fault.Wrap(fault.Of(err), op, step, err)
@@ -187,26 +187,26 @@ func explain(op, step string, err error) *fault.Error {
 // Explain adds the CKR code to the detail of an error that names no more than its kind. Only operators may see it.
 func Explain(err error) error {
 	f, isFault := errors.AsType[*fault.Error](err)
-	if _, row, ok := lookUp(err); ok && isFault && !strings.Contains(f.Detail, row.name) {
+	if _, row, ok := lookUpCKR(err); ok && isFault && !strings.Contains(f.Detail, row.name) {
 		return fault.Wrap(f.Kind, f.Op, f.Detail+" ("+row.name+")", err)
 	}
 	return err
 }
 
-// cause is a module error under the name of its CKR code, because the library knows only some of the names.
-type cause struct {
+// ckrError is a module error under the name of its CKR code, because the library knows only some of the names.
+type ckrError struct {
 	name string
 	code pkcs11.Error
 	err  error
 }
 
-func (c *cause) Error() string {
+func (c *ckrError) Error() string {
 	if c.err.Error() == c.code.Error() { // nothing was added on the way
 		return c.name
 	}
 	return c.name + ": " + c.err.Error()
 }
-func (c *cause) Unwrap() error { return c.err }
+func (c *ckrError) Unwrap() error { return c.err }
 
 // Sentinels for what an operator has to act on. They come inside a fault.Error.
 var (

@@ -16,7 +16,7 @@ func TestEveryCKRHasARow(t *testing.T) {
 	rows := 0
 	for code := pkcs11.Error(1); code < 0x1000; code++ {
 		_, name, named := strings.Cut(code.Error(), "CKR_")
-		row, ok := ckrs[code]
+		row, ok := ckrTable[code]
 		if ok {
 			rows++
 		}
@@ -24,13 +24,13 @@ func TestEveryCKRHasARow(t *testing.T) {
 			t.Errorf("code 0x%X is CKR_%s, its row says %q", uint(code), name, row.name)
 		}
 	}
-	if rows != len(ckrs) {
-		t.Errorf("%d of %d rows are for codes below 0x1000", rows, len(ckrs))
+	if rows != len(ckrTable) {
+		t.Errorf("%d of %d rows are for codes below 0x1000", rows, len(ckrTable))
 	}
 }
 
 func TestEveryCKRBecomesAFault(t *testing.T) {
-	for code, row := range ckrs {
+	for code, row := range ckrTable {
 		t.Run(row.name, func(t *testing.T) {
 			if !strings.HasPrefix(row.name, "CKR_") || row.class == classNone || row.kind == fault.Unknown {
 				t.Fatalf("incomplete row %+v", row)
@@ -39,7 +39,7 @@ func TestEveryCKRBecomesAFault(t *testing.T) {
 			if row.class != classRequest && row.kind != fault.HSMUnavailable {
 				t.Errorf("class %d has kind %v", row.class, row.kind)
 			}
-			err := describe("op", fmt.Errorf("wrapped: %w", code))
+			err := toFault("op", fmt.Errorf("wrapped: %w", code))
 			if fault.Of(err) != row.kind || !errors.Is(err, code) || !strings.Contains(err.Error(), row.name) {
 				t.Errorf("described as %v", err)
 			}
@@ -54,18 +54,18 @@ func TestEveryCKRBecomesAFault(t *testing.T) {
 func TestDescribe(t *testing.T) {
 	plain := errors.New("plain")
 	known := fault.New(fault.Conflict, "op", "detail")
-	if describe("op", nil) != nil {
+	if toFault("op", nil) != nil {
 		t.Error("no error became one")
 	}
 	var same *fault.Error
-	if !errors.As(describe("op", known), &same) || same != known {
+	if !errors.As(toFault("op", known), &same) || same != known {
 		t.Error("a fault was wrapped again")
 	}
-	if err := describe("op", plain); fault.Of(err) != fault.Internal || !errors.Is(err, plain) {
+	if err := toFault("op", plain); fault.Of(err) != fault.Internal || !errors.Is(err, plain) {
 		t.Errorf("an error without a code: %v", err)
 	}
 	vendor := pkcs11.Error(pkcs11.CKR_VENDOR_DEFINED | 0x42)
-	if err := describe("op", vendor); fault.Of(err) != fault.HSMUnavailable || !strings.Contains(err.Error(), "0x80000042") {
+	if err := toFault("op", vendor); fault.Of(err) != fault.HSMUnavailable || !strings.Contains(err.Error(), "0x80000042") {
 		t.Errorf("a vendor's code: %v", err)
 	}
 	if classOf(vendor) != classUnspecific || classOf(plain) != classNone || classOf(nil) != classNone {

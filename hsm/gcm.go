@@ -63,7 +63,7 @@ func (t *Token) DecryptGCM(ctx context.Context, blob, sealed, aad []byte) (plain
 		return nil, err
 	}
 	if len(sealed) < gcmNonce+gcmTag {
-		return nil, badTag(op)
+		return nil, tagError(op)
 	}
 	err = t.withGCM(ctx, op, blob, func(s *session, h pkcs11.ObjectHandle) error {
 		plaintext, err = t.openGCM(s, h, sealed, aad)
@@ -75,17 +75,17 @@ func (t *Token) DecryptGCM(ctx context.Context, blob, sealed, aad []byte) (plain
 	return plaintext, nil
 }
 
-func badTag(op string) error {
-	return fault.Wrap(fault.DecryptFailed, op, details[fault.DecryptFailed], ErrTag)
+func tagError(op string) error {
+	return fault.Wrap(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed], ErrTag)
 }
 
 func (t *Token) withGCM(ctx context.Context, op string, blob []byte, f func(*session, pkcs11.ObjectHandle) error) error {
-	k := kinds[algs.AES256GCM]
+	k := keyKindsByName[algs.AES256GCM]
 	return t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, k); err != nil {
+		if err := t.checkSupported(op, k); err != nil {
 			return err
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *heldKey) error { return f(s, held.handle) })
+		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error { return f(s, held.handle) })
 	})
 }
 
@@ -124,14 +124,14 @@ func (t *Token) openGCM(s *session, h pkcs11.ObjectHandle, sealed, aad []byte) (
 		plaintext, err = t.decryptGCM(s, h, sealed, aad)
 		return err
 	}
-	if inputAtFault(open(), func() error {
+	if causedByInput(open(), func() error {
 		good, err := t.sealGCM(s, h, nil, nil)
 		if err == nil {
 			_, err = t.decryptGCM(s, h, good, nil)
 		}
 		return err
 	}, open) {
-		return nil, badTag("hsm.DecryptGCM")
+		return nil, tagError("hsm.DecryptGCM")
 	}
 	if err == nil && len(plaintext) != len(sealed)-gcmNonce-gcmTag {
 		err = fmt.Errorf("the token decrypted %d bytes to %d", len(sealed), len(plaintext))

@@ -53,10 +53,10 @@ func (t *Token) GenerateKey(ctx context.Context, tenant string, name algs.Name) 
 func (t *Token) Lacks() []algs.Name {
 	const op = "hsm.Lacks"
 	var list []algs.Name
-	for _, k := range kindRows {
-		err := t.offered(op, k)
+	for _, k := range keyKindTable {
+		err := t.checkSupported(op, k)
 		if err == nil && k.oaep != nil && t.oaep.Load() != nil {
-			err = t.offersOAEP(context.Background(), op, nil, k)
+			err = t.checkOAEPSupported(context.Background(), op, nil, k)
 		}
 		if err != nil {
 			list = append(list, k.name)
@@ -73,34 +73,34 @@ func (t *Token) Supports(name algs.Name) error {
 	if err != nil {
 		return err
 	}
-	if err := t.offered(op, k); err != nil || k.oaep == nil {
+	if err := t.checkSupported(op, k); err != nil || k.oaep == nil {
 		return err
 	}
 	ctx := context.Background()
 	if t.oaep.Load() != nil {
-		return t.offersOAEP(ctx, op, nil, k)
+		return t.checkOAEPSupported(ctx, op, nil, k)
 	}
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return err
 	}
 	defer t.unlockKeygen()
-	return t.do(ctx, op, func(s *session) error { return t.offersOAEP(ctx, op, s, k) })
+	return t.do(ctx, op, func(s *session) error { return t.checkOAEPSupported(ctx, op, s, k) })
 }
 
-func (t *Token) generateKind(ctx context.Context, op, tenant string, k *kind) (pub crypto.PublicKey, blob []byte, err error) {
+func (t *Token) generateKind(ctx context.Context, op, tenant string, k *keyKind) (pub crypto.PublicKey, blob []byte, err error) {
 	// One at a time: modules lose sessions and worse when keys are generated side by side.
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return nil, nil, err
 	}
 	defer t.unlockKeygen()
 	err = t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, k); err != nil {
+		if err := t.checkSupported(op, k); err != nil {
 			return err
 		}
-		if err := t.offersOAEP(ctx, op, s, k); err != nil {
+		if err := t.checkOAEPSupported(ctx, op, s, k); err != nil {
 			return err
 		}
-		pub, blob, err = t.generateWith(ctx, op, s, tenant, k)
+		pub, blob, err = t.generateAndWrap(ctx, op, s, tenant, k)
 		return err
 	})
 	if err != nil {
@@ -127,9 +127,9 @@ func (t *Token) lockKeygen(ctx context.Context, op string) error {
 
 func (t *Token) unlockKeygen() { t.keygen <- struct{}{} }
 
-// search is do for work that lists objects. It waits for running key generation, because a SoftHSM search corrupts an
+// doSearch is do for work that lists objects. It waits for running key generation, because a SoftHSM search corrupts an
 // object that another session is creating.
-func (t *Token) search(ctx context.Context, op string, f func(*session) error) error {
+func (t *Token) doSearch(ctx context.Context, op string, f func(*session) error) error {
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return err
 	}
@@ -137,19 +137,19 @@ func (t *Token) search(ctx context.Context, op string, f func(*session) error) e
 	return t.do(ctx, op, f)
 }
 
-// generateWith makes, wraps and proves a key. The one that was made is deleted in every case.
-func (t *Token) generateWith(ctx context.Context, op string, s *session, tenant string, k *kind) (
+// generateAndWrap makes, wraps and proves a key. The one that was made is deleted in every case.
+func (t *Token) generateAndWrap(ctx context.Context, op string, s *session, tenant string, k *keyKind) (
 	pub crypto.PublicKey, blob []byte, err error) {
-	keys, err := t.loaded(op)
+	keys, err := t.loadedKeys(op)
 	if err != nil {
 		return nil, nil, err
 	}
-	made, public, err := t.make(s, k)
+	made, public, err := t.generateSessionKey(s, k)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { err = errors.Join(err, t.destroy(s, made)) }()
-	if k.pair() {
+	if k.isKeyPair() {
 		defer func() { err = errors.Join(err, t.destroy(s, public)) }()
 		if pub, err = t.readPublic(s, k, public); err != nil {
 			return nil, nil, err
@@ -158,22 +158,22 @@ func (t *Token) generateWith(ctx context.Context, op string, s *session, tenant 
 	if blob, err = t.wrapKey(op, s, keys, tenant, k, made); err != nil {
 		return nil, nil, err
 	}
-	if err := t.proveWrapped(ctx, op, s, k, pub, blob, made); err != nil {
+	if err := t.verifyWrapped(ctx, op, s, k, pub, blob, made); err != nil {
 		return nil, nil, fmt.Errorf("prove the wrapped key: %w", err)
 	}
 	return pub, blob, nil
 }
 
-// make generates a key as session objects. public is the public half of a pair.
-func (t *Token) make(s *session, k *kind) (made, public pkcs11.ObjectHandle, err error) {
+// generateSessionKey generates a key as session objects. public is the public half of a pair.
+func (t *Token) generateSessionKey(s *session, k *keyKind) (made, public pkcs11.ObjectHandle, err error) {
 	mechanism := p11.Mechanism{Type: k.generate}
-	template := k.freshTemplate(k.usages, k.use)
-	if !k.pair() {
+	template := k.extractableTemplate(k.usages, k.mechanism)
+	if !k.isKeyPair() {
 		made, err = t.module.GenerateKey(s.handle, mechanism,
 			append(template, pkcs11.NewAttribute(pkcs11.CKA_VALUE_LEN, k.bits/8)))
 		return made, 0, err
 	}
-	half := append(encode(usages(publicUsages, k.public)), pkcs11.NewAttribute(pkcs11.CKA_TOKEN, false))
+	half := append(encodeAttributes(usages(publicUsages, k.public)), pkcs11.NewAttribute(pkcs11.CKA_TOKEN, false))
 	if k.curve != nil {
 		half = append(half, pkcs11.NewAttribute(pkcs11.CKA_EC_PARAMS, k.curve.oid))
 	} else {
@@ -190,17 +190,17 @@ const rsaExponent = 65537
 // destroy deletes a session object. A session that cannot do so is given up, which deletes its objects.
 func (t *Token) destroy(s *session, h pkcs11.ObjectHandle) error {
 	if err := t.module.DestroyObject(s.handle, h); err != nil {
-		return t.replace(s)
+		return t.replaceSession(s)
 	}
 	return nil
 }
 
 // readPublic reads the public key of a pair from its public half.
-func (t *Token) readPublic(s *session, k *kind, h pkcs11.ObjectHandle) (crypto.PublicKey, error) {
+func (t *Token) readPublic(s *session, k *keyKind, h pkcs11.ObjectHandle) (crypto.PublicKey, error) {
 	if k.curve == nil {
 		return t.readRSA(s, k, h)
 	}
-	point, err := read(t.module, s, h, pkcs11.CKA_EC_POINT)
+	point, err := readAttribute(t.module, s, h, pkcs11.CKA_EC_POINT)
 	if err != nil {
 		return nil, err
 	}
@@ -224,16 +224,16 @@ func (c *curve) parsePoint(b []byte) (*ecdsa.PublicKey, error) {
 }
 
 // readRSA reads the public key of an RSA pair from either half, and refuses one of another size.
-func (t *Token) readRSA(s *session, k *kind, h pkcs11.ObjectHandle) (*rsa.PublicKey, error) {
+func (t *Token) readRSA(s *session, k *keyKind, h pkcs11.ObjectHandle) (*rsa.PublicKey, error) {
 	return readRSAKey(t.module, s, k.bits, h)
 }
 
 func readRSAKey(m p11.Module, s *session, bits int, h pkcs11.ObjectHandle) (*rsa.PublicKey, error) {
-	modulus, err := read(m, s, h, pkcs11.CKA_MODULUS)
+	modulus, err := readAttribute(m, s, h, pkcs11.CKA_MODULUS)
 	if err != nil {
 		return nil, err
 	}
-	exponent, err := read(m, s, h, pkcs11.CKA_PUBLIC_EXPONENT)
+	exponent, err := readAttribute(m, s, h, pkcs11.CKA_PUBLIC_EXPONENT)
 	if err != nil {
 		return nil, err
 	}
@@ -245,32 +245,32 @@ func readRSAKey(m p11.Module, s *session, bits int, h pkcs11.ObjectHandle) (*rsa
 	return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
 }
 
-// proveWrapped unwraps a blob and does with it what its kind is for: once, with a result that shows that it is the key that
+// verifyWrapped unwraps a blob and does with it what its kind is for: once, with a result that shows that it is the key that
 // was wrapped. made is that key before it was wrapped.
-func (t *Token) proveWrapped(ctx context.Context, op string, s *session, k *kind, pub crypto.PublicKey, blob []byte,
+func (t *Token) verifyWrapped(ctx context.Context, op string, s *session, k *keyKind, pub crypto.PublicKey, blob []byte,
 	made pkcs11.ObjectHandle) error {
-	return t.withWrapped(ctx, op, s, k, blob, func(held *heldKey) error {
-		switch k.use {
+	return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
+		switch k.mechanism {
 		case pkcs11.CKM_ECDSA, pkcs11.CKM_RSA_PKCS, pkcs11.CKM_RSA_PKCS_PSS:
-			return t.proveSigner(s, k, pub, held.handle)
+			return t.verifySigner(s, k, pub, held.handle)
 		case pkcs11.CKM_ECDH1_DERIVE:
-			return t.proveAgreement(s, k.curve, pub, held.handle)
+			return t.verifyAgreement(s, k.curve, pub, held.handle)
 		case pkcs11.CKM_RSA_PKCS_OAEP:
-			return t.proveOAEP(s, k, pub, held.handle)
+			return t.verifyOAEP(s, k, pub, held.handle)
 		case pkcs11.CKM_AES_GCM:
-			return t.proveGCM(s, made, held.handle)
+			return t.verifyGCM(s, made, held.handle)
 		default:
-			return t.proveMAC(s, k, made, held.handle)
+			return t.verifyMAC(s, k, made, held.handle)
 		}
 	})
 }
 
-// errOtherKey: the wrapped key and its origin, or the halves of a pair, do not belong together.
-var errOtherKey = errors.New("what was unwrapped is not what was wrapped")
+// errKeyMismatch: the wrapped key and its origin, or the halves of a pair, do not belong together.
+var errKeyMismatch = errors.New("what was unwrapped is not what was wrapped")
 
-func (t *Token) proveSigner(s *session, k *kind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
+func (t *Token) verifySigner(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	digest := sha256.Sum256([]byte("cryptoserve/kcv"))
-	mechanism, input := k.signs(hashes[algs.SHA256], digest[:])
+	mechanism, input := k.signingInput(hashes[algs.SHA256], digest[:])
 	signature, err := t.module.Sign(s.handle, mechanism, h, input)
 	if err != nil {
 		return err
@@ -278,7 +278,7 @@ func (t *Token) proveSigner(s *session, k *kind, pub crypto.PublicKey, h pkcs11.
 	return k.verify(pub, hashes[algs.SHA256], digest[:], signature)
 }
 
-func (t *Token) proveAgreement(s *session, c *curve, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
+func (t *Token) verifyAgreement(s *session, c *curve, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	ours, err := pub.(*ecdsa.PublicKey).ECDH()
 	if err != nil {
 		return err
@@ -297,12 +297,12 @@ func (t *Token) proveAgreement(s *session, c *curve, pub crypto.PublicKey, h pkc
 	}
 	defer clear(got)
 	if subtle.ConstantTimeCompare(got, want) != 1 {
-		return errOtherKey
+		return errKeyMismatch
 	}
 	return nil
 }
 
-func (t *Token) proveGCM(s *session, made, unwrapped pkcs11.ObjectHandle) error {
+func (t *Token) verifyGCM(s *session, made, unwrapped pkcs11.ObjectHandle) error {
 	want := []byte("cryptoserve/kcv")
 	sealed, err := t.sealGCM(s, made, want, nil)
 	if err != nil {
@@ -313,22 +313,22 @@ func (t *Token) proveGCM(s *session, made, unwrapped pkcs11.ObjectHandle) error 
 		return err
 	}
 	if !bytes.Equal(got, want) {
-		return errOtherKey
+		return errKeyMismatch
 	}
 	return nil
 }
 
-func (t *Token) proveMAC(s *session, k *kind, handles ...pkcs11.ObjectHandle) error {
+func (t *Token) verifyMAC(s *session, k *keyKind, handles ...pkcs11.ObjectHandle) error {
 	var macs [][]byte
 	for _, h := range handles {
-		mac, err := t.module.Sign(s.handle, p11.Mechanism{Type: k.use}, h, []byte("cryptoserve/kcv"))
+		mac, err := t.module.Sign(s.handle, p11.Mechanism{Type: k.mechanism}, h, []byte("cryptoserve/kcv"))
 		if err != nil {
 			return err
 		}
 		macs = append(macs, mac)
 	}
 	if len(macs[0]) != k.macBytes() || len(slices.CompactFunc(macs, bytes.Equal)) != 1 {
-		return errOtherKey
+		return errKeyMismatch
 	}
 	return nil
 }

@@ -36,8 +36,8 @@ func LabelOf(label string, generation uint32) string {
 }
 
 // generationSpecs returns the rows of the keys of one generation.
-func (t *Token) generationSpecs(generation uint32) []spec {
-	var list []spec
+func (t *Token) generationSpecs(generation uint32) []keySpec {
+	var list []keySpec
 	for _, sp := range t.specs {
 		if sp.label != t.cfg.NodeLabel {
 			sp.label = LabelOf(sp.label, generation)
@@ -52,15 +52,15 @@ func (t *Token) generation(op string, k *keySet, generation uint32) (*masterKeys
 	if generation <= 1 {
 		return &k.masterKeys, nil
 	}
-	if g := k.further[generation]; g != nil && t.expected(generation, k.identity.further[generation].Master) {
+	if g := k.later[generation]; g != nil && t.hasExpectedKCV(generation, k.identity.later[generation].Master) {
 		return g, nil
 	}
 	return nil, fault.Wrap(fault.HSMUnavailable, op, fmt.Sprintf("the token of this node has no master key of generation %d; "+
 		"'cryptoserve cluster master-key' says why, and what to do", generation), ErrNoGeneration)
 }
 
-// expected reports whether a master key has the check value that the cluster recorded for its generation, if any.
-func (t *Token) expected(generation uint32, kcv []byte) bool {
+// hasExpectedKCV reports whether a master key has the check value that the cluster recorded for its generation, if any.
+func (t *Token) hasExpectedKCV(generation uint32, kcv []byte) bool {
 	if t.cfg.CheckValue == nil {
 		return true
 	}
@@ -82,7 +82,7 @@ func (t *Token) Generations() map[uint32]KCVs {
 	if keys == nil {
 		return nil
 	}
-	list := maps.Clone(keys.identity.further)
+	list := maps.Clone(keys.identity.later)
 	if list == nil {
 		list = map[uint32]KCVs{}
 	}
@@ -93,18 +93,18 @@ func (t *Token) Generations() map[uint32]KCVs {
 // Held returns the generations that are loaded and usable, the newest first.
 func (t *Token) Held() []uint32 {
 	loaded := t.Generations()
-	maps.DeleteFunc(loaded, func(generation uint32, kcvs KCVs) bool { return !t.expected(generation, kcvs.Master) })
+	maps.DeleteFunc(loaded, func(generation uint32, kcvs KCVs) bool { return !t.hasExpectedKCV(generation, kcvs.Master) })
 	return slices.SortedFunc(maps.Keys(loaded), func(a, b uint32) int { return cmp.Compare(b, a) })
 }
 
 // wrapKey wraps a key of a kind under a tenant's active generation, whose mark stands before the blob.
-func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *kind, made pkcs11.ObjectHandle) ([]byte, error) {
+func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *keyKind, made pkcs11.ObjectHandle) ([]byte, error) {
 	generation := t.Generation(tenant)
 	of, err := t.generation(op, held, generation)
 	if err != nil {
 		return nil, err
 	}
-	blob, err := t.module.WrapKey(s.handle, keyWrap(), k.wrapping(of), made)
+	blob, err := t.module.WrapKey(s.handle, keyWrap(), k.wrappingKey(of), made)
 	if err != nil {
 		return nil, err
 	}
@@ -112,24 +112,24 @@ func (t *Token) wrapKey(op string, s *session, held *keySet, tenant string, k *k
 }
 
 // unwrapKind unwraps a blob that wrapKey made.
-func (t *Token) unwrapKind(op string, s *session, held *keySet, k *kind, blob []byte) (pkcs11.ObjectHandle, error) {
+func (t *Token) unwrapKind(op string, s *session, held *keySet, k *keyKind, blob []byte) (pkcs11.ObjectHandle, error) {
 	generation, blob := keys.WrappedUnder(blob)
 	of, err := t.generation(op, held, generation)
 	if err != nil {
 		return 0, err
 	}
-	return t.module.UnwrapKey(s.handle, keyWrap(), k.wrapping(of), blob, k.unwrapTemplate())
+	return t.module.UnwrapKey(s.handle, keyWrap(), k.wrappingKey(of), blob, k.unwrapTemplate())
 }
 
-// gatherFurther finds and proves the keys of the later generations. One that is not whole, or not right, is left out: the node goes on with
+// findLaterGenerations finds and proves the keys of the later generations. One that is not whole, or not right, is left out: the node goes on with
 // the others, and refuses only what needs it.
-func (t *Token) gatherFurther(s *session) (further map[uint32]*masterKeys, identities map[uint32]KCVs, err error) {
+func (t *Token) findLaterGenerations(s *session) (further map[uint32]*masterKeys, identities map[uint32]KCVs, err error) {
 	there, err := t.laterGenerations(s)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, generation := range there {
-		keys, kcvs, err := t.gatherGeneration(s, generation)
+		keys, kcvs, err := t.findGeneration(s, generation)
 		if err != nil {
 			if class := classOf(err); class != classNone && class != classRequest {
 				return nil, nil, err
@@ -153,7 +153,7 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 		return nil, err
 	}
 	for _, h := range found {
-		label, err := read(t.module, s, h, pkcs11.CKA_LABEL)
+		label, err := readAttribute(t.module, s, h, pkcs11.CKA_LABEL)
 		if class := classOf(err); err != nil && class != classRequest && class != classObject {
 			return nil, err
 		}
@@ -166,17 +166,17 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 	return slices.Compact(list), nil
 }
 
-// forget goes on without the keys of a generation, so that a token without them is the same one.
-func (t *Token) forget(generation uint32) {
+// unloadGeneration goes on without the keys of a generation, so that a token without them is the same one.
+func (t *Token) unloadGeneration(generation uint32) {
 	for {
 		before := t.keys.Load()
-		if before == nil || before.identity.further[generation].Master == nil {
+		if before == nil || before.identity.later[generation].Master == nil {
 			return
 		}
 		next, id := *before, *before.identity
-		next.further, id.further = maps.Clone(before.further), maps.Clone(id.further)
-		delete(next.further, generation)
-		delete(id.further, generation)
+		next.later, id.later = maps.Clone(before.later), maps.Clone(id.later)
+		delete(next.later, generation)
+		delete(id.later, generation)
 		next.identity = &id
 		if t.keys.CompareAndSwap(before, &next) {
 			return
@@ -184,8 +184,8 @@ func (t *Token) forget(generation uint32) {
 	}
 }
 
-// gatherGeneration finds and proves the keys of one generation.
-func (t *Token) gatherGeneration(s *session, generation uint32) (*masterKeys, KCVs, error) {
+// findGeneration finds and proves the keys of one generation.
+func (t *Token) findGeneration(s *session, generation uint32) (*masterKeys, KCVs, error) {
 	var keys masterKeys
 	rows := t.generationSpecs(generation)
 	for i := range rows {
@@ -202,7 +202,7 @@ func (t *Token) gatherGeneration(s *session, generation uint32) (*masterKeys, KC
 			keys.wrapSecret = h
 		}
 	}
-	kcvs, err := t.prove(s, &keys, generation)
+	kcvs, err := t.verifyGeneration(s, &keys, generation)
 	return &keys, kcvs, err
 }
 
@@ -217,7 +217,7 @@ func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, er
 		rows := t.generationSpecs(generation)
 		for i := range rows {
 			if _, err := t.generate(s, &rows[i]); err != nil {
-				return explain(op, "the HSM did not generate "+rows[i].label, err)
+				return operatorError(op, "the HSM did not generate "+rows[i].label, err)
 			}
 		}
 		return nil
@@ -228,11 +228,11 @@ func (t *Token) MakeGeneration(ctx context.Context, generation uint32) (KCVs, er
 // objects. It changes nothing.
 func (t *Token) CanMakeGeneration(ctx context.Context, generation uint32) error {
 	const op = "hsm.MakeGeneration"
-	return t.search(ctx, op, func(s *session) error {
+	return t.doSearch(ctx, op, func(s *session) error {
 		if err := t.rejectForeign(op, s, labels(t.generationSpecs(generation))...); err != nil {
 			return err
 		}
-		if _, _, err := t.gatherGeneration(s, generation); err == nil {
+		if _, _, err := t.findGeneration(s, generation); err == nil {
 			return nil
 		}
 		_, err := t.labelsToCreate(op, s, generation, true)
@@ -260,7 +260,7 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 		case vendor:
 			_, err = t.find(s, &rows[i])
 		case creator == keys.UnknownCreator:
-			_, _, err = t.gatherGeneration(s, generation)
+			_, _, err = t.findGeneration(s, generation)
 			err = cmp.Or(err, error(fault.New(fault.Conflict, op, "it was created just now; retry")))
 		default:
 			list = append(list, label)
@@ -269,7 +269,7 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 			return nil, err
 		}
 		if err != nil {
-			problem := explain(op, "the existing "+label+" cannot be used and was left untouched", err)
+			problem := operatorError(op, "the existing "+label+" cannot be used and was left untouched", err)
 			return nil, fault.Wrap(fault.Conflict, op, problem.Detail+". Correct or delete the keys of this generation "+
 				"with the vendor utility", errors.Join(ErrNotOwner, err))
 		}
@@ -288,8 +288,8 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 		return KCVs{}, err
 	}
 	defer t.unlockKeygen()
-	err = t.alone(ctx, op, func(all []*session) (err error) {
-		if _, err := t.loaded(op); err != nil {
+	err = t.doExclusive(ctx, op, func(all []*session) (err error) {
+		if _, err := t.loadedKeys(op); err != nil {
 			return err
 		}
 		if err := t.load(all[0]); err != nil { // another node may have made them, if they share the token
@@ -300,7 +300,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 			if want == nil { // no check value proves that they are this cluster's
 				err = t.rejectForeign(op, all[0], labels(t.generationSpecs(generation))...)
 			}
-			return errors.Join(err, agree(op, generation, want, there), t.keepFiles(op))
+			return errors.Join(err, checkKCVs(op, generation, want, there), t.syncFiles(op))
 		}
 		created, err := t.labelsToCreate(op, all[0], generation, want == nil)
 		if err != nil {
@@ -325,7 +325,7 @@ func (t *Token) addGeneration(ctx context.Context, op string, generation uint32,
 				t.deleteLabels(op, all[0], created...))
 		}
 		kcvs = there
-		return t.keepFiles(op)
+		return t.syncFiles(op)
 	})
 	if err != nil {
 		return KCVs{}, err
@@ -338,11 +338,11 @@ func (t *Token) fillGeneration(op string, s *session, generation uint32, want *K
 	if err := make(s); err != nil {
 		return err
 	}
-	_, made, err := t.gatherGeneration(s, generation)
+	_, made, err := t.findGeneration(s, generation)
 	if err != nil {
 		return err
 	}
-	return agree(op, generation, want, made)
+	return checkKCVs(op, generation, want, made)
 }
 
 // kcvs returns the key check values of a generation that is there.
@@ -350,11 +350,11 @@ func (k *keySet) kcvs(generation uint32) KCVs {
 	if generation <= 1 {
 		return k.identity.kcvs()
 	}
-	return k.identity.further[generation]
+	return k.identity.later[generation]
 }
 
-// agree refuses keys that do not have the check values that were announced.
-func agree(op string, generation uint32, want *KCVs, got KCVs) error {
+// checkKCVs refuses keys that do not have the check values that were announced.
+func checkKCVs(op string, generation uint32, want *KCVs, got KCVs) error {
 	if want == nil {
 		return nil
 	}
@@ -368,9 +368,9 @@ func agree(op string, generation uint32, want *KCVs, got KCVs) error {
 
 // replaced names a key of a later generation that has been replaced by a different key. A generation that is merely
 // gone does not make the HSM unusable: the other generations still work, and another node may be able to supply it.
-func (id *identity) replaced(other *identity) (label string, replaced bool) {
-	for generation, now := range other.further {
-		before, known := id.further[generation]
+func (id *keyIdentity) replaced(other *keyIdentity) (label string, replaced bool) {
+	for generation, now := range other.later {
+		before, known := id.later[generation]
 		if key, differs := before.differs(now); known && differs {
 			return LabelOf(key, generation), true
 		}
@@ -382,7 +382,7 @@ func (id *identity) replaced(other *identity) (label string, replaced bool) {
 const LabelReceive = "cs-receive"
 
 // receiveSpec is that pair: it is made like cs-join, and stands beside keys that are in use.
-func receiveSpec() *spec {
+func receiveSpec() *keySpec {
 	sp := joinSpec
 	sp.label = LabelReceive
 	return &sp
@@ -392,7 +392,7 @@ func receiveSpec() *spec {
 // use serve meanwhile.
 func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 	const op = "hsm.PrepareGeneration"
-	if err := t.transfers(op); err != nil {
+	if err := t.checkTransferSupported(op); err != nil {
 		return JoinKeys{}, err
 	}
 	if err := t.lockKeygen(ctx, op); err != nil {
@@ -401,7 +401,7 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 	defer t.unlockKeygen()
 	var keys JoinKeys
 	err := t.do(ctx, op, func(s *session) (err error) {
-		if err := t.offered(op, importPair); err != nil {
+		if err := t.checkSupported(op, importPairKind); err != nil {
 			return err
 		}
 		if err := t.deleteLabels(op, s, LabelReceive); err != nil {
@@ -415,7 +415,7 @@ func (t *Token) PrepareGeneration(ctx context.Context) (JoinKeys, error) {
 		if _, err := t.generate(s, receiveSpec()); err != nil {
 			return fmt.Errorf("make %s: %w", LabelReceive, err)
 		}
-		keys, err = t.proveJoin(s, receiveSpec())
+		keys, err = t.verifyJoinKeys(s, receiveSpec())
 		return err
 	})
 	if err != nil {

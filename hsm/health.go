@@ -14,21 +14,21 @@ import (
 // health is the known state of the token at one moment. A value is immutable except for its channel, which is closed when
 // another value replaces it.
 type health struct {
-	since   time.Time // of the first failure; zero while the token is up
-	cause   error     // of that failure
-	latched bool      // the token refused the PIN: nothing will be tried
-	closed  bool
-	changed chan struct{}
+	since       time.Time // of the first failure; zero while the token is up
+	cause       error     // of that failure
+	pinRejected bool      // the token refused the PIN: nothing will be tried
+	closed      bool
+	changed     chan struct{}
 }
 
 func (h *health) down() bool { return !h.since.IsZero() }
 
-// refuse returns the error for operations while the token is down, or nil.
-func (h *health) refuse(op string) error {
+// downError returns the error for operations while the token is down, or nil.
+func (h *health) downError(op string) error {
 	switch {
 	case h.closed:
 		return fault.Wrap(fault.HSMUnavailable, op, "the token is closed", ErrClosed)
-	case h.latched:
+	case h.pinRejected:
 		return fault.Wrap(fault.HSMUnavailable, op, "the token refused the PIN; correct it and restart", h.cause)
 	case h.down():
 		return fault.Wrap(fault.HSMUnavailable, op, "the token does not answer; try again", h.cause)
@@ -57,11 +57,11 @@ type Status struct {
 // Status returns the known state of the token. It makes no call to the token.
 func (t *Token) Status() Status {
 	h := t.health.Load()
-	return Status{Down: h.down(), Since: h.since, PINRefused: h.latched}
+	return Status{Down: h.down(), Since: h.since, PINRefused: h.pinRejected}
 }
 
-// change replaces the health by the result of f, unless that is nil. It returns the values before and after.
-func (t *Token) change(f func(h health) *health) (before, after *health) {
+// updateHealth replaces the health by the result of f, unless that is nil. It returns the values before and after.
+func (t *Token) updateHealth(f func(h health) *health) (before, after *health) {
 	for {
 		before = t.health.Load()
 		after = f(*before)
@@ -78,7 +78,7 @@ func (t *Token) change(f func(h health) *health) (before, after *health) {
 
 // markDown records the first failure and wakes Run. Later failures change nothing.
 func (t *Token) markDown(cause error) {
-	_, after := t.change(func(h health) *health {
+	_, after := t.updateHealth(func(h health) *health {
 		if h.down() || h.closed {
 			return nil
 		}
@@ -88,7 +88,7 @@ func (t *Token) markDown(cause error) {
 	if after == nil {
 		return
 	}
-	t.cfg.Log.Error("token is down", "token", t.cfg.TokenLabel, "cause", describe("hsm", cause).Error())
+	t.cfg.Log.Error("token is down", "token", t.cfg.TokenLabel, "cause", toFault("hsm", cause).Error())
 	select {
 	case t.wake <- struct{}{}:
 	default:
@@ -96,7 +96,7 @@ func (t *Token) markDown(cause error) {
 }
 
 func (t *Token) markUp() {
-	before, after := t.change(func(h health) *health {
+	before, after := t.updateHealth(func(h health) *health {
 		if !h.down() || h.closed {
 			return nil
 		}
@@ -107,27 +107,27 @@ func (t *Token) markUp() {
 	}
 }
 
-// latch keeps a token down until the process restarts.
-func (t *Token) latch(cause error) {
-	t.change(func(h health) *health {
-		if h.closed || h.latched {
+// markPINRejected keeps a token down until the process restarts.
+func (t *Token) markPINRejected(cause error) {
+	t.updateHealth(func(h health) *health {
+		if h.closed || h.pinRejected {
 			return nil
 		}
-		h.latched, h.cause = true, cause
+		h.pinRejected, h.cause = true, cause
 		return &h
 	})
 }
 
 func (t *Token) markClosed() {
-	t.change(func(h health) *health {
+	t.updateHealth(func(h health) *health {
 		h.closed = true
 		return &h
 	})
 }
 
-// alive is the health check: C_GetTokenInfo, and the key check value of the master key once that is loaded, which proves
+// checkHealth is the health check: C_GetTokenInfo, and the key check value of the master key once that is loaded, which proves
 // that the handle still names the same key.
-func (t *Token) alive(s *session) error {
+func (t *Token) checkHealth(s *session) error {
 	info, err := t.module.GetTokenInfo(t.slot)
 	if err != nil {
 		return err
@@ -151,8 +151,8 @@ func (t *Token) alive(s *session) error {
 
 // The wait between two tries to bring the token back doubles from the first to the last.
 const (
-	firstBackOff = 250 * time.Millisecond
-	lastBackOff  = 5 * time.Second
+	minBackOff = 250 * time.Millisecond
+	maxBackOff = 5 * time.Second
 )
 
 // Run watches the token until the context ends or the Token is closed: a health check every ProbeInterval, and recovery
@@ -173,31 +173,31 @@ func (t *Token) Run(ctx context.Context) error {
 		case <-t.wake:
 		case <-ticker.C:
 			if !t.health.Load().down() {
-				t.check(ctx)
+				t.runHealthCheck(ctx)
 			}
 		}
-		if h := t.health.Load(); h.down() && !h.latched && !h.closed {
-			t.recoverToken(ctx)
+		if h := t.health.Load(); h.down() && !h.pinRejected && !h.closed {
+			t.recoverHSM(ctx)
 		}
 	}
 }
 
-// check makes one health check and marks the token down when it fails or is not done within Config.Wait.
-func (t *Token) check(ctx context.Context) {
+// runHealthCheck makes one health check and marks the token down when it fails or is not done within Config.Wait.
+func (t *Token) runHealthCheck(ctx context.Context) {
 	var s *session
 	select {
 	case s = <-t.pool.probe:
 	default:
 		return // somebody holds every session, or the last check still hangs and the token is down already
 	}
-	if t.health.Load().refuse("hsm.check") != nil {
-		s.giveBack()
+	if t.health.Load().downError("hsm.check") != nil {
+		s.release()
 		return
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer s.giveBack()
+		defer s.release()
 		if err := t.attempt(s, t.probe); err != nil {
 			t.markDown(err)
 		}
@@ -210,22 +210,22 @@ func (t *Token) check(ctx context.Context) {
 	case <-t.closing:
 	case <-timer.C:
 		t.markDown(fmt.Errorf("no answer to the health check within %v", t.cfg.Wait))
-		t.kill("the health check did not return")
+		t.killHelper("the health check did not return")
 	}
 }
 
-// kill ends the process of the module, and with it every call that runs, unless the module may be busy with one that takes long. In this
+// killHelper ends the process of the module, and with it every call that runs, unless the module may be busy with one that takes long. In this
 // process nothing can end a call.
-func (t *Token) kill(reason string) {
+func (t *Token) killHelper(reason string) {
 	if t.process != nil && !t.process.Busy(t.cfg.Wait) {
 		t.process.Kill(errors.New(reason))
 	}
 }
 
-// recoverToken brings the token back, or gives up when the context ends, the Token is closed or the PIN is refused. Calls that run
+// recoverHSM brings the token back, or gives up when the context ends, the Token is closed or the PIN is refused. Calls that run
 // have Config.Wait to return, then the process of the module ends. In a module of this process a call may never return, so this runs
 // in a goroutine that outlives a Run that has to stop.
-func (t *Token) recoverToken(ctx context.Context) {
+func (t *Token) recoverHSM(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
@@ -254,7 +254,7 @@ func (t *Token) killStuck(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			t.kill("calls to a token that is down did not return")
+			t.killHelper("calls to a token that is down did not return")
 		case <-ctx.Done():
 			return
 		}
@@ -265,7 +265,7 @@ func (t *Token) killStuck(ctx context.Context) {
 func (t *Token) reopen(ctx context.Context, all []*session) error {
 	// A module that ends soon after each start is started less and less often.
 	var lost *subprocess.LostError
-	if !errors.As(t.health.Load().cause, &lost) || time.Since(t.restored) > firstBackOff {
+	if !errors.As(t.health.Load().cause, &lost) || time.Since(t.recoveredAt) > minBackOff {
 		t.backOff = 0
 	}
 	logged := ""
@@ -277,10 +277,10 @@ func (t *Token) reopen(ctx context.Context, all []*session) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		t.backOff = min(max(2*t.backOff, firstBackOff), lastBackOff)
-		err := t.restore(all)
+		t.backOff = min(max(2*t.backOff, minBackOff), maxBackOff)
+		err := t.tryReopen(all)
 		if err == nil {
-			t.restored = time.Now()
+			t.recoveredAt = time.Now()
 			t.markUp()
 			return nil
 		}
@@ -289,22 +289,22 @@ func (t *Token) reopen(ctx context.Context, all []*session) error {
 			logged = reason
 		}
 		if errors.Is(err, ErrPIN) {
-			t.latch(err)
+			t.markPINRejected(err)
 			return err
 		}
 	}
 }
 
-// restore makes one try. Where no keys were loaded there are none to compare.
-func (t *Token) restore(all []*session) error {
+// tryReopen makes one try. Where no keys were loaded there are none to compare.
+func (t *Token) tryReopen(all []*session) error {
 	if err := t.reconnect(all); err != nil {
-		return describe("hsm.recover", err)
+		return toFault("hsm.recover", err)
 	}
 	if t.keys.Load() == nil {
 		return nil
 	}
 	if err := t.load(all[0]); err != nil {
-		return describe("hsm.recover", errors.Join(err, t.detach()))
+		return toFault("hsm.recover", errors.Join(err, t.detach()))
 	}
 	return nil
 }

@@ -154,12 +154,12 @@ func makeKnownMaster(o order) error {
 		key[i] = o.Masked[i] ^ o.Mask[i]
 	}
 	err = t.do(ctx, "test", func(s *session) error {
-		for i := 1; i < len(specs); i++ {
-			if _, err := t.generate(s, &specs[i]); err != nil {
+		for i := 1; i < len(keySpecs); i++ {
+			if _, err := t.generate(s, &keySpecs[i]); err != nil {
 				return err
 			}
 		}
-		master := object{class: specs[0].private.class, attributes: replacedAll(specs[0].private.attributes, key)}
+		master := object{class: keySpecs[0].private.class, attributes: replacedAll(keySpecs[0].private.attributes, key)}
 		_, err = t.module.CreateObject(s.handle, master.template(LabelMaster))
 		return err
 	})

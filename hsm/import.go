@@ -18,8 +18,8 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// importPair is the kind of the pairs that receive wrapped keys. Its name is that of no algorithm.
-var importPair = rsaKind("import pair", 4096, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
+// importPairKind is the kind of the pairs that receive wrapped keys. Its name is that of no algorithm.
+var importPairKind = rsaKind("import pair", 4096, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
 // MaxWrapped is the most bytes of a wrapped key that ImportWrapped and ImportLegacy take: 8 KiB.
 const MaxWrapped = 8 << 10
@@ -39,7 +39,7 @@ func (t *Token) ImportPair(ctx context.Context, tenant string) (public, blob []b
 	}
 	defer t.unlockKeygen()
 	err = t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, importPair); err != nil {
+		if err := t.checkSupported(op, importPairKind); err != nil {
 			return err
 		}
 		public, blob, oaepHash, err = t.makeImportPair(ctx, op, s, tenant)
@@ -52,26 +52,26 @@ func (t *Token) ImportPair(ctx context.Context, tenant string) (public, blob []b
 }
 
 func (t *Token) makeImportPair(ctx context.Context, op string, s *session, tenant string) (public, blob []byte, hash algs.Name, err error) {
-	keys, err := t.loaded(op)
+	keys, err := t.loadedKeys(op)
 	if err != nil {
 		return nil, nil, "", err
 	}
-	made, half, err := t.make(s, importPair)
+	made, half, err := t.generateSessionKey(s, importPairKind)
 	if err != nil {
 		return nil, nil, "", err
 	}
 	defer func() { err = errors.Join(err, t.destroy(s, made), t.destroy(s, half)) }()
-	pub, err := t.readRSA(s, importPair, half)
+	pub, err := t.readRSA(s, importPairKind, half)
 	if err != nil {
 		return nil, nil, "", err
 	}
 	if public, err = x509.MarshalPKIXPublicKey(pub); err != nil {
 		return nil, nil, "", err
 	}
-	if blob, err = t.wrapKey(op, s, keys, tenant, importPair, made); err != nil {
+	if blob, err = t.wrapKey(op, s, keys, tenant, importPairKind, made); err != nil {
 		return nil, nil, "", err
 	}
-	err = t.withWrapped(ctx, op, s, importPair, blob, func(held *heldKey) error {
+	err = t.withWrapped(ctx, op, s, importPairKind, blob, func(held *cachedKey) error {
 		hash, err = t.strongestOAEP(s, held.handle, pub)
 		return err
 	})
@@ -101,7 +101,7 @@ func (t *Token) strongestOAEP(s *session, pair pkcs11.ObjectHandle, pub *rsa.Pub
 
 // transportTemplate is that of the AES key which carries the key to import: a session object that unwraps and nothing else.
 func transportTemplate() []*pkcs11.Attribute {
-	return append(encode(unwrapAs(pkcs11.CKO_SECRET_KEY)), append(encode(usages(secretUsages, pkcs11.CKA_UNWRAP)),
+	return append(encodeAttributes(unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY)), append(encodeAttributes(usages(secretUsages, pkcs11.CKA_UNWRAP)),
 		pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_AES),
 		pkcs11.NewAttribute(pkcs11.CKA_PRIVATE, true))...)
 }
@@ -130,10 +130,10 @@ func (t *Token) ImportWrapped(
 	}
 	var pub crypto.PublicKey
 	err = t.do(ctx, op, func(s *session) error {
-		if err := t.offeredImport(op, k); err != nil {
+		if err := t.checkImportSupported(op, k); err != nil {
 			return err
 		}
-		if err := t.offersOAEP(ctx, op, s, k); err != nil {
+		if err := t.checkOAEPSupported(ctx, op, s, k); err != nil {
 			return err
 		}
 		pub, blob, err = t.importKey(ctx, op, s, tenant, k, pairBlob, wrapped)
@@ -142,13 +142,13 @@ func (t *Token) ImportWrapped(
 	if err != nil {
 		return nil, nil, err
 	}
-	if k.pair() {
+	if k.isKeyPair() {
 		if spki, err = x509.MarshalPKIXPublicKey(pub); err != nil {
 			return nil, nil, fault.Wrap(fault.Internal, op, "", err)
 		}
 	}
 	if len(public) > 0 && !samePublic(pub, public) {
-		return nil, nil, field(op, "public_key", "it is not the public half of the wrapped key")
+		return nil, nil, fieldError(op, "public_key", "it is not the public half of the wrapped key")
 	}
 	return spki, blob, nil
 }
@@ -162,68 +162,68 @@ func samePublic(pub crypto.PublicKey, der []byte) bool {
 	return ok && key.Equal(other)
 }
 
-// offeredImport refuses a kind that the token cannot use, or not receive.
-func (t *Token) offeredImport(op string, k *kind) error {
-	if err := t.offered(op, importPair); err != nil {
+// checkImportSupported refuses a kind that the token cannot use, or not receive.
+func (t *Token) checkImportSupported(op string, k *keyKind) error {
+	if err := t.checkSupported(op, importPairKind); err != nil {
 		return err
 	}
 	if k.curve != nil && (!t.module.profile.readableSecrets() || !(*t.mechanisms.Load())[pkcs11.CKM_ECDH1_DERIVE]) {
 		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot import keys of algorithm "+string(k.name)+
 			": it has no "+mechanismName(pkcs11.CKM_ECDH1_DERIVE)+" whose result can be read, to find the public half with")
 	}
-	return t.offered(op, k)
+	return t.checkSupported(op, k)
 }
 
-func (t *Token) importKey(ctx context.Context, op string, s *session, tenant string, k *kind, pairBlob, wrapped []byte) (
+func (t *Token) importKey(ctx context.Context, op string, s *session, tenant string, k *keyKind, pairBlob, wrapped []byte) (
 	pub crypto.PublicKey, blob []byte, err error) {
-	keys, err := t.loaded(op)
+	keys, err := t.loadedKeys(op)
 	if err != nil {
 		return nil, nil, err
 	}
-	received, err := t.receive(ctx, op, s, pairBlob, wrapped, k.importTemplate())
+	received, err := t.unwrapImported(ctx, op, s, pairBlob, wrapped, k.importTemplate())
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { err = errors.Join(err, t.destroy(s, received)) }()
-	if pub, err = t.examine(s, k, received); err != nil {
-		return nil, nil, t.wrongKey(op, s, err)
+	if pub, err = t.checkImportedKey(s, k, received); err != nil {
+		return nil, nil, t.classifyImportError(op, s, err)
 	}
 	if blob, err = t.wrapKey(op, s, keys, tenant, k, received); err != nil {
-		return nil, nil, t.wrongKey(op, s, err)
+		return nil, nil, t.classifyImportError(op, s, err)
 	}
-	if err := t.proveWrapped(ctx, op, s, k, pub, blob, received); err != nil {
-		return nil, nil, t.wrongKey(op, s, err)
+	if err := t.verifyWrapped(ctx, op, s, k, pub, blob, received); err != nil {
+		return nil, nil, t.classifyImportError(op, s, err)
 	}
 	return pub, blob, nil
 }
 
 // importTemplate is what an imported key has until it is wrapped. An EC key must agree and sign for its public half to be
 // found, whatever it is for afterwards.
-func (k *kind) importTemplate() []*pkcs11.Attribute {
+func (k *keyKind) importTemplate() []*pkcs11.Attribute {
 	if k.curve != nil {
-		return k.freshTemplate([]uint{pkcs11.CKA_SIGN, pkcs11.CKA_DERIVE}, pkcs11.CKM_ECDSA, pkcs11.CKM_ECDH1_DERIVE)
+		return k.extractableTemplate([]uint{pkcs11.CKA_SIGN, pkcs11.CKA_DERIVE}, pkcs11.CKM_ECDSA, pkcs11.CKM_ECDH1_DERIVE)
 	}
-	return k.freshTemplate(k.usages, k.use)
+	return k.extractableTemplate(k.usages, k.mechanism)
 }
 
-// receive unwraps a key that came to an import pair, in two steps, with the attributes of a template.
-func (t *Token) receive(ctx context.Context, op string, s *session, pairBlob, wrapped []byte, template []*pkcs11.Attribute) (
+// unwrapImported unwraps a key that came to an import pair, in two steps, with the attributes of a template.
+func (t *Token) unwrapImported(ctx context.Context, op string, s *session, pairBlob, wrapped []byte, template []*pkcs11.Attribute) (
 	received pkcs11.ObjectHandle, err error) {
 	if len(wrapped) > MaxWrapped {
-		return 0, badWrapped(op, errors.New("it is too long"))
+		return 0, wrappedKeyError(op, errors.New("it is too long"))
 	}
-	err = t.withWrapped(ctx, op, s, importPair, pairBlob, func(pair *heldKey) (err error) {
-		block := importPair.bits / 8
+	err = t.withWrapped(ctx, op, s, importPairKind, pairBlob, func(pair *cachedKey) (err error) {
+		block := importPairKind.bits / 8
 		if len(wrapped) < block {
-			return badWrapped(op, errors.New("it is too short"))
+			return wrappedKeyError(op, errors.New("it is too short"))
 		}
 		transport, err := t.unwrapTransport(s, pair.handle, wrapped[:block])
 		if err != nil {
-			return t.wrongKey(op, s, err)
+			return t.classifyImportError(op, s, err)
 		}
 		defer func() { err = errors.Join(err, t.destroy(s, transport)) }()
 		received, err = t.module.UnwrapKey(s.handle, keyWrap(), transport, wrapped[block:], template)
-		return t.wrongKey(op, s, err)
+		return t.classifyImportError(op, s, err)
 	})
 	return received, err
 }
@@ -240,17 +240,17 @@ func (t *Token) unwrapTransport(s *session, pair pkcs11.ObjectHandle, block []by
 	return h, err
 }
 
-// wrongKey decides whose fault an error is that came up with an imported key: the key's, unless the token does not answer.
-func (t *Token) wrongKey(op string, s *session, err error) error {
+// classifyImportError decides whose fault an error is that came up with an imported key: the key's, unless the token does not answer.
+func (t *Token) classifyImportError(op string, s *session, err error) error {
 	if err == nil || errors.Is(err, fault.HSMUnavailable) || errors.Is(err, fault.Unavailable) {
 		return err
 	}
 	switch classOf(err) {
 	case classNone, classRequest:
-		return badWrapped(op, err)
+		return wrappedKeyError(op, err)
 	case classUnspecific:
-		if t.alive(s) == nil {
-			return badWrapped(op, err)
+		if t.checkHealth(s) == nil {
+			return wrappedKeyError(op, err)
 		}
 		return err
 	default:
@@ -258,17 +258,17 @@ func (t *Token) wrongKey(op string, s *session, err error) error {
 	}
 }
 
-func badWrapped(op string, cause error) error {
+func wrappedKeyError(op string, cause error) error {
 	const detail = "it is not a key of this algorithm that was wrapped for this import"
 	return &fault.Error{Kind: fault.Malformed, Op: op, Detail: detail, Err: cause,
 		Fields: []fault.Field{{Name: "wrapped_key", Detail: detail}}}
 }
 
-// examine compares size or curve of an imported key with its kind, and finds the public half of a pair.
-func (t *Token) examine(s *session, k *kind, h pkcs11.ObjectHandle) (crypto.PublicKey, error) {
+// checkImportedKey compares size or curve of an imported key with its kind, and finds the public half of a pair.
+func (t *Token) checkImportedKey(s *session, k *keyKind, h pkcs11.ObjectHandle) (crypto.PublicKey, error) {
 	switch {
 	case k.curve != nil:
-		params, err := read(t.module, s, h, pkcs11.CKA_EC_PARAMS)
+		params, err := readAttribute(t.module, s, h, pkcs11.CKA_EC_PARAMS)
 		if err != nil {
 			return nil, err
 		}
@@ -276,7 +276,7 @@ func (t *Token) examine(s *session, k *kind, h pkcs11.ObjectHandle) (crypto.Publ
 			return nil, errors.New("it is of another curve")
 		}
 		return t.computePublic(s, k.curve, h)
-	case k.pair():
+	case k.isKeyPair():
 		return t.readRSA(s, k, h)
 	default:
 		return nil, t.checkLength(s, k, h)
@@ -284,8 +284,8 @@ func (t *Token) examine(s *session, k *kind, h pkcs11.ObjectHandle) (crypto.Publ
 }
 
 // checkLength compares the length of a secret key with its kind.
-func (t *Token) checkLength(s *session, k *kind, h pkcs11.ObjectHandle) error {
-	value, err := read(t.module, s, h, pkcs11.CKA_VALUE_LEN)
+func (t *Token) checkLength(s *session, k *keyKind, h pkcs11.ObjectHandle) error {
+	value, err := readAttribute(t.module, s, h, pkcs11.CKA_VALUE_LEN)
 	if class := classOf(err); err != nil && class != classRequest {
 		return err
 	}
@@ -294,24 +294,24 @@ func (t *Token) checkLength(s *session, k *kind, h pkcs11.ObjectHandle) error {
 		n = int(binary.NativeEndian.Uint64(value)) //nolint:gosec // G115: what does not fit is no length of a key
 	}
 	if n == 0 { // so SoftHSM2 says of a key that it has unwrapped
-		if n, err = t.measure(s, h); err != nil {
+		if n, err = t.secretKeyLength(s, h); err != nil {
 			return err
 		}
 	}
-	if n < k.bits/8 || n > k.longest {
+	if n < k.bits/8 || n > k.maxImportBytes {
 		return errLength
 	}
 	return nil
 }
 
-// measure finds the length of a secret key by wrapping it with a temporary key and discarding the result. AES key wrap (RFC 3394)
+// secretKeyLength finds the length of a secret key by wrapping it with a temporary key and discarding the result. AES key wrap (RFC 3394)
 // takes multiples of 8 bytes only and adds 8. For other lengths, and for tokens without it, there is the padded form (RFC 5649),
 // which rounds up first and so stands for several lengths. If the unpadded form was refused measure returns the least of them,
 // else the greatest: then an HMAC key that lacks up to 7 bytes passes, which equals the key with zeros at its end; no AES key has
 // such a length.
-func (t *Token) measure(s *session, h pkcs11.ObjectHandle) (n int, err error) {
+func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err error) {
 	wrapping, err := t.module.GenerateKey(s.handle, p11.Mechanism{Type: pkcs11.CKM_AES_KEY_GEN},
-		append(encode(unwrapAs(pkcs11.CKO_SECRET_KEY)), append(encode(usages(secretUsages, pkcs11.CKA_WRAP)),
+		append(encodeAttributes(unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY)), append(encodeAttributes(usages(secretUsages, pkcs11.CKA_WRAP)),
 			pkcs11.NewAttribute(pkcs11.CKA_PRIVATE, true),
 			pkcs11.NewAttribute(pkcs11.CKA_VALUE_LEN, keyBytes))...))
 	if err != nil {

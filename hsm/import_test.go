@@ -90,8 +90,8 @@ func newRSA(tb testing.TB, bits int) *rsa.PrivateKey {
 func TestImportPairsOfKeys(t *testing.T) {
 	r := newToken(t)
 	p := r.newReceiver(t)
-	for _, k := range kindRows {
-		if !k.pair() || k.oaep != nil || k.bits > 2048 {
+	for _, k := range keyKindTable {
+		if !k.isKeyPair() || k.oaep != nil || k.bits > 2048 {
 			continue
 		}
 		times := 1
@@ -117,7 +117,7 @@ func TestImportPairsOfKeys(t *testing.T) {
 			if bytes.Contains(got.blob, der[len(der)-32:]) {
 				t.Errorf("%s: the blob has the key in clear", k.name)
 			}
-			if k.use != pkcs11.CKM_ECDH1_DERIVE {
+			if k.mechanism != pkcs11.CKM_ECDH1_DERIVE {
 				if err := r.sign(t.Context(), got); err != nil {
 					t.Errorf("%s: %v", k.name, err)
 				}
@@ -435,12 +435,12 @@ func (r *rig) legacyIsRestricted(t *testing.T, n uint32) {
 			t.Fatalf("%d objects, %v", len(found), err)
 		}
 		h := found[0]
-		keys, err := r.loaded("test")
+		keys, err := r.loadedKeys("test")
 		if err != nil {
 			return err
 		}
 		for what, f := range map[string]func() error{
-			"read":    func() error { _, err := read(r.module, s, h, pkcs11.CKA_VALUE); return err },
+			"read":    func() error { _, err := readAttribute(r.module, s, h, pkcs11.CKA_VALUE); return err },
 			"wrapped": func() error { _, err := r.module.WrapKey(s.handle, keyWrap(), keys.wrapSecret, h); return err },
 			"used for another MAC": func() error {
 				_, err := r.module.Sign(s.handle, p11.Mechanism{Type: pkcs11.CKM_SHA512_HMAC}, h, nil)

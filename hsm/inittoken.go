@@ -25,15 +25,15 @@ func InitTokenWith(c Config, soPIN secret.Bytes) error {
 	if err := checkLabel(label); err != nil {
 		return fault.Wrap(fault.Malformed, op, err.Error(), nil)
 	}
-	c = Config{Module: c.Module, Env: c.Env, Limit: defaultLimit, Log: slog.Default(), PIN: pin, soPIN: soPIN}
-	m, _, err := c.module(nil)
+	c = Config{Module: c.Module, Env: c.Env, Limit: defaultCallTimeout, Log: slog.Default(), PIN: pin, soPIN: soPIN}
+	m, _, err := c.loadModule(nil)
 	if err != nil {
 		return err
 	}
 	if err := initialize(m, op); err != nil {
 		return err
 	}
-	return errors.Join(initToken(m, op, label, soPIN, pin), describe(op, finalizeQuietly(m)))
+	return errors.Join(initToken(m, op, label, soPIN, pin), toFault(op, finalizeQuietly(m)))
 }
 
 func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
@@ -55,7 +55,7 @@ func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
 		}
 	}
 	if err := m.InitToken(slot, soPIN.Reveal(), label); err != nil {
-		return describe(op, err)
+		return toFault(op, err)
 	}
 	// A token may move to another slot when it is made.
 	if slot, _, err = findToken(m, op, label); err != nil {
@@ -63,23 +63,23 @@ func initToken(m p11.Module, op, label string, soPIN, pin secret.Bytes) error {
 	}
 	s, err := m.OpenSession(slot, sessionFlags)
 	if err != nil {
-		return describe(op, err)
+		return toFault(op, err)
 	}
 	if err := m.Login(s, pkcs11.CKU_SO, soPIN.Reveal()); err != nil {
-		return describe(op, errors.Join(err, m.CloseSession(s)))
+		return toFault(op, errors.Join(err, m.CloseSession(s)))
 	}
-	return describe(op, errors.Join(m.InitPIN(s, pin.Reveal()), m.Logout(s), m.CloseSession(s)))
+	return toFault(op, errors.Join(m.InitPIN(s, pin.Reveal()), m.Logout(s), m.CloseSession(s)))
 }
 
 func emptySlot(m p11.Module, op string) (uint, pkcs11.TokenInfo, error) {
 	slots, err := m.GetSlotList(true)
 	if err != nil {
-		return 0, pkcs11.TokenInfo{}, describe(op, err)
+		return 0, pkcs11.TokenInfo{}, toFault(op, err)
 	}
 	for _, s := range slots {
 		info, err := m.GetTokenInfo(s)
 		if err != nil {
-			return 0, info, describe(op, err)
+			return 0, info, toFault(op, err)
 		}
 		if info.Flags&pkcs11.CKF_TOKEN_INITIALIZED == 0 {
 			return s, info, nil

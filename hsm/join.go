@@ -25,10 +25,10 @@ import (
 const LabelJoin = "cs-join"
 
 // joinSpec is that pair. Its public half does nothing in this token: it is read and sent away.
-var joinSpec = spec{
+var joinSpec = keySpec{
 	label:     LabelJoin,
 	mechanism: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
-	private: object{class: pkcs11.CKO_PRIVATE_KEY, unwrap: unwrapAsReceived(), attributes: slices.Concat([]attribute{
+	private: object{class: pkcs11.CKO_PRIVATE_KEY, unwrap: receivedKeyAttributes(), attributes: slices.Concat([]attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_RSA)},
 		{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
 		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
@@ -36,7 +36,7 @@ var joinSpec = spec{
 		{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, false},
 		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
 		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(pkcs11.CKM_RSA_PKCS_OAEP)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_RSA_PKCS_OAEP)},
 	}, usages(privateUsages, pkcs11.CKA_UNWRAP))},
 	public: &object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_RSA)},
@@ -44,16 +44,16 @@ var joinSpec = spec{
 		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, false},
 		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
 		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-		{"CKA_MODULUS_BITS", pkcs11.CKA_MODULUS_BITS, uint(joinBits)},
+		{"CKA_MODULUS_BITS", pkcs11.CKA_MODULUS_BITS, uint(joinKeyBits)},
 		{"CKA_PUBLIC_EXPONENT", pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}},
 	}, usages(publicUsages))},
 }
 
-const joinBits = 4096
+const joinKeyBits = 4096
 
-// unwrapAsReceived is what cs-join gives every key that it unwraps: it stays in the token, and only a key that the security
+// receivedKeyAttributes is what cs-join gives every key that it unwraps: it stays in the token, and only a key that the security
 // officer trusts gets it out again.
-func unwrapAsReceived() []attribute {
+func receivedKeyAttributes() []attribute {
 	return []attribute{
 		{"CKA_CLASS", pkcs11.CKA_CLASS, uint(pkcs11.CKO_SECRET_KEY)},
 		{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
@@ -82,11 +82,11 @@ type JoinKeys struct {
 func (t *Token) PrepareJoin(ctx context.Context) (JoinKeys, error) {
 	const op = "hsm.PrepareJoin"
 	var keys JoinKeys
-	err := t.alone(ctx, op, func(all []*session) (err error) {
-		if err := t.transfers(op); err != nil {
+	err := t.doExclusive(ctx, op, func(all []*session) (err error) {
+		if err := t.checkTransferSupported(op); err != nil {
 			return err
 		}
-		if err := t.offered(op, importPair); err != nil {
+		if err := t.checkSupported(op, importPairKind); err != nil {
 			return err
 		}
 		keys, err = t.prepareJoin(op, all)
@@ -102,10 +102,10 @@ func (t *Token) PrepareJoin(ctx context.Context) (JoinKeys, error) {
 var ErrNoTransfer = errors.New("the module does not transfer keys")
 
 // CanReceiveKeys fails with ErrNoTransfer if the HSM's profile does not support key transfer. It changes nothing.
-func (t *Token) CanReceiveKeys() error { return t.transfers("hsm.CanReceiveKeys") }
+func (t *Token) CanReceiveKeys() error { return t.checkTransferSupported("hsm.CanReceiveKeys") }
 
-// transfers refuses to move the keys of a cluster where the token cannot protect them on their way.
-func (t *Token) transfers(op string) error {
+// checkTransferSupported refuses to move the keys of a cluster where the token cannot protect them on their way.
+func (t *Token) checkTransferSupported(op string) error {
 	p := t.module.profile
 	if p.transfers() {
 		return nil
@@ -143,11 +143,11 @@ func (t *Token) prepareJoin(op string, all []*session) (keys JoinKeys, err error
 	if err := t.reconnect(all); err != nil {
 		return keys, err
 	}
-	return t.proveJoin(s, &joinSpec)
+	return t.verifyJoinKeys(s, &joinSpec)
 }
 
-// proveJoin finds the node's pair and the one that receives keys, uses them once and returns their public halves.
-func (t *Token) proveJoin(s *session, receiving *spec) (keys JoinKeys, err error) {
+// verifyJoinKeys finds the node's pair and the one that receives keys, uses them once and returns their public halves.
+func (t *Token) verifyJoinKeys(s *session, receiving *keySpec) (keys JoinKeys, err error) {
 	_, node, err := t.findNode(s, t.nodeSpec())
 	if err != nil {
 		return keys, err
@@ -156,11 +156,11 @@ func (t *Token) proveJoin(s *session, receiving *spec) (keys JoinKeys, err error
 	if err != nil {
 		return keys, err
 	}
-	pub, err := t.readRSA(s, importPair, h)
+	pub, err := t.readRSA(s, importPairKind, h)
 	if err != nil {
 		return keys, err
 	}
-	if keys.OAEPHash, err = t.tryJoin(s, receiving.label, h, pub); err != nil {
+	if keys.OAEPHash, err = t.testJoinKey(s, receiving.label, h, pub); err != nil {
 		return keys, fmt.Errorf("prove %s: %w", receiving.label, err)
 	}
 	return keys, marshalKeys(&keys, node, pub)
@@ -174,10 +174,10 @@ func marshalKeys(keys *JoinKeys, node *ecdsa.PublicKey, join *rsa.PublicKey) (er
 	return err
 }
 
-// tryJoin unwraps a key made here with each hash in turn, and returns the first with which the token does. Then it shows that
+// testJoinKey unwraps a key made here with each hash in turn, and returns the first with which the token does. Then it shows that
 // the token keeps to the unwrap template. The key is of no use to anybody; it bears the label of the pair, so that it goes with
 // the pair if this is cut off.
-func (t *Token) tryJoin(s *session, label string, pair pkcs11.ObjectHandle, pub *rsa.PublicKey) (hash algs.Name, err error) {
+func (t *Token) testJoinKey(s *session, label string, pair pkcs11.ObjectHandle, pub *rsa.PublicKey) (hash algs.Name, err error) {
 	for _, o := range importOAEP {
 		key := make([]byte, keyBytes)
 		_, _ = rand.Read(key) // never fails
@@ -185,7 +185,7 @@ func (t *Token) tryJoin(s *session, label string, pair pkcs11.ObjectHandle, pub 
 		if err != nil {
 			return "", err
 		}
-		h, err := t.module.UnwrapKey(s.handle, o.mechanism(nil), pair, wrapped, trialTemplate(label, 0))
+		h, err := t.module.UnwrapKey(s.handle, o.mechanism(nil), pair, wrapped, joinTestTemplate(label, 0))
 		switch {
 		case classOf(err) == classRequest:
 			continue
@@ -202,7 +202,7 @@ func (t *Token) tryJoin(s *session, label string, pair pkcs11.ObjectHandle, pub 
 			"a key for any key to wrap": pkcs11.CKA_WRAP_WITH_TRUSTED,
 			"a non-extractable key":     pkcs11.CKA_EXTRACTABLE,
 		} {
-			if err := t.mustRefuse(s, pair, o.mechanism(nil), wrapped, what, trialTemplate(label, wrong)); err != nil {
+			if err := t.verifyUnwrapRejected(s, pair, o.mechanism(nil), wrapped, what, joinTestTemplate(label, wrong)); err != nil {
 				return "", err
 			}
 		}
@@ -212,15 +212,15 @@ func (t *Token) tryJoin(s *session, label string, pair pkcs11.ObjectHandle, pub 
 		"the token unwraps by RSA-OAEP neither with SHA-256 nor with SHA-1; use one of the modes shared and preloaded")
 }
 
-// trialTemplate is what the unwrap template of cs-join asks for, with one attribute turned around.
-func trialTemplate(label string, wrong uint) []*pkcs11.Attribute {
-	rows := unwrapAsReceived()
+// joinTestTemplate is what the unwrap template of cs-join asks for, with one attribute turned around.
+func joinTestTemplate(label string, wrong uint) []*pkcs11.Attribute {
+	rows := receivedKeyAttributes()
 	for i := range rows {
 		if value, ok := rows[i].want.(bool); ok && rows[i].typ == wrong {
 			rows[i].want = !value
 		}
 	}
-	return append(encode(rows), append(encode(usages(secretUsages)),
+	return append(encodeAttributes(rows), append(encodeAttributes(usages(secretUsages)),
 		pkcs11.NewAttribute(pkcs11.CKA_LABEL, label),
 		pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_GENERIC_SECRET))...)
 }
@@ -241,7 +241,7 @@ func (t *Token) SignAsNode(ctx context.Context, digest [sha256.Size]byte) (signa
 }
 
 // nodeSpec is the row of this node's key.
-func (t *Token) nodeSpec() *spec {
+func (t *Token) nodeSpec() *keySpec {
 	for i := range t.specs {
 		if t.specs[i].label == t.cfg.NodeLabel {
 			return &t.specs[i]
@@ -250,8 +250,8 @@ func (t *Token) nodeSpec() *spec {
 	panic("the table of keys has no node key")
 }
 
-// shared are the labels of the keys that every node of a cluster has.
-func shared() []string { return []string{LabelMaster, LabelWrapPrivate, LabelWrapSecret} }
+// sharedLabels are the labels of the keys that every node of a cluster has.
+func sharedLabels() []string { return []string{LabelMaster, LabelWrapPrivate, LabelWrapSecret} }
 
 // clearJoin deletes what an earlier try left: first the keys that were received, then the pair that shows that they were not
 // received whole. Without that pair a token with keys of a cluster is left alone.
@@ -278,14 +278,14 @@ func (t *Token) clearJoin(op string, s *session) error {
 // deleteReceived deletes the keys of a cluster that this token received and has not begun to use. A key that was made in the
 // token is not one of them, whatever else is there.
 func (t *Token) deleteReceived(op string, s *session) error {
-	if err := t.rejectForeign(op, s, append(shared(), LabelJoin)...); err != nil {
+	if err := t.rejectForeign(op, s, append(sharedLabels(), LabelJoin)...); err != nil {
 		return err
 	}
 	pair, err := t.creatorOf(s, LabelJoin)
 	if err != nil {
 		return err
 	}
-	received, err := t.creatorOf(s, shared()...)
+	received, err := t.creatorOf(s, sharedLabels()...)
 	if err != nil {
 		return err
 	}
@@ -293,23 +293,23 @@ func (t *Token) deleteReceived(op string, s *session) error {
 		return fault.Wrap(fault.Conflict, op, "the HSM has keys that this join did not receive; nothing was deleted. "+
 			"To use them, delete "+LabelJoin+" with the vendor utility and join with --method preloaded", ErrNotOwner)
 	}
-	for _, label := range shared() {
+	for _, label := range sharedLabels() {
 		found, err := t.findLabel(s, label)
 		if err != nil {
 			return err
 		}
 		for _, h := range found {
-			local, err := read(t.module, s, h, pkcs11.CKA_LOCAL)
+			local, err := readAttribute(t.module, s, h, pkcs11.CKA_LOCAL)
 			if err != nil {
 				return err
 			}
-			if !equal(attribute{want: false}, local) {
+			if !attributeEquals(attribute{want: false}, local) {
 				return fault.New(fault.Conflict, op, "the token has a "+LabelJoin+" beside a "+label+" that was made in it; nothing was "+
 					"deleted. If this node belongs to a cluster, delete "+LabelJoin+" with the vendor's tool")
 			}
 		}
 	}
-	return t.deleteLabels(op, s, shared()...)
+	return t.deleteLabels(op, s, sharedLabels()...)
 }
 
 // deleteLabels deletes every object with one of the labels, and checks that they are gone. It fails with ErrNotOwner
@@ -327,7 +327,7 @@ func (t *Token) deleteLabels(op string, s *session, labels ...string) error {
 			err = t.deleteLabel(s, label)
 		}
 		if err != nil {
-			return leftWith(op, label, err)
+			return notDeletedError(op, label, err)
 		}
 	}
 	return nil
@@ -355,9 +355,9 @@ func (t *Token) deleteLabel(s *session, label string) error {
 	return err
 }
 
-// leftWith means that an object could not be deleted.
-func leftWith(op, label string, cause error) error {
-	_, row, ok := lookUp(cause)
+// notDeletedError means that an object could not be deleted.
+func notDeletedError(op, label string, cause error) error {
+	_, row, ok := lookUpCKR(cause)
 	if !ok {
 		row.kind = fault.Of(cause)
 	}

@@ -12,18 +12,18 @@ import (
 // probe is the periodic health check. Besides alive, it verifies one generation per call, in turn. A later generation
 // that is gone is unloaded, which the node reports. Without the first one the HSM is down.
 func (t *Token) probe(s *session) error {
-	if err := t.alive(s); err != nil {
+	if err := t.checkHealth(s); err != nil {
 		return err
 	}
 	keys := t.keys.Load()
 	if keys == nil || t.cfg.noKeyCheck {
 		return nil
 	}
-	list := append(slices.Sorted(maps.Keys(keys.further)), 1)
+	list := append(slices.Sorted(maps.Keys(keys.later)), 1)
 	generation := list[int(t.nextCheck.Add(1))%len(list)]
 	label, err := t.lostKey(s, keys, generation)
 	switch class := classOf(err); {
-	case class == classSession || class == classGone:
+	case class == classSession || class == classUnavailable:
 		return err
 	case label == "": // other errors prove nothing; the next cycle checks again
 		return nil
@@ -31,7 +31,7 @@ func (t *Token) probe(s *session) error {
 		return fmt.Errorf("%w: %s was deleted or replaced", ErrOtherMaster, label)
 	}
 	t.cfg.Log.Error("a key was deleted from the HSM or replaced", "token", t.cfg.TokenLabel, "label", label)
-	t.forget(generation)
+	t.unloadGeneration(generation)
 	return nil
 }
 
@@ -39,13 +39,13 @@ func (t *Token) probe(s *session) error {
 func (t *Token) lostKey(s *session, keys *keySet, generation uint32) (string, error) {
 	handles := &keys.masterKeys
 	if generation > 1 {
-		handles = keys.further[generation]
+		handles = keys.later[generation]
 		label := LabelOf(LabelMaster, generation)
 		kcv, err := t.hmacKCV(s, handles.master)
 		if err != nil {
 			return t.missingObject(s, handles.master, label)
 		}
-		if !bytes.Equal(kcv, keys.identity.further[generation].Master) {
+		if !bytes.Equal(kcv, keys.identity.later[generation].Master) {
 			return label, nil
 		}
 	}
@@ -54,7 +54,7 @@ func (t *Token) lostKey(s *session, keys *keySet, generation uint32) (string, er
 	}
 	wrapping := map[string]pkcs11.ObjectHandle{LabelWrapPrivate: handles.wrapPrivate, LabelWrapSecret: handles.wrapSecret}
 	for label, h := range wrapping {
-		if _, err := read(t.module, s, h, pkcs11.CKA_LABEL); err != nil {
+		if _, err := readAttribute(t.module, s, h, pkcs11.CKA_LABEL); err != nil {
 			return t.missingObject(s, h, LabelOf(label, generation))
 		}
 	}

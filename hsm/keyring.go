@@ -16,14 +16,14 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// heldKey is a key that is unwrapped in the token. It lives in the keeper's session and is used from every other one.
-type heldKey struct {
+// cachedKey is a key that is unwrapped in the token. It lives in the keeper's session and is used from every other one.
+type cachedKey struct {
 	id        [sha256.Size]byte
 	handle    pkcs11.ObjectHandle
 	permanent bool // an object of the token: found, not unwrapped, and never deleted
 
 	// The keyring's lock guards these.
-	place      *list.Element // nil once nobody can find the key any more
+	element    *list.Element // nil once nobody can find the key any more
 	generation uint64
 	users      int
 
@@ -37,7 +37,7 @@ type parsedKey struct {
 }
 
 // public parses a public key in the form of SubjectPublicKeyInfo, DER (RFC 5280 section 4.1.2.7).
-func (k *heldKey) public(der []byte) (crypto.PublicKey, error) {
+func (k *cachedKey) public(der []byte) (crypto.PublicKey, error) {
 	if p := k.parsed.Load(); p != nil && bytes.Equal(p.der, der) {
 		return p.key, nil
 	}
@@ -56,30 +56,30 @@ func (k *heldKey) public(der []byte) (crypto.PublicKey, error) {
 // lost, the whole generation is forgotten, and the next unwrap waits until nobody uses a key of it and then opens a new
 // session. So a token that gives a lost key's handle to another key never gets a call that meant the first one.
 type keyring struct {
-	mu         sync.Mutex
-	most       int
-	held       map[[sha256.Size]byte]*heldKey
-	recent     *list.List // of *heldKey, the last used first
-	generation uint64
-	users      int           // of all keys of this generation, the evicted ones too
-	due        bool          // the keeper needs a new session before the next unwrap
-	lost       int           // users of forgotten generations
-	drained    chan struct{} // closed when lost reaches zero; nil when nobody waits
+	mu              sync.Mutex
+	capacity        int
+	keys            map[[sha256.Size]byte]*cachedKey
+	recent          *list.List // of *cachedKey, the last used first
+	generation      uint64
+	users           int           // of all keys of this generation, the evicted ones too
+	needsNewSession bool          // the keeper needs a new session before the next unwrap
+	staleUsers      int           // users of forgotten generations
+	drained         chan struct{} // closed when lost reaches zero; nil when nobody waits
 }
 
 func newKeyring(most int) *keyring {
-	return &keyring{most: most, held: map[[sha256.Size]byte]*heldKey{}, recent: list.New()}
+	return &keyring{capacity: most, keys: map[[sha256.Size]byte]*cachedKey{}, recent: list.New()}
 }
 
 // find returns the key with its user counted, nil when it is not there.
-func (r *keyring) find(id [sha256.Size]byte) *heldKey {
+func (r *keyring) find(id [sha256.Size]byte) *cachedKey {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	k := r.held[id]
+	k := r.keys[id]
 	if k == nil {
 		return nil
 	}
-	r.recent.MoveToFront(k.place)
+	r.recent.MoveToFront(k.element)
 	k.users++
 	r.users++
 	return k
@@ -87,21 +87,21 @@ func (r *keyring) find(id [sha256.Size]byte) *heldKey {
 
 // add puts in a key that was unwrapped in a generation, with one user counted, and returns the one that had to go and has no
 // user, if any. A key whose generation was forgotten meanwhile serves its one user only.
-func (r *keyring) add(k *heldKey, generation uint64) (evicted *heldKey) {
+func (r *keyring) add(k *cachedKey, generation uint64) (evicted *cachedKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	k.generation, k.users = generation, 1
 	if generation != r.generation {
-		r.lost++
+		r.staleUsers++
 		return nil
 	}
 	r.users++
-	k.place = r.recent.PushFront(k)
-	r.held[k.id] = k
-	if len(r.held) <= r.most {
+	k.element = r.recent.PushFront(k)
+	r.keys[k.id] = k
+	if len(r.keys) <= r.capacity {
 		return nil
 	}
-	oldest := r.recent.Back().Value.(*heldKey)
+	oldest := r.recent.Back().Value.(*cachedKey)
 	r.remove(oldest)
 	if oldest.users > 0 {
 		return nil // its last user deletes it
@@ -110,36 +110,36 @@ func (r *keyring) add(k *heldKey, generation uint64) (evicted *heldKey) {
 }
 
 // remove hides a key from find. The caller holds the lock.
-func (r *keyring) remove(k *heldKey) {
-	delete(r.held, k.id)
-	r.recent.Remove(k.place)
-	k.place = nil
+func (r *keyring) remove(k *cachedKey) {
+	delete(r.keys, k.id)
+	r.recent.Remove(k.element)
+	k.element = nil
 }
 
-// letGo ends one use, and reports whether the key has to be deleted now.
-func (r *keyring) letGo(k *heldKey) (last bool) {
+// release ends one use, and reports whether the key has to be deleted now.
+func (r *keyring) release(k *cachedKey) (last bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	k.users--
 	if k.generation == r.generation {
 		r.users--
-		return k.place == nil && k.users == 0
+		return k.element == nil && k.users == 0
 	}
-	r.lost--
-	if r.lost == 0 && r.drained != nil {
+	r.staleUsers--
+	if r.staleUsers == 0 && r.drained != nil {
 		close(r.drained)
 		r.drained = nil
 	}
 	return false // it dies with its session
 }
 
-// lose forgets every key of a generation and asks for a new session. It does nothing when that was done already.
-func (r *keyring) lose(generation uint64) {
+// invalidate forgets every key of a generation and asks for a new session. It does nothing when that was done already.
+func (r *keyring) invalidate(generation uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if generation == r.generation {
-		r.forget()
-		r.due = true
+		r.nextGeneration()
+		r.needsNewSession = true
 	}
 }
 
@@ -147,15 +147,15 @@ func (r *keyring) lose(generation uint64) {
 func (r *keyring) reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forget()
-	r.due = false
+	r.nextGeneration()
+	r.needsNewSession = false
 }
 
-// forget starts a new generation. The caller holds the lock.
-func (r *keyring) forget() {
-	r.lost += r.users
+// nextGeneration starts a new generation. The caller holds the lock.
+func (r *keyring) nextGeneration() {
+	r.staleUsers += r.users
 	r.users = 0
-	clear(r.held)
+	clear(r.keys)
 	r.recent.Init()
 	r.generation++
 }
@@ -165,16 +165,16 @@ func (r *keyring) forget() {
 func (r *keyring) stale() (generation uint64, due bool, wait <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.due && r.lost > 0 && r.drained == nil {
+	if r.needsNewSession && r.staleUsers > 0 && r.drained == nil {
 		r.drained = make(chan struct{})
 	}
-	return r.generation, r.due, r.drained
+	return r.generation, r.needsNewSession, r.drained
 }
 
-func (r *keyring) renewed() {
+func (r *keyring) markRenewed() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.due = false
+	r.needsNewSession = false
 }
 
 // unwrapper puts a key into the token, in the keeper's session.
@@ -183,30 +183,30 @@ type unwrapper func(keeper *session) (handle pkcs11.ObjectHandle, permanent bool
 // withKey runs f with an unwrapped key, and once more with a new handle when the token has lost the key. f must be repeatable,
 // and must not use another key of the keyring.
 func (t *Token) withKey(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper,
-	f func(*heldKey) error) error {
+	f func(*cachedKey) error) error {
 	for again := true; ; again = false {
-		k, err := t.hold(ctx, op, s, id, unwrap)
+		k, err := t.acquireKey(ctx, op, s, id, unwrap)
 		if err != nil {
 			return err
 		}
 		err = f(k)
-		if t.ring.letGo(k) {
+		if t.ring.release(k) {
 			t.discard(s, k)
 		}
 		if classOf(err) != classObject || !again {
 			return err
 		}
-		t.ring.lose(k.generation)
+		t.ring.invalidate(k.generation)
 	}
 }
 
 // withWrapped is withKey for the blob of a kind.
-func (t *Token) withWrapped(ctx context.Context, op string, s *session, k *kind, blob []byte, f func(*heldKey) error) error {
+func (t *Token) withWrapped(ctx context.Context, op string, s *session, k *keyKind, blob []byte, f func(*cachedKey) error) error {
 	if err := checkBlob(op, blob); err != nil {
 		return err
 	}
 	return t.withKey(ctx, op, s, blobID(string(k.name), blob), func(keeper *session) (pkcs11.ObjectHandle, bool, error) {
-		keys, err := t.loaded(op)
+		keys, err := t.loadedKeys(op)
 		if err != nil {
 			return 0, false, err
 		}
@@ -220,7 +220,7 @@ const maxBlob = 8 << 10
 
 func checkBlob(op string, blob []byte) error {
 	if len(blob) == 0 || len(blob) > maxBlob {
-		return fault.New(fault.DecryptFailed, op, details[fault.DecryptFailed])
+		return fault.New(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed])
 	}
 	return nil
 }
@@ -236,27 +236,27 @@ func blobID(use string, parts ...[]byte) (id [sha256.Size]byte) {
 	return [sha256.Size]byte(h.Sum(id[:0]))
 }
 
-// hold returns the key, unwrapped if it was not yet, with its user counted. The keeper is the lock of unwrapping: of many
+// acquireKey returns the key, unwrapped if it was not yet, with its user counted. The keeper is the lock of unwrapping: of many
 // callers who miss the same key one unwraps it. They hold a session of their own meanwhile, which is in order because whoever
 // wants all of them takes the keeper last.
-func (t *Token) hold(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper) (*heldKey, error) {
+func (t *Token) acquireKey(ctx context.Context, op string, s *session, id [sha256.Size]byte, unwrap unwrapper) (*cachedKey, error) {
 	if k := t.ring.find(id); k != nil {
 		return k, nil
 	}
-	keeper, taken := take(ctx, t.pool.keeper, t.cfg.Wait, t.health.Load().changed)
+	keeper, taken := takeSession(ctx, t.pool.keySession, t.cfg.Wait, t.health.Load().changed)
 	if !taken {
 		if err := ctx.Err(); err != nil {
 			return nil, fault.Wrap(fault.Unavailable, op, "the request ended before the token was free", err)
 		}
 		return nil, fault.New(fault.HSMUnavailable, op, "the token is busy unwrapping keys; try again")
 	}
-	defer keeper.giveBack()
+	defer keeper.release()
 	if k := t.ring.find(id); k != nil {
 		return k, nil
 	}
-	k := &heldKey{id: id}
+	k := &cachedKey{id: id}
 	for again := true; ; again = false {
-		generation, err := t.freshKeeper(ctx, op, keeper)
+		generation, err := t.renewKeySession(ctx, op, keeper)
 		if err != nil {
 			return nil, err
 		}
@@ -270,16 +270,16 @@ func (t *Token) hold(ctx context.Context, op string, s *session, id [sha256.Size
 		if classOf(err) != classSession {
 			return nil, err
 		}
-		t.ring.lose(generation)
+		t.ring.invalidate(generation)
 		if !again {
 			return nil, err
 		}
 	}
 }
 
-// freshKeeper gives the keeper a new session when the old one is lost, once nobody uses a key of it, and returns the
+// renewKeySession gives the keeper a new session when the old one is lost, once nobody uses a key of it, and returns the
 // generation of the keys that it keeps. The caller has the keeper.
-func (t *Token) freshKeeper(ctx context.Context, op string, keeper *session) (generation uint64, err error) {
+func (t *Token) renewKeySession(ctx context.Context, op string, keeper *session) (generation uint64, err error) {
 	generation, due, wait := t.ring.stale()
 	if !due {
 		return generation, nil
@@ -295,19 +295,19 @@ func (t *Token) freshKeeper(ctx context.Context, op string, keeper *session) (ge
 			return 0, fault.New(fault.HSMUnavailable, op, "the token is busy with keys that it has lost; try again")
 		}
 	}
-	if err := t.replace(keeper); err != nil {
+	if err := t.replaceSession(keeper); err != nil {
 		return 0, err
 	}
-	t.ring.renewed()
+	t.ring.markRenewed()
 	return generation, nil
 }
 
 // discard deletes a key that nobody can find or uses. One that cannot be deleted goes with its session.
-func (t *Token) discard(s *session, k *heldKey) {
+func (t *Token) discard(s *session, k *cachedKey) {
 	if k.permanent {
 		return
 	}
 	if err := t.module.DestroyObject(s.handle, k.handle); err != nil {
-		t.ring.lose(k.generation)
+		t.ring.invalidate(k.generation)
 	}
 }

@@ -40,10 +40,10 @@ func (r *rig) settled(t *testing.T) {
 	t.Helper()
 	r.ring.mu.Lock()
 	defer r.ring.mu.Unlock()
-	if r.ring.users != 0 || r.ring.lost != 0 || len(r.ring.held) != r.ring.recent.Len() || len(r.ring.held) > r.ring.most {
-		t.Errorf("%d users, %d of lost keys, %d keys, %d in order", r.ring.users, r.ring.lost, len(r.ring.held), r.ring.recent.Len())
+	if r.ring.users != 0 || r.ring.staleUsers != 0 || len(r.ring.keys) != r.ring.recent.Len() || len(r.ring.keys) > r.ring.capacity {
+		t.Errorf("%d users, %d of lost keys, %d keys, %d in order", r.ring.users, r.ring.staleUsers, len(r.ring.keys), r.ring.recent.Len())
 	}
-	for _, k := range r.ring.held {
+	for _, k := range r.ring.keys {
 		if k.users != 0 {
 			t.Error("a key has users")
 		}
@@ -151,7 +151,7 @@ func TestConcurrentMisses(t *testing.T) {
 
 func TestLostKeyIsUnwrappedAnew(t *testing.T) {
 	for _, code := range []pkcs11.Error{pkcs11.CKR_KEY_HANDLE_INVALID, pkcs11.CKR_OBJECT_HANDLE_INVALID} {
-		t.Run(ckrs[code].name, func(t *testing.T) { lostKey(t, code) })
+		t.Run(ckrTable[code].name, func(t *testing.T) { lostKey(t, code) })
 	}
 }
 
@@ -206,11 +206,11 @@ func TestLostKeeper(t *testing.T) {
 		all = append(all, r.newKey(t, algs.ECDSAP256))
 	}
 	for range 3 {
-		keeper := <-r.pool.keeper
+		keeper := <-r.pool.keySession
 		if err := r.module.CloseSession(keeper.handle); err != nil {
 			t.Fatal(err)
 		}
-		keeper.giveBack()
+		keeper.release()
 		unwraps := r.faults.Calls("C_UnwrapKey")
 		var wg sync.WaitGroup
 		for i := range 20 {
@@ -270,8 +270,8 @@ func TestUnwrapWaitsForUsersOfLostKeys(t *testing.T) {
 	r.ring.mu.Lock()
 	generation := r.ring.generation
 	r.ring.mu.Unlock()
-	r.ring.lose(generation)
-	r.ring.lose(generation) // the second one is late
+	r.ring.invalidate(generation)
+	r.ring.invalidate(generation) // the second one is late
 	unwraps, opened := r.faults.Calls("C_UnwrapKey"), r.faults.Calls("C_OpenSession")
 	if err := r.sign(t.Context(), b); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("an unwrap beside a user of a lost key: %v", err)
@@ -319,7 +319,7 @@ func TestTokenLostBetweenUnwrapAndUse(t *testing.T) {
 			t.Errorf("while the token is down: %v", err)
 		}
 		rename(t, gone, r.store.Tokens())
-		if err := r.exclusively(t.Context(), "test", r.restore); err != nil {
+		if err := r.exclusively(t.Context(), "test", r.tryReopen); err != nil {
 			t.Fatal(err)
 		}
 		r.markUp()

@@ -13,20 +13,20 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// kind is a sort of key that lives in the token and leaves it only wrapped. One row says everything about it: how it is
+// keyKind is a sort of key that lives in the token and leaves it only wrapped. One row says everything about it: how it is
 // made, with which attributes it is unwrapped and what may be done with it.
-type kind struct {
-	name     algs.Name
-	class    uint   // CKO_PRIVATE_KEY, wrapped by cs-wrap-private; or CKO_SECRET_KEY, wrapped by cs-wrap-secret
-	keyType  uint   // CKK_
-	generate uint   // the mechanism that makes it
-	use      uint   // the only mechanism that it may be used with
-	usages   []uint // CKA_ usages of the secret or private half; every other one is false
-	public   uint   // CKA_ usage of the public half
-	curve    *curve // of an EC key
-	bits     int    // of an RSA modulus, or of a secret key that the token makes
-	longest  int    // bytes of a secret key that is imported
-	oaep     *oaep  // of a key that decrypts or unwraps by RSA-OAEP
+type keyKind struct {
+	name           algs.Name
+	class          uint   // CKO_PRIVATE_KEY, wrapped by cs-wrap-private; or CKO_SECRET_KEY, wrapped by cs-wrap-secret
+	keyType        uint   // CKK_
+	generate       uint   // the mechanism that makes it
+	mechanism      uint   // the only mechanism that it may be used with
+	usages         []uint // CKA_ usages of the secret or private half; every other one is false
+	public         uint   // CKA_ usage of the public half
+	curve          *curve // of an EC key
+	bits           int    // of an RSA modulus, or of a secret key that the token makes
+	maxImportBytes int    // bytes of a secret key that is imported
+	oaep           *oaep  // of a key that decrypts or unwraps by RSA-OAEP
 }
 
 // curve is an elliptic curve under the names that the parts know it by.
@@ -46,8 +46,8 @@ var (
 // oidP256 is the DER of the object identifier 1.2.840.10045.3.1.7.
 var oidP256 = []byte{0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07}
 
-// kindRows has a row for each algorithm that is offered with its key in the token.
-var kindRows = []*kind{
+// keyKindTable has a row for each algorithm that is offered with its key in the token.
+var keyKindTable = []*keyKind{
 	ecKind(algs.ECDSAP256, p256, pkcs11.CKM_ECDSA, pkcs11.CKA_SIGN),
 	ecKind(algs.ECDSAP384, p384, pkcs11.CKM_ECDSA, pkcs11.CKA_SIGN),
 	ecKind(algs.ECDSAP521, p521, pkcs11.CKM_ECDSA, pkcs11.CKA_SIGN),
@@ -72,55 +72,55 @@ var kindRows = []*kind{
 	secretKind(algs.AES256CMAC, pkcs11.CKK_AES, pkcs11.CKM_AES_CMAC, pkcs11.CKA_SIGN),
 }
 
-var kinds = func() map[algs.Name]*kind {
-	m := make(map[algs.Name]*kind, len(kindRows))
-	for _, k := range kindRows {
+var keyKindsByName = func() map[algs.Name]*keyKind {
+	m := make(map[algs.Name]*keyKind, len(keyKindTable))
+	for _, k := range keyKindTable {
 		m[k.name] = k
 	}
 	return m
 }()
 
-func ecKind(name algs.Name, c *curve, use uint, usage uint) *kind {
-	k := &kind{name: name, class: pkcs11.CKO_PRIVATE_KEY, keyType: pkcs11.CKK_EC, generate: pkcs11.CKM_EC_KEY_PAIR_GEN,
-		use: use, usages: []uint{usage}, curve: c}
+func ecKind(name algs.Name, c *curve, use uint, usage uint) *keyKind {
+	k := &keyKind{name: name, class: pkcs11.CKO_PRIVATE_KEY, keyType: pkcs11.CKK_EC, generate: pkcs11.CKM_EC_KEY_PAIR_GEN,
+		mechanism: use, usages: []uint{usage}, curve: c}
 	if usage == pkcs11.CKA_SIGN {
 		k.public = pkcs11.CKA_VERIFY
 	} // a public key has no usage for agreement
 	return k
 }
 
-func rsaKind(name algs.Name, bits int, use uint, usage uint) *kind {
+func rsaKind(name algs.Name, bits int, use uint, usage uint) *keyKind {
 	public := map[uint]uint{
 		pkcs11.CKA_SIGN: pkcs11.CKA_VERIFY, pkcs11.CKA_DECRYPT: pkcs11.CKA_ENCRYPT, pkcs11.CKA_UNWRAP: pkcs11.CKA_WRAP,
 	}
-	return &kind{name: name, class: pkcs11.CKO_PRIVATE_KEY, keyType: pkcs11.CKK_RSA, generate: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
-		use: use, usages: []uint{usage}, public: public[usage], bits: bits}
+	return &keyKind{name: name, class: pkcs11.CKO_PRIVATE_KEY, keyType: pkcs11.CKK_RSA, generate: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
+		mechanism: use, usages: []uint{usage}, public: public[usage], bits: bits}
 }
 
-func oaepKind(name algs.Name, bits int) *kind {
+func oaepKind(name algs.Name, bits int) *keyKind {
 	k := rsaKind(name, bits, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_DECRYPT)
 	k.oaep = oaepSHA256
 	return k
 }
 
-func secretKind(name algs.Name, keyType, use uint, usages ...uint) *kind {
+func secretKind(name algs.Name, keyType, use uint, usages ...uint) *keyKind {
 	row, _ := algs.Lookup(name)
 	generate, longest := uint(pkcs11.CKM_GENERIC_SECRET_KEY_GEN), maxHMACKey
 	if keyType == pkcs11.CKK_AES {
 		generate, longest = pkcs11.CKM_AES_KEY_GEN, int(row.KeyBits)/8
 	}
-	return &kind{name: name, class: pkcs11.CKO_SECRET_KEY, keyType: keyType, generate: generate,
-		use: use, usages: usages, bits: int(row.KeyBits), longest: longest}
+	return &keyKind{name: name, class: pkcs11.CKO_SECRET_KEY, keyType: keyType, generate: generate,
+		mechanism: use, usages: usages, bits: int(row.KeyBits), maxImportBytes: longest}
 }
 
 // maxHMACKey is the longest key in bytes that SoftHSM2 computes an HMAC with.
 const maxHMACKey = 512
 
-func (k *kind) pair() bool { return k.class == pkcs11.CKO_PRIVATE_KEY }
+func (k *keyKind) isKeyPair() bool { return k.class == pkcs11.CKO_PRIVATE_KEY }
 
-// wrapping returns the key that wraps keys of this kind.
-func (k *kind) wrapping(keys *masterKeys) pkcs11.ObjectHandle {
-	if k.pair() {
+// wrappingKey returns the key that wraps keys of this kind.
+func (k *keyKind) wrappingKey(keys *masterKeys) pkcs11.ObjectHandle {
+	if k.isKeyPair() {
 		return keys.wrapPrivate
 	}
 	return keys.wrapSecret
@@ -128,13 +128,13 @@ func (k *kind) wrapping(keys *masterKeys) pkcs11.ObjectHandle {
 
 // unwrapTemplate is what a key of this kind is unwrapped with: a sensitive, non-extractable session object,
 // for its one mechanism. The wrapping key's unwrap template asks for the first rows; SoftHSM2 wants them stated.
-func (k *kind) unwrapTemplate() []*pkcs11.Attribute {
-	return k.template(unwrapAs(k.class), k.usages, k.use)
+func (k *keyKind) unwrapTemplate() []*pkcs11.Attribute {
+	return k.template(unwrappedKeyAttributes(k.class), k.usages, k.mechanism)
 }
 
-// freshTemplate is what a key of this kind is made or imported with, until it is wrapped. It is extractable by wrapping
+// extractableTemplate is what a key of this kind is made or imported with, until it is wrapped. It is extractable by wrapping
 // only, because it is sensitive.
-func (k *kind) freshTemplate(allowed []uint, mechanisms ...uint) []*pkcs11.Attribute {
+func (k *keyKind) extractableTemplate(allowed []uint, mechanisms ...uint) []*pkcs11.Attribute {
 	return k.template([]attribute{
 		{"CKA_CLASS", pkcs11.CKA_CLASS, k.class},
 		{"CKA_TOKEN", pkcs11.CKA_TOKEN, false},
@@ -143,22 +143,22 @@ func (k *kind) freshTemplate(allowed []uint, mechanisms ...uint) []*pkcs11.Attri
 	}, allowed, mechanisms...)
 }
 
-func (k *kind) template(rows []attribute, allowed []uint, mechanisms ...uint) []*pkcs11.Attribute {
+func (k *keyKind) template(rows []attribute, allowed []uint, mechanisms ...uint) []*pkcs11.Attribute {
 	all := secretUsages
-	if k.pair() {
+	if k.isKeyPair() {
 		all = privateUsages
 	}
-	return encode(slices.Concat(rows, []attribute{
+	return encodeAttributes(slices.Concat(rows, []attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, k.keyType},
 		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(mechanisms...)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(mechanisms...)},
 	}, usages(all, allowed...)))
 }
 
 // kindOf returns the row of an algorithm whose key does what the caller wants, told by the mechanisms that do it; any, if
 // none is given.
-func kindOf(op string, name algs.Name, use ...uint) (*kind, error) {
-	k := kinds[name]
+func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
+	k := keyKindsByName[name]
 	if k == nil {
 		if _, known := algs.Lookup(name); !known {
 			return nil, fault.New(fault.AlgorithmDisallowed, op, "this algorithm is not known")
@@ -166,15 +166,15 @@ func kindOf(op string, name algs.Name, use ...uint) (*kind, error) {
 		return nil, fault.New(fault.AlgorithmDisallowed, op,
 			"the token does not wrap keys of algorithm "+string(name)+", so they cannot have protection hsm")
 	}
-	if len(use) > 0 && !slices.Contains(use, k.use) {
+	if len(use) > 0 && !slices.Contains(use, k.mechanism) {
 		return nil, fault.New(fault.AlgorithmDisallowed, op, "a key of algorithm "+string(name)+" does not do this")
 	}
 	return k, nil
 }
 
-// missing returns the mechanisms that a kind needs and the token lacks.
-func (k *kind) missing(has map[uint]bool) (lacks []string) {
-	for _, m := range []uint{k.generate, k.use} {
+// missingMechanisms returns the mechanisms that a kind needs and the token lacks.
+func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
+	for _, m := range []uint{k.generate, k.mechanism} {
 		if !has[m] {
 			lacks = append(lacks, mechanismName(m))
 		}
@@ -182,17 +182,17 @@ func (k *kind) missing(has map[uint]bool) (lacks []string) {
 	return lacks
 }
 
-// offered refuses a kind that the token has no key to wrap with, or lacks a mechanism for.
-func (t *Token) offered(op string, k *kind) error {
+// checkSupported refuses a kind that the token has no key to wrap with, or lacks a mechanism for.
+func (t *Token) checkSupported(op string, k *keyKind) error {
 	if p := t.module.profile; !p.Wraps() {
 		return fault.New(fault.AlgorithmDisallowed, op, "this token keeps the master key and the node's key only (derive-only, profile "+
 			p.Name+"), so no other key can be in it; use protection host")
 	}
-	if k.use == pkcs11.CKM_ECDH1_DERIVE && !t.module.profile.readableSecrets() {
+	if k.mechanism == pkcs11.CKM_ECDH1_DERIVE && !t.module.profile.readableSecrets() {
 		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot keep keys of algorithm "+string(k.name)+
 			": it does not give out the secret that was agreed; use protection host")
 	}
-	if lacks := k.missing(*t.mechanisms.Load()); len(lacks) > 0 {
+	if lacks := k.missingMechanisms(*t.mechanisms.Load()); len(lacks) > 0 {
 		return fault.New(fault.AlgorithmDisallowed, op,
 			"the token cannot keep keys of algorithm "+string(k.name)+": it has no "+strings.Join(lacks, ", "))
 	}

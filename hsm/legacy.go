@@ -16,10 +16,10 @@ import (
 	"cryptoserve/hsm/internal/hkdf"
 )
 
-// legacyKey is the kind of the master keys of imported deployments as blobs: 32 bytes for HMAC-SHA256.
-var legacyKey = func() *kind {
-	k := *kinds[algs.HMACSHA256]
-	k.longest = k.bits / 8
+// legacyKeyKind is the kind of the master keys of imported deployments as blobs: 32 bytes for HMAC-SHA256.
+var legacyKeyKind = func() *keyKind {
+	k := *keyKindsByName[algs.HMACSHA256]
+	k.maxImportBytes = k.bits / 8
 	return &k
 }()
 
@@ -50,7 +50,7 @@ func legacyObject() object {
 func (t *Token) UnwrapLegacy(ctx context.Context, tenant string, pairBlob, wrapped []byte) (blob, kcv []byte, err error) {
 	const op = "hsm.UnwrapLegacy"
 	err = t.doLegacy(ctx, op, func(s *session) error {
-		if _, blob, err = t.importKey(ctx, op, s, tenant, legacyKey, pairBlob, wrapped); err != nil {
+		if _, blob, err = t.importKey(ctx, op, s, tenant, legacyKeyKind, pairBlob, wrapped); err != nil {
 			return err
 		}
 		kcv, err = t.legacyKCV(ctx, op, s, blob)
@@ -68,7 +68,7 @@ func (t *Token) UnwrapLegacy(ctx context.Context, tenant string, pairBlob, wrapp
 // fault.Conflict when the token has another key for n: LegacyExpand then works from the blob.
 func (t *Token) KeepLegacy(ctx context.Context, n uint32, kcv, pairBlob, wrapped []byte) error {
 	const op = "hsm.KeepLegacy"
-	return t.doLegacy(ctx, op, func(s *session) error { return t.keepLegacy(ctx, op, s, n, kcv, pairBlob, wrapped) })
+	return t.doLegacy(ctx, op, func(s *session) error { return t.storeLegacy(ctx, op, s, n, kcv, pairBlob, wrapped) })
 }
 
 // DropLegacy removes the object cs-legacy-<n> with this key check value from the token. It is no error when there is none.
@@ -85,13 +85,13 @@ func (t *Token) DropLegacy(ctx context.Context, n uint32, kcv []byte) error {
 			return err
 		}
 		if creator == keys.OtherCluster || creator == keys.UnknownCreator && t.cfg.cluster().Inherited {
-			t.logKept(LabelLegacy(n))
+			t.logNotDeleted(LabelLegacy(n))
 			return nil
 		}
 		if err := t.module.DestroyObject(s.handle, h); err != nil {
 			return err
 		}
-		return t.keepFiles(op)
+		return t.syncFiles(op)
 	})
 }
 
@@ -101,7 +101,7 @@ func (t *Token) doLegacy(ctx context.Context, op string, work func(*session) err
 	}
 	defer t.unlockKeygen()
 	return t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, importPair); err != nil {
+		if err := t.checkSupported(op, importPairKind); err != nil {
 			return err
 		}
 		return work(s)
@@ -109,22 +109,22 @@ func (t *Token) doLegacy(ctx context.Context, op string, work func(*session) err
 }
 
 func (t *Token) legacyKCV(ctx context.Context, op string, s *session, blob []byte) (kcv []byte, err error) {
-	err = t.withWrapped(ctx, op, s, legacyKey, blob, func(held *heldKey) error {
+	err = t.withWrapped(ctx, op, s, legacyKeyKind, blob, func(held *cachedKey) error {
 		kcv, err = t.hmacKCV(s, held.handle)
 		return err
 	})
 	return kcv, err
 }
 
-// keepLegacy makes the object in the token, unless the same key is there already, and durable.
-func (t *Token) keepLegacy(ctx context.Context, op string, s *session, n uint32, kcv, pairBlob, wrapped []byte) error {
+// storeLegacy makes the object in the token, unless the same key is there already, and durable.
+func (t *Token) storeLegacy(ctx context.Context, op string, s *session, n uint32, kcv, pairBlob, wrapped []byte) error {
 	label := LabelLegacy(n)
 	found, err := t.findLabel(s, label)
 	if err != nil {
 		return err
 	}
 	if len(found) == 0 {
-		return t.makeLegacy(ctx, op, s, n, kcv, pairBlob, wrapped)
+		return t.createLegacy(ctx, op, s, n, kcv, pairBlob, wrapped)
 	}
 	switch _, ok, err := t.findLegacy(s, n, kcv); {
 	case err != nil:
@@ -133,11 +133,11 @@ func (t *Token) keepLegacy(ctx context.Context, op string, s *session, n uint32,
 		return fault.New(fault.Conflict, op, "the token already has another "+label+
 			"; it may belong to another deployment: take another number, or delete it with the vendor's tool")
 	}
-	return t.keepFiles(op) // the call that made it may have been cut off here
+	return t.syncFiles(op) // the call that made it may have been cut off here
 }
 
-// keepFiles makes durable what a new object changed, as AfterLogin does with what a login changed.
-func (t *Token) keepFiles(op string) error {
+// syncFiles makes durable what a new object changed, as AfterLogin does with what a login changed.
+func (t *Token) syncFiles(op string) error {
 	if t.cfg.AfterLogin == nil {
 		return nil
 	}
@@ -147,9 +147,9 @@ func (t *Token) keepFiles(op string) error {
 	return nil
 }
 
-func (t *Token) makeLegacy(ctx context.Context, op string, s *session, n uint32, kcv, pairBlob, wrapped []byte) (err error) {
+func (t *Token) createLegacy(ctx context.Context, op string, s *session, n uint32, kcv, pairBlob, wrapped []byte) (err error) {
 	label, o := LabelLegacy(n), legacyObject()
-	h, err := t.receive(ctx, op, s, pairBlob, wrapped, o.template(label))
+	h, err := t.unwrapImported(ctx, op, s, pairBlob, wrapped, o.template(label))
 	if err != nil {
 		return err
 	}
@@ -163,9 +163,9 @@ func (t *Token) makeLegacy(ctx context.Context, op string, s *session, n uint32,
 		}
 	}()
 	if _, ok, err := t.findLegacy(s, n, kcv); err != nil || !ok {
-		return errors.Join(err, errOtherKey)
+		return errors.Join(err, errKeyMismatch)
 	}
-	return t.keepFiles(op)
+	return t.syncFiles(op)
 }
 
 // findLegacy returns the object of an imported deployment whose attributes and key check value are right. What is there and is
@@ -184,7 +184,7 @@ func (t *Token) findLegacy(s *session, n uint32, kcv []byte) (h pkcs11.ObjectHan
 				return h, true, nil
 			}
 		}
-		if class := classOf(err); class == classSession || class == classGone || class == classPIN {
+		if class := classOf(err); class == classSession || class == classUnavailable || class == classPIN {
 			return 0, false, err
 		}
 		t.cfg.Log.Warn("an object in the token is not the imported key that it is labelled as", "token", t.cfg.TokenLabel, "label", label)
@@ -209,13 +209,13 @@ func (t *Token) LegacyExpand(ctx context.Context, n uint32, blob, kcv, info []by
 	id := blobID(LabelLegacy(n), kcv, blob)
 	var out []byte
 	err := t.do(ctx, op, func(s *session) error {
-		keys, err := t.loaded(op)
+		keys, err := t.loadedKeys(op)
 		if err != nil {
 			return err
 		}
 		return t.withKey(ctx, op, s, id, func(keeper *session) (pkcs11.ObjectHandle, bool, error) {
 			return t.openLegacy(op, keeper, keys, n, blob, kcv)
-		}, func(held *heldKey) error {
+		}, func(held *cachedKey) error {
 			out, err = hkdf.Expand(func(message []byte) ([]byte, error) { return t.hmac(s, held.handle, message) }, info, length)
 			return err
 		})
@@ -232,10 +232,10 @@ func (t *Token) openLegacy(op string, keeper *session, keys *keySet, n uint32, b
 	if ok || err != nil {
 		return h, true, err
 	}
-	if err := t.offered(op, legacyKey); err != nil {
+	if err := t.checkSupported(op, legacyKeyKind); err != nil {
 		return 0, false, err
 	}
-	h, err = t.unwrapKind(op, keeper, keys, legacyKey, blob)
+	h, err = t.unwrapKind(op, keeper, keys, legacyKeyKind, blob)
 	if err != nil {
 		return 0, false, err
 	}

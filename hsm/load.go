@@ -20,21 +20,21 @@ import (
 // keySet is the keys as they are found in the token now. Its handles die with the next C_Finalize.
 type keySet struct {
 	masterKeys                        // of the first generation
-	further    map[uint32]*masterKeys // of later ones
+	later      map[uint32]*masterKeys // of later ones
 	node       pkcs11.ObjectHandle    // the private half
-	identity   *identity
+	identity   *keyIdentity
 }
 
-// identity reports whether keys are the same keys as before.
-type identity struct {
+// keyIdentity holds the values by which keys are recognized as the same as before.
+type keyIdentity struct {
 	master      []byte // key check values, 8 bytes each
 	wrapPrivate []byte
 	wrapSecret  []byte
 	node        *ecdsa.PublicKey
-	further     map[uint32]KCVs // of later generations
+	later       map[uint32]KCVs // of later generations
 }
 
-func (id *identity) differs(other *identity, nodeLabel string) (label string, differs bool) {
+func (id *keyIdentity) differs(other *keyIdentity, nodeLabel string) (label string, differs bool) {
 	switch {
 	case !bytes.Equal(id.master, other.master):
 		return LabelMaster, true
@@ -75,7 +75,7 @@ func (t *Token) KeyCheckValues() KCVs {
 	return keys.identity.kcvs()
 }
 
-func (id *identity) kcvs() KCVs {
+func (id *keyIdentity) kcvs() KCVs {
 	return KCVs{bytes.Clone(id.master), bytes.Clone(id.wrapPrivate), bytes.Clone(id.wrapSecret)}
 }
 
@@ -163,7 +163,7 @@ func findLabel(m p11.Module, s *session, label string) ([]pkcs11.ObjectHandle, e
 // attribute, and is returned too when the keys are not those that this Token had before (ErrOtherMaster).
 // fault.Unavailable with ErrNotProvisioned when one is missing.
 func (t *Token) Load(ctx context.Context) error {
-	return t.search(ctx, "hsm.Load", t.load)
+	return t.doSearch(ctx, "hsm.Load", t.load)
 }
 
 func (t *Token) load(s *session) error {
@@ -176,7 +176,7 @@ func (t *Token) load(s *session) error {
 		return fault.Wrap(fault.Unavailable, op, "the token has a "+LabelJoin+": it has not finished joining, so its keys are not used; "+
 			"join again", ErrNotProvisioned)
 	}
-	keys, err := t.gather(s)
+	keys, err := t.findKeys(s)
 	if err != nil {
 		return err
 	}
@@ -190,30 +190,30 @@ func (t *Token) load(s *session) error {
 	return nil
 }
 
-// gather finds and proves every key of the table, and those of later generations.
-func (t *Token) gather(s *session) (*keySet, error) {
-	keys, err := t.gatherShared(s)
+// findKeys finds and proves every key of the table, and those of later generations.
+func (t *Token) findKeys(s *session) (*keySet, error) {
+	keys, err := t.findSharedKeys(s)
 	if err != nil {
 		return nil, err
 	}
-	if keys.further, keys.identity.further, err = t.gatherFurther(s); err != nil {
+	if keys.later, keys.identity.later, err = t.findLaterGenerations(s); err != nil {
 		return nil, err
 	}
 	keys.node, keys.identity.node, err = t.findNode(s, t.nodeSpec())
 	return keys, err
 }
 
-// gatherShared finds and proves the keys of the first generation.
-func (t *Token) gatherShared(s *session) (*keySet, error) {
-	first, kcvs, err := t.gatherGeneration(s, 1)
+// findSharedKeys finds and proves the keys of the first generation.
+func (t *Token) findSharedKeys(s *session) (*keySet, error) {
+	first, kcvs, err := t.findGeneration(s, 1)
 	if err != nil {
 		return nil, err
 	}
-	return &keySet{masterKeys: *first, identity: &identity{master: kcvs.Master, wrapPrivate: kcvs.WrapPrivate, wrapSecret: kcvs.WrapSecret}}, nil
+	return &keySet{masterKeys: *first, identity: &keyIdentity{master: kcvs.Master, wrapPrivate: kcvs.WrapPrivate, wrapSecret: kcvs.WrapSecret}}, nil
 }
 
 // findNode finds and proves the node key, and returns its private half.
-func (t *Token) findNode(s *session, sp *spec) (pkcs11.ObjectHandle, *ecdsa.PublicKey, error) {
+func (t *Token) findNode(s *session, sp *keySpec) (pkcs11.ObjectHandle, *ecdsa.PublicKey, error) {
 	private, err := t.find(s, sp)
 	if err != nil {
 		return 0, nil, err
@@ -226,7 +226,7 @@ func (t *Token) findNode(s *session, sp *spec) (pkcs11.ObjectHandle, *ecdsa.Publ
 	if len(public) != 1 { // find has just seen one
 		return 0, nil, pkcs11.Error(pkcs11.CKR_OBJECT_HANDLE_INVALID)
 	}
-	point, err := read(t.module, s, public[0], pkcs11.CKA_EC_POINT)
+	point, err := readAttribute(t.module, s, public[0], pkcs11.CKA_EC_POINT)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -242,7 +242,7 @@ func (t *Token) findNode(s *session, sp *spec) (pkcs11.ObjectHandle, *ecdsa.Publ
 }
 
 // find returns the handle of the key: of the private half when it is a pair.
-func (t *Token) find(s *session, sp *spec) (pkcs11.ObjectHandle, error) {
+func (t *Token) find(s *session, sp *keySpec) (pkcs11.ObjectHandle, error) {
 	const op = "hsm.Load"
 	found, err := t.findLabel(s, sp.label)
 	if err != nil {
@@ -262,12 +262,12 @@ func (t *Token) find(s *session, sp *spec) (pkcs11.ObjectHandle, error) {
 	}
 	var handle pkcs11.ObjectHandle
 	for _, h := range found {
-		class, err := read(t.module, s, h, pkcs11.CKA_CLASS)
+		class, err := readAttribute(t.module, s, h, pkcs11.CKA_CLASS)
 		if err != nil {
 			return 0, err
 		}
 		for c, o := range want {
-			if !equal(attribute{want: c}, class) {
+			if !attributeEquals(attribute{want: c}, class) {
 				continue
 			}
 			if err := o.check(t.module, s, h, sp.label); err != nil {
@@ -286,20 +286,20 @@ func (t *Token) find(s *session, sp *spec) (pkcs11.ObjectHandle, error) {
 	return handle, nil
 }
 
-// prove uses every key of a generation once: it shows that the objects hold keys at all (a token on a full disk may keep empty ones),
+// verifyGeneration uses every key of a generation once: it shows that the objects hold keys at all (a token on a full disk may keep empty ones),
 // that the token keeps to the restrictions it reports, and which keys they are.
-func (t *Token) prove(s *session, keys *masterKeys, generation uint32) (kcvs KCVs, err error) {
+func (t *Token) verifyGeneration(s *session, keys *masterKeys, generation uint32) (kcvs KCVs, err error) {
 	if kcvs.Master, err = t.hmacKCV(s, keys.master); err != nil {
 		return kcvs, fmt.Errorf("prove %s: %w", LabelOf(LabelMaster, generation), err)
 	}
 	if !t.module.profile.Wraps() {
-		kcvs.WrapPrivate, kcvs.WrapSecret = noKey, noKey
+		kcvs.WrapPrivate, kcvs.WrapSecret = absentKeyKCV, absentKeyKCV
 		return kcvs, nil
 	}
-	if kcvs.WrapPrivate, err = t.proveWrapping(s, keys.wrapPrivate, pkcs11.CKO_PRIVATE_KEY); err != nil {
+	if kcvs.WrapPrivate, err = t.verifyWrappingKey(s, keys.wrapPrivate, pkcs11.CKO_PRIVATE_KEY); err != nil {
 		return kcvs, fmt.Errorf("prove %s: %w", LabelOf(LabelWrapPrivate, generation), err)
 	}
-	if kcvs.WrapSecret, err = t.proveWrapping(s, keys.wrapSecret, pkcs11.CKO_SECRET_KEY); err != nil {
+	if kcvs.WrapSecret, err = t.verifyWrappingKey(s, keys.wrapSecret, pkcs11.CKO_SECRET_KEY); err != nil {
 		return kcvs, fmt.Errorf("prove %s: %w", LabelOf(LabelWrapSecret, generation), err)
 	}
 	return kcvs, nil
@@ -308,9 +308,9 @@ func (t *Token) prove(s *session, keys *masterKeys, generation uint32) (kcvs KCV
 // kcvBytes is the length of a key check value.
 const kcvBytes = 8
 
-// noKey is the key check value of a wrapping key that a token does not have. So nodes that have one and nodes that have none find out
+// absentKeyKCV is the key check value of a wrapping key that a token does not have. So nodes that have one and nodes that have none find out
 // that they do not belong together.
-var noKey = make([]byte, kcvBytes)
+var absentKeyKCV = make([]byte, kcvBytes)
 
 // hmacKCV is the key check value of a key for HMAC.
 func (t *Token) hmacKCV(s *session, key pkcs11.ObjectHandle) ([]byte, error) {
@@ -332,10 +332,10 @@ func (t *Token) hmac(s *session, key pkcs11.ObjectHandle, message []byte) ([]byt
 // keyWrap is AES key wrap with padding. The module's profile has its number there.
 func keyWrap() p11.Mechanism { return p11.Mechanism{Type: keyWrapKWP} }
 
-// proveWrapping wraps a secret that the token makes, and unwraps it with attributes that the key's unwrap template forbids, which the
+// verifyWrappingKey wraps a secret that the token makes, and unwraps it with attributes that the key's unwrap template forbids, which the
 // token must refuse: for a key of the class of private keys any secret key, for one of secret keys an extractable key, a readable one
 // and one in the token. It returns the key check value.
-func (t *Token) proveWrapping(s *session, key pkcs11.ObjectHandle, class uint) (kcv []byte, err error) {
+func (t *Token) verifyWrappingKey(s *session, key pkcs11.ObjectHandle, class uint) (kcv []byte, err error) {
 	made, err := t.module.GenerateKey(s.handle, p11.Mechanism{Type: pkcs11.CKM_GENERIC_SECRET_KEY_GEN},
 		append(secretTemplate(false, true, true), pkcs11.NewAttribute(pkcs11.CKA_VALUE_LEN, keyBytes)))
 	if err != nil {
@@ -348,10 +348,10 @@ func (t *Token) proveWrapping(s *session, key pkcs11.ObjectHandle, class uint) (
 	}
 	good := secretTemplate(false, true, false)
 	if class == pkcs11.CKO_SECRET_KEY {
-		if err := t.proveUnwrapped(s, key, wrapped, made, good); err != nil {
+		if err := t.verifyUnwrapped(s, key, wrapped, made, good); err != nil {
 			return nil, err
 		}
-	} else if err := t.mustRefuse(s, key, keyWrap(), wrapped, "a key of another class", good); err != nil {
+	} else if err := t.verifyUnwrapRejected(s, key, keyWrap(), wrapped, "a key of another class", good); err != nil {
 		return nil, err
 	}
 	for name, template := range map[string][]*pkcs11.Attribute{
@@ -359,22 +359,22 @@ func (t *Token) proveWrapping(s *session, key pkcs11.ObjectHandle, class uint) (
 		"a readable key":     secretTemplate(false, false, false),
 		"a permanent key":    secretTemplate(true, true, false),
 	} {
-		if err := t.mustRefuse(s, key, keyWrap(), wrapped, name, template); err != nil {
+		if err := t.verifyUnwrapRejected(s, key, keyWrap(), wrapped, name, template); err != nil {
 			return nil, err
 		}
 	}
 	return t.wrappingKCV(s, key)
 }
 
-// proveUnwrapped unwraps a key and compares an HMAC under it with one under the key that was wrapped.
-func (t *Token) proveUnwrapped(s *session, key pkcs11.ObjectHandle, wrapped []byte, made pkcs11.ObjectHandle,
+// verifyUnwrapped unwraps a key and compares an HMAC under it with one under the key that was wrapped.
+func (t *Token) verifyUnwrapped(s *session, key pkcs11.ObjectHandle, wrapped []byte, made pkcs11.ObjectHandle,
 	template []*pkcs11.Attribute) (err error) {
 	h, err := t.module.UnwrapKey(s.handle, keyWrap(), key, wrapped, template)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, t.destroy(s, h)) }()
-	return t.proveMAC(s, kinds[algs.HMACSHA256], made, h)
+	return t.verifyMAC(s, keyKindsByName[algs.HMACSHA256], made, h)
 }
 
 // wrappingKCV returns the key check value of a wrapping key: the first 8 bytes of SHA-256 of KWP(key, 32 zero bytes). The key may do
@@ -397,17 +397,17 @@ func (t *Token) wrappingKCV(s *session, key pkcs11.ObjectHandle) (kcv []byte, er
 	return sum[:kcvBytes], nil
 }
 
-// zerosPair is the kind of the pair that brings in the zeros of a key check value.
-var zerosPair = rsaKind("pair of a check value", 2048, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
+// kcvPairKind is the kind of the pair that brings in the zeros of a key check value.
+var kcvPairKind = rsaKind("pair of a check value", 2048, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKA_UNWRAP)
 
 // unwrapZeros brings in 32 zero bytes by RSA-OAEP, for a pair of this session. refused is why they could not be created.
 func (t *Token) unwrapZeros(s *session, refused error) (zeros pkcs11.ObjectHandle, err error) {
-	private, public, err := t.make(s, zerosPair)
+	private, public, err := t.generateSessionKey(s, kcvPairKind)
 	if err != nil {
 		return 0, errors.Join(refused, err)
 	}
 	defer func() { err = errors.Join(err, t.destroy(s, private), t.destroy(s, public)) }()
-	pub, err := t.readRSA(s, zerosPair, public)
+	pub, err := t.readRSA(s, kcvPairKind, public)
 	if err != nil {
 		return 0, err
 	}
@@ -425,8 +425,8 @@ func (t *Token) unwrapZeros(s *session, refused error) (zeros pkcs11.ObjectHandl
 	return 0, refused
 }
 
-// mustRefuse fails unless the token refuses the unwrap because of what was asked for.
-func (t *Token) mustRefuse(s *session, key pkcs11.ObjectHandle, mechanism p11.Mechanism, wrapped []byte, what string,
+// verifyUnwrapRejected fails unless the token refuses the unwrap because of what was asked for.
+func (t *Token) verifyUnwrapRejected(s *session, key pkcs11.ObjectHandle, mechanism p11.Mechanism, wrapped []byte, what string,
 	template []*pkcs11.Attribute) error {
 	h, err := t.module.UnwrapKey(s.handle, mechanism, key, wrapped, template)
 	if err == nil {
@@ -448,5 +448,5 @@ func secretTemplate(token, sensitive, extractable bool) []*pkcs11.Attribute {
 		pkcs11.NewAttribute(pkcs11.CKA_PRIVATE, true),
 		pkcs11.NewAttribute(pkcs11.CKA_SENSITIVE, sensitive),
 		pkcs11.NewAttribute(pkcs11.CKA_EXTRACTABLE, extractable),
-	}, encode(usages(secretUsages, pkcs11.CKA_SIGN))...)
+	}, encodeAttributes(usages(secretUsages, pkcs11.CKA_SIGN))...)
 }

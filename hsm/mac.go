@@ -23,11 +23,11 @@ func (t *Token) MAC(ctx context.Context, name algs.Name, blob, message []byte) (
 		return nil, err
 	}
 	err = t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, k); err != nil {
+		if err := t.checkSupported(op, k); err != nil {
 			return err
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *heldKey) error {
-			mac, err = t.module.Sign(s.handle, p11.Mechanism{Type: k.use}, held.handle, message)
+		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
+			mac, err = t.module.Sign(s.handle, p11.Mechanism{Type: k.mechanism}, held.handle, message)
 			if err == nil && len(mac) != k.macBytes() {
 				err = fmt.Errorf("the token made a MAC of %d bytes, not %d", len(mac), k.macBytes())
 			}
@@ -41,8 +41,8 @@ func (t *Token) MAC(ctx context.Context, name algs.Name, blob, message []byte) (
 }
 
 // macBytes is the length of a MAC of this kind.
-func (k *kind) macBytes() int {
-	switch k.use {
+func (k *keyKind) macBytes() int {
+	switch k.mechanism {
 	case pkcs11.CKM_SHA256_HMAC:
 		return 32
 	case pkcs11.CKM_SHA384_HMAC:

@@ -6,9 +6,9 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// needed is every mechanism that the appliance cannot do without in a token. What else it uses stands in the table of kinds:
+// requiredMechanisms is every mechanism that the appliance cannot do without in a token. What else it uses stands in the table of kinds:
 // a token that lacks some of that refuses the keys that want it, and no others.
-var needed = []uint{
+var requiredMechanisms = []uint{
 	pkcs11.CKM_GENERIC_SECRET_KEY_GEN, pkcs11.CKM_SHA256_HMAC,
 	pkcs11.CKM_AES_KEY_GEN, keyWrapKWP,
 	pkcs11.CKM_EC_KEY_PAIR_GEN, pkcs11.CKM_ECDSA,

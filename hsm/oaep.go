@@ -58,24 +58,24 @@ func (t *Token) DecryptOAEP(ctx context.Context, name algs.Name, blob, ciphertex
 	return t.decryptOAEP(ctx, op, k, blob, ciphertext, label)
 }
 
-func (t *Token) decryptOAEP(ctx context.Context, op string, k *kind, blob, ciphertext, label []byte) (plaintext []byte, err error) {
+func (t *Token) decryptOAEP(ctx context.Context, op string, k *keyKind, blob, ciphertext, label []byte) (plaintext []byte, err error) {
 	if len(label) > maxLabelBytes {
-		return nil, field(op, "label", "it is longer than 64 KiB")
+		return nil, fieldError(op, "label", "it is longer than 64 KiB")
 	}
 	if len(ciphertext) != k.bits/8 {
-		return nil, fault.New(fault.DecryptFailed, op, details[fault.DecryptFailed])
+		return nil, fault.New(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed])
 	}
 	err = t.do(ctx, op, func(s *session) error {
-		if err := t.offered(op, k); err != nil {
+		if err := t.checkSupported(op, k); err != nil {
 			return err
 		}
-		return t.withWrapped(ctx, op, s, k, blob, func(held *heldKey) error {
+		return t.withWrapped(ctx, op, s, k, blob, func(held *cachedKey) error {
 			open := func() error {
 				plaintext, err = t.openOAEP(s, k, held.handle, ciphertext, label)
 				return err
 			}
-			if inputAtFault(open(), func() error { return t.openOwnOAEP(s, k, held.handle) }, open) {
-				return fault.New(fault.DecryptFailed, op, details[fault.DecryptFailed])
+			if causedByInput(open(), func() error { return t.openOwnOAEP(s, k, held.handle) }, open) {
+				return fault.New(fault.DecryptFailed, op, publicDetails[fault.DecryptFailed])
 			}
 			return err
 		})
@@ -86,12 +86,12 @@ func (t *Token) decryptOAEP(ctx context.Context, op string, k *kind, blob, ciphe
 	return plaintext, nil
 }
 
-func (t *Token) openOAEP(s *session, k *kind, h pkcs11.ObjectHandle, ciphertext, label []byte) ([]byte, error) {
+func (t *Token) openOAEP(s *session, k *keyKind, h pkcs11.ObjectHandle, ciphertext, label []byte) ([]byte, error) {
 	return t.module.Decrypt(s.handle, k.oaep.mechanism(label), h, ciphertext)
 }
 
 // openOwnOAEP decrypts what was encrypted to the same key here.
-func (t *Token) openOwnOAEP(s *session, k *kind, h pkcs11.ObjectHandle) error {
+func (t *Token) openOwnOAEP(s *session, k *keyKind, h pkcs11.ObjectHandle) error {
 	pub, err := t.readRSA(s, k, h)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (t *Token) openOwnOAEP(s *session, k *kind, h pkcs11.ObjectHandle) error {
 	return t.roundTripOAEP(s, k, pub, h, nil)
 }
 
-func (t *Token) roundTripOAEP(s *session, k *kind, pub *rsa.PublicKey, h pkcs11.ObjectHandle, label []byte) error {
+func (t *Token) roundTripOAEP(s *session, k *keyKind, pub *rsa.PublicKey, h pkcs11.ObjectHandle, label []byte) error {
 	want := []byte("cryptoserve/kcv")
 	ciphertext, err := k.oaep.encrypt(pub, want, label)
 	if err != nil {
@@ -110,14 +110,14 @@ func (t *Token) roundTripOAEP(s *session, k *kind, pub *rsa.PublicKey, h pkcs11.
 		return err
 	}
 	if !bytes.Equal(got, want) {
-		return errOtherKey
+		return errKeyMismatch
 	}
 	return nil
 }
 
-// proveOAEP decrypts once without a label. Where labels must work it decrypts once with one, and shows that another label is
+// verifyOAEP decrypts once without a label. Where labels must work it decrypts once with one, and shows that another label is
 // refused: SoftHSM2 takes a label and ignores it.
-func (t *Token) proveOAEP(s *session, k *kind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
+func (t *Token) verifyOAEP(s *session, k *keyKind, pub crypto.PublicKey, h pkcs11.ObjectHandle) error {
 	key := pub.(*rsa.PublicKey)
 	if err := t.roundTripOAEP(s, k, key, h, nil); err != nil {
 		return err
@@ -139,18 +139,18 @@ func (t *Token) proveOAEP(s *session, k *kind, pub crypto.PublicKey, h pkcs11.Ob
 	return nil
 }
 
-// tried is the outcome of a trial.
-type tried struct{ refused error }
+// oaepSupport is the cached result of testing RSA-OAEP.
+type oaepSupport struct{ err error }
 
-// offersOAEP refuses the kinds of RSA-OAEP where the token cannot do what they ask for. The list of mechanisms does not tell:
+// checkOAEPSupported refuses the kinds of RSA-OAEP where the token cannot do what they ask for. The list of mechanisms does not tell:
 // SoftHSM2 has CKM_RSA_PKCS_OAEP, with SHA-1 and without labels. So it is tried, once, with a pair of 2048 bits. Until it was
 // tried the caller needs a session and the right to make keys.
-func (t *Token) offersOAEP(ctx context.Context, op string, s *session, k *kind) error {
+func (t *Token) checkOAEPSupported(ctx context.Context, op string, s *session, k *keyKind) error {
 	if k.oaep != oaepSHA256 {
 		return nil
 	}
 	if t.oaep.Load() == nil {
-		_, _, err := t.generateWith(ctx, op, s, "", kinds[algs.RSAOAEP2048])
+		_, _, err := t.generateAndWrap(ctx, op, s, "", keyKindsByName[algs.RSAOAEP2048])
 		switch classOf(err) {
 		case classNone, classRequest:
 		default:
@@ -159,19 +159,19 @@ func (t *Token) offersOAEP(ctx context.Context, op string, s *session, k *kind) 
 		if errors.Is(err, fault.HSMUnavailable) || errors.Is(err, fault.Unavailable) {
 			return err
 		}
-		t.oaep.Store(&tried{err})
+		t.oaep.Store(&oaepSupport{err})
 	}
-	if t.oaep.Load().refused != nil {
+	if t.oaep.Load().err != nil {
 		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot keep keys of algorithm "+string(k.name)+
 			": it does not decrypt RSA-OAEP with SHA-256 and labels; use protection host")
 	}
 	return nil
 }
 
-// inputAtFault reports whether a call failed because of the input that it was given. A refusal after C_DecryptInit or the like
+// causedByInput reports whether a call failed because of the input that it was given. A refusal after C_DecryptInit or the like
 // has passed is about the input. Modules also answer a bad input by CKR_GENERAL_ERROR and its kind; then it is at fault if the
 // same call works with a good one, and fails again with this one.
-func inputAtFault(err error, good, again func() error) bool {
+func causedByInput(err error, good, again func() error) bool {
 	var early *p11.InitError
 	switch {
 	case err == nil || errors.As(err, &early):

@@ -21,9 +21,9 @@ const (
 )
 
 // Labels returns the label of every object of an appliance's token, in the order in which they are made.
-func Labels() []string { return labels(specs) }
+func Labels() []string { return labels(keySpecs) }
 
-func labels(specs []spec) []string {
+func labels(specs []keySpec) []string {
 	out := make([]string, len(specs))
 	for i, s := range specs {
 		out[i] = s.label
@@ -46,17 +46,17 @@ type object struct {
 	unwrap     []attribute // CKA_UNWRAP_TEMPLATE; none if empty
 }
 
-// spec is a key in the token. A pair has a public half; a secret key has none.
-type spec struct {
+// keySpec is a key in the token. A pair has a public half; a secret key has none.
+type keySpec struct {
 	label     string
 	mechanism uint // that generates it
 	private   object
 	public    *object
 }
 
-// specs is the table of keys. Each usage is set in every object, because modules differ in their defaults: SoftHSM2
+// keySpecs is the table of keys. Each usage is set in every object, because modules differ in their defaults: SoftHSM2
 // takes SIGN, ENCRYPT, WRAP and UNWRAP as true and SENSITIVE as false.
-var specs = []spec{
+var keySpecs = []keySpec{
 	{
 		label:     LabelMaster,
 		mechanism: pkcs11.CKM_GENERIC_SECRET_KEY_GEN,
@@ -65,13 +65,13 @@ var specs = []spec{
 	{
 		label:     LabelWrapPrivate,
 		mechanism: pkcs11.CKM_AES_KEY_GEN,
-		private: secretKey(pkcs11.CKK_AES, keyWrapKWP, unwrapAs(pkcs11.CKO_PRIVATE_KEY),
+		private: secretKey(pkcs11.CKK_AES, keyWrapKWP, unwrappedKeyAttributes(pkcs11.CKO_PRIVATE_KEY),
 			pkcs11.CKA_WRAP, pkcs11.CKA_UNWRAP),
 	},
 	{
 		label:     LabelWrapSecret,
 		mechanism: pkcs11.CKM_AES_KEY_GEN,
-		private: secretKey(pkcs11.CKK_AES, keyWrapKWP, unwrapAs(pkcs11.CKO_SECRET_KEY),
+		private: secretKey(pkcs11.CKK_AES, keyWrapKWP, unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY),
 			pkcs11.CKA_WRAP, pkcs11.CKA_UNWRAP),
 	},
 	{
@@ -85,7 +85,7 @@ var specs = []spec{
 			{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, false},
 			{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
 			{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-			{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(pkcs11.CKM_ECDSA)},
+			{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_ECDSA)},
 		}, usages(privateUsages, pkcs11.CKA_SIGN))},
 		public: &object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
 			{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_EC)},
@@ -112,12 +112,12 @@ func secretKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) obj
 		{"CKA_WRAP_WITH_TRUSTED", pkcs11.CKA_WRAP_WITH_TRUSTED, true},
 		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
 		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(mechanism)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(mechanism)},
 	}, usages(secretUsages, allowed...))}
 }
 
-// unwrapAs makes every key that a wrapping key unwraps a non-extractable session object.
-func unwrapAs(class uint) []attribute {
+// unwrappedKeyAttributes makes every key that a wrapping key unwraps a non-extractable session object.
+func unwrappedKeyAttributes(class uint) []attribute {
 	return []attribute{
 		{"CKA_CLASS", pkcs11.CKA_CLASS, class},
 		{"CKA_TOKEN", pkcs11.CKA_TOKEN, false},
@@ -161,14 +161,14 @@ func (o *object) template(label string) []*pkcs11.Attribute {
 		pkcs11.NewAttribute(pkcs11.CKA_CLASS, o.class),
 		pkcs11.NewAttribute(pkcs11.CKA_LABEL, label),
 		pkcs11.NewAttribute(pkcs11.CKA_ID, label),
-	}, encode(o.attributes)...)
+	}, encodeAttributes(o.attributes)...)
 	if len(o.unwrap) == 0 {
 		return attributes
 	}
-	return append(attributes, p11.Nested(pkcs11.CKA_UNWRAP_TEMPLATE, encode(o.unwrap)))
+	return append(attributes, p11.Nested(pkcs11.CKA_UNWRAP_TEMPLATE, encodeAttributes(o.unwrap)))
 }
 
-func encode(rows []attribute) []*pkcs11.Attribute {
+func encodeAttributes(rows []attribute) []*pkcs11.Attribute {
 	out := make([]*pkcs11.Attribute, len(rows), len(rows)+4)
 	for i, a := range rows {
 		out[i] = pkcs11.NewAttribute(a.typ, a.want)
@@ -177,8 +177,8 @@ func encode(rows []attribute) []*pkcs11.Attribute {
 }
 
 // check reads every attribute back and refuses the object when one differs, apart from those that the module's profile leaves out.
-// The values inside a nested template cannot be read; proveWrapping shows their effect.
-func (o *object) check(m *profiled, s *session, h pkcs11.ObjectHandle, label string) error {
+// The values inside a nested template cannot be read; verifyWrappingKey shows their effect.
+func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, label string) error {
 	rows := append(slices.Clone(o.attributes),
 		attribute{"CKA_CLASS", pkcs11.CKA_CLASS, o.class},
 		attribute{"CKA_ID", pkcs11.CKA_ID, []byte(label)})
@@ -193,9 +193,9 @@ func (o *object) check(m *profiled, s *session, h pkcs11.ObjectHandle, label str
 		if !compared {
 			continue
 		}
-		got, err := read(m, s, h, a.typ)
-		if err == nil && !same(want.Value, got) {
-			if a.typ == pkcs11.CKA_VALUE_LEN && equal(attribute{want: uint(0)}, got) && unwrapped(m, s, h) {
+		got, err := readAttribute(m, s, h, a.typ)
+		if err == nil && !sameValue(want.Value, got) {
+			if a.typ == pkcs11.CKA_VALUE_LEN && attributeEquals(attribute{want: uint(0)}, got) && wasUnwrapped(m, s, h) {
 				continue
 			}
 			if a.typ == pkcs11.CKA_ID && bytes.HasPrefix(got, []byte(label+tagSeparator)) {
@@ -203,29 +203,29 @@ func (o *object) check(m *profiled, s *session, h pkcs11.ObjectHandle, label str
 			}
 			err = errors.New("it has another value")
 		}
-		if err := refuseAttribute(label, a.name, err); err != nil {
+		if err := attributeError(label, a.name, err); err != nil {
 			return err
 		}
 	}
 	if len(o.unwrap) == 0 {
 		return nil
 	}
-	got, err := read(m, s, h, pkcs11.CKA_UNWRAP_TEMPLATE)
+	got, err := readAttribute(m, s, h, pkcs11.CKA_UNWRAP_TEMPLATE)
 	if err == nil {
 		err = sameShape(o.unwrap, got)
 	}
-	return refuseAttribute(label, "CKA_UNWRAP_TEMPLATE", err)
+	return attributeError(label, "CKA_UNWRAP_TEMPLATE", err)
 }
 
-// unwrapped reports whether the token says that it did not make the key. SoftHSM2 gives CKA_VALUE_LEN of such a key as zero and
+// wasUnwrapped reports whether the token says that it did not make the key. SoftHSM2 gives CKA_VALUE_LEN of such a key as zero and
 // refuses the attribute in C_UnwrapKey; that it is the right key was shown by its check value when it was received.
-func unwrapped(m p11.Module, s *session, h pkcs11.ObjectHandle) bool {
-	local, err := read(m, s, h, pkcs11.CKA_LOCAL)
-	return err == nil && equal(attribute{want: false}, local)
+func wasUnwrapped(m p11.Module, s *session, h pkcs11.ObjectHandle) bool {
+	local, err := readAttribute(m, s, h, pkcs11.CKA_LOCAL)
+	return err == nil && attributeEquals(attribute{want: false}, local)
 }
 
-// refuseAttribute names the attribute, unless the token failed rather than the attribute.
-func refuseAttribute(label, name string, err error) error {
+// attributeError names the attribute, unless the token failed rather than the attribute.
+func attributeError(label, name string, err error) error {
 	switch classOf(err) {
 	case classNone, classRequest:
 	default:
@@ -238,7 +238,7 @@ func refuseAttribute(label, name string, err error) error {
 		": it was not made by this program, or was changed, and is not used", err)
 }
 
-func read(m p11.Module, s *session, h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
+func readAttribute(m p11.Module, s *session, h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
 	got, err := m.GetAttributeValue(s.handle, h, []*pkcs11.Attribute{pkcs11.NewAttribute(typ, nil)})
 	if err != nil {
 		return nil, err
@@ -249,10 +249,12 @@ func read(m p11.Module, s *session, h pkcs11.ObjectHandle, typ uint) ([]byte, er
 	return got[0].Value, nil
 }
 
-func equal(a attribute, got []byte) bool { return same(pkcs11.NewAttribute(a.typ, a.want).Value, got) }
+func attributeEquals(a attribute, got []byte) bool {
+	return sameValue(pkcs11.NewAttribute(a.typ, a.want).Value, got)
+}
 
-// same compares two values by meaning: any byte but zero is CK_TRUE.
-func same(want, got []byte) bool {
+// sameValue compares two values by meaning: any byte but zero is CK_TRUE.
+func sameValue(want, got []byte) bool {
 	if len(want) == 1 && len(got) == 1 {
 		return (want[0] != 0) == (got[0] != 0)
 	}
@@ -261,14 +263,14 @@ func same(want, got []byte) bool {
 
 // sameShape compares types and lengths of a nested template, in any order.
 func sameShape(want []attribute, got []byte) error {
-	rows, err := p11.Shape(got)
+	rows, err := p11.ParseNestedShape(got)
 	if err != nil {
 		return err
 	}
 	if len(rows) != len(want) {
 		return fmt.Errorf("it has %d attributes, not %d", len(rows), len(want))
 	}
-	for _, a := range encode(want) {
+	for _, a := range encodeAttributes(want) {
 		if !slices.Contains(rows, p11.NestedShape{Type: a.Type, Length: uint(len(a.Value))}) {
 			return fmt.Errorf("it lacks attribute 0x%X", a.Type)
 		}

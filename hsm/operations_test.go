@@ -59,7 +59,7 @@ func tokenFiles(tb testing.TB, r *rig) (objects, tokens []string) {
 func relabel(tb testing.TB, r *rig, old string) {
 	tb.Helper()
 	_, tokens := tokenFiles(tb, r)
-	pad := func(s string) string { return s + strings.Repeat(" ", maxLabel-len(s)) }
+	pad := func(s string) string { return s + strings.Repeat(" ", maxTokenLabelBytes-len(s)) }
 	changed := 0
 	for _, file := range tokens {
 		b, err := os.ReadFile(file)

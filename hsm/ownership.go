@@ -42,7 +42,7 @@ func (c *Config) tag() string {
 }
 
 // tagged appends the cluster ID to the CKA_ID of a new object.
-func (m *profiled) tagged(a *pkcs11.Attribute) *pkcs11.Attribute {
+func (m *profiledModule) tagged(a *pkcs11.Attribute) *pkcs11.Attribute {
 	if a.Type != pkcs11.CKA_ID || m.tag == nil {
 		return a
 	}
@@ -63,8 +63,8 @@ func (p *Profile) omitsID() bool {
 }
 
 // tagOf returns the cluster ID in an object's CKA_ID, or "" if there is none.
-func (m *profiled) tagOf(s *session, h pkcs11.ObjectHandle, label string) (string, error) {
-	id, err := read(m, s, h, pkcs11.CKA_ID)
+func (m *profiledModule) tagOf(s *session, h pkcs11.ObjectHandle, label string) (string, error) {
+	id, err := readAttribute(m, s, h, pkcs11.CKA_ID)
 	if classOf(err) == classRequest && m.profile.omitsID() {
 		return "", nil
 	}
@@ -106,7 +106,7 @@ func (t *Token) creatorOf(s *session, labels ...string) (keys.Creator, error) {
 
 // Creator reports which cluster created the HSM's objects of a generation, whether or not they are usable.
 func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Creator, err error) {
-	err = t.search(ctx, "hsm.Creator", func(s *session) error {
+	err = t.doSearch(ctx, "hsm.Creator", func(s *session) error {
 		creator, err = t.creatorOf(s, labels(t.generationSpecs(generation))...)
 		return err
 	})
@@ -116,7 +116,7 @@ func (t *Token) Creator(ctx context.Context, generation uint32) (creator keys.Cr
 // ProvisionedBy reports whether the node key carries a cluster ID. Provision creates all keys or none.
 func (t *Token) ProvisionedBy(ctx context.Context, cluster string) (bool, error) {
 	var tag string
-	err := t.search(ctx, "hsm.ProvisionedBy", func(s *session) error {
+	err := t.doSearch(ctx, "hsm.ProvisionedBy", func(s *session) error {
 		found, err := t.findLabel(s, t.cfg.NodeLabel)
 		if err == nil && len(found) > 0 {
 			tag, err = t.module.tagOf(s, found[0], t.cfg.NodeLabel)
@@ -154,16 +154,16 @@ func (t *Token) deleteOwn(op string, s *session, labels ...string) error {
 			return err
 		case creator == keys.ThisCluster:
 			if err := t.deleteLabel(s, label); err != nil {
-				return leftWith(op, label, err)
+				return notDeletedError(op, label, err)
 			}
 		case creator != keys.NoObjects:
-			t.logKept(label)
+			t.logNotDeleted(label)
 		}
 	}
 	return nil
 }
 
-func (t *Token) logKept(label string) {
+func (t *Token) logNotDeleted(label string) {
 	t.cfg.Log.Warn("an HSM object was not deleted because it may belong to another cluster; delete it with the vendor "+
 		"utility if no cluster or backup needs it", "token", t.cfg.TokenLabel, "label", label)
 }

@@ -41,9 +41,9 @@ func (c *Config) pinDigest() [32]byte {
 // pinState is what this process knows of a PIN of a token. Nothing but the end of the process takes a refusal back: each try brings
 // the token nearer to locking itself, and a restarted loop must not get there.
 type pinState struct {
-	refused    bool
-	accepted   bool // at least once
-	unanswered bool // the module ended during the last login
+	rejected      bool
+	accepted      bool // at least once
+	indeterminate bool // the module ended during the last login
 }
 
 func (c *Config) pinState() pinState {
@@ -52,8 +52,8 @@ func (c *Config) pinState() pinState {
 	return triedPINs.pins[c.pinDigest()]
 }
 
-// accept notes that a PIN is right, although the token may have refused it before it was made so.
-func (c Config) accept(pin secret.Bytes) {
+// markPINAccepted notes that a PIN is right, although the token may have refused it before it was made so.
+func (c Config) markPINAccepted(pin secret.Bytes) {
 	c.PIN = pin
 	digest := c.pinDigest()
 	triedPINs.Lock()
@@ -61,22 +61,22 @@ func (c Config) accept(pin secret.Bytes) {
 	triedPINs.pins[digest] = pinState{accepted: true}
 }
 
-// mayTryPIN refuses a PIN that the token has refused, or may have: when the module ended during a login nobody knows. The PIN may
+// checkPINAttempt refuses a PIN that the token has refused, or may have: when the module ended during a login nobody knows. The PIN may
 // be tried again if it was right before and the token has counted no wrong one (countLow, a flag of its information) since.
-func (c *Config) mayTryPIN(op string, countLow uint) error {
+func (c *Config) checkPINAttempt(op string, countLow uint) error {
 	s := c.pinState()
 	switch {
-	case s.refused:
+	case s.rejected:
 		return fault.Wrap(fault.HSMUnavailable, op,
 			"the token has refused this PIN before, so it was not tried again; correct the PIN and restart", ErrPIN)
-	case s.unanswered && (!s.accepted || countLow != 0):
-		return unanswered(op, nil)
+	case s.indeterminate && (!s.accepted || countLow != 0):
+		return indeterminateLoginError(op, nil)
 	default:
 		return nil
 	}
 }
 
-func unanswered(op string, cause error) error {
+func indeterminateLoginError(op string, cause error) error {
 	return fault.Wrap(fault.HSMUnavailable, op, "the PKCS#11 module ended while the PIN was tried, which may have been wrong, so it is not "+
 		"tried again; log in once with the vendor's tool to prove the PIN, then restart", errors.Join(ErrPIN, cause))
 }
@@ -84,7 +84,7 @@ func unanswered(op string, cause error) error {
 // tryPIN calls login unless the PIN may not be tried, and remembers the outcome. ErrPIN also comes when the module ends while a PIN is
 // tried that was never right, so that nothing restarts this process to try it again.
 func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
-	if err := c.mayTryPIN(op, countLow); err != nil {
+	if err := c.checkPINAttempt(op, countLow); err != nil {
 		return err
 	}
 	digest := c.pinDigest()
@@ -95,17 +95,17 @@ func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
 		f(&s)
 		triedPINs.pins[digest] = s
 	}
-	note(func(s *pinState) { s.unanswered = true })
+	note(func(s *pinState) { s.indeterminate = true })
 	err := login()
 	var lost *subprocess.LostError
 	if !errors.As(err, &lost) {
 		note(func(s *pinState) {
-			s.unanswered = false
+			s.indeterminate = false
 			s.accepted = s.accepted || err == nil
-			s.refused = classOf(err) == classPIN
+			s.rejected = classOf(err) == classPIN
 		})
 	} else if !c.pinState().accepted {
-		return unanswered(op, err)
+		return indeterminateLoginError(op, err)
 	}
 	return err
 }

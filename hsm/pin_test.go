@@ -85,13 +85,13 @@ func TestLoginIsNotTriedOnALockedToken(t *testing.T) {
 
 func TestRecoveryStopsAtARefusedPIN(t *testing.T) {
 	for _, code := range []pkcs11.Error{pkcs11.CKR_PIN_INCORRECT, pkcs11.CKR_PIN_LOCKED, pkcs11.CKR_PIN_EXPIRED} {
-		t.Run(ckrs[code].name, func(t *testing.T) {
+		t.Run(ckrTable[code].name, func(t *testing.T) {
 			r := newToken(t)
 			r.faults.Set("C_Login", p11.Fault{Err: code})
 			logins := r.faults.Calls("C_Login")
 			r.run(t)
 			r.markDown(pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED))
-			r.waitFor(t, "latched", func(h *health) bool { return h.latched })
+			r.waitFor(t, "latched", func(h *health) bool { return h.pinRejected })
 			if _, err := r.Random(t.Context(), 1); !errors.Is(err, fault.HSMUnavailable) || !errors.Is(err, ErrPIN) {
 				t.Errorf("an operation afterwards: %v", err)
 			}

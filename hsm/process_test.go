@@ -65,7 +65,7 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 	}()
 	var outages []time.Duration
 	for range 20 {
-		time.Sleep(firstBackOff) // a module that ends sooner is started less and less often
+		time.Sleep(minBackOff) // a module that ends sooner is started less and less often
 		h, begin := r.health.Load(), time.Now()
 		r.signal(t, syscall.SIGKILL)
 		<-h.changed
@@ -174,13 +174,13 @@ func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 	if n := r.faults.Calls("C_Login"); n != 3 {
 		t.Errorf("%d logins, want one at opening, one that was cut off and one more", n)
 	}
-	if err := r.cfg.mayTryPIN("test", 0); err != nil {
+	if err := r.cfg.checkPINAttempt("test", 0); err != nil {
 		t.Errorf("afterwards: %v", err)
 	}
 	if err := r.cfg.tryPIN("test", 0, func() error { return lostModule }); err == nil {
 		t.Error("a lost login counts as one that worked")
 	}
-	if err := r.cfg.mayTryPIN("test", pkcs11.CKF_USER_PIN_COUNT_LOW); !errors.Is(err, ErrPIN) {
+	if err := r.cfg.checkPINAttempt("test", pkcs11.CKF_USER_PIN_COUNT_LOW); !errors.Is(err, ErrPIN) {
 		t.Errorf("after the token counted a wrong PIN: %v", err)
 	}
 }

@@ -286,21 +286,21 @@ func (p *Profile) fit(group string, a *pkcs11.Attribute) (fitted *pkcs11.Attribu
 	case a.Type == pkcs11.CKA_PRIVATE && group == "public" && p.PrivatePublicKeys:
 		return pkcs11.NewAttribute(a.Type, true), true
 	case a.Type == pkcs11.CKA_ALLOWED_MECHANISMS:
-		return pkcs11.NewAttribute(a.Type, bytes.ReplaceAll(a.Value, p11.Mechanisms(keyWrapKWP), p11.Mechanisms(p.keyWrap()))), true
+		return pkcs11.NewAttribute(a.Type, bytes.ReplaceAll(a.Value, p11.EncodeMechanisms(keyWrapKWP), p11.EncodeMechanisms(p.keyWrap()))), true
 	default:
 		return a, true
 	}
 }
 
-// profiled is a module that is spoken to as its profile wants. Package hsm speaks PKCS#11 v3.1 to it.
-type profiled struct {
+// profiledModule adapts the calls to a PKCS#11 module to its profile. Package hsm speaks PKCS#11 v3.1 to it.
+type profiledModule struct {
 	p11.Module
 	profile *Profile
 	tag     func() string // returns the cluster ID for new objects; nil or "" means none
 }
 
 // template fits a template. class and keyType are those of the object where the template does not say.
-func (m *profiled) template(class, keyType uint, template []*pkcs11.Attribute) []*pkcs11.Attribute {
+func (m *profiledModule) template(class, keyType uint, template []*pkcs11.Attribute) []*pkcs11.Attribute {
 	for _, a := range template {
 		if len(a.Value) != 8 {
 			continue
@@ -322,14 +322,14 @@ func (m *profiled) template(class, keyType uint, template []*pkcs11.Attribute) [
 }
 
 // mechanism gives RFC 5649 the number that the module has for it.
-func (m *profiled) mechanism(how p11.Mechanism) p11.Mechanism {
+func (m *profiledModule) mechanism(how p11.Mechanism) p11.Mechanism {
 	if how.Type == keyWrapKWP {
 		how.Type = m.profile.keyWrap()
 	}
 	return how
 }
 
-func (m *profiled) GenerateKey(s pkcs11.SessionHandle, how p11.Mechanism, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+func (m *profiledModule) GenerateKey(s pkcs11.SessionHandle, how p11.Mechanism, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	keyType := uint(pkcs11.CKK_GENERIC_SECRET)
 	if how.Type == pkcs11.CKM_AES_KEY_GEN {
 		keyType = pkcs11.CKK_AES
@@ -337,20 +337,20 @@ func (m *profiled) GenerateKey(s pkcs11.SessionHandle, how p11.Mechanism, a []*p
 	return m.Module.GenerateKey(s, how, m.template(pkcs11.CKO_SECRET_KEY, keyType, a))
 }
 
-func (m *profiled) GenerateKeyPair(s pkcs11.SessionHandle, how p11.Mechanism, public, private []*pkcs11.Attribute) (
+func (m *profiledModule) GenerateKeyPair(s pkcs11.SessionHandle, how p11.Mechanism, public, private []*pkcs11.Attribute) (
 	pkcs11.ObjectHandle, pkcs11.ObjectHandle, error) {
 	return m.Module.GenerateKeyPair(s, how, m.template(pkcs11.CKO_PUBLIC_KEY, 0, public), m.template(pkcs11.CKO_PRIVATE_KEY, 0, private))
 }
 
-func (m *profiled) CreateObject(s pkcs11.SessionHandle, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+func (m *profiledModule) CreateObject(s pkcs11.SessionHandle, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	return m.Module.CreateObject(s, m.template(0, 0, a))
 }
 
-func (m *profiled) WrapKey(s pkcs11.SessionHandle, how p11.Mechanism, wrapping, key pkcs11.ObjectHandle) ([]byte, error) {
+func (m *profiledModule) WrapKey(s pkcs11.SessionHandle, how p11.Mechanism, wrapping, key pkcs11.ObjectHandle) ([]byte, error) {
 	return m.Module.WrapKey(s, m.mechanism(how), wrapping, key)
 }
 
-func (m *profiled) UnwrapKey(s pkcs11.SessionHandle, how p11.Mechanism, unwrapping pkcs11.ObjectHandle, wrapped []byte,
+func (m *profiledModule) UnwrapKey(s pkcs11.SessionHandle, how p11.Mechanism, unwrapping pkcs11.ObjectHandle, wrapped []byte,
 	a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	return m.Module.UnwrapKey(s, m.mechanism(how), unwrapping, wrapped, m.template(0, 0, a))
 }

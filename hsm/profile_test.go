@@ -75,7 +75,7 @@ func TestCheckValueOfAWrappingKey(t *testing.T) {
 	wrapped := keyWrapOfZeros(t, key)
 	want := sha256.Sum256(wrapped)
 	withSession(t, r, func(s *session) {
-		h, err := r.module.CreateObject(s.handle, append(encode(usages(secretUsages, pkcs11.CKA_WRAP)),
+		h, err := r.module.CreateObject(s.handle, append(encodeAttributes(usages(secretUsages, pkcs11.CKA_WRAP)),
 			pkcs11.NewAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY), pkcs11.NewAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_AES),
 			pkcs11.NewAttribute(pkcs11.CKA_TOKEN, false), pkcs11.NewAttribute(pkcs11.CKA_VALUE, key)))
 		if err != nil {

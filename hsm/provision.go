@@ -24,18 +24,18 @@ import (
 // tool.
 func (t *Token) Provision(ctx context.Context) error {
 	const op = "hsm.Provision"
-	return t.alone(ctx, op, t.provision)
+	return t.doExclusive(ctx, op, t.provision)
 }
 
-// alone runs f while it holds every session of a token that is up, for work that reopens the token. An error of
+// doExclusive runs f while it holds every session of a token that is up, for work that reopens the token. An error of
 // the token counts as an outage.
-func (t *Token) alone(ctx context.Context, op string, f func(all []*session) error) error {
+func (t *Token) doExclusive(ctx context.Context, op string, f func(all []*session) error) error {
 	return t.exclusively(ctx, op, func(all []*session) error {
-		if err := t.health.Load().refuse(op); err != nil {
+		if err := t.health.Load().downError(op); err != nil {
 			return err
 		}
-		err := describe(op, f(all))
-		if class := classOf(err); err != nil && (class == classGone || !t.attached) {
+		err := toFault(op, f(all))
+		if class := classOf(err); err != nil && (class == classUnavailable || !t.attached) {
 			t.markDown(err)
 		}
 		return err
@@ -60,27 +60,27 @@ func (t *Token) provision(all []*session) error {
 	for i := range t.specs {
 		some, err := t.generate(s, &t.specs[i])
 		if err != nil {
-			return t.undo(s, handles, fmt.Errorf("make %s: %w", t.specs[i].label, t.blame(s, &t.specs[i], err)))
+			return t.rollBackProvision(s, handles, fmt.Errorf("make %s: %w", t.specs[i].label, t.diagnoseGeneration(s, &t.specs[i], err)))
 		}
 		handles = append(handles, some...)
 	}
 	if err := t.load(s); err != nil {
-		return t.undo(s, handles, err)
+		return t.rollBackProvision(s, handles, err)
 	}
 	if err := t.reconnect(all); err != nil {
 		t.keys.Store(nil)
-		return t.leftBehind(err)
+		return t.leftoverObjectsError(err)
 	}
 	// load compares with the keys before the token was reopened.
 	if err := t.load(s); err != nil {
 		t.keys.Store(nil)
-		return t.leftBehind(err)
+		return t.leftoverObjectsError(err)
 	}
 	return nil
 }
 
-// undo deletes the objects with these handles, which this Provision made in this session.
-func (t *Token) undo(s *session, made []pkcs11.ObjectHandle, cause error) error {
+// rollBackProvision deletes the objects with these handles, which this Provision made in this session.
+func (t *Token) rollBackProvision(s *session, made []pkcs11.ObjectHandle, cause error) error {
 	t.keys.Store(nil)
 	var failed []error
 	for _, h := range made {
@@ -89,14 +89,14 @@ func (t *Token) undo(s *session, made []pkcs11.ObjectHandle, cause error) error 
 		}
 	}
 	if len(failed) > 0 {
-		return t.leftBehind(errors.Join(append([]error{cause}, failed...)...))
+		return t.leftoverObjectsError(errors.Join(append([]error{cause}, failed...)...))
 	}
 	return cause
 }
 
-// leftBehind tells the operator what to do about objects that could not be deleted.
-func (t *Token) leftBehind(cause error) error {
-	_, row, ok := lookUp(cause)
+// leftoverObjectsError tells the operator what to do about objects that could not be deleted.
+func (t *Token) leftoverObjectsError(cause error) error {
+	_, row, ok := lookUpCKR(cause)
 	if !ok {
 		row.kind = fault.Of(cause)
 	}
@@ -105,7 +105,7 @@ func (t *Token) leftBehind(cause error) error {
 }
 
 // generate makes one key and returns the handles of its objects; none when the vendor's tool has to make it, and has.
-func (t *Token) generate(s *session, sp *spec) ([]pkcs11.ObjectHandle, error) {
+func (t *Token) generate(s *session, sp *keySpec) ([]pkcs11.ObjectHandle, error) {
 	if p := t.module.profile; !p.makes(sp.label) {
 		found, err := t.findLabel(s, sp.label)
 		if err == nil && len(found) == 0 {

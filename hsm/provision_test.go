@@ -124,7 +124,7 @@ func TestProvisionFindsEmptyObjectFiles(t *testing.T) {
 func TestLoadRefusesTwoObjectsOfOneLabel(t *testing.T) {
 	r := newToken(t)
 	withSession(t, r, func(s *session) {
-		if _, err := r.generate(s, &specs[0]); err != nil {
+		if _, err := r.generate(s, &keySpecs[0]); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -139,8 +139,8 @@ func TestLoadNamesTheWrongAttribute(t *testing.T) {
 	if err := r.Provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for i := range specs {
-		sp := &specs[i]
+	for i := range keySpecs {
+		sp := &keySpecs[i]
 		for _, a := range sp.private.attributes {
 			wrong, ok := a.want.(bool)
 			if !ok || a.name == "CKA_TOKEN" || a.name == "CKA_WRAP_WITH_TRUSTED" && !wrong {
@@ -179,17 +179,17 @@ func TestLoadNamesTheWrongAttribute(t *testing.T) {
 func TestLoadRefusesOtherTemplatesAndMechanisms(t *testing.T) {
 	cases := []struct {
 		name string
-		edit func(*spec)
+		edit func(*keySpec)
 		says string
 	}{
-		{"no unwrap template", func(sp *spec) { sp.private.unwrap = nil }, "CKA_UNWRAP_TEMPLATE"},
-		{"short unwrap template", func(sp *spec) { sp.private.unwrap = sp.private.unwrap[:3] }, "CKA_UNWRAP_TEMPLATE"},
-		{"unwrap template of the other class", func(sp *spec) { sp.private.unwrap = unwrapAs(pkcs11.CKO_SECRET_KEY) },
+		{"no unwrap template", func(sp *keySpec) { sp.private.unwrap = nil }, "CKA_UNWRAP_TEMPLATE"},
+		{"short unwrap template", func(sp *keySpec) { sp.private.unwrap = sp.private.unwrap[:3] }, "CKA_UNWRAP_TEMPLATE"},
+		{"unwrap template of the other class", func(sp *keySpec) { sp.private.unwrap = unwrappedKeyAttributes(pkcs11.CKO_SECRET_KEY) },
 			"does not keep to CKA_UNWRAP_TEMPLATE"},
-		{"another mechanism", func(sp *spec) {
-			sp.private.attributes = replaced(sp.private.attributes, pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(pkcs11.CKM_AES_ECB))
+		{"another mechanism", func(sp *keySpec) {
+			sp.private.attributes = replaced(sp.private.attributes, pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_AES_ECB))
 		}, "CKA_ALLOWED_MECHANISMS"},
-		{"shorter key", func(sp *spec) {
+		{"shorter key", func(sp *keySpec) {
 			sp.private.attributes = replaced(sp.private.attributes, pkcs11.CKA_VALUE_LEN, uint(16))
 		}, "CKA_VALUE_LEN"},
 	}
@@ -197,7 +197,7 @@ func TestLoadRefusesOtherTemplatesAndMechanisms(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			destroyLabel(t, r, LabelWrapPrivate)
-			altered := specs[1]
+			altered := keySpecs[1]
 			c.edit(&altered)
 			withSession(t, r, func(s *session) {
 				if _, err := r.generate(s, &altered); err != nil {

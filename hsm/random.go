@@ -13,8 +13,8 @@ const (
 	maxRandom = 1 << 20
 	// randomChunk is the most bytes asked of the token in one call: a number that every token serves.
 	randomChunk = 1024
-	// leastRandom is the fewest: libkmsp11 gives no fewer.
-	leastRandom = 8
+	// minRandom is the fewest: libkmsp11 gives no fewer.
+	minRandom = 8
 )
 
 // Random returns n bytes, 0 to 1 MiB, of the token's random generator (C_GenerateRandom). fault.Malformed when n is out
@@ -28,7 +28,7 @@ func (t *Token) Random(ctx context.Context, n int) ([]byte, error) {
 	err := t.do(ctx, op, func(s *session) error {
 		out = out[:0]
 		for len(out) < n {
-			want := max(leastRandom, min(randomChunk, n-len(out)))
+			want := max(minRandom, min(randomChunk, n-len(out)))
 			b, err := t.module.GenerateRandom(s.handle, want)
 			if err != nil {
 				return err
@@ -48,14 +48,14 @@ func (t *Token) Random(ctx context.Context, n int) ([]byte, error) {
 }
 
 // Reader returns the token's random generator as a stream. Each Read is one Random with this context.
-func (t *Token) Reader(ctx context.Context) io.Reader { return &reader{ctx, t} }
+func (t *Token) Reader(ctx context.Context) io.Reader { return &randomReader{ctx, t} }
 
-type reader struct {
+type randomReader struct {
 	ctx context.Context
 	t   *Token
 }
 
-func (r *reader) Read(p []byte) (int, error) {
+func (r *randomReader) Read(p []byte) (int, error) {
 	b, err := r.t.Random(r.ctx, min(len(p), maxRandom))
 	return copy(p, b), err
 }

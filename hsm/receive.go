@@ -19,7 +19,7 @@ import (
 // transfer when a blob is not wrapped for this token, and fault.Conflict with ErrOtherMaster when a key is not the announced one.
 func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 	const op = "hsm.ReceiveKeys"
-	return t.alone(ctx, op, func(all []*session) error {
+	return t.doExclusive(ctx, op, func(all []*session) error {
 		present, _, joining, err := t.inventory(all[0])
 		if err != nil {
 			return err
@@ -31,12 +31,12 @@ func (t *Token) ReceiveKeys(ctx context.Context, transfer Transfer) error {
 			return fault.Wrap(fault.Conflict, op, "the token has no "+LabelJoin+": it was not made ready to receive keys; begin to join again",
 				ErrNotProvisioned)
 		}
-		keys, err := t.matching(op, all[0], transfer.KeyCheckValues)
+		keys, err := t.findMatchingKeys(op, all[0], transfer.KeyCheckValues)
 		if err != nil {
 			return err
 		}
 		t.keys.Store(keys)
-		return t.keepFiles(op) // the call that deleted cs-join may have been cut off here
+		return t.syncFiles(op) // the call that deleted cs-join may have been cut off here
 	})
 }
 
@@ -56,33 +56,33 @@ func (t *Token) receiveKeys(op string, all []*session, transfer *Transfer) (err 
 	if err := t.unwrapKeys(op, all[0], transfer, &joinSpec, t.generationSpecs(1)); err != nil {
 		return err
 	}
-	if _, err := t.matching(op, all[0], transfer.KeyCheckValues); err != nil {
+	if _, err := t.findMatchingKeys(op, all[0], transfer.KeyCheckValues); err != nil {
 		return err
 	}
 	// As in Provision: from where the token keeps them.
 	if err := t.reconnect(all); err != nil {
 		return err
 	}
-	keys, err := t.matching(op, all[0], transfer.KeyCheckValues)
+	keys, err := t.findMatchingKeys(op, all[0], transfer.KeyCheckValues)
 	if err != nil {
 		return err
 	}
 	// From here on the keys count as received whole: everything is on disk before cs-join goes.
-	if err := t.keepFiles(op); err != nil {
+	if err := t.syncFiles(op); err != nil {
 		return err
 	}
 	if err := t.deleteLabels(op, all[0], LabelJoin); err != nil {
 		return err
 	}
 	t.keys.Store(keys)
-	return t.keepFiles(op)
+	return t.syncFiles(op)
 }
 
 // unwrapKeys makes the three keys of a generation, for whose pair they were wrapped, and reads their attributes back.
-func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving *spec, rows []spec) error {
+func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving *keySpec, rows []keySpec) error {
 	at := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == transfer.OAEPHash })
 	if at < 0 {
-		return field(op, "transfer", "its hash is neither SHA-256 nor SHA-1")
+		return fieldError(op, "transfer", "its hash is neither SHA-256 nor SHA-1")
 	}
 	pair, err := t.find(s, receiving)
 	if err != nil {
@@ -91,11 +91,11 @@ func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving 
 	blobs := [][]byte{transfer.Master, transfer.WrapPrivate, transfer.WrapSecret} // in the order of the table
 	for i := range rows {
 		sp, blob := &rows[i], blobs[i]
-		if len(blob) != joinBits/8 {
-			return field(op, "transfer", fmt.Sprintf("its %s has %d bytes, not %d", sp.label, len(blob), joinBits/8))
+		if len(blob) != joinKeyBits/8 {
+			return fieldError(op, "transfer", fmt.Sprintf("its %s has %d bytes, not %d", sp.label, len(blob), joinKeyBits/8))
 		}
 		if err := t.unwrapKey(s, importOAEP[at], pair, blob, sp); err != nil {
-			if t.blobAtFault(s, err) {
+			if t.causedByBlob(s, err) {
 				return &fault.Error{Kind: fault.Malformed, Op: op, Err: err, Detail: "the " + sp.label + " of the transfer is not wrapped for the " +
 					receiving.label + " of this token: it was damaged, or is of an earlier try. No key was kept; begin to join again",
 					Fields: []fault.Field{{Name: "transfer", Detail: "it is not wrapped for this token"}}}
@@ -111,7 +111,7 @@ func (t *Token) unwrapKeys(op string, s *session, transfer *Transfer, receiving 
 
 // unwrapKey makes one key of the table from a blob. SoftHSM2 takes no attribute after CKA_MODIFIABLE false in C_UnwrapKey
 // (CKR_ATTRIBUTE_READ_ONLY), so that one comes last, and never CKA_VALUE_LEN, which the check value stands for.
-func (t *Token) unwrapKey(s *session, hash *oaep, pair pkcs11.ObjectHandle, blob []byte, sp *spec) error {
+func (t *Token) unwrapKey(s *session, hash *oaep, pair pkcs11.ObjectHandle, blob []byte, sp *keySpec) error {
 	first := sp.private
 	first.attributes = slices.DeleteFunc(slices.Clone(first.attributes), func(a attribute) bool {
 		return a.typ == pkcs11.CKA_MODIFIABLE || a.typ == pkcs11.CKA_VALUE_LEN
@@ -121,29 +121,29 @@ func (t *Token) unwrapKey(s *session, hash *oaep, pair pkcs11.ObjectHandle, blob
 	return err
 }
 
-// blobAtFault reports whether an unwrap failed because of the blob: the token refused it, or said nothing specific and is well.
-func (t *Token) blobAtFault(s *session, err error) bool {
-	code, row, _ := lookUp(err)
+// causedByBlob reports whether an unwrap failed because of the blob: the token refused it, or said nothing specific and is well.
+func (t *Token) causedByBlob(s *session, err error) bool {
+	code, row, _ := lookUpCKR(err)
 	switch {
 	case row.kind == fault.DecryptFailed:
 		return true
 	case code == pkcs11.CKR_GENERAL_ERROR || code == pkcs11.CKR_FUNCTION_FAILED:
-		return t.alive(s) == nil
+		return t.checkHealth(s) == nil
 	default:
 		return false
 	}
 }
 
-// matching finds and proves every key, and refuses them unless they have the check values.
-func (t *Token) matching(op string, s *session, want KCVs) (*keySet, error) {
-	keys, err := t.gather(s)
+// findMatchingKeys finds and proves every key, and refuses them unless they have the check values.
+func (t *Token) findMatchingKeys(op string, s *session, want KCVs) (*keySet, error) {
+	keys, err := t.findKeys(s)
 	if err != nil {
 		return nil, err
 	}
-	return keys, matches(op, keys, want)
+	return keys, checkKeysMatch(op, keys, want)
 }
 
-func matches(op string, keys *keySet, want KCVs) error {
+func checkKeysMatch(op string, keys *keySet, want KCVs) error {
 	if label, differs := want.differs(keys.identity.kcvs()); differs {
 		return fault.Wrap(fault.Conflict, op, "the "+label+" in the token is not that of the cluster: its key check value is another one. "+
 			"It is not used", ErrOtherMaster)
@@ -162,13 +162,13 @@ func matches(op string, keys *keySet, want KCVs) error {
 // it fails, a node key that it made is deleted; it may be repeated.
 func (t *Token) AdoptKeys(ctx context.Context, want KCVs) error {
 	const op = "hsm.AdoptKeys"
-	return t.alone(ctx, op, func(all []*session) error { return t.adoptKeys(op, all, want) })
+	return t.doExclusive(ctx, op, func(all []*session) error { return t.adoptKeys(op, all, want) })
 }
 
 func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 	s := all[0]
 	if keys := t.keys.Load(); keys != nil {
-		return matches(op, keys, want)
+		return checkKeysMatch(op, keys, want)
 	}
 	_, missing, joining, err := t.inventory(s)
 	if err != nil {
@@ -177,14 +177,14 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 	if joining {
 		return fault.New(fault.Conflict, op, "the token has a "+LabelJoin+": it waits for keys by transfer. Use an empty token or finish that")
 	}
-	keys, err := t.gatherShared(s)
+	keys, err := t.findSharedKeys(s)
 	if err != nil {
 		return err
 	}
 	if len(want.Master) == 0 && len(want.WrapPrivate) == 0 && len(want.WrapSecret) == 0 {
 		want = keys.identity.kcvs()
 	}
-	if err := matches(op, keys, want); err != nil {
+	if err := checkKeysMatch(op, keys, want); err != nil {
 		return err
 	}
 	node := t.nodeSpec()
@@ -205,7 +205,7 @@ func (t *Token) adoptKeys(op string, all []*session, want KCVs) (err error) {
 	if err := t.reconnect(all); err != nil {
 		return err
 	}
-	if keys, err = t.matching(op, all[0], want); err != nil {
+	if keys, err = t.findMatchingKeys(op, all[0], want); err != nil {
 		return err
 	}
 	t.keys.Store(keys)

@@ -25,7 +25,7 @@ func openJoiner(tb testing.TB) *rig {
 // mustHaveNothing fails unless the token holds no key of a cluster, uses none, and waits for them as before.
 func (r *rig) mustHaveNothing(tb testing.TB) {
 	tb.Helper()
-	for _, label := range shared() {
+	for _, label := range sharedLabels() {
 		if left := r.has(tb, label); len(left) > 0 {
 			tb.Errorf("left: %v", left)
 		}

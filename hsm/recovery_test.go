@@ -143,7 +143,7 @@ func rename(tb testing.TB, from, to string) {
 func TestLostSessionIsReplaced(t *testing.T) {
 	for _, code := range []pkcs11.Error{pkcs11.CKR_SESSION_HANDLE_INVALID, pkcs11.CKR_SESSION_CLOSED, pkcs11.CKR_OPERATION_ACTIVE} {
 		for _, call := range []string{"C_SignInit", "C_Sign"} {
-			t.Run(ckrs[code].name+" at "+call, func(t *testing.T) {
+			t.Run(ckrTable[code].name+" at "+call, func(t *testing.T) {
 				r := newToken(t)
 				want, err := r.Expand(t.Context(), nil, 96)
 				if err != nil {
@@ -176,7 +176,7 @@ func TestClosedSessionIsReplaced(t *testing.T) {
 	want := r.mustExpand(t)
 	err := r.exclusively(t.Context(), "test", func(all []*session) error {
 		for _, s := range all {
-			if s.home == r.pool.probe {
+			if s.pool == r.pool.probe {
 				continue
 			}
 			if err := r.module.CloseSession(s.handle); err != nil {

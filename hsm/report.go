@@ -80,7 +80,7 @@ func Probe(ctx context.Context, c Config) (Report, error) {
 	if err := ctx.Err(); err != nil {
 		return Report{}, fault.Wrap(fault.Unavailable, op, "", err)
 	}
-	m, _, err := c.module(nil)
+	m, _, err := c.loadModule(nil)
 	if err != nil {
 		return Report{}, err
 	}
@@ -88,14 +88,14 @@ func Probe(ctx context.Context, c Config) (Report, error) {
 		return Report{}, err
 	}
 	r, err := report(m, &c, op)
-	return r, errors.Join(err, describe(op, finalizeQuietly(m)))
+	return r, errors.Join(err, toFault(op, finalizeQuietly(m)))
 }
 
 func report(m p11.Module, c *Config, op string) (r Report, err error) {
 	r.Module = c.Module
 	info, err := m.GetInfo()
 	if err != nil {
-		return r, describe(op, err)
+		return r, toFault(op, err)
 	}
 	r.Library = fmt.Sprintf("%s %d.%d", info.LibraryDescription, info.LibraryVersion.Major, info.LibraryVersion.Minor)
 	r.Cryptoki = fmt.Sprintf("%d.%d", info.CryptokiVersion.Major, info.CryptokiVersion.Minor)
@@ -104,20 +104,20 @@ func report(m p11.Module, c *Config, op string) (r Report, err error) {
 		return r, err
 	}
 	r.Label, r.Maker, r.Model, r.Serial = token.Label, token.ManufacturerID, token.Model, token.SerialNumber
-	if r.profile, err = c.profile(m, token); err != nil {
-		return r, describe(op, err)
+	if r.profile, err = c.selectProfile(m, token); err != nil {
+		return r, toFault(op, err)
 	}
 	r.Flags = flagNames(token.Flags, tokenFlags)
-	r.Sessions = Limit{count(token.SessionCount, false), count(token.MaxSessionCount, true)}
+	r.Sessions = Limit{sessionCountOf(token.SessionCount, false), sessionCountOf(token.MaxSessionCount, true)}
 	r.PIN = [2]uint{token.MinPinLen, token.MaxPinLen}
 	if err := r.mechanisms(m, slot); err != nil {
-		return r, describe(op, err)
+		return r, toFault(op, err)
 	}
 	return r, r.objects(m, c, op, slot, token)
 }
 
-// count turns a session count into a number, -1 when it says nothing. Zero as a maximum means there is none.
-func count(n uint, isMaximum bool) int {
+// sessionCountOf turns a session count into a number, -1 when it says nothing. Zero as a maximum means there is none.
+func sessionCountOf(n uint, isMaximum bool) int {
 	if n == pkcs11.CK_UNAVAILABLE_INFORMATION || n > 1<<31 || (isMaximum && n == pkcs11.CK_EFFECTIVELY_INFINITE) {
 		return -1
 	}
@@ -140,7 +140,7 @@ func (r *Report) mechanisms(m p11.Module, slot uint) error {
 		r.Mechanisms = append(r.Mechanisms, Mechanism{
 			mechanismName(mech), info.MinKeySize, info.MaxKeySize, flagNames(info.Flags, mechanismFlags)})
 	}
-	for _, n := range needed {
+	for _, n := range requiredMechanisms {
 		if n == keyWrapKWP {
 			n = r.profile.keyWrap()
 		}
@@ -148,8 +148,8 @@ func (r *Report) mechanisms(m p11.Module, slot uint) error {
 			r.Missing = append(r.Missing, mechanismName(n))
 		}
 	}
-	for _, k := range kindRows {
-		r.Kinds = append(r.Kinds, Kind{k.name, k.missing(have)})
+	for _, k := range keyKindTable {
+		r.Kinds = append(r.Kinds, Kind{k.name, k.missingMechanisms(have)})
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pk
 	}
 	h, err := m.OpenSession(slot, sessionFlags)
 	if err != nil {
-		return describe(op, err)
+		return toFault(op, err)
 	}
 	if err := login(m, c, op, h, token); err != nil {
 		return err
@@ -172,14 +172,14 @@ func (r *Report) objects(m p11.Module, c *Config, op string, slot uint, token pk
 	for _, label := range labels(c.specs(r.profile)) {
 		found, err := findLabel(m, &session{handle: h}, label)
 		if err != nil {
-			return describe(op, err)
+			return toFault(op, err)
 		}
 		r.Objects = append(r.Objects, ObjectCount{label, len(found)})
 	}
-	t := &Token{cfg: *c, slot: slot, module: &profiled{Module: m, profile: r.profile}, attached: true}
-	x := newTrial(t, &session{handle: h})
+	t := &Token{cfg: *c, slot: slot, module: &profiledModule{Module: m, profile: r.profile}, attached: true}
+	x := newProber(t, &session{handle: h})
 	r.Verdict = x.run(!slices.ContainsFunc(r.Objects, func(o ObjectCount) bool { return o.Count > 0 }))
-	r.Refused = x.refused
+	r.Refused = x.rejections
 	return nil
 }
 
@@ -193,7 +193,7 @@ func (r Report) WriteTo(w io.Writer) (int64, error) {
 	row("token\t%s", r.Label)
 	row("maker\t%s, model %s, serial number %s", r.Maker, r.Model, r.Serial)
 	row("flags\t%s", strings.Join(r.Flags, " "))
-	row("sessions\t%s open, %s at most", known(r.Sessions.Open), known(r.Sessions.Most))
+	row("sessions\t%s open, %s at most", formatCount(r.Sessions.Open), formatCount(r.Sessions.Most))
 	row("PIN\t%d to %d bytes", r.PIN[0], r.PIN[1])
 	switch {
 	case !r.LoggedIn:
@@ -261,7 +261,7 @@ func (r *Report) writeVerdict(b *strings.Builder) {
 	}
 }
 
-func known(n int) string {
+func formatCount(n int) string {
 	if n < 0 {
 		return "unknown"
 	}

@@ -32,11 +32,11 @@ func TestProbe(t *testing.T) {
 	if i < 0 || report.Mechanisms[i].Max < keyBytes || !slices.Contains(report.Mechanisms[i].Flags, "sign") {
 		t.Errorf("mechanisms %+v", report.Mechanisms)
 	}
-	if len(report.Kinds) != len(kindRows) {
+	if len(report.Kinds) != len(keyKindTable) {
 		t.Errorf("%d rows of algorithms", len(report.Kinds))
 	}
 	for _, k := range report.Kinds {
-		if kinds[k.Algorithm] == nil || len(k.Missing) > 0 {
+		if keyKindsByName[k.Algorithm] == nil || len(k.Missing) > 0 {
 			t.Errorf("%s lacks %v", k.Algorithm, k.Missing)
 		}
 	}

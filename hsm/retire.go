@@ -27,14 +27,14 @@ func (t *Token) DropGeneration(ctx context.Context, generation uint32) error {
 			if err != nil {
 				return err
 			}
-			if !t.expected(generation, kcv) {
-				t.logKept(master)
+			if !t.hasExpectedKCV(generation, kcv) {
+				t.logNotDeleted(master)
 				return nil
 			}
 		}
 		for _, label := range labels {
 			if err := t.deleteLabel(s, label); err != nil {
-				return leftWith(op, label, err)
+				return notDeletedError(op, label, err)
 			}
 		}
 		return nil
@@ -57,15 +57,15 @@ func (t *Token) removeGeneration(
 	if generation < 2 || generation == t.Generation("") {
 		return fault.New(fault.Conflict, op, "the first master key and the active one stay in the token")
 	}
-	t.forget(generation) // also while the HSM is down
+	t.unloadGeneration(generation) // also while the HSM is down
 	if err := t.lockKeygen(ctx, op); err != nil {
 		return err
 	}
 	defer t.unlockKeygen()
-	return t.alone(ctx, op, func(all []*session) error {
-		t.forget(generation)
+	return t.doExclusive(ctx, op, func(all []*session) error {
+		t.unloadGeneration(generation)
 		list := labels(t.generationSpecs(generation))
 		slices.Reverse(list)
-		return errors.Join(remove(all[0], list), t.keepFiles(op))
+		return errors.Join(remove(all[0], list), t.syncFiles(op))
 	})
 }

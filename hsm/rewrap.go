@@ -19,7 +19,7 @@ func (t *Transfer) Rewrap(key *rsa.PrivateKey, to *JoinKeys) (Transfer, error) {
 	from := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == t.OAEPHash })
 	into := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == to.OAEPHash })
 	if from < 0 || into < 0 {
-		return Transfer{}, field(op, "oaep_hash", "it is neither SHA-256 nor SHA-1")
+		return Transfer{}, fieldError(op, "oaep_hash", "it is neither SHA-256 nor SHA-1")
 	}
 	next := Transfer{OAEPHash: to.OAEPHash, KeyCheckValues: t.KeyCheckValues}
 	for _, k := range []struct {

@@ -16,7 +16,7 @@ func TestRewrap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	to, err := rsa.GenerateKey(rand.Reader, joinBits)
+	to, err := rsa.GenerateKey(rand.Reader, joinKeyBits)
 	if err != nil {
 		t.Fatal(err)
 	}

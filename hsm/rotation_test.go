@@ -37,8 +37,8 @@ func detailOf(err error) string {
 
 func TestFailedKeyGenerationNamesItsCause(t *testing.T) {
 	r := newTokenWith(t, "luna")
-	for code, row := range ckrs {
-		if row.class == classGone { // starts recovery, which TestGenerationIsCutOff covers
+	for code, row := range ckrTable {
+		if row.class == classUnavailable { // starts recovery, which TestGenerationIsCutOff covers
 			continue
 		}
 		r.faults.Set("C_GenerateKey", p11.Fault{Err: code})
@@ -104,7 +104,7 @@ func TestNewObjectsCarryTheClusterID(t *testing.T) {
 				t.Fatalf("%s: %v", label, err)
 			}
 			for _, h := range found {
-				if id, err := read(r.module, s, h, pkcs11.CKA_ID); err != nil || string(id) != label+want {
+				if id, err := readAttribute(r.module, s, h, pkcs11.CKA_ID); err != nil || string(id) != label+want {
 					t.Errorf("%s has CKA_ID %q: %v", label, id, err)
 				}
 			}
@@ -187,7 +187,7 @@ func TestHealthCheckCoversEveryGeneration(t *testing.T) {
 	r.Token.cfg.Wait, r.Token.cfg.noKeyCheck = time.Minute, false
 	cycle := func() {
 		for range 16 { // the cycle shrinks as generations are unloaded
-			r.check(t.Context())
+			r.runHealthCheck(t.Context())
 		}
 	}
 	r.faults.Set("C_Sign", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_ERROR), After: 1, Times: 1})

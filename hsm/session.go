@@ -14,32 +14,32 @@ import (
 // handle is replaced in place when the token loses it.
 type session struct {
 	handle pkcs11.SessionHandle
-	home   chan *session // where it waits while idle
+	pool   chan *session // where it waits while idle
 }
 
-func (s *session) giveBack() { s.home <- s }
+func (s *session) release() { s.pool <- s }
 
 // pool holds the idle sessions. One is set aside for the health check, so that load never looks like an outage, and one to
 // keep the unwrapped keys in: they last as long as it does.
 type pool struct {
-	idle   chan *session
-	probe  chan *session
-	keeper chan *session
+	idle       chan *session
+	probe      chan *session
+	keySession chan *session
 	// exclusive holds one value while nobody collects every session.
 	exclusive chan struct{}
 	// held is set while somebody collects every session or has them. That ends, since each call to the module does, so operations wait for it.
 	held atomic.Bool
 }
 
-// setAside is the number of sessions beside the idle ones.
-const setAside = 2
+// reservedSessions is the number of sessions beside the idle ones.
+const reservedSessions = 2
 
 func newPool(sessions int) *pool {
 	p := &pool{
-		idle:      make(chan *session, sessions),
-		probe:     make(chan *session, 1),
-		keeper:    make(chan *session, 1),
-		exclusive: make(chan struct{}, 1),
+		idle:       make(chan *session, sessions),
+		probe:      make(chan *session, 1),
+		keySession: make(chan *session, 1),
+		exclusive:  make(chan struct{}, 1),
 	}
 	p.exclusive <- struct{}{}
 	return p
@@ -48,18 +48,18 @@ func newPool(sessions int) *pool {
 // fill puts sessions with these handles into the empty pool.
 func (p *pool) fill(handles []pkcs11.SessionHandle) {
 	p.probe <- &session{handles[0], p.probe}
-	p.keeper <- &session{handles[1], p.keeper}
+	p.keySession <- &session{handles[1], p.keySession}
 	for _, h := range handles[2:] {
 		p.idle <- &session{h, p.idle}
 	}
 }
 
 // size is the number of sessions, those set aside included.
-func (p *pool) size() int { return cap(p.idle) + cap(p.probe) + cap(p.keeper) }
+func (p *pool) size() int { return cap(p.idle) + cap(p.probe) + cap(p.keySession) }
 
-// take returns a session from one of the pool's channels. It waits no longer than wait, stops when the context ends and
+// takeSession returns a session from one of the pool's channels. It waits no longer than wait, stops when the context ends and
 // when stop is closed. taken is false when it got none.
-func take(ctx context.Context, from chan *session, wait time.Duration, stop <-chan struct{}) (s *session, taken bool) {
+func takeSession(ctx context.Context, from chan *session, wait time.Duration, stop <-chan struct{}) (s *session, taken bool) {
 	select {
 	case s := <-from:
 		return s, true
@@ -85,18 +85,18 @@ func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 	var s *session
 	for taken := false; !taken; {
 		h := t.health.Load()
-		if err := h.refuse(op); err != nil {
+		if err := h.downError(op); err != nil {
 			return nil, err
 		}
-		if s, taken = take(ctx, t.pool.idle, t.cfg.Wait, h.changed); !taken && (ctx.Err() != nil || !t.pool.held.Load()) {
+		if s, taken = takeSession(ctx, t.pool.idle, t.cfg.Wait, h.changed); !taken && (ctx.Err() != nil || !t.pool.held.Load()) {
 			break
 		}
 	}
 	taken := s != nil
 	// Look again: whoever holds a session of a token that is up may call it, because recovery needs that session first.
-	if err := t.health.Load().refuse(op); err != nil {
+	if err := t.health.Load().downError(op); err != nil {
 		if taken {
-			s.giveBack()
+			s.release()
 		}
 		return nil, err
 	}
@@ -114,14 +114,14 @@ func (t *Token) borrow(ctx context.Context, op string) (*session, error) {
 func (t *Token) do(ctx context.Context, op string, f func(*session) error) error {
 	s, err := t.borrow(ctx, op)
 	if err != nil {
-		t.work.refused.Add(1)
+		t.stats.rejected.Add(1)
 		return err
 	}
-	defer s.giveBack()
+	defer s.release()
 	began := time.Now()
 	err = t.attempt(s, f)
-	t.work.of(op).count(time.Since(began), err == nil)
-	return describe(op, err)
+	t.stats.operation(op).record(time.Since(began), err == nil)
+	return toFault(op, err)
 }
 
 // attempt runs f, once more with a new session when the old one was lost, and marks the token down when the error means
@@ -129,7 +129,7 @@ func (t *Token) do(ctx context.Context, op string, f func(*session) error) error
 func (t *Token) attempt(s *session, f func(*session) error) error {
 	err := f(s)
 	if classOf(err) == classSession {
-		if rerr := t.replace(s); rerr != nil {
+		if rerr := t.replaceSession(s); rerr != nil {
 			t.markDown(rerr)
 			return err
 		}
@@ -141,35 +141,35 @@ func (t *Token) attempt(s *session, f func(*session) error) error {
 	switch classOf(err) {
 	case classNone, classRequest, classSession:
 	case classObject, classUnspecific:
-		if perr := t.retryAlive(s); perr != nil {
+		if perr := t.retryHealthCheck(s); perr != nil {
 			t.markDown(perr)
 		}
-	case classGone, classPIN:
+	case classUnavailable, classPIN:
 		t.markDown(err)
 	}
 	return err
 }
 
-// retryAlive is the health check with a session that may have been left in a bad state by the call that failed.
-func (t *Token) retryAlive(s *session) error {
-	err := t.alive(s)
+// retryHealthCheck is the health check with a session that may have been left in a bad state by the call that failed.
+func (t *Token) retryHealthCheck(s *session) error {
+	err := t.checkHealth(s)
 	if classOf(err) != classSession {
 		return err
 	}
-	if err := t.replace(s); err != nil {
+	if err := t.replaceSession(s); err != nil {
 		return err
 	}
-	return t.alive(s)
+	return t.checkHealth(s)
 }
 
-// replace opens a new session before it closes the old one: modules take the end of the last session for a logout, and
+// replaceSession opens a new session before it closes the old one: modules take the end of the last session for a logout, and
 // SoftHSM2 can lose another thread's new session with it.
-func (t *Token) replace(s *session) error {
+func (t *Token) replaceSession(s *session) error {
 	fresh, err := t.module.OpenSession(t.slot, sessionFlags)
 	if err != nil {
 		return err
 	}
-	t.work.reopened.Add(1)
+	t.stats.reopened.Add(1)
 	old := s.handle
 	s.handle = fresh
 	// The old session is lost or useless, so there is nothing to learn from how its end went.
@@ -191,14 +191,14 @@ func (t *Token) exclusively(ctx context.Context, op string, f func(all []*sessio
 	var all []*session
 	defer func() {
 		for _, s := range all {
-			s.giveBack()
+			s.release()
 		}
 	}()
 	for len(all) < t.pool.size() {
 		// The keeper comes last: an operation with a session of its own may wait for it.
 		var keeper chan *session
 		if len(all) == t.pool.size()-1 {
-			keeper = t.pool.keeper
+			keeper = t.pool.keySession
 		}
 		select {
 		case s := <-t.pool.idle:

@@ -37,7 +37,7 @@ func (n nodeSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) (si
 		return nil, err
 	}
 	err = n.t.do(context.Background(), op, func(s *session) error {
-		keys, err := n.t.loaded(op)
+		keys, err := n.t.loadedKeys(op)
 		if err != nil {
 			return err
 		}

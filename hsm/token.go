@@ -13,16 +13,16 @@ import (
 // Token is an open token. Goroutines may share it.
 type Token struct {
 	cfg     Config
-	module  *profiled
+	module  *profiledModule
 	process *subprocess.Client // of the module; nil if that is this one
 	pool    *pool
-	specs   []spec // the keys of this node's token
+	specs   []keySpec // the keys of this node's token
 
 	// Whoever holds a session may read these, whoever holds all of them may change them.
-	slot     uint
-	attached bool          // the module is initialised
-	restored time.Time     // when it was last brought back
-	backOff  time.Duration // before it is started again, if it did not work for long
+	slot        uint
+	attached    bool          // the module is initialised
+	recoveredAt time.Time     // when it was last brought back
+	backOff     time.Duration // before it is started again, if it did not work for long
 
 	mechanisms atomic.Pointer[map[uint]bool] // that the token has
 
@@ -33,9 +33,9 @@ type Token struct {
 
 	nextCheck atomic.Uint32 // position in the cycle of generations that the health check verifies
 
-	work work // what it has done, for metrics
+	stats usageStats // what it has done, for metrics
 
-	oaep atomic.Pointer[tried] // whether RSA-OAEP with SHA-256 works; nil before somebody asked
+	oaep atomic.Pointer[oaepSupport] // whether RSA-OAEP with SHA-256 works; nil before somebody asked
 
 	wake      chan struct{} // has a value when Run should look at the health
 	closing   chan struct{} // closed by Close
@@ -68,7 +68,7 @@ func open(c Config) (*Token, error) {
 	}
 	t.keygen <- struct{}{}
 	t.health.Store(&health{changed: make(chan struct{})})
-	m, process, err := t.cfg.module(t.markDown)
+	m, process, err := t.cfg.loadModule(t.markDown)
 	if err != nil {
 		c.PIN.Destroy()
 		return nil, err
@@ -78,8 +78,8 @@ func open(c Config) (*Token, error) {
 		c.PIN.Destroy()
 		return nil, err
 	}
-	t.module, t.process = &profiled{m, conn.profile, t.cfg.tag}, process
-	t.cfg.Profile, t.cfg.Sessions = conn.profile, len(conn.sessions)-setAside
+	t.module, t.process = &profiledModule{m, conn.profile, t.cfg.tag}, process
+	t.cfg.Profile, t.cfg.Sessions = conn.profile, len(conn.sessions)-reservedSessions
 	t.specs = t.cfg.specs(conn.profile)
 	t.pool = newPool(t.cfg.Sessions)
 	t.attach(conn)
@@ -105,7 +105,7 @@ func (t *Token) Close(ctx context.Context) error {
 	return t.exclusively(ctx, op, func([]*session) error {
 		err := t.detach()
 		t.cfg.PIN.Destroy()
-		return describe(op, err)
+		return toFault(op, err)
 	})
 }
 
@@ -141,8 +141,8 @@ func (t *Token) reconnect(all []*session) error {
 	return nil
 }
 
-// loaded returns the keys, or a fault when the token has none yet.
-func (t *Token) loaded(op string) (*keySet, error) {
+// loadedKeys returns the keys, or a fault when the token has none yet.
+func (t *Token) loadedKeys(op string) (*keySet, error) {
 	if k := t.keys.Load(); k != nil {
 		return k, nil
 	}

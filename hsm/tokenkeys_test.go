@@ -54,7 +54,7 @@ func (r *rig) sign(ctx context.Context, k tokenKey) error {
 func (r *rig) held() (handles []pkcs11.ObjectHandle) {
 	r.ring.mu.Lock()
 	defer r.ring.mu.Unlock()
-	for _, k := range r.ring.held {
+	for _, k := range r.ring.keys {
 		handles = append(handles, k.handle)
 	}
 	return handles
@@ -63,9 +63,9 @@ func (r *rig) held() (handles []pkcs11.ObjectHandle) {
 // smallPairs makes the pairs that receive keys small until the test ends. hsmtest makes real ones.
 // It changes a package variable, so the test cannot be parallel.
 func smallPairs(tb testing.TB) {
-	bits := importPair.bits
-	importPair.bits = 2048
-	tb.Cleanup(func() { importPair.bits = bits })
+	bits := importPairKind.bits
+	importPairKind.bits = 2048
+	tb.Cleanup(func() { importPairKind.bits = bits })
 }
 
 // receiver is a pair of ImportPair.
@@ -109,7 +109,7 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 	r := newToken(t)
 	calls := r.faults.Calls("C_GenerateKeyPair") + r.faults.Calls("C_GenerateKey")
 	for _, row := range algs.Rows() {
-		if kinds[row.Name] != nil {
+		if keyKindsByName[row.Name] != nil {
 			continue
 		}
 		_, _, err := r.GenerateKey(t.Context(), "", row.Name)
@@ -126,7 +126,7 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 		}
 	}
 	for _, name := range []algs.Name{algs.Ed25519, algs.X25519, algs.MLDSA65, algs.MLKEM768} {
-		if kinds[name] != nil {
+		if keyKindsByName[name] != nil {
 			t.Errorf("%s is in the table", name)
 		}
 	}
@@ -179,7 +179,7 @@ func TestOAEPTrialIsRepeatedAfterAnOutage(t *testing.T) {
 }
 
 // oaepSHA1 is a kind that SoftHSM2 can serve, for the code of the one that it cannot.
-func oaepSHA1(labels bool) *kind {
+func oaepSHA1(labels bool) *keyKind {
 	k := oaepKind(algs.RSAOAEP2048, 2048)
 	k.oaep = &oaep{SHA1, crypto.SHA1, pkcs11.CKM_SHA_1, pkcs11.CKG_MGF1_SHA1, labels}
 	return k
@@ -188,7 +188,7 @@ func oaepSHA1(labels bool) *kind {
 func TestDecryptOAEP(t *testing.T) {
 	r := newToken(t)
 	if _, _, err := r.generateKind(t.Context(), "test", "", oaepSHA1(true)); err == nil || !strings.Contains(err.Error(), "ignores the label") &&
-		!errors.Is(err, errOtherKey) && classOf(err) != classUnspecific {
+		!errors.Is(err, errKeyMismatch) && classOf(err) != classUnspecific {
 		t.Errorf("a token that ignores labels passed as one that does not: %v", err)
 	}
 	k := oaepSHA1(false)
@@ -251,7 +251,7 @@ func TestUnwrappedKeysAreRestricted(t *testing.T) {
 		algs.AES256GCM, algs.HMACSHA256, algs.HMACSHA512, algs.AES128CMAC,
 	} {
 		r.makeKey(t, name) // which leaves it unwrapped
-		r.checkHeld(t, kinds[name])
+		r.checkHeld(t, keyKindsByName[name])
 	}
 	if _, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.AES256GCM, p.wrap(t, make([]byte, 32)), nil); err != nil {
 		t.Fatal(err)
@@ -260,11 +260,11 @@ func TestUnwrappedKeysAreRestricted(t *testing.T) {
 	if _, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.AES256GCM, make([]byte, 300), nil); err == nil {
 		t.Fatal("nonsense was imported")
 	}
-	r.checkHeld(t, importPair)
+	r.checkHeld(t, importPairKind)
 }
 
 // checkHeld reads the attributes of the one key that is unwrapped, and forgets it.
-func (r *rig) checkHeld(t *testing.T, k *kind) {
+func (r *rig) checkHeld(t *testing.T, k *keyKind) {
 	t.Helper()
 	handles := r.held()
 	if len(handles) != 1 {
@@ -272,7 +272,7 @@ func (r *rig) checkHeld(t *testing.T, k *kind) {
 	}
 	defer r.ring.reset()
 	all := secretUsages
-	if k.pair() {
+	if k.isKeyPair() {
 		all = privateUsages
 	}
 	rows := slices.Concat(usages(all, k.usages...), []attribute{
@@ -280,12 +280,12 @@ func (r *rig) checkHeld(t *testing.T, k *kind) {
 		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
 		{"CKA_SENSITIVE", pkcs11.CKA_SENSITIVE, true},
 		{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, false},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(k.use)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(k.mechanism)},
 	})
 	err := r.do(t.Context(), "test", func(s *session) error {
 		for _, a := range rows {
-			got, err := read(r.module, s, handles[0], a.typ)
-			if err != nil || !equal(a, got) {
+			got, err := readAttribute(r.module, s, handles[0], a.typ)
+			if err != nil || !attributeEquals(a, got) {
 				t.Errorf("%s: %s is %x, %v", k.name, a.name, got, err)
 			}
 		}
@@ -293,7 +293,7 @@ func (r *rig) checkHeld(t *testing.T, k *kind) {
 		if k.keyType == pkcs11.CKK_RSA {
 			value = pkcs11.CKA_PRIVATE_EXPONENT
 		}
-		if got, err := read(r.module, s, handles[0], value); err == nil {
+		if got, err := readAttribute(r.module, s, handles[0], value); err == nil {
 			t.Errorf("%s: %d bytes of the key were read", k.name, len(got))
 		}
 		return nil
@@ -312,7 +312,7 @@ func TestSignDigestWithEveryHash(t *testing.T) {
 			d.Write([]byte("message"))
 			digest := d.Sum(nil)
 			signature, err := r.SignDigest(t.Context(), name, k.blob, k.public, hash, digest)
-			if kinds[name].use == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
+			if keyKindsByName[name].mechanism == pkcs11.CKM_RSA_PKCS_PSS && h.mechanism == 0 {
 				if !errors.Is(err, fault.AlgorithmDisallowed) {
 					t.Errorf("%s with %s: %v", name, hash, err)
 				}
@@ -322,7 +322,7 @@ func TestSignDigestWithEveryHash(t *testing.T) {
 				t.Errorf("%s with %s: %v", name, hash, err)
 				continue
 			}
-			if !verifies(t, kinds[name], k.parsed(t), h.host, digest, signature) {
+			if !verifies(t, keyKindsByName[name], k.parsed(t), h.host, digest, signature) {
 				t.Errorf("%s with %s: the signature does not verify", name, hash)
 			}
 		}
@@ -330,7 +330,7 @@ func TestSignDigestWithEveryHash(t *testing.T) {
 }
 
 // verifies is a check of its own, by the standard library alone.
-func verifies(t *testing.T, k *kind, pub crypto.PublicKey, h crypto.Hash, digest, signature []byte) bool {
+func verifies(t *testing.T, k *keyKind, pub crypto.PublicKey, h crypto.Hash, digest, signature []byte) bool {
 	t.Helper()
 	switch pub := pub.(type) {
 	case *ecdsa.PublicKey:
@@ -340,7 +340,7 @@ func verifies(t *testing.T, k *kind, pub crypto.PublicKey, h crypto.Hash, digest
 		}
 		return ecdsa.Verify(pub, digest, new(big.Int).SetBytes(signature[:n]), new(big.Int).SetBytes(signature[n:]))
 	case *rsa.PublicKey:
-		if k.use == pkcs11.CKM_RSA_PKCS_PSS {
+		if k.mechanism == pkcs11.CKM_RSA_PKCS_PSS {
 			return rsa.VerifyPSS(pub, h, digest, signature, &rsa.PSSOptions{SaltLength: h.Size()}) == nil
 		}
 		return rsa.VerifyPKCS1v15(pub, h, digest, signature) == nil
@@ -434,7 +434,7 @@ func TestAgree(t *testing.T) {
 	r := newToken(t)
 	for _, name := range []algs.Name{algs.ECDHP256, algs.ECDHP384, algs.ECIESP256, algs.ECIESP384} {
 		k := r.newKey(t, name)
-		curve := kinds[name].curve
+		curve := keyKindsByName[name].curve
 		ours, err := k.parsed(t).(*ecdsa.PublicKey).ECDH()
 		if err != nil {
 			t.Fatal(err)
@@ -641,7 +641,7 @@ func TestMAC(t *testing.T) {
 	for name, h := range map[algs.Name]crypto.Hash{
 		algs.HMACSHA256: crypto.SHA256, algs.HMACSHA384: crypto.SHA384, algs.HMACSHA512: crypto.SHA512,
 	} {
-		key := make([]byte, kinds[name].bits/8)
+		key := make([]byte, keyKindsByName[name].bits/8)
 		_, _ = rand.Read(key)
 		k := r.inToken(t, p, name, key)
 		for _, n := range []int{0, 1, 63, 64, 65, 1000, 1 << 20} {

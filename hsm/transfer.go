@@ -42,9 +42,9 @@ func JoinLabel(fingerprint [sha256.Size]byte) string {
 	return joinPrefix + hex.EncodeToString(fingerprint[:4])
 }
 
-// joinPublic is that key as an object. The security officer has to mark it, so it is modifiable; what may not change then is
+// joinPublicKeyObject is that key as an object. The security officer has to mark it, so it is modifiable; what may not change then is
 // read back before it is used.
-func joinPublic(pub *rsa.PublicKey) object {
+func joinPublicKeyObject(pub *rsa.PublicKey) object {
 	return object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_RSA)},
 		{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
@@ -53,17 +53,17 @@ func joinPublic(pub *rsa.PublicKey) object {
 		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
 		{"CKA_MODULUS", pkcs11.CKA_MODULUS, pub.N.Bytes()},
 		{"CKA_PUBLIC_EXPONENT", pkcs11.CKA_PUBLIC_EXPONENT, big.NewInt(int64(pub.E)).Bytes()},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(pkcs11.CKM_RSA_PKCS_OAEP)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_RSA_PKCS_OAEP)},
 	}, usages(publicUsages, pkcs11.CKA_WRAP))}
 }
 
-// trusted is the mark that lets a key wrap those of a cluster.
-func trusted(is bool) attribute { return attribute{"CKA_TRUSTED", pkcs11.CKA_TRUSTED, is} }
+// trustedAttribute is the mark that lets a key wrap those of a cluster.
+func trustedAttribute(is bool) attribute { return attribute{"CKA_TRUSTED", pkcs11.CKA_TRUSTED, is} }
 
 // parseJoinKey reads the RSA-4096 key of another token. It refuses other sizes, exponents that FIPS 186-5 section 5.1 refuses,
 // and a form that is not DER, which would have two fingerprints.
 func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
-	wrong := func(why string) error { return field(op, "join_key", "it is not an RSA-4096 public key: "+why) }
+	wrong := func(why string) error { return fieldError(op, "join_key", "it is not an RSA-4096 public key: "+why) }
 	key, err := x509.ParsePKIXPublicKey(public)
 	if err != nil {
 		return nil, wrong("it is no SubjectPublicKeyInfo")
@@ -72,7 +72,7 @@ func parseJoinKey(op string, public []byte) (*rsa.PublicKey, error) {
 	switch {
 	case !ok:
 		return nil, wrong("it is of another algorithm")
-	case pub.N.BitLen() != joinBits || pub.N.Bit(0) == 0:
+	case pub.N.BitLen() != joinKeyBits || pub.N.Bit(0) == 0:
 		return nil, wrong("its modulus is not an odd number of 4096 bits")
 	case pub.E < rsaExponent || pub.E > 1<<31-1 || pub.E%2 == 0:
 		return nil, wrong("its public exponent is not an odd number from 65537 to 2^31")
@@ -107,12 +107,12 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	if err != nil {
 		return Transfer{}, err
 	}
-	if err := t.transfers(op); err != nil {
+	if err := t.checkTransferSupported(op); err != nil {
 		return Transfer{}, err
 	}
 	strongest := slices.IndexFunc(importOAEP, func(o *oaep) bool { return o.name == oaepHash })
 	if strongest < 0 {
-		return Transfer{}, field(op, "oaep_hash", "it is neither SHA-256 nor SHA-1")
+		return Transfer{}, fieldError(op, "oaep_hash", "it is neither SHA-256 nor SHA-1")
 	}
 	// One at a time: the next one would take the join key of this one for a crashed one's.
 	if err := t.lockKeygen(ctx, op); err != nil {
@@ -123,17 +123,17 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 		defer cancel()
 		// The officer's login changed files of the token as ours does.
-		if derr := errors.Join(t.deleteJoinKeys(ctx, op), t.keepFiles(op)); derr != nil {
+		if derr := errors.Join(t.deleteJoinKeys(ctx, op), t.syncFiles(op)); derr != nil {
 			transfer, err = Transfer{}, errors.Join(err, derr)
 		}
 	}()
 	label := JoinLabel(JoinFingerprint(join))
-	if err := t.bringJoinKey(ctx, op, label, pub, importOAEP[strongest:]); err != nil {
+	if err := t.importJoinKey(ctx, op, label, pub, importOAEP[strongest:]); err != nil {
 		return Transfer{}, err
 	}
-	if err := t.whileQuiet(ctx, op, func() error { return trust(ctx, label) }); err != nil {
+	if err := t.withOfficerLogin(ctx, op, func() error { return trust(ctx, label) }); err != nil {
 		const step = "the security officer did not mark the join key as trusted, so no key left the token"
-		return Transfer{}, explain(op, step, err)
+		return Transfer{}, operatorError(op, step, err)
 	}
 	err = t.do(ctx, op, func(s *session) error {
 		transfer, err = t.wrapFor(op, s, generation, label, pub, importOAEP[strongest:])
@@ -142,10 +142,10 @@ func (t *Token) TransferGeneration(ctx context.Context, generation uint32, join 
 	return transfer, err
 }
 
-// whileQuiet runs f, in which another process logs in to the token, without a session: that may take as long as it takes. But
+// withOfficerLogin runs f, in which another process logs in to the token, without a session: that may take as long as it takes. But
 // where logins rewrite files of this host (AfterLogin is set), nobody may read them meanwhile, so f runs while no call to the token
 // does. SoftHSM2 otherwise answers some of them by CKR_GENERAL_ERROR, which counts as an outage.
-func (t *Token) whileQuiet(ctx context.Context, op string, f func() error) error {
+func (t *Token) withOfficerLogin(ctx context.Context, op string, f func() error) error {
 	if t.cfg.AfterLogin == nil {
 		return f()
 	}
@@ -185,7 +185,7 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 		return err
 	}
 	for _, h := range found {
-		label, err := read(t.module, s, h, pkcs11.CKA_LABEL)
+		label, err := readAttribute(t.module, s, h, pkcs11.CKA_LABEL)
 		if err != nil {
 			return err
 		}
@@ -193,7 +193,7 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 			continue
 		}
 		if err := t.deleteLabels(op, s, string(label)); errors.Is(err, ErrNotOwner) {
-			t.logKept(string(label))
+			t.logNotDeleted(string(label))
 		} else if err != nil {
 			return err
 		}
@@ -201,11 +201,11 @@ func (t *Token) sweepJoinKeys(op string, s *session) error {
 	return nil
 }
 
-// bringJoinKey makes the join key an object of the token, and shows that the token wraps nothing for it yet.
-func (t *Token) bringJoinKey(ctx context.Context, op, label string, pub *rsa.PublicKey, hashes []*oaep) error {
-	o := joinPublic(pub)
+// importJoinKey makes the join key an object of the token, and shows that the token wraps nothing for it yet.
+func (t *Token) importJoinKey(ctx context.Context, op, label string, pub *rsa.PublicKey, hashes []*oaep) error {
+	o := joinPublicKeyObject(pub)
 	return t.do(ctx, op, func(s *session) error {
-		keys, err := t.loaded(op)
+		keys, err := t.loadedKeys(op)
 		if err != nil {
 			return err
 		}
@@ -235,7 +235,7 @@ func (t *Token) bringJoinKey(ctx context.Context, op, label string, pub *rsa.Pub
 
 // wrapFor wraps the keys for the join key that was brought in, once it is what it was and is trusted.
 func (t *Token) wrapFor(op string, s *session, generation uint32, label string, pub *rsa.PublicKey, hashes []*oaep) (transfer Transfer, err error) {
-	keys, err := t.loaded(op)
+	keys, err := t.loadedKeys(op)
 	if err != nil {
 		return transfer, err
 	}
@@ -251,8 +251,8 @@ func (t *Token) wrapFor(op string, s *session, generation uint32, label string, 
 		return transfer, fault.New(fault.Conflict, op, fmt.Sprintf("the token has %d objects labelled %s where one belongs; try again",
 			len(found), label))
 	}
-	o := joinPublic(pub)
-	o.attributes = append(o.attributes, trusted(true))
+	o := joinPublicKeyObject(pub)
+	o.attributes = append(o.attributes, trustedAttribute(true))
 	if err := o.check(t.module, s, found[0], label); err != nil {
 		return transfer, err
 	}
@@ -262,8 +262,8 @@ func (t *Token) wrapFor(op string, s *session, generation uint32, label string, 
 		}
 		var wrapped []byte
 		wrapped, err = t.module.WrapKey(s.handle, hash.mechanism(nil), found[0], key)
-		if err == nil && len(wrapped) != joinBits/8 {
-			err = fmt.Errorf("the token wrapped to %d bytes, not %d", len(wrapped), joinBits/8)
+		if err == nil && len(wrapped) != joinKeyBits/8 {
+			err = fmt.Errorf("the token wrapped to %d bytes, not %d", len(wrapped), joinKeyBits/8)
 		}
 		return wrapped
 	}

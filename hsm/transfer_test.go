@@ -164,7 +164,7 @@ func (p *template) make(tb testing.TB, module string, store *softhsm.Store) {
 
 // hostJoinKey is a join key whose private half nobody has: its modulus is any number.
 var hostJoinKey = sync.OnceValue(func() []byte {
-	n := new(big.Int).Lsh(big.NewInt(1), joinBits-1)
+	n := new(big.Int).Lsh(big.NewInt(1), joinKeyBits-1)
 	var low [64]byte
 	rand.Read(low[:])
 	return spki(&rsa.PublicKey{N: n.Or(n, new(big.Int).SetBytes(low[:])).SetBit(n, 0, 1), E: rsaExponent})
@@ -248,7 +248,7 @@ func (r *rig) has(tb testing.TB, prefix string) (labels []string) {
 			tb.Fatal(err)
 		}
 		for _, h := range all {
-			label, err := read(r.module, s, h, pkcs11.CKA_LABEL)
+			label, err := readAttribute(r.module, s, h, pkcs11.CKA_LABEL)
 			if err != nil {
 				tb.Fatal(err)
 			}
@@ -359,7 +359,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 	}
 	// It gives the keys on as the first one does.
 	again, err := joiner.TransferKeys(t.Context(), hostJoinKey(), SHA1, joiner.officer(hostJoinKey()))
-	if err != nil || len(again.Master) != joinBits/8 {
+	if err != nil || len(again.Master) != joinKeyBits/8 {
 		t.Errorf("a transfer from the second token: %v", err)
 	}
 	joiner.closeNow(t)
@@ -392,17 +392,17 @@ func TestOnlyATrustedKeyWraps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := joinPublic(pub)
+	o := joinPublicKeyObject(pub)
 	withSession(t, r, func(s *session) {
 		template := o.template("cs-join-x")
-		if _, err := r.module.CreateObject(s.handle, append(template, encode([]attribute{trusted(true)})...)); err == nil {
+		if _, err := r.module.CreateObject(s.handle, append(template, encodeAttributes([]attribute{trustedAttribute(true)})...)); err == nil {
 			t.Error("the user made a trusted key")
 		}
 		h, err := r.module.CreateObject(s.handle, template)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := r.module.SetAttributeValue(s.handle, h, encode([]attribute{trusted(true)})); err == nil {
+		if err := r.module.SetAttributeValue(s.handle, h, encodeAttributes([]attribute{trustedAttribute(true)})); err == nil {
 			t.Error("the user marked a key as trusted")
 		}
 		keys := r.keys.Load()
@@ -549,7 +549,7 @@ func swapJoinKey(tb testing.TB, r *rig, label string) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	o := joinPublic(pub)
+	o := joinPublicKeyObject(pub)
 	r.withOwnSession(tb, func(s *session) {
 		if err := r.deleteLabel(s, label); err != nil {
 			tb.Fatal(err)
@@ -564,7 +564,7 @@ func swapJoinKey(tb testing.TB, r *rig, label string) {
 type heedless struct{ p11.Module }
 
 func (heedless) WrapKey(pkcs11.SessionHandle, p11.Mechanism, pkcs11.ObjectHandle, pkcs11.ObjectHandle) ([]byte, error) {
-	return make([]byte, joinBits/8), nil
+	return make([]byte, joinKeyBits/8), nil
 }
 
 func TestTransferRefusesATokenThatWrapsForAnyKey(t *testing.T) {

@@ -31,38 +31,38 @@ type Verdict struct {
 	Known   bool
 }
 
-// labelTrial is the label of the keys that are made for a trial, and deleted at once.
-const labelTrial = "cs-probe"
+// labelProbe is the label of the keys that are made for a trial, and deleted at once.
+const labelProbe = "cs-probe"
 
-// trial makes and uses keys as the table in objects.go wants them, and fits a profile to what the token refuses.
-type trial struct {
-	t       *Token
-	s       *session
-	profile *Profile
-	refused []Refusal
+// prober generates and uses the keys of objects.go, and adapts a profile to what the HSM rejects.
+type prober struct {
+	t          *Token
+	s          *session
+	profile    *Profile
+	rejections []Refusal
 	// permanent has keys made as the appliance's are, else for the session only where the token has such keys.
 	permanent bool
 }
 
-func newTrial(t *Token, s *session) *trial {
+func newProber(t *Token, s *session) *prober {
 	p := *t.module.profile
 	p.Omit = maps.Clone(p.Omit)
 	if p.Omit == nil {
 		p.Omit = map[string][]string{}
 	}
-	module := &profiled{t.module.Module, &p, t.module.tag}
-	return &trial{t: &Token{cfg: t.cfg, slot: t.slot, module: module, attached: true}, s: s, profile: &p}
+	module := &profiledModule{t.module.Module, &p, t.module.tag}
+	return &prober{t: &Token{cfg: t.cfg, slot: t.slot, module: module, attached: true}, s: s, profile: &p}
 }
 
 // run tries every key until a profile is found that all of them work with: with session objects, then, on a token without the appliance's
 // keys, with permanent ones, of which some modules refuse more.
-func (x *trial) run(empty bool) Verdict {
+func (x *prober) run(empty bool) Verdict {
 	given := x.t.cfg.Profile
 	changed := false
 	for {
 		sp, err := x.tryAll()
 		switch {
-		case err != nil && !x.fit(sp, err):
+		case err != nil && !x.adaptProfile(sp, err):
 			return Verdict{Why: fmt.Sprintf("%s cannot be had: %v", sp.label, err), Profile: x.profile}
 		case err != nil:
 			changed = true
@@ -85,7 +85,7 @@ func (x *trial) run(empty bool) Verdict {
 }
 
 // tryAll returns the first key that cannot be had.
-func (x *trial) tryAll() (*spec, error) {
+func (x *prober) tryAll() (*keySpec, error) {
 	table := x.t.cfg.specs(x.profile)
 	for i := range table {
 		if err := x.try(&table[i]); err != nil {
@@ -96,7 +96,7 @@ func (x *trial) tryAll() (*spec, error) {
 }
 
 // try makes a key and uses it. One that the vendor's tool makes is used as it is.
-func (x *trial) try(sp *spec) (err error) {
+func (x *prober) try(sp *keySpec) (err error) {
 	if !x.profile.makes(sp.label) {
 		found, err := x.t.findLabel(x.s, sp.label)
 		if err != nil {
@@ -111,7 +111,7 @@ func (x *trial) try(sp *spec) (err error) {
 		}
 		return x.use(sp, []pkcs11.ObjectHandle{h})
 	}
-	made, err := x.make(sp)
+	made, err := x.generate(sp)
 	if err != nil {
 		return err
 	}
@@ -119,10 +119,10 @@ func (x *trial) try(sp *spec) (err error) {
 	return x.use(sp, made)
 }
 
-// make makes a key with another label.
-func (x *trial) make(sp *spec) ([]pkcs11.ObjectHandle, error) {
+// generate makes a key with another label.
+func (x *prober) generate(sp *keySpec) ([]pkcs11.ObjectHandle, error) {
 	trial := *sp
-	trial.label = labelTrial
+	trial.label = labelProbe
 	permanent := x.permanent || x.profile.SessionKeys != nil && !*x.profile.SessionKeys
 	lasts := func(o object) object {
 		o.attributes = slices.Clone(o.attributes)
@@ -141,7 +141,7 @@ func (x *trial) make(sp *spec) ([]pkcs11.ObjectHandle, error) {
 	return x.t.generate(x.s, &trial)
 }
 
-func (x *trial) destroy(made []pkcs11.ObjectHandle) error {
+func (x *prober) destroy(made []pkcs11.ObjectHandle) error {
 	var errs []error
 	for _, h := range made {
 		errs = append(errs, x.t.module.DestroyObject(x.s.handle, h))
@@ -150,21 +150,21 @@ func (x *trial) destroy(made []pkcs11.ObjectHandle) error {
 }
 
 // use does with a key what the appliance does.
-func (x *trial) use(sp *spec, made []pkcs11.ObjectHandle) error {
+func (x *prober) use(sp *keySpec, made []pkcs11.ObjectHandle) error {
 	private := made[len(made)-1]
 	switch sp.label {
 	case LabelMaster:
 		_, err := x.t.hmacKCV(x.s, private)
 		return err
 	case LabelWrapPrivate, LabelWrapSecret:
-		_, err := x.t.proveWrapping(x.s, private, sp.private.unwrap[0].want.(uint))
+		_, err := x.t.verifyWrappingKey(x.s, private, sp.private.unwrap[0].want.(uint))
 		return err
 	}
 	if len(made) < 2 { // found by find, which gives the private half
 		_, _, err := x.t.findNode(x.s, sp)
 		return err
 	}
-	point, err := read(x.t.module, x.s, made[0], pkcs11.CKA_EC_POINT)
+	point, err := readAttribute(x.t.module, x.s, made[0], pkcs11.CKA_EC_POINT)
 	if err != nil {
 		return err
 	}
@@ -172,46 +172,46 @@ func (x *trial) use(sp *spec, made []pkcs11.ObjectHandle) error {
 	if err != nil {
 		return err
 	}
-	digest := sha256.Sum256([]byte(labelTrial))
+	digest := sha256.Sum256([]byte(labelProbe))
 	_, err = x.t.signNode(x.s, private, pub, digest[:])
 	return err
 }
 
-// fit changes the profile so that the token may take the key after all. It reports false when there is nothing left to change.
-func (x *trial) fit(sp *spec, cause error) bool {
+// adaptProfile changes the profile so that the token may take the key after all. It reports false when there is nothing left to change.
+func (x *prober) adaptProfile(sp *keySpec, cause error) bool {
 	if !x.profile.makes(sp.label) {
 		return false
 	}
-	x.renew()
-	before := len(x.refused)
+	x.renewSession()
+	before := len(x.rejections)
 	if now := x.relax(sp); now != nil {
-		x.findRefused(now)
+		x.omitRejectedAttributes(now)
 	}
-	if len(x.refused) == before && len(sp.private.unwrap) > 0 {
+	if len(x.rejections) == before && len(sp.private.unwrap) > 0 {
 		what := "wrapping and unwrapping"
-		if code, _, _ := lookUp(cause); code == pkcs11.CKR_MECHANISM_INVALID {
+		if code, _, _ := lookUpCKR(cause); code == pkcs11.CKR_MECHANISM_INVALID {
 			what = "RFC 5649 as mechanism " + mechanismName(x.profile.keyWrap())
 		}
-		x.refuse(sp, what, cause)
+		x.recordRejection(sp, what, cause)
 		x.profile.Keys, x.profile.Trust = KeysDeriveOnly, ""
 	}
-	return len(x.refused) > before
+	return len(x.rejections) > before
 }
 
-// renew replaces the session, which a refused call may have left in a bad state. What is wrong with it shows at the next call.
-func (x *trial) renew() { _ = x.t.replace(x.s) }
+// renewSession replaces the session, which a refused call may have left in a bad state. What is wrong with it shows at the next call.
+func (x *prober) renewSession() { _ = x.t.replaceSession(x.s) }
 
-func (x *trial) refuse(sp *spec, what string, err error) {
-	_, row, known := lookUp(err)
+func (x *prober) recordRejection(sp *keySpec, what string, err error) {
+	_, row, known := lookUpCKR(err)
 	answer := row.name
 	if !known && answer == "" {
 		answer = err.Error()
 	}
-	x.refused = append(x.refused, Refusal{sp.label, what, answer})
+	x.rejections = append(x.rejections, Refusal{sp.label, what, answer})
 }
 
-// optional are the attributes of a half of a key that it can do without: those that a profile may omit, but for what the key is for.
-func optional(o *object) []string {
+// optionalAttributes are the attributes of a half of a key that it can do without: those that a profile may omit, but for what the key is for.
+func optionalAttributes(o *object) []string {
 	var names []string
 	for name, typ := range omissible {
 		if slices.Contains([]uint{pkcs11.CKA_KEY_TYPE, pkcs11.CKA_VALUE_LEN, pkcs11.CKA_PRIVATE}, typ) {
@@ -226,31 +226,31 @@ func optional(o *object) []string {
 	return names
 }
 
-type half struct {
+type attributeGroup struct {
 	group string
 	names []string
 }
 
-func halves(sp *spec) []half {
+func attributeGroups(sp *keySpec) []attributeGroup {
 	var keyType uint
 	for _, a := range sp.private.attributes {
 		if a.typ == pkcs11.CKA_KEY_TYPE {
 			keyType = a.want.(uint)
 		}
 	}
-	all := []half{{group(sp.private.class, keyType), optional(&sp.private)}}
+	all := []attributeGroup{{group(sp.private.class, keyType), optionalAttributes(&sp.private)}}
 	if sp.public != nil {
-		all = append(all, half{"public", optional(sp.public)})
+		all = append(all, attributeGroup{"public", optionalAttributes(sp.public)})
 	}
 	return all
 }
 
-// with makes the key without any optional attribute but one, and reports how it went.
-func (x *trial) with(sp *spec, in, name string) error {
+// tryWithAttribute makes the key without any optional attribute but one, and reports how it went.
+func (x *prober) tryWithAttribute(sp *keySpec, in, name string) error {
 	kept := x.profile.Omit
 	defer func() { x.profile.Omit = kept }()
 	x.profile.Omit = maps.Clone(kept)
-	for _, h := range halves(sp) {
+	for _, h := range attributeGroups(sp) {
 		omit := slices.Clone(kept[h.group])
 		for _, n := range h.names {
 			if n != name || h.group != in {
@@ -259,37 +259,37 @@ func (x *trial) with(sp *spec, in, name string) error {
 		}
 		x.profile.Omit[h.group] = omit
 	}
-	made, err := x.make(sp)
+	made, err := x.generate(sp)
 	if err != nil {
 		return err
 	}
 	return x.destroy(made)
 }
 
-// change is something in a profile that no attribute can be left out for.
-type change struct {
+// profileChange is something in a profile that no attribute can be left out for.
+type profileChange struct {
 	what  string // that was refused
 	apply func(p *Profile)
 }
 
-// changes are those that can help with a key.
-func (x *trial) changes(sp *spec) []change {
+// candidateChanges are those that can help with a key.
+func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 	no := false
-	var all []change
+	var all []profileChange
 	if x.profile.transfers() && sp.public == nil {
-		all = append(all, change{"CKA_EXTRACTABLE with CKA_WRAP_WITH_TRUSTED", func(p *Profile) { p.Trust = "" }})
+		all = append(all, profileChange{"CKA_EXTRACTABLE with CKA_WRAP_WITH_TRUSTED", func(p *Profile) { p.Trust = "" }})
 	}
 	if len(sp.private.unwrap) > 0 {
 		return all // without such keys a token is derive-only
 	}
 	if x.profile.SessionKeys == nil && !x.permanent {
-		all = append(all, change{"CKA_TOKEN false", func(p *Profile) { p.SessionKeys = &no }})
+		all = append(all, profileChange{"CKA_TOKEN false", func(p *Profile) { p.SessionKeys = &no }})
 	}
 	if sp.public != nil && !x.profile.PrivatePublicKeys {
-		all = append(all, change{"CKA_PRIVATE false", func(p *Profile) { p.PrivatePublicKeys = true }})
+		all = append(all, profileChange{"CKA_PRIVATE false", func(p *Profile) { p.PrivatePublicKeys = true }})
 	}
 	if sp.public == nil && x.profile.HMACKeyType == 0 {
-		all = append(all, change{"CKK_GENERIC_SECRET", func(p *Profile) {
+		all = append(all, profileChange{"CKK_GENERIC_SECRET", func(p *Profile) {
 			p.HMACKeyType = keyTypeSHA256HMAC
 			p.Omit = maps.Clone(p.Omit)
 			p.Omit["hmac"] = append(slices.Clone(p.Omit["hmac"]), "CKA_VALUE_LEN")
@@ -300,8 +300,8 @@ func (x *trial) changes(sp *spec) []change {
 
 // relax makes the fewest changes with which the token makes the key at all, without what is optional. It returns the key as the table
 // then has it, nil when nothing helps.
-func (x *trial) relax(sp *spec) *spec {
-	first, all := *x.profile, x.changes(sp)
+func (x *prober) relax(sp *keySpec) *keySpec {
+	first, all := *x.profile, x.candidateChanges(sp)
 	var sets []uint
 	for set := range uint(1) << len(all) {
 		sets = append(sets, set)
@@ -316,15 +316,15 @@ func (x *trial) relax(sp *spec) *spec {
 			}
 		}
 		table := x.t.cfg.specs(x.profile)
-		now := &table[slices.IndexFunc(table, func(s spec) bool { return s.label == sp.label })]
-		err := x.with(now, "", "")
+		now := &table[slices.IndexFunc(table, func(s keySpec) bool { return s.label == sp.label })]
+		err := x.tryWithAttribute(now, "", "")
 		if err != nil {
 			refused = errors.Join(err, refused)
 			continue
 		}
 		for i, c := range all {
 			if set&(1<<i) != 0 {
-				x.refuse(sp, c.what, refused)
+				x.recordRejection(sp, c.what, refused)
 			}
 		}
 		return now
@@ -333,15 +333,15 @@ func (x *trial) relax(sp *spec) *spec {
 	return nil
 }
 
-// findRefused finds the optional attributes that the token refuses, and omits them from now on.
-func (x *trial) findRefused(sp *spec) {
-	for _, h := range halves(sp) {
+// omitRejectedAttributes finds the optional attributes that the token refuses, and omits them from now on.
+func (x *prober) omitRejectedAttributes(sp *keySpec) {
+	for _, h := range attributeGroups(sp) {
 		for _, name := range h.names {
 			if _, sent := x.profile.fit(h.group, pkcs11.NewAttribute(omissible[name], false)); !sent {
 				continue
 			}
-			if err := x.with(sp, h.group, name); err != nil {
-				x.refuse(sp, name, err)
+			if err := x.tryWithAttribute(sp, h.group, name); err != nil {
+				x.recordRejection(sp, name, err)
 				x.profile.Omit[h.group] = append(slices.Clone(x.profile.Omit[h.group]), name)
 			}
 		}
@@ -351,21 +351,21 @@ func (x *trial) findRefused(sp *spec) {
 // keyTypeSHA256HMAC is CKK_SHA256_HMAC.
 const keyTypeSHA256HMAC = 0x2B
 
-// blame names what the token refuses of a key that it did not make.
-func (t *Token) blame(s *session, sp *spec, err error) error {
-	if class := classOf(err); class != classRequest && class != classUnspecific || t.alive(s) != nil {
+// diagnoseGeneration names what the token refuses of a key that it did not make.
+func (t *Token) diagnoseGeneration(s *session, sp *keySpec, err error) error {
+	if class := classOf(err); class != classRequest && class != classUnspecific || t.checkHealth(s) != nil {
 		return err
 	}
-	x := newTrial(t, s)
+	x := newProber(t, s)
 	x.permanent = true
-	if !x.fit(sp, err) || len(x.refused) == 0 {
+	if !x.adaptProfile(sp, err) || len(x.rejections) == 0 {
 		return err
 	}
 	var names []string
-	for _, r := range x.refused {
+	for _, r := range x.rejections {
 		names = append(names, r.What)
 	}
-	_, row, _ := lookUp(err)
+	_, row, _ := lookUpCKR(err)
 	return fault.Wrap(row.kind, "hsm.Provision", "the token refuses "+strings.Join(names, ", ")+" of "+sp.label+
 		"; 'cryptoserved hsm probe' finds a profile that it takes", err)
 }

@@ -31,14 +31,14 @@ func Trust(c Config, label string, fingerprint [sha256.Size]byte) error {
 	if err != nil {
 		return err
 	}
-	m, _, err := c.module(nil)
+	m, _, err := c.loadModule(nil)
 	if err != nil {
 		return err
 	}
 	if err := initialize(m, op); err != nil {
 		return err
 	}
-	return errors.Join(describe(op, trustObject(m, &c, label, fingerprint)), describe(op, finalizeQuietly(m)))
+	return errors.Join(toFault(op, trustObject(m, &c, label, fingerprint)), toFault(op, finalizeQuietly(m)))
 }
 
 func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256.Size]byte) (err error) {
@@ -47,11 +47,11 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 	if err != nil {
 		return err
 	}
-	profile, err := c.profile(module, info)
+	profile, err := c.selectProfile(module, info)
 	if err != nil {
 		return err
 	}
-	m := &profiled{Module: module, profile: profile}
+	m := &profiledModule{Module: module, profile: profile}
 	h, err := m.OpenSession(slot, sessionFlags)
 	if err != nil {
 		return err
@@ -79,12 +79,12 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 
 // markTrusted sets CKA_TRUSTED. The standard says who may set it, not when (PKCS#11 v2.40 section 4.8). SoftHSM2 allows it only
 // when the object is created, so there a trusted copy replaces the key.
-func markTrusted(m *profiled, s *session, key pkcs11.ObjectHandle, label string, pub *rsa.PublicKey) error {
-	mark := encode([]attribute{trusted(true)})
+func markTrusted(m *profiledModule, s *session, key pkcs11.ObjectHandle, label string, pub *rsa.PublicKey) error {
+	mark := encodeAttributes([]attribute{trustedAttribute(true)})
 	if m.profile.Trust != trustReplace {
 		return m.SetAttributeValue(s.handle, key, mark)
 	}
-	o := joinPublic(pub)
+	o := joinPublicKeyObject(pub)
 	tag, err := m.tagOf(s, key, label)
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func markTrusted(m *profiled, s *session, key pkcs11.ObjectHandle, label string,
 }
 
 // findJoinKey finds the one object with the label and shows that it is the join key with the fingerprint, trusted or not.
-func findJoinKey(m *profiled, s *session, label string, fingerprint [sha256.Size]byte, is bool) (
+func findJoinKey(m *profiledModule, s *session, label string, fingerprint [sha256.Size]byte, is bool) (
 	pkcs11.ObjectHandle, *rsa.PublicKey, error) {
 	const op = "hsm.Trust"
 	found, err := findLabel(m, s, label)
@@ -111,7 +111,7 @@ func findJoinKey(m *profiled, s *session, label string, fingerprint [sha256.Size
 		return 0, nil, fault.New(fault.Conflict, op, fmt.Sprintf("the token has %d objects labelled %s; none is trusted", len(found), label))
 	}
 	var pub *rsa.PublicKey
-	if pub, err = readRSAKey(m, s, joinBits, found[0]); err == nil {
+	if pub, err = readRSAKey(m, s, joinKeyBits, found[0]); err == nil {
 		var der []byte
 		if der, err = x509.MarshalPKIXPublicKey(pub); err == nil && JoinFingerprint(der) != fingerprint {
 			err = errors.New("it has another fingerprint")
@@ -125,8 +125,8 @@ func findJoinKey(m *profiled, s *session, label string, fingerprint [sha256.Size
 	if err != nil {
 		return 0, nil, fault.Wrap(fault.Conflict, op, label+" is not the key that was to be trusted", err)
 	}
-	o := joinPublic(pub)
-	o.attributes = append(o.attributes, trusted(is))
+	o := joinPublicKeyObject(pub)
+	o.attributes = append(o.attributes, trustedAttribute(is))
 	return found[0], pub, o.check(m, s, found[0], label)
 }
 
@@ -143,7 +143,7 @@ func loginOfficer(m p11.Module, c *Config, op string, s *session, flags uint) er
 			"with the vendor's tool to prove the PIN", ErrPIN)
 	}
 	err := officer.tryPIN(op, flags&pkcs11.CKF_SO_PIN_COUNT_LOW, func() error { return m.Login(s.handle, pkcs11.CKU_SO, c.PIN.Reveal()) })
-	_, row, _ := lookUp(err)
+	_, row, _ := lookUpCKR(err)
 	if row.class != classPIN {
 		return err
 	}

@@ -22,7 +22,7 @@ func bring(tb testing.TB, edit func(rows []attribute) []attribute) (r *rig, labe
 	if err != nil {
 		tb.Fatal(err)
 	}
-	o := joinPublic(pub)
+	o := joinPublicKeyObject(pub)
 	if edit != nil {
 		o.attributes = edit(o.attributes)
 	}
@@ -62,7 +62,7 @@ func TestTrust(t *testing.T) {
 	}
 	withSession(t, r, func(s *session) {
 		transfer, err := r.wrapFor("test", s, 1, label, pub, importOAEP)
-		if err != nil || len(transfer.Master) != joinBits/8 {
+		if err != nil || len(transfer.Master) != joinKeyBits/8 {
 			t.Errorf("wrap: %v", err)
 		}
 	})

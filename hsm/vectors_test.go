@@ -118,7 +118,7 @@ func TestVectorsTokenECDH(t *testing.T) {
 			}
 		}](t, f)
 		account := vectortest.New(t, string(name)+" in the token", "Wycheproof "+f)
-		c := kinds[name].curve
+		c := keyKindsByName[name].curve
 		for _, g := range file.TestGroups {
 			for _, tc := range g.Tests {
 				if tc.Result == "acceptable" || len(tc.Public) == 1+c.bytes {

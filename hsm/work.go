@@ -11,30 +11,30 @@ import (
 	"cryptoserve/engine/latency"
 )
 
-// work counts what a token has done since it was opened.
-type work struct {
-	operations        sync.Map // name of a method -> *operation
-	refused, reopened atomic.Uint64
+// usageStats counts what a token has done since it was opened.
+type usageStats struct {
+	operations         sync.Map // name of a method -> *operation
+	rejected, reopened atomic.Uint64
 }
 
-type operation struct {
+type operationStats struct {
 	took   latency.Histogram
 	failed atomic.Uint64
 }
 
-func (o *operation) count(took time.Duration, good bool) {
+func (o *operationStats) record(took time.Duration, good bool) {
 	o.took.Observe(took)
 	if !good {
 		o.failed.Add(1)
 	}
 }
 
-func (w *work) of(op string) *operation {
+func (w *usageStats) operation(op string) *operationStats {
 	found, ok := w.operations.Load(op)
 	if !ok {
-		found, _ = w.operations.LoadOrStore(op, new(operation))
+		found, _ = w.operations.LoadOrStore(op, new(operationStats))
 	}
-	return found.(*operation)
+	return found.(*operationStats)
 }
 
 // Operation is what a token has done by one method, such as "Expand".
@@ -58,10 +58,10 @@ type Work struct {
 // Work returns what the token has done. It makes no call to it.
 func (t *Token) Work() Work {
 	w := Work{
-		Refused: t.work.refused.Load(), Reopened: t.work.reopened.Load(), Sessions: t.cfg.Sessions, Busy: t.cfg.Sessions - len(t.pool.idle),
+		Refused: t.stats.rejected.Load(), Reopened: t.stats.reopened.Load(), Sessions: t.cfg.Sessions, Busy: t.cfg.Sessions - len(t.pool.idle),
 	}
-	t.work.operations.Range(func(name, found any) bool {
-		o := found.(*operation)
+	t.stats.operations.Range(func(name, found any) bool {
+		o := found.(*operationStats)
 		w.Operations = append(w.Operations, Operation{strings.TrimPrefix(name.(string), "hsm."), o.took.Read(), o.failed.Load()})
 		return true
 	})

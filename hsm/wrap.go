@@ -15,7 +15,7 @@ import (
 // GenerateWrapped is GenerateKey for the appliance's own P-256 pairs. Any token with the same wrapping key can use the blob by
 // WrappedSigner.
 func (t *Token) GenerateWrapped(ctx context.Context) (pub *ecdsa.PublicKey, blob []byte, err error) {
-	key, blob, err := t.generateKind(ctx, "hsm.GenerateWrapped", "", kinds[algs.ECDSAP256])
+	key, blob, err := t.generateKind(ctx, "hsm.GenerateWrapped", "", keyKindsByName[algs.ECDSAP256])
 	if err != nil {
 		return nil, nil, err
 	}
@@ -42,8 +42,8 @@ func (w *wrappedSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := w.t.signDigest(context.Background(), op, kinds[algs.ECDSAP256], w.blob, hashes[algs.SHA256], digest,
-		func(*heldKey) (crypto.PublicKey, error) { return w.pub, nil })
+	raw, err := w.t.signDigest(context.Background(), op, keyKindsByName[algs.ECDSAP256], w.blob, hashes[algs.SHA256], digest,
+		func(*cachedKey) (crypto.PublicKey, error) { return w.pub, nil })
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func attributes(t *testing.T, r *raw) {
 			}
 		}
 		got, err := r.value(h, pkcs11.CKA_ALLOWED_MECHANISMS)
-		if err != nil || !bytes.Equal(got, p11.Mechanisms(wantMechanism[label])) {
+		if err != nil || !bytes.Equal(got, p11.EncodeMechanisms(wantMechanism[label])) {
 			t.Errorf("%s: CKA_ALLOWED_MECHANISMS is %x: %v", label, got, err)
 		}
 	}

@@ -29,7 +29,7 @@ func Preload(tb testing.TB, c hsm.Config, key []byte) {
 	}{
 		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, pkcs11.CKK_GENERIC_SECRET}, {"CKA_ID", pkcs11.CKA_ID, hsm.LabelMaster},
 		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true}, {"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false}, {"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.Mechanisms(pkcs11.CKM_SHA256_HMAC)},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_SHA256_HMAC)},
 		{"CKA_ENCRYPT", pkcs11.CKA_ENCRYPT, false}, {"CKA_DECRYPT", pkcs11.CKA_DECRYPT, false}, {"CKA_VERIFY", pkcs11.CKA_VERIFY, false},
 		{"CKA_WRAP", pkcs11.CKA_WRAP, false}, {"CKA_UNWRAP", pkcs11.CKA_UNWRAP, false}, {"CKA_DERIVE", pkcs11.CKA_DERIVE, false},
 	} {

@@ -24,7 +24,7 @@ type raw struct {
 func openRaw(tb testing.TB, c hsm.Config) *raw {
 	tb.Helper()
 	m := subprocess.New(subprocess.Config{
-		Module: c.Module, Parameters: c.Parameters, Env: c.Env, Limit: time.Minute, Log: slog.Default(),
+		Module: c.Module, Parameters: c.Parameters, Env: c.Env, Timeout: time.Minute, Log: slog.Default(),
 	})
 	return openModule(tb, m, c.TokenLabel, string(c.PIN.Reveal()))
 }

@@ -105,8 +105,8 @@ type NestedShape struct {
 	Length uint
 }
 
-// Shape reads the value of a nested template that C_GetAttributeValue returned.
-func Shape(value []byte) ([]NestedShape, error) {
+// ParseNestedShape reads the value of a nested template that C_GetAttributeValue returned.
+func ParseNestedShape(value []byte) ([]NestedShape, error) {
 	if len(value)%attributeSize != 0 {
 		return nil, fmt.Errorf("a nested template of %d bytes is not an array of CK_ATTRIBUTE", len(value))
 	}
@@ -120,8 +120,8 @@ func Shape(value []byte) ([]NestedShape, error) {
 	return rows, nil
 }
 
-// Mechanisms returns the value of CKA_ALLOWED_MECHANISMS: an array of CK_MECHANISM_TYPE, 8 bytes each in native order.
-func Mechanisms(types ...uint) []byte {
+// EncodeMechanisms returns the value of CKA_ALLOWED_MECHANISMS: an array of CK_MECHANISM_TYPE, 8 bytes each in native order.
+func EncodeMechanisms(types ...uint) []byte {
 	b := make([]byte, 0, 8*len(types))
 	for _, t := range types {
 		b = binary.NativeEndian.AppendUint64(b, uint64(t))

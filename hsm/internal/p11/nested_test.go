@@ -28,7 +28,7 @@ func TestNestedKeepsTypesAndLengths(t *testing.T) {
 			}
 			defer free()
 			a := inC[1]
-			got, err := Shape(a.Value)
+			got, err := ParseNestedShape(a.Value)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -40,7 +40,7 @@ func TestNestedKeepsTypesAndLengths(t *testing.T) {
 }
 
 func TestShapeRefusesHalfARow(t *testing.T) {
-	if _, err := Shape(make([]byte, attributeSize+8)); err == nil {
+	if _, err := ParseNestedShape(make([]byte, attributeSize+8)); err == nil {
 		t.Error("32 bytes were taken as an array of CK_ATTRIBUTE")
 	}
 }

@@ -71,7 +71,7 @@ func BenchmarkHMAC(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	both := [2]*signer{newSigner(b, library, callers), newSigner(b, New(Config{Module: path, Limit: time.Minute}), callers)}
+	both := [2]*signer{newSigner(b, library, callers), newSigner(b, New(Config{Module: path, Timeout: time.Minute}), callers)}
 	var times [2][]time.Duration
 	var rates [2][]float64
 	for b.Loop() {

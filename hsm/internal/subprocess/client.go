@@ -20,15 +20,15 @@ type Config struct {
 	Parameters string // for p11.LoadWith
 	// Env holds environment variables, as KEY=value, that override or extend those the child inherits.
 	Env []string
-	// Limit bounds each call. When one takes longer the process is killed, which ends all others too. Slow calls may take slowFactor times as
+	// Timeout bounds each call. When one takes longer the process is killed, which ends all others too. Slow calls may take slowFactor times as
 	// long, and the others wait for them.
-	Limit time.Duration
+	Timeout time.Duration
 	// Log receives what the module writes to its standard output and error.
 	Log *slog.Logger
-	// Hide has the PINs, which no line of the log may have. They are read until Finalize returns.
-	Hide []secret.Bytes
-	// Lost, if set, is called when the process ends between Initialize and Finalize, with the cause.
-	Lost func(error)
+	// Redact has the PINs, which no line of the log may have. They are read until Finalize returns.
+	Redact []secret.Bytes
+	// OnExit, if set, is called when the process ends between Initialize and Finalize, with the cause.
+	OnExit func(error)
 }
 
 const slowFactor = 12
@@ -79,11 +79,11 @@ func (c *Client) Initialize() error {
 	if err != nil {
 		return &LoadError{err}
 	}
-	if _, err := p.call(&request{call: callLoad, data: []byte(c.config.Module), label: []byte(c.config.Parameters)}, c.config.Limit); err != nil {
+	if _, err := p.call(&request{call: callLoad, data: []byte(c.config.Module), label: []byte(c.config.Parameters)}, c.config.Timeout); err != nil {
 		p.stop()
 		return &LoadError{err}
 	}
-	if _, err := p.call(&request{call: callInitialize}, c.config.Limit); err != nil {
+	if _, err := p.call(&request{call: callInitialize}, c.config.Timeout); err != nil {
 		p.stop()
 		return err
 	}
@@ -98,7 +98,7 @@ func (c *Client) Finalize() error {
 		return pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)
 	}
 	p.expected.Store(true)
-	_, err := p.call(&request{call: callFinalize}, c.config.Limit)
+	_, err := p.call(&request{call: callFinalize}, c.config.Timeout)
 	p.stop()
 	var lost *LostError
 	if errors.As(err, &lost) {
@@ -110,7 +110,7 @@ func (c *Client) Finalize() error {
 // Kill ends the process at once, whatever it does. Calls that run fail, and the module is lost as if it had crashed.
 func (c *Client) Kill(cause error) {
 	if p := c.process.Load(); p != nil {
-		p.end(cause)
+		p.terminate(cause)
 	}
 }
 
@@ -146,7 +146,7 @@ func (c *Client) call(r *request) (*reply, error) {
 	if p == nil {
 		return &reply{}, pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)
 	}
-	return p.call(r, c.config.Limit)
+	return p.call(r, c.config.Timeout)
 }
 
 // read makes a call that returns a structure.

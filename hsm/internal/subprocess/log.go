@@ -19,14 +19,14 @@ const (
 	maxPIN = 256
 	// Lines above this rate are left out and counted.
 	linesPerSecond = 5
-	linesAtOnce    = 50
+	lineBurst      = 50
 )
 
 // logLines takes what the module writes into the log, line by line, until the process has ended.
 func logLines(from io.ReadCloser, c *Config) {
 	defer func() { _ = from.Close() }()             // all was read
 	in := bufio.NewReaderSize(from, maxLine+maxPIN) // so that a PIN that begins in what is logged is there whole
-	allowed := rate.NewLimiter(linesPerSecond, linesAtOnce)
+	allowed := rate.NewLimiter(linesPerSecond, lineBurst)
 	skipped := 0
 	for {
 		line, cut, err := in.ReadLine()
@@ -34,7 +34,7 @@ func logLines(from io.ReadCloser, c *Config) {
 			line = bytes.Clone(line)
 			_, more, err = in.ReadLine()
 		}
-		hidden := slices.ContainsFunc(c.Hide, func(s secret.Bytes) bool { return s.Len() > 0 && bytes.Contains(line, s.Reveal()) })
+		hidden := slices.ContainsFunc(c.Redact, func(s secret.Bytes) bool { return s.Len() > 0 && bytes.Contains(line, s.Reveal()) })
 		cut = len(line) > maxLine
 		line = bytes.TrimSpace(line[:min(len(line), maxLine)])
 		switch {

@@ -23,38 +23,39 @@ type process struct {
 	conn     *os.File
 	out      sender
 	kill     func()
-	lost     func(error)
+	onExit   func(error)
 	expected atomic.Bool   // nobody needs to know that it ends
 	exited   chan struct{} // closed when nothing of the process is left
-	said     io.Closer     // what it writes; nil if nobody reads that
-	logged   chan struct{} // closed when nobody reads that any more
+	output   io.Closer     // what it writes; nil if nobody reads that
+	logDone  chan struct{} // closed when nobody reads that any more
 	callers  sync.Pool     // of *caller
 
 	in *bufio.Reader // belongs to the caller whose turn it is to read
 
-	mu      sync.Mutex
-	last    uint64
-	calls   map[uint64]*caller // that have no reply yet
-	reading bool               // somebody has the turn
-	slow    time.Time          // when the last slow call returned
-	cause   error              // why the process ended
+	mu           sync.Mutex
+	lastNumber   uint64
+	calls        map[uint64]*pendingCall // that have no reply yet
+	reading      bool                    // somebody has the turn
+	lastSlowCall time.Time               // when the last slow call returned
+	cause        error                   // why the process ended
 }
 
-// caller is whoever waits for a reply. One of them reads for all and then gives the turn to another one. Reading blocks a thread, as a
-// call to the module in this process does: that takes a third of the time of the way through Go's poller.
-type caller struct {
-	number uint64
-	waits  bool        // it can take the turn
-	told   chan []byte // a reply; nil when it is its turn, or the process ended
-	slow   bool        // its call may take long
-	limit  time.Duration
-	timer  *time.Timer // calls overdue after limit
+// pendingCall is a call that awaits its reply. One of them reads for all and then gives the turn to another one.
+// Reading blocks a thread, as a call to the module in this process does: that takes a third of the time of the way
+// through Go's poller.
+type pendingCall struct {
+	number  uint64
+	waiting bool        // it can take the turn
+	replies chan []byte // a reply; nil when it is its turn, or the process ended
+	slow    bool        // its call may take long
+	timeout time.Duration
+	timer   *time.Timer // calls overdue after limit
 }
 
 // newProcess returns a process that is spoken to through conn and ended by kill.
 func newProcess(conn *os.File, kill func(), lost func(error)) *process {
-	return &process{conn: conn, out: sender{to: conn}, in: bufio.NewReaderSize(conn, bufferSize), kill: kill, lost: lost,
-		exited: make(chan struct{}), calls: map[uint64]*caller{}}
+	return &process{conn: conn, out: sender{to: conn}, in: bufio.NewReaderSize(conn, bufferSize), kill: kill, onExit: lost,
+		exited: make(chan struct{}), calls: map[uint64]*pendingCall{}}
 }
 
 // start runs this program again as the child, and returns once it runs.
@@ -69,11 +70,11 @@ func start(c *Config) (*process, error) {
 		return nil, errors.Join(err, ours.Close())
 	}
 	defer func() { _ = say.Close() }()
-	command := self()
+	command := selfCommand()
 	command.Env = append(os.Environ(), c.Env...)
 	command.ExtraFiles = []*os.File{theirs}
 	command.Stdout, command.Stderr = say, say
-	p := newProcess(ours, func() { _ = command.Process.Kill() }, c.Lost) // a process that has ended is no error
+	p := newProcess(ours, func() { _ = command.Process.Kill() }, c.OnExit) // a process that has ended is no error
 	started := make(chan error)
 	go func() {
 		// The child gets its signal when the thread ends that started it, so this one stays until the child has ended.
@@ -87,7 +88,7 @@ func start(c *Config) (*process, error) {
 		if err = command.Wait(); err == nil {
 			err = errors.New("it returned")
 		}
-		p.end(fmt.Errorf("the process of the PKCS#11 module ended: %w", err))
+		p.terminate(fmt.Errorf("the process of the PKCS#11 module ended: %w", err))
 		close(p.exited)
 	}()
 	if err := <-started; err != nil {
@@ -100,9 +101,9 @@ func start(c *Config) (*process, error) {
 
 // log takes what the process writes into the log until stop.
 func (p *process) log(said io.ReadCloser, c *Config) {
-	p.said, p.logged = said, make(chan struct{})
+	p.output, p.logDone = said, make(chan struct{})
 	go func() {
-		defer close(p.logged)
+		defer close(p.logDone)
 		logLines(said, c)
 	}()
 }
@@ -122,13 +123,13 @@ func socketPair() (ours, theirs *os.File, err error) {
 
 // call sends a request and waits for its reply, slowFactor times as long if it is slow. The reply is never nil.
 func (p *process) call(r *request, limit time.Duration) (*reply, error) {
-	c, _ := p.callers.Get().(*caller)
+	c, _ := p.callers.Get().(*pendingCall)
 	if c == nil {
-		c = &caller{told: make(chan []byte, 1)}
-		c.timer = time.AfterFunc(time.Hour, func() { p.overdue(c) })
+		c = &pendingCall{replies: make(chan []byte, 1)}
+		c.timer = time.AfterFunc(time.Hour, func() { p.onTimeout(c) })
 	}
-	if c.slow, c.limit = r.call.slow(), limit; c.slow {
-		c.limit *= slowFactor
+	if c.slow, c.timeout = r.call.slow(), limit; c.slow {
+		c.timeout *= slowFactor
 	}
 	message, err := p.exchange(c, r)
 	if err != nil {
@@ -140,57 +141,57 @@ func (p *process) call(r *request, limit time.Duration) (*reply, error) {
 	}
 	a, err := parseReply(message)
 	if err != nil {
-		return &reply{}, &LostError{p.broken(err)}
+		return &reply{}, &LostError{p.protocolError(err)}
 	}
 	return a, a.err()
 }
 
 // exchange returns the message that answers a request, or why the process ended.
-func (p *process) exchange(c *caller, r *request) ([]byte, error) {
+func (p *process) exchange(c *pendingCall, r *request) ([]byte, error) {
 	p.mu.Lock()
 	if p.cause != nil {
 		defer p.mu.Unlock()
 		return nil, p.cause
 	}
-	p.last++
-	number := p.last
-	c.number, c.waits = number, false
+	p.lastNumber++
+	number := p.lastNumber
+	c.number, c.waiting = number, false
 	p.calls[number] = c
-	c.timer.Reset(c.limit)
+	c.timer.Reset(c.timeout)
 	p.mu.Unlock()
 
 	if err := p.out.send(number, r); err != nil {
-		return nil, p.broken(err)
+		return nil, p.protocolError(err)
 	}
 
 	p.mu.Lock()
 	turn := !p.reading && p.calls[number] != nil && p.cause == nil
 	p.reading = p.reading || turn
-	c.waits = true
+	c.waiting = true
 	p.mu.Unlock()
 	if !turn {
-		if message := <-c.told; message != nil {
+		if message := <-c.replies; message != nil {
 			return message, nil
 		}
-		if cause := p.ended(); cause != nil {
+		if cause := p.exitCause(); cause != nil {
 			return nil, cause
 		}
 	}
 	return p.read(number)
 }
 
-// overdue ends the process because a call has not returned in time. While a slow one runs others get more: many modules work on one call at
+// onTimeout ends the process because a call has not returned in time. While a slow one runs others get more: many modules work on one call at
 // a time.
-func (p *process) overdue(c *caller) {
+func (p *process) onTimeout(c *pendingCall) {
 	p.mu.Lock()
 	waits := p.cause == nil && p.calls[c.number] == c
-	more := waits && !c.slow && p.slowWithin(c.limit)
+	more := waits && !c.slow && p.slowWithin(c.timeout)
 	if more {
-		c.timer.Reset(c.limit)
+		c.timer.Reset(c.timeout)
 	}
 	p.mu.Unlock()
 	if waits && !more {
-		p.end(errors.New("a call to the PKCS#11 module did not return in time, so its process was ended"))
+		p.terminate(errors.New("a call to the PKCS#11 module did not return in time, so its process was ended"))
 	}
 }
 
@@ -201,11 +202,11 @@ func (p *process) slowWithin(d time.Duration) bool {
 			return true
 		}
 	}
-	return time.Since(p.slow) < d
+	return time.Since(p.lastSlowCall) < d
 }
 
-// ended returns why the process ended, nil while it has not.
-func (p *process) ended() error {
+// exitCause returns why the process ended, nil while it has not.
+func (p *process) exitCause() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.cause
@@ -216,52 +217,52 @@ func (p *process) read(number uint64) ([]byte, error) {
 	for {
 		n, message, err := readFrame(p.in)
 		if err != nil {
-			return nil, p.broken(err)
+			return nil, p.protocolError(err)
 		}
 		p.mu.Lock()
 		c := p.calls[n]
 		delete(p.calls, n)
 		if c != nil && c.slow {
-			p.slow = time.Now()
+			p.lastSlowCall = time.Now()
 		}
 		if n == number {
-			p.pass()
+			p.handOffRead()
 			p.mu.Unlock()
 			return message, nil
 		}
 		p.mu.Unlock()
 		if c == nil {
-			return nil, p.broken(fmt.Errorf("%w: a reply to nobody", errFrame))
+			return nil, p.protocolError(fmt.Errorf("%w: a reply to nobody", errFrame))
 		}
 		select {
-		case c.told <- message:
+		case c.replies <- message:
 		default: // it was told that the process ended, and may be gone
 		}
 	}
 }
 
-// pass gives the turn to somebody who waits. Without one the next caller takes it.
-func (p *process) pass() {
+// handOffRead gives the turn to somebody who waits. Without one the next caller takes it.
+func (p *process) handOffRead() {
 	for _, c := range p.calls {
-		if c.waits && p.cause == nil {
-			c.told <- nil
+		if c.waiting && p.cause == nil {
+			c.replies <- nil
 			return
 		}
 	}
 	p.reading = false
 }
 
-// broken ends a process that does not answer as it should, and returns why it ended: by itself, if it did so before.
-func (p *process) broken(err error) error {
+// protocolError ends a process that does not answer as it should, and returns why it ended: by itself, if it did so before.
+func (p *process) protocolError(err error) error {
 	if !errors.Is(err, errFrame) {
 		p.kill()
 		select {
 		case <-p.exited: // end was told how
-		case <-time.After(patience):
+		case <-time.After(exitTimeout):
 		}
 	}
-	p.end(fmt.Errorf("the process of the PKCS#11 module broke off: %w", err))
-	return p.ended()
+	p.terminate(fmt.Errorf("the process of the PKCS#11 module broke off: %w", err))
+	return p.exitCause()
 }
 
 // err returns the error that the other side had.
@@ -274,14 +275,14 @@ func (r *reply) err() (err error) {
 	default:
 		return nil
 	}
-	if r.early {
+	if r.initFailed {
 		return &p11.InitError{Err: err}
 	}
 	return err
 }
 
-// end kills the process and fails every call. The first cause counts.
-func (p *process) end(cause error) {
+// terminate kills the process and fails every call. The first cause counts.
+func (p *process) terminate(cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cause != nil {
@@ -295,33 +296,33 @@ func (p *process) end(cause error) {
 	}
 	for _, c := range p.calls {
 		select {
-		case c.told <- nil:
+		case c.replies <- nil:
 		default: // it has the turn
 		}
 	}
-	if p.lost != nil && !p.expected.Load() {
-		go p.lost(&LostError{cause})
+	if p.onExit != nil && !p.expected.Load() {
+		go p.onExit(&LostError{cause})
 	}
 }
 
-// patience is how long the end of a process that was killed is waited for. A driver can hold it longer.
-const patience = time.Second
+// exitTimeout is how long the end of a process that was killed is waited for. A driver can hold it longer.
+const exitTimeout = time.Second
 
 // stop ends the process and waits until nothing of it is left. No call may run. Afterwards Config.Hide is not read any more.
 func (p *process) stop() {
 	p.expected.Store(true)
-	p.end(errors.New("the PKCS#11 module was finalized"))
+	p.terminate(errors.New("the PKCS#11 module was finalized"))
 	select {
 	case <-p.exited:
-	case <-time.After(patience):
+	case <-time.After(exitTimeout):
 	}
 	_ = p.conn.Close() // nothing is lost with it
-	if p.said != nil {
+	if p.output != nil {
 		select {
-		case <-p.logged:
-		case <-time.After(patience): // a program that the module started keeps the other end open
-			_ = p.said.Close()
-			<-p.logged
+		case <-p.logDone:
+		case <-time.After(exitTimeout): // a program that the module started keeps the other end open
+			_ = p.output.Close()
+			<-p.logDone
 		}
 	}
 }

@@ -33,7 +33,7 @@ func talk(t *testing.T, limit time.Duration, peer func(conn *os.File)) (*Client,
 		defer theirs.Close()
 		peer(theirs)
 	}()
-	c := New(Config{Limit: limit})
+	c := New(Config{Timeout: limit})
 	c.process.Store(p)
 	t.Cleanup(p.stop)
 	return c, lost
@@ -185,7 +185,7 @@ func TestLinesOfTheModule(t *testing.T) {
 	text := "one line\n\n" + strings.Repeat("x", 3*maxLine) + "\nthe PIN is " + pin + "\nthe officer's is " + soPIN + "\n" +
 		strings.Repeat("y", maxLine-len(pin)/2) + pin + " across the cut\nlast"
 	logLines(io.NopCloser(strings.NewReader(text)), &Config{Log: slog.New(slog.NewTextHandler(&log, nil)),
-		Hide: []secret.Bytes{{}, secret.New([]byte(pin)), secret.New([]byte(soPIN))}})
+		Redact: []secret.Bytes{{}, secret.New([]byte(pin)), secret.New([]byte(soPIN))}})
 	for _, want := range []string{`line="one line" cut=false`, "line=" + strings.Repeat("x", maxLine) + " cut=true", "line=last", "left out"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q", want)
@@ -195,9 +195,9 @@ func TestLinesOfTheModule(t *testing.T) {
 		t.Errorf("the log:\n%s", &log)
 	}
 	log.Reset()
-	logLines(io.NopCloser(strings.NewReader(strings.Repeat("again\n", 10*linesAtOnce))), &Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
-	if n := strings.Count(log.String(), "\n"); n < linesAtOnce || n > 2*linesAtOnce {
-		t.Errorf("%d of %d lines came into the log", n, 10*linesAtOnce)
+	logLines(io.NopCloser(strings.NewReader(strings.Repeat("again\n", 10*lineBurst))), &Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
+	if n := strings.Count(log.String(), "\n"); n < lineBurst || n > 2*lineBurst {
+		t.Errorf("%d of %d lines came into the log", n, 10*lineBurst)
 	}
 }
 
@@ -236,11 +236,11 @@ func TestRepliesToCallersThatLeft(t *testing.T) {
 	if err := out.flush(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.in.Peek(frameHead); err != nil {
+	if _, err := p.in.Peek(frameHeaderBytes); err != nil {
 		t.Fatal(err)
 	}
-	p.calls[1], p.calls[2] = &caller{told: make(chan []byte, 1)}, &caller{told: make(chan []byte, 1)}
-	p.end(errors.New("killed by the test"))
+	p.calls[1], p.calls[2] = &pendingCall{replies: make(chan []byte, 1)}, &pendingCall{replies: make(chan []byte, 1)}
+	p.terminate(errors.New("killed by the test"))
 	message, err := p.read(2)
 	if err != nil || !bytes.Contains(message, []byte("here")) {
 		t.Errorf("got %q, %v", message, err)
@@ -266,25 +266,25 @@ func TestSlowCallsGetMoreTime(t *testing.T) {
 func TestOthersWaitForASlowCall(t *testing.T) {
 	c, _ := talk(t, time.Hour, func(conn *os.File) { _, _ = io.Copy(io.Discard, conn) })
 	p := c.process.Load()
-	waiting := func(number uint64, slow bool) *caller {
-		return &caller{number: number, slow: slow, limit: time.Hour, told: make(chan []byte, 1), timer: time.NewTimer(time.Hour)}
+	waiting := func(number uint64, slow bool) *pendingCall {
+		return &pendingCall{number: number, slow: slow, timeout: time.Hour, replies: make(chan []byte, 1), timer: time.NewTimer(time.Hour)}
 	}
 	making, signing := waiting(1, true), waiting(2, false)
 	p.calls[1], p.calls[2] = making, signing
-	p.overdue(signing)
-	if err := p.ended(); err != nil || !c.Busy(0) {
+	p.onTimeout(signing)
+	if err := p.exitCause(); err != nil || !c.Busy(0) {
 		t.Errorf("while a pair is made: %v", err)
 	}
 	delete(p.calls, 1)
-	p.slow = time.Now()
-	p.overdue(making) // its reply came in time
-	p.overdue(signing)
-	if err := p.ended(); err != nil || !c.Busy(time.Hour) {
+	p.lastSlowCall = time.Now()
+	p.onTimeout(making) // its reply came in time
+	p.onTimeout(signing)
+	if err := p.exitCause(); err != nil || !c.Busy(time.Hour) {
 		t.Errorf("just after a pair was made: %v", err)
 	}
-	p.slow = time.Now().Add(-2 * time.Hour)
-	p.overdue(signing)
-	if p.ended() == nil {
+	p.lastSlowCall = time.Now().Add(-2 * time.Hour)
+	p.onTimeout(signing)
+	if p.exitCause() == nil {
 		t.Error("a call that nobody keeps busy goes on")
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// self returns the command that runs this very program, also after its file was replaced. The child dies with its parent and
+// selfCommand returns the command that runs this very program, also after its file was replaced. The child dies with its parent and
 // inherits no descriptor, not even one that this process inherited.
-func self() *exec.Cmd {
+func selfCommand() *exec.Cmd {
 	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // all that Go opened is marked already
 	c := exec.Command("/proc/self/exe", arguments...)
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

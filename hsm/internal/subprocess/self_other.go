@@ -7,7 +7,7 @@ import (
 	"os/exec"
 )
 
-func self() *exec.Cmd {
+func selfCommand() *exec.Cmd {
 	path, _ := os.Executable()              // without it the start fails
 	return exec.Command(path, arguments...) // #nosec G204 -- this program
 }

@@ -24,10 +24,10 @@ type server struct {
 	ended chan error // why somebody stopped, once
 
 	// Whoever has the turn reads requests from in.
-	turn  sync.Mutex
-	in    *bufio.Reader
-	quick sync.Map     // mechanisms whose last signature did not take long
-	idle  atomic.Int32 // those who wait for the turn
+	readMu         sync.Mutex
+	in             *bufio.Reader
+	fastMechanisms sync.Map     // mechanisms whose last signature did not take long
+	idle           atomic.Int32 // those who wait for the turn
 }
 
 func newServer(conn *os.File, load func(path, parameters string) (p11.Module, error)) *server {
@@ -55,19 +55,19 @@ func (s *server) work() {
 	}
 }
 
-// quickly is how long a call may take for which the next request can wait. To wake somebody else who reads it takes as long.
-const quickly = 50 * time.Microsecond
+// inlineCallLimit is how long a call may take for which the next request can wait. To wake somebody else who reads it takes as long.
+const inlineCallLimit = 50 * time.Microsecond
 
 // next waits for its turn and answers one request. While the module works for it, somebody else has the turn.
 func (s *server) next() error {
 	s.idle.Add(1)
-	s.turn.Lock()
+	s.readMu.Lock()
 	s.idle.Add(-1)
 	number, r, message, err := s.read()
 	if err == nil && s.idle.Load() == 0 {
 		go s.work()
 	}
-	s.turn.Unlock()
+	s.readMu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -75,9 +75,9 @@ func (s *server) next() error {
 		return err
 	}
 	begin := time.Now()
-	a := s.answer(r)
-	if r.call == callSign && time.Since(begin) < quickly {
-		s.quick.Store(r.mechanism.Type, true)
+	a := s.handle(r)
+	if r.call == callSign && time.Since(begin) < inlineCallLimit {
+		s.fastMechanisms.Store(r.mechanism.Type, true)
 	}
 	clear(message) // it may be a PIN
 	return s.out.send(number, a)
@@ -89,7 +89,7 @@ func (s *server) read() (number uint64, r *request, message []byte, err error) {
 	added := false
 	for {
 		if added && s.in.Buffered() == 0 {
-			if !s.out.flushNow() {
+			if !s.out.tryFlush() {
 				return 0, nil, nil, nil
 			}
 			added = false
@@ -100,31 +100,31 @@ func (s *server) read() (number uint64, r *request, message []byte, err error) {
 		if r, err = parseRequest(message); err != nil {
 			return 0, nil, nil, err
 		}
-		if _, quick := s.quick.Load(r.mechanism.Type); !quick || r.call != callSign {
+		if _, quick := s.fastMechanisms.Load(r.mechanism.Type); !quick || r.call != callSign {
 			return number, r, message, nil
 		}
 		begin := time.Now()
-		s.out.add(number, s.answer(r))
+		s.out.add(number, s.handle(r))
 		added = true
-		if time.Since(begin) > quickly {
-			s.quick.Delete(r.mechanism.Type)
+		if time.Since(begin) > inlineCallLimit {
+			s.fastMechanisms.Delete(r.mechanism.Type)
 		}
 	}
 }
 
-func (s *server) answer(r *request) *reply {
+func (s *server) handle(r *request) *reply {
 	a := &reply{}
-	if err := s.do(r, a); err != nil {
-		return failure(err)
+	if err := s.dispatch(r, a); err != nil {
+		return errorReply(err)
 	}
 	return a
 }
 
-// failure is the reply for an error.
-func failure(err error) *reply {
+// errorReply is the reply for an error.
+func errorReply(err error) *reply {
 	var code pkcs11.Error
 	var early *p11.InitError
-	r := &reply{early: errors.As(err, &early)}
+	r := &reply{initFailed: errors.As(err, &early)}
 	if errors.As(err, &code) {
 		r.code = uint(code)
 	} else {
@@ -133,8 +133,8 @@ func failure(err error) *reply {
 	return r
 }
 
-// do makes the call and fills in the answer.
-func (s *server) do(r *request, a *reply) (err error) {
+// dispatch makes the call and fills in the answer.
+func (s *server) dispatch(r *request, a *reply) (err error) {
 	m := s.module
 	if m == nil && r.call != callLoad {
 		return pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)
@@ -147,15 +147,15 @@ func (s *server) do(r *request, a *reply) (err error) {
 	case callFinalize:
 		err = m.Finalize()
 	case callGetInfo:
-		a.structure, err = structure(m.GetInfo())
+		a.structure, err = encodeStruct(m.GetInfo())
 	case callGetSlotList:
 		a.numbers, err = m.GetSlotList(r.number != 0)
 	case callGetTokenInfo:
-		a.structure, err = structure(m.GetTokenInfo(r.slot))
+		a.structure, err = encodeStruct(m.GetTokenInfo(r.slot))
 	case callGetMechanismList:
 		a.numbers, err = m.GetMechanismList(r.slot)
 	case callGetMechanismInfo:
-		a.structure, err = structure(m.GetMechanismInfo(r.slot, r.number))
+		a.structure, err = encodeStruct(m.GetMechanismInfo(r.slot, r.number))
 	case callInitToken:
 		err = m.InitToken(r.slot, r.data, string(r.label))
 	case callInitPIN:
@@ -208,7 +208,7 @@ func (s *server) do(r *request, a *reply) (err error) {
 	return err
 }
 
-func structure[T any](v T, err error) ([]byte, error) {
+func encodeStruct[T any](v T, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}

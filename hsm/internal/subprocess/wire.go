@@ -24,7 +24,7 @@ import (
 // bytes, and 4 for the length of a byte string or list. There is one way to write each message. Both ends are the same program, so there
 // is no version.
 const (
-	frameHead = 4 + 8
+	frameHeaderBytes = 4 + 8
 	// maxFrame has room for a message and associated data of 16 MiB each, the most that package hsm sends.
 	maxFrame = 33 << 20
 )
@@ -33,7 +33,7 @@ var errFrame = errors.New("malformed message")
 
 // readFrame returns the next message, in memory of its own. io.EOF means that the other side closed the socket between two frames.
 func readFrame(r *bufio.Reader) (number uint64, message []byte, err error) {
-	head, err := r.Peek(frameHead)
+	head, err := r.Peek(frameHeaderBytes)
 	if err != nil {
 		if err == io.EOF && len(head) > 0 {
 			err = io.ErrUnexpectedEOF
@@ -45,7 +45,7 @@ func readFrame(r *bufio.Reader) (number uint64, message []byte, err error) {
 		return 0, nil, fmt.Errorf("%w: a frame of %d bytes", errFrame, n)
 	}
 	number = binary.BigEndian.Uint64(head[4:])
-	_, _ = r.Discard(frameHead) // it is there
+	_, _ = r.Discard(frameHeaderBytes) // it is there
 	message = make([]byte, n)
 	if _, err := io.ReadFull(r, message); err != nil {
 		return 0, nil, io.ErrUnexpectedEOF
@@ -71,9 +71,9 @@ func (s *sender) add(number uint64, m message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	begin := len(s.frames)
-	s.frames = m.append(append(s.frames, make([]byte, frameHead)...))
+	s.frames = m.append(append(s.frames, make([]byte, frameHeaderBytes)...))
 	frame := s.frames[begin:]
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-frameHead)) // #nosec G115 -- the other side refuses what is too long
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-frameHeaderBytes)) // #nosec G115 -- the other side refuses what is too long
 	binary.BigEndian.PutUint64(frame[4:], number)
 }
 
@@ -89,13 +89,13 @@ func (s *sender) flush() error {
 		return nil
 	}
 	_, err := s.to.Write(frames)
-	s.wipe(frames)
+	s.zeroize(frames)
 	return err
 }
 
-// flushNow is flush for somebody who must not wait for the other side to read. It reports whether nothing is left; else flush has to be
+// tryFlush is flush for somebody who must not wait for the other side to read. It reports whether nothing is left; else flush has to be
 // called, which also tells what went wrong.
-func (s *sender) flushNow() bool {
+func (s *sender) tryFlush() bool {
 	if s.empty() {
 		return true
 	}
@@ -114,7 +114,7 @@ func (s *sender) flushNow() bool {
 		s.frames = append(bytes.Clone(frames[n:]), s.frames...)
 		s.mu.Unlock()
 	}
-	s.wipe(frames)
+	s.zeroize(frames)
 	return all
 }
 
@@ -133,8 +133,8 @@ func (s *sender) take() []byte {
 	return frames
 }
 
-// wipe leaves nothing of sent messages in memory: there may be a PIN. Whoever writes may call it.
-func (s *sender) wipe(frames []byte) {
+// zeroize leaves nothing of sent messages in memory: there may be a PIN. Whoever writes may call it.
+func (s *sender) zeroize(frames []byte) {
 	clear(frames)
 	if cap(frames) <= bufferSize {
 		s.spare = frames[:0]
@@ -203,18 +203,18 @@ type request struct {
 
 // reply is the outcome of a call. Each call uses the fields that it needs.
 type reply struct {
-	code      uint   // CKR code; CKR_OK also goes with an error that has none
-	text      []byte // of such an error
-	early     bool   // it is a p11.InitError
-	session   pkcs11.SessionHandle
-	object    pkcs11.ObjectHandle
-	public    pkcs11.ObjectHandle // public half of a pair
-	numbers   []uint              // slots, mechanisms
-	objects   []pkcs11.ObjectHandle
-	template  []*pkcs11.Attribute
-	data      []byte
-	nonce     []byte
-	structure []byte // pkcs11.Info and its likes, JSON
+	code       uint   // CKR code; CKR_OK also goes with an error that has none
+	text       []byte // of such an error
+	initFailed bool   // it is a p11.InitError
+	session    pkcs11.SessionHandle
+	object     pkcs11.ObjectHandle
+	public     pkcs11.ObjectHandle // public half of a pair
+	numbers    []uint              // slots, mechanisms
+	objects    []pkcs11.ObjectHandle
+	template   []*pkcs11.Attribute
+	data       []byte
+	nonce      []byte
+	structure  []byte // pkcs11.Info and its likes, JSON
 }
 
 // Which parameters of a mechanism follow.
@@ -266,7 +266,7 @@ func (r *reply) append(b []byte) []byte {
 	w := writer(b)
 	w.number(r.code)
 	w.bytes(r.text)
-	w.bool(r.early)
+	w.bool(r.initFailed)
 	w.number(uint(r.session))
 	w.number(uint(r.object))
 	w.number(uint(r.public))
@@ -287,7 +287,7 @@ func (r *reply) append(b []byte) []byte {
 
 func parseReply(b []byte) (*reply, error) {
 	p := parser{rest: b}
-	r := &reply{code: p.number(), text: p.bytes(), early: p.bool()}
+	r := &reply{code: p.number(), text: p.bytes(), initFailed: p.bool()}
 	r.session = pkcs11.SessionHandle(p.number())
 	r.object = pkcs11.ObjectHandle(p.number())
 	r.public = pkcs11.ObjectHandle(p.number())

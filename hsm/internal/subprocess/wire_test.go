@@ -32,7 +32,7 @@ func requests() []*request {
 }
 
 func replies() []*reply {
-	return []*reply{{}, {code: pkcs11.CKR_PIN_INCORRECT, early: true}, {text: []byte("no code")}, {
+	return []*reply{{}, {code: pkcs11.CKR_PIN_INCORRECT, initFailed: true}, {text: []byte("no code")}, {
 		session: 1, object: 2, public: 3, numbers: []uint{4, 5}, objects: []pkcs11.ObjectHandle{6, 7, 8}, template: attributes,
 		data: []byte("data"), nonce: []byte("nonce"), structure: []byte("{}"),
 	}}
