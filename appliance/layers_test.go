@@ -92,7 +92,8 @@ var layers = []layer{
 	{path: "hsm/internal/hkdf", alone: true},
 	{path: "hsm/internal/p11", only: []string{"engine/fault", "engine/secret"}},
 	{path: "hsm/internal/subprocess", only: []string{"engine/secret", "hsm/internal/p11"}},
-	{path: "hsm", only: []string{"engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
+	{path: "hsm/profile", only: []string{"engine/fault", "hsm/internal/p11"}},
+	{path: "hsm", only: []string{"hsm/profile", "engine/crypto/algs", "engine/fault", "engine/secret", "engine/latency", "engine/record/keys", "hsm/internal/..."}},
 
 	// Replicated state.
 	{path: "cluster/fence", alone: true},
@@ -176,6 +177,7 @@ var layers = []layer{
 	{path: "engine/audit/treetest", tests: true},
 	{path: "softhsm/softhsmtest", tests: true},
 	{path: "hsm/hsmtest", tests: true},
+	{path: "hsm/internal/p11/p11test", tests: true},
 	{path: "api/apitest", tests: true},
 	{path: "api/signin/signintest", tests: true},
 	{path: "api/passkey/passkeytest", tests: true},

@@ -7,6 +7,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/hsm/internal/subprocess"
 )
 
@@ -51,8 +52,8 @@ func TestChangePIN(t *testing.T) {
 	} {
 		broken := r.cfg
 		broken.wrapModule = func(m p11.Module) p11.Module {
-			faults := p11.NewInjector(m)
-			faults.Set("C_SetPIN", p11.Fault{Err: c.err})
+			faults := p11test.NewInjector(m)
+			faults.Set("C_SetPIN", p11test.Fault{Err: c.err})
 			return faults
 		}
 		if err := ChangePIN(broken, next, ready); err == nil || errors.Is(err, ErrPINKept) != c.kept {

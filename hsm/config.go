@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // Config says which token to use and how.
@@ -80,7 +81,6 @@ const defaultCallTimeout = 10 * time.Second
 const (
 	maxTokenLabelBytes = 32 // CK_TOKEN_INFO.label, PKCS#11 v2.40 section 3.2
 	maxNodeLabelBytes  = 64
-	maxSessions        = 1024
 	maxUnwrappedKeys   = 65536
 )
 
@@ -96,7 +96,7 @@ func (c *Config) specs(p *Profile) []keySpec {
 	for i := range own {
 		if own[i].label == LabelNode {
 			own[i].label = c.NodeLabel
-		} else if !p.transfers() {
+		} else if !p.SupportsTransfer() {
 			own[i].private.attributes = notExtractable(own[i].private.attributes)
 		}
 	}
@@ -144,7 +144,7 @@ func (c Config) withDefaults() (Config, error) {
 		problems = append(problems, errors.New("the label of the node key is neither cs-node nor cs-node- with a suffix of lower-case "+
 			"letters, digits and hyphens, 64 bytes in all"))
 	}
-	if c.Sessions < 0 || c.Sessions > maxSessions {
+	if c.Sessions < 0 || c.Sessions > profile.MaxSessions {
 		problems = append(problems, errors.New("the number of sessions is not between 0 and 1024"))
 	}
 	if c.UnwrappedKeys < 1 || c.UnwrappedKeys > maxUnwrappedKeys {

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/subprocess"
+	"cryptoserve/hsm/profile"
 )
 
 const sessionFlags = pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION
@@ -29,7 +30,7 @@ type connection struct {
 // lost is called when the process ends by itself.
 func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess.Client, err error) {
 	if c.InProcess {
-		library, err := p11.LoadWith(c.Module, c.parameters())
+		library, err := p11.Load(c.Module, c.parameters())
 		if err != nil {
 			return nil, nil, moduleLoadError("hsm.Config", err)
 		}
@@ -84,17 +85,17 @@ func connect(m p11.Module, c *Config, n int) (_ *connection, err error) {
 	if err := checkLoginFlags(op, info.Flags); err != nil {
 		return nil, err
 	}
-	profile, err := c.selectProfile(m, info)
+	selected, err := c.selectProfile(m, info)
 	if err != nil {
 		return nil, toFault(op, err)
 	}
 	if n == 0 {
-		n = c.sessionCount(profile, info) + reservedSessions
+		n = c.sessionCount(selected, info) + reservedSessions
 	}
 	if err := checkSessions(op, info, n); err != nil {
 		return nil, err
 	}
-	conn := &connection{slot: slot, profile: profile, mechanisms: map[uint]bool{}}
+	conn := &connection{slot: slot, profile: selected, mechanisms: map[uint]bool{}}
 	mechanisms, err := m.GetMechanismList(slot)
 	if err != nil {
 		return nil, toFault(op, err)
@@ -183,7 +184,7 @@ func (c *Config) selectProfile(m p11.Module, token pkcs11.TokenInfo) (*Profile, 
 	if err != nil {
 		return nil, err
 	}
-	return profileOf(info.ManufacturerID, token.ManufacturerID), nil
+	return profile.ForMaker(info.ManufacturerID, token.ManufacturerID), nil
 }
 
 // sessionCount is how many calls may run at once.

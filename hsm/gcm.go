@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // ErrTag means that a ciphertext was changed, or does not belong to this key and associated data. It is in a fault.Error of
@@ -19,14 +20,14 @@ var ErrTag error = fault.Cause("tag")
 
 const (
 	// MaxMessage is the most bytes of a message, and of associated data, that a token is given at once: 16 MiB. Some take fewer.
-	MaxMessage = 16 << 20
+	MaxMessage = profile.MaxMessage
 
 	gcmNonce = 12
 	gcmTag   = 16
 )
 
 func (t *Token) checkMessage(op string, parts ...[]byte) error {
-	most := t.module.profile.longest()
+	most := t.module.profile.MessageLimit()
 	for _, part := range parts {
 		if len(part) > most {
 			return fault.New(fault.TooLarge, op, fmt.Sprintf("the token takes %d bytes at most", most))
@@ -91,7 +92,7 @@ func (t *Token) withGCM(ctx context.Context, op string, blob []byte, f func(*ses
 
 func (t *Token) sealGCM(s *session, h pkcs11.ObjectHandle, plaintext, aad []byte) ([]byte, error) {
 	nonce := make([]byte, gcmNonce)
-	theirs := t.module.profile.GCMNonce == tokenNonce
+	theirs := t.module.profile.GCMNonce == profile.NonceFromHSM
 	if !theirs {
 		var err error
 		if nonce, err = t.module.GenerateRandom(s.handle, gcmNonce); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/hsm/profile"
 )
 
 // ErrNoGeneration means that the token lacks a generation of the keys of a cluster.
@@ -26,9 +27,6 @@ type masterKeys struct {
 	wrapPrivate pkcs11.ObjectHandle // 0, as the next, in a derive-only token
 	wrapSecret  pkcs11.ObjectHandle
 }
-
-// masterPrefix is the label of a master key without its generation.
-const masterPrefix = "cs-master-"
 
 // LabelOf returns the label of a shared key, one of the constants for the first generation, in another generation.
 func LabelOf(label string, generation uint32) string {
@@ -157,7 +155,7 @@ func (t *Token) laterGenerations(s *session) (list []uint32, err error) {
 		if class := classOf(err); err != nil && class != classRequest && class != classObject {
 			return nil, err
 		}
-		number, is := strings.CutPrefix(string(label), masterPrefix)
+		number, is := strings.CutPrefix(string(label), profile.MasterPrefix)
 		if generation, err := strconv.ParseUint(number, 10, 32); is && err == nil && generation > 1 {
 			list = append(list, uint32(generation))
 		}
@@ -251,12 +249,12 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 	for i := range rows {
 		label := rows[i].label
 		creator, err := t.creatorOf(s, label)
-		vendor := generating && !t.module.profile.makes(label)
+		vendor := generating && !t.module.profile.CanGenerate(label)
 		switch {
 		case err != nil:
 			return nil, err
 		case vendor && creator == keys.NoObjects:
-			return nil, t.module.profile.needsVendorKey(label)
+			return nil, vendorKeyError(t.module.profile, label)
 		case vendor:
 			_, err = t.find(s, &rows[i])
 		case creator == keys.UnknownCreator:

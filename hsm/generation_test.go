@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 // expandWith returns 32 bytes derived from the master key of a generation.
@@ -143,14 +143,14 @@ func must2(b []byte, err error) []byte {
 func TestGenerationIsCutOff(t *testing.T) {
 	full := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)
 	for name, cut := range map[string]func(*rig){
-		"the second key": func(r *rig) { r.faults.Set("C_GenerateKey", p11.Fault{Err: full, After: 1, Times: 1}) },
+		"the second key": func(r *rig) { r.faults.Set("C_GenerateKey", p11test.Fault{Err: full, After: 1, Times: 1}) },
 		"a crash after the first key": func(r *rig) {
-			r.faults.Set("C_GenerateKey", p11.Fault{Err: full, After: 1, Times: 1, Hook: func() {
-				r.faults.Set("C_DestroyObject", p11.Fault{Err: full})
+			r.faults.Set("C_GenerateKey", p11test.Fault{Err: full, After: 1, Times: 1, Hook: func() {
+				r.faults.Set("C_DestroyObject", p11test.Fault{Err: full})
 			}})
 		},
 		"the token does not come back": func(r *rig) {
-			r.faults.Set("C_Initialize", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR), Times: 1})
+			r.faults.Set("C_Initialize", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR), Times: 1})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -236,7 +236,7 @@ func TestOperationsWaitForANewGeneration(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused, expanded := make(chan struct{}), make(chan error, 1)
-	r.faults.Set("C_Initialize", p11.Fault{Times: 1, Hook: func() {
+	r.faults.Set("C_Initialize", p11test.Fault{Times: 1, Hook: func() {
 		go func() {
 			_, err := r.Expand(t.Context(), []byte("info"), 32)
 			if err != nil {

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // importPairKind is the kind of the pairs that receive wrapped keys. Its name is that of no algorithm.
@@ -167,9 +168,9 @@ func (t *Token) checkImportSupported(op string, k *keyKind) error {
 	if err := t.checkSupported(op, importPairKind); err != nil {
 		return err
 	}
-	if k.curve != nil && (!t.module.profile.readableSecrets() || !(*t.mechanisms.Load())[pkcs11.CKM_ECDH1_DERIVE]) {
+	if k.curve != nil && (!t.module.profile.AllowsReadableSecrets() || !(*t.mechanisms.Load())[pkcs11.CKM_ECDH1_DERIVE]) {
 		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot import keys of algorithm "+string(k.name)+
-			": it has no "+mechanismName(pkcs11.CKM_ECDH1_DERIVE)+" whose result can be read, to find the public half with")
+			": it has no "+profile.MechanismName(pkcs11.CKM_ECDH1_DERIVE)+" whose result can be read, to find the public half with")
 	}
 	return t.checkSupported(op, k)
 }

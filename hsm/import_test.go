@@ -27,6 +27,7 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 func TestImportPair(t *testing.T) {
@@ -278,9 +279,9 @@ func TestImportDuringAnOutage(t *testing.T) {
 	r.run(t)
 	for _, call := range []string{"C_UnwrapKey", "C_GetAttributeValue", "C_DeriveKey", "C_SignInit", "C_WrapKey"} {
 		for _, code := range []pkcs11.Error{pkcs11.CKR_DEVICE_REMOVED, pkcs11.CKR_GENERAL_ERROR} {
-			r.faults.Set(call, p11.Fault{Err: code})
+			r.faults.Set(call, p11test.Fault{Err: code})
 			if code == pkcs11.CKR_GENERAL_ERROR {
-				r.faults.Set("C_GetTokenInfo", p11.Fault{Err: code})
+				r.faults.Set("C_GetTokenInfo", p11test.Fault{Err: code})
 			}
 			_, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.ECDSAP256, wrapped, nil)
 			if !errors.Is(err, fault.HSMUnavailable) {
@@ -289,7 +290,7 @@ func TestImportDuringAnOutage(t *testing.T) {
 			r.faults.Clear()
 			r.waitUp(t)
 		}
-		r.faults.Set(call, p11.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), Times: 1})
+		r.faults.Set(call, p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), Times: 1})
 		if _, _, err := r.ImportWrapped(t.Context(), "", p.blob, algs.ECDSAP256, wrapped, nil); err != nil {
 			t.Errorf("a session lost at %s: %v", call, err)
 		}
@@ -485,7 +486,7 @@ func TestLegacyThatCannotBeKept(t *testing.T) {
 	if n := r.countLabel(t, LabelLegacy(1)); n != 0 {
 		t.Errorf("%d objects are left", n)
 	}
-	r.faults.Set("C_DestroyObject", p11.Fault{After: 4, Times: 1, Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)})
+	r.faults.Set("C_DestroyObject", p11test.Fault{After: 4, Times: 1, Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)})
 	if _, _, err := r.ImportLegacy(t.Context(), 1, p.blob, p.wrap(t, make([]byte, 32))); !strings.Contains(err.Error(), "may be left with cs-legacy-1") {
 		t.Errorf("an object that stays: %v", err)
 	}
@@ -569,7 +570,7 @@ func TestInvariant07ImportedKeysAreNotSeen(t *testing.T) {
 				},
 				func() ([]byte, []byte, error) { return r.ImportLegacy(t.Context(), 1, p.blob, wrapped) },
 			} {
-				r.faults.Set(call, p11.Fault{Err: code, Times: 2})
+				r.faults.Set(call, p11test.Fault{Err: code, Times: 2})
 				a, b, err := f()
 				said.Write(a)
 				said.Write(b)

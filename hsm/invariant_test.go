@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 // Each call of the seam fails in each class of ways, while every operation runs; then neither the log nor an error may
@@ -35,7 +35,7 @@ func TestInvariant07NoSecretInErrorsOrLog(t *testing.T) {
 	for _, call := range calls {
 		for _, code := range codes {
 			for name, f := range operations(r, r.NodeSigner(), r.WrappedSigner(pub, blob)) {
-				r.faults.Set(call, p11.Fault{Err: code, Times: 2})
+				r.faults.Set(call, p11test.Fault{Err: code, Times: 2})
 				if err := f(t.Context()); err != nil {
 					errs++
 					fmt.Fprintf(&said, "%s: %v %+v\n", name, err, err)

@@ -17,7 +17,6 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/hsm/internal/p11"
 )
 
 // LabelJoin is the label of the pair for which the keys of a cluster are wrapped. While a token has it, whatever keys of a
@@ -28,25 +27,11 @@ const LabelJoin = "cs-join"
 var joinSpec = keySpec{
 	label:     LabelJoin,
 	mechanism: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
-	private: object{class: pkcs11.CKO_PRIVATE_KEY, unwrap: receivedKeyAttributes(), attributes: slices.Concat([]attribute{
-		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_RSA)},
-		{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
-		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
-		{"CKA_SENSITIVE", pkcs11.CKA_SENSITIVE, true},
-		{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, false},
-		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
-		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_RSA_PKCS_OAEP)},
-	}, usages(privateUsages, pkcs11.CKA_UNWRAP))},
-	public: &object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
-		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_RSA)},
-		{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
-		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, false},
-		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
-		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
+	private:   privateKey(pkcs11.CKK_RSA, pkcs11.CKM_RSA_PKCS_OAEP, receivedKeyAttributes(), pkcs11.CKA_UNWRAP),
+	public: publicKey(pkcs11.CKK_RSA, []attribute{
 		{"CKA_MODULUS_BITS", pkcs11.CKA_MODULUS_BITS, uint(joinKeyBits)},
 		{"CKA_PUBLIC_EXPONENT", pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}},
-	}, usages(publicUsages))},
+	}),
 }
 
 const joinKeyBits = 4096
@@ -107,7 +92,7 @@ func (t *Token) CanReceiveKeys() error { return t.checkTransferSupported("hsm.Ca
 // checkTransferSupported refuses to move the keys of a cluster where the token cannot protect them on their way.
 func (t *Token) checkTransferSupported(op string) error {
 	p := t.module.profile
-	if p.transfers() {
+	if p.SupportsTransfer() {
 		return nil
 	}
 	return fault.Wrap(fault.AlgorithmDisallowed, op, "keys cannot go from token to token with this module (profile "+p.Name+"): use one token for all "+

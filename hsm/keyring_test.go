@@ -17,7 +17,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 // ringToken is a provisioned token whose keyring holds a few keys only.
@@ -92,7 +92,7 @@ func TestEvictionWaitsForUsers(t *testing.T) {
 	r.mustSign(t, a)
 	objects := r.objects(t)
 	blocked, release := make(chan struct{}), make(chan struct{})
-	r.faults.Set("C_SignInit", p11.Fault{Times: 1, Hook: func() { close(blocked); <-release }})
+	r.faults.Set("C_SignInit", p11test.Fault{Times: 1, Hook: func() { close(blocked); <-release }})
 	done := make(chan error, 1)
 	go func() { done <- r.sign(t.Context(), a) }()
 	<-blocked
@@ -160,13 +160,13 @@ func lostKey(t *testing.T, code pkcs11.Error) {
 	k := r.newKey(t, algs.ECDSAP256)
 	r.mustSign(t, k)
 	unwraps := r.faults.Calls("C_UnwrapKey")
-	r.faults.Set("C_SignInit", p11.Fault{Err: code, Times: 1})
+	r.faults.Set("C_SignInit", p11test.Fault{Err: code, Times: 1})
 	r.mustSign(t, k)
 	if n := r.faults.Calls("C_UnwrapKey") - unwraps; n != 1 {
 		t.Errorf("%d unwraps", n)
 	}
 	// Twice is not bad luck any more; but the token is well.
-	r.faults.Set("C_SignInit", p11.Fault{Err: code, Times: 2})
+	r.faults.Set("C_SignInit", p11test.Fault{Err: code, Times: 2})
 	if err := r.sign(t.Context(), k); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("twice: %v", err)
 	}
@@ -237,14 +237,14 @@ func TestKeeperIsReplacedAtUnwrap(t *testing.T) {
 	a, b := r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.ECDSAP256)
 	r.ring.reset()
 	r.mustSign(t, a)
-	r.faults.Set("C_UnwrapKey", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), Times: 1})
+	r.faults.Set("C_UnwrapKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), Times: 1})
 	unwraps := r.faults.Calls("C_UnwrapKey")
 	r.mustSign(t, b)
 	r.mustSign(t, a) // it died with the session
 	if n := r.faults.Calls("C_UnwrapKey") - unwraps; n != 3 {
 		t.Errorf("%d unwraps", n)
 	}
-	r.faults.Set("C_UnwrapKey", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID)})
+	r.faults.Set("C_UnwrapKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID)})
 	r.ring.reset()
 	if err := r.sign(t.Context(), a); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("a session that is lost again and again: %v", err)
@@ -263,7 +263,7 @@ func TestUnwrapWaitsForUsersOfLostKeys(t *testing.T) {
 	r.ring.reset()
 	r.mustSign(t, a)
 	blocked, release := make(chan struct{}), make(chan struct{})
-	r.faults.Set("C_SignInit", p11.Fault{Times: 1, Hook: func() { close(blocked); <-release }})
+	r.faults.Set("C_SignInit", p11test.Fault{Times: 1, Hook: func() { close(blocked); <-release }})
 	done := make(chan error, 1)
 	go func() { done <- r.sign(t.Context(), a) }()
 	<-blocked
@@ -307,7 +307,7 @@ func TestTokenLostBetweenUnwrapAndUse(t *testing.T) {
 	gone := filepath.Join(r.store.Dir(), "gone")
 	for _, k := range keys {
 		r.ring.reset()
-		r.faults.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_KEY_HANDLE_INVALID), Times: 1,
+		r.faults.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_KEY_HANDLE_INVALID), Times: 1,
 			Hook: func() { rename(t, r.store.Tokens(), gone) }})
 		if err := r.sign(t.Context(), k); !errors.Is(err, fault.HSMUnavailable) {
 			t.Errorf("%s: %v", k.name, err)
@@ -337,7 +337,7 @@ func TestRecoveryForgetsHandles(t *testing.T) {
 	k := r.newKey(t, algs.ECDSAP256)
 	r.run(t)
 	for range 3 {
-		r.faults.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
+		r.faults.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 		if err := r.sign(t.Context(), k); !errors.Is(err, fault.HSMUnavailable) {
 			// The health check may have taken the fault.
 			r.waitDown(t)
@@ -528,7 +528,7 @@ func disturb(r *rig, i int) {
 		pkcs11.CKR_SESSION_HANDLE_INVALID, pkcs11.CKR_KEY_HANDLE_INVALID, pkcs11.CKR_OBJECT_HANDLE_INVALID, pkcs11.CKR_DEVICE_ERROR,
 		pkcs11.CKR_DEVICE_REMOVED,
 	}
-	r.faults.Set(calls[i%len(calls)], p11.Fault{Err: codes[i%len(codes)], Times: 2})
+	r.faults.Set(calls[i%len(calls)], p11test.Fault{Err: codes[i%len(codes)], Times: 2})
 }
 
 // Who wants every session takes the keeper last: an operation that has a session may still need it.
@@ -536,7 +536,7 @@ func TestKeeperIsTakenLast(t *testing.T) {
 	r := newToken(t)
 	k := r.newKey(t, algs.ECDSAP256)
 	blocked, release := make(chan struct{}), make(chan struct{})
-	r.faults.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_KEY_HANDLE_INVALID), Times: 1,
+	r.faults.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_KEY_HANDLE_INVALID), Times: 1,
 		Hook: func() { close(blocked); <-release }})
 	signed, all := make(chan error, 1), make(chan error, 1)
 	go func() { signed <- r.sign(t.Context(), k) }()

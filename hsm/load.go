@@ -111,7 +111,7 @@ func (t *Token) Provisioned(ctx context.Context) (bool, error) {
 		return false, err
 	case joining, len(present) == 0, slices.Equal(present, []string{t.cfg.NodeLabel}):
 		return false, nil
-	case len(missing) > 0 && !slices.ContainsFunc(present, t.module.profile.makes): // the vendor's tool was here first
+	case len(missing) > 0 && !slices.ContainsFunc(present, t.module.profile.CanGenerate): // the vendor's tool was here first
 		return false, nil
 	case slices.Equal(missing, []string{t.cfg.NodeLabel}):
 		return false, fault.Wrap(fault.Conflict, op, "the token has the keys of a cluster but no "+t.cfg.NodeLabel+": check the label of "+

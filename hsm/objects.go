@@ -10,14 +10,15 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // Labels of the objects in a token. The number is the generation of the key.
 const (
-	LabelMaster      = "cs-master-1"
+	LabelMaster      = profile.LabelMaster
 	LabelWrapPrivate = "cs-wrap-private-1"
 	LabelWrapSecret  = "cs-wrap-secret-1" // #nosec G101 -- a label, no secret
-	LabelNode        = "cs-node"
+	LabelNode        = profile.LabelNode
 )
 
 // Labels returns the label of every object of an appliance's token, in the order in which they are made.
@@ -77,24 +78,9 @@ var keySpecs = []keySpec{
 	{
 		label:     LabelNode,
 		mechanism: pkcs11.CKM_EC_KEY_PAIR_GEN,
-		private: object{class: pkcs11.CKO_PRIVATE_KEY, attributes: slices.Concat([]attribute{
-			{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_EC)},
-			{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
-			{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
-			{"CKA_SENSITIVE", pkcs11.CKA_SENSITIVE, true},
-			{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, false},
-			{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
-			{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-			{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(pkcs11.CKM_ECDSA)},
-		}, usages(privateUsages, pkcs11.CKA_SIGN))},
-		public: &object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
-			{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, uint(pkcs11.CKK_EC)},
-			{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
-			{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, false},
-			{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
-			{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
-			{"CKA_EC_PARAMS", pkcs11.CKA_EC_PARAMS, oidP256},
-		}, usages(publicUsages, pkcs11.CKA_VERIFY))},
+		private:   privateKey(pkcs11.CKK_EC, pkcs11.CKM_ECDSA, nil, pkcs11.CKA_SIGN),
+		public: publicKey(pkcs11.CKK_EC, []attribute{{"CKA_EC_PARAMS", pkcs11.CKA_EC_PARAMS, oidP256}},
+			pkcs11.CKA_VERIFY),
 	},
 }
 
@@ -114,6 +100,31 @@ func secretKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) obj
 		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
 		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(mechanism)},
 	}, usages(secretUsages, allowed...))}
+}
+
+// privateKey is a persistent, non-extractable private key that is restricted to one mechanism.
+func privateKey(keyType, mechanism uint, unwrap []attribute, allowed ...uint) object {
+	return object{class: pkcs11.CKO_PRIVATE_KEY, unwrap: unwrap, attributes: slices.Concat([]attribute{
+		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, keyType},
+		{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
+		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, true},
+		{"CKA_SENSITIVE", pkcs11.CKA_SENSITIVE, true},
+		{"CKA_EXTRACTABLE", pkcs11.CKA_EXTRACTABLE, false},
+		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
+		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
+		{"CKA_ALLOWED_MECHANISMS", pkcs11.CKA_ALLOWED_MECHANISMS, p11.EncodeMechanisms(mechanism)},
+	}, usages(privateUsages, allowed...))}
+}
+
+// publicKey is the persistent public key of a pair. parameters are the attributes that are specific to the key type.
+func publicKey(keyType uint, parameters []attribute, allowed ...uint) *object {
+	return &object{class: pkcs11.CKO_PUBLIC_KEY, attributes: slices.Concat([]attribute{
+		{"CKA_KEY_TYPE", pkcs11.CKA_KEY_TYPE, keyType},
+		{"CKA_TOKEN", pkcs11.CKA_TOKEN, true},
+		{"CKA_PRIVATE", pkcs11.CKA_PRIVATE, false},
+		{"CKA_MODIFIABLE", pkcs11.CKA_MODIFIABLE, false},
+		{"CKA_COPYABLE", pkcs11.CKA_COPYABLE, false},
+	}, parameters, usages(publicUsages, allowed...))}
 }
 
 // unwrappedKeyAttributes makes every key that a wrapping key unwraps a non-extractable session object.
@@ -189,7 +200,7 @@ func (o *object) check(m *profiledModule, s *session, h pkcs11.ObjectHandle, lab
 		}
 	}
 	for _, a := range rows {
-		want, compared := m.profile.fit(group(o.class, keyType), pkcs11.NewAttribute(a.typ, a.want))
+		want, compared := m.profile.Adapt(profile.Group(o.class, keyType), pkcs11.NewAttribute(a.typ, a.want))
 		if !compared {
 			continue
 		}

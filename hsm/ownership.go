@@ -3,7 +3,6 @@ package hsm
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/miekg/pkcs11"
@@ -52,20 +51,10 @@ func (m *profiledModule) tagged(a *pkcs11.Attribute) *pkcs11.Attribute {
 	return a
 }
 
-// omitsID reports whether the module may lack CKA_ID.
-func (p *Profile) omitsID() bool {
-	for _, names := range p.Omit {
-		if slices.Contains(names, "CKA_ID") {
-			return true
-		}
-	}
-	return false
-}
-
 // tagOf returns the cluster ID in an object's CKA_ID, or "" if there is none.
 func (m *profiledModule) tagOf(s *session, h pkcs11.ObjectHandle, label string) (string, error) {
 	id, err := readAttribute(m, s, h, pkcs11.CKA_ID)
-	if classOf(err) == classRequest && m.profile.omitsID() {
+	if classOf(err) == classRequest && m.profile.OmitsID() {
 		return "", nil
 	}
 	if tag, ok := strings.CutPrefix(string(id), label+tagSeparator); ok {

@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/softhsm/softhsmtest"
 )
 
@@ -87,7 +87,7 @@ func TestRecoveryStopsAtARefusedPIN(t *testing.T) {
 	for _, code := range []pkcs11.Error{pkcs11.CKR_PIN_INCORRECT, pkcs11.CKR_PIN_LOCKED, pkcs11.CKR_PIN_EXPIRED} {
 		t.Run(ckrTable[code].name, func(t *testing.T) {
 			r := newToken(t)
-			r.faults.Set("C_Login", p11.Fault{Err: code})
+			r.faults.Set("C_Login", p11test.Fault{Err: code})
 			logins := r.faults.Calls("C_Login")
 			r.run(t)
 			r.markDown(pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED))

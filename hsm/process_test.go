@@ -20,6 +20,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/hsm/internal/subprocess"
 	"cryptoserve/tools/testenv"
 )
@@ -149,7 +150,7 @@ func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 // Nobody knows whether a PIN was right when the module ends while it is tried.
 func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 	r := newRig(t)
-	crash := p11.Fault{Err: lostModule, Times: 1}
+	crash := p11test.Fault{Err: lostModule, Times: 1}
 	wrap := r.cfg.wrapModule
 	r.cfg.wrapModule = func(m p11.Module) p11.Module {
 		w := wrap(m)

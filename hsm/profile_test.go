@@ -13,60 +13,8 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
-
-func TestProfiles(t *testing.T) {
-	names, makers := map[string]bool{}, map[string]bool{}
-	for _, p := range Profiles() {
-		if names[p.Name] || p.Module == "" || p.Tried == "" || len(p.Sources) == 0 {
-			t.Errorf("%s: it is there twice, or does not say for what it is, how it was tried or from which documents it is", p.Name)
-		}
-		names[p.Name] = true
-		for _, m := range p.Makers {
-			if makers[m] || profileOf("", m).Name != p.Name {
-				t.Errorf("%s: modules of %s get %s", p.Name, m, profileOf("", m).Name)
-			}
-			makers[m] = true
-		}
-		again, err := ParseProfile([]byte(p.String()))
-		if err != nil || !reflect.DeepEqual(*again, p) {
-			t.Errorf("%s: written and read it is another one: %v\n%s", p.Name, err, &p)
-		}
-	}
-	if p := profileOf("PKCS#11 Kit", "SoftHSM project"); p.Name != "p11-kit" {
-		t.Errorf("SoftHSM behind p11-kit gets %s", p.Name)
-	}
-	if p := profileOf("Somebody", "else"); p.Name != standard {
-		t.Errorf("an unknown module gets %s", p.Name)
-	}
-}
-
-func TestParseProfileRefuses(t *testing.T) {
-	for text, says := range map[string]string{
-		"":                                      "empty",
-		"name: [":                               "cannot be read",
-		"name: x\nkeyz: full":                   "keyz",
-		"keys: full":                            "name: is required",
-		"name: x\nkeys: half":                   `"half" is neither`,
-		"name: x\nmade: [cs-wrap-secret-1]":     "cs-wrap-secret-1",
-		"name: x\nomit: {rsa: []}":              `"rsa" is none`,
-		"name: x\nomit: {all: [CKA_SENSITIVE]}": "CKA_SENSITIVE",
-		"name: x\nomit: {all: [CKA_EXTRACTABLE]}": "CKA_EXTRACTABLE",
-		"name: x\nomit: {aes: [CKA_DECRYPT]}":     "derive-only",
-		"name: x\ntrust: maybe":                   "trust",
-		"name: x\ngcm_nonce: dice":                "gcm_nonce",
-		"name: x\nmax_message: 10":                "max_message",
-		"name: x\nsessions: -1":                   "sessions",
-	} {
-		if _, err := ParseProfile([]byte(text)); !errors.Is(err, fault.Malformed) || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v", text, err)
-		}
-	}
-	if _, err := ProfileNamed("nobody"); !errors.Is(err, fault.Malformed) || !strings.Contains(err.Error(), "softhsm2") {
-		t.Errorf("an unknown name: %v", err)
-	}
-}
 
 // Clusters store the check values of wrapping keys, so they must stay what they were, whatever way the token lets the zeros in.
 func TestCheckValueOfAWrappingKey(t *testing.T) {
@@ -83,7 +31,7 @@ func TestCheckValueOfAWrappingKey(t *testing.T) {
 		}
 		for _, refused := range []error{nil, pkcs11.Error(pkcs11.CKR_ATTRIBUTE_VALUE_INVALID)} {
 			if refused != nil {
-				r.faults.Set("C_CreateObject", p11.Fault{Err: refused})
+				r.faults.Set("C_CreateObject", p11test.Fault{Err: refused})
 			}
 			if got, err := r.wrappingKCV(s, h); err != nil || !bytes.Equal(got, want[:kcvBytes]) {
 				t.Errorf("C_CreateObject answers %v: %x, %v", refused, got, err)
@@ -114,7 +62,7 @@ func keyWrapOfZeros(t *testing.T, key []byte) []byte {
 func TestProofWithoutImport(t *testing.T) {
 	r := newToken(t)
 	before := r.KeyCheckValues()
-	r.faults.Set("C_CreateObject", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_VALUE_INVALID)})
+	r.faults.Set("C_CreateObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_VALUE_INVALID)})
 	if err := r.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +89,7 @@ func TestDeriveOnlyComesBack(t *testing.T) {
 	}
 	want := r.mustExpand(t)
 	r.run(t)
-	r.faults.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
+	r.faults.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 	if _, err := r.Expand(t.Context(), nil, 32); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("the token is gone, and: %v", err)
 	}

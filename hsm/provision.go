@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // Provision makes the keys of a first run, in the token and with the attributes of the table in objects.go. It refuses
@@ -52,7 +53,7 @@ func (t *Token) provision(all []*session) error {
 	if joining {
 		present = append(present, LabelJoin)
 	}
-	if present = slices.DeleteFunc(present, func(label string) bool { return !t.module.profile.makes(label) }); len(present) > 0 {
+	if present = slices.DeleteFunc(present, func(label string) bool { return !t.module.profile.CanGenerate(label) }); len(present) > 0 {
 		return fault.New(fault.Conflict, op, "the token already has "+strings.Join(present, ", ")+
 			"; nothing was made. Load them, or use an empty token")
 	}
@@ -106,10 +107,10 @@ func (t *Token) leftoverObjectsError(cause error) error {
 
 // generate makes one key and returns the handles of its objects; none when the vendor's tool has to make it, and has.
 func (t *Token) generate(s *session, sp *keySpec) ([]pkcs11.ObjectHandle, error) {
-	if p := t.module.profile; !p.makes(sp.label) {
+	if p := t.module.profile; !p.CanGenerate(sp.label) {
 		found, err := t.findLabel(s, sp.label)
 		if err == nil && len(found) == 0 {
-			err = p.needsVendorKey(sp.label)
+			err = vendorKeyError(p, sp.label)
 		}
 		return nil, err
 	}
@@ -129,10 +130,10 @@ func (t *Token) generate(s *session, sp *keySpec) ([]pkcs11.ObjectHandle, error)
 	return []pkcs11.ObjectHandle{pub, priv}, nil
 }
 
-// needsVendorKey is the error for a missing key that the profile reserves for the vendor utility.
-func (p *Profile) needsVendorKey(label string) error {
+// vendorKeyError is the error for a missing key that the profile reserves for the vendor utility.
+func vendorKeyError(p *Profile, label string) error {
 	fix := cmp.Or(p.Mend, "create it with the vendor utility")
-	if strings.HasPrefix(label, masterPrefix) {
+	if strings.HasPrefix(label, profile.MasterPrefix) {
 		fix = strings.ReplaceAll(fix, LabelMaster, label)
 	}
 	detail := "the token has no " + label + ", and its module cannot make one: " + fix

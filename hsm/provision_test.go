@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 func TestProvisionRefusesExistingLabels(t *testing.T) {
@@ -52,13 +53,13 @@ func TestProvisionFailsHalfWay(t *testing.T) {
 	cases := []struct {
 		name  string
 		call  string
-		fault p11.Fault
+		fault p11test.Fault
 	}{
-		{"the first key", "C_GenerateKey", p11.Fault{Err: full, Times: 1}},
-		{"the third key", "C_GenerateKey", p11.Fault{Err: full, After: 2, Times: 1}},
-		{"the pair", "C_GenerateKeyPair", p11.Fault{Err: full, Times: 1}},
-		{"reading back", "C_GetAttributeValue", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 30, Times: 1}},
-		{"the proof", "C_WrapKey", p11.Fault{Err: full, Times: 1}},
+		{"the first key", "C_GenerateKey", p11test.Fault{Err: full, Times: 1}},
+		{"the third key", "C_GenerateKey", p11test.Fault{Err: full, After: 2, Times: 1}},
+		{"the pair", "C_GenerateKeyPair", p11test.Fault{Err: full, Times: 1}},
+		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 30, Times: 1}},
+		{"the proof", "C_WrapKey", p11test.Fault{Err: full, Times: 1}},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -83,8 +84,8 @@ func TestProvisionFailsHalfWay(t *testing.T) {
 
 func TestProvisionSaysWhatIsLeft(t *testing.T) {
 	r := newRig(t).open(t)
-	r.faults.Set("C_GenerateKeyPair", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
-	r.faults.Set("C_DestroyObject", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
+	r.faults.Set("C_GenerateKeyPair", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
+	r.faults.Set("C_DestroyObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
 	err := r.Provision(t.Context())
 	if !errors.Is(err, fault.HSMUnavailable) || !strings.Contains(err.Error(), "delete them") ||
 		!strings.Contains(err.Error(), LabelMaster) {
@@ -99,7 +100,7 @@ func TestProvisionSaysWhatIsLeft(t *testing.T) {
 func TestProvisionFindsEmptyObjectFiles(t *testing.T) {
 	for which := range 5 { // each of the five objects
 		r := newRig(t).open(t)
-		r.faults.Set("C_Finalize", p11.Fault{Times: 1, Hook: func() {
+		r.faults.Set("C_Finalize", p11test.Fault{Times: 1, Hook: func() {
 			objects, _ := tokenFiles(t, r)
 			if len(objects) != 5 {
 				t.Fatalf("%d object files", len(objects))

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 // openJoiner opens the token that waits for the keys of a cluster.
@@ -111,14 +111,14 @@ func TestReceiveFailsHalfWay(t *testing.T) {
 	cases := []struct {
 		name  string
 		call  string
-		fault p11.Fault
+		fault p11test.Fault
 	}{
-		{"the first key", "C_UnwrapKey", p11.Fault{Err: full, Times: 1}},
-		{"the third key", "C_UnwrapKey", p11.Fault{Err: full, After: 2, Times: 1}},
-		{"reading back", "C_GetAttributeValue", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 70, Times: 1}},
-		{"the proof", "C_WrapKey", p11.Fault{Err: full, Times: 1}},
-		{"the proof after the token was opened anew", "C_WrapKey", p11.Fault{Err: full, After: 4, Times: 1}},
-		{"cs-join stays", "C_DestroyObject", p11.Fault{Err: full, After: 10, Times: 1}},
+		{"the first key", "C_UnwrapKey", p11test.Fault{Err: full, Times: 1}},
+		{"the third key", "C_UnwrapKey", p11test.Fault{Err: full, After: 2, Times: 1}},
+		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_TYPE_INVALID), After: 70, Times: 1}},
+		{"the proof", "C_WrapKey", p11test.Fault{Err: full, Times: 1}},
+		{"the proof after the token was opened anew", "C_WrapKey", p11test.Fault{Err: full, After: 4, Times: 1}},
+		{"cs-join stays", "C_DestroyObject", p11test.Fault{Err: full, After: 10, Times: 1}},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -143,14 +143,14 @@ func TestReceiveIsCutOff(t *testing.T) {
 	}{
 		{"the token goes after the second key", func(r *rig) {
 			gone := pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)
-			r.faults.Set("C_UnwrapKey", p11.Fault{Err: gone, After: 2, Hook: func() { r.faults.Set("C_FindObjects", p11.Fault{Err: gone}) }})
+			r.faults.Set("C_UnwrapKey", p11test.Fault{Err: gone, After: 2, Hook: func() { r.faults.Set("C_FindObjects", p11test.Fault{Err: gone}) }})
 		}},
 		{"the token does not come back", func(r *rig) {
-			r.faults.Set("C_Initialize", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
+			r.faults.Set("C_Initialize", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
 		}},
 		{"the process ends before cs-join is deleted", func(r *rig) {
 			// The two proofs delete three objects of the session each; the next would be the first half of cs-join.
-			r.faults.Set("C_DestroyObject", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), After: 6})
+			r.faults.Set("C_DestroyObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), After: 6})
 		}},
 	}
 	for _, c := range cases {
@@ -189,7 +189,7 @@ func TestReceiveFindsEmptyObjectFiles(t *testing.T) {
 	for which := range 3 {
 		r := openJoiner(t)
 		before := objectFiles(t, r)
-		r.faults.Set("C_Finalize", p11.Fault{Times: 1, Hook: func() {
+		r.faults.Set("C_Finalize", p11test.Fault{Times: 1, Hook: func() {
 			made := slices.DeleteFunc(objectFiles(t, r), func(path string) bool { return slices.Contains(before, path) })
 			if len(made) != 3 {
 				t.Fatalf("%d new object files", len(made))
@@ -265,7 +265,7 @@ func TestPrepareJoin(t *testing.T) {
 	}
 
 	// A fault half way leaves neither pair half.
-	r.faults.Set("C_GenerateKeyPair", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), Times: 1})
+	r.faults.Set("C_GenerateKeyPair", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), Times: 1})
 	if _, err := r.PrepareJoin(t.Context()); err == nil {
 		t.Error("no error")
 	}
@@ -342,7 +342,7 @@ func TestAdoptKeys(t *testing.T) {
 		t.Errorf("other check values: %v", err)
 	}
 	// The proof after the node key was made.
-	r.faults.Set("C_WrapKey", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), After: 2, Times: 1})
+	r.faults.Set("C_WrapKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), After: 2, Times: 1})
 	if err := r.AdoptKeys(t.Context(), kcvs); err == nil {
 		t.Error("no error")
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 func TestInvariant05TokenDirectoryGoesAndComesBack(t *testing.T) {
@@ -111,7 +111,7 @@ func TestAnotherMasterKeyIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := make(chan struct{}, 100)
-	r.faults.Set("C_Finalize", p11.Fault{Hook: func() { refused <- struct{}{} }})
+	r.faults.Set("C_Finalize", p11test.Fault{Hook: func() { refused <- struct{}{} }})
 	rename(t, r.store.Tokens(), mine)
 	rename(t, away, r.store.Tokens())
 	r.run(t)
@@ -151,7 +151,7 @@ func TestLostSessionIsReplaced(t *testing.T) {
 				}
 				opened := r.faults.Calls("C_OpenSession")
 				// Mid-way: the second of three blocks fails.
-				r.faults.Set(call, p11.Fault{Err: code, After: 1, Times: 1})
+				r.faults.Set(call, p11test.Fault{Err: code, After: 1, Times: 1})
 				got, err := r.Expand(t.Context(), nil, 96)
 				if err != nil {
 					t.Fatal(err)
@@ -202,37 +202,37 @@ func TestClosedSessionIsReplaced(t *testing.T) {
 func TestErrorsThatMeanAnOutage(t *testing.T) {
 	cases := []struct {
 		name  string
-		set   func(*p11.Injector)
+		set   func(*p11test.Injector)
 		kind  fault.Kind
 		downs bool
 	}{
-		{"device removed", func(i *p11.Injector) {
-			i.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
+		{"device removed", func(i *p11test.Injector) {
+			i.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 		}, fault.HSMUnavailable, true},
-		{"logged out", func(i *p11.Injector) {
-			i.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_USER_NOT_LOGGED_IN), Times: 1})
+		{"logged out", func(i *p11test.Injector) {
+			i.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_USER_NOT_LOGGED_IN), Times: 1})
 		}, fault.HSMUnavailable, true},
-		{"general error, then well", func(i *p11.Injector) {
-			i.Set("C_Sign", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR), Times: 1})
+		{"general error, then well", func(i *p11test.Injector) {
+			i.Set("C_Sign", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR), Times: 1})
 		}, fault.HSMUnavailable, false},
-		{"general error again and again", func(i *p11.Injector) {
-			i.Set("C_Sign", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
+		{"general error again and again", func(i *p11test.Injector) {
+			i.Set("C_Sign", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
 		}, fault.HSMUnavailable, true},
-		{"vendor's code, then well", func(i *p11.Injector) {
-			i.Set("C_Sign", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_VENDOR_DEFINED | 7), Times: 1})
+		{"vendor's code, then well", func(i *p11test.Injector) {
+			i.Set("C_Sign", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_VENDOR_DEFINED | 7), Times: 1})
 		}, fault.HSMUnavailable, false},
-		{"every session lost", func(i *p11.Injector) {
-			i.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID)})
+		{"every session lost", func(i *p11test.Injector) {
+			i.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID)})
 		}, fault.HSMUnavailable, true},
-		{"no new session", func(i *p11.Injector) {
-			i.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), Times: 1})
-			i.Set("C_OpenSession", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_COUNT)})
+		{"no new session", func(i *p11test.Injector) {
+			i.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_HANDLE_INVALID), Times: 1})
+			i.Set("C_OpenSession", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_SESSION_COUNT)})
 		}, fault.HSMUnavailable, true},
-		{"our own mistake", func(i *p11.Injector) {
-			i.Set("C_SignInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_MECHANISM_INVALID), Times: 1})
+		{"our own mistake", func(i *p11test.Injector) {
+			i.Set("C_SignInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_MECHANISM_INVALID), Times: 1})
 		}, fault.Internal, false},
-		{"no CKR code", func(i *p11.Injector) {
-			i.Set("C_SignInit", p11.Fault{Err: io.ErrUnexpectedEOF, Times: 1})
+		{"no CKR code", func(i *p11test.Injector) {
+			i.Set("C_SignInit", p11test.Fault{Err: io.ErrUnexpectedEOF, Times: 1})
 		}, fault.Internal, false},
 	}
 	for _, c := range cases {
@@ -267,7 +267,7 @@ func TestRunFindsAnOutageByItself(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := newToken(t)
 			r.run(t)
-			r.faults.Set(c.call, p11.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
+			r.faults.Set(c.call, p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
 			r.waitDown(t)
 			r.faults.Clear()
 			r.waitUp(t)
@@ -281,7 +281,7 @@ func TestBlockedCallDoesNotBlockOthersForEver(t *testing.T) {
 	r.cfg.Sessions, r.cfg.Wait = 2, 50*time.Millisecond
 	r.load(t)
 	release, blocked := make(chan struct{}), make(chan struct{})
-	r.faults.Set("C_GenerateRandom", p11.Fault{Times: 2, Hook: func() { blocked <- struct{}{}; <-release }})
+	r.faults.Set("C_GenerateRandom", p11test.Fault{Times: 2, Hook: func() { blocked <- struct{}{}; <-release }})
 	done := make(chan error, 2)
 	for range 2 {
 		go func() { _, err := r.Random(t.Context(), 8); done <- err }()
@@ -306,12 +306,12 @@ func TestSilentTokenIsDownAndComesBack(t *testing.T) {
 	r.load(t)
 	release := make(chan struct{})
 	var hanging atomic.Bool
-	r.faults.Set("C_GetTokenInfo", p11.Fault{Times: 1, Hook: func() {
+	r.faults.Set("C_GetTokenInfo", p11test.Fault{Times: 1, Hook: func() {
 		hanging.Store(true)
 		<-release
 		hanging.Store(false)
 	}})
-	r.faults.Set("C_Finalize", p11.Fault{Hook: func() {
+	r.faults.Set("C_Finalize", p11test.Fault{Hook: func() {
 		if hanging.Load() {
 			t.Error("the module was finalized under a running call")
 		}
@@ -328,7 +328,7 @@ func TestSilentTokenIsDownAndComesBack(t *testing.T) {
 func TestCloseNeverFinalizesUnderACall(t *testing.T) {
 	r := newToken(t)
 	release, blocked := make(chan struct{}), make(chan struct{})
-	r.faults.Set("C_GenerateRandom", p11.Fault{Times: 1, Hook: func() { close(blocked); <-release }})
+	r.faults.Set("C_GenerateRandom", p11test.Fault{Times: 1, Hook: func() { close(blocked); <-release }})
 	done := make(chan error, 1)
 	go func() { _, err := r.Random(t.Context(), 8); done <- err }()
 	<-blocked
@@ -353,7 +353,7 @@ func TestCloseNeverFinalizesUnderACall(t *testing.T) {
 func TestNodeKeySurvivesRecovery(t *testing.T) {
 	r := newToken(t)
 	before := r.NodeSigner().Public().(*ecdsa.PublicKey)
-	r.faults.Set("C_Sign", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
+	r.faults.Set("C_Sign", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 	signer := r.NodeSigner()
 	if err := operations(r, signer, nil)["NodeSigner"](t.Context()); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("got %v", err)

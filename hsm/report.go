@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // Report is what a module and a token say of themselves, for an operator to read before they are put to work.
@@ -107,7 +108,7 @@ func report(m p11.Module, c *Config, op string) (r Report, err error) {
 	if r.profile, err = c.selectProfile(m, token); err != nil {
 		return r, toFault(op, err)
 	}
-	r.Flags = flagNames(token.Flags, tokenFlags)
+	r.Flags = profile.TokenFlagNames(token.Flags)
 	r.Sessions = Limit{sessionCountOf(token.SessionCount, false), sessionCountOf(token.MaxSessionCount, true)}
 	r.PIN = [2]uint{token.MinPinLen, token.MaxPinLen}
 	if err := r.mechanisms(m, slot); err != nil {
@@ -138,14 +139,14 @@ func (r *Report) mechanisms(m p11.Module, slot uint) error {
 		}
 		have[mech] = true
 		r.Mechanisms = append(r.Mechanisms, Mechanism{
-			mechanismName(mech), info.MinKeySize, info.MaxKeySize, flagNames(info.Flags, mechanismFlags)})
+			profile.MechanismName(mech), info.MinKeySize, info.MaxKeySize, profile.MechanismFlagNames(info.Flags)})
 	}
-	for _, n := range requiredMechanisms {
+	for _, n := range profile.RequiredMechanisms {
 		if n == keyWrapKWP {
-			n = r.profile.keyWrap()
+			n = r.profile.KeyWrapMechanism()
 		}
 		if !have[n] {
-			r.Missing = append(r.Missing, mechanismName(n))
+			r.Missing = append(r.Missing, profile.MechanismName(n))
 		}
 	}
 	for _, k := range keyKindTable {

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/hsm/internal/subprocess"
 	"cryptoserve/softhsm"
 	"cryptoserve/softhsm/softhsmtest"
@@ -30,7 +31,7 @@ func pin(s string) secret.Bytes { return secret.New([]byte(s)) }
 // rig is a SoftHSM2 token of its own for one test, behind a fault injector.
 type rig struct {
 	*Token
-	faults *p11.Injector
+	faults *p11test.Injector
 	client *subprocess.Client // nil for a module of this process
 	store  *softhsm.Store
 	cfg    Config
@@ -90,7 +91,7 @@ func rigFor(tb testing.TB, module string, store *softhsm.Store, label string) *r
 		Log:     slog.New(slog.NewTextHandler(r.log, nil)),
 		wrapModule: func(m p11.Module) p11.Module {
 			r.client, _ = m.(*subprocess.Client)
-			r.faults = p11.NewInjector(m)
+			r.faults = p11test.NewInjector(m)
 			return r.faults
 		},
 	}

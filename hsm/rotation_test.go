@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 // newTokenWith returns a provisioned HSM that uses a built-in profile.
@@ -41,7 +41,7 @@ func TestFailedKeyGenerationNamesItsCause(t *testing.T) {
 		if row.class == classUnavailable { // starts recovery, which TestGenerationIsCutOff covers
 			continue
 		}
-		r.faults.Set("C_GenerateKey", p11.Fault{Err: code})
+		r.faults.Set("C_GenerateKey", p11test.Fault{Err: code})
 		_, err := r.MakeGeneration(t.Context(), 2)
 		r.faults.Clear()
 		if got := detailOf(err); !strings.Contains(got, row.name) || !strings.Contains(got, "cs-master-2") {
@@ -58,7 +58,7 @@ func TestVendorKeyIsRequiredForEveryGeneration(t *testing.T) {
 	profile := *r.module.profile
 	profile.Made, profile.Mend = []string{LabelMaster}, "addkey --label=cs-master-1"
 	r.module.profile = &profile
-	r.faults.Set("C_GenerateKey", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_NOT_SUPPORTED)})
+	r.faults.Set("C_GenerateKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_NOT_SUPPORTED)})
 	for _, generation := range []uint32{2, 11, 21} {
 		_, err := r.MakeGeneration(t.Context(), generation)
 		want := "--label=" + LabelOf(LabelMaster, generation)
@@ -171,7 +171,7 @@ func TestVendorKeysAreNeverDeleted(t *testing.T) {
 		}
 	}
 	provision(3, false)
-	r.faults.Set("C_GenerateKey", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_NOT_SUPPORTED)})
+	r.faults.Set("C_GenerateKey", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_NOT_SUPPORTED)})
 	r.mustMake(t, 3)
 	err = errors.Join(r.DiscardGeneration(t.Context(), 2), r.DiscardGeneration(t.Context(), 3))
 	if got := r.has(t, "cs-master-"); err != nil || len(got) != 3 {
@@ -190,7 +190,7 @@ func TestHealthCheckCoversEveryGeneration(t *testing.T) {
 			r.runHealthCheck(t.Context())
 		}
 	}
-	r.faults.Set("C_Sign", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_ERROR), After: 1, Times: 1})
+	r.faults.Set("C_Sign", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_ERROR), After: 1, Times: 1})
 	cycle()
 	if held := r.Held(); len(held) != 4 {
 		t.Fatalf("a transient error unloaded a generation: %v", held)

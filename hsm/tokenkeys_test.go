@@ -25,6 +25,7 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 )
 
 // tokenKey is a key of GenerateKey.
@@ -167,7 +168,7 @@ func TestOAEPIsTriedOnce(t *testing.T) {
 // A trial that an outage cut short says nothing about the token.
 func TestOAEPTrialIsRepeatedAfterAnOutage(t *testing.T) {
 	r := newToken(t)
-	r.faults.Set("C_DecryptInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
+	r.faults.Set("C_DecryptInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 	if err := r.Supports(algs.RSAOAEP2048); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("got %v", err)
 	}
@@ -227,7 +228,7 @@ func TestDecryptOAEP(t *testing.T) {
 		t.Error("bad ciphertexts count as an outage")
 	}
 	// The token fails again and again: that is not the ciphertext's fault.
-	r.faults.Set("C_Decrypt", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
+	r.faults.Set("C_Decrypt", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
 	if _, err := r.decryptOAEP(t.Context(), "test", k, blob, good, nil); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("a token that fails: %v", err)
 	}
@@ -526,7 +527,7 @@ func TestAgreeLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, call := range []string{"C_GetAttributeValue", "C_DestroyObject"} {
-		r.faults.Set(call, p11.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_FAILED), Times: 1})
+		r.faults.Set(call, p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_FUNCTION_FAILED), Times: 1})
 		_, err := r.Agree(t.Context(), k.name, k.blob, peer)
 		if call == "C_GetAttributeValue" && err == nil {
 			t.Error("nothing was read, and there is a secret")
@@ -620,13 +621,13 @@ func TestGCMRefuses(t *testing.T) {
 	}
 	// A token that fails is no bad tag.
 	for _, code := range []pkcs11.Error{pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_DEVICE_ERROR} {
-		r.faults.Set("C_Decrypt", p11.Fault{Err: code})
+		r.faults.Set("C_Decrypt", p11test.Fault{Err: code})
 		if _, err := r.DecryptGCM(t.Context(), k.blob, sealed, []byte("aad")); errors.Is(err, ErrTag) || !errors.Is(err, fault.HSMUnavailable) {
 			t.Errorf("%v: %v", code, err)
 		}
 		r.faults.Clear()
 	}
-	r.faults.Set("C_DecryptInit", p11.Fault{Err: pkcs11.Error(pkcs11.CKR_MECHANISM_INVALID), Times: 1})
+	r.faults.Set("C_DecryptInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_MECHANISM_INVALID), Times: 1})
 	if _, err := r.DecryptGCM(t.Context(), k.blob, sealed, []byte("aad")); errors.Is(err, ErrTag) || !errors.Is(err, fault.Internal) {
 		t.Errorf("a mechanism that the token lacks: %v", err)
 	}

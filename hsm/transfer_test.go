@@ -28,6 +28,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/softhsm"
 	"cryptoserve/softhsm/softhsmtest"
 )
@@ -487,19 +488,19 @@ func TestTransferFailsHalfWay(t *testing.T) {
 	cases := []struct {
 		name  string
 		call  string
-		fault p11.Fault
+		fault p11test.Fault
 		trust func(context.Context, string) error
 		says  string
 	}{
-		{"the disk is full", "C_CreateObject", p11.Fault{Err: full, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
-		{"reading back", "C_GetAttributeValue", p11.Fault{Err: full, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
-		{"not trusted", "", p11.Fault{}, nobody, "CKA_TRUSTED"},
-		{"the officer says no", "", p11.Fault{}, func(context.Context, string) error { return errors.New("no PIN") }, "no PIN"},
-		{"another key meanwhile", "", p11.Fault{}, func(ctx context.Context, label string) error {
+		{"the disk is full", "C_CreateObject", p11test.Fault{Err: full, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
+		{"reading back", "C_GetAttributeValue", p11test.Fault{Err: full, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
+		{"not trusted", "", p11test.Fault{}, nobody, "CKA_TRUSTED"},
+		{"the officer says no", "", p11test.Fault{}, func(context.Context, string) error { return errors.New("no PIN") }, "no PIN"},
+		{"another key meanwhile", "", p11test.Fault{}, func(ctx context.Context, label string) error {
 			swapJoinKey(t, r, label)
 			return nil
 		}, "CKA_MODULUS"},
-		{"gone meanwhile", "", p11.Fault{}, func(_ context.Context, label string) error {
+		{"gone meanwhile", "", p11test.Fault{}, func(_ context.Context, label string) error {
 			r.withOwnSession(t, func(s *session) {
 				if err := r.deleteLabel(s, label); err != nil {
 					t.Error(err)
@@ -507,9 +508,9 @@ func TestTransferFailsHalfWay(t *testing.T) {
 			})
 			return nil
 		}, "0 objects"},
-		{"the third key", "C_WrapKey", p11.Fault{Err: full, After: 3, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
-		{"the token is gone for a moment", "C_WrapKey", p11.Fault{Err: gone, After: 2, Times: 1}, officer, "may be left"},
-		{"the join key stays", "C_DestroyObject", p11.Fault{Err: full, Times: 1}, officer, "may be left"},
+		{"the third key", "C_WrapKey", p11test.Fault{Err: full, After: 3, Times: 1}, officer, "CKR_DEVICE_MEMORY"},
+		{"the token is gone for a moment", "C_WrapKey", p11test.Fault{Err: gone, After: 2, Times: 1}, officer, "may be left"},
+		{"the join key stays", "C_DestroyObject", p11test.Fault{Err: full, Times: 1}, officer, "may be left"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // Trust marks the join key of another token as CKA_TRUSTED, in a short session of the security officer. It needs a process of
@@ -81,7 +82,7 @@ func trustObject(module p11.Module, c *Config, label string, fingerprint [sha256
 // when the object is created, so there a trusted copy replaces the key.
 func markTrusted(m *profiledModule, s *session, key pkcs11.ObjectHandle, label string, pub *rsa.PublicKey) error {
 	mark := encodeAttributes([]attribute{trustedAttribute(true)})
-	if m.profile.Trust != trustReplace {
+	if m.profile.Trust != profile.TrustReplace {
 		return m.SetAttributeValue(s.handle, key, mark)
 	}
 	o := joinPublicKeyObject(pub)

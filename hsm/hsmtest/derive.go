@@ -35,7 +35,7 @@ var rfc5869 = []struct{ name, prk, info, okm string }{
 // Derive tests that HKDF-Expand by HMACs of the token is that of RFC 5869. It makes session objects only. No hsm.Token
 // may be open.
 func Derive(t *testing.T, target Target) {
-	m, err := p11.LoadWith(target.Module, target.Parameters)
+	m, err := p11.Load(target.Module, target.Parameters)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func InProcess(tb testing.TB, c hsm.Config) hsm.Config {
 }
 
 // Vendor is an HSM that is not here: SoftHSM2 behind a Shim that refuses what the HSM refuses, as far as its documents or its source
-// say. None was compared with a device. What stands behind each row is named in hsm/profiles.yaml.
+// say. None was compared with a device. What stands behind each row is named in hsm/profile/profiles.yaml.
 type Vendor struct {
 	// Name is that of the profile.
 	Name  string

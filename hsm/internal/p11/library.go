@@ -25,12 +25,10 @@ var loaded = struct {
 	byPath map[string]*Library
 }{byPath: map[string]*Library{}}
 
-// Load opens the shared library at path, once in the life of the process. A library is never unloaded: the exit code of
-// several modules is not fit to run while other threads live.
-func Load(path string) (*Library, error) { return LoadWith(path, "") }
-
-// LoadWith is Load for a module that wants a parameter string in pReserved of CK_C_INITIALIZE_ARGS, as NSS softokn does.
-func LoadWith(path, parameters string) (*Library, error) {
+// Load opens the shared library at path, once per process. A library is never unloaded, because the exit code of
+// several modules is unsafe while other threads run. parameters, if not empty, is passed in pReserved of
+// CK_C_INITIALIZE_ARGS, as NSS softokn requires.
+func Load(path, parameters string) (*Library, error) {
 	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return nil, fmt.Errorf("open PKCS#11 module %s: %w", path, err)

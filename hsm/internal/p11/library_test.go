@@ -14,7 +14,7 @@ func closedModule(tb testing.TB) (path string, l *Library) {
 	tb.Helper()
 	path, store := softhsmtest.New(tb)
 	softhsmtest.Setenv(tb, store.Env())
-	l, err := Load(path)
+	l, err := Load(path, "")
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func closedModule(tb testing.TB) (path string, l *Library) {
 
 func TestLoadIsOncePerLibrary(t *testing.T) {
 	path, l := closedModule(t)
-	again, err := Load(path)
+	again, err := Load(path, "")
 	if err != nil || again != l {
 		t.Errorf("another Library for the same file: %v", err)
 	}
@@ -56,32 +56,5 @@ func TestEmptyBlobIsRefusedBeforeTheModule(t *testing.T) {
 	_, l := closedModule(t)
 	if _, err := l.UnwrapKey(0, Mechanism{}, 0, nil, nil); !errors.Is(err, pkcs11.Error(pkcs11.CKR_WRAPPED_KEY_LEN_RANGE)) {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestInjector(t *testing.T) {
-	_, l := closedModule(t)
-	i := NewInjector(l)
-	first, second := errors.New("first"), errors.New("second")
-	hooks := 0
-	i.Set("C_Initialize", Fault{Err: first, After: 1, Times: 2, Hook: func() { hooks++ }})
-	want := []error{nil, first, first, initialized}
-	for n, w := range want {
-		if err := i.Initialize(); !errors.Is(err, w) {
-			t.Errorf("call %d: %v, want %v", n+1, err, w)
-		}
-	}
-	if hooks != 2 || i.Calls("C_Initialize") != 4 {
-		t.Errorf("%d hooks, %d calls", hooks, i.Calls("C_Initialize"))
-	}
-	i.Set("C_Finalize", Fault{Err: second})
-	for range 3 {
-		if err := i.Finalize(); !errors.Is(err, second) {
-			t.Errorf("got %v", err)
-		}
-	}
-	i.Clear()
-	if err := i.Finalize(); err != nil {
-		t.Error(err)
 	}
 }

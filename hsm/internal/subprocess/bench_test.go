@@ -67,7 +67,7 @@ func BenchmarkHMAC(b *testing.B) {
 	const callers, slice = 16, 50 * time.Millisecond
 	path, store := softhsmtest.New(b)
 	softhsmtest.Setenv(b, store.Env())
-	library, err := p11.Load(path)
+	library, err := p11.Load(path, "")
 	if err != nil {
 		b.Fatal(err)
 	}

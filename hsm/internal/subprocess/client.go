@@ -17,7 +17,7 @@ import (
 // Config says which module runs in the child process, and how.
 type Config struct {
 	Module     string // path of the library
-	Parameters string // for p11.LoadWith
+	Parameters string // for p11.Load
 	// Env holds environment variables, as KEY=value, that override or extend those the child inherits.
 	Env []string
 	// Timeout bounds each call. When one takes longer the process is killed, which ends all others too. Slow calls may take slowFactor times as

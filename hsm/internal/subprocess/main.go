@@ -46,7 +46,7 @@ func run() int {
 		return 2
 	}
 	syscall.CloseOnExec(socket) // for programs that the module starts
-	s := newServer(os.NewFile(socket, "daemon"), func(path, parameters string) (p11.Module, error) { return p11.LoadWith(path, parameters) })
+	s := newServer(os.NewFile(socket, "daemon"), func(path, parameters string) (p11.Module, error) { return p11.Load(path, parameters) })
 	if err := s.serve(); err != nil {
 		fmt.Fprintln(os.Stderr, "serve the PKCS#11 module:", err)
 		return 1

@@ -308,7 +308,7 @@ func (p *process) terminate(cause error) {
 // exitTimeout is how long the end of a process that was killed is waited for. A driver can hold it longer.
 const exitTimeout = time.Second
 
-// stop ends the process and waits until nothing of it is left. No call may run. Afterwards Config.Hide is not read any more.
+// stop ends the process and waits until nothing of it is left. No call may run. Afterwards Config.Redact is not read any more.
 func (p *process) stop() {
 	p.expected.Store(true)
 	p.terminate(errors.New("the PKCS#11 module was finalized"))

@@ -153,7 +153,7 @@ const bufferSize = 16 << 10
 type call uint8
 
 const (
-	callLoad call = iota + 1 // p11.LoadWith
+	callLoad call = iota + 1 // p11.Load
 	callInitialize
 	callFinalize
 	callGetInfo

@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/hsm/profile"
 )
 
 // keyKind is a sort of key that lives in the token and leaves it only wrapped. One row says everything about it: how it is
@@ -176,7 +177,7 @@ func kindOf(op string, name algs.Name, use ...uint) (*keyKind, error) {
 func (k *keyKind) missingMechanisms(has map[uint]bool) (lacks []string) {
 	for _, m := range []uint{k.generate, k.mechanism} {
 		if !has[m] {
-			lacks = append(lacks, mechanismName(m))
+			lacks = append(lacks, profile.MechanismName(m))
 		}
 	}
 	return lacks
@@ -188,7 +189,7 @@ func (t *Token) checkSupported(op string, k *keyKind) error {
 		return fault.New(fault.AlgorithmDisallowed, op, "this token keeps the master key and the node's key only (derive-only, profile "+
 			p.Name+"), so no other key can be in it; use protection host")
 	}
-	if k.mechanism == pkcs11.CKM_ECDH1_DERIVE && !t.module.profile.readableSecrets() {
+	if k.mechanism == pkcs11.CKM_ECDH1_DERIVE && !t.module.profile.AllowsReadableSecrets() {
 		return fault.New(fault.AlgorithmDisallowed, op, "the token cannot keep keys of algorithm "+string(k.name)+
 			": it does not give out the secret that was agreed; use protection host")
 	}

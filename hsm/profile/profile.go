@@ -1,9 +1,10 @@
-package hsm
+// Package profile describes how PKCS#11 modules differ from the standard. The built-in profiles are in profiles.yaml,
+// and an operator can supply a custom one. The package makes no call to a module.
+package profile
 
 import (
 	"bytes"
 	_ "embed" // for the table of profiles
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -53,7 +54,7 @@ type Profile struct {
 	// Trust is how the security officer marks a key as CKA_TRUSTED: mark the object, or replace it by a marked copy. Without it keys
 	// cannot be transferred to or from such tokens.
 	Trust string `yaml:"trust,omitempty"`
-	// Sessions is how many calls run at once unless the configuration says otherwise; 0 is DefaultSessions.
+	// Sessions is how many calls run at once unless the configuration says otherwise; 0 is hsm.DefaultSessions.
 	Sessions int `yaml:"sessions,omitempty"`
 	// Parameters is what C_Initialize gets in pReserved unless the configuration says otherwise.
 	Parameters string `yaml:"parameters,omitempty"`
@@ -71,14 +72,33 @@ const (
 	KeysDeriveOnly Level = "derive-only"
 )
 
+// Values of Profile.Trust.
 const (
-	trustMark    = "mark"
-	trustReplace = "replace"
-	tokenNonce   = "token"
-	standard     = "standard"
+	TrustMark    = "mark"
+	TrustReplace = "replace"
+)
 
-	// keyWrapKWP is CKM_AES_KEY_WRAP_KWP of PKCS#11 v3.1: RFC 5649, KWP of SP 800-38F section 6.3.
-	keyWrapKWP = 0x210B
+// The labels that Profile.Made can name.
+const (
+	// MasterPrefix is the label of a master key without its generation.
+	MasterPrefix = "cs-master-"
+	LabelMaster  = MasterPrefix + "1"
+	LabelNode    = "cs-node"
+)
+
+const (
+	// NonceFromHSM is the value of Profile.GCMNonce for a module that generates AES-GCM nonces itself.
+	NonceFromHSM = "token"
+	// MaxMessage is the default and upper limit of Profile.MaxMessage, in bytes.
+	MaxMessage = 16 << 20
+	// MaxSessions is the upper limit of Profile.Sessions.
+	MaxSessions = 1024
+
+	// standard names the profile of an unknown module.
+	standard = "standard"
+
+	// KeyWrapKWP is CKM_AES_KEY_WRAP_KWP of PKCS#11 v3.1: RFC 5649, KWP of SP 800-38F section 6.3.
+	KeyWrapKWP = 0x210B
 )
 
 //go:embed profiles.yaml
@@ -89,7 +109,7 @@ var profiles = sync.OnceValue(mustProfiles)
 
 func mustProfiles() []*Profile {
 	var rows []*Profile
-	if err := decodeProfile(profileTable, &rows); err != nil {
+	if err := decode(profileTable, &rows); err != nil {
 		panic("hsm: profiles.yaml: " + err.Error())
 	}
 	for _, p := range rows {
@@ -100,7 +120,7 @@ func mustProfiles() []*Profile {
 	return rows
 }
 
-func decodeProfile(text []byte, into any) error {
+func decode(text []byte, into any) error {
 	d := yaml.NewDecoder(bytes.NewReader(text), yaml.Strict(), yaml.DisallowUnknownField())
 	if err := d.Decode(into); errors.Is(err, io.EOF) {
 		return errors.New("it is empty")
@@ -110,8 +130,8 @@ func decodeProfile(text []byte, into any) error {
 	return nil
 }
 
-// Profiles returns the profiles that are built in.
-func Profiles() []Profile {
+// Builtin returns the profiles that are built in.
+func Builtin() []Profile {
 	out := make([]Profile, len(profiles()))
 	for i, p := range profiles() {
 		out[i] = *p
@@ -119,8 +139,8 @@ func Profiles() []Profile {
 	return out
 }
 
-// ProfileNamed returns a profile that is built in. fault.Malformed names all when there is none.
-func ProfileNamed(name string) (*Profile, error) {
+// Named returns a profile that is built in. fault.Malformed names all when there is none.
+func Named(name string) (*Profile, error) {
 	var names []string
 	for _, p := range profiles() {
 		if p.Name == name {
@@ -132,11 +152,11 @@ func ProfileNamed(name string) (*Profile, error) {
 		name, strings.Join(names, ", ")))
 }
 
-// ParseProfile reads a profile of somebody's own: the fields of one row of profiles.yaml.
-func ParseProfile(text []byte) (*Profile, error) {
+// Parse reads a profile of somebody's own: the fields of one row of profiles.yaml.
+func Parse(text []byte) (*Profile, error) {
 	const op = "hsm.Profile"
 	var p Profile
-	if err := decodeProfile(text, &p); err != nil {
+	if err := decode(text, &p); err != nil {
 		return nil, fault.Wrap(fault.Malformed, op, "the profile cannot be read: "+err.Error(), nil)
 	}
 	if err := p.validate(); err != nil {
@@ -145,7 +165,7 @@ func ParseProfile(text []byte) (*Profile, error) {
 	return &p, nil
 }
 
-// String returns the profile as ParseProfile reads it.
+// String returns the profile as Parse reads it.
 func (p *Profile) String() string {
 	text, err := yaml.MarshalWithOptions(p, yaml.IndentSequence(true))
 	if err != nil {
@@ -173,34 +193,34 @@ func (p *Profile) validate() error {
 			bad("omit: %q is none of all, hmac, aes, private, public", group)
 		}
 		for _, name := range names {
-			if _, known := omissible[name]; !known {
+			if _, known := Omissible[name]; !known {
 				bad("omit: %s is not an attribute that can be left out", name)
 			}
-			if p.Wraps() && (group == "all" || group == "aes") && slices.Contains(onlyWrap, name) {
+			if p.Wraps() && (group == "all" || group == "aes") && slices.Contains(wrapOnlyAttributes, name) {
 				bad("omit: %s keeps wrapped keys from being opened in clear; a module without it can only be derive-only", name)
 			}
 		}
 	}
-	if p.GCMNonce != "" && p.GCMNonce != tokenNonce && p.GCMNonce != "host" {
+	if p.GCMNonce != "" && p.GCMNonce != NonceFromHSM && p.GCMNonce != "host" {
 		bad("gcm_nonce: %q is neither host nor token", p.GCMNonce)
 	}
-	if p.Trust != "" && p.Trust != trustMark && p.Trust != trustReplace {
+	if p.Trust != "" && p.Trust != TrustMark && p.Trust != TrustReplace {
 		bad("trust: %q is neither mark nor replace", p.Trust)
 	}
 	if p.MaxMessage < 0 || p.MaxMessage > 0 && p.MaxMessage < 1024 {
 		bad("max_message: must be at least 1024")
 	}
-	if p.Sessions < 0 || p.Sessions > maxSessions {
+	if p.Sessions < 0 || p.Sessions > MaxSessions {
 		bad("sessions: must be 0 to 1024")
 	}
 	return errors.Join(problems...)
 }
 
-// onlyWrap are the attributes that let a wrapping key do nothing but wrap and unwrap.
-var onlyWrap = []string{"CKA_ENCRYPT", "CKA_DECRYPT", "CKA_DERIVE"}
+// wrapOnlyAttributes are the attributes that let a wrapping key do nothing but wrap and unwrap.
+var wrapOnlyAttributes = []string{"CKA_ENCRYPT", "CKA_DECRYPT", "CKA_DERIVE"}
 
-// omissible are the attributes that a profile may leave out. What keeps a key in its token is not among them.
-var omissible = map[string]uint{
+// Omissible are the attributes that a profile may leave out. What keeps a key in its token is not among them.
+var Omissible = map[string]uint{
 	"CKA_ID": pkcs11.CKA_ID, "CKA_KEY_TYPE": pkcs11.CKA_KEY_TYPE, "CKA_VALUE_LEN": pkcs11.CKA_VALUE_LEN, "CKA_PRIVATE": pkcs11.CKA_PRIVATE,
 	"CKA_MODIFIABLE": pkcs11.CKA_MODIFIABLE, "CKA_COPYABLE": pkcs11.CKA_COPYABLE, "CKA_ALLOWED_MECHANISMS": pkcs11.CKA_ALLOWED_MECHANISMS,
 	"CKA_ENCRYPT": pkcs11.CKA_ENCRYPT, "CKA_DECRYPT": pkcs11.CKA_DECRYPT, "CKA_VERIFY": pkcs11.CKA_VERIFY,
@@ -208,8 +228,8 @@ var omissible = map[string]uint{
 	"CKA_WRAP": pkcs11.CKA_WRAP, "CKA_UNWRAP": pkcs11.CKA_UNWRAP, "CKA_DERIVE": pkcs11.CKA_DERIVE,
 }
 
-// profileOf finds the profile of a module by who made it: the library first, because a proxy is not the token behind it.
-func profileOf(makers ...string) *Profile {
+// ForMaker finds the profile of a module by who made it: the library first, because a proxy is not the token behind it.
+func ForMaker(makers ...string) *Profile {
 	for _, maker := range makers {
 		for _, p := range profiles() {
 			for _, begin := range p.Makers {
@@ -219,7 +239,7 @@ func profileOf(makers ...string) *Profile {
 			}
 		}
 	}
-	p, err := ProfileNamed(standard)
+	p, err := Named(standard)
 	if err != nil {
 		panic(err)
 	}
@@ -229,38 +249,41 @@ func profileOf(makers ...string) *Profile {
 // Wraps reports whether tokens of this module have the keys that wrap others.
 func (p Profile) Wraps() bool { return p.Keys != KeysDeriveOnly }
 
-// transfers reports whether the keys of a cluster can leave such a token for another one.
-func (p *Profile) transfers() bool { return p.Wraps() && p.Trust != "" }
+// SupportsTransfer reports whether the keys of a cluster can leave such a token for another one.
+func (p *Profile) SupportsTransfer() bool { return p.Wraps() && p.Trust != "" }
 
-// makes reports whether the module can make the key with this label.
-func (p *Profile) makes(label string) bool {
+// CanGenerate reports whether the module can make the key with this label.
+func (p *Profile) CanGenerate(label string) bool {
 	if strings.HasPrefix(label, LabelNode) {
 		label = LabelNode
 	}
-	if strings.HasPrefix(label, masterPrefix) { // the profile names generation 1 for every generation
+	if strings.HasPrefix(label, MasterPrefix) { // the profile names generation 1 for every generation
 		label = LabelMaster
 	}
 	return !slices.Contains(p.Made, label)
 }
 
-func (p *Profile) readableSecrets() bool { return p.ReadableSecrets == nil || *p.ReadableSecrets }
+// AllowsReadableSecrets reports whether the module can create a secret whose value can be read.
+func (p *Profile) AllowsReadableSecrets() bool { return p.ReadableSecrets == nil || *p.ReadableSecrets }
 
-func (p *Profile) keyWrap() uint {
+// KeyWrapMechanism returns the module's number for RFC 5649 key wrap.
+func (p *Profile) KeyWrapMechanism() uint {
 	if p.KeyWrap == 0 {
-		return keyWrapKWP
+		return KeyWrapKWP
 	}
 	return p.KeyWrap
 }
 
-func (p *Profile) longest() int {
+// MessageLimit returns the maximum number of bytes that the module signs or encrypts in one call.
+func (p *Profile) MessageLimit() int {
 	if p.MaxMessage == 0 || p.MaxMessage > MaxMessage {
 		return MaxMessage
 	}
 	return p.MaxMessage
 }
 
-// group names the objects of a class and type as Omit does.
-func group(class, keyType uint) string {
+// Group names the objects of a class and type as Omit does.
+func Group(class, keyType uint) string {
 	switch {
 	case class == pkcs11.CKO_PUBLIC_KEY:
 		return "public"
@@ -273,9 +296,9 @@ func group(class, keyType uint) string {
 	}
 }
 
-// fit returns an attribute of an object as this module has it. ok is false when it is neither sent nor compared.
-func (p *Profile) fit(group string, a *pkcs11.Attribute) (fitted *pkcs11.Attribute, ok bool) {
-	for name, typ := range omissible {
+// Adapt returns an attribute of an object as this module has it. ok is false when it is neither sent nor compared.
+func (p *Profile) Adapt(group string, a *pkcs11.Attribute) (fitted *pkcs11.Attribute, ok bool) {
+	for name, typ := range Omissible {
 		if typ == a.Type && (slices.Contains(p.Omit["all"], name) || slices.Contains(p.Omit[group], name)) {
 			return nil, false
 		}
@@ -286,71 +309,19 @@ func (p *Profile) fit(group string, a *pkcs11.Attribute) (fitted *pkcs11.Attribu
 	case a.Type == pkcs11.CKA_PRIVATE && group == "public" && p.PrivatePublicKeys:
 		return pkcs11.NewAttribute(a.Type, true), true
 	case a.Type == pkcs11.CKA_ALLOWED_MECHANISMS:
-		return pkcs11.NewAttribute(a.Type, bytes.ReplaceAll(a.Value, p11.EncodeMechanisms(keyWrapKWP), p11.EncodeMechanisms(p.keyWrap()))), true
+		kwp, own := p11.EncodeMechanisms(KeyWrapKWP), p11.EncodeMechanisms(p.KeyWrapMechanism())
+		return pkcs11.NewAttribute(a.Type, bytes.ReplaceAll(a.Value, kwp, own)), true
 	default:
 		return a, true
 	}
 }
 
-// profiledModule adapts the calls to a PKCS#11 module to its profile. Package hsm speaks PKCS#11 v3.1 to it.
-type profiledModule struct {
-	p11.Module
-	profile *Profile
-	tag     func() string // returns the cluster ID for new objects; nil or "" means none
-}
-
-// template fits a template. class and keyType are those of the object where the template does not say.
-func (m *profiledModule) template(class, keyType uint, template []*pkcs11.Attribute) []*pkcs11.Attribute {
-	for _, a := range template {
-		if len(a.Value) != 8 {
-			continue
-		}
-		switch a.Type {
-		case pkcs11.CKA_CLASS:
-			class = uint(binary.NativeEndian.Uint64(a.Value))
-		case pkcs11.CKA_KEY_TYPE:
-			keyType = uint(binary.NativeEndian.Uint64(a.Value))
+// OmitsID reports whether the module may lack CKA_ID.
+func (p *Profile) OmitsID() bool {
+	for _, names := range p.Omit {
+		if slices.Contains(names, "CKA_ID") {
+			return true
 		}
 	}
-	fitted := make([]*pkcs11.Attribute, 0, len(template))
-	for _, a := range template {
-		if f, ok := m.profile.fit(group(class, keyType), a); ok {
-			fitted = append(fitted, m.tagged(f))
-		}
-	}
-	return fitted
-}
-
-// mechanism gives RFC 5649 the number that the module has for it.
-func (m *profiledModule) mechanism(how p11.Mechanism) p11.Mechanism {
-	if how.Type == keyWrapKWP {
-		how.Type = m.profile.keyWrap()
-	}
-	return how
-}
-
-func (m *profiledModule) GenerateKey(s pkcs11.SessionHandle, how p11.Mechanism, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
-	keyType := uint(pkcs11.CKK_GENERIC_SECRET)
-	if how.Type == pkcs11.CKM_AES_KEY_GEN {
-		keyType = pkcs11.CKK_AES
-	}
-	return m.Module.GenerateKey(s, how, m.template(pkcs11.CKO_SECRET_KEY, keyType, a))
-}
-
-func (m *profiledModule) GenerateKeyPair(s pkcs11.SessionHandle, how p11.Mechanism, public, private []*pkcs11.Attribute) (
-	pkcs11.ObjectHandle, pkcs11.ObjectHandle, error) {
-	return m.Module.GenerateKeyPair(s, how, m.template(pkcs11.CKO_PUBLIC_KEY, 0, public), m.template(pkcs11.CKO_PRIVATE_KEY, 0, private))
-}
-
-func (m *profiledModule) CreateObject(s pkcs11.SessionHandle, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
-	return m.Module.CreateObject(s, m.template(0, 0, a))
-}
-
-func (m *profiledModule) WrapKey(s pkcs11.SessionHandle, how p11.Mechanism, wrapping, key pkcs11.ObjectHandle) ([]byte, error) {
-	return m.Module.WrapKey(s, m.mechanism(how), wrapping, key)
-}
-
-func (m *profiledModule) UnwrapKey(s pkcs11.SessionHandle, how p11.Mechanism, unwrapping pkcs11.ObjectHandle, wrapped []byte,
-	a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
-	return m.Module.UnwrapKey(s, m.mechanism(how), unwrapping, wrapped, m.template(0, 0, a))
+	return false
 }

@@ -1,7 +1,10 @@
-package p11
+// Package p11test injects faults into the calls to a PKCS#11 module. Only tests import it.
+package p11test
 
 import (
 	"sync"
+
+	"cryptoserve/hsm/internal/p11"
 
 	"github.com/miekg/pkcs11"
 )
@@ -9,7 +12,7 @@ import (
 // Injector is a Module that passes every call on to another one, and lets a test make chosen calls fail, wait or do
 // something first. Goroutines may share it, also while faults are set.
 type Injector struct {
-	next Module
+	next p11.Module
 
 	mu     sync.Mutex
 	faults map[string][]*Fault
@@ -25,11 +28,11 @@ type Fault struct {
 }
 
 // NewInjector wraps a Module.
-func NewInjector(next Module) *Injector {
+func NewInjector(next p11.Module) *Injector {
 	return &Injector{next: next, faults: map[string][]*Fault{}, calls: map[string]int{}}
 }
 
-var _ Module = (*Injector)(nil)
+var _ p11.Module = (*Injector)(nil)
 
 // Set adds a fault to a call. Names are those of the C_ functions ("C_Sign"); Find is "C_FindObjects"; Sign is
 // "C_SignInit" and "C_Sign", Encrypt and Decrypt likewise.
@@ -178,12 +181,12 @@ func (i *Injector) DestroyObject(s pkcs11.SessionHandle, o pkcs11.ObjectHandle) 
 	return run0(i, "C_DestroyObject", func() error { return i.next.DestroyObject(s, o) })
 }
 
-func (i *Injector) GenerateKey(s pkcs11.SessionHandle, m Mechanism, a []*pkcs11.Attribute) (
+func (i *Injector) GenerateKey(s pkcs11.SessionHandle, m p11.Mechanism, a []*pkcs11.Attribute) (
 	pkcs11.ObjectHandle, error) {
 	return run1(i, "C_GenerateKey", func() (pkcs11.ObjectHandle, error) { return i.next.GenerateKey(s, m, a) })
 }
 
-func (i *Injector) GenerateKeyPair(s pkcs11.SessionHandle, m Mechanism, public, private []*pkcs11.Attribute) (
+func (i *Injector) GenerateKeyPair(s pkcs11.SessionHandle, m p11.Mechanism, public, private []*pkcs11.Attribute) (
 	pub, priv pkcs11.ObjectHandle, err error) {
 	err = run0(i, "C_GenerateKeyPair", func() error {
 		pub, priv, err = i.next.GenerateKeyPair(s, m, public, private)
@@ -192,38 +195,38 @@ func (i *Injector) GenerateKeyPair(s pkcs11.SessionHandle, m Mechanism, public, 
 	return pub, priv, err
 }
 
-func (i *Injector) WrapKey(s pkcs11.SessionHandle, m Mechanism, wrapping, key pkcs11.ObjectHandle) (
+func (i *Injector) WrapKey(s pkcs11.SessionHandle, m p11.Mechanism, wrapping, key pkcs11.ObjectHandle) (
 	[]byte, error) {
 	return run1(i, "C_WrapKey", func() ([]byte, error) { return i.next.WrapKey(s, m, wrapping, key) })
 }
 
-func (i *Injector) UnwrapKey(s pkcs11.SessionHandle, m Mechanism, unwrapping pkcs11.ObjectHandle,
+func (i *Injector) UnwrapKey(s pkcs11.SessionHandle, m p11.Mechanism, unwrapping pkcs11.ObjectHandle,
 	wrapped []byte, a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	return run1(i, "C_UnwrapKey", func() (pkcs11.ObjectHandle, error) {
 		return i.next.UnwrapKey(s, m, unwrapping, wrapped, a)
 	})
 }
 
-func (i *Injector) DeriveKey(s pkcs11.SessionHandle, m Mechanism, base pkcs11.ObjectHandle,
+func (i *Injector) DeriveKey(s pkcs11.SessionHandle, m p11.Mechanism, base pkcs11.ObjectHandle,
 	a []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	return run1(i, "C_DeriveKey", func() (pkcs11.ObjectHandle, error) { return i.next.DeriveKey(s, m, base, a) })
 }
 
-func (i *Injector) Sign(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
+func (i *Injector) Sign(s pkcs11.SessionHandle, m p11.Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
 	return i.twoSteps("C_Sign", func() ([]byte, error) { return i.next.Sign(s, m, key, data) })
 }
 
-func (i *Injector) Encrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, plaintext []byte) ([]byte, error) {
+func (i *Injector) Encrypt(s pkcs11.SessionHandle, m p11.Mechanism, key pkcs11.ObjectHandle, plaintext []byte) ([]byte, error) {
 	return i.twoSteps("C_Encrypt", func() ([]byte, error) { return i.next.Encrypt(s, m, key, plaintext) })
 }
 
-func (i *Injector) Decrypt(s pkcs11.SessionHandle, m Mechanism, key pkcs11.ObjectHandle, ciphertext []byte) ([]byte, error) {
+func (i *Injector) Decrypt(s pkcs11.SessionHandle, m p11.Mechanism, key pkcs11.ObjectHandle, ciphertext []byte) ([]byte, error) {
 	return i.twoSteps("C_Decrypt", func() ([]byte, error) { return i.next.Decrypt(s, m, key, ciphertext) })
 }
 
 func (i *Injector) twoSteps(call string, f func() ([]byte, error)) ([]byte, error) {
 	if err := i.strike(call + "Init"); err != nil {
-		return nil, &InitError{err}
+		return nil, &p11.InitError{err}
 	}
 	return run1(i, call, f)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// probe is the periodic health check. Besides alive, it verifies one generation per call, in turn. A later generation
+// probe is the periodic health check. Besides checkHealth, it verifies one generation per call, in turn. A later generation
 // that is gone is unloaded, which the node reports. Without the first one the HSM is down.
 func (t *Token) probe(s *session) error {
 	if err := t.checkHealth(s); err != nil {

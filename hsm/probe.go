@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/hsm/profile"
 )
 
 // Refusal is something that the appliance wants of a key and the token refused.
@@ -97,7 +98,7 @@ func (x *prober) tryAll() (*keySpec, error) {
 
 // try makes a key and uses it. One that the vendor's tool makes is used as it is.
 func (x *prober) try(sp *keySpec) (err error) {
-	if !x.profile.makes(sp.label) {
+	if !x.profile.CanGenerate(sp.label) {
 		found, err := x.t.findLabel(x.s, sp.label)
 		if err != nil {
 			return err
@@ -179,7 +180,7 @@ func (x *prober) use(sp *keySpec, made []pkcs11.ObjectHandle) error {
 
 // adaptProfile changes the profile so that the token may take the key after all. It reports false when there is nothing left to change.
 func (x *prober) adaptProfile(sp *keySpec, cause error) bool {
-	if !x.profile.makes(sp.label) {
+	if !x.profile.CanGenerate(sp.label) {
 		return false
 	}
 	x.renewSession()
@@ -190,7 +191,7 @@ func (x *prober) adaptProfile(sp *keySpec, cause error) bool {
 	if len(x.rejections) == before && len(sp.private.unwrap) > 0 {
 		what := "wrapping and unwrapping"
 		if code, _, _ := lookUpCKR(cause); code == pkcs11.CKR_MECHANISM_INVALID {
-			what = "RFC 5649 as mechanism " + mechanismName(x.profile.keyWrap())
+			what = "RFC 5649 as mechanism " + profile.MechanismName(x.profile.KeyWrapMechanism())
 		}
 		x.recordRejection(sp, what, cause)
 		x.profile.Keys, x.profile.Trust = KeysDeriveOnly, ""
@@ -213,7 +214,7 @@ func (x *prober) recordRejection(sp *keySpec, what string, err error) {
 // optionalAttributes are the attributes of a half of a key that it can do without: those that a profile may omit, but for what the key is for.
 func optionalAttributes(o *object) []string {
 	var names []string
-	for name, typ := range omissible {
+	for name, typ := range profile.Omissible {
 		if slices.Contains([]uint{pkcs11.CKA_KEY_TYPE, pkcs11.CKA_VALUE_LEN, pkcs11.CKA_PRIVATE}, typ) {
 			continue
 		}
@@ -238,7 +239,7 @@ func attributeGroups(sp *keySpec) []attributeGroup {
 			keyType = a.want.(uint)
 		}
 	}
-	all := []attributeGroup{{group(sp.private.class, keyType), optionalAttributes(&sp.private)}}
+	all := []attributeGroup{{profile.Group(sp.private.class, keyType), optionalAttributes(&sp.private)}}
 	if sp.public != nil {
 		all = append(all, attributeGroup{"public", optionalAttributes(sp.public)})
 	}
@@ -276,7 +277,7 @@ type profileChange struct {
 func (x *prober) candidateChanges(sp *keySpec) []profileChange {
 	no := false
 	var all []profileChange
-	if x.profile.transfers() && sp.public == nil {
+	if x.profile.SupportsTransfer() && sp.public == nil {
 		all = append(all, profileChange{"CKA_EXTRACTABLE with CKA_WRAP_WITH_TRUSTED", func(p *Profile) { p.Trust = "" }})
 	}
 	if len(sp.private.unwrap) > 0 {
@@ -337,7 +338,7 @@ func (x *prober) relax(sp *keySpec) *keySpec {
 func (x *prober) omitRejectedAttributes(sp *keySpec) {
 	for _, h := range attributeGroups(sp) {
 		for _, name := range h.names {
-			if _, sent := x.profile.fit(h.group, pkcs11.NewAttribute(omissible[name], false)); !sent {
+			if _, sent := x.profile.Adapt(h.group, pkcs11.NewAttribute(profile.Omissible[name], false)); !sent {
 				continue
 			}
 			if err := x.tryWithAttribute(sp, h.group, name); err != nil {

@@ -1,4 +1,4 @@
-package hsm
+package profile
 
 import (
 	"fmt"
@@ -6,11 +6,11 @@ import (
 	"github.com/miekg/pkcs11"
 )
 
-// requiredMechanisms is every mechanism that the appliance cannot do without in a token. What else it uses stands in the table of kinds:
+// RequiredMechanisms is every mechanism that the appliance cannot do without in a token. What else it uses stands in the table of kinds:
 // a token that lacks some of that refuses the keys that want it, and no others.
-var requiredMechanisms = []uint{
+var RequiredMechanisms = []uint{
 	pkcs11.CKM_GENERIC_SECRET_KEY_GEN, pkcs11.CKM_SHA256_HMAC,
-	pkcs11.CKM_AES_KEY_GEN, keyWrapKWP,
+	pkcs11.CKM_AES_KEY_GEN, KeyWrapKWP,
 	pkcs11.CKM_EC_KEY_PAIR_GEN, pkcs11.CKM_ECDSA,
 }
 
@@ -43,6 +43,12 @@ var mechanismFlags = []flag{
 	{pkcs11.CKF_WRAP, "wrap"}, {pkcs11.CKF_UNWRAP, "unwrap"}, {pkcs11.CKF_DERIVE, "derive"},
 }
 
+// TokenFlagNames returns the names of the flags set in CK_TOKEN_INFO.flags.
+func TokenFlagNames(bits uint) []string { return flagNames(bits, tokenFlags) }
+
+// MechanismFlagNames returns the names of the flags set in CK_MECHANISM_INFO.flags.
+func MechanismFlagNames(bits uint) []string { return flagNames(bits, mechanismFlags) }
+
 func flagNames(bits uint, table []flag) []string {
 	var names []string
 	for _, f := range table {
@@ -68,11 +74,12 @@ var mechanismNames = map[uint]string{
 	pkcs11.CKM_SHA384_HMAC: "SHA384_HMAC", pkcs11.CKM_SHA512_HMAC: "SHA512_HMAC",
 	pkcs11.CKM_AES_KEY_GEN: "AES_KEY_GEN", pkcs11.CKM_AES_ECB: "AES_ECB", pkcs11.CKM_AES_CBC: "AES_CBC",
 	pkcs11.CKM_AES_CBC_PAD: "AES_CBC_PAD", pkcs11.CKM_AES_CTR: "AES_CTR", pkcs11.CKM_AES_GCM: "AES_GCM",
-	pkcs11.CKM_AES_CMAC: "AES_CMAC", pkcs11.CKM_AES_KEY_WRAP: "AES_KEY_WRAP", pkcs11.CKM_AES_KEY_WRAP_PAD: "AES_KEY_WRAP_PAD", keyWrapKWP: "AES_KEY_WRAP_KWP",
+	pkcs11.CKM_AES_CMAC: "AES_CMAC", pkcs11.CKM_AES_KEY_WRAP: "AES_KEY_WRAP", pkcs11.CKM_AES_KEY_WRAP_PAD: "AES_KEY_WRAP_PAD", KeyWrapKWP: "AES_KEY_WRAP_KWP",
 	pkcs11.CKM_AES_ECB_ENCRYPT_DATA: "AES_ECB_ENCRYPT_DATA", pkcs11.CKM_AES_CBC_ENCRYPT_DATA: "AES_CBC_ENCRYPT_DATA",
 }
 
-func mechanismName(m uint) string {
+// MechanismName returns the name of a mechanism without the CKM_ prefix, or its number if it is unknown.
+func MechanismName(m uint) string {
 	if name, ok := mechanismNames[m]; ok {
 		return name
 	}

@@ -1,0 +1,27 @@
+package hsm
+
+import "cryptoserve/hsm/profile"
+
+// Profile describes how a PKCS#11 module differs from the standard.
+type Profile = profile.Profile
+
+// Level says which keys an HSM can hold.
+type Level = profile.Level
+
+// The levels.
+const (
+	KeysFull       = profile.KeysFull
+	KeysDeriveOnly = profile.KeysDeriveOnly
+)
+
+// keyWrapKWP is the standard number of RFC 5649 key wrap. profiledModule translates it for each module.
+const keyWrapKWP = profile.KeyWrapKWP
+
+// Profiles returns the built-in profiles.
+func Profiles() []Profile { return profile.Builtin() }
+
+// ProfileNamed returns a built-in profile, or fault.Malformed with the list of valid names.
+func ProfileNamed(name string) (*Profile, error) { return profile.Named(name) }
+
+// ParseProfile parses a custom profile, which has the fields of one entry in profile/profiles.yaml.
+func ParseProfile(text []byte) (*Profile, error) { return profile.Parse(text) }
