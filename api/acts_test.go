@@ -19,7 +19,7 @@ import (
 
 func anActPlan(target string) *danger.Plan {
 	return &danger.Plan{
-		Act: "context.delete", Target: target, Name: target, Level: danger.Named, Effects: []danger.Effect{{Text: "It is gone.", Fact: "gone"}}, Approvers: 2,
+		Act: "context.delete", Target: target, Name: target, Level: rights.ConfirmName, Effects: []danger.Effect{{Text: "It is gone.", Fact: "gone"}}, Approvers: 2,
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	algorithmsPage = "docs/algorithms.md"
 )
 
-var updateReference = flag.Bool("update-reference", false, "write the table of docs/algorithms.md anew")
+var updateReference = flag.Bool("update-reference", false, "rewrite the generated tables in docs")
 
 // TestDocumentedTestsExist holds the documents to the tests that they name, each as folder.Test.
 func TestDocumentedTestsExist(t *testing.T) {

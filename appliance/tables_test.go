@@ -15,13 +15,10 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/metrics"
-	"cryptoserve/engine/access/danger"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/record/directory"
 	"cryptoserve/hsm"
 )
 
-// The documents have tables of what the code lists: labels of derivations, audited actions, rights of roles. These tests compare the
+// The documents have tables of what the code lists: labels of derivations, sign-in causes, HSM profiles. These tests compare the
 // sets, and name what is missing on either side.
 
 // TestDerivationsAreDocumented compares the labels in docs/keys.md with those in the code: what a key is derived with, and what
@@ -105,101 +102,6 @@ func TestProfilesAreDocumented(t *testing.T) {
 		coded[p.Name+" "+string(cmp.Or(p.Keys, hsm.KeysFull))] = true
 	}
 	compareSets(t, "docs/tokens.md", "profile", documented, coded, 12)
-}
-
-// TestActionsAreDocumented compares the actions in docs/audit.md with those of package rights, whose names stand in audit records.
-func TestActionsAreDocumented(t *testing.T) {
-	documented := map[string]bool{}
-	for _, row := range tableRows(t, "docs/audit.md", "Actions") {
-		for _, a := range inCode(row[1]) {
-			if documented[a] {
-				t.Errorf("docs/audit.md has %s twice", a)
-			}
-			documented[a] = true
-		}
-	}
-	compareSets(t, "docs/audit.md", "action", documented, actions(t), 130)
-}
-
-// TestActsAreDocumented compares the acts in docs/access.md, by level, with the table of package danger.
-func TestActsAreDocumented(t *testing.T) {
-	documented, coded := map[string]bool{}, map[string]bool{}
-	for _, row := range tableRows(t, "docs/access.md", "Acts that take something away") {
-		for _, name := range inCode(row[2]) {
-			documented[row[0]+" "+name] = true
-		}
-	}
-	for _, a := range danger.All {
-		coded[strconv.Itoa(int(a.Level))+" "+a.Name] = true
-	}
-	compareSets(t, "docs/access.md", "act", documented, coded, 30)
-}
-
-// TestRoleRightsAreDocumented compares each right of each role in docs/access.md with what package rights allows.
-func TestRoleRightsAreDocumented(t *testing.T) {
-	type rightsOfRole struct{ all, own map[string]bool }
-	documented := map[string]rightsOfRole{}
-	for _, row := range tableRows(t, "docs/access.md", "Roles") {
-		name, base, forAll := row[0], row[1], false
-		if before, found := strings.CutSuffix(base, ", for all applications"); found {
-			base, forAll = before, true
-		}
-		from, known := documented[base]
-		if base != "" && !known {
-			t.Fatalf("docs/access.md: %s has the rights of %q, which is no role above it", name, base)
-		}
-		r := rightsOfRole{all: maps.Clone(from.all), own: maps.Clone(from.own)}
-		if base == "" {
-			r = rightsOfRole{all: map[string]bool{}, own: map[string]bool{}}
-		}
-		if forAll {
-			maps.Copy(r.all, r.own)
-			clear(r.own)
-		}
-		for _, a := range inCode(row[2]) {
-			r.all[a] = true
-		}
-		for _, a := range inCode(row[3]) {
-			r.own[a] = true
-		}
-		documented[name] = r
-	}
-	for _, role := range directory.Roles {
-		if _, ok := documented[string(role)]; !ok {
-			t.Errorf("docs/access.md lacks the role %s", role)
-			continue
-		}
-		all, own := map[string]bool{}, map[string]bool{}
-		for a := range actions(t) {
-			switch roles := []directory.Role{role}; {
-			case rights.OnlyOwn(roles, rights.Action(a)):
-				own[a] = true
-			case rights.UserMay(roles, rights.Action(a)):
-				all[a] = true
-			}
-		}
-		compareSets(t, "docs/access.md", "right of the role "+string(role)+":", documented[string(role)].all, all, 5)
-		compareSets(t, "docs/access.md", "right of the role "+string(role)+" for what they made:", documented[string(role)].own, own, 0)
-	}
-}
-
-// actions returns the names of all actions of package rights.
-func actions(t *testing.T) map[string]bool {
-	t.Helper()
-	found := map[string]bool{}
-	for _, f := range sources(t, "../engine/access/rights") {
-		ast.Inspect(f, func(n ast.Node) bool {
-			if s, ok := n.(*ast.ValueSpec); ok && isName(s.Type, "Action") {
-				for _, v := range s.Values {
-					if l, ok := v.(*ast.BasicLit); ok {
-						found[unquote(l)] = true
-					}
-				}
-			}
-			return true
-		})
-	}
-	return found
 }
 
 // sources parses the files under a folder that are no tests.

@@ -30,7 +30,7 @@ func policyOperations(p *directory.Policy, context string, action rights.Action,
 			names = append(names, operationName(a))
 		}
 	}
-	const encrypt = string(rights.Encrypt)
+	encrypt := string(rights.Encrypt)
 	if slices.Contains(dataKeyActions, action) && slices.Contains(p.Operations, encrypt) && p.Concerns(context, encrypt, "") {
 		names = append(names, operationName(rights.Encrypt))
 	}

@@ -123,7 +123,7 @@ func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequ
 
 // finishRewrap rechecks both halves of an item. If another key version is active by now, it rewraps the item again.
 func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
-	const action = rights.RewrapBatch
+	action := rights.RewrapBatch
 	if err := e.recheckDecrypt(c, action, w.opening, &w.opened, len(in.Ciphertext), &w.record); err != nil {
 		return EncryptResult{}, err
 	}

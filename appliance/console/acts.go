@@ -87,7 +87,7 @@ func (v *visit) offer(target string, names ...string) []link {
 	}
 	for _, a := range offered {
 		if v.may(a.needs) {
-			links = append(links, link{Text: a.label, To: a.address(target), Strong: target == "" && len(links) == 0 && a.level() == danger.Easy, Danger: a.warns()})
+			links = append(links, link{Text: a.label, To: a.address(target), Strong: target == "" && len(links) == 0 && a.level() == rights.NoConfirm, Danger: a.warns()})
 		}
 	}
 	return links
@@ -157,11 +157,11 @@ func (a *act) subject(v *visit, target string) (string, error) {
 }
 
 // level is how much care the act needs.
-func (a *act) level() danger.Level {
+func (a *act) level() rights.Confirmation {
 	if row := danger.Find(a.takes); row != nil {
 		return row.Level
 	}
-	return danger.Easy
+	return rights.NoConfirm
 }
 
 // warns reports whether the act takes something away.
@@ -171,7 +171,7 @@ func (a *act) warns() bool {
 }
 
 // asksFor reports whether people type the name of what it is about. Where it has none, the form asks for it.
-func (a *act) asksFor(name string) bool { return name != "" && a.level() >= danger.Named }
+func (a *act) asksFor(name string) bool { return name != "" && a.level() >= rights.ConfirmName }
 
 // consequences says what will happen, with its digest.
 func (a *act) consequences(v *visit, target string) (lines []string, digestOfPlan string, err error) {

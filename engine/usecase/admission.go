@@ -19,7 +19,7 @@ func NewAdmission(b *Base) *Admission { return &Admission{b} }
 // Admit charges a call to the limits of its address and subject. Use cases charge the limits of contexts. Errors are
 // fault.RateLimited.
 func (a *Admission) Admit(c *Call, action rights.Action) error {
-	if slices.Contains(mending, action) && a.base.mayMend(c) {
+	if slices.Contains(settingsActions, action) && a.base.mayMend(c) {
 		if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+" settings", mendingRate, 1, a.base.Now()); !ok {
 			return a.base.limited(c, action, "subject", retry)
 		}

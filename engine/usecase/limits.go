@@ -53,11 +53,9 @@ func newLimits() *limits {
 	}
 }
 
-// mending are the actions needed to change settings. The configured limits do not apply to them, so that a wrong limit can be fixed.
-var mending = []rights.Action{
-	rights.ReadSettings, rights.ChangeSettings, rights.ListApprovals, rights.ReadApproval, rights.DecideApproval, rights.CancelApproval,
-	rights.WhoAmI, rights.Logout,
-}
+// settingsActions are exempt from the configured limits, so that a wrong limit can be corrected. Every request is
+// compared with them, and scanning this short list is faster than a lookup in the action table.
+var settingsActions = rights.SettingsActions()
 
 // mendingRate is the limit of each user for these actions.
 var mendingRate = limit.Rate{PerSecond: 10, Burst: 50}

@@ -1,8 +1,6 @@
 package usecase
 
 import (
-	"slices"
-
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -22,9 +20,6 @@ const (
 	AddPasskey  PasskeyNeed = "add"  // the user has none yet that works here
 )
 
-// without are the actions of a session that lacks a passkey.
-var without = []rights.Action{rights.WhoAmI, rights.Logout, rights.ListPasskeys, rights.AddPasskey}
-
 // NeedsPasskey returns what a session of a user lacks. A node that takes no passkeys requires none.
 func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *directory.Session) PasskeyNeed {
 	switch {
@@ -39,7 +34,7 @@ func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *dire
 
 // requirePasskey refuses what a session may not do that lacks a passkey.
 func (b *Base) requirePasskey(s *rights.Subject, u *directory.User, action rights.Action) error {
-	if slices.Contains(without, action) {
+	if rights.AllowedBeforePasskey(action) {
 		return nil
 	}
 	view := b.Ledger.View()

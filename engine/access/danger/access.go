@@ -11,55 +11,55 @@ import (
 
 // accessActs are about applications, people and tenants.
 var accessActs = []Act{
-	{Name: "application.disable", Needs: rights.DisableApplication, Level: Shown, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Needs: rights.DisableApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return append([]Effect{
 			say("Every call of the program is refused at once, on every node, until somebody enables it again. It may use %s.",
 				several(contextsOf(a), "context", "contexts")),
 		}, f.lent(contextsOf(a)...)...)
 	})},
-	{Name: "application.delete", Needs: rights.DeleteApplication, Level: Named, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Needs: rights.DeleteApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return slices.Concat([]Effect{
 			say("Its tokens end at once, on every node, and what it may do goes with it: it may use %s. What it encrypted stays.",
 				several(contextsOf(a), "context", "contexts")),
 		}, f.lent(contextsOf(a)...), f.unreadable(a, a.Grants))
 	})},
-	{Name: "application.revoke-grant", Needs: rights.ChangeApplication, Level: Shown, plan: revokedGrant},
-	{Name: "token.rotate", Needs: rights.RotateTokens, Level: Shown, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Name: "application.revoke-grant", Needs: rights.ChangeApplication, plan: revokedGrant},
+	{Needs: rights.RotateTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return append([]Effect{say("The program needs the new tokens to go on: the ones that it has end at once, on every node.")}, f.families(a)...)
 	})},
-	{Name: "token.revoke-all", Needs: rights.RevokeTokens, Level: Named, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Needs: rights.RevokeTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return slices.Concat([]Effect{say("The program is served nothing until it gets new tokens: the ones that it has end at once, on every node.")},
 			f.lent(contextsOf(a)...), f.families(a))
 	})},
-	{Name: "incident.application", Needs: rights.ContainApplication, Level: Named},
+	{Needs: rights.ContainApplication},
 
-	{Name: "user.disable", Needs: rights.DisableUser, Level: Shown, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Needs: rights.DisableUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
 		return []Effect{f.sessions(u), say("They cannot sign in until somebody enables them again."), f.madeBy(u)}
 	})},
-	{Name: "user.delete", Needs: rights.DeleteUser, Level: Named, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Needs: rights.DeleteUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
 		return []Effect{f.sessions(u), say("They are no user any more, and only an invitation brings them back."), f.madeBy(u)}
 	})},
-	{Name: "user.sessions-end", Needs: rights.EndUserSessions, Level: Shown, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Needs: rights.EndUserSessions, plan: onUser(func(f *Facts, u *directory.User) []Effect {
 		return []Effect{f.sessions(u), say("Their open invitations, approvals and requests end too. They can sign in again.")}
 	})},
-	{Name: "user.password-reset", Needs: rights.ResetPassword, Level: Shown, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+	{Needs: rights.ResetPassword, plan: onUser(func(f *Facts, u *directory.User) []Effect {
 		return []Effect{f.sessions(u), say("Their former password is good for nothing any more.")}
 	})},
-	{Name: "user.passkeys-remove", Needs: rights.RemovePasskeys, Level: Shown, plan: onUser(func(_ *Facts, u *directory.User) []Effect {
+	{Needs: rights.RemovePasskeys, plan: onUser(func(_ *Facts, u *directory.User) []Effect {
 		return []Effect{say("They cannot sign in with %s any more, and sessions that were made so end. They can sign in in another way and add a new one.",
 			plural(len(u.Passkeys), "passkey", "passkeys"))}
 	})},
-	{Name: "passkey.remove", Needs: rights.RemovePasskey, Level: Shown, plan: func(*Facts, string) (*Plan, error) {
+	{Needs: rights.RemovePasskey, plan: func(*Facts, string) (*Plan, error) {
 		return about("the passkey", say("It does not sign you in any more, and your other sessions that were made with it end. Remove it from your device too.")), nil
 	}},
-	{Name: "incident.person", Needs: rights.ContainPerson, Level: Named},
+	{Needs: rights.ContainPerson},
 
-	{Name: "tenant.disable", Needs: rights.DisableTenant, Level: Named, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
+	{Needs: rights.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
 		return []Effect{
 			say("All its people and programs lose every right at once, on every node, until somebody enables it again. Nothing is deleted."), holds(t),
 		}
 	})},
-	{Name: "tenant.delete", Needs: rights.DeleteTenant, Level: Agreed, rule: directory.ActDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
+	{Needs: rights.DeleteTenant, rule: directory.ActDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
 		protected := uint64(0)
 		for _, v := range t.Versions() {
 			protected += f.usage(t, v.ID).Protected

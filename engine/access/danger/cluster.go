@@ -13,31 +13,31 @@ import (
 
 // clusterActs are about nodes, master keys, backups and settings.
 var clusterActs = []Act{
-	{Name: "cluster.remove", Needs: rights.RemoveMember, Level: Named, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+	{Needs: rights.RemoveMember, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
 			say("It serves nothing from then on and cannot come back: its machine can join as a new node. Its token keeps the keys until it is cleared."),
 			f.without(m.ID, true),
 		}
 	})},
-	{Name: "node.seal", Needs: rights.SealNode, Level: Named, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+	{Needs: rights.SealNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
 			say("It logs out of its token, forgets every key and serves nothing until somebody unseals it on its machine."), f.without(m.ID, false),
 		}
 	})},
-	{Name: "cluster.seal", Needs: rights.SealNode, Level: Named, plan: func(f *Facts, _ string) (*Plan, error) {
+	{Name: "cluster.seal", Needs: rights.SealNode, plan: func(f *Facts, _ string) (*Plan, error) {
 		return about("all nodes", say("Every node (%d now) logs out of its token and forgets every key. No program is served and nobody can sign in, until somebody "+
 			"runs 'cryptoserve unseal' on the machine of each node.", len(f.Nodes()))), nil
 	}},
-	{Name: "cluster.shutdown", Needs: rights.ShutdownCluster, Level: Named, plan: func(f *Facts, _ string) (*Plan, error) {
+	{Needs: rights.ShutdownCluster, plan: func(f *Facts, _ string) (*Plan, error) {
 		return about("all nodes", say("Every node (%d now) finishes its requests and exits. No application is served "+
 			"until an operator starts a quorum of nodes on their hosts.", len(f.Nodes()))), nil
 	}},
-	{Name: "node.upgrade", Needs: rights.UpgradeNode, Level: Shown, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+	{Needs: rights.UpgradeNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
 			say("It hands over the lead and answers what it has begun. Then it is gone for some seconds, and so is a page that comes from it."), f.without(m.ID, false),
 		}
 	})},
-	{Name: "cluster.transfer", Needs: rights.TransferLeadership, Level: Shown, Harmless: true, plan: func(f *Facts, id string) (*Plan, error) {
+	{Needs: rights.TransferLeadership, Harmless: true, plan: func(f *Facts, id string) (*Plan, error) {
 		name := "another node"
 		if id != "" {
 			m := f.Cluster.Member(id)
@@ -48,7 +48,7 @@ var clusterActs = []Act{
 		}
 		return about(name, say("Changes wait for a moment while the nodes agree. Encryption and decryption go on.")), nil
 	}},
-	{Name: "cluster.confirm-clock", Needs: rights.ConfirmClock, Level: Shown, plan: func(f *Facts, _ string) (*Plan, error) {
+	{Needs: rights.ConfirmClock, plan: func(f *Facts, _ string) (*Plan, error) {
 		return about("the clock",
 			moving(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm it only if that is correct.",
 				f.Now.UTC().Format(time.RFC3339)),
@@ -56,27 +56,27 @@ var clusterActs = []Act{
 				"Scheduled key and tenant deletions keep their remaining waiting time."),
 		), nil
 	}},
-	{Name: "cluster.finalise", Needs: rights.FinaliseVersion, Level: Shown, plan: func(*Facts, string) (*Plan, error) {
+	{Needs: rights.FinaliseVersion, plan: func(*Facts, string) (*Plan, error) {
 		return about("the upgrade", say("The nodes write in the new form from then on. The former program cannot read that: there is no way back.")), nil
 	}},
-	{Name: "incident.node", Needs: rights.ContainNode, Level: Named},
-	{Name: "incident.recovery", Needs: rights.ContainRecovered, Level: Named},
+	{Needs: rights.ContainNode},
+	{Needs: rights.ContainRecovered},
 
-	{Name: "cluster.master-key-rotate", Needs: rights.RotateMasterKey, Level: Shown, Harmless: true, plan: func(*Facts, string) (*Plan, error) {
+	{Needs: rights.RotateMasterKey, Harmless: true, plan: func(*Facts, string) (*Plan, error) {
 		return about("the master key", say("Every node keeps serving. New key versions use the new master key as soon as all nodes have it; the former one "+
 			"stays for what needs it.")), nil
 	}},
-	{Name: "cluster.master-key-retire", Needs: rights.RetireMasterKey, Level: Named, plan: retiredMasterKey},
-	{Name: "cluster.ca-rotate", Needs: rights.ReplaceAuthority, Level: Shown, plan: func(*Facts, string) (*Plan, error) {
+	{Needs: rights.RetireMasterKey, plan: retiredMasterKey},
+	{Needs: rights.ReplaceAuthority, plan: func(*Facts, string) (*Plan, error) {
 		return about("the CA", say("It takes two steps. The first makes a new CA: give its certificate to every program. The second has the nodes use it: "+
 			"programs that do not trust it by then refuse them.")), nil
 	}},
 
-	{Name: "audit.hold-release", Needs: rights.ReleaseAuditHold, Level: Shown, plan: func(*Facts, string) (*Plan, error) {
+	{Needs: rights.ReleaseAuditHold, plan: func(*Facts, string) (*Plan, error) {
 		return about("the hold", say("Within a minute each node removes what no other hold keeps and is past audit.keep. Nothing brings it back.")), nil
 	}},
-	{Name: "backup.restore", Needs: rights.RestoreBackup, Level: Named, plan: restoredBackup},
-	{Name: "settings.change", Needs: rights.ChangeSettings, Level: Shown, rule: directory.ActChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
+	{Needs: rights.RestoreBackup, plan: restoredBackup},
+	{Needs: rights.ChangeSettings, rule: directory.ActChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
 		return about(f.Tenant.Record().Name, say("Every node goes by the new limits and rules at once, for people and %s.", applications(f.Tenant))), nil
 	}},
 }

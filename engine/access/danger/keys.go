@@ -13,46 +13,46 @@ import (
 
 // keyActs are about contexts, keys and policies.
 var keyActs = []Act{
-	{Name: "context.rotate", Needs: rights.RotateContext, Level: Shown, Harmless: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
+	{Needs: rights.RotateContext, Harmless: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
 		return []Effect{say("A new key version protects from now on, and older ones still open what they protected. Who may use it: %s.", use)}
 	})},
-	{Name: "context.disable", Needs: rights.DisableContext, Level: Shown, plan: onContext(func(f *Facts, c *directory.Context, use string) []Effect {
+	{Needs: rights.DisableContext, plan: onContext(func(f *Facts, c *directory.Context, use string) []Effect {
 		return slices.Concat([]Effect{say("Every call in it is refused until somebody enables it again. Nothing is lost. Who may use it: %s.", use)},
 			f.lent(c.Name), f.lately(f.Tenant.ContextVersions(c.Name)))
 	})},
-	{Name: "context.delete", Needs: rights.DeleteContext, Level: Named, plan: onContext(deletedContext)},
-	{Name: "context.minimum-version", Needs: rights.SetMinimumVersion, Level: Shown, plan: onContext(func(f *Facts, c *directory.Context, _ string) []Effect {
+	{Needs: rights.DeleteContext, plan: onContext(deletedContext)},
+	{Name: "context.minimum-version", Needs: rights.SetMinimumVersion, plan: onContext(func(f *Facts, c *directory.Context, _ string) []Effect {
 		return f.closed(f.Tenant.ContextVersions(c.Name))
 	})},
-	{Name: "key.rotate", Needs: rights.RotateKey, Level: Shown, Harmless: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+	{Needs: rights.RotateKey, Harmless: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
 		return []Effect{say("A new version protects from now on. Programs that keep the public key need the new one. What older versions protected " +
 			"can still be verified and opened.")}
 	})},
-	{Name: "key.disable", Needs: rights.DisableKey, Level: Shown, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+	{Needs: rights.DisableKey, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
 		return append([]Effect{say("Every use of the key is refused until somebody enables it again. Nothing is lost. Who may use it: %s.",
 			several(f.granted(k.Context, anyGrant), "application", "applications"))}, f.lately(f.Tenant.ObjectVersions(k.Name))...)
 	})},
-	{Name: "key.minimum-version", Needs: rights.SetMinimumVersion, Level: Shown, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+	{Needs: rights.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
 		return f.closed(f.Tenant.ObjectVersions(k.Name))
 	})},
-	{Name: "key.suspend", Needs: rights.SuspendVersion, Level: Shown, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+	{Needs: rights.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return append([]Effect{say("It neither protects nor opens anything until somebody resumes it. Nothing is lost.")}, f.lentUnder(v)...)
 	})},
-	{Name: "key.deactivate", Needs: rights.DeactivateVersion, Level: Shown, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+	{Needs: rights.DeactivateVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return slices.Concat([]Effect{say("It protects nothing from now on, and still opens what it protected.")}, f.lentUnder(v), f.leavesNone(v))
 	})},
-	{Name: "key.compromise", Needs: rights.CompromiseVersion, Level: Named, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+	{Needs: rights.CompromiseVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		exempt := f.granted(v.Context, func(g directory.Grant) bool { return g.Decrypt && g.Compromised })
 		return slices.Concat([]Effect{
 			say("What it protected opens only for applications that may use compromised versions: %s. This cannot be taken back.",
 				several(exempt, "application", "applications")),
 		}, f.lentUnder(v), f.leavesNone(v))
 	})},
-	{Name: "key.destroy", Needs: rights.DestroyVersion, Level: Agreed, rule: directory.ActDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+	{Needs: rights.DestroyVersion, rule: directory.ActDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return f.destroyed(f.usage(f.Tenant, v.ID).Protected)
 	})},
-	{Name: "legacy.destroy", Needs: rights.DestroyVersion, Level: Agreed, rule: directory.ActDestroyKey, plan: destroyedLegacy},
-	{Name: "policy.delete", Needs: rights.DeletePolicy, Level: Named, plan: deletedPolicy},
+	{Name: "legacy.destroy", Needs: rights.DestroyVersion, rule: directory.ActDestroyKey, plan: destroyedLegacy},
+	{Needs: rights.DeletePolicy, plan: deletedPolicy},
 }
 
 // onContext makes a plan for a context. use names the applications that may use it.

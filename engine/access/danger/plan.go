@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/lp"
 )
@@ -15,8 +16,8 @@ import (
 type Plan struct {
 	Act     string
 	Target  string // as it was asked for
-	Name    string // what people call the target, and type from Named on
-	Level   Level
+	Name    string // what people call the target, and type from rights.ConfirmName on
+	Level   rights.Confirmation
 	Effects []Effect
 	// Approvers is how many others must agree before anything happens.
 	Approvers int

@@ -1,32 +1,23 @@
-// Package danger is the one table of the acts that take something away: how much care each needs, and what it will do, counted from the
-// records. The API serves its plans, the command line and the console show them. Nothing here changes records or checks rights.
+// Package danger computes the plans of destructive operations: what an operation will do, derived from the records.
+// The API serves the plans, and the command line and the console show them. Nothing here changes records or checks
+// permissions. Confirmation levels come from the action table of package rights.
 //
-// A file for each area has its acts, with a function that reads the records and says what will happen.
+// Each area has a file with its operations and their plan functions.
 package danger
 
 import (
+	"cmp"
 	"slices"
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/record/directory"
 )
 
-// Level says how much care an act needs.
-type Level uint8
-
-// The levels. Acts that are in no table are Easy.
-const (
-	Easy   Level = iota // one button, and undone as easily
-	Shown               // people see first what will happen
-	Named               // they also type the name of what it is about
-	Agreed              // others can be asked to agree, and until its waiting period is over it can be taken back
-)
-
 // Act is a row of the table.
 type Act struct {
-	Name  string        // that of the action in the audit log, or one of its own where an action has several acts
-	Needs rights.Action // what whoever wants it must have the right to
-	Level Level
+	Name  string              // defaults to the name of the action; set only where that is not specific enough
+	Needs rights.Action       // the action that the caller must be allowed to perform
+	Level rights.Confirmation // copied from the action table
 	// Harmless acts take nothing away: people see what will happen, and nothing warns of it.
 	Harmless bool
 	// rule is the act that the settings of a tenant can ask others to approve; empty when they cannot.
@@ -39,7 +30,14 @@ type Act struct {
 func (a *Act) Planned() bool { return a.plan != nil }
 
 // All are the acts, by area.
-var All = slices.Concat(keyActs, accessActs, clusterActs)
+var All = func() []Act {
+	all := slices.Concat(keyActs, accessActs, clusterActs)
+	for i := range all {
+		a := &all[i]
+		a.Name, a.Level = cmp.Or(a.Name, string(a.Needs)), a.Needs.Confirmation()
+	}
+	return all
+}()
 
 // Find returns an act by its name, or nil.
 func Find(name string) *Act {

@@ -8,7 +8,6 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/record/keys"
 )
 
 // SubjectKind says what a subject is. The zero kind is unknown and may do nothing.
@@ -62,59 +61,11 @@ type Subject struct {
 	Expires  time.Time
 }
 
-// need is what an application must have been granted in a context for an action.
-type need uint8
-
-const (
-	needNothing need = iota + 1 // being an application is enough: no key of the appliance is used
-	needEncrypt                 // to protect
-	needDecrypt                 // to process
-	needEither                  // to use the public half of a key, or to know of it
-	needBoth
-)
-
-// needs is the table of what applications may do. An action that is not in it is not for them.
-var needs = map[Action]need{
-	Encrypt: needEncrypt, EncryptStream: needEncrypt, EncryptBatch: needEncrypt, DataKey: needEncrypt,
-	DataKeyWrapped: needEncrypt, MessageKey: needEncrypt, Sign: needEncrypt, MAC: needEncrypt,
-	Decrypt: needDecrypt, DecryptStream: needDecrypt, DecryptBatch: needDecrypt, Decapsulate: needDecrypt, Agree: needDecrypt,
-	KeyDecrypt: needDecrypt,
-	Rewrap:     needBoth, RewrapBatch: needBoth, OpenMessageKey: needBoth,
-	Verify: needEither, VerifyMAC: needEither, Encapsulate: needEither, KeyEncrypt: needEncrypt, ReadKey: needEither,
-	VerifyToken: needNothing, ListContexts: needNothing, ListKeys: needNothing, ListAlgorithms: needNothing, ReadFIPS: needNothing, Hash: needNothing,
-	ReadOverview: needNothing, ProveAudit: needNothing, DeriveKey: needNothing, Random: needNothing, HashPassword: needNothing, VerifyPassword: needNothing,
-}
-
-// ClassOf returns what an action does with a key, keys.ClassUnknown when it uses none: an action that needs no right to
-// decrypt protects.
-func ClassOf(a Action) keys.Class {
-	switch a {
-	case Decrypt, DecryptStream, DecryptBatch, OpenMessageKey, Decapsulate, Agree, KeyDecrypt, Verify, VerifyMAC:
-		return keys.Process
-	case Encrypt, EncryptStream, EncryptBatch, DataKey, DataKeyWrapped, MessageKey, Sign, MAC, Encapsulate, KeyEncrypt, Rewrap, RewrapBatch:
-		return keys.Protect
-	default:
-		return keys.ClassUnknown
-	}
-}
-
-// KeyActions returns the actions that use a key, in order of name.
-func KeyActions() []Action {
-	var list []Action
-	for a := range needs {
-		if ClassOf(a) != keys.ClassUnknown {
-			list = append(list, a)
-		}
-	}
-	slices.Sort(list)
-	return list
-}
-
 // ApplicationMay reports whether an application may do an action on a context of its tenant: its record must grant the
 // use and its token must not exclude the context. The context is empty for an action that has none.
 func ApplicationMay(s *Subject, app *directory.Application, a Action, context string) bool {
-	n := needs[a]
-	if n == needNothing {
+	need := rows[a].who & applications
+	if need == anyApp {
 		return true
 	}
 	if s.Narrowed != nil && !slices.Contains(s.Narrowed, context) {
@@ -124,14 +75,14 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 	if !ok {
 		return false
 	}
-	switch n {
-	case needEncrypt:
+	switch need {
+	case appEncrypt:
 		return g.Encrypt
-	case needDecrypt:
+	case appDecrypt:
 		return g.Decrypt
-	case needEither:
+	case appEither:
 		return g.Encrypt || g.Decrypt
-	case needBoth:
+	case appBoth:
 		return g.Encrypt && g.Decrypt
 	default:
 		return false

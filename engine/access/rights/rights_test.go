@@ -15,13 +15,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden file of the roles")
 
-// actions are all actions that any subject can do, and some that nobody can.
-var actions = slices.Concat(Actions(directory.Owner), Actions(directory.Operator), Actions(directory.Auditor), Actions(directory.Backup), applianceActions, []Action{
-	Encrypt, Decrypt, EncryptStream, DecryptStream, EncryptBatch, DecryptBatch, Rewrap, RewrapBatch, DataKey, DataKeyWrapped,
-	MessageKey, OpenMessageKey, Sign, Verify, MAC, VerifyMAC, Encapsulate, Decapsulate, Agree, KeyEncrypt, KeyDecrypt, Hash, DeriveKey, Random,
-	HashPassword, VerifyPassword, RefreshToken, RevokeToken, Login, BeginSignIn, FinishSignIn, ListProviders, CreateDevice,
-	RedeemDevice, AskPasskey, ShowPasskey, AcceptInvitation, Request, RequestJoin, ReadJoin, CompleteJoin, ForceNew, "unknown",
-})
+// actions are all actions, and one that is not in the table.
+var actions = append(All(), "unknown")
 
 // TestRoles holds the table role x action: who may do what changes in the golden file, where a review sees it.
 func TestRoles(t *testing.T) {
@@ -200,18 +195,16 @@ func TestMayExempt(t *testing.T) {
 // TestEachActionIsAChangeOrNot: whoever looks for what has changed finds a new action, unless it is one of those that they need not see.
 func TestEachActionIsAChangeOrNot(t *testing.T) {
 	others := map[Action]bool{"unknown": true}
-	for _, a := range slices.Concat(signIns, []Action{
-		WhoAmI, ListSessions, EndSession, DecideDevice, Logout, BeginSignIn, AskPasskey, ListPasskeys, ListProviders, CreateDevice, IssueToken, RefreshToken, VerifyToken, ReadTokens,
-		ListRoles, ListAlgorithms, ReadFIPS, ReadOverview, ListContexts, ExplainContext, ListKeys, ReadKey, ListVersions, KeyUsage, ListPolicies, ReadPolicy,
-		TestPolicy, ReplayPolicy, ReadSettings, ListApplications, ReadApplication, ListApprovals, ReadApproval, CreateImport, ListImports, DropImport, ListUsers, ReadUser,
-		ListInvitations, ListTenants, ListBackups, ReadBackup, CreateBackup, RehearseBackup, ReadCluster, ListJoins, ReadDigest, ReadMasterKeys, ReadJoin,
-		SearchAudit, ProveAudit, ListAuditHolds, MergeUsage, UpdateMember, PlanAct, MoveMasterKey, Request,
+	for _, a := range slices.Concat(withTrait(signIn), []Action{
+		EndSession, DecideDevice, Logout, BeginSignIn, AskPasskey, CreateDevice, IssueToken, RefreshToken,
+		CreateImport, DropImport, CreateBackup, RehearseBackup, MergeUsage, UpdateMember, MoveMasterKey, Request,
 	}) {
 		others[a] = true
 	}
 	for _, a := range actions {
-		if !slices.Contains(changes, a) && !others[a] && !strings.HasPrefix(string(a), "crypto.") {
-			t.Errorf("%s: add it to changes in changes.go, or to the others here", a)
+		exempt := others[a] || a.Event() == EventRead || strings.HasPrefix(string(a), "crypto.")
+		if !exempt && !slices.Contains(Changes(), string(a)) {
+			t.Errorf("%s: mark it as mutating in actions.go, or add it to the others here", a)
 		}
 	}
 }

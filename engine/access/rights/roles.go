@@ -6,69 +6,31 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// What the roles add to each other.
-var (
-	// selfActions concern the user's own account; every role has them.
-	selfActions = []Action{WhoAmI, ListSessions, EndSession, ChangePassword, DecideDevice, Logout, ListPasskeys, AddPasskey, RemovePasskey, ListRoles, ListAlgorithms,
-		ReadFIPS, ReadOverview, PlanAct, ProveAudit}
-	// readActions show the records of a tenant.
-	readActions = []Action{
-		ListContexts, ExplainContext, ListKeys, ReadKey, ListVersions, KeyUsage, ListPolicies, ReadPolicy, TestPolicy, ReadSettings,
-		ListApplications, ReadApplication, ReadTokens, VerifyToken, ListApprovals, ReadApproval,
+// principalsOf returns the principals that a user with these roles acts as. An unknown role adds none.
+func principalsOf(roles ...directory.Role) (p principals) {
+	for _, r := range roles {
+		switch r {
+		case directory.Viewer:
+			p |= viewer
+		case directory.Developer:
+			p |= developer | creator
+		case directory.Admin:
+			p |= admin
+		case directory.Owner:
+			p |= owner
+		case directory.Operator:
+			p |= operator
+		case directory.Auditor:
+			p |= auditor
+		case directory.Backup:
+			p |= backup
+		}
 	}
-	// ownActions are what a developer may do with applications that they created.
-	ownActions = []Action{ChangeApplication, DisableApplication, EnableApplication, DeleteApplication, RotateTokens, RevokeTokens, ContainApplication}
-	// developActions make applications.
-	developActions = []Action{CreateApplication, RegisterApplication}
-	// clusterReadActions show the cluster itself.
-	clusterReadActions = []Action{ReadCluster, ListJoins, ReadDigest, ReadMasterKeys}
-	// manageActions change the records of a tenant.
-	manageActions = slices.Concat(developActions, ownActions, []Action{
-		CreateContext, ChangeContext, DisableContext, EnableContext, DeleteContext, RotateContext,
-		CreateKey, RotateKey, DisableKey, EnableKey, CreateImport, ListImports, DropImport, ImportKey, ImportLegacy,
-		SuspendVersion, ResumeVersion, DeactivateVersion, CompromiseVersion, DestroyVersion, CancelDestruction,
-		SetMinimumVersion, SetKeyRotation,
-		CreatePolicy, ChangePolicy, DeletePolicy,
-		ListUsers, ReadUser, CreateUser, ChangeRoles, DisableUser, EnableUser, DeleteUser, ResetPassword, EndUserSessions, RemovePasskeys,
-		ContainPerson,
-		ListInvitations, CreateInvitation, DropInvitation,
-		DecideApproval, CancelApproval, SearchAudit, ReplayPolicy,
-	})
-)
-
-// holdActions keep audit records for a case. Who runs the appliance has no part in them: the case may be about them.
-var holdActions = []Action{ListAuditHolds, SetAuditHold, ReleaseAuditHold}
-
-// roleActions is the table role x action, which appliance/docs/access.md shows. What it does not list is refused.
-var roleActions = map[directory.Role][]Action{
-	directory.Viewer:    slices.Concat(selfActions, readActions),
-	directory.Developer: slices.Concat(selfActions, readActions, developActions, ownActions),
-	directory.Admin:     slices.Concat(selfActions, readActions, manageActions),
-	directory.Owner:     slices.Concat(selfActions, readActions, manageActions, holdActions, []Action{ChangeSettings}),
-	directory.Operator: slices.Concat(selfActions, []Action{
-		ListTenants, CreateTenant, DisableTenant, EnableTenant, DeleteTenant, RestoreTenant, CancelApproval,
-		InviteMember, DropJoinInvitation, DecideJoin, RemoveMember, TransferLeadership, FinaliseVersion, SealNode, UpgradeNode, ContainNode, ContainRecovered,
-		ShutdownCluster, ConfirmClock,
-		RotateMasterKey, CancelRotation, RetireMasterKey, ReplaceAuthority,
-		RehearseBackup, RestoreBackup, SetBackupSchedule, CreateBackup,
-	}, clusterReadActions, []Action{ListBackups, SearchAudit, ListAuditHolds}),
-	directory.Auditor: slices.Concat(selfActions, readActions, []Action{ListTenants, ListUsers, ReadUser, ListInvitations, ListBackups, SearchAudit, ReplayPolicy},
-		holdActions, clusterReadActions),
-	directory.Backup: slices.Concat(selfActions, []Action{ListBackups, CreateBackup, ReadBackup}),
-}
-
-// applianceActions are the actions of the appliance itself.
-var applianceActions = []Action{
-	CreateCluster, CreateTenant, CreateContext, CreateApplication, CreateUser, IssueToken, RotateContext, RotateKey,
-	PurgeTenant, ShredVersion, MergeUsage, CreatePolicy, UpdateMember, CreateBackup, RehearseBackup, RecoverAccess,
-	SetCustodians, InviteMember,
-	MoveMasterKey, ActivateMasterKey,
+	return p
 }
 
 // UserMay reports whether one of the roles allows the action.
-func UserMay(roles []directory.Role, a Action) bool {
-	return slices.ContainsFunc(roles, func(r directory.Role) bool { return slices.Contains(roleActions[r], a) })
-}
+func UserMay(roles []directory.Role, a Action) bool { return rows[a].who&principalsOf(roles...) != 0 }
 
 // Mends reports whether one of the roles may repair the tenant or the appliance.
 func Mends(roles []directory.Role) bool {
@@ -79,9 +41,7 @@ func Mends(roles []directory.Role) bool {
 
 // OnlyOwn reports whether the roles allow the action only for records that the user created.
 func OnlyOwn(roles []directory.Role, a Action) bool {
-	return slices.Contains(ownActions, a) && UserMay(roles, a) && !slices.ContainsFunc(roles, func(r directory.Role) bool {
-		return r != directory.Developer && slices.Contains(roleActions[r], a)
-	})
+	return rows[a].who&principalsOf(roles...) == creator
 }
 
 // MayGrant reports whether a user with these roles may grant a context to an application: administrators any, developers
@@ -113,8 +73,18 @@ func MayAssign(roles []directory.Role, r directory.Role) bool {
 	}
 }
 
-// Actions returns the actions of a role, in order of their place in the table.
-func Actions(r directory.Role) []Action { return slices.Clone(roleActions[r]) }
+// listedLast holds the exceptions to table order that the released GET /api/v1/roles has.
+var listedLast = map[directory.Role][]Action{
+	directory.Auditor: {ReadCluster, ListJoins, ReadDigest, ReadMasterKeys},
+	directory.Backup:  {CreateBackup, ReadBackup},
+}
+
+// Actions returns the actions of a role, in the order in which the API lists them.
+func Actions(r directory.Role) []Action {
+	last := listedLast[r]
+	list := slices.DeleteFunc(All(), func(a Action) bool { return slices.Contains(last, a) })
+	return slices.DeleteFunc(append(list, last...), func(a Action) bool { return rows[a].who&principalsOf(r) == 0 })
+}
 
 // ApplianceMay reports whether the appliance itself may do the action.
-func ApplianceMay(a Action) bool { return slices.Contains(applianceActions, a) }
+func ApplianceMay(a Action) bool { return rows[a].who&appliance != 0 }

@@ -6,7 +6,7 @@ import (
 
 // appendECS writes a record in the Elastic Common Schema. What the schema has no field for is under cryptoserve, by its name in the log.
 func appendECS(b []byte, l *line) []byte {
-	a, _ := actOf(string(l.text(memberAction)))
+	a := eventTypeOf(string(l.text(memberAction)))
 	b = append(append(b, `{"@timestamp":`...), l.value[memberTime]...)
 	b = append(b, `,"ecs":{"version":"8.11.0"},"event":{"kind":"event","module":"cryptoserve","dataset":"cryptoserve.audit","id":"`...)
 	b = appendID(b, l)

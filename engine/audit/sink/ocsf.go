@@ -15,7 +15,7 @@ const (
 // appendOCSF writes a record in the Open Cybersecurity Schema Framework. What its class has no attribute for is under unmapped, by its name in
 // the log.
 func appendOCSF(b []byte, l *line) []byte {
-	a, _ := actOf(string(l.text(memberAction)))
+	a := eventTypeOf(string(l.text(memberAction)))
 	number := func(name string, n int64) { b = strconv.AppendInt(append(b, name...), n, 10) }
 	at, _ := time.Parse(time.RFC3339Nano, string(l.text(memberTime))) // no log has another form
 	number(`{"time":`, at.UnixMilli())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
 )
 
@@ -37,7 +38,8 @@ var activities = map[class]int{authentication: 7, entityManagement: 13, apiActiv
 // TestOCSFHasWhatItsClassRequires makes a record of each action, with everything that a record can have and with as little as possible.
 func TestOCSFHasWhatItsClassRequires(t *testing.T) {
 	l := newLog(t)
-	for _, action := range actions(t) {
+	for _, a := range rights.All() {
+		action := string(a)
 		for _, r := range []audit.Record{
 			{Action: action, Result: audit.Started},
 			{Action: action, Result: audit.Denied, Code: "denied", Cause: "right", KeyID: "key_1", Kind: "application", Source: "local"},

@@ -1,0 +1,218 @@
+package appliance_test
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/access/danger"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/record/directory"
+)
+
+// The tests in this file generate tables of the manual from the action table of package rights. They fail if a table
+// is stale, and rewrite it when run with -update-reference.
+
+// checkGeneratedTable compares the text between the markers "<!-- NAME: begin -->" and "<!-- NAME: end -->" with a
+// table. The first row is the header.
+func checkGeneratedTable(t *testing.T, page, name string, rows [][]string) {
+	t.Helper()
+	var want strings.Builder
+	for i, cells := range rows {
+		want.WriteString(strings.ReplaceAll("| "+strings.Join(cells, " | ")+" |\n", "  ", " "))
+		if i == 0 {
+			want.WriteString(strings.Repeat("|---", len(cells)) + "|\n")
+		}
+	}
+	begin, end := "<!-- "+name+": begin -->\n", "<!-- "+name+": end -->"
+	before, rest, opened := strings.Cut(readDocument(t, page), begin)
+	got, after, closed := strings.Cut(rest, end)
+	switch {
+	case !opened || !closed:
+		t.Fatalf("%s has no markers for the table %q", page, name)
+	case *updateReference:
+		if err := os.WriteFile(page, []byte(before+begin+want.String()+end+after), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	case got != want.String():
+		t.Errorf("the table %q in %s is stale; run with -update-reference. Want:\n%s", name, page, &want)
+	}
+}
+
+// codeList formats names as a comma-separated list of code spans.
+func codeList[S ~string](names []S) string {
+	spans := make([]string, len(names))
+	for i, name := range names {
+		spans[i] = "`" + string(name) + "`"
+	}
+	return strings.Join(spans, ", ")
+}
+
+// TestRoleRightsAreDocumented generates the role table of docs/access.md. Each row lists what a role adds to another.
+func TestRoleRightsAreDocumented(t *testing.T) {
+	const everyUser = "every user"
+	extends := map[directory.Role]directory.Role{
+		directory.Developer: directory.Viewer, directory.Admin: directory.Developer,
+		directory.Owner: directory.Admin, directory.Auditor: directory.Viewer,
+	}
+	common := slices.DeleteFunc(rights.All(), func(a rights.Action) bool {
+		return slices.ContainsFunc(directory.Roles, func(r directory.Role) bool {
+			return !rights.UserMay([]directory.Role{r}, a)
+		})
+	})
+	rows := [][]string{
+		{"role", "all rights of", "and", "and for applications that they made"},
+		{everyUser, "", codeList(common), ""},
+	}
+	for _, role := range directory.Roles {
+		base, inherited := everyUser, common
+		if r, ok := extends[role]; ok {
+			base, inherited = string(r), rights.Actions(r)
+		}
+		if extends[role] == directory.Developer {
+			base += ", for all applications"
+		}
+		for _, a := range inherited {
+			if roles := []directory.Role{role}; !rights.UserMay(roles, a) || rights.OnlyOwn(roles, a) {
+				t.Errorf("%s is documented to have all rights of %s, but lacks %s", role, base, a)
+			}
+		}
+		var added, own []rights.Action
+		for _, a := range rights.Actions(role) {
+			switch {
+			case rights.OnlyOwn([]directory.Role{role}, a):
+				own = append(own, a)
+			case !slices.Contains(inherited, a):
+				added = append(added, a)
+			}
+		}
+		rows = append(rows, []string{string(role), base, codeList(added), codeList(own)})
+	}
+	checkGeneratedTable(t, "docs/access.md", "roles", rows)
+}
+
+// TestConfirmationLevelsAreDocumented generates the table of destructive operations in docs/access.md.
+func TestConfirmationLevelsAreDocumented(t *testing.T) {
+	steps := []string{
+		rights.ConfirmPlan: "see what will happen",
+		rights.ConfirmName: "type the name of what it is about as well",
+		rights.ConfirmApproval: "likewise; [others can be asked to agree](#approvals), " +
+			"and a waiting period follows in which it can be taken back",
+	}
+	names := make([][]string, len(steps))
+	for _, a := range danger.All {
+		names[a.Level] = append(names[a.Level], a.Name)
+	}
+	rows := [][]string{{"level", "what people do", "acts"}}
+	for level := rights.ConfirmPlan; int(level) < len(steps); level++ {
+		rows = append(rows, []string{fmt.Sprint(level), steps[level], codeList(names[level])})
+	}
+	checkGeneratedTable(t, "docs/access.md", "confirmation levels", rows)
+}
+
+// auditGroup is a row of the action table in docs/audit.md: actions whose audit records have the same shape.
+type auditGroup struct {
+	operation string
+	patterns  string // of path.Match, separated by spaces
+	records   string
+	fields    string
+}
+
+// readGroup is the operation of the group that has all actions with rights.EventRead.
+const readGroup = "reading"
+
+var auditGroups = []auditGroup{
+	{"encrypt, decrypt", "crypto.encrypt crypto.decrypt", "1", "context, key id, algorithm, format, sizes"},
+	{"rewrap", "crypto.rewrap", "1", "the same; `resource` is the key version before"},
+	{"batches", "crypto.*-batch", "1", "sums, an item for each message, and the algorithm if all had the same"},
+	{"streams", "crypto.*-stream", "2: `started` before the first byte, the end before the last segment", "as encrypt"},
+	{"data keys", "crypto.datakey*", "1", "as encrypt"},
+	{
+		"message keys", "crypto.message-key*", "1; none for each message",
+		"as encrypt; `resource` is how many messages in which time",
+	},
+	{
+		"use of a named key", "crypto.sign crypto.verify crypto.mac* crypto.kem-* crypto.agree crypto.key-*", "1",
+		"key as `resource`, version, algorithm",
+	},
+	{
+		"hash, derivation, random, passwords", "crypto.hash crypto.kdf crypto.random crypto.password-*", "1",
+		"algorithm, sizes",
+	},
+	{"contexts, keys, imports", "context.* key.* legacy.*", "2", "context or key, version"},
+	{
+		"life of key versions (`key.shred` is by the appliance)",
+		"key.suspend key.resume key.deactivate key.compromise key.destroy key.destroy-cancel key.shred", "2",
+		"version, context, algorithm",
+	},
+	{"tenants, settings (`tenant.purge` is by the appliance)", "tenant.* settings.*", "2", "tenant"},
+	{"applications and their tokens", "application.* token.*", "2", "application"},
+	{
+		"users, sessions", "user.* passkey.* invitation.* session.* device.*", "2",
+		"user, invitation, session or passkey; a login under a name that nobody has names `unknown`",
+	},
+	{"incidents", "incident.*", "2; 1 for a plan", "application, user, node or invitation"},
+	{"policies", "policy.*", "2", "policy"},
+	{"approvals (an act that waits has its own action)", "approval.*", "2", "request"},
+	{
+		"cluster (`node.upgrade` also on the machine; `cluster.resume`, `node.unseal` and `node.pin` only there)",
+		"cluster.* node.*", "2; 1 on the machine, and on a node that another seals, stops, resumes or upgrades",
+		"node, invitation or request; a master key by its generation, one of a tenant as `3/TENANT-ID`",
+	},
+	{"holds on audit records", "audit.hold-*", "2", "hold, with its time"},
+	{"backups", "backup.*", "2", "backup"},
+	{"access recovered on the machine of a node", "access.recover", "2", "invitation"},
+	{"custodians given the keys, there or at the first run", "cluster.custodians", "2", "ceremony"},
+	{
+		"by the appliance itself (at the first run also some of the above)",
+		"cluster.create cluster.member-update cluster.master-key-move cluster.master-key-activate " +
+			"key.usage-merge audit.remove", "2", "",
+	},
+	{readGroup, "", "1", ""},
+	{"before a sign-in", "session.providers session.begin-sign-in session.begin-passkey", "1", "provider"},
+	{"a node asks whether it was let in", "cluster.join-read", "1; none while it waits", "request"},
+	{"refused before it is known", "request", "1", "source"},
+}
+
+// auditGroupOf returns the index of an action's group, or -1. An exact name takes precedence over readGroup, and that
+// over a pattern.
+func auditGroupOf(a rights.Action) int {
+	exact := slices.IndexFunc(auditGroups, func(g auditGroup) bool {
+		return slices.Contains(strings.Fields(g.patterns), string(a))
+	})
+	if exact >= 0 {
+		return exact
+	}
+	return slices.IndexFunc(auditGroups, func(g auditGroup) bool {
+		if a.Event() == rights.EventRead {
+			return g.operation == readGroup
+		}
+		return slices.ContainsFunc(strings.Fields(g.patterns), func(pattern string) bool {
+			matched, err := path.Match(pattern, string(a))
+			return err == nil && matched
+		})
+	})
+}
+
+// TestActionsAreDocumented generates the action table of docs/audit.md.
+func TestActionsAreDocumented(t *testing.T) {
+	members := make([][]rights.Action, len(auditGroups))
+	for _, a := range rights.All() {
+		i := auditGroupOf(a)
+		if i < 0 {
+			t.Fatalf("%s belongs to a new kind of resource; describe its audit records in auditGroups", a)
+		}
+		members[i] = append(members[i], a)
+	}
+	rows := [][]string{{"operation", "actions", "records", "what they name"}}
+	for i, g := range auditGroups {
+		if len(members[i]) == 0 {
+			t.Errorf("the group %q has no actions", g.operation)
+		}
+		rows = append(rows, []string{g.operation, codeList(members[i]), g.records, g.fields})
+	}
+	checkGeneratedTable(t, "docs/audit.md", "actions", rows)
+}
