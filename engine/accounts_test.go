@@ -15,12 +15,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestWhoMayChangeWhom walks roles against roles: nobody touches somebody who has a role that he may not give.
-func TestWhoMayChangeWhom(t *testing.T) {
-	w := newWorld(t)
+// TestUserManagementPermissions walks roles against roles: nobody touches somebody who has a role that he may not give.
+func TestUserManagementPermissions(t *testing.T) {
+	w := newFixture(t)
 	callers := map[directory.Role]*usecase.Call{}
 	for _, role := range directory.Roles {
-		callers[role] = w.as(role)
+		callers[role] = w.callAs(role)
 	}
 	allowed := map[directory.Role][]directory.Role{
 		directory.Admin: {directory.Viewer, directory.Developer},
@@ -50,7 +50,7 @@ func TestWhoMayChangeWhom(t *testing.T) {
 					return errorOf(w.engine.CreateUser(t.Context(), callOf(c.Subject), people.UserSpec{Name: "new " + target.Name, Roles: []directory.Role{role}}))
 				},
 				"invite": func() error {
-					return errorOf(w.engine.CreateInvitation(t.Context(), callOf(c.Subject), people.InvitationSpec{Roles: []directory.Role{role}, Hash: hashOf()}))
+					return errorOf(w.engine.CreateInvitation(t.Context(), callOf(c.Subject), people.InvitationSpec{Roles: []directory.Role{role}, Hash: randomHash()}))
 				},
 				"delete": func() error { return w.engine.DeleteUser(t.Context(), callOf(c.Subject), target.ID) },
 			}
@@ -73,9 +73,9 @@ func TestWhoMayChangeWhom(t *testing.T) {
 	}
 }
 
-// TestNobodyRaisesHimself tries each way to a role that one does not have, and the removal of the last owner.
-func TestNobodyRaisesHimself(t *testing.T) {
-	w := newWorld(t)
+// TestNoPrivilegeEscalation tries each way to a role that one does not have, and the removal of the last owner.
+func TestNoPrivilegeEscalation(t *testing.T) {
+	w := newFixture(t)
 	boss := w.account(w.tenant, "boss", directory.Owner)
 	owner := w.signedIn(boss)
 	adminUser := w.account(w.tenant, "admin", directory.Admin)
@@ -112,7 +112,7 @@ func TestNobodyRaisesHimself(t *testing.T) {
 		"a user of another tenant":      {func() error { return w.engine.DeleteUser(t.Context(), own(owner), other.ID) }, fault.NotFound},
 		"a user who does not exist":     {func() error { return w.engine.DeleteUser(t.Context(), own(owner), "user_0") }, fault.NotFound},
 		"reading one of another tenant": {func() error { return errorOf(w.engine.User(t.Context(), own(owner), other.ID)) }, fault.NotFound},
-		"an application lists users":    {func() error { return errorOf(whole(w.engine.Users)(t.Context(), w.call())) }, fault.Forbidden},
+		"an application lists users":    {func() error { return errorOf(listAll(w.engine.Users)(t.Context(), w.call())) }, fault.Forbidden},
 		"nobody asks who he is":         {func() error { return errorOf(w.engine.WhoAmI(t.Context(), callOf(nil))) }, fault.Unauthenticated},
 		"an application asks who it is": {func() error { return errorOf(w.engine.WhoAmI(t.Context(), w.call())) }, fault.Forbidden},
 		"a session of somebody else": {func() error {
@@ -139,7 +139,7 @@ func TestNobodyRaisesHimself(t *testing.T) {
 		}, fault.Malformed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			records := w.watched()
+			records := w.watchAudit()
 			if err := tt.act(); fault.Of(err) != tt.want {
 				t.Errorf("got %v, want %v", err, tt.want)
 			}
@@ -149,20 +149,20 @@ func TestNobodyRaisesHimself(t *testing.T) {
 			}
 		})
 	}
-	if u := w.userNow(boss.ID); u == nil || !u.Has(directory.Owner) || u.Status != directory.Enabled {
+	if u := w.currentUser(boss.ID); u == nil || !u.Has(directory.Owner) || u.Status != directory.Enabled {
 		t.Errorf("the owner is %+v", u)
 	}
 }
 
 func TestUsersAreListed(t *testing.T) {
-	w := newWorld(t)
-	owner := w.as(directory.Owner)
+	w := newFixture(t)
+	owner := w.callAs(directory.Owner)
 	w.account(w.newTenant("second"), "stranger", directory.Viewer)
 	u, err := w.engine.CreateUser(t.Context(), owner, people.UserSpec{Name: "zoë", Email: "z@example.org", Roles: []directory.Role{directory.Viewer}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := whole(w.engine.Users)(t.Context(), callOf(owner.Subject))
+	list, err := listAll(w.engine.Users)(t.Context(), callOf(owner.Subject))
 	if err != nil || len(list) != 2 || list[1].ID != u.ID || list[1].Email != "z@example.org" {
 		t.Errorf("listed %+v, %v", list, err)
 	}
@@ -178,42 +178,42 @@ func TestUsersAreListed(t *testing.T) {
 	if err != nil || len(all) != len(directory.Roles) || all[3].Role != directory.Owner || !slices.Equal(all[3].Actions, rights.Actions(directory.Owner)) {
 		t.Errorf("the roles are %+v, %v", all, err)
 	}
-	w.later(time.Hour)
-	newer := w.signedIn(w.userNow(owner.Subject.ID))
-	sessions, err := whole(w.engine.Sessions)(t.Context(), callOf(owner.Subject))
+	w.skipAhead(time.Hour)
+	newer := w.signedIn(w.currentUser(owner.Subject.ID))
+	sessions, err := listAll(w.engine.Sessions)(t.Context(), callOf(owner.Subject))
 	if err != nil || len(sessions) != 2 || sessions[0].Hash != newer.Subject.Session {
 		t.Errorf("the sessions are %+v, %v", sessions, err)
 	}
 	w.engine.WaitBackground()
-	w.later(8 * 24 * time.Hour)
-	if sessions, err := whole(w.engine.Sessions)(t.Context(), w.signedIn(w.userNow(owner.Subject.ID))); err != nil || len(sessions) != 1 {
+	w.skipAhead(8 * 24 * time.Hour)
+	if sessions, err := listAll(w.engine.Sessions)(t.Context(), w.signedIn(w.currentUser(owner.Subject.ID))); err != nil || len(sessions) != 1 {
 		t.Errorf("the sessions of later are %+v, %v", sessions, err)
 	}
 }
 
 // accept takes an invitation under a new name.
-func (w *world) accept(hash [32]byte, name string) (people.SessionInfo, error) {
-	return w.engine.AcceptInvitation(w.t.Context(), from("192.0.2.7"), &people.AcceptRequest{
-		Invitation: hash, Name: name, Password: []byte(goodPassword), Session: hashOf(),
+func (w *fixture) accept(hash [32]byte, name string) (people.SessionInfo, error) {
+	return w.engine.AcceptInvitation(w.t.Context(), callFrom("192.0.2.7"), &people.AcceptRequest{
+		Invitation: hash, Name: name, Password: []byte(goodPassword), Session: randomHash(),
 	})
 }
 
 func TestInvitation(t *testing.T) {
-	w := newWorld(t)
-	owner := w.as(directory.Owner)
-	hash := hashOf()
+	w := newFixture(t)
+	owner := w.callAs(directory.Owner)
+	hash := randomHash()
 	i, err := w.engine.CreateInvitation(t.Context(), owner, people.InvitationSpec{
 		Email: "bob@example.org", Roles: []directory.Role{directory.Developer}, Hash: hash,
 	})
 	if err != nil || i.ExpiresAt-i.CreatedAt != people.InvitationLifetime.Milliseconds() || i.CreatedBy != owner.Subject.ID {
 		t.Fatalf("made %+v, %v", i, err)
 	}
-	if list, err := whole(w.engine.Invitations)(t.Context(), callOf(owner.Subject)); err != nil || len(list) != 1 || list[0].ID != i.ID {
+	if list, err := listAll(w.engine.Invitations)(t.Context(), callOf(owner.Subject)); err != nil || len(list) != 1 || list[0].ID != i.ID {
 		t.Errorf("listed %+v, %v", list, err)
 	}
 	for name, err := range map[string]error{
-		"unknown code":   errorOf(w.accept(hashOf(), "bob")),
-		"short password": errorOf(w.engine.AcceptInvitation(t.Context(), from("192.0.2.7"), &people.AcceptRequest{Invitation: hash, Name: "bob", Password: []byte("short")})),
+		"unknown code":   errorOf(w.accept(randomHash(), "bob")),
+		"short password": errorOf(w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.7"), &people.AcceptRequest{Invitation: hash, Name: "bob", Password: []byte("short")})),
 		"no name":        errorOf(w.accept(hash, "")),
 		"used name":      errorOf(w.accept(hash, "a owner")),
 	} {
@@ -233,17 +233,20 @@ func TestInvitation(t *testing.T) {
 	if _, err := w.accept(hash, "carol"); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("accepted twice: %v", err)
 	}
-	if _, err := w.login(from("192.0.2.7"), "first", "bob", goodPassword); err != nil {
+	if _, err := w.login(callFrom("192.0.2.7"), "first", "bob", goodPassword); err != nil {
 		t.Errorf("the password: %v", err)
 	}
 }
 
 // TestInvitationEnds by time, by hand, and with the rights of whoever wrote it.
 func TestInvitationEnds(t *testing.T) {
-	w := newWorld(t)
-	boss := w.as(directory.Owner)
+	w := newFixture(t)
+	boss := w.callAs(directory.Owner)
 	for name, end := range map[string]func(i *directory.Invitation, by *directory.User) error{
-		"late": func(*directory.Invitation, *directory.User) error { w.later(7*24*time.Hour + time.Second); return nil },
+		"late": func(*directory.Invitation, *directory.User) error {
+			w.skipAhead(7*24*time.Hour + time.Second)
+			return nil
+		},
 		"withdrawn": func(i *directory.Invitation, _ *directory.User) error {
 			return w.engine.DropInvitation(t.Context(), boss, i.ID)
 		},
@@ -260,7 +263,7 @@ func TestInvitationEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			defer w.clock.Store(w.clock.Load())
 			by := w.account(w.tenant, "inviter "+name, directory.Owner)
-			hash := hashOf()
+			hash := randomHash()
 			i, err := w.engine.CreateInvitation(t.Context(), w.signedIn(by), people.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: hash})
 			if err != nil {
 				t.Fatal(err)
@@ -280,26 +283,26 @@ func TestInvitationEnds(t *testing.T) {
 
 // TestAdminCannotDropOwnersInvitation: what he may not give he may not take away.
 func TestAdminCannotDropOwnersInvitation(t *testing.T) {
-	w := newWorld(t)
-	i, err := w.engine.CreateInvitation(t.Context(), w.as(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: hashOf()})
+	w := newFixture(t)
+	i, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: randomHash()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.engine.DropInvitation(t.Context(), w.as(directory.Admin), i.ID); fault.Of(err) != fault.Forbidden {
+	if err := w.engine.DropInvitation(t.Context(), w.callAs(directory.Admin), i.ID); fault.Of(err) != fault.Forbidden {
 		t.Errorf("got %v", err)
 	}
 }
 
 // redeem asks how a sign-in stands.
-func (w *world) redeem(hash [32]byte) (people.SessionInfo, error) {
-	w.later(5 * time.Second)
-	return w.engine.RedeemDevice(w.t.Context(), from("192.0.2.9"), hash, hashOf())
+func (w *fixture) redeem(hash [32]byte) (people.SessionInfo, error) {
+	w.skipAhead(5 * time.Second)
+	return w.engine.RedeemDevice(w.t.Context(), callFrom("192.0.2.9"), hash, randomHash())
 }
 
-func (w *world) newDevice() (*directory.Device, [32]byte) {
+func (w *fixture) newDevice() (*directory.Device, [32]byte) {
 	w.t.Helper()
-	hash := hashOf()
-	d, err := w.engine.CreateDevice(w.t.Context(), from("192.0.2.9"), hash, "cryptoserve on laptop")
+	hash := randomHash()
+	d, err := w.engine.CreateDevice(w.t.Context(), callFrom("192.0.2.9"), hash, "cryptoserve on laptop")
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -307,7 +310,7 @@ func (w *world) newDevice() (*directory.Device, [32]byte) {
 }
 
 func TestDevice(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	c := w.signedIn(u)
 	d, hash := w.newDevice()
@@ -328,7 +331,7 @@ func TestDevice(t *testing.T) {
 	if r := w.audit.last.Load(); r.Resource != people.SessionID(hash) || r.Cause != "approved" || r.Subject != u.ID {
 		t.Errorf("recorded %+v", r)
 	}
-	w.later(2 * time.Second)
+	w.skipAhead(2 * time.Second)
 	if _, err := w.engine.DecideDevice(t.Context(), callOf(c.Subject), typed, false); fault.Of(err) != fault.NotFound {
 		t.Errorf("decided twice: %v", err)
 	}
@@ -342,19 +345,19 @@ func TestDevice(t *testing.T) {
 }
 
 func TestDeviceRefused(t *testing.T) {
-	w := newWorld(t)
-	boss := w.as(directory.Owner)
+	w := newFixture(t)
+	boss := w.callAs(directory.Owner)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	approve := func(d *directory.Device, yes bool) error {
-		w.later(2 * time.Second)
-		return errorOf(w.engine.DecideDevice(t.Context(), w.signedIn(w.userNow(u.ID)), d.UserCode, yes))
+		w.skipAhead(2 * time.Second)
+		return errorOf(w.engine.DecideDevice(t.Context(), w.signedIn(w.currentUser(u.ID)), d.UserCode, yes))
 	}
 	for name, tt := range map[string]struct {
 		act  func(d *directory.Device) error
 		want error
 	}{
 		"denied": {func(d *directory.Device) error { return approve(d, false) }, people.ErrDeviceDenied},
-		"late":   {func(*directory.Device) error { w.later(10 * time.Minute); return nil }, people.ErrDeviceExpired},
+		"late":   {func(*directory.Device) error { w.skipAhead(10 * time.Minute); return nil }, people.ErrDeviceExpired},
 		"password reset meanwhile": {func(d *directory.Device) error {
 			if err := approve(d, true); err != nil {
 				return err
@@ -363,9 +366,9 @@ func TestDeviceRefused(t *testing.T) {
 		}, people.ErrDeviceExpired},
 		"asked too often": {func(d *directory.Device) error {
 			for range 2 {
-				_, _ = w.engine.RedeemDevice(t.Context(), from("192.0.2.9"), d.Hash, hashOf())
+				_, _ = w.engine.RedeemDevice(t.Context(), callFrom("192.0.2.9"), d.Hash, randomHash())
 			}
-			w.later(-4 * time.Second) // takes back what redeem waits
+			w.skipAhead(-4 * time.Second) // takes back what redeem waits
 			return nil
 		}, people.ErrDeviceSlowDown},
 	} {
@@ -379,18 +382,18 @@ func TestDeviceRefused(t *testing.T) {
 			}
 		})
 	}
-	if _, err := w.redeem(hashOf()); err != people.ErrDeviceExpired { //nolint:errorlint // the one error itself
+	if _, err := w.redeem(randomHash()); err != people.ErrDeviceExpired { //nolint:errorlint // the one error itself
 		t.Errorf("an unknown code: %v", err)
 	}
-	if _, err := w.engine.CreateDevice(t.Context(), from("192.0.2.9"), hashOf(), "a\x1b[31mb"); fault.Of(err) != fault.Malformed {
+	if _, err := w.engine.CreateDevice(t.Context(), callFrom("192.0.2.9"), randomHash(), "a\x1b[31mb"); fault.Of(err) != fault.Malformed {
 		t.Errorf("a name that steers a terminal: %v", err)
 	}
 }
 
 // TestUserCodesCannotBeGuessed by a user, whatever address he comes from.
 func TestUserCodesCannotBeGuessed(t *testing.T) {
-	w := newWorld(t)
-	c := w.as(directory.Viewer)
+	w := newFixture(t)
+	c := w.callAs(directory.Viewer)
 	tried := 0
 	for i := range 200 {
 		call := callOf(c.Subject)
@@ -398,7 +401,7 @@ func TestUserCodesCannotBeGuessed(t *testing.T) {
 		if _, err := w.engine.Device(t.Context(), call, "BCDF-GHJK"); fault.Of(err) == fault.NotFound {
 			tried++
 		}
-		w.later(time.Second)
+		w.skipAhead(time.Second)
 	}
 	if tried > 12 {
 		t.Errorf("%d guesses in 200 s", tried)
@@ -407,22 +410,22 @@ func TestUserCodesCannotBeGuessed(t *testing.T) {
 
 // TestAccountsNeedTheSession: without the session no use case of accounts gives anything.
 func TestAccountsNeedTheSession(t *testing.T) {
-	w := newWorld(t)
-	c := w.as(directory.Owner)
+	w := newFixture(t)
+	c := w.callAs(directory.Owner)
 	id := c.Subject.ID
-	if _, err := w.ledger.Propose(t.Context(), command.EndSession{Hash: c.Subject.Session}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.EndSession{Hash: c.Subject.Session}); err != nil {
 		t.Fatal(err)
 	}
 	for name, act := range map[string]func(c *usecase.Call) error{
 		"who am I":    func(c *usecase.Call) error { return errorOf(w.engine.WhoAmI(t.Context(), c)) },
-		"sessions":    func(c *usecase.Call) error { return errorOf(whole(w.engine.Sessions)(t.Context(), c)) },
+		"sessions":    func(c *usecase.Call) error { return errorOf(listAll(w.engine.Sessions)(t.Context(), c)) },
 		"end session": func(c *usecase.Call) error { return w.engine.EndSession(t.Context(), c, "x") },
 		"logout":      func(c *usecase.Call) error { return w.engine.Logout(t.Context(), c) },
 		"password": func(c *usecase.Call) error {
 			return w.engine.ChangePassword(t.Context(), c, []byte("x"), []byte(goodPassword))
 		},
 		"roles": func(c *usecase.Call) error { return errorOf(w.engine.Roles(t.Context(), c)) },
-		"users": func(c *usecase.Call) error { return errorOf(whole(w.engine.Users)(t.Context(), c)) },
+		"users": func(c *usecase.Call) error { return errorOf(listAll(w.engine.Users)(t.Context(), c)) },
 		"user":  func(c *usecase.Call) error { return errorOf(w.engine.User(t.Context(), c, id)) },
 		"add": func(c *usecase.Call) error {
 			return errorOf(w.engine.CreateUser(t.Context(), c, people.UserSpec{Name: "x", Roles: []directory.Role{"viewer"}}))
@@ -434,7 +437,7 @@ func TestAccountsNeedTheSession(t *testing.T) {
 		"delete":       func(c *usecase.Call) error { return w.engine.DeleteUser(t.Context(), c, id) },
 		"reset":        func(c *usecase.Call) error { return w.engine.ResetPassword(t.Context(), c, id, []byte(goodPassword)) },
 		"end sessions": func(c *usecase.Call) error { return w.engine.EndUserSessions(t.Context(), c, id) },
-		"invitations":  func(c *usecase.Call) error { return errorOf(whole(w.engine.Invitations)(t.Context(), c)) },
+		"invitations":  func(c *usecase.Call) error { return errorOf(listAll(w.engine.Invitations)(t.Context(), c)) },
 		"invite": func(c *usecase.Call) error {
 			return errorOf(w.engine.CreateInvitation(t.Context(), c, people.InvitationSpec{Roles: []directory.Role{"viewer"}}))
 		},
@@ -445,12 +448,12 @@ func TestAccountsNeedTheSession(t *testing.T) {
 			return errorOf(w.engine.DecideDevice(t.Context(), callOf(nil), "BCDF-GHJK", true))
 		},
 	} {
-		records := w.watched()
-		writes := w.ledger.writes.Load()
+		records := w.watchAudit()
+		writes := w.store.writes.Load()
 		if err := act(callOf(c.Subject)); fault.Of(err) != fault.Unauthenticated {
 			t.Errorf("%s: %v", name, err)
 		}
-		if len(*records) != 1 || (*records)[0].Result != audit.Denied || w.ledger.writes.Load() != writes {
+		if len(*records) != 1 || (*records)[0].Result != audit.Denied || w.store.writes.Load() != writes {
 			t.Errorf("%s: recorded %+v", name, *records)
 		}
 	}

@@ -25,7 +25,7 @@ func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target stri
 	if err == nil {
 		if act := danger.Find(name); act != nil {
 			r.Cause = name
-			p, err = e.planned(ctx, c, rights.PlanAct, act, target, true)
+			p, err = e.computePlan(ctx, c, rights.PlanAct, act, target, true)
 		} else {
 			err = fault.BadField("act", "is not one of the acts that have a plan")
 		}
@@ -43,58 +43,58 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rights.A
 	if err != nil {
 		return err
 	}
-	if act.Needs != action {
+	if act.Action != action {
 		return fault.New(fault.Malformed, "engine.danger", "this is the plan of another act: "+act.Name)
 	}
-	p, err := e.planned(ctx, c, action, act, target, false)
+	p, err := e.computePlan(ctx, c, action, act, target, false)
 	if err == nil && p.Digest() != seen {
 		err = &danger.Changed{Plan: p}
 	}
 	return err
 }
 
-// mayPlan returns the user if they may do an action and an act to its target. Developers may do some acts to their own applications alone.
-func (e *Engine) mayPlan(c *usecase.Call, action rights.Action, act *danger.Act, target string) (*directory.User, error) {
+// authorizePlan returns the user if they may do an action and an act to its target. Developers may do some acts to their own applications alone.
+func (e *Engine) authorizePlan(c *usecase.Call, action rights.Action, act *danger.Operation, target string) (*directory.User, error) {
 	user, err := e.base.ReauthorizeUser(c, action)
 	if err != nil {
 		return nil, err
 	}
-	if user == nil || !rights.UserMay(user.Roles, act.Needs) {
+	if user == nil || !rights.UserMay(user.Roles, act.Action) {
 		return nil, usecase.ErrForbidden
 	}
-	if rights.OnlyOwn(user.Roles, act.Needs) {
+	if rights.OnlyOwn(user.Roles, act.Action) {
 		id, _, _ := strings.Cut(target, "/") // a context of the application may follow
-		if app := e.ledger.View().Tenant(user.Tenant).Application(id); app != nil && app.CreatedBy != user.ID {
-			return nil, people.ErrNotOwn
+		if app := e.store.View().Tenant(user.Tenant).Application(id); app != nil && app.CreatedBy != user.ID {
+			return nil, people.ErrNotCreator
 		}
 	}
 	return user, nil
 }
 
-// planned counts what an act does, for who may do it. Callers are looked for only where people read about them: it takes a search.
-func (e *Engine) planned(ctx context.Context, c *usecase.Call, action rights.Action, act *danger.Act, target string, callers bool) (*danger.Plan, error) {
-	user, err := e.mayPlan(c, action, act, target)
+// computePlan counts what an act does, for who may do it. Callers are looked for only where people read about them: it takes a search.
+func (e *Engine) computePlan(ctx context.Context, c *usecase.Call, action rights.Action, act *danger.Operation, target string, callers bool) (*danger.Plan, error) {
+	user, err := e.authorizePlan(c, action, act, target)
 	if err != nil {
 		return nil, err
 	}
-	view := e.ledger.View()
+	view := e.store.View()
 	tenant := view.Tenant(c.Subject.Tenant)
 	f := &danger.Facts{
-		Now: e.now(), Tenant: tenant, Cluster: view, Node: e.NodeID(), Second: e.NeedsAnotherOperator(user),
+		Now: e.now(), Tenant: tenant, Cluster: view, Node: e.NodeID(), NeedsSecondOperator: e.NeedsAnotherOperator(user),
 		Find: func(ref string) danger.Tenant {
 			if t := usecase.FindTenant(view, ref); t != nil {
 				return view.Tenant(t.ID)
 			}
 			return nil
 		},
-		Nodes: func() []directory.NodeStatus { return e.NodeStates(ctx) }, Unflushed: e.uses.unflushed,
+		Nodes: func() []directory.NodeStatus { return e.NodeStates(ctx) }, Unflushed: e.counters.unflushed,
 	}
 	if callers {
-		f.Callers = func(keyID string) []danger.Caller { return e.callers(ctx, user, tenant, keyID) }
+		f.Callers = func(keyID string) []danger.Caller { return e.recentCallers(ctx, user, tenant, keyID) }
 	}
-	p, err := act.For(f, target)
+	p, err := act.Plan(f, target)
 	if err == nil { // other nodes and the logs may have taken longer than a lease
-		_, err = e.mayPlan(c, action, act, target)
+		_, err = e.authorizePlan(c, action, act, target)
 	}
 	if err != nil {
 		return nil, err
@@ -103,20 +103,20 @@ func (e *Engine) planned(ctx context.Context, c *usecase.Call, action rights.Act
 }
 
 const (
-	// callersFor bounds the search for who used a key: people wait for the page.
-	callersFor = time.Second
-	// callsCounted is how many calls are looked at, the newest first.
-	callsCounted = auditquery.MaxLimit
-	callersSince = 30 * 24 * time.Hour
+	// callerSearchTimeout bounds the search for who used a key: people wait for the page.
+	callerSearchTimeout = time.Second
+	// callerSearchLimit is how many calls are looked at, the newest first.
+	callerSearchLimit  = auditquery.MaxLimit
+	callerSearchWindow = 30 * 24 * time.Hour
 )
 
-// callers returns the applications whose calls with a key version the audit logs have, the newest first. What a busy or long log does not
+// recentCallers returns the applications whose calls with a key version the audit logs have, the newest first. What a busy or long log does not
 // tell in time is left out.
-func (e *Engine) callers(ctx context.Context, user *directory.User, tenant usecase.TenantView, keyID string) []danger.Caller {
-	ctx, cancel := context.WithTimeout(ctx, callersFor)
+func (e *Engine) recentCallers(ctx context.Context, user *directory.User, tenant usecase.TenantView, keyID string) []danger.Caller {
+	ctx, cancel := context.WithTimeout(ctx, callerSearchTimeout)
 	defer cancel()
 	records := e.RecentRecords(ctx, user.ID, &audit.Query{
-		Tenant: user.Tenant, KeyID: keyID, Result: audit.Success.String(), From: e.now().Add(-callersSince), Limit: callsCounted,
+		Tenant: user.Tenant, KeyID: keyID, Result: audit.Success.String(), From: e.now().Add(-callerSearchWindow), Limit: callerSearchLimit,
 	})
 	var list []danger.Caller
 	for i := range records {
@@ -128,7 +128,7 @@ func (e *Engine) callers(ctx context.Context, user *directory.User, tenant useca
 		at := slices.IndexFunc(list, func(c danger.Caller) bool { return c.Name == app.Name })
 		if at < 0 {
 			last, _ := time.Parse(time.RFC3339Nano, r.Time) // the log wrote it
-			at, list = len(list), append(list, danger.Caller{Name: app.Name, Last: last, More: len(records) == callsCounted})
+			at, list = len(list), append(list, danger.Caller{Name: app.Name, Last: last, More: len(records) == callerSearchLimit})
 		}
 		list[at].Calls++
 	}

@@ -26,13 +26,13 @@ func effects(p *danger.Plan) string {
 	return strings.Join(lines, "\n")
 }
 
-// TestActPlans asks for the plan of every act. Each says something of its target, counted from what is there, and is the same when it is
+// TestActionPlans asks for the plan of every act. Each says something of its target, counted from what is there, and is the same when it is
 // asked again.
-func TestActPlans(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) {
-		hasCluster(t, c)
+func TestActionPlans(t *testing.T) {
+	w := newFixture(t, func(c *engine.Config) {
+		withCluster(t, c)
 		c.Trails = func(_ context.Context, q *audit.Query, _ string, _ map[string]uint64) []auditquery.NodeResult {
-			found, err := c.Audit.(*auditLog).Search(t.Context(), *q)
+			found, err := c.Audit.(*spyAuditLog).Search(t.Context(), *q)
 			if err != nil {
 				t.Error(err)
 			}
@@ -53,7 +53,7 @@ func TestActPlans(t *testing.T) {
 	if _, err := w.engine.CreateKey(ctx, callOf(owner.Subject), engine.KeySpec{Name: "seal", Context: "user-pii", Algorithm: "Ed25519"}); err != nil {
 		t.Fatal(err)
 	}
-	version := w.ledger.View().Tenant(w.tenant).Context("user-pii").ActiveKey
+	version := w.store.View().Tenant(w.tenant).Context("user-pii").ActiveKey
 	const used = "protected 3 messages"
 	says := map[string]struct{ target, says string }{
 		"context.rotate": {"user-pii", "1 application (" + w.app.Name + ")"}, "context.disable": {"user-pii", "just now"}, "context.delete": {"user-pii", "must be destroyed first"},
@@ -73,7 +73,7 @@ func TestActPlans(t *testing.T) {
 	outlived := []string{
 		"context.disable", "key.suspend", "key.deactivate", "key.compromise", "application.disable", "application.delete", "application.revoke-grant", "token.revoke-all",
 	}
-	(&clustered{world: w, fleet: &nodes{}, giver: &giver{}, operator: owner}).addMember(1)
+	(&clusterFixture{fixture: w, fleet: &fakeNodes{}, giver: &fakeKeyTransfer{}, operator: owner}).addMember(1)
 	for i := range danger.All {
 		a := &danger.All[i]
 		want, ok := says[a.Name]
@@ -92,10 +92,10 @@ func TestActPlans(t *testing.T) {
 			t.Errorf("%s and message keys: %s", a.Name, effects(p))
 		}
 		w.clock.Add(int64(time.Second))
-		if err := w.engine.CheckPlan(ctx, callOf(owner.Subject), a.Needs, p.Digest()); err != nil {
+		if err := w.engine.CheckPlan(ctx, callOf(owner.Subject), a.Action, p.Digest()); err != nil {
 			t.Errorf("%s is another a second later: %v", a.Name, err)
 		}
-		if _, err := w.engine.PlanAct(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rights.UserMay([]directory.Role{directory.Developer}, a.Needs) {
+		if _, err := w.engine.PlanAct(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rights.UserMay([]directory.Role{directory.Developer}, a.Action) {
 			t.Errorf("%s is told to who may not do it: %v", a.Name, err)
 		}
 	}
@@ -104,9 +104,9 @@ func TestActPlans(t *testing.T) {
 	}
 }
 
-// TestActsRefuseAnotherPlan: more use changes no plan, another application does, and so does a rule that asks others.
-func TestActsRefuseAnotherPlan(t *testing.T) {
-	a := newApps(t)
+// TestStalePlanIsRejected: more use changes no plan, another application does, and so does a rule that asks others.
+func TestStalePlanIsRejected(t *testing.T) {
+	a := newAppFixture(t)
 	ctx := t.Context()
 	plan := func() *danger.Plan {
 		p, err := a.engine.PlanAct(ctx, callOf(a.admin), "context.disable", "open")
@@ -122,7 +122,7 @@ func TestActsRefuseAnotherPlan(t *testing.T) {
 	if err := check(rights.DisableContext, seen); err != nil {
 		t.Fatal(err)
 	}
-	a.make(a.developer, people.ApplicationSpec{Name: "late", Grants: both("open")})
+	a.create(a.developer, people.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
 	err := check(rights.DisableContext, seen)
 	if changed, ok := errors.AsType[*danger.Changed](err); !ok || !errors.Is(err, fault.Conflict) || changed.Plan.Digest() != plan().Digest() {
 		t.Errorf("%v", err)
@@ -145,8 +145,8 @@ func TestActsRefuseAnotherPlan(t *testing.T) {
 
 // TestPlansOfOwnApplications: developers may disable the applications that they made, and are told nothing of what others would do to theirs.
 func TestPlansOfOwnApplications(t *testing.T) {
-	a := newApps(t)
-	others := a.make(a.admin, people.ApplicationSpec{Name: "other", Grants: both("open")})
+	a := newAppFixture(t)
+	others := a.create(a.admin, people.ApplicationSpec{Name: "other", Grants: fullGrants("open")})
 	plan := func(act, target string) error {
 		_, err := a.engine.PlanAct(t.Context(), callOf(a.developer), act, target)
 		return err

@@ -19,7 +19,7 @@ import (
 )
 
 // admitted counts how many of n calls are admitted, and checks how the others are refused.
-func (w *world) admitted(n int, call func(i int) *usecase.Call) int {
+func (w *fixture) admitted(n int, call func(i int) *usecase.Call) int {
 	w.t.Helper()
 	passed := 0
 	for i := range n {
@@ -35,16 +35,16 @@ func (w *world) admitted(n int, call func(i int) *usecase.Call) int {
 	return passed
 }
 
-// stop stands the world's clock still, so that a test knows how much time goes by.
-func (w *world) stop() { w.frozen.Store(w.now().UnixNano()) }
+// freezeClock stands the world's clock still, so that a test knows how much time goes by.
+func (w *fixture) freezeClock() { w.frozen.Store(w.now().UnixNano()) }
 
 // advance moves a clock that stands still.
-func (w *world) advance(d time.Duration) { w.frozen.Add(int64(d)) }
+func (w *fixture) advance(d time.Duration) { w.frozen.Add(int64(d)) }
 
 func TestLimitsOfAddressesAndSubjects(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	other := w.newApplication(w.tenant, "other", "user-pii")
-	w.stop()
+	w.freezeClock()
 	from := func(app *directory.Application, source string) func(int) *usecase.Call {
 		return func(int) *usecase.Call {
 			c := callOf(subject(app))
@@ -89,9 +89,9 @@ func TestLimitsOfAddressesAndSubjects(t *testing.T) {
 
 // TestLimitedCallsDoNotFillTheAuditLog: refusals of one limit are recorded once a second, with how many were not.
 func TestLimitedCallsDoNotFillTheAuditLog(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.setSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
-	w.stop()
+	w.freezeClock()
 	before := w.audit.all.Load()
 	w.admitted(1000, func(int) *usecase.Call { return w.call() })
 	if n := w.audit.all.Load() - before; n != 1 {
@@ -104,16 +104,16 @@ func TestLimitedCallsDoNotFillTheAuditLog(t *testing.T) {
 	}
 }
 
-// TestStrangersDoNotFillTheAuditLog: whoever has no credential is refused as often as he likes, and recorded in bounds.
-func TestStrangersDoNotFillTheAuditLog(t *testing.T) {
-	w := newWorld(t)
-	w.stop()
-	refusal := fault.New(fault.Unauthenticated, "test", "no")
+// TestUnauthenticatedCallsDoNotFillTheAuditLog: whoever has no credential is refused as often as he likes, and recorded in bounds.
+func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
+	w := newFixture(t)
+	w.freezeClock()
+	denial := fault.New(fault.Unauthenticated, "test", "no")
 	before := w.audit.all.Load()
 	for range 10_000 {
 		c := &usecase.Call{Source: "192.0.2.7:1"}
 		// Whoever is refused is told why, whatever others do behind the same address.
-		if err := w.engine.Refuse(t.Context(), c, rights.Encrypt, "", refusal); !errors.Is(err, fault.Unauthenticated) {
+		if err := w.engine.Refuse(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 			t.Fatal(err)
 		}
 	}
@@ -121,17 +121,17 @@ func TestStrangersDoNotFillTheAuditLog(t *testing.T) {
 		t.Errorf("%d records", n)
 	}
 	c := &usecase.Call{Source: "192.0.2.8:1"}
-	if err := w.engine.Refuse(t.Context(), c, rights.Encrypt, "", refusal); !errors.Is(err, fault.Unauthenticated) {
+	if err := w.engine.Refuse(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("another address: %v", err)
 	}
 }
 
 // TestLimitOfAContext: every use of a key in a context counts, and items of batches one by one.
 func TestLimitOfAContext(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	useCases := w.useCases(t, subject(w.app))
 	w.setSettings(func(s *directory.Settings) { s.ContextRate = directory.Rate{PerSecond: 1, Burst: 10} })
-	w.stop()
+	w.freezeClock()
 	for range 10 {
 		if _, err := w.encrypt("user-pii", "p", ""); err != nil {
 			t.Fatal(err)
@@ -158,11 +158,11 @@ func TestLimitOfAContext(t *testing.T) {
 
 // TestDecryptBudget: whoever has stolen a token decrypts no more than the budget, by no route; and encrypts as before.
 func TestDecryptBudget(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", strings.Repeat("p", 100), "").Ciphertext
 	useCases := w.useCases(t, subject(w.app))
 	w.setSettings(func(s *directory.Settings) { s.Budget = &directory.Budget{Records: 3, Seconds: 3600} })
-	w.stop()
+	w.freezeClock()
 	for i := range 5 {
 		_, err := w.decrypt("user-pii", frame, "")
 		if want := i >= 3; errors.Is(err, fault.RateLimited) != want || !want && err != nil {
@@ -202,14 +202,14 @@ func TestDecryptBudget(t *testing.T) {
 	}
 }
 
-// TestSettingsShutNobodyOutWhoMayChangeThem has settings that an older program took: a burst without a rate let so much pass, and then
+// TestRateLimitsDoNotBlockSettingsRepair has settings that an older program took: a burst without a rate let so much pass, and then
 // nothing ever.
-func TestSettingsShutNobodyOutWhoMayChangeThem(t *testing.T) {
-	w := newWorld(t)
+func TestRateLimitsDoNotBlockSettingsRepair(t *testing.T) {
+	w := newFixture(t)
 	none := directory.Rate{Burst: 1}
 	stored := w.settings(func(s *directory.Settings) { s.AddressRate, s.SubjectRate, s.ContextRate = none, none, none })
 	stored.Revision++
-	if _, err := w.ledger.Node.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: stored}); err != nil {
+	if _, err := w.store.Node.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: stored}); err != nil {
 		t.Fatal(err)
 	}
 	if n := w.admitted(50, func(int) *usecase.Call { return w.call() }); n != 50 {
@@ -223,7 +223,7 @@ func TestSettingsShutNobodyOutWhoMayChangeThem(t *testing.T) {
 	w.setSettings(func(s *directory.Settings) {
 		s.AddressRate, s.SubjectRate, s.ContextRate = directory.Rate{PerSecond: 1, Burst: 1}, directory.Rate{PerSecond: 1, Burst: 1}, directory.Rate{}
 	})
-	w.stop()
+	w.freezeClock()
 	owner := w.owner()
 	for _, action := range []rights.Action{rights.ListUsers, rights.ListUsers, rights.ReadSettings, rights.ChangeSettings, rights.ReadSettings} {
 		err := w.engine.Admit(owner, action)

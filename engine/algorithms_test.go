@@ -40,7 +40,7 @@ func writable() []algs.Row {
 
 // TestEveryContextAlgorithm encrypts and decrypts in a context of each algorithm and format, before and after a rotation.
 func TestEveryContextAlgorithm(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	var names []string
 	for _, row := range writable() {
 		for _, format := range []uint8{3, 4} {
@@ -92,7 +92,7 @@ func TestEveryContextAlgorithm(t *testing.T) {
 
 // TestAlgorithmOfARequest: a request may name another algorithm as far as the context's policy goes.
 func TestAlgorithmOfARequest(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "free", Enforcement: directory.EnforceNone})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "warned", Enforcement: directory.EnforceWarn, Allowed: []algs.Name{algs.AES256CCM}})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "strict", Allowed: []algs.Name{algs.AES256CCM, algs.AES256GCMSIV}})
@@ -160,7 +160,7 @@ func TestAlgorithmOfARequest(t *testing.T) {
 
 // TestTooLongForTheAlgorithm: CCM takes 64 KiB.
 func TestTooLongForTheAlgorithm(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "ccm", Algorithm: algs.AES256CCM})
 	w.app = w.newApplication(w.tenant, "all", "ccm")
 	w.mustEncrypt("ccm", strings.Repeat("x", 64<<10), "")
@@ -169,8 +169,8 @@ func TestTooLongForTheAlgorithm(t *testing.T) {
 	}
 }
 
-func TestContextsThatCannotBe(t *testing.T) {
-	w := newWorld(t)
+func TestInvalidContextsAreRejected(t *testing.T) {
+	w := newFixture(t)
 	for name, c := range map[string]struct {
 		spec engine.ContextSpec
 		want fault.Kind
@@ -191,13 +191,13 @@ func TestContextsThatCannotBe(t *testing.T) {
 }
 
 // owner returns a call of a user of the world's tenant who may manage keys.
-func (w *world) owner() *usecase.Call { return w.userCall(w.tenant, directory.Owner) }
+func (w *fixture) owner() *usecase.Call { return w.userCall(w.tenant, directory.Owner) }
 
-func (w *world) userCall(tenant string, role directory.Role) *usecase.Call {
+func (w *fixture) userCall(tenant string, role directory.Role) *usecase.Call {
 	w.t.Helper()
 	name := string(role) + "-" + tenant
 	var user *directory.User
-	for _, u := range w.ledger.Node.View().Tenant(tenant).Users() {
+	for _, u := range w.store.Node.View().Tenant(tenant).Users() {
 		if u.Name == name {
 			user = u
 		}

@@ -23,8 +23,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// person makes a user with roles in a tenant, with a session, and returns the subject that the session stands for.
-func (w *world) person(tenant, name string, roles ...directory.Role) *rights.Subject {
+// newUserSubject makes a user with roles in a tenant, with a session, and returns the subject that the session stands for.
+func (w *fixture) newUserSubject(tenant, name string, roles ...directory.Role) *rights.Subject {
 	w.t.Helper()
 	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(tenant), people.UserSpec{Name: name, Roles: roles})
 	if err != nil {
@@ -44,7 +44,7 @@ func (w *world) person(tenant, name string, roles ...directory.Role) *rights.Sub
 }
 
 // records collects the audit records of what run does.
-func (w *world) records(run func()) []audit.Record {
+func (w *fixture) records(run func()) []audit.Record {
 	var mu sync.Mutex
 	var list []audit.Record
 	w.audit.onAppend = func(r *audit.Record) {
@@ -57,39 +57,39 @@ func (w *world) records(run func()) []audit.Record {
 	return list
 }
 
-// apps is a world with people who make applications.
-type apps struct {
-	*world
+// appFixture is a fixture with people who make applications.
+type appFixture struct {
+	*fixture
 	owner, admin, developer, other, viewer *rights.Subject
 	foreign                                *rights.Subject // the owner of another tenant
 	mine                                   *directory.Application
 }
 
-func newApps(t *testing.T) *apps {
-	w := newWorld(t)
-	a := &apps{
-		world: w, owner: w.person(w.tenant, "ow", directory.Owner), admin: w.person(w.tenant, "ad", directory.Admin),
-		developer: w.person(w.tenant, "de", directory.Developer), other: w.person(w.tenant, "ot", directory.Developer),
-		viewer: w.person(w.tenant, "vi", directory.Viewer), foreign: w.person(w.newTenant("second"), "fo", directory.Owner),
+func newAppFixture(t *testing.T) *appFixture {
+	w := newFixture(t)
+	a := &appFixture{
+		fixture: w, owner: w.newUserSubject(w.tenant, "ow", directory.Owner), admin: w.newUserSubject(w.tenant, "ad", directory.Admin),
+		developer: w.newUserSubject(w.tenant, "de", directory.Developer), other: w.newUserSubject(w.tenant, "ot", directory.Developer),
+		viewer: w.newUserSubject(w.tenant, "vi", directory.Viewer), foreign: w.newUserSubject(w.newTenant("second"), "fo", directory.Owner),
 	}
 	w.selfService("open")
 	w.selfService("default")
-	a.mine = a.make(a.developer, people.ApplicationSpec{Name: "mine", Grants: both("open")})
+	a.mine = a.create(a.developer, people.ApplicationSpec{Name: "mine", Grants: fullGrants("open")})
 	return a
 }
 
 // selfService makes a context that developers may grant.
-func (w *world) selfService(name string) {
+func (w *fixture) selfService(name string) {
 	w.t.Helper()
 	w.newContext(w.tenant, engine.ContextSpec{Name: name})
-	c := *w.ledger.View().Tenant(w.tenant).Context(name)
+	c := *w.store.View().Tenant(w.tenant).Context(name)
 	c.SelfService, c.Revision = true, c.Revision+1
-	if _, err := w.ledger.Propose(w.t.Context(), command.ChangeContext{Context: c}); err != nil {
+	if _, err := w.store.Propose(w.t.Context(), command.ChangeContext{Context: c}); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func both(contexts ...string) []directory.Grant {
+func fullGrants(contexts ...string) []directory.Grant {
 	var list []directory.Grant
 	for _, c := range contexts {
 		list = append(list, directory.Grant{Context: c, Encrypt: true, Decrypt: true})
@@ -97,7 +97,7 @@ func both(contexts ...string) []directory.Grant {
 	return list
 }
 
-func (a *apps) make(s *rights.Subject, spec people.ApplicationSpec) *directory.Application {
+func (a *appFixture) create(s *rights.Subject, spec people.ApplicationSpec) *directory.Application {
 	a.t.Helper()
 	app, err := a.engine.CreateApplication(a.t.Context(), callOf(s), spec)
 	if err != nil {
@@ -106,9 +106,9 @@ func (a *apps) make(s *rights.Subject, spec people.ApplicationSpec) *directory.A
 	return app
 }
 
-// TestWhoMayDoWhatToApplications tries each use case as each kind of subject, and looks at the audit records.
-func TestWhoMayDoWhatToApplications(t *testing.T) {
-	a := newApps(t)
+// TestApplicationPermissions tries each use case as each kind of subject, and looks at the audit records.
+func TestApplicationPermissions(t *testing.T) {
+	a := newAppFixture(t)
 	ctx := t.Context()
 	const ok, forbidden, missing = fault.Unknown, fault.Forbidden, fault.NotFound
 	id := a.mine.ID
@@ -119,11 +119,11 @@ func TestWhoMayDoWhatToApplications(t *testing.T) {
 		// by the maker of the application, another developer, a viewer, the owner of another tenant
 		maker, developer, viewer, foreign fault.Kind
 	}{
-		{rights.ListApplications, false, func(c *usecase.Call) error { _, err := whole(a.engine.Applications)(ctx, c); return err }, ok, ok, ok, ok},
+		{rights.ListApplications, false, func(c *usecase.Call) error { _, err := listAll(a.engine.Applications)(ctx, c); return err }, ok, ok, ok, ok},
 		{rights.ReadApplication, false, func(c *usecase.Call) error { _, err := a.engine.ReadApplication(ctx, c, id); return err }, ok, ok, ok, missing},
 		{rights.ReadTokens, false, func(c *usecase.Call) error { _, err := a.engine.ApplicationTokens(ctx, c, id); return err }, ok, ok, ok, missing},
 		{rights.ChangeApplication, true, func(c *usecase.Call) error {
-			_, err := a.engine.ChangeApplication(ctx, c, id, people.ApplicationChange{Team: "t", Grants: both("open")})
+			_, err := a.engine.ChangeApplication(ctx, c, id, people.ApplicationChange{Team: "t", Grants: fullGrants("open")})
 			return err
 		}, ok, forbidden, forbidden, missing},
 		{rights.DisableApplication, true, func(c *usecase.Call) error {
@@ -185,17 +185,17 @@ func TestWhoMayDoWhatToApplications(t *testing.T) {
 			}
 		}
 	}
-	if list, err := whole(a.engine.Applications)(ctx, callOf(a.foreign)); err != nil || len(list) != 0 {
+	if list, err := listAll(a.engine.Applications)(ctx, callOf(a.foreign)); err != nil || len(list) != 0 {
 		t.Errorf("another tenant's owner lists %d applications: %v", len(list), err)
 	}
 }
 
-// TestWhoMayGrantWhat makes and changes applications with grants of each kind.
-func TestWhoMayGrantWhat(t *testing.T) {
-	a := newApps(t)
+// TestGrantPermissions makes and changes applications with grants of each kind.
+func TestGrantPermissions(t *testing.T) {
+	a := newAppFixture(t)
 	budget := &directory.Budget{Records: 1, Seconds: 60}
 	grant := func(edit func(*directory.Grant)) []directory.Grant {
-		g := both("open")
+		g := fullGrants("open")
 		edit(&g[0])
 		return g
 	}
@@ -204,17 +204,17 @@ func TestWhoMayGrantWhat(t *testing.T) {
 		grants           []directory.Grant
 		developer, admin fault.Kind
 	}{
-		{"open to developers", both("open"), fault.Unknown, fault.Unknown},
-		{"not open", both("user-pii"), fault.Forbidden, fault.Unknown},
-		{"one of two not open", both("open", "user-pii"), fault.Forbidden, fault.Unknown},
+		{"open to developers", fullGrants("open"), fault.Unknown, fault.Unknown},
+		{"not open", fullGrants("user-pii"), fault.Forbidden, fault.Unknown},
+		{"one of two not open", fullGrants("open", "user-pii"), fault.Forbidden, fault.Unknown},
 		{"compromised", grant(func(g *directory.Grant) { g.Compromised = true }), fault.Forbidden, fault.Unknown},
 		{"a budget", grant(func(g *directory.Grant) { g.Budget = budget }), fault.Forbidden, fault.Unknown},
 		{"a budget without a window", grant(func(g *directory.Grant) { g.Budget = &directory.Budget{Records: 1} }), fault.Malformed, fault.Malformed},
 		{"nothing", []directory.Grant{{Context: "open"}}, fault.Malformed, fault.Malformed},
 		{"compromised to encrypt", []directory.Grant{{Context: "open", Encrypt: true, Compromised: true}}, fault.Malformed, fault.Malformed},
-		{"what does not exist", both("nowhere"), fault.NotFound, fault.NotFound},
-		{"not a name", both("No Name"), fault.Malformed, fault.Malformed},
-		{"twice", both("open", "open"), fault.Malformed, fault.Malformed},
+		{"what does not exist", fullGrants("nowhere"), fault.NotFound, fault.NotFound},
+		{"not a name", fullGrants("No Name"), fault.Malformed, fault.Malformed},
+		{"twice", fullGrants("open", "open"), fault.Malformed, fault.Malformed},
 	} {
 		for who, by := range map[string]struct {
 			s    *rights.Subject
@@ -224,7 +224,7 @@ func TestWhoMayGrantWhat(t *testing.T) {
 			if _, err := a.engine.CreateApplication(t.Context(), callOf(by.s), spec); fault.Of(err) != by.want {
 				t.Errorf("%s makes an application with %s: %v, want %v", who, c.name, err, by.want)
 			}
-			app := a.make(by.s, people.ApplicationSpec{Name: "changed to " + c.name})
+			app := a.create(by.s, people.ApplicationSpec{Name: "changed to " + c.name})
 			_, err := a.engine.ChangeApplication(t.Context(), callOf(by.s), app.ID, people.ApplicationChange{Grants: c.grants})
 			if fault.Of(err) != by.want {
 				t.Errorf("%s changes an application to %s: %v, want %v", who, c.name, err, by.want)
@@ -258,7 +258,7 @@ func TestWhoMayGrantWhat(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
-	if err := change(a.developer, given, both("open")); !errors.Is(err, fault.Conflict) {
+	if err := change(a.developer, given, fullGrants("open")); !errors.Is(err, fault.Conflict) {
 		t.Errorf("a change of grants that were others: %v", err)
 	}
 	if err := change(a.developer, edited(func(g *directory.Grant) { g.Compromised = false }), given); err != nil {
@@ -267,7 +267,7 @@ func TestWhoMayGrantWhat(t *testing.T) {
 }
 
 func TestBadApplications(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	for name, spec := range map[string]people.ApplicationSpec{
 		"no name":                {},
 		"long name":              {Name: strings.Repeat("a", directory.ApplicationNameMax+1)},
@@ -297,7 +297,7 @@ func TestBadApplications(t *testing.T) {
 		return list
 	}
 	spec := people.ApplicationSpec{Name: "pinned", Key: people.ApplicationKey{Certificate: certificate, Proofs: proof(a.owner, "pinned")}}
-	first := a.make(a.owner, spec)
+	first := a.create(a.owner, spec)
 	if len(first.PublicKey) != 0 || len(first.SealedKey) != 0 || a.engine.ApplicationByCertificate([32]byte(certificate)) == nil {
 		t.Errorf("an application with a certificate: %d bytes of a key", len(first.PublicKey))
 	}
@@ -317,20 +317,22 @@ func TestBadApplications(t *testing.T) {
 // TestInvariant04TokensEnd takes the tokens of an application away in each way. The subject that an old token proves, whether
 // it was verified before or is now, has no right any more; a new one has.
 func TestInvariant04TokensEnd(t *testing.T) {
-	for name, end := range map[string]func(*apps) error{
-		"rotate": func(a *apps) error {
+	for name, end := range map[string]func(*appFixture) error{
+		"rotate": func(a *appFixture) error {
 			_, err := a.engine.RotateTokens(a.t.Context(), callOf(a.developer), a.mine.ID, people.ApplicationKey{})
 			return err
 		},
-		"revoke": func(a *apps) error { return a.engine.RevokeTokens(a.t.Context(), callOf(a.developer), a.mine.ID) },
-		"disable": func(a *apps) error {
+		"revoke": func(a *appFixture) error { return a.engine.RevokeTokens(a.t.Context(), callOf(a.developer), a.mine.ID) },
+		"disable": func(a *appFixture) error {
 			_, err := a.engine.SetApplicationStatus(a.t.Context(), callOf(a.developer), a.mine.ID, directory.Disabled)
 			return err
 		},
-		"delete": func(a *apps) error { return a.engine.DeleteApplication(a.t.Context(), callOf(a.developer), a.mine.ID) },
+		"delete": func(a *appFixture) error {
+			return a.engine.DeleteApplication(a.t.Context(), callOf(a.developer), a.mine.ID)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newApps(t)
+			a := newAppFixture(t)
 			at := func(ahead time.Duration) *rights.Subject {
 				s := subject(a.mine)
 				s.IssuedAt = a.now().Add(ahead).Unix()
@@ -384,11 +386,11 @@ func TestInvariant04TokensEnd(t *testing.T) {
 	}
 }
 
-// TestRevocationNeedsNoToken: it works when the HSM does not.
-func TestRevocationNeedsNoToken(t *testing.T) {
-	a := newApps(t)
+// TestRevocationWorksWithoutHSM: it works when the HSM does not.
+func TestRevocationWorksWithoutHSM(t *testing.T) {
+	a := newAppFixture(t)
 	now := time.Now()
-	a.vault.down.Store(&now)
+	a.hsm.down.Store(&now)
 	if err := a.engine.RevokeTokens(t.Context(), callOf(a.developer), a.mine.ID); err != nil {
 		t.Error(err)
 	}
@@ -399,16 +401,16 @@ func TestRevocationNeedsNoToken(t *testing.T) {
 
 // TestVerifyTokenOfTheTenant tells about the tokens of the caller's tenant that give a right now.
 func TestVerifyTokenOfTheTenant(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	good := subject(a.mine)
 	good.IssuedAt = time.Now().Unix()
 	old := *good
 	old.Credential = "appkey_0"
 	for name, c := range map[string]struct {
-		call   *usecase.Call
-		proved *rights.Subject
-		told   bool
-		want   fault.Kind
+		call      *usecase.Call
+		proved    *rights.Subject
+		committed bool
+		want      fault.Kind
 	}{
 		"by an application": {a.call(), good, true, fault.Unknown},
 		"by a viewer":       {callOf(a.viewer), good, true, fault.Unknown},
@@ -419,10 +421,10 @@ func TestVerifyTokenOfTheTenant(t *testing.T) {
 		"not good at all":   {a.call(), nil, false, fault.Unknown},
 	} {
 		app, err := a.engine.VerifyToken(t.Context(), c.call, c.proved)
-		if fault.Of(err) != c.want || (app != nil) != c.told {
+		if fault.Of(err) != c.want || (app != nil) != c.committed {
 			t.Errorf("%s: %v, %v", name, app != nil, err)
 		}
-		if r := a.audit.last.Load(); r.Action != string(rights.VerifyToken) || (r.Resource == a.mine.ID) != c.told {
+		if r := a.audit.last.Load(); r.Action != string(rights.VerifyToken) || (r.Resource == a.mine.ID) != c.committed {
 			t.Errorf("%s: recorded as %s of %q", name, r.Action, r.Resource)
 		}
 	}
@@ -430,7 +432,7 @@ func TestVerifyTokenOfTheTenant(t *testing.T) {
 
 // TestRevokeToken ends a family and a session for whoever has the token, and nothing for whoever has none.
 func TestRevokeToken(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	if err := a.engine.StartRefresh(t.Context(), a.appliance(a.tenant), a.family(a.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
 	}
@@ -441,18 +443,18 @@ func TestRevokeToken(t *testing.T) {
 		}
 		return *a.audit.last.Load()
 	}
-	writes := a.ledger.writes.Load()
-	if r := revoke(people.Revocation{Session: [32]byte{9}}); r.Cause != "unknown-token" || a.ledger.writes.Load() != writes {
-		t.Errorf("an unknown session: %+v, %d writes", r, a.ledger.writes.Load()-writes)
+	writes := a.store.writes.Load()
+	if r := revoke(people.Revocation{Session: [32]byte{9}}); r.Cause != "unknown-token" || a.store.writes.Load() != writes {
+		t.Errorf("an unknown session: %+v, %d writes", r, a.store.writes.Load()-writes)
 	}
 	revoke(people.Revocation{Tenant: a.foreign.Tenant, Family: "fam_1"})
-	if f := a.ledger.View().RefreshFamily("fam_1"); f.Revoked {
+	if f := a.store.View().RefreshFamily("fam_1"); f.Revoked {
 		t.Error("a family was revoked from another tenant")
 	}
 	if r := revoke(people.Revocation{Tenant: a.tenant, Family: "fam_1"}); r.Subject != a.app.ID || r.Tenant != a.tenant {
 		t.Errorf("recorded as %+v", r)
 	}
-	if f := a.ledger.View().RefreshFamily("fam_1"); !f.Revoked {
+	if f := a.store.View().RefreshFamily("fam_1"); !f.Revoked {
 		t.Error("the family is not revoked")
 	}
 	if r := revoke(people.Revocation{Session: a.viewer.Session}); r.Subject != a.viewer.ID {
@@ -464,9 +466,9 @@ func TestRevokeToken(t *testing.T) {
 }
 
 func TestTooManyFamilies(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	for i := range 1000 {
-		_, err := a.ledger.Propose(t.Context(), command.CreateRefresh{Family: a.family(a.mine, fmt.Sprintf("fam_%d", i), [32]byte{1})})
+		_, err := a.store.Propose(t.Context(), command.CreateRefresh{Family: a.family(a.mine, fmt.Sprintf("fam_%d", i), [32]byte{1})})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -475,7 +477,7 @@ func TestTooManyFamilies(t *testing.T) {
 	if err := a.engine.StartRefresh(t.Context(), callOf(a.developer), next); !errors.Is(err, fault.Conflict) {
 		t.Errorf("the 1001st family: %v", err)
 	}
-	if _, err := a.ledger.Propose(t.Context(), command.RevokeRefresh{Tenant: a.tenant, Family: "fam_7"}); err != nil {
+	if _, err := a.store.Propose(t.Context(), command.RevokeRefresh{Tenant: a.tenant, Family: "fam_7"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.engine.StartRefresh(t.Context(), callOf(a.developer), next); err != nil {
@@ -483,9 +485,9 @@ func TestTooManyFamilies(t *testing.T) {
 	}
 }
 
-// TestKeysAreProved: with several tenants nobody registers a key that is not theirs, and a proof is for one application of one tenant.
-func TestKeysAreProved(t *testing.T) {
-	a := newApps(t)
+// TestKeyProofOfPossession: with several tenants nobody registers a key that is not theirs, and a proof is for one application of one tenant.
+func TestKeyProofOfPossession(t *testing.T) {
+	a := newAppFixture(t)
 	public, _, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)

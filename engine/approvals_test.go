@@ -15,14 +15,14 @@ import (
 )
 
 // settings returns the present settings of the world's tenant, changed.
-func (w *world) settings(change func(*directory.Settings)) directory.Settings {
-	s := *w.ledger.Node.View().Tenant(w.tenant).Record().Of()
+func (w *fixture) settings(change func(*directory.Settings)) directory.Settings {
+	s := *w.store.Node.View().Tenant(w.tenant).Record().Of()
 	change(&s)
 	return s
 }
 
 // setSettings changes the settings of the world's tenant, which need no approval yet.
-func (w *world) setSettings(change func(*directory.Settings)) {
+func (w *fixture) setSettings(change func(*directory.Settings)) {
 	w.t.Helper()
 	waiting, err := w.engine.ChangeSettings(w.t.Context(), w.owner(), w.settings(change), "")
 	if err != nil || waiting != nil {
@@ -30,7 +30,7 @@ func (w *world) setSettings(change func(*directory.Settings)) {
 	}
 }
 
-func needs(act directory.Act, approvers uint8) func(*directory.Settings) {
+func requireApprovers(act directory.Act, approvers uint8) func(*directory.Settings) {
 	return func(s *directory.Settings) {
 		s.Approvals = append(s.Approvals, directory.ApprovalRule{Act: act, Approvers: approvers})
 		if act != directory.ActChangeSettings && s.Approvers(directory.ActChangeSettings) == 0 {
@@ -41,11 +41,11 @@ func needs(act directory.Act, approvers uint8) func(*directory.Settings) {
 
 // TestApprovals: m of n others, each once, and only then the act.
 func TestApprovals(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	first, second := w.userNamed("ann", directory.Admin), w.userNamed("bob", directory.Owner)
 	w.owner()
-	w.setSettings(needs(directory.ActChangeSettings, 2))
+	w.setSettings(requireApprovers(directory.ActChangeSettings, 2))
 
 	want := w.settings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 9, Burst: 9} })
 	asked, err := w.engine.ChangeSettings(ctx, w.owner(), want, "slow them down")
@@ -88,14 +88,14 @@ func TestApprovals(t *testing.T) {
 	}
 }
 
-// TestApprovalsThatEnd: rejected, withdrawn and expired requests carry nothing out, nor does one whose requester lost his rights.
-func TestApprovalsThatEnd(t *testing.T) {
-	w := newWorld(t)
+// TestClosedApprovalsHaveNoEffect: rejected, withdrawn and expired requests carry nothing out, nor does one whose requester lost his rights.
+func TestClosedApprovalsHaveNoEffect(t *testing.T) {
+	w := newFixture(t)
 	ctx := t.Context()
 	admin := w.userNamed("ann", directory.Admin)
 	asker := w.userNamed("bob", directory.Owner)
 	w.owner()
-	w.setSettings(needs(directory.ActChangeSettings, 1))
+	w.setSettings(requireApprovers(directory.ActChangeSettings, 1))
 	ask := func() *directory.Approval {
 		t.Helper()
 		a, err := w.engine.ChangeSettings(ctx, asker, w.settings(func(s *directory.Settings) { s.AddressRate = directory.Rate{PerSecond: 1, Burst: 1} }), "")
@@ -104,10 +104,10 @@ func TestApprovalsThatEnd(t *testing.T) {
 		}
 		return a
 	}
-	unchanged := func(why string) {
+	unchanged := func(cause string) {
 		t.Helper()
 		if w.settings(func(*directory.Settings) {}).AddressRate.PerSecond != 0 {
-			t.Errorf("%s, and it was carried out", why)
+			t.Errorf("%s, and it was carried out", cause)
 		}
 	}
 
@@ -151,10 +151,10 @@ func TestApprovalsThatEnd(t *testing.T) {
 
 // TestApprovalsMustBePossible: settings cannot ask for more approvers than there are.
 func TestApprovalsMustBePossible(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.owner()
 	w.userNamed("ann", directory.Admin)
-	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(needs(directory.ActDestroyKey, 2)), ""); !errors.Is(err, fault.Conflict) {
+	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(requireApprovers(directory.ActDestroyKey, 2)), ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("two approvers of two users: %v", err)
 	}
 	alone := func(s *directory.Settings) {
@@ -163,22 +163,22 @@ func TestApprovalsMustBePossible(t *testing.T) {
 	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(alone), ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("rules that one user can take away: %v", err)
 	}
-	w.setSettings(needs(directory.ActDestroyKey, 1))
+	w.setSettings(requireApprovers(directory.ActDestroyKey, 1))
 }
 
 // TestApproversAreOthers: no user whom the requester made up, or can be, approves.
 func TestApproversAreOthers(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	w.owner()
 	w.userNamed("ann", directory.Admin)
 	reset := w.userNamed("bob", directory.Admin)
-	w.setSettings(needs(directory.ActChangeSettings, 1))
+	w.setSettings(requireApprovers(directory.ActChangeSettings, 1))
 	a, err := w.engine.ChangeSettings(ctx, w.owner(), w.settings(func(s *directory.Settings) { s.DestroyWait = 1 }), "")
 	if err != nil || a == nil {
 		t.Fatalf("%v, %v", a, err)
 	}
-	w.later(time.Minute)
+	w.skipAhead(time.Minute)
 	late := w.userNamed("late", directory.Admin)
 	w.propose(command.SetPassword{Tenant: w.tenant, User: reset.Subject.ID, Password: "$x", By: a.Requester, Keep: reset.Subject.Session})
 	for name, c := range map[string]*usecase.Call{"made after the request": late, "whose password the requester chose": reset} {
@@ -193,7 +193,7 @@ func TestApproversAreOthers(t *testing.T) {
 
 // TestSettingsOfAnotherRevision: two owners who change the settings at once do not undo each other.
 func TestSettingsOfAnotherRevision(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	stale := w.settings(func(s *directory.Settings) { s.DestroyWait = 1 })
 	w.setSettings(func(s *directory.Settings) { s.DestroyWait = 2 })
 	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), stale, ""); !errors.Is(err, fault.Conflict) {
@@ -204,11 +204,11 @@ func TestSettingsOfAnotherRevision(t *testing.T) {
 	}
 	for name, change := range map[string]func(*directory.Settings){
 		"burst of nothing": func(s *directory.Settings) { s.AddressRate.PerSecond = 1 },
-		"unknown act":      needs("key.eat", 1),
-		"no approvers":     needs(directory.ActDestroyKey, 0),
+		"unknown act":      requireApprovers("key.eat", 1),
+		"no approvers":     requireApprovers(directory.ActDestroyKey, 0),
 		"act twice": func(s *directory.Settings) {
-			needs(directory.ActDestroyKey, 1)(s)
-			needs(directory.ActDestroyKey, 1)(s)
+			requireApprovers(directory.ActDestroyKey, 1)(s)
+			requireApprovers(directory.ActDestroyKey, 1)(s)
 		},
 		"no window":     func(s *directory.Settings) { s.Budget = &directory.Budget{Records: 1} },
 		"negative wait": func(s *directory.Settings) { s.DestroyWait = -1 },
@@ -222,15 +222,15 @@ func TestSettingsOfAnotherRevision(t *testing.T) {
 // TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile: between the look at an administrator's rights and the entry of
 // his command in the log, each way of losing them refuses it.
 func TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile(t *testing.T) {
-	for name, lose := range map[string]func(*world, *usecase.Call){
-		"role":    func(w *world, c *usecase.Call) { w.propose(setRoles(c, directory.Viewer)) },
-		"user":    func(w *world, c *usecase.Call) { w.propose(disableUser(c)) },
-		"deleted": func(w *world, c *usecase.Call) { w.propose(deleteUser(c)) },
-		"session": func(w *world, c *usecase.Call) { w.propose(endSession(c)) },
-		"tenant":  func(w *world, _ *usecase.Call) { w.propose(disableTenant(w.tenant)) },
+	for name, lose := range map[string]func(*fixture, *usecase.Call){
+		"role":    func(w *fixture, c *usecase.Call) { w.propose(setRoles(c, directory.Viewer)) },
+		"user":    func(w *fixture, c *usecase.Call) { w.propose(disableUser(c)) },
+		"deleted": func(w *fixture, c *usecase.Call) { w.propose(deleteUser(c)) },
+		"session": func(w *fixture, c *usecase.Call) { w.propose(endSession(c)) },
+		"tenant":  func(w *fixture, _ *usecase.Call) { w.propose(disableTenant(w.tenant)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			w.owner()
 			admin := w.userNamed("ann", directory.Admin)
 			before := w.rotations("user-pii")

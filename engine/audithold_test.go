@@ -17,7 +17,7 @@ import (
 func november(day int) time.Time { return time.Date(2026, 11, day, 0, 0, 0, 0, time.UTC) }
 
 // holdOn returns the name of the hold that keeps a segment with records from one day to another; empty when none does.
-func (w *world) holdOn(from, to int) string {
+func (w *fixture) holdOn(from, to int) string {
 	w.t.Helper()
 	h, err := w.engine.HoldOn(&audit.Span{From: november(from), To: november(to)})
 	if err != nil {
@@ -29,8 +29,8 @@ func (w *world) holdOn(from, to int) string {
 	return h.Name
 }
 
-func TestHoldKeepsItsTimeAlone(t *testing.T) {
-	w := newWorld(t)
+func TestHoldCoversOnlyItsPeriod(t *testing.T) {
+	w := newFixture(t)
 	auditor, ctx := w.userNamed("ann", directory.Auditor), t.Context()
 	for _, spec := range []auditquery.HoldSpec{
 		{Name: "case-1", Reason: "a court asked", From: november(5), To: november(10)},
@@ -63,8 +63,8 @@ func TestHoldKeepsItsTimeAlone(t *testing.T) {
 
 // TestNodeThatMayNotKnowHoldsRemovesNothing: a hold may have been set while the node was cut off.
 func TestNodeThatMayNotKnowHoldsRemovesNothing(t *testing.T) {
-	l := &fencedLedger{cut: never, caughtUp: never}
-	w := newWorld(t, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
+	l := &fencedStore{cut: never, caughtUp: never}
+	w := newFixture(t, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
 	if got := w.holdOn(1, 2); got != "" {
 		t.Fatalf("%s keeps them", got)
 	}
@@ -82,7 +82,7 @@ func TestNodeThatMayNotKnowHoldsRemovesNothing(t *testing.T) {
 }
 
 func TestHoldsOfOtherTenants(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	auditor, operator, owner := w.userNamed("ann", directory.Auditor), w.userNamed("ben", directory.Operator), w.userNamed("cat", directory.Owner)
 	home := w.tenant
@@ -109,8 +109,8 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 			t.Errorf("%s sees %d holds", who, n)
 		}
 	}
-	refusedAs(t, w.engine.ReleaseAuditHold(ctx, owner, held.ID), fault.NotFound, "no such hold")
-	refusedAs(t, w.engine.ReleaseAuditHold(ctx, auditor, held.Name), fault.NotFound, "no such hold") // which may be the name of another one
+	wantError(t, w.engine.ReleaseAuditHold(ctx, owner, held.ID), fault.NotFound, "no such hold")
+	wantError(t, w.engine.ReleaseAuditHold(ctx, auditor, held.Name), fault.NotFound, "no such hold") // which may be the name of another one
 	if err := w.engine.ReleaseAuditHold(ctx, operator, held.ID); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an operator releases a hold: %v", err)
 	}
@@ -120,7 +120,7 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 }
 
 func TestHoldsRefuse(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	auditor := w.userNamed("ann", directory.Auditor)
 	for says, spec := range map[string]auditquery.HoldSpec{
 		"from":                  {Name: "a", Reason: "r"},
@@ -130,9 +130,9 @@ func TestHoldsRefuse(t *testing.T) {
 		"control character":     {Name: "a", Reason: "a\nb", From: november(1)},
 	} {
 		_, err := w.engine.SetAuditHold(t.Context(), auditor, &spec)
-		refusedAs(t, err, fault.Malformed, says)
+		wantError(t, err, fault.Malformed, says)
 	}
-	before := newWorld(t, func(c *engine.Config) { c.Ledger = &madeBefore3{c.Ledger} })
+	before := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
 	_, err := before.engine.SetAuditHold(t.Context(), before.userNamed("ann", directory.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
-	refusedAs(t, err, fault.Conflict, "finalise")
+	wantError(t, err, fault.Conflict, "finalise")
 }

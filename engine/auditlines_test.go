@@ -18,8 +18,8 @@ import (
 
 // TestReadingALogLeavesOneRecord: who reads a log in a thousand calls leaves one record, which names all that was read.
 func TestReadingALogLeavesOneRecord(t *testing.T) {
-	var w *world
-	w = newWorld(t, func(c *engine.Config) {
+	var w *fixture
+	w = newFixture(t, func(c *engine.Config) {
 		c.Lines = func(ctx context.Context, node string, q audit.LinesQuery) ([]byte, bool, error) {
 			lines, err := w.audit.Lines(ctx, q)
 			return lines, node == "node_1", err
@@ -85,7 +85,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 // TestInvariant04LinesLongerThanALease: who loses the right to see the appliance while a log is read gets nothing of it.
 func TestInvariant04LinesLongerThanALease(t *testing.T) {
 	var during func()
-	w := newWorld(t, func(c *engine.Config) {
+	w := newFixture(t, func(c *engine.Config) {
 		c.Lines = func(context.Context, string, audit.LinesQuery) ([]byte, bool, error) {
 			during()
 			return []byte("secret"), true, nil

@@ -33,13 +33,13 @@ func (signedLogs) File(_ context.Context, node, path string) ([]byte, error) {
 	return []byte(node + " " + path), nil
 }
 
-// TestWhoGetsProofs: everybody who has a receipt, programs first of all. How many records there are is for those who may search them.
-func TestWhoGetsProofs(t *testing.T) {
-	w := newWorld(t)
+// TestAuditProofPermissions: everybody who has a receipt, programs first of all. How many records there are is for those who may search them.
+func TestAuditProofPermissions(t *testing.T) {
+	w := newFixture(t)
 	receipt := "node_1/1/" + strings.Repeat("0", 64)
 	callers := map[string]*usecase.Call{"application": w.call()}
 	for _, role := range directory.Roles {
-		callers[string(role)] = w.as(role)
+		callers[string(role)] = w.callAs(role)
 	}
 	searchers := []string{string(directory.Admin), string(directory.Owner), string(directory.Operator), string(directory.Auditor)}
 	for name, c := range callers {
@@ -71,10 +71,10 @@ func nodeKey(id string) *ecdsa.PrivateKey {
 	return key
 }
 
-// signs tells the cluster of the audit log of a node, as its notary does, and returns it.
-func (w *world) signs(node, origin string, at int64) directory.AuditLog {
+// registerAuditLog tells the cluster of the audit log of a node, as its notary does, and returns it.
+func (w *fixture) registerAuditLog(node, origin string, at int64) directory.AuditLog {
 	w.t.Helper()
-	l := directory.AuditLog{Node: node, Origin: checkpoint.Origin(w.ledger.View().Cluster().ID, node) + origin, Size: 1, Root: [32]byte{1}, At: at}
+	l := directory.AuditLog{Node: node, Origin: checkpoint.Origin(w.store.View().Cluster().ID, node) + origin, Size: 1, Root: [32]byte{1}, At: at}
 	_, memory, err := ed25519.GenerateKey(nil)
 	w.check(err)
 	signer, err := checkpoint.NewSigner(l.Origin, memory, nodeKey(node))
@@ -86,12 +86,12 @@ func (w *world) signs(node, origin string, at int64) directory.AuditLog {
 	witness, err := checkpoint.NewCosigner(checkpoint.Origin("bank", node)+"/witness", memory)
 	w.check(err)
 	l.Keys, l.Witness = signer.Keys(), witness.Key()
-	_, err = w.ledger.Propose(w.t.Context(), command.RecordCheckpoint{Log: l})
+	_, err = w.store.Propose(w.t.Context(), command.RecordCheckpoint{Log: l})
 	w.check(err)
 	return l
 }
 
-func (w *world) check(err error) {
+func (w *fixture) check(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
@@ -100,17 +100,17 @@ func (w *world) check(err error) {
 
 // TestAuditPolicy: the newest log of each node counts, and each active node for the cosignatures. Logs that do not grow any more can still be checked.
 func TestAuditPolicy(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	c.addMember(2)
 	c.addMember(3)
-	former := c.signs(member(1), "", 1)
-	now := c.signs(member(1), "/100", 2)
+	previousKeyID := c.registerAuditLog(member(1), "", 1)
+	now := c.registerAuditLog(member(1), "/100", 2)
 	// A policy that asks for the cosignatures of those alone that sign already would be too weak for good.
-	logs := []directory.AuditLog{now, c.signs(member(2), "", 1)}
+	logs := []directory.AuditLog{now, c.registerAuditLog(member(2), "", 1)}
 	if file, err := c.engine.AuditPolicy(t.Context(), c.call()); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("while a node has signed nothing: %v\n%s", err, file)
 	}
-	logs = append(logs, c.signs(member(3), "", 1))
+	logs = append(logs, c.registerAuditLog(member(3), "", 1))
 	look := func(group string) {
 		t.Helper()
 		file, err := c.engine.AuditPolicy(t.Context(), c.call())
@@ -118,7 +118,7 @@ func TestAuditPolicy(t *testing.T) {
 		if _, err := checkpoint.ParsePolicy(file); err != nil {
 			t.Error(err)
 		}
-		want := []string{former.Keys[0]} // that of the token stands for the newest log of its node
+		want := []string{previousKeyID.Keys[0]} // that of the token stands for the newest log of its node
 		for _, l := range logs {
 			want = append(want, l.Keys...)
 		}
@@ -132,7 +132,7 @@ func TestAuditPolicy(t *testing.T) {
 		}
 	}
 	look("group nodes 2 node-1 node-2 node-3\n")
-	_, err := c.ledger.Propose(t.Context(), command.RemoveMember{ID: member(3), At: 20})
+	_, err := c.store.Propose(t.Context(), command.RemoveMember{ID: member(3), At: 20})
 	c.check(err)
 	look("group nodes 2 node-1 node-2\n")
 }
@@ -147,8 +147,8 @@ func TestAuditPolicyOfASingleNode(t *testing.T) {
 		{nil, "quorum none\n"},
 		{[]string{key}, "witness outside-1 " + key + "\ngroup outside 1 outside-1\nquorum outside\n"},
 	} {
-		w := newWorld(t, func(config *engine.Config) { config.Witnesses = c.witnesses })
-		w.signs("node_1", "", 1)
+		w := newFixture(t, func(config *engine.Config) { config.Witnesses = c.witnesses })
+		w.registerAuditLog("node_1", "", 1)
 		if file, err := w.engine.AuditPolicy(t.Context(), w.call()); err != nil || !strings.HasSuffix(string(file), c.says) {
 			t.Errorf("with %v: %v\n%s", c.witnesses, err, file)
 		}

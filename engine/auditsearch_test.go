@@ -18,12 +18,12 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// trails stands for the audit logs of the nodes: it runs whatever a test sets.
-type trails struct {
+// fakeAuditLogs stands for the audit logs of the nodes: it runs whatever a test sets.
+type fakeAuditLogs struct {
 	search func(context.Context, *audit.Query) []auditquery.NodeResult
 }
 
-func (s *trails) use(c *engine.Config) {
+func (s *fakeAuditLogs) use(c *engine.Config) {
 	c.Trails = func(ctx context.Context, q *audit.Query, _ string, _ map[string]uint64) []auditquery.NodeResult {
 		return s.search(ctx, q)
 	}
@@ -31,8 +31,8 @@ func (s *trails) use(c *engine.Config) {
 
 // TestInvariant04SearchLongerThanALease: a search of long logs outlives the lease it began with. It answers by the rights of its end.
 func TestInvariant04SearchLongerThanALease(t *testing.T) {
-	l, s := &fencedLedger{cut: never, caughtUp: never}, &trails{}
-	w := newWorld(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
+	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
+	w := newFixture(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
 	auditor := w.userNamed("ann", directory.Auditor, directory.Admin)
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
@@ -61,8 +61,8 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 // TestInvariant04PlanLongerThanALease: what a plan is counted from can take longer than the lease that it began with. It is told by the rights
 // of its end.
 func TestInvariant04PlanLongerThanALease(t *testing.T) {
-	l, s := &fencedLedger{cut: never, caughtUp: never}, &trails{}
-	w := newWorld(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
+	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
+	w := newFixture(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
 	admin := w.userNamed("ann", directory.Admin)
 	version := w.mustEncrypt("user-pii", "secret", "").KeyID
 	plan := func() error {
@@ -93,8 +93,8 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 // TestSearchesAreBounded: a subject has one search at a time, and a node two. Who is not served learns why, and what to do. The plan of an act
 // leaves out what it would have to search for.
 func TestSearchesAreBounded(t *testing.T) {
-	s := &trails{}
-	w := newWorld(t, s.use)
+	s := &fakeAuditLogs{}
+	w := newFixture(t, s.use)
 	began, end := make(chan struct{}), make(chan struct{})
 	var searched atomic.Int32
 	s.search = func(ctx context.Context, _ *audit.Query) []auditquery.NodeResult {
@@ -152,8 +152,8 @@ func TestSearchesAreBounded(t *testing.T) {
 
 // TestReceiptOfAnotherRecord: a log that was written anew has a record under the number of a receipt. It is not that of the receipt.
 func TestReceiptOfAnotherRecord(t *testing.T) {
-	s := &trails{}
-	w := newWorld(t, s.use)
+	s := &fakeAuditLogs{}
+	w := newFixture(t, s.use)
 	down := false
 	s.search = func(ctx context.Context, q *audit.Query) []auditquery.NodeResult {
 		found, err := w.audit.Search(ctx, *q)
@@ -191,11 +191,11 @@ func TestReceiptOfAnotherRecord(t *testing.T) {
 	}
 }
 
-// TestMissed: people see what others changed since the session began that they had before this one: not their own changes, no use of keys,
+// TestChangesSinceLastSession: people see what others changed since the session began that they had before this one: not their own changes, no use of keys,
 // nothing from before, and nothing in their first session.
-func TestMissed(t *testing.T) {
-	s := &trails{}
-	w := newWorld(t, s.use)
+func TestChangesSinceLastSession(t *testing.T) {
+	s := &fakeAuditLogs{}
+	w := newFixture(t, s.use)
 	s.search = func(ctx context.Context, q *audit.Query) []auditquery.NodeResult {
 		found, err := w.audit.Search(ctx, *q)
 		if err != nil {
@@ -206,8 +206,8 @@ func TestMissed(t *testing.T) {
 	ann, ben := w.account(w.tenant, "ann", directory.Admin), w.userNamed("ben", directory.Admin)
 	signIn := func(address string) *usecase.Call {
 		t.Helper()
-		hash := hashOf()
-		if _, err := w.engine.Login(t.Context(), from(address), &people.LoginRequest{
+		hash := randomHash()
+		if _, err := w.engine.Login(t.Context(), callFrom(address), &people.LoginRequest{
 			Tenant: "first", Name: "ann", Password: []byte(goodPassword), Session: hash,
 		}); err != nil {
 			t.Fatal(err)

@@ -23,17 +23,17 @@ type plan struct {
 	tenant  usecase.TenantView
 	context *directory.Context
 	active  *keys.Version // of the key object, or of the context's own key
-	use     *use          // of active
-	// own is the context's own algorithm as the FIPS mode lets it protect; ownErr says why it does not.
-	own    suite
-	ownErr error
-	object *keys.Object // nil when the action works with the context's own key
-	// minimum closes the versions with lower numbers; compromised lets the subject process with compromised ones.
-	minimum     uint32
-	compromised bool
-	budget      limit.Allowance // of what the subject decrypts
-	// toProtect and toProcess are the policies that the action must meet; nil when there are none.
-	toProtect, toProcess *conditions
+	counter *usageCounter // of active
+	// defaultSuite is the context's own algorithm as the FIPS mode lets it protect; defaultSuiteErr says why it does not.
+	defaultSuite    suite
+	defaultSuiteErr error
+	namedKey        *keys.Object // nil when the action works with the context's own key
+	// minVersion closes the versions with lower numbers; allowCompromised lets the subject process with compromised ones.
+	minVersion       uint32
+	allowCompromised bool
+	budget           limit.Allowance // of what the subject decrypts
+	// protectPolicies and processPolicies are the policies that the action must meet; nil when there are none.
+	protectPolicies, processPolicies *policySet
 	// dek is the data key of active that the last call used, without a reference: it cannot be acquired once it was dropped. Nil means to
 	// search the cache.
 	dek atomic.Pointer[cachedKey[secret.Bytes]]
@@ -47,7 +47,7 @@ type planKey struct {
 	subject *rights.Subject
 	action  rights.Action
 	context string
-	object  string
+	keyName string
 }
 
 var errContextName = &fault.Error{
@@ -60,7 +60,7 @@ func (e *Engine) authorize(c *usecase.Call, action rights.Action, context string
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
-	lease := e.ledger.Lease() // before the records
+	lease := e.store.Lease() // before the records
 	p, err := e.planFor(c, action, context)
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }
@@ -71,7 +71,7 @@ func (e *Engine) planFor(c *usecase.Call, action rights.Action, context string) 
 	if p := e.cachedPlan(key, epoch); p != nil {
 		return p, nil
 	}
-	p, err := e.compile(c.Subject, action, context, epoch)
+	p, err := e.compilePlan(c.Subject, action, context, epoch)
 	if err != nil {
 		return nil, err
 	}
@@ -82,25 +82,25 @@ func (e *Engine) planFor(c *usecase.Call, action rights.Action, context string) 
 
 // cachedPlan returns the plan for a key if there is one of this epoch, or nil.
 func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
-	if p := e.warm.find(k, epoch); p != nil {
+	if p := e.hotPlans.get(k, epoch); p != nil {
 		return p
 	}
-	if len(k.context) > directory.ContextNameMax || len(k.object) > keys.NameMax {
+	if len(k.context) > directory.ContextNameMax || len(k.keyName) > keys.NameMax {
 		return nil
 	}
 	if p, ok := e.plans.GetIfPresent(k); ok && p.epoch == epoch {
-		e.warm.keep(p)
+		e.hotPlans.put(p)
 		return p
 	}
 	return nil
 }
 
-// compile makes a plan from the records. They are read after the epoch, so they are at least as new.
-func (e *Engine) compile(s *rights.Subject, action rights.Action, name string, epoch uint64) (*plan, error) {
+// compilePlan makes a plan from the records. They are read after the epoch, so they are at least as new.
+func (e *Engine) compilePlan(s *rights.Subject, action rights.Action, name string, epoch uint64) (*plan, error) {
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
 	}
-	view := e.ledger.View()
+	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
 	app, err := usecase.CurrentApplication(view, tenant, s)
 	if err != nil {
@@ -119,11 +119,11 @@ func (e *Engine) compile(s *rights.Subject, action rights.Action, name string, e
 	}
 	grant, _ := app.Grant(name)
 	p := &plan{
-		epoch: epoch, tenant: tenant, context: context, active: active, use: e.uses.of(active), minimum: context.MinimumVersion,
-		compromised: grant.Compromised, budget: usecase.BudgetOf(tenant.Record(), grant),
+		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active), minVersion: context.MinimumVersion,
+		allowCompromised: grant.Compromised, budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
-	p.own, p.ownErr = e.ownSuite(context)
-	e.setPolicies(p, app, action, epoch)
+	p.defaultSuite, p.defaultSuiteErr = e.defaultSuite(context)
+	e.attachPolicies(p, app, action, epoch)
 	return p, nil
 }
 
@@ -138,7 +138,7 @@ func (e *Engine) authorizeKey(c *usecase.Call, action rights.Action, name string
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
-	lease := e.ledger.Lease() // before the records
+	lease := e.store.Lease() // before the records
 	p, err := e.keyPlanFor(c, action, name)
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }
@@ -149,7 +149,7 @@ func (e *Engine) keyPlanFor(c *usecase.Call, action rights.Action, name string) 
 	if p := e.cachedPlan(key, epoch); p != nil {
 		return p, nil
 	}
-	p, err := e.compileKey(c.Subject, action, name, epoch)
+	p, err := e.compileKeyPlan(c.Subject, action, name, epoch)
 	if err != nil {
 		return nil, err
 	}
@@ -158,11 +158,11 @@ func (e *Engine) keyPlanFor(c *usecase.Call, action rights.Action, name string) 
 	return p, nil
 }
 
-func (e *Engine) compileKey(s *rights.Subject, action rights.Action, name string, epoch uint64) (*plan, error) {
+func (e *Engine) compileKeyPlan(s *rights.Subject, action rights.Action, name string, epoch uint64) (*plan, error) {
 	if !keys.ValidName(name) {
 		return nil, errKeyName
 	}
-	view := e.ledger.View()
+	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
 	app, err := usecase.CurrentApplication(view, tenant, s)
 	if err != nil {
@@ -185,10 +185,10 @@ func (e *Engine) compileKey(s *rights.Subject, action rights.Action, name string
 	}
 	grant, _ := app.Grant(context.Name)
 	p := &plan{
-		epoch: epoch, tenant: tenant, context: context, active: active, use: e.uses.of(active), object: object,
-		minimum:     object.MinimumVersion,
-		compromised: grant.Compromised, budget: usecase.BudgetOf(tenant.Record(), grant),
+		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active), namedKey: object,
+		minVersion:       object.MinimumVersion,
+		allowCompromised: grant.Compromised, budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
-	e.setPolicies(p, app, action, epoch)
+	e.attachPolicies(p, app, action, epoch)
 	return p, nil
 }

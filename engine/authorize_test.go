@@ -15,7 +15,7 @@ import (
 )
 
 // user makes a user of the world's tenant with a session, and returns the subject that the session stands for.
-func (w *world) user(role directory.Role) *rights.Subject {
+func (w *fixture) user(role directory.Role) *rights.Subject {
 	w.t.Helper()
 	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), people.UserSpec{Name: string(role), Roles: []directory.Role{role}})
 	if err != nil {
@@ -36,7 +36,7 @@ func (w *world) user(role directory.Role) *rights.Subject {
 }
 
 // family starts a family of refresh tokens for an application, the first with the given hash.
-func (w *world) family(app *directory.Application, id string, hash [32]byte) directory.RefreshFamily {
+func (w *fixture) family(app *directory.Application, id string, hash [32]byte) directory.RefreshFamily {
 	return directory.RefreshFamily{
 		ID: id, Tenant: app.Tenant, Application: app.ID, Hash: hash,
 		CreatedAt: time.Now().UnixMilli(), ExpiresAt: time.Now().Add(time.Hour).UnixMilli(),
@@ -46,7 +46,7 @@ func (w *world) family(app *directory.Application, id string, hash [32]byte) dir
 // operations carries out use cases with subjects and buffers that stay the same, so that what the engine remembers of one
 // run is there in the next.
 type operations struct {
-	*world
+	*fixture
 	application *rights.Subject
 	owner       *rights.Subject
 	frame       []byte
@@ -54,8 +54,8 @@ type operations struct {
 	dst         []byte
 }
 
-func newOperations(w *world) *operations {
-	o := &operations{world: w, application: subject(w.app), owner: w.user(directory.Owner), dst: make([]byte, 0, 64)}
+func newOperations(w *fixture) *operations {
+	o := &operations{fixture: w, application: subject(w.app), owner: w.user(directory.Owner), dst: make([]byte, 0, 64)}
 	o.frame = w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	if err := w.engine.StartRefresh(w.t.Context(), w.appliance(w.tenant), w.family(w.app, "fam_1", [32]byte{1})); err != nil {
 		w.t.Fatal(err)
@@ -85,7 +85,7 @@ func (o *operations) decryptOnce(t *testing.T) error {
 
 func (o *operations) contextsOf(s *rights.Subject) func(t *testing.T) error {
 	return func(t *testing.T) error {
-		list, err := whole(o.engine.Contexts)(t.Context(), callOf(s))
+		list, err := listAll(o.engine.Contexts)(t.Context(), callOf(s))
 		if (err == nil) != (len(list) > 0) {
 			t.Errorf("%d contexts with %v", len(list), err)
 		}
@@ -123,23 +123,23 @@ func (o *operations) signerOnce(t *testing.T) error {
 // TestInvariant04EveryRightLost takes each right away, before each use case looks at the records and between its early look
 // and the one after its work. A use case that the right is not for must still be allowed.
 func TestInvariant04EveryRightLost(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	o := newOperations(w)
 	const gone, forbidden = fault.Unauthenticated, fault.Forbidden
 	useCases := []struct {
 		name    string
 		run     func(*testing.T) error
-		moments []moment
+		moments []editTrigger
 	}{
-		{"encrypt", o.encryptOnce, []moment{early, late}},
-		{"decrypt", o.decryptOnce, []moment{early, late}},
+		{"encrypt", o.encryptOnce, []editTrigger{early, late}},
+		{"decrypt", o.decryptOnce, []editTrigger{early, late}},
 		// The work of the others is done before or by what they look at, so there is one look.
-		{"contexts of an application", o.contextsOf(o.application), []moment{early}},
-		{"contexts of a user", o.contextsOf(o.owner), []moment{early}},
-		{"rotate", o.rotateOnce, []moment{early}},
-		{"refresh", o.refreshOnce, []moment{early}},
-		{"session", o.sessionOnce, []moment{early}},
-		{"signer", o.signerOnce, []moment{early}},
+		{"contexts of an application", o.contextsOf(o.application), []editTrigger{early}},
+		{"contexts of a user", o.contextsOf(o.owner), []editTrigger{early}},
+		{"rotate", o.rotateOnce, []editTrigger{early}},
+		{"refresh", o.refreshOnce, []editTrigger{early}},
+		{"session", o.sessionOnce, []editTrigger{early}},
+		{"signer", o.signerOnce, []editTrigger{early}},
 	}
 	table := []struct {
 		name  string
@@ -224,7 +224,7 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 					if err := u.run(t); err != nil {
 						t.Fatalf("before: %v", err)
 					}
-					l.shift(&right.edits, when)
+					l.applyEdits(&right.edits, when)
 					err := u.run(t)
 					l.restore()
 					if want := right.want[u.name]; fault.Of(err) != want {
@@ -238,7 +238,7 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 
 // TestInvariant05KeyStates puts the key version into each state, before an operation and during its work.
 func TestInvariant05KeyStates(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	o := newOperations(w)
 	tests := []struct {
 		state            keys.State
@@ -253,14 +253,14 @@ func TestInvariant05KeyStates(t *testing.T) {
 		{keys.StateUnknown, fault.KeyState, fault.DecryptFailed},
 	}
 	for _, tt := range tests {
-		for _, when := range []moment{early, late} {
+		for _, when := range []editTrigger{early, late} {
 			t.Run(tt.state.String()+"/"+string(when), func(t *testing.T) {
 				change := edits{version: func(v *keys.Version) { v.State = tt.state }}
 				run := func(operation func(*testing.T) error, want fault.Kind) {
 					if err := operation(t); err != nil {
 						t.Fatalf("before: %v", err)
 					}
-					l.shift(&change, when)
+					l.applyEdits(&change, when)
 					err := operation(t)
 					l.restore()
 					if fault.Of(err) != want {

@@ -33,7 +33,7 @@ import (
 
 // archive is a node's state, as the appliance gives it to the engine.
 type archive struct {
-	ledger *ledger
+	ledger *spyStore
 	// onTake, if set, runs before the state is taken.
 	onTake func() error
 	// problems are what the backups that are read have.
@@ -60,28 +60,30 @@ func (a *archive) Take() (*fleet.StateBackup, error) {
 
 func (a *archive) Read(r io.Reader) (fleet.BackedState, error) {
 	s, err := state.ReadBackup(r, nil)
-	return &backed{a.ledger, s, a.problems, a.otherKeys}, err
+	return &backupState{a.ledger, s, a.problems, a.otherKeys}, err
 }
 
-type backed struct {
-	ledger *ledger
+type backupState struct {
+	ledger *spyStore
 	state  *state.Backup
 	// problems are reported besides those that the state has.
 	problems  []string
 	otherKeys func(*directory.MasterKey)
 }
 
-func (b *backed) Report() fleet.StateReport {
+func (b *backupState) Report() fleet.StateReport {
 	f := b.state.Report()
 	return fleet.StateReport{
 		Cluster: f.Cluster, Index: f.Index, Term: f.Term, Digest: f.Digest, Records: f.Records,
 		Problems: append(f.Problems, b.problems...), Found: f.Found + len(b.problems),
 	}
 }
-func (b *backed) Losses() (names []string, count int) { return b.state.Losses(b.ledger.Node.View()) }
-func (b *backed) Cluster() *directory.Cluster         { return b.state.View().Cluster() }
-func (b *backed) KeyInventory() keys.Inventory        { return b.state.View().KeyInventory() }
-func (b *backed) MasterKeys() []*directory.MasterKey {
+func (b *backupState) Losses() (names []string, count int) {
+	return b.state.Losses(b.ledger.Node.View())
+}
+func (b *backupState) Cluster() *directory.Cluster  { return b.state.View().Cluster() }
+func (b *backupState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
+func (b *backupState) MasterKeys() []*directory.MasterKey {
 	list := b.state.View().MasterKeys()
 	for i, m := range list {
 		if other := *m; b.otherKeys != nil {
@@ -91,20 +93,20 @@ func (b *backed) MasterKeys() []*directory.MasterKey {
 	}
 	return list
 }
-func (b *backed) Dependents(m *directory.MasterKey) (string, []string) {
+func (b *backupState) Dependents(m *directory.MasterKey) (string, []string) {
 	return m.Tenant, b.state.View().KeysUnder(m.Generation)
 }
 
-func (b *backed) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
+func (b *backupState) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
 	return b.state.View().MasterNeeds(at)
 }
-func (b *backed) Restore(ctx context.Context, at int64) error {
+func (b *backupState) Restore(ctx context.Context, at int64) error {
 	return b.ledger.Restore(ctx, b.state, at)
 }
 
-// kept is a world with backups in a directory and in a bucket.
-type backupWorld struct {
-	*world
+// backupFixture is a fixture with backups in a directory and in a bucket.
+type backupFixture struct {
+	*fixture
 	archive *archive
 	targets []fleet.BackupTarget
 	path    string // of the directory
@@ -132,20 +134,20 @@ func newTargets(t *testing.T) ([]fleet.BackupTarget, string) {
 	return []fleet.BackupTarget{{Name: "local", Place: dir}, {Name: "bucket", Place: s3}}, path
 }
 
-func newKept(t *testing.T, targets []fleet.BackupTarget, path string) *backupWorld {
-	k := &backupWorld{archive: &archive{}, targets: targets, path: path}
-	k.world = newWorld(t, func(c *engine.Config) {
-		k.archive.ledger = c.Ledger.(*ledger)
+func newBackupFixture(t *testing.T, targets []fleet.BackupTarget, path string) *backupFixture {
+	k := &backupFixture{archive: &archive{}, targets: targets, path: path}
+	k.fixture = newFixture(t, func(c *engine.Config) {
+		k.archive.ledger = c.Ledger.(*spyStore)
 		c.Archive, c.Targets, c.Program, c.NodeID = k.archive, k.targets, "1.0.0", "node_1"
 	})
 	return k
 }
 
-func (k *backupWorld) operatorCall() *usecase.Call {
+func (k *backupFixture) operatorCall() *usecase.Call {
 	return k.userNamed("operator-"+time.Now().Format("150405.000000000"), directory.Operator)
 }
 
-func (k *backupWorld) create(target string) *directory.BackupRun {
+func (k *backupFixture) create(target string) *directory.BackupRun {
 	k.t.Helper()
 	run, err := k.engine.CreateBackup(k.t.Context(), k.operatorCall(), target)
 	if err != nil {
@@ -154,12 +156,12 @@ func (k *backupWorld) create(target string) *directory.BackupRun {
 	return run
 }
 
-func (k *backupWorld) restore(id string, in fleet.RestoreSpec) (*fleet.Restored, error) {
+func (k *backupFixture) restore(id string, in fleet.RestoreSpec) (*fleet.Restored, error) {
 	return k.engine.RestoreBackup(k.t.Context(), k.operatorCall(), id, in)
 }
 
-// opens wants a ciphertext of "hello" to open with a new token of the application.
-func (k *backupWorld) opens(ciphertext []byte, aad string) {
+// wantDecrypts wants a ciphertext of "hello" to open with a new token of the application.
+func (k *backupFixture) wantDecrypts(ciphertext []byte, aad string) {
 	k.t.Helper()
 	s := subject(k.app)
 	s.IssuedAt = k.now().Unix() + 2
@@ -169,8 +171,8 @@ func (k *backupWorld) opens(ciphertext []byte, aad string) {
 	}
 }
 
-// refused wants a refusal of a kind that says something, and nothing changed.
-func (k *backupWorld) refused(err error, kind fault.Kind, says string) {
+// wantRejected wants a refusal of a kind that says something, and nothing changed.
+func (k *backupFixture) wantRejected(err error, kind fault.Kind, says string) {
 	k.t.Helper()
 	if !errors.Is(err, kind) || !strings.Contains(err.Error(), says) {
 		k.t.Errorf("%v, want %v with %q", err, kind, says)
@@ -179,7 +181,7 @@ func (k *backupWorld) refused(err error, kind fault.Kind, says string) {
 
 func TestBackupCreateListRehearse(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	for _, name := range []string{"local", "bucket"} {
 		run := k.create(name)
 		if !run.Good() || run.Bytes == 0 || run.Target != name {
@@ -214,23 +216,23 @@ func TestBackupCreateListRehearse(t *testing.T) {
 		}
 	}
 	_, err = k.engine.CreateBackup(t.Context(), k.operatorCall(), "elsewhere")
-	k.refused(err, fault.Malformed, "")
+	k.wantRejected(err, fault.Malformed, "")
 	_, err = k.engine.CreateBackup(t.Context(), k.userNamed("owner", directory.Owner), "local")
-	k.refused(err, fault.Forbidden, "")
+	k.wantRejected(err, fault.Forbidden, "")
 	err = k.engine.ReadBackup(t.Context(), k.operatorCall(), list.Backups[0].ID, "", nil)
-	k.refused(err, fault.Forbidden, "")
+	k.wantRejected(err, fault.Forbidden, "")
 }
 
 // TestBackupFailureIsRecorded: a backup that fails leaves nothing in the target and a run that tells why.
 func TestBackupFailureIsRecorded(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	if err := os.RemoveAll(path); err != nil {
 		t.Fatal(err)
 	}
 	_, err := k.engine.CreateBackup(t.Context(), k.operatorCall(), "local")
-	k.refused(err, fault.Unavailable, "does not exist")
-	runs := k.ledger.View().BackupRuns()
+	k.wantRejected(err, fault.Unavailable, "does not exist")
+	runs := k.store.View().BackupRuns()
 	if len(runs) != 1 || runs[0].Good() || !strings.Contains(runs[0].Failed, "does not exist") {
 		t.Fatalf("%+v", runs)
 	}
@@ -243,32 +245,32 @@ func TestBackupFailureIsRecorded(t *testing.T) {
 // TestRestoreSameCluster: what came after the backup is gone, which must be forced, and the state before is backed up.
 func TestRestoreSameCluster(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	sealed := k.mustEncrypt("user-pii", "hello", "")
 	run := k.create("bucket")
 	k.newTenant("late")
 	_, err := k.restore(run.Backup, fleet.RestoreSpec{})
-	k.refused(err, fault.Conflict, "older than what is there")
+	k.wantRejected(err, fault.Conflict, "older than what is there")
 	_, err = k.restore(run.Backup, fleet.RestoreSpec{NewCluster: true, Force: true})
-	k.refused(err, fault.Conflict, "of this cluster")
-	if k.ledger.View().TenantNamed("late") == nil {
+	k.wantRejected(err, fault.Conflict, "of this cluster")
+	if k.store.View().TenantNamed("late") == nil {
 		t.Fatal("a refused restore changed something")
 	}
 	done, err := k.restore(run.Backup, fleet.RestoreSpec{Force: true, Reason: "test"})
 	if err != nil || done.Before == "" || done.Replaced == 0 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	if k.ledger.View().TenantNamed("late") != nil {
+	if k.store.View().TenantNamed("late") != nil {
 		t.Fatal("the newer tenant is still there")
 	}
 	if _, err := k.decrypt("user-pii", sealed.Ciphertext, ""); !errors.Is(err, fault.Unauthenticated) {
 		t.Fatalf("with a token from before the restore: %v", err)
 	}
-	k.opens(sealed.Ciphertext, "")
+	k.wantDecrypts(sealed.Ciphertext, "")
 	_, err = k.restore(run.Backup, fleet.RestoreSpec{})
-	k.refused(err, fault.Conflict, "restored already")
+	k.wantRejected(err, fault.Conflict, "restored already")
 	// The state before can be had back.
-	if _, err = k.restore(done.Before, fleet.RestoreSpec{Force: true}); err != nil || k.ledger.View().TenantNamed("late") == nil {
+	if _, err = k.restore(done.Before, fleet.RestoreSpec{Force: true}); err != nil || k.store.View().TenantNamed("late") == nil {
 		t.Fatalf("the state before did not come back: %v", err)
 	}
 }
@@ -276,33 +278,33 @@ func TestRestoreSameCluster(t *testing.T) {
 // TestRestoreNewCluster: the data directory is lost, and a new cluster with the same master key reads what the old one wrote.
 func TestRestoreNewCluster(t *testing.T) {
 	targets, path := newTargets(t)
-	old := newKept(t, targets, path)
+	old := newBackupFixture(t, targets, path)
 	sealed := old.mustEncrypt("user-pii", "hello", "aad")
 	app := old.app
 	run := old.create("bucket")
-	key, err := derive.Key(t.Context(), token, 1, derive.Storage, "new")
+	key, err := derive.Key(t.Context(), sharedHSM, 1, derive.Storage, "new")
 	if err != nil {
 		t.Fatal(err)
 	}
-	next := newWorldOf(t, "cluster_2", key, targets)
+	next := newEmptyCluster(t, "cluster_2", key, targets)
 	_, err = next.restore(run.Backup, fleet.RestoreSpec{})
-	next.refused(err, fault.Conflict, "cluster_1")
+	next.wantRejected(err, fault.Conflict, "cluster_1")
 	if _, err = next.restore(run.Backup, fleet.RestoreSpec{NewCluster: true}); err != nil {
 		t.Fatal(err)
 	}
 	next.app, next.tenant = app, old.tenant
-	next.opens(sealed.Ciphertext, "aad")
-	if id := next.ledger.View().Cluster().ID; id != "cluster_2" {
+	next.wantDecrypts(sealed.Ciphertext, "aad")
+	if id := next.store.View().Cluster().ID; id != "cluster_2" {
 		t.Fatalf("the cluster is %s now", id)
 	}
 	_, err = next.restore(run.Backup, fleet.RestoreSpec{NewCluster: true})
-	next.refused(err, fault.Conflict, "restored already")
+	next.wantRejected(err, fault.Conflict, "restored already")
 }
 
-// newWorldOf is a new cluster without tenants of its own.
-func newWorldOf(t *testing.T, id string, key secret.Bytes, targets []fleet.BackupTarget) *backupWorld {
+// newEmptyCluster is a new cluster without tenants of its own.
+func newEmptyCluster(t *testing.T, id string, key secret.Bytes, targets []fleet.BackupTarget) *backupFixture {
 	t.Helper()
-	w := &world{t: t, dir: t.TempDir(), vault: &vault{Token: token}, ledger: &ledger{}, audit: &auditLog{}}
+	w := &fixture{t: t, dir: t.TempDir(), hsm: &spyHSM{Token: sharedHSM}, store: &spyStore{}, audit: &spyAuditLog{}}
 	var err error
 	w.audit.Log, err = audit.Open(audit.Config{Dir: filepath.Join(w.dir, "audit"), Node: "node_9", SegmentBytes: 4 << 20})
 	if err != nil {
@@ -313,26 +315,26 @@ func newWorldOf(t *testing.T, id string, key secret.Bytes, targets []fleet.Backu
 			t.Error(err)
 		}
 	})
-	w.ledger.Node, err = cluster.Open(t.Context(), cluster.Config{
+	w.store.Node, err = cluster.Open(t.Context(), cluster.Config{
 		Dir: filepath.Join(w.dir, "raft"), NodeID: "node_9", ClusterID: id, StorageKey: key, ElectionTimeout: 20 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := w.ledger.Close(); err != nil {
+		if err := w.store.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	k := &backupWorld{world: w, archive: &archive{ledger: w.ledger}, targets: targets}
+	k := &backupFixture{fixture: w, archive: &archive{ledger: w.store}, targets: targets}
 	w.engine, err = engine.New(engine.Config{
-		Vault: w.vault, Ledger: w.ledger, Audit: w.audit, Now: w.now, Archive: k.archive, Targets: targets, Program: "1.0.0", NodeID: "node_9",
+		Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now, Archive: k.archive, Targets: targets, Program: "1.0.0", NodeID: "node_9",
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.engine.Close)
-	if err := w.engine.CreateCluster(t.Context(), w.appliance(""), directory.Cluster{ID: id, MasterKCV: token.MasterKCV()}); err != nil {
+	if err := w.engine.CreateCluster(t.Context(), w.appliance(""), directory.Cluster{ID: id, MasterKCV: sharedHSM.MasterKCV()}); err != nil {
 		t.Fatal(err)
 	}
 	w.tenant = w.newTenant("operators")
@@ -342,7 +344,7 @@ func newWorldOf(t *testing.T, id string, key secret.Bytes, targets []fleet.Backu
 // TestRestoreRefusals: another master key, an edited, a cut and a foreign file, and commands that the cluster does not write yet.
 func TestRestoreRefusals(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	run := k.create("local")
 	file := filepath.Join(path, backup.FileName(run.Backup))
 	whole, err := os.ReadFile(file)
@@ -359,16 +361,16 @@ func TestRestoreRefusals(t *testing.T) {
 	edited[len(edited)-100] ^= 1
 	replace(edited)
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "damaged")
+	k.wantRejected(err, fault.Conflict, "damaged")
 	replace(whole[:len(whole)-200])
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "damaged")
+	k.wantRejected(err, fault.Conflict, "damaged")
 	replace([]byte("something else"))
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "not a backup")
+	k.wantRejected(err, fault.Conflict, "not a backup")
 	replace(bytes.Replace(whole, []byte("cryptoserve-backup/1 "), []byte("cryptoserve-backup/2 "), 1))
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "newer program")
+	k.wantRejected(err, fault.Conflict, "newer program")
 
 	state, err := k.archive.Take()
 	if err != nil {
@@ -377,7 +379,7 @@ func TestRestoreRefusals(t *testing.T) {
 	rewrite := func(key secret.Bytes, change func(*backup.Manifest)) {
 		m := backup.Manifest{
 			ID: run.Backup, Cluster: state.Cluster, Node: "node_1", CreatedAt: time.Now().UTC().Truncate(time.Millisecond), Index: state.Index,
-			Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: token.MasterKCV(), Program: "9.0.0", Commands: 1,
+			Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: sharedHSM.MasterKCV(), Program: "9.0.0", Commands: 1,
 		}
 		change(&m)
 		var out bytes.Buffer
@@ -388,60 +390,60 @@ func TestRestoreRefusals(t *testing.T) {
 	}
 	rewrite(secret.New(bytes.Repeat([]byte{7}, 32)), func(m *backup.Manifest) { m.MasterKCV = backup.Hex{1, 2, 3, 4, 5, 6, 7, 8} })
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "0102030405060708")
-	key, err := derive.Key(t.Context(), token, 1, derive.Backup)
+	k.wantRejected(err, fault.Conflict, "0102030405060708")
+	key, err := derive.Key(t.Context(), sharedHSM, 1, derive.Backup)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rewrite(key, func(m *backup.Manifest) { m.Commands = command.Newest() + 1 })
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "9.0.0")
+	k.wantRejected(err, fault.Conflict, "9.0.0")
 	rewrite(key, func(m *backup.Manifest) { m.MasterKCV = backup.Hex{1, 2, 3, 4, 5, 6, 7, 8} })
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "0102030405060708")
+	k.wantRejected(err, fault.Conflict, "0102030405060708")
 	rewrite(key, func(m *backup.Manifest) { m.StateDigest = bytes.Repeat([]byte{1}, 32) })
 	_, err = k.restore(run.Backup, force)
-	k.refused(err, fault.Conflict, "another state")
+	k.wantRejected(err, fault.Conflict, "another state")
 	_, err = k.restore("backup_20260101t000000z_0123456789abcdef", force)
-	k.refused(err, fault.NotFound, "")
-	for _, r := range k.ledger.View().BackupRuns() {
+	k.wantRejected(err, fault.NotFound, "")
+	for _, r := range k.store.View().BackupRuns() {
 		if r.Restore {
 			t.Errorf("a restore took place: %+v", r)
 		}
 	}
 	_, err = k.engine.RestoreBackup(t.Context(), k.userNamed("b", directory.Backup), run.Backup, force)
-	k.refused(err, fault.Forbidden, "")
+	k.wantRejected(err, fault.Forbidden, "")
 }
 
 // TestRestoreInUse: a new cluster that is in use already is not overwritten without force.
 func TestRestoreInUse(t *testing.T) {
 	targets, path := newTargets(t)
-	old := newKept(t, targets, path)
+	old := newBackupFixture(t, targets, path)
 	run := old.create("local")
-	key, err := derive.Key(t.Context(), token, 1, derive.Storage, "in use")
+	key, err := derive.Key(t.Context(), sharedHSM, 1, derive.Storage, "in use")
 	if err != nil {
 		t.Fatal(err)
 	}
-	next := newWorldOf(t, "cluster_2", key, targets)
+	next := newEmptyCluster(t, "cluster_2", key, targets)
 	next.newContext(next.tenant, engine.ContextSpec{Name: "user-pii"})
 	next.newApplication(next.tenant, "demo", "user-pii")
 	_, err = next.restore(run.Backup, fleet.RestoreSpec{NewCluster: true})
-	next.refused(err, fault.Conflict, "in use")
+	next.wantRejected(err, fault.Conflict, "in use")
 }
 
 // TestSiteBackupWithProblems: a backup whose records do not fit together is taken for a new site only by who names it, and tells of them.
 func TestSiteBackupWithProblems(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	id := k.create("local").Backup
 	if s, err := k.engine.ReadSiteBackup(t.Context(), "", nil); err != nil || s.Manifest.ID != id {
 		t.Fatalf("the newest is %+v, %v", s, err)
 	}
 	k.archive.problems = []string{"context apple has no key"}
 	_, err := k.engine.ReadSiteBackup(t.Context(), "", nil)
-	k.refused(err, fault.Conflict, "context apple has no key; name the backup")
-	for name, place := range map[string]*fleet.BackupTarget{"in the targets": nil, "in a file": &targets[0]} {
-		if s, err := k.engine.ReadSiteBackup(t.Context(), id, place); err != nil || s.Report.Found != 1 {
+	k.wantRejected(err, fault.Conflict, "context apple has no key; name the backup")
+	for name, legacyContextKey := range map[string]*fleet.BackupTarget{"in the targets": nil, "in a file": &targets[0]} {
+		if s, err := k.engine.ReadSiteBackup(t.Context(), id, legacyContextKey); err != nil || s.Report.Found != 1 {
 			t.Errorf("%s: %+v, %v", name, s, err)
 		}
 	}
@@ -450,7 +452,7 @@ func TestSiteBackupWithProblems(t *testing.T) {
 // TestScheduledBackups: backups are made, rehearsed and pruned by themselves; a failure is tried again, not at once.
 func TestScheduledBackups(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	_, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{
 		EveryMinutes: 60, RehearseMinutes: 120, Target: "local", Keep: 2,
 	})
@@ -458,7 +460,7 @@ func TestScheduledBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 2})
-	k.refused(err, fault.Conflict, "changed meanwhile")
+	k.wantRejected(err, fault.Conflict, "changed meanwhile")
 	var fails atomic.Bool
 	k.archive.onTake = func() error {
 		if fails.Load() {
@@ -472,7 +474,7 @@ func TestScheduledBackups(t *testing.T) {
 			t.Fatal(err)
 		}
 		k.engine.WaitBackground()
-		for _, r := range k.ledger.View().BackupRuns() {
+		for _, r := range k.store.View().BackupRuns() {
 			switch {
 			case r.Pending:
 				t.Errorf("still pending: %+v", r)
@@ -499,7 +501,7 @@ func TestScheduledBackups(t *testing.T) {
 	want(time.Hour, 2, 2, 1)
 	want(time.Minute, 2, 2, 1) // it rests
 	fails.Store(false)
-	want(backupRest, 3, 2, 1)
+	want(backupRetryDelay, 3, 2, 1)
 	want(time.Hour, 4, 2, 1)
 	names, err := filepath.Glob(filepath.Join(path, "*"+backup.Extension))
 	if err != nil || len(names) != 2 {
@@ -507,16 +509,16 @@ func TestScheduledBackups(t *testing.T) {
 	}
 }
 
-const backupRest = 5 * time.Minute
+const backupRetryDelay = 5 * time.Minute
 
-// TestBackupsWithoutAHome: a scheduled run that the leading node leaves undone is taken over by another one that has the target; when
+// TestAnotherNodeTakesOverScheduledBackup: a scheduled run that the leading node leaves undone is taken over by another one that has the target; when
 // nobody has it, it is a failed run and trouble that every node tells, until there is a good one.
-func TestBackupsWithoutAHome(t *testing.T) {
+func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	schedule := func(target string, revision uint32) {
 		t.Helper()
-		_, err := k.ledger.Node.Propose(t.Context(), command.SetBackupSchedule{Schedule: directory.BackupSchedule{
+		_, err := k.store.Node.Propose(t.Context(), command.SetBackupSchedule{Schedule: directory.BackupSchedule{
 			EveryMinutes: 60, Target: target, Keep: 2, Revision: revision,
 		}})
 		if err != nil {
@@ -528,7 +530,7 @@ func TestBackupsWithoutAHome(t *testing.T) {
 		cmd := command.AddMember{Member: directory.Member{
 			ID: id, Name: "other", Address: "192.0.2.9:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: command.Newest(),
 		}}
-		if _, err := k.ledger.Node.Propose(t.Context(), cmd); err != nil {
+		if _, err := k.store.Node.Propose(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -536,7 +538,7 @@ func TestBackupsWithoutAHome(t *testing.T) {
 		k.clock.Add(int64(after))
 		k.engine.BackupDuties(k.now(), leads)
 		k.engine.WaitBackground()
-		return len(k.ledger.View().BackupRuns())
+		return len(k.store.View().BackupRuns())
 	}
 	member("node_8")
 	schedule("nowhere", 1)
@@ -551,7 +553,7 @@ func TestBackupsWithoutAHome(t *testing.T) {
 	if n := round(0, true); n != 1 {
 		t.Fatalf("%d runs that say that nobody has the target", n)
 	}
-	run := k.ledger.View().BackupRuns()[0]
+	run := k.store.View().BackupRuns()[0]
 	trouble := k.engine.BackupTrouble()
 	if run.Good() || !run.Scheduled || !strings.Contains(run.Failed, "nowhere") || trouble == nil || trouble.Code != "backup-failed" ||
 		!strings.Contains(trouble.String(), "nowhere") || strings.Contains(trouble.Detail, "nowhere") {
@@ -575,10 +577,10 @@ func TestBackupsWithoutAHome(t *testing.T) {
 	}
 }
 
-// TestFailuresOfBackupsBecomeRarer: a target that is away for days does not push the good runs out of the list.
-func TestFailuresOfBackupsBecomeRarer(t *testing.T) {
+// TestFailedBackupsBackOff: a target that is away for days does not push the good runs out of the list.
+func TestFailedBackupsBackOff(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	if _, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{EveryMinutes: 120, Target: "local", Keep: 2}); err != nil {
 		t.Fatal(err)
 	}
@@ -588,7 +590,7 @@ func TestFailuresOfBackupsBecomeRarer(t *testing.T) {
 		k.engine.BackupDuties(k.now(), true)
 		k.engine.WaitBackground()
 	}
-	if n := len(k.ledger.View().BackupRuns()); n < 24 || n > 30 {
+	if n := len(k.store.View().BackupRuns()); n < 24 || n > 30 {
 		t.Errorf("%d tries in a day", n)
 	}
 }

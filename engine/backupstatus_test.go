@@ -23,12 +23,12 @@ import (
 )
 
 // runBackupDuties moves the clock and runs one round.
-func (k *backupWorld) runBackupDuties(after time.Duration) {
+func (k *backupFixture) runBackupDuties(after time.Duration) {
 	k.clock.Add(int64(after))
 	<-k.engine.BackupDuties(k.now(), true)
 }
 
-func (k *backupWorld) wantFindings(want ...string) {
+func (k *backupFixture) wantFindings(want ...string) {
 	k.t.Helper()
 	var got []string
 	if t := k.engine.BackupTrouble(); t != nil {
@@ -42,7 +42,7 @@ func (k *backupWorld) wantFindings(want ...string) {
 	}
 }
 
-func (k *backupWorld) scheduleEvery(minutes uint32) {
+func (k *backupFixture) scheduleEvery(minutes uint32) {
 	k.t.Helper()
 	s := directory.BackupSchedule{EveryMinutes: minutes, Target: "local", Keep: 2}
 	if _, err := k.engine.SetBackupSchedule(k.t.Context(), k.operatorCall(), s); err != nil {
@@ -50,7 +50,7 @@ func (k *backupWorld) scheduleEvery(minutes uint32) {
 	}
 }
 
-func (k *backupWorld) wantStored(regular, triggered int) {
+func (k *backupFixture) wantStored(regular, triggered int) {
 	k.t.Helper()
 	list, err := k.engine.ListBackups(k.t.Context(), k.operatorCall())
 	if err != nil {
@@ -67,7 +67,7 @@ func (k *backupWorld) wantStored(regular, triggered int) {
 
 func TestStatusReportsKeysInNoBackup(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	k.wantFindings("keys-not-backed-up")
 	for _, newKey := range []func(){
 		func() { k.rotate("user-pii") },
@@ -98,7 +98,7 @@ func TestStatusReportsLostBackup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			targets, path := newTargets(t)
-			k := newKept(t, targets, path)
+			k := newBackupFixture(t, targets, path)
 			older := k.create("local")
 			k.rotate("user-pii")
 			k.clock.Add(int64(time.Minute))
@@ -132,7 +132,7 @@ func TestHiddenBackupIsNotTheLatest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := newKept(t, []fleet.BackupTarget{{Name: "bucket", Place: bucket}}, "")
+	k := newBackupFixture(t, []fleet.BackupTarget{{Name: "bucket", Place: bucket}}, "")
 	k.create("bucket")
 	k.clock.Add(int64(time.Minute))
 	hidden := k.create("bucket").Backup
@@ -142,12 +142,12 @@ func TestHiddenBackupIsNotTheLatest(t *testing.T) {
 	k.runBackupDuties(0)
 	k.wantFindings("backup-missing")
 	_, err = k.engine.ReadSiteBackup(t.Context(), "", nil)
-	k.refused(err, fault.Conflict, hidden)
+	k.wantRejected(err, fault.Conflict, hidden)
 }
 
 func TestNewKeysTriggerBackups(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(120)
 	k.runBackupDuties(0)
 	k.runBackupDuties(20 * time.Minute)
@@ -172,10 +172,10 @@ func TestNewKeysTriggerBackups(t *testing.T) {
 
 func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(120)
 	old, err := engine.New(engine.Config{
-		Vault: k.vault, Ledger: version3Ledger{k.ledger}, Audit: k.audit, Now: k.now, Archive: k.archive, Targets: targets,
+		Vault: k.hsm, Ledger: version3Store{k.store}, Audit: k.audit, Now: k.now, Archive: k.archive, Targets: targets,
 		Program: "1.4.0~rc1", NodeID: "node_1",
 	})
 	if err != nil {
@@ -195,10 +195,10 @@ func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
 	}
 }
 
-// version3Ledger shows the cluster as not yet finalized at version 4.
-type version3Ledger struct{ *ledger }
+// version3Store shows the cluster as not yet finalized at version 4.
+type version3Store struct{ *spyStore }
 
-func (l version3Ledger) View() usecase.View { return version3View{l.ledger.View()} }
+func (l version3Store) View() usecase.View { return version3View{l.spyStore.View()} }
 
 type version3View struct{ usecase.View }
 
@@ -211,7 +211,7 @@ func (v version3View) Cluster() *directory.Cluster {
 func TestFutureDatedBackup(t *testing.T) {
 	const month = 30 * 24 * time.Hour
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(60)
 	k.runBackupDuties(month)
 	k.clock.Add(int64(-month))
@@ -219,7 +219,7 @@ func TestFutureDatedBackup(t *testing.T) {
 	k.runBackupDuties(0)
 	k.wantStored(2, 0)
 	k.wantFindings("backup-future-dated")
-	runs := k.ledger.View().BackupRuns()
+	runs := k.store.View().BackupRuns()
 	latest := runs[len(runs)-1]
 	if latest.At > k.now().UnixMilli() {
 		t.Fatalf("the future run is still the last one: %+v", latest)
@@ -236,19 +236,19 @@ func TestFutureDatedBackup(t *testing.T) {
 
 func TestInterruptedBackupDoesNotBlockItsNode(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(60)
 	run := directory.BackupRun{ID: "run_1", Target: "local", Node: "node_1", At: k.now().UnixMilli(), Pending: true, Scheduled: true}
-	if _, err := k.ledger.Propose(t.Context(), command.RecordBackup{Run: run}); err != nil {
+	if _, err := k.store.Propose(t.Context(), command.RecordBackup{Run: run}); err != nil {
 		t.Fatal(err)
 	}
-	k.runBackupDuties(backupRest)
+	k.runBackupDuties(backupRetryDelay)
 	k.wantStored(1, 0)
 }
 
 func TestTruncatedBackupEvictsNoGoodOne(t *testing.T) {
 	targets, path := newTargets(t)
-	k := newKept(t, targets, path)
+	k := newBackupFixture(t, targets, path)
 	k.create("local")
 	run := k.create("local")
 	if err := os.Truncate(filepath.Join(path, backup.FileName(run.Backup)), run.Bytes-1); err != nil {

@@ -73,16 +73,16 @@ func (b *BatchResult) algorithm() (name string, ok bool) {
 	return name, ok
 }
 
-// refusal returns the policy refusal if policies refuse every item: the batch is then refused as a whole.
-func (b *BatchResult) refusal() error {
-	if slices.ContainsFunc(b.Items, func(o BatchItemResult) bool { return !isPolicyRefusal(o.Err) }) {
+// policyDenial returns the policy refusal if policies refuse every item: the batch is then refused as a whole.
+func (b *BatchResult) policyDenial() error {
+	if slices.ContainsFunc(b.Items, func(o BatchItemResult) bool { return !isPolicyDenial(o.Err) }) {
 		return nil
 	}
 	return b.Items[0].Err
 }
 
-// wipe overwrites the results.
-func (b *BatchResult) wipe() {
+// zeroize overwrites the results.
+func (b *BatchResult) zeroize() {
 	clear(b.Dst)
 	for i := range b.Items {
 		clear(b.Items[i].Data)
@@ -106,11 +106,11 @@ func (e *Engine) RewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequ
 	return e.batch(ctx, c, rights.RewrapBatch, in, e.rewrapBatch)
 }
 
-// operation processes all items of a batch.
-type operation func(context.Context, *usecase.Call, *BatchRequest, *audit.Record) (BatchResult, error)
+// batchFunc processes all items of a batch.
+type batchFunc func(context.Context, *usecase.Call, *BatchRequest, *audit.Record) (BatchResult, error)
 
 // batch checks the size of a batch, runs the operation and writes the audit record.
-func (e *Engine) batch(ctx context.Context, c *usecase.Call, action rights.Action, in *BatchRequest, operate operation) (BatchResult, error) {
+func (e *Engine) batch(ctx context.Context, c *usecase.Call, action rights.Action, in *BatchRequest, operate batchFunc) (BatchResult, error) {
 	r := c.Begin(action)
 	r.Context = in.Context
 	for i := range in.Items {
@@ -121,7 +121,7 @@ func (e *Engine) batch(ctx context.Context, c *usecase.Call, action rights.Actio
 	if err == nil {
 		err = e.base.RetryIfChanged(ctx, c, &r, func() (err error) {
 			if out, err = operate(ctx, c, in, &r); err == nil {
-				err = out.refusal()
+				err = out.policyDenial()
 			}
 			return err
 		})
@@ -133,7 +133,7 @@ func (e *Engine) batch(ctx context.Context, c *usecase.Call, action rights.Actio
 		recordItems(&r, in, &out)
 	}
 	if err := e.base.Finish(c, &r, err); err != nil {
-		out.wipe()
+		out.zeroize()
 		return BatchResult{}, err
 	}
 	return out, nil
@@ -142,7 +142,7 @@ func (e *Engine) batch(ctx context.Context, c *usecase.Call, action rights.Actio
 // retryItems runs a batch again if items were refused and records have changed since. The whole batch runs, because the other
 // items were decided by the old records too.
 func (e *Engine) retryItems(
-	ctx context.Context, c *usecase.Call, in *BatchRequest, out *BatchResult, r *audit.Record, operate operation,
+	ctx context.Context, c *usecase.Call, in *BatchRequest, out *BatchResult, r *audit.Record, operate batchFunc,
 ) error {
 	refused := slices.IndexFunc(out.Items, func(i BatchItemResult) bool { return usecase.DependsOnRecords(i.Err) })
 	if refused < 0 {
@@ -151,20 +151,20 @@ func (e *Engine) retryItems(
 	if err := e.base.ConfirmLease(c); err != nil { // the barrier replaces the lease that covers the other items
 		return err
 	}
-	refusal := out.Items[refused].Err
-	again, err := e.base.RecordsChanged(ctx, c, refusal)
+	denial := out.Items[refused].Err
+	again, err := e.base.RecordsChanged(ctx, c, denial)
 	if !again {
-		if errors.Is(err, refusal) {
+		if errors.Is(err, denial) {
 			return nil
 		}
 		return err
 	}
 	c.BeginRetry()
-	out.wipe()
+	out.zeroize()
 	if *out, err = operate(ctx, c, in, r); err != nil {
 		return err
 	}
-	return out.refusal()
+	return out.policyDenial()
 }
 
 func checkBatch(in *BatchRequest) error {
@@ -201,14 +201,14 @@ func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
 	}
 }
 
-// itemFault reports whether an error concerns one item only. Any other error ends the batch.
-func itemFault(err error) bool {
+// isItemError reports whether an error concerns one item only. Any other error ends the batch.
+func isItemError(err error) bool {
 	switch fault.Of(err) {
 	case fault.Malformed, fault.DecryptFailed, fault.ContextMismatch, fault.TooLarge, fault.AlgorithmDisallowed, fault.AlgorithmNotApproved,
 		fault.KeyState:
 		return true
 	default:
-		return isPolicyRefusal(err) // which may depend on the item's size or algorithm
+		return isPolicyDenial(err) // which may depend on the item's size or algorithm
 	}
 }
 
@@ -219,18 +219,18 @@ func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 			return BatchResult{}, err
 		}
 		if restart == 0 {
-			if err := e.base.SpendShare(c, p.context.Name, len(in.Items)); err != nil {
+			if err := e.base.ChargeContext(c, p.context.Name, len(in.Items)); err != nil {
 				return BatchResult{}, err
 			}
 		}
-		chosen, err := e.suite(p, in.Algorithm, in.Usage)
+		chosen, err := e.chooseSuite(p, in.Algorithm, in.Usage)
 		if err != nil {
 			return BatchResult{}, err
 		}
 		if err := requireProtect(p.active); err != nil {
 			return BatchResult{}, err
 		}
-		out, err := e.sealItems(ctx, p, chosen, in, r)
+		out, err := e.encryptItems(ctx, p, chosen, in, r)
 		if errors.Is(err, errSuperseded) {
 			continue
 		}
@@ -258,13 +258,13 @@ func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 func (e *Engine) recheckItems(
 	c *usecase.Call, p *plan, row algs.Row, in *BatchRequest, out *BatchResult, r *audit.Record,
 ) (again bool, err error) {
-	if e.ledger.Epoch() == p.epoch {
+	if e.store.Epoch() == p.epoch {
 		return false, nil
 	}
 	for i := range in.Items {
 		again, err = e.recheckProtect(c, rights.EncryptBatch, p, row, len(in.Items[i].Data), r)
 		switch o := &out.Items[i]; {
-		case again || err != nil && !isPolicyRefusal(err):
+		case again || err != nil && !isPolicyDenial(err):
 			return again, err
 		case err != nil && o.Err == nil:
 			clear(o.Data)
@@ -274,10 +274,10 @@ func (e *Engine) recheckItems(
 	return false, nil
 }
 
-var errGone = fault.New(fault.Unavailable, "engine.batch", "the caller has gone, or the time is up")
+var errBatchCanceled = fault.New(fault.Unavailable, "engine.batch", "the caller has gone, or the time is up")
 
-func (e *Engine) sealItems(ctx context.Context, p *plan, chosen suite, in *BatchRequest, r *audit.Record) (BatchResult, error) {
-	m, err := e.sealer(ctx, p, chosen.row)
+func (e *Engine) encryptItems(ctx context.Context, p *plan, chosen suite, in *BatchRequest, r *audit.Record) (BatchResult, error) {
+	m, err := e.newEncrypter(ctx, p, chosen.row)
 	if err != nil {
 		return BatchResult{}, err
 	}
@@ -290,19 +290,19 @@ func (e *Engine) sealItems(ctx context.Context, p *plan, chosen suite, in *Batch
 	ends := make([]int, len(in.Items))
 	for i := range in.Items {
 		if ctx.Err() != nil {
-			return out, errGone
+			return out, errBatchCanceled
 		}
 		item := &in.Items[i]
 		policyWarnings, err := e.checkPolicies(p, keys.Protect, chosen.row, len(item.Data), r)
 		var frame []byte
 		if err == nil {
 			out.Warnings = mergeWarnings(out.Warnings, policyWarnings)
-			frame, err = m.seal(ctx, dst, item.Data, item.AssociatedData)
+			frame, err = m.encrypt(ctx, dst, item.Data, item.AssociatedData)
 		}
 		switch {
 		case err == nil:
 			dst = frame
-		case !itemFault(err):
+		case !isItemError(err):
 			return out, err
 		}
 		ends[i] = len(dst)
@@ -327,7 +327,7 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 	if err != nil {
 		return BatchResult{}, err
 	}
-	if err := e.base.SpendShare(c, p.context.Name, len(in.Items)); err != nil {
+	if err := e.base.ChargeContext(c, p.context.Name, len(in.Items)); err != nil {
 		return BatchResult{}, err
 	}
 	size := 0
@@ -338,33 +338,33 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		return BatchResult{}, err
 	}
 	out := BatchResult{Items: make([]BatchItemResult, len(in.Items)), Dst: in.Dst[:0]}
-	var opened []openedFrame // of the items without an error, in their order
+	var opened []decryptedFrame // of the items without an error, in their order
 	ends := make([]int, len(in.Items))
 	for i := range in.Items {
 		item := &in.Items[i]
 		// Grow first, so that append does not leave plaintext in the old array.
-		out.Dst = reserve(out.Dst, len(item.Data))
+		out.Dst = growZeroizing(out.Dst, len(item.Data))
 		one := DecryptRequest{Context: in.Context, Ciphertext: item.Data, AssociatedData: item.AssociatedData, Dst: out.Dst[len(out.Dst):]}
-		o, err := e.open(ctx, c, rights.DecryptBatch, p, &one, r)
-		if err != nil && !itemFault(err) {
-			out.wipe()
+		o, err := e.openFrame(ctx, c, rights.DecryptBatch, p, &one, r)
+		if err != nil && !isItemError(err) {
+			out.zeroize()
 			return BatchResult{}, err
 		}
 		out.Dst = append(out.Dst, o.plaintext...) // already in place
 		ends[i] = len(out.Dst)
 		out.Items[i] = BatchItemResult{
-			Algorithm: string(o.row.Name), KeyID: o.keyID, Format: o.frame.Format, Rewrap: err == nil && o.rewrap(p), Err: err,
+			Algorithm: string(o.row.Name), KeyID: o.keyID, Format: o.frame.Format, Rewrap: err == nil && o.needsRewrap(p), Err: err,
 		}
 		if err == nil {
 			if opened == nil {
-				opened = make([]openedFrame, 0, len(in.Items)-i)
+				opened = make([]decryptedFrame, 0, len(in.Items)-i)
 			}
 			opened = append(opened, o)
 		}
 	}
 	out.split(out.Dst, ends)
 	if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
-		out.wipe()
+		out.zeroize()
 		return BatchResult{}, err
 	}
 	for i := range out.Items {
@@ -380,8 +380,8 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 			e.countDecrypt(o)
 			continue
 		}
-		if !itemFault(item.Err) {
-			out.wipe()
+		if !isItemError(item.Err) {
+			out.zeroize()
 			return BatchResult{}, item.Err
 		}
 		clear(item.Data)
@@ -390,8 +390,8 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 	return out, nil
 }
 
-// reserve returns b with capacity for n more bytes, and overwrites the old array if it moves.
-func reserve(b []byte, n int) []byte {
+// growZeroizing returns b with capacity for n more bytes, and overwrites the old array if it moves.
+func growZeroizing(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
 	}

@@ -27,7 +27,7 @@ func items(list ...string) []engine.BatchItem {
 
 // TestBatchSharesAMessageKey: the messages of one request do, and those of different requests never.
 func TestBatchSharesAMessageKey(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	salts, bodies := map[[envelope.SaltBytes]byte]int{}, map[string]bool{}
 	for range 3 {
 		many := make([]engine.BatchItem, 50)
@@ -56,7 +56,7 @@ func TestBatchSharesAMessageKey(t *testing.T) {
 
 // TestBatch encrypts many, damages one, decrypts and rewraps: each item has its own result and its entry in one record.
 func TestBatch(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, context := range []string{"user-pii", "legacy"} {
 		t.Run(context, func(t *testing.T) {
 			var plain []engine.BatchItem
@@ -107,7 +107,7 @@ func TestBatch(t *testing.T) {
 }
 
 func TestBatchBounds(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	limited := w.newApplication(w.tenant, "limited", "payment-data")
 	for name, c := range map[string]struct {
 		app   *directory.Application
@@ -137,7 +137,7 @@ func TestBatchBounds(t *testing.T) {
 
 // TestBatchItemFailsAlone: what is wrong with one item is that item's, what is wrong with the node is the batch's.
 func TestBatchItemFailsAlone(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "ccm", Algorithm: algs.AES256CCM})
 	w.app = w.newApplication(w.tenant, "all", "ccm", "user-pii")
 	in := &engine.BatchRequest{Context: "ccm", Items: items("a", string(make([]byte, 70_000)), "c")}
@@ -159,7 +159,7 @@ func TestBatchItemFailsAlone(t *testing.T) {
 	w.audit.fail.Store(false)
 	w.engine.Close() // nothing is cached
 	t0 := time.Now().Add(-time.Hour)
-	w.vault.down.Store(&t0)
+	w.hsm.down.Store(&t0)
 	if _, err := w.engine.DecryptBatch(t.Context(), w.call(), &engine.BatchRequest{Context: "ccm", Items: mixed[2:]}); !errors.Is(err, fault.HSMUnavailable) {
 		t.Fatalf("without the token: %v", err)
 	}
@@ -167,7 +167,7 @@ func TestBatchItemFailsAlone(t *testing.T) {
 
 // TestRewrap needs both rights, keeps the plaintext and names the version of before.
 func TestRewrap(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	before := w.mustEncrypt("user-pii", "plaintext", "aad")
 	rotated := w.rotate("user-pii")
 	in := &engine.RewrapRequest{Context: "user-pii", Ciphertext: before.Ciphertext, AssociatedData: []byte("aad")}
@@ -197,7 +197,7 @@ func TestRewrap(t *testing.T) {
 }
 
 func TestDataKeys(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, n := range []int{0, 16, 24, 32, 64} {
 		out, err := w.engine.DataKey(t.Context(), w.call(), &engine.DataKeyRequest{Context: "user-pii", Bytes: n}, true)
 		want := n
@@ -226,7 +226,7 @@ func TestDataKeys(t *testing.T) {
 }
 
 func TestRandom(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, n := range []int{1, 32, engine.MaxRandomBytes} {
 		if out, err := w.engine.Random(t.Context(), w.call(), n); err != nil || len(out) != n {
 			t.Errorf("%d bytes: %d, %v", n, len(out), err)

@@ -24,19 +24,19 @@ import (
 
 const year = 365 * day
 
-// guardedWorld is a world with a clock guard. Changing world.clock is a jump; pass lets time go by.
-type guardedWorld struct {
-	*world
+// clockFixture is a fixture with a clock guard. Changing fixture.clock is a jump; pass lets time go by.
+type clockFixture struct {
+	*fixture
 
 	guard  *clock.Guard
 	passed atomic.Int64
 	peers  []fleet.NodeFacts
 }
 
-func newGuardedWorld(t *testing.T, options ...option) *guardedWorld {
+func newClockFixture(t *testing.T, options ...option) *clockFixture {
 	t.Helper()
-	g, start := &guardedWorld{}, time.Now()
-	g.world = newWorld(t, append(options, noWait, func(c *engine.Config) {
+	g, start := &clockFixture{}, time.Now()
+	g.fixture = newFixture(t, append(options, noWait, func(c *engine.Config) {
 		var err error
 		g.guard, err = clock.Open(clock.Config{
 			Wall: c.Now, Monotonic: func() time.Duration { return time.Since(start) + time.Duration(g.passed.Load()) },
@@ -50,19 +50,19 @@ func newGuardedWorld(t *testing.T, options ...option) *guardedWorld {
 	return g
 }
 
-func (g *guardedWorld) jump(by time.Duration) { g.clock.Add(int64(by)) }
+func (g *clockFixture) jump(by time.Duration) { g.clock.Add(int64(by)) }
 
-func (g *guardedWorld) pass(d time.Duration) {
+func (g *clockFixture) pass(d time.Duration) {
 	g.jump(d)
 	g.passed.Add(int64(d))
 }
 
-func (g *guardedWorld) operator() *usecase.Call { return g.userCall(g.tenant, directory.Operator) }
+func (g *clockFixture) operator() *usecase.Call { return g.userCall(g.tenant, directory.Operator) }
 
-func (g *guardedWorld) confirm() error { return g.engine.ConfirmClock(g.t.Context(), g.operator()) }
+func (g *clockFixture) confirm() error { return g.engine.ConfirmClock(g.t.Context(), g.operator()) }
 
 // schedule schedules the deletion of a key version and a tenant, and returns a check of whether they are gone.
-func (g *guardedWorld) schedule(days int) func(gone bool) {
+func (g *clockFixture) schedule(days int) func(gone bool) {
 	g.t.Helper()
 	id, other := g.activeKey("user-pii"), g.newTenant("other")
 	g.rotate("user-pii")
@@ -75,18 +75,18 @@ func (g *guardedWorld) schedule(days int) func(gone bool) {
 	}
 	return func(gone bool) {
 		g.t.Helper()
-		g.mustDo()
-		destroyed, deleted := g.version(id).State == keys.Destroyed, g.ledger.View().Tenant(other).Record() == nil
+		g.mustRunTasks()
+		destroyed, deleted := g.version(id).State == keys.Destroyed, g.store.View().Tenant(other).Record() == nil
 		if destroyed != gone || deleted != gone {
 			g.t.Fatalf("version destroyed: %v, tenant deleted: %v, want %v", destroyed, deleted, gone)
 		}
 	}
 }
 
-// unfinalizedLedger creates the cluster at protocol version 3.
-type unfinalizedLedger struct{ usecase.Ledger }
+// unfinalizedStore creates the cluster at protocol version 3.
+type unfinalizedStore struct{ usecase.Ledger }
 
-func (l unfinalizedLedger) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (l unfinalizedStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	if create, ok := c.(command.CreateCluster); ok {
 		create.Cluster.CommandVersion = 3
 		c = create
@@ -94,7 +94,7 @@ func (l unfinalizedLedger) Propose(ctx context.Context, c command.Command) (comm
 	return l.Ledger.Propose(ctx, c)
 }
 
-func unfinalized(c *engine.Config) { c.Ledger = unfinalizedLedger{c.Ledger} }
+func unfinalized(c *engine.Config) { c.Ledger = unfinalizedStore{c.Ledger} }
 
 // Whatever the clock does, a 30-day waiting period lasts 30 days.
 func TestWaitingPeriodsSurviveClockErrors(t *testing.T) {
@@ -108,7 +108,7 @@ func TestWaitingPeriodsSurviveClockErrors(t *testing.T) {
 		"scheduled behind, then restored": {before: -year, after: year},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newGuardedWorld(t)
+			g := newClockFixture(t)
 			g.jump(c.before)
 			expect := g.schedule(30)
 			g.jump(c.after)
@@ -128,14 +128,14 @@ func TestWaitingPeriodsSurviveClockErrors(t *testing.T) {
 
 func TestZeroWaitWorksWithAnUntrustedClock(t *testing.T) {
 	for _, jump := range []time.Duration{year, -year} {
-		g := newGuardedWorld(t)
+		g := newClockFixture(t)
 		g.jump(jump)
 		g.schedule(0)(true)
 	}
 }
 
 func TestConfirmClock(t *testing.T) {
-	g := newGuardedWorld(t)
+	g := newClockFixture(t)
 	g.jump(year)
 	if err := g.engine.ConfirmClock(t.Context(), g.owner()); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("as an owner: %v", err)
@@ -159,7 +159,7 @@ func TestConfirmClock(t *testing.T) {
 }
 
 func TestClockGuardBeforeFinalization(t *testing.T) {
-	g := newGuardedWorld(t, unfinalized)
+	g := newClockFixture(t, unfinalized)
 	expect := g.schedule(30)
 	g.jump(year)
 	if err := g.confirm(); !errors.Is(err, fault.Conflict) {
@@ -174,15 +174,15 @@ func TestClockGuardBeforeFinalization(t *testing.T) {
 }
 
 func TestFutureVersionDoesNotStopRotation(t *testing.T) {
-	g := newGuardedWorld(t)
-	g.edit("user-pii", func(c *directory.Context) { c.RotationDays = 30 })
+	g := newClockFixture(t)
+	g.editContext("user-pii", func(c *directory.Context) { c.RotationDays = 30 })
 	for i, step := range []struct {
 		jump     time.Duration
 		versions uint32
 	}{{year, 2}, {-year, 3}, {0, 3}, {-year, 3}} {
 		g.jump(step.jump)
-		g.mustDo()
-		if n := g.ledger.View().Tenant(g.tenant).Context("user-pii").Versions; n != step.versions {
+		g.mustRunTasks()
+		if n := g.store.View().Tenant(g.tenant).Context("user-pii").Versions; n != step.versions {
 			t.Errorf("step %d: %d versions, want %d", i, n, step.versions)
 		}
 	}
@@ -190,8 +190,8 @@ func TestFutureVersionDoesNotStopRotation(t *testing.T) {
 
 func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 	targets, path := newTargets(t)
-	g := newGuardedWorld(t, func(c *engine.Config) {
-		c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*ledger)}, targets, "1.0"
+	g := newClockFixture(t, func(c *engine.Config) {
+		c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, targets, "1.0"
 	})
 	schedule := directory.BackupSchedule{EveryMinutes: 60, Target: "local", Keep: 1}
 	if _, err := g.engine.SetBackupSchedule(t.Context(), g.operator(), schedule); err != nil {
@@ -199,7 +199,7 @@ func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 	}
 	expect := func(want int) {
 		t.Helper()
-		g.mustDo()
+		g.mustRunTasks()
 		g.engine.WaitBackground()
 		if names, err := filepath.Glob(filepath.Join(path, "*"+backup.Extension)); err != nil || len(names) != want {
 			t.Fatalf("backups %v, want %d: %v", names, want, err)
@@ -216,7 +216,7 @@ func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 }
 
 func TestTenantDeletionHonorsTheTenantsWaitingPeriod(t *testing.T) {
-	g := newGuardedWorld(t)
+	g := newClockFixture(t)
 	other := g.newTenant("other")
 	settings := directory.Settings{DestroyWait: (90 * day).Milliseconds(), Revision: 1}
 	g.propose(command.ChangeSettings{Tenant: other, Settings: settings})
@@ -233,9 +233,9 @@ func TestTenantDeletionHonorsTheTenantsWaitingPeriod(t *testing.T) {
 }
 
 // importDeployment imports the upstream test deployment and returns its number and a check that decrypts with it.
-func (w *world) importDeployment(t *testing.T) (master uint32, decrypt func() error) {
+func (w *fixture) importDeployment(t *testing.T) (master uint32, decrypt func() error) {
 	t.Helper()
-	o := readOriginal(t)
+	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
 	pair, err := w.engine.CreateImport(t.Context(), w.owner(), keys.Token)
@@ -253,12 +253,12 @@ func (w *world) importDeployment(t *testing.T) (master uint32, decrypt func() er
 }
 
 func TestLegacyDestructionWaits(t *testing.T) {
-	g, ctx := newGuardedWorld(t), t.Context()
+	g, ctx := newClockFixture(t), t.Context()
 	master, decrypt := g.importDeployment(t)
 	destroy := func() error { return errorOf(g.engine.DestroyLegacy(ctx, g.owner(), master, "test")) }
 	exists := func() bool {
-		g.mustDo()
-		return g.ledger.View().Tenant(g.tenant).LegacyMaster(master) != nil
+		g.mustRunTasks()
+		return g.store.View().Tenant(g.tenant).LegacyMaster(master) != nil
 	}
 	if err := destroy(); err != nil || !exists() || !errors.Is(decrypt(), fault.DecryptFailed) {
 		t.Fatalf("scheduled: %v, exists: %v", err, exists())
@@ -287,7 +287,7 @@ func TestLegacyDestructionWaits(t *testing.T) {
 }
 
 func TestLegacyDestructionNeedsFinalization(t *testing.T) {
-	w := newWorld(t, unfinalized)
+	w := newFixture(t, unfinalized)
 	master, decrypt := w.importDeployment(t)
 	_, err := w.engine.DestroyLegacy(t.Context(), w.owner(), master, "test")
 	if !errors.Is(err, fault.Conflict) || decrypt() != nil {
@@ -297,7 +297,7 @@ func TestLegacyDestructionNeedsFinalization(t *testing.T) {
 
 // TestSlowClockDoesNotUseUpRefreshToken: the replacement would be expired once the clock is corrected.
 func TestSlowClockDoesNotUseUpRefreshToken(t *testing.T) {
-	g := newGuardedWorld(t)
+	g := newClockFixture(t)
 	if err := g.engine.StartRefresh(t.Context(), g.appliance(g.tenant), g.family(g.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
 	}

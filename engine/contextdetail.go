@@ -41,7 +41,7 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 		err = errNoContext
 		for at, info := range list { // its own name is the first that begins so
 			if at == name {
-				out, err = e.detail(c.Subject, info), nil
+				out, err = e.contextDetail(c.Subject, info), nil
 			}
 			break
 		}
@@ -52,10 +52,10 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 	return out, nil
 }
 
-func (e *Engine) detail(s *rights.Subject, info ContextInfo) ContextDetail {
-	tenant := e.ledger.View().Tenant(info.Record.Tenant)
+func (e *Engine) contextDetail(s *rights.Subject, info ContextInfo) ContextDetail {
+	tenant := e.store.View().Tenant(info.Record.Tenant)
 	out := ContextDetail{
-		ContextInfo: info, Derived: derived(info.Record), Versions: tenant.ContextVersions(info.Record.Name), Grants: -1,
+		ContextInfo: info, Derived: resolveLayers(info.Record), Versions: tenant.ContextVersions(info.Record.Name), Grants: -1,
 		Warnings: ContextAdvice(info.Record),
 	}
 	if s.Kind != rights.KindApplication {
@@ -69,7 +69,7 @@ func (e *Engine) detail(s *rights.Subject, info ContextInfo) ContextDetail {
 	return out
 }
 
-func derived(c *directory.Context) *classify.Derived {
+func resolveLayers(c *directory.Context) *classify.Derived {
 	if c.Layers == nil {
 		return nil
 	}
@@ -79,7 +79,7 @@ func derived(c *directory.Context) *classify.Derived {
 
 // ContextAdvice says where a context's algorithm is weaker than its layers require.
 func ContextAdvice(c *directory.Context) []string {
-	d := derived(c)
+	d := resolveLayers(c)
 	row, ok := algs.Lookup(c.Algorithm)
 	if d == nil || !ok {
 		return nil
@@ -119,7 +119,7 @@ func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string
 		}
 		next := *before
 		next.Revision++
-		if err := e.fill(&next, &in.ContextSpec); err != nil {
+		if err := e.applyContextSpec(&next, &in.ContextSpec); err != nil {
 			return nil, err
 		}
 		if err := e.checkContext(&next); err != nil {
@@ -142,7 +142,7 @@ func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string
 	if err != nil {
 		return ContextDetail{}, err
 	}
-	out, err := e.contextNow(c, name)
+	out, err := e.reloadContext(c, name)
 	out.Warnings = append(warnings, out.Warnings...)
 	return out, err
 }
@@ -152,21 +152,21 @@ func (e *Engine) contextRecord(tenant, name string) (*directory.Context, error) 
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
 	}
-	record := e.ledger.View().Tenant(tenant).Context(name)
+	record := e.store.View().Tenant(tenant).Context(name)
 	if record == nil {
 		return nil, errNoContext
 	}
 	return record, nil
 }
 
-// contextNow returns a context after a change of it.
-func (e *Engine) contextNow(c *usecase.Call, name string) (ContextDetail, error) {
+// reloadContext returns a context after a change of it.
+func (e *Engine) reloadContext(c *usecase.Call, name string) (ContextDetail, error) {
 	record, err := e.contextRecord(c.Subject.Tenant, name)
 	if err != nil { // deleted in between
 		return ContextDetail{}, err
 	}
-	version := e.ledger.View().Tenant(record.Tenant).Version(record.ActiveKey)
-	return e.detail(c.Subject, ContextInfo{Record: record, Version: version}), nil
+	version := e.store.View().Tenant(record.Tenant).Version(record.ActiveKey)
+	return e.contextDetail(c.Subject, ContextInfo{Record: record, Version: version}), nil
 }
 
 // SetContextDisabled disables a context, so that nothing can be encrypted or decrypted in it, or enables it.
@@ -186,7 +186,7 @@ func (e *Engine) SetContextDisabled(ctx context.Context, c *usecase.Call, name s
 	if err != nil {
 		return ContextDetail{}, err
 	}
-	return e.contextNow(c, name)
+	return e.reloadContext(c, name)
 }
 
 // DeleteContext deletes a context if every version of its key is destroyed, it has no key objects and no application has a

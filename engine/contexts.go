@@ -40,7 +40,7 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Part) (usecase.List[Cont
 	if err := e.base.RequireLease(c); err != nil {
 		return nil, err
 	}
-	view := e.ledger.View()
+	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
 	visible := func(*directory.Context) bool { return true }
 	if s.Kind == rights.KindApplication {
@@ -77,7 +77,7 @@ func (e *Engine) RotateContext(ctx context.Context, c *usecase.Call, name string
 	return e.rotateContext(ctx, c, name, "")
 }
 
-var errRotated = fault.New(fault.Conflict, "engine.rotate", "another version protects by now")
+var errAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "another version protects by now")
 
 // rotateContext rotates a context. If from is not empty, it must be the active version.
 func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
@@ -88,12 +88,12 @@ func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from 
 		if !directory.ValidContextName(name) {
 			return nil, errContextName
 		}
-		record := e.ledger.View().Tenant(c.Subject.Tenant).Context(name)
+		record := e.store.View().Tenant(c.Subject.Tenant).Context(name)
 		if record == nil {
 			return nil, fault.New(fault.NotFound, "engine.rotate", "there is no such context")
 		}
 		if from != "" && record.ActiveKey != from {
-			return nil, errRotated
+			return nil, errAlreadyRotated
 		}
 		v, err := e.newVersion(ctx, record, record.Versions+1)
 		if err != nil {
@@ -115,7 +115,7 @@ func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number ui
 	if !ok {
 		return nil, fault.New(fault.AlgorithmDisallowed, "engine.version", "the context's algorithm is not known to this node")
 	}
-	if err := e.gate(row, algs.Protect); err != nil {
+	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return nil, err
 	}
 	v := &keys.Version{
@@ -123,22 +123,22 @@ func (e *Engine) newVersion(ctx context.Context, c *directory.Context, number ui
 		Algorithm: c.Algorithm, Bits: keys.DEKBits, CreatedAt: e.now().UnixMilli(),
 	}
 	if row.Class == algs.ClassHybrid {
-		return v, e.makePair(ctx, v, kem.Generate)
+		return v, e.generateKeyPair(ctx, v, kem.Generate)
 	}
 	if c.Format == 3 {
 		v.Bits = row.KeyBits // format 3 encrypts with the derived key itself
 	}
 	if c.Derivation == directory.Salted {
-		salt, err := e.vault.Random(ctx, keys.SaltBytes)
+		salt, err := e.hsm.Random(ctx, keys.SaltBytes)
 		if err != nil {
 			return nil, err
 		}
 		v.Salt = salt
 	}
-	if generation := e.vault.Generation(c.Tenant); generation > 1 { // the first is not named, as in older records
+	if generation := e.hsm.Generation(c.Tenant); generation > 1 { // the first is not named, as in older records
 		v.Generation = generation
 	}
-	key, err := derive.DEK(ctx, e.vault, v)
+	key, err := derive.DEK(ctx, e.hsm, v)
 	if err != nil {
 		return nil, err
 	}
@@ -152,23 +152,23 @@ func newKeyID(context string) string {
 	return keys.NewID(context, id)
 }
 
-// makePair gives a version a new key pair with a sealed private half, and tests that it can be unsealed.
-func (e *Engine) makePair(ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error)) error {
+// generateKeyPair gives a version a new key pair with a sealed private half, and tests that it can be unsealed.
+func (e *Engine) generateKeyPair(ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error)) error {
 	public, private, err := generate(v.Algorithm)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "engine.version", "", err)
 	}
 	defer clear(private)
-	return e.keepPair(ctx, v, public, private)
+	return e.sealKeyPair(ctx, v, public, private)
 }
 
-func (e *Engine) keepPair(ctx context.Context, v *keys.Version, public, private []byte) error {
-	sealed, err := derive.Seal(ctx, e.vault, derive.OwnerOf(v), private)
+func (e *Engine) sealKeyPair(ctx context.Context, v *keys.Version, public, private []byte) error {
+	sealed, err := derive.Seal(ctx, e.hsm, derive.OwnerOf(v), private)
 	if err != nil {
 		return err
 	}
 	v.Public, v.Sealed = public, sealed
-	again, err := derive.Unseal(ctx, e.vault, derive.OwnerOf(v), sealed)
+	again, err := derive.Unseal(ctx, e.hsm, derive.OwnerOf(v), sealed)
 	if err != nil {
 		return err
 	}

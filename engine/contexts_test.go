@@ -26,10 +26,10 @@ func layersOf(name string) *classify.Layers {
 	panic(name)
 }
 
-func TestLayersChoose(t *testing.T) {
+func TestLayersSelectAlgorithm(t *testing.T) {
 	days := func(n uint16) *uint16 { return &n }
 	for _, mode := range []algs.Mode{algs.Disabled, algs.Enabled} {
-		w := newWorld(t, func(c *engine.Config) { c.FIPS = mode })
+		w := newFixture(t, func(c *engine.Config) { c.FIPS = mode })
 		hybrid := algs.X25519MLKEM768AES256GCM
 		if mode == algs.Enabled {
 			hybrid = algs.P256MLKEM768AES256GCM
@@ -72,7 +72,7 @@ func TestLayersChoose(t *testing.T) {
 
 // TestDefaultContexts: each can be made, and a call in it works.
 func TestDefaultContexts(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	tenant := w.newTenant("fresh")
 	var names []string
 	for _, spec := range engine.DefaultContexts() {
@@ -94,7 +94,7 @@ func TestDefaultContexts(t *testing.T) {
 }
 
 func TestContextsAreChecked(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	bad := *layersOf("general")
 	bad.DataIdentity.Sensitivity = "secret"
 	days := uint16(engine.MaxRotationDays + 1)
@@ -122,7 +122,7 @@ func TestContextsAreChecked(t *testing.T) {
 }
 
 func TestChangeContext(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	admin := func() *usecase.Call { return w.userCall(w.tenant, directory.Admin) }
 	old := w.mustEncrypt("user-pii", "secret", "").Ciphertext
@@ -174,8 +174,8 @@ func TestChangeContext(t *testing.T) {
 	}
 }
 
-func TestContextEnds(t *testing.T) {
-	w := newWorld(t)
+func TestDisableAndDeleteContext(t *testing.T) {
+	w := newFixture(t)
 	ctx := t.Context()
 	admin := func() *usecase.Call { return w.userCall(w.tenant, directory.Admin) }
 	w.mustEncrypt("user-pii", "p", "")
@@ -197,7 +197,7 @@ func TestContextEnds(t *testing.T) {
 	if err := w.engine.DeleteContext(ctx, w.userCall(w.tenant, directory.Developer), "closed"); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a developer: %v", err)
 	}
-	v := w.ledger.Node.View().Tenant(w.tenant).Context("closed").ActiveKey
+	v := w.store.Node.View().Tenant(w.tenant).Context("closed").ActiveKey
 	at := w.now().UnixMilli()
 	w.propose(command.SetVersionState{Tenant: w.tenant, Key: v, State: keys.Compromised, At: at})
 	w.propose(command.ScheduleDestruction{Tenant: w.tenant, Key: v, At: at, Reason: "test"})
@@ -212,7 +212,7 @@ func TestContextEnds(t *testing.T) {
 
 // TestContextIsShown to those who may use it.
 func TestContextIsShown(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for name, c := range map[string]struct {
 		call    *usecase.Call
 		context string

@@ -64,11 +64,11 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 		record.Derivation = directory.Salted
 	}
 	return record, e.base.ChangeResource(ctx, c, rights.CreateContext, spec.Name, func() (command.Command, error) {
-		if directory.ValidContextName(spec.Name) && !directory.PlainName(spec.Name) && !e.ledger.View().Cluster().Since3() {
+		if directory.ValidContextName(spec.Name) && !directory.PlainName(spec.Name) && !e.store.View().Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, "engine.context", "a name with capitals, dots or underscores, or a digit in front, "+
 				"needs every node's new program: finalise version 3 first")
 		}
-		if err := e.fill(record, &spec); err != nil {
+		if err := e.applyContextSpec(record, &spec); err != nil {
 			return nil, err
 		}
 		if err := e.checkContext(record); err != nil {
@@ -83,9 +83,9 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 	})
 }
 
-// fill gives a record what a spec says, and what follows from its layers. Algorithm and format that the record has stay when
+// applyContextSpec gives a record what a spec says, and what follows from its layers. Algorithm and format that the record has stay when
 // the spec has none.
-func (e *Engine) fill(record *directory.Context, spec *ContextSpec) error {
+func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) error {
 	if err := e.base.CheckDescription("description", spec.Description, record.Description, directory.ContextDescriptionMax); err != nil {
 		return err
 	}
@@ -94,16 +94,16 @@ func (e *Engine) fill(record *directory.Context, spec *ContextSpec) error {
 	record.RotateAfter, record.SelfService, record.Layers = spec.RotateAfter, spec.SelfService, spec.Layers
 	record.Consistency, record.ClientKeySeconds = spec.Consistency, spec.ClientKeySeconds
 	var err error
-	if record.Ciphers, err = canonical("algorithm_policy.allowed_ciphers", spec.Ciphers, algs.ParseCipher); err != nil {
+	if record.Ciphers, err = canonicalNames("algorithm_policy.allowed_ciphers", spec.Ciphers, algs.ParseCipher); err != nil {
 		return err
 	}
-	if record.Modes, err = canonical("algorithm_policy.allowed_modes", spec.Modes, algs.ParseCipherMode); err != nil {
+	if record.Modes, err = canonicalNames("algorithm_policy.allowed_modes", spec.Modes, algs.ParseCipherMode); err != nil {
 		return err
 	}
 	if err := checkLayers(spec.Layers); err != nil {
 		return err
 	}
-	resolved := derived(record)
+	resolved := resolveLayers(record)
 	switch {
 	case spec.Algorithm != "":
 		record.Algorithm = spec.Algorithm
@@ -122,7 +122,7 @@ func (e *Engine) fill(record *directory.Context, spec *ContextSpec) error {
 		record.Format = 4
 	}
 	if resolved != nil {
-		demand(record, spec, resolved)
+		applyLayerMinimums(record, spec, resolved)
 	}
 	record.RotationDays = 0
 	switch {
@@ -137,9 +137,9 @@ func (e *Engine) fill(record *directory.Context, spec *ContextSpec) error {
 	return nil
 }
 
-// demand makes the strength that the layers ask for part of the algorithm policy, where that says nothing and the context's own
+// applyLayerMinimums makes the strength that the layers ask for part of the algorithm policy, where that says nothing and the context's own
 // algorithm has it: the bits of layers are those of the cipher, and a hybrid has fewer in its encapsulation.
-func demand(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
+func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
 	own, _ := algs.Lookup(record.Algorithm)
 	if spec.MinimumBits == 0 && own.SecurityBits >= resolved.MinimumSecurityBits {
 		record.MinimumBits = resolved.MinimumSecurityBits
@@ -149,8 +149,8 @@ func demand(record *directory.Context, spec *ContextSpec, resolved *classify.Der
 	}
 }
 
-// canonical returns names as the table of algorithms writes them, each once.
-func canonical(field string, names []string, parse func(string) (string, bool)) ([]string, error) {
+// canonicalNames returns names as the table of algorithms writes them, each once.
+func canonicalNames(field string, names []string, parse func(string) (string, bool)) ([]string, error) {
 	var list []string
 	for _, name := range names {
 		known, ok := parse(name)
@@ -190,15 +190,15 @@ func (e *Engine) checkContext(record *directory.Context) error {
 		return err
 	}
 	own, _ := algs.Lookup(record.Algorithm)
-	if err := e.gate(own, algs.Protect); err != nil {
+	if err := e.checkFIPS(own, algs.Protect); err != nil {
 		return err
 	}
-	if _, allowed := rights.Algorithm(record, own); !allowed {
-		return disallowed("the context's own algorithm does not meet what its policy asks for")
+	if _, allowed := rights.CheckAlgorithm(record, own); !allowed {
+		return algorithmDisallowed("the context's own algorithm does not meet what its policy asks for")
 	}
 	for _, name := range record.Allowed {
 		row, _ := algs.Lookup(name)
-		if err := e.gate(row, algs.Protect); err != nil {
+		if err := e.checkFIPS(row, algs.Protect); err != nil {
 			return err
 		}
 	}

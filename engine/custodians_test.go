@@ -24,7 +24,7 @@ func (deriveOnly) TransferKeys(context.Context, []byte, algs.Name) (directory.Ke
 
 // TestSetCustodians: the keys are wrapped for the newest ceremony, only the appliance can ask for it, and a token that cannot says what to do.
 func TestSetCustodians(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	first, _, err := custodian.New(2, 3, time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func TestSetCustodians(t *testing.T) {
 		if _, err := c.engine.SetCustodians(t.Context(), c.appliance(""), in); err != nil {
 			t.Fatal(err)
 		}
-		if got := c.ledger.View().Custodians(); got == nil || got.ID != in.ID || string(got.Wrapped(1).Check.Master) != string(token.MasterKCV()) {
+		if got := c.store.View().Custodians(); got == nil || got.ID != in.ID || string(got.Wrapped(1).Check.Master) != string(sharedHSM.MasterKCV()) {
 			t.Errorf("got %+v", got)
 		}
 	}
@@ -46,16 +46,16 @@ func TestSetCustodians(t *testing.T) {
 		t.Errorf("half a ceremony: %v", err)
 	}
 	c.giver.down = true
-	if _, err := c.engine.SetCustodians(t.Context(), c.appliance(""), first); err == nil || c.ledger.View().Custodians().ID != second.ID {
+	if _, err := c.engine.SetCustodians(t.Context(), c.appliance(""), first); err == nil || c.store.View().Custodians().ID != second.ID {
 		t.Errorf("while the token is away: %v", err)
 	}
 
-	w := newWorld(t, func(cfg *engine.Config) { cfg.Keys = deriveOnly{} })
+	w := newFixture(t, func(cfg *engine.Config) { cfg.Keys = deriveOnly{} })
 	_, err = w.engine.SetCustodians(t.Context(), w.appliance(""), first)
 	if fault.Of(err) != fault.AlgorithmDisallowed || !strings.Contains(err.Error(), "back the token up with the tool of its vendor") {
 		t.Errorf("a derive-only token: %v", err)
 	}
-	if _, err := w.ledger.Node.Propose(t.Context(), command.Tick{}); err != nil || w.ledger.View().Custodians() != nil {
+	if _, err := w.store.Node.Propose(t.Context(), command.Tick{}); err != nil || w.store.View().Custodians() != nil {
 		t.Errorf("something was left: %v", err)
 	}
 }

@@ -47,7 +47,7 @@ func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyReques
 		if _, err := e.authorize(c, action, in.Context); err != nil {
 			return err
 		}
-		key, err := e.vault.Random(quota.WithCaller(ctx, c.Caller()), n)
+		key, err := e.hsm.Random(quota.WithCaller(ctx, c.Caller()), n)
 		if err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func (e *Engine) Random(ctx context.Context, c *usecase.Call, n int) ([]byte, er
 		err = fault.BadField("bytes", fmt.Sprintf("is not between 1 and %d", MaxRandomBytes))
 	}
 	if err == nil {
-		out, err = e.vault.Random(quota.WithCaller(ctx, c.Caller()), n)
+		out, err = e.hsm.Random(quota.WithCaller(ctx, c.Caller()), n)
 	}
 	if err == nil {
 		err = e.base.RecheckKeyless(ctx, c, rights.Random)

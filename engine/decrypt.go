@@ -43,12 +43,12 @@ const (
 	causeTag        fault.Cause = "tag"
 )
 
-func decryptFailed(why fault.Cause) error {
-	return fault.Wrap(fault.DecryptFailed, "engine.decrypt", "decryption failed", why)
+func decryptFailed(cause fault.Cause) error {
+	return fault.Wrap(fault.DecryptFailed, "engine.decrypt", "decryption failed", cause)
 }
 
-// errNoFrame is made once, since each item of a batch can be one.
-var errNoFrame = decryptFailed(causeFrame)
+// errInvalidFrame is made once, since each item of a batch can be one.
+var errInvalidFrame = decryptFailed(causeFrame)
 
 // Decrypt opens a frame. Every failure that depends on the ciphertext or its key is fault.DecryptFailed, with two exceptions:
 // fault.ContextMismatch for a frame of another context in which the subject may decrypt, and fault.AlgorithmNotApproved.
@@ -84,33 +84,33 @@ func (e *Engine) decrypt(
 	}
 	e.countDecrypt(&o)
 	r.Out = len(o.plaintext)
-	return DecryptResult{Plaintext: o.plaintext, KeyID: o.keyID, Rewrap: o.rewrap(p)}, nil
+	return DecryptResult{Plaintext: o.plaintext, KeyID: o.keyID, Rewrap: o.needsRewrap(p)}, nil
 }
 
 // decryptFrame authorizes, checks limits and policies, and decrypts. The plaintext must not leave the engine before the
 // recheck.
 func (e *Engine) decryptFrame(
 	ctx context.Context, c *usecase.Call, action rights.Action, in *DecryptRequest, r *audit.Record,
-) (*plan, openedFrame, error) {
+) (*plan, decryptedFrame, error) {
 	p, err := e.authorize(c, action, in.Context)
 	if err != nil {
-		return nil, openedFrame{}, err
+		return nil, decryptedFrame{}, err
 	}
-	if err := e.base.SpendShare(c, p.context.Name, 1); err != nil {
-		return nil, openedFrame{}, err
+	if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
+		return nil, decryptedFrame{}, err
 	}
 	if action != rights.Rewrap && action != rights.RewrapBatch { // a rewrap returns no plaintext
 		if err := e.base.SpendBudget(c, p.context.Name, p.budget, 1, len(in.Ciphertext)); err != nil {
-			return nil, openedFrame{}, err
+			return nil, decryptedFrame{}, err
 		}
 	}
-	o, err := e.open(ctx, c, action, p, in, r)
+	o, err := e.openFrame(ctx, c, action, p, in, r)
 	r.KeyID, r.Algorithm, r.Format = o.keyID, string(o.row.Name), o.frame.Format
 	return p, o, err
 }
 
-// openedFrame is a decrypted frame, or what is known of a frame that could not be decrypted.
-type openedFrame struct {
+// decryptedFrame is a decrypted frame, or what is known of a frame that could not be decrypted.
+type decryptedFrame struct {
 	frame     envelope.Frame
 	keyID     string // empty until the record of the key was found to fit
 	row       algs.Row
@@ -120,35 +120,35 @@ type openedFrame struct {
 	plaintext []byte
 }
 
-// rewrap reports whether the frame is not encrypted with the context's current key version or format.
-func (o *openedFrame) rewrap(p *plan) bool {
+// needsRewrap reports whether the frame is not encrypted with the context's current key version or format.
+func (o *decryptedFrame) needsRewrap(p *plan) bool {
 	return o.legacy || o.keyID != p.active.ID || o.frame.Format != int(p.context.Format)
 }
 
-// open decrypts a frame in the context of a plan, and records the policies that it does not meet.
-func (e *Engine) open(
+// openFrame decrypts a frame in the context of a plan, and records the policies that it does not meet.
+func (e *Engine) openFrame(
 	ctx context.Context, c *usecase.Call, action rights.Action, p *plan, in *DecryptRequest, r *audit.Record,
-) (o openedFrame, err error) {
+) (o decryptedFrame, err error) {
 	o.frame, err = envelope.Parse(in.Ciphertext)
 	if err != nil || o.frame.Stream {
-		return o, errNoFrame
+		return o, errInvalidFrame
 	}
 	f := &o.frame
 	if f.Context != p.context.Name && !f.OriginalHybrid {
 		if _, err := e.authorize(c, action, f.Context); err == nil {
 			return o, contextMismatch(f.Context, p.context.Name)
 		}
-		return o, e.pretend(f, in, causeContext)
+		return o, e.decoyDecrypt(f, in, causeContext)
 	}
 	if err := e.checkDecryptPolicies(p, f, len(in.Ciphertext), r); err != nil {
 		return o, err
 	}
-	key, why, err := e.openingKey(ctx, p, &o)
+	key, cause, err := e.keyForFrame(ctx, p, &o)
 	if err != nil {
 		return o, err
 	}
-	if why != "" {
-		return o, e.pretend(f, in, why)
+	if cause != "" {
+		return o, e.decoyDecrypt(f, in, cause)
 	}
 	if o.legacy {
 		o.plaintext, err = f.OpenImported(in.Dst[:0], key.bytes(), in.AssociatedData)
@@ -157,7 +157,7 @@ func (e *Engine) open(
 	}
 	key.release()
 	if err != nil {
-		return o, decryptFailed(openCause(err))
+		return o, decryptFailed(decryptCause(err))
 	}
 	return o, nil
 }
@@ -178,29 +178,29 @@ func contextMismatch(got, want string) error {
 		"context mismatch: the ciphertext belongs to "+got+", not to "+want, causeContext)
 }
 
-// openingKey is the key that opens one frame.
-type openingKey struct {
+// frameKey is the key that opens one frame.
+type frameKey struct {
 	cached *cachedKey[secret.Bytes] // a data key, or
 	shared []byte                   // the secret that was encapsulated for this message
 }
 
-func (k *openingKey) bytes() []byte {
+func (k *frameKey) bytes() []byte {
 	if k.cached != nil {
 		return k.cached.key.Reveal()
 	}
 	return k.shared
 }
 
-func (k *openingKey) release() {
+func (k *frameKey) release() {
 	if k.cached != nil {
 		k.cached.release()
 	}
 	clear(k.shared)
 }
 
-// openingKey returns the key for a frame, which the caller must release, or the cause why there is none. The frame must then be
+// keyForFrame returns the key for a frame, which the caller must release, or the cause why there is none. The frame must then be
 // handled like one with a wrong key.
-func (e *Engine) openingKey(ctx context.Context, p *plan, o *openedFrame) (openingKey, fault.Cause, error) {
+func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (frameKey, fault.Cause, error) {
 	f := &o.frame
 	if f.OriginalHybrid { // only an import has keys for these. Their header names no context, so a caller may ask about keys of others.
 		return e.legacyKey(ctx, p, p.tenant.LegacyKeySteadily(f.KeyID), o)
@@ -210,37 +210,37 @@ func (e *Engine) openingKey(ctx context.Context, p *plan, o *openedFrame) (openi
 		if k := p.tenant.LegacyKey(f.KeyID); k != nil {
 			return e.legacyKey(ctx, p, k, o)
 		}
-		if err := e.base.RequireRecords(); err != nil {
-			return openingKey{}, "", err
+		if err := e.base.RequireReadable(); err != nil {
+			return frameKey{}, "", err
 		}
 	}
-	if why := unusableCause(v, p, f); why != "" {
-		return openingKey{}, why, nil
+	if cause := unusableCause(v, p, f); cause != "" {
+		return frameKey{}, cause, nil
 	}
 	o.row, _ = algs.Lookup(f.Algorithm)
-	if err := e.gate(o.row, algs.Process); err != nil {
-		return openingKey{}, "", err
+	if err := e.checkFIPS(o.row, algs.Process); err != nil {
+		return frameKey{}, "", err
 	}
 	o.keyID, o.version = v.ID, v
 	if o.row.Class != algs.ClassHybrid {
 		d, err := e.dekFor(ctx, p, v)
-		return openingKey{cached: d}, "", err
+		return frameKey{cached: d}, "", err
 	}
-	private, err := e.opener(ctx, v)
+	private, err := e.decryptionKey(ctx, v)
 	if err != nil {
-		return openingKey{}, "", err
+		return frameKey{}, "", err
 	}
 	defer private.release()
 	shared, err := private.key.Decapsulate(f.Encapsulated)
 	if err != nil {
-		return openingKey{}, causeCommitment, nil
+		return frameKey{}, causeCommitment, nil
 	}
-	return openingKey{shared: shared}, "", nil
+	return frameKey{shared: shared}, "", nil
 }
 
 // recheckDecrypt authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first.
-func (e *Engine) recheckDecrypt(c *usecase.Call, action rights.Action, p *plan, o *openedFrame, size int, r *audit.Record) error {
-	if e.ledger.Epoch() == p.epoch {
+func (e *Engine) recheckDecrypt(c *usecase.Call, action rights.Action, p *plan, o *decryptedFrame, size int, r *audit.Record) error {
+	if e.store.Epoch() == p.epoch {
 		return nil
 	}
 	now, err := e.authorize(c, action, p.context.Name)
@@ -251,21 +251,21 @@ func (e *Engine) recheckDecrypt(c *usecase.Call, action rights.Action, p *plan, 
 		return err
 	}
 	if o.legacy {
-		if why := unusableLegacyCause(now.tenant.LegacyKey(o.frame.KeyID), now); why != "" {
-			return cmp.Or(e.base.RequireRecords(), decryptFailed(why))
+		if cause := unusableLegacyCause(now.tenant.LegacyKey(o.frame.KeyID), now); cause != "" {
+			return cmp.Or(e.base.RequireReadable(), decryptFailed(cause))
 		}
 		return nil
 	}
-	if why := unusableCause(now.version(o.frame.KeyID), now, &o.frame); why != "" {
-		e.forget(o.keyID)
-		return decryptFailed(why)
+	if cause := unusableCause(now.version(o.frame.KeyID), now, &o.frame); cause != "" {
+		e.evictKey(o.keyID)
+		return decryptFailed(cause)
 	}
 	return nil
 }
 
 // mayProcess reports whether the plan's subject may process with a version.
 func (p *plan) mayProcess(v *keys.Version) bool {
-	return v.Allows(keys.Process, p.compromised) && v.Number >= p.minimum
+	return v.Allows(keys.Process, p.allowCompromised) && v.Number >= p.minVersion
 }
 
 // version returns the record of a key version in the plan's tenant, or nil.
@@ -305,15 +305,15 @@ func canDecrypt(v *keys.Version, f *envelope.Frame) bool {
 	}
 }
 
-// pretend does the work of a decryption with a wrong key, so that both take the same time, and returns its error.
-func (e *Engine) pretend(f *envelope.Frame, in *DecryptRequest, why fault.Cause) error {
+// decoyDecrypt does the work of a decryption with a wrong key, so that both take the same time, and returns its error.
+func (e *Engine) decoyDecrypt(f *envelope.Frame, in *DecryptRequest, cause fault.Cause) error {
 	if key := e.decoys[f.Algorithm]; key != nil && len(f.Encapsulated) > 0 {
 		if shared, err := key.Decapsulate(f.Encapsulated); err == nil {
 			clear(shared)
 		}
 	}
 	f.Pretend(in.AssociatedData)
-	return decryptFailed(why)
+	return decryptFailed(cause)
 }
 
 // decapsulator is a KEM private key.
@@ -341,7 +341,7 @@ func newDecoys() (map[algs.Name]decapsulator, error) {
 	return decoys, nil
 }
 
-func openCause(err error) fault.Cause {
+func decryptCause(err error) fault.Cause {
 	if errors.Is(err, envelope.ErrCommitment) {
 		return causeCommitment
 	}

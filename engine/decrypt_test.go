@@ -30,7 +30,7 @@ func reheader(t *testing.T, frame []byte, old, replacement string) []byte {
 
 // TestInvariant08KeyComesFromTheRecord plays an application with good rights that edits headers to reach other keys.
 func TestInvariant08KeyComesFromTheRecord(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	otherTenant := w.newTenant("second")
 	w.newContext(otherTenant, engine.ContextSpec{Name: "user-pii"})
 	w.newContext(otherTenant, engine.ContextSpec{Name: "legacy", Format: 3})
@@ -70,7 +70,7 @@ func TestInvariant08KeyComesFromTheRecord(t *testing.T) {
 // TestInvariant09OneAnswerForEveryFailure makes every kind of bad ciphertext and wants one public answer, with the cause in
 // the audit record alone.
 func TestInvariant09OneAnswerForEveryFailure(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newApplication(w.tenant, "limited", "payment-data")
 	pii := w.mustEncrypt("user-pii", "secret", "aad")
 	legacy := w.mustEncrypt("legacy", "secret", "aad")
@@ -141,7 +141,7 @@ func fieldOf(frame []byte, name string) string {
 }
 
 func TestContextMismatchNamesBothContexts(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	_, err := w.decrypt("payment-data", frame, "")
 	var f *fault.Error
@@ -152,7 +152,7 @@ func TestContextMismatchNamesBothContexts(t *testing.T) {
 
 // TestInvariant03NoPlaintextStaysWithoutRecord looks into the caller's buffer after the audit log failed.
 func TestInvariant03NoPlaintextStaysWithoutRecord(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	dst := make([]byte, 64)
 	in := &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame, Dst: dst}
@@ -171,7 +171,7 @@ func TestInvariant03NoPlaintextStaysWithoutRecord(t *testing.T) {
 // TestInvariant09DecoyDoesTheWork: a frame without a usable key costs the work of a wrong key. The work shows in what it
 // allocates, which does not depend on the machine's load.
 func TestInvariant09DecoyDoesTheWork(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", QuantumSafe: true})
 	w.app = w.newApplication(w.tenant, "all", "user-pii", "legacy", "quantum")
 	hybrid := w.mustEncrypt("quantum", "x", "")
@@ -215,7 +215,7 @@ func TestInvariant09DecoyDoesTheWork(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			l.shift(&tt.edits, early)
+			l.applyEdits(&tt.edits, early)
 			defer l.restore()
 			// What differs by a few is how the records are looked up; the work of a wrong key is far more.
 			if got := allocations(tt.context, tt.frame, tt.cause); got < tt.work-5 {

@@ -10,7 +10,7 @@ import (
 )
 
 // approveDevice starts a device login and approves it in a session.
-func (w *world) approveDevice(s *directory.Session) [32]byte {
+func (w *fixture) approveDevice(s *directory.Session) [32]byte {
 	w.t.Helper()
 	d, hash := w.newDevice()
 	if _, err := w.engine.DecideDevice(w.t.Context(), callOf(w.engine.SessionSubject(s.Hash)), d.UserCode, true); err != nil {
@@ -23,16 +23,16 @@ func (w *world) approveDevice(s *directory.Session) [32]byte {
 func TestDeviceLoginExpiresWithItsApprover(t *testing.T) {
 	for name, options := range map[string][]option{"finalized": nil, "not finalized": {unfinalized}} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, options...)
-			info, err := w.signIn(give(directory.Admin))
+			w := newFixture(t, options...)
+			info, err := w.signIn(withRoles(directory.Admin))
 			if err != nil {
 				t.Fatal(err)
 			}
 			ends := info.Record.ExpiresAt
 			for left := time.UnixMilli(ends).Sub(w.now()); left > 2*time.Minute; left = time.UnixMilli(ends).Sub(w.now()) {
-				w.later(min(11*time.Hour, left-time.Minute))
+				w.skipAhead(min(11*time.Hour, left-time.Minute))
 				hash := w.approveDevice(info.Record)
-				if stored := w.ledger.View().Device(hash).SessionEnds != 0; stored != (options == nil) {
+				if stored := w.store.View().Device(hash).SessionEnds != 0; stored != (options == nil) {
 					t.Errorf("the approver's expiry is stored: %v", stored)
 				}
 				if info, err = w.redeem(hash); err != nil || info.Record.ExpiresAt != ends {
@@ -50,12 +50,12 @@ func TestDeviceLoginExpiresWithItsApprover(t *testing.T) {
 }
 
 func TestDeviceLoginIgnoresNewerSessions(t *testing.T) {
-	w := newWorld(t)
-	first, err := w.signIn(give(directory.Admin))
+	w := newFixture(t)
+	first, err := w.signIn(withRoles(directory.Admin))
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.later(time.Hour)
+	w.skipAhead(time.Hour)
 	if _, err := w.signIn(nil); err != nil {
 		t.Fatal(err)
 	}

@@ -100,11 +100,11 @@ func (e *Engine) encryptMessage(
 		return w, err
 	}
 	if spend {
-		if err := e.base.SpendShare(c, p.context.Name, 1); err != nil {
+		if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 			return w, err
 		}
 	}
-	chosen, err := e.suite(p, in.Algorithm, in.Usage)
+	chosen, err := e.chooseSuite(p, in.Algorithm, in.Usage)
 	if err != nil {
 		return w, err
 	}
@@ -115,11 +115,11 @@ func (e *Engine) encryptMessage(
 	if err := requireProtect(p.active); err != nil {
 		return w, err
 	}
-	m, err := e.sealer(ctx, p, chosen.row)
+	m, err := e.newEncrypter(ctx, p, chosen.row)
 	if err != nil {
 		return w, err
 	}
-	frame, err := m.seal(ctx, in.Dst[:0], in.Plaintext, in.AssociatedData)
+	frame, err := m.encrypt(ctx, in.Dst[:0], in.Plaintext, in.AssociatedData)
 	m.release()
 	return encryptedMessage{p, chosen.row, frame, m.params.Format, mergeWarnings(chosen.warnings, policyWarnings)}, err
 }
@@ -147,13 +147,13 @@ func requireProtect(v *keys.Version) error {
 func (e *Engine) recheckProtect(
 	c *usecase.Call, action rights.Action, p *plan, row algs.Row, size int, r *audit.Record,
 ) (bool, error) {
-	if e.ledger.Epoch() == p.epoch {
+	if e.store.Epoch() == p.epoch {
 		return false, nil
 	}
 	var now *plan
 	var err error
-	if p.object != nil {
-		now, err = e.authorizeKey(c, action, p.object.Name)
+	if p.namedKey != nil {
+		now, err = e.authorizeKey(c, action, p.namedKey.Name)
 	} else {
 		now, err = e.authorize(c, action, p.context.Name)
 	}
@@ -166,8 +166,8 @@ func (e *Engine) recheckProtect(
 	return now.active.ID != p.active.ID || !now.active.Allows(keys.Protect, false), nil
 }
 
-// sealer encrypts messages with one key version. The caller must call release.
-type sealer struct {
+// encrypter encrypts messages with one key version. The caller must call release.
+type encrypter struct {
 	engine *Engine
 	v      *keys.Version
 	params envelope.Params
@@ -176,9 +176,9 @@ type sealer struct {
 	shared *envelope.Messages       // what shareMessageKey made
 }
 
-func (e *Engine) sealer(ctx context.Context, p *plan, row algs.Row) (sealer, error) {
+func (e *Engine) newEncrypter(ctx context.Context, p *plan, row algs.Row) (encrypter, error) {
 	v := p.active
-	m := sealer{engine: e, v: v, row: row, params: envelope.Params{
+	m := encrypter{engine: e, v: v, row: row, params: envelope.Params{
 		Format: int(p.context.Format), Context: v.Context, KeyID: v.ID, Algorithm: row.Name,
 	}}
 	if row.Class == algs.ClassHybrid {
@@ -191,26 +191,26 @@ func (e *Engine) sealer(ctx context.Context, p *plan, row algs.Row) (sealer, err
 
 // shareMessageKey has the messages that follow sealed under one message key, where the algorithm has such. They must be of one request: whoever
 // sees them can tell that they were made together.
-func (m *sealer) shareMessageKey() (err error) {
+func (m *encrypter) shareMessageKey() (err error) {
 	if m.dek != nil && m.params.Format == 4 && envelope.HasMessageKeys(m.row.Name) {
 		m.shared, err = envelope.NewMessages(m.params, m.dek.key.Reveal())
 	}
 	return err
 }
 
-func (m *sealer) release() {
+func (m *encrypter) release() {
 	if m.dek != nil {
 		m.dek.release()
 	}
 }
 
-// seal appends the frame of a message to dst. It returns errSuperseded if the key version is no longer active.
-func (m *sealer) seal(ctx context.Context, dst, plaintext, associated []byte) ([]byte, error) {
-	if err := fits(m.row, uint64(len(plaintext))); err != nil {
+// encrypt appends the frame of a message to dst. It returns errSuperseded if the key version is no longer active.
+func (m *encrypter) encrypt(ctx context.Context, dst, plaintext, associated []byte) ([]byte, error) {
+	if err := checkPlaintextSize(m.row, uint64(len(plaintext))); err != nil {
 		return nil, err
 	}
 	if m.params.Format == 3 {
-		if err := m.engine.spend(ctx, m.v); err != nil {
+		if err := m.engine.spendMessage(ctx, m.v); err != nil {
 			return nil, err
 		}
 	}
@@ -218,7 +218,7 @@ func (m *sealer) seal(ctx context.Context, dst, plaintext, associated []byte) ([
 		return m.shared.Seal(dst, plaintext, associated), nil
 	}
 	if m.dek != nil {
-		return sealResult(envelope.Seal(dst, m.params, m.dek.key.Reveal(), plaintext, associated))
+		return wrapEncryptError(envelope.Seal(dst, m.params, m.dek.key.Reveal(), plaintext, associated))
 	}
 	encapsulated, shared, err := kem.Encapsulate(m.row.Name, m.v.Public)
 	if err != nil {
@@ -227,11 +227,11 @@ func (m *sealer) seal(ctx context.Context, dst, plaintext, associated []byte) ([
 	defer clear(shared)
 	params := m.params
 	params.Encapsulated = encapsulated
-	return sealResult(envelope.Seal(dst, params, shared, plaintext, associated))
+	return wrapEncryptError(envelope.Seal(dst, params, shared, plaintext, associated))
 }
 
-// sealResult passes on errors about the caller's input and wraps all others as fault.Internal.
-func sealResult(frame []byte, err error) ([]byte, error) {
+// wrapEncryptError passes on errors about the caller's input and wraps all others as fault.Internal.
+func wrapEncryptError(frame []byte, err error) ([]byte, error) {
 	if err != nil && fault.Of(err) == fault.Internal {
 		return nil, fault.Wrap(fault.Internal, "engine.encrypt", "", err)
 	}

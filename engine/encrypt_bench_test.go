@@ -18,8 +18,8 @@ func BenchmarkEncrypt(b *testing.B) {
 		lease int64
 	}{{"one node", math.MaxInt64}, {"several nodes", 1 << 62}} {
 		b.Run(c.name, func(b *testing.B) {
-			w := newWorld(b, func(cfg *engine.Config) {
-				cfg.Ledger = clockedLedger{cfg.Ledger, c.lease}
+			w := newFixture(b, func(cfg *engine.Config) {
+				cfg.Ledger = leasedStore{cfg.Ledger, c.lease}
 				cfg.Audit = instantLog{}
 			})
 			in := engine.EncryptRequest{Context: "user-pii", Plaintext: make([]byte, 1024), Dst: make([]byte, 0, 4096)}
@@ -34,15 +34,15 @@ func BenchmarkEncrypt(b *testing.B) {
 	}
 }
 
-// clockedLedger has a lease, and reads the clock for it.
-type clockedLedger struct {
+// leasedStore has a lease, and reads the clock for it.
+type leasedStore struct {
 	usecase.Ledger
 
 	lease int64
 }
 
-func (l clockedLedger) Lease() int64             { return l.lease }
-func (l clockedLedger) Expired(lease int64) bool { return time.Now().UnixNano() >= lease }
+func (l leasedStore) Lease() int64             { return l.lease }
+func (l leasedStore) Expired(lease int64) bool { return time.Now().UnixNano() >= lease }
 
 // instantLog takes records at once and forgets them.
 type instantLog struct{}

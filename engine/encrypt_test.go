@@ -21,7 +21,7 @@ import (
 )
 
 func TestEncryptDecrypt(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for context, format := range map[string]int{"user-pii": 4, "legacy": 3} {
 		for _, aad := range []string{"", "record 17"} {
 			out := w.mustEncrypt(context, "hello", aad)
@@ -38,7 +38,7 @@ func TestEncryptDecrypt(t *testing.T) {
 }
 
 func TestEncryptRefuses(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	stranger := subject(w.app)
 	stranger.Credential = "appkey_0000000000000000"
 	narrowed := subject(w.app)
@@ -80,9 +80,9 @@ func TestEncryptRefuses(t *testing.T) {
 
 // TestInvariant03NoAnswerWithoutRecord breaks the audit log and wants every use case refused.
 func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "hello", "").Ciphertext
-	before := w.ledger.View().Tenant(w.tenant).Context("user-pii").Versions
+	before := w.store.View().Tenant(w.tenant).Context("user-pii").Versions
 	w.audit.fail.Store(true)
 	if out, err := w.encrypt("user-pii", "hello", ""); !errors.Is(err, fault.AuditUnavailable) || out.Ciphertext != nil {
 		t.Errorf("encrypt: %v", err)
@@ -90,17 +90,17 @@ func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 	if out, err := w.decrypt("user-pii", frame, ""); !errors.Is(err, fault.AuditUnavailable) || out.Plaintext != nil {
 		t.Errorf("decrypt: %v", err)
 	}
-	if _, err := whole(w.engine.Contexts)(t.Context(), w.call()); !errors.Is(err, fault.AuditUnavailable) {
+	if _, err := listAll(w.engine.Contexts)(t.Context(), w.call()); !errors.Is(err, fault.AuditUnavailable) {
 		t.Errorf("contexts: %v", err)
 	}
 	if _, err := w.engine.RotateContext(t.Context(), w.appliance(w.tenant), "user-pii"); !errors.Is(err, fault.AuditUnavailable) {
 		t.Errorf("rotate: %v", err)
 	}
-	if after := w.ledger.View().Tenant(w.tenant).Context("user-pii").Versions; after != before {
+	if after := w.store.View().Tenant(w.tenant).Context("user-pii").Versions; after != before {
 		t.Error("a context was rotated without a record")
 	}
-	refusal := fault.New(fault.Forbidden, "test", "no")
-	if err := w.engine.Refuse(t.Context(), w.call(), rights.Request, "", refusal); !errors.Is(err, fault.AuditUnavailable) {
+	denial := fault.New(fault.Forbidden, "test", "no")
+	if err := w.engine.Refuse(t.Context(), w.call(), rights.Request, "", denial); !errors.Is(err, fault.AuditUnavailable) {
 		t.Errorf("refuse: %v", err)
 	}
 	w.audit.fail.Store(false)
@@ -111,10 +111,10 @@ func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 
 // TestInvariant05LostToken takes the token away and moves the clock past the grace.
 func TestInvariant05LostToken(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "hello", "").Ciphertext
 	now := time.Now()
-	w.vault.down.Store(&now)
+	w.hsm.down.Store(&now)
 	if _, err := w.decrypt("user-pii", frame, ""); err != nil {
 		t.Fatalf("a cached key within the grace: %v", err)
 	}
@@ -130,28 +130,28 @@ func TestInvariant05LostToken(t *testing.T) {
 			t.Fatalf("after the grace: %v", err)
 		}
 	}
-	w.vault.down.Store(nil)
-	calls := w.vault.calls.Load()
+	w.hsm.down.Store(nil)
+	calls := w.hsm.calls.Load()
 	if _, err := w.decrypt("user-pii", frame, ""); err != nil {
 		t.Fatalf("when the token is back: %v", err)
 	}
-	if w.vault.calls.Load() == calls {
+	if w.hsm.calls.Load() == calls {
 		t.Error("the key was still cached after the grace")
 	}
 }
 
-func TestNoGraceRefusesAtOnce(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) { c.Grace = 0 })
+func TestZeroGraceRejectsImmediately(t *testing.T) {
+	w := newFixture(t, func(c *engine.Config) { c.Grace = 0 })
 	frame := w.mustEncrypt("user-pii", "hello", "").Ciphertext
 	now := time.Now()
-	w.vault.down.Store(&now)
+	w.hsm.down.Store(&now)
 	if _, err := w.decrypt("user-pii", frame, ""); !errors.Is(err, fault.HSMUnavailable) {
 		t.Fatalf("got %v", err)
 	}
 }
 
 // encryptWhileRotating does what a client does that is told to try again: on a busy machine a context can rotate several times during a call.
-func (w *world) encryptWhileRotating(plaintext string) (out engine.EncryptResult, err error) {
+func (w *fixture) encryptWhileRotating(plaintext string) (out engine.EncryptResult, err error) {
 	for {
 		if out, err = w.encrypt("user-pii", plaintext, ""); fault.Of(err) != fault.Unavailable {
 			return out, err
@@ -161,7 +161,7 @@ func (w *world) encryptWhileRotating(plaintext string) (out engine.EncryptResult
 
 // TestInvariant06RotationLosesNothing rotates while others encrypt, then opens everything.
 func TestInvariant06RotationLosesNothing(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	const workers, each, rotations = 4, 50, 10
 	frames := make(chan []byte, workers*each)
 	var all sync.WaitGroup
@@ -182,8 +182,8 @@ func TestInvariant06RotationLosesNothing(t *testing.T) {
 	}
 	all.Wait()
 	close(frames)
-	active := w.ledger.View().Tenant(w.tenant).Context("user-pii").ActiveKey
-	if n := w.ledger.View().Tenant(w.tenant).Context("user-pii").Versions; n != rotations+1 {
+	active := w.store.View().Tenant(w.tenant).Context("user-pii").ActiveKey
+	if n := w.store.View().Tenant(w.tenant).Context("user-pii").Versions; n != rotations+1 {
 		t.Errorf("version %d after %d rotations", n, rotations)
 	}
 	opened := 0
@@ -205,7 +205,7 @@ func TestInvariant06RotationLosesNothing(t *testing.T) {
 // TestInvariant04RotatedVersionNeverProtects encrypts from many goroutines while a context rotates: an operation that starts
 // after a rotation was answered must use the new version.
 func TestInvariant04RotatedVersionNeverProtects(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	var answered atomic.Uint32 // number of the version that the last answered rotation made
 	stop := make(chan struct{})
 	var all sync.WaitGroup
@@ -223,7 +223,7 @@ func TestInvariant04RotatedVersionNeverProtects(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if v := w.ledger.View().Tenant(w.tenant).Version(out.KeyID); v.Number < least {
+				if v := w.store.View().Tenant(w.tenant).Version(out.KeyID); v.Number < least {
 					t.Errorf("version %d protected after the rotation to %d was answered", v.Number, least)
 					return
 				}
@@ -237,12 +237,12 @@ func TestInvariant04RotatedVersionNeverProtects(t *testing.T) {
 	all.Wait()
 }
 
-func TestRotationsAtOnceConflict(t *testing.T) {
-	w := newWorld(t)
+func TestConcurrentRotationsConflict(t *testing.T) {
+	w := newFixture(t)
 	// The first proposal waits until the second call has made its record from the same state.
 	entered := make(chan struct{}, 2)
 	release := make(chan struct{})
-	w.ledger.onPropose = func(c command.Command) error {
+	w.store.onPropose = func(c command.Command) error {
 		if _, ok := c.(command.RotateContext); ok {
 			entered <- struct{}{}
 			<-release
@@ -265,12 +265,12 @@ func TestRotationsAtOnceConflict(t *testing.T) {
 	}
 }
 
-// TestUsersRotationsAtOnce: users who rotate at the same time all get a version, on one node and while other nodes rotate as well.
-func TestUsersRotationsAtOnce(t *testing.T) {
-	w := newWorld(t)
+// TestConcurrentUserRotations: users who rotate at the same time all get a version, on one node and while other nodes rotate as well.
+func TestConcurrentUserRotations(t *testing.T) {
+	w := newFixture(t)
 	owner := w.owner()
 	var others atomic.Int64
-	w.ledger.onPropose = func(c command.Command) error {
+	w.store.onPropose = func(c command.Command) error {
 		if _, ok := c.(command.Guarded); !ok || others.Add(1) > 3 {
 			return nil
 		}
@@ -301,12 +301,12 @@ func TestUsersRotationsAtOnce(t *testing.T) {
 
 // TestWarmPathStaysLocal wants no token call and no Raft write from an operation with warm caches.
 func TestWarmPathStaysLocal(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frames := map[string][]byte{}
 	for _, c := range []string{"user-pii", "legacy"} {
 		frames[c] = w.mustEncrypt(c, "hello", "").Ciphertext
 	}
-	calls, writes := w.vault.calls.Load(), w.ledger.writes.Load()
+	calls, writes := w.hsm.calls.Load(), w.store.writes.Load()
 	for range 100 {
 		for c, frame := range frames {
 			w.mustEncrypt(c, "hello", "")
@@ -315,48 +315,48 @@ func TestWarmPathStaysLocal(t *testing.T) {
 			}
 		}
 	}
-	if n := w.vault.calls.Load() - calls; n != 0 {
+	if n := w.hsm.calls.Load() - calls; n != 0 {
 		t.Errorf("%d calls to the token", n)
 	}
-	if n := w.ledger.writes.Load() - writes; n != 0 {
+	if n := w.store.writes.Load() - writes; n != 0 {
 		t.Errorf("%d Raft writes", n)
 	}
 }
 
 // TestFormat3Budget draws a version's budget down and wants it rotated by itself before it is used up, and never passed.
 func TestFormat3Budget(t *testing.T) {
-	w := newWorld(t)
-	first := w.ledger.View().Tenant(w.tenant).Context("legacy").ActiveKey
+	w := newFixture(t)
+	first := w.store.View().Tenant(w.tenant).Context("legacy").ActiveKey
 	draw := func(n uint64) {
 		t.Helper()
-		if _, err := w.ledger.Propose(t.Context(), command.LeaseUsage{Key: first, Count: n}); err != nil {
+		if _, err := w.store.Propose(t.Context(), command.LeaseUsage{Key: first, Count: n}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	draw(keys.RotateAt - 1)
 	out := w.mustEncrypt("legacy", "x", "")
-	now := w.ledger.View().Tenant(w.tenant).Context("legacy")
+	now := w.store.View().Tenant(w.tenant).Context("legacy")
 	if now.ActiveKey == first {
 		t.Fatalf("not rotated at %d messages", keys.RotateAt)
 	}
 	if out.KeyID != now.ActiveKey {
 		t.Errorf("encrypted with %s after the rotation to %s", out.KeyID, now.ActiveKey)
 	}
-	if r := w.ledger.View().Tenant(w.tenant).Version(first); r.State != keys.Deactivated {
+	if r := w.store.View().Tenant(w.tenant).Version(first); r.State != keys.Deactivated {
 		t.Errorf("the version before is %s", r.State)
 	}
 }
 
 func TestFormat3BudgetIsNeverPassed(t *testing.T) {
-	w := newWorld(t)
-	w.ledger.onPropose = func(c command.Command) error {
+	w := newFixture(t)
+	w.store.onPropose = func(c command.Command) error {
 		if _, ok := c.(command.RotateContext); ok {
 			return fault.New(fault.LedgerUnavailable, "test", "no rotation today")
 		}
 		return nil
 	}
-	id := w.ledger.View().Tenant(w.tenant).Context("legacy").ActiveKey
-	if _, err := w.ledger.Propose(t.Context(), command.LeaseUsage{Key: id, Count: keys.GCMRandomNonceLimit - 2}); err != nil {
+	id := w.store.View().Tenant(w.tenant).Context("legacy").ActiveKey
+	if _, err := w.store.Propose(t.Context(), command.LeaseUsage{Key: id, Count: keys.GCMRandomNonceLimit - 2}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -365,15 +365,15 @@ func TestFormat3BudgetIsNeverPassed(t *testing.T) {
 	if _, err := w.encrypt("legacy", "x", ""); !errors.Is(err, fault.KeyState) {
 		t.Fatalf("message 2^32 + 1: %v", err)
 	}
-	if v := w.ledger.View().Tenant(w.tenant).Version(id); v.Leased != keys.GCMRandomNonceLimit {
+	if v := w.store.View().Tenant(w.tenant).Version(id); v.Leased != keys.GCMRandomNonceLimit {
 		t.Errorf("leased %d", v.Leased)
 	}
 }
 
 func TestDeterministicContextHasNoSalt(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "same-again", Derivation: directory.Deterministic})
-	tenant := w.ledger.View().Tenant(w.tenant)
+	tenant := w.store.View().Tenant(w.tenant)
 	if v := tenant.Version(tenant.Context("same-again").ActiveKey); len(v.Salt) != 0 {
 		t.Error("a deterministic version has a salt")
 	}
@@ -382,8 +382,8 @@ func TestDeterministicContextHasNoSalt(t *testing.T) {
 	}
 }
 
-func TestRecordsTellSizesAndNoPayload(t *testing.T) {
-	w := newWorld(t)
+func TestAuditRecordsHaveSizesButNoPayload(t *testing.T) {
+	w := newFixture(t)
 	out := w.mustEncrypt("user-pii", strings.Repeat("s3cret", 10), "private-aad")
 	r := w.audit.last.Load()
 	if r.Action != "crypto.encrypt" || r.Context != "user-pii" || r.KeyID != out.KeyID || r.Algorithm != "AES-256-GCM" || r.Format != 4 ||
@@ -396,7 +396,7 @@ func TestRecordsTellSizesAndNoPayload(t *testing.T) {
 }
 
 func TestDstIsUsed(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	buf := make([]byte, 0, 1024)
 	out, err := w.engine.Encrypt(t.Context(), w.call(), &engine.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello"), Dst: buf})
 	if err != nil || &out.Ciphertext[0] != &buf[:1][0] {

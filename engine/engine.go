@@ -123,7 +123,7 @@ type Config struct {
 	VerifyPassword people.VerifyPassword
 }
 
-const defaultTokenCalls = 6
+const defaultHSMCalls = 6
 
 // Engine carries out the use cases. All methods may be called by many goroutines at once.
 type Engine struct {
@@ -132,31 +132,31 @@ type Engine struct {
 	*fleet.Fleet
 	*auditquery.Queries
 
-	base   *usecase.Base
-	ledger usecase.Ledger
-	log    *slog.Logger
-	now    func() time.Time
-	vault  Vault
-	fips   algs.Mode
-	plans  *otter.Cache[planKey, *plan]
-	warm   warmPlans
-	meters meters
-	uses   uses
-	// second is the time that uses are stamped with, in Unix milliseconds: tick sets it every second or so.
-	second atomic.Int64
-	duties duties
-	sweeps sweeps
-	// leastWait is Config.DestroyMinimum in milliseconds.
-	leastWait int64
-	// rulebooks holds the policies of tenants, compiled.
-	rulebooks *rulebooks
+	base     *usecase.Base
+	store    usecase.Ledger
+	log      *slog.Logger
+	now      func() time.Time
+	hsm      Vault
+	fips     algs.Mode
+	plans    *otter.Cache[planKey, *plan]
+	hotPlans hotPlanCache
+	budgets  messageBudgets
+	counters usageCounters
+	// coarseNow is the time that uses are stamped with, in Unix milliseconds: updateCoarseNow sets it every second or so.
+	coarseNow   atomic.Int64
+	tasks       taskState
+	sweepWindow sweepWindow
+	// minDestroyWait is Config.DestroyMinimum in milliseconds.
+	minDestroyWait int64
+	// policyCache holds the policies of tenants, compiled.
+	policyCache *policyCache
 	// Keys in memory by the id of their version: secret keys, and private keys that sign and that open.
-	deks    *keyCache[secret.Bytes]
-	signers *keyCache[*signature.PrivateKey]
-	openers *keyCache[*kem.PrivateKey]
-	decoys  map[algs.Name]decapsulator
-	// slow gives turns at computations that take a processor for long: fewer than there are processors, so that everything else goes on.
-	slow *quota.Queue
+	deks           *keyCache[secret.Bytes]
+	signingKeys    *keyCache[*signature.PrivateKey]
+	decryptionKeys *keyCache[*kem.PrivateKey]
+	decoys         map[algs.Name]decapsulator
+	// slowQueue gives turns at computations that take a processor for long: fewer than there are processors, so that everything else goes on.
+	slowQueue *quota.Queue
 }
 
 // New returns an Engine.
@@ -184,33 +184,33 @@ func New(c Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	books, err := newRulebooks()
+	cache, err := newPolicyCache()
 	if err != nil {
 		return nil, err
 	}
 	base := usecase.New(c.Ledger, c.Audit, c.Log, c.Now, c.RelyingParty)
 	base.Guard = c.Clock
-	vault := sharedVault{c.Vault, quota.NewQueue(quota.TokenWork(), 0, int64(cmp.Or(c.TokenCalls, defaultTokenCalls)))}
+	hsm := queuedHSM{c.Vault, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.TokenCalls, defaultHSMCalls)))}
 	e := &Engine{
-		Admission: usecase.NewAdmission(base), base: base, ledger: c.Ledger, log: c.Log, now: c.Now, People: people.New(base, vault, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
-		vault: vault, fips: c.FIPS, plans: plans, rulebooks: books, leastWait: max(0, c.DestroyMinimum.Milliseconds()),
+		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now, People: people.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
+		hsm: hsm, fips: c.FIPS, plans: plans, policyCache: cache, minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}
 	e.Fleet = fleet.New(base, fleet.Config{
 		Standalone: c.Standalone,
-		Token:      vault, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive, Targets: c.Targets, Program: c.Program,
-		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority, NewAuthority: c.NewAuthority, Restored: e.dropKeys,
+		Token:      hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive, Targets: c.Targets, Program: c.Program,
+		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority, NewAuthority: c.NewAuthority, Restored: e.evictAllKeys,
 		Shutdown: c.Shutdown,
 	})
 	e.Queries = auditquery.New(base, auditquery.Config{
 		Search: c.Trails, Usage: c.Work, Extents: c.Extents, Lines: c.Lines, Signed: c.Signed, Witnesses: c.Witnesses,
 	})
-	e.duties.rest, e.duties.dropped = map[string]time.Time{}, map[uint32]bool{}
-	e.tick()
-	e.slow = quota.NewQueue(quota.SlowWork(), 0, int64(max(1, runtime.GOMAXPROCS(0)/2)))
+	e.tasks.retryAt, e.tasks.droppedLegacy = map[string]time.Time{}, map[uint32]bool{}
+	e.updateCoarseNow()
+	e.slowQueue = quota.NewQueue(quota.SlowWork(), 0, int64(max(1, runtime.GOMAXPROCS(0)/2)))
 	var errs [4]error
 	e.deks, errs[0] = newKeyCache[secret.Bytes](c)
-	e.signers, errs[1] = newKeyCache[*signature.PrivateKey](c)
-	e.openers, errs[2] = newKeyCache[*kem.PrivateKey](c)
+	e.signingKeys, errs[1] = newKeyCache[*signature.PrivateKey](c)
+	e.decryptionKeys, errs[2] = newKeyCache[*kem.PrivateKey](c)
 	e.decoys, errs[3] = newDecoys()
 	return e, errors.Join(errs[:]...)
 }
@@ -220,5 +220,5 @@ func New(c Config) (*Engine, error) {
 func (e *Engine) Close() {
 	e.StopBackups()
 	e.base.WaitBackground()
-	e.dropKeys()
+	e.evictAllKeys()
 }

@@ -29,32 +29,32 @@ func (c countingDecoy) Decapsulate(ciphertext []byte) ([]byte, error) {
 	return c.decapsulator.Decapsulate(ciphertext)
 }
 
-// Warm returns how many plans stand in front of the caches.
-func (e *Engine) Warm() int {
+// HotPlans returns how many plans stand in front of the caches.
+func (e *Engine) HotPlans() int {
 	n := 0
-	for i := range e.warm.slots {
-		if e.warm.slots[i].Load() != nil {
+	for i := range e.hotPlans.slots {
+		if e.hotPlans.slots[i].Load() != nil {
 			n++
 		}
 	}
 	return n
 }
 
-// Meters returns how many meters there are.
-func (e *Engine) Meters() int {
+// MessageBudgets returns how many message budgets there are.
+func (e *Engine) MessageBudgets() int {
 	n := 0
-	e.meters.byKey.Range(func(any, any) bool {
+	e.budgets.byKey.Range(func(any, any) bool {
 		n++
 		return true
 	})
 	return n
 }
 
-// LeaseLeft returns what is left of this node's lease on a key version. Each call that waits for the next lease has made it
+// BudgetLeft returns what is left of this node's lease on a key version. Each call that waits for the next lease has made it
 // one smaller than zero.
-func (e *Engine) LeaseLeft(keyID string) int64 {
-	if m, ok := e.meters.byKey.Load(keyID); ok {
-		return m.(*meter).left.Load()
+func (e *Engine) BudgetLeft(keyID string) int64 {
+	if m, ok := e.budgets.byKey.Load(keyID); ok {
+		return m.(*messageBudget).remaining.Load()
 	}
 	return 0
 }
@@ -63,7 +63,7 @@ func (e *Engine) LeaseLeft(keyID string) int64 {
 func (e *Engine) HoldSlow() (release func()) {
 	var ends []func()
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
-		end, err := takeTurn(context.Background(), e.slow)
+		end, err := acquireSlot(context.Background(), e.slowQueue)
 		if err != nil {
 			panic(err)
 		}
@@ -78,7 +78,7 @@ func (e *Engine) HoldSlow() (release func()) {
 
 // Cached counts the keys of a version that are in memory.
 func (e *Engine) Cached(keyID string) int {
-	return e.deks.count(keyID) + e.signers.count(keyID) + e.openers.count(keyID)
+	return e.deks.count(keyID) + e.signingKeys.count(keyID) + e.decryptionKeys.count(keyID)
 }
 
 func (c *keyCache[K]) count(id string) int {
@@ -88,10 +88,10 @@ func (c *keyCache[K]) count(id string) int {
 	return 0
 }
 
-// Uses counts the key versions whose use is counted on this node.
-func (e *Engine) Uses() int {
+// UsageCounters counts the key versions whose use is counted on this node.
+func (e *Engine) UsageCounters() int {
 	n := 0
-	e.uses.byKey.Range(func(any, any) bool {
+	e.counters.byKey.Range(func(any, any) bool {
 		n++
 		return true
 	})
@@ -103,7 +103,7 @@ func (e *Engine) CountUse(v *keys.Version) func() { return func() { e.countProce
 
 // CachedKeys returns how many keys are in memory.
 func (e *Engine) CachedKeys() int {
-	return e.deks.all() + e.signers.all() + e.openers.all()
+	return e.deks.all() + e.signingKeys.all() + e.decryptionKeys.all()
 }
 
 func (c *keyCache[K]) all() int {

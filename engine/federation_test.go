@@ -11,15 +11,15 @@ import (
 
 const corp = "https://id.example.org"
 
-func (w *world) signIn(edit func(*people.Identity)) (people.SessionInfo, error) {
+func (w *fixture) signIn(edit func(*people.Identity)) (people.SessionInfo, error) {
 	who := &people.Identity{Provider: "corp", Tenant: "first", Issuer: corp, Subject: "s-1", Email: "alice@example.org", Name: "Alice"}
 	if edit != nil {
 		edit(who)
 	}
-	return w.engine.SignIn(w.t.Context(), from("192.0.2.5"), who, hashOf())
+	return w.engine.SignIn(w.t.Context(), callFrom("192.0.2.5"), who, randomHash())
 }
 
-func give(roles ...directory.Role) func(*people.Identity) {
+func withRoles(roles ...directory.Role) func(*people.Identity) {
 	return func(i *people.Identity) { i.Roles = roles }
 }
 
@@ -29,12 +29,12 @@ func managed(roles ...directory.Role) func(*people.Identity) {
 }
 
 func TestSignInIsNeverLinkedByName(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	local := w.account(w.tenant, "alice@example.org", directory.Owner)
 	if _, err := w.signIn(nil); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "unknown-user" {
 		t.Errorf("without role and invitation: %v", err)
 	}
-	info, err := w.signIn(give(directory.Viewer))
+	info, err := w.signIn(withRoles(directory.Viewer))
 	if err != nil || info.User.ID == local.ID || info.User.Name != "Alice" || info.User.Has(directory.Owner) || info.Record.Provider != "corp" {
 		t.Fatalf("signed in as %+v, %v", info.User, err)
 	}
@@ -52,7 +52,7 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := w.login(from("192.0.2.6"), "first", "Alice", goodPassword); fault.Of(err) != fault.Unauthenticated {
+	if _, err := w.login(callFrom("192.0.2.6"), "first", "Alice", goodPassword); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("with a password: %v", err)
 	}
 	boss := w.signedIn(local)
@@ -62,15 +62,15 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 	if _, err := w.engine.SetUserDisabled(t.Context(), callOf(boss.Subject), info.User.ID, true); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.signIn(give(directory.Viewer)); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "disabled" {
+	if _, err := w.signIn(withRoles(directory.Viewer)); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "disabled" {
 		t.Errorf("disabled: %v", err)
 	}
 }
 
 func TestSignInWithInvitation(t *testing.T) {
-	w := newWorld(t)
-	hash := hashOf()
-	_, err := w.engine.CreateInvitation(t.Context(), w.as(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Admin}, Hash: hash})
+	w := newFixture(t)
+	hash := randomHash()
+	_, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Admin}, Hash: hash})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestSignInWithInvitation(t *testing.T) {
 	if _, err := w.signIn(func(i *people.Identity) { invited(i); i.Rules.Manages = true }); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("where the provider decides alone: %v", err)
 	}
-	if w.ledger.View().Invitation(hash) == nil || w.ledger.View().Tenant(w.tenant).UserIdentified(corp, "s-1") != nil {
+	if w.store.View().Invitation(hash) == nil || w.store.View().Tenant(w.tenant).UserIdentified(corp, "s-1") != nil {
 		t.Error("a sign-in that was refused used the invitation")
 	}
 	info, err := w.signIn(invited)
@@ -95,7 +95,7 @@ func TestSignInWithInvitation(t *testing.T) {
 }
 
 func TestMappedRoles(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.account(w.tenant, "boss", directory.Owner)
 	info, err := w.signIn(managed(directory.Admin, directory.Developer, directory.Operator))
 	if err != nil || !slices.Equal(info.User.Roles, []directory.Role{directory.Developer, directory.Admin}) {
@@ -128,12 +128,12 @@ func TestMappedRoles(t *testing.T) {
 	}
 }
 
-// TestMappingKeepsTheLast: with fewer roles the last owner or operator keeps that one, since nobody else could put things right. Whom the
+// TestRoleMappingKeepsLastOwner: with fewer roles the last owner or operator keeps that one, since nobody else could put things right. Whom the
 // provider gives no role at all does not get in, whoever they are.
-func TestMappingKeepsTheLast(t *testing.T) {
+func TestRoleMappingKeepsLastOwner(t *testing.T) {
 	for _, role := range []directory.Role{directory.Owner, directory.Operator} {
 		t.Run(string(role), func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			mapped := func(roles ...directory.Role) func(*people.Identity) {
 				return func(i *people.Identity) {
 					managed(roles...)(i)

@@ -22,9 +22,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// fencedLedger is the real ledger as a node of several sees it: with leases that run out, and a state that may be behind the
+// fencedStore is the real ledger as a node of several sees it: with leases that run out, and a state that may be behind the
 // others'. It writes down what the engine asks.
-type fencedLedger struct {
+type fencedStore struct {
 	usecase.Ledger
 
 	mu    sync.Mutex
@@ -46,11 +46,11 @@ type fencedLedger struct {
 
 const never = -1
 
-func newFencedWorld(t *testing.T) (*world, *fencedLedger) {
+func newFencedFixture(t *testing.T) (*fixture, *fencedStore) {
 	t.Helper()
-	l := &fencedLedger{cut: never, caughtUp: never}
-	w := newWorld(t, func(c *engine.Config) {
-		hasCluster(t, c)
+	l := &fencedStore{cut: never, caughtUp: never}
+	w := newFixture(t, func(c *engine.Config) {
+		withCluster(t, c)
 		l.Ledger = c.Ledger
 		c.Ledger = l
 	})
@@ -58,20 +58,20 @@ func newFencedWorld(t *testing.T) (*world, *fencedLedger) {
 }
 
 // reset forgets what was asked and lets everything be well.
-func (l *fencedLedger) reset() {
+func (l *fencedStore) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.alone, l.atLog, l.atLease, l.leases = false, false, nil, 0
 	l.steps, l.cut, l.caughtUp, l.edits, l.down, l.runsOut, l.checks, l.fenced = nil, never, never, nil, false, 0, 0, 0
 }
 
-func (l *fencedLedger) step(what string) (ended, fresh bool) {
+func (l *fencedStore) step(what string) (ended, fresh bool) {
 	n := len(l.steps)
 	l.steps = append(l.steps, what)
 	return l.cut >= 0 && n >= l.cut, l.caughtUp >= 0 && n >= l.caughtUp
 }
 
-func (l *fencedLedger) asked() []string {
+func (l *fencedStore) asked() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.steps)
@@ -79,7 +79,7 @@ func (l *fencedLedger) asked() []string {
 
 const firstLease, secondLease = 1, 2
 
-func (l *fencedLedger) Lease() int64 {
+func (l *fencedStore) Lease() int64 {
 	l.leases++
 	if l.atLease != nil {
 		l.atLease(l.leases)
@@ -97,7 +97,7 @@ func (l *fencedLedger) Lease() int64 {
 	}
 }
 
-func (l *fencedLedger) Expired(lease int64) bool {
+func (l *fencedStore) Expired(lease int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ended, _ := l.step("expired")
@@ -105,7 +105,7 @@ func (l *fencedLedger) Expired(lease int64) bool {
 	return l.down || l.alone || l.runsOut > 0 && l.checks >= l.runsOut || ended && lease == firstLease
 }
 
-func (l *fencedLedger) Epoch() uint64 {
+func (l *fencedStore) Epoch() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, fresh := l.step("epoch")
@@ -115,16 +115,16 @@ func (l *fencedLedger) Epoch() uint64 {
 	return l.Ledger.Epoch()
 }
 
-func (l *fencedLedger) View() usecase.View {
+func (l *fencedStore) View() usecase.View {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, fresh := l.step("view"); fresh && l.edits != nil {
-		return shiftingView{l.Ledger.View(), l.edits}
+		return editedView{l.Ledger.View(), l.edits}
 	}
 	return l.Ledger.View()
 }
 
-func (l *fencedLedger) Barrier(ctx context.Context) error {
+func (l *fencedStore) Barrier(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.step("barrier")
@@ -137,7 +137,7 @@ func (l *fencedLedger) Barrier(ctx context.Context) error {
 	return l.Ledger.Barrier(ctx)
 }
 
-func (l *fencedLedger) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (l *fencedStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	l.mu.Lock()
 	l.step("propose")
 	fenced := l.fenced
@@ -150,8 +150,8 @@ func (l *fencedLedger) Propose(ctx context.Context, c command.Command) (command.
 // TestInvariant04NoAnswerWhenTheLeaseRunsOut lets the lease of a node run out at each check of its clock: the one before the work, and
 // those after it. A use case that checks only once would answer by what it knew before its work.
 func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
-	w, l := newFencedWorld(t)
-	for method, run := range w.answers(t) {
+	w, l := newFencedFixture(t)
+	for method, run := range w.localUseCases(t) {
 		t.Run(method, func(t *testing.T) {
 			defer l.reset()
 			l.reset()
@@ -184,12 +184,12 @@ func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
 // and lets it come back with the new state and a new lease at each step after that. It must not answer by what it read before:
 // who reads the lease after the records would.
 func TestInvariant04LeaseComesBeforeTheRecords(t *testing.T) {
-	w, l := newFencedWorld(t)
+	w, l := newFencedFixture(t)
 	gone := &edits{
 		tenant: func(r *directory.Tenant) { r.Status = directory.Disabled },
 		joins:  func([]*directory.Join) []*directory.Join { return nil },
 	}
-	answers := w.answers(t)
+	answers := w.localUseCases(t)
 	delete(answers, "HashPassword") // a second each time, and its way is that of Hash: Engine.compute
 	for method, run := range answers {
 		t.Run(method, func(t *testing.T) {
@@ -226,9 +226,9 @@ func lastIndex(list []string, what string) int {
 	return -1
 }
 
-// withoutRight are the methods that use no right of a caller and tell nothing of what the node knows, or that carry on as far as
+// unfencedMethods are the methods that use no right of a caller and tell nothing of what the node knows, or that carry on as far as
 // anybody may.
-var withoutRight = []string{
+var unfencedMethods = []string{
 	"Admit",        // limits of this node
 	"Refuse",       // refuses
 	"CheckPlan",    // refuses, and leaves the right to the use case
@@ -246,7 +246,7 @@ var applianceOnly = []string{"ApplianceCall", "CreateCluster", "CreateTenant", "
 // TestInvariant05NothingWithoutALease calls every use case of the engine on a node that has lost the others: none does any work, nor
 // tells anything but that.
 func TestInvariant05NothingWithoutALease(t *testing.T) {
-	w, l := newFencedWorld(t)
+	w, l := newFencedFixture(t)
 	owner := w.userNamed("ann", directory.Owner, directory.Operator)
 	special := map[string][]any{
 		"EncryptBatch": {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
@@ -259,7 +259,7 @@ func TestInvariant05NothingWithoutALease(t *testing.T) {
 	walked := 0
 	for i := range of.NumMethod() {
 		m := of.Method(i)
-		if !takesCall(m) || slices.Contains(withoutRight, m.Name) {
+		if !takesCall(m) || slices.Contains(unfencedMethods, m.Name) {
 			continue
 		}
 		for who, s := range map[string]*rights.Subject{"application": subject(w.app), "user": owner.Subject} {
@@ -282,14 +282,14 @@ func TestInvariant05NothingWithoutALease(t *testing.T) {
 				}
 				l.reset()
 				l.down = true
-				calls := w.vault.calls.Load()
+				calls := w.hsm.calls.Load()
 				out := m.Func.Call(args)
 				l.down = false
 				err, _ := out[len(out)-1].Interface().(error)
 				if !errors.Is(err, fault.StaleReplica) || fault.RetryAfterOf(err) != time.Second {
 					t.Errorf("got %v", err)
 				}
-				if n := w.vault.calls.Load() - calls; n != 0 || slices.Contains(l.asked(), "propose") {
+				if n := w.hsm.calls.Load() - calls; n != 0 || slices.Contains(l.asked(), "propose") {
 					t.Errorf("%d calls of the token, and %v", n, l.asked())
 				}
 			})
@@ -312,8 +312,8 @@ func takesCall(m reflect.Method) bool {
 // TestEveryUseCaseIsFenced: a method that answers by what the node knows must be among those whose lease the tests let run out. The
 // others change something, and have their place in the log.
 func TestEveryUseCaseIsFenced(t *testing.T) {
-	w, _ := newFencedWorld(t)
-	answers := w.answers(t)
+	w, _ := newFencedFixture(t)
+	answers := w.localUseCases(t)
 	changes := []string{
 		"AcceptInvitation", "AddPasskey", "CancelApproval", "CreateInitialTenant", "CancelDestruction", "ChangeApplication", "ChangeContext", "ChangePassword",
 		"ChangePolicy", "ChangeSettings", "CompromiseVersion", "CreateApplication", "CreateContext", "CreateImport", "CreateInvitation",
@@ -334,7 +334,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"Seal",      // ends nodes, and says only which
 		"Approval",  // reads as Policy does: there is none without settings that ask for it
 	}
-	known := slices.Concat(changes, withoutRight, applianceOnly)
+	known := slices.Concat(changes, unfencedMethods, applianceOnly)
 	of := reflect.TypeFor[*engine.Engine]()
 	for i := range of.NumMethod() {
 		m := of.Method(i)
@@ -346,9 +346,9 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 
 // TestChangesNeedNoLeaseAtTheirEnd: a change may wait for the fence for longer than a lease lasts. It was made all the same.
 func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
-	w, l := newFencedWorld(t)
+	w, l := newFencedFixture(t)
 	owner := w.userNamed("ann", directory.Owner)
-	w.ledger.afterPropose = func(context.Context, command.Command) {
+	w.store.afterPropose = func(context.Context, command.Command) {
 		l.mu.Lock()
 		l.down = true
 		l.mu.Unlock()
@@ -358,7 +358,7 @@ func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	if _, err := w.engine.SetContextDisabled(t.Context(), call, "closed", true); err != nil || call.Fenced != 1500*time.Millisecond {
 		t.Errorf("%v, fenced for %v", err, call.Fenced)
 	}
-	w.ledger.afterPropose = nil
+	w.store.afterPropose = nil
 	l.reset()
 	l.fenced = time.Millisecond
 	operator := callOf(w.userNamed("olga", directory.Operator).Subject)
@@ -368,9 +368,9 @@ func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	}
 }
 
-// TestUnknownCredentialsOfANodeAlone: a node that has lost the others cannot tell a wrong credential from a new one.
-func TestUnknownCredentialsOfANodeAlone(t *testing.T) {
-	w, l := newFencedWorld(t)
+// TestUnknownCredentialOnPartitionedNode: a node that has lost the others cannot tell a wrong credential from a new one.
+func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
+	w, l := newFencedFixture(t)
 	unknown := fault.New(fault.Unauthenticated, "test", "who?")
 	refuse := func() error { return w.engine.Refuse(t.Context(), callOf(nil), rights.Encrypt, "", unknown) }
 	if err := refuse(); !errors.Is(err, fault.Unauthenticated) {
@@ -387,11 +387,11 @@ func TestUnknownCredentialsOfANodeAlone(t *testing.T) {
 
 // TestRevokingASessionOfAnotherNode: a session that began on another node a moment ago ends all the same.
 func TestRevokingASessionOfAnotherNode(t *testing.T) {
-	w, l := newFencedWorld(t)
+	w, l := newFencedFixture(t)
 	session := w.userNamed("ann", directory.Owner).Subject.Session
-	lagging := &laggingLedger{fencedLedger: l}
+	lagging := &laggingStore{fencedStore: l}
 	lagging.behind = true
-	e, err := engine.New(engine.Config{Vault: w.vault, Ledger: lagging, Audit: w.audit})
+	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: lagging, Audit: w.audit})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -399,7 +399,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 	if err := e.RevokeToken(t.Context(), callOf(nil), people.Revocation{Session: session}); err != nil {
 		t.Fatal(err)
 	}
-	if w.ledger.View().Session(session) != nil {
+	if w.store.View().Session(session) != nil {
 		t.Error("the session lives")
 	}
 	// The first answer may not have come. The second one comes by the log and its wait, too.
@@ -415,11 +415,11 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 
 // TestRevokingAFamilyAgain: the second answer comes by the log and its wait, as the first one.
 func TestRevokingAFamilyAgain(t *testing.T) {
-	w, l := newFencedWorld(t)
+	w, l := newFencedFixture(t)
 	family := command.CreateRefresh{Family: directory.RefreshFamily{
 		ID: "fam_1", Tenant: w.app.Tenant, Application: w.app.ID, Hash: [32]byte{1}, ExpiresAt: math.MaxInt64,
 	}}
-	if _, err := w.ledger.Propose(t.Context(), family); err != nil {
+	if _, err := w.store.Propose(t.Context(), family); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -431,27 +431,27 @@ func TestRevokingAFamilyAgain(t *testing.T) {
 			t.Errorf("not by the log: %v", l.asked())
 		}
 	}
-	if !w.ledger.View().RefreshFamily("fam_1").Revoked {
+	if !w.store.View().RefreshFamily("fam_1").Revoked {
 		t.Error("the family is not revoked")
 	}
 }
 
-// laggingLedger does not know any session until it waited for the log.
-type laggingLedger struct {
-	*fencedLedger
+// laggingStore does not know any session until it waited for the log.
+type laggingStore struct {
+	*fencedStore
 
 	behind bool
 }
 
-func (l *laggingLedger) View() usecase.View {
+func (l *laggingStore) View() usecase.View {
 	if l.behind {
-		return withoutSessions{l.fencedLedger.View()}
+		return withoutSessions{l.fencedStore.View()}
 	}
-	return l.fencedLedger.View()
+	return l.fencedStore.View()
 }
 
-func (l *laggingLedger) Barrier(ctx context.Context) error {
-	err := l.fencedLedger.Barrier(ctx)
+func (l *laggingStore) Barrier(ctx context.Context) error {
+	err := l.fencedStore.Barrier(ctx)
 	l.behind = err != nil
 	return err
 }
@@ -462,33 +462,33 @@ func (withoutSessions) Session([32]byte) *directory.Session { return nil }
 
 // TestOneNodeReadsNoClock: a cluster of one has a lease without end and never reads its clock.
 func TestOneNodeReadsNoClock(t *testing.T) {
-	l := &endlessLedger{t: t}
-	w := newWorld(t, func(c *engine.Config) {
-		hasCluster(t, c)
+	l := &singleNodeStore{t: t}
+	w := newFixture(t, func(c *engine.Config) {
+		withCluster(t, c)
 		l.Ledger = c.Ledger
 		c.Ledger = l
 	})
-	for method, run := range w.answers(t) {
+	for method, run := range w.localUseCases(t) {
 		if _, err := run(); err != nil {
 			t.Errorf("%s: %v", method, err)
 		}
 	}
 }
 
-type endlessLedger struct {
+type singleNodeStore struct {
 	usecase.Ledger
 
 	t *testing.T
 }
 
-func (*endlessLedger) Lease() int64 { return math.MaxInt64 }
+func (*singleNodeStore) Lease() int64 { return math.MaxInt64 }
 
-func (l *endlessLedger) Expired(int64) bool {
+func (l *singleNodeStore) Expired(int64) bool {
 	l.t.Error("the clock was read")
 	return false
 }
 
-func (l *endlessLedger) Barrier(context.Context) error {
+func (l *singleNodeStore) Barrier(context.Context) error {
 	l.t.Error("the log was asked")
 	return fmt.Errorf("not needed")
 }

@@ -24,8 +24,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// answers are the use cases that answer by what a node knows, by the method of the engine.
-func (w *world) answers(t *testing.T) map[string]func() (any, error) {
+// localUseCases are the use cases that answer by what a node knows, by the method of the engine.
+func (w *fixture) localUseCases(t *testing.T) map[string]func() (any, error) {
 	t.Helper()
 	app := subject(w.app)
 	byMethod := map[string]string{
@@ -61,29 +61,29 @@ func (w *world) answers(t *testing.T) map[string]func() (any, error) {
 		out, err := e.VerifyToken(ctx, callOf(app), app)
 		return orNil(out == nil, out), err
 	}
-	w.readings(t, all)
-	w.readingsOfCluster(t, all)
+	w.addReadUseCases(t, all)
+	w.addClusterReadUseCases(t, all)
 	return all
 }
 
-// hasCluster gives a node others to ask, what wraps keys, and a place for backups, as one with a cluster port has.
-func hasCluster(t *testing.T, c *engine.Config) {
+// withCluster gives a node others to ask, what wraps keys, and a place for backups, as one with a cluster port has.
+func withCluster(t *testing.T, c *engine.Config) {
 	t.Helper()
-	known := &nodes{digests: []directory.NodeDigest{{ID: member(1), Applied: 1, Digest: [32]byte{1}}}}
+	known := &fakeNodes{digests: []directory.NodeDigest{{ID: member(1), Applied: 1, Digest: [32]byte{1}}}}
 	known.set(member(1))
-	c.NodeID, c.Nodes, c.Keys, c.RelyingParty = member(1), known, &giver{}, relyingParty
-	place, err := backup.NewDirectory(t.TempDir())
+	c.NodeID, c.Nodes, c.Keys, c.RelyingParty = member(1), known, &fakeKeyTransfer{}, relyingParty
+	legacyContextKey, err := backup.NewDirectory(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*ledger)}, []fleet.BackupTarget{{Name: "local", Place: place}}, "1.0.0"
+	c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, []fleet.BackupTarget{{Name: "local", Place: legacyContextKey}}, "1.0.0"
 }
 
-// readingsOfCluster adds what operators and joining nodes read, and what a joining node asks for again.
-func (w *world) readingsOfCluster(t *testing.T, all map[string]func() (any, error)) {
+// addClusterReadUseCases adds what operators and joining nodes read, and what a joining node asks for again.
+func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (any, error)) {
 	t.Helper()
 	ctx, e := t.Context(), w.engine
-	c := &clustered{world: w, fleet: &nodes{}, giver: &giver{}, operator: w.userNamed("olaf", directory.Operator)}
+	c := &clusterFixture{fixture: w, fleet: &fakeNodes{}, giver: &fakeKeyTransfer{}, operator: w.userNamed("olaf", directory.Operator)}
 	c.addMember(1)
 	read := func(method string, run func() (any, error)) {
 		all[method] = func() (any, error) {
@@ -98,8 +98,8 @@ func (w *world) readingsOfCluster(t *testing.T, all map[string]func() (any, erro
 	read("ClusterStatus", func() (any, error) { return e.ClusterStatus(ctx, call()) })
 	read("MasterKeys", func() (any, error) { return e.MasterKeys(ctx, call()) })
 	read("Digests", func() (any, error) { l, _, err := e.Digests(ctx, call()); return l, err })
-	read("Joins", func() (any, error) { return whole(e.Joins)(ctx, call()) })
-	read("JoinInvitations", func() (any, error) { return whole(e.JoinInvitations)(ctx, call()) })
+	read("Joins", func() (any, error) { return listAll(e.Joins)(ctx, call()) })
+	read("JoinInvitations", func() (any, error) { return listAll(e.JoinInvitations)(ctx, call()) })
 
 	run, err := e.CreateBackup(ctx, call(), "local")
 	if err != nil {
@@ -117,14 +117,14 @@ func (w *world) readingsOfCluster(t *testing.T, all map[string]func() (any, erro
 	})
 
 	waiting, approved, joined := c.newJoiner(2), c.newJoiner(3), c.newJoiner(4)
-	waits, allowed, ended := waiting.mustAsk(), approved.mustAsk(), joined.mustAsk()
+	waits, allowed, ended := waiting.mustRequest(), approved.mustRequest(), joined.mustRequest()
 	approved.approve(allowed.ID)
 	joined.approve(ended.ID)
 	if err := joined.complete(ended.ID, nil); err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range w.ledger.View().Members() {
-		w.signs(m.ID, "", 1)
+	for _, m := range w.store.View().Members() {
+		w.registerAuditLog(m.ID, "", 1)
 	}
 	calls := 0
 	// Each try comes from another network, and a second after the one before: their number is bounded.
@@ -156,8 +156,8 @@ func (w *world) readingsOfCluster(t *testing.T, all map[string]func() (any, erro
 // weakHash is a stored string of "correct horse".
 var weakHash string
 
-// readings adds what people read.
-func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
+// addReadUseCases adds what people read.
+func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, error)) {
 	t.Helper()
 	ctx, e := t.Context(), w.engine
 	fresh := w.now()
@@ -188,27 +188,30 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 			return orNil(n == 0, n), err
 		}
 	}
-	list("Contexts", func() (int, error) { l, err := whole(e.Contexts)(ctx, call()); return len(l), err })
-	list("Contexts/application", func() (int, error) { l, err := whole(e.Contexts)(ctx, w.call()); return len(l), err })
-	list("ContextVersions", func() (int, error) { l, err := wholeOf(e.ContextVersions)(ctx, call(), "user-pii"); return len(l), err })
-	list("KeyVersions", func() (int, error) { l, err := wholeOf(e.KeyVersions)(ctx, call(), key); return len(l), err })
-	list("Keys/user", func() (int, error) { l, err := whole(e.Keys)(ctx, call()); return len(l), err })
+	list("Contexts", func() (int, error) { l, err := listAll(e.Contexts)(ctx, call()); return len(l), err })
+	list("Contexts/application", func() (int, error) { l, err := listAll(e.Contexts)(ctx, w.call()); return len(l), err })
+	list("ContextVersions", func() (int, error) {
+		l, err := listAllOf(e.ContextVersions)(ctx, call(), "user-pii")
+		return len(l), err
+	})
+	list("KeyVersions", func() (int, error) { l, err := listAllOf(e.KeyVersions)(ctx, call(), key); return len(l), err })
+	list("Keys/user", func() (int, error) { l, err := listAll(e.Keys)(ctx, call()); return len(l), err })
 	list("Roles", func() (int, error) { l, err := e.Roles(ctx, call()); return len(l), err })
-	list("Users", func() (int, error) { l, err := whole(e.Users)(ctx, call()); return len(l), err })
-	list("Sessions", func() (int, error) { l, err := whole(e.Sessions)(ctx, call()); return len(l), err })
+	list("Users", func() (int, error) { l, err := listAll(e.Users)(ctx, call()); return len(l), err })
+	list("Sessions", func() (int, error) { l, err := listAll(e.Sessions)(ctx, call()); return len(l), err })
 	passkey := passkeyOf("ann's")
 	passkey.ID, passkey.RelyingParty = "passkey_1", relyingParty
-	_, err = w.ledger.Node.Propose(ctx, command.AddPasskey{Tenant: w.tenant, User: owner.Subject.ID, Passkey: passkey, Session: owner.Subject.Session})
+	_, err = w.store.Node.Propose(ctx, command.AddPasskey{Tenant: w.tenant, User: owner.Subject.ID, Passkey: passkey, Session: owner.Subject.Session})
 	must(err)
-	list("Passkeys", func() (int, error) { l, err := whole(e.Passkeys)(ctx, call()); return len(l), err })
-	list("Invitations", func() (int, error) { l, err := whole(e.Invitations)(ctx, call()); return len(l), err })
-	list("Policies", func() (int, error) { l, err := whole(e.Policies)(ctx, call()); return len(l), err })
+	list("Passkeys", func() (int, error) { l, err := listAll(e.Passkeys)(ctx, call()); return len(l), err })
+	list("Invitations", func() (int, error) { l, err := listAll(e.Invitations)(ctx, call()); return len(l), err })
+	list("Policies", func() (int, error) { l, err := listAll(e.Policies)(ctx, call()); return len(l), err })
 	list("DefaultPolicies", func() (int, error) { l, err := e.DefaultPolicies(ctx, call()); return len(l), err })
 	_, err = e.CreateImport(ctx, call(), keys.Host)
 	must(err)
-	list("Imports", func() (int, error) { l, err := whole(e.Imports)(ctx, call()); return len(l), err })
-	list("Applications", func() (int, error) { l, err := whole(e.Applications)(ctx, call()); return len(l), err })
-	list("Tenants", func() (int, error) { l, err := whole(e.Tenants)(ctx, call()); return len(l), err })
+	list("Imports", func() (int, error) { l, err := listAll(e.Imports)(ctx, call()); return len(l), err })
+	list("Applications", func() (int, error) { l, err := listAll(e.Applications)(ctx, call()); return len(l), err })
+	list("Tenants", func() (int, error) { l, err := listAll(e.Tenants)(ctx, call()); return len(l), err })
 	record := func(method string, run func() (any, error)) {
 		all[method] = func() (any, error) {
 			out, err := run()
@@ -230,7 +233,7 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 	})
 
 	record("Approvals", func() (any, error) {
-		l, err := whole(e.Approvals)(ctx, call())
+		l, err := listAll(e.Approvals)(ctx, call())
 		if err == nil {
 			return "none yet", nil
 		}
@@ -262,7 +265,7 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 		return orNil(l == nil, l), err
 	})
 	record("AuditHolds", func() (any, error) {
-		l, err := whole(e.AuditHolds)(ctx, call())
+		l, err := listAll(e.AuditHolds)(ctx, call())
 		if err == nil {
 			return "none yet", nil
 		}
@@ -302,9 +305,9 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 		return l, err
 	})
 	record("Legacies", func() (any, error) { return e.Legacies(ctx, call()) })
-	record("KeyUsage", func() (any, error) { return wholeOf(e.KeyUsage)(ctx, call(), "") })
+	record("KeyUsage", func() (any, error) { return listAllOf(e.KeyUsage)(ctx, call(), "") })
 	record("Version", func() (any, error) {
-		return e.Version(ctx, call(), w.ledger.View().Tenant(w.tenant).Context("user-pii").ActiveKey)
+		return e.Version(ctx, call(), w.store.View().Tenant(w.tenant).Context("user-pii").ActiveKey)
 	})
 	record("PlanAct", func() (any, error) { return e.PlanAct(ctx, call(), "context.rotate", "user-pii") })
 	record("Context", func() (any, error) { return e.Context(ctx, call(), "user-pii") })
@@ -327,7 +330,7 @@ func (w *world) readings(t *testing.T, all map[string]func() (any, error)) {
 			Hash: [32]byte{7, byte(begun), byte(begun >> 8)}, UserCode: "DVCS-" + consonants(begun), State: directory.DevicePending,
 			CreatedAt: w.now().UnixMilli(), ExpiresAt: w.now().Add(time.Minute).UnixMilli(),
 		}
-		if _, err := w.ledger.Propose(ctx, command.CreateDevice{Device: device}); err != nil {
+		if _, err := w.store.Propose(ctx, command.CreateDevice{Device: device}); err != nil {
 			return nil, err
 		}
 		return e.Device(ctx, call(), device.UserCode)

@@ -10,16 +10,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// gate refuses algorithms that the FIPS mode does not allow. Go's FIPS mode restricts only its own module.
-func (e *Engine) gate(row algs.Row, use algs.Use) error {
+// checkFIPS refuses algorithms that the FIPS mode does not allow. Go's FIPS mode restricts only its own module.
+func (e *Engine) checkFIPS(row algs.Row, use algs.Use) error {
 	if e.fips.Allows(row, use) {
 		return nil
 	}
 	return fault.New(fault.AlgorithmNotApproved, "engine.fips", string(row.Name)+" is not a FIPS-approved algorithm, and FIPS mode is enabled")
 }
 
-// lookup returns the row of an algorithm that a request names to protect with, of one of the classes, if the FIPS mode allows it.
-func (e *Engine) lookup(name string, classes ...algs.Class) (algs.Row, error) {
+// lookupAlgorithm returns the row of an algorithm that a request names to protect with, of one of the classes, if the FIPS mode allows it.
+func (e *Engine) lookupAlgorithm(name string, classes ...algs.Class) (algs.Row, error) {
 	row, ok := algs.Of(algs.Canonical(name), classes...)
 	if !ok || row.ReadOnly {
 		return algs.Row{}, &fault.Error{
@@ -27,11 +27,11 @@ func (e *Engine) lookup(name string, classes ...algs.Class) (algs.Row, error) {
 			Fields: []fault.Field{{Name: "algorithm", Detail: "GET /api/v1/algorithms lists what there is"}},
 		}
 	}
-	return row, e.gate(row, algs.Protect)
+	return row, e.checkFIPS(row, algs.Protect)
 }
 
-// warnings returns the FIPS mode's warning about an allowed algorithm.
-func (e *Engine) warnings(row algs.Row) []string {
+// fipsWarnings returns the FIPS mode's warning about an allowed algorithm.
+func (e *Engine) fipsWarnings(row algs.Row) []string {
 	if w := e.fips.Warning(row); w != "" {
 		return []string{w}
 	}
@@ -60,7 +60,7 @@ func (e *Engine) Algorithms(ctx context.Context, c *usecase.Call) ([]AlgorithmIn
 	for _, row := range algs.Rows() {
 		list = append(list, AlgorithmInfo{
 			Row: row, Protect: !row.ReadOnly && e.fips.Allows(row, algs.Protect), Process: e.fips.Allows(row, algs.Process),
-			Validated: row.Validated(status.ModuleEnabled, status.Module), Token: e.vault.Supports(row.Name) == nil,
+			Validated: row.Validated(status.ModuleEnabled, status.Module), Token: e.hsm.Supports(row.Name) == nil,
 		})
 	}
 	return list, nil

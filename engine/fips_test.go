@@ -18,7 +18,7 @@ import (
 // TestInvariant05FIPSGatesEveryUseCase walks use cases x algorithms in mode enabled. Keys and contexts of algorithms that are
 // not approved were made before, in mode disabled.
 func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	contexts := []string{"user-pii"}
 	frames := map[string][]byte{}
@@ -39,7 +39,7 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 		}
 	}
 
-	strict, err := engine.New(engine.Config{Vault: w.vault, Ledger: w.ledger, Audit: w.audit, FIPS: algs.Enabled})
+	strict, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, FIPS: algs.Enabled})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
 				expect(row, "hash a password", err)
 			}
 		case algs.ClassSignature, algs.ClassMAC, algs.ClassKEM, algs.ClassAgreement, algs.ClassPublicEncryption:
-			if slowToMake(row.Name) && row.Approval == algs.Approved {
+			if slowToGenerate(row.Name) && row.Approval == algs.Approved {
 				continue // their approval is that of the ones that are quick
 			}
 			_, err = strict.CreateKey(ctx, w.owner(), engine.KeySpec{Name: "strict-" + keyName(row.Name, keys.Host), Context: "user-pii", Algorithm: string(row.Name)})
@@ -170,7 +170,7 @@ func derivation(row algs.Row) *kdf.Params {
 
 // TestPreferredWarnsAndChooses: mode preferred refuses nothing, takes approved algorithms where it chooses, and says so.
 func TestPreferredWarnsAndChooses(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) { c.FIPS = algs.Preferred })
+	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Preferred })
 	ctx := t.Context()
 	w.newContext(w.tenant, engine.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305, Allowed: []algs.Name{algs.AES256GCMSIV}})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", QuantumSafe: true})
@@ -205,7 +205,7 @@ func TestPreferredWarnsAndChooses(t *testing.T) {
 }
 
 func TestAlgorithmsAndFIPSStatus(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	list, err := w.engine.Algorithms(t.Context(), w.call())
 	if err != nil || len(list) != len(algs.Rows()) {
 		t.Fatalf("%d rows, %v", len(list), err)
@@ -227,9 +227,9 @@ func TestAlgorithmsAndFIPSStatus(t *testing.T) {
 	}
 }
 
-// TestComputations: what uses no key of the appliance is for every application, and only for them.
-func TestComputations(t *testing.T) {
-	w := newWorld(t)
+// TestKeylessOperations: what uses no key of the appliance is for every application, and only for them.
+func TestKeylessOperations(t *testing.T) {
+	w := newFixture(t)
 	ctx := t.Context()
 	if out, err := w.engine.Hash(ctx, w.call(), "", []byte("abc"), 0); err != nil || out.Algorithm != "SHA-256" || out.Value[0] != 0xba {
 		t.Fatalf("%+v, %v", out, err)

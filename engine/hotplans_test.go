@@ -11,7 +11,7 @@ import (
 
 // TestInvariant05WarmKey: the key in front of the caches ends with the grace, too.
 func TestInvariant05WarmKey(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	call := w.call() // one subject for all calls, as a credential has: the plan is found again
 	encrypt := func() error {
 		_, err := w.engine.Encrypt(t.Context(), call, &engine.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello")})
@@ -21,7 +21,7 @@ func TestInvariant05WarmKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := time.Now()
-	w.vault.down.Store(&now)
+	w.hsm.down.Store(&now)
 	if err := encrypt(); err != nil {
 		t.Fatalf("within the grace: %v", err)
 	}
@@ -31,20 +31,20 @@ func TestInvariant05WarmKey(t *testing.T) {
 	}
 }
 
-// TestWarmPlansAreLetGo: they would keep old records alive, and hide from the caches which keys are in use.
-func TestWarmPlansAreLetGo(t *testing.T) {
-	w := newWorld(t)
+// TestHotPlansAreReleased: they would keep old records alive, and hide from the caches which keys are in use.
+func TestHotPlansAreReleased(t *testing.T) {
+	w := newFixture(t)
 	call := w.call()
 	for range 3 {
 		if _, err := w.engine.Encrypt(t.Context(), call, &engine.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello")}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := w.engine.Warm(); n != 1 {
+	if n := w.engine.HotPlans(); n != 1 {
 		t.Errorf("%d plans are warm after three calls of a kind", n)
 	}
 	w.engine.Tend()
-	if n := w.engine.Warm(); n != 0 {
+	if n := w.engine.HotPlans(); n != 0 {
 		t.Errorf("%d plans are warm a second later", n)
 	}
 }

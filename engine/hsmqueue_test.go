@@ -12,15 +12,15 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// busyToken takes a second for each call.
-type busyToken struct {
+// slowHSM takes a second for each call.
+type slowHSM struct {
 	Vault
 
 	mu     sync.Mutex
 	served []string
 }
 
-func (v *busyToken) Random(ctx context.Context, _ int) ([]byte, error) {
+func (v *slowHSM) Random(ctx context.Context, _ int) ([]byte, error) {
 	v.mu.Lock()
 	v.served = append(v.served, quota.CallerOf(ctx).Subject)
 	v.mu.Unlock()
@@ -28,11 +28,11 @@ func (v *busyToken) Random(ctx context.Context, _ int) ([]byte, error) {
 	return nil, nil
 }
 
-// TestCallersTakeTurnsAtTheToken: whoever comes after an application with many calls does not wait for all of them.
-func TestCallersTakeTurnsAtTheToken(t *testing.T) {
+// TestHSMQueueIsFair: whoever comes after an application with many calls does not wait for all of them.
+func TestHSMQueueIsFair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		token := &busyToken{}
-		vault := sharedVault{token, quota.NewQueue(quota.TokenWork(), 0, 1)}
+		token := &slowHSM{}
+		vault := queuedHSM{token, quota.NewQueue(quota.HSMWork(), 0, 1)}
 		var all sync.WaitGroup
 		ask := func(who string) {
 			all.Go(func() {

@@ -19,10 +19,10 @@ import (
 
 // TestCredentialsStayInTheTenant has the appliance, in one tenant, start credentials for another.
 func TestCredentialsStayInTheTenant(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	owner := w.user(directory.Owner)
 	second := w.newTenant("second")
-	writes := w.ledger.writes.Load()
+	writes := w.store.writes.Load()
 	err := w.engine.StartRefresh(t.Context(), w.appliance(second), w.family(w.app, "fam_1", [32]byte{1}))
 	if !errors.Is(err, fault.Forbidden) {
 		t.Errorf("refresh family: %v", err)
@@ -34,14 +34,14 @@ func TestCredentialsStayInTheTenant(t *testing.T) {
 	if !errors.Is(err, fault.Forbidden) {
 		t.Errorf("session: %v", err)
 	}
-	if n := w.ledger.writes.Load() - writes; n != 0 {
+	if n := w.store.writes.Load() - writes; n != 0 {
 		t.Errorf("%d changes were proposed", n)
 	}
 }
 
 // TestContextListIsFiltered lists as applications with fewer grants than the tenant has contexts.
 func TestContextListIsFiltered(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	narrowed := subject(w.app)
 	narrowed.Narrowed = []string{"payment-data", "closed"}
 	bare := subject(w.newApplication(w.tenant, "bare"))
@@ -66,7 +66,7 @@ func TestContextListIsFiltered(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			list, err := whole(w.engine.Contexts)(t.Context(), tt.call)
+			list, err := listAll(w.engine.Contexts)(t.Context(), tt.call)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -84,7 +84,7 @@ func TestContextListIsFiltered(t *testing.T) {
 // TestReserveIsForAdministrators looks at which records may use what is left of a full disk: those of changes that a user or
 // the appliance was allowed to make, and no others.
 func TestReserveIsForAdministrators(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	owner, viewer := w.user(directory.Owner), w.user(directory.Viewer)
 	if err := w.engine.StartRefresh(t.Context(), w.appliance(w.tenant), w.family(w.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
@@ -142,12 +142,12 @@ func TestReserveIsForAdministrators(t *testing.T) {
 
 // TestKeySealIsDestroyed keeps a reference to each key that seals private keys and wants it overwritten after its use.
 func TestKeySealIsDestroyed(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	var (
 		mu   sync.Mutex
 		kept []secret.Bytes
 	)
-	w.vault.onExpand = func(info []byte, key secret.Bytes) {
+	w.hsm.onExpand = func(info []byte, key secret.Bytes) {
 		if bytes.Contains(info, []byte("key-seal")) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -170,7 +170,7 @@ func TestKeySealIsDestroyed(t *testing.T) {
 
 // TestRefreshIsTimedByTheEngine moves the engine's clock past the end of a family.
 func TestRefreshIsTimedByTheEngine(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	if err := w.engine.StartRefresh(t.Context(), w.appliance(w.tenant), w.family(w.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func listed(items []incident.Item, word string) []string {
 
 // TestPersonIncident looks at the plan, is refused when the world has changed since, and carries out the new one.
 func TestPersonIncident(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	contain := func(by *rights.Subject, in people.PersonIncident, seen string) (*incident.Plan, error) {
 		return a.engine.ContainPerson(t.Context(), callOf(by), a.developer.ID, in, seen)
 	}
@@ -40,7 +40,7 @@ func TestPersonIncident(t *testing.T) {
 	if made := listed(plan.Ends, "tokens of the applications"); !slices.Equal(made, []string{"mine (" + a.mine.ID + ")"}) || len(listed(plan.Ends, "sessions")) != 1 {
 		t.Fatalf("%+v", plan)
 	}
-	a.make(a.developer, people.ApplicationSpec{Name: "late", Grants: both("open")})
+	a.create(a.developer, people.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
 	_, err = contain(a.admin, left, plan.Digest())
 	changed, ok := errors.AsType[*usecase.PlanChanged](err)
 	if !ok || !errors.Is(err, fault.Conflict) || len(listed(changed.Plan.Ends, "tokens of the applications")) != 2 ||
@@ -50,7 +50,7 @@ func TestPersonIncident(t *testing.T) {
 	if _, err := contain(a.admin, left, changed.Plan.Digest()); err != nil {
 		t.Fatal(err)
 	}
-	u := a.ledger.View().Tenant(a.tenant).User(a.developer.ID)
+	u := a.store.View().Tenant(a.tenant).User(a.developer.ID)
 	app := a.engine.Application(a.mine.ID)
 	if u.Status != directory.Disabled || a.engine.SessionSubject(a.developer.Session) != nil || app.CreatedBy != a.other.ID || app.NotBefore == 0 {
 		t.Errorf("%+v, %+v", u, app)
@@ -77,7 +77,7 @@ func TestPersonIncident(t *testing.T) {
 
 // TestApplicationIncident ends the tokens, and with disable everything; only an administrator enables it again then.
 func TestApplicationIncident(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	used := subject(a.mine)
 	used.IssuedAt = a.now().Unix()
 	encrypt := func() error {
@@ -87,8 +87,8 @@ func TestApplicationIncident(t *testing.T) {
 	if err := encrypt(); err != nil {
 		t.Fatal(err)
 	}
-	sealing := a.make(a.admin, people.ApplicationSpec{Name: "sealing", Grants: both("open", "user-pii")})
-	plan, err := a.engine.ContainApplication(t.Context(), callOf(a.admin), sealing.ID, true, "")
+	encrypting := a.create(a.admin, people.ApplicationSpec{Name: "sealing", Grants: fullGrants("open", "user-pii")})
+	plan, err := a.engine.ContainApplication(t.Context(), callOf(a.admin), encrypting.ID, true, "")
 	if err != nil || !slices.Equal(listed(plan.Stays, "message keys"), []string{"user-pii"}) {
 		t.Errorf("an application that can have message keys: %+v, %v", plan, err)
 	}
@@ -114,7 +114,7 @@ func TestApplicationIncident(t *testing.T) {
 
 // TestInvariant04RevokedAccessToken: an access token that was revoked, alone or with its family, gives no right any more; others do.
 func TestInvariant04RevokedAccessToken(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	token := func(b byte, family string) *rights.Subject {
 		s := subject(a.mine)
 		s.IssuedAt, s.Token, s.Family = a.now().Unix(), [32]byte{b}, family

@@ -23,24 +23,24 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// giver hands out keys as a token does: wrapped with RSA-OAEP for the joiner. The transfer between real tokens is tested where they
+// fakeKeyTransfer hands out keys as a token does: wrapped with RSA-OAEP for the joiner. The transfer between real tokens is tested where they
 // are; here it is about when it is asked for, and what becomes of its answer.
-type giver struct {
+type fakeKeyTransfer struct {
 	mu    sync.Mutex
 	down  bool
 	asked int
 }
 
-func (g *giver) KeyCheckValues() directory.KeyCheckValues {
-	return directory.KeyCheckValues{Master: token.MasterKCV(), WrapPrivate: []byte("private!"), WrapSecret: []byte("secret!!")}
+func (g *fakeKeyTransfer) KeyCheckValues() directory.KeyCheckValues {
+	return directory.KeyCheckValues{Master: sharedHSM.MasterKCV(), WrapPrivate: []byte("private!"), WrapSecret: []byte("secret!!")}
 }
 
-func (g *giver) TransferKeys(_ context.Context, joinKey []byte, hash algs.Name) (directory.KeyTransfer, error) {
+func (g *fakeKeyTransfer) TransferKeys(_ context.Context, joinKey []byte, hash algs.Name) (directory.KeyTransfer, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asked++
 	if g.down || hash != algs.SHA256 {
-		return directory.KeyTransfer{}, errDown
+		return directory.KeyTransfer{}, errHSMDown
 	}
 	public, err := x509.ParsePKIXPublicKey(joinKey)
 	if err != nil {
@@ -78,14 +78,14 @@ func spki(t testing.TB, public any) []byte {
 
 // joiner is a node that wants to join, in its own process so to speak.
 type joiner struct {
-	*clustered
+	*clusterFixture
 	secret joincode.Secret
 	key    *ecdsa.PrivateKey
 	says   directory.Join
 }
 
 // newJoiner invites a node and makes its keys.
-func (c *clustered) newJoiner(n int) *joiner {
+func (c *clusterFixture) newJoiner(n int) *joiner {
 	c.t.Helper()
 	_, code, err := c.engine.InviteMember(c.t.Context(), c.operator, 0)
 	if err != nil {
@@ -111,13 +111,13 @@ func (j *joiner) sign(digest [32]byte) []byte {
 	return signature
 }
 
-func (j *joiner) ask() (*directory.Join, error) {
+func (j *joiner) request() (*directory.Join, error) {
 	return j.engine.RequestJoin(j.t.Context(), j.call(), &fleet.JoinRequest{Join: j.says, Signature: j.sign(j.says.RequestDigest())})
 }
 
-func (j *joiner) mustAsk() *directory.Join {
+func (j *joiner) mustRequest() *directory.Join {
 	j.t.Helper()
-	made, err := j.ask()
+	made, err := j.request()
 	if err != nil {
 		j.t.Fatal(err)
 	}
@@ -146,13 +146,13 @@ func (j *joiner) approve(id string) {
 
 // TestJoin is the whole way of a node into the cluster, with what the audit log says of it.
 func TestJoin(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	j := c.newJoiner(7)
-	made := j.mustAsk()
+	made := j.mustRequest()
 	if made.State != directory.JoinWaiting || made.ExpiresAt-made.CreatedAt != fleet.JoinLifetime.Milliseconds() {
 		t.Fatalf("%+v", made)
 	}
-	again, err := j.ask() // its answer got lost
+	again, err := j.request() // its answer got lost
 	if err != nil || again.ID != made.ID {
 		t.Fatalf("%+v, %v", again, err)
 	}
@@ -164,11 +164,11 @@ func TestJoin(t *testing.T) {
 	if c.audit.all.Load() != records {
 		t.Error("a node that waits fills the audit log")
 	}
-	list, err := whole(c.engine.Joins)(t.Context(), c.operator)
+	list, err := listAll(c.engine.Joins)(t.Context(), c.operator)
 	if err != nil || len(list) != 1 || list[0].Fingerprint != directory.FormatFingerprint(j.says.Fingerprint()) {
 		t.Fatalf("%+v, %v", list, err)
 	}
-	refusedAs(t, j.complete(made.ID, nil), fault.Conflict, "not approved: it is waiting")
+	wantError(t, j.complete(made.ID, nil), fault.Conflict, "not approved: it is waiting")
 	j.approve(made.ID)
 	if r := c.audit.last.Load(); r.Action != "cluster.join-decide" || r.Resource != made.ID || r.Cause != "approved" || r.Subject != c.operator.Subject.ID {
 		t.Errorf("recorded %+v", r)
@@ -184,7 +184,7 @@ func TestJoin(t *testing.T) {
 	if err := j.complete(made.ID, nil); err != nil {
 		t.Fatal(err)
 	}
-	m := c.ledger.Node.View().Member(member(7))
+	m := c.store.Node.View().Member(member(7))
 	if m == nil || m.Status != directory.MemberActive || m.Key != sha256.Sum256(j.says.NodeKey) {
 		t.Fatalf("%+v", m)
 	}
@@ -193,17 +193,17 @@ func TestJoin(t *testing.T) {
 		t.Fatalf("%+v, %v", answer, err)
 	}
 	// The same proof once more changes nothing.
-	writes := c.ledger.writes.Load()
-	if err := j.complete(made.ID, nil); err != nil || c.ledger.writes.Load() != writes {
-		t.Fatalf("%v, %d writes", err, c.ledger.writes.Load()-writes)
+	writes := c.store.writes.Load()
+	if err := j.complete(made.ID, nil); err != nil || c.store.writes.Load() != writes {
+		t.Fatalf("%v, %d writes", err, c.store.writes.Load()-writes)
 	}
 }
 
 // TestRequestJoinRefuses: all that is wrong with a code has one answer, and a request is the node's own or none.
 func TestRequestJoinRefuses(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	used, over := c.newJoiner(3), c.newJoiner(4)
-	used.mustAsk()
+	used.mustRequest()
 	stranger, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -245,8 +245,8 @@ func TestRequestJoinRefuses(t *testing.T) {
 				in.Signature = j.sign(j.says.RequestDigest())
 			}
 			_, err := c.engine.RequestJoin(t.Context(), j.call(), in)
-			refusedAs(t, err, test.kind, test.says)
-			if c.ledger.Node.View().JoinInvitation(j.secret.Hash()) == nil {
+			wantError(t, err, test.kind, test.says)
+			if c.store.Node.View().JoinInvitation(j.secret.Hash()) == nil {
 				t.Error("the code is used up")
 			}
 		})
@@ -258,8 +258,8 @@ func TestRequestJoinRefuses(t *testing.T) {
 	var answers []string
 	for _, j := range []*joiner{wrong, used, over} {
 		c.clock.Add(int64(time.Hour / 10))
-		_, err := j.ask()
-		refusedAs(t, err, fault.Unauthenticated, "unknown, used or over")
+		_, err := j.request()
+		wantError(t, err, fault.Unauthenticated, "unknown, used or over")
 		answers = append(answers, err.Error())
 	}
 	if answers[0] != answers[1] || answers[1] != answers[2] {
@@ -267,7 +267,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 	}
 	// Who guesses has to wait.
 	for range 30 {
-		if _, err = wrong.ask(); fault.Of(err) == fault.RateLimited {
+		if _, err = wrong.request(); fault.Of(err) == fault.RateLimited {
 			break
 		}
 	}
@@ -276,10 +276,10 @@ func TestRequestJoinRefuses(t *testing.T) {
 	}
 	for n := 1; n <= 8; n++ { // and longer each time
 		c.clock.Add(int64(fault.RetryAfterOf(err)))
-		if _, err = wrong.ask(); fault.Of(err) != fault.Unauthenticated {
+		if _, err = wrong.request(); fault.Of(err) != fault.Unauthenticated {
 			t.Fatalf("after the wait: %v", err)
 		}
-		_, err = wrong.ask()
+		_, err = wrong.request()
 	}
 	if wait := fault.RetryAfterOf(err); wait < 4*time.Second {
 		t.Errorf("after many guesses the wait is %s", wait)
@@ -307,9 +307,9 @@ func TestRequestJoinRefuses(t *testing.T) {
 
 // TestApproveJoinRefuses: an approval is for the key that the operator saw, once, and needs the token.
 func TestApproveJoinRefuses(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	j := c.newJoiner(2)
-	id := j.mustAsk().ID
+	id := j.mustRequest().ID
 	whole := directory.FormatFingerprint(j.says.Fingerprint())
 	approve := func(fingerprint string) error {
 		_, err := c.engine.ApproveJoin(t.Context(), c.operator, id, fingerprint)
@@ -325,7 +325,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 		}
 	}
 	for _, given := range []string{"", "0", strings.ReplaceAll(whole, " ", "")[:15], whole + "0", strings.Repeat("g", 16), whole[:20] + "x"} {
-		refusedAs(t, approve(given), fault.Malformed, "first 16 hexadecimal digits")
+		wantError(t, approve(given), fault.Malformed, "first 16 hexadecimal digits")
 	}
 	if c.giver.asked != 0 {
 		t.Fatal("keys were wrapped for a node that nobody knows")
@@ -334,31 +334,31 @@ func TestApproveJoinRefuses(t *testing.T) {
 	if err := approve(whole); fault.Of(err) != fault.HSMUnavailable {
 		t.Fatalf("%v", err)
 	}
-	if got := c.ledger.Node.View().Join(id); got.State != directory.JoinWaiting {
+	if got := c.store.Node.View().Join(id); got.State != directory.JoinWaiting {
 		t.Fatalf("%+v", got)
 	}
 	c.giver.down = false
 	_, err := c.engine.ApproveJoin(t.Context(), c.operator, "join_0", whole)
-	refusedAs(t, err, fault.NotFound, "no such request")
+	wantError(t, err, fault.NotFound, "no such request")
 	info, err := c.engine.ApproveJoin(t.Context(), c.operator, id, strings.ToUpper(whole[:19]))
 	if err != nil || info.Record.State != directory.JoinApproved || info.Fingerprint != whole {
 		t.Fatalf("%+v, %v", info, err)
 	}
-	refusedAs(t, approve(whole), fault.Conflict, "decided already: it is approved")
+	wantError(t, approve(whole), fault.Conflict, "decided already: it is approved")
 	_, err = c.engine.DenyJoin(t.Context(), c.operator, id)
-	refusedAs(t, err, fault.Conflict, "decided already")
+	wantError(t, err, fault.Conflict, "decided already")
 	late := c.newJoiner(3)
-	lateID := late.mustAsk().ID
+	lateID := late.mustRequest().ID
 	c.clock.Add(int64(fleet.JoinLifetime))
 	_, err = c.engine.DenyJoin(t.Context(), c.userNamed("o2", directory.Operator), lateID)
-	refusedAs(t, err, fault.NotFound, "over")
+	wantError(t, err, fault.NotFound, "over")
 }
 
 // TestDenyJoin: a node that was denied is told, and gets nothing.
 func TestDenyJoin(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	j := c.newJoiner(2)
-	id := j.mustAsk().ID
+	id := j.mustRequest().ID
 	if info, err := c.engine.DenyJoin(t.Context(), c.operator, id); err != nil || info.Record.State != directory.JoinDenied {
 		t.Fatalf("%+v, %v", info, err)
 	}
@@ -366,22 +366,22 @@ func TestDenyJoin(t *testing.T) {
 	if err != nil || answer.Join.State != directory.JoinDenied || answer.Cluster != nil || answer.Join.Transfer != nil {
 		t.Fatalf("%+v, %v", answer, err)
 	}
-	refusedAs(t, j.complete(id, nil), fault.Conflict, "it is denied")
+	wantError(t, j.complete(id, nil), fault.Conflict, "it is denied")
 }
 
 // TestJoinWithTheSameKeys: where the token has the keys already, none are sent, and they must be the cluster's.
 func TestJoinWithTheSameKeys(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	for n, method := range []directory.JoinMethod{directory.JoinShared, directory.JoinPreloaded} {
 		j := c.newJoiner(n + 2)
 		j.says.Method, j.says.JoinKey, j.says.OAEP, j.says.Check = method, nil, "", c.giver.KeyCheckValues()
 		wrong := c.newJoiner(n + 4)
 		wrong.says.Method, wrong.says.JoinKey, wrong.says.OAEP, wrong.says.Check = method, nil, "", c.giver.KeyCheckValues()
 		wrong.says.Check.WrapSecret = []byte("another!")
-		bad := wrong.mustAsk().ID
+		bad := wrong.mustRequest().ID
 		_, err := c.engine.ApproveJoin(t.Context(), c.operator, bad, directory.FormatFingerprint(wrong.says.Fingerprint()))
-		refusedAs(t, err, fault.Conflict, "other keys than the cluster")
-		id := j.mustAsk().ID
+		wantError(t, err, fault.Conflict, "other keys than the cluster")
+		id := j.mustRequest().ID
 		j.approve(id)
 		answer, err := j.status(id)
 		check := c.giver.KeyCheckValues()
@@ -399,9 +399,9 @@ func TestJoinWithTheSameKeys(t *testing.T) {
 
 // TestCompleteJoinRefuses: only the node that was approved becomes a member, and only with the keys of the cluster.
 func TestCompleteJoinRefuses(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	j, other := c.newJoiner(2), c.newJoiner(3)
-	id, otherID := j.mustAsk().ID, other.mustAsk().ID
+	id, otherID := j.mustRequest().ID, other.mustRequest().ID
 	j.approve(id)
 	for name, test := range map[string]struct {
 		change func(*fleet.JoinProof)
@@ -420,25 +420,25 @@ func TestCompleteJoinRefuses(t *testing.T) {
 	} {
 		c.clock.Add(int64(time.Minute))
 		err := j.complete(id, test.change)
-		if t.Run(name, func(t *testing.T) { refusedAs(t, err, test.kind, test.says) }); c.ledger.Node.View().Member(member(2)) != nil {
+		if t.Run(name, func(t *testing.T) { wantError(t, err, test.kind, test.says) }); c.store.Node.View().Member(member(2)) != nil {
 			t.Fatalf("%s: it is a member", name)
 		}
 	}
 	c.clock.Add(int64(time.Minute))
 	_, err := other.status(id)
-	refusedAs(t, err, fault.Unauthenticated, "unknown, used or over")
+	wantError(t, err, fault.Unauthenticated, "unknown, used or over")
 	if err := j.complete(id, nil); err != nil {
 		t.Fatal(err)
 	}
 	c.clock.Add(int64(fleet.JoinLifetime))
-	refusedAs(t, j.complete(id, nil), fault.Unauthenticated, "unknown, used or over")
+	wantError(t, j.complete(id, nil), fault.Unauthenticated, "unknown, used or over")
 }
 
 // TestJoinPollsAreBounded: a node may ask every second, and not much more often.
 func TestJoinPollsAreBounded(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	j := c.newJoiner(2)
-	id := j.mustAsk().ID
+	id := j.mustRequest().ID
 	c.frozen.Store(time.Now().Add(time.Minute).UnixNano())
 	var err error
 	tries := 0
@@ -458,15 +458,15 @@ func TestJoinPollsAreBounded(t *testing.T) {
 
 // TestJoinNeedsTheAuditLog: nothing is answered that was not recorded.
 func TestJoinNeedsTheAuditLog(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	j := c.newJoiner(2)
-	id := j.mustAsk().ID
+	id := j.mustRequest().ID
 	j.approve(id)
 	c.audit.fail.Store(true)
 	_, err := j.status(id)
-	refusedAs(t, err, fault.AuditUnavailable, "")
-	refusedAs(t, j.complete(id, nil), fault.AuditUnavailable, "")
-	if c.ledger.Node.View().Member(member(2)) != nil {
+	wantError(t, err, fault.AuditUnavailable, "")
+	wantError(t, j.complete(id, nil), fault.AuditUnavailable, "")
+	if c.store.Node.View().Member(member(2)) != nil {
 		t.Error("it is a member all the same")
 	}
 	c.audit.fail.Store(false)

@@ -63,9 +63,9 @@ type SecretResult struct {
 	Warnings  []string
 }
 
-// processWithOne is processWithKey with exactly one version, the named or the active one, because the result does not show
+// processWithVersion is processWithKey with exactly one version, the named or the active one, because the result does not show
 // whether the version was wrong.
-func (e *Engine) processWithOne(
+func (e *Engine) processWithVersion(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, use KeyUse, purpose keys.Purpose,
 	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
 ) (SecretResult, error) {
@@ -103,8 +103,8 @@ func (e *Engine) processWithOne(
 func (e *Engine) Decapsulate(ctx context.Context, c *usecase.Call, use KeyUse, ciphertext []byte) (SecretResult, error) {
 	r := c.Begin(rights.Decapsulate)
 	r.In = len(ciphertext)
-	return e.processWithOne(ctx, c, &r, rights.Decapsulate, use, keys.PurposeKEM, func(ctx context.Context, v *keys.Version, _ algs.Row) ([]byte, error) {
-		private, err := e.opener(ctx, v)
+	return e.processWithVersion(ctx, c, &r, rights.Decapsulate, use, keys.PurposeKEM, func(ctx context.Context, v *keys.Version, _ algs.Row) ([]byte, error) {
+		private, err := e.decryptionKey(ctx, v)
 		if err != nil {
 			return nil, err
 		}
@@ -124,8 +124,8 @@ type AgreeRequest struct {
 	Bytes   int // 0 means 32
 }
 
-// maxAgreed is the longest agreed key in bytes.
-const maxAgreed = 1024
+// maxAgreedKeyBytes is the longest agreed key in bytes.
+const maxAgreedKeyBytes = 1024
 
 // Agree returns HKDF-SHA256 of the shared secret of a key object and a peer (RFC 5869; SP 800-56C section 5). The raw shared
 // secret never leaves the engine.
@@ -136,11 +136,11 @@ func (e *Engine) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) (
 	if n == 0 {
 		n = 32
 	}
-	return e.processWithOne(ctx, c, &r, rights.Agree, in.KeyUse, keys.PurposeAgree, func(ctx context.Context, v *keys.Version, row algs.Row) ([]byte, error) {
-		if n < 16 || n > maxAgreed {
+	return e.processWithVersion(ctx, c, &r, rights.Agree, in.KeyUse, keys.PurposeAgree, func(ctx context.Context, v *keys.Version, row algs.Row) ([]byte, error) {
+		if n < 16 || n > maxAgreedKeyBytes {
 			return nil, fault.BadField("bytes", "is not between 16 and 1024")
 		}
-		if len(in.Salt) > maxAgreed || len(in.Info) > maxAgreed {
+		if len(in.Salt) > maxAgreedKeyBytes || len(in.Info) > maxAgreedKeyBytes {
 			return nil, fault.BadField("info", "and salt have at most 1024 bytes each")
 		}
 		peer, err := in.peer(row)
@@ -181,13 +181,13 @@ func (in *AgreeRequest) peer(row algs.Row) ([]byte, error) {
 // agree returns the raw shared secret, computed where the version's key is.
 func (e *Engine) agree(ctx context.Context, v *keys.Version, peer []byte) ([]byte, error) {
 	if len(v.Wrapped) != 0 {
-		shared, err := e.vault.Agree(ctx, v.Algorithm, v.Wrapped, peer)
+		shared, err := e.hsm.Agree(ctx, v.Algorithm, v.Wrapped, peer)
 		if err != nil {
 			return nil, err
 		}
 		return shared.Reveal(), nil
 	}
-	private, err := e.opener(ctx, v)
+	private, err := e.decryptionKey(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -239,13 +239,13 @@ func (e *Engine) keyEncrypt(ctx context.Context, v *keys.Version, row algs.Row, 
 		return nil, fault.BadField("info", "is only for HPKE and ECIES")
 	}
 	// The token encrypts with the key itself under random nonces, so its messages are counted.
-	if err := e.spend(ctx, v); err != nil {
+	if err := e.spendMessage(ctx, v); err != nil {
 		if errors.Is(err, errSuperseded) {
 			return nil, errKeyChanging
 		}
 		return nil, err
 	}
-	return e.vault.EncryptGCM(ctx, v.Wrapped, in.Plaintext, in.AssociatedData)
+	return e.hsm.EncryptGCM(ctx, v.Wrapped, in.Plaintext, in.AssociatedData)
 }
 
 // KeyDecryptRequest asks to decrypt what was encrypted to a key object.
@@ -284,9 +284,9 @@ func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecrypt
 // keyDecrypt decrypts where the version's key is: in the token, or on this node.
 func (e *Engine) keyDecrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
 	if len(v.Wrapped) != 0 {
-		return e.tokenDecrypt(ctx, v, row, in)
+		return e.hsmDecrypt(ctx, v, row, in)
 	}
-	private, err := e.opener(ctx, v)
+	private, err := e.decryptionKey(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -294,22 +294,22 @@ func (e *Engine) keyDecrypt(ctx context.Context, v *keys.Version, row algs.Row, 
 	return private.key.Decrypt(in.Ciphertext, in.Info, in.AssociatedData)
 }
 
-func (e *Engine) tokenDecrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
+func (e *Engine) hsmDecrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
 	switch row.Name {
 	case algs.ECIESP256, algs.ECIESP384:
 		ephemeral, err := kem.ECIESEphemeral(row.Name, in.Ciphertext)
 		if err != nil {
 			return nil, err
 		}
-		shared, err := e.vault.Agree(ctx, row.Name, v.Wrapped, ephemeral)
+		shared, err := e.hsm.Agree(ctx, row.Name, v.Wrapped, ephemeral)
 		if err != nil {
 			return nil, err
 		}
 		defer shared.Destroy()
 		return kem.ECIESOpen(row.Name, shared.Reveal(), v.Public, in.Ciphertext, in.Info, in.AssociatedData)
 	case algs.RSAOAEP2048, algs.RSAOAEP3072, algs.RSAOAEP4096:
-		return e.vault.DecryptOAEP(ctx, row.Name, v.Wrapped, in.Ciphertext, in.AssociatedData)
+		return e.hsm.DecryptOAEP(ctx, row.Name, v.Wrapped, in.Ciphertext, in.AssociatedData)
 	default:
-		return e.vault.DecryptGCM(ctx, v.Wrapped, in.Ciphertext, in.AssociatedData)
+		return e.hsm.DecryptGCM(ctx, v.Wrapped, in.Ciphertext, in.AssociatedData)
 	}
 }

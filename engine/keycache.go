@@ -24,19 +24,19 @@ type destroyer interface{ Destroy() }
 // cachedKey is a reference-counted key in memory. The cache and each operation that uses the key hold a reference; the last
 // release overwrites it.
 type cachedKey[K destroyer] struct {
-	key  K
-	of   owner
-	refs atomic.Int64
+	key   K
+	owner keyOwner
+	refs  atomic.Int64
 }
 
-// owner identifies the record that a cached key belongs to.
-type owner struct {
+// keyOwner identifies the record that a cached key belongs to.
+type keyOwner struct {
 	tenant, keyID string
 	legacy        uint32 // number of the master key of an imported deployment, 0 for none
 }
 
-func newCachedKey[K destroyer](key K, of owner) *cachedKey[K] {
-	h := &cachedKey[K]{key: key, of: of}
+func newCachedKey[K destroyer](key K, of keyOwner) *cachedKey[K] {
+	h := &cachedKey[K]{key: key, owner: of}
 	h.refs.Store(1)
 	return h
 }
@@ -64,7 +64,7 @@ func (h *cachedKey[K]) release() {
 // the grace period.
 type keyCache[K destroyer] struct {
 	cache *otter.Cache[string, *cachedKey[K]]
-	vault Vault
+	hsm   Vault
 	grace time.Duration
 	now   func() time.Time
 }
@@ -84,15 +84,15 @@ func newKeyCache[K destroyer](c Config) (*keyCache[K], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &keyCache[K]{cache: cache, vault: c.Vault, grace: c.Grace, now: c.Now}, nil
+	return &keyCache[K]{cache: cache, hsm: c.Vault, grace: c.Grace, now: c.Now}, nil
 }
 
-var errTokenGone = fault.New(fault.HSMUnavailable, "engine.keys", "the token does not answer; try again later")
+var errHSMUnavailable = fault.New(fault.HSMUnavailable, "engine.keys", "the token does not answer; try again later")
 
 // cached returns a key that is in memory, which the caller must release, or nil.
 func (c *keyCache[K]) cached(id string) (*cachedKey[K], error) {
 	if !c.usable() {
-		return nil, errTokenGone
+		return nil, errHSMUnavailable
 	}
 	if h, ok := c.cache.GetIfPresent(id); ok && h.acquire() {
 		return h, nil
@@ -100,10 +100,10 @@ func (c *keyCache[K]) cached(id string) (*cachedKey[K], error) {
 	return nil, nil
 }
 
-// once loads a key without caching it. The caller must release it.
-func (c *keyCache[K]) once(ctx context.Context, of owner, load func(context.Context) (K, error)) (*cachedKey[K], error) {
+// loadUncached loads a key without caching it. The caller must release it.
+func (c *keyCache[K]) loadUncached(ctx context.Context, of keyOwner, load func(context.Context) (K, error)) (*cachedKey[K], error) {
 	if !c.usable() {
-		return nil, errTokenGone
+		return nil, errHSMUnavailable
 	}
 	key, err := load(ctx)
 	if err != nil {
@@ -113,9 +113,9 @@ func (c *keyCache[K]) once(ctx context.Context, of owner, load func(context.Cont
 }
 
 // get returns a key from the cache, or loads it. The caller must release it.
-func (c *keyCache[K]) get(ctx context.Context, id string, of owner, load func(context.Context) (K, error)) (*cachedKey[K], error) {
+func (c *keyCache[K]) get(ctx context.Context, id string, of keyOwner, load func(context.Context) (K, error)) (*cachedKey[K], error) {
 	if !c.usable() {
-		return nil, errTokenGone
+		return nil, errHSMUnavailable
 	}
 	for {
 		h, err := c.cache.Get(ctx, id, otter.LoaderFunc[string, *cachedKey[K]](func(ctx context.Context, _ string) (*cachedKey[K], error) {
@@ -137,23 +137,23 @@ func (c *keyCache[K]) get(ctx context.Context, id string, of owner, load func(co
 
 // usable reports whether cached keys may be used. If not, it drops them all.
 func (c *keyCache[K]) usable() bool {
-	since, down := c.vault.DownSince()
+	since, down := c.hsm.DownSince()
 	if !down || c.now().Sub(since) < c.grace {
 		return true
 	}
-	c.drop()
+	c.evictAll()
 	return false
 }
 
-func (c *keyCache[K]) drop() { c.cache.InvalidateAll() }
+func (c *keyCache[K]) evictAll() { c.cache.InvalidateAll() }
 
-// forget drops one key.
-func (c *keyCache[K]) forget(id string) { c.cache.Invalidate(id) }
+// evict drops one key.
+func (c *keyCache[K]) evict(id string) { c.cache.Invalidate(id) }
 
 // sweep drops the keys that ended reports.
-func (c *keyCache[K]) sweep(ended func(owner) bool) {
+func (c *keyCache[K]) sweep(ended func(keyOwner) bool) {
 	for id, h := range c.cache.All() {
-		if ended(h.of) {
+		if ended(h.owner) {
 			c.cache.Invalidate(id)
 		}
 	}
@@ -162,61 +162,61 @@ func (c *keyCache[K]) sweep(ended func(owner) bool) {
 // Tend drops cached keys when the token has been unavailable for longer than the grace period, and keys whose version may no
 // longer be used. It also writes the audit records of counted refusals. The appliance calls it every second.
 func (e *Engine) Tend() {
-	e.tick()
-	e.warm.empty()
+	e.updateCoarseNow()
+	e.hotPlans.reset()
 	e.deks.usable()
-	e.signers.usable()
-	e.openers.usable()
-	e.sweep()
-	e.base.RecordDropped()
+	e.signingKeys.usable()
+	e.decryptionKeys.usable()
+	e.sweepKeyCaches()
+	e.base.FlushDenials()
 }
 
-// forget drops the cached keys of a version.
-func (e *Engine) forget(keyID string) {
-	e.deks.forget(keyID)
-	e.signers.forget(keyID)
-	e.openers.forget(keyID)
+// evictKey drops the cached keys of a version.
+func (e *Engine) evictKey(keyID string) {
+	e.deks.evict(keyID)
+	e.signingKeys.evict(keyID)
+	e.decryptionKeys.evict(keyID)
 }
 
-// sweepFor is how long the caches are swept after a change of the epoch. An operation that was authorized before the change may
+// sweepDuration is how long the caches are swept after a change of the epoch. An operation that was authorized before the change may
 // still add a key; none takes that long.
-const sweepFor = 2 * time.Minute
+const sweepDuration = 2 * time.Minute
 
-// sweeps says when the caches must be swept.
-type sweeps struct {
+// sweepWindow says when the caches must be swept.
+type sweepWindow struct {
 	mu    sync.Mutex
 	epoch uint64
 	until time.Time
 }
 
-// due reports whether the epoch has changed within sweepFor.
-func (s *sweeps) due(epoch uint64, now time.Time) bool {
+// due reports whether the epoch has changed within sweepDuration.
+func (s *sweepWindow) due(epoch uint64, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if epoch != s.epoch {
-		s.epoch, s.until = epoch, now.Add(sweepFor)
+		s.epoch, s.until = epoch, now.Add(sweepDuration)
 	}
 	return now.Before(s.until)
 }
 
-// sweep drops the cached keys whose version may no longer be used, whichever node changed it.
-func (e *Engine) sweep() {
-	if !e.sweeps.due(e.ledger.Epoch(), e.now()) {
+// sweepKeyCaches drops the cached keys whose version may no longer be used, whichever node changed it.
+func (e *Engine) sweepKeyCaches() {
+	if !e.sweepWindow.due(e.store.Epoch(), e.now()) {
 		return
 	}
-	view := e.ledger.View()
-	ended := func(of owner) bool {
+	view := e.store.View()
+	ended := func(of keyOwner) bool {
 		tenant := view.Tenant(of.tenant)
 		if of.legacy != 0 {
 			m := tenant.LegacyMaster(of.legacy)
 			return m == nil || m.Scheduled() // with which all its keys end, and none ends alone
 		}
 		v := tenant.Version(of.keyID)
-		return v == nil || !mayCache(v) || v.Number < minimumOf(tenant, v)
+		return v == nil || !mayCache(v) || v.Number < minVersionOf(tenant, v)
 	}
 	e.deks.sweep(ended)
-	e.signers.sweep(ended)
-	e.openers.sweep(ended)
+	e.signingKeys.sweep(ended)
+	e.decryptionKeys.sweep(ended)
 }
 
 // mayCache reports whether a version's keys may stay in memory. A key of a compromised version is loaded for each use.
@@ -224,8 +224,8 @@ func mayCache(v *keys.Version) bool {
 	return v.Allows(keys.Protect, false) || v.Allows(keys.Process, false)
 }
 
-// minimumOf returns the minimum version of a version's context or key object.
-func minimumOf(tenant usecase.TenantView, v *keys.Version) uint32 {
+// minVersionOf returns the minimum version of a version's context or key object.
+func minVersionOf(tenant usecase.TenantView, v *keys.Version) uint32 {
 	if v.Object != "" {
 		if o := tenant.Object(v.Object); o != nil {
 			return o.MinimumVersion
@@ -236,10 +236,10 @@ func minimumOf(tenant usecase.TenantView, v *keys.Version) uint32 {
 	return 0
 }
 
-// dropKeys drops every cached key. Running operations finish with the keys they hold.
-func (e *Engine) dropKeys() {
-	e.warm.empty()
-	e.deks.drop()
-	e.signers.drop()
-	e.openers.drop()
+// evictAllKeys drops every cached key. Running operations finish with the keys they hold.
+func (e *Engine) evictAllKeys() {
+	e.hotPlans.reset()
+	e.deks.evictAll()
+	e.signingKeys.evictAll()
+	e.decryptionKeys.evictAll()
 }

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// setTokenPublic gives a version the public half of a pair that the token holds. A secret key has none.
-func setTokenPublic(v *keys.Version, row algs.Row, spki []byte) error {
+// setHSMPublicKey gives a version the public key of an HSM-protected key pair. A secret key has none.
+func setHSMPublicKey(v *keys.Version, row algs.Row, spki []byte) error {
 	if row.Class == algs.ClassMAC || row.Class == algs.ClassAEAD {
 		return nil
 	}
@@ -33,8 +33,8 @@ func setTokenPublic(v *keys.Version, row algs.Row, spki []byte) error {
 // importPairBits is the strength of a pair that receives wrapped keys on a node.
 const importPairBits = 3072
 
-// makeImportPair gives an import a pair whose private half is sealed.
-func (e *Engine) makeImportPair(ctx context.Context, i *keys.Import) error {
+// generateImportPair gives an import a pair whose private half is sealed.
+func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
 	private, err := rsa.GenerateKey(rand.Reader, importPairBits)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "engine.import", "", err)
@@ -45,19 +45,19 @@ func (e *Engine) makeImportPair(ctx context.Context, i *keys.Import) error {
 	i.Hash = algs.SHA256
 	der := x509.MarshalPKCS1PrivateKey(private)
 	defer clear(der)
-	i.Sealed, err = derive.Seal(ctx, e.vault, derive.Owner{Tenant: i.Tenant, KeyID: i.ID, Version: 1, Algorithm: importAlgorithm}, der)
+	i.Sealed, err = derive.Seal(ctx, e.hsm, derive.Owner{Tenant: i.Tenant, KeyID: i.ID, Version: 1, Algorithm: importAlgorithm}, der)
 	return err
 }
 
 // importAlgorithm names the private half of an import's pair where it is sealed.
 const importAlgorithm = "RSA"
 
-// maxWrapped is the longest wrapped key.
-const maxWrapped = 16 << 10
+// maxWrappedKeyBytes is the longest wrapped key.
+const maxWrappedKeyBytes = 16 << 10
 
 // unwrapImported returns a key that came wrapped for a pair on this node.
 func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped []byte) (secret.Bytes, error) {
-	der, err := derive.Unseal(ctx, e.vault, derive.Owner{Tenant: pair.Tenant, KeyID: pair.ID, Version: 1, Algorithm: importAlgorithm}, pair.Sealed)
+	der, err := derive.Unseal(ctx, e.hsm, derive.Owner{Tenant: pair.Tenant, KeyID: pair.ID, Version: 1, Algorithm: importAlgorithm}, pair.Sealed)
 	if err != nil {
 		return secret.Bytes{}, err
 	}
@@ -66,16 +66,16 @@ func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped 
 	if err != nil {
 		return secret.Bytes{}, fault.Wrap(fault.Internal, "engine.import", "", err)
 	}
-	key, err := keywrap.Unwrap(private, pair.Hash, wrapped, maxWrapped)
+	key, err := keywrap.Unwrap(private, pair.Hash, wrapped, maxWrappedKeyBytes)
 	if err != nil {
 		return secret.Bytes{}, err
 	}
 	return secret.New(key), nil
 }
 
-// importIntoToken gives a version a key that is unwrapped inside the token only.
-func (e *Engine) importIntoToken(ctx context.Context, row algs.Row, v *keys.Version, pair *keys.Import, in ImportRequest) error {
-	if len(in.Wrapped) > maxWrapped {
+// importIntoHSM gives a version a key that is unwrapped inside the HSM only.
+func (e *Engine) importIntoHSM(ctx context.Context, row algs.Row, v *keys.Version, pair *keys.Import, in ImportRequest) error {
+	if len(in.Wrapped) > maxWrappedKeyBytes {
 		return fault.BadField("wrapped_key", "is too long")
 	}
 	var public []byte
@@ -86,16 +86,16 @@ func (e *Engine) importIntoToken(ctx context.Context, row algs.Row, v *keys.Vers
 		}
 		var err error
 		if public, v.Hash, err = signature.PlainRSA(block.Bytes); err == nil {
-			err = e.mayRestrict(v)
+			err = e.checkHashRestriction(v)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	spki, blob, err := e.vault.ImportWrapped(ctx, v.Tenant, pair.Wrapped, row.Name, in.Wrapped, public)
+	spki, blob, err := e.hsm.ImportWrapped(ctx, v.Tenant, pair.Wrapped, row.Name, in.Wrapped, public)
 	if err != nil {
 		return err
 	}
 	v.Wrapped = blob
-	return setTokenPublic(v, row, spki)
+	return setHSMPublicKey(v, row, spki)
 }

@@ -21,8 +21,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// bring imports a key as a caller would, and returns the error.
-func (w *world) bring(spec engine.KeySpec, key []byte, public string) error {
+// importKey imports a key as a caller would, and returns the error.
+func (w *fixture) importKey(spec engine.KeySpec, key []byte, public string) error {
 	w.t.Helper()
 	pair, err := w.engine.CreateImport(w.t.Context(), w.owner(), spec.Protection)
 	if err != nil {
@@ -34,10 +34,10 @@ func (w *world) bring(spec engine.KeySpec, key []byte, public string) error {
 
 // TestForeignKeyID: whoever signs elsewhere gives the key a name of his own, or none. The request says which key it is.
 func TestForeignKeyID(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	der, _ := newP256(t)
 	spec := engine.KeySpec{Name: "elsewhere", Context: "user-pii", Algorithm: string(algs.ECDSAP256), Protection: keys.Host}
-	if err := w.bring(spec, der, ""); err != nil {
+	if err := w.importKey(spec, der, ""); err != nil {
 		t.Fatal(err)
 	}
 	_, private, err := signature.ImportPKCS8(algs.ECDSAP256, der)
@@ -66,12 +66,12 @@ func TestForeignKeyID(t *testing.T) {
 
 // TestImportMACKeys: other programs make HMAC keys as long as they like, often as a block of the hash.
 func TestImportMACKeys(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, p := range []keys.Protection{keys.Host, keys.Token} {
 		for n, taken := range map[int]bool{31: false, 32: true, 50: true, 64: true, 128: true, 513: false} {
 			key := bytes.Repeat([]byte{9}, n)
 			spec := engine.KeySpec{Name: fmt.Sprintf("mac-%s-%d", p, n), Context: "user-pii", Algorithm: string(algs.HMACSHA256), Protection: p}
-			if err := w.bring(spec, key, ""); (err == nil) != taken || err != nil && !errors.Is(err, fault.Malformed) {
+			if err := w.importKey(spec, key, ""); (err == nil) != taken || err != nil && !errors.Is(err, fault.Malformed) {
 				t.Errorf("%s, %d bytes: %v", p, n, err)
 				continue
 			}
@@ -124,12 +124,12 @@ func restrictedKey(t *testing.T) (private []byte, public string) {
 
 // TestRestrictedKey: a key that was made for one hash function signs with that one, also inside the token.
 func TestRestrictedKey(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	private, public := restrictedKey(t)
 	for _, p := range []keys.Protection{keys.Host, keys.Token} {
 		t.Run(p.String(), func(t *testing.T) {
 			spec := engine.KeySpec{Name: "pss-" + p.String(), Context: "user-pii", Algorithm: string(algs.RSAPSS2048), Protection: p}
-			if err := w.bring(spec, private, public); err != nil {
+			if err := w.importKey(spec, private, public); err != nil {
 				t.Fatal(err)
 			}
 			for hash, want := range map[string]error{"": nil, "SHA-384": nil, "SHA-256": fault.Malformed} {

@@ -59,7 +59,7 @@ func (e *Engine) compute(
 		if err := e.base.AuthorizeKeyless(ctx, c, action); err != nil {
 			return ComputeResult{}, err
 		}
-		row, err := e.lookup(algorithm, classes...)
+		row, err := e.lookupAlgorithm(algorithm, classes...)
 		if err != nil {
 			return ComputeResult{}, err
 		}
@@ -68,7 +68,7 @@ func (e *Engine) compute(
 		if err == nil {
 			err = e.base.RecheckKeyless(ctx, c, action)
 		}
-		return ComputeResult{Value: value, Algorithm: string(row.Name), Warnings: e.warnings(row)}, err
+		return ComputeResult{Value: value, Algorithm: string(row.Name), Warnings: e.fipsWarnings(row)}, err
 	}()
 	r.Out = len(out.Value)
 	if err := e.base.Finish(c, r, err); err != nil {
@@ -124,7 +124,7 @@ func (e *Engine) VerifyPassword(ctx context.Context, c *usecase.Call, encoded st
 		}
 		r.Algorithm = string(name)
 		row := password.Row(name)
-		if err := e.gate(row, algs.Process); err != nil {
+		if err := e.checkFIPS(row, algs.Process); err != nil {
 			return PasswordCheck{}, err
 		}
 		got, err := password.Verify(quota.WithCaller(ctx, c.Caller()), encoded, pass)
@@ -139,7 +139,7 @@ func (e *Engine) VerifyPassword(ctx context.Context, c *usecase.Call, encoded st
 		}
 		return PasswordCheck{
 			Valid: got.Valid, NeedsRehash: got.Valid && (got.NeedsRehash || e.fips.Choose(name) != name), Algorithm: string(name),
-			Warnings: e.warnings(row),
+			Warnings: e.fipsWarnings(row),
 		}, nil
 	}()
 	if err := e.base.Finish(c, &r, err); err != nil {

@@ -13,11 +13,11 @@ import (
 
 // dek returns the data key of a version, which the caller must release: derived in the token, or unsealed.
 func (e *Engine) dek(ctx context.Context, v *keys.Version) (*cachedKey[secret.Bytes], error) {
-	return keyOf(ctx, e.deks, v, func(ctx context.Context) (secret.Bytes, error) {
+	return loadKey(ctx, e.deks, v, func(ctx context.Context) (secret.Bytes, error) {
 		if v.Derived() {
-			return derive.DEK(ctx, e.vault, v)
+			return derive.DEK(ctx, e.hsm, v)
 		}
-		return derive.Unseal(ctx, e.vault, derive.OwnerOf(v), v.Sealed)
+		return derive.Unseal(ctx, e.hsm, derive.OwnerOf(v), v.Sealed)
 	})
 }
 
@@ -36,28 +36,28 @@ func (e *Engine) dekFor(ctx context.Context, p *plan, v *keys.Version) (*cachedK
 	return h, err
 }
 
-// signer returns the private key of a version that signs on this node, which the caller must release.
-func (e *Engine) signer(ctx context.Context, v *keys.Version) (*cachedKey[*signature.PrivateKey], error) {
-	return keyOf(ctx, e.signers, v, func(ctx context.Context) (*signature.PrivateKey, error) {
-		return unsealed(ctx, e, v, signature.ParsePrivate)
+// signingKey returns the private key of a version that signs on this node, which the caller must release.
+func (e *Engine) signingKey(ctx context.Context, v *keys.Version) (*cachedKey[*signature.PrivateKey], error) {
+	return loadKey(ctx, e.signingKeys, v, func(ctx context.Context) (*signature.PrivateKey, error) {
+		return unsealPrivateKey(ctx, e, v, signature.ParsePrivate)
 	})
 }
 
-// opener returns the private key of a version that decapsulates, agrees or decrypts on this node, which the caller must
+// decryptionKey returns the private key of a version that decapsulates, agrees or decrypts on this node, which the caller must
 // release.
-func (e *Engine) opener(ctx context.Context, v *keys.Version) (*cachedKey[*kem.PrivateKey], error) {
-	return keyOf(ctx, e.openers, v, func(ctx context.Context) (*kem.PrivateKey, error) {
-		return unsealed(ctx, e, v, kem.ParsePrivate)
+func (e *Engine) decryptionKey(ctx context.Context, v *keys.Version) (*cachedKey[*kem.PrivateKey], error) {
+	return loadKey(ctx, e.decryptionKeys, v, func(ctx context.Context) (*kem.PrivateKey, error) {
+		return unsealPrivateKey(ctx, e, v, kem.ParsePrivate)
 	})
 }
 
-// keyOf returns a version's key from a cache, or loads it, and caches it only if the version's state allows that.
-func keyOf[K destroyer](
+// loadKey returns a version's key from a cache, or loads it, and caches it only if the version's state allows that.
+func loadKey[K destroyer](
 	ctx context.Context, c *keyCache[K], v *keys.Version, load func(context.Context) (K, error),
 ) (*cachedKey[K], error) {
-	of := owner{tenant: v.Tenant, keyID: v.ID}
+	of := keyOwner{tenant: v.Tenant, keyID: v.ID}
 	if !mayCache(v) {
-		return c.once(ctx, of, load)
+		return c.loadUncached(ctx, of, load)
 	}
 	h, err := c.cached(v.ID)
 	if h != nil || err != nil {
@@ -66,10 +66,10 @@ func keyOf[K destroyer](
 	return c.get(ctx, v.ID, of, load)
 }
 
-// unsealed unseals and parses the private half of a version.
-func unsealed[K any, N ~string](ctx context.Context, e *Engine, v *keys.Version, parse func(N, []byte) (K, error)) (K, error) {
+// unsealPrivateKey unseals and parses the private half of a version.
+func unsealPrivateKey[K any, N ~string](ctx context.Context, e *Engine, v *keys.Version, parse func(N, []byte) (K, error)) (K, error) {
 	var none K
-	private, err := derive.Unseal(ctx, e.vault, derive.OwnerOf(v), v.Sealed)
+	private, err := derive.Unseal(ctx, e.hsm, derive.OwnerOf(v), v.Sealed)
 	if err != nil {
 		return none, err
 	}

@@ -22,41 +22,41 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// heldLedger is the real ledger as a node sees it that is behind: with a lease, and with the state of when it was held until it asks
+// frozenStore is the real ledger as a node sees it that is behind: with a lease, and with the state of when it was held until it asks
 // the log.
-type heldLedger struct {
+type frozenStore struct {
 	usecase.Ledger
 
-	held     atomic.Pointer[heldState]
+	held     atomic.Pointer[frozenState]
 	barriers atomic.Int64
 	cutOff   atomic.Bool // no leader answers
 }
 
-type heldState struct {
+type frozenState struct {
 	view  usecase.View
 	epoch uint64
 }
 
-func (l *heldLedger) hold() { l.held.Store(&heldState{l.Ledger.View(), l.Ledger.Epoch()}) }
+func (l *frozenStore) freeze() { l.held.Store(&frozenState{l.Ledger.View(), l.Ledger.Epoch()}) }
 
-func (l *heldLedger) View() usecase.View {
+func (l *frozenStore) View() usecase.View {
 	if h := l.held.Load(); h != nil {
 		return h.view
 	}
 	return l.Ledger.View()
 }
 
-func (l *heldLedger) Epoch() uint64 {
+func (l *frozenStore) Epoch() uint64 {
 	if h := l.held.Load(); h != nil {
 		return h.epoch
 	}
 	return l.Ledger.Epoch()
 }
 
-func (*heldLedger) Lease() int64       { return 1 }
-func (*heldLedger) Expired(int64) bool { return false }
+func (*frozenStore) Lease() int64       { return 1 }
+func (*frozenStore) Expired(int64) bool { return false }
 
-func (l *heldLedger) Barrier(context.Context) error {
+func (l *frozenStore) Barrier(context.Context) error {
 	l.barriers.Add(1)
 	if l.cutOff.Load() {
 		return errors.New("no leader answers")
@@ -65,18 +65,18 @@ func (l *heldLedger) Barrier(context.Context) error {
 	return nil
 }
 
-func (l *heldLedger) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (l *frozenStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	out, err := l.Ledger.Propose(ctx, c)
 	l.held.Store(nil)
 	return out, err
 }
 
-// newNodeBehind returns a world, and another node of its cluster that can be held behind.
-func newNodeBehind(t *testing.T) (*world, *engine.Engine, *heldLedger) {
+// newLaggingNode returns a fixture, and another node of its cluster that can be held behind.
+func newLaggingNode(t *testing.T) (*fixture, *engine.Engine, *frozenStore) {
 	t.Helper()
-	w := newWorld(t)
-	l := &heldLedger{Ledger: w.ledger}
-	e, err := engine.New(engine.Config{Vault: w.vault, Ledger: l, Audit: w.audit, Now: w.now})
+	w := newFixture(t)
+	l := &frozenStore{Ledger: w.store}
+	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: l, Audit: w.audit, Now: w.now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,24 +84,24 @@ func newNodeBehind(t *testing.T) (*world, *engine.Engine, *heldLedger) {
 	return w, e, l
 }
 
-// question is something that a node which is behind would answer with no. change makes, on another node, what the question is about.
-type question struct {
+// staleCase is something that a node which is behind would answer with no. change makes, on another node, what the question is about.
+type staleCase struct {
 	change func() error
 	ask    func(*engine.Engine) error
 }
 
-var errNo = errors.New("the answer is no")
+var errNegativeResult = errors.New("the answer is no")
 
-// yes turns a no that is no error into one.
-func yes(is bool, err error) error {
+// requireTrue turns a no that is no error into one.
+func requireTrue(is bool, err error) error {
 	if err == nil && !is {
-		return errNo
+		return errNegativeResult
 	}
 	return err
 }
 
 // operations with data and keys.
-func (w *world) dataQuestions(t *testing.T) map[string]question {
+func (w *fixture) staleDataCases(t *testing.T) map[string]staleCase {
 	t.Helper()
 	ctx, plaintext := t.Context(), []byte("secret")
 	var old, frame, streamed []byte
@@ -126,7 +126,7 @@ func (w *world) dataQuestions(t *testing.T) map[string]question {
 			got, err := e.Verify(ctx, w.call(), &engine.VerifyRequest{
 				SignRequest: engine.SignRequest{Key: signing, Message: plaintext}, Signature: signed.Signature, KeyID: *id,
 			})
-			return yes(got.Valid, err)
+			return requireTrue(got.Valid, err)
 		}
 	}
 	sign := func() (err error) {
@@ -144,16 +144,16 @@ func (w *world) dataQuestions(t *testing.T) map[string]question {
 		}
 		return err
 	}
-	return map[string]question{
+	return map[string]staleCase{
 		"decrypt after a rotation": {rotated, func(e *engine.Engine) error {
 			got, err := e.Decrypt(ctx, w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame})
-			return yes(bytes.Equal(got.Plaintext, plaintext), err)
+			return requireTrue(bytes.Equal(got.Plaintext, plaintext), err)
 		}},
 		"decrypt an item of a batch": {rotated, func(e *engine.Engine) error {
 			got, err := e.DecryptBatch(ctx, w.call(), &engine.BatchRequest{Context: "user-pii", Items: []engine.BatchItem{
 				{Data: []byte("no frame")}, {Data: frame}, {Data: old},
 			}})
-			return yes(err == nil && got.Failed() == 1 && got.Items[0].Err != nil && string(got.Items[1].Data) == "secret" &&
+			return requireTrue(err == nil && got.Failed() == 1 && got.Items[0].Err != nil && string(got.Items[1].Data) == "secret" &&
 				string(got.Items[2].Data) == "other", err)
 		}},
 		"decrypt a stream": {func() error {
@@ -162,17 +162,17 @@ func (w *world) dataQuestions(t *testing.T) map[string]question {
 			return nil
 		}, func(e *engine.Engine) error {
 			var out bytes.Buffer
-			err := e.DecryptStream(ctx, w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(streamed), into(&out, new(engine.StreamInfo)))
-			return yes(out.String() == "secret", err)
+			err := e.DecryptStream(ctx, w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(streamed), beginInto(&out, new(engine.StreamInfo)))
+			return requireTrue(out.String() == "secret", err)
 		}},
 		"decrypt a frame where a stream may come": {rotated, func(e *engine.Engine) error {
 			var out bytes.Buffer
-			err := e.DecryptStream(ctx, w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(frame), into(&out, new(engine.StreamInfo)))
-			return yes(out.String() == "secret", err)
+			err := e.DecryptStream(ctx, w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(frame), beginInto(&out, new(engine.StreamInfo)))
+			return requireTrue(out.String() == "secret", err)
 		}},
 		"encrypt with a new grant": {func() error { return grant("new-1") }, encrypt("new-1")},
 		"encrypt a stream with a new grant": {func() error { return grant("new-2") }, func(e *engine.Engine) error {
-			return e.EncryptStream(ctx, w.call(), &engine.StreamRequest{Context: "new-2", Length: -1}, bytes.NewReader(plaintext), into(new(bytes.Buffer), new(engine.StreamInfo)))
+			return e.EncryptStream(ctx, w.call(), &engine.StreamRequest{Context: "new-2", Length: -1}, bytes.NewReader(plaintext), beginInto(new(bytes.Buffer), new(engine.StreamInfo)))
 		}},
 		"a data key with a new grant": {func() error { return grant("new-3") }, func(e *engine.Engine) error {
 			_, err := e.DataKey(ctx, w.call(), &engine.DataKeyRequest{Context: "new-3"}, true)
@@ -191,7 +191,7 @@ func (w *world) dataQuestions(t *testing.T) map[string]question {
 			return err
 		}, func(e *engine.Engine) error {
 			got, err := e.VerifyMAC(ctx, w.call(), &engine.MACVerifyRequest{MACRequest: engine.MACRequest{Key: macs, Message: plaintext}, MAC: mac.MAC})
-			return yes(got.Valid, err)
+			return requireTrue(got.Valid, err)
 		}},
 		"decapsulate with the newest version": {func() (err error) {
 			if _, err = w.engine.RotateKey(ctx, w.owner(), kems); err == nil {
@@ -200,7 +200,7 @@ func (w *world) dataQuestions(t *testing.T) map[string]question {
 			return err
 		}, func(e *engine.Engine) error {
 			got, err := e.Decapsulate(ctx, w.call(), engine.KeyUse{Key: kems}, secret.Ciphertext)
-			return yes(bytes.Equal(got.Secret, secret.SharedSecret), err)
+			return requireTrue(bytes.Equal(got.Secret, secret.SharedSecret), err)
 		}},
 		"hash with a new application": {func() error { w.app = w.newApplication(w.tenant, "new", "user-pii"); return nil }, func(e *engine.Engine) error {
 			_, err := e.Hash(ctx, w.call(), "", plaintext, 0)
@@ -209,8 +209,8 @@ func (w *world) dataQuestions(t *testing.T) map[string]question {
 	}
 }
 
-// recordQuestions are of people and of those who want to be.
-func (w *world) recordQuestions(t *testing.T) map[string]question {
+// staleRecordCases are of people and of those who want to be.
+func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 	t.Helper()
 	ctx, number := t.Context(), 0
 	owner := w.userNamed("anna", directory.Owner).Subject
@@ -232,7 +232,7 @@ func (w *world) recordQuestions(t *testing.T) map[string]question {
 		}
 	}
 	var session, code, device, family [32]byte
-	return map[string]question{
+	return map[string]staleCase{
 		"list contexts": {create, asks(rights.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
 			list, err := e.Contexts(ctx, c, usecase.Part{})
 			if err != nil {
@@ -243,7 +243,7 @@ func (w *world) recordQuestions(t *testing.T) map[string]question {
 					return nil
 				}
 			}
-			return errNo
+			return errNegativeResult
 		})},
 		"show a context": {create, asks(rights.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
 			_, err := e.Context(ctx, c, name)
@@ -258,7 +258,7 @@ func (w *world) recordQuestions(t *testing.T) map[string]question {
 			return nil
 		}, asks(rights.ReadSettings, func(e *engine.Engine, c *usecase.Call) error {
 			s, err := e.Settings(ctx, c)
-			return yes(err == nil && s.SubjectRate.Burst == 7, err)
+			return requireTrue(err == nil && s.SubjectRate.Burst == 7, err)
 		})},
 		"use a new session": {func() error {
 			session = w.signedIn(w.account(w.tenant, "ben", directory.Viewer)).Subject.Session
@@ -268,22 +268,22 @@ func (w *world) recordQuestions(t *testing.T) map[string]question {
 				if s := e.SessionSubject(session); s != nil {
 					return errors.New("the node is not behind")
 				}
-				if err := e.Reconsider(ctx, from("192.0.2.1"), errNo); err != nil {
+				if err := e.Reconsider(ctx, callFrom("192.0.2.1"), errNegativeResult); err != nil {
 					return err
 				}
-				return yes(e.SessionSubject(session) != nil, nil)
+				return requireTrue(e.SessionSubject(session) != nil, nil)
 			}},
 		"sign in as a new user": {func() error { w.account(w.tenant, "carl", directory.Viewer); return nil }, func(e *engine.Engine) error {
-			_, err := e.Login(ctx, from("192.0.2.2"), &people.LoginRequest{Tenant: "first", Name: "carl", Password: []byte(goodPassword), Session: hashOf()})
+			_, err := e.Login(ctx, callFrom("192.0.2.2"), &people.LoginRequest{Tenant: "first", Name: "carl", Password: []byte(goodPassword), Session: randomHash()})
 			return err
 		}},
 		"take a new invitation": {func() error {
-			code = hashOf()
+			code = randomHash()
 			_, err := w.engine.CreateInvitation(ctx, callOf(owner), people.InvitationSpec{Hash: code, Roles: []directory.Role{directory.Viewer}})
 			return err
 		}, func(e *engine.Engine) error {
-			_, err := e.AcceptInvitation(ctx, from("192.0.2.3"), &people.AcceptRequest{
-				Invitation: code, Name: "dora", Password: []byte(goodPassword), Session: hashOf(),
+			_, err := e.AcceptInvitation(ctx, callFrom("192.0.2.3"), &people.AcceptRequest{
+				Invitation: code, Name: "dora", Password: []byte(goodPassword), Session: randomHash(),
 			})
 			return err
 		}},
@@ -293,28 +293,28 @@ func (w *world) recordQuestions(t *testing.T) map[string]question {
 			_, err := w.engine.DecideDevice(ctx, callOf(owner), d.UserCode, true)
 			return err
 		}, func(e *engine.Engine) error {
-			_, err := e.RedeemDevice(ctx, from("192.0.2.9"), device, hashOf())
+			_, err := e.RedeemDevice(ctx, callFrom("192.0.2.9"), device, randomHash())
 			return err
 		}},
 		"refresh a new token": {func() error {
-			family = hashOf()
+			family = randomHash()
 			return w.engine.StartRefresh(ctx, w.appliance(w.tenant), w.family(w.app, "fam_new", family))
 		}, func(e *engine.Engine) error {
-			return e.RotateRefresh(ctx, from("192.0.2.4"), people.RefreshRotation{
-				Family: "fam_new", Presented: family, Next: hashOf(), ExpiresAt: time.Now().Add(time.Hour),
+			return e.RotateRefresh(ctx, callFrom("192.0.2.4"), people.RefreshRotation{
+				Family: "fam_new", Presented: family, Next: randomHash(), ExpiresAt: time.Now().Add(time.Hour),
 			})
 		}},
 	}
 }
 
-// TestNoFalseNo asks a node that is behind about what another node has just answered. It waits for the log once, answers as the other
+// TestLaggingNodeDoesNotDenyFalsely asks a node that is behind about what another node has just answered. It waits for the log once, answers as the other
 // one would, and leaves the records of one operation.
-func TestNoFalseNo(t *testing.T) {
-	w, e, l := newNodeBehind(t)
-	for _, questions := range []map[string]question{w.dataQuestions(t), w.recordQuestions(t)} {
+func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
+	w, e, l := newLaggingNode(t)
+	for _, questions := range []map[string]staleCase{w.staleDataCases(t), w.staleRecordCases(t)} {
 		for name, q := range questions {
 			t.Run(name, func(t *testing.T) {
-				l.hold()
+				l.freeze()
 				l.barriers.Store(0)
 				if err := q.change(); err != nil {
 					t.Fatal(err)
@@ -343,7 +343,7 @@ func TestNoFalseNo(t *testing.T) {
 
 // TestEveryFailedDecryptionWaitsAlike: neither the wait nor the work tells why a decryption failed, and a success waits for nothing.
 func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
-	w, e, l := newNodeBehind(t)
+	w, e, l := newLaggingNode(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	other := w.mustEncrypt("payment-data", "secret", "").Ciphertext
 	changed := func(at int) []byte {
@@ -361,7 +361,7 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 			l.barriers.Store(0)
 			var err error
 			if streams {
-				err = e.DecryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(bad), into(new(bytes.Buffer), new(engine.StreamInfo)))
+				err = e.DecryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(bad), beginInto(new(bytes.Buffer), new(engine.StreamInfo)))
 			} else {
 				_, err = e.Decrypt(t.Context(), w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: bad})
 			}
@@ -382,14 +382,14 @@ func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
 
 // TestASecondAttemptIsNotCountedTwice: what an operation took from a limit before it was found to be outdated counts once.
 func TestASecondAttemptIsNotCountedTwice(t *testing.T) {
-	w, e, l := newNodeBehind(t)
-	w.stop()
+	w, e, l := newLaggingNode(t)
+	w.freezeClock()
 	w.setSettings(func(s *directory.Settings) {
 		s.ContextRate = directory.Rate{PerSecond: 1, Burst: 2}
 		s.Budget = &directory.Budget{Records: 2, Seconds: 3600}
 	})
 	for i := range 3 {
-		l.hold()
+		l.freeze()
 		w.rotate("user-pii")
 		frame := w.mustEncryptElsewhere("user-pii")
 		_, err := e.Decrypt(t.Context(), w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame})
@@ -400,22 +400,22 @@ func TestASecondAttemptIsNotCountedTwice(t *testing.T) {
 }
 
 // mustEncryptElsewhere encrypts on a node of its own, which has limits of its own.
-func (w *world) mustEncryptElsewhere(context string) []byte {
+func (w *fixture) mustEncryptElsewhere(context string) []byte {
 	w.t.Helper()
-	out, err := w.second().Encrypt(w.t.Context(), w.call(), &engine.EncryptRequest{Context: context, Plaintext: []byte("secret")})
+	out, err := w.secondEngine().Encrypt(w.t.Context(), w.call(), &engine.EncryptRequest{Context: context, Plaintext: []byte("secret")})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return out.Ciphertext
 }
 
-// TestStrangersDoNotLoadTheLog: an address that shows one wrong credential after the other is soon refused without a wait.
-func TestStrangersDoNotLoadTheLog(t *testing.T) {
-	w, e, l := newNodeBehind(t)
-	w.stop()
+// TestUnknownCredentialBarriersAreLimited: an address that shows one wrong credential after the other is soon refused without a wait.
+func TestUnknownCredentialBarriersAreLimited(t *testing.T) {
+	w, e, l := newLaggingNode(t)
+	w.freezeClock()
 	const many = 1000
 	for range many {
-		if err := e.Reconsider(t.Context(), from("192.0.2.1"), errNo); err != nil && !errors.Is(err, errNo) {
+		if err := e.Reconsider(t.Context(), callFrom("192.0.2.1"), errNegativeResult); err != nil && !errors.Is(err, errNegativeResult) {
 			t.Fatal(err)
 		}
 	}

@@ -31,42 +31,42 @@ func unusableLegacyCause(k *keys.LegacyKey, p *plan) fault.Cause {
 }
 
 // legacyKey returns the key of an imported deployment for a frame.
-func (e *Engine) legacyKey(ctx context.Context, p *plan, k *keys.LegacyKey, o *openedFrame) (openingKey, fault.Cause, error) {
+func (e *Engine) legacyKey(ctx context.Context, p *plan, k *keys.LegacyKey, o *decryptedFrame) (frameKey, fault.Cause, error) {
 	f := &o.frame
-	if why := unusableLegacyCause(k, p); why != "" {
-		return openingKey{}, why, e.base.RequireRecords()
+	if cause := unusableLegacyCause(k, p); cause != "" {
+		return frameKey{}, cause, e.base.RequireReadable()
 	}
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	// A key pair opens hybrid frames of its own algorithm only, a derived key all others up to format 3.
 	if !ok || f.Format > 3 || f.OriginalHybrid != (k.Algorithm != "") || f.OriginalHybrid && k.Algorithm != f.Algorithm {
-		return openingKey{}, causeAlgorithm, nil
+		return frameKey{}, causeAlgorithm, nil
 	}
 	o.row = row
-	if err := e.gate(row, algs.Process); err != nil {
-		return openingKey{}, "", err
+	if err := e.checkFIPS(row, algs.Process); err != nil {
+		return frameKey{}, "", err
 	}
 	o.keyID, o.legacy, o.imported = k.KeyID, true, k
 	if f.OriginalHybrid {
-		return e.legacyShared(ctx, k, o)
+		return e.legacySharedSecret(ctx, k, o)
 	}
 	size := f.LegacyKeyBytes()
 	derived := original.Version{Context: k.Context, Tenant: k.OriginalTenant, Number: k.Number}
-	of := owner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
+	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
 	d, err := e.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s/%d", k.Master, k.Tenant, k.KeyID, size), of, func(ctx context.Context) (secret.Bytes, error) {
 		master := p.tenant.LegacyMaster(k.Master)
 		if master == nil {
 			return secret.Bytes{}, fault.New(fault.Internal, "engine.legacy", "the imported master key is missing")
 		}
-		return e.vault.LegacyExpand(ctx, master.Number, master.Wrapped, master.KCV, derived.Info(size), size)
+		return e.hsm.LegacyExpand(ctx, master.Number, master.Wrapped, master.KCV, derived.Info(size), size)
 	})
-	return openingKey{cached: d}, "", err
+	return frameKey{cached: d}, "", err
 }
 
-// legacyShared decapsulates the shared secret of a hybrid frame of the public original.
-func (e *Engine) legacyShared(ctx context.Context, k *keys.LegacyKey, o *openedFrame) (openingKey, fault.Cause, error) {
-	of := owner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
-	private, err := e.openers.get(ctx, "legacy/"+k.Tenant+"/"+k.KeyID, of, func(ctx context.Context) (*kem.PrivateKey, error) {
-		expanded, err := derive.Unseal(ctx, e.vault, pairOwner(k), k.Sealed)
+// legacySharedSecret decapsulates the shared secret of a hybrid frame of the public original.
+func (e *Engine) legacySharedSecret(ctx context.Context, k *keys.LegacyKey, o *decryptedFrame) (frameKey, fault.Cause, error) {
+	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
+	private, err := e.decryptionKeys.get(ctx, "legacy/"+k.Tenant+"/"+k.KeyID, of, func(ctx context.Context) (*kem.PrivateKey, error) {
+		expanded, err := derive.Unseal(ctx, e.hsm, legacyPairOwner(k), k.Sealed)
 		if err != nil {
 			return nil, err
 		}
@@ -78,14 +78,14 @@ func (e *Engine) legacyShared(ctx context.Context, k *keys.LegacyKey, o *openedF
 		return key, nil
 	})
 	if err != nil {
-		return openingKey{}, "", err
+		return frameKey{}, "", err
 	}
 	defer private.release()
 	shared, err := private.key.Decapsulate(o.frame.Encapsulated)
 	if err != nil {
-		return openingKey{}, causeCommitment, nil
+		return frameKey{}, causeCommitment, nil
 	}
-	return openingKey{shared: shared}, "", nil
+	return frameKey{shared: shared}, "", nil
 }
 
 // LegacyVersion is a key version of the imported deployment, as in its database.
@@ -127,7 +127,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 		if n := len(in.Versions) + len(in.Pairs); n > MaxLegacyKeys {
 			return nil, fault.BadField("keys", fmt.Sprintf("are %d, at most %d are taken at once", n, MaxLegacyKeys))
 		}
-		tenant := e.ledger.View().Tenant(c.Subject.Tenant)
+		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		cmd := command.ImportLegacy{Tenant: c.Subject.Tenant, Import: in.Import}
 		for _, v := range in.Versions {
 			cmd.Keys = append(cmd.Keys, keys.LegacyKey{
@@ -162,7 +162,7 @@ func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRe
 		out = LegacyResult{Master: master.Number, Keys: len(cmd.Keys) + known}
 		if len(cmd.Masters) == 1 {
 			pair := tenant.Import(in.Import) // which ends with the change
-			keep = func() { e.keepLegacy(ctx, &cmd.Masters[0], pair.Wrapped, in.Wrapped) }
+			keep = func() { e.storeLegacyInHSM(ctx, &cmd.Masters[0], pair.Wrapped, in.Wrapped) }
 		}
 		return legacyCommands(cmd), nil
 	})
@@ -189,7 +189,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	if pair.Protection != keys.Token {
 		return nil, fault.New(fault.Conflict, "engine.legacy", "a master key is imported into the token: begin the import with protection hsm")
 	}
-	blob, kcv, err := e.vault.UnwrapLegacy(ctx, cmd.Tenant, pair.Wrapped, in.Wrapped)
+	blob, kcv, err := e.hsm.UnwrapLegacy(ctx, cmd.Tenant, pair.Wrapped, in.Wrapped)
 	if err != nil {
 		return nil, err
 	}
@@ -199,17 +199,17 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 		}
 	}
 	m := keys.LegacyMaster{
-		Number: uint32(e.ledger.View().LegacyMasters()) + 1, //nolint:gosec // a few
+		Number: uint32(e.store.View().LegacyMasters()) + 1, //nolint:gosec // a few
 		Tenant: cmd.Tenant, KCV: kcv, Wrapped: blob, CreatedAt: e.now().UnixMilli(),
 	}
 	cmd.Masters = append(cmd.Masters, m)
 	return &m, nil
 }
 
-// keepLegacy stores a newly imported master key in this node's token. It runs after the change, so that a failed import leaves
+// storeLegacyInHSM stores a newly imported master key in this node's token. It runs after the change, so that a failed import leaves
 // no object. Without the object the key is unwrapped from its record.
-func (e *Engine) keepLegacy(ctx context.Context, m *keys.LegacyMaster, pair, wrapped []byte) {
-	if err := e.vault.KeepLegacy(ctx, m.Number, m.KCV, pair, wrapped); err != nil {
+func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pair, wrapped []byte) {
+	if err := e.hsm.KeepLegacy(ctx, m.Number, m.KCV, pair, wrapped); err != nil {
 		e.log.Warn("an imported master key has no object in the token; it is used from its record", "number", m.Number, "error", err)
 	}
 }
@@ -233,55 +233,55 @@ func (e *Engine) legacyPairs(
 			continue
 		}
 		if row, ok := algs.Of(name, algs.ClassHybrid); !ok {
-			return nil, 0, badPair(p, "has an algorithm that the original did not have")
-		} else if err := e.gate(row, algs.Process); err != nil {
+			return nil, 0, invalidPairError(p, "has an algorithm that the original did not have")
+		} else if err := e.checkFIPS(row, algs.Process); err != nil {
 			return nil, 0, err
 		}
 		info := p.Info()
 		key, ok := wrapping[info]
 		if !ok {
-			if key, err = e.vault.LegacyExpand(ctx, m.Number, m.Wrapped, m.KCV, []byte(info), original.WrappingBytes); err != nil {
+			if key, err = e.hsm.LegacyExpand(ctx, m.Number, m.Wrapped, m.KCV, []byte(info), original.WrappingBytes); err != nil {
 				return nil, 0, err
 			}
 			wrapping[info] = key
 		}
-		sealed, err := e.resealPair(ctx, tenantID, name, key.Reveal(), p)
+		sealed, err := e.resealLegacyPair(ctx, tenantID, name, key.Reveal(), p)
 		if err != nil {
 			return nil, 0, err
 		}
 		added = append(added, keys.LegacyKey{
-			Tenant: tenantID, KeyID: p.KeyID, Context: p.Context, Master: m.Number, Number: pairNumber, State: keys.Deactivated,
+			Tenant: tenantID, KeyID: p.KeyID, Context: p.Context, Master: m.Number, Number: legacyPairVersion, State: keys.Deactivated,
 			CreatedAt: e.now().UnixMilli(), Algorithm: name, Sealed: sealed,
 		})
 	}
 	return added, known, nil
 }
 
-// pairOwner returns what the private half of an imported pair belongs to.
-func pairOwner(k *keys.LegacyKey) derive.Owner {
+// legacyPairOwner returns what the private half of an imported pair belongs to.
+func legacyPairOwner(k *keys.LegacyKey) derive.Owner {
 	return derive.Owner{Tenant: k.Tenant, KeyID: k.KeyID, Version: k.Number, Algorithm: string(k.Algorithm)}
 }
 
-// pairNumber is the version number of an imported pair, which has only one version.
-const pairNumber = 1
+// legacyPairVersion is the version number of an imported pair, which has only one version.
+const legacyPairVersion = 1
 
-func badPair(p *LegacyPair, detail string) error {
+func invalidPairError(p *LegacyPair, detail string) error {
 	return fault.BadField("hybrid_keys", "the pair "+p.KeyID+" "+detail)
 }
 
-// resealPair decrypts a private half as stored by the public original and seals it for this cluster.
-func (e *Engine) resealPair(ctx context.Context, tenant string, name algs.Name, wrapping []byte, p *LegacyPair) ([]byte, error) {
+// resealLegacyPair decrypts a private half as stored by the public original and seals it for this cluster.
+func (e *Engine) resealLegacyPair(ctx context.Context, tenant string, name algs.Name, wrapping []byte, p *LegacyPair) ([]byte, error) {
 	private, err := p.Open(wrapping)
 	if err != nil {
-		return nil, badPair(p, "does not open under the imported master key: its master string or salt is another, or the row is not whole")
+		return nil, invalidPairError(p, "does not open under the imported master key: its master string or salt is another, or the row is not whole")
 	}
 	defer clear(private)
 	key, err := kem.ParseExpanded(name, private)
 	if err != nil {
-		return nil, badPair(p, "is not a decapsulation key of its algorithm")
+		return nil, invalidPairError(p, "is not a decapsulation key of its algorithm")
 	}
 	key.Destroy()
-	return derive.Seal(ctx, e.vault, derive.Owner{Tenant: tenant, KeyID: p.KeyID, Version: pairNumber, Algorithm: string(name)}, private)
+	return derive.Seal(ctx, e.hsm, derive.Owner{Tenant: tenant, KeyID: p.KeyID, Version: legacyPairVersion, Algorithm: string(name)}, private)
 }
 
 // legacyCommandBytes bounds the keys in one command, well below the ledger's limit.

@@ -27,8 +27,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// original is what a deployment of the public original has: testdata/original.json.
-type original struct {
+// upstreamSample is what a deployment of the public original has: testdata/original.json.
+type upstreamSample struct {
 	Master      string `json:"master"`
 	Salt        string `json:"salt"`
 	Ciphertexts []struct {
@@ -66,13 +66,13 @@ type original struct {
 	} `json:"hybrid"`
 }
 
-func readOriginal(t *testing.T) original {
+func readUpstreamSample(t *testing.T) upstreamSample {
 	t.Helper()
 	text, err := os.ReadFile("testdata/original.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var o original
+	var o upstreamSample
 	if err := json.Unmarshal(text, &o); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func readOriginal(t *testing.T) original {
 }
 
 // request imports everything of the deployment that the ciphertexts name.
-func (o *original) request() engine.LegacyRequest {
+func (o *upstreamSample) request() engine.LegacyRequest {
 	var in engine.LegacyRequest
 	seen := map[string]bool{}
 	for _, c := range o.Ciphertexts {
@@ -98,7 +98,7 @@ func (o *original) request() engine.LegacyRequest {
 }
 
 // prk is HKDF-Extract of the master string: what is wrapped and imported (RFC 5869 section 2.2).
-func (o *original) prk() []byte {
+func (o *upstreamSample) prk() []byte {
 	h := hmac.New(sha256.New, []byte(o.Salt))
 	h.Write([]byte(o.Master))
 	return h.Sum(nil)
@@ -107,9 +107,9 @@ func (o *original) prk() []byte {
 // TestVectorsOriginalImport imports the deployment of the sample, whose blobs then open, bound to tenant and context by
 // record, and can be rewrapped.
 func TestVectorsOriginalImport(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
-	o := readOriginal(t)
+	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
 
@@ -212,9 +212,9 @@ func TestVectorsOriginalImport(t *testing.T) {
 }
 
 func TestLegacyImportRefuses(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
-	o := readOriginal(t)
+	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
 	if err != nil {
@@ -250,7 +250,7 @@ func TestLegacyImportRefuses(t *testing.T) {
 		"named twice, differs": {func(in *engine.LegacyRequest) { in.Versions = append(in.Versions, in.Versions[0]) }, fault.Malformed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o = readOriginal(t)
+			o = readUpstreamSample(t)
 			in := good()
 			c.change(in)
 			if _, err := w.engine.ImportLegacy(ctx, w.owner(), in); !errors.Is(err, c.want) {
@@ -265,20 +265,20 @@ func TestLegacyImportRefuses(t *testing.T) {
 		t.Fatalf("an application: %v", err)
 	}
 	// After all the refusals the import still serves: nothing was used up, and nothing was left in the token.
-	if n := w.vault.kept.Load(); n != 0 {
+	if n := w.hsm.legacyStored.Load(); n != 0 {
 		t.Errorf("imports that were refused left %d objects in the token", n)
 	}
-	o = readOriginal(t) // the last case has changed it
-	if _, err := w.engine.ImportLegacy(ctx, w.owner(), good()); err != nil || w.vault.kept.Load() != 1 {
-		t.Fatalf("%d objects, %v", w.vault.kept.Load(), err)
+	o = readUpstreamSample(t) // the last case has changed it
+	if _, err := w.engine.ImportLegacy(ctx, w.owner(), good()); err != nil || w.hsm.legacyStored.Load() != 1 {
+		t.Fatalf("%d objects, %v", w.hsm.legacyStored.Load(), err)
 	}
 }
 
 // TestInvariant05LegacyUnderFIPS: what the original wrote with algorithms that are not approved does not open in mode enabled.
 func TestInvariant05LegacyUnderFIPS(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
+	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
 	ctx := t.Context()
-	o := readOriginal(t)
+	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
 	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
@@ -303,7 +303,7 @@ func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 }
 
 func TestLegacyDerivation(t *testing.T) {
-	o := readOriginal(t)
+	o := readUpstreamSample(t)
 	text, err := os.ReadFile("testdata/original.json")
 	if err != nil {
 		t.Fatal(err)
@@ -319,13 +319,13 @@ func TestLegacyDerivation(t *testing.T) {
 	}
 }
 
-// TestFramesOfTheOriginalSDK: what it encrypted by itself, under the data key that the original gave out, opens like the rest.
-func TestFramesOfTheOriginalSDK(t *testing.T) {
-	w := newWorld(t)
-	o := readOriginal(t)
+// TestUpstreamSDKFrames: what it encrypted by itself, under the data key that the original gave out, opens like the rest.
+func TestUpstreamSDKFrames(t *testing.T) {
+	w := newFixture(t)
+	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
-	w.importOriginal(&o)
+	w.importUpstreamSample(&o)
 	first := o.Ciphertexts[0]
 	key, err := hkdf.Expand(sha256.New, o.prk(), fmt.Sprintf("%s:%s:v%d:sz32", first.Context, first.Tenant, first.Version), 32)
 	if err != nil {
@@ -378,8 +378,8 @@ func TestFramesOfTheOriginalSDK(t *testing.T) {
 	}
 }
 
-// importOriginal imports all keys of the sample into the world's tenant.
-func (w *world) importOriginal(o *original) engine.LegacyResult {
+// importUpstreamSample imports all keys of the sample into the world's tenant.
+func (w *fixture) importUpstreamSample(o *upstreamSample) engine.LegacyResult {
 	w.t.Helper()
 	pair, err := w.engine.CreateImport(w.t.Context(), w.owner(), keys.Token)
 	if err != nil {
@@ -394,33 +394,33 @@ func (w *world) importOriginal(o *original) engine.LegacyResult {
 	return out
 }
 
-// deadDisk is a ledger that cannot read the keys on its disk any more once it is dead.
-type deadDisk struct {
+// unreadableStore is a ledger that cannot read the keys on its disk any more once it is dead.
+type unreadableStore struct {
 	usecase.Ledger
 	dead bool
 }
 
-func (l *deadDisk) View() usecase.View { return deadView{l.Ledger.View(), l} }
+func (l *unreadableStore) View() usecase.View { return unreadableView{l.Ledger.View(), l} }
 
-type deadView struct {
+type unreadableView struct {
 	usecase.View
-	ledger *deadDisk
+	ledger *unreadableStore
 }
 
-func (v deadView) Unreadable() error {
+func (v unreadableView) Unreadable() error {
 	if v.ledger.dead {
 		return errors.New("the disk is dead")
 	}
 	return nil
 }
 
-// TestKeyOnADeadDisk: a key that cannot be read is not told as one that does not exist, which would be final.
-func TestKeyOnADeadDisk(t *testing.T) {
-	l := &deadDisk{}
-	w := newWorld(t, func(c *engine.Config) { l.Ledger = c.Ledger; c.Ledger = l })
+// TestUnreadableKeyIsNotReportedMissing: a key that cannot be read is not told as one that does not exist, which would be final.
+func TestUnreadableKeyIsNotReportedMissing(t *testing.T) {
+	l := &unreadableStore{}
+	w := newFixture(t, func(c *engine.Config) { l.Ledger = c.Ledger; c.Ledger = l })
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general")
-	o := readOriginal(t)
+	o := readUpstreamSample(t)
 	for _, packed := range [][]byte{o.Ciphertexts[0].Packed, o.Hybrid[0].Packed} { // the first is of this context, the second names none
 		for _, dead := range []bool{false, true} {
 			l.dead = dead

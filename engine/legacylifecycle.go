@@ -31,18 +31,18 @@ type LegacyContext struct {
 // Legacies lists the imported master keys of the caller's tenant, by number.
 func (e *Engine) Legacies(_ context.Context, c *usecase.Call) ([]LegacyInfo, error) {
 	return usecase.Read(e.base, c, rights.ListVersions, "", func() ([]LegacyInfo, error) {
-		return e.legacies(e.ledger.View().Tenant(c.Subject.Tenant)), nil
+		return e.listLegacyMasters(e.store.View().Tenant(c.Subject.Tenant)), nil
 	})
 }
 
-func (e *Engine) legacies(tenant usecase.TenantView) []LegacyInfo {
-	type place struct {
+func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
+	type legacyContextKey struct {
 		master  uint32
 		context string
 	}
-	count := map[place]*LegacyContext{}
+	count := map[legacyContextKey]*LegacyContext{}
 	for _, k := range tenant.LegacyCounts() {
-		at := place{k.Master, k.Context}
+		at := legacyContextKey{k.Master, k.Context}
 		one := count[at]
 		if one == nil {
 			one = &LegacyContext{Name: k.Context, Usage: e.usage(tenant, keys.LegacyUse(k.Master, k.Context))}
@@ -58,7 +58,7 @@ func (e *Engine) legacies(tenant usecase.TenantView) []LegacyInfo {
 	for _, m := range tenant.LegacyMasters() {
 		info := LegacyInfo{Master: m}
 		for _, one := range tenant.Contexts() {
-			if found := count[place{m.Number, one.Name}]; found != nil {
+			if found := count[legacyContextKey{m.Number, one.Name}]; found != nil {
 				info.Contexts = append(info.Contexts, *found)
 			}
 		}
@@ -82,7 +82,7 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 		if err := e.FlushUsage(ctx); err != nil {
 			return nil, err
 		}
-		tenant := e.ledger.View().Tenant(c.Subject.Tenant)
+		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		if tenant.LegacyMaster(number) == nil {
 			return nil, fault.New(fault.NotFound, "engine.legacy", "there is no imported master key with this number")
 		}
@@ -90,7 +90,7 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 		if err != nil {
 			return nil, err
 		}
-		if !e.ledger.View().Cluster().Since4() { // the previous version would destroy the keys immediately
+		if !e.store.View().Cluster().Since4() { // the previous version would destroy the keys immediately
 			return nil, errLegacyNotFinalized
 		}
 		return command.DestroyLegacy{
@@ -109,7 +109,7 @@ func legacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", numb
 // CancelLegacyDestruction cancels the scheduled destruction of an imported master key and makes its keys usable again.
 func (e *Engine) CancelLegacyDestruction(ctx context.Context, c *usecase.Call, number uint32) error {
 	return e.base.ChangeResource(ctx, c, rights.CancelDestruction, legacyLabel(number), func() (command.Command, error) {
-		if !e.ledger.View().Cluster().Since4() {
+		if !e.store.View().Cluster().Since4() {
 			return nil, errLegacyNotFinalized
 		}
 		return command.CancelLegacyDestruction{Tenant: c.Subject.Tenant, Master: number}, nil
@@ -127,15 +127,15 @@ func (e *Engine) shredLegacy(ctx context.Context, m *keys.LegacyMaster, now int6
 // dropLegacyObjects removes the objects of destroyed master keys from this node's token.
 func (e *Engine) dropLegacyObjects(ctx context.Context) error {
 	var errs []error
-	for _, m := range e.ledger.View().DestroyedLegacyMasters() {
-		if e.duties.dropped[m.Number] {
+	for _, m := range e.store.View().DestroyedLegacyMasters() {
+		if e.tasks.droppedLegacy[m.Number] {
 			continue
 		}
-		if err := e.vault.DropLegacy(ctx, m.Number, m.KCV); err != nil {
+		if err := e.hsm.DropLegacy(ctx, m.Number, m.KCV); err != nil {
 			errs = append(errs, fmt.Errorf("remove the destroyed master key cs-legacy-%d from the token: %w", m.Number, err))
 			continue
 		}
-		e.duties.dropped[m.Number] = true
+		e.tasks.droppedLegacy[m.Number] = true
 	}
 	return errors.Join(errs...)
 }

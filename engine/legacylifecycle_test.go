@@ -18,9 +18,9 @@ import (
 
 // TestLegacyWithTheWrongSalt: keys that never opened anything make room for the right ones, and right ones for none.
 func TestLegacyWithTheWrongSalt(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
-	o := readOriginal(t)
+	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
 	importAs := func(prk []byte) (engine.LegacyResult, error) {
@@ -85,8 +85,8 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	}
 	w.clock.Add(int64(8 * day))
 	for range 2 {
-		if err := w.engine.RunDuties(ctx); err != nil || w.vault.dropped.Load() != 2 {
-			t.Errorf("%v, %d objects of destroyed master keys were removed from the token", err, w.vault.dropped.Load())
+		if err := w.engine.RunDuties(ctx); err != nil || w.hsm.legacyDropped.Load() != 2 {
+			t.Errorf("%v, %d objects of destroyed master keys were removed from the token", err, w.hsm.legacyDropped.Load())
 		}
 	}
 	if again, err := importAs(o.prk()); err != nil || again.Master <= right.Master || opens() != nil {
@@ -96,10 +96,10 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 
 // TestLegacyImportOfManyPairs: the original has one for each message, and they take more room than one command has.
 func TestLegacyImportOfManyPairs(t *testing.T) {
-	w := newWorld(t)
-	o := readOriginal(t)
+	w := newFixture(t)
+	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
-	master := w.importOriginal(&o).Master
+	master := w.importUpstreamSample(&o).Master
 	stored := o.Pairs[0]
 	row := sample.Pair{KeyID: stored.KeyID, Context: stored.Context, Algorithm: stored.Algorithm, Nonce: stored.Nonce, Encrypted: stored.Encrypted}
 	wrapping, err := hkdf.Expand(sha256.New, o.prk(), row.Info(), sample.WrappingBytes)

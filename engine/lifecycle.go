@@ -40,19 +40,19 @@ func (e *Engine) versionInfo(tenant usecase.TenantView, v *keys.Version) Version
 
 // usage returns the committed use counts of a version and this node's counts since its last flush.
 func (e *Engine) usage(tenant usecase.TenantView, keyID string) keys.Usage {
-	var told keys.Usage
+	var committed keys.Usage
 	if u := tenant.Usage(keyID); u != nil {
-		told = *u
+		committed = *u
 	}
-	return told.Add(e.uses.unflushed(keyID))
+	return committed.Add(e.counters.unflushed(keyID))
 }
 
-// versionAct returns the command that changes a version.
-type versionAct func(tenant usecase.TenantView, v *keys.Version) (command.Command, error)
+// versionChange returns the command that changes a version.
+type versionChange func(tenant usecase.TenantView, v *keys.Version) (command.Command, error)
 
 // changeVersion changes a key version of the caller's tenant.
 func (e *Engine) changeVersion(
-	ctx context.Context, c *usecase.Call, action rights.Action, keyID, reason string, act versionAct,
+	ctx context.Context, c *usecase.Call, action rights.Action, keyID, reason string, act versionChange,
 ) (VersionInfo, error) {
 	r := c.Begin(action)
 	r.Resource = keyID
@@ -60,7 +60,7 @@ func (e *Engine) changeVersion(
 		if err := e.base.CheckReason(reason); err != nil {
 			return nil, err
 		}
-		tenant := e.ledger.View().Tenant(c.Subject.Tenant)
+		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		v := tenant.Version(keyID)
 		if v == nil {
 			return nil, errNoVersion
@@ -71,15 +71,15 @@ func (e *Engine) changeVersion(
 	if err != nil {
 		return VersionInfo{}, err
 	}
-	return e.changed(c.Subject.Tenant, keyID)
+	return e.reloadVersion(c.Subject.Tenant, keyID)
 }
 
-// changed returns a version after its change, and drops its cached key if that may no longer be used.
-func (e *Engine) changed(tenantID, keyID string) (VersionInfo, error) {
-	tenant := e.ledger.View().Tenant(tenantID)
+// reloadVersion returns a version after its change, and drops its cached key if that may no longer be used.
+func (e *Engine) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
+	tenant := e.store.View().Tenant(tenantID)
 	v := tenant.Version(keyID)
 	if v == nil || !mayCache(v) {
-		e.forget(keyID)
+		e.evictKey(keyID)
 	}
 	if v == nil {
 		return VersionInfo{}, errNoVersion
@@ -90,7 +90,7 @@ func (e *Engine) changed(tenantID, keyID string) (VersionInfo, error) {
 var errNoReason = fault.BadField("reason", "is required")
 
 // setState returns the act that changes a version's state.
-func (e *Engine) setState(state keys.State, reason string) versionAct {
+func (e *Engine) setState(state keys.State, reason string) versionChange {
 	return func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
 		return command.SetVersionState{
 			Tenant: v.Tenant, Key: v.ID, State: state, At: e.now().UnixMilli(), Reason: reason,
@@ -145,8 +145,8 @@ type Destruction struct {
 // maxWaitDays is the longest waiting period, as for the settings of a tenant.
 const maxWaitDays = 366
 
-// remains is the warning for a destruction that cannot shred the key.
-const remains = "the context derives its keys from the master key alone: the version will be refused from then on, but whoever " +
+// warnNotShreddable is the warning for a destruction that cannot shred the key.
+const warnNotShreddable = "the context derives its keys from the master key alone: the version will be refused from then on, but whoever " +
 	"has the master key can make its key again"
 
 // DestroyVersion destroys a version after a waiting period, during which it cannot be used and CancelDestruction can restore
@@ -162,7 +162,7 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 		if reason == "" {
 			return nil, errNoReason
 		}
-		tenant := e.ledger.View().Tenant(c.Subject.Tenant)
+		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		wait, err := e.destroyWait(tenant.Record().Of(), waitDays)
 		if err != nil {
 			return nil, err
@@ -172,7 +172,7 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 			return nil, errNoVersion
 		}
 		r.Context, r.KeyID, r.Algorithm = v.Context, v.ID, string(v.Algorithm)
-		if err := destroyable(v); err != nil {
+		if err := checkDestroyable(v); err != nil {
 			return nil, err
 		}
 		out.Version = e.versionInfo(tenant, v)
@@ -184,16 +184,16 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 		return Destruction{}, err
 	}
 	if !out.Version.Shreddable {
-		out.Warnings = []string{remains}
+		out.Warnings = []string{warnNotShreddable}
 	}
 	if out.Approval == nil {
-		out.Version, err = e.changed(c.Subject.Tenant, keyID)
+		out.Version, err = e.reloadVersion(c.Subject.Tenant, keyID)
 	}
 	return out, err
 }
 
-// destroyable applies the ledger's checks before anybody is asked for approval.
-func destroyable(v *keys.Version) error {
+// checkDestroyable applies the ledger's checks before anybody is asked for approval.
+func checkDestroyable(v *keys.Version) error {
 	switch {
 	case v.DestroyAt != 0:
 		return fault.New(fault.Conflict, "engine.lifecycle", "the destruction of the version is already scheduled")
@@ -212,13 +212,13 @@ func (e *Engine) waitStart(wait int64) int64 {
 // destroyWait returns the waiting period of a destruction in milliseconds.
 func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
 	if days == nil {
-		return max(s.Wait(), e.leastWait), nil
+		return max(s.Wait(), e.minDestroyWait), nil
 	}
 	if *days < 0 || *days > maxWaitDays {
 		return 0, fault.BadField("wait_days", "is not between 0 and 366")
 	}
 	wait := int64(*days) * dayMillis
-	if least := max(e.leastWait, s.DestroyWait); wait < least {
+	if least := max(e.minDestroyWait, s.DestroyWait); wait < least {
 		return 0, fault.BadField("wait_days", "is shorter than the node's configuration or the tenant's settings allow: "+
 			(time.Duration(least)*time.Millisecond).String()+" at least")
 	}

@@ -22,12 +22,12 @@ import (
 // written opens exactly when its version may process: nothing but destruction, and what administrators can take back, closes one.
 // A destroyed version leaves nothing that its key could be made with.
 func TestInvariant06WhatWasEncryptedStaysReadable(t *testing.T) {
-	w := newWorld(t, noWait)
+	w := newFixture(t, noWait)
 	w.owner()
 	number := 0
 	rapid.Check(t, func(t *rapid.T) {
 		number++
-		m := &life{w: w, context: fmt.Sprintf("life-%d", number), minimum: 0}
+		m := &lifecycleModel{w: w, context: fmt.Sprintf("life-%d", number), minimum: 0}
 		format := uint8(rapid.SampledFrom([]int{3, 4}).Draw(t, "format"))
 		w.newContext(w.tenant, engine.ContextSpec{Name: m.context, Format: format})
 		app := w.newApplication(w.tenant, m.context, m.context)
@@ -39,35 +39,35 @@ func TestInvariant06WhatWasEncryptedStaysReadable(t *testing.T) {
 		m.call = func() *usecase.Call { return callOf(subject(app)) }
 		m.encrypt(t)
 		acts := map[string]func(*rapid.T){"": m.check, "encrypt": m.encrypt, "rotate": m.rotate, "minimum": m.setMinimum, "time": m.time}
-		for name, act := range w.lifeActs(w.owner) {
-			acts[name] = func(t *rapid.T) { m.act(t, act) }
+		for name, act := range w.versionOperations(w.owner) {
+			acts[name] = func(t *rapid.T) { m.apply(t, act) }
 		}
 		t.Repeat(acts)
 	})
 }
 
-// life is one context, its frames and what is expected of them.
-type life struct {
-	w         *world
+// lifecycleModel is one context, its frames and what is expected of them.
+type lifecycleModel struct {
+	w         *fixture
 	context   string
 	call      func() *usecase.Call
 	permitted bool
 	minimum   uint32
-	frames    []frameOf
+	frames    []modelFrame
 	salts     map[string][]byte // of versions, by id
 }
 
-type frameOf struct {
+type modelFrame struct {
 	ciphertext []byte
 	plaintext  string
 	keyID      string
 }
 
-func (m *life) versions() []*keys.Version {
-	return m.w.ledger.View().Tenant(m.w.tenant).ContextVersions(m.context)
+func (m *lifecycleModel) versions() []*keys.Version {
+	return m.w.store.View().Tenant(m.w.tenant).ContextVersions(m.context)
 }
 
-func (m *life) encrypt(t *rapid.T) {
+func (m *lifecycleModel) encrypt(t *rapid.T) {
 	plaintext := fmt.Sprintf("%s/%d", m.context, len(m.frames))
 	out, err := m.w.engine.Encrypt(m.w.t.Context(), m.call(), &engine.EncryptRequest{Context: m.context, Plaintext: []byte(plaintext)})
 	active := m.w.version(m.w.activeKey(m.context))
@@ -75,11 +75,11 @@ func (m *life) encrypt(t *rapid.T) {
 		t.Fatalf("encrypt with a version that is %s: %v", active.State, err)
 	}
 	if err == nil {
-		m.frames = append(m.frames, frameOf{out.Ciphertext, plaintext, out.KeyID})
+		m.frames = append(m.frames, modelFrame{out.Ciphertext, plaintext, out.KeyID})
 	}
 }
 
-func (m *life) rotate(t *rapid.T) {
+func (m *lifecycleModel) rotate(t *rapid.T) {
 	if len(m.versions()) > 6 {
 		t.Skip("enough versions")
 	}
@@ -89,7 +89,7 @@ func (m *life) rotate(t *rapid.T) {
 	m.encrypt(t)
 }
 
-func (m *life) setMinimum(t *rapid.T) {
+func (m *lifecycleModel) setMinimum(t *rapid.T) {
 	minimum := uint32(rapid.IntRange(0, len(m.versions())).Draw(t, "minimum"))
 	if err := m.w.engine.SetContextMinimum(m.w.t.Context(), m.w.owner(), m.context, minimum); err != nil {
 		t.Fatal(err)
@@ -97,8 +97,8 @@ func (m *life) setMinimum(t *rapid.T) {
 	m.minimum = minimum
 }
 
-// act does one act to a version. That its state forbids it is as good.
-func (m *life) act(t *rapid.T, act func(id string) error) {
+// apply does one act to a version. That its state forbids it is as good.
+func (m *lifecycleModel) apply(t *rapid.T, act func(id string) error) {
 	all := m.versions()
 	v := all[rapid.IntRange(0, len(all)-1).Draw(t, "version")]
 	if err := act(v.ID); err != nil && !errors.Is(err, fault.KeyState) && !errors.Is(err, fault.Conflict) {
@@ -107,7 +107,7 @@ func (m *life) act(t *rapid.T, act func(id string) error) {
 }
 
 // time lets what is due happen, and the caches be swept.
-func (m *life) time(t *rapid.T) {
+func (m *lifecycleModel) time(t *rapid.T) {
 	if m.salts == nil {
 		m.salts = map[string][]byte{}
 	}
@@ -123,15 +123,15 @@ func (m *life) time(t *rapid.T) {
 	m.w.engine.Tend()
 }
 
-func (m *life) check(t *rapid.T) {
+func (m *lifecycleModel) check(t *rapid.T) {
 	for _, f := range m.frames {
 		v := m.w.version(f.keyID)
 		processes := v.DestroyAt == 0 && v.Number >= m.minimum &&
 			(v.State == keys.Active || v.State == keys.Deactivated || v.State == keys.Compromised && m.permitted)
 		derived := 0
-		m.w.vault.onExpand = func([]byte, secret.Bytes) { derived++ }
+		m.w.hsm.onExpand = func([]byte, secret.Bytes) { derived++ }
 		out, err := m.w.engine.Decrypt(m.w.t.Context(), m.call(), &engine.DecryptRequest{Context: m.context, Ciphertext: f.ciphertext})
-		m.w.vault.onExpand = nil
+		m.w.hsm.onExpand = nil
 		switch {
 		case processes && (err != nil || string(out.Plaintext) != f.plaintext):
 			t.Fatalf("a frame of version %d, which is %s: %v", v.Number, v.State, err)

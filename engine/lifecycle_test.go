@@ -23,22 +23,24 @@ import (
 func noWait(c *engine.Config) { c.DestroyMinimum = -1 }
 
 // activeKey returns the id of the version that protects in a context of the world's tenant.
-func (w *world) activeKey(context string) string {
-	return w.ledger.View().Tenant(w.tenant).Context(context).ActiveKey
+func (w *fixture) activeKey(context string) string {
+	return w.store.View().Tenant(w.tenant).Context(context).ActiveKey
 }
 
-func (w *world) version(id string) *keys.Version { return w.ledger.View().Tenant(w.tenant).Version(id) }
+func (w *fixture) version(id string) *keys.Version {
+	return w.store.View().Tenant(w.tenant).Version(id)
+}
 
 // propose applies a command as another node would have done it.
-func (w *world) propose(c command.Command) {
+func (w *fixture) propose(c command.Command) {
 	w.t.Helper()
-	if _, err := w.ledger.Propose(w.t.Context(), c); err != nil {
+	if _, err := w.store.Propose(w.t.Context(), c); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// lifeActs are the acts on a version by name.
-func (w *world) lifeActs(c func() *usecase.Call) map[string]func(id string) error {
+// versionOperations are the acts on a version by name.
+func (w *fixture) versionOperations(c func() *usecase.Call) map[string]func(id string) error {
 	ctx := w.t.Context()
 	days := 0
 	only := func(_ engine.VersionInfo, err error) error { return err }
@@ -55,11 +57,11 @@ func (w *world) lifeActs(c func() *usecase.Call) map[string]func(id string) erro
 	}
 }
 
-// TestVersionLife does each act to a version in each state, and looks at what became of it and at the records.
-func TestVersionLife(t *testing.T) {
-	w := newWorld(t, noWait)
+// TestVersionStateTransitions does each act to a version in each state, and looks at what became of it and at the records.
+func TestVersionStateTransitions(t *testing.T) {
+	w := newFixture(t, noWait)
 	w.owner() // whose own records are not looked at
-	acts := w.lifeActs(w.owner)
+	acts := w.versionOperations(w.owner)
 	actions := map[string]rights.Action{
 		"suspend": rights.SuspendVersion, "resume": rights.ResumeVersion, "deactivate": rights.DeactivateVersion,
 		"compromise": rights.CompromiseVersion, "destroy": rights.DestroyVersion, "cancel": rights.CancelDestruction,
@@ -134,16 +136,16 @@ func TestVersionLife(t *testing.T) {
 	}
 }
 
-// TestVersionLifeIsForAdministrators: no other role, no application, and nobody of another tenant, who is told what somebody is
+// TestVersionLifecyclePermissions: no other role, no application, and nobody of another tenant, who is told what somebody is
 // told that asks for nothing.
-func TestVersionLifeIsForAdministrators(t *testing.T) {
-	w := newWorld(t, noWait)
+func TestVersionLifecyclePermissions(t *testing.T) {
+	w := newFixture(t, noWait)
 	other := w.newTenant("other")
 	key := w.newKey(algs.Ed25519, keys.Host)
 	id := w.activeKey("user-pii")
 	ctx := t.Context()
 	calls := func(c func() *usecase.Call) map[string]func(id string) error {
-		acts := w.lifeActs(c)
+		acts := w.versionOperations(c)
 		acts["context minimum"] = func(string) error { return w.engine.SetContextMinimum(ctx, c(), "user-pii", 1) }
 		acts["key minimum"] = func(string) error { return w.engine.SetKeyMinimum(ctx, c(), key, 1) }
 		acts["rotation"] = func(string) error { return w.engine.SetKeyRotation(ctx, c(), key, 30) }
@@ -153,7 +155,7 @@ func TestVersionLifeIsForAdministrators(t *testing.T) {
 		allowed := role == directory.Admin || role == directory.Owner
 		for name, act := range calls(func() *usecase.Call { return w.userCall(w.tenant, role) }) {
 			if name == "suspend" && allowed {
-				continue // TestVersionLife
+				continue // TestVersionStateTransitions
 			}
 			if err := act(id); errors.Is(err, fault.Forbidden) == allowed {
 				t.Errorf("%s as %s: %v", name, role, err)
@@ -179,11 +181,13 @@ func TestVersionLifeIsForAdministrators(t *testing.T) {
 	}
 	lists := map[string]func(*usecase.Call) ([]engine.VersionInfo, error){
 		"context": func(c *usecase.Call) ([]engine.VersionInfo, error) {
-			return wholeOf(w.engine.ContextVersions)(ctx, c, "user-pii")
+			return listAllOf(w.engine.ContextVersions)(ctx, c, "user-pii")
 		},
-		"key": func(c *usecase.Call) ([]engine.VersionInfo, error) { return wholeOf(w.engine.KeyVersions)(ctx, c, key) },
+		"key": func(c *usecase.Call) ([]engine.VersionInfo, error) {
+			return listAllOf(w.engine.KeyVersions)(ctx, c, key)
+		},
 		"usage": func(c *usecase.Call) ([]engine.VersionInfo, error) {
-			return wholeOf(w.engine.KeyUsage)(ctx, c, "user-pii")
+			return listAllOf(w.engine.KeyUsage)(ctx, c, "user-pii")
 		},
 	}
 	for name, list := range lists {
@@ -212,9 +216,9 @@ func TestVersionLifeIsForAdministrators(t *testing.T) {
 	}
 }
 
-// TestLifeInput: each bad input has its own answer, and changes nothing.
-func TestLifeInput(t *testing.T) {
-	w := newWorld(t)
+// TestVersionLifecycleValidation: each bad input has its own answer, and changes nothing.
+func TestVersionLifecycleValidation(t *testing.T) {
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: directory.Deterministic})
 	key := w.newKey(algs.Ed25519, keys.Host)
 	old := w.activeKey("user-pii")
@@ -276,10 +280,12 @@ func TestLifeInput(t *testing.T) {
 	}
 	for name, list := range map[string]func(string) ([]engine.VersionInfo, error){
 		"context": func(n string) ([]engine.VersionInfo, error) {
-			return wholeOf(w.engine.ContextVersions)(ctx, w.owner(), n)
+			return listAllOf(w.engine.ContextVersions)(ctx, w.owner(), n)
 		},
-		"key":   func(n string) ([]engine.VersionInfo, error) { return wholeOf(w.engine.KeyVersions)(ctx, w.owner(), n) },
-		"usage": func(n string) ([]engine.VersionInfo, error) { return wholeOf(w.engine.KeyUsage)(ctx, w.owner(), n) },
+		"key": func(n string) ([]engine.VersionInfo, error) {
+			return listAllOf(w.engine.KeyVersions)(ctx, w.owner(), n)
+		},
+		"usage": func(n string) ([]engine.VersionInfo, error) { return listAllOf(w.engine.KeyUsage)(ctx, w.owner(), n) },
 	} {
 		if _, err := list("No!"); !errors.Is(err, fault.Malformed) {
 			t.Errorf("%s, bad name: %v", name, err)
@@ -312,7 +318,7 @@ func TestWaitingPeriod(t *testing.T) {
 		"development, if not said so": {-1, 0, nil, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, func(e *engine.Config) { e.DestroyMinimum = c.minimum })
+			w := newFixture(t, func(e *engine.Config) { e.DestroyMinimum = c.minimum })
 			if c.settings != 0 {
 				w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: directory.Settings{DestroyWait: c.settings, Revision: 1}})
 			}
@@ -339,7 +345,7 @@ func TestWaitingPeriod(t *testing.T) {
 
 // TestDestroySaysWhetherItShreds for each kind of key.
 func TestDestroySaysWhetherItShreds(t *testing.T) {
-	w := newWorld(t, noWait)
+	w := newFixture(t, noWait)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: directory.Deterministic})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "hybrid", QuantumSafe: true})
 	now := 0
@@ -350,7 +356,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 	}
 	for _, p := range []keys.Protection{keys.Host, keys.Token} {
 		name := w.newKey(algs.ECDSAP256, p)
-		ids[name] = w.ledger.View().Tenant(w.tenant).Object(name).ActiveKey
+		ids[name] = w.store.View().Tenant(w.tenant).Object(name).ActiveKey
 		if _, err := w.engine.RotateKey(t.Context(), w.owner(), name); err != nil {
 			t.Fatal(err)
 		}
@@ -373,7 +379,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}
-	list, err := wholeOf(w.engine.ContextVersions)(t.Context(), w.owner(), "fixed")
+	list, err := listAllOf(w.engine.ContextVersions)(t.Context(), w.owner(), "fixed")
 	if err != nil || len(list) != 2 || list[1].Record.State != keys.Destroyed || list[1].Shreddable || !list[0].Active {
 		t.Errorf("got %+v, %v", list, err)
 	}
@@ -381,7 +387,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 
 // TestDestroyAsksForApproval where the tenant's settings want it: the waiting period begins when the last one approves.
 func TestDestroyAsksForApproval(t *testing.T) {
-	w := newWorld(t, noWait)
+	w := newFixture(t, noWait)
 	rule := []directory.ApprovalRule{{Act: directory.ActDestroyKey, Approvers: 1}}
 	w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: directory.Settings{Approvals: rule, Revision: 1}})
 	id := w.activeKey("user-pii")
@@ -415,7 +421,7 @@ func TestDestroyAsksForApproval(t *testing.T) {
 
 // TestScheduledVersionIsNotUsed from the moment of the decision on, and again after it was taken back.
 func TestScheduledVersionIsNotUsed(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	id := w.activeKey("user-pii")
 	w.rotate("user-pii")
@@ -435,7 +441,7 @@ func TestScheduledVersionIsNotUsed(t *testing.T) {
 
 // TestKeysLeaveTheCaches at once on the node where that was decided, and with its next second on every other.
 func TestKeysLeaveTheCaches(t *testing.T) {
-	w := newWorld(t, noWait)
+	w := newFixture(t, noWait)
 	signer := w.newKey(algs.Ed25519, keys.Host)
 	pair := w.newKey(algs.MLKEM768, keys.Host)
 	sent, err := w.engine.Encapsulate(t.Context(), w.call(), pair)
@@ -457,9 +463,9 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 		if name == "context" {
 			return w.activeKey("user-pii")
 		}
-		return w.ledger.View().Tenant(w.tenant).Object(name).ActiveKey
+		return w.store.View().Tenant(w.tenant).Object(name).ActiveKey
 	}
-	acts := w.lifeActs(w.owner)
+	acts := w.versionOperations(w.owner)
 	for name, use := range uses {
 		cached := func(when string, want int) {
 			t.Helper()
@@ -509,7 +515,7 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 
 // TestKeyBelowTheMinimumLeavesTheCaches, and serves again when the minimum is lowered.
 func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	old := w.activeKey("user-pii")
 	w.rotate("user-pii")
@@ -527,7 +533,7 @@ func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
 
 // TestCompromisedKeyIsNotKept: whoever may still process with it does, and it does not stay in memory.
 func TestCompromisedKeyIsNotKept(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	old := w.activeKey("user-pii")
 	w.rotate("user-pii")
@@ -545,8 +551,8 @@ func TestCompromisedKeyIsNotKept(t *testing.T) {
 		t.Errorf("with the permission: %v, %d keys in memory", err, w.engine.Cached(old))
 	}
 	since := time.Now().Add(-time.Second)
-	w.vault.down.Store(&since)
-	defer w.vault.down.Store(nil)
+	w.hsm.down.Store(&since)
+	defer w.hsm.down.Store(nil)
 	if _, err := w.decrypt("user-pii", frame, ""); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("without the token: %v", err)
 	}

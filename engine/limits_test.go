@@ -16,9 +16,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestFewPoliciesAskForTheMoment: what is computed anew in each call is bounded, what is not costs nothing.
-func TestFewPoliciesAskForTheMoment(t *testing.T) {
-	w := newWorld(t)
+// TestDynamicPoliciesAreLimited: what is computed anew in each call is bounded, what is not costs nothing.
+func TestDynamicPoliciesAreLimited(t *testing.T) {
+	w := newFixture(t)
 	make := func(name, expression string) error {
 		_, err := w.engine.CreatePolicy(t.Context(), w.owner(), engine.PolicySpec{Name: name, Expression: expression})
 		return err
@@ -41,7 +41,7 @@ func TestFewPoliciesAskForTheMoment(t *testing.T) {
 
 // TestSecretsTypedAsIDs: a code or token that somebody sends where an id belongs is not in the audit log.
 func TestSecretsTypedAsIDs(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for name, act := range map[string]func() error{
 		"invitation": func() error { return w.engine.DropInvitation(t.Context(), w.owner(), "cs_invite_secret") },
 		"session":    func() error { return w.engine.EndSession(t.Context(), w.owner(), "cs_session_secret") },
@@ -59,10 +59,10 @@ func TestSecretsTypedAsIDs(t *testing.T) {
 	}
 }
 
-// TestAnybodyFillsNoAuditLog: routes that need no credential leave a bounded number of records, however often they are called.
-func TestAnybodyFillsNoAuditLog(t *testing.T) {
-	w := newWorld(t)
-	w.stop()
+// TestPublicRoutesDoNotFillTheAuditLog: routes that need no credential leave a bounded number of records, however often they are called.
+func TestPublicRoutesDoNotFillTheAuditLog(t *testing.T) {
+	w := newFixture(t)
+	w.freezeClock()
 	from := func() *usecase.Call { return &usecase.Call{Source: "192.0.2.9:1", RequestID: "r"} }
 	for name, call := range map[string]func(i int){
 		"empty passwords": func(int) { _, _ = w.engine.Login(t.Context(), from(), &people.LoginRequest{Name: "x"}) },
@@ -82,10 +82,10 @@ func TestAnybodyFillsNoAuditLog(t *testing.T) {
 
 // TestBudgetOfShortStreams: the last segment of a stream, which may be its only one, counts too.
 func TestBudgetOfShortStreams(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	streamed := w.encryptStream("user-pii", pattern(60_000), "")
 	w.setSettings(func(s *directory.Settings) { s.Budget = &directory.Budget{Bytes: 100_000, Seconds: 3600} })
-	w.stop()
+	w.freezeClock()
 	passed := 0
 	for range 5 {
 		var out bytes.Buffer
@@ -106,7 +106,7 @@ func TestBudgetOfShortStreams(t *testing.T) {
 
 // TestBudgetsAreKept: a developer cannot be rid of a budget by giving up a grant and taking it again.
 func TestBudgetsAreKept(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	developer := w.userNamed("dev", directory.Developer)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "open", SelfService: true})
 	app, err := w.engine.CreateApplication(t.Context(), developer, people.ApplicationSpec{Name: "mine", Grants: []directory.Grant{{Context: "open", Decrypt: true}}})

@@ -11,15 +11,15 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// whole gives a use case that lists something the form of one that returns all of it.
-func whole[T any](
+// listAll gives a use case that lists something the form of one that returns all of it.
+func listAll[T any](
 	list func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error),
 ) func(context.Context, *usecase.Call) ([]T, error) {
 	return func(ctx context.Context, c *usecase.Call) ([]T, error) { return collect(list(ctx, c, usecase.Part{})) }
 }
 
-// wholeOf does so for a list of something with a name.
-func wholeOf[T any](
+// listAllOf does so for a list of something with a name.
+func listAllOf[T any](
 	list func(context.Context, *usecase.Call, string, usecase.Part) (usecase.List[T], error),
 ) func(context.Context, *usecase.Call, string) ([]T, error) {
 	return func(ctx context.Context, c *usecase.Call, name string) ([]T, error) {
@@ -38,8 +38,8 @@ func collect[T any](list usecase.List[T], err error) ([]T, error) {
 	return items, nil
 }
 
-// follow reads a list one item at a time, each from the cursor of the one before.
-func follow[T any](t *testing.T, list func(usecase.Part) (usecase.List[T], error)) []T {
+// followCursors reads a list one item at a time, each from the cursor of the one before.
+func followCursors[T any](t *testing.T, list func(usecase.Part) (usecase.List[T], error)) []T {
 	t.Helper()
 	items, after := []T{}, ""
 	for {
@@ -60,7 +60,7 @@ func follow[T any](t *testing.T, list func(usecase.Part) (usecase.List[T], error
 
 // TestCursorsOfLists: whoever follows the cursors sees what the whole list has, in its order.
 func TestCursorsOfLists(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	owner := w.userNamed("ann", directory.Owner)
 	w.userNamed("ben", directory.Viewer)
@@ -68,7 +68,7 @@ func TestCursorsOfLists(t *testing.T) {
 		if _, err := w.engine.RotateContext(ctx, owner, "user-pii"); err != nil {
 			t.Fatal(err)
 		}
-		w.signedIn(w.userNow(owner.Subject.ID))
+		w.signedIn(w.currentUser(owner.Subject.ID))
 	}
 	call := func() *usecase.Call { return callOf(owner.Subject) }
 	compare := func(name string, least int, whole, followed any) {
@@ -77,23 +77,23 @@ func TestCursorsOfLists(t *testing.T) {
 			t.Errorf("%s: the whole list has %d items, want %d at least; the cursors lead to\n%+v\nand not to\n%+v", name, n, least, followed, whole)
 		}
 	}
-	users, err := whole(w.engine.Users)(ctx, call())
+	users, err := listAll(w.engine.Users)(ctx, call())
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("users", 2, users, follow(t, func(p usecase.Part) (usecase.List[*directory.User], error) { return w.engine.Users(ctx, call(), p) }))
-	sessions, err := whole(w.engine.Sessions)(ctx, call())
+	compare("users", 2, users, followCursors(t, func(p usecase.Part) (usecase.List[*directory.User], error) { return w.engine.Users(ctx, call(), p) }))
+	sessions, err := listAll(w.engine.Sessions)(ctx, call())
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("sessions", 3, sessions, follow(t, func(p usecase.Part) (usecase.List[*directory.Session], error) {
+	compare("sessions", 3, sessions, followCursors(t, func(p usecase.Part) (usecase.List[*directory.Session], error) {
 		return w.engine.Sessions(ctx, call(), p)
 	}))
-	versions, err := wholeOf(w.engine.ContextVersions)(ctx, call(), "user-pii")
+	versions, err := listAllOf(w.engine.ContextVersions)(ctx, call(), "user-pii")
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("versions", 3, versions, follow(t, func(p usecase.Part) (usecase.List[engine.VersionInfo], error) {
+	compare("versions", 3, versions, followCursors(t, func(p usecase.Part) (usecase.List[engine.VersionInfo], error) {
 		return w.engine.ContextVersions(ctx, call(), "user-pii", p)
 	}))
 	if _, err := w.engine.ContextVersions(ctx, call(), "user-pii", usecase.Part{After: "x"}); fault.Of(err) != fault.Malformed {

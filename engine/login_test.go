@@ -25,8 +25,8 @@ import (
 
 const goodPassword = "correct horse battery"
 
-// stored is goodPassword, hashed once for all tests at the usual cost.
-var stored = func() string {
+// goodPasswordHash is goodPassword, hashed once for all tests at the usual cost.
+var goodPasswordHash = func() string {
 	encoded, err := password.Hash(context.Background(), algs.Argon2id, []byte(goodPassword), nil)
 	if err != nil {
 		panic(err)
@@ -35,28 +35,28 @@ var stored = func() string {
 }()
 
 // account makes a user with goodPassword as if an administrator had, without the cost of hashing it again.
-func (w *world) account(tenant, name string, roles ...directory.Role) *directory.User {
+func (w *fixture) account(tenant, name string, roles ...directory.Role) *directory.User {
 	w.t.Helper()
 	var id [8]byte
 	rand.Read(id[:])
 	u := directory.User{
 		ID: fmt.Sprintf("user_%x", id), Tenant: tenant, Name: name, Roles: roles, Status: directory.Enabled,
-		CreatedAt: time.Now().UnixMilli(), Password: stored,
+		CreatedAt: time.Now().UnixMilli(), Password: goodPasswordHash,
 	}
-	if _, err := w.ledger.Node.Propose(w.t.Context(), command.CreateUser{User: u}); err != nil {
+	if _, err := w.store.Node.Propose(w.t.Context(), command.CreateUser{User: u}); err != nil {
 		w.t.Fatal(err)
 	}
 	return &u
 }
 
 // signedIn returns a call of a user with a new session.
-func (w *world) signedIn(u *directory.User) *usecase.Call {
+func (w *fixture) signedIn(u *directory.User) *usecase.Call {
 	w.t.Helper()
 	now := time.Now().Add(time.Duration(w.clock.Load()))
 	s := directory.Session{
-		Hash: hashOf(), User: u.ID, Tenant: u.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(usecase.SessionLifetime).UnixMilli(),
+		Hash: randomHash(), User: u.ID, Tenant: u.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(usecase.SessionLifetime).UnixMilli(),
 	}
-	if _, err := w.ledger.Node.Propose(w.t.Context(), command.CreateSession{Session: s}); err != nil {
+	if _, err := w.store.Node.Propose(w.t.Context(), command.CreateSession{Session: s}); err != nil {
 		w.t.Fatal(err)
 	}
 	subject := w.engine.SessionSubject(s.Hash)
@@ -66,42 +66,44 @@ func (w *world) signedIn(u *directory.User) *usecase.Call {
 	return callOf(subject)
 }
 
-// as returns a call of a new user with one role.
-func (w *world) as(role directory.Role) *usecase.Call {
+// callAs returns a call of a new user with one role.
+func (w *fixture) callAs(role directory.Role) *usecase.Call {
 	return w.signedIn(w.account(w.tenant, "a "+string(role), role))
 }
 
-// hashOf returns the hash of a new token.
-func hashOf() (hash [32]byte) {
+// randomHash returns the hash of a new token.
+func randomHash() (hash [32]byte) {
 	rand.Read(hash[:])
 	return hash
 }
 
-func from(address string) *usecase.Call {
+func callFrom(address string) *usecase.Call {
 	return &usecase.Call{RequestID: "r1", Source: address, Start: time.Now()}
 }
 
-func (w *world) login(c *usecase.Call, tenant, name, pass string) (people.SessionInfo, error) {
-	return w.engine.Login(w.t.Context(), c, &people.LoginRequest{Tenant: tenant, Name: name, Password: []byte(pass), Session: hashOf()})
+func (w *fixture) login(c *usecase.Call, tenant, name, pass string) (people.SessionInfo, error) {
+	return w.engine.Login(w.t.Context(), c, &people.LoginRequest{Tenant: tenant, Name: name, Password: []byte(pass), Session: randomHash()})
 }
 
-// later moves the engine's clock on.
-func (w *world) later(d time.Duration) { w.clock.Add(int64(d)) }
+// skipAhead moves the engine's clock on.
+func (w *fixture) skipAhead(d time.Duration) { w.clock.Add(int64(d)) }
 
-// watched collects what is recorded from now on.
-func (w *world) watched() *[]audit.Record {
+// watchAudit collects what is recorded from now on.
+func (w *fixture) watchAudit() *[]audit.Record {
 	var list []audit.Record
 	w.audit.onAppend = func(r *audit.Record) { list = append(list, *r) }
 	return &list
 }
 
-func (w *world) userNow(id string) *directory.User { return w.ledger.View().Tenant(w.tenant).User(id) }
+func (w *fixture) currentUser(id string) *directory.User {
+	return w.store.View().Tenant(w.tenant).User(id)
+}
 
 func TestLogin(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Developer)
-	records := w.watched()
-	info, err := w.login(from("192.0.2.1"), "first", "alice", goodPassword)
+	records := w.watchAudit()
+	info, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,26 +130,26 @@ func TestLogin(t *testing.T) {
 // stored as it was typed goes on working, and after its next use for both.
 func TestPasswordTypedOnAnotherSystem(t *testing.T) {
 	const composed, decomposed = "caf\u00e9 au lait, s\u00fcss", "cafe\u0301 au lait, su\u0308ss"
-	w := newWorld(t)
+	w := newFixture(t)
 	encoded, err := password.Hash(t.Context(), algs.Argon2id, []byte(decomposed), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	old := w.account(w.tenant, "alice", directory.Developer)
-	if _, err := w.ledger.Node.Propose(t.Context(), command.SetPassword{Tenant: w.tenant, User: old.ID, Password: encoded}); err != nil {
+	if _, err := w.store.Node.Propose(t.Context(), command.SetPassword{Tenant: w.tenant, User: old.ID, Password: encoded}); err != nil {
 		t.Fatal(err)
 	}
 	for _, typed := range []string{decomposed, composed, decomposed} {
-		if _, err := w.login(from("192.0.2.1"), "first", "alice", typed); err != nil {
+		if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", typed); err != nil {
 			t.Fatalf("%+q: %v", typed, err)
 		}
-		w.later(5 * time.Second)
+		w.skipAhead(5 * time.Second)
 	}
 }
 
-// TestLoginTellsNothing compares everything that somebody without the password sees: the error and the work.
-func TestLoginTellsNothing(t *testing.T) {
-	w := newWorld(t)
+// TestLoginFailuresAreIndistinguishable compares everything that somebody without the password sees: the error and the work.
+func TestLoginFailuresAreIndistinguishable(t *testing.T) {
+	w := newFixture(t)
 	w.account(w.tenant, "alice", directory.Owner)
 	disabled := w.account(w.tenant, "disabled", directory.Viewer)
 	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), people.UserSpec{Name: "bare", Roles: []directory.Role{directory.Viewer}})
@@ -159,7 +161,7 @@ func TestLoginTellsNothing(t *testing.T) {
 	}
 	closed := w.newTenant("closed")
 	w.account(closed, "alice", directory.Owner)
-	if _, err := w.ledger.Propose(t.Context(), command.SetTenantStatus{Tenant: closed, Status: directory.Disabled}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.SetTenantStatus{Tenant: closed, Status: directory.Disabled}); err != nil {
 		t.Fatal(err)
 	}
 	n := w.countPasswords()
@@ -180,9 +182,9 @@ func TestLoginTellsNothing(t *testing.T) {
 	for i, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			n.Store(0)
-			w.later(5 * time.Second)
-			records := w.watched()
-			info, err := w.login(from(fmt.Sprintf("192.0.2.%d", i)), tt.tenant, tt.user, tt.pass)
+			w.skipAhead(5 * time.Second)
+			records := w.watchAudit()
+			info, err := w.login(callFrom(fmt.Sprintf("192.0.2.%d", i)), tt.tenant, tt.user, tt.pass)
 			var e *fault.Error
 			if !errors.As(err, &e) || e.Kind != fault.Unauthenticated || info.Record != nil {
 				t.Fatalf("got %+v, %v", info, err)
@@ -228,17 +230,17 @@ func TestDecoyCostsTheSame(t *testing.T) {
 
 // TestLoginFlood tries 10,000 times in ten seconds of the engine's clock.
 func TestLoginFlood(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.account(w.tenant, "alice", directory.Owner)
 	n := w.countPasswords()
-	records := w.watched()
+	records := w.watchAudit()
 	limited, began := 0, time.Now()
 	for i := range 10_000 {
 		if i%1000 == 0 {
-			w.later(time.Second)
+			w.skipAhead(time.Second)
 			w.engine.Tend()
 		}
-		c := from("192.0.2.1")
+		c := callFrom("192.0.2.1")
 		_, err := w.login(c, "first", fmt.Sprintf("user %d", i), "wrong horse battery")
 		switch fault.Of(err) {
 		case fault.RateLimited:
@@ -254,7 +256,7 @@ func TestLoginFlood(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w.later(time.Second)
+	w.skipAhead(time.Second)
 	w.engine.Tend()
 	// A hundred at once, and one more every 30 seconds of the engine's clock, which was moved on by 11.
 	passed := time.Since(began) + 11*time.Second
@@ -265,137 +267,137 @@ func TestLoginFlood(t *testing.T) {
 	if most := allowed + int(passed/time.Second) + 20; len(*records) > most { // one a second of those that a limit refuses
 		t.Errorf("%d records, not %d at most", len(*records), most)
 	}
-	told := 0
+	committed := 0
 	for _, r := range *records {
 		if r.Code == fault.RateLimited.Code() {
 			times := 1
 			if _, err := fmt.Sscanf(r.Cause, "limited, %d times", &times); err != nil && r.Cause != "limited" {
 				t.Errorf("the cause is %q", r.Cause)
 			}
-			told += times
+			committed += times
 		}
 	}
-	if told != limited {
-		t.Errorf("the records tell of %d refusals, there were %d", told, limited)
+	if committed != limited {
+		t.Errorf("the records tell of %d refusals, there were %d", committed, limited)
 	}
 }
 
 // TestLoginBehindOneAddress: an office signs in at once, whatever one of them does, and a computer there that tries many names waits.
 func TestLoginBehindOneAddress(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) {
+	w := newFixture(t, func(c *engine.Config) {
 		c.VerifyPassword = func(_ context.Context, encoded string, pass []byte) (password.Result, error) {
-			return password.Result{Valid: encoded == stored && string(pass) == goodPassword}, nil
+			return password.Result{Valid: encoded == goodPasswordHash && string(pass) == goodPassword}, nil
 		}
 	})
 	w.account(w.tenant, "alice", directory.Owner)
 	for i := range 12 { // those who are there keep trying
-		_, _ = w.login(from("192.0.2.1"), "first", "bob", "wrong horse battery")
+		_, _ = w.login(callFrom("192.0.2.1"), "first", "bob", "wrong horse battery")
 		if i%4 == 3 {
-			w.later(time.Minute)
+			w.skipAhead(time.Minute)
 		}
 	}
-	w.stop() // all at once
+	w.freezeClock() // all at once
 	for i := range 120 {
 		name := fmt.Sprintf("user %d", i)
 		w.account(w.tenant, name, directory.Viewer)
-		if _, err := w.login(from("192.0.2.1"), "first", name, goodPassword); err != nil {
+		if _, err := w.login(callFrom("192.0.2.1"), "first", name, goodPassword); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
 	tried := 0
 	for i := range 200 {
-		if _, err := w.login(from("192.0.2.1"), "first", fmt.Sprintf("guess %d", i), "wrong horse battery"); fault.Of(err) == fault.Unauthenticated {
+		if _, err := w.login(callFrom("192.0.2.1"), "first", fmt.Sprintf("guess %d", i), "wrong horse battery"); fault.Of(err) == fault.Unauthenticated {
 			tried++
 		}
 	}
 	if tried < 80 || tried > 100 {
 		t.Errorf("%d names were tried", tried)
 	}
-	if _, err := w.login(from("198.51.100.1"), "first", "alice", goodPassword); err != nil {
+	if _, err := w.login(callFrom("198.51.100.1"), "first", "alice", goodPassword); err != nil {
 		t.Errorf("from elsewhere: %v", err)
 	}
 }
 
 // TestLoginLimits: wrong tries from many addresses keep nobody out, and others are left alone.
 func TestLoginLimits(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.account(w.tenant, "alice", directory.Owner)
 	w.account(w.tenant, "bob", directory.Viewer)
 	for i := range 12 {
-		w.later(time.Second)
-		_, _ = w.login(from(fmt.Sprintf("2001:db8:%x::1", i)), "first", "alice", "wrong horse battery")
+		w.skipAhead(time.Second)
+		_, _ = w.login(callFrom(fmt.Sprintf("2001:db8:%x::1", i)), "first", "alice", "wrong horse battery")
 	}
-	w.later(time.Second)
-	w.stop() // however long a password takes
-	if _, err := w.login(from("198.51.100.1"), "first", "alice", goodPassword); err != nil {
+	w.skipAhead(time.Second)
+	w.freezeClock() // however long a password takes
+	if _, err := w.login(callFrom("198.51.100.1"), "first", "alice", goodPassword); err != nil {
 		t.Errorf("after many addresses: %v", err)
 	}
-	if _, err := w.login(from("2001:db8:0::ffff"), "first", "bob", goodPassword); err != nil {
+	if _, err := w.login(callFrom("2001:db8:0::ffff"), "first", "bob", goodPassword); err != nil {
 		t.Errorf("somebody else: %v", err)
 	}
 	// The addresses of one IPv6 network are one caller.
-	if _, err := w.login(from("2001:db8:0::fffe"), "first", "bob", "x"); fault.Of(err) != fault.RateLimited {
+	if _, err := w.login(callFrom("2001:db8:0::fffe"), "first", "bob", "x"); fault.Of(err) != fault.RateLimited {
 		t.Errorf("the next address of the network: %v", err)
 	}
 	w.frozen.Store(0)
-	w.later(5 * time.Minute)
-	if _, err := w.login(from("198.51.100.1"), "first", "alice", goodPassword); err != nil {
+	w.skipAhead(5 * time.Minute)
+	if _, err := w.login(callFrom("198.51.100.1"), "first", "alice", goodPassword); err != nil {
 		t.Errorf("after the longest wait: %v", err)
 	}
 }
 
 // TestLoginRehashes replaces a string of lower cost and leaves sessions alone; a password that was changed meanwhile stays.
 func TestLoginRehashes(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Owner)
 	cheap, err := password.Hash(t.Context(), algs.Argon2id, []byte(goodPassword), &kdf.Cost{MemoryKiB: 32 << 10, Time: 3, Parallelism: 4})
 	if err != nil {
 		t.Fatal(err)
 	}
 	set := func(encoded, anew string) error {
-		_, err := w.ledger.Node.Propose(t.Context(), command.SetPassword{Tenant: w.tenant, User: u.ID, Password: encoded, Anew: anew})
+		_, err := w.store.Node.Propose(t.Context(), command.SetPassword{Tenant: w.tenant, User: u.ID, Password: encoded, Anew: anew})
 		return err
 	}
 	if err := set(cheap, ""); err != nil {
 		t.Fatal(err)
 	}
 	other := w.signedIn(u)
-	if _, err := w.login(from("192.0.2.1"), "first", "alice", goodPassword); err != nil {
+	if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword); err != nil {
 		t.Fatal(err)
 	}
-	now := w.userNow(u.ID).Password
+	now := w.currentUser(u.ID).Password
 	if got, err := password.Verify(t.Context(), now, []byte(goodPassword)); err != nil || !got.Valid || got.NeedsRehash || now == cheap {
 		t.Errorf("stored is %+v, %v", got, err)
 	}
 	if w.engine.SessionSubject(other.Subject.Session) == nil {
 		t.Error("another session ended")
 	}
-	if err := set(stored, cheap); fault.Of(err) != fault.Conflict || w.userNow(u.ID).Password != now {
+	if err := set(goodPasswordHash, cheap); fault.Of(err) != fault.Conflict || w.currentUser(u.ID).Password != now {
 		t.Errorf("hashed anew from a string that is not there: %v", err)
 	}
 }
 
 // TestLoginInFIPSMode: a password that is stored with an algorithm that is not approved is compared with a decoy.
 func TestLoginInFIPSMode(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
+	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
 	w.account(w.tenant, "alice", directory.Owner)
-	if _, err := w.login(from("192.0.2.1"), "first", "alice", goodPassword); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "algorithm" {
+	if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "algorithm" {
 		t.Errorf("with Argon2id: %v, %s", err, w.audit.last.Load().Cause)
 	}
-	boss := w.as(directory.Owner)
+	boss := w.callAs(directory.Owner)
 	u, err := w.engine.CreateUser(t.Context(), boss, people.UserSpec{
 		Name: "bob", Roles: []directory.Role{directory.Viewer}, Password: []byte(goodPassword),
 	})
-	if err != nil || !strings.HasPrefix(w.userNow(u.ID).Password, "$pbkdf2-") {
+	if err != nil || !strings.HasPrefix(w.currentUser(u.ID).Password, "$pbkdf2-") {
 		t.Fatalf("made %+v, %v", u, err)
 	}
-	if _, err := w.login(from("192.0.2.2"), "first", "bob", goodPassword); err != nil {
+	if _, err := w.login(callFrom("192.0.2.2"), "first", "bob", goodPassword); err != nil {
 		t.Errorf("with PBKDF2: %v", err)
 	}
 }
 
-// TestLoginLooksAgain changes what the login rests on while its session is made.
-func TestLoginLooksAgain(t *testing.T) {
+// TestLoginRechecksUser changes what the login rests on while its session is made.
+func TestLoginRechecksUser(t *testing.T) {
 	for name, c := range map[string]func(u *directory.User) command.Command{
 		"password changed": func(u *directory.User) command.Command {
 			return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: password.Decoy(algs.Argon2id)}
@@ -411,20 +413,20 @@ func TestLoginLooksAgain(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			w.account(w.tenant, "boss", directory.Owner)
 			u := w.account(w.tenant, "alice", directory.Developer)
 			w.onPassword = func() {
-				if _, err := w.ledger.Node.Propose(t.Context(), c(u)); err != nil {
+				if _, err := w.store.Node.Propose(t.Context(), c(u)); err != nil {
 					t.Error(err)
 				}
 			}
-			hash := hashOf()
-			_, err := w.engine.Login(t.Context(), from("192.0.2.1"), &people.LoginRequest{
+			hash := randomHash()
+			_, err := w.engine.Login(t.Context(), callFrom("192.0.2.1"), &people.LoginRequest{
 				Tenant: "first", Name: "alice", Password: []byte(goodPassword), Session: hash,
 			})
-			if fault.Of(err) != fault.Unauthenticated || w.ledger.View().Session(hash) != nil {
-				t.Errorf("got %v, and the session is %v", err, w.ledger.View().Session(hash))
+			if fault.Of(err) != fault.Unauthenticated || w.store.View().Session(hash) != nil {
+				t.Errorf("got %v, and the session is %v", err, w.store.View().Session(hash))
 			}
 			if r := w.audit.last.Load(); r.Result != audit.Denied || r.Action != "session.login" {
 				t.Errorf("recorded %+v", r)
@@ -435,24 +437,24 @@ func TestLoginLooksAgain(t *testing.T) {
 
 // TestSessionsAreBounded: the session that was used the longest time ago makes room.
 func TestSessionsAreBounded(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	first := w.signedIn(u)
 	time.Sleep(2 * time.Millisecond) // so that the first is the oldest
 	for range 99 {
 		w.signedIn(u)
 	}
-	if _, err := w.login(from("192.0.2.1"), "first", "alice", goodPassword); err != nil {
+	if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(w.ledger.View().Tenant(w.tenant).Sessions(u.ID)); n != 100 || w.ledger.View().Session(first.Subject.Session) != nil {
+	if n := len(w.store.View().Tenant(w.tenant).Sessions(u.ID)); n != 100 || w.store.View().Session(first.Subject.Session) != nil {
 		t.Errorf("%d sessions", n)
 	}
 }
 
 func TestStolenSession(t *testing.T) {
-	w := newWorld(t)
-	boss := w.as(directory.Owner)
+	w := newFixture(t)
+	boss := w.callAs(directory.Owner)
 	for name, end := range map[string]func(u *directory.User, c *usecase.Call) error{
 		"logout": func(_ *directory.User, c *usecase.Call) error { return w.engine.Logout(t.Context(), c) },
 		"disabled": func(u *directory.User, _ *usecase.Call) error {
@@ -471,11 +473,11 @@ func TestStolenSession(t *testing.T) {
 		"password changed": func(u *directory.User, _ *usecase.Call) error {
 			return w.engine.ChangePassword(t.Context(), w.signedIn(u), []byte(goodPassword), []byte("another horse battery"))
 		},
-		"idle": func(*directory.User, *usecase.Call) error { w.later(12*time.Hour + time.Second); return nil },
+		"idle": func(*directory.User, *usecase.Call) error { w.skipAhead(12*time.Hour + time.Second); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer w.clock.Store(0)
-			w.later(2 * time.Second)
+			w.skipAhead(2 * time.Second)
 			u := w.account(w.tenant, "user of "+name, directory.Viewer)
 			c := w.signedIn(u)
 			if _, err := w.engine.WhoAmI(t.Context(), c); err != nil {
@@ -497,35 +499,35 @@ func TestStolenSession(t *testing.T) {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// TestRoleChangeCountsAtOnce for sessions that are there, and for a change that was authorized before.
-func TestRoleChangeCountsAtOnce(t *testing.T) {
-	w := newWorld(t)
-	boss := w.as(directory.Owner)
+// TestRoleChangeAppliesImmediately for sessions that are there, and for a change that was authorized before.
+func TestRoleChangeAppliesImmediately(t *testing.T) {
+	w := newFixture(t)
+	boss := w.callAs(directory.Owner)
 	admin := w.account(w.tenant, "admin", directory.Admin)
 	target := w.account(w.tenant, "target", directory.Viewer)
 	c := w.signedIn(admin)
-	if _, err := whole(w.engine.Users)(t.Context(), c); err != nil {
+	if _, err := listAll(w.engine.Users)(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	w.ledger.onPropose = func(command.Command) error {
-		w.ledger.onPropose = nil
+	w.store.onPropose = func(command.Command) error {
+		w.store.onPropose = nil
 		return errorOf(w.engine.SetUserRoles(t.Context(), boss, admin.ID, []directory.Role{directory.Viewer}))
 	}
-	if err := w.engine.DeleteUser(t.Context(), c, target.ID); fault.Of(err) != fault.Unauthenticated || w.userNow(target.ID) == nil {
+	if err := w.engine.DeleteUser(t.Context(), c, target.ID); fault.Of(err) != fault.Unauthenticated || w.currentUser(target.ID) == nil {
 		t.Errorf("a right that was lost between decision and change: %v", err)
 	}
-	if _, err := whole(w.engine.Users)(t.Context(), callOf(c.Subject)); fault.Of(err) != fault.Forbidden {
+	if _, err := listAll(w.engine.Users)(t.Context(), callOf(c.Subject)); fault.Of(err) != fault.Forbidden {
 		t.Errorf("afterwards: %v", err)
 	}
 }
 
 func TestTouch(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	c := w.signedIn(u)
 	hash := c.Subject.Session
 	var touches atomic.Int64
-	w.ledger.onPropose = func(cmd command.Command) error {
+	w.store.onPropose = func(cmd command.Command) error {
 		if _, ok := cmd.(command.TouchSession); ok {
 			touches.Add(1)
 		}
@@ -544,24 +546,24 @@ func TestTouch(t *testing.T) {
 		}
 	}
 	use(0)
-	w.later(14 * time.Minute)
+	w.skipAhead(14 * time.Minute)
 	use(0)
-	w.later(2 * time.Minute)
+	w.skipAhead(2 * time.Minute)
 	use(1)
 	// Used now and then, it outlives the 12 hours, and not the 7 days.
 	for range 19 {
-		w.later(8 * time.Hour)
+		w.skipAhead(8 * time.Hour)
 		if w.engine.SessionSubject(hash) == nil {
 			t.Fatal("a session in use ended")
 		}
 		w.engine.WaitBackground()
 	}
-	w.later(8 * time.Hour)
+	w.skipAhead(8 * time.Hour)
 	w.engine.SessionSubject(hash)
 	w.engine.WaitBackground()
-	w.ledger.onPropose = func(command.Command) error { touches.Add(1); return fault.New(fault.LedgerUnavailable, "test", "") }
+	w.store.onPropose = func(command.Command) error { touches.Add(1); return fault.New(fault.LedgerUnavailable, "test", "") }
 	before := touches.Load()
-	w.later(time.Hour)
+	w.skipAhead(time.Hour)
 	if w.engine.SessionSubject(hash) == nil {
 		t.Error("a write that fails fails the call")
 	}
@@ -574,11 +576,11 @@ func TestTouch(t *testing.T) {
 }
 
 func TestChangePassword(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	c, other := w.signedIn(u), w.signedIn(u)
 	change := func(current, next string) error {
-		w.later(2 * time.Second)
+		w.skipAhead(2 * time.Second)
 		return w.engine.ChangePassword(t.Context(), callOf(c.Subject), []byte(current), []byte(next))
 	}
 	for name, tt := range map[string]struct {
@@ -599,7 +601,7 @@ func TestChangePassword(t *testing.T) {
 	if w.engine.SessionSubject(c.Subject.Session) == nil || w.engine.SessionSubject(other.Subject.Session) != nil {
 		t.Error("the wrong sessions ended")
 	}
-	if _, err := w.login(from("192.0.2.1"), "first", "alice", goodPassword); fault.Of(err) != fault.Unauthenticated {
+	if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("with the old password: %v", err)
 	}
 	// A stolen session cannot guess without end.
@@ -617,7 +619,7 @@ func TestChangePassword(t *testing.T) {
 	if err := w.engine.ChangePassword(t.Context(), w.signedIn(bare), []byte("x"), []byte(goodPassword)); fault.Of(err) != fault.Conflict {
 		t.Errorf("without a password: %v", err)
 	}
-	if got := w.userNow(u.ID).Password; bytes.Contains([]byte(got), []byte("twelve")) {
+	if got := w.currentUser(u.ID).Password; bytes.Contains([]byte(got), []byte("twelve")) {
 		t.Error("the password is stored as it is")
 	}
 }

@@ -64,7 +64,7 @@ func (e *Engine) macWith(ctx context.Context, v *keys.Version, in *MACRequest) (
 	if err != nil {
 		return nil, err
 	}
-	tag, err := e.vault.MAC(ctx, v.Algorithm, v.Wrapped, in.Message)
+	tag, err := e.hsm.MAC(ctx, v.Algorithm, v.Wrapped, in.Message)
 	if err != nil {
 		return nil, err
 	}

@@ -30,11 +30,11 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// token is a SoftHSM2 token that all tests of this package share: a process can have one.
-var token *hsm.Token
+// sharedHSM is a SoftHSM2 token that the tests of this package share.
+var sharedHSM *hsm.Token
 
 func TestMain(m *testing.M) {
-	code, err := withToken(m)
+	code, err := runWithHSM(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func withToken(m *testing.M) (code int, err error) {
+func runWithHSM(m *testing.M) (code int, err error) {
 	dir, err := os.MkdirTemp("", "engine-test")
 	if err != nil {
 		return 0, err
@@ -64,38 +64,38 @@ func withToken(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	ctx := context.Background()
-	token, err = hsm.Open(ctx, hsm.Config{Module: library, TokenLabel: "engine", PIN: pin, Generation: func(tenant string) uint32 {
-		if w := rotating.Load(); w != nil {
-			return w.ledger.Node.View().Generation(tenant)
+	sharedHSM, err = hsm.Open(ctx, hsm.Config{Module: library, TokenLabel: "engine", PIN: pin, Generation: func(tenant string) uint32 {
+		if w := masterKeyFixture.Load(); w != nil {
+			return w.store.Node.View().Generation(tenant)
 		}
 		return 1
 	}})
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, token.Close(ctx)) }()
-	if err := token.Provision(ctx); err != nil {
+	defer func() { err = errors.Join(err, sharedHSM.Close(ctx)) }()
+	if err := sharedHSM.Provision(ctx); err != nil {
 		return 0, err
 	}
 	return m.Run(), nil
 }
 
-// rotating is the world, if any, whose master keys are replaced.
-var rotating atomic.Pointer[world]
+// masterKeyFixture is the fixture, if any, whose master keys are replaced.
+var masterKeyFixture atomic.Pointer[fixture]
 
-var errDown = fault.New(fault.HSMUnavailable, "test", "the token is away")
+var errHSMDown = fault.New(fault.HSMUnavailable, "test", "the token is away")
 
-// vault is the real token with a count of its calls and a switch that makes it unreachable.
-type vault struct {
+// spyHSM is the real token with a count of its calls and a switch that makes it unreachable.
+type spyHSM struct {
 	*hsm.Token
 	calls atomic.Int64
 	down  atomic.Pointer[time.Time]
-	// kept counts the token objects of imported deployments.
-	kept, dropped atomic.Int64
+	// legacyStored counts the token objects of imported deployments.
+	legacyStored, legacyDropped atomic.Int64
 	// onExpand, if set, sees each derived key.
 	onExpand func(info []byte, key secret.Bytes)
-	// pairs counts the pairs that imports into the token asked for.
-	pairs atomic.Int64
+	// importPairs counts the pairs that imports into the token asked for.
+	importPairs atomic.Int64
 }
 
 // importPair is a pair of the token for keys that come from elsewhere. All imports share it: the token takes seconds to make one.
@@ -105,8 +105,8 @@ var importPair struct {
 	hash         algs.Name
 }
 
-func (v *vault) ImportPair(ctx context.Context, _ string) (public, blob []byte, hash algs.Name, err error) {
-	v.pairs.Add(1)
+func (v *spyHSM) ImportPair(ctx context.Context, _ string) (public, blob []byte, hash algs.Name, err error) {
+	v.importPairs.Add(1)
 	p := &importPair
 	p.Lock()
 	defer p.Unlock()
@@ -118,10 +118,10 @@ func (v *vault) ImportPair(ctx context.Context, _ string) (public, blob []byte, 
 	return bytes.Clone(p.public), bytes.Clone(p.blob), p.hash, nil
 }
 
-func (v *vault) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
+func (v *spyHSM) ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error) {
 	v.calls.Add(1)
 	if v.down.Load() != nil {
-		return secret.Bytes{}, errDown
+		return secret.Bytes{}, errHSMDown
 	}
 	key, err := v.Token.ExpandWith(ctx, generation, info, n)
 	if err == nil && v.onExpand != nil {
@@ -130,33 +130,33 @@ func (v *vault) ExpandWith(ctx context.Context, generation uint32, info []byte, 
 	return key, err
 }
 
-func (v *vault) KeepLegacy(ctx context.Context, number uint32, kcv, pair, wrapped []byte) error {
-	v.kept.Add(1)
+func (v *spyHSM) KeepLegacy(ctx context.Context, number uint32, kcv, pair, wrapped []byte) error {
+	v.legacyStored.Add(1)
 	return v.Token.KeepLegacy(ctx, number, kcv, pair, wrapped)
 }
 
-func (v *vault) DropLegacy(ctx context.Context, number uint32, kcv []byte) error {
-	v.dropped.Add(1)
+func (v *spyHSM) DropLegacy(ctx context.Context, number uint32, kcv []byte) error {
+	v.legacyDropped.Add(1)
 	return v.Token.DropLegacy(ctx, number, kcv)
 }
 
-func (v *vault) Random(ctx context.Context, n int) ([]byte, error) {
+func (v *spyHSM) Random(ctx context.Context, n int) ([]byte, error) {
 	v.calls.Add(1)
 	if v.down.Load() != nil {
-		return nil, errDown
+		return nil, errHSMDown
 	}
 	return v.Token.Random(ctx, n)
 }
 
-func (v *vault) DownSince() (time.Time, bool) {
+func (v *spyHSM) DownSince() (time.Time, bool) {
 	if t := v.down.Load(); t != nil {
 		return *t, true
 	}
 	return time.Time{}, false
 }
 
-// ledger is a real Raft node with a count of its writes.
-type ledger struct {
+// spyStore is a real Raft node with a count of its writes.
+type spyStore struct {
 	*cluster.Node
 	writes atomic.Int64
 	// onPropose, if set, runs before each write and may refuse it.
@@ -165,7 +165,7 @@ type ledger struct {
 	afterPropose func(context.Context, command.Command)
 }
 
-func (l *ledger) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (l *spyStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	l.writes.Add(1)
 	if l.onPropose != nil {
 		if err := l.onPropose(c); err != nil {
@@ -179,14 +179,14 @@ func (l *ledger) Propose(ctx context.Context, c command.Command) (command.Outcom
 	return out, err
 }
 
-func (l *ledger) View() usecase.View { return view{l.Node.View()} }
+func (l *spyStore) View() usecase.View { return view{l.Node.View()} }
 
 type view struct{ *cluster.View }
 
 func (v view) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
-// auditLog is a real audit log that can be made to fail, and remembers the last record.
-type auditLog struct {
+// spyAuditLog is a real audit log that can be made to fail, and remembers the last record.
+type spyAuditLog struct {
 	*audit.Log
 	fail atomic.Bool
 	last atomic.Pointer[audit.Record]
@@ -195,7 +195,7 @@ type auditLog struct {
 	onAppend func(*audit.Record)
 }
 
-func (a *auditLog) Append(r *audit.Record) (audit.Receipt, error) {
+func (a *spyAuditLog) Append(r *audit.Record) (audit.Receipt, error) {
 	if a.fail.Load() {
 		return audit.Receipt{}, errors.New("disk full")
 	}
@@ -208,13 +208,13 @@ func (a *auditLog) Append(r *audit.Record) (audit.Receipt, error) {
 	return a.Log.Append(r)
 }
 
-// world is an engine with everything around it, one tenant with contexts, and an application that may use some.
-type world struct {
+// fixture is an engine with everything around it, one tenant with contexts, and an application that may use some.
+type fixture struct {
 	t      testing.TB
 	engine *engine.Engine
-	vault  *vault
-	ledger *ledger
-	audit  *auditLog
+	hsm    *spyHSM
+	store  *spyStore
+	audit  *spyAuditLog
 	dir    string
 	tenant string
 	app    *directory.Application
@@ -225,7 +225,7 @@ type world struct {
 	onPassword func()
 }
 
-func (w *world) verifyPassword(ctx context.Context, encoded string, pass []byte) (password.Result, error) {
+func (w *fixture) verifyPassword(ctx context.Context, encoded string, pass []byte) (password.Result, error) {
 	w.passwords.Add(1)
 	if w.onPassword != nil {
 		w.onPassword()
@@ -233,46 +233,46 @@ func (w *world) verifyPassword(ctx context.Context, encoded string, pass []byte)
 	return comparePasswords(ctx, encoded, pass)
 }
 
-// compared holds the results of password.Verify by what was compared. Under the race detector one comparison takes a third of a second,
+// passwordResults holds the results of password.Verify by what was compared. Under the race detector one comparison takes a third of a second,
 // and most tests repeat those of others.
-var compared sync.Map
+var passwordResults sync.Map
 
 func comparePasswords(ctx context.Context, encoded string, pass []byte) (password.Result, error) {
 	question := [2]string{encoded, string(pass)}
-	if known, ok := compared.Load(question); ok {
+	if known, ok := passwordResults.Load(question); ok {
 		return known.(password.Result), nil
 	}
 	result, err := password.Verify(ctx, encoded, pass)
 	if err == nil {
-		compared.Store(question, result)
+		passwordResults.Store(question, result)
 	}
 	return result, err
 }
 
 // countPasswords counts the comparisons of passwords from now on.
-func (w *world) countPasswords() *atomic.Int64 {
+func (w *fixture) countPasswords() *atomic.Int64 {
 	w.passwords.Store(0)
 	return &w.passwords
 }
 
 type option func(*engine.Config)
 
-func newWorld(t testing.TB, options ...option) *world {
+func newFixture(t testing.TB, options ...option) *fixture {
 	t.Helper()
-	w := &world{t: t, dir: t.TempDir(), vault: &vault{Token: token}, ledger: &ledger{}, audit: &auditLog{}}
+	w := &fixture{t: t, dir: t.TempDir(), hsm: &spyHSM{Token: sharedHSM}, store: &spyStore{}, audit: &spyAuditLog{}}
 	ctx := t.Context()
-	key, err := derive.Key(ctx, token, 1, derive.Storage, t.Name())
+	key, err := derive.Key(ctx, sharedHSM, 1, derive.Storage, t.Name())
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.ledger.Node, err = cluster.Open(ctx, cluster.Config{Dir: filepath.Join(w.dir, "raft"), NodeID: "node_1", ClusterID: "cluster_1", StorageKey: key,
+	w.store.Node, err = cluster.Open(ctx, cluster.Config{Dir: filepath.Join(w.dir, "raft"), NodeID: "node_1", ClusterID: "cluster_1", StorageKey: key,
 		ElectionTimeout: 20 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := w.ledger.Close(); err != nil {
+		if err := w.store.Close(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -295,7 +295,7 @@ func newWorld(t testing.TB, options ...option) *world {
 		Extents: func(context.Context, time.Time, time.Time) []auditquery.NodeExtent { return nil },
 		Lines:   func(context.Context, string, audit.LinesQuery) ([]byte, bool, error) { return nil, true, nil },
 		Signed:  signedLogs{},
-		Vault:   w.vault, Ledger: w.ledger, Audit: w.audit, Grace: time.Minute,
+		Vault:   w.hsm, Ledger: w.store, Audit: w.audit, Grace: time.Minute,
 		Now: w.now, VerifyPassword: w.verifyPassword,
 	}
 	for _, o := range options {
@@ -306,12 +306,12 @@ func newWorld(t testing.TB, options ...option) *world {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.engine.Close)
-	if err := w.engine.CreateCluster(ctx, w.appliance(""), directory.Cluster{ID: "cluster_1", MasterKCV: token.MasterKCV()}); err != nil {
+	if err := w.engine.CreateCluster(ctx, w.appliance(""), directory.Cluster{ID: "cluster_1", MasterKCV: sharedHSM.MasterKCV()}); err != nil {
 		t.Fatal(err)
 	}
 	w.tenant = w.newTenant("first")
 	pii := engine.ContextSpec{Name: "user-pii"}
-	if w.ledger.View().Cluster().Since3() {
+	if w.store.View().Cluster().Since3() {
 		pii.ClientKeySeconds = 300
 	}
 	w.newContext(w.tenant, pii)
@@ -322,9 +322,11 @@ func newWorld(t testing.TB, options ...option) *world {
 	return w
 }
 
-func (w *world) appliance(tenant string) *usecase.Call { return w.engine.ApplianceCall("test", tenant) }
+func (w *fixture) appliance(tenant string) *usecase.Call {
+	return w.engine.ApplianceCall("test", tenant)
+}
 
-func (w *world) newTenant(name string) string {
+func (w *fixture) newTenant(name string) string {
 	w.t.Helper()
 	tenant, err := w.engine.CreateInitialTenant(w.t.Context(), w.appliance(""), name)
 	if err != nil {
@@ -333,14 +335,14 @@ func (w *world) newTenant(name string) string {
 	return tenant.ID
 }
 
-func (w *world) newContext(tenant string, spec engine.ContextSpec) {
+func (w *fixture) newContext(tenant string, spec engine.ContextSpec) {
 	w.t.Helper()
 	if _, err := w.engine.CreateContext(w.t.Context(), w.appliance(tenant), spec); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) newApplication(tenant, name string, contexts ...string) *directory.Application {
+func (w *fixture) newApplication(tenant, name string, contexts ...string) *directory.Application {
 	w.t.Helper()
 	var grants []directory.Grant
 	for _, c := range contexts {
@@ -358,21 +360,21 @@ func subject(app *directory.Application) *rights.Subject {
 }
 
 // call returns a call of the world's application.
-func (w *world) call() *usecase.Call { return callOf(subject(w.app)) }
+func (w *fixture) call() *usecase.Call { return callOf(subject(w.app)) }
 
 func callOf(s *rights.Subject) *usecase.Call {
 	return &usecase.Call{Subject: s, RequestID: "r1", Source: "127.0.0.1:1", Start: time.Now()}
 }
 
-func (w *world) encrypt(context, plaintext, aad string) (engine.EncryptResult, error) {
+func (w *fixture) encrypt(context, plaintext, aad string) (engine.EncryptResult, error) {
 	return w.engine.Encrypt(w.t.Context(), w.call(), &engine.EncryptRequest{Context: context, Plaintext: []byte(plaintext), AssociatedData: []byte(aad)})
 }
 
-func (w *world) decrypt(context string, frame []byte, aad string) (engine.DecryptResult, error) {
+func (w *fixture) decrypt(context string, frame []byte, aad string) (engine.DecryptResult, error) {
 	return w.engine.Decrypt(w.t.Context(), w.call(), &engine.DecryptRequest{Context: context, Ciphertext: frame, AssociatedData: []byte(aad)})
 }
 
-func (w *world) mustEncrypt(context, plaintext, aad string) engine.EncryptResult {
+func (w *fixture) mustEncrypt(context, plaintext, aad string) engine.EncryptResult {
 	w.t.Helper()
 	out, err := w.encrypt(context, plaintext, aad)
 	if err != nil {
@@ -381,7 +383,7 @@ func (w *world) mustEncrypt(context, plaintext, aad string) engine.EncryptResult
 	return out
 }
 
-func (w *world) rotate(context string) engine.RotateResult {
+func (w *fixture) rotate(context string) engine.RotateResult {
 	w.t.Helper()
 	out, err := w.engine.RotateContext(w.t.Context(), w.appliance(w.tenant), context)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 
 // fakeHSM is a fleet.MasterKeeper that holds check values only.
 type fakeHSM struct {
-	keeper
+	hsmMasterKeys
 
 	held      map[uint32]directory.KeyCheckValues
 	creators  map[uint32]keys.Creator
@@ -82,52 +82,52 @@ func (h *fakeHSM) DiscardMasterKey(_ context.Context, generation uint32) error {
 	return nil
 }
 
-// rotations is a cluster of one node with a fakeHSM.
-type rotations struct {
-	*clustered
+// rotationFixture is a cluster of one node with a fakeHSM.
+type rotationFixture struct {
+	*clusterFixture
 
 	hsm   *fakeHSM
 	facts []fleet.NodeFacts
 }
 
-func newRotations(t *testing.T) *rotations {
-	r := &rotations{hsm: &fakeHSM{held: map[uint32]directory.KeyCheckValues{}, creators: map[uint32]keys.Creator{}}}
+func newRotationFixture(t *testing.T) *rotationFixture {
+	r := &rotationFixture{hsm: &fakeHSM{held: map[uint32]directory.KeyCheckValues{}, creators: map[uint32]keys.Creator{}}}
 	r.hsm.put(1, keys.ThisCluster)
-	r.clustered = newClustered(t, func(cfg *engine.Config) {
+	r.clusterFixture = newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Masters, cfg.Facts = r.hsm, func(context.Context) []fleet.NodeFacts { return r.facts }
 	})
 	return r
 }
 
-func (r *rotations) settle() {
+func (r *rotationFixture) settle() {
 	for range 4 {
 		r.clock.Add(int64(20 * time.Second))
 		r.engine.KeepMasterKeys(r.t.Context())
 	}
 }
 
-func (r *rotations) begin(in fleet.RotationSpec) error {
+func (r *rotationFixture) begin(in fleet.RotationSpec) error {
 	_, err := r.engine.RotateMasterKey(r.t.Context(), r.operator, in)
 	r.settle()
 	return err
 }
 
 // rotate rotates the cluster's master key and requires that it yields a generation.
-func (r *rotations) rotate(in fleet.RotationSpec, want uint32) {
+func (r *rotationFixture) rotate(in fleet.RotationSpec, want uint32) {
 	r.t.Helper()
-	if err := r.begin(in); err != nil || r.ledger.View().Generation("") != want {
-		r.t.Fatalf("generation %d is active, want %d: %v", r.ledger.View().Generation(""), want, err)
+	if err := r.begin(in); err != nil || r.store.View().Generation("") != want {
+		r.t.Fatalf("generation %d is active, want %d: %v", r.store.View().Generation(""), want, err)
 	}
 }
 
-func (r *rotations) retire(generation uint32, in fleet.RetirementSpec) error {
+func (r *rotationFixture) retire(generation uint32, in fleet.RetirementSpec) error {
 	r.clock.Add(int64(11 * time.Minute))
 	_, err := r.engine.RetireMasterKey(r.t.Context(), r.operator, generation, in)
 	r.settle()
 	return err
 }
 
-func (r *rotations) cancel() {
+func (r *rotationFixture) cancel() {
 	r.t.Helper()
 	if _, err := r.engine.CancelRotation(r.t.Context(), r.operator); err != nil {
 		r.t.Fatal(err)
@@ -138,7 +138,7 @@ func (r *rotations) cancel() {
 	r.settle()
 }
 
-func (r *rotations) stalls(texts ...string) {
+func (r *rotationFixture) stalls(texts ...string) {
 	r.t.Helper()
 	r.engine.WatchRotation(r.t.Context())
 	s := r.engine.StalledRotation()
@@ -149,7 +149,7 @@ func (r *rotations) stalls(texts ...string) {
 	}
 }
 
-func (r *rotations) must(err error) {
+func (r *rotationFixture) must(err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
@@ -157,9 +157,9 @@ func (r *rotations) must(err error) {
 }
 
 func TestStalledRotationIsReportedAndCanceled(t *testing.T) {
-	r := newRotations(t)
+	r := newRotationFixture(t)
 	_, err := r.engine.CancelRotation(t.Context(), r.operator)
-	refusedAs(t, err, fault.Conflict, "no master key rotation")
+	wantError(t, err, fault.Conflict, "no master key rotation")
 
 	r.hsm.makeErr = fault.New(fault.HSMUnavailable, "test", "CKR_DEVICE_MEMORY")
 	r.must(r.begin(fleet.RotationSpec{}))
@@ -189,14 +189,14 @@ func TestStalledRotationIsReportedAndCanceled(t *testing.T) {
 }
 
 func TestRotationNamesTheMissingSOPIN(t *testing.T) {
-	r := newRotations(t)
+	r := newRotationFixture(t)
 	ceremony, _, err := custodian.New(2, 3, time.Now())
 	r.must(err)
 	_, err = r.engine.SetCustodians(t.Context(), r.appliance(""), ceremony)
 	r.must(err)
 	r.hsm.pinErr = fault.New(fault.Unavailable, "test", "hsm.so_pin_file is not configured")
-	refusedAs(t, r.begin(fleet.RotationSpec{}), fault.Conflict, "so_pin_file")
-	if list := r.ledger.View().MasterKeys(); len(list) > 0 {
+	wantError(t, r.begin(fleet.RotationSpec{}), fault.Conflict, "so_pin_file")
+	if list := r.store.View().MasterKeys(); len(list) > 0 {
 		t.Fatalf("the rotation started: %+v", list[0])
 	}
 
@@ -207,9 +207,9 @@ func TestRotationNamesTheMissingSOPIN(t *testing.T) {
 }
 
 func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
-	r := newRotations(t)
+	r := newRotationFixture(t)
 	r.hsm.put(2, keys.OtherCluster)
-	refusedAs(t, r.begin(fleet.RotationSpec{Generation: 2}), fault.Conflict, "already created")
+	wantError(t, r.begin(fleet.RotationSpec{Generation: 2}), fault.Conflict, "already created")
 	r.rotate(fleet.RotationSpec{}, 3)
 	r.hsm.put(4, keys.UnknownCreator)
 	r.rotate(fleet.RotationSpec{}, 4) // from the vendor utility
@@ -217,7 +217,7 @@ func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
 	r.hsm.inherited = true
 	r.hsm.put(5, keys.UnknownCreator)
 	r.hsm.put(6, keys.UnknownCreator)
-	refusedAs(t, r.begin(fleet.RotationSpec{}), fault.Conflict, "add --generation 7")
+	wantError(t, r.begin(fleet.RotationSpec{}), fault.Conflict, "add --generation 7")
 	for _, generation := range []uint32{4, 9999} {
 		if err := r.begin(fleet.RotationSpec{Generation: generation}); fault.Of(err) != fault.Malformed {
 			t.Errorf("generation %d: %v", generation, err)
@@ -227,7 +227,7 @@ func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
 	r.rotate(fleet.RotationSpec{Generation: 7}, 7)
 	r.must(r.engine.TellCovered(t.Context(), 7))
 
-	refusedAs(t, r.retire(5, fleet.RetirementSpec{LoseBackups: true}), fault.Conflict, "--delete-inherited")
+	wantError(t, r.retire(5, fleet.RetirementSpec{LoseBackups: true}), fault.Conflict, "--delete-inherited")
 	r.must(r.retire(5, fleet.RetirementSpec{Abandon: true}))
 	r.must(r.retire(4, fleet.RetirementSpec{LoseBackups: true, DeleteInherited: true}))
 	r.must(r.retire(3, fleet.RetirementSpec{LoseBackups: true})) // its own
@@ -237,7 +237,7 @@ func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
 }
 
 func TestLostGenerationBlocksNothing(t *testing.T) {
-	r := newRotations(t)
+	r := newRotationFixture(t)
 	r.rotate(fleet.RotationSpec{}, 2)
 	r.hsm.remove(2)
 	r.settle()
@@ -248,7 +248,7 @@ func TestLostGenerationBlocksNothing(t *testing.T) {
 	if r.engine.MissingMasterKey() == nil || r.engine.AwaitsMasterKey() || len(r.hsm.asked) > 0 {
 		t.Fatalf("missing %+v, asked for %v", r.engine.MissingMasterKey(), r.hsm.asked)
 	}
-	refusedAs(t, r.retire(2, fleet.RetirementSpec{Abandon: true}), fault.Conflict, "in use")
+	wantError(t, r.retire(2, fleet.RetirementSpec{Abandon: true}), fault.Conflict, "in use")
 	r.rotate(fleet.RotationSpec{}, 3)
 
 	// The node asks for a later generation that another member has, and is not ready until it arrives.
@@ -263,7 +263,7 @@ func TestLostGenerationBlocksNothing(t *testing.T) {
 	r.hsm.held[3] = third
 
 	r.hsm.put(2, keys.OtherCluster) // the same label is not the same key
-	refusedAs(t, r.retire(2, fleet.RetirementSpec{LoseBackups: true}), fault.Conflict, "--abandon")
+	wantError(t, r.retire(2, fleet.RetirementSpec{LoseBackups: true}), fault.Conflict, "--abandon")
 	if r.engine.MissingMasterKey() == nil {
 		t.Error("a different key counts as generation 2")
 	}
@@ -274,7 +274,7 @@ func TestLostGenerationBlocksNothing(t *testing.T) {
 }
 
 func TestRotationSkipsGenerationsInOtherHSMs(t *testing.T) {
-	r := newRotations(t)
+	r := newRotationFixture(t)
 	r.facts = []fleet.NodeFacts{{ID: "node_2", Generations: []uint32{1, 2, 3}}}
 	if err := r.begin(fleet.RotationSpec{Generation: 3}); fault.Of(err) != fault.Conflict {
 		t.Errorf("selecting a generation of another HSM: %v", err)

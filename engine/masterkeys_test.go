@@ -29,67 +29,67 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// keeper is the real token as a fleet.MasterKeeper. What moves keys from token to token is pretended.
-type keeper struct{ wrapped []directory.MasterRequest }
+// hsmMasterKeys is the real token as a fleet.MasterKeeper. What moves keys from token to token is pretended.
+type hsmMasterKeys struct{ wrapped []directory.MasterRequest }
 
-func (k *keeper) MasterKeys() map[uint32]directory.KeyCheckValues {
+func (k *hsmMasterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
 	list := map[uint32]directory.KeyCheckValues{}
-	for generation, kcvs := range token.Generations() {
+	for generation, kcvs := range sharedHSM.Generations() {
 		list[generation] = directory.KeyCheckValues(kcvs)
 	}
 	return list
 }
 
-func (k *keeper) FindMasterKeys(ctx context.Context) error { return token.Load(ctx) }
+func (k *hsmMasterKeys) FindMasterKeys(ctx context.Context) error { return sharedHSM.Load(ctx) }
 
-func (k *keeper) MakeMasterKey(ctx context.Context, generation uint32) error {
-	_, err := token.MakeGeneration(ctx, generation)
+func (k *hsmMasterKeys) MakeMasterKey(ctx context.Context, generation uint32) error {
+	_, err := sharedHSM.MakeGeneration(ctx, generation)
 	return err
 }
 
-func (k *keeper) AskMasterKey(context.Context, uint32) (directory.MasterRequest, error) {
+func (k *hsmMasterKeys) AskMasterKey(context.Context, uint32) (directory.MasterRequest, error) {
 	return directory.MasterRequest{}, fault.New(fault.Internal, "test", "this node has the key")
 }
 
-func (k *keeper) WrapMasterKey(_ context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error) {
+func (k *hsmMasterKeys) WrapMasterKey(_ context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error) {
 	k.wrapped = append(k.wrapped, *in)
 	return directory.KeyTransfer{Master: []byte{1}, WrapPrivate: []byte{2}, WrapSecret: []byte{3}, Check: k.MasterKeys()[generation]}, nil
 }
 
-func (k *keeper) ReceiveMasterKey(context.Context, uint32, *directory.KeyTransfer) error {
+func (k *hsmMasterKeys) ReceiveMasterKey(context.Context, uint32, *directory.KeyTransfer) error {
 	return fault.New(fault.Internal, "test", "this node has the key")
 }
 
-func (k *keeper) DropMasterKey(ctx context.Context, generation uint32) error {
-	return token.DropGeneration(ctx, generation)
+func (k *hsmMasterKeys) DropMasterKey(ctx context.Context, generation uint32) error {
+	return sharedHSM.DropGeneration(ctx, generation)
 }
 
-func (k *keeper) DiscardMasterKey(ctx context.Context, generation uint32) error {
-	return token.DiscardGeneration(ctx, generation)
+func (k *hsmMasterKeys) DiscardMasterKey(ctx context.Context, generation uint32) error {
+	return sharedHSM.DiscardGeneration(ctx, generation)
 }
 
-func (k *keeper) MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error) {
-	return token.Creator(ctx, generation)
+func (k *hsmMasterKeys) MasterKeyCreator(ctx context.Context, generation uint32) (keys.Creator, error) {
+	return sharedHSM.Creator(ctx, generation)
 }
 
-func (k *keeper) CanMakeMasterKey(ctx context.Context, generation uint32) error {
-	return token.CanMakeGeneration(ctx, generation)
+func (k *hsmMasterKeys) CanMakeMasterKey(ctx context.Context, generation uint32) error {
+	return sharedHSM.CanMakeGeneration(ctx, generation)
 }
 
-func (k *keeper) CanWrapMasterKey() error { return nil }
+func (k *hsmMasterKeys) CanWrapMasterKey() error { return nil }
 
-func (k *keeper) InheritedKeys() bool { return false }
+func (k *hsmMasterKeys) InheritedKeys() bool { return false }
 
 // rotatesMasterKeys has the token make keys under the active master keys of a world, and forget the later ones at the end.
-func (w *world) rotatesMasterKeys() {
-	rotating.Store(w)
+func (w *fixture) rotatesMasterKeys() {
+	masterKeyFixture.Store(w)
 	w.t.Cleanup(func() {
-		rotating.Store(nil)
-		for _, generation := range token.Held() {
+		masterKeyFixture.Store(nil)
+		for _, generation := range sharedHSM.Held() {
 			if generation == 1 {
 				continue
 			}
-			if err := token.DropGeneration(context.Background(), generation); err != nil {
+			if err := sharedHSM.DropGeneration(context.Background(), generation); err != nil {
 				w.t.Error(err)
 			}
 		}
@@ -98,8 +98,8 @@ func (w *world) rotatesMasterKeys() {
 
 // A new master key goes to a node that its node key speaks for, becomes active when all have it, and every key gets a new version under it.
 func TestMasterKeyIsReplaced(t *testing.T) {
-	k := &keeper{}
-	c := newClustered(t, func(cfg *engine.Config) { cfg.Masters = k })
+	k := &hsmMasterKeys{}
+	c := newClusterFixture(t, func(cfg *engine.Config) { cfg.Masters = k })
 	c.rotatesMasterKeys()
 	nodeKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -112,8 +112,8 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	c.addMemberWith(2, spki)
 	before := c.mustEncrypt("user-pii", "old", "")
 	invoices := c.newKey(algs.Ed25519, keys.Host)
-	sealed := c.ledger.Node.View().Tenant(c.tenant).ObjectVersions(invoices)[0]
-	private, err := derive.Unseal(t.Context(), c.vault, derive.OwnerOf(sealed), sealed.Sealed)
+	sealed := c.store.Node.View().Tenant(c.tenant).ObjectVersions(invoices)[0]
+	private, err := derive.Unseal(t.Context(), c.hsm, derive.OwnerOf(sealed), sealed.Sealed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,15 +127,15 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	// They have a second master key already, of a node that was removed before another one had it.
-	former := custodians.Keys[0]
-	former.Generation, former.Transfer.Check.Master = 2, []byte("another.")
-	custodians.Keys = append(custodians.Keys, former)
+	previousKeyID := custodians.Keys[0]
+	previousKeyID.Generation, previousKeyID.Transfer.Check.Master = 2, []byte("another.")
+	custodians.Keys = append(custodians.Keys, previousKeyID)
 	c.propose(command.SetCustodians{Custodians: *custodians, Replaces: custodians.ID})
 	if _, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{RotateKeys: true}); err != nil {
 		t.Fatal(err)
 	}
 	_, err = c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{RotateKeys: true})
-	refusedAs(t, err, fault.Conflict, "on its way")
+	wantError(t, err, fault.Conflict, "on its way")
 	step := func() {
 		t.Helper()
 		c.clock.Add(int64(time.Minute)) // a step that failed rests
@@ -144,7 +144,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	step()
 	propose := func(cmd command.Command) {
 		t.Helper()
-		if out, err := c.ledger.Node.Propose(t.Context(), cmd); err != nil || out.Refused != 0 {
+		if out, err := c.store.Node.Propose(t.Context(), cmd); err != nil || out.Refused != 0 {
 			t.Fatal(out, err)
 		}
 	}
@@ -164,7 +164,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	}
 	propose(ask)
 	step()
-	if now := c.ledger.View().Custodians(); len(now.Keys) != 2 || !now.Has(c.ledger.View().MasterKeys()[0]) {
+	if now := c.store.View().Custodians(); len(now.Keys) != 2 || !now.Has(c.store.View().MasterKeys()[0]) {
 		t.Error("the custodians could not open a backup that is made under the new master key")
 	}
 	if len(k.wrapped) != 2 || c.engine.MasterTrouble() != "" {
@@ -176,14 +176,14 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	}
 	propose(command.HoldMasterKey{Generation: 2, Node: "node_2", Check: k.MasterKeys()[2], At: 1})
 	step()
-	if err := c.duties(); err != nil {
+	if err := c.runTasks(); err != nil {
 		t.Fatal(err)
 	}
 	list, err := c.engine.MasterKeys(t.Context(), c.operator)
 	if err != nil || list.Active != 2 || list.NextStep != "" {
 		t.Fatalf("%+v, %v", list, err)
 	}
-	tenant := c.ledger.Node.View().Tenant(c.tenant)
+	tenant := c.store.Node.View().Tenant(c.tenant)
 	for _, context := range tenant.Contexts() {
 		if v := tenant.Version(context.ActiveKey); v.MasterKey() != 2 {
 			t.Errorf("%s still protects under generation %d", context.Name, v.MasterKey())
@@ -200,7 +200,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 		t.Errorf("with %d contexts the first master key is needed by %v", n, first)
 	}
 	again := tenant.Version(sealed.ID)
-	if opened, err := derive.Unseal(t.Context(), c.vault, derive.OwnerOf(again), again.Sealed); err != nil || again.MasterKey() != 2 ||
+	if opened, err := derive.Unseal(t.Context(), c.hsm, derive.OwnerOf(again), again.Sealed); err != nil || again.MasterKey() != 2 ||
 		!bytes.Equal(opened.Reveal(), private.Reveal()) {
 		t.Errorf("the key that was sealed anew is under generation %d and opens as another one: %v", again.MasterKey(), err)
 	}
@@ -211,19 +211,19 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 			t.Errorf("%q opens as %q, %v", want, out.Plaintext, err)
 		}
 	}
-	if held := token.Held(); !slices.Equal(held, []uint32{2, 1}) {
+	if held := sharedHSM.Held(); !slices.Equal(held, []uint32{2, 1}) {
 		t.Errorf("the token holds %v", held)
 	}
 	retires(t, c, step, propose)
 }
 
 // retires replaces the second master key too and deletes it, which nothing may need by then.
-func retires(t *testing.T, c *clustered, step func(), propose func(command.Command)) {
+func retires(t *testing.T, c *clusterFixture, step func(), propose func(command.Command)) {
 	t.Helper()
 	refused := func(generation uint32, text string) {
 		t.Helper()
 		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, generation, fleet.RetirementSpec{})
-		refusedAs(t, err, fault.Conflict, text)
+		wantError(t, err, fault.Conflict, text)
 	}
 	refused(1, "the first master key stays")
 	refused(2, "in use")
@@ -231,16 +231,16 @@ func retires(t *testing.T, c *clustered, step func(), propose func(command.Comma
 		t.Fatal(err)
 	}
 	step()
-	propose(command.HoldMasterKey{Generation: 3, Node: "node_2", Check: (&keeper{}).MasterKeys()[3], At: 1})
+	propose(command.HoldMasterKey{Generation: 3, Node: "node_2", Check: (&hsmMasterKeys{}).MasterKeys()[3], At: 1})
 	step()
-	if err := c.duties(); err != nil {
+	if err := c.runTasks(); err != nil {
 		t.Fatal(err)
 	}
 	refused(2, "data-key (deactivated), 2 disk")
 	for n := 1; n <= 2; n++ {
 		propose(command.CoverDisk{Generation: 3, Node: member(n)})
 	}
-	tenant := c.ledger.Node.View().Tenant(c.tenant)
+	tenant := c.store.Node.View().Tenant(c.tenant)
 	for _, v := range tenant.Versions() {
 		if v.MasterKey() == 2 {
 			propose(command.ScheduleDestruction{Tenant: c.tenant, Key: v.ID, At: 1})
@@ -254,10 +254,10 @@ func retires(t *testing.T, c *clustered, step func(), propose func(command.Comma
 		t.Fatalf("%+v, %v", list, err)
 	}
 	step()
-	if held := token.Held(); !slices.Equal(held, []uint32{3, 1}) {
+	if held := sharedHSM.Held(); !slices.Equal(held, []uint32{3, 1}) {
 		t.Errorf("the token holds %v", held)
 	}
-	if m := c.ledger.View().MasterKeys()[0]; m.Held("node_1") || !m.Held("node_2") {
+	if m := c.store.View().MasterKeys()[0]; m.Held("node_1") || !m.Held("node_2") {
 		t.Errorf("%+v", m.Holders)
 	}
 }
@@ -265,9 +265,9 @@ func retires(t *testing.T, c *clustered, step func(), propose func(command.Comma
 // The keys of a tenant with a master key of its own come from that one, those of others do not, and what was encrypted before still opens. When the
 // tenant is gone, so is the master key.
 func TestTenantHasItsOwnMasterKey(t *testing.T) {
-	c := newClustered(t, func(cfg *engine.Config) { cfg.Masters = &keeper{} })
+	c := newClusterFixture(t, func(cfg *engine.Config) { cfg.Masters = &hsmMasterKeys{} })
 	c.rotatesMasterKeys()
-	view := c.ledger.Node.View
+	view := c.store.Node.View
 	acme := c.newTenant("acme")
 	c.newContext(acme, engine.ContextSpec{Name: "user-pii"})
 	app := c.newApplication(acme, "demo", "user-pii")
@@ -296,14 +296,14 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 			c.clock.Add(int64(time.Minute))
 			c.engine.KeepMasterKeys(t.Context())
 		}
-		if err := c.duties(); err != nil {
+		if err := c.runTasks(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	before := encrypt("old")
 	makeKey("stored", keys.Host)
 	_, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: "nobody", RotateKeys: true})
-	refusedAs(t, err, fault.NotFound, "no such tenant")
+	wantError(t, err, fault.NotFound, "no such tenant")
 	rotate("acme")
 	makeKey("in-token", keys.Token)
 	generations := func(tenant string) (list []uint32) {
@@ -326,13 +326,13 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 	of := view().Tenant(acme)
 	version := *of.Version(of.Context("user-pii").ActiveKey)
-	own, err := derive.DEK(t.Context(), c.vault, &version)
+	own, err := derive.DEK(t.Context(), c.hsm, &version)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, generation := range []uint32{1, 3} {
 		version.Generation = generation
-		if other, err := derive.DEK(t.Context(), c.vault, &version); err != nil || bytes.Equal(own.Reveal(), other.Reveal()) {
+		if other, err := derive.DEK(t.Context(), c.hsm, &version); err != nil || bytes.Equal(own.Reveal(), other.Reveal()) {
 			t.Errorf("generation %d gives the data key of acme too: %v", generation, err)
 		}
 	}
@@ -349,7 +349,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 		t.Fatalf("%+v, %v", list, err)
 	}
 	c.addMember(2)
-	c.propose(command.HoldMasterKey{Generation: 2, Node: "node_2", Check: (&keeper{}).MasterKeys()[2], At: 1})
+	c.propose(command.HoldMasterKey{Generation: 2, Node: "node_2", Check: (&hsmMasterKeys{}).MasterKeys()[2], At: 1})
 	c.propose(command.RemoveMember{ID: "node_2", At: 2})
 	if list, err = c.engine.MasterKeys(t.Context(), c.operator); err != nil || !strings.Contains(list.NextStep, "host-2") ||
 		!strings.Contains(list.NextStep, "--tenant acme") {
@@ -357,27 +357,27 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 
 	_, err = c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{})
-	refusedAs(t, err, fault.Conflict, "in use")
+	wantError(t, err, fault.Conflict, "in use")
 	c.propose(command.ScheduleTenantDeletion{Tenant: acme, At: 1})
 	c.propose(command.DeleteTenant{Tenant: acme, At: 2})
 	if _, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{}); err != nil {
 		t.Fatal(err)
 	}
 	c.engine.KeepMasterKeys(t.Context())
-	if held := token.Held(); slices.Contains(held, 2) {
+	if held := sharedHSM.Held(); slices.Contains(held, 2) {
 		t.Errorf("the token holds %v", held)
 	}
 }
 
-// retiring is a ledger that can show the second master key as retired.
-type retiring struct {
+// retiredKeyStore is a ledger that can show the second master key as retired.
+type retiredKeyStore struct {
 	usecase.Ledger
 	second bool
 }
 
 type retiredView struct{ usecase.View }
 
-func (r *retiring) View() usecase.View {
+func (r *retiredKeyStore) View() usecase.View {
 	if r.second {
 		return retiredView{r.Ledger.View()}
 	}
@@ -393,11 +393,11 @@ func (v retiredView) MasterKeys() []*directory.MasterKey {
 }
 
 // Stored keys that do not open keep no other from being sealed under the new master key, however many they are.
-func TestDamagedKeysHoldNoOtherUp(t *testing.T) {
-	shown := &retiring{}
-	c := newClustered(t, func(cfg *engine.Config) {
+func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
+	shown := &retiredKeyStore{}
+	c := newClusterFixture(t, func(cfg *engine.Config) {
 		shown.Ledger = cfg.Ledger
-		cfg.Masters, cfg.Ledger = &keeper{}, shown
+		cfg.Masters, cfg.Ledger = &hsmMasterKeys{}, shown
 	})
 	c.rotatesMasterKeys()
 	for n := range 13 {
@@ -407,7 +407,7 @@ func TestDamagedKeysHoldNoOtherUp(t *testing.T) {
 		}
 	}
 	stored := func() (list []*keys.Version) {
-		for _, v := range c.ledger.Node.View().Tenant(c.tenant).Versions() {
+		for _, v := range c.store.Node.View().Tenant(c.tenant).Versions() {
 			if len(v.Sealed) > 0 {
 				list = append(list, v)
 			}
@@ -434,7 +434,7 @@ func TestDamagedKeysHoldNoOtherUp(t *testing.T) {
 	c.propose(command.ResealKeys{Keys: damaged, At: 1})
 	rotate()
 	for range 2 {
-		if err := c.duties(); err == nil {
+		if err := c.runTasks(); err == nil {
 			t.Error("nobody hears of the damaged keys")
 		}
 		c.clock.Add(int64(time.Hour)) // what failed rests
@@ -445,19 +445,19 @@ func TestDamagedKeysHoldNoOtherUp(t *testing.T) {
 		}
 	}
 	shown.second = true
-	if err := c.duties(); err != nil {
+	if err := c.runTasks(); err != nil {
 		t.Errorf("keys under a retired master key are tried: %v", err)
 	}
 }
 
 // A former master key of a tenant stays while a backup has keys that are stored under it, or may have some.
-func TestRetirementMindsBackups(t *testing.T) {
+func TestRetirementChecksBackups(t *testing.T) {
 	targets, path := newTargets(t)
 	a := &archive{}
 	var elsewhere []fleet.BackupTarget
-	c := newClustered(t, func(cfg *engine.Config) {
-		a.ledger = cfg.Ledger.(*ledger)
-		cfg.Masters, cfg.Archive, cfg.Targets, cfg.Program = &keeper{}, a, targets[:1], "1.0.0"
+	c := newClusterFixture(t, func(cfg *engine.Config) {
+		a.ledger = cfg.Ledger.(*spyStore)
+		cfg.Masters, cfg.Archive, cfg.Targets, cfg.Program = &hsmMasterKeys{}, a, targets[:1], "1.0.0"
 		cfg.Elsewhere = func(context.Context) []fleet.BackupTarget { return elsewhere }
 	})
 	c.rotatesMasterKeys()
@@ -474,7 +474,7 @@ func TestRetirementMindsBackups(t *testing.T) {
 		}
 	}
 	rotate()
-	c.mustDo()
+	c.mustRunTasks()
 	spec := engine.KeySpec{Name: "stored", Context: "user-pii", Algorithm: string(algs.HMACSHA256), Protection: keys.Host}
 	if _, err := c.engine.CreateKey(t.Context(), c.userCall(acme, directory.Owner), spec); err != nil {
 		t.Fatal(err)
@@ -486,13 +486,13 @@ func TestRetirementMindsBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.clock.Add(int64(time.Minute))
-	c.mustDo()
+	c.mustRunTasks()
 	c.clock.Add(int64(time.Minute))
 	later, err := c.engine.CreateBackup(t.Context(), c.operator, "local") // only a derived key is left under the former key
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range c.ledger.Node.View().Tenant(acme).Versions() {
+	for _, v := range c.store.Node.View().Tenant(acme).Versions() {
 		if v.MasterKey() == 2 {
 			c.propose(command.ScheduleDestruction{Tenant: acme, Key: v.ID, At: 1})
 			c.propose(command.DestroyVersion{Tenant: acme, Key: v.ID, At: 1})
@@ -502,7 +502,7 @@ func TestRetirementMindsBackups(t *testing.T) {
 	refused := func(text string) {
 		t.Helper()
 		_, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{})
-		refusedAs(t, err, fault.Conflict, text)
+		wantError(t, err, fault.Conflict, text)
 	}
 	refused("2 backups need this master key, the newest is " + later.Backup)
 	if err := os.Remove(filepath.Join(path, backup.FileName(later.Backup))); err != nil {
@@ -532,8 +532,8 @@ func TestRetirementMindsBackups(t *testing.T) {
 func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 	targets, _ := newTargets(t)
 	a := &archive{}
-	c := newClustered(t, func(cfg *engine.Config) {
-		a.ledger = cfg.Ledger.(*ledger)
+	c := newClusterFixture(t, func(cfg *engine.Config) {
+		a.ledger = cfg.Ledger.(*spyStore)
 		cfg.Archive, cfg.Targets, cfg.Program = a, targets, "1.0.0"
 	})
 	check := directory.KeyCheckValues{Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret..")}
@@ -563,19 +563,19 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 // Nodes use a new CA only when they are told that programs trust it.
 func TestCAIsReplacedInTwoSteps(t *testing.T) {
 	made := 0
-	c := newClustered(t, func(cfg *engine.Config) {
+	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.NewAuthority = func(context.Context) (directory.Authority, error) {
 			made++
 			return directory.Authority{Certificate: []byte{1, byte(made)}, Key: []byte{2}}, nil
 		}
 	})
 	_, err := c.engine.ReplaceAuthority(t.Context(), c.operator, true)
-	refusedAs(t, err, fault.Conflict, "rotate-ca' first")
+	wantError(t, err, fault.Conflict, "rotate-ca' first")
 	if out, err := c.engine.ReplaceAuthority(t.Context(), c.operator, false); err != nil || len(out.Certificates) != 2 || out.Certificates[1][1] != 1 {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	_, err = c.engine.ReplaceAuthority(t.Context(), c.operator, false)
-	refusedAs(t, err, fault.Conflict, "--use")
+	wantError(t, err, fault.Conflict, "--use")
 	if out, err := c.engine.ReplaceAuthority(t.Context(), c.operator, true); err != nil || len(out.Certificates) != 1 || out.Certificates[0][1] != 1 || made != 1 {
 		t.Fatalf("%+v, %v", out, err)
 	}
@@ -585,9 +585,9 @@ func TestCAIsReplacedInTwoSteps(t *testing.T) {
 func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
 	targets, _ := newTargets(t)
 	a := &archive{}
-	c := newClustered(t, func(cfg *engine.Config) {
-		a.ledger = cfg.Ledger.(*ledger)
-		cfg.Masters, cfg.Archive, cfg.Targets, cfg.Program = &keeper{}, a, targets[:1], "1.0.0"
+	c := newClusterFixture(t, func(cfg *engine.Config) {
+		a.ledger = cfg.Ledger.(*spyStore)
+		cfg.Masters, cfg.Archive, cfg.Targets, cfg.Program = &hsmMasterKeys{}, a, targets[:1], "1.0.0"
 	})
 	c.rotatesMasterKeys()
 	acme := c.newTenant("acme")
@@ -614,8 +614,8 @@ func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
 		t.Fatal(err)
 	}
 	rotate()
-	c.mustDo()
+	c.mustRunTasks()
 	c.clock.Add(int64(time.Hour))
 	_, err = c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{})
-	refusedAs(t, err, fault.Conflict, run.Backup)
+	wantError(t, err, fault.Conflict, run.Backup)
 }

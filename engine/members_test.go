@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// nodes says how the nodes are, as a test says.
-type nodes struct {
+// fakeNodes says how the nodes are, as a test says.
+type fakeNodes struct {
 	mu      sync.Mutex
 	nodes   []directory.NodeStatus
 	digests []directory.NodeDigest
@@ -28,31 +28,31 @@ type nodes struct {
 	err     error
 }
 
-func (f *nodes) Nodes(context.Context) []directory.NodeStatus {
+func (f *fakeNodes) Nodes(context.Context) []directory.NodeStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.nodes)
 }
 
-func (f *nodes) Digests(context.Context) []directory.NodeDigest { return f.digests }
+func (f *fakeNodes) Digests(context.Context) []directory.NodeDigest { return f.digests }
 
-func (f *nodes) TransferLeadership(_ context.Context, to string) error {
+func (f *fakeNodes) TransferLeadership(_ context.Context, to string) error {
 	f.led = append(f.led, to)
 	return f.err
 }
 
-func well(id string) directory.NodeStatus {
+func healthyNode(id string) directory.NodeStatus {
 	return directory.NodeStatus{ID: id, Reachable: true, Voter: true, Healthy: true, Term: 1, Lease: 1500, CommandVersion: command.Newest()}
 }
 
 // set makes the nodes: the first leads, those with a - before their name do not answer, those with a + have no vote yet, and those
 // with a ! answer and are not healthy.
-func (f *nodes) set(ids ...string) {
+func (f *fakeNodes) set(ids ...string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.nodes = nil
 	for i, id := range ids {
-		n := well(strings.TrimLeft(id, "-+!"))
+		n := healthyNode(strings.TrimLeft(id, "-+!"))
 		n.Leader = i == 0
 		switch id[0] {
 		case '-':
@@ -66,19 +66,19 @@ func (f *nodes) set(ids ...string) {
 	}
 }
 
-// clustered is a world whose node can be joined. Its first member is node_1.
-type clustered struct {
-	*world
-	fleet    *nodes
-	giver    *giver
+// clusterFixture is a fixture whose node can be joined. Its first member is node_1.
+type clusterFixture struct {
+	*fixture
+	fleet    *fakeNodes
+	giver    *fakeKeyTransfer
 	operator *usecase.Call
 }
 
-func newClustered(t *testing.T, options ...option) *clustered {
+func newClusterFixture(t *testing.T, options ...option) *clusterFixture {
 	t.Helper()
-	c := &clustered{fleet: &nodes{}, giver: &giver{}}
+	c := &clusterFixture{fleet: &fakeNodes{}, giver: &fakeKeyTransfer{}}
 	c.fleet.set("node_1")
-	c.world = newWorld(t, append(options, func(cfg *engine.Config) { cfg.NodeID, cfg.Nodes, cfg.Keys = "node_1", c.fleet, c.giver })...)
+	c.fixture = newFixture(t, append(options, func(cfg *engine.Config) { cfg.NodeID, cfg.Nodes, cfg.Keys = "node_1", c.fleet, c.giver })...)
 	c.operator = c.userNamed("operator", directory.Operator)
 	c.addMember(1)
 	return c
@@ -87,10 +87,10 @@ func newClustered(t *testing.T, options ...option) *clustered {
 func member(n int) string { return fmt.Sprintf("node_%d", n) }
 
 // addMember makes a member by the commands of a join, without what an engine does.
-func (c *clustered) addMember(n int) { c.addMemberWith(n, spki(c.t, nodeKey(member(n)).Public())) }
+func (c *clusterFixture) addMember(n int) { c.addMemberWith(n, spki(c.t, nodeKey(member(n)).Public())) }
 
 // addMemberWith is addMember for a node with this key.
-func (c *clustered) addMemberWith(n int, nodeKey []byte) {
+func (c *clusterFixture) addMemberWith(n int, nodeKey []byte) {
 	c.t.Helper()
 	j := directory.Join{
 		ID: "join_" + member(n), Invitation: "joincode_" + member(n), Hash: joincode.Secret{byte(n)}.Hash(), Node: member(n),
@@ -104,14 +104,14 @@ func (c *clustered) addMemberWith(n int, nodeKey []byte) {
 		command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: "appliance", At: 11},
 		command.CompleteJoin{ID: j.ID, At: 12},
 	} {
-		if _, err := c.ledger.Node.Propose(c.t.Context(), cmd); err != nil {
+		if _, err := c.store.Node.Propose(c.t.Context(), cmd); err != nil {
 			c.t.Fatal(err)
 		}
 	}
 }
 
-// refusedAs fails unless an error is of a kind and says something.
-func refusedAs(t *testing.T, err error, kind fault.Kind, says string) {
+// wantError fails unless an error is of a kind and says something.
+func wantError(t *testing.T, err error, kind fault.Kind, says string) {
 	t.Helper()
 	var e *fault.Error
 	if !errors.As(err, &e) || e.Kind != kind || !strings.Contains(e.Detail+fmt.Sprint(e.Fields), says) {
@@ -121,7 +121,7 @@ func refusedAs(t *testing.T, err error, kind fault.Kind, says string) {
 
 // TestFaultToleranceInWords: what the status says is true, and says what to do.
 func TestFaultToleranceInWords(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	c.addMember(2)
 	c.addMember(3)
 	for name, test := range map[string]struct {
@@ -163,18 +163,18 @@ func TestFaultToleranceInWords(t *testing.T) {
 
 // TestClusterWithoutAPort: a node that nobody can join says so.
 func TestClusterWithoutAPort(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	operator := w.userNamed("operator", directory.Operator)
 	_, err := w.engine.ClusterStatus(t.Context(), operator)
-	refusedAs(t, err, fault.Unavailable, "does not know how the others are")
+	wantError(t, err, fault.Unavailable, "does not know how the others are")
 	_, _, err = w.engine.InviteMember(t.Context(), operator, 0)
-	refusedAs(t, err, fault.Conflict, "cluster.listen")
+	wantError(t, err, fault.Conflict, "cluster.listen")
 	_, _, err = w.engine.Digests(t.Context(), operator)
-	refusedAs(t, err, fault.Unavailable, "does not know how the others are")
+	wantError(t, err, fault.Unavailable, "does not know how the others are")
 }
 
 func TestInviteMember(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	for n := 2; n <= 4; n++ {
 		c.addMember(n)
 	}
@@ -193,26 +193,26 @@ func TestInviteMember(t *testing.T) {
 	}
 	for _, lifetime := range []time.Duration{-1, time.Second, 24*time.Hour + 1} {
 		_, _, err := c.engine.InviteMember(t.Context(), c.operator, lifetime)
-		refusedAs(t, err, fault.Malformed, "1 to 1440")
+		wantError(t, err, fault.Malformed, "1 to 1440")
 	}
-	list, err := whole(c.engine.JoinInvitations)(t.Context(), c.operator)
+	list, err := listAll(c.engine.JoinInvitations)(t.Context(), c.operator)
 	if err != nil || len(list) != 2 {
 		t.Fatalf("%d, %v", len(list), err)
 	}
 	c.clock.Add(int64(time.Hour))
-	if list, err = whole(c.engine.JoinInvitations)(t.Context(), c.operator); err != nil || len(list) != 1 || list[0].Hash != other.Secret.Hash() {
+	if list, err = listAll(c.engine.JoinInvitations)(t.Context(), c.operator); err != nil || len(list) != 1 || list[0].Hash != other.Secret.Hash() {
 		t.Fatalf("%d, %v", len(list), err)
 	}
 	if err := c.engine.DropJoinInvitation(t.Context(), c.operator, list[0].ID); err != nil {
 		t.Fatal(err)
 	}
-	refusedAs(t, c.engine.DropJoinInvitation(t.Context(), c.operator, list[0].ID), fault.NotFound, "no such invitation")
+	wantError(t, c.engine.DropJoinInvitation(t.Context(), c.operator, list[0].ID), fault.NotFound, "no such invitation")
 	// A code that was typed where the id belongs does not get into the audit log.
 	text, err := code.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	refusedAs(t, c.engine.DropJoinInvitation(t.Context(), c.operator, text), fault.NotFound, "no such invitation")
+	wantError(t, c.engine.DropJoinInvitation(t.Context(), c.operator, text), fault.NotFound, "no such invitation")
 	if r := c.audit.last.Load(); !strings.HasPrefix(r.Resource, "[invitation code withheld: ") {
 		t.Errorf("the record names %q", r.Resource)
 	}
@@ -220,19 +220,19 @@ func TestInviteMember(t *testing.T) {
 
 // TestRemoveMember: what is left must be able to write, unless somebody insists, and somebody must be left.
 func TestRemoveMember(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	remove := func(id string, force bool) error {
 		_, err := c.engine.RemoveMember(t.Context(), c.operator, id, fleet.RemovalSpec{Force: force, Reason: "because"})
 		return err
 	}
 	for _, force := range []bool{false, true} {
-		refusedAs(t, remove("node_1", force), fault.Conflict, "it is the last node")
+		wantError(t, remove("node_1", force), fault.Conflict, "it is the last node")
 	}
 	c.addMember(2)
 	c.addMember(3)
 	stop := errors.New("enough")
 	var proposed []command.Command
-	c.ledger.onPropose = func(cmd command.Command) error {
+	c.store.onPropose = func(cmd command.Command) error {
 		g, ok := cmd.(command.Guarded)
 		if !ok {
 			t.Fatalf("%T does not look at the user again", cmd)
@@ -277,21 +277,21 @@ func TestRemoveMember(t *testing.T) {
 		}
 	}
 	_, err := c.engine.RemoveMember(t.Context(), c.operator, "node_3", fleet.RemovalSpec{Reason: strings.Repeat("r", directory.ReasonMax+1)})
-	refusedAs(t, err, fault.Malformed, "too long")
+	wantError(t, err, fault.Malformed, "too long")
 }
 
 func TestTransferLeadership(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	transfer := func(to string) error { return c.engine.TransferLeadership(t.Context(), c.operator, to) }
-	refusedAs(t, transfer(""), fault.Conflict, "no other node")
+	wantError(t, transfer(""), fault.Conflict, "no other node")
 	c.addMember(2)
 	c.addMember(3)
 	c.fleet.set("node_1", "node_2", "-node_3")
-	refusedAs(t, transfer("node_1"), fault.Conflict, "leads already")
-	refusedAs(t, transfer("node_3"), fault.Conflict, "does not answer")
-	refusedAs(t, transfer("node_9"), fault.NotFound, "no such node")
+	wantError(t, transfer("node_1"), fault.Conflict, "leads already")
+	wantError(t, transfer("node_3"), fault.Conflict, "does not answer")
+	wantError(t, transfer("node_9"), fault.NotFound, "no such node")
 	c.fleet.set("node_1", "node_2", "+node_3")
-	refusedAs(t, transfer("node_3"), fault.Conflict, "catching up")
+	wantError(t, transfer("node_3"), fault.Conflict, "catching up")
 	if len(c.fleet.led) != 0 {
 		t.Fatal(c.fleet.led)
 	}
@@ -301,7 +301,7 @@ func TestTransferLeadership(t *testing.T) {
 		}
 	}
 	c.fleet.err = fault.New(fault.LedgerUnavailable, "test", "it did not take over in time")
-	refusedAs(t, transfer("node_2"), fault.LedgerUnavailable, "in time")
+	wantError(t, transfer("node_2"), fault.LedgerUnavailable, "in time")
 	if !slices.Equal(c.fleet.led, []string{"", "node_2", "node_2"}) || c.audit.last.Load().Code != fault.LedgerUnavailable.Code() {
 		t.Fatalf("%v, %+v", c.fleet.led, c.audit.last.Load())
 	}
@@ -309,7 +309,7 @@ func TestTransferLeadership(t *testing.T) {
 
 // TestDigests: equal ones are equal, and one that differs is told however many are equal.
 func TestDigests(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	at := func(id string, index uint64, digest byte) directory.NodeDigest {
 		return directory.NodeDigest{ID: id, Applied: index, Digest: [32]byte{digest}}
 	}
@@ -335,7 +335,7 @@ func TestDigests(t *testing.T) {
 }
 
 func TestFinaliseVersion(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	c.addMember(2)
 	finalise := func(version uint32) error {
 		_, err := c.engine.FinaliseVersion(t.Context(), c.operator, version)
@@ -343,20 +343,20 @@ func TestFinaliseVersion(t *testing.T) {
 	}
 	newest := command.Newest()
 	already := fmt.Sprintf("version %d already", newest)
-	refusedAs(t, finalise(0), fault.Conflict, already)
-	refusedAs(t, finalise(newest), fault.Conflict, already)
-	refusedAs(t, finalise(newest+1), fault.Conflict,
+	wantError(t, finalise(0), fault.Conflict, already)
+	wantError(t, finalise(newest), fault.Conflict, already)
+	wantError(t, finalise(newest+1), fault.Conflict,
 		fmt.Sprintf("host-1 knows commands up to version %d, host-2 knows commands up to version %d", newest, newest))
 }
 
-// TestWhoAdministersTheCluster: operators do, auditors look, and nobody else.
-func TestWhoAdministersTheCluster(t *testing.T) {
-	c := newClustered(t)
+// TestClusterPermissions: operators do, auditors look, and nobody else.
+func TestClusterPermissions(t *testing.T) {
+	c := newClusterFixture(t)
 	ctx := t.Context()
 	reads := map[string]func(*usecase.Call) error{
 		"status":      func(call *usecase.Call) error { _, err := c.engine.ClusterStatus(ctx, call); return err },
-		"invitations": func(call *usecase.Call) error { _, err := whole(c.engine.JoinInvitations)(ctx, call); return err },
-		"joins":       func(call *usecase.Call) error { _, err := whole(c.engine.Joins)(ctx, call); return err },
+		"invitations": func(call *usecase.Call) error { _, err := listAll(c.engine.JoinInvitations)(ctx, call); return err },
+		"joins":       func(call *usecase.Call) error { _, err := listAll(c.engine.Joins)(ctx, call); return err },
 		"digest":      func(call *usecase.Call) error { _, _, err := c.engine.Digests(ctx, call); return err },
 	}
 	changes := map[string]func(*usecase.Call) error{
@@ -395,7 +395,7 @@ func TestWhoAdministersTheCluster(t *testing.T) {
 	// One who loses his role meanwhile is refused by the ledger.
 	another := c.userNamed("p", directory.Operator)
 	c.beforeNext(func() {
-		if _, err := c.ledger.Node.Propose(ctx, setRoles(another, directory.Viewer)); err != nil {
+		if _, err := c.store.Node.Propose(ctx, setRoles(another, directory.Viewer)); err != nil {
 			t.Error(err)
 		}
 	})

@@ -12,39 +12,39 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// leaseBlock is how many messages a node draws from a version's budget at a time. That makes 4,096 draws for a whole budget.
+// budgetBlock is how many messages a node draws from a version's budget at a time. That makes 4,096 draws for a whole budget.
 // What a node has left when it stops counts as used.
-const leaseBlock = 1 << 20
+const budgetBlock = 1 << 20
 
-// rotateWithin bounds a rotation by count.
-const rotateWithin = 10 * time.Second
+// rotateByCountTimeout bounds a rotation by count.
+const rotateByCountTimeout = 10 * time.Second
 
-// meter counts what is left of the messages that this node has drawn for one key version.
-type meter struct {
-	version *keys.Version
-	left    atomic.Int64
-	draw    sync.Mutex // held while the next lease is drawn
+// messageBudget counts what is left of the messages that this node has drawn for one key version.
+type messageBudget struct {
+	version   *keys.Version
+	remaining atomic.Int64
+	refill    sync.Mutex // held while the next lease is drawn
 }
 
-// meters holds a meter for the active key version of each context whose format has a message limit. The remainder of an older
-// version is dropped and counts as used, so there are about as many meters as contexts.
-type meters struct{ byKey sync.Map } // key version id -> *meter
+// messageBudgets holds a budget for the active key version of each context whose format has a message limit. The remainder of an older
+// version is dropped and counts as used, so there are about as many budgets as contexts.
+type messageBudgets struct{ byKey sync.Map } // key version id -> *meter
 
-func (m *meters) of(v *keys.Version) *meter {
+func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
 	if found, ok := m.byKey.Load(v.ID); ok {
-		return found.(*meter)
+		return found.(*messageBudget)
 	}
-	found, raced := m.byKey.LoadOrStore(v.ID, &meter{version: v})
+	found, raced := m.byKey.LoadOrStore(v.ID, &messageBudget{version: v})
 	if !raced {
 		m.dropBefore(v)
 	}
-	return found.(*meter)
+	return found.(*messageBudget)
 }
 
-// dropBefore drops the meters of the versions before v of its context.
-func (m *meters) dropBefore(v *keys.Version) {
+// dropBefore drops the budgets of the versions before v of its context.
+func (m *messageBudgets) dropBefore(v *keys.Version) {
 	m.byKey.Range(func(id, found any) bool {
-		if old := found.(*meter).version; old.Tenant == v.Tenant && old.Context == v.Context &&
+		if old := found.(*messageBudget).version; old.Tenant == v.Tenant && old.Context == v.Context &&
 			old.Object == v.Object && old.Number < v.Number {
 			m.byKey.Delete(id)
 		}
@@ -55,32 +55,32 @@ func (m *meters) dropBefore(v *keys.Version) {
 // errSuperseded makes an operation start over with the version that is active now.
 var errSuperseded = errors.New("engine: the key version no longer protects in its context")
 
-var errBudget = fault.New(fault.KeyState, "engine.usage", "the key version has encrypted as many messages as one key may; rotate the context")
+var errMessageLimit = fault.New(fault.KeyState, "engine.usage", "the key version has encrypted as many messages as one key may; rotate the context")
 
-// spend takes one message from the version's budget of keys.GCMRandomNonceLimit, and draws another block if this node has none
+// spendMessage takes one message from the version's budget of keys.GCMRandomNonceLimit, and draws another block if this node has none
 // left. Once the total drawn passes keys.RotateAt, the context is rotated. It returns errSuperseded if the version is no longer
 // active.
-func (e *Engine) spend(ctx context.Context, v *keys.Version) error {
-	m := e.meters.of(v)
-	if m.left.Add(-1) >= 0 {
+func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
+	m := e.budgets.forVersion(v)
+	if m.remaining.Add(-1) >= 0 {
 		return nil
 	}
-	m.draw.Lock()
-	defer m.draw.Unlock()
-	if m.left.Add(-1) >= 0 { // another call drew meanwhile
+	m.refill.Lock()
+	defer m.refill.Unlock()
+	if m.remaining.Add(-1) >= 0 { // another call drew meanwhile
 		return nil
 	}
-	out, err := e.ledger.Propose(ctx, command.LeaseUsage{Key: v.ID, Count: leaseBlock})
+	out, err := e.store.Propose(ctx, command.LeaseUsage{Key: v.ID, Count: budgetBlock})
 	if err != nil {
 		return err
 	}
 	if out.Granted == 0 {
-		if !e.active(v) {
+		if !e.isActive(v) {
 			return errSuperseded
 		}
-		return errBudget
+		return errMessageLimit
 	}
-	m.left.Store(int64(out.Granted) - 1) //nolint:gosec // at most leaseBlock is granted
+	m.remaining.Store(int64(out.Granted) - 1) //nolint:gosec // at most budgetBlock is granted
 	if out.Total >= keys.RotateAt {
 		e.rotateByCount(ctx, v)
 	}
@@ -90,10 +90,10 @@ func (e *Engine) spend(ctx context.Context, v *keys.Version) error {
 // rotateByCount rotates a context whose active version is near its message limit. A failure is only logged: the block just
 // drawn is good, and the next draw tries again. The rotation continues if the caller disconnects.
 func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
-	if !e.active(v) {
+	if !e.isActive(v) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rotateWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rotateByCountTimeout)
 	defer cancel()
 	call := e.ApplianceCall("rotation-by-count", v.Tenant)
 	var err error
@@ -107,9 +107,9 @@ func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 	}
 }
 
-// active reports whether v is the active version of its context or key object.
-func (e *Engine) active(v *keys.Version) bool {
-	tenant := e.ledger.View().Tenant(v.Tenant)
+// isActive reports whether v is the active version of its context or key object.
+func (e *Engine) isActive(v *keys.Version) bool {
+	tenant := e.store.View().Tenant(v.Tenant)
 	if v.Object != "" {
 		o := tenant.Object(v.Object)
 		return o != nil && o.ActiveKey == v.ID

@@ -13,28 +13,28 @@ import (
 )
 
 // legacy returns the world's record of the context that writes format 3.
-func (w *world) legacy() (activeKey string, versions uint32) {
-	c := w.ledger.View().Tenant(w.tenant).Context("legacy")
+func (w *fixture) legacy() (activeKey string, versions uint32) {
+	c := w.store.View().Tenant(w.tenant).Context("legacy")
 	return c.ActiveKey, c.Versions
 }
 
-// draw draws messages from a version's budget as another node would.
-func (w *world) draw(keyID string, n uint64) {
+// drawBudget draws messages from a version's budget as another node would.
+func (w *fixture) drawBudget(keyID string, n uint64) {
 	w.t.Helper()
-	if _, err := w.ledger.Propose(w.t.Context(), command.LeaseUsage{Key: keyID, Count: n}); err != nil {
+	if _, err := w.store.Propose(w.t.Context(), command.LeaseUsage{Key: keyID, Count: n}); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// TestOneLeaseForAllWhoWait holds the first draw until every other call has seen that nothing is left.
-func TestOneLeaseForAllWhoWait(t *testing.T) {
+// TestConcurrentCallsShareOneBudgetBlock holds the first draw until every other call has seen that nothing is left.
+func TestConcurrentCallsShareOneBudgetBlock(t *testing.T) {
 	const callers = 8
-	w := newWorld(t)
+	w := newFixture(t)
 	id, _ := w.legacy()
 	var leases atomic.Int64
-	w.ledger.onPropose = func(c command.Command) error {
+	w.store.onPropose = func(c command.Command) error {
 		if _, ok := c.(command.LeaseUsage); ok && leases.Add(1) == 1 {
-			for w.engine.LeaseLeft(id) > -callers-1 { // one each, and the second look of the call that draws
+			for w.engine.BudgetLeft(id) > -callers-1 { // one each, and the second look of the call that draws
 				runtime.Gosched()
 			}
 		}
@@ -53,18 +53,18 @@ func TestOneLeaseForAllWhoWait(t *testing.T) {
 		t.Errorf("%d leases for %d calls at once", n, callers)
 	}
 	// Each call took one message of it, and the late ones are served without another draw.
-	if left := w.engine.LeaseLeft(id); left != 1<<20-callers {
+	if left := w.engine.BudgetLeft(id); left != 1<<20-callers {
 		t.Errorf("%d messages are left", left)
 	}
 }
 
-// TestRotationByCountLooksFirst rotates by hand after the draw that passes the mark and before the rotation that follows it.
-func TestRotationByCountLooksFirst(t *testing.T) {
-	w := newWorld(t)
+// TestRotationByCountSkipsRotatedKey rotates by hand after the draw that passes the mark and before the rotation that follows it.
+func TestRotationByCountSkipsRotatedKey(t *testing.T) {
+	w := newFixture(t)
 	id, _ := w.legacy()
-	w.draw(id, keys.RotateAt-1)
+	w.drawBudget(id, keys.RotateAt-1)
 	var once sync.Once
-	w.ledger.afterPropose = func(_ context.Context, c command.Command) {
+	w.store.afterPropose = func(_ context.Context, c command.Command) {
 		if _, ok := c.(command.LeaseUsage); ok {
 			once.Do(func() { w.rotate("legacy") })
 		}
@@ -77,12 +77,12 @@ func TestRotationByCountLooksFirst(t *testing.T) {
 
 // TestRotationByCountOutlivesItsCaller cancels the call that drew the lease.
 func TestRotationByCountOutlivesItsCaller(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	id, _ := w.legacy()
-	w.draw(id, keys.RotateAt-1)
+	w.drawBudget(id, keys.RotateAt-1)
 	ctx, hangUp := context.WithCancel(t.Context())
 	bounded := false
-	w.ledger.afterPropose = func(ctx context.Context, c command.Command) {
+	w.store.afterPropose = func(ctx context.Context, c command.Command) {
 		switch c.(type) {
 		case command.LeaseUsage:
 			hangUp()
@@ -102,9 +102,9 @@ func TestRotationByCountOutlivesItsCaller(t *testing.T) {
 // TestLeaseOfASupersededVersion rotates between the choice of the version and the draw: the call starts over and does not
 // tell its caller that the budget is used up.
 func TestLeaseOfASupersededVersion(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	var once sync.Once
-	w.ledger.onPropose = func(c command.Command) error {
+	w.store.onPropose = func(c command.Command) error {
 		if _, ok := c.(command.LeaseUsage); ok {
 			once.Do(func() { w.rotate("legacy") })
 		}
@@ -114,13 +114,13 @@ func TestLeaseOfASupersededVersion(t *testing.T) {
 	if active, _ := w.legacy(); out.KeyID != active {
 		t.Errorf("encrypted with %s, %s is active", out.KeyID, active)
 	}
-	if n := w.engine.Meters(); n != 1 {
+	if n := w.engine.MessageBudgets(); n != 1 {
 		t.Errorf("%d meters for one context", n)
 	}
 }
 
-func TestMetersOfOldVersionsAreDropped(t *testing.T) {
-	w := newWorld(t)
+func TestBudgetsOfOldVersionsAreDropped(t *testing.T) {
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "closed-3", Format: 3})
 	w.app = w.newApplication(w.tenant, "other", "legacy", "closed-3")
 	w.mustEncrypt("closed-3", "x", "")
@@ -129,7 +129,7 @@ func TestMetersOfOldVersionsAreDropped(t *testing.T) {
 		w.rotate("legacy")
 	}
 	w.mustEncrypt("legacy", "x", "")
-	if n := w.engine.Meters(); n != 2 {
+	if n := w.engine.MessageBudgets(); n != 2 {
 		t.Errorf("%d meters for two contexts", n)
 	}
 }

@@ -42,46 +42,46 @@ type MessageKeyResult struct {
 
 // MessageKey gives out a key to seal messages with that do not pass the node. The DEK that it is derived from stays here.
 func (e *Engine) MessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
-	return e.lendKey(ctx, c, rights.MessageKey, in, e.newMessageKey)
+	return e.issueMessageKey(ctx, c, rights.MessageKey, in, e.newMessageKey)
 }
 
 // OpenMessageKey gives out the key that a message was sealed with. Failures are those of Decrypt. Messages can be sealed with the
 // key too, so it needs the right to encrypt as well.
 func (e *Engine) OpenMessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
-	return e.lendKey(ctx, c, rights.OpenMessageKey, in, e.messageKeyOf)
+	return e.issueMessageKey(ctx, c, rights.OpenMessageKey, in, e.recoverMessageKey)
 }
 
-// lentFor lists an action that gives out a key, what the key is asked for, and what else can be done with it.
-var lentFor = map[rights.Action][]rights.Action{
+// messageKeyActions lists an action that gives out a key, what the key is asked for, and what else can be done with it.
+var messageKeyActions = map[rights.Action][]rights.Action{
 	rights.MessageKey:     {rights.MessageKey, rights.Encrypt},
 	rights.OpenMessageKey: {rights.OpenMessageKey, rights.Decrypt, rights.Encrypt},
 }
 
-// loan is a message key with what counts its use.
-type loan struct {
+// issuedKey is a message key with what counts its use.
+type issuedKey struct {
 	MessageKeyResult
 
-	count func(messages int)
+	countUse func(messages int)
 }
 
-// permit is the plan of one of the actions of lentFor.
-type permit struct {
+// actionPlan is the plan of one of the actions of messageKeyActions.
+type actionPlan struct {
 	*plan
 
-	as rights.Action
+	action rights.Action
 }
 
-// lender makes a loan. The first permit is for the action itself.
-type lender func(ctx context.Context, c *usecase.Call, permits []permit, in *MessageKeyRequest, r *audit.Record) (loan, error)
+// keyIssuer produces a message key. The first plan is for the action itself.
+type keyIssuer func(ctx context.Context, c *usecase.Call, plans []actionPlan, in *MessageKeyRequest, r *audit.Record) (issuedKey, error)
 
-func (e *Engine) lendKey(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *MessageKeyRequest, lend lender,
+func (e *Engine) issueMessageKey(
+	ctx context.Context, c *usecase.Call, action rights.Action, in *MessageKeyRequest, issue keyIssuer,
 ) (MessageKeyResult, error) {
 	r := c.Begin(action)
 	r.Context = in.Context
 	var out MessageKeyResult
 	err := e.base.RetryIfChanged(ctx, c, &r, func() (err error) {
-		out, err = e.lendUnchanged(ctx, c, action, in, &r, lend)
+		out, err = e.issueMessageKeyAtEpoch(ctx, c, action, in, &r, issue)
 		return err
 	})
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -91,9 +91,9 @@ func (e *Engine) lendKey(
 	return out, nil
 }
 
-// lendUnchanged starts over if records have changed since the key was authorized.
-func (e *Engine) lendUnchanged(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *MessageKeyRequest, r *audit.Record, lend lender,
+// issueMessageKeyAtEpoch starts over if records have changed since the key was authorized.
+func (e *Engine) issueMessageKeyAtEpoch(
+	ctx context.Context, c *usecase.Call, action rights.Action, in *MessageKeyRequest, r *audit.Record, issue keyIssuer,
 ) (MessageKeyResult, error) {
 	messages := min(in.Messages, MaxKeyMessages)
 	if messages < 0 {
@@ -103,14 +103,14 @@ func (e *Engine) lendUnchanged(
 		messages = defaultKeyMessages
 	}
 	for restart := range maxRestarts {
-		permits, err := e.authorizeLoan(c, action, in.Context)
+		plans, err := e.authorizeMessageKey(c, action, in.Context)
 		if err == nil && restart == 0 {
-			err = e.base.SpendShare(c, in.Context, 1)
+			err = e.base.ChargeContext(c, in.Context, 1)
 		}
 		if err != nil {
 			return MessageKeyResult{}, err
 		}
-		out, err := lend(ctx, c, permits, in, r)
+		out, err := issue(ctx, c, plans, in, r)
 		if err == nil {
 			err = e.base.RenewLease(ctx, c, false)
 		}
@@ -118,8 +118,8 @@ func (e *Engine) lendUnchanged(
 			clear(out.Key)
 			return MessageKeyResult{}, err
 		}
-		if p := permits[0]; e.ledger.Epoch() == p.epoch {
-			out.count(messages)
+		if p := plans[0]; e.store.Epoch() == p.epoch {
+			out.countUse(messages)
 			out.Messages, out.Seconds = messages, int(p.context.ClientKeySeconds)
 			r.KeyID, r.Algorithm, r.Format = out.KeyID, out.Algorithm, int(p.context.Format)
 			r.Resource = strconv.Itoa(out.Messages) + " messages in " + strconv.Itoa(out.Seconds) + " seconds"
@@ -130,38 +130,38 @@ func (e *Engine) lendUnchanged(
 	return MessageKeyResult{}, errKeyChanging
 }
 
-func unlendable(why string) error {
-	return fault.New(fault.Forbidden, "engine.messagekey", "the context gives out no message keys: "+why)
+func messageKeysDenied(cause string) error {
+	return fault.New(fault.Forbidden, "engine.messagekey", "the context gives out no message keys: "+cause)
 }
 
-// authorizeLoan requires the right to everything that can be done with the key, in a context that allows message keys.
-func (e *Engine) authorizeLoan(c *usecase.Call, action rights.Action, context string) ([]permit, error) {
-	var permits []permit
-	for _, as := range lentFor[action] {
+// authorizeMessageKey requires the right to everything that can be done with the key, in a context that allows message keys.
+func (e *Engine) authorizeMessageKey(c *usecase.Call, action rights.Action, context string) ([]actionPlan, error) {
+	var plans []actionPlan
+	for _, as := range messageKeyActions[action] {
 		p, err := e.authorize(c, as, context)
 		if err != nil {
 			return nil, err
 		}
-		permits = append(permits, permit{p, as})
+		plans = append(plans, actionPlan{p, as})
 	}
-	switch p := permits[0]; {
+	switch p := plans[0]; {
 	case p.context.ClientKeySeconds == 0:
-		return nil, unlendable("an administrator allows them with client_key_seconds")
+		return nil, messageKeysDenied("an administrator allows them with client_key_seconds")
 	case p.strict():
-		return nil, unlendable("it checks rights with the whole cluster at each message")
+		return nil, messageKeysDenied("it checks rights with the whole cluster at each message")
 	case p.budget.Records > 0 || p.budget.Bytes > 0:
-		return nil, unlendable("a budget bounds what the application decrypts")
+		return nil, messageKeysDenied("a budget bounds what the application decrypts")
 	case p.context.Format != 4:
-		return nil, disallowed("message keys need format 4")
+		return nil, algorithmDisallowed("message keys need format 4")
 	}
-	return permits, nil
+	return plans, nil
 }
 
-// checkLoan checks the policies for everything that can be done with the key. One that depends on the size or the time of a message is
+// checkMessageKeyPolicies checks the policies for everything that can be done with the key. One that depends on the size or the time of a message is
 // not met, since no message will be seen.
-func (e *Engine) checkLoan(permits []permit, row algs.Row, r *audit.Record) (warnings []string, err error) {
-	for _, p := range permits {
-		more, err := e.checkPolicies(p.plan, rights.ClassOf(p.as), row, sizeUnseen, r)
+func (e *Engine) checkMessageKeyPolicies(plans []actionPlan, row algs.Row, r *audit.Record) (warnings []string, err error) {
+	for _, p := range plans {
+		more, err := e.checkPolicies(p.plan, rights.ClassOf(p.action), row, sizeClientSide, r)
 		if err != nil {
 			return nil, err
 		}
@@ -171,39 +171,39 @@ func (e *Engine) checkLoan(permits []permit, row algs.Row, r *audit.Record) (war
 }
 
 func (e *Engine) newMessageKey(
-	ctx context.Context, _ *usecase.Call, permits []permit, _ *MessageKeyRequest, r *audit.Record,
-) (loan, error) {
-	p := permits[0].plan
-	row := p.own.row
-	if p.ownErr != nil {
-		return loan{}, p.ownErr
+	ctx context.Context, _ *usecase.Call, plans []actionPlan, _ *MessageKeyRequest, r *audit.Record,
+) (issuedKey, error) {
+	p := plans[0].plan
+	row := p.defaultSuite.row
+	if p.defaultSuiteErr != nil {
+		return issuedKey{}, p.defaultSuiteErr
 	}
 	if !envelope.HasMessageKeys(row.Name) {
-		return loan{}, disallowed("message keys are for AES-GCM, alone or in a hybrid algorithm")
+		return issuedKey{}, algorithmDisallowed("message keys are for AES-GCM, alone or in a hybrid algorithm")
 	}
-	warnings, err := e.checkLoan(permits, row, r)
+	warnings, err := e.checkMessageKeyPolicies(plans, row, r)
 	if err == nil {
 		err = requireProtect(p.active)
 	}
 	if err != nil {
-		return loan{}, err
+		return issuedKey{}, err
 	}
-	m, err := e.sealer(ctx, p, row)
+	m, err := e.newEncrypter(ctx, p, row)
 	if err != nil {
-		return loan{}, err
+		return issuedKey{}, err
 	}
 	defer m.release()
 	head, key, err := m.messageKey()
-	return loan{
+	return issuedKey{
 		MessageKeyResult{
-			Head: head, Key: key, Algorithm: string(row.Name), KeyID: p.active.ID, Warnings: mergeWarnings(p.own.warnings, warnings),
+			Head: head, Key: key, Algorithm: string(row.Name), KeyID: p.active.ID, Warnings: mergeWarnings(p.defaultSuite.warnings, warnings),
 		},
 		func(messages int) { e.countProtect(p, uint64(messages)) }, //nolint:gosec // not negative
 	}, err
 }
 
 // messageKey returns a new message key and the beginning of its frames.
-func (m *sealer) messageKey() (head, key []byte, err error) {
+func (m *encrypter) messageKey() (head, key []byte, err error) {
 	params := m.params
 	var secret []byte
 	if m.dek != nil {
@@ -220,40 +220,40 @@ func (m *sealer) messageKey() (head, key []byte, err error) {
 	return head, key, nil
 }
 
-func (e *Engine) messageKeyOf(
-	ctx context.Context, c *usecase.Call, permits []permit, in *MessageKeyRequest, r *audit.Record,
-) (loan, error) {
-	p := permits[0].plan
+func (e *Engine) recoverMessageKey(
+	ctx context.Context, c *usecase.Call, plans []actionPlan, in *MessageKeyRequest, r *audit.Record,
+) (issuedKey, error) {
+	p := plans[0].plan
 	f, err := envelope.ParseHead(in.Head)
 	if err != nil {
-		return loan{}, errNoFrame
+		return issuedKey{}, errInvalidFrame
 	}
 	if f.Context != p.context.Name {
 		if _, err := e.authorize(c, rights.OpenMessageKey, f.Context); err == nil {
-			return loan{}, contextMismatch(f.Context, p.context.Name)
+			return issuedKey{}, contextMismatch(f.Context, p.context.Name)
 		}
-		return loan{}, e.pretend(&f, &DecryptRequest{}, causeContext)
+		return issuedKey{}, e.decoyDecrypt(&f, &DecryptRequest{}, causeContext)
 	}
 	if row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid); ok {
-		if _, err := e.checkLoan(permits, row, r); err != nil {
-			return loan{}, err
+		if _, err := e.checkMessageKeyPolicies(plans, row, r); err != nil {
+			return issuedKey{}, err
 		}
 	}
-	o := openedFrame{frame: f}
-	opening, why, err := e.openingKey(ctx, p, &o)
+	o := decryptedFrame{frame: f}
+	opening, cause, err := e.keyForFrame(ctx, p, &o)
 	if err != nil {
-		return loan{}, err
+		return issuedKey{}, err
 	}
-	if why != "" {
-		return loan{}, e.pretend(&f, &DecryptRequest{}, why)
+	if cause != "" {
+		return issuedKey{}, e.decoyDecrypt(&f, &DecryptRequest{}, cause)
 	}
 	defer opening.release()
 	key, err := f.MessageKey(opening.bytes())
 	if err != nil {
-		return loan{}, decryptFailed(openCause(err))
+		return issuedKey{}, decryptFailed(decryptCause(err))
 	}
-	return loan{
-		MessageKeyResult{Key: key, Algorithm: string(f.Algorithm), KeyID: o.keyID, Rewrap: o.rewrap(p)},
+	return issuedKey{
+		MessageKeyResult{Key: key, Algorithm: string(f.Algorithm), KeyID: o.keyID, Rewrap: o.needsRewrap(p)},
 		func(int) { e.countDecrypt(&o) },
 	}, nil
 }
@@ -264,7 +264,7 @@ func (e *Engine) checkClientKeys(record *directory.Context) error {
 	switch {
 	case record.ClientKeySeconds == 0:
 		return nil
-	case !e.ledger.View().Cluster().Since3():
+	case !e.store.View().Cluster().Since3():
 		return fault.New(fault.Conflict, "engine.context", field+" needs every node's new program: finalise version 3 first")
 	case record.Format != 4:
 		return fault.BadField(field, "needs format 4")

@@ -29,15 +29,15 @@ func headOf(frame []byte) []byte {
 	return frame[:len(f.Prefix())+len(f.Encapsulated)]
 }
 
-// lentCipher is what a client makes of a message key.
-type lentCipher struct {
+// clientCipher is what a client makes of a message key.
+type clientCipher struct {
 	t      *testing.T
 	gcm    cipher.AEAD
 	head   []byte
 	prefix []byte
 }
 
-func newLentCipher(t *testing.T, head, key []byte) lentCipher {
+func newClientCipher(t *testing.T, head, key []byte) clientCipher {
 	t.Helper()
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -47,14 +47,14 @@ func newLentCipher(t *testing.T, head, key []byte) lentCipher {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return lentCipher{t, gcm, head, head[:2+binary.BigEndian.Uint16(head)]}
+	return clientCipher{t, gcm, head, head[:2+binary.BigEndian.Uint16(head)]}
 }
 
-func (c lentCipher) seal(plaintext, associated string) []byte {
+func (c clientCipher) seal(plaintext, associated string) []byte {
 	return c.gcm.Seal(bytes.Clone(c.head), nil, []byte(plaintext), append(bytes.Clone(c.prefix), associated...))
 }
 
-func (c lentCipher) open(frame []byte, associated string) string {
+func (c clientCipher) open(frame []byte, associated string) string {
 	c.t.Helper()
 	out, err := c.gcm.Open(nil, nil, frame[len(c.head):], append(bytes.Clone(c.prefix), associated...))
 	if err != nil {
@@ -65,7 +65,7 @@ func (c lentCipher) open(frame []byte, associated string) string {
 
 // TestMessageKeys: what a client seals with a message key opens on the node, and what the node seals opens with its message key.
 func TestMessageKeys(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", Algorithm: algs.X25519MLKEM768AES256GCM, ClientKeySeconds: 60})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "small", Algorithm: algs.AES128GCM, ClientKeySeconds: 60})
 	app := subject(w.newApplication(w.tenant, "many", "user-pii", "quantum", "small"))
@@ -78,7 +78,7 @@ func TestMessageKeys(t *testing.T) {
 			!strings.HasPrefix(r.Resource, "7 messages in ") {
 			t.Errorf("%s: %d messages, and the record is %+v", name, lent.Messages, r)
 		}
-		mine := newLentCipher(t, lent.Head, lent.Key)
+		mine := newClientCipher(t, lent.Head, lent.Key)
 		for _, text := range []string{"", "first", "second"} {
 			out, err := w.engine.Decrypt(t.Context(), callOf(app), &engine.DecryptRequest{
 				Context: name, Ciphertext: mine.seal(text, "row"), AssociatedData: []byte("row"),
@@ -98,7 +98,7 @@ func TestMessageKeys(t *testing.T) {
 			if err != nil || key.Messages != 1000 || key.Rewrap || len(key.Head) != 0 {
 				t.Fatalf("%s: %+v, %v", name, key, err)
 			}
-			if got := newLentCipher(t, headOf(frame), key.Key).open(frame, "row"); got != "from the node" {
+			if got := newClientCipher(t, headOf(frame), key.Key).open(frame, "row"); got != "from the node" {
 				t.Errorf("%s: %q", name, got)
 			}
 		}
@@ -107,7 +107,7 @@ func TestMessageKeys(t *testing.T) {
 
 // TestMessageKeysRefused: where something must see each message, or a right is missing, there are no keys.
 func TestMessageKeysRefused(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx, e := t.Context(), w.engine
 	w.newContext(w.tenant, engine.ContextSpec{Name: "off"})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305, ClientKeySeconds: 60})
@@ -167,7 +167,7 @@ func TestMessageKeysRefused(t *testing.T) {
 
 // TestOpenMessageKeyFailures: a head that does not fit gets the answer of a failed decryption, whatever is wrong with it.
 func TestOpenMessageKeyFailures(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx, e := t.Context(), w.engine
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	head := headOf(frame)
@@ -197,7 +197,7 @@ func TestOpenMessageKeyFailures(t *testing.T) {
 
 // TestMessageKeysEndWithTheRight: what ends a right, or the use of a version, ends new keys at once. Those who have one keep it until it runs out.
 func TestMessageKeysEndWithTheRight(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx, e := t.Context(), w.engine
 	frame := w.mustEncrypt("user-pii", "secret", "")
 	ask := func() (seal, open error) {

@@ -37,7 +37,7 @@ type KeyInfo struct {
 // CreateKey creates a key object in the caller's tenant, with a new first version.
 func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (KeyInfo, error) {
 	return e.addKey(ctx, c, rights.CreateKey, spec, func(o *keys.Object, v *keys.Version) (string, error) {
-		return "", e.newMaterial(ctx, o, v)
+		return "", e.generateKeyMaterial(ctx, o, v)
 	})
 }
 
@@ -49,11 +49,11 @@ func (e *Engine) addKey(
 	r.Context, r.Resource, r.Algorithm = spec.Context, spec.Name, spec.Algorithm
 	var info KeyInfo
 	err := e.base.Change(ctx, c, &r, action, func() (command.Command, error) {
-		o, err := e.newObject(c.Subject.Tenant, spec)
+		o, err := e.newNamedKey(c.Subject.Tenant, spec)
 		if err != nil {
 			return nil, err
 		}
-		v := e.newObjectVersion(o, 1)
+		v := e.newNamedKeyVersion(o, 1)
 		o.ActiveKey, o.Versions = v.ID, 1
 		used, err := fill(o, v)
 		if err != nil {
@@ -69,12 +69,12 @@ func (e *Engine) addKey(
 	return info, nil
 }
 
-// newObject makes the record of a key object, without a version.
-func (e *Engine) newObject(tenantID string, spec KeySpec) (*keys.Object, error) {
+// newNamedKey creates the record of a named key, without a version.
+func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error) {
 	if !directory.ValidContextName(spec.Context) {
 		return nil, errContextName
 	}
-	row, err := e.lookup(spec.Algorithm, algs.ClassSignature, algs.ClassMAC, algs.ClassKEM, algs.ClassAgreement,
+	row, err := e.lookupAlgorithm(spec.Algorithm, algs.ClassSignature, algs.ClassMAC, algs.ClassKEM, algs.ClassAgreement,
 		algs.ClassPublicEncryption, algs.ClassAEAD)
 	if err != nil {
 		return nil, err
@@ -96,11 +96,11 @@ func (e *Engine) newObject(tenantID string, spec KeySpec) (*keys.Object, error) 
 		return nil, fault.New(fault.Malformed, "engine.key", err.Error())
 	}
 	if o.Protection == keys.Token {
-		if err := e.vault.Supports(row.Name); err != nil {
+		if err := e.hsm.Supports(row.Name); err != nil {
 			return nil, err
 		}
 	}
-	tenant := e.ledger.View().Tenant(tenantID)
+	tenant := e.store.View().Tenant(tenantID)
 	if c := tenant.Context(spec.Context); c == nil {
 		return nil, fault.New(fault.NotFound, "engine.key", "there is no such context")
 	}
@@ -110,42 +110,42 @@ func (e *Engine) newObject(tenantID string, spec KeySpec) (*keys.Object, error) 
 	return o, nil
 }
 
-func (e *Engine) newObjectVersion(o *keys.Object, number uint32) *keys.Version {
+func (e *Engine) newNamedKeyVersion(o *keys.Object, number uint32) *keys.Version {
 	return &keys.Version{
 		ID: newKeyID(o.Context), Tenant: o.Tenant, Context: o.Context, Object: o.Name, Number: number, State: keys.Active,
 		Algorithm: o.Algorithm, CreatedAt: e.now().UnixMilli(),
 	}
 }
 
-// newMaterial generates the key of a version.
-func (e *Engine) newMaterial(ctx context.Context, o *keys.Object, v *keys.Version) error {
+// generateKeyMaterial generates the key of a version.
+func (e *Engine) generateKeyMaterial(ctx context.Context, o *keys.Object, v *keys.Version) error {
 	row, ok := algs.Lookup(o.Algorithm)
 	if !ok {
 		return fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
 	}
-	if err := e.gate(row, algs.Protect); err != nil {
+	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return err
 	}
 	if o.Protection == keys.Token {
-		public, blob, err := e.vault.GenerateKey(ctx, o.Tenant, row.Name)
+		public, blob, err := e.hsm.GenerateKey(ctx, o.Tenant, row.Name)
 		if err != nil {
 			return err
 		}
 		v.Wrapped = blob
-		return setTokenPublic(v, row, public)
+		return setHSMPublicKey(v, row, public)
 	}
 	switch row.Class {
 	case algs.ClassSignature:
-		return e.makePair(ctx, v, signature.Generate)
+		return e.generateKeyPair(ctx, v, signature.Generate)
 	case algs.ClassMAC:
-		key, err := e.vault.Random(ctx, int(row.KeyBits)/8)
+		key, err := e.hsm.Random(ctx, int(row.KeyBits)/8)
 		if err != nil {
 			return err
 		}
 		defer clear(key)
-		return e.keepPair(ctx, v, nil, key)
+		return e.sealKeyPair(ctx, v, nil, key)
 	default:
-		return e.makePair(ctx, v, kem.Generate)
+		return e.generateKeyPair(ctx, v, kem.Generate)
 	}
 }
 
@@ -156,29 +156,29 @@ func (e *Engine) RotateKey(ctx context.Context, c *usecase.Call, name string) (K
 
 // rotateKey rotates a key object. If from is not empty, it must be the active version.
 func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
-	return e.nextVersion(ctx, c, rights.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
+	return e.addKeyVersion(ctx, c, rights.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {
-			return "", errRotated
+			return "", errAlreadyRotated
 		}
-		return "", e.newMaterial(ctx, o, v)
+		return "", e.generateKeyMaterial(ctx, o, v)
 	})
 }
 
-func (e *Engine) nextVersion(
+func (e *Engine) addKeyVersion(
 	ctx context.Context, c *usecase.Call, action rights.Action, name string, fill func(*keys.Object, *keys.Version) (string, error),
 ) (KeyInfo, error) {
 	r := c.Begin(action)
 	r.Resource = name
 	var v *keys.Version
 	err := e.base.Change(ctx, c, &r, action, func() (command.Command, error) {
-		o, err := e.object(c.Subject.Tenant, name)
+		o, err := e.namedKey(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err
 		}
 		if o.Disabled && c.Subject.Kind != rights.KindAppliance { // see rotateDue
 			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled: enable it first")
 		}
-		v = e.newObjectVersion(o, o.Versions+1)
+		v = e.newNamedKeyVersion(o, o.Versions+1)
 		used, err := fill(o, v)
 		if err != nil {
 			return nil, err
@@ -189,15 +189,15 @@ func (e *Engine) nextVersion(
 	if err != nil {
 		return KeyInfo{}, err
 	}
-	return e.keyInfo(e.ledger.View().Tenant(v.Tenant), name), nil
+	return e.keyInfo(e.store.View().Tenant(v.Tenant), name), nil
 }
 
-// object returns the record of a key object of a tenant.
-func (e *Engine) object(tenant, name string) (*keys.Object, error) {
+// namedKey returns the record of a named key of a tenant.
+func (e *Engine) namedKey(tenant, name string) (*keys.Object, error) {
 	if !keys.ValidName(name) {
 		return nil, errKeyName
 	}
-	o := e.ledger.View().Tenant(tenant).Object(name)
+	o := e.store.View().Tenant(tenant).Object(name)
 	if o == nil {
 		return nil, fault.New(fault.NotFound, "engine.key", "there is no such key")
 	}
@@ -213,7 +213,7 @@ func (e *Engine) SetKeyDisabled(ctx context.Context, c *usecase.Call, name strin
 	r := c.Begin(action)
 	r.Resource = name
 	err := e.base.Change(ctx, c, &r, action, func() (command.Command, error) {
-		o, err := e.object(c.Subject.Tenant, name)
+		o, err := e.namedKey(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err
 		}
@@ -223,7 +223,7 @@ func (e *Engine) SetKeyDisabled(ctx context.Context, c *usecase.Call, name strin
 	if err != nil {
 		return KeyInfo{}, err
 	}
-	return e.keyInfo(e.ledger.View().Tenant(c.Subject.Tenant), name), nil
+	return e.keyInfo(e.store.View().Tenant(c.Subject.Tenant), name), nil
 }
 
 // keyInfo returns a key object with its versions. The record is nil if the key was deleted.
@@ -263,7 +263,7 @@ func (e *Engine) visibleKeys(c *usecase.Call, action rights.Action) (func(*keys.
 	if err := e.base.RequireLease(c); err != nil {
 		return nil, nil, err
 	}
-	view := e.ledger.View()
+	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
 	if s.Kind != rights.KindApplication {
 		_, err := e.base.AuthorizeUser(c, action)
@@ -301,8 +301,8 @@ func (e *Engine) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo, 
 	return info, nil
 }
 
-// importLasts is the lifetime of an import's key pair.
-const importLasts = time.Hour
+// importLifetime is the lifetime of an import's key pair.
+const importLifetime = time.Hour
 
 // CreateImport creates a key pair for importing one key, which must be wrapped for the public half as in PKCS#11 v3.0
 // CKM_RSA_AES_KEY_WRAP. For a key of protection hsm the private half stays in the token.
@@ -310,22 +310,22 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 	now := e.now()
 	i := &keys.Import{
 		ID: "import_" + usecase.RandomID(), Tenant: c.Tenant(), Protection: protection, CreatedAt: now.UnixMilli(),
-		ExpiresAt: now.Add(importLasts).UnixMilli(),
+		ExpiresAt: now.Add(importLifetime).UnixMilli(),
 	}
 	return i, e.base.ChangeResource(ctx, c, rights.CreateImport, i.ID, func() (command.Command, error) {
 		var err error
 		switch protection {
 		case keys.Token:
-			i.Public, i.Wrapped, i.Hash, err = e.vault.ImportPair(ctx, i.Tenant)
+			i.Public, i.Wrapped, i.Hash, err = e.hsm.ImportPair(ctx, i.Tenant)
 		case keys.Host:
-			err = e.makeImportPair(ctx, i)
+			err = e.generateImportPair(ctx, i)
 		default:
 			err = fault.BadField("protection", "is neither host nor hsm")
 		}
 		if err != nil {
 			return nil, err
 		}
-		if e.ledger.View().Cluster().Since3() {
+		if e.store.View().Cluster().Since3() {
 			i.CreatedBy = c.Subject.ID
 		}
 		return command.CreateImport{Import: *i}, nil
@@ -345,7 +345,7 @@ func (e *Engine) DropImport(ctx context.Context, c *usecase.Call, id string) err
 	r := c.Begin(rights.DropImport)
 	r.Resource = id
 	return e.base.Change(ctx, c, &r, rights.DropImport, func() (command.Command, error) {
-		view := e.ledger.View()
+		view := e.store.View()
 		switch {
 		case view.Tenant(c.Subject.Tenant).Import(id) == nil:
 			return nil, fault.New(fault.NotFound, "engine.import", "there is no such import, or it was used")
@@ -380,15 +380,15 @@ func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, i
 		return in.Import, e.importMaterial(ctx, o, v, in)
 	}
 	if c.Subject != nil && keys.ValidName(spec.Name) {
-		if o := e.ledger.View().Tenant(c.Subject.Tenant).Object(spec.Name); o != nil && sameKey(o, spec) {
-			return e.nextVersion(ctx, c, rights.ImportKey, spec.Name, fill)
+		if o := e.store.View().Tenant(c.Subject.Tenant).Object(spec.Name); o != nil && specMatchesKey(o, spec) {
+			return e.addKeyVersion(ctx, c, rights.ImportKey, spec.Name, fill)
 		}
 	}
 	return e.addKey(ctx, c, rights.ImportKey, spec, fill)
 }
 
-// sameKey reports whether a spec matches an existing key object.
-func sameKey(o *keys.Object, spec KeySpec) bool {
+// specMatchesKey reports whether a spec matches an existing key object.
+func specMatchesKey(o *keys.Object, spec KeySpec) bool {
 	return o.Algorithm == algs.Canonical(spec.Algorithm) && o.Context == spec.Context &&
 		(spec.Purpose == keys.PurposeUnknown || spec.Purpose == o.Purpose) &&
 		(spec.Protection == keys.ProtectionUnknown || spec.Protection == o.Protection)
@@ -400,10 +400,10 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	if !ok {
 		return fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
 	}
-	if err := e.gate(row, algs.Protect); err != nil {
+	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return err
 	}
-	pair, err := e.pendingImport(e.ledger.View().Tenant(o.Tenant), in.Import)
+	pair, err := e.pendingImport(e.store.View().Tenant(o.Tenant), in.Import)
 	if err != nil {
 		return err
 	}
@@ -412,7 +412,7 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	}
 	v.Imported = true
 	if o.Protection == keys.Token {
-		return e.importIntoToken(ctx, row, v, pair, in)
+		return e.importIntoHSM(ctx, row, v, pair, in)
 	}
 	key, err := e.unwrapImported(ctx, pair, in.Wrapped)
 	if err != nil {
@@ -422,9 +422,9 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 	return e.importOnHost(ctx, row, v, key)
 }
 
-// mayRestrict refuses a restricted hash while the cluster may have nodes that do not know the field.
-func (e *Engine) mayRestrict(v *keys.Version) error {
-	if v.Hash == "" || e.ledger.View().Cluster().Since3() {
+// checkHashRestriction refuses a restricted hash while the cluster may have nodes that do not know the field.
+func (e *Engine) checkHashRestriction(v *keys.Version) error {
+	if v.Hash == "" || e.store.View().Cluster().Since3() {
 		return nil
 	}
 	return fault.New(fault.Conflict, "engine.import",
@@ -440,7 +440,7 @@ func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version
 		if least, most := mac.KeyLengths(row.Name); key.Len() < least || key.Len() > most {
 			return fault.BadField("wrapped_key", fmt.Sprintf("holds a key of %d bytes; %s takes %d to %d", key.Len(), row.Name, least, most))
 		}
-		return e.keepPair(ctx, v, nil, key.Reveal())
+		return e.sealKeyPair(ctx, v, nil, key.Reveal())
 	case algs.ClassSignature:
 		if public, private, err = signature.ImportPKCS8(row.Name, key.Reveal()); err == nil {
 			v.Hash, err = signature.OnlyHash(key.Reveal())
@@ -450,10 +450,10 @@ func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version
 	}
 	defer clear(private)
 	if err == nil {
-		err = e.mayRestrict(v)
+		err = e.checkHashRestriction(v)
 	}
 	if err != nil {
 		return err
 	}
-	return e.keepPair(ctx, v, public, private)
+	return e.sealKeyPair(ctx, v, public, private)
 }

@@ -27,7 +27,7 @@ func keyName(name algs.Name, p keys.Protection) string {
 	return p.String() + "-" + contextName(name, 4)
 }
 
-func (w *world) newKey(name algs.Name, p keys.Protection) string {
+func (w *fixture) newKey(name algs.Name, p keys.Protection) string {
 	w.t.Helper()
 	spec := engine.KeySpec{Name: keyName(name, p), Context: "user-pii", Algorithm: string(name), Protection: p}
 	if _, err := w.engine.CreateKey(w.t.Context(), w.owner(), spec); err != nil {
@@ -36,8 +36,8 @@ func (w *world) newKey(name algs.Name, p keys.Protection) string {
 	return spec.Name
 }
 
-// slowToMake are key pairs that would make the tests slow: their sizes differ from others only in time.
-func slowToMake(name algs.Name) bool {
+// slowToGenerate are key pairs that would make the tests slow: their sizes differ from others only in time.
+func slowToGenerate(name algs.Name) bool {
 	s := string(name)
 	return strings.HasPrefix(s, "SLH-DSA") && name != algs.SLHDSASHA2128f && name != algs.SLHDSASHAKE128f ||
 		strings.HasPrefix(s, "RSA") && !strings.HasSuffix(s, "2048")
@@ -45,16 +45,16 @@ func slowToMake(name algs.Name) bool {
 
 // TestEveryKeyAlgorithm makes a key of each algorithm and protection, uses it, rotates it and uses the old version.
 func TestEveryKeyAlgorithm(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, row := range algs.Rows() {
-		if keys.PurposeOf(row) == keys.PurposeUnknown || slowToMake(row.Name) {
+		if keys.PurposeOf(row) == keys.PurposeUnknown || slowToGenerate(row.Name) {
 			continue
 		}
 		for _, p := range []keys.Protection{keys.Host, keys.Token} {
 			if p == keys.Host && row.Class == algs.ClassAEAD {
 				continue
 			}
-			if err := w.vault.Supports(row.Name); p == keys.Token && err != nil {
+			if err := w.hsm.Supports(row.Name); p == keys.Token && err != nil {
 				spec := engine.KeySpec{Name: "no", Context: "user-pii", Algorithm: string(row.Name), Protection: p}
 				if _, err := w.engine.CreateKey(t.Context(), w.owner(), spec); !errors.Is(err, fault.AlgorithmDisallowed) {
 					t.Errorf("%s in the token: %v", row.Name, err)
@@ -68,7 +68,7 @@ func TestEveryKeyAlgorithm(t *testing.T) {
 }
 
 // useKey does what a key is for, with its first version, after a rotation, and with the first version again.
-func (w *world) useKey(t *testing.T, row algs.Row, name string) {
+func (w *fixture) useKey(t *testing.T, row algs.Row, name string) {
 	ctx, message := t.Context(), []byte("message")
 	check := func(err error) {
 		t.Helper()
@@ -155,7 +155,7 @@ func (w *world) useKey(t *testing.T, row algs.Row, name string) {
 	}
 }
 
-func (w *world) agreeWith(t *testing.T, row algs.Row, name string) {
+func (w *fixture) agreeWith(t *testing.T, row algs.Row, name string) {
 	ctx := t.Context()
 	info, err := w.engine.Key(ctx, w.call(), name)
 	if err != nil {
@@ -195,9 +195,9 @@ func (w *world) agreeWith(t *testing.T, row algs.Row, name string) {
 	}
 }
 
-// TestWhoMayUseAKey: the grants in the key's context decide, by the key's own record.
-func TestWhoMayUseAKey(t *testing.T) {
-	w := newWorld(t)
+// TestNamedKeyPermissions: the grants in the key's context decide, by the key's own record.
+func TestNamedKeyPermissions(t *testing.T) {
+	w := newFixture(t)
 	name := w.newKey(algs.Ed25519, keys.Host)
 	other := w.newTenant("second")
 	w.newContext(other, engine.ContextSpec{Name: "user-pii"})
@@ -215,7 +215,7 @@ func TestWhoMayUseAKey(t *testing.T) {
 		if _, err := w.engine.Key(t.Context(), call, name); !errors.Is(err, fault.NotFound) {
 			t.Errorf("%s reads: %v", who, err)
 		}
-		if list, err := whole(w.engine.Keys)(t.Context(), call); err != nil || len(list) != 0 {
+		if list, err := listAll(w.engine.Keys)(t.Context(), call); err != nil || len(list) != 0 {
 			t.Errorf("%s lists %d keys, %v", who, len(list), err)
 		}
 		spec := engine.KeySpec{Name: "new", Context: "user-pii", Algorithm: "Ed25519"}
@@ -242,7 +242,7 @@ func TestWhoMayUseAKey(t *testing.T) {
 
 // TestInvariant04DisabledKeyServesNothing: once disabling has answered, the key neither protects nor processes.
 func TestInvariant04DisabledKeyServesNothing(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	name := w.newKey(algs.Ed25519, keys.Host)
 	sign := engine.SignRequest{Key: name, Message: []byte("m")}
 	signed, err := w.engine.Sign(t.Context(), w.call(), &sign)
@@ -273,7 +273,7 @@ func TestInvariant04DisabledKeyServesNothing(t *testing.T) {
 
 // TestKeyForAnotherPurpose: a key serves its own purpose only.
 func TestKeyForAnotherPurpose(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	signing, mac := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host)
 	if _, err := w.engine.MAC(t.Context(), w.call(), &engine.MACRequest{Key: signing}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("a signing key makes codes: %v", err)
@@ -308,7 +308,7 @@ func TestKeyForAnotherPurpose(t *testing.T) {
 
 // TestJWS: a detached JWS names the version as kid and verifies after a rotation; one that does not is refused.
 func TestJWS(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, name := range []string{w.newKey(algs.ECDSAP256, keys.Host), w.newKey(algs.ECDSAP256, keys.Token)} {
 		request := engine.SignRequest{Key: name, Message: []byte(`{"a":1}`), Format: "jws"}
 		signed, err := w.engine.Sign(t.Context(), w.call(), &request)
@@ -350,7 +350,7 @@ func wrapFor(t testing.TB, i *keys.Import, key []byte) []byte {
 
 // TestImport brings keys of other programs, to the host and into the token; each pair serves once and not for ever.
 func TestImport(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -429,14 +429,14 @@ func TestImport(t *testing.T) {
 	if _, err := w.engine.CreateImport(ctx, w.owner(), keys.ProtectionUnknown); !errors.Is(err, fault.Malformed) {
 		t.Fatalf("no protection: %v", err)
 	}
-	if n := w.vault.pairs.Load(); n != 3 {
+	if n := w.hsm.importPairs.Load(); n != 3 {
 		t.Errorf("%d pairs of the token for 3 imports into it", n)
 	}
 }
 
-// TestImportECKeyIntoTheToken: the token cannot tell the public half, so the caller gives it, and it must fit.
-func TestImportECKeyIntoTheToken(t *testing.T) {
-	w := newWorld(t)
+// TestImportECKeyIntoHSM: the token cannot tell the public half, so the caller gives it, and it must fit.
+func TestImportECKeyIntoHSM(t *testing.T) {
+	w := newFixture(t)
 	ctx := t.Context()
 	der, public := newP256(t)
 	_, foreign := newP256(t)

@@ -12,7 +12,7 @@ import (
 
 // No new record can be named like an ID, which a command would resolve to a different record.
 func TestNamesCannotLookLikeIDs(t *testing.T) {
-	w, ctx := newWorld(t), t.Context()
+	w, ctx := newFixture(t), t.Context()
 	owner := w.owner().Subject.ID
 	user := people.UserSpec{Name: owner, Roles: []directory.Role{directory.Viewer}}
 	hold := &auditquery.HoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.now()}

@@ -18,22 +18,22 @@ import (
 func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Part) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rights.KeyUsage)
 	r.Context = name
-	list, err := e.oldUses(c, name, part)
+	list, err := e.listOldVersionsInUse(c, name, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	return list, nil
 }
 
-func (e *Engine) oldUses(c *usecase.Call, name string, part usecase.Part) (usecase.List[VersionInfo], error) {
+func (e *Engine) listOldVersionsInUse(c *usecase.Call, name string, part usecase.Part) (usecase.List[VersionInfo], error) {
 	if _, err := e.base.AuthorizeUser(c, rights.KeyUsage); err != nil {
 		return nil, err
 	}
-	from, err := parseUsePlace(part.After)
+	from, err := parseUsageCursor(part.After)
 	if err != nil {
 		return nil, err
 	}
-	tenant := e.ledger.View().Tenant(c.Subject.Tenant)
+	tenant := e.store.View().Tenant(c.Subject.Tenant)
 	if name != "" {
 		if !directory.ValidContextName(name) {
 			return nil, errContextName
@@ -43,13 +43,13 @@ func (e *Engine) oldUses(c *usecase.Call, name string, part usecase.Part) (useca
 		}
 	}
 	return func(yield func(string, VersionInfo) bool) {
-		for at := range keysOf(tenant, name) {
+		for at := range keyCursors(tenant, name) {
 			if at.before(from) {
 				continue
 			}
 			for v := range e.oldVersionsInUse(tenant, at) {
 				at.number = v.Record.Number
-				if (at.isOf(from) && at.number >= from.number) || yield(at.String(), v) {
+				if (at.sameKey(from) && at.number >= from.number) || yield(at.String(), v) {
 					continue
 				}
 				return
@@ -59,7 +59,7 @@ func (e *Engine) oldUses(c *usecase.Call, name string, part usecase.Part) (useca
 }
 
 // oldVersionsInUse iterates over the replaced versions of one key that were used to process since.
-func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usePlace) iter.Seq[VersionInfo] {
+func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[VersionInfo] {
 	return func(yield func(VersionInfo) bool) {
 		var newer *keys.Version
 		for v := range tenant.VersionsBelow(at.context, at.object, 0) {
@@ -76,21 +76,21 @@ func (e *Engine) oldVersionsInUse(tenant usecase.TenantView, at usePlace) iter.S
 	}
 }
 
-// usePlace is a position in the list of KeyUsage: contexts first, then key objects.
-type usePlace struct {
+// usageCursor is a position in the list of KeyUsage: contexts first, then key objects.
+type usageCursor struct {
 	context, object string
 	number          uint32
 }
 
 // String is the cursor: "context/NAME/NUMBER" or "key/NAME/NUMBER".
-func (p usePlace) String() string {
+func (p usageCursor) String() string {
 	if p.object != "" {
 		return fmt.Sprintf("key/%s/%d", p.object, p.number)
 	}
 	return fmt.Sprintf("context/%s/%d", p.context, p.number)
 }
 
-func parseUsePlace(cursor string) (p usePlace, err error) {
+func parseUsageCursor(cursor string) (p usageCursor, err error) {
 	if cursor == "" {
 		return p, nil
 	}
@@ -103,15 +103,15 @@ func parseUsePlace(cursor string) (p usePlace, err error) {
 	case err != nil:
 		return p, usecase.ErrCursor
 	case parts[0] == "context":
-		return usePlace{context: parts[1], number: uint32(number)}, nil
+		return usageCursor{context: parts[1], number: uint32(number)}, nil
 	case parts[0] == "key":
-		return usePlace{object: parts[1], number: uint32(number)}, nil
+		return usageCursor{object: parts[1], number: uint32(number)}, nil
 	}
 	return p, usecase.ErrCursor
 }
 
 // before reports whether the key of p stands before that of q.
-func (p usePlace) before(q usePlace) bool {
+func (p usageCursor) before(q usageCursor) bool {
 	if (p.object == "") != (q.object == "") {
 		return p.object == ""
 	}
@@ -121,21 +121,21 @@ func (p usePlace) before(q usePlace) bool {
 	return p.context < q.context
 }
 
-// isOf reports whether both are versions of one key.
-func (p usePlace) isOf(q usePlace) bool {
+// sameKey reports whether both are versions of one key.
+func (p usageCursor) sameKey(q usageCursor) bool {
 	return p.object == q.object && (p.object != "" || p.context == q.context)
 }
 
-// keysOf iterates over the keys of a context, or of all contexts when the name is empty.
-func keysOf(tenant usecase.TenantView, name string) iter.Seq[usePlace] {
-	return func(yield func(usePlace) bool) {
+// keyCursors iterates over the keys of a context, or of all contexts when the name is empty.
+func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
+	return func(yield func(usageCursor) bool) {
 		for c := range tenant.ContextsIn(usecase.Part{Prefix: name}) {
-			if (name == "" || c.Name == name) && !yield(usePlace{context: c.Name}) {
+			if (name == "" || c.Name == name) && !yield(usageCursor{context: c.Name}) {
 				return
 			}
 		}
 		for o := range tenant.ObjectsIn(usecase.Part{}) {
-			if (name == "" || o.Context == name) && !yield(usePlace{context: o.Context, object: o.Name}) {
+			if (name == "" || o.Context == name) && !yield(usageCursor{context: o.Context, object: o.Name}) {
 				return
 			}
 		}

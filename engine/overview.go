@@ -30,7 +30,7 @@ func (e *Engine) Waiting(ctx context.Context, c *usecase.Call) ([]Waiting, error
 	err := e.base.AuthorizeKeyless(ctx, c, rights.ReadOverview)
 	var list []Waiting
 	if err == nil {
-		list = waitingFor(c.Subject, e.ledger.View(), e.now().UnixMilli())
+		list = pendingDecisions(c.Subject, e.store.View(), e.now().UnixMilli())
 	}
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (e *Engine) Waiting(ctx context.Context, c *usecase.Call) ([]Waiting, error
 	return list, nil
 }
 
-func waitingFor(s *rights.Subject, view usecase.View, now int64) (list []Waiting) {
+func pendingDecisions(s *rights.Subject, view usecase.View, now int64) (list []Waiting) {
 	tenant := view.Tenant(s.Tenant)
 	user := tenant.User(s.ID)
 	if user == nil { // an application decides nothing

@@ -28,12 +28,12 @@ func passkeyOf(credential string) directory.Passkey {
 	return directory.Passkey{Name: "phone", Credential: []byte(credential), PublicKey: []byte("key of " + credential), Algorithm: algs.ECDSAP256}
 }
 
-func addPasskey(w *world, c *usecase.Call, k directory.Passkey) (*directory.Passkey, error) {
+func addPasskey(w *fixture, c *usecase.Call, k directory.Passkey) (*directory.Passkey, error) {
 	return w.engine.AddPasskey(w.t.Context(), c, k.Name, func() (directory.Passkey, error) { return k, nil })
 }
 
 // addPasskey adds a passkey in the call's session.
-func (w *world) addPasskey(c *usecase.Call, credential string) *directory.Passkey {
+func (w *fixture) addPasskey(c *usecase.Call, credential string) *directory.Passkey {
 	w.t.Helper()
 	k, err := addPasskey(w, callOf(c.Subject), passkeyOf(credential))
 	if err != nil {
@@ -45,7 +45,7 @@ func (w *world) addPasskey(c *usecase.Call, credential string) *directory.Passke
 // proofOf is a good answer of an authenticator to a new challenge.
 func proofOf(user *directory.User, credential string, counter uint32) *people.PasskeyProof {
 	return &people.PasskeyProof{
-		User: user.ID, Credential: []byte(credential), Challenge: hashOf(),
+		User: user.ID, Credential: []byte(credential), Challenge: randomHash(),
 		Verify: func(k *directory.Passkey) (uint32, error) {
 			if string(k.PublicKey) != "key of "+credential {
 				return 0, fault.New(fault.Unauthenticated, "test", "the signature is wrong")
@@ -55,23 +55,23 @@ func proofOf(user *directory.User, credential string, counter uint32) *people.Pa
 	}
 }
 
-func (w *world) show(in *people.PasskeyProof) (people.SessionInfo, error) {
-	w.later(time.Second)
-	return w.engine.ShowPasskey(w.t.Context(), from("192.0.2.1"), in, hashOf())
+func (w *fixture) presentPasskey(in *people.PasskeyProof) (people.SessionInfo, error) {
+	w.skipAhead(time.Second)
+	return w.engine.ShowPasskey(w.t.Context(), callFrom("192.0.2.1"), in, randomHash())
 }
 
-// shown returns a call in a session that a passkey made.
-func (w *world) shown(u *directory.User, credential string) *usecase.Call {
+// passkeyCall returns a call in a session that a passkey made.
+func (w *fixture) passkeyCall(u *directory.User, credential string) *usecase.Call {
 	w.t.Helper()
-	info, err := w.show(proofOf(u, credential, 0))
+	info, err := w.presentPasskey(proofOf(u, credential, 0))
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return callOf(w.engine.SessionSubject(info.Record.Hash))
 }
 
-// program returns a call of a program that signs in by the approval of a session.
-func (w *world) program(by *usecase.Call) *usecase.Call {
+// deviceLoginCall returns a call of a program that signs in by the approval of a session.
+func (w *fixture) deviceLoginCall(by *usecase.Call) *usecase.Call {
 	w.t.Helper()
 	d, code := w.newDevice()
 	if _, err := w.engine.DecideDevice(w.t.Context(), callOf(by.Subject), d.UserCode, true); err != nil {
@@ -86,11 +86,11 @@ func (w *world) program(by *usecase.Call) *usecase.Call {
 
 // TestBeginPasskey: a stolen session is not enough to make one.
 func TestBeginPasskey(t *testing.T) {
-	w := newWorld(t, withPasskeys)
+	w := newFixture(t, withPasskeys)
 	u := w.account(w.tenant, "alice", directory.Developer)
 	c := w.signedIn(u)
 	begin := func(c *usecase.Call, pass string) error {
-		w.later(5 * time.Second)
+		w.skipAhead(5 * time.Second)
 		_, err := w.engine.BeginPasskey(t.Context(), callOf(c.Subject), []byte(pass))
 		return err
 	}
@@ -104,7 +104,7 @@ func TestBeginPasskey(t *testing.T) {
 		t.Error(err)
 	}
 	w.addPasskey(c, "phone")
-	strong := w.shown(u, "phone")
+	strong := w.passkeyCall(u, "phone")
 	if err := begin(strong, ""); err != nil {
 		t.Errorf("a moment after signing in with a passkey: %v", err)
 	}
@@ -112,13 +112,13 @@ func TestBeginPasskey(t *testing.T) {
 	if err := begin(bare, ""); err != nil {
 		t.Errorf("a moment after signing in at a provider: %v", err)
 	}
-	w.later(10 * time.Minute)
-	for name, c := range map[string]*usecase.Call{"long after it": strong, "in a program that was approved long after it": w.program(strong)} {
+	w.skipAhead(10 * time.Minute)
+	for name, c := range map[string]*usecase.Call{"long after it": strong, "in a program that was approved long after it": w.deviceLoginCall(strong)} {
 		if err := begin(c, ""); fault.Of(err) != fault.Malformed {
 			t.Errorf("signed in with a passkey, %s: %v", name, err)
 		}
 	}
-	for name, c := range map[string]*usecase.Call{"long after it": bare, "in a program that was approved long after it": w.program(bare)} {
+	for name, c := range map[string]*usecase.Call{"long after it": bare, "in a program that was approved long after it": w.deviceLoginCall(bare)} {
 		if err := begin(c, ""); !errors.Is(err, fault.Forbidden) {
 			t.Errorf("signed in at a provider, %s: %v", name, err)
 		}
@@ -127,8 +127,8 @@ func TestBeginPasskey(t *testing.T) {
 
 // TestAddPasskeyRefuses what no passkey can be.
 func TestAddPasskeyRefuses(t *testing.T) {
-	w := newWorld(t, withPasskeys, func(c *engine.Config) { c.FIPS = algs.Enabled })
-	c := w.as(directory.Developer)
+	w := newFixture(t, withPasskeys, func(c *engine.Config) { c.FIPS = algs.Enabled })
+	c := w.callAs(directory.Developer)
 	w.addPasskey(c, "first")
 	for name, tt := range map[string]struct {
 		edit func(*directory.Passkey)
@@ -173,19 +173,19 @@ func TestAddPasskeyRefuses(t *testing.T) {
 
 // TestShowPasskey: whatever does not hold, the person gets one answer, and the auditor the cause.
 func TestShowPasskey(t *testing.T) {
-	w := newWorld(t, withPasskeys)
+	w := newFixture(t, withPasskeys)
 	alice, bob := w.account(w.tenant, "alice", directory.Developer), w.account(w.tenant, "bob", directory.Developer)
 	w.addPasskey(w.signedIn(alice), "hers")
 	w.addPasskey(w.signedIn(bob), "his")
 	used := proofOf(alice, "hers", 5)
-	info, err := w.show(used)
+	info, err := w.presentPasskey(used)
 	if err != nil || info.User.ID != alice.ID || info.Record.Provider != "passkey" || info.Record.Passkey == "" {
 		t.Fatalf("%+v, %v", info, err)
 	}
 	want := ""
 	refused := func(name, cause string, in *people.PasskeyProof) {
 		t.Helper()
-		_, err := w.show(in)
+		_, err := w.presentPasskey(in)
 		var e *fault.Error
 		if !errors.As(err, &e) || e.Kind != fault.Unauthenticated {
 			t.Errorf("%s: %v", name, err)
@@ -216,14 +216,14 @@ func TestShowPasskey(t *testing.T) {
 		return 0, fault.Wrap(fault.Unauthenticated, "test", "the signature is wrong", fault.Cause("proof"))
 	}
 	refused("a wrong signature", "proof", wrong)
-	if _, err := w.show(proofOf(bob, "his", 1)); err != nil {
+	if _, err := w.presentPasskey(proofOf(bob, "his", 1)); err != nil {
 		t.Errorf("what was refused is remembered: %v", err)
 	}
 }
 
 // TestPasskeyIsRequired goes the way of a tenant that begins to require them, and of everybody who is asked.
 func TestPasskeyIsRequired(t *testing.T) {
-	w := newWorld(t, withPasskeys)
+	w := newFixture(t, withPasskeys)
 	ctx := t.Context()
 	boss, alice := w.account(w.tenant, "boss", directory.Owner), w.account(w.tenant, "alice", directory.Admin)
 	weak := w.signedIn(boss)
@@ -235,7 +235,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Errorf("somebody requires what they have not tried: %v", err)
 	}
 	w.addPasskey(weak, "boss's")
-	strong := w.shown(boss, "boss's")
+	strong := w.passkeyCall(boss, "boss's")
 	hers, old := w.signedIn(alice), w.signedIn(boss)
 	users := func(c *usecase.Call) error {
 		_, err := w.engine.Users(ctx, callOf(c.Subject), usecase.Part{})
@@ -274,7 +274,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	}
 
 	// The first passkey ends it, also for the session that adds it.
-	if self, err := w.engine.WhoAmI(ctx, callOf(hers.Subject)); err != nil || self.Needs != usecase.AddPasskey {
+	if self, err := w.engine.WhoAmI(ctx, callOf(hers.Subject)); err != nil || self.Needs != usecase.PasskeyEnrollNeeded {
 		t.Errorf("%s, %v", self.Needs, err)
 	}
 	w.addPasskey(hers, "alice's")
@@ -287,7 +287,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	if _, err := w.engine.DecideDevice(ctx, callOf(old.Subject), d.UserCode, true); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("a session without a passkey approves a program: %v", err)
 	}
-	line := w.program(hers)
+	line := w.deviceLoginCall(hers)
 	if err := users(line); err != nil {
 		t.Errorf("the command line: %v", err)
 	}
@@ -310,7 +310,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	}
 
 	// A node without a name takes no passkeys and asks for none: this is the way out when nobody's works.
-	e, err := engine.New(engine.Config{Vault: w.vault, Ledger: w.ledger, Audit: w.audit, Now: w.now})
+	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: w.store, Audit: w.audit, Now: w.now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -318,7 +318,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	if _, err := e.Users(ctx, callOf(old.Subject), usecase.Part{}); err != nil {
 		t.Errorf("on a node without passkeys: %v", err)
 	}
-	if _, err := e.ShowPasskey(ctx, from("192.0.2.1"), proofOf(alice, "alice's next", 0), hashOf()); !errors.Is(err, people.ErrNoPasskeys) {
+	if _, err := e.ShowPasskey(ctx, callFrom("192.0.2.1"), proofOf(alice, "alice's next", 0), randomHash()); !errors.Is(err, people.ErrNoPasskeys) {
 		t.Errorf("a sign-in there: %v", err)
 	}
 	none := w.settings(func(s *directory.Settings) { s.PasskeyRoles = []directory.Role{} })
@@ -332,7 +332,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 
 // TestConfirmPasskey replaces a session by a better one.
 func TestConfirmPasskey(t *testing.T) {
-	w := newWorld(t, withPasskeys)
+	w := newFixture(t, withPasskeys)
 	u := w.account(w.tenant, "alice", directory.Owner)
 	c := w.signedIn(u)
 	if _, err := w.engine.BeginShowPasskey(t.Context(), callOf(c.Subject)); !errors.Is(err, fault.Conflict) {
@@ -342,7 +342,7 @@ func TestConfirmPasskey(t *testing.T) {
 	if asked, err := w.engine.BeginShowPasskey(t.Context(), callOf(c.Subject)); err != nil || asked == nil || asked.ID != u.ID {
 		t.Errorf("%+v, %v", asked, err)
 	}
-	if asked, err := w.engine.BeginShowPasskey(t.Context(), from("192.0.2.1")); err != nil || asked != nil {
+	if asked, err := w.engine.BeginShowPasskey(t.Context(), callFrom("192.0.2.1")); err != nil || asked != nil {
 		t.Errorf("a stranger: %+v, %v", asked, err)
 	}
 	asks := 0
@@ -351,48 +351,48 @@ func TestConfirmPasskey(t *testing.T) {
 			t.Fatalf("after %d times: %v", asks, err)
 		}
 	}
-	w.later(time.Minute)
+	w.skipAhead(time.Minute)
 	in := proofOf(u, "hers", 0)
 	in.Only = u.ID
-	info, err := w.engine.ShowPasskey(t.Context(), callOf(c.Subject), in, hashOf())
+	info, err := w.engine.ShowPasskey(t.Context(), callOf(c.Subject), in, randomHash())
 	if err != nil || info.Record.Passkey != k.ID || w.engine.SessionSubject(c.Subject.Session) != nil {
 		t.Fatalf("%+v, %v, the old session is %v", info, err, w.engine.SessionSubject(c.Subject.Session))
 	}
 
 	// Removing it leaves the session that does so, as one without a passkey.
-	now, other := callOf(w.engine.SessionSubject(info.Record.Hash)), w.shown(u, "hers")
+	now, other := callOf(w.engine.SessionSubject(info.Record.Hash)), w.passkeyCall(u, "hers")
 	if err := w.engine.RemovePasskey(t.Context(), callOf(now.Subject), "passkey_0"); !errors.Is(err, fault.NotFound) {
 		t.Errorf("an unknown one: %v", err)
 	}
 	if err := w.engine.RemovePasskey(t.Context(), callOf(now.Subject), k.ID); err != nil {
 		t.Fatal(err)
 	}
-	left, err := whole(w.engine.Passkeys)(t.Context(), callOf(now.Subject))
-	if err != nil || len(left) != 0 || w.ledger.View().Session(now.Subject.Session).Passkey != "" || w.engine.SessionSubject(other.Subject.Session) != nil {
+	left, err := listAll(w.engine.Passkeys)(t.Context(), callOf(now.Subject))
+	if err != nil || len(left) != 0 || w.store.View().Session(now.Subject.Session).Passkey != "" || w.engine.SessionSubject(other.Subject.Session) != nil {
 		t.Errorf("%v are left, %v", left, err)
 	}
 }
 
 // TestPasskeyAfterAProvider: a passkey does not stand in for the identity provider, where somebody may have been removed.
 func TestPasskeyAfterAProvider(t *testing.T) {
-	w := newWorld(t, withPasskeys)
+	w := newFixture(t, withPasskeys)
 	u := directory.User{
 		ID: "user_00000000000000aa", Tenant: w.tenant, Name: "alice", Roles: []directory.Role{directory.Admin}, Status: directory.Enabled, CreatedAt: 1,
 		Issuer: "https://login.example.org", Subject: "s-1",
 	}
-	if _, err := w.ledger.Node.Propose(t.Context(), command.CreateUser{User: u}); err != nil {
+	if _, err := w.store.Node.Propose(t.Context(), command.CreateUser{User: u}); err != nil {
 		t.Fatal(err)
 	}
 	c := w.signedIn(&u)
 	w.addPasskey(c, "hers")
-	if _, err := w.show(proofOf(&u, "hers", 0)); !errors.Is(err, fault.Forbidden) || !strings.Contains(err.Error(), "identity provider") {
+	if _, err := w.presentPasskey(proofOf(&u, "hers", 0)); !errors.Is(err, fault.Forbidden) || !strings.Contains(err.Error(), "identity provider") {
 		t.Errorf("alone: %v", err)
 	}
-	w.later(time.Hour)
-	before := w.ledger.View().Session(c.Subject.Session).ExpiresAt
+	w.skipAhead(time.Hour)
+	before := w.store.View().Session(c.Subject.Session).ExpiresAt
 	in := proofOf(&u, "hers", 0)
 	in.Only = u.ID
-	info, err := w.engine.ShowPasskey(t.Context(), callOf(c.Subject), in, hashOf())
+	info, err := w.engine.ShowPasskey(t.Context(), callOf(c.Subject), in, randomHash())
 	if err != nil || info.Record.ExpiresAt != before {
 		t.Errorf("after the provider: %+v, %v, and the session there ends at %d", info.Record, err, before)
 	}
@@ -400,7 +400,7 @@ func TestPasskeyAfterAProvider(t *testing.T) {
 
 // TestSessionsWithoutAPasskey lists the actions that such a session has: each of them must lead nowhere but to a passkey, or out.
 func TestSessionsWithoutAPasskey(t *testing.T) {
-	w := newWorld(t, withPasskeys)
+	w := newFixture(t, withPasskeys)
 	boss := w.account(w.tenant, "boss", directory.Owner)
 	first := w.signedIn(boss)
 	w.addPasskey(first, "boss's")

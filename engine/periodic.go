@@ -19,21 +19,21 @@ import (
 )
 
 const (
-	// maxDuties bounds the acts of one round; the next round does the rest.
-	maxDuties = 100
-	// dutyPause is the pause after a failed act, so that it neither fills the audit log nor delays others.
-	dutyPause = 10 * time.Minute
-	dayMillis = int64(24 * time.Hour / time.Millisecond)
+	// maxTasksPerRound bounds the tasks of one round; the next round does the rest.
+	maxTasksPerRound = 100
+	// taskRetryDelay is the pause after a failed task, so that it neither fills the audit log nor delays others.
+	taskRetryDelay = 10 * time.Minute
+	dayMillis      = int64(24 * time.Hour / time.Millisecond)
 )
 
-// duties remembers which acts are paused.
-type duties struct {
-	round sync.Mutex // held during one
-	rest  map[string]time.Time
-	// dropped are the numbers of destroyed master keys that this node's token has no object of any more.
-	dropped map[uint32]bool
-	// unsealed is the last stored key that could not be sealed anew: the next round begins after it.
-	unsealed storedKey
+// taskState is what periodic tasks remember between rounds.
+type taskState struct {
+	mu      sync.Mutex // held during one
+	retryAt map[string]time.Time
+	// droppedLegacy are the numbers of destroyed master keys that this node's token has no object of any more.
+	droppedLegacy map[uint32]bool
+	// lastResealFailure is the last stored key that could not be sealed anew: the next round begins after it.
+	lastResealFailure storedKeyID
 }
 
 // RunDuties does one round of what happens by itself: it rotates contexts and keys that are old enough or were used enough,
@@ -43,79 +43,79 @@ type duties struct {
 // Each act names what it found (the version it replaces, the time that has come), and the ledger refuses it when somebody else
 // was first: two nodes that take themselves for the leader do nothing twice. An act that fails does not stop the others.
 func (e *Engine) RunDuties(ctx context.Context) error {
-	e.duties.round.Lock()
-	defer e.duties.round.Unlock()
-	e.tick()
+	e.tasks.mu.Lock()
+	defer e.tasks.mu.Unlock()
+	e.updateCoarseNow()
 	var errs []error
-	now, leads := e.now(), e.ledger.Leads()
+	now, leads := e.now(), e.store.Leads()
 	if leads {
-		r := &round{engine: e, now: now, clock: e.base.Clock(), left: maxDuties}
-		r.wake()
-		for _, t := range e.ledger.View().Tenants() {
+		r := &taskRound{engine: e, now: now, clock: e.base.Clock(), remaining: maxTasksPerRound}
+		r.pruneRetries()
+		for _, t := range e.store.View().Tenants() {
 			r.destroyDue(ctx, t.ID)
 			if t.DeleteAt == 0 {
 				r.rotateDue(ctx, t)
 			}
 		}
-		r.do("seal stored keys under the active master key", func() error { return e.resealDue(ctx) })
+		r.run("seal stored keys under the active master key", func() error { return e.resealDue(ctx) })
 		errs = append(r.errs, e.PurgeTenants(ctx))
-		e.sweep()
+		e.sweepKeyCaches()
 	}
 	e.BackupDuties(now, leads)
-	if err := e.ledger.Compact(ctx); err != nil {
+	if err := e.store.Compact(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("remove destroyed keys from the disk: %w", err))
 	}
 	return errors.Join(append(errs, e.dropLegacyObjects(ctx))...)
 }
 
-// round is one round of duties.
-type round struct {
-	engine *Engine
-	now    time.Time
-	clock  clock.Reading
-	left   int // acts
-	errs   []error
+// taskRound is one round of periodic tasks.
+type taskRound struct {
+	engine    *Engine
+	now       time.Time
+	clock     clock.Reading
+	remaining int // tasks
+	errs      []error
 }
 
-// wake forgets acts whose pause is long over: some will never be tried again.
-func (r *round) wake() {
-	rest := r.engine.duties.rest
+// pruneRetries forgets tasks whose pause is long over: some will never be tried again.
+func (r *taskRound) pruneRetries() {
+	rest := r.engine.tasks.retryAt
 	for what, until := range rest {
-		if r.now.Sub(until).Abs() > dutyPause {
+		if r.now.Sub(until).Abs() > taskRetryDelay {
 			delete(rest, what)
 		}
 	}
 }
 
-// do runs one act. A conflict with another node's act is not an error.
-func (r *round) do(what string, act func() error) {
-	rest := r.engine.duties.rest
-	if r.left == 0 || r.now.Before(rest[what]) {
+// run runs one task. A conflict with another node's task is not an error.
+func (r *taskRound) run(what string, act func() error) {
+	rest := r.engine.tasks.retryAt
+	if r.remaining == 0 || r.now.Before(rest[what]) {
 		return
 	}
-	r.left--
+	r.remaining--
 	switch err := act(); fault.Of(err) {
 	case fault.Unknown, fault.Conflict, fault.NotFound:
 		delete(rest, what)
 	case fault.NotLeader:
-		r.left = 0 // the rest is for the node that leads by now
+		r.remaining = 0 // the rest is for the node that leads by now
 	default:
-		rest[what] = r.now.Add(dutyPause)
+		rest[what] = r.now.Add(taskRetryDelay)
 		r.errs = append(r.errs, fmt.Errorf("%s: %w", what, err))
 	}
 }
 
 // destroyDue destroys the versions and imported master keys of a tenant whose waiting period is over.
-func (r *round) destroyDue(ctx context.Context, tenant string) {
+func (r *taskRound) destroyDue(ctx context.Context, tenant string) {
 	e, now := r.engine, r.clock.Earliest().UnixMilli()
-	for _, v := range e.ledger.View().Tenant(tenant).Versions() {
+	for _, v := range e.store.View().Tenant(tenant).Versions() {
 		if v.DestroyAt != 0 && v.DestroyAt <= now {
-			r.do("destroy "+v.ID, func() error { return e.shred(ctx, v, now) })
+			r.run("destroy "+v.ID, func() error { return e.shred(ctx, v, now) })
 		}
 	}
-	for _, m := range e.ledger.View().Tenant(tenant).LegacyMasters() {
+	for _, m := range e.store.View().Tenant(tenant).LegacyMasters() {
 		if m.DestroyAt != 0 && m.DestroyAt <= now {
-			r.do("destroy "+legacyLabel(m.Number), func() error { return e.shredLegacy(ctx, m, now) })
+			r.run("destroy "+legacyLabel(m.Number), func() error { return e.shredLegacy(ctx, m, now) })
 		}
 	}
 }
@@ -128,46 +128,46 @@ func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
 	err := e.base.Change(ctx, c, &rec, rights.ShredVersion, func() (command.Command, error) {
 		return command.DestroyVersion{Tenant: v.Tenant, Key: v.ID, At: now}, nil
 	})
-	e.forget(v.ID)
+	e.evictKey(v.ID)
 	return err
 }
 
 // rotateDue rotates the contexts and keys of a tenant that are due. Disabled ones are rotated only with their master
 // key, so that they are safe when they are enabled again. A suspended version is rotated only after it is resumed,
 // because a new version would end the suspension.
-func (r *round) rotateDue(ctx context.Context, t *directory.Tenant) {
+func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	e, tenantID := r.engine, t.ID
-	tenant := e.ledger.View().Tenant(tenantID)
+	tenant := e.store.View().Tenant(tenantID)
 	enabled := map[string]bool{}
-	replaced := replacedMasterKeys(e.ledger.View(), tenantID, r.now.UnixMilli())
+	replaced := replacedMasterKeys(e.store.View(), tenantID, r.now.UnixMilli())
 	for _, c := range tenant.Contexts() {
 		enabled[c.Name] = t.Status == directory.Enabled && c.Status == directory.Enabled
 		active := tenant.Version(c.ActiveKey)
-		due := enabled[c.Name] && (r.old(active, c.RotationDays) || e.worn(tenant, active, c.RotateAfter))
+		due := enabled[c.Name] && (r.dueByAge(active, c.RotationDays) || e.dueByCount(tenant, active, c.RotateAfter))
 		if !due && !replaced(active) {
 			continue
 		}
-		r.do("rotate the context "+c.Name+" of "+tenantID, func() error {
+		r.run("rotate the context "+c.Name+" of "+tenantID, func() error {
 			_, err := e.rotateContext(ctx, e.base.DutyCall(tenantID), c.Name, active.ID)
 			return err
 		})
 	}
 	for _, o := range tenant.Objects() {
 		active := tenant.Version(o.ActiveKey)
-		due := !o.Disabled && enabled[o.Context] && r.old(active, o.RotationDays)
+		due := !o.Disabled && enabled[o.Context] && r.dueByAge(active, o.RotationDays)
 		if !due && !replaced(active) {
 			continue
 		}
-		r.do("rotate the key "+o.Name+" of "+tenantID, func() error {
+		r.run("rotate the key "+o.Name+" of "+tenantID, func() error {
 			_, err := e.rotateKey(ctx, e.base.DutyCall(tenantID), o.Name, active.ID)
 			return err
 		})
 	}
 }
 
-// old reports whether a version has been active for so many days; 0 means never. A version dated in the future has an
+// dueByAge reports whether a version has been active for so many days; 0 means never. A version dated in the future has an
 // unknown age and counts as old.
-func (r *round) old(active *keys.Version, days uint16) bool {
+func (r *taskRound) dueByAge(active *keys.Version, days uint16) bool {
 	return days > 0 && active != nil && active.Allows(keys.Protect, false) &&
 		(r.now.UnixMilli()-active.CreatedAt >= int64(days)*dayMillis || r.clock.Future(time.UnixMilli(active.CreatedAt)))
 }
@@ -210,8 +210,8 @@ func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) ui
 	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
 }
 
-// worn reports whether a version has protected about so many messages; 0 means never. The counts of other nodes lag behind.
-func (e *Engine) worn(tenant usecase.TenantView, active *keys.Version, after uint64) bool {
+// dueByCount reports whether a version has protected about so many messages; 0 means never. The counts of other nodes lag behind.
+func (e *Engine) dueByCount(tenant usecase.TenantView, active *keys.Version, after uint64) bool {
 	if after == 0 || active == nil || !active.Allows(keys.Protect, false) {
 		return false
 	}

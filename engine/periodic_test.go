@@ -22,31 +22,31 @@ import (
 
 const day = 24 * time.Hour
 
-// edit changes a context as an administrator's change would.
-func (w *world) edit(context string, change func(*directory.Context)) {
+// editContext changes a context as an administrator's change would.
+func (w *fixture) editContext(context string, change func(*directory.Context)) {
 	w.t.Helper()
-	next := *w.ledger.View().Tenant(w.tenant).Context(context)
+	next := *w.store.View().Tenant(w.tenant).Context(context)
 	change(&next)
 	next.Revision++
 	w.propose(command.ChangeContext{Context: next})
 }
 
-func (w *world) duties() error { return w.engine.RunDuties(w.t.Context()) }
+func (w *fixture) runTasks() error { return w.engine.RunDuties(w.t.Context()) }
 
-func (w *world) mustDo() {
+func (w *fixture) mustRunTasks() {
 	w.t.Helper()
-	if err := w.duties(); err != nil {
+	if err := w.runTasks(); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
 // TestRotationByAge rotates what is old enough and nothing else.
 func TestRotationByAge(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "disabled"})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "suspended"})
 	for _, c := range []string{"user-pii", "disabled", "suspended"} {
-		w.edit(c, func(r *directory.Context) { r.RotationDays = 30 })
+		w.editContext(c, func(r *directory.Context) { r.RotationDays = 30 })
 	}
 	w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "disabled", Status: directory.Disabled})
 	if _, err := w.engine.SuspendVersion(t.Context(), w.owner(), w.activeKey("suspended"), "stop"); err != nil {
@@ -63,7 +63,7 @@ func TestRotationByAge(t *testing.T) {
 		t.Fatal(err)
 	}
 	versions := func() (list []uint32) {
-		tenant := w.ledger.View().Tenant(w.tenant)
+		tenant := w.store.View().Tenant(w.tenant)
 		for _, c := range []string{"user-pii", "payment-data", "disabled", "suspended"} {
 			list = append(list, tenant.Context(c).Versions)
 		}
@@ -83,7 +83,7 @@ func TestRotationByAge(t *testing.T) {
 	} {
 		w.clock.Store(int64(c.at))
 		for range 2 {
-			w.mustDo()
+			w.mustRunTasks()
 			if got := [7]uint32(versions()); got != c.want {
 				t.Errorf("after %v: versions %v, want %v", c.at, got, c.want)
 			}
@@ -97,30 +97,30 @@ func TestRotationByAge(t *testing.T) {
 
 // TestRotationByCount counts what this node has not told yet, and what others have.
 func TestRotationByCount(t *testing.T) {
-	w := newWorld(t)
-	w.edit("user-pii", func(r *directory.Context) { r.RotateAfter = 10 })
+	w := newFixture(t)
+	w.editContext("user-pii", func(r *directory.Context) { r.RotateAfter = 10 })
 	w.propose(command.MergeUsage{Usage: []keys.Usage{{Key: w.activeKey("user-pii"), Tenant: w.tenant, Protected: 6, Processed: 100}}})
 	for range 3 {
 		w.mustEncrypt("user-pii", "x", "")
 	}
-	w.mustDo()
-	if n := w.ledger.View().Tenant(w.tenant).Context("user-pii").Versions; n != 1 {
+	w.mustRunTasks()
+	if n := w.store.View().Tenant(w.tenant).Context("user-pii").Versions; n != 1 {
 		t.Errorf("%d versions after 9 messages", n)
 	}
 	w.mustEncrypt("user-pii", "x", "")
 	for range 2 {
-		w.mustDo()
-		if n := w.ledger.View().Tenant(w.tenant).Context("user-pii").Versions; n != 2 {
+		w.mustRunTasks()
+		if n := w.store.View().Tenant(w.tenant).Context("user-pii").Versions; n != 2 {
 			t.Errorf("%d versions after 10 messages", n)
 		}
 	}
 }
 
-// second returns another engine over the same ledger, as another node that takes itself for the leader would have it.
-func (w *world) second() *engine.Engine {
+// secondEngine returns another engine over the same ledger, as another node that takes itself for the leader would have it.
+func (w *fixture) secondEngine() *engine.Engine {
 	w.t.Helper()
 	e, err := engine.New(engine.Config{
-		Vault: w.vault, Ledger: w.ledger, Audit: w.audit, DestroyMinimum: -1,
+		Vault: w.hsm, Ledger: w.store, Audit: w.audit, DestroyMinimum: -1,
 		Now: func() time.Time { return time.Now().Add(time.Duration(w.clock.Load())) },
 	})
 	if err != nil {
@@ -132,9 +132,9 @@ func (w *world) second() *engine.Engine {
 
 // TestTwoLeaders both want the same acts before either is applied: each is done once.
 func TestTwoLeaders(t *testing.T) {
-	w := newWorld(t, noWait)
-	other := w.second()
-	w.edit("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
+	w := newFixture(t, noWait)
+	other := w.secondEngine()
+	w.editContext("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
 	key := w.newKey(algs.Ed25519, keys.Host)
 	if err := w.engine.SetKeyRotation(t.Context(), w.owner(), key, 1); err != nil {
 		t.Fatal(err)
@@ -150,7 +150,7 @@ func TestTwoLeaders(t *testing.T) {
 	var mu sync.Mutex
 	waiting := map[reflect.Type]chan struct{}{}
 	var done, refused atomic.Int64
-	w.ledger.onPropose = func(c command.Command) error {
+	w.store.onPropose = func(c command.Command) error {
 		mu.Lock()
 		partner, here := waiting[reflect.TypeOf(c)]
 		if here {
@@ -180,8 +180,8 @@ func TestTwoLeaders(t *testing.T) {
 		})
 	}
 	both.Wait()
-	w.ledger.onPropose, w.audit.onAppend = nil, nil
-	tenant := w.ledger.View().Tenant(w.tenant)
+	w.store.onPropose, w.audit.onAppend = nil, nil
+	tenant := w.store.View().Tenant(w.tenant)
 	if tenant.Context("user-pii").Versions != 2 || tenant.Object(key).Versions != 2 || w.version(old).State != keys.Destroyed {
 		t.Errorf("versions %d and %d, state %s", tenant.Context("user-pii").Versions, tenant.Object(key).Versions, w.version(old).State)
 	}
@@ -192,90 +192,90 @@ func TestTwoLeaders(t *testing.T) {
 
 // TestRotationOfAnotherVersion: what somebody rotates after a round has looked at it is not rotated again.
 func TestRotationOfAnotherVersion(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, c := range []string{"payment-data", "user-pii"} {
-		w.edit(c, func(r *directory.Context) { r.RotationDays = 1 })
+		w.editContext(c, func(r *directory.Context) { r.RotationDays = 1 })
 	}
 	w.clock.Store(int64(2 * day))
 	var done atomic.Bool
-	w.ledger.onPropose = func(command.Command) error { // of the first of the two
+	w.store.onPropose = func(command.Command) error { // of the first of the two
 		if !done.Swap(true) {
 			w.rotate("user-pii")
 		}
 		return nil
 	}
-	w.mustDo()
+	w.mustRunTasks()
 	for _, c := range []string{"payment-data", "user-pii"} {
-		if n := w.ledger.View().Tenant(w.tenant).Context(c).Versions; n != 2 {
+		if n := w.store.View().Tenant(w.tenant).Context(c).Versions; n != 2 {
 			t.Errorf("%s has %d versions", c, n)
 		}
 	}
 }
 
-// TestDutiesAreTheLeaders: no other node does them.
-func TestDutiesAreTheLeaders(t *testing.T) {
-	follower := &following{}
-	w := newWorld(t, func(c *engine.Config) {
+// TestOnlyLeaderRunsTasks: no other node does them.
+func TestOnlyLeaderRunsTasks(t *testing.T) {
+	follower := &followerStore{}
+	w := newFixture(t, func(c *engine.Config) {
 		follower.Ledger = c.Ledger
 		c.Ledger = follower
 	})
-	w.edit("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
+	w.editContext("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
 	w.clock.Store(int64(2 * day))
-	before := w.ledger.writes.Load()
-	w.mustDo()
-	if w.ledger.writes.Load() != before || follower.compacted != 1 {
-		t.Errorf("a follower made %d changes and looked %d times for what to remove", w.ledger.writes.Load()-before, follower.compacted)
+	before := w.store.writes.Load()
+	w.mustRunTasks()
+	if w.store.writes.Load() != before || follower.compacted != 1 {
+		t.Errorf("a follower made %d changes and looked %d times for what to remove", w.store.writes.Load()-before, follower.compacted)
 	}
 }
 
-// following is a ledger of a node that does not lead.
-type following struct {
+// followerStore is a ledger of a node that does not lead.
+type followerStore struct {
 	usecase.Ledger
 	compacted int
 }
 
-func (*following) Leads() bool { return false }
+func (*followerStore) Leads() bool { return false }
 
-func (f *following) Compact(ctx context.Context) error {
+func (f *followerStore) Compact(ctx context.Context) error {
 	f.compacted++
 	return f.Ledger.Compact(ctx)
 }
 
-// TestFailedDutyRests and does not stop the others; it is tried again later.
-func TestFailedDutyRests(t *testing.T) {
-	w := newWorld(t)
+// TestFailedTaskBacksOff and does not stop the others; it is tried again later.
+func TestFailedTaskBacksOff(t *testing.T) {
+	w := newFixture(t)
 	for _, c := range []string{"user-pii", "payment-data"} {
-		w.edit(c, func(r *directory.Context) { r.RotationDays = 1 })
+		w.editContext(c, func(r *directory.Context) { r.RotationDays = 1 })
 	}
 	w.clock.Store(int64(2 * day))
 	tries := 0
 	broken := fault.New(fault.LedgerUnavailable, "test", "broken")
-	w.ledger.onPropose = func(c command.Command) error {
+	w.store.onPropose = func(c command.Command) error {
 		if r, ok := c.(command.RotateContext); ok && r.Version.Context == "payment-data" {
 			tries++
 			return broken
 		}
 		return nil
 	}
-	if err := w.duties(); !errors.Is(err, broken) {
+	if err := w.runTasks(); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
-	if n := w.ledger.View().Tenant(w.tenant).Context("user-pii").Versions; n != 2 {
+	if n := w.store.View().Tenant(w.tenant).Context("user-pii").Versions; n != 2 {
 		t.Error("one failure stopped the others")
 	}
-	w.mustDo()
+	w.mustRunTasks()
 	if tries != 1 {
 		t.Errorf("tried %d times at once", tries)
 	}
 	w.clock.Add(int64(11 * time.Minute))
-	if err := w.duties(); !errors.Is(err, broken) || tries != 2 {
+	if err := w.runTasks(); !errors.Is(err, broken) || tries != 2 {
 		t.Errorf("later: %v, %d tries", err, tries)
 	}
 }
 
 // TestRoundsAreBounded: what one round leaves is done by the next.
 func TestRoundsAreBounded(t *testing.T) {
-	w := newWorld(t, noWait)
+	w := newFixture(t, noWait)
 	const versions = 120
 	now := 0
 	for range versions {
@@ -286,7 +286,7 @@ func TestRoundsAreBounded(t *testing.T) {
 		}
 	}
 	left := func() (n int) {
-		for _, v := range w.ledger.View().Tenant(w.tenant).Versions() {
+		for _, v := range w.store.View().Tenant(w.tenant).Versions() {
 			if v.DestroyAt != 0 {
 				n++
 			}
@@ -294,7 +294,7 @@ func TestRoundsAreBounded(t *testing.T) {
 		return n
 	}
 	for _, want := range []int{20, 0} {
-		w.mustDo()
+		w.mustRunTasks()
 		if n := left(); n != want {
 			t.Errorf("%d are left, want %d", n, want)
 		}
@@ -303,7 +303,7 @@ func TestRoundsAreBounded(t *testing.T) {
 
 // TestDestructionIsRecordedAndTakesTheSalt from the state and the disk, at its time and not before.
 func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	id := w.activeKey("user-pii")
 	w.rotate("user-pii")
@@ -311,12 +311,12 @@ func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.clock.Store(int64(7*day - time.Minute))
-	w.mustDo()
+	w.mustRunTasks()
 	if w.version(id).State != keys.Deactivated {
 		t.Fatal("destroyed before its time")
 	}
 	w.clock.Store(int64(7*day + time.Minute))
-	w.mustDo()
+	w.mustRunTasks()
 	if v := w.version(id); v.State != keys.Destroyed || v.DestroyedAt == 0 || len(v.Salt) != 0 {
 		t.Errorf("the version is %+v", v)
 	}
@@ -331,19 +331,19 @@ func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 
 // TestPurge deletes the tenants that are due, even one whose versions wait.
 func TestPurge(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	other := w.newTenant("other")
 	w.newContext(other, engine.ContextSpec{Name: "theirs"})
 	wait := int64(30 * day / time.Millisecond)
 	w.propose(command.ScheduleTenantDeletion{Tenant: other, At: time.Now().UnixMilli(), Wait: wait})
 	w.clock.Store(int64(29 * day))
-	w.mustDo()
-	if w.ledger.View().Tenant(other).Record() == nil {
+	w.mustRunTasks()
+	if w.store.View().Tenant(other).Record() == nil {
 		t.Fatal("deleted before its time")
 	}
 	w.clock.Store(int64(31 * day))
-	w.mustDo()
-	if v := w.ledger.View(); v.Tenant(other).Record() != nil || len(v.Tenant(other).Versions()) != 0 || v.Tenant(w.tenant).Record() == nil {
+	w.mustRunTasks()
+	if v := w.store.View(); v.Tenant(other).Record() != nil || len(v.Tenant(other).Versions()) != 0 || v.Tenant(w.tenant).Record() == nil {
 		t.Error("the wrong tenants are there")
 	}
 	if r := w.audit.last.Load(); r.Action != string(rights.PurgeTenant) || r.Resource != other || r.Result != audit.Success {

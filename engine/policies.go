@@ -70,7 +70,7 @@ func (e *Engine) Policies(_ context.Context, c *usecase.Call, part usecase.Part)
 // Policy returns one policy of the subject's tenant.
 func (e *Engine) Policy(_ context.Context, c *usecase.Call, name string) (*directory.Policy, error) {
 	return usecase.Read(e.base, c, rights.ReadPolicy, name, func() (*directory.Policy, error) {
-		if found := e.ledger.View().Tenant(c.Subject.Tenant).Policy(name); found != nil {
+		if found := e.store.View().Tenant(c.Subject.Tenant).Policy(name); found != nil {
 			return found, nil
 		}
 		return nil, errNoPolicy
@@ -99,7 +99,7 @@ func (e *Engine) CreatePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicySpec) (PolicyInfo, error) {
 	var info PolicyInfo
 	err := e.base.ChangeResource(ctx, c, rights.ChangePolicy, spec.Name, func() (command.Command, error) {
-		before := e.ledger.View().Tenant(c.Subject.Tenant).Policy(spec.Name)
+		before := e.store.View().Tenant(c.Subject.Tenant).Policy(spec.Name)
 		if before == nil {
 			return nil, errNoPolicy
 		}
@@ -108,7 +108,7 @@ func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 			return nil, err
 		}
 		p.CreatedAt = before.CreatedAt
-		info = PolicyInfo{Record: p, Warnings: weaker(before, p)}
+		info = PolicyInfo{Record: p, Warnings: relaxationWarnings(before, p)}
 		return command.PutPolicy{Policy: *p}, nil
 	})
 	if err != nil {
@@ -117,8 +117,8 @@ func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 	return info, nil
 }
 
-// weaker lists where a policy is more lenient than before.
-func weaker(before, now *directory.Policy) []string {
+// relaxationWarnings lists where a policy is more lenient than before.
+func relaxationWarnings(before, now *directory.Policy) []string {
 	var list []string
 	if strictness(now.Enforcement) < strictness(before.Enforcement) {
 		list = append(list, "the policy is enforced less than before: "+now.Enforcement.String()+" instead of "+before.Enforcement.String())
@@ -132,7 +132,7 @@ func weaker(before, now *directory.Policy) []string {
 // DeletePolicy deletes a policy.
 func (e *Engine) DeletePolicy(ctx context.Context, c *usecase.Call, name string) error {
 	return e.base.ChangeResource(ctx, c, rights.DeletePolicy, name, func() (command.Command, error) {
-		if e.ledger.View().Tenant(c.Subject.Tenant).Policy(name) == nil {
+		if e.store.View().Tenant(c.Subject.Tenant).Policy(name) == nil {
 			return nil, errNoPolicy
 		}
 		return command.DeletePolicy{Tenant: c.Subject.Tenant, Name: name}, nil
@@ -168,10 +168,10 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 		return nil, err
 	}
 	// Streams return the message in a header.
-	if !isLine(spec.Message) {
+	if !isPrintableLine(spec.Message) {
 		return nil, fault.BadField("message", "is not one line of text")
 	}
-	tenant := e.ledger.View().Tenant(tenantID)
+	tenant := e.store.View().Tenant(tenantID)
 	for _, name := range spec.Contexts {
 		if !directory.ValidContextName(name) || tenant.Context(name) == nil {
 			return nil, fault.BadField("contexts", "lists a context that does not exist")
@@ -185,14 +185,14 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 	if err := p.Validate(); err != nil {
 		return nil, fault.New(fault.Malformed, "engine.policy", err.Error())
 	}
-	return p, e.fewDynamic(tenant, p)
+	return p, e.checkDynamicLimit(tenant, p)
 }
 
-// maxDynamic is how many policies of a tenant may ask for the size or the time: these are recomputed in each call, and cost
+// maxDynamicPolicies is how many policies of a tenant may ask for the size or the time: these are recomputed in each call, and cost
 // processor time that all tenants share.
-const maxDynamic = 16
+const maxDynamicPolicies = 16
 
-func (e *Engine) fewDynamic(tenant usecase.TenantView, p *directory.Policy) error {
+func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Policy) error {
 	dynamic := 0
 	for _, other := range append(tenant.Policies(), p) {
 		if other.Status != directory.Enabled || other != p && other.Name == p.Name {
@@ -202,7 +202,7 @@ func (e *Engine) fewDynamic(tenant usecase.TenantView, p *directory.Policy) erro
 			dynamic++
 		}
 	}
-	if dynamic > maxDynamic {
+	if dynamic > maxDynamicPolicies {
 		return fault.New(fault.Conflict, "engine.policy",
 			"the tenant has 16 policies that ask for data.size or now, which is as many as it can have: disable one, or join some")
 	}
@@ -228,7 +228,7 @@ func compileRule(text string) error {
 	return err
 }
 
-// isLine reports whether a text is one printable line.
-func isLine(s string) bool {
+// isPrintableLine reports whether a text is one printable line.
+func isPrintableLine(s string) bool {
 	return utf8.ValidString(s) && !slices.ContainsFunc([]rune(s), func(r rune) bool { return !unicode.IsPrint(r) })
 }

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// rule has an administrator make a policy, or replace it.
-func (w *world) rule(spec engine.PolicySpec) {
+// putPolicy has an administrator make a policy, or replace it.
+func (w *fixture) putPolicy(spec engine.PolicySpec) {
 	w.t.Helper()
 	if spec.Name == "" {
 		spec.Name = "p"
@@ -33,7 +33,7 @@ func (w *world) rule(spec engine.PolicySpec) {
 	}
 }
 
-func (w *world) dropRule(name string) {
+func (w *fixture) deletePolicy(name string) {
 	w.t.Helper()
 	if err := w.engine.DeletePolicy(w.t.Context(), w.userCall(w.tenant, directory.Admin), name); err != nil {
 		w.t.Fatal(err)
@@ -41,7 +41,7 @@ func (w *world) dropRule(name string) {
 }
 
 // keyUses are the use cases that policies decide on.
-func (w *world) keyUses() []useCase {
+func (w *fixture) keyUses() []useCase {
 	var list []useCase
 	for _, u := range w.useCases(w.t, subject(w.app)) {
 		if !u.free && u.name != "read a key" {
@@ -64,12 +64,12 @@ func (w *world) keyUses() []useCase {
 	}})
 }
 
-// broken is a rule without an answer: contexts here have no frameworks.
-const broken = "context.frameworks[7] == 'HIPAA'"
+// failingRule is a rule without an answer: contexts here have no frameworks.
+const failingRule = "context.frameworks[7] == 'HIPAA'"
 
 // TestPoliciesDecideEveryUseOfAKey meets each use of a key with a policy of each kind, in force before it and since its work.
 func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	uses := w.keyUses()
 	if len(uses) < 18 {
 		t.Fatalf("%d uses of keys", len(uses))
@@ -82,17 +82,17 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 		}{
 			"enforced":                 {directory.Policy{Expression: "false"}, fault.Forbidden, "p"},
 			"enforced by size":         {directory.Policy{Expression: "data.size > 1000000"}, fault.Forbidden, "p"},
-			"enforced, without answer": {directory.Policy{Expression: broken}, fault.Forbidden, "p"},
+			"enforced, without answer": {directory.Policy{Expression: failingRule}, fault.Forbidden, "p"},
 			"enforced, no rule here":   {directory.Policy{Expression: "from the future"}, fault.Forbidden, "p"},
 			"warned of":                {directory.Policy{Expression: "false", Enforcement: directory.EnforceWarn}, fault.Unknown, "p"},
-			"warned of, no answer":     {directory.Policy{Expression: broken, Enforcement: directory.EnforceWarn}, fault.Unknown, "p"},
+			"warned of, no answer":     {directory.Policy{Expression: failingRule, Enforcement: directory.EnforceWarn}, fault.Unknown, "p"},
 			"noted":                    {directory.Policy{Expression: "data.size < 0", Enforcement: directory.EnforceNone}, fault.Unknown, "p"},
 			"noted, no rule here":      {directory.Policy{Expression: "(", Enforcement: directory.EnforceNone}, fault.Unknown, "p"},
 			"met":                      {directory.Policy{Expression: "identity.name == 'demo' && context.name == 'user-pii'"}, fault.Unknown, ""},
 			"of another context":       {directory.Policy{Expression: "false", Contexts: []string{"legacy"}}, fault.Unknown, ""},
 			"disabled":                 {directory.Policy{Expression: "false", Status: directory.Disabled}, fault.Unknown, ""},
 		} {
-			for _, when := range []moment{early, late} {
+			for _, when := range []editTrigger{early, late} {
 				t.Run(u.name+"/"+name+"/"+string(when), func(t *testing.T) {
 					p := c.spec
 					p.Tenant, p.Name, p.Message = w.tenant, "p", "not so"
@@ -100,7 +100,7 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 						p.Status = directory.Enabled
 					}
 					change := edits{policies: func([]*directory.Policy) []*directory.Policy { return []*directory.Policy{&p} }}
-					l.shift(&change, when)
+					l.applyEdits(&change, when)
 					out, err := u.run()
 					l.restore()
 					r := w.audit.last.Load()
@@ -118,9 +118,9 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 
 // TestPolicyWarnings: what a policy warns of stands in the answer.
 func TestPolicyWarnings(t *testing.T) {
-	w := newWorld(t)
-	w.rule(engine.PolicySpec{Name: "fixed", Expression: "false", Message: "one", Enforcement: directory.EnforceWarn})
-	w.rule(engine.PolicySpec{Name: "sized", Expression: "data.size > 5", Enforcement: directory.EnforceWarn})
+	w := newFixture(t)
+	w.putPolicy(engine.PolicySpec{Name: "fixed", Expression: "false", Message: "one", Enforcement: directory.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Name: "sized", Expression: "data.size > 5", Enforcement: directory.EnforceWarn})
 	got := w.mustEncrypt("user-pii", "p", "")
 	if want := "policy fixed: one|policy sized"; strings.Join(got.Warnings, "|") != want {
 		t.Errorf("warnings %q", got.Warnings)
@@ -134,9 +134,9 @@ func TestPolicyWarnings(t *testing.T) {
 	}
 }
 
-// TestPolicyIsHot: a policy counts from the call after it was saved, in its own tenant only, until it is deleted.
-func TestPolicyIsHot(t *testing.T) {
-	w := newWorld(t)
+// TestPolicyAppliesImmediately: a policy counts from the call after it was saved, in its own tenant only, until it is deleted.
+func TestPolicyAppliesImmediately(t *testing.T) {
+	w := newFixture(t)
 	other := w.newTenant("second")
 	w.newContext(other, engine.ContextSpec{Name: "user-pii"})
 	neighbour := w.newApplication(other, "neighbour", "user-pii")
@@ -148,7 +148,7 @@ func TestPolicyIsHot(t *testing.T) {
 		if err := encrypt(w.app, "user-pii"); err != nil {
 			t.Fatal(err)
 		}
-		w.rule(engine.PolicySpec{Expression: "context.name != 'user-pii'"})
+		w.putPolicy(engine.PolicySpec{Expression: "context.name != 'user-pii'"})
 		if err := encrypt(w.app, "user-pii"); !errors.Is(err, fault.Forbidden) {
 			t.Errorf("after it was saved: %v", err)
 		}
@@ -158,22 +158,22 @@ func TestPolicyIsHot(t *testing.T) {
 		if err := encrypt(neighbour, "user-pii"); err != nil {
 			t.Errorf("in another tenant: %v", err)
 		}
-		w.rule(engine.PolicySpec{Expression: "context.name != 'user-pii'", Operations: []string{"process", "crypto.sign"}})
+		w.putPolicy(engine.PolicySpec{Expression: "context.name != 'user-pii'", Operations: []string{"process", "crypto.sign"}})
 		if err := encrypt(w.app, "user-pii"); err != nil {
 			t.Errorf("for other operations: %v", err)
 		}
-		w.rule(engine.PolicySpec{Expression: "operation != 'encrypt'", Operations: []string{"crypto.encrypt"}})
+		w.putPolicy(engine.PolicySpec{Expression: "operation != 'encrypt'", Operations: []string{"crypto.encrypt"}})
 		if err := encrypt(w.app, "user-pii"); !errors.Is(err, fault.Forbidden) {
 			t.Errorf("for this operation: %v", err)
 		}
-		w.dropRule("p")
+		w.deletePolicy("p")
 	}
 }
 
 // TestGrantsBetweenCalls: with policies in force a context that is granted and taken counts for the next call.
 func TestGrantsBetweenCalls(t *testing.T) {
-	w := newWorld(t)
-	w.rule(engine.PolicySpec{Expression: "identity.team == 'blue' || context.name != 'closed'"})
+	w := newFixture(t)
+	w.putPolicy(engine.PolicySpec{Expression: "identity.team == 'blue' || context.name != 'closed'"})
 	set := func(team string, contexts ...string) {
 		t.Helper()
 		var grants []directory.Grant
@@ -182,7 +182,7 @@ func TestGrantsBetweenCalls(t *testing.T) {
 		}
 		w.propose(command.ChangeApplication{
 			Tenant: w.tenant, Application: w.app.ID, Team: team, Grants: grants,
-			Before: w.ledger.Node.View().Application(w.app.ID).Grants,
+			Before: w.store.Node.View().Application(w.app.ID).Grants,
 		})
 	}
 	for i, step := range []struct {
@@ -205,11 +205,11 @@ func TestGrantsBetweenCalls(t *testing.T) {
 
 // TestPoliciesSeeSizes: each item of a batch and each stream is as large as it is, not as it was announced.
 func TestPoliciesSeeSizes(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	long := pattern(200_000)
 	frame := w.encryptStream("user-pii", long, "")
 	small, large := w.mustEncrypt("user-pii", "12345", "").Ciphertext, w.mustEncrypt("user-pii", strings.Repeat("x", 2000), "").Ciphertext
-	w.rule(engine.PolicySpec{Expression: "data.size <= 1000"})
+	w.putPolicy(engine.PolicySpec{Expression: "data.size <= 1000"})
 	if _, err := w.encrypt("user-pii", strings.Repeat("x", 1000), ""); err != nil {
 		t.Error(err)
 	}
@@ -239,7 +239,7 @@ func TestPoliciesSeeSizes(t *testing.T) {
 		var out bytes.Buffer
 		var info engine.StreamInfo
 		in := &engine.StreamRequest{Context: "user-pii", Length: length}
-		err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader(long), into(&out, &info))
+		err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader(long), beginInto(&out, &info))
 		if !errors.Is(err, fault.Forbidden) || length == 200_000 && out.Len() != 0 {
 			t.Errorf("a stream announced with %d bytes: %v, %d bytes came", length, err, out.Len())
 		}
@@ -253,26 +253,26 @@ func TestPoliciesSeeSizes(t *testing.T) {
 	var out bytes.Buffer
 	var info engine.StreamInfo
 	in := &engine.StreamRequest{Context: "user-pii", Length: -1}
-	if err := w.engine.DecryptStream(t.Context(), w.call(), in, bytes.NewReader(frame), into(&out, &info)); !errors.Is(err, fault.Forbidden) {
+	if err := w.engine.DecryptStream(t.Context(), w.call(), in, bytes.NewReader(frame), beginInto(&out, &info)); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("decrypt a stream of unknown length: %v", err)
 	} else if out.Len() != 0 {
 		t.Errorf("%d bytes of a stream that is too long came out", out.Len())
 	}
 	in = &engine.StreamRequest{Context: "user-pii", Length: -1}
 	out.Reset()
-	if err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader([]byte("short")), into(&out, &info)); err != nil {
+	if err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader([]byte("short")), beginInto(&out, &info)); err != nil {
 		t.Errorf("a short stream of unknown length: %v", err)
 	}
-	w.rule(engine.PolicySpec{Expression: "data.size > 3"})
+	w.putPolicy(engine.PolicySpec{Expression: "data.size > 3"})
 	out.Reset()
-	if err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader([]byte("short")), into(&out, &info)); err != nil {
+	if err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader([]byte("short")), beginInto(&out, &info)); err != nil {
 		t.Errorf("a size that is not known yet must not count as one: %v", err)
 	}
 }
 
 // TestPoliciesSeeTheAlgorithmInUse, whatever the context's own is, and a rewrap processes the old and protects with the new.
 func TestPoliciesSeeTheAlgorithmInUse(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "mixed", Ciphers: []string{"aes"}})
 	app := w.newApplication(w.tenant, "mixed", "mixed")
 	call := func() *usecase.Call { return callOf(subject(app)) }
@@ -289,14 +289,14 @@ func TestPoliciesSeeTheAlgorithmInUse(t *testing.T) {
 		_, err := w.engine.Rewrap(t.Context(), call(), &engine.RewrapRequest{Context: "mixed", Ciphertext: old.Ciphertext})
 		return err
 	}
-	w.rule(engine.PolicySpec{Expression: "operation_class == 'process' || algorithm.mode == 'gcm'"})
+	w.putPolicy(engine.PolicySpec{Expression: "operation_class == 'process' || algorithm.mode == 'gcm'"})
 	if _, err := w.engine.Encrypt(t.Context(), call(), &in); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("protecting with CBC: %v", err)
 	}
 	if err := errors.Join(decrypt(old.Ciphertext), rewrap()); err != nil {
 		t.Errorf("what is there must stay readable: %v", err)
 	}
-	w.rule(engine.PolicySpec{Expression: "operation_class == 'protect' || algorithm.mode == 'gcm'"})
+	w.putPolicy(engine.PolicySpec{Expression: "operation_class == 'protect' || algorithm.mode == 'gcm'"})
 	if err := decrypt(old.Ciphertext); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("processing CBC: %v", err)
 	}
@@ -308,14 +308,14 @@ func TestPoliciesSeeTheAlgorithmInUse(t *testing.T) {
 	}
 }
 
-// TestPolicyTellsNothingOfKeys: a refusal is the same whether the key of a frame is there or not.
-func TestPolicyTellsNothingOfKeys(t *testing.T) {
-	w := newWorld(t)
+// TestPolicyDenialRevealsNoKeys: a refusal is the same whether the key of a frame is there or not.
+func TestPolicyDenialRevealsNoKeys(t *testing.T) {
+	w := newFixture(t)
 	pii := w.mustEncrypt("user-pii", "secret", "")
 	unknown := reheader(t, pii.Ciphertext, pii.KeyID, "key_user-pii_0000000000000000")
 	damaged := bytes.Clone(pii.Ciphertext)
 	damaged[len(damaged)-1] ^= 1
-	w.rule(engine.PolicySpec{Expression: "operation != 'decrypt'"})
+	w.putPolicy(engine.PolicySpec{Expression: "operation != 'decrypt'"})
 	var first string
 	for _, frame := range [][]byte{pii.Ciphertext, unknown, damaged} {
 		_, err := w.decrypt("user-pii", frame, "")
@@ -333,7 +333,7 @@ func TestPolicyTellsNothingOfKeys(t *testing.T) {
 
 // TestPoliciesAreChecked sends policies that cannot be.
 func TestPoliciesAreChecked(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	bomb := strings.Repeat("[1,2,3,4,5,6,7,8,9].all(x, ", 9) + "true" + strings.Repeat(")", 9)
 	for name, c := range map[string]struct {
 		edit  func(*engine.PolicySpec)
@@ -356,7 +356,7 @@ func TestPoliciesAreChecked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			spec := engine.PolicySpec{Name: "p", Expression: "true"}
 			c.edit(&spec)
-			writes := w.ledger.writes.Load()
+			writes := w.store.writes.Load()
 			_, err := w.engine.CreatePolicy(t.Context(), w.userCall(w.tenant, directory.Owner), spec)
 			f, ok := errors.AsType[*fault.Error](err)
 			if !ok || f.Kind != fault.Malformed || c.field != "" && (len(f.Fields) != 1 || f.Fields[0].Name != c.field) {
@@ -365,7 +365,7 @@ func TestPoliciesAreChecked(t *testing.T) {
 			if c.field == "expression" && name == "unknown name" && !strings.Contains(f.Fields[0].Detail, "1:") {
 				t.Errorf("the detail does not say where: %s", f.Fields[0].Detail)
 			}
-			if n := w.ledger.writes.Load() - writes; n > 2 { // the user and the session of the test itself
+			if n := w.store.writes.Load() - writes; n > 2 { // the user and the session of the test itself
 				t.Errorf("%d writes", n)
 			}
 		})
@@ -374,15 +374,15 @@ func TestPoliciesAreChecked(t *testing.T) {
 
 // TestPolicyRights: who may do what with policies, and that those of other tenants do not exist.
 func TestPolicyRights(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	other := w.newTenant("second")
-	w.rule(engine.PolicySpec{Name: "mine", Expression: "true"})
+	w.putPolicy(engine.PolicySpec{Name: "mine", Expression: "true"})
 	trial := &engine.PolicyTrial{Context: "user-pii", Operation: "crypto.encrypt"}
 	spec := engine.PolicySpec{Name: "mine", Expression: "true"}
 	for _, role := range directory.Roles {
 		for action, run := range map[rights.Action]func(c *usecase.Call) error{
-			rights.ListPolicies: func(c *usecase.Call) error { _, err := whole(w.engine.Policies)(ctx, c); return err },
+			rights.ListPolicies: func(c *usecase.Call) error { _, err := listAll(w.engine.Policies)(ctx, c); return err },
 			rights.ReadPolicy:   func(c *usecase.Call) error { _, err := w.engine.Policy(ctx, c, "mine"); return err },
 			rights.TestPolicy:   func(c *usecase.Call) error { _, err := w.engine.TestPolicy(ctx, c, trial); return err },
 			rights.ChangePolicy: func(c *usecase.Call) error { _, err := w.engine.ChangePolicy(ctx, c, spec); return err },
@@ -420,20 +420,20 @@ func TestPolicyRights(t *testing.T) {
 	if err := w.engine.DeletePolicy(ctx, stranger(), "mine"); !errors.Is(err, fault.NotFound) {
 		t.Errorf("delete: %v", err)
 	}
-	if list, err := whole(w.engine.Policies)(ctx, stranger()); err != nil || len(list) != 0 {
+	if list, err := listAll(w.engine.Policies)(ctx, stranger()); err != nil || len(list) != 0 {
 		t.Errorf("list: %v, %v", list, err)
 	}
-	if _, err := whole(w.engine.Policies)(ctx, w.call()); !errors.Is(err, fault.Forbidden) {
+	if _, err := listAll(w.engine.Policies)(ctx, w.call()); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an application lists: %v", err)
 	}
 }
 
 // TestPolicyTrial compares what a trial says with what becomes of the operation.
 func TestPolicyTrial(t *testing.T) {
-	w := newWorld(t)
-	w.rule(engine.PolicySpec{Name: "small", Expression: "data.size <= 10", Message: "too large"})
-	w.rule(engine.PolicySpec{Name: "soft", Expression: broken, Enforcement: directory.EnforceWarn})
-	w.rule(engine.PolicySpec{Name: "elsewhere", Expression: "false", Contexts: []string{"legacy"}})
+	w := newFixture(t)
+	w.putPolicy(engine.PolicySpec{Name: "small", Expression: "data.size <= 10", Message: "too large"})
+	w.putPolicy(engine.PolicySpec{Name: "soft", Expression: failingRule, Enforcement: directory.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Name: "elsewhere", Expression: "false", Contexts: []string{"legacy"}})
 	try := func(in engine.PolicyTrial) (engine.PolicyVerdict, error) {
 		return w.engine.TestPolicy(t.Context(), w.userCall(w.tenant, directory.Viewer), &in)
 	}
@@ -489,13 +489,13 @@ func TestPolicyTrial(t *testing.T) {
 
 // TestDefaultPolicies: all of them can be saved, and none stands in the way of a plain context.
 func TestDefaultPolicies(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	list, err := w.engine.DefaultPolicies(t.Context(), w.userCall(w.tenant, directory.Viewer))
 	if err != nil || len(list) != 7 {
 		t.Fatalf("%d defaults, %v", len(list), err)
 	}
 	for _, spec := range list {
-		w.rule(spec)
+		w.putPolicy(spec)
 	}
 	w.mustEncrypt("user-pii", "p", "")
 	if r := w.audit.last.Load(); r.Policies != "" {
@@ -508,7 +508,7 @@ func TestDefaultPolicies(t *testing.T) {
 	if err != nil || len(info.Warnings) != 2 || !strings.Contains(info.Warnings[0], "warn instead of enforce") {
 		t.Errorf("weakened: %+v, %v", info, err)
 	}
-	if stored := w.ledger.Node.View().Tenant(w.tenant).Policy(spec.Name); stored.Status != directory.Disabled || stored.CreatedAt == 0 {
+	if stored := w.store.Node.View().Tenant(w.tenant).Policy(spec.Name); stored.Status != directory.Disabled || stored.CreatedAt == 0 {
 		t.Errorf("stored: %+v", stored)
 	}
 }

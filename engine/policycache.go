@@ -17,8 +17,8 @@ import (
 
 // Bounds of the caches: compiled rules by their text, and the policies of all tenants together.
 const (
-	maxCompiledRules = 10_000
-	maxBookPolicies  = 20_000
+	maxCompiledRules  = 10_000
+	maxCachedPolicies = 20_000
 )
 
 // compiledPolicy is a policy in force, with its rule.
@@ -26,8 +26,8 @@ type compiledPolicy struct {
 	*directory.Policy
 
 	rule *rules.Rule
-	// broken is the compiler's error: a newer version may have accepted a rule that this node does not know.
-	broken error
+	// compileErr is the compiler's error: a newer version may have accepted a rule that this node does not know.
+	compileErr error
 	// operations are the names under which the rule is evaluated; nil means that of the input. See scoped.
 	operations []string
 }
@@ -35,10 +35,10 @@ type compiledPolicy struct {
 // dynamic reports whether the rule depends on the size or time of a call.
 func (s *compiledPolicy) dynamic() bool { return s.rule != nil && s.rule.Dynamic() }
 
-// judge reports whether an operation meets the policy. An operation for which the rule fails does not meet it.
-func (s *compiledPolicy) judge(in *rules.Input) (bool, error) {
-	if s.broken != nil {
-		return false, s.broken
+// evaluate reports whether an operation meets the policy. An operation for which the rule fails does not meet it.
+func (s *compiledPolicy) evaluate(in *rules.Input) (bool, error) {
+	if s.compileErr != nil {
+		return false, s.compileErr
 	}
 	if s.operations == nil {
 		return s.rule.Eval(in)
@@ -72,27 +72,27 @@ func strictness(e directory.Enforcement) int {
 	}
 }
 
-// rulebook holds a tenant's policies in force, strictest first. It is at least as new as its epoch.
-type rulebook struct {
+// tenantPolicies holds a tenant's policies in force, strictest first. It is at least as new as its epoch.
+type tenantPolicies struct {
 	mu      sync.Mutex
 	epoch   uint64
-	filled  bool
+	loaded  bool
 	records []*directory.Policy // as they were read, also those that are disabled
-	inForce []*compiledPolicy
+	enabled []*compiledPolicy
 }
 
-// rulebooks keeps the rulebooks of tenants, and compiled rules by their text, so that a rule is compiled once however often
+// policyCache keeps the policies of tenants, and compiled rules by their text, so that a rule is compiled once however often
 // other records change.
-type rulebooks struct {
-	books *otter.Cache[string, *rulebook]
-	rules *otter.Cache[string, *compiledPolicy] // only rule and broken
+type policyCache struct {
+	tenants *otter.Cache[string, *tenantPolicies]
+	rules   *otter.Cache[string, *compiledPolicy] // only rule and compileErr
 }
 
-func newRulebooks() (*rulebooks, error) {
-	books, err := otter.New(&otter.Options[string, *rulebook]{
-		MaximumWeight:    maxBookPolicies,
-		Weigher:          func(_ string, b *rulebook) uint32 { return uint32(len(b.inForce)) + 1 }, //nolint:gosec // a thousand
-		ExpiryCalculator: otter.ExpiryAccessing[string, *rulebook](defaultCacheIdle),
+func newPolicyCache() (*policyCache, error) {
+	cache, err := otter.New(&otter.Options[string, *tenantPolicies]{
+		MaximumWeight:    maxCachedPolicies,
+		Weigher:          func(_ string, b *tenantPolicies) uint32 { return uint32(len(b.enabled)) + 1 }, //nolint:gosec // a thousand
+		ExpiryCalculator: otter.ExpiryAccessing[string, *tenantPolicies](defaultCacheIdle),
 	})
 	if err != nil {
 		return nil, err
@@ -104,50 +104,50 @@ func newRulebooks() (*rulebooks, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rulebooks{books: books, rules: compiled}, nil
+	return &policyCache{tenants: cache, rules: compiled}, nil
 }
 
-// of returns a tenant's policies in force, at least as new as the epoch, which must be read before the tenant's view.
-func (b *rulebooks) of(id string, tenant usecase.TenantView, epoch uint64) []*compiledPolicy {
-	book, ok := b.books.GetIfPresent(id)
+// forTenant returns a tenant's policies in force, at least as new as the epoch, which must be read before the tenant's view.
+func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint64) []*compiledPolicy {
+	policies, ok := b.tenants.GetIfPresent(id)
 	if !ok {
-		book, _ = b.books.SetIfAbsent(id, &rulebook{})
+		policies, _ = b.tenants.SetIfAbsent(id, &tenantPolicies{})
 	}
-	book.mu.Lock()
-	defer book.mu.Unlock()
-	if book.filled && book.epoch == epoch {
-		return book.inForce
+	policies.mu.Lock()
+	defer policies.mu.Unlock()
+	if policies.loaded && policies.epoch == epoch {
+		return policies.enabled
 	}
 	records := tenant.Policies()
-	if !book.filled || !slices.Equal(records, book.records) {
-		book.inForce = b.compile(records)
-		book.records, book.filled = records, true
-		b.books.Set(id, book) // updates its weight
+	if !policies.loaded || !slices.Equal(records, policies.records) {
+		policies.enabled = b.compileEnabled(records)
+		policies.records, policies.loaded = records, true
+		b.tenants.Set(id, policies) // updates its weight
 	}
-	book.epoch = epoch
-	return book.inForce
+	policies.epoch = epoch
+	return policies.enabled
 }
 
-func (b *rulebooks) compile(records []*directory.Policy) []*compiledPolicy {
-	var inForce []*compiledPolicy
+func (b *policyCache) compileEnabled(records []*directory.Policy) []*compiledPolicy {
+	var enabled []*compiledPolicy
 	for _, p := range records {
 		if p.Status == directory.Enabled {
-			inForce = append(inForce, b.compiled(p))
+			enabled = append(enabled, b.compilePolicy(p))
 		}
 	}
-	slices.SortStableFunc(inForce, func(x, y *compiledPolicy) int { return strictness(y.Enforcement) - strictness(x.Enforcement) })
-	return inForce
+	slices.SortStableFunc(enabled, func(x, y *compiledPolicy) int { return strictness(y.Enforcement) - strictness(x.Enforcement) })
+	return enabled
 }
 
-// compiled compiles a policy's rule, or takes it from the cache.
-func (b *rulebooks) compiled(p *directory.Policy) *compiledPolicy {
+// compilePolicy compiles a policy's rule, or takes it from the cache.
+func (b *policyCache) compilePolicy(p *directory.Policy) *compiledPolicy {
 	found, ok := b.rules.GetIfPresent(p.Expression)
 	if !ok {
 		found = &compiledPolicy{}
-		found.rule, found.broken = rules.Compile(p.Expression)
+		found.rule, found.compileErr = rules.Compile(p.Expression)
 		b.rules.Set(p.Expression, found)
 	}
-	return &compiledPolicy{Policy: p, rule: found.rule, broken: found.broken}
+	return &compiledPolicy{Policy: p, rule: found.rule, compileErr: found.compileErr}
 }
 
 // The words for classes of use, as rules and scopes of policies write them.
@@ -170,7 +170,7 @@ func operationName(a rights.Action) string {
 
 const causePolicy fault.Cause = "policy"
 
-// refusedBy is the error for an operation that does not meet an enforced policy.
-func refusedBy(s *compiledPolicy) error {
+// policyDenialError is the error for an operation that does not meet an enforced policy.
+func policyDenialError(s *compiledPolicy) error {
 	return fault.Wrap(fault.Forbidden, "engine.policy", s.message(), causePolicy)
 }

@@ -15,54 +15,54 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// conditions are the policies that apply to a plan's operation in one class, with the input that is the same for every call.
-// The verdict of the fixed ones is computed once for each algorithm.
-type conditions struct {
-	fixed, dynamic []*compiledPolicy
-	input          rules.Input // but the algorithm, size and time
-	kept           atomic.Pointer[[]*verdict]
+// policySet holds the policies that apply to a plan's operation in one class, with the input that is the same for every call.
+// The verdict of the static ones is computed once for each algorithm.
+type policySet struct {
+	static, dynamic []*compiledPolicy
+	input           rules.Input // but the algorithm, size and time
+	verdicts        atomic.Pointer[[]*staticVerdict]
 }
 
-// verdict is the result of the fixed policies for an algorithm.
-type verdict struct {
+// staticVerdict is the result of the static policies for an algorithm.
+type staticVerdict struct {
 	algorithm algs.Name
 	input     rules.Input // with the algorithm
-	finding
+	policyResult
 }
 
-// finding is the result of checking policies.
-type finding struct {
-	refusal  error
+// policyResult is the result of checking policies.
+type policyResult struct {
+	denial   error
 	warnings []string
 	unmet    []string // names, for the auditor
 }
 
 // add checks one policy and adds its result.
-func (f *finding) add(s *compiledPolicy, in *rules.Input) (met bool, err error) {
-	met, err = s.judge(in)
+func (f *policyResult) add(s *compiledPolicy, in *rules.Input) (met bool, err error) {
+	met, err = s.evaluate(in)
 	if met && err == nil {
 		return true, nil
 	}
-	f.miss(s)
+	f.addUnmet(s)
 	return false, err
 }
 
-// miss adds a policy that is not met.
-func (f *finding) miss(s *compiledPolicy) {
+// addUnmet adds a policy that is not met.
+func (f *policyResult) addUnmet(s *compiledPolicy) {
 	f.unmet = append(f.unmet, s.Name)
 	switch s.Enforcement {
 	case directory.EnforceNone:
 	case directory.EnforceWarn:
 		f.warnings = append(f.warnings, s.message())
 	default:
-		if f.refusal == nil {
-			f.refusal = refusedBy(s)
+		if f.denial == nil {
+			f.denial = policyDenialError(s)
 		}
 	}
 }
 
 // recordUnmet adds the names of unmet policies to the audit record, each once.
-func (f *finding) recordUnmet(r *audit.Record) {
+func (f *policyResult) recordUnmet(r *audit.Record) {
 	for _, name := range f.unmet {
 		if !slices.Contains(strings.Split(r.Policies, ","), name) {
 			r.Policies = strings.TrimPrefix(r.Policies+","+name, ",")
@@ -70,40 +70,40 @@ func (f *finding) recordUnmet(r *audit.Record) {
 	}
 }
 
-// setPolicies adds the policies that apply to the action to a plan.
-func (e *Engine) setPolicies(p *plan, app *directory.Application, action rights.Action, epoch uint64) {
-	book := e.rulebooks.of(p.context.Tenant, p.tenant, epoch)
-	if len(book) == 0 {
+// attachPolicies adds the policies that apply to the action to a plan.
+func (e *Engine) attachPolicies(p *plan, app *directory.Application, action rights.Action, epoch uint64) {
+	policies := e.policyCache.forTenant(p.context.Tenant, p.tenant, epoch)
+	if len(policies) == 0 {
 		return
 	}
 	switch action {
 	case rights.Rewrap, rights.RewrapBatch: // they decrypt and encrypt again
-		p.toProcess = newConditions(book, p.context, app, action, keys.Process)
-		p.toProtect = newConditions(book, p.context, app, action, keys.Protect)
+		p.processPolicies = newPolicySet(policies, p.context, app, action, keys.Process)
+		p.protectPolicies = newPolicySet(policies, p.context, app, action, keys.Protect)
 	default:
 		if rights.ClassOf(action) == keys.Process {
-			p.toProcess = newConditions(book, p.context, app, action, keys.Process)
+			p.processPolicies = newPolicySet(policies, p.context, app, action, keys.Process)
 		} else {
-			p.toProtect = newConditions(book, p.context, app, action, keys.Protect)
+			p.protectPolicies = newPolicySet(policies, p.context, app, action, keys.Protect)
 		}
 	}
 }
 
-// newConditions returns nil if no policy applies to the action in the context.
-func newConditions(
-	book []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action, class keys.Class,
-) *conditions {
-	c := &conditions{}
-	for _, s := range book {
+// newPolicySet returns nil if no policy applies to the action in the context.
+func newPolicySet(
+	policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action, class keys.Class,
+) *policySet {
+	c := &policySet{}
+	for _, s := range policies {
 		switch s := s.scoped(context.Name, action, class); {
 		case s == nil:
 		case s.dynamic():
 			c.dynamic = append(c.dynamic, s)
 		default:
-			c.fixed = append(c.fixed, s)
+			c.static = append(c.static, s)
 		}
 	}
-	if len(c.fixed)+len(c.dynamic) == 0 {
+	if len(c.static)+len(c.dynamic) == 0 {
 		return nil
 	}
 	c.input = ruleInput(context, app, action, class)
@@ -139,9 +139,9 @@ func ruleContext(c *directory.Context) rules.Context {
 	return out
 }
 
-// verdict returns the result of the fixed policies for an algorithm.
-func (c *conditions) verdict(row algs.Row) *verdict {
-	kept := c.kept.Load()
+// verdictFor returns the result of the static policies for an algorithm.
+func (c *policySet) verdictFor(row algs.Row) *staticVerdict {
+	kept := c.verdicts.Load()
 	if kept != nil {
 		for _, v := range *kept {
 			if v.algorithm == row.Name {
@@ -149,53 +149,53 @@ func (c *conditions) verdict(row algs.Row) *verdict {
 			}
 		}
 	}
-	v := &verdict{algorithm: row.Name, input: c.input}
+	v := &staticVerdict{algorithm: row.Name, input: c.input}
 	v.input.Algorithm = rules.AlgorithmOf(row)
-	for _, s := range c.fixed {
-		_, _ = v.add(s, &v.input) // the finding holds what it says
+	for _, s := range c.static {
+		_, _ = v.add(s, &v.input) // the result holds what it says
 	}
 	// If two calls store a verdict at once, one is lost and computed again later.
-	next := []*verdict{v}
+	next := []*staticVerdict{v}
 	if kept != nil {
 		next = append(slices.Clip(*kept), v)
 	}
-	c.kept.CompareAndSwap(kept, &next)
+	c.verdicts.CompareAndSwap(kept, &next)
 	return v
 }
 
 // sizeUnknown is the size of a stream that has just begun. Policies that depend on the call are then checked at its end.
 const sizeUnknown = -1
 
-// sizeUnseen is the size of messages that do not pass the node. They meet no policy that depends on the call.
-const sizeUnseen = -2
+// sizeClientSide is the size of messages that do not pass the node. They meet no policy that depends on the call.
+const sizeClientSide = -2
 
 // checkPolicies checks an operation with an algorithm, on so many bytes, against the policies of its plan, and returns their
 // warnings. The names of unmet policies go into the audit record. A refusal is fault.Forbidden.
 func (e *Engine) checkPolicies(p *plan, class keys.Class, row algs.Row, size int, r *audit.Record) (warnings []string, err error) {
-	c := p.toProtect
+	c := p.protectPolicies
 	if class == keys.Process {
-		c = p.toProcess
+		c = p.processPolicies
 	}
 	if c == nil {
 		return nil, nil
 	}
-	v := c.verdict(row)
+	v := c.verdictFor(row)
 	v.recordUnmet(r)
-	if v.refusal != nil || len(c.dynamic) == 0 || size == sizeUnknown {
-		return v.warnings, v.refusal
+	if v.denial != nil || len(c.dynamic) == 0 || size == sizeUnknown {
+		return v.warnings, v.denial
 	}
 	in := v.input
 	in.Bytes, in.Time = int64(size), e.now()
-	var now finding
+	var now policyResult
 	for _, s := range c.dynamic {
-		if size == sizeUnseen {
-			now.miss(s)
+		if size == sizeClientSide {
+			now.addUnmet(s)
 		} else {
-			_, _ = now.add(s, &in) // the finding holds what it says
+			_, _ = now.add(s, &in) // the result holds what it says
 		}
 	}
 	now.recordUnmet(r)
-	return append(slices.Clip(v.warnings), now.warnings...), now.refusal
+	return append(slices.Clip(v.warnings), now.warnings...), now.denial
 }
 
 // mergeWarnings appends the warnings that are not in the list yet.
@@ -212,5 +212,5 @@ func mergeWarnings(warnings, more []string) []string {
 	return out
 }
 
-// isPolicyRefusal reports whether an error is the refusal of a policy.
-func isPolicyRefusal(err error) bool { return fault.CauseOf(err) == causePolicy }
+// isPolicyDenial reports whether an error is the refusal of a policy.
+func isPolicyDenial(err error) bool { return fault.CauseOf(err) == causePolicy }

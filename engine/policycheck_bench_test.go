@@ -22,7 +22,7 @@ func BenchmarkDecide(b *testing.B) {
 		policies         int
 	}{{"none", fixed, 0}, {"fixed", fixed, 1}, {"fixed", fixed, 100}, {"dynamic", dynamic, 1}} {
 		b.Run(fmt.Sprintf("%s=%d", c.name, c.policies), func(b *testing.B) {
-			books, err := newRulebooks()
+			cache, err := newPolicyCache()
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -32,7 +32,7 @@ func BenchmarkDecide(b *testing.B) {
 				list = append(list, &directory.Policy{Name: fmt.Sprintf("p-%d", i), Expression: c.expression, Status: directory.Enabled})
 			}
 			context := &directory.Context{Name: "user-pii"}
-			p := &plan{context: context, toProtect: newConditions(books.compile(list), context, nil, rights.Encrypt, keys.Protect)}
+			p := &plan{context: context, protectPolicies: newPolicySet(cache.compileEnabled(list), context, nil, rights.Encrypt, keys.Protect)}
 			row, _ := algs.Lookup(algs.AES256GCM)
 			var r audit.Record
 			b.ReportAllocs()

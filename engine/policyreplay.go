@@ -15,8 +15,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// replayRows is how many kinds of unmet calls end an answer.
-const replayRows = 1000
+// maxReplayRows is how many kinds of unmet calls end an answer.
+const maxReplayRows = 1000
 
 // PolicyReplay is a policy that is not saved, and from when to when it is tried on the calls that the audit logs have.
 type PolicyReplay struct {
@@ -72,8 +72,8 @@ func (e *Engine) ReplayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 }
 
 func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyReplay) (*ReplayedPolicy, error) {
-	id, epoch := c.Subject.Tenant, e.ledger.Epoch()
-	tenant := e.ledger.View().Tenant(id)
+	id, epoch := c.Subject.Tenant, e.store.Epoch()
+	tenant := e.store.View().Tenant(id)
 	p, err := e.newPolicy(id, &PolicySpec{
 		Name: cmp.Or(in.Name, "proposed"), Expression: in.Expression, Contexts: in.Contexts, Operations: in.Operations, Disabled: true,
 	}, tenant.Policy(in.Name))
@@ -85,8 +85,8 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 	if err != nil {
 		return nil, err
 	}
-	replay := &replay{policy: p, rule: rule, past: newPast(tenant), unmet: map[[3]string]*UnmetCalls{}, lacking: map[string]int{}}
-	for _, s := range e.rulebooks.of(id, tenant, epoch) {
+	replay := &policyReplayer{policy: p, rule: rule, decoder: newUseDecoder(tenant), unmet: map[[3]string]*UnmetCalls{}, missing: map[string]int{}}
+	for _, s := range e.policyCache.forTenant(id, tenant, epoch) {
 		if strictness(s.Enforcement) > strictness(directory.EnforceWarn) && s.Name != in.Name {
 			replay.saved = append(replay.saved, s)
 		}
@@ -96,8 +96,8 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 		q.Context = in.Contexts[0]
 	}
 	walked, err := e.WalkAudit(ctx, c, q, in.After, func(r *audit.Entry) bool {
-		replay.judge(r)
-		return len(replay.unmet) < replayRows
+		replay.evaluate(r)
+		return len(replay.unmet) < maxReplayRows
 	})
 	if err != nil {
 		return nil, err
@@ -105,92 +105,92 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 	return replay.report(walked), nil
 }
 
-// replay judges past calls by one policy.
-type replay struct {
-	policy *directory.Policy
-	rule   *rules.Partial
-	saved  []*compiledPolicy // others that are enforced
-	past   *past
+// policyReplayer evaluates past calls against one policy.
+type policyReplayer struct {
+	policy  *directory.Policy
+	rule    *rules.Partial
+	saved   []*compiledPolicy // others that are enforced
+	decoder *useDecoder
 
-	judged, already, unjudged int
-	unmet                     map[[3]string]*UnmetCalls // by subject, action and context
-	lacking                   map[string]int
+	evaluated, alreadyDenied, undecided int
+	unmet                               map[[3]string]*UnmetCalls // by subject, action and context
+	missing                             map[string]int
 }
 
-// pastVerdict is what the policy would have made of a call or an item of a batch. That of a batch is the last in this order.
-type pastVerdict int
+// replayVerdict is what the policy would have made of a call or an item of a batch. That of a batch is the last in this order.
+type replayVerdict int
 
 const (
-	notConcerned pastVerdict = iota
-	meets
-	refusedAlready // by a saved policy, whatever this one says
-	unknowable
-	refusedNewly
+	verdictNotApplicable replayVerdict = iota
+	verdictMet
+	verdictAlreadyDenied // by a saved policy, whatever this one says
+	verdictUndecided
+	verdictNewlyDenied
 )
 
-// judge counts a call.
-func (p *replay) judge(r *audit.Entry) {
+// evaluate counts a call.
+func (p *policyReplayer) evaluate(r *audit.Entry) {
 	at, _ := time.Parse(time.RFC3339Nano, r.Time) // the log wrote it
-	verdict, lacks, why := notConcerned, map[string]bool{}, ""
-	for _, uses := range p.past.usesOf(r) {
-		one, err := p.judgeUses(uses, at, lacks)
+	verdict, missingInputs, cause := verdictNotApplicable, map[string]bool{}, ""
+	for _, uses := range p.decoder.usesOf(r) {
+		one, err := p.evaluateUses(uses, at, missingInputs)
 		if verdict = max(verdict, one); err != nil {
-			why = detailOf(err)
+			cause = publicDetail(err)
 		}
 	}
 	switch verdict {
-	case notConcerned:
+	case verdictNotApplicable:
 		return
-	case unknowable:
-		p.unjudged++
-		for name := range lacks {
-			p.lacking[name]++
+	case verdictUndecided:
+		p.undecided++
+		for name := range missingInputs {
+			p.missing[name]++
 		}
 		return
-	case refusedAlready:
-		p.already++
-	case refusedNewly:
-		p.miss(r, at, why)
-	case meets:
+	case verdictAlreadyDenied:
+		p.alreadyDenied++
+	case verdictNewlyDenied:
+		p.addUnmet(r, at, cause)
+	case verdictMet:
 	}
-	p.judged++
+	p.evaluated++
 }
 
-// judgeUses judges what is refused together, and adds what it lacks for that. The error says why the rule has no answer.
-func (p *replay) judgeUses(uses []pastUse, at time.Time, lacks map[string]bool) (verdict pastVerdict, err error) {
-	for _, u := range under(p.policy, uses) {
-		pass, missing, failure := u.judge(p.rule, at)
+// evaluateUses evaluates what is refused together, and adds what it lacks for that. The error says why the rule has no answer.
+func (p *policyReplayer) evaluateUses(uses []loggedUse, at time.Time, missingInputs map[string]bool) (verdict replayVerdict, err error) {
+	for _, u := range usesForPolicy(p.policy, uses) {
+		pass, missing, failure := u.evaluate(p.rule, at)
 		switch {
 		case len(missing) > 0:
-			verdict = max(verdict, unknowable)
+			verdict = max(verdict, verdictUndecided)
 			for _, name := range missing {
-				lacks[name] = true
+				missingInputs[name] = true
 			}
 		case pass:
-			verdict = max(verdict, meets)
+			verdict = max(verdict, verdictMet)
 		default:
-			verdict, err = refusedNewly, failure
+			verdict, err = verdictNewlyDenied, failure
 		}
 	}
-	if verdict > refusedAlready && slices.ContainsFunc(uses, func(u pastUse) bool { return u.refusedBy(p.saved, at) }) {
-		return refusedAlready, nil
+	if verdict > verdictAlreadyDenied && slices.ContainsFunc(uses, func(u loggedUse) bool { return u.deniedBy(p.saved, at) }) {
+		return verdictAlreadyDenied, nil
 	}
 	return verdict, err
 }
 
-// miss adds a call that does not meet the policy.
-func (p *replay) miss(r *audit.Entry, at time.Time, why string) {
+// addUnmet adds a call that does not meet the policy.
+func (p *policyReplayer) addUnmet(r *audit.Entry, at time.Time, cause string) {
 	kind := [3]string{r.Subject, r.Action, r.Context}
 	u := p.unmet[kind]
 	if u == nil {
 		u = &UnmetCalls{Subject: r.Subject, Action: r.Action, Context: r.Context, First: at, Last: at}
-		if app := p.past.tenant.Application(r.Subject); app != nil {
+		if app := p.decoder.tenant.Application(r.Subject); app != nil {
 			u.Name = app.Name
 		}
 		p.unmet[kind] = u
 	}
 	u.Calls++
-	u.Error = cmp.Or(u.Error, why)
+	u.Error = cmp.Or(u.Error, cause)
 	if at.Before(u.First) { // they come the newest first, but clocks can be set
 		u.First = at
 	}
@@ -200,9 +200,9 @@ func (p *replay) miss(r *audit.Entry, at time.Time, why string) {
 }
 
 // report sorts what was counted into an answer.
-func (p *replay) report(walked *auditquery.SearchResult) *ReplayedPolicy {
+func (p *policyReplayer) report(walked *auditquery.SearchResult) *ReplayedPolicy {
 	out := &ReplayedPolicy{
-		Judged: p.judged, Already: p.already, Unjudged: p.unjudged, Reached: walked.Reached, Next: walked.Next, Missing: walked.Missing,
+		Judged: p.evaluated, Already: p.alreadyDenied, Unjudged: p.undecided, Reached: walked.Reached, Next: walked.Next, Missing: walked.Missing,
 	}
 	for _, u := range p.unmet {
 		out.Unmet = append(out.Unmet, *u)
@@ -210,8 +210,8 @@ func (p *replay) report(walked *auditquery.SearchResult) *ReplayedPolicy {
 	slices.SortFunc(out.Unmet, func(a, b UnmetCalls) int {
 		return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Action, b.Action), cmp.Compare(a.Context, b.Context))
 	})
-	for _, name := range slices.Sorted(maps.Keys(p.lacking)) {
-		out.Lacking = append(out.Lacking, MissingInput{name, p.lacking[name]})
+	for _, name := range slices.Sorted(maps.Keys(p.missing)) {
+		out.Lacking = append(out.Lacking, MissingInput{name, p.missing[name]})
 	}
 	return out
 }

@@ -17,12 +17,12 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ownTrail has the engine search its own audit log.
-func ownTrail(c *engine.Config) {
+// searchOwnLog has the engine search its own audit log.
+func searchOwnLog(c *engine.Config) {
 	c.Trails = func(ctx context.Context, q *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
 		own := *q
 		own.Before = from["node_1"]
-		found, err := c.Audit.(*auditLog).Search(ctx, own)
+		found, err := c.Audit.(*spyAuditLog).Search(ctx, own)
 		if err != nil {
 			return []auditquery.NodeResult{{Node: "node_1", Problem: err.Error()}}
 		}
@@ -30,10 +30,10 @@ func ownTrail(c *engine.Config) {
 	}
 }
 
-// worked returns a world in which applications did one of each kind of call.
-func worked(t *testing.T) *world {
+// newFixtureWithHistory returns a fixture in which applications did one of each kind of call.
+func newFixtureWithHistory(t *testing.T) *fixture {
 	t.Helper()
-	w := newWorld(t, ownTrail)
+	w := newFixture(t, searchOwnLog)
 	ctx := t.Context()
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	if _, err := w.engine.Decrypt(ctx, w.call(), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame}); err != nil {
@@ -61,7 +61,7 @@ func worked(t *testing.T) *world {
 }
 
 func TestReplayPolicy(t *testing.T) {
-	w := worked(t)
+	w := newFixtureWithHistory(t)
 	auditor := w.userNamed("ann", directory.Auditor)
 	const calls = 7
 	for _, c := range []struct {
@@ -108,9 +108,9 @@ func TestReplayPolicy(t *testing.T) {
 	}
 }
 
-// TestReplayJudgesAsTheEngine tries rules on each use of a key that the log has, then saves them and does the same again.
-func TestReplayJudgesAsTheEngine(t *testing.T) {
-	w := newWorld(t, ownTrail)
+// TestReplayMatchesEnforcement tries rules on each use of a key that the log has, then saves them and does the same again.
+func TestReplayMatchesEnforcement(t *testing.T) {
+	w := newFixture(t, searchOwnLog)
 	auditor := w.userNamed("ann", directory.Auditor)
 	uses := w.keyUses()
 	// refused does all of them and counts by action what was refused.
@@ -132,7 +132,7 @@ func TestReplayJudgesAsTheEngine(t *testing.T) {
 	}
 	to := w.now()
 	for _, rule := range []string{
-		"false", broken, "operation_class == 'protect'", "operation in ['encrypt', 'sign', 'rewrap']", "identity.name == 'demo' && context.name == 'user-pii'",
+		"false", failingRule, "operation_class == 'protect'", "operation in ['encrypt', 'sign', 'rewrap']", "identity.name == 'demo' && context.name == 'user-pii'",
 		"algorithm.name == 'AES-256-GCM'", "algorithm.cipher != 'AES' || operation_class == 'process'", "data.size > 20", "data.size <= 1 || operation_class == 'process'",
 		"now < timestamp('2000-01-01T00:00:00Z')", "now > timestamp('2000-01-01T00:00:00Z')", "algorithm.security_bits >= 128",
 	} {
@@ -143,9 +143,9 @@ func TestReplayJudgesAsTheEngine(t *testing.T) {
 		if out.Judged+out.Unjudged != len(uses) || out.Already > 0 || out.Next != "" {
 			t.Errorf("%s: of %d calls %+v", rule, len(uses), out)
 		}
-		w.rule(engine.PolicySpec{Expression: rule})
+		w.putPolicy(engine.PolicySpec{Expression: rule})
 		unknown, live := out.Unjudged, refused()
-		w.dropRule("p")
+		w.deletePolicy("p")
 		for _, u := range out.Unmet {
 			if live[u.Action] -= u.Calls; live[u.Action] < 0 {
 				t.Errorf("%s refuses %d calls of %s less than its trial", rule, -live[u.Action], u.Action)
@@ -162,12 +162,12 @@ func TestReplayJudgesAsTheEngine(t *testing.T) {
 
 // TestReplayBesideSavedPolicies: what those refuse by now is no news, but for the one that would be replaced.
 func TestReplayBesideSavedPolicies(t *testing.T) {
-	w := worked(t)
+	w := newFixtureWithHistory(t)
 	auditor := w.userNamed("ann", directory.Auditor)
-	w.rule(engine.PolicySpec{Name: "no-decrypt", Expression: "operation != 'decrypt'"})
-	w.rule(engine.PolicySpec{Name: "small", Expression: "data.size < 50", Contexts: []string{"payment-data"}})
-	w.rule(engine.PolicySpec{Name: "warns", Expression: "false", Enforcement: directory.EnforceWarn})
-	w.rule(engine.PolicySpec{Name: "off", Expression: "false", Disabled: true})
+	w.putPolicy(engine.PolicySpec{Name: "no-decrypt", Expression: "operation != 'decrypt'"})
+	w.putPolicy(engine.PolicySpec{Name: "small", Expression: "data.size < 50", Contexts: []string{"payment-data"}})
+	w.putPolicy(engine.PolicySpec{Name: "warns", Expression: "false", Enforcement: directory.EnforceWarn})
+	w.putPolicy(engine.PolicySpec{Name: "off", Expression: "false", Disabled: true})
 	for _, c := range []struct {
 		in             engine.PolicyReplay
 		unmet, already int
@@ -191,7 +191,7 @@ func TestReplayBesideSavedPolicies(t *testing.T) {
 
 // TestReplaySeesItsTenantAlone: the calls of others are in the same log.
 func TestReplaySeesItsTenantAlone(t *testing.T) {
-	w := worked(t)
+	w := newFixtureWithHistory(t)
 	other := w.newTenant("second")
 	w.newContext(other, engine.ContextSpec{Name: "user-pii"})
 	app := w.newApplication(other, "theirs", "user-pii")
@@ -208,7 +208,7 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 
 // TestReplayWithoutANode: what the others have is judged, and the one that does not answer is named once.
 func TestReplayWithoutANode(t *testing.T) {
-	w := newWorld(t, ownTrail, func(c *engine.Config) {
+	w := newFixture(t, searchOwnLog, func(c *engine.Config) {
 		own := c.Trails
 		c.Trails = func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult {
 			parts := own(ctx, q, only, from)
@@ -235,11 +235,11 @@ func TestReplayWithoutANode(t *testing.T) {
 	}
 }
 
-// TestReplayOfWhatIsGone: the team of an application that was deleted is not known, its calls are.
-func TestReplayOfWhatIsGone(t *testing.T) {
-	w := worked(t)
+// TestReplayOfDeletedApplication: the team of an application that was deleted is not known, its calls are.
+func TestReplayOfDeletedApplication(t *testing.T) {
+	w := newFixtureWithHistory(t)
 	auditor := w.userNamed("ann", directory.Auditor)
-	if _, err := w.ledger.Propose(t.Context(), command.DeleteApplication{Tenant: w.tenant, Application: w.app.ID}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.DeleteApplication{Tenant: w.tenant, Application: w.app.ID}); err != nil {
 		t.Fatal(err)
 	}
 	out, err := w.engine.ReplayPolicy(t.Context(), auditor, &engine.PolicyReplay{Expression: "operation == 'decrypt' || identity.team == 'red'"})
@@ -253,7 +253,7 @@ func TestReplayOfWhatIsGone(t *testing.T) {
 }
 
 func TestReplayRefuses(t *testing.T) {
-	w := worked(t)
+	w := newFixtureWithHistory(t)
 	for _, role := range []directory.Role{directory.Viewer, directory.Developer, directory.Operator, directory.Backup} {
 		if _, err := w.engine.ReplayPolicy(t.Context(), w.userNamed("one-"+string(role), role), &engine.PolicyReplay{Expression: "true"}); !errors.Is(err, fault.Forbidden) {
 			t.Errorf("%s: %v", role, err)
@@ -265,13 +265,13 @@ func TestReplayRefuses(t *testing.T) {
 		"after": {Expression: "true", After: "x"},
 	} {
 		_, err := w.engine.ReplayPolicy(t.Context(), auditor, &in)
-		refusedAs(t, err, fault.Malformed, says)
+		wantError(t, err, fault.Malformed, says)
 	}
 }
 
-// TestReplayGoesOn reads more calls than a search gives at once.
-func TestReplayGoesOn(t *testing.T) {
-	w := newWorld(t, ownTrail)
+// TestReplayPaginates reads more calls than a search gives at once.
+func TestReplayPaginates(t *testing.T) {
+	w := newFixture(t, searchOwnLog)
 	const calls = 2*auditquery.MaxLimit + 10
 	for range calls {
 		w.mustEncrypt("user-pii", "secret", "")

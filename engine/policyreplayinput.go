@@ -14,57 +14,57 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// pastUse is a use of a key on which policies decided in a call of the audit log.
-type pastUse struct {
-	*pastInput
+// loggedUse is a use of a key on which policies decided in a call of the audit log.
+type loggedUse struct {
+	*loggedInput
 
 	action     rights.Action
 	class      keys.Class
 	algorithms []algs.Row // the one that it had, or those of which it had one
-	size       int64      // of the data; sizeUnknown, or sizeUnseen
+	size       int64      // of the data; sizeUnknown, or sizeClientSide
 }
 
-// pastInput is what a rule sees of all calls of a kind, and the names of what nothing has any more.
-type pastInput struct {
+// loggedInput is what a rule sees of all calls of a kind, and the names of what nothing has any more.
+type loggedInput struct {
 	rules.Input // but the algorithm, size and time
 
 	unknown []string
 }
 
-// pastKind are calls of which a rule sees the same.
-type pastKind struct {
+// loggedUseKey groups calls that give a rule the same input.
+type loggedUseKey struct {
 	subject, context string
 	action           rights.Action
 	class            keys.Class
 }
 
-// past reads the calls of a tenant from their audit records. Contexts and applications are taken as they are now.
-type past struct {
-	tenant usecase.TenantView
-	inputs map[pastKind]*pastInput
-	opened map[string][]algs.Row // by key version
+// useDecoder reads the calls of a tenant from their audit records. Contexts and applications are taken as they are now.
+type useDecoder struct {
+	tenant              usecase.TenantView
+	inputs              map[loggedUseKey]*loggedInput
+	algorithmsByVersion map[string][]algs.Row // by key version
 }
 
-func newPast(tenant usecase.TenantView) *past {
-	return &past{tenant, map[pastKind]*pastInput{}, map[string][]algs.Row{}}
+func newUseDecoder(tenant usecase.TenantView) *useDecoder {
+	return &useDecoder{tenant, map[loggedUseKey]*loggedInput{}, map[string][]algs.Row{}}
 }
 
 // usesOf returns the uses of a call that succeeded, as far as its record tells, in lists of what is refused together: each item of a batch is
 // refused alone.
-func (p *past) usesOf(r *audit.Entry) [][]pastUse {
+func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 	action := rights.Action(r.Action)
 	class, algorithms := rights.ClassOf(action), algorithmsNamed(r.Algorithm)
 	switch action {
 	case rights.DataKey, rights.DataKeyWrapped: // the record has no size of the key
-		return [][]pastUse{{p.use(r, action, class, algorithms, sizeUnknown)}}
+		return [][]loggedUse{{p.use(r, action, class, algorithms, sizeUnknown)}}
 	case rights.MessageKey, rights.OpenMessageKey:
-		var uses []pastUse
-		for _, as := range lentFor[action] {
-			uses = append(uses, p.use(r, as, rights.ClassOf(as), algorithms, sizeUnseen))
+		var uses []loggedUse
+		for _, as := range messageKeyActions[action] {
+			uses = append(uses, p.use(r, as, rights.ClassOf(as), algorithms, sizeClientSide))
 		}
-		return [][]pastUse{uses}
+		return [][]loggedUse{uses}
 	case rights.Rewrap:
-		return [][]pastUse{p.usesOfRewrap(r, action, r.Resource, r.In)}
+		return [][]loggedUse{p.usesOfRewrap(r, action, r.Resource, r.In)}
 	default:
 		if len(r.Items) > 0 {
 			return p.usesOfItems(r, action)
@@ -73,40 +73,40 @@ func (p *past) usesOf(r *audit.Entry) [][]pastUse {
 		if action == rights.DecryptStream && size == 0 { // older programs left it out where the caller had not said it
 			size = sizeUnknown
 		}
-		return [][]pastUse{{p.use(r, action, class, algorithms, size)}}
+		return [][]loggedUse{{p.use(r, action, class, algorithms, size)}}
 	}
 }
 
 // usesOfItems is usesOf for a batch.
-func (p *past) usesOfItems(r *audit.Entry, action rights.Action) (all [][]pastUse) {
+func (p *useDecoder) usesOfItems(r *audit.Entry, action rights.Action) (all [][]loggedUse) {
 	for _, item := range r.Items {
-		size, keyID, ok := pastItem(r, item)
+		size, keyID, ok := parseBatchItem(r, item)
 		switch {
 		case !ok:
 		case action == rights.RewrapBatch: // its record has the new key versions alone
 			all = append(all, p.usesOfRewrap(r, action, "", size))
 		case r.Algorithm == "":
-			all = append(all, []pastUse{p.use(r, action, rights.ClassOf(action), p.algorithmsOpened(keyID), size)})
+			all = append(all, []loggedUse{p.use(r, action, rights.ClassOf(action), p.candidateAlgorithms(keyID), size)})
 		default:
-			all = append(all, []pastUse{p.use(r, action, rights.ClassOf(action), algorithmsNamed(r.Algorithm), size)})
+			all = append(all, []loggedUse{p.use(r, action, rights.ClassOf(action), algorithmsNamed(r.Algorithm), size)})
 		}
 	}
 	return all
 }
 
 // usesOfRewrap returns both halves. The record has no size of the plaintext.
-func (p *past) usesOfRewrap(r *audit.Entry, action rights.Action, former string, size int64) []pastUse {
-	return []pastUse{
-		p.use(r, action, keys.Process, p.algorithmsOpened(former), size), p.use(r, action, keys.Protect, algorithmsNamed(r.Algorithm), sizeUnknown),
+func (p *useDecoder) usesOfRewrap(r *audit.Entry, action rights.Action, previousKeyID string, size int64) []loggedUse {
+	return []loggedUse{
+		p.use(r, action, keys.Process, p.candidateAlgorithms(previousKeyID), size), p.use(r, action, keys.Protect, algorithmsNamed(r.Algorithm), sizeUnknown),
 	}
 }
 
-func (p *past) use(r *audit.Entry, action rights.Action, class keys.Class, algorithms []algs.Row, size int64) pastUse {
-	return pastUse{p.input(pastKind{r.Subject, r.Context, action, class}), action, class, algorithms, size}
+func (p *useDecoder) use(r *audit.Entry, action rights.Action, class keys.Class, algorithms []algs.Row, size int64) loggedUse {
+	return loggedUse{p.input(loggedUseKey{r.Subject, r.Context, action, class}), action, class, algorithms, size}
 }
 
-// pastItem reads an item of a batch, as the package audit says that they are written; ok is false for one that failed.
-func pastItem(r *audit.Entry, item []any) (size int64, keyID string, ok bool) {
+// parseBatchItem reads an item of a batch, as the package audit says that they are written; ok is false for one that failed.
+func parseBatchItem(r *audit.Entry, item []any) (size int64, keyID string, ok bool) {
 	if len(item) == 0 || len(item) > 2 && item[2] != "" {
 		return 0, "", false
 	}
@@ -126,10 +126,10 @@ func algorithmsNamed(name string) []algs.Row {
 	return algs.Rows()
 }
 
-// algorithmsOpened returns those that a frame can have had which a key version opened, since records do not say. Nothing is known of the frames
+// candidateAlgorithms returns those that a frame can have had which a key version opened, since records do not say. Nothing is known of the frames
 // of other keys, such as those of an imported deployment.
-func (p *past) algorithmsOpened(keyID string) []algs.Row {
-	rows, known := p.opened[keyID]
+func (p *useDecoder) candidateAlgorithms(keyID string) []algs.Row {
+	rows, known := p.algorithmsByVersion[keyID]
 	if known {
 		return rows
 	}
@@ -139,13 +139,13 @@ func (p *past) algorithmsOpened(keyID string) []algs.Row {
 			rows = append(rows, row)
 		}
 	}
-	p.opened[keyID] = rows
+	p.algorithmsByVersion[keyID] = rows
 	return rows
 }
 
 // encryptedWith reports whether messages can have been encrypted with a version and this algorithm: its own, what FIPS mode takes instead, or
 // one that the context lets requests name.
-func (p *past) encryptedWith(v *keys.Version, row algs.Row) bool {
+func (p *useDecoder) encryptedWith(v *keys.Version, row algs.Row) bool {
 	if !canDecrypt(v, &envelope.Frame{Format: 4, Algorithm: row.Name}) {
 		return false
 	}
@@ -154,49 +154,49 @@ func (p *past) encryptedWith(v *keys.Version, row algs.Row) bool {
 	if row.Name == own.Name || row.Name == own.Instead || context == nil {
 		return true
 	}
-	_, allowed := rights.Algorithm(context, row)
+	_, allowed := rights.CheckAlgorithm(context, row)
 	return allowed
 }
 
-func (p *past) input(kind pastKind) *pastInput {
+func (p *useDecoder) input(kind loggedUseKey) *loggedInput {
 	if known := p.inputs[kind]; known != nil {
 		return known
 	}
-	in := new(pastInput)
+	in := new(loggedInput)
 	context, app := p.tenant.Context(kind.context), p.tenant.Application(kind.subject)
 	if context == nil {
 		context = &directory.Context{Name: kind.context}
-		in.unknown = append(in.unknown, without(rules.Fields("context"), "context.name")...)
+		in.unknown = append(in.unknown, removeNames(rules.Fields("context"), "context.name")...)
 	}
 	in.Input = ruleInput(context, app, kind.action, kind.class)
 	if app == nil {
 		in.Identity.ID = kind.subject
-		in.unknown = append(in.unknown, without(rules.Fields("identity"), "identity.id", "identity.type")...)
+		in.unknown = append(in.unknown, removeNames(rules.Fields("identity"), "identity.id", "identity.type")...)
 	}
 	p.inputs[kind] = in
 	return in
 }
 
-func without(names []string, known ...string) []string {
+func removeNames(names []string, known ...string) []string {
 	return slices.DeleteFunc(names, func(n string) bool { return slices.Contains(known, n) })
 }
 
-// under returns the uses as a policy sees them: one for each operation name that it evaluates.
-func under(p *directory.Policy, uses []pastUse) (seen []pastUse) {
+// usesForPolicy returns the uses as a policy sees them: one for each operation name that it evaluates.
+func usesForPolicy(p *directory.Policy, uses []loggedUse) (seen []loggedUse) {
 	for _, u := range uses {
 		for _, name := range policyOperations(p, u.Context.Name, u.action, u.class) {
-			in := *u.pastInput
+			in := *u.loggedInput
 			in.Operation = name
-			u.pastInput = &in
+			u.loggedInput = &in
 			seen = append(seen, u)
 		}
 	}
 	return seen
 }
 
-// judge is the judgement of checkPolicies, or the names of what is not known and decides.
-func (u *pastUse) judge(rule *rules.Partial, at time.Time) (pass bool, lacks []string, err error) {
-	if u.size == sizeUnseen && rule.Dynamic() {
+// evaluate returns the verdict of checkPolicies, or the names of what is not known and decides.
+func (u *loggedUse) evaluate(rule *rules.Partial, at time.Time) (pass bool, missingInputs []string, err error) {
+	if u.size == sizeClientSide && rule.Dynamic() {
 		return false, nil, nil
 	}
 	in, unknown := u.Input, slices.Clip(u.unknown)
@@ -204,7 +204,7 @@ func (u *pastUse) judge(rule *rules.Partial, at time.Time) (pass bool, lacks []s
 		unknown = append(unknown, rules.SizeName)
 	}
 	if len(u.algorithms) > 1 {
-		if pass, lacks, err = rule.EvalWithout(&in, append(unknown, rules.Fields("algorithm")...)); len(lacks) == 0 {
+		if pass, missingInputs, err = rule.EvalWithout(&in, append(unknown, rules.Fields("algorithm")...)); len(missingInputs) == 0 {
 			return pass, nil, err
 		}
 	}
@@ -215,15 +215,15 @@ func (u *pastUse) judge(rule *rules.Partial, at time.Time) (pass bool, lacks []s
 		case len(missing) > 0 && len(u.algorithms) == 1:
 			return false, missing, nil
 		case len(missing) > 0 || i > 0 && one != pass:
-			return false, lacks, nil
+			return false, missingInputs, nil
 		}
 		pass, err = one, failure
 	}
 	return pass, nil, err
 }
 
-// refusedBy reports whether one of these policies refuses the use for certain.
-func (u *pastUse) refusedBy(policies []*compiledPolicy, at time.Time) bool {
+// deniedBy reports whether one of these policies refuses the use for certain.
+func (u *loggedUse) deniedBy(policies []*compiledPolicy, at time.Time) bool {
 	if len(u.algorithms) != 1 || len(u.unknown) > 0 {
 		return false
 	}
@@ -233,7 +233,7 @@ func (u *pastUse) refusedBy(policies []*compiledPolicy, at time.Time) bool {
 		if s = s.scoped(u.Context.Name, u.action, u.class); s == nil || s.dynamic() && u.size == sizeUnknown {
 			return false
 		}
-		pass, err := s.judge(&in)
-		return !pass || err != nil || s.dynamic() && u.size == sizeUnseen
+		pass, err := s.evaluate(&in)
+		return !pass || err != nil || s.dynamic() && u.size == sizeClientSide
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// formOf maps an action to the operation that it is another form of. Message keys are covered by lentFor.
-var formOf = map[rights.Action]rights.Action{
+// baseAction maps an action to the operation that it is another form of. Message keys are covered by messageKeyActions.
+var baseAction = map[rights.Action]rights.Action{
 	rights.EncryptBatch:  rights.Encrypt,
 	rights.EncryptStream: rights.Encrypt,
 	rights.DecryptBatch:  rights.Decrypt,
@@ -25,7 +25,7 @@ var dataKeyActions = []rights.Action{rights.DataKey, rights.DataKeyWrapped}
 // policy does not apply to the action. A data key counts as an encryption only for a policy that lists
 // crypto.encrypt, so that a rule for a whole class can still tell the two apart.
 func policyOperations(p *directory.Policy, context string, action rights.Action, class keys.Class) (names []string) {
-	for _, a := range []rights.Action{action, formOf[action]} {
+	for _, a := range []rights.Action{action, baseAction[action]} {
 		if a != "" && p.Concerns(context, string(a), className(class)) {
 			names = append(names, operationName(a))
 		}

@@ -11,7 +11,7 @@ import (
 
 // A policy on an operation denies every use case that performs it, and no other.
 func TestPolicyCoversEveryPathOfAnOperation(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	uses := w.keyUses()
 	rewraps := []string{"rewrap", "rewrap a batch"}
 	decrypts := []string{"decrypt", "decrypt a batch", "decrypt a stream", "key of a message"}
@@ -29,7 +29,7 @@ func TestPolicyCoversEveryPathOfAnOperation(t *testing.T) {
 		{"process", "operation != 'decrypt'", decrypts},
 		{"protect", "operation != 'encrypt'", encrypts},
 	} {
-		w.rule(engine.PolicySpec{Expression: c.expression, Operations: []string{c.operation}})
+		w.putPolicy(engine.PolicySpec{Expression: c.expression, Operations: []string{c.operation}})
 		for _, u := range uses {
 			_, err := u.run()
 			if want := slices.Contains(c.denied, u.name); errors.Is(err, fault.Forbidden) != want {

@@ -42,8 +42,8 @@ type PolicyVerdict struct {
 	Warnings  []string
 }
 
-// triedPolicy is what the rule of a trial is called. No policy can have the name.
-const triedPolicy = "(expression)"
+// trialPolicyName is what the rule of a trial is called. No policy can have the name.
+const trialPolicyName = "(expression)"
 
 // TestPolicy explains whether an operation would be allowed, with the same code as the operation itself. For a rewrap it
 // explains the encryption.
@@ -53,7 +53,7 @@ func (e *Engine) TestPolicy(_ context.Context, c *usecase.Call, in *PolicyTrial)
 	var out PolicyVerdict
 	_, err := e.base.AuthorizeUser(c, rights.TestPolicy)
 	if err == nil {
-		out, err = e.tryPolicies(c.Subject.Tenant, in)
+		out, err = e.runPolicyTrial(c.Subject.Tenant, in)
 	}
 	r.Algorithm = out.Algorithm
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -62,7 +62,7 @@ func (e *Engine) TestPolicy(_ context.Context, c *usecase.Call, in *PolicyTrial)
 	return out, nil
 }
 
-func (e *Engine) tryPolicies(tenantID string, in *PolicyTrial) (PolicyVerdict, error) {
+func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict, error) {
 	action := rights.Action(in.Operation)
 	class := rights.ClassOf(action)
 	if class == keys.ClassUnknown {
@@ -80,19 +80,19 @@ func (e *Engine) tryPolicies(tenantID string, in *PolicyTrial) (PolicyVerdict, e
 	if err != nil {
 		return PolicyVerdict{}, err
 	}
-	epoch := e.ledger.Epoch()
-	tenant := e.ledger.View().Tenant(tenantID)
+	epoch := e.store.Epoch()
+	tenant := e.store.View().Tenant(tenantID)
 	var app *directory.Application
 	if in.Application != "" {
 		if app = tenant.Application(in.Application); app == nil {
 			return PolicyVerdict{}, fault.New(fault.NotFound, "engine.policy", "there is no such application")
 		}
 	}
-	row, told, refusal, err := e.triedAlgorithm(record, action, in.Algorithm)
+	row, committed, denial, err := e.trialAlgorithm(record, action, in.Algorithm)
 	if err != nil {
 		return PolicyVerdict{}, err
 	}
-	out := PolicyVerdict{Allowed: true, Algorithm: string(row.Name), Warnings: told}
+	out := PolicyVerdict{Allowed: true, Algorithm: string(row.Name), Warnings: committed}
 	switch {
 	case record.Status != directory.Enabled:
 		out.Reason = "the context is disabled"
@@ -100,92 +100,92 @@ func (e *Engine) tryPolicies(tenantID string, in *PolicyTrial) (PolicyVerdict, e
 		out.Reason = "the application is disabled"
 	case app != nil && !rights.ApplicationMay(&rights.Subject{}, app, action, in.Context):
 		out.Reason = "the application has not been granted this in the context"
-	case refusal != nil:
-		out.Reason = refusal.Detail
+	case denial != nil:
+		out.Reason = denial.Detail
 	}
-	book := slices.Clone(e.rulebooks.of(tenantID, tenant, epoch))
+	policies := slices.Clone(e.policyCache.forTenant(tenantID, tenant, epoch))
 	if in.Expression != "" {
-		book = append(book, e.rulebooks.compiled(&directory.Policy{
-			Tenant: tenantID, Name: triedPolicy, Expression: in.Expression, Status: directory.Enabled,
+		policies = append(policies, e.policyCache.compilePolicy(&directory.Policy{
+			Tenant: tenantID, Name: trialPolicyName, Expression: in.Expression, Status: directory.Enabled,
 		}))
 	}
-	e.judgeEach(&out, book, record, app, action, class, row, in.Bytes)
+	e.evaluateEach(&out, policies, record, app, action, class, row, in.Bytes)
 	out.Allowed = out.Allowed && out.Reason == ""
 	return out, nil
 }
 
-// judgeEach asks every policy that concerns the operation.
-func (e *Engine) judgeEach(
-	out *PolicyVerdict, book []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action,
+// evaluateEach asks every policy that concerns the operation.
+func (e *Engine) evaluateEach(
+	out *PolicyVerdict, policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action,
 	class keys.Class, row algs.Row, size int,
 ) {
-	c := newConditions(book, context, app, action, class)
+	c := newPolicySet(policies, context, app, action, class)
 	if c == nil {
 		return
 	}
 	in := c.input
 	in.Algorithm, in.Bytes, in.Time = rules.AlgorithmOf(row), int64(size), e.now()
-	var all finding
-	for _, s := range slices.Concat(c.fixed, c.dynamic) {
+	var all policyResult
+	for _, s := range slices.Concat(c.static, c.dynamic) {
 		d := PolicyDecision{Policy: s.Name, Enforcement: s.Enforcement}
 		var err error
 		if d.Met, err = all.add(s, &in); err != nil {
-			d.Error = detailOf(err)
+			d.Error = publicDetail(err)
 		}
 		if !d.Met {
 			d.Message = s.message()
 		}
 		out.Decisions = append(out.Decisions, d)
 	}
-	out.Allowed = all.refusal == nil
+	out.Allowed = all.denial == nil
 	out.Warnings = mergeWarnings(out.Warnings, all.warnings)
 }
 
-// detailOf returns the public part of an error.
-func detailOf(err error) string {
+// publicDetail returns the public part of an error.
+func publicDetail(err error) string {
 	if f, ok := err.(*fault.Error); ok { //nolint:errorlint // it is not wrapped
 		return f.Detail
 	}
 	return "it failed"
 }
 
-// triedAlgorithm chooses the algorithm as the operation would. If it refuses the algorithm, the row is returned all the same.
-func (e *Engine) triedAlgorithm(
+// trialAlgorithm chooses the algorithm as the operation would. If it refuses the algorithm, the row is returned all the same.
+func (e *Engine) trialAlgorithm(
 	context *directory.Context, action rights.Action, name string,
-) (row algs.Row, warnings []string, refusal *fault.Error, err error) {
-	if name == "" && !withContextKey(action) {
+) (row algs.Row, warnings []string, denial *fault.Error, err error) {
+	if name == "" && !usesContextKey(action) {
 		return row, nil, nil, fault.BadField("algorithm", "is required: the operation uses a key object")
 	}
 	p := &plan{context: context}
-	p.own, p.ownErr = e.ownSuite(context)
+	p.defaultSuite, p.defaultSuiteErr = e.defaultSuite(context)
 	row, known := algs.Lookup(algs.Canonical(name))
 	switch {
 	case name == "":
 		row, _ = algs.Lookup(context.Algorithm)
-	case !known || withContextKey(action) && row.Class != algs.ClassAEAD && row.Class != algs.ClassHybrid:
+	case !known || usesContextKey(action) && row.Class != algs.ClassAEAD && row.Class != algs.ClassHybrid:
 		return row, nil, nil, fault.BadField("algorithm", "is not one that the operation can have")
 	}
 	if rights.ClassOf(action) == keys.Process {
-		refusal, _ = e.gate(row, algs.Process).(*fault.Error) //nolint:errorlint // it is not wrapped
-		return row, nil, refusal, nil
+		denial, _ = e.checkFIPS(row, algs.Process).(*fault.Error) //nolint:errorlint // it is not wrapped
+		return row, nil, denial, nil
 	}
-	if !withContextKey(action) {
-		refusal, _ = e.gate(row, algs.Protect).(*fault.Error) //nolint:errorlint // it is not wrapped
-		return row, e.warnings(row), refusal, nil
+	if !usesContextKey(action) {
+		denial, _ = e.checkFIPS(row, algs.Protect).(*fault.Error) //nolint:errorlint // it is not wrapped
+		return row, e.fipsWarnings(row), denial, nil
 	}
-	chosen, err := e.suite(p, name, "")
+	chosen, err := e.chooseSuite(p, name, "")
 	if action == rights.EncryptStream {
 		chosen, err = e.streamSuite(p)
 	}
 	if err != nil {
-		refusal, _ = err.(*fault.Error) //nolint:errorlint // it is not wrapped
-		return row, nil, refusal, nil
+		denial, _ = err.(*fault.Error) //nolint:errorlint // it is not wrapped
+		return row, nil, denial, nil
 	}
 	return chosen.row, chosen.warnings, nil, nil
 }
 
-// withContextKey reports whether an action works with a context's own key and not with a key object.
-func withContextKey(a rights.Action) bool {
+// usesContextKey reports whether an action works with a context's own key and not with a key object.
+func usesContextKey(a rights.Action) bool {
 	switch a {
 	case rights.Encrypt, rights.EncryptStream, rights.EncryptBatch, rights.Decrypt, rights.DecryptStream, rights.DecryptBatch,
 		rights.Rewrap, rights.RewrapBatch, rights.DataKey, rights.DataKeyWrapped:

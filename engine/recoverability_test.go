@@ -17,8 +17,8 @@ import (
 // TestRestoreListsMissingMasterKeys uses an HSM that lacks the master key of a tenant, as an older copy does.
 func TestRestoreListsMissingMasterKeys(t *testing.T) {
 	targets, _ := newTargets(t)
-	c := newClustered(t, func(cfg *engine.Config) {
-		cfg.Archive, cfg.Targets, cfg.Program = &archive{ledger: cfg.Ledger.(*ledger)}, targets, "1.0.0"
+	c := newClusterFixture(t, func(cfg *engine.Config) {
+		cfg.Archive, cfg.Targets, cfg.Program = &archive{ledger: cfg.Ledger.(*spyStore)}, targets, "1.0.0"
 	})
 	check := directory.KeyCheckValues{
 		Master: []byte("master.."), WrapPrivate: []byte("private."), WrapSecret: []byte("secret.."),
@@ -60,13 +60,13 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 }
 
 func TestCorrectedClockEndsLockout(t *testing.T) {
-	a := newApps(t)
-	a.later(2 * time.Hour)
-	early := a.person(a.tenant, "early", directory.Owner)
+	a := newAppFixture(t)
+	a.skipAhead(2 * time.Hour)
+	early := a.newUserSubject(a.tenant, "early", directory.Owner)
 	if err := a.engine.RevokeTokens(t.Context(), callOf(early), a.mine.ID); err != nil {
 		t.Fatal(err)
 	}
-	a.later(-2 * time.Hour)
+	a.skipAhead(-2 * time.Hour)
 
 	if a.engine.SessionSubject(early.Session) != nil {
 		t.Error("a future-dated session is valid")

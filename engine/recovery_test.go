@@ -18,8 +18,8 @@ import (
 )
 
 // noticeOf returns the notice with a code, now.
-func (w *world) noticeOf(code string) *fleet.Notice {
-	w.later(noticeAge)
+func (w *fixture) noticeOf(code string) *fleet.Notice {
+	w.skipAhead(noticeAge)
 	list := w.engine.Notices()
 	if i := slices.IndexFunc(list, func(n fleet.Notice) bool { return n.Code == code }); i >= 0 {
 		return &list[i]
@@ -32,10 +32,10 @@ const noticeAge = time.Minute
 
 // TestRecoverAccess: only the appliance lets somebody in without an administrator, as operator and owner, and everybody is told.
 func TestRecoverAccess(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	owner := w.account(w.tenant, "ann", directory.Owner, directory.Operator)
 	both := []directory.Role{directory.Operator, directory.Owner}
-	if _, err := w.engine.RecoverAccess(t.Context(), w.signedIn(owner), "first", both, hashOf()); fault.Of(err) != fault.Forbidden {
+	if _, err := w.engine.RecoverAccess(t.Context(), w.signedIn(owner), "first", both, randomHash()); fault.Of(err) != fault.Forbidden {
 		t.Errorf("an operator: %v", err)
 	}
 	for name, c := range map[string]struct {
@@ -47,7 +47,7 @@ func TestRecoverAccess(t *testing.T) {
 		"no role":        {"first", nil, fault.Malformed},
 		"unknown tenant": {"second", both, fault.NotFound},
 	} {
-		if _, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), c.tenant, c.roles, hashOf()); fault.Of(err) != c.want {
+		if _, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), c.tenant, c.roles, randomHash()); fault.Of(err) != c.want {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -55,7 +55,7 @@ func TestRecoverAccess(t *testing.T) {
 		t.Error("told of a recovery that was refused")
 	}
 
-	records, hash := w.watched(), hashOf()
+	records, hash := w.watchAudit(), randomHash()
 	invitation, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", both, hash)
 	if err != nil {
 		t.Fatal(err)
@@ -68,8 +68,8 @@ func TestRecoverAccess(t *testing.T) {
 	if n := w.noticeOf("access-recovered"); n == nil || !strings.Contains(strings.Join(n.Names, " "), invitation.ID) {
 		t.Errorf("told %+v", n)
 	}
-	back, err := w.engine.AcceptInvitation(t.Context(), from("192.0.2.1"), &people.AcceptRequest{
-		Invitation: hash, Name: "back", Password: []byte(goodPassword), Session: hashOf(),
+	back, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+		Invitation: hash, Name: "back", Password: []byte(goodPassword), Session: randomHash(),
 	})
 	if err != nil || !slices.Equal(back.User.Roles, both) {
 		t.Fatalf("came back as %+v, %v", back.User, err)
@@ -80,9 +80,9 @@ func TestRecoverAccess(t *testing.T) {
 	}
 }
 
-// TestNoticesOfTheLast: the product asks for a second operator, and for a second owner of each tenant.
-func TestNoticesOfTheLast(t *testing.T) {
-	w := newWorld(t)
+// TestNoticesForSoleOperatorAndOwner: the product asks for a second operator, and for a second owner of each tenant.
+func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
+	w := newFixture(t)
 	w.account(w.tenant, "ann", directory.Owner, directory.Operator)
 	ben := w.account(w.tenant, "ben", directory.Operator)
 	if w.noticeOf("one-operator") != nil || w.noticeOf("one-owner") == nil {
@@ -92,7 +92,7 @@ func TestNoticesOfTheLast(t *testing.T) {
 	if n := w.noticeOf("one-owner"); n != nil {
 		t.Errorf("with two: %+v", n)
 	}
-	if _, err := w.ledger.Propose(t.Context(), command.SetUserStatus{Tenant: w.tenant, User: ben.ID, Status: directory.Disabled}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.SetUserStatus{Tenant: w.tenant, User: ben.ID, Status: directory.Disabled}); err != nil {
 		t.Fatal(err)
 	}
 	if w.noticeOf("one-operator") == nil {
@@ -100,10 +100,10 @@ func TestNoticesOfTheLast(t *testing.T) {
 	}
 }
 
-// madeBefore3 is the ledger of a cluster that an older program made.
-type madeBefore3 struct{ usecase.Ledger }
+// version2Store is the ledger of a cluster that an older program made.
+type version2Store struct{ usecase.Ledger }
 
-func (l *madeBefore3) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (l *version2Store) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	if made, ok := c.(command.CreateCluster); ok {
 		made.Cluster.CommandVersion = 2
 		c = made
@@ -113,19 +113,19 @@ func (l *madeBefore3) Propose(ctx context.Context, c command.Command) (command.O
 
 // TestRecoverAccessAfterAnUpgrade: the new user is marked although nobody finalised the upgrade, which only an operator could.
 func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) { c.Ledger = &madeBefore3{c.Ledger} })
+	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
 	w.account(w.tenant, "ann", directory.Owner, directory.Operator)
 	propose := func(c command.Command) {
 		t.Helper()
-		if _, err := w.ledger.Propose(t.Context(), c); err != nil {
+		if _, err := w.store.Propose(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
 	first := directory.Member{ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: 2, JoinedAt: 1}
 	propose(command.AddMember{Member: first})
-	hash := hashOf()
+	hash := randomHash()
 	_, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", people.RecoveryRoles, hash)
-	refusedAs(t, err, fault.Conflict, "host-1")
+	wantError(t, err, fault.Conflict, "host-1")
 	if w.noticeOf("access-recovered") != nil {
 		t.Error("told of a recovery that was refused")
 	}
@@ -134,11 +134,11 @@ func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := w.ledger.View().Cluster(); c.CommandVersion != 3 || c.LegacyUsesSince != invitation.CreatedAt {
+	if c := w.store.View().Cluster(); c.CommandVersion != 3 || c.LegacyUsesSince != invitation.CreatedAt {
 		t.Errorf("finalised as %+v", c)
 	}
-	if _, err := w.engine.AcceptInvitation(t.Context(), from("192.0.2.1"), &people.AcceptRequest{
-		Invitation: hash, Name: "back", Password: []byte(goodPassword), Session: hashOf(),
+	if _, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+		Invitation: hash, Name: "back", Password: []byte(goodPassword), Session: randomHash(),
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -147,15 +147,15 @@ func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	}
 }
 
-// comeBack recovers access to a tenant and returns a call of the new user.
-func (w *world) comeBack(tenant, name string) *usecase.Call {
+// recoverAccess recovers access to a tenant and returns a call of the new user.
+func (w *fixture) recoverAccess(tenant, name string) *usecase.Call {
 	w.t.Helper()
-	hash := hashOf()
+	hash := randomHash()
 	if _, err := w.engine.RecoverAccess(w.t.Context(), w.appliance(""), tenant, people.RecoveryRoles, hash); err != nil {
 		w.t.Fatal(err)
 	}
-	info, err := w.engine.AcceptInvitation(w.t.Context(), from("192.0.2.1"), &people.AcceptRequest{
-		Invitation: hash, Name: name, Password: []byte(goodPassword), Session: hashOf(),
+	info, err := w.engine.AcceptInvitation(w.t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+		Invitation: hash, Name: name, Password: []byte(goodPassword), Session: randomHash(),
 	})
 	if err != nil {
 		w.t.Fatal(err)
@@ -166,23 +166,23 @@ func (w *world) comeBack(tenant, name string) *usecase.Call {
 // TestIntruderByRecovery: any operator ends whoever came in by a recovery that nobody knows of, in whatever tenant, even if they are its
 // last owner by now, and nobody else.
 func TestIntruderByRecovery(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	second := w.newTenant("second")
 	dan := w.account(second, "dan", directory.Owner)
 	operator := w.signedIn(w.account(w.tenant, "ann", directory.Operator))
-	eve := w.comeBack("second", "eve")
-	if _, err := w.ledger.Propose(t.Context(), command.SetUserStatus{Tenant: second, User: dan.ID, Status: directory.Disabled}); err != nil {
+	eve := w.recoverAccess("second", "eve")
+	if _, err := w.store.Propose(t.Context(), command.SetUserStatus{Tenant: second, User: dan.ID, Status: directory.Disabled}); err != nil {
 		t.Fatal(err)
 	}
 	end := func(c *usecase.Call, who string) error {
 		_, err := w.engine.ContainRecovered(t.Context(), c, who, usecase.AnyPlan)
 		return err
 	}
-	refusedAs(t, end(w.signedIn(w.account(w.tenant, "ben", directory.Owner)), "eve"), fault.Forbidden, "")
-	refusedAs(t, end(operator, "dan"), fault.NotFound, "recovery of access")
-	refusedAs(t, end(eve, "eve"), fault.Forbidden, "another operator")
-	w.comeBack("first", "eve")
-	refusedAs(t, end(operator, "eve"), fault.Conflict, "NAME in TENANT")
+	wantError(t, end(w.signedIn(w.account(w.tenant, "ben", directory.Owner)), "eve"), fault.Forbidden, "")
+	wantError(t, end(operator, "dan"), fault.NotFound, "recovery of access")
+	wantError(t, end(eve, "eve"), fault.Forbidden, "another operator")
+	w.recoverAccess("first", "eve")
+	wantError(t, end(operator, "eve"), fault.Conflict, "NAME in TENANT")
 
 	plan, err := w.engine.ContainRecovered(t.Context(), operator, "eve in second", "")
 	if err != nil || plan.ID != eve.Subject.ID {
@@ -191,7 +191,7 @@ func TestIntruderByRecovery(t *testing.T) {
 	if _, err := w.engine.ContainRecovered(t.Context(), operator, plan.ID, plan.Digest()); err != nil {
 		t.Fatal(err)
 	}
-	if u := w.ledger.View().Tenant(second).User(eve.Subject.ID); u.Status == directory.Enabled || u.Password != "" {
+	if u := w.store.View().Tenant(second).User(eve.Subject.ID); u.Status == directory.Enabled || u.Password != "" {
 		t.Error("the intruder can still sign in")
 	}
 	if _, err := w.engine.WhoAmI(t.Context(), eve); fault.Of(err) != fault.Unauthenticated {
@@ -202,7 +202,7 @@ func TestIntruderByRecovery(t *testing.T) {
 		t.Errorf("told %+v", n)
 	}
 
-	hash := hashOf()
+	hash := randomHash()
 	invitation, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", people.RecoveryRoles, hash)
 	if err != nil {
 		t.Fatal(err)
@@ -210,8 +210,8 @@ func TestIntruderByRecovery(t *testing.T) {
 	if err := end(operator, invitation.ID); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.engine.AcceptInvitation(t.Context(), from("192.0.2.1"), &people.AcceptRequest{
-		Invitation: hash, Name: "mallory", Password: []byte(goodPassword), Session: hashOf(),
+	if _, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+		Invitation: hash, Name: "mallory", Password: []byte(goodPassword), Session: randomHash(),
 	}); err == nil {
 		t.Error("an invitation that was withdrawn lets somebody in")
 	}

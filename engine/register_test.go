@@ -17,7 +17,7 @@ import (
 )
 
 func TestRegister(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	register := func(spec people.RegisterSpec) (people.Registration, error) {
 		return a.engine.RegisterApplication(t.Context(), callOf(a.developer), spec)
 	}
@@ -27,7 +27,7 @@ func TestRegister(t *testing.T) {
 	}
 	app := first.Application
 	if !first.New || app.Team != "default" || app.Environment != "development" || app.CreatedBy != a.developer.ID || len(app.SealedKey) == 0 ||
-		!slices.Equal(app.Grants, both("default")) {
+		!slices.Equal(app.Grants, fullGrants("default")) {
 		t.Errorf("the new application is %+v", app)
 	}
 	var again people.Registration
@@ -37,7 +37,7 @@ func TestRegister(t *testing.T) {
 	if err != nil || again.New || again.Application.ID != app.ID || !slices.Equal(again.Missing, []string{"open", "user-pii"}) {
 		t.Errorf("the second time: %+v, %v", again, err)
 	}
-	if !slices.Equal(again.Application.Grants, both("default")) {
+	if !slices.Equal(again.Application.Grants, fullGrants("default")) {
 		t.Errorf("registering again widened the grants to %v", again.Application.Grants)
 	}
 	if len(records) != 1 || records[0].Result != audit.Success || records[0].Resource != app.ID {
@@ -59,7 +59,7 @@ func TestRegister(t *testing.T) {
 }
 
 func TestRegisterRefuses(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	type spec = people.RegisterSpec
 	for name, c := range map[string]struct {
 		call *usecase.Call
@@ -82,13 +82,13 @@ func TestRegisterRefuses(t *testing.T) {
 		"long environment":  {callOf(a.owner), spec{Name: "a", Environment: strings.Repeat("a", 33)}, fault.Malformed, ""},
 		"long description":  {callOf(a.owner), spec{Name: "a", Description: strings.Repeat("a", 1025)}, fault.Malformed, ""},
 	} {
-		before := a.ledger.writes.Load()
+		before := a.store.writes.Load()
 		var err error
 		records := a.records(func() { _, err = a.engine.RegisterApplication(t.Context(), c.call, c.spec) })
 		if fault.Of(err) != c.want || c.says != "" && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
-		if len(records) != 1 || records[0].Result != audit.Denied || a.ledger.writes.Load() != before {
+		if len(records) != 1 || records[0].Result != audit.Denied || a.store.writes.Load() != before {
 			t.Errorf("%s: %d records", name, len(records))
 		}
 	}
@@ -96,7 +96,7 @@ func TestRegisterRefuses(t *testing.T) {
 
 // TestRegisterIsBounded: ten times at once, and then one every six seconds; each user by himself.
 func TestRegisterIsBounded(t *testing.T) {
-	a := newApps(t)
+	a := newAppFixture(t)
 	register := func(c *usecase.Call) error {
 		_, err := a.engine.RegisterApplication(t.Context(), c, people.RegisterSpec{Name: "service"})
 		return err
@@ -118,13 +118,13 @@ func TestRegisterIsBounded(t *testing.T) {
 	}
 }
 
-// TestRegisterAtOnce: copies of a program that start at the same time are one application.
-func TestRegisterAtOnce(t *testing.T) {
-	a := newApps(t)
+// TestConcurrentRegistration: copies of a program that start at the same time are one application.
+func TestConcurrentRegistration(t *testing.T) {
+	a := newAppFixture(t)
 	const copies = 5
 	var arrived sync.WaitGroup
 	arrived.Add(copies)
-	a.ledger.onPropose = func(c command.Command) error {
+	a.store.onPropose = func(c command.Command) error {
 		arrived.Done()
 		arrived.Wait() // nobody has made it when the last wants to
 		return nil
@@ -142,7 +142,7 @@ func TestRegisterAtOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	a.ledger.onPropose = nil
+	a.store.onPropose = nil
 	slices.Sort(ids)
 	if len(slices.Compact(ids)) != 1 {
 		t.Errorf("the copies are %v", ids)
@@ -153,10 +153,10 @@ func TestRegisterAtOnce(t *testing.T) {
 	}
 }
 
-// TestRegisterTellsTheNodes: a program learns where the other nodes are, so that it can go on when one dies. One that listens on every address is reached as the
+// TestRegisterReturnsNodeAddresses: a program learns where the other nodes are, so that it can go on when one dies. One that listens on every address is reached as the
 // cluster reaches it.
-func TestRegisterTellsTheNodes(t *testing.T) {
-	c := newClustered(t)
+func TestRegisterReturnsNodeAddresses(t *testing.T) {
+	c := newClusterFixture(t)
 	owner := c.userNamed("owner", directory.Owner)
 	register := func() []string {
 		t.Helper()
@@ -167,7 +167,7 @@ func TestRegisterTellsTheNodes(t *testing.T) {
 		return out.Nodes
 	}
 	listens := func(n int, address string) {
-		c.propose(command.UpdateMember{ID: member(n), Address: c.ledger.View().Member(member(n)).Address, API: address, CommandVersion: command.Newest()})
+		c.propose(command.UpdateMember{ID: member(n), Address: c.store.View().Member(member(n)).Address, API: address, CommandVersion: command.Newest()})
 	}
 	listens(1, "node-1.example.com:8443")
 	if got := register(); got != nil {

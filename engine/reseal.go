@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// resealTime bounds how long one round seals keys anew; the next one goes on.
-	resealTime = 20 * time.Second
-	// resealBytes is how much of them goes into one entry of the log.
-	resealBytes = 64 << 10
+	// resealTimeout bounds how long one round seals keys anew; the next one goes on.
+	resealTimeout = 20 * time.Second
+	// resealBatchBytes is how much of them goes into one entry of the log.
+	resealBatchBytes = 64 << 10
 )
 
 // resealDue seals the stored keys anew that are sealed under an earlier master key than their tenant's active one. Each entry of the log is a
 // step of its own, so a stop costs nothing, and keys are in use meanwhile.
 func (e *Engine) resealDue(ctx context.Context) error {
-	if len(e.ledger.View().MasterKeys()) == 0 {
+	if len(e.store.View().MasterKeys()) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, resealTime)
+	ctx, cancel := context.WithTimeout(ctx, resealTimeout)
 	defer cancel()
 	var batch []command.ResealedKey // of one generation
 	bytes, active := 0, uint32(0)
@@ -50,13 +50,13 @@ func (e *Engine) resealDue(ctx context.Context) error {
 		return err
 	}
 	var errs []error
-	for of, k := range after(e.duties.unsealed, e.keysToReseal()) {
+	for of, k := range startingAfter(e.tasks.lastResealFailure, e.keysToReseal()) {
 		if ctx.Err() != nil {
 			break
 		}
-		sealed, err := derive.Reseal(ctx, e.vault, of, k.Sealed)
+		sealed, err := derive.Reseal(ctx, e.hsm, of, k.Sealed)
 		if err != nil {
-			e.duties.unsealed = nameOfStored(k)
+			e.tasks.lastResealFailure = storedKeyIDOf(k)
 		}
 		if err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("seal the key %s of %s anew: %w", k.ID, k.Tenant, err))
@@ -75,7 +75,7 @@ func (e *Engine) resealDue(ctx context.Context) error {
 		}
 		k.Was, k.Sealed = sha256.Sum256(k.Sealed), sealed
 		batch, bytes = append(batch, k), bytes+len(sealed)
-		if bytes >= resealBytes {
+		if bytes >= resealBatchBytes {
 			if err := commit(); err != nil {
 				return err
 			}
@@ -87,26 +87,26 @@ func (e *Engine) resealDue(ctx context.Context) error {
 // maxResealErrors ends a round in which the token does not do it, or keys are damaged. The next one goes on behind them.
 const maxResealErrors = 10
 
-// storedKey names a stored key.
-type storedKey struct {
-	of         command.SealedIn
+// storedKeyID names a stored key.
+type storedKeyID struct {
+	kind       command.SealedIn
 	tenant, id string
 }
 
-func nameOfStored(k command.ResealedKey) storedKey { return storedKey{k.Of, k.Tenant, k.ID} }
+func storedKeyIDOf(k command.ResealedKey) storedKeyID { return storedKeyID{k.Of, k.Tenant, k.ID} }
 
-// after yields the keys behind one first, then the others up to it. If that one is not among them they come in their order.
-func after(last storedKey, list iter.Seq2[derive.Owner, command.ResealedKey]) iter.Seq2[derive.Owner, command.ResealedKey] {
+// startingAfter yields the keys behind one first, then the others up to it. If that one is not among them they come in their order.
+func startingAfter(last storedKeyID, list iter.Seq2[derive.Owner, command.ResealedKey]) iter.Seq2[derive.Owner, command.ResealedKey] {
 	return func(yield func(derive.Owner, command.ResealedKey) bool) {
 		passed := false
 		for of, k := range list {
 			if passed && !yield(of, k) {
 				return
 			}
-			passed = passed || nameOfStored(k) == last
+			passed = passed || storedKeyIDOf(k) == last
 		}
 		for of, k := range list {
-			if !yield(of, k) || passed && nameOfStored(k) == last {
+			if !yield(of, k) || passed && storedKeyIDOf(k) == last {
 				return
 			}
 		}
@@ -116,14 +116,14 @@ func after(last storedKey, list iter.Seq2[derive.Owner, command.ResealedKey]) it
 // keysToReseal yields every stored key that is sealed on a node under an earlier master key than its tenant's active one, with what it belongs
 // to. Those under a retired one, which an old backup can bring back, open nowhere.
 func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
-	view := e.ledger.View()
+	view := e.store.View()
 	retired := map[uint32]bool{}
 	for _, m := range view.MasterKeys() {
 		retired[m.Generation] = m.RetiredAt != 0
 	}
 	return func(yield func(derive.Owner, command.ResealedKey) bool) {
 		for _, t := range view.Tenants() {
-			tenant, active := view.Tenant(t.ID), e.vault.Generation(t.ID)
+			tenant, active := view.Tenant(t.ID), e.hsm.Generation(t.ID)
 			dueUnder := func(generation uint32) bool { return generation < active && !retired[generation] }
 			due := func(sealed []byte) bool {
 				generation, _ := keys.SealedUnder(sealed)
@@ -149,7 +149,7 @@ func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
 				continue
 			}
 			for k := range tenant.LegacyKeys() {
-				if due(k.Sealed) && !yield(pairOwner(k), command.ResealedKey{Of: command.InLegacyKey, Tenant: t.ID, ID: k.KeyID, Sealed: k.Sealed}) {
+				if due(k.Sealed) && !yield(legacyPairOwner(k), command.ResealedKey{Of: command.InLegacyKey, Tenant: t.ID, ID: k.KeyID, Sealed: k.Sealed}) {
 					return
 				}
 			}

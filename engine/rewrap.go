@@ -49,10 +49,10 @@ func (e *Engine) rewrap(
 
 // rewrappedItem is one item of a batch, decrypted and encrypted again, before the recheck.
 type rewrappedItem struct {
-	opening *plan
-	opened  openedFrame
-	work    encryptedMessage
-	record  audit.Record
+	decryptPlan *plan
+	decrypted   decryptedFrame
+	encrypted   encryptedMessage
+	record      audit.Record
 }
 
 // rewrapBatch works on all items first, so that one lease covers the recheck of all of them.
@@ -65,12 +65,12 @@ func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequ
 	work := make([]rewrappedItem, len(in.Items))
 	for i := range in.Items {
 		if ctx.Err() != nil {
-			return out, errGone
+			return out, errBatchCanceled
 		}
 		work[i].record.Policies = r.Policies
 		err := e.rewrapItem(ctx, c, in.request(i), &work[i])
 		r.Policies = work[i].record.Policies
-		if err != nil && !itemFault(err) {
+		if err != nil && !isItemError(err) {
 			return out, err
 		}
 		out.Items[i].Err = err
@@ -86,7 +86,7 @@ func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequ
 			res, item.Err = e.finishRewrap(ctx, c, in.request(i), w)
 		}
 		r.Policies = w.record.Policies
-		if item.Err != nil && !itemFault(item.Err) {
+		if item.Err != nil && !isItemError(item.Err) {
 			return out, item.Err
 		}
 		*item = BatchItemResult{Data: res.Ciphertext, Algorithm: res.Algorithm, KeyID: res.KeyID, Format: res.Format, Err: item.Err}
@@ -102,16 +102,16 @@ func (in *BatchRequest) request(i int) *RewrapRequest {
 // rewrapItem decrypts an item and encrypts its plaintext again.
 func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) error {
 	var err error
-	w.opening, w.opened, err = e.decryptFrame(ctx, c, rights.RewrapBatch, &DecryptRequest{
+	w.decryptPlan, w.decrypted, err = e.decryptFrame(ctx, c, rights.RewrapBatch, &DecryptRequest{
 		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData,
 	}, &w.record)
-	defer clear(w.opened.plaintext)
+	defer clear(w.decrypted.plaintext)
 	for restart := range maxRestarts {
 		if err != nil {
 			return err
 		}
-		w.work, err = e.encryptMessage(ctx, c, rights.RewrapBatch, &EncryptRequest{
-			Context: in.Context, Plaintext: w.opened.plaintext, AssociatedData: in.AssociatedData,
+		w.encrypted, err = e.encryptMessage(ctx, c, rights.RewrapBatch, &EncryptRequest{
+			Context: in.Context, Plaintext: w.decrypted.plaintext, AssociatedData: in.AssociatedData,
 		}, restart == 0, &w.record)
 		if !errors.Is(err, errSuperseded) {
 			return err
@@ -124,10 +124,10 @@ func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequ
 // finishRewrap rechecks both halves of an item. If another key version is active by now, it rewraps the item again.
 func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
 	action := rights.RewrapBatch
-	if err := e.recheckDecrypt(c, action, w.opening, &w.opened, len(in.Ciphertext), &w.record); err != nil {
+	if err := e.recheckDecrypt(c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {
 		return EncryptResult{}, err
 	}
-	again, err := e.recheckProtect(c, action, w.work.plan, w.work.row, len(w.opened.plaintext), &w.record)
+	again, err := e.recheckProtect(c, action, w.encrypted.plan, w.encrypted.row, len(w.decrypted.plaintext), &w.record)
 	if err != nil {
 		return EncryptResult{}, err
 	}
@@ -138,6 +138,6 @@ func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRe
 		}
 		return e.rewrap(ctx, c, action, in, &w.record)
 	}
-	e.countDecrypt(&w.opened)
-	return e.encryptResult(&w.work, &w.record), nil
+	e.countDecrypt(&w.decrypted)
+	return e.encryptResult(&w.encrypted, &w.record), nil
 }

@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// TestRewrapBatchLooksAgain: what changes while a batch is worked on counts for each of its items.
-func TestRewrapBatchLooksAgain(t *testing.T) {
-	w, l := newFencedWorld(t)
+// TestRewrapBatchRechecksItems: what changes while a batch is worked on counts for each of its items.
+func TestRewrapBatchRechecksItems(t *testing.T) {
+	w, l := newFencedFixture(t)
 	old := string(w.mustEncrypt("user-pii", "secret", "").Ciphertext)
 	rewrap := func() (engine.BatchResult, error) {
 		c := w.call()

@@ -23,20 +23,20 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 		"not finalized":         {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			options := []option{func(cfg *engine.Config) { cfg.Masters = &keeper{} }}
+			options := []option{func(cfg *engine.Config) { cfg.Masters = &hsmMasterKeys{} }}
 			if !c.finalized {
 				options = append(options, unfinalized)
 			}
-			w, ctx := newClustered(t, options...), t.Context()
+			w, ctx := newClusterFixture(t, options...), t.Context()
 			w.rotatesMasterKeys()
-			w.later(c.created)
+			w.skipAhead(c.created)
 			hybrid := engine.ContextSpec{Name: "hybrid", Algorithm: "X25519MLKEM768+AES-256-GCM"}
 			other := w.newTenant("other")
 			w.newContext(w.tenant, hybrid)
 			w.newContext(other, hybrid)
 			disabled, suspended := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host)
-			w.later(-c.created)
-			version := w.ledger.View().Tenant(w.tenant).Object(suspended).ActiveKey
+			w.skipAhead(-c.created)
+			version := w.store.View().Tenant(w.tenant).Object(suspended).ActiveKey
 			w.propose(command.SetContextStatus{Tenant: w.tenant, Name: "hybrid", Status: directory.Disabled})
 			w.propose(command.SetKeyDisabled{Tenant: w.tenant, Name: disabled, Disabled: true})
 			w.propose(command.SetTenantStatus{Tenant: other, Status: directory.Disabled})
@@ -46,14 +46,14 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 2 { // generated, then activated
-				w.later(time.Minute)
+				w.skipAhead(time.Minute)
 				w.engine.KeepMasterKeys(ctx)
 			}
 			expect := func(want [4]uint32) {
 				t.Helper()
-				w.mustDo()
-				w.mustDo()
-				own, theirs := w.ledger.View().Tenant(w.tenant), w.ledger.View().Tenant(other)
+				w.mustRunTasks()
+				w.mustRunTasks()
+				own, theirs := w.store.View().Tenant(w.tenant), w.store.View().Tenant(other)
 				got := [4]uint32{
 					own.Context("hybrid").Versions, theirs.Context("hybrid").Versions,
 					own.Object(disabled).Versions, own.Object(suspended).Versions,

@@ -13,7 +13,7 @@ import (
 
 func TestShutdownCluster(t *testing.T) {
 	var stopped []string
-	c := newClustered(t, func(cfg *engine.Config) {
+	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Shutdown = func(_ context.Context, ids []string, _ string) []error {
 			stopped = ids
 			return []error{nil, errors.New("unreachable")}

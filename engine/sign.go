@@ -107,15 +107,15 @@ func (e *Engine) signJWS(ctx context.Context, v *keys.Version, in *SignRequest) 
 
 // signMessage signs in the token or on this node, depending on where the version's key is.
 func (e *Engine) signMessage(ctx context.Context, v *keys.Version, message []byte, o signature.Options) ([]byte, error) {
-	if isSlow(v.Algorithm) {
-		end, err := takeTurn(ctx, e.slow)
+	if isSlowAlgorithm(v.Algorithm) {
+		end, err := acquireSlot(ctx, e.slowQueue)
 		if err != nil {
 			return nil, err
 		}
 		defer end()
 	}
 	if len(v.Wrapped) == 0 {
-		key, err := e.signer(ctx, v)
+		key, err := e.signingKey(ctx, v)
 		if err != nil {
 			return nil, err
 		}
@@ -130,7 +130,7 @@ func (e *Engine) signMessage(ctx context.Context, v *keys.Version, message []byt
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "engine.sign", "", err)
 	}
-	raw, err := e.vault.SignDigest(ctx, v.Algorithm, v.Wrapped, spki, hash, digest)
+	raw, err := e.hsm.SignDigest(ctx, v.Algorithm, v.Wrapped, spki, hash, digest)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (e *Engine) protectWithKey(
 				return err
 			}
 			if restart == 0 {
-				if err := e.base.SpendShare(c, p.context.Name, 1); err != nil {
+				if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 					return err
 				}
 			}
@@ -163,7 +163,7 @@ func (e *Engine) protectWithKey(
 			if err != nil {
 				return err
 			}
-			if err := work(ctx, p, row, mergeWarnings(e.warnings(row), policyWarnings)); err != nil {
+			if err := work(ctx, p, row, mergeWarnings(e.fipsWarnings(row), policyWarnings)); err != nil {
 				return err
 			}
 			if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
@@ -189,24 +189,24 @@ func (e *Engine) keyPlan(c *usecase.Call, action rights.Action, name string, pur
 	if err != nil {
 		return nil, algs.Row{}, err
 	}
-	if p.object.Purpose != purpose {
-		return nil, algs.Row{}, fault.New(fault.Conflict, "engine.key", "the key is for "+p.object.Purpose.String()+", not for "+purpose.String())
+	if p.namedKey.Purpose != purpose {
+		return nil, algs.Row{}, fault.New(fault.Conflict, "engine.key", "the key is for "+p.namedKey.Purpose.String()+", not for "+purpose.String())
 	}
-	row, ok := algs.Lookup(p.object.Algorithm)
+	row, ok := algs.Lookup(p.namedKey.Algorithm)
 	if !ok {
 		return nil, algs.Row{}, fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
 	}
-	return p, row, e.gate(row, use)
+	return p, row, e.checkFIPS(row, use)
 }
 
-// maxTried bounds the versions that one call tries if it names none.
-const maxTried = 16
+// maxCandidateVersions bounds the versions that one call tries if it names none.
+const maxCandidateVersions = 16
 
 // processWithKey runs a processing operation with a key object. It calls work with the version that keyID names, or with each
-// usable version, newest first, until work reports true. If it never does, the result is otherwise, which may be nil.
+// usable version, newest first, until work reports true. If it never does, the result is noMatchErr, which may be nil.
 func (e *Engine) processWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name, keyID string, purpose keys.Purpose,
-	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), otherwise error,
+	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), noMatchErr error,
 ) error {
 	ctx = quota.WithCaller(ctx, c.Caller())
 	err := e.base.RetryIfChanged(ctx, c, r, func() error {
@@ -214,8 +214,8 @@ func (e *Engine) processWithKey(
 		if err != nil {
 			return err
 		}
-		r.Context, r.Algorithm = p.context.Name, string(p.object.Algorithm)
-		if err := e.base.SpendShare(c, p.context.Name, 1); err != nil {
+		r.Context, r.Algorithm = p.context.Name, string(p.namedKey.Algorithm)
+		if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 			return err
 		}
 		if action == rights.KeyDecrypt || action == rights.Decapsulate || action == rights.Agree { // the answer is a secret
@@ -228,7 +228,7 @@ func (e *Engine) processWithKey(
 		if err != nil {
 			return err
 		}
-		warnings := mergeWarnings(e.warnings(row), policyWarnings)
+		warnings := mergeWarnings(e.fipsWarnings(row), policyWarnings)
 		candidates, err := p.candidates(keyID)
 		if err != nil {
 			return err
@@ -263,7 +263,7 @@ func (e *Engine) processWithKey(
 		return errNoVersionMatched
 	})
 	if errors.Is(err, errNoVersionMatched) {
-		err = otherwise
+		err = noMatchErr
 	}
 	return e.base.Finish(c, r, err)
 }
@@ -274,23 +274,23 @@ var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no version of
 
 // candidates returns the versions of the plan's key object that may process, newest first, or only the one with this id.
 func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
-	if keyID == "" && p.object.Versions == 1 {
+	if keyID == "" && p.namedKey.Versions == 1 {
 		return p.processable([]*keys.Version{p.active})
 	}
 	if keyID != "" {
 		v := p.tenant.Version(keyID)
-		if v == nil || v.Object != p.object.Name {
+		if v == nil || v.Object != p.namedKey.Name {
 			return nil, fault.New(fault.NotFound, "engine.key", "the key has no such version")
 		}
 		return p.processable([]*keys.Version{v})
 	}
-	return p.processable(p.tenant.ObjectVersions(p.object.Name))
+	return p.processable(p.tenant.ObjectVersions(p.namedKey.Name))
 }
 
 func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
 	var may []*keys.Version
 	for _, v := range list {
-		if p.mayProcess(v) && len(may) < maxTried {
+		if p.mayProcess(v) && len(may) < maxCandidateVersions {
 			may = append(may, v)
 		}
 	}
@@ -305,10 +305,10 @@ func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
 func (e *Engine) recheckProcess(
 	c *usecase.Call, action rights.Action, p *plan, v *keys.Version, row algs.Row, r *audit.Record,
 ) error {
-	if e.ledger.Epoch() == p.epoch {
+	if e.store.Epoch() == p.epoch {
 		return nil
 	}
-	now, err := e.authorizeKey(c, action, p.object.Name)
+	now, err := e.authorizeKey(c, action, p.namedKey.Name)
 	if err != nil {
 		return err
 	}
@@ -316,7 +316,7 @@ func (e *Engine) recheckProcess(
 		return err
 	}
 	if again := now.tenant.Version(v.ID); again == nil || !now.mayProcess(again) {
-		e.forget(v.ID)
+		e.evictKey(v.ID)
 		return fault.New(fault.KeyState, "engine.key", "no such version of the key may process")
 	}
 	return nil

@@ -46,8 +46,8 @@ type StreamInfo struct {
 // error can no longer be sent as a normal response.
 type Begin func(StreamInfo) (io.Writer, error)
 
-// maxWholeFrame bounds a frame without segments, which must fit in memory.
-const maxWholeFrame = 17 << 20
+// maxUnsegmentedFrame bounds a frame without segments, which must fit in memory.
+const maxUnsegmentedFrame = 17 << 20
 
 // EncryptStream encrypts src in constant memory (format 4 with segments). The final audit record is durable before the last
 // segment is sent; without that segment every reader rejects the stream as truncated.
@@ -55,15 +55,15 @@ func (e *Engine) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamR
 	r := c.Begin(rights.EncryptStream)
 	r.Context = in.Context
 	var w *streamWriter
-	var sealing *stream.Writer
+	var encrypting *stream.Writer
 	err := e.base.RetryIfChanged(ctx, c, &r, func() (err error) { // no output has been written yet
-		w, sealing, err = e.beginEncryptStream(ctx, c, in, &r, begin)
+		w, encrypting, err = e.beginEncryptStream(ctx, c, in, &r, begin)
 		return err
 	})
 	if err != nil {
 		return e.base.Finish(c, &r, err)
 	}
-	n, err := sealing.ReadFrom(src)
+	n, err := encrypting.ReadFrom(src)
 	if err == nil {
 		err = w.recheckEnd()
 	}
@@ -72,13 +72,13 @@ func (e *Engine) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamR
 		err = e.checkFinalSize(c, rights.EncryptStream, in.Context, row, in.Length, n, &r)
 	}
 	if err == nil {
-		w.use.protect(1, e.second.Load())
+		w.counter.addProtect(1, e.coarseNow.Load())
 	}
 	r.In, r.Out = int(n), len(w.prefix)+int(stream.CiphertextLength(n))
-	if err := e.base.Finish(c, &r, streamFault(err)); err != nil {
+	if err := e.base.Finish(c, &r, classifyStreamError(err)); err != nil {
 		return err
 	}
-	return sealing.Close()
+	return encrypting.Close()
 }
 
 func (e *Engine) beginEncryptStream(
@@ -88,7 +88,7 @@ func (e *Engine) beginEncryptStream(
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := e.base.SpendShare(c, p.context.Name, 1); err != nil {
+	if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 		return nil, nil, err
 	}
 	chosen, err := e.streamSuite(p)
@@ -126,55 +126,55 @@ func (e *Engine) beginEncryptStream(
 		return nil, nil, err
 	}
 	w := &streamWriter{
-		w: out, prefix: prefix, use: p.use, epoch: p.epoch, engine: e, ctx: ctx, call: c, plan: p,
+		w: out, prefix: prefix, counter: p.counter, epoch: p.epoch, engine: e, ctx: ctx, call: c, plan: p,
 		recheck: func() error { return e.recheckStream(ctx, c, rights.EncryptStream, p, v.ID, row, r) },
 	}
-	sealing, err := stream.NewWriter(w, key, joinBytes(prefix, in.AssociatedData))
-	return w, sealing, err
+	encrypting, err := stream.NewWriter(w, key, joinBytes(prefix, in.AssociatedData))
+	return w, encrypting, err
 }
 
 // streamSuite returns the algorithm that a stream is encrypted with.
 func (e *Engine) streamSuite(p *plan) (suite, error) {
-	if p.ownErr != nil {
-		return suite{}, p.ownErr
+	if p.defaultSuiteErr != nil {
+		return suite{}, p.defaultSuiteErr
 	}
-	if p.context.Format != 4 || p.own.row.Class != algs.ClassAEAD {
-		return suite{}, disallowed("streams need a context of format 4 whose key is derived; this one is of " + string(p.context.Algorithm))
+	if p.context.Format != 4 || p.defaultSuite.row.Class != algs.ClassAEAD {
+		return suite{}, algorithmDisallowed("streams need a context of format 4 whose key is derived; this one is of " + string(p.context.Algorithm))
 	}
 	row, _ := algs.Lookup(algs.AES256GCM)
 	if p.context.Algorithm == algs.AES256GCM {
-		return suite{row, p.own.warnings}, nil
+		return suite{row, p.defaultSuite.warnings}, nil
 	}
-	warning, allowed := rights.Algorithm(p.context, row)
+	warning, allowed := rights.CheckAlgorithm(p.context, row)
 	if !allowed {
-		return suite{}, disallowed("streams are encrypted with AES-256-GCM, which the context's policy does not allow")
+		return suite{}, algorithmDisallowed("streams are encrypted with AES-256-GCM, which the context's policy does not allow")
 	}
-	return suite{row, notes(warning, "streams are encrypted with AES-256-GCM")}, nil
+	return suite{row, nonEmpty(warning, "streams are encrypted with AES-256-GCM")}, nil
 }
 
 // streamWriter writes a stream to its destination. Before each segment it checks the lease, and rechecks the rights if the
 // epoch has changed.
 type streamWriter struct {
-	ctx     context.Context // of the call; the writer does not outlive it
-	call    *usecase.Call
-	plan    *plan
-	w       io.Writer
-	prefix  []byte // written before the first segment
-	began   bool
-	use     *use // of the version that encrypts
-	epoch   uint64
-	engine  *Engine
-	recheck func() error
-	spend   func(bytes int) error // of the budget for decryption; nil when nothing is decrypted
+	ctx           context.Context // of the call; the writer does not outlive it
+	call          *usecase.Call
+	plan          *plan
+	w             io.Writer
+	prefix        []byte // written before the first segment
+	prefixWritten bool
+	counter       *usageCounter // of the version that encrypts
+	epoch         uint64
+	engine        *Engine
+	recheck       func() error
+	spend         func(bytes int) error // of the budget for decryption; nil when nothing is decrypted
 	// For a strict context: the time of the last log barrier, and the segments written since.
-	asked time.Time
-	sent  int
+	lastBarrier          time.Time
+	segmentsSinceBarrier int
 }
 
 // A strict context needs a log barrier before the first segment, at the end, and after so long or so many segments in between.
 const (
-	strictEvery    = time.Second
-	strictSegments = 64 // 4 MiB
+	strictBarrierInterval = time.Second
+	strictBarrierSegments = 64 // 4 MiB
 )
 
 func (g *streamWriter) Write(segment []byte) (int, error) {
@@ -186,8 +186,8 @@ func (g *streamWriter) Write(segment []byte) (int, error) {
 			return 0, err
 		}
 	}
-	if !g.began {
-		g.began = true
+	if !g.prefixWritten {
+		g.prefixWritten = true
 		if _, err := g.w.Write(g.prefix); err != nil {
 			return 0, err
 		}
@@ -198,8 +198,8 @@ func (g *streamWriter) Write(segment []byte) (int, error) {
 // recheckSegment checks that the next segment may be written.
 func (g *streamWriter) recheckSegment() error {
 	if g.plan.strict() {
-		since := g.engine.now().Sub(g.asked)
-		if g.sent++; g.sent < strictSegments && !g.asked.IsZero() && since >= 0 && since < strictEvery {
+		since := g.engine.now().Sub(g.lastBarrier)
+		if g.segmentsSinceBarrier++; g.segmentsSinceBarrier < strictBarrierSegments && !g.lastBarrier.IsZero() && since >= 0 && since < strictBarrierInterval {
 			return g.recheckIfChanged()
 		}
 	}
@@ -209,7 +209,7 @@ func (g *streamWriter) recheckSegment() error {
 // recheckEnd checks that the stream may end. In a strict context it always waits for the log barrier.
 func (g *streamWriter) recheckEnd() error {
 	if g.plan.strict() {
-		g.asked, g.sent = g.engine.now(), 0
+		g.lastBarrier, g.segmentsSinceBarrier = g.engine.now(), 0
 	}
 	if err := g.engine.base.RenewLease(g.ctx, g.call, g.plan.strict()); err != nil {
 		return err
@@ -221,7 +221,7 @@ func (g *streamWriter) recheckEnd() error {
 }
 
 func (g *streamWriter) recheckIfChanged() error {
-	now := g.engine.ledger.Epoch()
+	now := g.engine.store.Epoch()
 	if now == g.epoch {
 		return nil
 	}
@@ -243,7 +243,7 @@ func (e *Engine) recheckStream(
 			return err
 		}
 		if v := now.version(keyID); v == nil || !now.mayProcess(v) {
-			e.forget(keyID)
+			e.evictKey(keyID)
 			return fault.New(fault.KeyState, "engine.stream", "the key version may no longer be used")
 		}
 		_, err = e.checkPolicies(now, rights.ClassOf(action), row, sizeUnknown, r)
@@ -266,8 +266,8 @@ func (e *Engine) checkFinalSize(
 	return err
 }
 
-// streamFault classifies an error of the caller's connection as the caller's, not as a failure of the node.
-func streamFault(err error) error {
+// classifyStreamError classifies an error of the caller's connection as the caller's, not as a failure of the node.
+func classifyStreamError(err error) error {
 	if err == nil || fault.Of(err) != fault.Internal {
 		return err
 	}
@@ -281,16 +281,16 @@ func joinBytes(a, b []byte) []byte { return append(append(make([]byte, 0, len(a)
 func (e *Engine) DecryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin) error {
 	r := c.Begin(rights.DecryptStream)
 	r.Context = in.Context
-	counted := &counter{r: src}
+	counted := &countingReader{r: src}
 	err := e.decryptStream(ctx, c, in, &r, counted, begin)
-	if isFinal(&r) { // the final record is written before the last segment
+	if hasFinalResult(&r) { // the final record is written before the last segment
 		return err
 	}
 	r.In = counted.n
 	return e.base.Finish(c, &r, err)
 }
 
-func (e *Engine) decryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src *counter, begin Begin) error {
+func (e *Engine) decryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src *countingReader, begin Begin) error {
 	// Authorize before reading anything.
 	if err := e.base.RetryIfChanged(ctx, c, r, func() error {
 		_, err := e.authorize(c, rights.DecryptStream, in.Context)
@@ -303,14 +303,14 @@ func (e *Engine) decryptStream(ctx context.Context, c *usecase.Call, in *StreamR
 		if errors.Is(err, envelope.ErrFrame) {
 			return e.failAfterBarrier(ctx, c, decryptFailed(causeFrame))
 		}
-		return streamFault(err)
+		return classifyStreamError(err)
 	}
 	if !f.Stream {
-		return e.decryptWhole(ctx, c, in, r, io.MultiReader(bytes.NewReader(f.Prefix()), src), begin)
+		return e.decryptUnsegmented(ctx, c, in, r, io.MultiReader(bytes.NewReader(f.Prefix()), src), begin)
 	}
 	var p *plan
 	var key []byte
-	o := openedFrame{frame: f}
+	o := decryptedFrame{frame: f}
 	err = e.base.RetryIfChanged(ctx, c, r, func() (err error) {
 		if p, err = e.authorize(c, rights.DecryptStream, in.Context); err == nil {
 			key, err = e.beginDecryptStream(ctx, c, in, r, p, &o)
@@ -321,14 +321,14 @@ func (e *Engine) decryptStream(ctx context.Context, c *usecase.Call, in *StreamR
 		return err
 	}
 	defer clear(key)
-	return e.openStream(ctx, c, in, r, p, &o, key, src, begin)
+	return e.decryptSegments(ctx, c, in, r, p, &o, key, src, begin)
 }
 
 // beginDecryptStream authorizes a stream by its header, and returns the key of its segments.
 func (e *Engine) beginDecryptStream(
-	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, p *plan, o *openedFrame,
+	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, p *plan, o *decryptedFrame,
 ) ([]byte, error) {
-	if err := e.base.SpendShare(c, p.context.Name, 1); err != nil {
+	if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 		return nil, err
 	}
 	if err := e.base.SpendBudget(c, p.context.Name, p.budget, 1, 0); err != nil {
@@ -354,18 +354,18 @@ func (e *Engine) failAfterBarrier(ctx context.Context, c *usecase.Call, failure 
 	return err
 }
 
-func (e *Engine) streamKey(ctx context.Context, p *plan, o *openedFrame, r *audit.Record) ([]byte, error) {
-	found, why, err := e.openingKey(ctx, p, o)
+func (e *Engine) streamKey(ctx context.Context, p *plan, o *decryptedFrame, r *audit.Record) ([]byte, error) {
+	found, cause, err := e.keyForFrame(ctx, p, o)
 	if err != nil {
 		return nil, err
 	}
-	if why != "" || o.legacy {
+	if cause != "" || o.legacy {
 		found.release()
 		o.frame.Pretend(nil)
-		if why == "" {
-			why = causeFrame
+		if cause == "" {
+			cause = causeFrame
 		}
-		return nil, decryptFailed(why)
+		return nil, decryptFailed(cause)
 	}
 	defer found.release()
 	r.KeyID, r.Algorithm, r.Format = o.keyID, string(o.row.Name), o.frame.Format
@@ -376,11 +376,11 @@ func (e *Engine) streamKey(ctx context.Context, p *plan, o *openedFrame, r *audi
 	return key, nil
 }
 
-func (e *Engine) openStream(
-	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, p *plan, o *openedFrame, key []byte, src *counter, begin Begin,
+func (e *Engine) decryptSegments(
+	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, p *plan, o *decryptedFrame, key []byte, src *countingReader, begin Begin,
 ) error {
 	info := StreamInfo{
-		KeyID: o.keyID, Algorithm: string(o.row.Name), Format: o.frame.Format, Rewrap: o.rewrap(p), Length: -1, Total: -1,
+		KeyID: o.keyID, Algorithm: string(o.row.Name), Format: o.frame.Format, Rewrap: o.needsRewrap(p), Length: -1, Total: -1,
 	}
 	body := int64(-1)
 	if in.Length >= 0 {
@@ -391,14 +391,14 @@ func (e *Engine) openStream(
 		}
 		info.Length, info.Total = total, total
 	}
-	reader, err := openReader(in, &info, src, body, key, joinBytes(o.frame.Prefix(), in.AssociatedData))
+	reader, err := newSegmentReader(in, &info, src, body, key, joinBytes(o.frame.Prefix(), in.AssociatedData))
 	if err != nil {
-		return e.failAfterBarrier(ctx, c, streamReadFault(err))
+		return e.failAfterBarrier(ctx, c, classifyReadError(err))
 	}
 	// The first segment shows whether key and associated data are right. Until begin is called, errors get a normal response.
 	segment, err := reader.Next()
 	if err != nil && !errors.Is(err, io.EOF) {
-		return e.failAfterBarrier(ctx, c, streamReadFault(err))
+		return e.failAfterBarrier(ctx, c, classifyReadError(err))
 	}
 	if err := e.base.RecordStart(c, r); err != nil {
 		return err
@@ -408,7 +408,7 @@ func (e *Engine) openStream(
 		return beginErr
 	}
 	w := &streamWriter{
-		w: out, began: true, epoch: p.epoch, engine: e, ctx: ctx, call: c, plan: p,
+		w: out, prefixWritten: true, epoch: p.epoch, engine: e, ctx: ctx, call: c, plan: p,
 		spend: func(n int) error {
 			if in.Length < 0 { // check the policies on the size read so far
 				if err := e.checkDecryptPolicies(p, &o.frame, src.n, r); err != nil {
@@ -425,12 +425,12 @@ func (e *Engine) openStream(
 			break
 		}
 		if _, err := w.Write(segment); err != nil {
-			return streamFault(err)
+			return classifyStreamError(err)
 		}
 		segment, err = reader.Next()
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return streamReadFault(err)
+		return classifyReadError(err)
 	}
 	// The end is authenticated. Its audit record is written before its plaintext.
 	if err := w.recheckEnd(); err != nil {
@@ -453,12 +453,12 @@ func (e *Engine) openStream(
 	}
 	if len(segment) > 0 {
 		_, err = w.w.Write(segment)
-		return streamFault(err)
+		return classifyStreamError(err)
 	}
 	return nil
 }
 
-func openReader(in *StreamRequest, info *StreamInfo, src io.Reader, length int64, key, associated []byte) (*stream.Reader, error) {
+func newSegmentReader(in *StreamRequest, info *StreamInfo, src io.Reader, length int64, key, associated []byte) (*stream.Reader, error) {
 	if in.Range == nil {
 		return stream.NewReader(src, key, associated)
 	}
@@ -468,16 +468,16 @@ func openReader(in *StreamRequest, info *StreamInfo, src io.Reader, length int64
 	return stream.NewRangeReader(src, length, key, associated, in.Range.From, in.Range.To)
 }
 
-func streamReadFault(err error) error {
+func classifyReadError(err error) error {
 	if errors.Is(err, stream.ErrDamaged) {
 		return decryptFailed(causeTag)
 	}
-	return streamFault(err)
+	return classifyStreamError(err)
 }
 
-// decryptWhole decrypts a frame without segments, in memory.
-func (e *Engine) decryptWhole(ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src io.Reader, begin Begin) error {
-	frame, err := readWhole(src)
+// decryptUnsegmented decrypts a frame without segments, in memory.
+func (e *Engine) decryptUnsegmented(ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src io.Reader, begin Begin) error {
+	frame, err := readUnsegmented(src)
 	if err != nil {
 		return err
 	}
@@ -511,34 +511,34 @@ func (e *Engine) decryptWhole(ctx context.Context, c *usecase.Call, in *StreamRe
 		return err
 	}
 	_, err = out.Write(part)
-	return streamFault(err)
+	return classifyStreamError(err)
 }
 
-// readWhole reads a frame into memory. The caller bounds the memory of all requests together.
-func readWhole(src io.Reader) ([]byte, error) {
-	frame, err := io.ReadAll(io.LimitReader(src, maxWholeFrame+1))
+// readUnsegmented reads a frame into memory. The caller bounds the memory of all requests together.
+func readUnsegmented(src io.Reader) ([]byte, error) {
+	frame, err := io.ReadAll(io.LimitReader(src, maxUnsegmentedFrame+1))
 	switch {
 	case err != nil:
-		return nil, streamFault(err)
-	case len(frame) > maxWholeFrame:
+		return nil, classifyStreamError(err)
+	case len(frame) > maxUnsegmentedFrame:
 		return nil, fault.New(fault.TooLarge, "engine.stream", "a frame that is no stream has 17 MiB at most")
 	}
 	return frame, nil
 }
 
-// counter counts the bytes read through it.
-type counter struct {
+// countingReader counts the bytes read through it.
+type countingReader struct {
 	r io.Reader
 	n int
 }
 
-func (c *counter) Read(p []byte) (int, error) {
+func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.n += n
 	return n, err
 }
 
-// isFinal reports whether the audit record of the operation's end was written, or tried.
-func isFinal(r *audit.Record) bool {
+// hasFinalResult reports whether the audit record of the operation's end was written, or tried.
+func hasFinalResult(r *audit.Record) bool {
 	return r.Result != audit.ResultUnknown && r.Result != audit.Started
 }

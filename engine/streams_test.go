@@ -23,20 +23,20 @@ func pattern(n int) []byte {
 	return b
 }
 
-// into returns a Begin that collects the output and remembers what was told.
-func into(out *bytes.Buffer, info *engine.StreamInfo) engine.Begin {
+// beginInto returns a Begin that collects the output and remembers what was told.
+func beginInto(out *bytes.Buffer, info *engine.StreamInfo) engine.Begin {
 	return func(i engine.StreamInfo) (io.Writer, error) {
 		*info = i
 		return out, nil
 	}
 }
 
-func (w *world) encryptStream(context string, plaintext []byte, aad string) []byte {
+func (w *fixture) encryptStream(context string, plaintext []byte, aad string) []byte {
 	w.t.Helper()
 	var out bytes.Buffer
 	var info engine.StreamInfo
 	in := &engine.StreamRequest{Context: context, AssociatedData: []byte(aad), Length: int64(len(plaintext))}
-	if err := w.engine.EncryptStream(w.t.Context(), w.call(), in, bytes.NewReader(plaintext), into(&out, &info)); err != nil {
+	if err := w.engine.EncryptStream(w.t.Context(), w.call(), in, bytes.NewReader(plaintext), beginInto(&out, &info)); err != nil {
 		w.t.Fatal(err)
 	}
 	if info.Length != int64(out.Len()) {
@@ -45,16 +45,16 @@ func (w *world) encryptStream(context string, plaintext []byte, aad string) []by
 	return out.Bytes()
 }
 
-func (w *world) decryptStream(in *engine.StreamRequest, frame []byte) ([]byte, engine.StreamInfo, error) {
+func (w *fixture) decryptStream(in *engine.StreamRequest, frame []byte) ([]byte, engine.StreamInfo, error) {
 	var out bytes.Buffer
 	var info engine.StreamInfo
 	in.Length = int64(len(frame))
-	err := w.engine.DecryptStream(w.t.Context(), w.call(), in, bytes.NewReader(frame), into(&out, &info))
+	err := w.engine.DecryptStream(w.t.Context(), w.call(), in, bytes.NewReader(frame), beginInto(&out, &info))
 	return out.Bytes(), info, err
 }
 
 func TestStreams(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, n := range []int{0, 1, 65_536 - 56, 65_536 - 55, 200_000, 1 << 20} {
 		plaintext := pattern(n)
 		frame := w.encryptStream("user-pii", plaintext, "aad")
@@ -82,7 +82,7 @@ func TestStreams(t *testing.T) {
 
 // TestStreamRefusals: before the first byte of the output every refusal is an ordinary error.
 func TestStreamRefusals(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", QuantumSafe: true})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305})
 	w.app = w.newApplication(w.tenant, "all", "quantum", "chacha", "legacy", "user-pii", "payment-data")
@@ -93,7 +93,7 @@ func TestStreamRefusals(t *testing.T) {
 		"no such": fault.Malformed,
 	} {
 		in := &engine.StreamRequest{Context: context, Length: -1}
-		if err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader(nil), into(&out, &info)); !errors.Is(err, want) {
+		if err := w.engine.EncryptStream(t.Context(), w.call(), in, bytes.NewReader(nil), beginInto(&out, &info)); !errors.Is(err, want) {
 			t.Errorf("%s: %v", context, err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestStreamRefusals(t *testing.T) {
 	} {
 		out.Reset()
 		c.in.Length = int64(len(c.frame))
-		err := w.engine.DecryptStream(t.Context(), w.call(), &c.in, bytes.NewReader(c.frame), into(&out, &info))
+		err := w.engine.DecryptStream(t.Context(), w.call(), &c.in, bytes.NewReader(c.frame), beginInto(&out, &info))
 		if !errors.Is(err, c.want) || out.Len() != 0 {
 			t.Errorf("%s: %v, %d bytes came", name, err, out.Len())
 		}
@@ -125,7 +125,7 @@ func TestStreamRefusals(t *testing.T) {
 }
 
 func TestStreamRanges(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	plaintext := pattern(300_000)
 	frame := w.encryptStream("user-pii", plaintext, "")
 	whole := w.mustEncrypt("user-pii", string(plaintext), "").Ciphertext
@@ -142,7 +142,7 @@ func TestStreamRanges(t *testing.T) {
 
 // TestWholeFramesThroughTheStream: what is no stream opens where streams do.
 func TestWholeFramesThroughTheStream(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, context := range []string{"user-pii", "legacy"} {
 		frame := w.mustEncrypt(context, "plaintext", "aad").Ciphertext
 		got, info, err := w.decryptStream(&engine.StreamRequest{Context: context, AssociatedData: []byte("aad")}, frame)
@@ -154,26 +154,26 @@ func TestWholeFramesThroughTheStream(t *testing.T) {
 
 // TestWholeFramesAreBounded: a frame that has to be in memory has a longest length.
 func TestWholeFramesAreBounded(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "plaintext", "").Ciphertext
-	source := io.MultiReader(bytes.NewReader(frame), &trickle{data: make([]byte, 18<<20), part: 1 << 20})
+	source := io.MultiReader(bytes.NewReader(frame), &chunkedReader{data: make([]byte, 18<<20), part: 1 << 20})
 	var out bytes.Buffer
 	var info engine.StreamInfo
 	in := &engine.StreamRequest{Context: "user-pii", Length: -1}
-	if err := w.engine.DecryptStream(t.Context(), w.call(), in, source, into(&out, &info)); !errors.Is(err, fault.TooLarge) {
+	if err := w.engine.DecryptStream(t.Context(), w.call(), in, source, beginInto(&out, &info)); !errors.Is(err, fault.TooLarge) {
 		t.Fatal(err)
 	}
 }
 
-// trickle gives its bytes a part at a time and runs a hook before one of the parts.
-type trickle struct {
+// chunkedReader gives its bytes a part at a time and runs a hook before one of the parts.
+type chunkedReader struct {
 	data []byte
 	part int
 	hook func()
 	at   int
 }
 
-func (r *trickle) Read(p []byte) (int, error) {
+func (r *chunkedReader) Read(p []byte) (int, error) {
 	if len(r.data) == 0 {
 		return 0, io.EOF
 	}
@@ -189,7 +189,7 @@ func (r *trickle) Read(p []byte) (int, error) {
 // TestInvariant04StreamEndsWithItsRight: a right that is lost in the middle ends the stream before its end, so that it is
 // never whole.
 func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	plaintext := pattern(1 << 20)
 	frame := w.encryptStream("user-pii", plaintext, "")
 	for name, c := range map[string]struct {
@@ -202,11 +202,11 @@ func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
 		"version compromised":  {edits{version: func(v *keys.Version) { v.State = keys.Compromised }}, fault.KeyState},
 	} {
 		t.Run(name, func(t *testing.T) {
-			hook := func() { l.shift(&c.edits, early) }
+			hook := func() { l.applyEdits(&c.edits, early) }
 			var out bytes.Buffer
 			var info engine.StreamInfo
 			in := &engine.StreamRequest{Context: "user-pii", Length: -1}
-			err := w.engine.EncryptStream(t.Context(), w.call(), in, &trickle{data: plaintext, part: 64 << 10, hook: hook, at: 8}, into(&out, &info))
+			err := w.engine.EncryptStream(t.Context(), w.call(), in, &chunkedReader{data: plaintext, part: 64 << 10, hook: hook, at: 8}, beginInto(&out, &info))
 			l.restore()
 			if !errors.Is(err, c.want) || out.Len() == 0 || out.Len() > len(plaintext) {
 				t.Fatalf("encrypt: %d bytes, %v", out.Len(), err)
@@ -216,7 +216,7 @@ func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
 			}
 			out.Reset()
 			err = w.engine.DecryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1},
-				&trickle{data: frame, part: 64 << 10, hook: hook, at: 8}, into(&out, &info))
+				&chunkedReader{data: frame, part: 64 << 10, hook: hook, at: 8}, beginInto(&out, &info))
 			l.restore()
 			if !errors.Is(err, c.want) || out.Len() == 0 || out.Len() >= len(plaintext) {
 				t.Fatalf("decrypt: %d bytes, %v", out.Len(), err)
@@ -227,13 +227,13 @@ func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
 
 // TestStreamOutlivesARotation: a rotation takes no right away.
 func TestStreamOutlivesARotation(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	var out bytes.Buffer
 	var info engine.StreamInfo
 	plaintext := pattern(1 << 20)
 	in := &engine.StreamRequest{Context: "user-pii", Length: -1}
-	source := &trickle{data: plaintext, part: 64 << 10, hook: func() { w.rotate("user-pii") }, at: 8}
-	if err := w.engine.EncryptStream(t.Context(), w.call(), in, source, into(&out, &info)); err != nil {
+	source := &chunkedReader{data: plaintext, part: 64 << 10, hook: func() { w.rotate("user-pii") }, at: 8}
+	if err := w.engine.EncryptStream(t.Context(), w.call(), in, source, beginInto(&out, &info)); err != nil {
 		t.Fatal(err)
 	}
 	got, after, err := w.decryptStream(&engine.StreamRequest{Context: "user-pii"}, out.Bytes())
@@ -244,14 +244,14 @@ func TestStreamOutlivesARotation(t *testing.T) {
 
 // TestInvariant03StreamEndsOnlyWithItsRecord: when the record of the end cannot be written, the stream stays without its end.
 func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	plaintext := pattern(300_000)
 	frame := w.encryptStream("user-pii", plaintext, "")
 	fail := func() { w.audit.fail.Store(true) }
 	var out bytes.Buffer
 	var info engine.StreamInfo
 	err := w.engine.EncryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1},
-		&trickle{data: plaintext, part: 64 << 10, hook: fail, at: 2}, into(&out, &info))
+		&chunkedReader{data: plaintext, part: 64 << 10, hook: fail, at: 2}, beginInto(&out, &info))
 	w.audit.fail.Store(false)
 	if !errors.Is(err, fault.AuditUnavailable) {
 		t.Fatal(err)
@@ -261,27 +261,27 @@ func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
 	}
 	out.Reset()
 	err = w.engine.DecryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1},
-		&trickle{data: frame, part: 64 << 10, hook: fail, at: 2}, into(&out, &info))
+		&chunkedReader{data: frame, part: 64 << 10, hook: fail, at: 2}, beginInto(&out, &info))
 	w.audit.fail.Store(false)
 	if !errors.Is(err, fault.AuditUnavailable) || out.Len() >= len(plaintext) {
 		t.Fatalf("%d bytes, %v", out.Len(), err)
 	}
 	w.audit.fail.Store(true)
 	out.Reset()
-	err = w.engine.EncryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(plaintext), into(&out, &info))
+	err = w.engine.EncryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, bytes.NewReader(plaintext), beginInto(&out, &info))
 	w.audit.fail.Store(false)
 	if !errors.Is(err, fault.AuditUnavailable) || out.Len() != 0 {
 		t.Fatalf("without the record of its beginning: %d bytes, %v", out.Len(), err)
 	}
 }
 
-// TestStreamBreaksOff: a source that breaks gives no whole stream, and an error that is not the node's.
-func TestStreamBreaksOff(t *testing.T) {
-	w := newWorld(t)
+// TestStreamSourceError: a source that breaks gives no whole stream, and an error that is not the node's.
+func TestStreamSourceError(t *testing.T) {
+	w := newFixture(t)
 	var out bytes.Buffer
 	var info engine.StreamInfo
 	broken := io.MultiReader(bytes.NewReader(pattern(100_000)), errReader{})
-	err := w.engine.EncryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, broken, into(&out, &info))
+	err := w.engine.EncryptStream(t.Context(), w.call(), &engine.StreamRequest{Context: "user-pii", Length: -1}, broken, beginInto(&out, &info))
 	if !errors.Is(err, fault.Malformed) {
 		t.Fatal(err)
 	}

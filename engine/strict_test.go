@@ -21,7 +21,7 @@ type strictUse struct {
 	run  func() error
 }
 
-func (w *world) strictUses(t *testing.T) []strictUse {
+func (w *fixture) strictUses(t *testing.T) []strictUse {
 	t.Helper()
 	ctx, e := t.Context(), w.engine
 	w.newContext(w.tenant, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
@@ -61,7 +61,7 @@ func (w *world) strictUses(t *testing.T) []strictUse {
 		return e.DecryptStream(ctx, callOf(s), &engine.StreamRequest{Context: "exact", Length: -1}, bytes.NewReader(data),
 			func(engine.StreamInfo) (io.Writer, error) { return io.Discard, nil })
 	}
-	const long = 70 * 65536 // more than strictSegments
+	const long = 70 * 65536 // more than strictBarrierSegments
 	var short, whole bytes.Buffer
 	must(errors.Join(stream(10, &short), stream(long, &whole)))
 	return []strictUse{
@@ -95,7 +95,7 @@ func (w *world) strictUses(t *testing.T) []strictUse {
 
 // TestStrictContexts: in a strict context the log is asked after the work and before the records are looked at, and no clock.
 func TestStrictContexts(t *testing.T) {
-	w, l := newFencedWorld(t)
+	w, l := newFencedFixture(t)
 	uses := w.strictUses(t)
 	w.frozen.Store(time.Now().UnixNano()) // streams ask by time too
 	gone := &edits{application: func(r *directory.Application) { r.Status = directory.Disabled }}
@@ -131,7 +131,7 @@ func TestStrictContexts(t *testing.T) {
 
 // TestConsistencyOfAContext: it is set when the context is made, changed with it, and nothing else is taken for one.
 func TestConsistencyOfAContext(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	owner := w.owner()
 	record, err := w.engine.CreateContext(t.Context(), owner, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
 	if err != nil || record.Consistency != directory.Strict {
@@ -151,7 +151,7 @@ func TestConsistencyOfAContext(t *testing.T) {
 
 // TestStrictRefusalWithoutALease: whoever asks the log needs no lease, also to be told that a ciphertext does not open.
 func TestStrictRefusalWithoutALease(t *testing.T) {
-	w, l := newFencedWorld(t)
+	w, l := newFencedFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
 	s := subject(w.newApplication(w.tenant, "exact", "exact"))
 	made, err := w.engine.Encrypt(t.Context(), callOf(s), &engine.EncryptRequest{Context: "exact", Plaintext: []byte("secret")})

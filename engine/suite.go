@@ -35,40 +35,40 @@ var usageSuites = map[string]algs.Name{
 	usageStreaming: algs.AES256GCM,
 }
 
-// ownSuite is the context's own algorithm, or its replacement in the FIPS mode.
-func (e *Engine) ownSuite(c *directory.Context) (suite, error) {
+// defaultSuite is the context's own algorithm, or its replacement in the FIPS mode.
+func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
 	row, ok := algs.Of(c.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
 		return suite{}, fault.New(fault.AlgorithmDisallowed, "engine.suite", "the context's algorithm is not known to this node")
 	}
-	if err := e.gate(row, algs.Protect); err != nil {
+	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return suite{}, err
 	}
-	if instead := e.fips.Choose(row.Name); instead != row.Name && swaps(c) {
+	if instead := e.fips.Choose(row.Name); instead != row.Name && allowsOtherAlgorithms(c) {
 		other, _ := algs.Lookup(instead)
 		return suite{other, []string{string(row.Name) + " is not a FIPS-approved algorithm; " + string(instead) + " was used"}}, nil
 	}
-	return suite{row, e.warnings(row)}, nil
+	return suite{row, e.fipsWarnings(row)}, nil
 }
 
-// swaps reports whether a context can encrypt with other algorithms than its own: format 4 binds each message's key to its
+// allowsOtherAlgorithms reports whether a context can encrypt with other algorithms than its own: format 4 binds each message's key to its
 // algorithm; format 3 and encapsulated keys do not.
-func swaps(c *directory.Context) bool {
+func allowsOtherAlgorithms(c *directory.Context) bool {
 	row, _ := algs.Lookup(c.Algorithm)
 	return c.Format == 4 && row.Class == algs.ClassAEAD
 }
 
-// suite chooses the algorithm of an encryption: the one that the request names, if the context's policy and the FIPS mode
+// chooseSuite chooses the algorithm of an encryption: the one that the request names, if the context's policy and the FIPS mode
 // allow it; else what the usage asks for, if they allow it; else the context's own.
-func (e *Engine) suite(p *plan, algorithm, usage string) (suite, error) {
+func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	if algorithm != "" {
 		return e.namedSuite(p, algorithm)
 	}
 	if usage == "" || usage == usageAtRest {
-		return p.own, p.ownErr
+		return p.defaultSuite, p.defaultSuiteErr
 	}
 	if usage == usageDisk {
-		return suite{p.own.row, append(slices.Clone(p.own.warnings), "the usage disk counts as at_rest: messages are not encrypted as sectors")}, p.ownErr
+		return suite{p.defaultSuite.row, append(slices.Clone(p.defaultSuite.warnings), "the usage disk counts as at_rest: messages are not encrypted as sectors")}, p.defaultSuiteErr
 	}
 	if !slices.Contains(Usages, usage) {
 		return suite{}, &fault.Error{
@@ -76,51 +76,51 @@ func (e *Engine) suite(p *plan, algorithm, usage string) (suite, error) {
 			Fields: []fault.Field{{Name: "usage", Detail: "one of at_rest, in_transit, in_use, streaming"}},
 		}
 	}
-	if p.ownErr != nil || !swaps(p.context) {
-		return p.own, p.ownErr
+	if p.defaultSuiteErr != nil || !allowsOtherAlgorithms(p.context) {
+		return p.defaultSuite, p.defaultSuiteErr
 	}
 	row, _ := algs.Lookup(e.fips.Choose(usageSuites[usage]))
-	if row.Name == p.own.row.Name {
-		return p.own, nil
+	if row.Name == p.defaultSuite.row.Name {
+		return p.defaultSuite, nil
 	}
-	warning, allowed := rights.Algorithm(p.context, row)
+	warning, allowed := rights.CheckAlgorithm(p.context, row)
 	if !allowed || !e.fips.Allows(row, algs.Protect) {
-		return suite{p.own.row, append(slices.Clone(p.own.warnings),
-			"the context does not allow "+string(row.Name)+" for usage "+usage+"; "+string(p.own.row.Name)+" was used")}, nil
+		return suite{p.defaultSuite.row, append(slices.Clone(p.defaultSuite.warnings),
+			"the context does not allow "+string(row.Name)+" for usage "+usage+"; "+string(p.defaultSuite.row.Name)+" was used")}, nil
 	}
-	return suite{row, notes(warning, e.fips.Warning(row))}, nil
+	return suite{row, nonEmpty(warning, e.fips.Warning(row))}, nil
 }
 
 func (e *Engine) namedSuite(p *plan, name string) (suite, error) {
-	row, err := e.lookup(name, algs.ClassAEAD, algs.ClassHybrid)
+	row, err := e.lookupAlgorithm(name, algs.ClassAEAD, algs.ClassHybrid)
 	switch {
 	case err != nil:
 		return suite{}, err
 	case row.Name == p.context.Algorithm:
-		return suite{row, e.warnings(row)}, nil
+		return suite{row, e.fipsWarnings(row)}, nil
 	case row.Class == algs.ClassHybrid:
-		return suite{}, disallowed("a key pair is made for one algorithm: use a context of " + name)
-	case !swaps(p.context):
-		return suite{}, disallowed("the context encrypts with its own algorithm only, " + string(p.context.Algorithm))
+		return suite{}, algorithmDisallowed("a key pair is made for one algorithm: use a context of " + name)
+	case !allowsOtherAlgorithms(p.context):
+		return suite{}, algorithmDisallowed("the context encrypts with its own algorithm only, " + string(p.context.Algorithm))
 	}
-	warning, allowed := rights.Algorithm(p.context, row)
+	warning, allowed := rights.CheckAlgorithm(p.context, row)
 	if !allowed {
-		return suite{}, disallowed("the context's policy does not allow the algorithm")
+		return suite{}, algorithmDisallowed("the context's policy does not allow the algorithm")
 	}
-	return suite{row, notes(warning, e.fips.Warning(row))}, nil
+	return suite{row, nonEmpty(warning, e.fips.Warning(row))}, nil
 }
 
-func disallowed(detail string) error {
+func algorithmDisallowed(detail string) error {
 	return fault.New(fault.AlgorithmDisallowed, "engine.suite", detail)
 }
 
-// notes returns the texts that are not empty.
-func notes(texts ...string) []string {
+// nonEmpty returns the texts that are not empty.
+func nonEmpty(texts ...string) []string {
 	return slices.DeleteFunc(texts, func(s string) bool { return s == "" })
 }
 
-// fits refuses a message that is longer than the algorithm allows.
-func fits(row algs.Row, plaintext uint64) error {
+// checkPlaintextSize refuses a message that is longer than the algorithm allows.
+func checkPlaintextSize(row algs.Row, plaintext uint64) error {
 	if row.MaxPlaintext != 0 && plaintext > row.MaxPlaintext {
 		return fault.New(fault.TooLarge, "engine.suite", "the message is longer than "+string(row.Name)+" takes")
 	}

@@ -18,8 +18,8 @@ import (
 
 const testDay = 24 * time.Hour
 
-func TestWhoMayDoWhatToTenants(t *testing.T) {
-	w := newWorld(t)
+func TestTenantPermissions(t *testing.T) {
+	w := newFixture(t)
 	ctx := t.Context()
 	acme := w.newTenant("acme")
 	hash := byte(0)
@@ -32,7 +32,7 @@ func TestWhoMayDoWhatToTenants(t *testing.T) {
 		auditor bool
 		run     func(*usecase.Call) error
 	}{
-		{rights.ListTenants, true, func(c *usecase.Call) error { _, err := whole(w.engine.Tenants)(ctx, c); return err }},
+		{rights.ListTenants, true, func(c *usecase.Call) error { _, err := listAll(w.engine.Tenants)(ctx, c); return err }},
 		{rights.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.CreateTenant(ctx, c, "new", invite()); return err }},
 		{rights.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.InviteOwner(ctx, c, "acme", invite()); return err }},
 		{rights.DisableTenant, false, func(c *usecase.Call) error {
@@ -49,8 +49,8 @@ func TestWhoMayDoWhatToTenants(t *testing.T) {
 		}},
 		{rights.RestoreTenant, false, func(c *usecase.Call) error { _, err := w.engine.RestoreTenant(ctx, c, "acme"); return err }},
 	}
-	owner, admin := w.person(w.tenant, "ow", directory.Owner), w.person(w.tenant, "ad", directory.Admin)
-	auditor, operator := w.person(w.tenant, "au", directory.Auditor), w.person(w.tenant, "op", directory.Operator)
+	owner, admin := w.newUserSubject(w.tenant, "ow", directory.Owner), w.newUserSubject(w.tenant, "ad", directory.Admin)
+	auditor, operator := w.newUserSubject(w.tenant, "au", directory.Auditor), w.newUserSubject(w.tenant, "op", directory.Operator)
 	for _, u := range useCases {
 		for _, by := range []struct {
 			name string
@@ -92,8 +92,8 @@ func TestWhoMayDoWhatToTenants(t *testing.T) {
 
 // TestFirstOwner comes in by the invitation that the operator gave him.
 func TestFirstOwner(t *testing.T) {
-	w := newWorld(t)
-	operator := callOf(w.person(w.tenant, "op", directory.Operator))
+	w := newFixture(t)
+	operator := callOf(w.newUserSubject(w.tenant, "op", directory.Operator))
 	tenant, invitation, err := w.engine.CreateTenant(t.Context(), operator, "acme", people.OwnerInvitation{Hash: [32]byte{1}})
 	if err != nil {
 		t.Fatal(err)
@@ -107,10 +107,10 @@ func TestFirstOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	user := directory.User{ID: "user_first", Name: "first", CreatedAt: time.Now().UnixMilli()}
-	if _, err := w.ledger.Propose(t.Context(), command.AcceptInvitation{Hash: [32]byte{2}, User: user, At: time.Now().UnixMilli()}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.AcceptInvitation{Hash: [32]byte{2}, User: user, At: time.Now().UnixMilli()}); err != nil {
 		t.Fatal(err)
 	}
-	if u := w.ledger.View().Tenant(tenant.ID).User("user_first"); u == nil || !u.Has(directory.Owner) {
+	if u := w.store.View().Tenant(tenant.ID).User("user_first"); u == nil || !u.Has(directory.Owner) {
 		t.Errorf("the first owner is %+v", u)
 	}
 	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", people.OwnerInvitation{Hash: [32]byte{3}}); !errors.Is(err, fault.Conflict) {
@@ -129,8 +129,8 @@ func TestFirstOwner(t *testing.T) {
 }
 
 func TestOwnTenantIsSafe(t *testing.T) {
-	w := newWorld(t)
-	operator := callOf(w.person(w.tenant, "op", directory.Operator))
+	w := newFixture(t)
+	operator := callOf(w.newUserSubject(w.tenant, "op", directory.Operator))
 	if _, err := w.engine.SetTenantStatus(t.Context(), operator, w.tenant, directory.Disabled); !errors.Is(err, fault.Conflict) {
 		t.Errorf("disable: %v", err)
 	}
@@ -147,9 +147,9 @@ func TestOwnTenantIsSafe(t *testing.T) {
 
 // TestDisabledTenant has no rights, and gets them back.
 func TestDisabledTenant(t *testing.T) {
-	w := newWorld(t)
-	operator := callOf(w.person(w.newTenant("operators"), "op", directory.Operator))
-	owner := w.person(w.tenant, "ow", directory.Owner)
+	w := newFixture(t)
+	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", directory.Operator))
+	owner := w.newUserSubject(w.tenant, "ow", directory.Owner)
 	w.mustEncrypt("user-pii", "p", "")
 	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "first", directory.Disabled); err != nil {
 		t.Fatal(err)
@@ -168,9 +168,11 @@ func TestDisabledTenant(t *testing.T) {
 
 // TestDeletionOfATenant waits, can be taken back, and in the end leaves nothing, in memory neither.
 func TestDeletionOfATenant(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) { c.DestroyMinimum = 7 * testDay })
+	w := newFixture(t, func(c *engine.Config) { c.DestroyMinimum = 7 * testDay })
 	operators := w.newTenant("operators")
-	operator := func() *usecase.Call { return callOf(w.person(operators, "op"+time.Now().String(), directory.Operator)) }
+	operator := func() *usecase.Call {
+		return callOf(w.newUserSubject(operators, "op"+time.Now().String(), directory.Operator))
+	}
 	frame := w.mustEncrypt("user-pii", "p", "").Ciphertext
 	days := func(n uint32) *uint32 { return &n }
 	remove := func(wait *uint32) (*directory.Tenant, error) {
@@ -218,7 +220,7 @@ func TestDeletionOfATenant(t *testing.T) {
 		}
 	}
 	w.clock.Store(int64(6 * testDay))
-	if records := w.records(purge); len(records) != 0 || w.ledger.View().TenantNamed("first") == nil {
+	if records := w.records(purge); len(records) != 0 || w.store.View().TenantNamed("first") == nil {
 		t.Errorf("a day too early: %d records", len(records))
 	}
 	w.clock.Store(int64(7*testDay + time.Minute))
@@ -231,7 +233,7 @@ func TestDeletionOfATenant(t *testing.T) {
 	if cached == 0 || w.engine.CachedKeys() != 0 {
 		t.Errorf("%d keys were in memory, and %d are", cached, w.engine.CachedKeys())
 	}
-	view := w.ledger.View()
+	view := w.store.View()
 	if view.TenantNamed("first") != nil || len(view.Tenant(w.tenant).Versions()) != 0 || view.Application(w.app.ID) != nil {
 		t.Error("something of the tenant is left")
 	}
@@ -245,13 +247,13 @@ func TestDeletionOfATenant(t *testing.T) {
 
 // TestDeletionWithApproval: the tenant's own users decide, where its settings say so.
 func TestDeletionWithApproval(t *testing.T) {
-	w := newWorld(t)
-	operator := callOf(w.person(w.newTenant("operators"), "op", directory.Operator))
+	w := newFixture(t)
+	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", directory.Operator))
 	settings := directory.Settings{Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActDeleteTenant, Approvers: 1}}}
-	if _, err := w.ledger.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: settings}); err != nil {
+	if _, err := w.store.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: settings}); err != nil {
 		t.Fatal(err)
 	}
-	owner := w.person(w.tenant, "ow", directory.Owner)
+	owner := w.newUserSubject(w.tenant, "ow", directory.Owner)
 	_, waiting, err := w.engine.DeleteTenant(t.Context(), operator, "first", people.TenantDeletion{Reason: "over"})
 	if err != nil || waiting == nil || waiting.Tenant != w.tenant || waiting.Reason != "over" || waiting.Required != 1 {
 		t.Fatalf("got %+v, %v", waiting, err)
@@ -259,16 +261,16 @@ func TestDeletionWithApproval(t *testing.T) {
 	if r := w.audit.last.Load(); r.Cause != "approval-asked" || r.Resource != w.tenant {
 		t.Errorf("recorded %+v", r)
 	}
-	if record := w.ledger.View().TenantNamed("first"); record.Status != directory.Enabled || record.DeleteAt != 0 {
+	if record := w.store.View().TenantNamed("first"); record.Status != directory.Enabled || record.DeleteAt != 0 {
 		t.Error("it has begun")
 	}
-	out, err := w.ledger.Propose(t.Context(), command.DecideApproval{
+	out, err := w.store.Propose(t.Context(), command.DecideApproval{
 		Tenant: w.tenant, ID: waiting.ID, Decision: directory.Decision{User: owner.ID, At: time.Now().UnixMilli(), Approve: true},
 	})
 	if err != nil || out.Approval != directory.ApprovalExecuted {
 		t.Fatalf("the decision: %v, %v", out, err)
 	}
-	if record := w.ledger.View().TenantNamed("first"); record.Status != directory.Disabled || record.DeleteAt == 0 {
+	if record := w.store.View().TenantNamed("first"); record.Status != directory.Disabled || record.DeleteAt == 0 {
 		t.Error("it has not begun")
 	}
 }

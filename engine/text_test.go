@@ -15,7 +15,7 @@ import (
 
 // TestStoredTextReadsAsItIs puts the same texts into everything that a caller can describe.
 func TestStoredTextReadsAsItIs(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	places := map[string]func(text string) error{
 		"context": func(text string) error {
@@ -39,15 +39,15 @@ func TestStoredTextReadsAsItIs(t *testing.T) {
 			return err
 		},
 	}
-	for place, put := range places {
+	for legacyContextKey, put := range places {
 		for _, text := range []string{"", "Kundendaten für Zürich 😀", strings.Repeat("ü", 256)} {
 			if err := put(text); err != nil {
-				t.Errorf("%s: %.40q: %v", place, text, err)
+				t.Errorf("%s: %.40q: %v", legacyContextKey, text, err)
 			}
 		}
 		for _, text := range []string{"a\x00b", "a\nb", "a\u202eb", "a\u2066b", " a", "a ", "a\u00a0", "K\ufffdse", strings.Repeat("ü", 513)} {
 			if err := put(text); !errors.Is(err, fault.Malformed) {
-				t.Errorf("%s: %.40q: %v", place, text, err)
+				t.Errorf("%s: %.40q: %v", legacyContextKey, text, err)
 			}
 		}
 	}
@@ -55,11 +55,11 @@ func TestStoredTextReadsAsItIs(t *testing.T) {
 
 // TestTextThatIsStoredStays changes something else about a context whose description would be refused today.
 func TestTextThatIsStoredStays(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	const old = "two\nlines "
-	now := *w.ledger.Node.View().Tenant(w.tenant).Context("user-pii")
+	now := *w.store.Node.View().Tenant(w.tenant).Context("user-pii")
 	now.Description, now.Revision = old, now.Revision+1
-	if _, err := w.ledger.Node.Propose(t.Context(), command.ChangeContext{Context: now}); err != nil {
+	if _, err := w.store.Node.Propose(t.Context(), command.ChangeContext{Context: now}); err != nil {
 		t.Fatal(err)
 	}
 	spec := engine.ContextChange{ContextSpec: engine.ContextSpec{Description: old, SelfService: true}, Revision: now.Revision}

@@ -11,7 +11,7 @@ import (
 
 // TestMayRestart: a node that says that it is leaving may go when the others have a majority without it.
 func TestMayRestart(t *testing.T) {
-	c := newClustered(t)
+	c := newClusterFixture(t)
 	c.addMember(2)
 	c.addMember(3)
 	for name, test := range map[string]struct {
@@ -32,7 +32,7 @@ func TestMayRestart(t *testing.T) {
 			c.fleet.set(test.nodes...)
 			err := c.engine.MayRestart(t.Context())
 			if test.kind != 0 {
-				refusedAs(t, err, test.kind, test.says)
+				wantError(t, err, test.kind, test.says)
 			} else if err != nil {
 				t.Error(err)
 			}
@@ -43,7 +43,7 @@ func TestMayRestart(t *testing.T) {
 // TestUpgradeNode: an operator names a member, or nobody for the node that they ask.
 func TestUpgradeNode(t *testing.T) {
 	var asked []string
-	c := newClustered(t, func(cfg *engine.Config) {
+	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Upgrade = func(_ context.Context, id, by string, interrupt bool) (string, string, error) {
 			if interrupt {
 				return "", "", fault.New(fault.Unavailable, "test", "not now")
@@ -63,7 +63,7 @@ func TestUpgradeNode(t *testing.T) {
 		t.Errorf("asked %v", asked)
 	}
 	_, err := c.engine.UpgradeNode(t.Context(), c.operator, "node_9", false)
-	refusedAs(t, err, fault.NotFound, "no such node")
+	wantError(t, err, fault.NotFound, "no such node")
 	_, err = c.engine.UpgradeNode(t.Context(), c.operator, "node_2", true)
-	refusedAs(t, err, fault.Unavailable, "not now")
+	wantError(t, err, fault.Unavailable, "not now")
 }

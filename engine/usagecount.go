@@ -13,68 +13,68 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// usageBatch is how many key versions one command reports.
-const usageBatch = 500
+// usageBatchSize is how many key versions one command reports.
+const usageBatchSize = 500
 
-// use counts this node's operations with one key version since the last flush.
-type use struct {
+// usageCounter counts this node's operations with one key version since the last flush.
+type usageCounter struct {
 	key, tenant              string
 	protected, processed     atomic.Uint64 // operations; each item of a batch is one
 	lastProtect, lastProcess atomic.Int64  // Unix milliseconds, updated once a second; a flush does not reset them
 }
 
-// uses holds the counters of each key version that this node has used.
-type uses struct {
+// usageCounters holds the counters of each key version that this node has used.
+type usageCounters struct {
 	byKey sync.Map   // key version id -> *use
 	flush sync.Mutex // held during FlushUsage
 }
 
-// of returns the counters of a version. A plan keeps those of its active version.
-func (u *uses) of(v *keys.Version) *use {
+// forVersion returns the counters of a version. A plan keeps those of its active version.
+func (u *usageCounters) forVersion(v *keys.Version) *usageCounter {
 	if found, ok := u.byKey.Load(v.ID); ok {
-		return found.(*use)
+		return found.(*usageCounter)
 	}
-	found, _ := u.byKey.LoadOrStore(v.ID, &use{key: v.ID, tenant: v.Tenant})
-	return found.(*use)
+	found, _ := u.byKey.LoadOrStore(v.ID, &usageCounter{key: v.ID, tenant: v.Tenant})
+	return found.(*usageCounter)
 }
 
-// ofLegacy returns the counters of an imported deployment in one context.
-func (u *uses) ofLegacy(k *keys.LegacyKey) *use {
+// forLegacy returns the counters of an imported deployment in one context.
+func (u *usageCounters) forLegacy(k *keys.LegacyKey) *usageCounter {
 	id := keys.LegacyUse(k.Master, k.Context)
 	if found, ok := u.byKey.Load(id); ok {
-		return found.(*use)
+		return found.(*usageCounter)
 	}
-	found, _ := u.byKey.LoadOrStore(id, &use{key: id, tenant: k.Tenant})
-	return found.(*use)
+	found, _ := u.byKey.LoadOrStore(id, &usageCounter{key: id, tenant: k.Tenant})
+	return found.(*usageCounter)
 }
 
 // unflushed returns the counts of a version that this node has not committed yet.
-func (u *uses) unflushed(keyID string) keys.Usage {
+func (u *usageCounters) unflushed(keyID string) keys.Usage {
 	if found, ok := u.byKey.Load(keyID); ok {
-		return found.(*use).read((*atomic.Uint64).Load)
+		return found.(*usageCounter).read((*atomic.Uint64).Load)
 	}
 	return keys.Usage{}
 }
 
-func (u *use) protect(n uint64, at int64) {
+func (u *usageCounter) addProtect(n uint64, at int64) {
 	u.protected.Add(n)
-	stamp(&u.lastProtect, at)
+	advanceTimestamp(&u.lastProtect, at)
 }
 
-func (u *use) process(at int64) {
+func (u *usageCounter) addProcess(at int64) {
 	u.processed.Add(1)
-	stamp(&u.lastProcess, at)
+	advanceTimestamp(&u.lastProcess, at)
 }
 
-// stamp stores a new value only, so that processors do not contend for the cache line.
-func stamp(last *atomic.Int64, at int64) {
+// advanceTimestamp stores a new value only, so that processors do not contend for the cache line.
+func advanceTimestamp(last *atomic.Int64, at int64) {
 	if last.Load() < at {
 		last.Store(at)
 	}
 }
 
 // read returns the counts, each read by take.
-func (u *use) read(take func(*atomic.Uint64) uint64) keys.Usage {
+func (u *usageCounter) read(take func(*atomic.Uint64) uint64) keys.Usage {
 	usage := keys.Usage{Key: u.key, Tenant: u.tenant, Protected: take(&u.protected), Processed: take(&u.processed)}
 	if usage.Protected > 0 {
 		usage.LastProtect = u.lastProtect.Load()
@@ -86,12 +86,12 @@ func (u *use) read(take func(*atomic.Uint64) uint64) keys.Usage {
 }
 
 // countProtect counts operations with a plan's active version.
-func (e *Engine) countProtect(p *plan, n uint64) { p.use.protect(n, e.second.Load()) }
+func (e *Engine) countProtect(p *plan, n uint64) { p.counter.addProtect(n, e.coarseNow.Load()) }
 
 // countDecrypt counts a decrypted frame for its key version, or for the imported deployment that its key belongs to.
-func (e *Engine) countDecrypt(o *openedFrame) {
+func (e *Engine) countDecrypt(o *decryptedFrame) {
 	if o.imported != nil {
-		e.uses.ofLegacy(o.imported).process(e.second.Load())
+		e.counters.forLegacy(o.imported).addProcess(e.coarseNow.Load())
 		return
 	}
 	e.countProcess(o.version)
@@ -100,25 +100,25 @@ func (e *Engine) countDecrypt(o *openedFrame) {
 // countProcess counts a processing operation. v may be nil.
 func (e *Engine) countProcess(v *keys.Version) {
 	if v != nil {
-		e.uses.of(v).process(e.second.Load())
+		e.counters.forVersion(v).addProcess(e.coarseNow.Load())
 	}
 }
 
-// tick updates the time that uses are stamped with, since reading the clock for each use would cost more than counting.
-func (e *Engine) tick() { e.second.Store(e.now().UnixMilli()) }
+// updateCoarseNow updates the time that uses are stamped with, since reading the clock for each use would cost more than counting.
+func (e *Engine) updateCoarseNow() { e.coarseNow.Store(e.now().UnixMilli()) }
 
 // FlushUsage commits the use counts of this node. Counts that fail to commit are retried on the next flush; if the outcome is
 // unknown, they may be counted twice. The appliance calls it every minute and before Close.
 func (e *Engine) FlushUsage(ctx context.Context) error {
-	e.uses.flush.Lock()
-	defer e.uses.flush.Unlock()
-	e.tick()
+	e.counters.flush.Lock()
+	defer e.counters.flush.Unlock()
+	e.updateCoarseNow()
 	var usage []keys.Usage
-	e.uses.byKey.Range(func(id, found any) bool {
-		u := found.(*use)
+	e.counters.byKey.Range(func(id, found any) bool {
+		u := found.(*usageCounter)
 		// The entry was made from a record, so if the current view lacks the version, it was deleted.
-		if !counts(e.ledger.View().Tenant(u.tenant), u.key) {
-			e.uses.byKey.Delete(id)
+		if !usageKeyExists(e.store.View().Tenant(u.tenant), u.key) {
+			e.counters.byKey.Delete(id)
 			return true
 		}
 		if now := u.read(func(n *atomic.Uint64) uint64 { return n.Swap(0) }); now.Protected+now.Processed > 0 {
@@ -127,7 +127,7 @@ func (e *Engine) FlushUsage(ctx context.Context) error {
 		return true
 	})
 	var errs []error
-	for list := range slices.Chunk(usage, usageBatch) {
+	for list := range slices.Chunk(usage, usageBatchSize) {
 		c := e.base.DutyCall("")
 		r := c.Begin(rights.MergeUsage)
 		if err := e.base.CommitRecorded(ctx, c, &r, command.MergeUsage{Usage: list}); err != nil {
@@ -138,8 +138,8 @@ func (e *Engine) FlushUsage(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// counts reports whether the key version or imported deployment still exists.
-func counts(tenant usecase.TenantView, key string) bool {
+// usageKeyExists reports whether the key version or imported deployment still exists.
+func usageKeyExists(tenant usecase.TenantView, key string) bool {
 	if number, ok := keys.ParseLegacyUse(key); ok {
 		return tenant.LegacyMaster(number) != nil
 	}
@@ -150,8 +150,8 @@ func counts(tenant usecase.TenantView, key string) bool {
 // restoreCounts adds counts back that could not be committed.
 func (e *Engine) restoreCounts(list []keys.Usage) {
 	for _, usage := range list {
-		if found, ok := e.uses.byKey.Load(usage.Key); ok {
-			u := found.(*use)
+		if found, ok := e.counters.byKey.Load(usage.Key); ok {
+			u := found.(*usageCounter)
 			u.protected.Add(usage.Protected)
 			u.processed.Add(usage.Processed)
 		}

@@ -20,16 +20,16 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// told returns what the ledger knows of a version's use, without what identifies it.
-func (w *world) told(id string) keys.Usage {
-	u := w.ledger.View().Tenant(w.tenant).Usage(id)
+// committedUsage returns what the ledger knows of a version's use, without what identifies it.
+func (w *fixture) committedUsage(id string) keys.Usage {
+	u := w.store.View().Tenant(w.tenant).Usage(id)
 	if u == nil {
 		return keys.Usage{}
 	}
 	return *u
 }
 
-func (w *world) flush() {
+func (w *fixture) flush() {
 	w.t.Helper()
 	if err := w.engine.FlushUsage(w.t.Context()); err != nil {
 		w.t.Fatal(err)
@@ -38,7 +38,7 @@ func (w *world) flush() {
 
 // TestUsageCounts every kind of use once, and nothing that failed.
 func TestUsageCounts(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	batch := func(data ...string) *engine.BatchRequest {
 		return &engine.BatchRequest{Context: "user-pii", Items: items(data...)}
@@ -73,7 +73,7 @@ func TestUsageCounts(t *testing.T) {
 		t.Fatal("another associated data opens the frame")
 	}
 	w.flush()
-	u := w.told(old)
+	u := w.committedUsage(old)
 	if u.Protected != 1+3+1+1+1 || u.Processed != 1+2+1+1 || u.Tenant != w.tenant {
 		t.Errorf("told %+v", u)
 	}
@@ -101,28 +101,28 @@ func TestUsageCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	list, err := wholeOf(w.engine.KeyVersions)(ctx, w.owner(), name) // before the ledger is told
+	list, err := listAllOf(w.engine.KeyVersions)(ctx, w.owner(), name) // before the ledger is told
 	if err != nil || list[1].Usage.Protected != 1 || list[1].Usage.Processed != 1 || list[0].Usage.Processed != 0 {
 		t.Errorf("got %+v, %v", list, err)
 	}
 }
 
-// TestNothingIsToldTwice, nor anything when there is nothing, nor lost when the ledger does not take it.
-func TestNothingIsToldTwice(t *testing.T) {
-	w := newWorld(t)
+// TestUsageIsFlushedOnce, nor anything when there is nothing, nor lost when the ledger does not take it.
+func TestUsageIsFlushedOnce(t *testing.T) {
+	w := newFixture(t)
 	id := w.activeKey("user-pii")
-	before, records := w.ledger.writes.Load(), w.audit.all.Load()
+	before, records := w.store.writes.Load(), w.audit.all.Load()
 	w.flush()
-	if w.ledger.writes.Load() != before || w.audit.all.Load() != records {
+	if w.store.writes.Load() != before || w.audit.all.Load() != records {
 		t.Error("proposed or recorded when nothing was used")
 	}
 	w.mustEncrypt("user-pii", "x", "")
 	down := fault.New(fault.LedgerUnavailable, "test", "no leader")
-	w.ledger.onPropose = func(command.Command) error { return down }
+	w.store.onPropose = func(command.Command) error { return down }
 	if err := w.engine.FlushUsage(t.Context()); !errors.Is(err, down) {
 		t.Errorf("without a leader: %v", err)
 	}
-	w.ledger.onPropose = nil
+	w.store.onPropose = nil
 	w.audit.fail.Store(true)
 	if err := w.engine.FlushUsage(t.Context()); !errors.Is(err, fault.AuditUnavailable) {
 		t.Errorf("without an audit log: %v", err)
@@ -130,7 +130,7 @@ func TestNothingIsToldTwice(t *testing.T) {
 	w.audit.fail.Store(false)
 	for range 2 {
 		w.flush()
-		if u := w.told(id); u.Protected != 1 {
+		if u := w.committedUsage(id); u.Protected != 1 {
 			t.Errorf("told %+v", u)
 		}
 	}
@@ -138,14 +138,14 @@ func TestNothingIsToldTwice(t *testing.T) {
 
 // TestUsageOfManyVersions: no command grows without bound, and what is gone is not counted any more.
 func TestUsageOfManyVersions(t *testing.T) {
-	w := newWorld(t, noWait)
+	w := newFixture(t, noWait)
 	const versions = 501
 	for range versions {
 		w.mustEncrypt("user-pii", "x", "")
 		w.rotate("user-pii")
 	}
 	var sizes []int
-	w.ledger.onPropose = func(c command.Command) error {
+	w.store.onPropose = func(c command.Command) error {
 		if m, ok := c.(command.MergeUsage); ok {
 			sizes = append(sizes, len(m.Usage))
 		}
@@ -155,10 +155,10 @@ func TestUsageOfManyVersions(t *testing.T) {
 	if len(sizes) != 2 || sizes[0] != 500 || sizes[1] != 1 {
 		t.Errorf("told in commands of %v", sizes)
 	}
-	first := w.ledger.View().Tenant(w.tenant).ContextVersions("user-pii")[0].ID
+	first := w.store.View().Tenant(w.tenant).ContextVersions("user-pii")[0].ID
 	now := 0
 	if first == w.activeKey("user-pii") {
-		first = w.ledger.View().Tenant(w.tenant).ContextVersions("user-pii")[1].ID
+		first = w.store.View().Tenant(w.tenant).ContextVersions("user-pii")[1].ID
 	}
 	if _, err := w.engine.DestroyVersion(t.Context(), w.owner(), first, "r", &now); err != nil {
 		t.Fatal(err)
@@ -166,16 +166,16 @@ func TestUsageOfManyVersions(t *testing.T) {
 	if err := w.engine.RunDuties(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	counted := w.engine.Uses()
+	counted := w.engine.UsageCounters()
 	w.flush()
-	if n := w.engine.Uses(); n != counted-1 {
+	if n := w.engine.UsageCounters(); n != counted-1 {
 		t.Errorf("%d versions are counted, %d before one was destroyed", n, counted)
 	}
 }
 
-// TestUsesAtOnce counts from many goroutines while the ledger is told: no use is lost and none told twice.
-func TestUsesAtOnce(t *testing.T) {
-	w := newWorld(t)
+// TestConcurrentUsageCounts counts from many goroutines while the ledger is told: no use is lost and none told twice.
+func TestConcurrentUsageCounts(t *testing.T) {
+	w := newFixture(t)
 	v := w.version(w.activeKey("user-pii"))
 	count := w.engine.CountUse(v)
 	const workers, each = 8, 2000
@@ -192,14 +192,14 @@ func TestUsesAtOnce(t *testing.T) {
 	}
 	all.Wait()
 	w.flush()
-	if u := w.told(v.ID); u.Processed != workers*each {
+	if u := w.committedUsage(v.ID); u.Processed != workers*each {
 		t.Errorf("told %d uses of %d", u.Processed, workers*each)
 	}
 }
 
-// TestWhoStillUsesAnOldVersion names what processed something after it was replaced, and only that.
-func TestWhoStillUsesAnOldVersion(t *testing.T) {
-	w := newWorld(t)
+// TestOldVersionsInUse names what processed something after it was replaced, and only that.
+func TestOldVersionsInUse(t *testing.T) {
+	w := newFixture(t)
 	frames := map[string][]byte{}
 	for _, c := range []string{"user-pii", "payment-data", "legacy"} {
 		frames[c] = w.mustEncrypt(c, "x", "").Ciphertext
@@ -209,8 +209,8 @@ func TestWhoStillUsesAnOldVersion(t *testing.T) {
 	}
 	report := func(context string) (ids []string) {
 		t.Helper()
-		list, err := wholeOf(w.engine.KeyUsage)(t.Context(), w.owner(), context)
-		if one := follow(t, func(p usecase.Part) (usecase.List[engine.VersionInfo], error) {
+		list, err := listAllOf(w.engine.KeyUsage)(t.Context(), w.owner(), context)
+		if one := followCursors(t, func(p usecase.Part) (usecase.List[engine.VersionInfo], error) {
 			return w.engine.KeyUsage(t.Context(), w.owner(), context, p)
 		}); !reflect.DeepEqual(one, list) {
 			t.Errorf("%s: the cursors lead to %+v, and the list is %+v", context, one, list)
@@ -259,7 +259,7 @@ func TestWhoStillUsesAnOldVersion(t *testing.T) {
 
 // BenchmarkCountUse is what counting adds to a request: at most 50 ns.
 func BenchmarkCountUse(b *testing.B) {
-	e, err := engine.New(engine.Config{Vault: &vault{Token: token}, Ledger: benchLedger{}, Audit: &auditLog{}})
+	e, err := engine.New(engine.Config{Vault: &spyHSM{Token: sharedHSM}, Ledger: benchStore{}, Audit: &spyAuditLog{}})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -279,8 +279,8 @@ func BenchmarkCountUse(b *testing.B) {
 	})
 }
 
-// benchLedger is never asked.
-type benchLedger struct{ usecase.Ledger }
+// benchStore is never asked.
+type benchStore struct{ usecase.Ledger }
 
-func (benchLedger) Epoch() uint64                 { return 0 }
-func (benchLedger) Compact(context.Context) error { return nil }
+func (benchStore) Epoch() uint64                 { return 0 }
+func (benchStore) Compact(context.Context) error { return nil }

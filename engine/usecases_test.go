@@ -29,7 +29,7 @@ type useCase struct {
 }
 
 // useCases are all of them but encrypt and decrypt, which have tests of their own, made so that they succeed again and again.
-func (w *world) useCases(t testing.TB, s *rights.Subject) []useCase {
+func (w *fixture) useCases(t testing.TB, s *rights.Subject) []useCase {
 	t.Helper()
 	ctx := t.Context()
 	call := func() *usecase.Call { return callOf(s) }
@@ -162,7 +162,7 @@ func (w *world) useCases(t testing.TB, s *rights.Subject) []useCase {
 			return nothing(out.Record == nil, out, err)
 		}},
 		{name: "list keys", free: true, run: func() (any, error) {
-			out, err := whole(w.engine.Keys)(ctx, call())
+			out, err := listAll(w.engine.Keys)(ctx, call())
 			return nothing(out == nil, out, err)
 		}},
 		{name: "hash", free: true, run: func() (any, error) {
@@ -195,7 +195,7 @@ func (w *world) useCases(t testing.TB, s *rights.Subject) []useCase {
 
 // TestInvariant03NoUseCaseAnswersWithoutItsRecord breaks the audit log for every use case.
 func TestInvariant03NoUseCaseAnswersWithoutItsRecord(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, u := range w.useCases(t, subject(w.app)) {
 		if out, err := u.run(); err != nil || out == nil {
 			t.Errorf("%s: %v", u.name, err)
@@ -212,7 +212,7 @@ func TestInvariant03NoUseCaseAnswersWithoutItsRecord(t *testing.T) {
 // TestInvariant04EveryUseCaseLosesItsRight takes each right of an application away, before a use case looks at the records and
 // between its early look and the one after its work.
 func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	grants := func(g ...directory.Grant) edits {
 		return edits{application: func(a *directory.Application) { a.Grants = g }}
 	}
@@ -259,7 +259,7 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 	useCases := w.useCases(t, subject(w.app))
 	for _, right := range table {
 		for _, u := range useCases {
-			for _, when := range []moment{early, late} {
+			for _, when := range []editTrigger{early, late} {
 				if when == late && (u.free || u.name == "read a key") {
 					continue // one look, and nothing of the appliance is used after it
 				}
@@ -267,7 +267,7 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 					if _, err := u.run(); err != nil {
 						t.Fatalf("before: %v", err)
 					}
-					l.shift(&right.edits, when)
+					l.applyEdits(&right.edits, when)
 					out, err := u.run()
 					l.restore()
 					if want := right.want(u); fault.Of(err) != want || (want != fault.Unknown) != (out == nil) {
@@ -279,15 +279,15 @@ func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
 	}
 }
 
-// condition is what a key version or its owner is in, and whether it then protects and processes.
-type condition struct {
+// versionCondition is what a key version or its owner is in, and whether it then protects and processes.
+type versionCondition struct {
 	name                string
 	edits               edits
 	protects, processes bool
 }
 
-// conditions are all states, and what else closes a version or opens it to few.
-func conditions() []condition {
+// versionConditions are all states, and what else closes a version or opens it to few.
+func versionConditions() []versionCondition {
 	state := func(s keys.State) func(*keys.Version) { return func(v *keys.Version) { v.State = s } }
 	waiting := func(s keys.State) func(*keys.Version) {
 		return func(v *keys.Version) { v.State, v.DestroyAt = s, 1<<60 }
@@ -302,7 +302,7 @@ func conditions() []condition {
 		context: func(c *directory.Context) { c.MinimumVersion = 2 }, object: func(o *keys.Object) { o.MinimumVersion = 2 },
 	}
 	with := func(version func(*keys.Version)) edits { return edits{version: version, application: permitted} }
-	return []condition{
+	return []versionCondition{
 		{"deactivated", edits{version: state(keys.Deactivated)}, false, true},
 		{"suspended", edits{version: state(keys.Suspended)}, false, false},
 		{"compromised", edits{version: state(keys.Compromised)}, false, false},
@@ -321,9 +321,9 @@ func conditions() []condition {
 
 // TestInvariant05KeyObjectStates puts the version of key objects into each condition, before a use and during its work.
 func TestInvariant05KeyObjectStates(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	useCases := w.useCases(t, subject(w.app))
-	for _, c := range conditions() {
+	for _, c := range versionConditions() {
 		for _, u := range useCases {
 			protects := false
 			switch u.name {
@@ -333,9 +333,9 @@ func TestInvariant05KeyObjectStates(t *testing.T) {
 			default:
 				continue
 			}
-			for _, when := range []moment{early, late} {
+			for _, when := range []editTrigger{early, late} {
 				t.Run(c.name+"/"+u.name+"/"+string(when), func(t *testing.T) {
-					l.shift(&c.edits, when)
+					l.applyEdits(&c.edits, when)
 					out, err := u.run()
 					l.restore()
 					if protects && c.protects || !protects && c.processes {
@@ -355,9 +355,9 @@ func TestInvariant05KeyObjectStates(t *testing.T) {
 
 // TestInvariant05ContextConditions does the same for every use of a context's own key, streams, batches and rewrap included.
 func TestInvariant05ContextConditions(t *testing.T) {
-	w, l := newShiftingWorld(t)
+	w, l := newEditedFixture(t)
 	useCases := w.useCases(t, subject(w.app))
-	for _, c := range conditions() {
+	for _, c := range versionConditions() {
 		for _, u := range useCases {
 			switch u.name {
 			case "encrypt a batch", "data key", "wrapped data key", "encrypt a stream",
@@ -366,9 +366,9 @@ func TestInvariant05ContextConditions(t *testing.T) {
 				continue
 			}
 			allowed := (!u.protects || c.protects) && (!u.process || c.processes)
-			for _, when := range []moment{early, late} {
+			for _, when := range []editTrigger{early, late} {
 				t.Run(c.name+"/"+u.name+"/"+string(when), func(t *testing.T) {
-					l.shift(&c.edits, when)
+					l.applyEdits(&c.edits, when)
 					out, err := u.run()
 					l.restore()
 					// A stream that has begun goes on when its version was deactivated, as after a rotation; and one that may not
@@ -397,7 +397,7 @@ func TestInvariant05ContextConditions(t *testing.T) {
 
 // TestShortMACsOnlyWhenAskedFor: whoever verifies says how long the code has to be, not the code itself.
 func TestShortMACsOnlyWhenAskedFor(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, p := range []keys.Protection{keys.Host, keys.Token} {
 		name := w.newKey(algs.HMACSHA256, p)
 		code := engine.MACRequest{Key: name, Message: []byte("m")}
@@ -421,7 +421,7 @@ func TestShortMACsOnlyWhenAskedFor(t *testing.T) {
 
 // TestSlowComputationsTakeTurns: signing with SLH-DSA waits for its turn and ends with its caller; everything else goes on.
 func TestSlowComputationsTakeTurns(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	slow, quick := w.newKey(algs.SLHDSASHA2128f, keys.Host), w.newKey(algs.Ed25519, keys.Host)
 	release := w.engine.HoldSlow()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -11,7 +11,7 @@ import (
 )
 
 // recordedAgent encrypts as a program that sends this User-Agent, and returns what the audit record says of it.
-func (w *world) recordedAgent(agent string) string {
+func (w *fixture) recordedAgent(agent string) string {
 	w.t.Helper()
 	c := w.call()
 	c.UserAgent = agent
@@ -21,8 +21,8 @@ func (w *world) recordedAgent(agent string) string {
 	return w.audit.last.Load().UserAgent
 }
 
-func TestProgramOfTheCallerIsRecorded(t *testing.T) {
-	w := newWorld(t)
+func TestUserAgentIsRecorded(t *testing.T) {
+	w := newFixture(t)
 	const (
 		browser = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36 Edg/131.0.0.0"
 		token   = "eyJhbGciOiJFZERTQSIsInR5cCI6IkpXVCJ9.eyJzdWIiOiJhcHBfMSJ9.c2lnbmF0dXJl"
@@ -51,10 +51,10 @@ func TestProgramOfTheCallerIsRecorded(t *testing.T) {
 	}
 }
 
-// TestProgramIsRecordedOnceAllKnowIt: the program before does not open a log that has the field, and until an upgrade is finalised each node
+// TestUserAgentNeedsVersion3: the program before does not open a log that has the field, and until an upgrade is finalised each node
 // can go back to it.
-func TestProgramIsRecordedOnceAllKnowIt(t *testing.T) {
-	w := newWorld(t, func(c *engine.Config) { c.Ledger = &madeBefore3{c.Ledger} })
+func TestUserAgentNeedsVersion3(t *testing.T) {
+	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
 	if got := w.recordedAgent("curl"); got != "" {
 		t.Errorf("before version 3 is finalised the record has %q", got)
 	}
@@ -64,7 +64,7 @@ func TestProgramIsRecordedOnceAllKnowIt(t *testing.T) {
 		}},
 		command.FinaliseVersion{Version: 3},
 	} {
-		if _, err := w.ledger.Propose(t.Context(), c); err != nil {
+		if _, err := w.store.Propose(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}

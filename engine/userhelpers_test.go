@@ -12,7 +12,7 @@ import (
 )
 
 // now is the world's clock.
-func (w *world) now() time.Time {
+func (w *fixture) now() time.Time {
 	if at := w.frozen.Load(); at != 0 {
 		return time.Unix(0, at)
 	}
@@ -20,7 +20,7 @@ func (w *world) now() time.Time {
 }
 
 // userNamed makes a user of the world's tenant with a session, and returns a call of his.
-func (w *world) userNamed(name string, roles ...directory.Role) *usecase.Call {
+func (w *fixture) userNamed(name string, roles ...directory.Role) *usecase.Call {
 	w.t.Helper()
 	user, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), people.UserSpec{Name: name, Roles: roles})
 	if err != nil {
@@ -35,16 +35,16 @@ func (w *world) userNamed(name string, roles ...directory.Role) *usecase.Call {
 }
 
 // beforeNext runs act before the next command of the engine enters the log.
-func (w *world) beforeNext(act func()) {
-	w.ledger.onPropose = func(command.Command) error {
-		w.ledger.onPropose = nil
+func (w *fixture) beforeNext(act func()) {
+	w.store.onPropose = func(command.Command) error {
+		w.store.onPropose = nil
 		act()
 		return nil
 	}
 }
 
-func (w *world) rotations(context string) uint32 {
-	return w.ledger.Node.View().Tenant(w.tenant).Context(context).Versions
+func (w *fixture) rotations(context string) uint32 {
+	return w.store.Node.View().Tenant(w.tenant).Context(context).Versions
 }
 
 func setRoles(c *usecase.Call, roles ...directory.Role) command.Command {

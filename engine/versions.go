@@ -55,7 +55,7 @@ func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, pa
 // Version returns one version by its id, whatever it is a version of.
 func (e *Engine) Version(_ context.Context, c *usecase.Call, keyID string) (VersionInfo, error) {
 	return usecase.Read(e.base, c, rights.ListVersions, keyID, func() (VersionInfo, error) {
-		tenant := e.ledger.View().Tenant(c.Subject.Tenant)
+		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		v := tenant.Version(keyID)
 		if v == nil {
 			return VersionInfo{}, errNoVersion
@@ -79,7 +79,7 @@ func (e *Engine) versions(
 			return nil, usecase.ErrCursor
 		}
 	}
-	tenant := e.ledger.View().Tenant(c.Subject.Tenant)
+	tenant := e.store.View().Tenant(c.Subject.Tenant)
 	context, object, err := find(tenant)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (e *Engine) SetContextMinimum(ctx context.Context, c *usecase.Call, name st
 		if !directory.ValidContextName(name) {
 			return nil, errContextName
 		}
-		if e.ledger.View().Tenant(c.Subject.Tenant).Context(name) == nil {
+		if e.store.View().Tenant(c.Subject.Tenant).Context(name) == nil {
 			return nil, errNoContext
 		}
 		return command.SetMinimumVersion{Tenant: c.Subject.Tenant, Context: name, Minimum: minimum}, nil
@@ -109,7 +109,7 @@ func (e *Engine) SetKeyMinimum(ctx context.Context, c *usecase.Call, name string
 	r := c.Begin(rights.SetMinimumVersion)
 	r.Resource = name
 	return e.base.Change(ctx, c, &r, rights.SetMinimumVersion, func() (command.Command, error) {
-		o, err := e.object(c.Subject.Tenant, name)
+		o, err := e.namedKey(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (e *Engine) SetKeyRotation(ctx context.Context, c *usecase.Call, name strin
 		if days < 0 || days > MaxRotationDays {
 			return nil, fault.BadField("days", "is not between 0 and 3650")
 		}
-		o, err := e.object(c.Subject.Tenant, name)
+		o, err := e.namedKey(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err
 		}

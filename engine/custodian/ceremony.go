@@ -24,20 +24,20 @@ import (
 )
 
 const (
-	// Most is how many shares there can be.
-	Most = directory.CustodiansMost
+	// MaxShares is how many shares there can be.
+	MaxShares = directory.CustodiansMost
 
-	keyBits  = 4096
-	sealed   = "cryptoserve/recovery-key/1"
-	pemBlock = "CRYPTOSERVE CUSTODIANS"
+	keyBits         = 4096
+	sealingKeyLabel = "cryptoserve/recovery-key/1"
+	pemBlock        = "CRYPTOSERVE CUSTODIANS"
 )
 
-var sharing = group.Ristretto255
+var sharingGroup = group.Ristretto255
 
 // CheckNumbers reports what is wrong with the numbers of a ceremony; nil is nothing.
 func CheckNumbers(needed, shares int) error {
-	if needed < 2 || needed > shares || shares > Most {
-		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", needed, shares, Most)
+	if needed < 2 || needed > shares || shares > MaxShares {
+		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", needed, shares, MaxShares)
 	}
 	return nil
 }
@@ -56,10 +56,10 @@ func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, err
 		return nil, nil, err
 	}
 	c := &directory.Custodians{
-		ID: idOf(public), MadeAt: now.UnixMilli(), Needed: uint8(needed), Shares: uint8(shares), PublicKey: public, // #nosec G115 -- at most Most
+		ID: ceremonyID(public), MadeAt: now.UnixMilli(), Needed: uint8(needed), Shares: uint8(shares), PublicKey: public, // #nosec G115 -- at most MaxShares
 	}
-	whole := sharing.RandomNonZeroScalar(rand.Reader)
-	split := secretsharing.New(rand.Reader, uint(needed-1), whole) // #nosec G115 -- at least 2
+	sharedSecret := sharingGroup.RandomNonZeroScalar(rand.Reader)
+	split := secretsharing.New(rand.Reader, uint(needed-1), sharedSecret) // #nosec G115 -- at least 2
 	for _, element := range split.CommitSecret() {
 		b, err := element.MarshalBinaryCompress()
 		if err != nil {
@@ -67,7 +67,7 @@ func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, err
 		}
 		c.Commitments = append(c.Commitments, b)
 	}
-	if c.PrivateKey, err = sealKey(whole, c, key); err != nil {
+	if c.PrivateKey, err = sealKey(sharedSecret, c, key); err != nil {
 		return nil, nil, err
 	}
 	list := make([]Share, shares)
@@ -81,28 +81,28 @@ func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, err
 	return c, list, nil
 }
 
-// idOf names a ceremony by its public key.
-func idOf(public []byte) string {
+// ceremonyID names a ceremony by its public key.
+func ceremonyID(public []byte) string {
 	sum := sha256.Sum256(public)
 	return hex.EncodeToString(sum[:ceremonyBytes])
 }
 
 // sealingKey is what the shares give together, as package seal takes it.
-func sealingKey(whole group.Scalar) (*seal.Key, error) {
-	b, err := whole.MarshalBinary()
+func sealingKey(sharedSecret group.Scalar) (*seal.Key, error) {
+	b, err := sharedSecret.MarshalBinary()
 	if err != nil {
 		return nil, err
 	}
 	defer clear(b)
-	key, err := hkdf.Key(sha256.New, b, nil, string(lp.Append(nil, sealed)), seal.KeyBytes)
+	key, err := hkdf.Key(sha256.New, b, nil, string(lp.Append(nil, sealingKeyLabel)), seal.KeyBytes)
 	if err != nil {
 		return nil, err
 	}
 	return seal.New(secret.New(key))
 }
 
-func sealKey(whole group.Scalar, c *directory.Custodians, key *rsa.PrivateKey) ([]byte, error) {
-	k, err := sealingKey(whole)
+func sealKey(sharedSecret group.Scalar, c *directory.Custodians, key *rsa.PrivateKey) ([]byte, error) {
+	k, err := sealingKey(sharedSecret)
 	if err != nil {
 		return nil, err
 	}
@@ -118,11 +118,11 @@ func sealKey(whole group.Scalar, c *directory.Custodians, key *rsa.PrivateKey) (
 // Verify reports what is wrong with a share of a ceremony; nil is nothing. No other share is needed.
 func Verify(c *directory.Custodians, s *Share) error {
 	if s.Ceremony != c.ID {
-		return fmt.Errorf("share %d is of ceremony %s, not of %s of %s", s.Number, s.Ceremony, c.ID, day(c))
+		return fmt.Errorf("share %d is of ceremony %s, not of %s of %s", s.Number, s.Ceremony, c.ID, ceremonyDate(c))
 	}
 	commitment := make(secretsharing.SecretCommitment, len(c.Commitments))
 	for i, b := range c.Commitments {
-		commitment[i] = sharing.NewElement()
+		commitment[i] = sharingGroup.NewElement()
 		if err := commitment[i].UnmarshalBinary(b); err != nil {
 			return errors.New("the description of the ceremony is damaged: use another copy")
 		}
@@ -134,10 +134,12 @@ func Verify(c *directory.Custodians, s *Share) error {
 	return nil
 }
 
-func day(c *directory.Custodians) string { return time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly) }
+func ceremonyDate(c *directory.Custodians) string {
+	return time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly)
+}
 
 func (s *Share) part() (p secretsharing.Share, err error) {
-	p.ID, p.Value = sharing.NewScalar().SetUint64(uint64(s.Number)), sharing.NewScalar() // #nosec G115 -- one byte
+	p.ID, p.Value = sharingGroup.NewScalar().SetUint64(uint64(s.Number)), sharingGroup.NewScalar() // #nosec G115 -- one byte
 	return p, p.Value.UnmarshalBinary(s.value[:])
 }
 
@@ -162,11 +164,11 @@ func Open(c *directory.Custodians, shares []Share) (*rsa.PrivateKey, error) {
 	if len(parts) < int(c.Needed) {
 		return nil, fmt.Errorf("%d different shares of ceremony %s are not enough: %d are needed", len(parts), c.ID, c.Needed)
 	}
-	whole, err := secretsharing.Recover(uint(c.Needed)-1, parts)
+	sharedSecret, err := secretsharing.Recover(uint(c.Needed)-1, parts)
 	if err != nil {
 		return nil, err
 	}
-	k, err := sealingKey(whole)
+	k, err := sealingKey(sharedSecret)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +213,7 @@ func Parse(b []byte) (*directory.Custodians, error) {
 	if err := command.Unmarshal(b, &c); err != nil {
 		return nil, fmt.Errorf("the description of the ceremony cannot be read: %w", err)
 	}
-	if err := c.Validate(); err != nil || c.ID != idOf(c.PublicKey) {
+	if err := c.Validate(); err != nil || c.ID != ceremonyID(c.PublicKey) {
 		return nil, errors.New("the description of the ceremony is damaged: use another copy")
 	}
 	return &c, nil

@@ -19,7 +19,7 @@ type ceremony struct {
 	shares []Share
 }
 
-func held(needed, shares int) func() ceremony {
+func cachedCeremony(needed, shares int) func() ceremony {
 	return sync.OnceValue(func() ceremony {
 		c, list, err := New(needed, shares, time.UnixMilli(1760000000000))
 		if err != nil {
@@ -29,10 +29,10 @@ func held(needed, shares int) func() ceremony {
 	})
 }
 
-var threeOfFive, twoOfTwo = held(3, 5), held(2, 2)
+var threeOfFive, twoOfTwo = cachedCeremony(3, 5), cachedCeremony(2, 2)
 
-// typed types the digits of a share.
-func typed(t *testing.T, digits string) (*Share, error) {
+// enterShare types the digits of a share.
+func enterShare(t *testing.T, digits string) (*Share, error) {
 	t.Helper()
 	var e Entry
 	for line := range strings.Lines(digits) {
@@ -58,7 +58,7 @@ func TestEnoughSharesOpenTheKey(t *testing.T) {
 	for _, which := range [][]int{{0, 1, 2}, {4, 2, 0}, {3, 1, 4, 0, 2}, {1, 1, 3, 4}} {
 		var shares []Share
 		for _, i := range which {
-			s, err := typed(t, c.shares[i].Digits())
+			s, err := enterShare(t, c.shares[i].Digits())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -93,7 +93,7 @@ func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	for _, numbers := range [][2]int{{1, 1}, {1, 3}, {3, 2}, {2, Most + 1}, {0, 0}, {-1, 4}} {
+	for _, numbers := range [][2]int{{1, 1}, {1, 3}, {3, 2}, {2, MaxShares + 1}, {0, 0}, {-1, 4}} {
 		if _, _, err := New(numbers[0], numbers[1], time.Now()); err == nil {
 			t.Errorf("%d of %d shares were made", numbers[0], numbers[1])
 		}
@@ -104,12 +104,12 @@ func TestSharesThatDoNotOpenTheKey(t *testing.T) {
 func TestMistypedGroupsAreNamed(t *testing.T) {
 	digits := threeOfFive().shares[1].Digits()
 	words := strings.Fields(digits)
-	refused := func(place int, words []string) {
+	refused := func(position int, words []string) {
 		t.Helper()
-		_, err := typed(t, strings.Join(words, " "))
-		where := fmt.Sprintf("line %d, group %d ", (place-1)/lineGroups+1, (place-1)%lineGroups+1)
-		if err == nil || !strings.Contains(err.Error(), where) || strings.Contains(err.Error(), words[place-1]) {
-			t.Errorf("%s for %s: %v", words[place-1], strings.Fields(digits)[place-1], err)
+		_, err := enterShare(t, strings.Join(words, " "))
+		where := fmt.Sprintf("line %d, group %d ", (position-1)/lineGroups+1, (position-1)%lineGroups+1)
+		if err == nil || !strings.Contains(err.Error(), where) || strings.Contains(err.Error(), words[position-1]) {
+			t.Errorf("%s for %s: %v", words[position-1], strings.Fields(digits)[position-1], err)
 		}
 	}
 	with := func(i int, word string) []string {
@@ -150,7 +150,7 @@ func TestMistypedGroupsAreNamed(t *testing.T) {
 	if _, err := e.Share(); err == nil || !strings.Contains(err.Error(), "4 of 20") {
 		t.Errorf("a share of one line: %v", err)
 	}
-	if _, err := typed(t, digits+" 1234567"); err == nil {
+	if _, err := enterShare(t, digits+" 1234567"); err == nil {
 		t.Error("one group more was taken")
 	}
 }
@@ -180,11 +180,11 @@ func FuzzEntry(f *testing.F) {
 	s := Share{Ceremony: "01020304", Number: 2, Needed: 3, value: [32]byte{5, 6}}
 	f.Add("share 2\n" + s.Digits())
 	f.Fuzz(func(t *testing.T, text string) {
-		s, err := typed(t, text)
+		s, err := enterShare(t, text)
 		if err != nil {
 			return
 		}
-		if again, err := typed(t, s.Digits()); err != nil || *again != *s {
+		if again, err := enterShare(t, s.Digits()); err != nil || *again != *s {
 			t.Errorf("%+v became %+v, %v", s, again, err)
 		}
 	})

@@ -39,7 +39,7 @@ type Share struct {
 func (s *Share) Digits() string {
 	b := make([]byte, 0, shareBytes)
 	ceremony, _ := hex.DecodeString(s.Ceremony)                        // New has made it
-	b = append(append(b, ceremony...), byte(s.Number), byte(s.Needed)) // #nosec G115 -- at most Most
+	b = append(append(b, ceremony...), byte(s.Number), byte(s.Needed)) // #nosec G115 -- at most MaxShares
 	b = append(b, s.value[:]...)
 	check := sha256.Sum256(b)
 	b = append(b, check[:checkBytes]...)
@@ -55,9 +55,9 @@ func (s *Share) Digits() string {
 }
 
 // digitsOf returns the digits of the group at a place, counted from 1.
-func digitsOf(place, value int) string {
+func digitsOf(position, value int) string {
 	const modulus = 97
-	return fmt.Sprintf("%05d%02d", value, modulus+1-(place*100_000+value)*100%modulus)
+	return fmt.Sprintf("%05d%02d", value, modulus+1-(position*100_000+value)*100%modulus)
 }
 
 // Entry is a share that somebody types, line by line. The zero value is an empty one.
@@ -98,17 +98,17 @@ func lineNumber(words []string) int {
 func parseGroups(words []string, first int) ([]uint16, error) {
 	var values []uint16
 	for i, word := range words {
-		place := first + i
-		where := fmt.Sprintf("line %d, group %d", (place-1)/lineGroups+1, (place-1)%lineGroups+1)
+		position := first + i
+		where := fmt.Sprintf("line %d, group %d", (position-1)/lineGroups+1, (position-1)%lineGroups+1)
 		value, err := strconv.ParseUint(word[:min(len(word), groupDigits-2)], 10, 16)
 		switch {
-		case place > groups:
+		case position > groups:
 			return nil, fmt.Errorf("a share has %d groups, and this line has extra ones", groups)
 		case countDigits(word) != len(word):
 			return nil, fmt.Errorf("%s contains a character that is not a digit", where)
 		case len(word) != groupDigits:
 			return nil, fmt.Errorf("%s has %d digits, not %d", where, len(word), groupDigits)
-		case err != nil || digitsOf(place, int(value)) != word:
+		case err != nil || digitsOf(position, int(value)) != word:
 			return nil, fmt.Errorf("%s is mistyped or out of order", where)
 		}
 		values = append(values, uint16(value))

@@ -18,14 +18,14 @@ import (
 
 // Purposes of derived keys.
 const (
-	purposeDEK     = "dek"
-	purposeKeySeal = "key-seal"      // seals private keys at rest
-	RefreshToken   = "refresh-token" // signs refresh tokens, HS256
-	Storage        = "storage"       // seals the Raft log and snapshots; with the cluster's id
-	Session        = "session"       // seals what a browser keeps during a sign-in; with the cluster's id
-	Backup         = "backup"        // seals backups; without an id, so that another cluster with this master key can read them
-	Authority      = "ca-key"        // seals the key of the cluster CA where the token cannot wrap it
-	custodians     = "custodians"    // proves who wrapped later keys for the custodians
+	purposeDEK        = "dek"
+	purposeKeySeal    = "key-seal"      // seals private keys at rest
+	RefreshToken      = "refresh-token" // signs refresh tokens, HS256
+	Storage           = "storage"       // seals the Raft log and snapshots; with the cluster's id
+	Session           = "session"       // seals what a browser keeps during a sign-in; with the cluster's id
+	Backup            = "backup"        // seals backups; without an id, so that another cluster with this master key can read them
+	Authority         = "ca-key"        // seals the key of the cluster CA where the token cannot wrap it
+	purposeCustodians = "custodians"    // proves who wrapped later keys for the custodians
 )
 
 // keyBytes is the length of every derived key but a data key.
@@ -56,12 +56,12 @@ func Key(ctx context.Context, t Token, generation uint32, purpose string, parts 
 
 // CustodianProof returns what only somebody with the first master key can say about the keys of a generation that are wrapped for custodians.
 func CustodianProof(ctx context.Context, t Token, generation uint32, wrapped ...[]byte) ([]byte, error) {
-	of := binary.BigEndian.AppendUint32(nil, generation)
+	owner := binary.BigEndian.AppendUint32(nil, generation)
 	for _, w := range wrapped {
-		of = lp.Append(of, w)
+		owner = lp.Append(owner, w)
 	}
-	sum := sha256.Sum256(of)
-	proof, err := Key(ctx, t, 1, custodians, string(sum[:]))
+	sum := sha256.Sum256(owner)
+	proof, err := Key(ctx, t, 1, purposeCustodians, string(sum[:]))
 	if err != nil {
 		return nil, err
 	}
@@ -92,24 +92,24 @@ type Owner struct {
 // OwnerOf returns the owner of a version's private key.
 func OwnerOf(v *keys.Version) Owner { return Owner{v.Tenant, v.ID, v.Number, string(v.Algorithm)} }
 
-// associated is lp(tenant) lp(key id) uint32(version) lp(algorithm).
-func (o Owner) associated() []byte {
+// associatedData is lp(tenant) lp(key id) uint32(version) lp(algorithm).
+func (o Owner) associatedData() []byte {
 	aad := lp.Append(lp.Append(nil, o.Tenant), o.KeyID)
 	return lp.Append(binary.BigEndian.AppendUint32(aad, o.Version), o.Algorithm)
 }
 
 // Seal encrypts a private key at rest under a key of its tenant, from the tenant's active master key.
-func Seal(ctx context.Context, t Token, of Owner, private []byte) ([]byte, error) {
-	generation := t.Generation(of.Tenant)
-	return underTenantKey(ctx, t, generation, of, func(k *seal.Key) ([]byte, error) {
-		return k.Seal(keys.Mark(generation), of.associated(), private)
+func Seal(ctx context.Context, t Token, owner Owner, private []byte) ([]byte, error) {
+	generation := t.Generation(owner.Tenant)
+	return underTenantKey(ctx, t, generation, owner, func(k *seal.Key) ([]byte, error) {
+		return k.Seal(keys.Mark(generation), owner.associatedData(), private)
 	})
 }
 
 // Unseal returns a private key that Seal encrypted.
-func Unseal(ctx context.Context, t Token, of Owner, sealed []byte) (secret.Bytes, error) {
+func Unseal(ctx context.Context, t Token, owner Owner, sealed []byte) (secret.Bytes, error) {
 	generation, sealed := keys.SealedUnder(sealed)
-	private, err := underTenantKey(ctx, t, generation, of, func(k *seal.Key) ([]byte, error) { return k.Open(nil, of.associated(), sealed) })
+	private, err := underTenantKey(ctx, t, generation, owner, func(k *seal.Key) ([]byte, error) { return k.Open(nil, owner.associatedData(), sealed) })
 	if err != nil {
 		return secret.Bytes{}, err
 	}
@@ -117,17 +117,17 @@ func Unseal(ctx context.Context, t Token, of Owner, sealed []byte) (secret.Bytes
 }
 
 // Reseal returns a private key that Seal encrypted, sealed under the tenant's active master key, after it has opened there.
-func Reseal(ctx context.Context, t Token, of Owner, sealed []byte) ([]byte, error) {
-	private, err := Unseal(ctx, t, of, sealed)
+func Reseal(ctx context.Context, t Token, owner Owner, sealed []byte) ([]byte, error) {
+	private, err := Unseal(ctx, t, owner, sealed)
 	if err != nil {
 		return nil, err
 	}
 	defer private.Destroy()
-	next, err := Seal(ctx, t, of, private.Reveal())
+	next, err := Seal(ctx, t, owner, private.Reveal())
 	if err != nil {
 		return nil, err
 	}
-	again, err := Unseal(ctx, t, of, next)
+	again, err := Unseal(ctx, t, owner, next)
 	if err != nil {
 		return nil, err
 	}
@@ -138,8 +138,8 @@ func Reseal(ctx context.Context, t Token, of Owner, sealed []byte) ([]byte, erro
 	return next, nil
 }
 
-func underTenantKey(ctx context.Context, t Token, generation uint32, of Owner, work func(*seal.Key) ([]byte, error)) ([]byte, error) {
-	key, err := Key(ctx, t, generation, purposeKeySeal, of.Tenant)
+func underTenantKey(ctx context.Context, t Token, generation uint32, owner Owner, work func(*seal.Key) ([]byte, error)) ([]byte, error) {
+	key, err := Key(ctx, t, generation, purposeKeySeal, owner.Tenant)
 	if err != nil {
 		return nil, err
 	}

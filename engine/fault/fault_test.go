@@ -59,7 +59,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-func TestOnlyPassingTroublesAreRetryable(t *testing.T) {
+func TestRetryableKinds(t *testing.T) {
 	want := map[Kind]bool{
 		RateLimited: true, NotLeader: true, HSMUnavailable: true, AuditUnavailable: true, LedgerUnavailable: true, Unavailable: true,
 		StaleReplica: true,

@@ -59,7 +59,7 @@ func (p *People) User(_ context.Context, c *usecase.Call, id string) (*directory
 
 // userByID returns a user of the subject's tenant.
 func (p *People) userByID(c *usecase.Call, id string) (*directory.User, error) {
-	u := p.ledger.View().Tenant(c.Tenant()).User(id)
+	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil {
 		return nil, fault.New(fault.NotFound, "engine.user", "there is no such user")
 	}
@@ -67,8 +67,8 @@ func (p *People) userByID(c *usecase.Call, id string) (*directory.User, error) {
 }
 
 // validName reports whether a name is readable: no control or invisible characters, no blanks at the ends.
-func validName(name string, most int) bool {
-	return name != "" && len(name) <= most && utf8.ValidString(name) && name == strings.TrimSpace(name) &&
+func validName(name string, maxValue int) bool {
+	return name != "" && len(name) <= maxValue && utf8.ValidString(name) && name == strings.TrimSpace(name) &&
 		strings.IndexFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) || r == utf8.RuneError }) < 0
 }
 
@@ -107,14 +107,14 @@ func checkUser(name, email string, roles []directory.Role) error {
 	}
 }
 
-// mayManage checks that a user may assign each of these roles. So an administrator cannot change an owner, and users cannot
+// checkAssignable checks that a user may assign each of these roles. So an administrator cannot change an owner, and users cannot
 // raise their own rights. A nil user is the appliance.
-func mayManage(by *directory.User, roles ...directory.Role) error {
-	if by == nil {
+func checkAssignable(actor *directory.User, roles ...directory.Role) error {
+	if actor == nil {
 		return nil
 	}
 	for _, role := range roles {
-		if !rights.MayAssign(by.Roles, role) {
+		if !rights.MayAssign(actor.Roles, role) {
 			return fault.New(fault.Forbidden, "engine.user", "the subject may not give or take the role "+string(role)+
 				", nor change who has it")
 		}
@@ -130,11 +130,11 @@ func (p *People) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec)
 	}
 	r := c.Begin(rights.CreateUser)
 	r.Resource = u.ID
-	err := p.base.ChangeAs(ctx, c, &r, rights.CreateUser, func(by *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rights.CreateUser, func(actor *directory.User) (command.Command, error) {
 		if err := checkUser(spec.Name, spec.Email, spec.Roles); err != nil {
 			return nil, err
 		}
-		if err := mayManage(by, spec.Roles...); err != nil {
+		if err := checkAssignable(actor, spec.Roles...); err != nil {
 			return nil, err
 		}
 		if len(spec.Password) > 0 {
@@ -142,8 +142,8 @@ func (p *People) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec)
 			if u.Password, err = p.newPassword(ctx, "password", spec.Password); err != nil {
 				return nil, err
 			}
-			if by != nil {
-				u.PasswordBy = by.ID
+			if actor != nil {
+				u.PasswordBy = actor.ID
 			}
 		}
 		return command.CreateUser{User: *u}, nil
@@ -157,29 +157,29 @@ func (p *People) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec)
 // changeUser changes another user whom the caller may manage, and returns the record afterwards, or nil if it was deleted.
 // Users cannot lock themselves out, nor can a stolen session take over an account.
 func (p *People) changeUser(
-	ctx context.Context, c *usecase.Call, action rights.Action, id string, build func(by, u *directory.User) (command.Command, error),
+	ctx context.Context, c *usecase.Call, action rights.Action, id string, build func(actor, u *directory.User) (command.Command, error),
 ) (*directory.User, error) {
 	r := c.Begin(action)
 	r.Resource = id
-	err := p.base.ChangeAs(ctx, c, &r, action, func(by *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, action, func(actor *directory.User) (command.Command, error) {
 		u, err := p.userByID(c, id)
 		if err != nil {
 			return nil, err
 		}
-		if err := mayManage(by, u.Roles...); err != nil {
+		if err := checkAssignable(actor, u.Roles...); err != nil {
 			return nil, err
 		}
-		return build(by, u)
+		return build(actor, u)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return p.ledger.View().Tenant(c.Tenant()).User(id), nil
+	return p.store.View().Tenant(c.Tenant()).User(id), nil
 }
 
-// notSelf refuses an action on the caller's own account.
-func notSelf(by, u *directory.User, detail string) error {
-	if by != nil && by.ID == u.ID {
+// denySelf refuses an action on the caller's own account.
+func denySelf(actor, u *directory.User, detail string) error {
+	if actor != nil && actor.ID == u.ID {
 		return fault.New(fault.Forbidden, "engine.user", detail)
 	}
 	return nil
@@ -188,11 +188,11 @@ func notSelf(by, u *directory.User, detail string) error {
 // SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. The last owner of a tenant
 // stays an owner.
 func (p *People) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []directory.Role) (*directory.User, error) {
-	return p.changeUser(ctx, c, rights.ChangeRoles, id, func(by, u *directory.User) (command.Command, error) {
+	return p.changeUser(ctx, c, rights.ChangeRoles, id, func(actor, u *directory.User) (command.Command, error) {
 		if !directory.ValidRoles(roles) {
 			return nil, fault.BadField("roles", "must be known roles, each once, at least one")
 		}
-		if err := mayManage(by, roles...); err != nil {
+		if err := checkAssignable(actor, roles...); err != nil {
 			return nil, err
 		}
 		return command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: roles}, nil
@@ -205,8 +205,8 @@ func (p *People) SetUserDisabled(ctx context.Context, c *usecase.Call, id string
 	if disabled {
 		action, status = rights.DisableUser, directory.Disabled
 	}
-	return p.changeUser(ctx, c, action, id, func(by, u *directory.User) (command.Command, error) {
-		if err := notSelf(by, u, "you cannot disable yourself"); err != nil {
+	return p.changeUser(ctx, c, action, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "you cannot disable yourself"); err != nil {
 			return nil, err
 		}
 		return command.SetUserStatus{Tenant: u.Tenant, User: u.ID, Status: status}, nil
@@ -215,8 +215,8 @@ func (p *People) SetUserDisabled(ctx context.Context, c *usecase.Call, id string
 
 // DeleteUser deletes a user and their sessions.
 func (p *People) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
-	_, err := p.changeUser(ctx, c, rights.DeleteUser, id, func(by, u *directory.User) (command.Command, error) {
-		if err := notSelf(by, u, "you cannot delete yourself"); err != nil {
+	_, err := p.changeUser(ctx, c, rights.DeleteUser, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "you cannot delete yourself"); err != nil {
 			return nil, err
 		}
 		return command.DeleteUser{Tenant: u.Tenant, User: u.ID}, nil
@@ -226,8 +226,8 @@ func (p *People) DeleteUser(ctx context.Context, c *usecase.Call, id string) err
 
 // ResetPassword sets another user's password and ends their sessions.
 func (p *People) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
-	_, err := p.changeUser(ctx, c, rights.ResetPassword, id, func(by, u *directory.User) (command.Command, error) {
-		if err := notSelf(by, u, "you cannot reset your own password: change it with the current one"); err != nil {
+	_, err := p.changeUser(ctx, c, rights.ResetPassword, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "you cannot reset your own password: change it with the current one"); err != nil {
 			return nil, err
 		}
 		if u.Issuer != "" {
@@ -237,7 +237,7 @@ func (p *People) ResetPassword(ctx context.Context, c *usecase.Call, id string, 
 		if err != nil {
 			return nil, err
 		}
-		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, By: by.ID}, nil
+		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, By: actor.ID}, nil
 	})
 	return err
 }

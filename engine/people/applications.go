@@ -22,8 +22,8 @@ import (
 )
 
 var (
-	// ErrNotOwn refuses who may do something to their own applications alone.
-	ErrNotOwn = fault.New(fault.Forbidden, "engine.application", "the user may do this only to applications that they created")
+	// ErrNotCreator refuses who may do something to their own applications alone.
+	ErrNotCreator = fault.New(fault.Forbidden, "engine.application", "the user may do this only to applications that they created")
 
 	errNoApplication = fault.New(fault.NotFound, "engine.application", "there is no such application")
 )
@@ -32,7 +32,7 @@ var (
 func (p *People) Applications(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Application], error) {
 	return usecase.ListRecords(p.base, c, rights.ListApplications, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Application] {
 		return usecase.ListOf(tenant.ApplicationsIn(usecase.Part{After: part.After}), func(a *directory.Application) string {
-			return usecase.ByID(a.ID, a.Name, part.Prefix)
+			return usecase.IDCursor(a.ID, a.Name, part.Prefix)
 		})
 	})
 }
@@ -52,7 +52,7 @@ func (p *People) readApplication(c *usecase.Call, r *audit.Record, action rights
 	if _, err := p.base.AuthorizeUser(c, action); err != nil {
 		return nil, err
 	}
-	app := p.ledger.View().Tenant(c.Subject.Tenant).Application(id)
+	app := p.store.View().Tenant(c.Subject.Tenant).Application(id)
 	if app == nil {
 		return nil, errNoApplication
 	}
@@ -63,12 +63,12 @@ func (p *People) readApplication(c *usecase.Call, r *audit.Record, action rights
 func (p *People) applicationFor(
 	s *rights.Subject, user *directory.User, action rights.Action, id string,
 ) (*directory.Application, error) {
-	app := p.ledger.View().Tenant(s.Tenant).Application(id)
+	app := p.store.View().Tenant(s.Tenant).Application(id)
 	switch {
 	case app == nil:
 		return nil, errNoApplication
 	case user != nil && rights.OnlyOwn(user.Roles, action) && app.CreatedBy != user.ID:
-		return nil, ErrNotOwn
+		return nil, ErrNotCreator
 	}
 	return app, nil
 }
@@ -100,11 +100,11 @@ func (s *ApplicationSpec) check() error {
 // ApplicationDescriptionMax is the longest description of an application, in characters.
 const ApplicationDescriptionMax = 1024
 
-var notSlug = regexp.MustCompile(`[^a-z0-9]+`)
+var nonSlugChars = regexp.MustCompile(`[^a-z0-9]+`)
 
 // newApplication returns the record of a new application, without its key.
 func (p *People) newApplication(tenant string, user *directory.User, spec *ApplicationSpec) *directory.Application {
-	slug := strings.Trim(notSlug.ReplaceAllString(strings.ToLower(spec.Name), "-"), "-")
+	slug := strings.Trim(nonSlugChars.ReplaceAllString(strings.ToLower(spec.Name), "-"), "-")
 	app := &directory.Application{
 		ID: "app_" + strings.Trim(slug[:min(len(slug), 20)], "-") + "_" + usecase.RandomID(), Tenant: tenant, Name: norm.NFC.String(spec.Name), Team: spec.Team,
 		Environment: spec.Environment, Description: spec.Description, Status: directory.Enabled, Grants: spec.Grants,
@@ -119,7 +119,7 @@ func (p *People) newApplication(tenant string, user *directory.User, spec *Appli
 // setKey sets the key that an application authenticates with: its own, or a new Ed25519 key that is sealed and kept here.
 func (p *People) setKey(ctx context.Context, app *directory.Application, own ApplicationKey) error {
 	app.KeyID, app.PublicKey, app.SealedKey, app.Certificate = "appkey_"+usecase.RandomID(), own.PublicKey, nil, own.Certificate
-	if own.own() {
+	if own.selfManaged() {
 		return nil
 	}
 	public, private, err := ed25519.GenerateKey(nil)
@@ -130,7 +130,7 @@ func (p *People) setKey(ctx context.Context, app *directory.Application, own App
 	seed := private.Seed()
 	defer clear(seed)
 	app.PublicKey = public
-	app.SealedKey, err = derive.Seal(ctx, p.token, KeyOwner(app), seed)
+	app.SealedKey, err = derive.Seal(ctx, p.hsm, KeyOwner(app), seed)
 	return err
 }
 
@@ -142,7 +142,7 @@ func (p *People) CreateApplication(ctx context.Context, c *usecase.Call, spec Ap
 		if err := spec.check(); err != nil {
 			return nil, err
 		}
-		if err := p.mayGrant(c.Subject, user, spec.Grants, nil); err != nil {
+		if err := p.checkGrants(c.Subject, user, spec.Grants, nil); err != nil {
 			return nil, err
 		}
 		if err := p.checkProofs(c, user, &spec.Key, spec.Name); err != nil {
@@ -161,13 +161,13 @@ func (p *People) CreateApplication(ctx context.Context, c *usecase.Call, spec Ap
 	return app, nil
 }
 
-// mayGrant checks that a user may replace the grants before by others. Grants that the application has may stay or shrink. A
+// checkGrants checks that a user may replace the grants before by others. Grants that the application has may stay or shrink. A
 // nil user is the appliance, which creates applications on the first run.
-func (p *People) mayGrant(s *rights.Subject, user *directory.User, grants, before []directory.Grant) error {
+func (p *People) checkGrants(s *rights.Subject, user *directory.User, grants, before []directory.Grant) error {
 	if user == nil {
 		return nil
 	}
-	tenant := p.ledger.View().Tenant(s.Tenant)
+	tenant := p.store.View().Tenant(s.Tenant)
 	for i, g := range grants {
 		place := fmt.Sprintf("grants[%d]", i)
 		switch {
@@ -184,7 +184,7 @@ func (p *People) mayGrant(s *rights.Subject, user *directory.User, grants, befor
 		if j := slices.IndexFunc(before, func(b directory.Grant) bool { return b.Context == g.Context }); j >= 0 {
 			old = before[j]
 		}
-		if err := mayWiden(user, tenant.Context(g.Context), old, g); err != nil {
+		if err := checkGrantChange(user, tenant.Context(g.Context), old, g); err != nil {
 			return err
 		}
 	}
@@ -198,15 +198,15 @@ func (p *People) mayGrant(s *rights.Subject, user *directory.User, grants, befor
 	return nil
 }
 
-// mayWiden checks that a user may replace one grant in a context by another; an empty one is none.
-func mayWiden(user *directory.User, context *directory.Context, old, next directory.Grant) error {
+// checkGrantChange checks that a user may replace one grant in a context by another; an empty one is none.
+func checkGrantChange(user *directory.User, context *directory.Context, old, next directory.Grant) error {
 	wider := next.Encrypt && !old.Encrypt || next.Decrypt && !old.Decrypt
 	sameBudget := (old.Budget == nil) == (next.Budget == nil) && (old.Budget == nil || *old.Budget == *next.Budget)
 	switch {
 	case context == nil:
 		return fault.New(fault.NotFound, "engine.application", "there is no context "+next.Context)
 	case wider && !rights.MayGrant(user.Roles, context):
-		return notGrantable(next.Context)
+		return notGrantableError(next.Context)
 	case (next.Compromised && !old.Compromised || !sameBudget) && !rights.MayExempt(user.Roles):
 		return fault.New(fault.Forbidden, "engine.application",
 			"only administrators grant use of compromised keys, and budgets: context "+next.Context)
@@ -214,7 +214,7 @@ func mayWiden(user *directory.User, context *directory.Context, old, next direct
 	return nil
 }
 
-func notGrantable(context string) error {
+func notGrantableError(context string) error {
 	return fault.New(fault.Forbidden, "engine.application",
 		"the context "+context+" is not one that the user may grant: ask an administrator")
 }
@@ -244,7 +244,7 @@ func (p *People) ChangeApplication(ctx context.Context, c *usecase.Call, id stri
 		); err != nil {
 			return nil, err
 		}
-		if err := p.mayGrant(c.Subject, user, change.Grants, app.Grants); err != nil {
+		if err := p.checkGrants(c.Subject, user, change.Grants, app.Grants); err != nil {
 			return nil, err
 		}
 		if change.Before == nil {
@@ -303,4 +303,4 @@ func (p *People) DeleteApplication(ctx context.Context, c *usecase.Call, id stri
 // How often a user may register applications, and how many users the limit remembers.
 var registrationRate = limit.Rate{PerSecond: 10.0 / 60, Burst: 10}
 
-const maxRegistrants = 10_000
+const maxRegistrationKeys = 10_000

@@ -71,7 +71,7 @@ var errNoApproval = fault.New(fault.NotFound, "engine.approval", "there is no su
 // Approval returns one request that the subject's tenant decides.
 func (p *People) Approval(_ context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
 	return usecase.Read(p.base, c, rights.ReadApproval, id, func() (*directory.Approval, error) {
-		if found := p.ledger.View().Tenant(c.Subject.Tenant).Approval(id); found != nil {
+		if found := p.store.View().Tenant(c.Subject.Tenant).Approval(id); found != nil {
 			return found, nil
 		}
 		return nil, errNoApproval
@@ -87,7 +87,7 @@ func (p *People) DecideApproval(ctx context.Context, c *usecase.Call, id string,
 		if err := p.base.CheckReason(reason); err != nil {
 			return nil, err
 		}
-		found := p.ledger.View().Tenant(c.Subject.Tenant).Approval(id)
+		found := p.store.View().Tenant(c.Subject.Tenant).Approval(id)
 		switch {
 		case found == nil:
 			return nil, errNoApproval
@@ -95,7 +95,7 @@ func (p *People) DecideApproval(ctx context.Context, c *usecase.Call, id string,
 			return nil, fault.New(fault.Forbidden, "engine.approval", "the one who wants an act cannot decide on it")
 		}
 		if approve && found.State == directory.ApprovalPending {
-			if err := requireOtherApprover(p.ledger.View(), found, user); err != nil {
+			if err := requireOtherApprover(p.store.View(), found, user); err != nil {
 				return nil, err
 			}
 		}
@@ -111,7 +111,7 @@ func (p *People) DecideApproval(ctx context.Context, c *usecase.Call, id string,
 		return nil, err
 	}
 	// If the act deleted the tenant, the request is gone too.
-	return p.ledger.View().Tenant(c.Subject.Tenant).Approval(id), nil
+	return p.store.View().Tenant(c.Subject.Tenant).Approval(id), nil
 }
 
 // CancelApproval withdraws one of the subject's own requests.
@@ -120,7 +120,7 @@ func (p *People) CancelApproval(ctx context.Context, c *usecase.Call, id string)
 	r.Resource = id
 	var tenant string
 	err := p.base.ChangeAs(ctx, c, &r, rights.CancelApproval, func(user *directory.User) (command.Command, error) {
-		view := p.ledger.View()
+		view := p.store.View()
 		for _, t := range view.Tenants() {
 			if a := view.Tenant(t.ID).Approval(id); a != nil && user != nil && (a.Requester == user.ID || t.ID == user.Tenant) {
 				tenant = t.ID
@@ -132,5 +132,5 @@ func (p *People) CancelApproval(ctx context.Context, c *usecase.Call, id string)
 	if err != nil {
 		return nil, err
 	}
-	return p.ledger.View().Tenant(tenant).Approval(id), nil
+	return p.store.View().Tenant(tenant).Approval(id), nil
 }

@@ -58,8 +58,8 @@ func newUserCode() string {
 
 func hyphenated(code string) string { return code[:userCodeLength/2] + "-" + code[userCodeLength/2:] }
 
-// readUserCode reads a code as people type it: in any case, with or without the hyphen. It reports false for what is none.
-func readUserCode(text string) (string, bool) {
+// parseUserCode reads a code as people type it: in any case, with or without the hyphen. It reports false for what is none.
+func parseUserCode(text string) (string, bool) {
 	code := strings.ToUpper(strings.NewReplacer("-", "", " ", "").Replace(text))
 	if len(code) != userCodeLength || strings.Trim(code, userCodeLetters) != "" {
 		return "", false
@@ -95,10 +95,10 @@ func (p *People) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byt
 // Device returns the sign-in waiting under a user code, for the user to decide about.
 func (p *People) Device(_ context.Context, c *usecase.Call, code string) (*directory.Device, error) {
 	r := c.Begin(rights.DecideDevice)
-	u, err := p.self(c, rights.DecideDevice)
+	u, err := p.callingUser(c, rights.DecideDevice)
 	var d *directory.Device
 	if err == nil {
-		d, err = p.waiting(c, u, usecase.ForReadingCode, code)
+		d, err = p.pendingDevice(c, u, usecase.AttemptReadCode, code)
 	}
 	if d != nil {
 		r.Resource = SessionID(d.Hash)
@@ -109,22 +109,22 @@ func (p *People) Device(_ context.Context, c *usecase.Call, code string) (*direc
 	return d, nil
 }
 
-// waiting returns the sign-in that waits under a user code. Codes are short enough to be guessed, so tries are bounded.
-func (p *People) waiting(c *usecase.Call, u *directory.User, kind usecase.Purpose, code string) (*directory.Device, error) {
-	who := usecase.UserGuest(kind, c.Source, u.ID)
-	if err := p.base.CheckTries(who); err != nil {
+// pendingDevice returns the sign-in that waits under a user code. Codes are short enough to be guessed, so tries are bounded.
+func (p *People) pendingDevice(c *usecase.Call, u *directory.User, kind usecase.AttemptKind, code string) (*directory.Device, error) {
+	principal := usecase.UserAttempter(kind, c.Source, u.ID)
+	if err := p.base.CheckTries(principal); err != nil {
 		return nil, err
 	}
 	var d *directory.Device
-	if code, ok := readUserCode(code); ok {
-		d = p.ledger.View().DeviceByUserCode(code)
+	if code, ok := parseUserCode(code); ok {
+		d = p.store.View().DeviceByUserCode(code)
 	}
 	if d == nil || d.State != directory.DevicePending ||
 		!directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
-		p.base.CountFailure(who)
+		p.base.CountFailure(principal)
 		return nil, fault.New(fault.NotFound, "engine.device", "no sign-in waits under this code")
 	}
-	p.base.ForgetFailures(who)
+	p.base.AttemptSucceeded(principal)
 	return d, nil
 }
 
@@ -134,7 +134,7 @@ func (p *People) DecideDevice(ctx context.Context, c *usecase.Call, code string,
 	var d *directory.Device
 	err := p.base.ChangeAs(ctx, c, &r, rights.DecideDevice, func(u *directory.User) (command.Command, error) {
 		var err error
-		if d, err = p.waiting(c, u, usecase.ForDecidingCode, code); err != nil {
+		if d, err = p.pendingDevice(c, u, usecase.AttemptDecideCode, code); err != nil {
 			return nil, err
 		}
 		r.Resource, r.Cause = SessionID(d.Hash), "denied"
@@ -142,9 +142,9 @@ func (p *People) DecideDevice(ctx context.Context, c *usecase.Call, code string,
 			r.Cause = "approved"
 		}
 		cmd := command.DecideDevice{
-			UserCode: d.UserCode, Tenant: u.Tenant, User: u.ID, Approve: approve, At: p.now().UnixMilli(), Passkey: p.shownIn(c.Subject.Session),
+			UserCode: d.UserCode, Tenant: u.Tenant, User: u.ID, Approve: approve, At: p.now().UnixMilli(), Passkey: p.sessionPasskey(c.Subject.Session),
 		}
-		view := p.ledger.View()
+		view := p.store.View()
 		if s := view.Session(c.Subject.Session); s != nil && view.Cluster().Since4() {
 			cmd.SessionEnds = s.ExpiresAt
 		}
@@ -163,13 +163,13 @@ func (p *People) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessio
 	if err := p.base.RequireNewest(ctx, c, nil); err != nil {
 		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
 	}
-	d := p.ledger.View().Device(hash)
-	if err := p.mayRedeem(c, d); err != nil {
+	d := p.store.View().Device(hash)
+	if err := p.checkRedeemable(c, d); err != nil {
 		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
 	}
 	r.Tenant, r.Subject, r.Kind = d.Tenant, d.User, rights.KindUser.String()
-	before := p.ledger.View().Tenant(d.Tenant).User(d.User)
-	ends := p.endOfDeviceSession(d)
+	before := p.store.View().Tenant(d.Tenant).User(d.User)
+	ends := p.deviceSessionExpiry(d)
 	if before == nil || ends <= p.now().UnixMilli() {
 		return SessionInfo{}, p.base.Finish(c, &r, ErrDeviceExpired)
 	}
@@ -197,21 +197,21 @@ func (p *People) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessio
 	return info, nil
 }
 
-// endOfDeviceSession returns when the session of an approved device login expires: no later than the session that
+// deviceSessionExpiry returns when the session of an approved device login expires: no later than the session that
 // approved it, so that a user cannot stay logged in without authenticating again. Before cluster protocol version 4
 // that session is not recorded, and the user's longest-lived session is the limit.
-func (p *People) endOfDeviceSession(d *directory.Device) int64 {
+func (p *People) deviceSessionExpiry(d *directory.Device) int64 {
 	ends := d.SessionEnds
 	if ends == 0 {
-		for _, s := range p.ledger.View().Tenant(d.Tenant).Sessions(d.User) {
+		for _, s := range p.store.View().Tenant(d.Tenant).Sessions(d.User) {
 			ends = max(ends, s.ExpiresAt)
 		}
 	}
 	return min(ends, p.now().Add(usecase.SessionLifetime).UnixMilli())
 }
 
-// mayRedeem checks whether a sign-in can become a session now. An unknown device code is charged to the address.
-func (p *People) mayRedeem(c *usecase.Call, d *directory.Device) error {
+// checkRedeemable checks whether a sign-in can become a session now. An unknown device code is charged to the address.
+func (p *People) checkRedeemable(c *usecase.Call, d *directory.Device) error {
 	if d == nil || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
 		if err := p.base.ChargeVisit(c); err != nil {
 			return err

@@ -50,32 +50,32 @@ func (i *Identity) roles() []directory.Role {
 // SignIn creates a session for a person whom an identity provider has authenticated. Users are identified by issuer and
 // subject, never by address. An unknown person becomes a user if the provider gives them roles, or by an invitation; if the
 // provider manages the roles, only by its roles.
-func (p *People) SignIn(ctx context.Context, c *usecase.Call, who *Identity, session [32]byte) (SessionInfo, error) {
+func (p *People) SignIn(ctx context.Context, c *usecase.Call, principal *Identity, session [32]byte) (SessionInfo, error) {
 	r := c.Begin(rights.FinishSignIn)
-	r.Resource = who.Provider
+	r.Resource = principal.Provider
 	if err := p.base.RequireNewest(ctx, c, nil); err != nil {
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
-	view := p.ledger.View()
-	tenant := view.TenantNamed(who.Tenant)
-	if tenant == nil || tenant.Status != directory.Enabled || who.Issuer == "" || who.Subject == "" {
-		return SessionInfo{}, p.base.Finish(c, &r, signInRefused(causeTenant))
+	view := p.store.View()
+	tenant := view.TenantNamed(principal.Tenant)
+	if tenant == nil || tenant.Status != directory.Enabled || principal.Issuer == "" || principal.Subject == "" {
+		return SessionInfo{}, p.base.Finish(c, &r, signInDenied(causeTenant))
 	}
 	r.Tenant = tenant.ID
-	user := view.Tenant(tenant.ID).UserIdentified(who.Issuer, who.Subject)
+	user := view.Tenant(tenant.ID).UserIdentified(principal.Issuer, principal.Subject)
 	if user != nil {
 		r.Subject, r.Kind = user.ID, rights.KindUser.String()
 	}
 	if user != nil && user.Status != directory.Enabled {
-		return SessionInfo{}, p.base.Finish(c, &r, signInRefused(causeDisabled))
+		return SessionInfo{}, p.base.Finish(c, &r, signInDenied(causeDisabled))
 	}
-	if who.Rules.Manages && len(who.roles()) == 0 {
+	if principal.Rules.Manages && len(principal.roles()) == 0 {
 		if user != nil {
 			p.endSessions(ctx, c, user)
 		}
-		return SessionInfo{}, p.base.Finish(c, &r, signInRefused(causeRoles))
+		return SessionInfo{}, p.base.Finish(c, &r, signInDenied(causeRoles))
 	}
-	birth, err := p.newcomer(view, tenant, who)
+	create, err := p.newUserCommand(view, tenant, principal)
 	if user == nil && err != nil {
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
@@ -84,19 +84,19 @@ func (p *People) SignIn(ctx context.Context, c *usecase.Call, who *Identity, ses
 	err = p.base.RecordAround(c, &r, func() (err error) {
 		if user == nil {
 			r.Cause = "new-user"
-			if err = p.base.Commit(ctx, c, birth); err == nil {
-				user = p.ledger.View().Tenant(tenant.ID).UserIdentified(who.Issuer, who.Subject)
+			if err = p.base.Commit(ctx, c, create); err == nil {
+				user = p.store.View().Tenant(tenant.ID).UserIdentified(principal.Issuer, principal.Subject)
 			}
-		} else if who.Rules.Manages {
-			user, err = p.mapRoles(ctx, c, user, who)
+		} else if principal.Rules.Manages {
+			user, err = p.mapRoles(ctx, c, user, principal)
 		}
 		switch {
 		case err != nil:
 			return err
 		case user == nil:
-			return signInRefused(causeChanged)
+			return signInDenied(causeChanged)
 		}
-		info, err = p.startSession(ctx, c, &r, user, who.Provider, session)
+		info, err = p.startSession(ctx, c, &r, user, principal.Provider, session)
 		return err
 	})
 	if err != nil {
@@ -105,17 +105,17 @@ func (p *People) SignIn(ctx context.Context, c *usecase.Call, who *Identity, ses
 	return info, nil
 }
 
-// newcomer returns the command that creates a user for an unknown person, or the reason why they do not become one.
-func (p *People) newcomer(view usecase.View, tenant *directory.Tenant, who *Identity) (command.Command, error) {
+// newUserCommand returns the command that creates a user for an unknown person, or the reason why they do not become one.
+func (p *People) newUserCommand(view usecase.View, tenant *directory.Tenant, principal *Identity) (command.Command, error) {
 	u := directory.User{
-		ID: "user_" + usecase.RandomID(), Tenant: tenant.ID, Name: p.freeName(view.Tenant(tenant.ID), who), Roles: who.roles(),
-		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(), Email: who.Email, Issuer: who.Issuer, Subject: who.Subject,
+		ID: "user_" + usecase.RandomID(), Tenant: tenant.ID, Name: p.unusedName(view.Tenant(tenant.ID), principal), Roles: principal.roles(),
+		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(), Email: principal.Email, Issuer: principal.Issuer, Subject: principal.Subject,
 	}
-	if validName(who.Name, directory.UserNameMax) {
-		u.DisplayName = who.Name
+	if validName(principal.Name, directory.UserNameMax) {
+		u.DisplayName = principal.Name
 	}
-	if who.Invitation != nil && !who.Rules.Manages {
-		i, err := p.invitation(view, *who.Invitation)
+	if principal.Invitation != nil && !principal.Rules.Manages {
+		i, err := p.invitation(view, *principal.Invitation)
 		if err != nil {
 			return nil, err
 		}
@@ -123,26 +123,26 @@ func (p *People) newcomer(view usecase.View, tenant *directory.Tenant, who *Iden
 		if i.Tenant != tenant.ID {
 			return nil, errNoInvitation
 		}
-		return command.AcceptInvitation{Hash: *who.Invitation, User: u, At: p.now().UnixMilli()}, nil
+		return command.AcceptInvitation{Hash: *principal.Invitation, User: u, At: p.now().UnixMilli()}, nil
 	}
 	if len(u.Roles) == 0 {
-		return nil, signInRefused(causeUnknownUser)
+		return nil, signInDenied(causeUnknownUser)
 	}
 	return command.CreateUser{User: u}, nil
 }
 
-// freeName finds an unused name in the tenant. A user who already has the person's name is somebody else.
-func (p *People) freeName(tenant usecase.TenantView, who *Identity) string {
-	for _, name := range []string{who.Email, who.Name} {
+// unusedName finds an unused name in the tenant. A user who already has the person's name is somebody else.
+func (p *People) unusedName(tenant usecase.TenantView, principal *Identity) string {
+	for _, name := range []string{principal.Email, principal.Name} {
 		if ValidUserName(name) && tenant.UserNamed(name) == nil {
 			return name
 		}
 	}
-	return who.Provider + "-" + usecase.RandomID()
+	return principal.Provider + "-" + usecase.RandomID()
 }
 
-// irreplaceable returns the roles of a user that nobody else has: the last owner of the tenant, or the last operator.
-func irreplaceable(view usecase.View, u *directory.User) (roles []directory.Role) {
+// soleHeldRoles returns the roles of a user that nobody else has: the last owner of the tenant, or the last operator.
+func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role) {
 	if u.IsLast(directory.Owner, view.Tenant(u.Tenant).Users()) {
 		roles = append(roles, directory.Owner)
 	}
@@ -163,11 +163,11 @@ func irreplaceable(view usecase.View, u *directory.User) (roles []directory.Role
 
 // mapRoles replaces a user's roles by those that the provider gives, if they differ, and returns the new record. Roles of the
 // appliance stay if the provider may not give them. The last owner stays an owner, and the last operator an operator.
-func (p *People) mapRoles(ctx context.Context, c *usecase.Call, u *directory.User, who *Identity) (*directory.User, error) {
+func (p *People) mapRoles(ctx context.Context, c *usecase.Call, u *directory.User, principal *Identity) (*directory.User, error) {
 	var roles []directory.Role
-	given := append(who.roles(), irreplaceable(p.ledger.View(), u)...)
+	given := append(principal.roles(), soleHeldRoles(p.store.View(), u)...)
 	for _, role := range directory.Roles {
-		kept := !who.Rules.ApplianceRoles && slices.Contains(applianceRoles, role) && u.Has(role)
+		kept := !principal.Rules.ApplianceRoles && slices.Contains(applianceRoles, role) && u.Has(role)
 		if slices.Contains(given, role) || kept {
 			roles = append(roles, role)
 		}
@@ -181,7 +181,7 @@ func (p *People) mapRoles(ctx context.Context, c *usecase.Call, u *directory.Use
 	if err != nil && fault.Of(err) != fault.Conflict {
 		return nil, err
 	}
-	return p.ledger.View().Tenant(u.Tenant).User(u.ID), nil
+	return p.store.View().Tenant(u.Tenant).User(u.ID), nil
 }
 
 // endSessions ends the sessions of a user whose provider gives them no role any more. A session that cannot be ended now

@@ -44,17 +44,17 @@ func (p *People) CreateInvitation(ctx context.Context, c *usecase.Call, spec Inv
 	}
 	r := c.Begin(rights.CreateInvitation)
 	r.Resource = i.ID
-	err := p.base.ChangeAs(ctx, c, &r, rights.CreateInvitation, func(by *directory.User) (command.Command, error) {
+	err := p.base.ChangeAs(ctx, c, &r, rights.CreateInvitation, func(actor *directory.User) (command.Command, error) {
 		switch {
 		case !validEmail(spec.Email):
 			return nil, fault.BadField("email", "is not an address")
 		case !directory.ValidRoles(spec.Roles):
 			return nil, fault.BadField("roles", "must be known roles, each once, at least one")
 		}
-		if err := mayManage(by, spec.Roles...); err != nil {
+		if err := checkAssignable(actor, spec.Roles...); err != nil {
 			return nil, err
 		}
-		i.CreatedBy = by.ID
+		i.CreatedBy = actor.ID
 		return command.CreateInvitation{Invitation: *i}, nil
 	})
 	if err != nil {
@@ -67,13 +67,13 @@ func (p *People) CreateInvitation(ctx context.Context, c *usecase.Call, spec Inv
 func (p *People) DropInvitation(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rights.DropInvitation)
 	r.Resource = id
-	return p.base.ChangeAs(ctx, c, &r, rights.DropInvitation, func(by *directory.User) (command.Command, error) {
-		list := p.ledger.View().Tenant(c.Tenant()).Invitations()
+	return p.base.ChangeAs(ctx, c, &r, rights.DropInvitation, func(actor *directory.User) (command.Command, error) {
+		list := p.store.View().Tenant(c.Tenant()).Invitations()
 		n := slices.IndexFunc(list, func(i *directory.Invitation) bool { return i.ID == id })
 		if n < 0 {
 			return nil, fault.New(fault.NotFound, "engine.invitation", "there is no such invitation")
 		}
-		if err := mayManage(by, list[n].Roles...); err != nil {
+		if err := checkAssignable(actor, list[n].Roles...); err != nil {
 			return nil, err
 		}
 		return command.DropInvitation{Tenant: c.Tenant(), ID: id}, nil
@@ -94,11 +94,11 @@ func (p *People) invitation(view usecase.View, hash [32]byte) (*directory.Invita
 	if i.CreatedBy == "" {
 		return i, nil // by the appliance: RecoverAccess
 	}
-	by := tenant.User(i.CreatedBy)
-	if by == nil && !hasOwner(tenant) {
+	actor := tenant.User(i.CreatedBy)
+	if actor == nil && !hasOwner(tenant) {
 		return i, nil // by an operator for the first owner: the ledger checks the operator's record
 	}
-	if by == nil || by.Status != directory.Enabled || !rights.UserMay(by.Roles, rights.CreateInvitation) || mayManage(by, i.Roles...) != nil {
+	if actor == nil || actor.Status != directory.Enabled || !rights.UserMay(actor.Roles, rights.CreateInvitation) || checkAssignable(actor, i.Roles...) != nil {
 		return nil, fault.Wrap(fault.Unauthenticated, "engine.invitation", errNoInvitation.Detail, causeInviter)
 	}
 	return i, nil
@@ -127,7 +127,7 @@ func (p *People) AcceptInvitation(ctx context.Context, c *usecase.Call, in *Acce
 	var i *directory.Invitation
 	err := p.base.RequireNewest(ctx, c, nil)
 	if err == nil {
-		i, err = p.invitation(p.ledger.View(), in.Invitation)
+		i, err = p.invitation(p.store.View(), in.Invitation)
 	}
 	if err != nil {
 		return SessionInfo{}, p.base.Finish(c, &r, err)

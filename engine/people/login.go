@@ -62,15 +62,15 @@ func (p *People) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (
 	if name == "" {
 		name = DefaultTenant
 	}
-	who := usecase.LoginGuest(c.Source, name, in.Name)
-	limited := p.base.CheckTries(who)
+	principal := usecase.LoginAttempter(c.Source, name, in.Name)
+	limited := p.base.CheckTries(principal)
 	if err := p.base.RequireNewest(ctx, c, limited); err != nil {
 		if limited == nil {
-			p.base.DropTry(who)
+			p.base.CancelAttempt(principal)
 		}
 		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
 	}
-	view := p.ledger.View()
+	view := p.store.View()
 	var user *directory.User
 	tenant := view.TenantNamed(name)
 	if tenant != nil {
@@ -86,18 +86,18 @@ func (p *People) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (
 	check, err := p.checkPassword(quota.WithCaller(ctx, c.Caller()), user, in.Password)
 	switch {
 	case err != nil:
-		p.base.DropTry(who)
+		p.base.CancelAttempt(principal)
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	case check.cause != "":
-		err = signInRefused(check.cause)
+		err = signInDenied(check.cause)
 	case tenant.Status != directory.Enabled || user.Status != directory.Enabled:
-		err = signInRefused(causeDisabled)
+		err = signInDenied(causeDisabled)
 	}
 	if err != nil {
-		p.base.CountFailure(who)
+		p.base.CountFailure(principal)
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
-	p.base.ForgetFailures(who)
+	p.base.AttemptSucceeded(principal)
 	// An authenticated user may use the audit log's reserve, to repair a full disk.
 	r.Tenant, r.Subject, r.Kind, r.Administrative = user.Tenant, user.ID, rights.KindUser.String(), true
 	var info SessionInfo
@@ -123,15 +123,15 @@ type passwordCheck struct {
 // checkPassword compares a password with the user's. Without a user, or a stored password that this node may compare, it
 // compares with a decoy at the same cost.
 func (p *People) checkPassword(ctx context.Context, u *directory.User, pass []byte) (passwordCheck, error) {
-	stored, why := p.decoy, causeUser
+	stored, cause := p.decoy, causeUser
 	switch {
 	case u == nil:
 	case u.Password == "":
-		why = causeNoPassword
+		cause = causeNoPassword
 	default:
-		stored, why = u.Password, ""
+		stored, cause = u.Password, ""
 		if name, err := password.Identify(stored); err != nil || !p.fips.Allows(password.Row(name), algs.Process) {
-			stored, why = p.decoy, causeAlgorithm
+			stored, cause = p.decoy, causeAlgorithm
 		}
 	}
 	var got password.Result
@@ -149,17 +149,17 @@ func (p *People) checkPassword(ctx context.Context, u *directory.User, pass []by
 			break
 		}
 	}
-	if why == "" && !got.Valid {
-		why = causePassword
+	if cause == "" && !got.Valid {
+		cause = causePassword
 	}
-	return passwordCheck{cause: why, rehash: got.Valid && (got.NeedsRehash || p.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
+	return passwordCheck{cause: cause, rehash: got.Valid && (got.NeedsRehash || p.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
 }
 
 // rehash stores a password again with today's algorithm and cost. Errors are only logged: the next login tries again.
 func (p *People) rehash(ctx context.Context, u *directory.User, pass []byte) {
 	encoded, err := p.hashPassword(ctx, pass)
 	if err == nil {
-		_, err = p.ledger.Propose(ctx, command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Anew: u.Password})
+		_, err = p.store.Propose(ctx, command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Anew: u.Password})
 	}
 	if err != nil {
 		p.log.Warn("a password could not be hashed again", "user", u.ID, "error", err)
@@ -197,7 +197,7 @@ func (p *People) ChangePassword(ctx context.Context, c *usecase.Call, current, n
 		if len(next) < PasswordMin || len(next) > PasswordMax {
 			return nil, fault.BadField("new", fmt.Sprintf("must have %d to %d bytes", PasswordMin, PasswordMax))
 		}
-		if err := p.provePassword(ctx, c, u, current); err != nil {
+		if err := p.verifyCurrentPassword(ctx, c, u, current); err != nil {
 			return nil, err
 		}
 		encoded, err := p.newPassword(ctx, "new", next)
@@ -208,21 +208,21 @@ func (p *People) ChangePassword(ctx context.Context, c *usecase.Call, current, n
 	})
 }
 
-// provePassword checks the password of a user who is signed in. Tries are bounded.
-func (p *People) provePassword(ctx context.Context, c *usecase.Call, u *directory.User, current []byte) error {
-	who := usecase.UserGuest(usecase.ForPassword, c.Source, u.ID)
-	if err := p.base.CheckTries(who); err != nil {
+// verifyCurrentPassword checks the password of a user who is signed in. Tries are bounded.
+func (p *People) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *directory.User, current []byte) error {
+	principal := usecase.UserAttempter(usecase.AttemptPassword, c.Source, u.ID)
+	if err := p.base.CheckTries(principal); err != nil {
 		return err
 	}
 	check, err := p.checkPassword(ctx, u, current)
 	if err != nil {
-		p.base.DropTry(who)
+		p.base.CancelAttempt(principal)
 		return err
 	}
 	if check.cause != "" {
-		p.base.CountFailure(who)
+		p.base.CountFailure(principal)
 		return fault.Wrap(fault.Forbidden, "engine.password", "the current password is wrong", check.cause)
 	}
-	p.base.ForgetFailures(who)
+	p.base.AttemptSucceeded(principal)
 	return nil
 }

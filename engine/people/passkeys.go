@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// freshSession is how old a session may be in which somebody without a password adds a passkey: a stolen session must not be enough.
-const freshSession = 10 * time.Minute
+// freshSessionAge is how old a session may be in which somebody without a password adds a passkey: a stolen session must not be enough.
+const freshSessionAge = 10 * time.Minute
 
 // passkeyAlgorithms are those that every authenticator has one of, in the order in which they are asked for.
 var passkeyAlgorithms = []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048, algs.RSAPKCS13072, algs.RSAPKCS14096}
@@ -26,8 +26,8 @@ var passkeyAlgorithms = []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12
 var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "there are no passkeys here: they need a DNS name that all nodes share and a "+
 	"certificate that browsers trust. Name it in sign_in.base_url of each node's configuration")
 
-// takesPasskeys refuses where passkeys cannot be used.
-func (p *People) takesPasskeys() error {
+// requirePasskeySupport refuses where passkeys cannot be used.
+func (p *People) requirePasskeySupport() error {
 	switch {
 	case p.base.RelyingParty == "":
 		return ErrNoPasskeys
@@ -38,9 +38,9 @@ func (p *People) takesPasskeys() error {
 	}
 }
 
-// shownIn returns the id of the passkey that was shown for a session.
-func (p *People) shownIn(session [32]byte) string {
-	if s := p.ledger.View().Session(session); s != nil {
+// sessionPasskey returns the id of the passkey that was shown for a session.
+func (p *People) sessionPasskey(session [32]byte) string {
+	if s := p.store.View().Session(session); s != nil {
 		return s.Passkey
 	}
 	return ""
@@ -49,7 +49,7 @@ func (p *People) shownIn(session [32]byte) string {
 // Passkeys lists the user's own passkeys, the newest first.
 func (p *People) Passkeys(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Passkey], error) {
 	r := c.Begin(rights.ListPasskeys)
-	u, err := p.self(c, rights.ListPasskeys)
+	u, err := p.callingUser(c, rights.ListPasskeys)
 	if err := p.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (p *People) Passkeys(_ context.Context, c *usecase.Call, part usecase.Part)
 	for i := range u.Passkeys {
 		list[i] = &u.Passkeys[i]
 	}
-	return usecase.SortedList(list, part.After, func(k *directory.Passkey) string { return newestFirst(k.CreatedAt, k.ID) }), nil
+	return usecase.SortedList(list, part.After, func(k *directory.Passkey) string { return newestFirstCursor(k.CreatedAt, k.ID) }), nil
 }
 
 // PasskeyOwner is whom a passkey is to be made for, and with which algorithms.
@@ -70,9 +70,9 @@ type PasskeyOwner struct {
 // or at an identity provider.
 func (p *People) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte) (PasskeyOwner, error) {
 	r := c.Begin(rights.AddPasskey)
-	u, err := p.self(c, rights.AddPasskey)
+	u, err := p.callingUser(c, rights.AddPasskey)
 	if err == nil {
-		err = p.mayAddPasskey(ctx, c, u, pass)
+		err = p.checkAddPasskey(ctx, c, u, pass)
 	}
 	if err == nil {
 		u, err = p.base.ReauthorizeUser(c, rights.AddPasskey) // the comparison of a password takes a while
@@ -83,22 +83,22 @@ func (p *People) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte)
 	return PasskeyOwner{User: u, Algorithms: slices.DeleteFunc(slices.Clone(passkeyAlgorithms), func(a algs.Name) bool { return !p.allowsPasskey(a) })}, nil
 }
 
-func (p *People) mayAddPasskey(ctx context.Context, c *usecase.Call, u *directory.User, pass []byte) error {
-	if err := p.takesPasskeys(); err != nil {
+func (p *People) checkAddPasskey(ctx context.Context, c *usecase.Call, u *directory.User, pass []byte) error {
+	if err := p.requirePasskeySupport(); err != nil {
 		return err
 	}
-	view := p.ledger.View()
+	view := p.store.View()
 	s := view.Session(c.Subject.Session)
 	switch {
 	case s == nil:
 		return usecase.ErrNotAuthenticated
 	case p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s) == usecase.ShowPasskey:
-		return usecase.ErrPasskeyNotShown
+		return usecase.ErrPasskeyNotPresented
 	case len(u.Passkeys) >= directory.PasskeysMax:
 		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you have %d passkeys, as many as one can have: remove one first", directory.PasskeysMax))
 	}
 	// Any session can approve a program, which then has a new one.
-	fresh := s.Provider != providerDevice && p.now().Sub(time.UnixMilli(s.CreatedAt)) < freshSession
+	fresh := s.Provider != providerDevice && p.now().Sub(time.UnixMilli(s.CreatedAt)) < freshSessionAge
 	switch {
 	case fresh && (s.Passkey != "" || u.Password == ""):
 		return nil
@@ -107,7 +107,7 @@ func (p *People) mayAddPasskey(ctx context.Context, c *usecase.Call, u *director
 	case len(pass) == 0:
 		return fault.BadField("password", "is needed to add a passkey, unless you have signed in with one in the last ten minutes")
 	default:
-		return p.provePassword(ctx, c, u, pass)
+		return p.verifyCurrentPassword(ctx, c, u, pass)
 	}
 }
 
@@ -119,20 +119,20 @@ func (p *People) allowsPasskey(a algs.Name) bool {
 
 // AddPasskey gives the user a passkey that their authenticator has made after BeginPasskey. made checks its answer, for who may add one. What
 // is not the authenticator's is set here.
-func (p *People) AddPasskey(ctx context.Context, c *usecase.Call, name string, made func() (directory.Passkey, error)) (*directory.Passkey, error) {
+func (p *People) AddPasskey(ctx context.Context, c *usecase.Call, name string, verify func() (directory.Passkey, error)) (*directory.Passkey, error) {
 	id, name := "passkey_"+usecase.RandomID(), norm.NFC.String(name)
 	r := c.Begin(rights.AddPasskey)
 	r.Resource = id
 	var k directory.Passkey
 	err := p.base.ChangeAs(ctx, c, &r, rights.AddPasskey, func(u *directory.User) (command.Command, error) {
-		if err := p.takesPasskeys(); err != nil {
+		if err := p.requirePasskeySupport(); err != nil {
 			return nil, err
 		}
 		if u == nil {
 			return nil, usecase.ErrForbidden
 		}
 		var err error
-		if k, err = made(); err != nil {
+		if k, err = verify(); err != nil {
 			return nil, err
 		}
 		k.ID, k.Name, k.RelyingParty, k.CreatedAt = id, name, p.base.RelyingParty, p.now().UnixMilli()
@@ -142,16 +142,16 @@ func (p *People) AddPasskey(ctx context.Context, c *usecase.Call, name string, m
 		case !p.allowsPasskey(k.Algorithm):
 			return nil, fault.New(fault.AlgorithmDisallowed, "engine.passkey", "this appliance takes no passkeys of the algorithm that the authenticator has chosen")
 		}
-		view := p.ledger.View()
+		view := p.store.View()
 		s := view.Session(c.Subject.Session)
 		if s == nil {
 			return nil, usecase.ErrNotAuthenticated
 		}
 		need := p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s)
 		if need == usecase.ShowPasskey {
-			return nil, usecase.ErrPasskeyNotShown
+			return nil, usecase.ErrPasskeyNotPresented
 		}
-		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: k, Session: s.Hash, First: need == usecase.AddPasskey}, nil
+		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: k, Session: s.Hash, First: need == usecase.PasskeyEnrollNeeded}, nil
 	})
 	if err != nil {
 		return nil, err
@@ -173,8 +173,8 @@ func (p *People) RemovePasskey(ctx context.Context, c *usecase.Call, id string) 
 
 // RemovePasskeys removes all passkeys of another user, who has lost them, and ends the sessions that were made with them.
 func (p *People) RemovePasskeys(ctx context.Context, c *usecase.Call, id string) error {
-	_, err := p.changeUser(ctx, c, rights.RemovePasskeys, id, func(by, u *directory.User) (command.Command, error) {
-		if err := notSelf(by, u, "remove your own passkeys one by one"); err != nil {
+	_, err := p.changeUser(ctx, c, rights.RemovePasskeys, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "remove your own passkeys one by one"); err != nil {
 			return nil, err
 		}
 		if len(u.Passkeys) == 0 {
@@ -204,11 +204,11 @@ func (p *People) BeginShowPasskey(ctx context.Context, c *usecase.Call) (*direct
 	}
 	err := p.base.RequireNewest(ctx, c, nil)
 	if err == nil {
-		err = p.takesPasskeys()
+		err = p.requirePasskeySupport()
 	}
 	var u *directory.User
 	if err == nil && c.Subject != nil {
-		if u, err = p.self(c, rights.WhoAmI); err == nil && !u.HasPasskeyFor(p.base.RelyingParty) {
+		if u, err = p.callingUser(c, rights.WhoAmI); err == nil && !u.HasPasskeyFor(p.base.RelyingParty) {
 			err = fault.New(fault.Conflict, "engine.passkey", "you have no passkey for this address yet: add one")
 		}
 	}
@@ -227,14 +227,14 @@ func (p *People) ShowPasskey(ctx context.Context, c *usecase.Call, in *PasskeyPr
 	if err := p.base.RequireNewest(ctx, c, nil); err != nil {
 		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
 	}
-	u := p.ledger.View().User(in.User)
+	u := p.store.View().User(in.User)
 	if u != nil {
 		r.Tenant = u.Tenant
 	}
 	k, counter, err := p.checkPasskey(u, in)
 	var ends int64
 	if err == nil {
-		ends, err = p.endOfSession(c, u)
+		ends, err = p.passkeySessionExpiry(c, u)
 	}
 	if err != nil {
 		return SessionInfo{}, p.base.Finish(c, &r, err)
@@ -253,9 +253,9 @@ func (p *People) ShowPasskey(ctx context.Context, c *usecase.Call, in *PasskeyPr
 		})
 		switch kind := fault.Of(err); {
 		case kind == fault.Unauthenticated:
-			return signInRefused(fault.CauseOf(err))
+			return signInDenied(fault.CauseOf(err))
 		case kind == fault.NotFound:
-			return signInRefused(causeChanged)
+			return signInDenied(causeChanged)
 		case err == nil:
 			info, err = p.recheckSession(ctx, c, u, session)
 		}
@@ -272,15 +272,15 @@ func (p *People) ShowPasskey(ctx context.Context, c *usecase.Call, in *PasskeyPr
 	return info, nil
 }
 
-// endOfSession returns when the session of somebody who has shown a passkey ends. People of an identity provider show theirs after they have
+// passkeySessionExpiry returns when the session of somebody who has shown a passkey ends. People of an identity provider show theirs after they have
 // signed in there, and again when that session is over: who was removed there must not stay here.
-func (p *People) endOfSession(c *usecase.Call, u *directory.User) (int64, error) {
+func (p *People) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
 	ends := p.now().Add(usecase.SessionLifetime).UnixMilli()
 	if u.Issuer == "" {
 		return ends, nil
 	}
 	if c.Subject != nil && c.Subject.ID == u.ID {
-		if s := p.ledger.View().Session(c.Subject.Session); s != nil {
+		if s := p.store.View().Session(c.Subject.Session); s != nil {
 			return min(ends, s.ExpiresAt), nil
 		}
 	}
@@ -290,30 +290,30 @@ func (p *People) endOfSession(c *usecase.Call, u *directory.User) (int64, error)
 
 // checkPasskey returns the passkey that a proof is of. Whatever is wrong, the caller gets one answer.
 func (p *People) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.Passkey, uint32, error) {
-	if err := p.takesPasskeys(); err != nil {
+	if err := p.requirePasskeySupport(); err != nil {
 		return nil, 0, err
 	}
 	if u == nil || in.Only != "" && in.Only != u.ID {
-		return nil, 0, signInRefused(causePasskey)
+		return nil, 0, signInDenied(causePasskey)
 	}
 	k := u.PasskeyOf(in.Credential)
 	if k == nil || k.RelyingParty != p.base.RelyingParty {
-		return nil, 0, signInRefused(causePasskey)
+		return nil, 0, signInDenied(causePasskey)
 	}
 	if !p.allowsPasskey(k.Algorithm) {
-		return nil, 0, signInRefused(causeAlgorithm)
+		return nil, 0, signInDenied(causeAlgorithm)
 	}
 	counter, err := in.Verify(k)
 	switch { // the log looks again: another node may have been faster
 	case err != nil:
-		return nil, 0, signInRefused(fault.CauseOf(err))
+		return nil, 0, signInDenied(fault.CauseOf(err))
 	case k.Answered(in.Challenge):
-		return nil, 0, signInRefused(causeReplay)
+		return nil, 0, signInDenied(causeReplay)
 	case k.Copied(counter):
-		return nil, 0, signInRefused(causeCounter)
+		return nil, 0, signInDenied(causeCounter)
 	}
-	if t := p.ledger.View().Tenant(u.Tenant).Record(); t == nil || t.Status != directory.Enabled || u.Status != directory.Enabled {
-		return nil, 0, signInRefused(causeDisabled)
+	if t := p.store.View().Tenant(u.Tenant).Record(); t == nil || t.Status != directory.Enabled || u.Status != directory.Enabled {
+		return nil, 0, signInDenied(causeDisabled)
 	}
 	return k, counter, nil
 }

@@ -13,17 +13,17 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxPolling is how many sessions and sign-ins without a browser the limits remember.
-const maxPolling = 100_000
+// maxPollers is how many sessions and sign-ins without a browser the limits remember.
+const maxPollers = 100_000
 
 // People carries out these use cases. Goroutines may share it.
 type People struct {
-	base   *usecase.Base
-	ledger usecase.Ledger
-	log    *slog.Logger
-	now    func() time.Time
-	token  derive.Token
-	fips   algs.Mode
+	base  *usecase.Base
+	store usecase.Ledger
+	log   *slog.Logger
+	now   func() time.Time
+	hsm   derive.Token
+	fips  algs.Mode
 	// deletionMinimum is the least waiting period before a tenant is deleted; negative is none.
 	deletionMinimum time.Duration
 	// registrations bounds how often a user registers applications, touches how often the use of a session is recorded,
@@ -37,13 +37,13 @@ type People struct {
 }
 
 // New returns People whose keys are derived by a token. verify compares passwords; nil is password.Verify.
-func New(base *usecase.Base, token derive.Token, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword) *People {
+func New(base *usecase.Base, hsm derive.Token, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword) *People {
 	if verify == nil {
 		verify = password.Verify
 	}
 	return &People{
-		base: base, ledger: base.Ledger, log: base.Log, now: base.Now, token: token, fips: fips, deletionMinimum: deletionMinimum, verify: verify,
-		registrations: limit.NewBuckets[string](maxRegistrants), touches: limit.NewBuckets[[32]byte](maxPolling),
-		devicePolls: limit.NewBuckets[[32]byte](maxPolling), decoy: password.Decoy(fips.Choose(algs.Argon2id)),
+		base: base, store: base.Ledger, log: base.Log, now: base.Now, hsm: hsm, fips: fips, deletionMinimum: deletionMinimum, verify: verify,
+		registrations: limit.NewBuckets[string](maxRegistrationKeys), touches: limit.NewBuckets[[32]byte](maxPollers),
+		devicePolls: limit.NewBuckets[[32]byte](maxPollers), decoy: password.Decoy(fips.Choose(algs.Argon2id)),
 	}
 }

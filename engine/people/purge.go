@@ -15,7 +15,7 @@ import (
 func (p *People) PurgeTenants(ctx context.Context) error {
 	now := p.base.Clock().Earliest()
 	var errs []error
-	for _, t := range p.ledger.View().Tenants() {
+	for _, t := range p.store.View().Tenants() {
 		if t.DeleteAt == 0 || t.DeleteAt > now.UnixMilli() {
 			continue
 		}

@@ -36,7 +36,7 @@ func (p *People) RecoverAccess(
 		if !directory.ValidRoles(roles) || slices.ContainsFunc(roles, func(r directory.Role) bool { return !slices.Contains(RecoveryRoles, r) }) {
 			return nil, fault.BadField("role", "must be operator, owner, or both")
 		}
-		t, view := p.findTenant(tenant), p.ledger.View()
+		t, view := p.findTenant(tenant), p.store.View()
 		switch {
 		case t == nil:
 			return nil, errNoTenant
@@ -51,7 +51,7 @@ func (p *People) RecoverAccess(
 		if view.Cluster().Since3() {
 			return list, nil
 		}
-		if old := before3(view); len(old) > 0 {
+		if old := membersBeforeVersion3(view); len(old) > 0 {
 			return nil, fault.New(fault.Conflict, "engine.recovery", "these nodes have not run a program yet that tells of a recovery: "+
 				strings.Join(old, ", ")+"; install this one there, start it once with 'cryptoserved serve', and try again")
 		}
@@ -63,8 +63,8 @@ func (p *People) RecoverAccess(
 	return i, nil
 }
 
-// before3 names the active members whose program does not know version 3 of the commands.
-func before3(view usecase.View) (names []string) {
+// membersBeforeVersion3 names the active members whose program does not know version 3 of the commands.
+func membersBeforeVersion3(view usecase.View) (names []string) {
 	for _, m := range view.Members() {
 		if m.Status == directory.MemberActive && m.CommandVersion < 3 {
 			names = append(names, cmp.Or(m.Name, m.ID))

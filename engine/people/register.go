@@ -42,12 +42,12 @@ func (p *People) RegisterApplication(ctx context.Context, c *usecase.Call, spec 
 		err = usecase.ErrForbidden
 	}
 	if err == nil {
-		err = p.mayRegister(user, &spec)
+		err = p.checkRegistration(user, &spec)
 	}
 	if err != nil {
 		return Registration{}, p.base.Finish(c, &r, err)
 	}
-	if app := p.registered(user, &spec); app != nil {
+	if app := p.findRegistered(user, &spec); app != nil {
 		out, err := existingRegistration(&r, app, &spec)
 		if err := p.base.Finish(c, &r, err); err != nil {
 			return Registration{}, err
@@ -58,12 +58,12 @@ func (p *People) RegisterApplication(ctx context.Context, c *usecase.Call, spec 
 	return p.registerNew(ctx, c, &r, user, &spec)
 }
 
-// mayRegister fills in defaults and validates the request.
-func (p *People) mayRegister(user *directory.User, spec *RegisterSpec) error {
+// checkRegistration fills in defaults and validates the request.
+func (p *People) checkRegistration(user *directory.User, spec *RegisterSpec) error {
 	if retry, ok := p.registrations.Allow(user.ID, registrationRate, 1, p.now()); !ok {
-		refusal := fault.New(fault.RateLimited, "engine.register", "a user registers at most 10 applications a minute")
-		refusal.RetryAfter = retry
-		return refusal
+		denial := fault.New(fault.RateLimited, "engine.register", "a user registers at most 10 applications a minute")
+		denial.RetryAfter = retry
+		return denial
 	}
 	orText := func(field *string, value string) {
 		if *field == "" {
@@ -87,20 +87,20 @@ func (p *People) mayRegister(user *directory.User, spec *RegisterSpec) error {
 	}
 	for _, t := range []struct {
 		field, text string
-		most        int
+		maxValue    int
 	}{
 		{"app_name", spec.Name, directory.ApplicationNameMax}, {"team", spec.Team, directory.TeamMax},
 		{"environment", spec.Environment, directory.EnvironmentMax}, {"description", spec.Description, ApplicationDescriptionMax},
 	} {
-		if err := usecase.CheckText(t.field, t.text, t.most); err != nil {
+		if err := usecase.CheckText(t.field, t.text, t.maxValue); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *People) registered(user *directory.User, spec *RegisterSpec) *directory.Application {
-	tenant := p.ledger.View().Tenant(user.Tenant)
+func (p *People) findRegistered(user *directory.User, spec *RegisterSpec) *directory.Application {
+	tenant := p.store.View().Tenant(user.Tenant)
 	if app := tenant.ApplicationOf(user.ID, spec.Name, spec.Environment); app != nil {
 		return app
 	}
@@ -125,7 +125,7 @@ func existingRegistration(r *audit.Record, app *directory.Application, spec *Reg
 func (p *People) registerNew(
 	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, spec *RegisterSpec,
 ) (Registration, error) {
-	app, cmd, err := p.registration(ctx, c.Subject, user, spec)
+	app, cmd, err := p.buildRegistration(ctx, c.Subject, user, spec)
 	if err != nil {
 		return Registration{}, p.base.Finish(c, r, err)
 	}
@@ -137,7 +137,7 @@ func (p *People) registerNew(
 	err = p.base.Commit(ctx, c, cmd)
 	if fault.Of(err) == fault.Conflict {
 		// Another instance of the program has registered it meanwhile.
-		if app := p.registered(user, spec); app != nil {
+		if app := p.findRegistered(user, spec); app != nil {
 			out, err = existingRegistration(r, app, spec)
 		}
 	}
@@ -151,7 +151,7 @@ func (p *People) registerNew(
 // apiAddresses returns where programs reach the nodes of a cluster. A node that listens on all addresses is reached by its name in the cluster.
 func (p *People) apiAddresses() []string {
 	var list []string
-	for _, m := range p.ledger.View().Members() {
+	for _, m := range p.store.View().Members() {
 		host, port, err := net.SplitHostPort(m.API)
 		if m.Status != directory.MemberActive || err != nil {
 			continue
@@ -169,8 +169,8 @@ func (p *People) apiAddresses() []string {
 	return list
 }
 
-// registration returns a new application and the command that makes it.
-func (p *People) registration(
+// buildRegistration returns a new application and the command that makes it.
+func (p *People) buildRegistration(
 	ctx context.Context, s *rights.Subject, user *directory.User, spec *RegisterSpec,
 ) (*directory.Application, command.Command, error) {
 	if directory.LooksLikeID(spec.Name) {
@@ -180,7 +180,7 @@ func (p *People) registration(
 	for _, name := range spec.Contexts {
 		of.Grants = append(of.Grants, directory.Grant{Context: name, Encrypt: true, Decrypt: true})
 	}
-	if err := p.mayGrant(s, user, of.Grants, nil); err != nil {
+	if err := p.checkGrants(s, user, of.Grants, nil); err != nil {
 		return nil, nil, err
 	}
 	app := p.newApplication(s.Tenant, user, &of)

@@ -47,8 +47,8 @@ type Self struct {
 // SessionID is the public id of a session. It gives no access.
 func SessionID(hash [32]byte) string { return hex.EncodeToString(hash[:8]) }
 
-// signInRefused is the same error for every failed sign-in. Only the audit record has the cause.
-func signInRefused(cause fault.Cause) error {
+// signInDenied is the same error for every failed sign-in. Only the audit record has the cause.
+func signInDenied(cause fault.Cause) error {
 	return fault.Wrap(fault.Unauthenticated, "engine.sign-in", "the sign-in failed", cause)
 }
 
@@ -75,7 +75,7 @@ func (p *People) startSession(
 // recheckSession returns a new session if the user's record is unchanged, and ends it otherwise. This node has applied
 // everything that precedes the session in the log, so it needs no lease.
 func (p *People) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
-	view := p.ledger.View()
+	view := p.store.View()
 	tenant := view.Tenant(before.Tenant)
 	info := SessionInfo{Record: view.Session(hash), User: tenant.User(before.ID), Tenant: tenant.Record()}
 	if info.Record != nil && info.User != nil && info.Tenant != nil && info.Tenant.Status == directory.Enabled &&
@@ -86,12 +86,12 @@ func (p *People) recheckSession(ctx context.Context, c *usecase.Call, before *di
 	if err := p.base.Commit(ctx, c, command.EndSession{Hash: hash}); err != nil {
 		p.log.Warn("an unused session could not be ended", "error", err)
 	}
-	return SessionInfo{}, signInRefused(causeChanged)
+	return SessionInfo{}, signInDenied(causeChanged)
 }
 
 // evictSessions ends the least recently used sessions above maxSessions.
 func (p *People) evictSessions(ctx context.Context, c *usecase.Call, u *directory.User) error {
-	list := p.ledger.View().Tenant(u.Tenant).Sessions(u.ID)
+	list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 	if len(list) < maxSessions {
 		return nil
 	}
@@ -107,10 +107,10 @@ func (p *People) evictSessions(ctx context.Context, c *usecase.Call, u *director
 // WhoAmI returns the caller's user record, session and allowed actions.
 func (p *People) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 	r := c.Begin(rights.WhoAmI)
-	u, err := p.self(c, rights.WhoAmI)
+	u, err := p.callingUser(c, rights.WhoAmI)
 	var out Self
 	if err == nil {
-		view := p.ledger.View()
+		view := p.store.View()
 		out.SessionInfo = SessionInfo{Record: view.Session(c.Subject.Session), User: u, Tenant: view.Tenant(u.Tenant).Record()}
 		if out.Record == nil || out.Tenant == nil {
 			err = usecase.ErrNotAuthenticated // ended since
@@ -129,8 +129,8 @@ func (p *People) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 	return out, nil
 }
 
-// self returns the calling user, and refuses the appliance.
-func (p *People) self(c *usecase.Call, action rights.Action) (*directory.User, error) {
+// callingUser returns the calling user, and refuses the appliance.
+func (p *People) callingUser(c *usecase.Call, action rights.Action) (*directory.User, error) {
 	u, err := p.base.AuthorizeUser(c, action)
 	if err == nil && u == nil {
 		err = usecase.ErrForbidden
@@ -141,21 +141,21 @@ func (p *People) self(c *usecase.Call, action rights.Action) (*directory.User, e
 // Sessions lists the user's own sessions that have not expired, newest first.
 func (p *People) Sessions(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Session], error) {
 	r := c.Begin(rights.ListSessions)
-	u, err := p.self(c, rights.ListSessions)
+	u, err := p.callingUser(c, rights.ListSessions)
 	var list []*directory.Session
 	if err == nil {
-		list = p.ledger.View().Tenant(u.Tenant).Sessions(u.ID)
+		list = p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 	}
 	if err := p.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	now := p.now().UnixMilli()
 	list = slices.DeleteFunc(list, func(s *directory.Session) bool { return sessionExpired(s, now) })
-	return usecase.SortedList(list, part.After, func(s *directory.Session) string { return newestFirst(s.CreatedAt, SessionID(s.Hash)) }), nil
+	return usecase.SortedList(list, part.After, func(s *directory.Session) string { return newestFirstCursor(s.CreatedAt, SessionID(s.Hash)) }), nil
 }
 
-// newestFirst is where a record stands in a list whose newest come first.
-func newestFirst(createdAt int64, id string) string {
+// newestFirstCursor is where a record stands in a list whose newest come first.
+func newestFirstCursor(createdAt int64, id string) string {
 	return fmt.Sprintf("%016x-%s", math.MaxInt64-createdAt, id)
 }
 
@@ -169,7 +169,7 @@ func (p *People) EndSession(ctx context.Context, c *usecase.Call, id string) err
 	r := c.Begin(rights.EndSession)
 	r.Resource = id
 	return p.base.ChangeAs(ctx, c, &r, rights.EndSession, func(u *directory.User) (command.Command, error) {
-		list := p.ledger.View().Tenant(u.Tenant).Sessions(u.ID)
+		list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 		i := slices.IndexFunc(list, func(s *directory.Session) bool { return SessionID(s.Hash) == id })
 		if i < 0 {
 			return nil, fault.New(fault.NotFound, "engine.session", "there is no such session")
@@ -186,10 +186,10 @@ func (p *People) Logout(ctx context.Context, c *usecase.Call) error {
 	})
 }
 
-// touchEvery is how often the use of a session is recorded; it must be far less than SessionIdle. touchTimeout bounds the write.
+// touchInterval is how often the use of a session is recorded; it must be far less than SessionIdle. touchTimeout bounds the write.
 const (
-	touchEvery   = 15 * time.Minute
-	touchTimeout = 5 * time.Second
+	touchInterval = 15 * time.Minute
+	touchTimeout  = 5 * time.Second
 )
 
 // touchRetry limits the attempts for one session while the cluster has no leader.
@@ -199,8 +199,8 @@ var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 func (p *People) touch(s *directory.Session) {
 	now := p.now()
 	// A future-dated last use would suspend the idle timeout, so it is corrected.
-	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.ledger.View().Cluster().Since4()
-	if now.UnixMilli()-s.LastSeen() < touchEvery.Milliseconds() && !wrong {
+	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.store.View().Cluster().Since4()
+	if now.UnixMilli()-s.LastSeen() < touchInterval.Milliseconds() && !wrong {
 		return
 	}
 	if _, ok := p.touches.Allow(s.Hash, touchRetry, 1, now); !ok {
@@ -210,7 +210,7 @@ func (p *People) touch(s *directory.Session) {
 	p.base.InBackground(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), touchTimeout)
 		defer cancel()
-		if _, err := p.ledger.Propose(ctx, command.TouchSession{Hash: hash, At: now.UnixMilli()}); err != nil {
+		if _, err := p.store.Propose(ctx, command.TouchSession{Hash: hash, At: now.UnixMilli()}); err != nil {
 			p.log.Debug("the use of a session could not be written down", "error", err)
 		}
 	})

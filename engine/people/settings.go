@@ -14,7 +14,7 @@ import (
 // Settings returns the settings of the subject's tenant.
 func (p *People) Settings(_ context.Context, c *usecase.Call) (*directory.Settings, error) {
 	return usecase.Read(p.base, c, rights.ReadSettings, "", func() (*directory.Settings, error) {
-		return p.ledger.View().Tenant(c.Subject.Tenant).Record().Of(), nil
+		return p.store.View().Tenant(c.Subject.Tenant).Record().Of(), nil
 	})
 }
 
@@ -32,11 +32,11 @@ func (p *People) ChangeSettings(ctx context.Context, c *usecase.Call, s director
 		if err := checkRates(&s); err != nil {
 			return nil, err
 		}
-		tenant := p.ledger.View().Tenant(c.Subject.Tenant)
-		if err := enoughApprovers(tenant, &s); err != nil {
+		tenant := p.store.View().Tenant(c.Subject.Tenant)
+		if err := checkApproverCount(tenant, &s); err != nil {
 			return nil, err
 		}
-		if err := p.mayRequirePasskeys(c, tenant.Record().Of(), &s); err != nil {
+		if err := p.checkPasskeyRoles(c, tenant.Record().Of(), &s); err != nil {
 			return nil, err
 		}
 		next := s
@@ -45,19 +45,19 @@ func (p *People) ChangeSettings(ctx context.Context, c *usecase.Call, s director
 	})
 }
 
-// mayRequirePasskeys refuses to ask more people for a passkey unless whoever does it has shown one in their session. Nobody can know better
+// checkPasskeyRoles refuses to ask more people for a passkey unless whoever does it has shown one in their session. Nobody can know better
 // that they work here: with the DNS name, and with a certificate that browsers trust.
-func (p *People) mayRequirePasskeys(c *usecase.Call, now, next *directory.Settings) error {
+func (p *People) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settings) error {
 	if next.PasskeyRoles == nil {
 		next.PasskeyRoles = now.PasskeyRoles
 	}
 	if !slices.ContainsFunc(next.PasskeyRoles, func(r directory.Role) bool { return !slices.Contains(now.PasskeyRoles, r) }) {
 		return nil
 	}
-	if err := p.takesPasskeys(); err != nil {
+	if err := p.requirePasskeySupport(); err != nil {
 		return err
 	}
-	if p.shownIn(c.Subject.Session) == "" {
+	if p.sessionPasskey(c.Subject.Session) == "" {
 		return fault.New(fault.Conflict, "engine.settings", "sign in with a passkey before you require one: that shows that they work here")
 	}
 	return nil
@@ -76,14 +76,14 @@ func checkRates(s *directory.Settings) error {
 	return nil
 }
 
-// enoughApprovers refuses settings under which an act could never be approved because the tenant has too few approvers, and
+// checkApproverCount refuses settings under which an act could never be approved because the tenant has too few approvers, and
 // settings that let one user avoid an approval.
-func enoughApprovers(tenant usecase.TenantView, s *directory.Settings) error {
-	most := 0
+func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error {
+	maxValue := 0
 	for _, rule := range s.Approvals {
-		most = max(most, int(rule.Approvers))
+		maxValue = max(maxValue, int(rule.Approvers))
 	}
-	if s.Approvers(directory.ActChangeSettings) < most {
+	if s.Approvers(directory.ActChangeSettings) < maxValue {
 		return fault.New(fault.Conflict, "engine.settings", "the act "+string(directory.ActChangeSettings)+
 			" must need as many approvers as any other: else one user takes the rules away and acts")
 	}

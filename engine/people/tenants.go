@@ -26,9 +26,9 @@ const day = 24 * time.Hour
 
 // Lifetime of the first owner's invitation, and default and maximum of the waiting period before a tenant is deleted.
 const (
-	ownerInvitation = 7 * day
-	tenantWait      = 30 * day
-	tenantWaitMost  = 366 * day
+	ownerInvitationLifetime = 7 * day
+	defaultDeletionWait     = 30 * day
+	maxDeletionWait         = 366 * day
 )
 
 var (
@@ -41,7 +41,7 @@ var (
 // Tenants lists all tenants in order of id. The records contain no data of the tenants.
 func (p *People) Tenants(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Tenant], error) {
 	return usecase.ListRecords(p.base, c, rights.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.Tenant] {
-		return usecase.ListOf(view.TenantsIn(usecase.Part{After: part.After}), func(t *directory.Tenant) string { return usecase.ByID(t.ID, t.Name, part.Prefix) })
+		return usecase.ListOf(view.TenantsIn(usecase.Part{After: part.After}), func(t *directory.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
 	})
 }
 
@@ -90,7 +90,7 @@ func (p *People) InviteOwner(
 			return nil, errNoTenant
 		}
 		r.Resource = tenant.ID
-		if hasOwner(p.ledger.View().Tenant(tenant.ID)) {
+		if hasOwner(p.store.View().Tenant(tenant.ID)) {
 			return nil, fault.New(fault.Conflict, "engine.tenant", "the tenant has an owner, who can invite others")
 		}
 		var err error
@@ -115,7 +115,7 @@ func (p *People) ownerInvitation(user *directory.User, tenant string, invite Own
 	now := p.now()
 	invitation := &directory.Invitation{
 		ID: "invitation_" + usecase.RandomID(), Tenant: tenant, Hash: invite.Hash, Email: invite.Email,
-		Roles: []directory.Role{directory.Owner}, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(ownerInvitation).UnixMilli(),
+		Roles: []directory.Role{directory.Owner}, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(ownerInvitationLifetime).UnixMilli(),
 	}
 	if user != nil {
 		invitation.CreatedBy = user.ID
@@ -125,7 +125,7 @@ func (p *People) ownerInvitation(user *directory.User, tenant string, invite Own
 
 // findTenant returns a tenant by id or name, or nil.
 func (p *People) findTenant(ref string) *directory.Tenant {
-	return usecase.FindTenant(p.ledger.View(), ref)
+	return usecase.FindTenant(p.store.View(), ref)
 }
 
 // otherTenant returns a tenant that an operator may disable or delete: not their own, which they could not restore.
@@ -212,13 +212,13 @@ func (p *People) DeleteTenant(
 // deletionWait returns the waiting period before a tenant is deleted. That destroys its keys, so the period is no
 // shorter than the tenant requires for a single key version.
 func (p *People) deletionWait(s *directory.Settings, days *uint32) (time.Duration, error) {
-	least := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
-	wait := max(tenantWait, least)
+	minWait := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
+	wait := max(defaultDeletionWait, minWait)
 	if days != nil {
-		wait = time.Duration(min(*days, uint32(tenantWaitMost/day)+1)) * day // a larger product could overflow
+		wait = time.Duration(min(*days, uint32(maxDeletionWait/day)+1)) * day // a larger product could overflow
 	}
-	if wait < least || wait > tenantWaitMost {
-		return 0, fault.BadField("wait_days", fmt.Sprintf("is not between %d and %d", (least+day-1)/day, tenantWaitMost/day))
+	if wait < minWait || wait > maxDeletionWait {
+		return 0, fault.BadField("wait_days", fmt.Sprintf("is not between %d and %d", (minWait+day-1)/day, maxDeletionWait/day))
 	}
 	return wait, nil
 }

@@ -48,7 +48,7 @@ func (p *People) StartRefresh(ctx context.Context, c *usecase.Call, family direc
 // liveFamilies returns the families of an application that can still be refreshed, the oldest first.
 func (p *People) liveFamilies(tenant, application string) []*directory.RefreshFamily {
 	now := p.now().UnixMilli()
-	list := slices.DeleteFunc(p.ledger.View().Tenant(tenant).RefreshFamilies(application), func(f *directory.RefreshFamily) bool {
+	list := slices.DeleteFunc(p.store.View().Tenant(tenant).RefreshFamilies(application), func(f *directory.RefreshFamily) bool {
 		return f.Revoked || f.ExpiresAt <= now
 	})
 	slices.SortFunc(list, func(a, b *directory.RefreshFamily) int {
@@ -72,7 +72,7 @@ func (p *People) RotateRefresh(ctx context.Context, c *usecase.Call, rotation Re
 	r.Resource = rotation.Family
 	err := p.base.RequireNewest(ctx, c, nil)
 	if err == nil {
-		err = p.mayRefresh(&r, rotation.Family)
+		err = p.checkRefreshable(&r, rotation.Family)
 	}
 	if err != nil {
 		return p.base.Finish(c, &r, err)
@@ -87,10 +87,10 @@ func (p *People) RotateRefresh(ctx context.Context, c *usecase.Call, rotation Re
 	return err
 }
 
-// mayRefresh decides whether a family of refresh tokens may go on, and names its application in the record: the token is
+// checkRefreshable decides whether a family of refresh tokens may go on, and names its application in the record: the token is
 // the credential here, so the caller is not yet a subject.
-func (p *People) mayRefresh(r *audit.Record, familyID string) error {
-	view := p.ledger.View()
+func (p *People) checkRefreshable(r *audit.Record, familyID string) error {
+	view := p.store.View()
 	family := view.RefreshFamily(familyID)
 	if family == nil {
 		return usecase.ErrNotAuthenticated
@@ -133,8 +133,8 @@ func (p *People) RevokeToken(ctx context.Context, c *usecase.Call, what Revocati
 	}
 	// Through the log, also what is unknown here or has ended: it may have begun on another node just now, and a caller that
 	// repeats itself because its answer did not come is to be sure, too, that it has ended on every node.
-	alone := p.base.Alone()
-	view := p.ledger.View()
+	alone := p.base.SingleNode()
+	view := p.store.View()
 	if what.Family != "" {
 		r.Resource, r.Tenant = what.Family, what.Tenant
 		if family := view.RefreshFamily(what.Family); family != nil {
@@ -162,13 +162,13 @@ const causeUnknownToken = "unknown-token"
 
 // VerifyToken returns the application of an access token, from the subject that the token proved, or nil. It is nil too if the
 // token gives no right now, or belongs to another tenant than the caller's.
-func (p *People) VerifyToken(ctx context.Context, c *usecase.Call, proved *rights.Subject) (*directory.Application, error) {
+func (p *People) VerifyToken(ctx context.Context, c *usecase.Call, verified *rights.Subject) (*directory.Application, error) {
 	r := c.Begin(rights.VerifyToken)
 	err := p.base.AuthorizeKeyless(ctx, c, rights.VerifyToken)
 	var app *directory.Application
-	if err == nil && proved != nil && proved.Tenant == c.Subject.Tenant {
-		view := p.ledger.View()
-		if found, err := usecase.CurrentApplication(view, view.Tenant(proved.Tenant), proved); err == nil {
+	if err == nil && verified != nil && verified.Tenant == c.Subject.Tenant {
+		view := p.store.View()
+		if found, err := usecase.CurrentApplication(view, view.Tenant(verified.Tenant), verified); err == nil {
 			app, r.Resource = found, found.ID
 		}
 	}
@@ -206,7 +206,7 @@ type ApplicationKey struct {
 	Proofs      []KeyProof
 }
 
-func (k ApplicationKey) own() bool { return len(k.PublicKey) > 0 || len(k.Certificate) > 0 }
+func (k ApplicationKey) selfManaged() bool { return len(k.PublicKey) > 0 || len(k.Certificate) > 0 }
 
 func (k ApplicationKey) check() error {
 	if n := len(k.PublicKey); n != 0 && n != 32 {
@@ -232,7 +232,7 @@ func (p *People) RotateTokens(ctx context.Context, c *usecase.Call, id string, k
 		if err := key.check(); err != nil {
 			return nil, err
 		}
-		if !key.own() && len(app.SealedKey) == 0 {
+		if !key.selfManaged() && len(app.SealedKey) == 0 {
 			return nil, fault.New(fault.Conflict, "engine.tokens",
 				"the application keeps its key itself: give its next public_key or client_certificate")
 		}
@@ -247,7 +247,7 @@ func (p *People) RotateTokens(ctx context.Context, c *usecase.Call, id string, k
 			Tenant: next.Tenant, Application: next.ID, KeyID: next.KeyID, PublicKey: next.PublicKey, SealedKey: next.SealedKey,
 			Certificate: next.Certificate,
 		}
-		if now := p.now(); app.NotBefore > now.Add(TokenLeeway).UnixMilli() && p.ledger.View().Cluster().Since4() {
+		if now := p.now(); app.NotBefore > now.Add(TokenLeeway).UnixMilli() && p.store.View().Cluster().Since4() {
 			cmd.NotBefore = now.Add(-TokenLeeway).UnixMilli()
 			next.NotBefore = cmd.NotBefore
 		}

@@ -16,21 +16,21 @@ import (
 	"strings"
 )
 
-// shortest is the length of the shortest text that is checked: a shorter secret looks like a word.
-const shortest = 8
+// minSecretLength is the length of the shortest text that is checked: a shorter secret looks like a word.
+const minSecretLength = 8
 
-// form is a kind of secret. Of several that match at one place the first counts.
-type form struct {
+// secretPattern is a kind of secret. Of several that match at one place the first counts.
+type secretPattern struct {
 	name    string
 	pattern *regexp.Regexp
-	// group is the part of the match that is the secret. only, if set, decides whether it is one.
-	group int
-	only  func(string) bool
+	// group is the part of the match that is the secret. confirm, if set, decides whether it is one.
+	group   int
+	confirm func(string) bool
 	// guessable secrets get no hint, which would confirm a guess.
 	guessable bool
 }
 
-var forms = []form{
+var secretPatterns = []secretPattern{
 	{name: "private key", pattern: regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|$)`)},
 	{name: "session token", pattern: regexp.MustCompile(`(?i)cs_session_[A-Za-z0-9_-]{6,}`)},
 	{name: "invitation code", pattern: regexp.MustCompile(`(?i)(?:cs_invite_|csj1_)[A-Za-z0-9_-]{6,}`)},
@@ -39,20 +39,20 @@ var forms = []form{
 	{name: "token", pattern: regexp.MustCompile(`eyJ[A-Za-z0-9_-]{10,}(?:\.[A-Za-z0-9_-]*)*`)},
 	{name: "password", pattern: regexp.MustCompile(`://[^/\s:@]*:([^/\s@]+)@`), group: 1, guessable: true},
 	{
-		name: "secret", guessable: true, group: 1, only: func(s string) bool { return !strings.HasPrefix(s, "[") },
+		name: "secret", guessable: true, group: 1, confirm: func(s string) bool { return !strings.HasPrefix(s, "[") },
 		pattern: regexp.MustCompile(`(?i)(?:password|passwd|passphrase|secret|token|api_?key|client_secret|signature|credential|code|pin)=([^&\s"',;]{4,})`),
 	},
-	{name: "secret", pattern: regexp.MustCompile(`[A-Za-z0-9+/_=-]{24,}`), only: isRandom},
-	{name: "password", pattern: regexp.MustCompile(`[^\s/?"',;:=(){}\[\]]{8,}`), only: isPassword, guessable: true},
+	{name: "secret", pattern: regexp.MustCompile(`[A-Za-z0-9+/_=-]{24,}`), confirm: isRandom},
+	{name: "password", pattern: regexp.MustCompile(`[^\s/?"',;:=(){}\[\]]{8,}`), confirm: isPassword, guessable: true},
 }
 
 // Text returns a text without the secrets in it. Names, ids, digests and paths stay as they are.
 func Text(s string) string {
-	if len(s) < shortest || isHarmless(s) {
+	if len(s) < minSecretLength || isHarmless(s) {
 		return s
 	}
-	for i := range forms {
-		s = forms[i].replace(s)
+	for i := range secretPatterns {
+		s = secretPatterns[i].replace(s)
 	}
 	return s
 }
@@ -63,7 +63,7 @@ func Secret(s string) bool { return Text(s) != s }
 // Name returns a text that was typed where a name or an id belongs, and that is none. What cannot be a name, such as one with blanks, is
 // withheld whole: it may be a passphrase.
 func Name(s string) string {
-	if strings.IndexFunc(s, notInNames) >= 0 {
+	if strings.IndexFunc(s, invalidNameRune) >= 0 {
 		return "[not a name, withheld]"
 	}
 	return Text(s)
@@ -86,7 +86,7 @@ func Path(s string) string {
 	return path
 }
 
-func notInNames(r rune) bool {
+func invalidNameRune(r rune) bool {
 	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-_.:@+", r)
 }
 
@@ -113,16 +113,16 @@ func isHarmless(s string) bool {
 	return !strings.Contains(s, "eyJ")
 }
 
-func (f *form) replace(s string) string {
-	places := f.pattern.FindAllStringSubmatchIndex(s, -1)
-	if places == nil {
+func (f *secretPattern) replace(s string) string {
+	matches := f.pattern.FindAllStringSubmatchIndex(s, -1)
+	if matches == nil {
 		return s
 	}
 	var b strings.Builder
 	end := 0
-	for _, p := range places {
+	for _, p := range matches {
 		from, to := p[2*f.group], p[2*f.group+1]
-		if found := s[from:to]; f.only == nil || f.only(found) {
+		if found := s[from:to]; f.confirm == nil || f.confirm(found) {
 			b.WriteString(s[end:from])
 			b.WriteString(f.marker(found))
 			end = to
@@ -132,15 +132,15 @@ func (f *form) replace(s string) string {
 	return b.String()
 }
 
-func (f *form) marker(found string) string {
+func (f *secretPattern) marker(found string) string {
 	if f.guessable {
 		return "[" + f.name + " withheld]"
 	}
-	return "[" + f.name + " withheld: " + hint(found) + "]"
+	return "[" + f.name + " withheld: " + fingerprint(found) + "]"
 }
 
-// hint is the beginning of the SHA-256 of a random secret. Of our own codes it is that of their bytes, as in the records.
-func hint(found string) string {
+// fingerprint is the beginning of the SHA-256 of a random secret. Of our own codes it is that of their bytes, as in the records.
+func fingerprint(found string) string {
 	of := []byte(found)
 	if strings.HasPrefix(found, "cs_") {
 		if raw, err := base64.RawURLEncoding.DecodeString(found[strings.LastIndex(found[:min(len(found), len("cs_session_"))], "_")+1:]); err == nil {
@@ -154,12 +154,12 @@ func hint(found string) string {
 // isRandom reports whether a long word is random base64 and no name: it has letters of both cases and digits, which take turns, and
 // hardly a syllable.
 func isRandom(s string) bool {
-	lower, upper, digits, turns := classes(s)
+	lower, upper, digits, transitions := characterClasses(s)
 	letters := 0
 	for _, syllable := range syllables.FindAllString(s, -1) {
 		letters += len(syllable)
 	}
-	return lower && upper && digits && turns*10 >= len(s)*3 && letters*10 <= len(s)*4
+	return lower && upper && digits && transitions*10 >= len(s)*3 && letters*10 <= len(s)*4
 }
 
 var syllables = regexp.MustCompile(`[a-z]{3,}`)
@@ -167,14 +167,14 @@ var syllables = regexp.MustCompile(`[a-z]{3,}`)
 // isPassword reports whether a word is what rules for passwords want, and no name or address: letters of both cases, digits, and
 // special characters or digits within words.
 func isPassword(s string) bool {
-	lower, upper, digits, _ := classes(s)
+	lower, upper, digits, _ := characterClasses(s)
 	return lower && upper && digits && (strings.ContainsAny(s, "!#$%^&*~|<>€£§") || leet.MatchString(s))
 }
 
 var leet = regexp.MustCompile(`[A-Za-z][0-9][a-z]+[0-9][a-z]|[A-Za-z](?:[0-9]+[A-Za-z]+){3}`)
 
-// classes says which kinds of characters a word has, and how often one follows another kind.
-func classes(s string) (lower, upper, digits bool, turns int) {
+// characterClasses says which kinds of characters a word has, and how often one follows another kind.
+func characterClasses(s string) (lower, upper, digits bool, transitions int) {
 	before := 0
 	for i := range len(s) {
 		kind := 0
@@ -187,9 +187,9 @@ func classes(s string) (lower, upper, digits bool, turns int) {
 			kind, digits = 3, true
 		}
 		if i > 0 && kind != before {
-			turns++
+			transitions++
 		}
 		before = kind
 	}
-	return lower, upper, digits, turns
+	return lower, upper, digits, transitions
 }

@@ -19,9 +19,9 @@ func NewAdmission(b *Base) *Admission { return &Admission{b} }
 // Admit charges a call to the limits of its address and subject. Use cases charge the limits of contexts. Errors are
 // fault.RateLimited.
 func (a *Admission) Admit(c *Call, action rights.Action) error {
-	if slices.Contains(settingsActions, action) && a.base.mayMend(c) {
-		if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+" settings", mendingRate, 1, a.base.Now()); !ok {
-			return a.base.limited(c, action, "subject", retry)
+	if slices.Contains(settingsActions, action) && a.base.mayRepairSettings(c) {
+		if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+" settings", settingsRate, 1, a.base.Now()); !ok {
+			return a.base.denyRateLimited(c, action, "subject", retry)
 		}
 		return nil
 	}
@@ -29,11 +29,11 @@ func (a *Admission) Admit(c *Call, action rights.Action) error {
 	if r.address != (limit.Rate{}) {
 		address := quota.NetworkOf(c.Source)
 		if retry, ok := a.base.limits.addresses.Allow(c.Subject.Tenant+" "+address, r.address, 1, a.base.Now()); !ok {
-			return a.base.limited(c, action, "address", retry)
+			return a.base.denyRateLimited(c, action, "address", retry)
 		}
 	}
 	if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID, r.subject, 1, a.base.Now()); !ok {
-		return a.base.limited(c, action, "subject", retry)
+		return a.base.denyRateLimited(c, action, "subject", retry)
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func (a *Admission) Admit(c *Call, action rights.Action) error {
 // MayBring checks whether a subject may do an action at all, before a large body is read. The use case authorizes again with
 // the content of the body.
 func (a *Admission) MayBring(ctx context.Context, c *Call, action rights.Action) error {
-	return a.base.RetryIfChanged(ctx, c, nil, func() error { return a.base.mayEver(c, action) })
+	return a.base.RetryIfChanged(ctx, c, nil, func() error { return a.base.authorizeAnyContext(c, action) })
 }
 
 // CatchUp waits until this node has applied everything committed before the call, if the action returns or changes records.
@@ -55,9 +55,9 @@ func (a *Admission) CatchUp(ctx context.Context, c *Call, action rights.Action) 
 
 // Reconsider waits for the log barrier after a credential was not found. It returns nil if the credential should be looked up
 // again, and otherwise the error to answer with. Addresses that ask too often get the refusal at once.
-func (a *Admission) Reconsider(ctx context.Context, c *Call, refusal error) error {
-	if c.newest || a.base.Alone() || !a.Current() || !a.base.allowBarrier(c) {
-		return refusal
+func (a *Admission) Reconsider(ctx context.Context, c *Call, denial error) error {
+	if c.barrierDone || a.base.SingleNode() || !a.Current() || !a.base.allowBarrier(c) {
+		return denial
 	}
 	return a.base.BarrierOnce(ctx, c)
 }
@@ -65,24 +65,24 @@ func (a *Admission) Reconsider(ctx context.Context, c *Call, refusal error) erro
 // Refuse writes the audit record of a request that was refused before it reached a use case, for example without a valid token
 // or with an unreadable body, and returns the error to answer with. Refusals of an address without a credential are counted and
 // recorded less often. A node without a lease answers fault.StaleReplica, because the credential may be newer than its records.
-func (a *Admission) Refuse(_ context.Context, c *Call, action rights.Action, resource string, refusal error) error {
-	if fault.Of(refusal) == fault.Unauthenticated && !a.Current() {
-		refusal = errStale
+func (a *Admission) Refuse(_ context.Context, c *Call, action rights.Action, resource string, denial error) error {
+	if fault.Of(denial) == fault.Unauthenticated && !a.Current() {
+		denial = errStale
 	}
 	if c.Subject == nil {
-		if _, ok := a.base.limits.strangers.Allow(quota.NetworkOf(c.Source), refusalRate, 1, a.base.Now()); !ok {
+		if _, ok := a.base.limits.unauthenticated.Allow(quota.NetworkOf(c.Source), denialRate, 1, a.base.Now()); !ok {
 			// The answer stays the same: many callers may share one address, and some only need a new token.
 			c.Counted = true
 			r := c.Begin(action)
 			r.Resource = "address"
-			if _, due := a.base.guests.counted.add(&r, a.base.Now()); !due {
-				return refusal
+			if _, due := a.base.throttles.denials.add(&r, a.base.Now()); !due {
+				return denial
 			}
 		}
 	}
 	r := c.Begin(action)
 	r.Resource = resource
-	return a.base.Finish(c, &r, refusal)
+	return a.base.Finish(c, &r, denial)
 }
 
 // VisitNode authorizes and records a request without a credential that the API handles without a use case of the engine.

@@ -15,7 +15,7 @@ func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
 	if err == nil {
 		err = b.ConfirmLease(c)
 	}
-	r.Result, r.Code = result(err)
+	r.Result, r.Code = auditResult(err)
 	if err != nil && r.Cause == "" {
 		r.Cause = string(fault.CauseOf(err))
 	}
@@ -27,9 +27,9 @@ func (b *Base) Finish(c *Call, r *audit.Record, err error) error {
 
 // Record writes an audit record and keeps its receipt in the call.
 func (b *Base) Record(c *Call, r *audit.Record) error {
-	withholdSecrets(r)
+	redactRecord(r)
 	if c.UserAgent != "" && b.Since3() { // the program before version 3 does not open a log that has it
-		r.UserAgent = b.agents.recorded(c.UserAgent)
+		r.UserAgent = b.userAgents.redact(c.UserAgent)
 	}
 	r.Time = b.Now()
 	if !c.Start.IsZero() {
@@ -43,21 +43,21 @@ func (b *Base) Record(c *Call, r *audit.Record) error {
 	return nil
 }
 
-var records = sync.Pool{New: func() any { return new(audit.Record) }}
+var recordPool = sync.Pool{New: func() any { return new(audit.Record) }}
 
 // appendCopy gives the log a copy from a pool. What is passed to an interface moves to the heap: that would be the record of each use case.
 func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
-	copied := records.Get().(*audit.Record)
+	copied := recordPool.Get().(*audit.Record)
 	*copied = *r
 	receipt, err := b.audit.Append(copied)
 	*copied = audit.Record{}
-	records.Put(copied)
+	recordPool.Put(copied)
 	return receipt, err
 }
 
-// withholdSecrets redacts secrets that a caller sent in the wrong field, such as a token as an id or a password as a name. The
+// redactRecord redacts secrets that a caller sent in the wrong field, such as a token as an id or a password as a name. The
 // names in a successful operation exist and stay, except the resource, which is always checked.
-func withholdSecrets(r *audit.Record) {
+func redactRecord(r *audit.Record) {
 	if r.Code == fault.NotFound.Code() || r.Code == fault.Malformed.Code() {
 		r.Resource = redact.Path(r.Resource) // it names nothing that exists
 	} else {
@@ -69,7 +69,7 @@ func withholdSecrets(r *audit.Record) {
 	}
 }
 
-func result(err error) (audit.Result, string) {
+func auditResult(err error) (audit.Result, string) {
 	if err == nil {
 		return audit.Success, ""
 	}

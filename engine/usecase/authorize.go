@@ -104,11 +104,11 @@ func (b *Base) AuthorizeUser(c *Call, action rights.Action) (*directory.User, er
 		return nil, ErrNotAuthenticated
 	}
 	lease := b.Ledger.Lease() // before the records
-	u, err := b.userFor(s, action)
+	u, err := b.authorizedUser(s, action)
 	return u, b.CheckLease(c, lease, s.Kind == rights.KindAppliance, err)
 }
 
-func (b *Base) userFor(s *rights.Subject, action rights.Action) (*directory.User, error) {
+func (b *Base) authorizedUser(s *rights.Subject, action rights.Action) (*directory.User, error) {
 	switch s.Kind {
 	case rights.KindAppliance:
 		if rights.ApplianceMay(action) {

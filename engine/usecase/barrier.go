@@ -35,16 +35,16 @@ func readsRecords(a rights.Action) bool {
 	return !strings.HasPrefix(string(a), "crypto.") || a == rights.Rewrap || a == rights.RewrapBatch
 }
 
-// barrierOnceWithin bounds the wait for the log. It is longer than a lease: if the log does not answer for so long, the lease
+// barrierOnceTimeout bounds the wait for the log. It is longer than a lease: if the log does not answer for so long, the lease
 // has expired and the node would refuse anyway.
-const barrierOnceWithin = 3 * time.Second
+const barrierOnceTimeout = 3 * time.Second
 
 // BarrierOnce waits for the log barrier, at most once in a call.
 func (b *Base) BarrierOnce(ctx context.Context, c *Call) error {
-	if c.newest || b.Alone() {
+	if c.barrierDone || b.SingleNode() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, barrierOnceWithin)
+	ctx, cancel := context.WithTimeout(ctx, barrierOnceTimeout)
 	defer cancel()
 	return b.barrier(ctx, c)
 }
@@ -69,14 +69,14 @@ func (b *Base) RetryIfChanged(ctx context.Context, c *Call, r *audit.Record, wor
 
 // RecordsChanged waits for the log barrier after a refusal that depends on records, and reports whether any of them changed.
 // Every such refusal waits, whatever its cause, so that the timing reveals nothing about keys.
-func (b *Base) RecordsChanged(ctx context.Context, c *Call, refusal error) (bool, error) {
-	if c.newest || c.lease == 0 || c.lease == endlessLease || !DependsOnRecords(refusal) {
-		return false, refusal
+func (b *Base) RecordsChanged(ctx context.Context, c *Call, denial error) (bool, error) {
+	if c.barrierDone || c.lease == 0 || c.lease == unlimitedLease || !DependsOnRecords(denial) {
+		return false, denial
 	}
 	if err := b.BarrierOnce(ctx, c); err != nil {
 		return false, err
 	}
-	return c.epoch == 0 || b.Ledger.Epoch() != c.epoch, refusal
+	return c.epoch == 0 || b.Ledger.Epoch() != c.epoch, denial
 }
 
 // DependsOnRecords reports whether newer records could change a refusal.
@@ -93,7 +93,7 @@ func DependsOnRecords(err error) bool {
 // RequireNewest waits for the log barrier and requires a lease, before records are read for a caller without a credential.
 // Callers that are over a limit do not wait.
 func (b *Base) RequireNewest(ctx context.Context, c *Call, limited error) error {
-	if err := b.RequireLease(c); err != nil || limited != nil || c.lease == endlessLease || !b.allowBarrier(c) {
+	if err := b.RequireLease(c); err != nil || limited != nil || c.lease == unlimitedLease || !b.allowBarrier(c) {
 		return err
 	}
 	if err := b.BarrierOnce(ctx, c); err != nil {
@@ -105,15 +105,15 @@ func (b *Base) RequireNewest(ctx context.Context, c *Call, limited error) error 
 
 // allowBarrier limits how often an address without a credential may wait for the log.
 func (b *Base) allowBarrier(c *Call) bool {
-	_, ok := b.guests.waits.Allow(quota.NetworkOf(c.Source), refusalRate, 1, b.Now())
+	_, ok := b.throttles.barriers.Allow(quota.NetworkOf(c.Source), denialRate, 1, b.Now())
 	return ok
 }
 
-// spending is what a call has charged to the limits.
-type spending struct{ operations, records, bytes int }
+// charges is what a call has charged to the limits.
+type charges struct{ operations, records, bytes int }
 
 // BeginRetry resets the call for another run of the same work, which is not charged to the limits again.
-func (c *Call) BeginRetry() { c.epoch, c.paid, c.spent = 0, c.spent, spending{} }
+func (c *Call) BeginRetry() { c.epoch, c.prepaid, c.spent = 0, c.spent, charges{} }
 
 // deductPaid returns how much of n is still to be charged, and takes the rest from paid.
 func deductPaid(paid *int, n int) int {

@@ -14,16 +14,18 @@ type Spent struct {
 	Bytes       int64         `json:"bytes"`
 }
 
-// untold is what the other nodes have not been told yet.
-type untold struct {
-	mu   sync.Mutex
-	list map[budgetKey]*Spent
-	news chan struct{} // holds a value while there is something
+// unreportedSpending is what the other nodes have not been told yet.
+type unreportedSpending struct {
+	mu    sync.Mutex
+	list  map[budgetKey]*Spent
+	ready chan struct{} // holds a value while there is something
 }
 
-func newUntold() untold { return untold{list: map[budgetKey]*Spent{}, news: make(chan struct{}, 1)} }
+func newUnreportedSpending() unreportedSpending {
+	return unreportedSpending{list: map[budgetKey]*Spent{}, ready: make(chan struct{}, 1)}
+}
 
-func (u *untold) add(key budgetKey, window time.Duration, records, bytes int64) {
+func (u *unreportedSpending) add(key budgetKey, window time.Duration, records, bytes int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	s := u.list[key]
@@ -33,17 +35,17 @@ func (u *untold) add(key budgetKey, window time.Duration, records, bytes int64) 
 	}
 	s.Window, s.Records, s.Bytes = window, s.Records+records, s.Bytes+bytes
 	select {
-	case u.news <- struct{}{}:
+	case u.ready <- struct{}{}:
 	default:
 	}
 }
 
 // SpentNews gets a value when TakeSpent has something to tell.
-func (a *Admission) SpentNews() <-chan struct{} { return a.base.limits.untold.news }
+func (a *Admission) SpentNews() <-chan struct{} { return a.base.limits.unreported.ready }
 
 // TakeSpent returns what this node has let pass for budgets since the last call.
 func (a *Admission) TakeSpent() []Spent {
-	u := &a.base.limits.untold
+	u := &a.base.limits.unreported
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	list := make([]Spent, 0, len(u.list))
@@ -55,7 +57,7 @@ func (a *Admission) TakeSpent() []Spent {
 }
 
 // BudgetUsed returns how much of its budget for decryption the application has used that is nearest to it; 1 is all.
-func (a *Admission) BudgetUsed() float64 { return a.base.limits.budgets.Fullest(a.base.Now()) }
+func (a *Admission) BudgetUsed() float64 { return a.base.limits.budgets.MaxUtilization(a.base.Now()) }
 
 // AddSpent counts what another node has let pass.
 func (a *Admission) AddSpent(list []Spent) {

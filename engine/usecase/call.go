@@ -26,12 +26,12 @@ type Call struct {
 	lease int64
 	// epoch is that of the oldest records that the call has read for a plan; 0 if it has read none.
 	epoch uint64
-	// newest means that the call has waited for the log barrier, so its refusals are final.
-	newest bool
-	// spent is what the call has charged to the limits, paid what an earlier run of the same work has charged.
-	spent, paid spending
-	// routine marks periodic work of the appliance, whose audit records may not use the log's reserve.
-	routine bool
+	// barrierDone means that the call has waited for the log barrier, so its refusals are final.
+	barrierDone bool
+	// spent is what the call has charged to the limits, prepaid what an earlier run of the same work has charged.
+	spent, prepaid charges
+	// periodic marks periodic work of the appliance, whose audit records may not use the log's reserve.
+	periodic bool
 }
 
 // Tenant returns the subject's tenant, empty when there is no subject.
@@ -48,12 +48,12 @@ func (c *Call) Caller() quota.Caller {
 	if s == nil {
 		return quota.Caller{Network: quota.NetworkOf(c.Source)}
 	}
-	return quota.Caller{Subject: s.ID, Maker: s.Maker, Tenant: s.Tenant, Mends: s.Mends}
+	return quota.Caller{Subject: s.ID, Creator: s.Maker, Tenant: s.Tenant, Privileged: s.Privileged}
 }
 
 // Begin returns the audit record of a use case, and resets what an earlier use case of the call left in it.
 func (c *Call) Begin(action rights.Action) audit.Record {
-	c.lease, c.epoch, c.spent, c.paid = 0, 0, spending{}, spending{}
+	c.lease, c.epoch, c.spent, c.prepaid = 0, 0, charges{}, charges{}
 	r := audit.Record{RequestID: c.RequestID, Source: c.Source, Action: string(action)}
 	if s := c.Subject; s != nil {
 		r.Tenant, r.Subject, r.Kind = s.Tenant, s.ID, s.Kind.String()
@@ -61,13 +61,13 @@ func (c *Call) Begin(action rights.Action) audit.Record {
 	return r
 }
 
-// dutyID is the request id in the audit records of the appliance's periodic work.
-const dutyID = "duty"
+// periodicRequestID is the request id in the audit records of the appliance's periodic work.
+const periodicRequestID = "duty"
 
 // DutyCall returns a call for periodic work in a tenant, which may not use the audit log's reserve.
 func (b *Base) DutyCall(tenant string) *Call {
 	return &Call{
 		Subject:   &rights.Subject{Kind: rights.KindAppliance, ID: "appliance", Tenant: tenant},
-		RequestID: dutyID, Start: b.Now(), routine: true,
+		RequestID: periodicRequestID, Start: b.Now(), periodic: true,
 	}
 }

@@ -34,7 +34,7 @@ func (b *Base) ChangeAs(
 	if user != nil && (action == rights.RotateContext || action == rights.RotateKey) {
 		done, ok := b.rotations.Take(ctx, c.Tenant()+" "+r.Context+" "+r.Resource, rotationWait)
 		if !ok {
-			return b.Finish(c, r, errRotating)
+			return b.Finish(c, r, errRotationBusy)
 		}
 		defer done()
 	}
@@ -52,7 +52,7 @@ func (b *Base) ChangeAs(
 		return b.Finish(c, r, err)
 	}
 	// Only authorized users and the appliance may use the audit log's reserve, which lets an administrator repair a full disk.
-	r.Administrative = !c.routine
+	r.Administrative = !c.periodic
 	if err := b.RecordStart(c, r); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ const (
 	maxRebuilds  = 20
 )
 
-var errRotating = fault.New(fault.Unavailable, "engine.rotate", "others are rotating it: try again when they have finished")
+var errRotationBusy = fault.New(fault.Unavailable, "engine.rotate", "others are rotating it: try again when they have finished")
 
 // isRotation reports whether a command creates the next key version, whatever its number. After a conflict with another
 // rotation it can be rebuilt safely. Every other conflict is returned to the caller.
@@ -100,7 +100,7 @@ func (b *Base) GuardCommand(s *rights.Subject, user *directory.User, cmd command
 	}
 	return command.Guarded{
 		Tenant: user.Tenant, User: user.ID, Revision: user.Revision, Session: s.Session, At: b.Now().UnixMilli(), Command: encoded,
-		NoPasskey: b.endsWithTheRule(s.Session, cmd),
+		NoPasskey: b.voidIfPasskeyRequired(s.Session, cmd),
 	}, nil
 }
 

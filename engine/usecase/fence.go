@@ -17,8 +17,8 @@ import (
 // Call.lease is the lease that was read before the records. Finish calls ConfirmLease before any success is returned, so a use
 // case that never read a lease fails.
 
-// endlessLease never expires. The ledger of a single node returns it, and a call holds it after a log barrier or commit.
-const endlessLease = math.MaxInt64
+// unlimitedLease never expires. The ledger of a single node returns it, and a call holds it after a log barrier or commit.
+const unlimitedLease = math.MaxInt64
 
 // errStale means that this node cannot know whether its records are current.
 var errStale = &fault.Error{
@@ -32,9 +32,9 @@ func (b *Base) RequireLease(c *Call) error {
 	return b.CheckLease(c, b.Ledger.Lease(), false, nil)
 }
 
-// RequireRecords fails with fault.StaleReplica when this node could not read a record that lies on its disk. Whoever finds none asks this
+// RequireReadable fails with fault.StaleReplica when this node could not read a record that lies on its disk. Whoever finds none asks this
 // before saying so.
-func (b *Base) RequireRecords() error {
+func (b *Base) RequireReadable() error {
 	if err := b.Ledger.View().Unreadable(); err != nil {
 		return fault.Wrap(fault.StaleReplica, "engine.fence", "this node cannot read all of its records: ask another node", err)
 	}
@@ -63,29 +63,29 @@ func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	return nil
 }
 
-// barrierWithin bounds the wait for the log if the caller's context has no earlier deadline.
-const barrierWithin = 10 * time.Second
+// barrierTimeout bounds the wait for the log if the caller's context has no earlier deadline.
+const barrierTimeout = 10 * time.Second
 
 // barrier waits until this node has applied everything that was committed before the call. Records read after it need no lease.
 func (b *Base) barrier(ctx context.Context, c *Call) error {
-	ctx, cancel := context.WithTimeout(ctx, barrierWithin)
+	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 	defer cancel()
 	if err := b.Ledger.Barrier(ctx); err != nil {
 		stale := *errStale
 		stale.Err = err
 		return &stale
 	}
-	c.lease, c.newest = endlessLease, true
+	c.lease, c.barrierDone = unlimitedLease, true
 	return nil
 }
 
 // leaseExpired reads the clock, except for an endless lease.
 func (b *Base) leaseExpired(lease int64) bool {
-	return lease != endlessLease && (lease <= 0 || b.Ledger.Expired(lease))
+	return lease != unlimitedLease && (lease <= 0 || b.Ledger.Expired(lease))
 }
 
-// Alone reports whether this is the only node, whose records are always the newest.
-func (b *Base) Alone() bool { return b.Ledger.Lease() == endlessLease }
+// SingleNode reports whether this is the only node, whose records are always the newest.
+func (b *Base) SingleNode() bool { return b.Ledger.Lease() == unlimitedLease }
 
 // ConfirmLease fails with fault.StaleReplica if the call's lease has expired. It comes after the records were read.
 func (b *Base) ConfirmLease(c *Call) error {
@@ -102,10 +102,10 @@ func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 	out, err := b.Ledger.Propose(ctx, cmd)
 	c.Fenced += out.Fenced
 	if err == nil || out.Refused != 0 {
-		c.lease = endlessLease
+		c.lease = unlimitedLease
 	}
 	return err
 }
 
 // SkipLease marks a call that uses no right and returns nothing from the records.
-func (c *Call) SkipLease() { c.lease = endlessLease }
+func (c *Call) SkipLease() { c.lease = unlimitedLease }

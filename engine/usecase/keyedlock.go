@@ -8,55 +8,55 @@ import (
 
 // KeyedLock has work with the same key done one after the other. Goroutines share it.
 type KeyedLock struct {
-	mu sync.Mutex
-	of map[string]*turn
+	mu    sync.Mutex
+	locks map[string]*keyLock
 }
 
-// turn is the state of one key.
-type turn struct {
+// keyLock is the state of one key.
+type keyLock struct {
 	free chan struct{} // holds a token while nobody has the turn
-	n    int           // who has it or waits for it
+	refs int           // who has it or waits for it
 }
 
 // NewKeyedLock returns a KeyedLock that nobody has taken.
-func NewKeyedLock() *KeyedLock { return &KeyedLock{of: map[string]*turn{}} }
+func NewKeyedLock() *KeyedLock { return &KeyedLock{locks: map[string]*keyLock{}} }
 
 // Take waits for the turn of a key, at most so long and as long as ctx. It ends with a call of done. ok is false if it did not come.
 func (t *KeyedLock) Take(ctx context.Context, key string, wait time.Duration) (done func(), ok bool) {
-	mine := t.join(key)
+	lock := t.ref(key)
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
-	case <-mine.free:
+	case <-lock.free:
 		return func() {
-			mine.free <- struct{}{}
-			t.leave(key)
+			lock.free <- struct{}{}
+			t.unref(key)
 		}, true
 	case <-timer.C:
 	case <-ctx.Done():
 	}
-	t.leave(key)
+	t.unref(key)
 	return nil, false
 }
 
-func (t *KeyedLock) join(key string) *turn {
+func (t *KeyedLock) ref(key string) *keyLock {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	one := t.of[key]
+	one := t.locks[key]
 	if one == nil {
-		one = &turn{free: make(chan struct{}, 1)}
+		one = &keyLock{free: make(chan struct{}, 1)}
 		one.free <- struct{}{}
-		t.of[key] = one
+		t.locks[key] = one
 	}
-	one.n++
+	one.refs++
 	return one
 }
 
-func (t *KeyedLock) leave(key string) {
+func (t *KeyedLock) unref(key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	one := t.of[key]
-	if one.n--; one.n == 0 {
-		delete(t.of, key)
+	one := t.locks[key]
+	if one.refs--; one.refs == 0 {
+		delete(t.locks, key)
 	}
 }

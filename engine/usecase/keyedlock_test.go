@@ -36,8 +36,8 @@ func TestKeyedLock(t *testing.T) {
 			t.Error("one that waits too long got its turn")
 		}
 		second()
-		if len(turns.of) != 0 {
-			t.Errorf("%d keys are left", len(turns.of))
+		if len(turns.locks) != 0 {
+			t.Errorf("%d keys are left", len(turns.locks))
 		}
 	})
 }

@@ -19,9 +19,9 @@ const (
 	limitedContexts  = 1 << 14
 )
 
-// refusalRate bounds the audit records that callers without a credential can cause, so that they cannot fill the disk. Further
+// denialRate bounds the audit records that callers without a credential can cause, so that they cannot fill the disk. Further
 // refusals are counted.
-var refusalRate = limit.Rate{PerSecond: 10, Burst: 200}
+var denialRate = limit.Rate{PerSecond: 10, Burst: 200}
 
 // budgetKey names what one application decrypts in one context.
 type budgetKey struct{ application, context string }
@@ -29,13 +29,13 @@ type budgetKey struct{ application, context string }
 // limits bounds what callers may use of this node: appliance/docs/access.md. Nodes count separately, but tell each other what counts for
 // budgets.
 type limits struct {
-	addresses *limit.Buckets[string] // tenant and address
-	subjects  *limit.Buckets[string] // id of an application or user
-	contexts  *limit.Buckets[string] // tenant and context
-	budgets   *limit.Budget[budgetKey]
-	strangers *limit.Buckets[string] // address: refusals without a subject
-	untold    untold                 // of budgets
-	settings  sync.Map               // tenant id -> *rates
+	addresses       *limit.Buckets[string] // tenant and address
+	subjects        *limit.Buckets[string] // id of an application or user
+	contexts        *limit.Buckets[string] // tenant and context
+	budgets         *limit.Budget[budgetKey]
+	unauthenticated *limit.Buckets[string] // address: refusals without a subject
+	unreported      unreportedSpending     // of budgets
+	settings        sync.Map               // tenant id -> *rates
 }
 
 // rates are the limits of a tenant's settings, at an epoch.
@@ -48,8 +48,8 @@ func newLimits() *limits {
 	return &limits{
 		addresses: limit.NewBuckets[string](limitedAddresses), subjects: limit.NewBuckets[string](limitedSubjects),
 		contexts: limit.NewBuckets[string](limitedContexts), budgets: limit.NewBudget[budgetKey](limitedSubjects),
-		strangers: limit.NewBuckets[string](limitedAddresses),
-		untold:    newUntold(),
+		unauthenticated: limit.NewBuckets[string](limitedAddresses),
+		unreported:      newUnreportedSpending(),
 	}
 }
 
@@ -57,17 +57,17 @@ func newLimits() *limits {
 // compared with them, and scanning this short list is faster than a lookup in the action table.
 var settingsActions = rights.SettingsActions()
 
-// mendingRate is the limit of each user for these actions.
-var mendingRate = limit.Rate{PerSecond: 10, Burst: 50}
+// settingsRate is the limit of each user for these actions.
+var settingsRate = limit.Rate{PerSecond: 10, Burst: 50}
 
-// mayMend reports whether the subject is a user who may change settings or approve a change.
-func (b *Base) mayMend(c *Call) bool {
+// mayRepairSettings reports whether the subject is a user who may change settings or approve a change.
+func (b *Base) mayRepairSettings(c *Call) bool {
 	u := b.Ledger.View().Tenant(c.Subject.Tenant).User(c.Subject.ID)
 	return u != nil && (rights.UserMay(u.Roles, rights.ChangeSettings) || rights.UserMay(u.Roles, rights.DecideApproval))
 }
 
-// mayEver refuses a subject that lacks the right for every context: a user without the role, or an application without a grant.
-func (b *Base) mayEver(c *Call, action rights.Action) error {
+// authorizeAnyContext refuses a subject that lacks the right for every context: a user without the role, or an application without a grant.
+func (b *Base) authorizeAnyContext(c *Call, action rights.Action) error {
 	s := c.Subject
 	if s.Kind != rights.KindApplication {
 		_, err := b.AuthorizeUser(c, action)
@@ -110,8 +110,8 @@ func rateOf(r directory.Rate) limit.Rate {
 	return limit.Rate{PerSecond: float64(r.PerSecond), Burst: int(r.Burst)}
 }
 
-// limited refuses a call over a limit. One refusal a second is recorded, with the number of the others.
-func (b *Base) limited(c *Call, action rights.Action, what string, retry time.Duration) error {
+// denyRateLimited refuses a call over a limit. One refusal a second is recorded, with the number of the others.
+func (b *Base) denyRateLimited(c *Call, action rights.Action, what string, retry time.Duration) error {
 	r := c.Begin(action)
 	r.Resource = what
 	return b.FinishGuest(c, &r, TooMany("requests of this "+what, retry))
@@ -119,22 +119,22 @@ func (b *Base) limited(c *Call, action rights.Action, what string, retry time.Du
 
 // TooMany is the error for a call over a limit.
 func TooMany(what string, retry time.Duration) error {
-	refusal := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+": wait as long as Retry-After says", causeLimited)
+	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+": wait as long as Retry-After says", causeLimited)
 	if retry == limit.Never {
-		refusal.Detail = "the request asks for more than the limit for " + what + " ever lets pass: make it smaller"
+		denial.Detail = "the request asks for more than the limit for " + what + " ever lets pass: make it smaller"
 		retry = math.MaxInt32 * time.Second
 	}
-	refusal.RetryAfter = retry
-	return refusal
+	denial.RetryAfter = retry
+	return denial
 }
 
-// SpendShare charges operations to the limit of a context.
-func (b *Base) SpendShare(c *Call, context string, operations int) error {
+// ChargeContext charges operations to the limit of a context.
+func (b *Base) ChargeContext(c *Call, context string, operations int) error {
 	r := b.ratesOf(c.Subject.Tenant)
 	if r.context == (limit.Rate{}) {
 		return nil
 	}
-	more := deductPaid(&c.paid.operations, operations)
+	more := deductPaid(&c.prepaid.operations, operations)
 	if retry, ok := b.limits.contexts.Allow(c.Subject.Tenant+" "+context, r.context, more, b.Now()); !ok {
 		return TooMany("requests in this context", retry)
 	}
@@ -149,12 +149,12 @@ func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, reco
 		return nil
 	}
 	key := budgetKey{c.Subject.ID, context}
-	moreRecords, moreBytes := deductPaid(&c.paid.records, records), deductPaid(&c.paid.bytes, bytes)
+	moreRecords, moreBytes := deductPaid(&c.prepaid.records, records), deductPaid(&c.prepaid.bytes, bytes)
 	if retry, ok := b.limits.budgets.Spend(key, budget, int64(moreRecords), int64(moreBytes), b.Now()); !ok {
 		return TooMany("decryptions for the budget", retry)
 	}
-	if !b.Alone() {
-		b.limits.untold.add(key, budget.Window, int64(moreRecords), int64(moreBytes))
+	if !b.SingleNode() {
+		b.limits.unreported.add(key, budget.Window, int64(moreRecords), int64(moreBytes))
 	}
 	c.spent.records += records
 	c.spent.bytes += bytes

@@ -72,8 +72,8 @@ func Unexpired(id string, expiresAt, now int64) string {
 	return id
 }
 
-// ByID is the cursor of a record in a list by id, of which only those are wanted whose name begins with a prefix.
-func ByID(id, name, prefix string) string {
+// IDCursor is the cursor of a record in a list by id, of which only those are wanted whose name begins with a prefix.
+func IDCursor(id, name, prefix string) string {
 	if !strings.HasPrefix(name, prefix) {
 		return ""
 	}

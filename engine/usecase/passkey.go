@@ -15,20 +15,20 @@ type PasskeyNeed string
 
 // What a session can lack.
 const (
-	NoNeed      PasskeyNeed = ""
-	ShowPasskey PasskeyNeed = "show" // the user has one
-	AddPasskey  PasskeyNeed = "add"  // the user has none yet that works here
+	PasskeyNotNeeded    PasskeyNeed = ""
+	ShowPasskey         PasskeyNeed = "show" // the user has one
+	PasskeyEnrollNeeded PasskeyNeed = "add"  // the user has none yet that works here
 )
 
 // NeedsPasskey returns what a session of a user lacks. A node that takes no passkeys requires none.
 func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *directory.Session) PasskeyNeed {
 	switch {
 	case b.RelyingParty == "" || s.Passkey != "" || !tenant.Of().NeedsPasskey(u.Roles):
-		return NoNeed
+		return PasskeyNotNeeded
 	case u.HasPasskeyFor(b.RelyingParty):
 		return ShowPasskey
 	default:
-		return AddPasskey
+		return PasskeyEnrollNeeded
 	}
 }
 
@@ -42,29 +42,29 @@ func (b *Base) requirePasskey(s *rights.Subject, u *directory.User, action right
 	if session == nil {
 		return ErrNotAuthenticated // ended since
 	}
-	return b.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, session).refusal()
+	return b.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, session).err()
 }
 
 const causePasskey fault.Cause = "passkey"
 
-// refusal says what to do about a need.
-func (n PasskeyNeed) refusal() error {
+// err returns the error that tells the user what to do, or nil.
+func (n PasskeyNeed) err() error {
 	switch n {
 	case ShowPasskey:
-		return ErrPasskeyNotShown
-	case AddPasskey:
+		return ErrPasskeyNotPresented
+	case PasskeyEnrollNeeded:
 		return fault.Wrap(fault.Forbidden, "engine.passkey", "your role needs a passkey: sign in to the console in a browser and add one", causePasskey)
 	default:
 		return nil
 	}
 }
 
-// ErrPasskeyNotShown is for a user who has a passkey and signed in without it.
-var ErrPasskeyNotShown = fault.Wrap(fault.Forbidden, "engine.passkey", "your role needs a passkey, and you signed in without yours: sign in with it in "+
+// ErrPasskeyNotPresented is for a user who has a passkey and signed in without it.
+var ErrPasskeyNotPresented = fault.Wrap(fault.Forbidden, "engine.passkey", "your role needs a passkey, and you signed in without yours: sign in with it in "+
 	"a browser. There you can also approve the command line, after 'cryptoserve login' without --user", causePasskey)
 
-// endsWithTheRule reports whether a command must not be applied once the tenant requires a passkey: its session has shown none.
-func (b *Base) endsWithTheRule(session [32]byte, cmd command.Command) bool {
+// voidIfPasskeyRequired reports whether a command must not be applied once the tenant requires a passkey: its session has shown none.
+func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool {
 	switch cmd := cmd.(type) {
 	case command.AddPasskey:
 		if cmd.First {

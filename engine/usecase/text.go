@@ -13,13 +13,13 @@ import (
 // CheckText refuses a text that is to be stored when people could not read it as it is: one with control characters, with marks that
 // turn its direction around, or that lost characters when it was converted. It has at most so many characters, as the contract
 // counts them.
-func CheckText(field, text string, most int) error {
+func CheckText(field, text string, limit int) error {
 	switch {
-	case utf8.RuneCountInString(text) > most:
-		return fault.BadField(field, fmt.Sprintf("is too long: more than %d characters", most))
+	case utf8.RuneCountInString(text) > limit:
+		return fault.BadField(field, fmt.Sprintf("is too long: more than %d characters", limit))
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl):
 		return fault.BadField(field, "holds a control character, or is not UTF-8")
-	case strings.ContainsFunc(text, misleading):
+	case strings.ContainsFunc(text, isMisleadingRune):
 		return fault.BadField(field, "holds an invisible character that changes how it reads, or one that was lost when it was converted")
 	case strings.TrimSpace(text) != text:
 		return fault.BadField(field, "begins or ends with a space")
@@ -27,26 +27,26 @@ func CheckText(field, text string, most int) error {
 	return nil
 }
 
-// misleading reports whether a character makes a text look like another one: line and paragraph separators, the marks of Unicode
+// isMisleadingRune reports whether a character makes a text look like another one: line and paragraph separators, the marks of Unicode
 // Standard Annex 9 that embed, override and isolate, a byte-order mark, and what stands for a lost character.
-func misleading(r rune) bool {
+func isMisleadingRune(r rune) bool {
 	return r >= '\u2028' && r <= '\u202E' || r >= '\u2066' && r <= '\u2069' || r == '\uFEFF' || r == utf8.RuneError
 }
 
 // CheckNewText is CheckText for a text that replaces another one: what was stored once may stay.
-func CheckNewText(field, text, stored string, most int) error {
+func CheckNewText(field, text, stored string, limit int) error {
 	if text == stored {
 		return nil
 	}
-	return CheckText(field, text, most)
+	return CheckText(field, text, limit)
 }
 
 // CheckDescription is CheckNewText for the records whose descriptions a program of version 2 bounds in bytes.
-func (b *Base) CheckDescription(field, text, stored string, most int) error {
-	if err := CheckNewText(field, text, stored, most); err != nil {
+func (b *Base) CheckDescription(field, text, stored string, limit int) error {
+	if err := CheckNewText(field, text, stored, limit); err != nil {
 		return err
 	}
-	return b.fits(field, text, directory.TextBytesBefore3)
+	return b.checkVersion2Length(field, text, directory.TextBytesBefore3)
 }
 
 // CheckReason refuses a reason that cannot be stored.
@@ -54,11 +54,11 @@ func (b *Base) CheckReason(reason string) error {
 	if err := CheckText("reason", reason, directory.ReasonMax); err != nil {
 		return err
 	}
-	return b.fits("reason", reason, directory.ReasonMax)
+	return b.checkVersion2Length("reason", reason, directory.ReasonMax)
 }
 
-// fits refuses a text with more bytes than a program takes that knows commands up to version 2, while the cluster may have such.
-func (b *Base) fits(field, text string, bytes int) error {
+// checkVersion2Length refuses a text with more bytes than a program takes that knows commands up to version 2, while the cluster may have such.
+func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 	if len(text) <= bytes || b.Since3() {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (b *Base) fits(field, text string, bytes int) error {
 
 // CheckRuleText refuses a rule that reads differently from what it does.
 func CheckRuleText(text string) error {
-	if strings.ContainsFunc(text, misleading) {
+	if strings.ContainsFunc(text, isMisleadingRune) {
 		return fault.BadField("expression", "holds an invisible character that changes how it reads: write it as an escape, such as \\u202e")
 	}
 	return nil

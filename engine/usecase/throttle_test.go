@@ -8,11 +8,11 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestCountedRefusalsAreBounded counts refusals of more addresses than are remembered: the rest share a row, and none is lost.
-func TestCountedRefusalsAreBounded(t *testing.T) {
-	c := &counted{byKey: map[string]*count{}}
+// TestDenialCounterIsBounded counts refusals of more addresses than are remembered: the rest share a row, and none is lost.
+func TestDenialCounterIsBounded(t *testing.T) {
+	c := &denialCounter{byKey: map[string]*denialCount{}}
 	now := time.Unix(1_700_000_000, 0)
-	const addresses, each = maxCounted + 500, 3
+	const addresses, each = maxDenialKeys + 500, 3
 	recorded := 0
 	for range each {
 		for i := range addresses {
@@ -22,10 +22,10 @@ func TestCountedRefusalsAreBounded(t *testing.T) {
 			}
 		}
 	}
-	if len(c.byKey) > maxCounted+1 {
+	if len(c.byKey) > maxDenialKeys+1 {
 		t.Errorf("%d rows are remembered", len(c.byKey))
 	}
-	for _, one := range c.due(now.Add(countEvery)) {
+	for _, one := range c.due(now.Add(denialInterval)) {
 		recorded += one.n
 	}
 	if recorded != addresses*each {

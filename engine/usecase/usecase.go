@@ -23,16 +23,16 @@ type Base struct {
 
 	audit      AuditLog
 	limits     *limits
-	guests     guests
+	throttles  throttles
 	rotations  *KeyedLock // of users, by context or key
 	background sync.WaitGroup
-	agents     agents
+	userAgents userAgentCache
 	since3     atomic.Bool // see Since3
 }
 
 // New returns a Base.
-func New(ledger Ledger, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
-	return &Base{Ledger: ledger, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(), guests: newGuests(), rotations: NewKeyedLock()}
+func New(store Ledger, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
+	return &Base{Ledger: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(), throttles: newThrottles(), rotations: NewKeyedLock()}
 }
 
 // Clock returns the time for starting a waiting period or deciding that one is over.

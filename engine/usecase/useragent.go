@@ -9,36 +9,36 @@ import (
 )
 
 const (
-	// maxAgent bounds what is read of a User-Agent, in bytes. A record shows half of it at most.
-	maxAgent = 256
-	// maxAgents bounds how many are remembered.
-	maxAgents = 256
+	// maxUserAgentBytes bounds what is read of a User-Agent, in bytes. A record shows half of it at most.
+	maxUserAgentBytes = 256
+	// maxCachedUserAgents bounds how many are remembered.
+	maxCachedUserAgents = 256
 )
 
-// agents remembers how the programs of callers are recorded: to look for secrets in the name of one takes longer than to encrypt, and most
+// userAgentCache remembers how the programs of callers are recorded: to look for secrets in the name of one takes longer than to encrypt, and most
 // calls come from few programs. Goroutines may share it.
-type agents struct {
-	known atomic.Pointer[map[string]string]
+type userAgentCache struct {
+	cache atomic.Pointer[map[string]string]
 }
 
-// recorded returns a User-Agent (RFC 9110 section 10.1.5) without the secrets in it, and of a long one the words at its beginning.
-func (a *agents) recorded(agent string) string {
-	if len(agent) > maxAgent {
+// redact returns a User-Agent (RFC 9110 section 10.1.5) without the secrets in it, and of a long one the words at its beginning.
+func (a *userAgentCache) redact(agent string) string {
+	if len(agent) > maxUserAgentBytes {
 		// A secret that is cut is not recognised any more, so no word is.
-		agent = agent[:strings.LastIndexByte(agent[:maxAgent], ' ')+1] + "…"
+		agent = agent[:strings.LastIndexByte(agent[:maxUserAgentBytes], ' ')+1] + "…"
 	}
-	known := a.known.Load()
+	known := a.cache.Load()
 	if known != nil {
 		if text, ok := (*known)[agent]; ok {
 			return text
 		}
 	}
 	next := map[string]string{}
-	if known != nil && len(*known) < maxAgents {
+	if known != nil && len(*known) < maxCachedUserAgents {
 		next = maps.Clone(*known)
 	}
 	text := redact.Text(agent)
 	next[strings.Clone(agent)] = text
-	a.known.Store(&next) // what another goroutine has added meanwhile is found out again
+	a.cache.Store(&next) // what another goroutine has added meanwhile is found out again
 	return text
 }

@@ -26,7 +26,7 @@ var patches = []patch{
 	constant("appliance", "dutyInterval", "100 * time.Millisecond"),
 	constant("appliance", "joinPoll", "100 * time.Millisecond"),
 	constant("appliance", "coverRetry", "200 * time.Millisecond"),
-	constant("engine", "dutyPause", "200 * time.Millisecond"),
+	constant("engine", "taskRetryDelay", "200 * time.Millisecond"),
 	constant("engine/fleet", "masterPause", "200 * time.Millisecond"),
 	constant("cluster/state", "masterKeyDrainMillis", "500"),
 	{"appliance", `(?s)(func \(n \*node\) keepMasterKeys\(.*?NewTicker\()time\.Second`, "${1}100 * time.Millisecond"},

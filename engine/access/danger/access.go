@@ -9,64 +9,64 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// accessActs are about applications, people and tenants.
-var accessActs = []Act{
-	{Needs: rights.DisableApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+// accessOperations are about applications, people and tenants.
+var accessOperations = []Operation{
+	{Action: rights.DisableApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return append([]Effect{
-			say("Every call of the program is refused at once, on every node, until somebody enables it again. It may use %s.",
-				several(contextsOf(a), "context", "contexts")),
-		}, f.lent(contextsOf(a)...)...)
+			effect("Every call of the program is refused at once, on every node, until somebody enables it again. It may use %s.",
+				countAndList(contextsOf(a), "context", "contexts")),
+		}, f.messageKeyEffects(contextsOf(a)...)...)
 	})},
-	{Needs: rights.DeleteApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+	{Action: rights.DeleteApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
 		return slices.Concat([]Effect{
-			say("Its tokens end at once, on every node, and what it may do goes with it: it may use %s. What it encrypted stays.",
-				several(contextsOf(a), "context", "contexts")),
-		}, f.lent(contextsOf(a)...), f.unreadable(a, a.Grants))
+			effect("Its tokens end at once, on every node, and what it may do goes with it: it may use %s. What it encrypted stays.",
+				countAndList(contextsOf(a), "context", "contexts")),
+		}, f.messageKeyEffects(contextsOf(a)...), f.lastDecrypterEffects(a, a.Grants))
 	})},
-	{Name: "application.revoke-grant", Needs: rights.ChangeApplication, plan: revokedGrant},
-	{Needs: rights.RotateTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
-		return append([]Effect{say("The program needs the new tokens to go on: the ones that it has end at once, on every node.")}, f.families(a)...)
+	{Name: "application.revoke-grant", Action: rights.ChangeApplication, plan: planRevokeGrant},
+	{Action: rights.RotateTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+		return append([]Effect{effect("The program needs the new tokens to go on: the ones that it has end at once, on every node.")}, f.refreshTokenEffects(a)...)
 	})},
-	{Needs: rights.RevokeTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
-		return slices.Concat([]Effect{say("The program is served nothing until it gets new tokens: the ones that it has end at once, on every node.")},
-			f.lent(contextsOf(a)...), f.families(a))
+	{Action: rights.RevokeTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+		return slices.Concat([]Effect{effect("The program is served nothing until it gets new tokens: the ones that it has end at once, on every node.")},
+			f.messageKeyEffects(contextsOf(a)...), f.refreshTokenEffects(a))
 	})},
-	{Needs: rights.ContainApplication},
+	{Action: rights.ContainApplication},
 
-	{Needs: rights.DisableUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessions(u), say("They cannot sign in until somebody enables them again."), f.madeBy(u)}
+	{Action: rights.DisableUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("They cannot sign in until somebody enables them again."), f.createdApplicationsEffect(u)}
 	})},
-	{Needs: rights.DeleteUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessions(u), say("They are no user any more, and only an invitation brings them back."), f.madeBy(u)}
+	{Action: rights.DeleteUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("They are no user any more, and only an invitation brings them back."), f.createdApplicationsEffect(u)}
 	})},
-	{Needs: rights.EndUserSessions, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessions(u), say("Their open invitations, approvals and requests end too. They can sign in again.")}
+	{Action: rights.EndUserSessions, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("Their open invitations, approvals and requests end too. They can sign in again.")}
 	})},
-	{Needs: rights.ResetPassword, plan: onUser(func(f *Facts, u *directory.User) []Effect {
-		return []Effect{f.sessions(u), say("Their former password is good for nothing any more.")}
+	{Action: rights.ResetPassword, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("Their former password is good for nothing any more.")}
 	})},
-	{Needs: rights.RemovePasskeys, plan: onUser(func(_ *Facts, u *directory.User) []Effect {
-		return []Effect{say("They cannot sign in with %s any more, and sessions that were made so end. They can sign in in another way and add a new one.",
+	{Action: rights.RemovePasskeys, plan: onUser(func(_ *Facts, u *directory.User) []Effect {
+		return []Effect{effect("They cannot sign in with %s any more, and sessions that were made so end. They can sign in in another way and add a new one.",
 			plural(len(u.Passkeys), "passkey", "passkeys"))}
 	})},
-	{Needs: rights.RemovePasskey, plan: func(*Facts, string) (*Plan, error) {
-		return about("the passkey", say("It does not sign you in any more, and your other sessions that were made with it end. Remove it from your device too.")), nil
+	{Action: rights.RemovePasskey, plan: func(*Facts, string) (*Plan, error) {
+		return newPlan("the passkey", effect("It does not sign you in any more, and your other sessions that were made with it end. Remove it from your device too.")), nil
 	}},
-	{Needs: rights.ContainPerson},
+	{Action: rights.ContainPerson},
 
-	{Needs: rights.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
+	{Action: rights.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
 		return []Effect{
-			say("All its people and programs lose every right at once, on every node, until somebody enables it again. Nothing is deleted."), holds(t),
+			effect("All its people and programs lose every right at once, on every node, until somebody enables it again. Nothing is deleted."), tenantContentsEffect(t),
 		}
 	})},
-	{Needs: rights.DeleteTenant, rule: directory.ActDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
+	{Action: rights.DeleteTenant, approvalRule: directory.ActDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
 		protected := uint64(0)
 		for _, v := range t.Versions() {
 			protected += f.usage(t, v.ID).Protected
 		}
 		return []Effect{
-			say("All its people and programs lose every right at once, on every node."), holds(t),
-			moving("lost", "After 30 days, or as many as you say, all its keys are destroyed. Then nobody can ever open what they protected: %s. "+
+			effect("All its people and programs lose every right at once, on every node."), tenantContentsEffect(t),
+			volatileEffect("lost", "After 30 days, or as many as you say, all its keys are destroyed. Then nobody can ever open what they protected: %s. "+
 				"Until then it can be kept after all.", plural(protected, "message", "messages")),
 		}
 	})},
@@ -76,9 +76,9 @@ func onApplication(effects func(*Facts, *directory.Application) []Effect) func(*
 	return func(f *Facts, id string) (*Plan, error) {
 		a := f.Tenant.Application(id)
 		if a == nil {
-			return nil, none("application")
+			return nil, notFound("application")
 		}
-		return about(a.Name, effects(f, a)...), nil
+		return newPlan(a.Name, effects(f, a)...), nil
 	}
 }
 
@@ -89,8 +89,8 @@ func contextsOf(a *directory.Application) (names []string) {
 	return names
 }
 
-// unreadable names the contexts in which nobody may decrypt once an application has lost some grants.
-func (f *Facts) unreadable(a *directory.Application, lost []directory.Grant) []Effect {
+// lastDecrypterEffects names the contexts in which nobody may decrypt once an application has lost some grants.
+func (f *Facts) lastDecrypterEffects(a *directory.Application, lost []directory.Grant) []Effect {
 	var contexts []string
 	for _, g := range lost {
 		if g.Decrypt {
@@ -108,63 +108,63 @@ func (f *Facts) unreadable(a *directory.Application, lost []directory.Grant) []E
 	if len(contexts) == 0 {
 		return nil
 	}
-	return []Effect{say("No other application may decrypt in %s.", several(contexts, "context", "contexts"))}
+	return []Effect{effect("No other application may decrypt in %s.", countAndList(contexts, "context", "contexts"))}
 }
 
-// revokedGrant is about APPLICATION/CONTEXT.
-func revokedGrant(f *Facts, target string) (*Plan, error) {
+// planRevokeGrant is about APPLICATION/CONTEXT.
+func planRevokeGrant(f *Facts, target string) (*Plan, error) {
 	id, context, _ := strings.Cut(target, "/")
 	a := f.Tenant.Application(id)
 	if a == nil {
-		return nil, none("application")
+		return nil, notFound("application")
 	}
 	g, ok := a.Grant(context)
 	if !ok {
-		return nil, none("grant")
+		return nil, notFound("grant")
 	}
-	return about(a.Name+" and "+context, slices.Concat([]Effect{say("Every call of the program in this context is refused at once, on every node.")},
-		f.lent(context), f.unreadable(a, []directory.Grant{g}))...), nil
+	return newPlan(a.Name+" and "+context, slices.Concat([]Effect{effect("Every call of the program in this context is refused at once, on every node.")},
+		f.messageKeyEffects(context), f.lastDecrypterEffects(a, []directory.Grant{g}))...), nil
 }
 
-// families counts the refresh tokens that end. The program renews them all the time, so their number is no fact.
-func (f *Facts) families(a *directory.Application) []Effect {
+// refreshTokenEffects counts the refresh tokens that end. The program renews them all the time, so their number is no fact.
+func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
 	open := 0
 	for _, r := range f.Tenant.RefreshFamilies(a.ID) {
 		if r.ExpiresAt > f.Now.UnixMilli() {
 			open++
 		}
 	}
-	return []Effect{moving("tokens", "It has %s that could be used.", plural(open, "refresh token", "refresh tokens"))}
+	return []Effect{volatileEffect("tokens", "It has %s that could be used.", plural(open, "refresh token", "refresh tokens"))}
 }
 
 func onUser(effects func(*Facts, *directory.User) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {
 		u := f.Tenant.User(id)
 		if u == nil {
-			return nil, none("user")
+			return nil, notFound("user")
 		}
-		return about(u.Name, effects(f, u)...), nil
+		return newPlan(u.Name, effects(f, u)...), nil
 	}
 }
 
-func (f *Facts) sessions(u *directory.User) Effect {
+func (f *Facts) sessionEffect(u *directory.User) Effect {
 	open := 0
 	for _, s := range f.Tenant.Sessions(u.ID) {
 		if s.ExpiresAt > f.Now.UnixMilli() {
 			open++
 		}
 	}
-	return moving("sessions", "They are signed out everywhere, on every node: %s.", plural(open, "session ends", "sessions end"))
+	return volatileEffect("sessions", "They are signed out everywhere, on every node: %s.", plural(open, "session ends", "sessions end"))
 }
 
-func (f *Facts) madeBy(u *directory.User) Effect {
+func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
 	var made []string
 	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
 		if a.CreatedBy == u.ID {
 			made = append(made, a.Name)
 		}
 	}
-	return say("Programs that they made go on working: %s.", several(made, "application", "applications"))
+	return effect("Programs that they made go on working: %s.", countAndList(made, "application", "applications"))
 }
 
 // onTenant makes a plan for another tenant. It counts what is there, and names nothing of it: operators see nothing of tenants.
@@ -172,16 +172,16 @@ func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan
 	return func(f *Facts, ref string) (*Plan, error) {
 		t := f.Find(ref)
 		if t == nil {
-			return nil, none("tenant")
+			return nil, notFound("tenant")
 		}
-		p := about(t.Record().Name, effects(f, t)...)
+		p := newPlan(t.Record().Name, effects(f, t)...)
 		p.owner = t
 		return p, nil
 	}
 }
 
-func holds(t Tenant) Effect {
+func tenantContentsEffect(t Tenant) Effect {
 	kept := slices.DeleteFunc(t.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed })
-	return say("It has %s, %s and %s.", plural(len(t.Users()), "person", "people"), applications(t),
+	return effect("It has %s, %s and %s.", plural(len(t.Users()), "person", "people"), countApplications(t),
 		plural(len(kept), "key version", "key versions"))
 }

@@ -11,73 +11,73 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// clusterActs are about nodes, master keys, backups and settings.
-var clusterActs = []Act{
-	{Needs: rights.RemoveMember, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+// clusterOperations are about nodes, master keys, backups and settings.
+var clusterOperations = []Operation{
+	{Action: rights.RemoveMember, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
-			say("It serves nothing from then on and cannot come back: its machine can join as a new node. Its token keeps the keys until it is cleared."),
-			f.without(m.ID, true),
+			effect("It serves nothing from then on and cannot come back: its machine can join as a new node. Its token keeps the keys until it is cleared."),
+			f.quorumWithout(m.ID, true),
 		}
 	})},
-	{Needs: rights.SealNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+	{Action: rights.SealNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
-			say("It logs out of its token, forgets every key and serves nothing until somebody unseals it on its machine."), f.without(m.ID, false),
+			effect("It logs out of its token, forgets every key and serves nothing until somebody unseals it on its machine."), f.quorumWithout(m.ID, false),
 		}
 	})},
-	{Name: "cluster.seal", Needs: rights.SealNode, plan: func(f *Facts, _ string) (*Plan, error) {
-		return about("all nodes", say("Every node (%d now) logs out of its token and forgets every key. No program is served and nobody can sign in, until somebody "+
+	{Name: "cluster.seal", Action: rights.SealNode, plan: func(f *Facts, _ string) (*Plan, error) {
+		return newPlan("all nodes", effect("Every node (%d now) logs out of its token and forgets every key. No program is served and nobody can sign in, until somebody "+
 			"runs 'cryptoserve unseal' on the machine of each node.", len(f.Nodes()))), nil
 	}},
-	{Needs: rights.ShutdownCluster, plan: func(f *Facts, _ string) (*Plan, error) {
-		return about("all nodes", say("Every node (%d now) finishes its requests and exits. No application is served "+
+	{Action: rights.ShutdownCluster, plan: func(f *Facts, _ string) (*Plan, error) {
+		return newPlan("all nodes", effect("Every node (%d now) finishes its requests and exits. No application is served "+
 			"until an operator starts a quorum of nodes on their hosts.", len(f.Nodes()))), nil
 	}},
-	{Needs: rights.UpgradeNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
+	{Action: rights.UpgradeNode, plan: onMember(func(f *Facts, m *directory.Member) []Effect {
 		return []Effect{
-			say("It hands over the lead and answers what it has begun. Then it is gone for some seconds, and so is a page that comes from it."), f.without(m.ID, false),
+			effect("It hands over the lead and answers what it has begun. Then it is gone for some seconds, and so is a page that comes from it."), f.quorumWithout(m.ID, false),
 		}
 	})},
-	{Needs: rights.TransferLeadership, Harmless: true, plan: func(f *Facts, id string) (*Plan, error) {
+	{Action: rights.TransferLeadership, Harmless: true, plan: func(f *Facts, id string) (*Plan, error) {
 		name := "another node"
 		if id != "" {
 			m := f.Cluster.Member(id)
 			if m == nil {
-				return nil, none("node")
+				return nil, notFound("node")
 			}
 			name = m.Name
 		}
-		return about(name, say("Changes wait for a moment while the nodes agree. Encryption and decryption go on.")), nil
+		return newPlan(name, effect("Changes wait for a moment while the nodes agree. Encryption and decryption go on.")), nil
 	}},
-	{Needs: rights.ConfirmClock, plan: func(f *Facts, _ string) (*Plan, error) {
-		return about("the clock",
-			moving(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm it only if that is correct.",
+	{Action: rights.ConfirmClock, plan: func(f *Facts, _ string) (*Plan, error) {
+		return newPlan("the clock",
+			volatileEffect(f.Now.UTC().Format(time.DateOnly), "The node's clock reads %s. Confirm it only if that is correct.",
 				f.Now.UTC().Format(time.RFC3339)),
-			say("Audit records and backups that are past retention by this clock are deleted. "+
+			effect("Audit records and backups that are past retention by this clock are deleted. "+
 				"Scheduled key and tenant deletions keep their remaining waiting time."),
 		), nil
 	}},
-	{Needs: rights.FinaliseVersion, plan: func(*Facts, string) (*Plan, error) {
-		return about("the upgrade", say("The nodes write in the new form from then on. The former program cannot read that: there is no way back.")), nil
+	{Action: rights.FinaliseVersion, plan: func(*Facts, string) (*Plan, error) {
+		return newPlan("the upgrade", effect("The nodes write in the new form from then on. The former program cannot read that: there is no way back.")), nil
 	}},
-	{Needs: rights.ContainNode},
-	{Needs: rights.ContainRecovered},
+	{Action: rights.ContainNode},
+	{Action: rights.ContainRecovered},
 
-	{Needs: rights.RotateMasterKey, Harmless: true, plan: func(*Facts, string) (*Plan, error) {
-		return about("the master key", say("Every node keeps serving. New key versions use the new master key as soon as all nodes have it; the former one "+
+	{Action: rights.RotateMasterKey, Harmless: true, plan: func(*Facts, string) (*Plan, error) {
+		return newPlan("the master key", effect("Every node keeps serving. New key versions use the new master key as soon as all nodes have it; the former one "+
 			"stays for what needs it.")), nil
 	}},
-	{Needs: rights.RetireMasterKey, plan: retiredMasterKey},
-	{Needs: rights.ReplaceAuthority, plan: func(*Facts, string) (*Plan, error) {
-		return about("the CA", say("It takes two steps. The first makes a new CA: give its certificate to every program. The second has the nodes use it: "+
+	{Action: rights.RetireMasterKey, plan: planRetireMasterKey},
+	{Action: rights.ReplaceAuthority, plan: func(*Facts, string) (*Plan, error) {
+		return newPlan("the CA", effect("It takes two steps. The first makes a new CA: give its certificate to every program. The second has the nodes use it: "+
 			"programs that do not trust it by then refuse them.")), nil
 	}},
 
-	{Needs: rights.ReleaseAuditHold, plan: func(*Facts, string) (*Plan, error) {
-		return about("the hold", say("Within a minute each node removes what no other hold keeps and is past audit.keep. Nothing brings it back.")), nil
+	{Action: rights.ReleaseAuditHold, plan: func(*Facts, string) (*Plan, error) {
+		return newPlan("the hold", effect("Within a minute each node removes what no other hold keeps and is past audit.keep. Nothing brings it back.")), nil
 	}},
-	{Needs: rights.RestoreBackup, plan: restoredBackup},
-	{Needs: rights.ChangeSettings, rule: directory.ActChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
-		return about(f.Tenant.Record().Name, say("Every node goes by the new limits and rules at once, for people and %s.", applications(f.Tenant))), nil
+	{Action: rights.RestoreBackup, plan: planRestoreBackup},
+	{Action: rights.ChangeSettings, approvalRule: directory.ActChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
+		return newPlan(f.Tenant.Record().Name, effect("Every node goes by the new limits and rules at once, for people and %s.", countApplications(f.Tenant))), nil
 	}},
 }
 
@@ -90,14 +90,14 @@ func onMember(effects func(*Facts, *directory.Member) []Effect) func(*Facts, str
 			m = &directory.Member{ID: id, Name: "this node"}
 		}
 		if m == nil {
-			return nil, none("node")
+			return nil, notFound("node")
 		}
-		return about(m.Name, effects(f, m)...), nil
+		return newPlan(m.Name, effects(f, m)...), nil
 	}
 }
 
-// without says how many nodes may fail once one is gone: removed, or only out of service.
-func (f *Facts) without(id string, removed bool) Effect {
+// quorumWithout says how many nodes may fail once one is gone: removed, or only out of service.
+func (f *Facts) quorumWithout(id string, removed bool) Effect {
 	voters, healthy := 0, 0
 	for _, n := range f.Nodes() {
 		if !n.Voter || removed && n.ID == id {
@@ -111,34 +111,34 @@ func (f *Facts) without(id string, removed bool) Effect {
 	spare := healthy - (voters/2 + 1)
 	switch {
 	case healthy == 0:
-		return say("No other node serves: nobody can encrypt or decrypt then.")
+		return effect("No other node serves: nobody can encrypt or decrypt then.")
 	case spare < 0:
-		return say("Then %d of %d nodes are healthy, which is no majority: nothing can be changed, and the others stop serving.", healthy, voters)
+		return effect("Then %d of %d nodes are healthy, which is no majority: nothing can be changed, and the others stop serving.", healthy, voters)
 	case spare == 0:
-		return say("Then %d of %d nodes are healthy, and none of them may fail.", healthy, voters)
+		return effect("Then %d of %d nodes are healthy, and none of them may fail.", healthy, voters)
 	default:
-		return say("Then %d of %d nodes are healthy, and %d of them may fail.", healthy, voters, spare)
+		return effect("Then %d of %d nodes are healthy, and %d of them may fail.", healthy, voters, spare)
 	}
 }
 
-func retiredMasterKey(f *Facts, target string) (*Plan, error) {
+func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 	n, err := strconv.ParseUint(target, 10, 32)
 	if err != nil {
-		return nil, none("master key")
+		return nil, notFound("master key")
 	}
 	needed := 0
 	for _, count := range f.Cluster.MasterNeeds(f.Now.UnixMilli())[uint32(n)] {
 		needed += count
 	}
-	p := about("master key "+target, say("Every node permanently deletes it from its HSM. Backups that need it can no longer be restored."),
-		say("If you abandon it instead, nothing is deleted, and the nodes stop waiting for it."))
+	p := newPlan("master key "+target, effect("Every node permanently deletes it from its HSM. Backups that need it can no longer be restored."),
+		effect("If you abandon it instead, nothing is deleted, and the nodes stop waiting for it."))
 	if needed > 0 {
-		p.Effects = append(p.Effects, say("It is refused for now, unless the key is lost and you abandon it: %s.", plural(needed, "record needs it", "records need it")))
+		p.Effects = append(p.Effects, effect("It is refused for now, unless the key is lost and you abandon it: %s.", plural(needed, "record needs it", "records need it")))
 	}
-	return f.second(p), nil
+	return f.requireSecondOperator(p), nil
 }
 
-func restoredBackup(f *Facts, id string) (*Plan, error) {
+func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	runs := f.Cluster.BackupRuns()
 	i := slices.IndexFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && !r.Rehearse && !r.Restore })
 	when := "since the backup was made"
@@ -146,20 +146,20 @@ func restoredBackup(f *Facts, id string) (*Plan, error) {
 		when = fmt.Sprintf("since the backup was made, %s", f.ago(time.UnixMilli(runs[i].At)))
 	}
 	rehearsed := slices.ContainsFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Good() })
-	p := about(id,
-		moving("undone", "What people and programs changed %s, is undone, for all tenants. Keys made since then are kept, and so are stricter rights.", when),
-		say("The present state is backed up first."))
+	p := newPlan(id,
+		volatileEffect("undone", "What people and programs changed %s, is undone, for all tenants. Keys made since then are kept, and so are stricter rights.", when),
+		effect("The present state is backed up first."))
 	if !rehearsed {
-		p.Effects = append(p.Effects, say("Nobody has rehearsed this backup: do that first, it changes nothing."))
+		p.Effects = append(p.Effects, effect("Nobody has rehearsed this backup: do that first, it changes nothing."))
 	}
-	return f.second(p), nil
+	return f.requireSecondOperator(p), nil
 }
 
-// second asks for another operator where the cluster wants two people.
-func (f *Facts) second(p *Plan) *Plan {
-	if f.Second {
+// requireSecondOperator asks for another operator where the cluster wants two people.
+func (f *Facts) requireSecondOperator(p *Plan) *Plan {
+	if f.NeedsSecondOperator {
 		p.Approvers = 1
-		p.Effects = append(p.Effects, say("Nothing happens before another operator has asked for the same, within a day."))
+		p.Effects = append(p.Effects, effect("Nothing happens before another operator has asked for the same, within a day."))
 	}
 	return p
 }

@@ -25,8 +25,8 @@ type Facts struct {
 	// Nodes is how the nodes of the cluster are; none when that is not known. Node is the id of the one that answers.
 	Nodes func() []directory.NodeStatus
 	Node  string
-	// Second reports whether another operator must want the same restore, or the same master key gone, before it happens.
-	Second bool
+	// NeedsSecondOperator reports whether another operator must want the same restore, or the same master key gone, before it happens.
+	NeedsSecondOperator bool
 }
 
 // Caller is an application that used a key version.
@@ -67,15 +67,15 @@ type Cluster interface {
 
 // usage is how much a key version of a tenant was used, on all nodes.
 func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
-	var told keys.Usage
+	var committed keys.Usage
 	if u := t.Usage(keyID); u != nil {
-		told = *u
+		committed = *u
 	}
-	return told.Add(f.Unflushed(keyID))
+	return committed.Add(f.Unflushed(keyID))
 }
 
-// granted returns the names of the applications that may do something in a context.
-func (f *Facts) granted(context string, may func(directory.Grant) bool) []string {
+// grantedApplications returns the names of the applications that may do something in a context.
+func (f *Facts) grantedApplications(context string, may func(directory.Grant) bool) []string {
 	var list []string
 	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
 		if g, ok := a.Grant(context); ok && may(g) {
@@ -85,8 +85,8 @@ func (f *Facts) granted(context string, may func(directory.Grant) bool) []string
 	return list
 }
 
-// applications counts those of a tenant.
-func applications(t Tenant) string {
+// countApplications returns the number of applications of a tenant, as text.
+func countApplications(t Tenant) string {
 	n := 0
 	for range t.ApplicationsIn(directory.Span{}) {
 		n++
@@ -96,8 +96,8 @@ func applications(t Tenant) string {
 
 func anyGrant(directory.Grant) bool { return true }
 
-// lent warns that message keys outlive the right to ask for them, in contexts that give them out.
-func (f *Facts) lent(contexts ...string) []Effect {
+// messageKeyEffects warns that message keys outlive the right to ask for them, in contexts that give them out.
+func (f *Facts) messageKeyEffects(contexts ...string) []Effect {
 	seconds := uint16(0)
 	for _, name := range contexts {
 		if c := f.Tenant.Context(name); c != nil {
@@ -107,21 +107,21 @@ func (f *Facts) lent(contexts ...string) []Effect {
 	if seconds == 0 {
 		return nil
 	}
-	return []Effect{say("Message keys that programs have by then go on for up to %s.", plural(int(seconds), "second", "seconds"))}
+	return []Effect{effect("Message keys that programs have by then go on for up to %s.", plural(int(seconds), "second", "seconds"))}
 }
 
-// namesShown is how many names stand in a sentence.
-const namesShown = 5
+// maxListedNames is how many names stand in a sentence.
+const maxListedNames = 5
 
-// several counts things and names the first of them: "3 applications (a, b, c)".
-func several(list []string, one, more string) string {
+// countAndList counts things and names the first of them: "3 applications (a, b, c)".
+func countAndList(list []string, one, more string) string {
 	if len(list) == 0 {
 		return "no " + one
 	}
 	slices.Sort(list)
-	names := strings.Join(list[:min(len(list), namesShown)], ", ")
-	if left := len(list) - namesShown; left > 0 {
-		names += fmt.Sprintf(" and %s more", number(left))
+	names := strings.Join(list[:min(len(list), maxListedNames)], ", ")
+	if left := len(list) - maxListedNames; left > 0 {
+		names += fmt.Sprintf(" and %s more", groupDigits(left))
 	}
 	return plural(len(list), one, more) + " (" + names + ")"
 }
@@ -130,11 +130,11 @@ func plural[N int | uint64](n N, one, more string) string {
 	if n == 1 {
 		return "1 " + one
 	}
-	return number(n) + " " + more
+	return groupDigits(n) + " " + more
 }
 
-// number groups digits: 7,312.
-func number[N int | uint64](n N) string {
+// groupDigits formats a number with thousands separators: 7,312.
+func groupDigits[N int | uint64](n N) string {
 	digits := fmt.Sprint(n)
 	for i := len(digits) - 3; i > 0; i -= 3 {
 		digits = digits[:i] + "," + digits[i:]
@@ -157,8 +157,8 @@ func (f *Facts) ago(at time.Time) string {
 	}
 }
 
-// days is a period as people say it.
-func days(milliseconds int64) string {
+// formatDays formats a period in whole days.
+func formatDays(milliseconds int64) string {
 	n := int(milliseconds / (24 * time.Hour).Milliseconds())
 	if n == 0 {
 		return "less than a day"

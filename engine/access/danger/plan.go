@@ -29,19 +29,19 @@ type Plan struct {
 // a plan counts as changed when a Fact has changed, and an effect may have none.
 type Effect struct{ Text, Fact string }
 
-// say is an effect that is a fact, word for word.
-func say(format string, args ...any) Effect {
+// effect returns an Effect whose whole text counts as its fact.
+func effect(format string, args ...any) Effect {
 	text := fmt.Sprintf(format, args...)
 	return Effect{text, text}
 }
 
-// moving is an effect with numbers that change all the time. fact is what must not.
-func moving(fact, format string, args ...any) Effect {
+// volatileEffect is an effect with numbers that change all the time. fact is what must not.
+func volatileEffect(fact, format string, args ...any) Effect {
 	return Effect{fmt.Sprintf(format, args...), fact}
 }
 
-// For returns the plan of the act for a target.
-func (a *Act) For(f *Facts, target string) (*Plan, error) {
+// Plan returns the plan of the operation for a target.
+func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 	if a.plan == nil {
 		return nil, fault.New(fault.Malformed, op, "the act "+a.Name+" has a plan of its own: its route returns it when it is asked without one")
 	}
@@ -50,12 +50,12 @@ func (a *Act) For(f *Facts, target string) (*Plan, error) {
 		return nil, err
 	}
 	p.Act, p.Target, p.Level = a.Name, target, a.Level
-	if a.rule != "" {
+	if a.approvalRule != "" {
 		if p.owner == nil {
 			p.owner = f.Tenant
 		}
-		if p.Approvers = p.owner.Record().Of().Approvers(a.rule); p.Approvers > 0 {
-			p.Effects = append(p.Effects, say("Nothing happens before %s.", plural(p.Approvers, "other person agrees", "other people agree")))
+		if p.Approvers = p.owner.Record().Of().Approvers(a.approvalRule); p.Approvers > 0 {
+			p.Effects = append(p.Effects, effect("Nothing happens before %s.", plural(p.Approvers, "other person agrees", "other people agree")))
 		}
 	}
 	return p, nil
@@ -77,7 +77,7 @@ func (p *Plan) Digest() string {
 }
 
 // ParseDigest returns the act and the target of a plan's digest.
-func ParseDigest(digest string) (a *Act, target string, err error) {
+func ParseDigest(digest string) (a *Operation, target string, err error) {
 	parts := strings.Split(digest, ":")
 	if len(parts) == 3 {
 		if a = Find(parts[0]); a != nil {
@@ -99,8 +99,8 @@ func (e *Changed) Error() string { return errChanged.Error() }
 
 func (e *Changed) Unwrap() error { return errChanged }
 
-// none is the answer about what is not there.
-func none(what string) error { return fault.New(fault.NotFound, op, "there is no such "+what) }
+// notFound returns the error for a target that does not exist.
+func notFound(what string) error { return fault.New(fault.NotFound, op, "there is no such "+what) }
 
-// about begins a plan.
-func about(name string, effects ...Effect) *Plan { return &Plan{Name: name, Effects: effects} }
+// newPlan returns a plan for the named target.
+func newPlan(name string, effects ...Effect) *Plan { return &Plan{Name: name, Effects: effects} }

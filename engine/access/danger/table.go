@@ -13,35 +13,35 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// Act is a row of the table.
-type Act struct {
-	Name  string              // defaults to the name of the action; set only where that is not specific enough
-	Needs rights.Action       // the action that the caller must be allowed to perform
-	Level rights.Confirmation // copied from the action table
+// Operation is a destructive operation with its plan function.
+type Operation struct {
+	Name   string              // defaults to the name of the action; set only where that is not specific enough
+	Action rights.Action       // the action that the caller must be allowed to perform
+	Level  rights.Confirmation // copied from the action table
 	// Harmless acts take nothing away: people see what will happen, and nothing warns of it.
 	Harmless bool
-	// rule is the act that the settings of a tenant can ask others to approve; empty when they cannot.
-	rule directory.Act
+	// approvalRule is the act that the settings of a tenant can ask others to approve; empty when they cannot.
+	approvalRule directory.Act
 	// plan says what the act does to its target. It is nil where the act's own route returns a plan, which depends on further choices.
 	plan func(f *Facts, target string) (*Plan, error)
 }
 
 // Planned reports whether the act has its plan here.
-func (a *Act) Planned() bool { return a.plan != nil }
+func (a *Operation) Planned() bool { return a.plan != nil }
 
 // All are the acts, by area.
-var All = func() []Act {
-	all := slices.Concat(keyActs, accessActs, clusterActs)
+var All = func() []Operation {
+	all := slices.Concat(keyOperations, accessOperations, clusterOperations)
 	for i := range all {
 		a := &all[i]
-		a.Name, a.Level = cmp.Or(a.Name, string(a.Needs)), a.Needs.Confirmation()
+		a.Name, a.Level = cmp.Or(a.Name, string(a.Action)), a.Action.Confirmation()
 	}
 	return all
 }()
 
 // Find returns an act by its name, or nil.
-func Find(name string) *Act {
-	if i := slices.IndexFunc(All, func(a Act) bool { return a.Name == name }); i >= 0 {
+func Find(name string) *Operation {
+	if i := slices.IndexFunc(All, func(a Operation) bool { return a.Name == name }); i >= 0 {
 		return &All[i]
 	}
 	return nil

@@ -8,125 +8,125 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// Choices says what happens to a person and the applications that they created.
-type Choices struct {
+// UserOptions says what happens to a person and the applications that they created.
+type UserOptions struct {
 	Left   bool            // they have left: disable the user
 	Revoke bool            // revoke the tokens of their applications
 	Heir   *directory.User // takes over their applications; nil is nobody
 }
 
-// Person is the plan for a person whose device was lost, or who has left.
-func Person(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c Choices, now int64) *Plan {
+// User is the plan for a person whose device was lost, or who has left.
+func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c UserOptions, now int64) *Plan {
 	p := &Plan{Incident: "person", ID: u.ID, Name: u.Name}
 	if c.Left {
-		p.Ends = said("the user is disabled: they cannot sign in", "")
+		p.Ends = textItem("the user is disabled: they cannot sign in", "")
 	}
-	p.Ends = slices.Concat(p.Ends, credentials(tenant, u, now), leftOpen(cluster, tenants, u, now))
+	p.Ends = slices.Concat(p.Ends, credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now))
 
-	theirs := func(a *directory.Application) bool { return a.CreatedBy == u.ID }
-	created := names(tenant.Applications(), theirs, nameOfApplication)
+	createdByUser := func(a *directory.Application) bool { return a.CreatedBy == u.ID }
+	created := namesWhere(tenant.Applications(), createdByUser, applicationLabel)
 	if c.Revoke {
-		p.Ends = append(p.Ends, found("all tokens of the applications that they created", slices.Clone(created), "")...)
-		p.ToDo = append(p.ToDo, found("give the programs new tokens: without them they stop working", slices.Clone(created),
+		p.Ends = append(p.Ends, listItem("all tokens of the applications that they created", slices.Clone(created), "")...)
+		p.ToDo = append(p.ToDo, listItem("give the programs new tokens: without them they stop working", slices.Clone(created),
 			"cryptoserve app rotate APP-ID")...)
 	} else {
-		p.Stays = append(p.Stays, found("tokens of the applications that they created, which they may know", slices.Clone(created), "")...)
-		p.ToDo = append(p.ToDo, found("replace the tokens of these applications, or revoke them", slices.Clone(created),
+		p.Stays = append(p.Stays, listItem("tokens of the applications that they created, which they may know", slices.Clone(created), "")...)
+		p.ToDo = append(p.ToDo, listItem("replace the tokens of these applications, or revoke them", slices.Clone(created),
 			"cryptoserve app rotate APP-ID")...)
 	}
-	own := func(a *directory.Application) bool { return theirs(a) && len(a.SealedKey) == 0 }
-	p.ToDo = append(p.ToDo, found("these applications keep their own key: if this user has it, register a new one",
-		names(tenant.Applications(), own, nameOfApplication), "cryptoserve app rotate APP-ID --public-key FILE")...)
+	own := func(a *directory.Application) bool { return createdByUser(a) && len(a.SealedKey) == 0 }
+	p.ToDo = append(p.ToDo, listItem("these applications keep their own key: if this user has it, register a new one",
+		namesWhere(tenant.Applications(), own, applicationLabel), "cryptoserve app rotate APP-ID --public-key FILE")...)
 	switch {
 	case len(created) == 0:
 	case c.Heir != nil:
-		p.Ends = append(p.Ends, said("their rights over these applications, which "+c.Heir.Name+" takes over", "")...)
+		p.Ends = append(p.Ends, textItem("their rights over these applications, which "+c.Heir.Name+" takes over", "")...)
 	case c.Left:
-		p.ToDo = append(p.ToDo, said("hand these applications over to another user", "cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
+		p.ToDo = append(p.ToDo, textItem("hand these applications over to another user", "cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
 	}
 
 	if !c.Left {
-		p.Stays = append(p.Stays, said("the user, with their roles", "")...)
+		p.Stays = append(p.Stays, textItem("the user, with their roles", "")...)
 	}
 	switch {
 	case c.Left && u.Issuer != "":
-		p.ToDo = append(p.ToDo, said("keep the user disabled: if you delete them here and not at "+u.Issuer+", they can sign in again as a new user", "")...)
+		p.ToDo = append(p.ToDo, textItem("keep the user disabled: if you delete them here and not at "+u.Issuer+", they can sign in again as a new user", "")...)
 	case u.Issuer != "":
-		p.Stays = append(p.Stays, said("their account at "+u.Issuer+", which may still accept the lost device", "")...)
-		p.ToDo = append(p.ToDo, said("end their sessions at the identity provider too; until then, disable the user",
+		p.Stays = append(p.Stays, textItem("their account at "+u.Issuer+", which may still accept the lost device", "")...)
+		p.ToDo = append(p.ToDo, textItem("end their sessions at the identity provider too; until then, disable the user",
 			"cryptoserve user disable "+u.ID)...)
 	case !c.Left:
-		p.ToDo = append(p.ToDo, said("give the user a new password", "cryptoserve user reset-password "+u.ID)...)
+		p.ToDo = append(p.ToDo, textItem("give the user a new password", "cryptoserve user reset-password "+u.ID)...)
 	}
 	over := func(o *directory.User) bool {
 		return o.ID != u.ID && o.Status == directory.Enabled && o.ControlledBy(u.ID)
 	}
-	p.ToDo = append(p.ToDo, found("this user created, invited or enabled these users, or chose their roles or password: disable any that nobody knows",
-		names(tenant.Users(), over, func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }),
+	p.ToDo = append(p.ToDo, listItem("this user created, invited or enabled these users, or chose their roles or password: disable any that nobody knows",
+		namesWhere(tenant.Users(), over, func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }),
 		"cryptoserve incident person USER --left")...)
 	if u.Administers() {
-		p.ToDo = append(p.ToDo, administered(tenant)...)
+		p.ToDo = append(p.ToDo, adminFollowUps(tenant)...)
 	}
-	p.ToDo = append(p.ToDo, letIn(cluster, u)...)
+	p.ToDo = append(p.ToDo, approvedNodeItems(cluster, u)...)
 	return p
 }
 
-// letIn lists the nodes that an operator approved lately.
-func letIn(cluster Cluster, u *directory.User) []Item {
+// approvedNodeItems lists the nodes that an operator approved lately.
+func approvedNodeItems(cluster Cluster, u *directory.User) []Item {
 	recent := func(j *directory.Join) bool { return j.State == directory.JoinDone && j.DecidedBy == u.ID }
-	return found("this user approved these nodes, which joined in the last day: check that they are yours", names(cluster.Joins(), recent,
+	return listItem("this user approved these nodes, which joined in the last day: check that they are yours", namesWhere(cluster.Joins(), recent,
 		func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" }), "cryptoserve incident node NODE-ID")
 }
 
-// credentials are what a user signs in with.
-func credentials(tenant Tenant, u *directory.User, now int64) []Item {
+// credentialItems are what a user signs in with.
+func credentialItems(tenant Tenant, u *directory.User, now int64) []Item {
 	var list []Item
 	if u.Password != "" {
-		list = said("their password", "")
+		list = textItem("their password", "")
 	}
-	sessions := names(tenant.Sessions(u.ID), func(s *directory.Session) bool { return s.ExpiresAt > now },
+	sessions := namesWhere(tenant.Sessions(u.ID), func(s *directory.Session) bool { return s.ExpiresAt > now },
 		func(s *directory.Session) string { return hex.EncodeToString(s.Hash[:8]) + " from " + s.Source })
-	passkeys := names(pointers(u.Passkeys), func(*directory.Passkey) bool { return true }, func(k *directory.Passkey) string { return k.Name })
-	return slices.Concat(list, found("passkeys", passkeys, ""), found("sessions", sessions, ""), said("sign-ins of programs that they approved and that have no session yet", ""))
+	passkeys := namesWhere(pointers(u.Passkeys), func(*directory.Passkey) bool { return true }, func(k *directory.Passkey) string { return k.Name })
+	return slices.Concat(list, listItem("passkeys", passkeys, ""), listItem("sessions", sessions, ""), textItem("sign-ins of programs that they approved and that have no session yet", ""))
 }
 
-// leftOpen lists what would give a right later.
-func leftOpen(cluster Cluster, tenants []Tenant, u *directory.User, now int64) []Item {
+// pendingItems lists what would give a right later.
+func pendingItems(cluster Cluster, tenants []Tenant, u *directory.User, now int64) []Item {
 	var invitations, asked, given []string
 	for _, t := range tenants {
-		invitations = append(invitations, names(t.Invitations(),
+		invitations = append(invitations, namesWhere(t.Invitations(),
 			func(i *directory.Invitation) bool { return i.CreatedBy == u.ID && i.ExpiresAt > now },
 			func(i *directory.Invitation) string { return i.ID })...)
 		approvals := slices.Collect(t.ApprovalsIn(directory.Span{}))
 		waits := func(a *directory.Approval) bool { return a.State == directory.ApprovalPending && a.ExpiresAt > now }
 		id := func(a *directory.Approval) string { return a.ID }
-		asked = append(asked, names(approvals, func(a *directory.Approval) bool { return waits(a) && a.Requester == u.ID }, id)...)
-		given = append(given, names(approvals, func(a *directory.Approval) bool {
+		asked = append(asked, namesWhere(approvals, func(a *directory.Approval) bool { return waits(a) && a.Requester == u.ID }, id)...)
+		given = append(given, namesWhere(approvals, func(a *directory.Approval) bool {
 			return waits(a) && slices.ContainsFunc(a.Decisions, func(d directory.Decision) bool { return d.User == u.ID })
 		}, id)...)
 	}
-	codes := names(cluster.JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.ExpiresAt > now },
+	codes := namesWhere(cluster.JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.CreatedBy == u.ID && i.ExpiresAt > now },
 		func(i *directory.JoinInvitation) string { return i.ID })
-	joins := names(cluster.Joins(), func(j *directory.Join) bool {
+	joins := namesWhere(cluster.Joins(), func(j *directory.Join) bool {
 		return j.State == directory.JoinApproved && j.DecidedBy == u.ID && j.ExpiresAt > now
 	}, func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" })
 	return slices.Concat(
-		found("their invitations that nobody has accepted yet", invitations, ""),
-		found("their requests for approval", asked, ""),
-		found("their approvals of acts that still wait for others", given, ""),
-		found("codes with which a node can ask to join", codes, ""),
-		found("their approvals of nodes that have not joined yet", joins, ""),
+		listItem("their invitations that nobody has accepted yet", invitations, ""),
+		listItem("their requests for approval", asked, ""),
+		listItem("their approvals of acts that still wait for others", given, ""),
+		listItem("codes with which a node can ask to join", codes, ""),
+		listItem("their approvals of nodes that have not joined yet", joins, ""),
 	)
 }
 
-// administered lists what an administrator may have started that takes effect later. Only the audit log says who did it.
-func administered(tenant Tenant) []Item {
+// adminFollowUps lists what an administrator may have started that takes effect later. Only the audit log says who did it.
+func adminFollowUps(tenant Tenant) []Item {
 	id := func(v *keys.Version) string { return v.ID }
-	due := names(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
-	imported := names(tenant.Versions(), func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
+	due := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.DestroyAt != 0 && v.DestroyedAt == 0 }, id)
+	imported := namesWhere(tenant.Versions(), func(v *keys.Version) bool { return v.Imported && v.State == keys.Active }, id)
 	return slices.Concat(
-		found("these keys wait for their destruction: if this user requested it, cancel it", due, "cryptoserve key cancel-destroy VERSION"),
-		found("these keys were imported: if this user imported them, rotate them", imported, "cryptoserve key rotate KEY"),
-		said("check the audit log for their recent changes: users, roles, grants, policies", ""),
+		listItem("these keys wait for their destruction: if this user requested it, cancel it", due, "cryptoserve key cancel-destroy VERSION"),
+		listItem("these keys were imported: if this user imported them, rotate them", imported, "cryptoserve key rotate KEY"),
+		textItem("check the audit log for their recent changes: users, roles, grants, policies", ""),
 	)
 }

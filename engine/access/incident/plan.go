@@ -70,8 +70,8 @@ type Cluster interface {
 	MasterKeys() []*directory.MasterKey // from the second generation on
 }
 
-// found returns an item that lists things, or none if there are no things.
-func found(what string, things []string, next string) []Item {
+// listItem returns an item that lists things, or none if there are no things.
+func listItem(what string, things []string, next string) []Item {
 	if len(things) == 0 {
 		return nil
 	}
@@ -79,11 +79,11 @@ func found(what string, things []string, next string) []Item {
 	return []Item{{What: what, Things: things, Next: next}}
 }
 
-// said returns an item without a list.
-func said(what, next string) []Item { return []Item{{What: what, Next: next}} }
+// textItem returns an item without a list.
+func textItem(what, next string) []Item { return []Item{{What: what, Next: next}} }
 
-// names returns the names of the matching records.
-func names[R any](list []*R, which func(*R) bool, name func(*R) string) []string {
+// namesWhere returns the names of the matching records.
+func namesWhere[R any](list []*R, which func(*R) bool, name func(*R) string) []string {
 	var out []string
 	for _, r := range list {
 		if which(r) {
@@ -93,4 +93,4 @@ func names[R any](list []*R, which func(*R) bool, name func(*R) string) []string
 	return out
 }
 
-func nameOfApplication(a *directory.Application) string { return a.Name + " (" + a.ID + ")" }
+func applicationLabel(a *directory.Application) string { return a.Name + " (" + a.ID + ")" }

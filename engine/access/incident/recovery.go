@@ -6,30 +6,30 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// lookAround is what is left to do after any recovery of access that nobody knows of.
-var lookAround = said("somebody had the machine of a node, its token and the PIN: find out who can use it, change the PIN, and treat the node "+
+// recoveryFollowUp is what is left to do after any recovery of access that nobody knows of.
+var recoveryFollowUp = textItem("somebody had the machine of a node, its token and the PIN: find out who can use it, change the PIN, and treat the node "+
 	"as one in the wrong hands", "cryptoserve incident node NODE-ID")
 
 // Recovered is the plan for a user who came in by a recovery of access that nobody knows of. It is for operators, who may belong to another
 // tenant: it lists nothing of the tenant but what came from this user.
 func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, now int64) *Plan {
 	p := &Plan{Incident: "recovery", ID: u.ID, Name: u.Name}
-	theirs := names(tenant.Applications(), func(a *directory.Application) bool { return a.CreatedBy == u.ID }, nameOfApplication)
-	p.Ends = slices.Concat(said("the user is disabled: they cannot sign in", ""), credentials(tenant, u, now), leftOpen(cluster, tenants, u, now),
-		found("all tokens of the applications that they created", theirs, ""))
-	made := names(tenant.Users(), func(o *directory.User) bool {
+	createdByUser := namesWhere(tenant.Applications(), func(a *directory.Application) bool { return a.CreatedBy == u.ID }, applicationLabel)
+	p.Ends = slices.Concat(textItem("the user is disabled: they cannot sign in", ""), credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now),
+		listItem("all tokens of the applications that they created", createdByUser, ""))
+	made := namesWhere(tenant.Users(), func(o *directory.User) bool {
 		return o.ID != u.ID && o.Status == directory.Enabled && o.ControlledBy(u.ID)
 	},
 		func(o *directory.User) string { return o.Name + " (" + o.ID + ")" })
 	p.ToDo = slices.Concat(
-		found("this user created, invited or enabled these users, or chose their roles or password: end those that nobody knows", made,
+		listItem("this user created, invited or enabled these users, or chose their roles or password: end those that nobody knows", made,
 			"cryptoserve incident recovery USER"),
-		letIn(cluster, u), lookAround,
-		said("have an owner of the tenant check the audit log for what they changed: users, roles, grants, keys, policies", ""))
+		approvedNodeItems(cluster, u), recoveryFollowUp,
+		textItem("have an owner of the tenant check the audit log for what they changed: users, roles, grants, keys, policies", ""))
 	return p
 }
 
 // RecoveryInvitation is the plan for the invitation of a recovery of access that nobody knows of and nobody has used yet.
 func RecoveryInvitation(i *directory.Invitation) *Plan {
-	return &Plan{Incident: "recovery", ID: i.ID, Name: "an invitation that nobody has used yet", Ends: said("the invitation", ""), ToDo: lookAround}
+	return &Plan{Incident: "recovery", ID: i.ID, Name: "an invitation that nobody has used yet", Ends: textItem("the invitation", ""), ToDo: recoveryFollowUp}
 }

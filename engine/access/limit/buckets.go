@@ -60,11 +60,11 @@ func (b *Buckets[K]) Allow(key K, r Rate, n int, now time.Time) (retry time.Dura
 	s := b.table.lock(key)
 	defer s.mu.Unlock()
 	t, behind := s.clock.at(now)
-	wait, ok := s.place(key, t).take(r, n, t)
+	wait, ok := s.findOrInsert(key, t).take(r, n, t)
 	if ok {
 		return 0, true
 	}
-	return later(wait, behind), false
+	return adjustWait(wait, behind), false
 }
 
 // Return puts back n tokens that Allow has taken, as far as the bucket holds them.
@@ -72,7 +72,7 @@ func (b *Buckets[K]) Return(key K, n int, now time.Time) {
 	s := b.table.lock(key)
 	defer s.mu.Unlock()
 	t, _ := s.clock.at(now)
-	if r := s.place(key, t); r.limiter != nil {
+	if r := s.findOrInsert(key, t); r.limiter != nil {
 		r.limiter.AllowN(instant(t), -n) // the limiter adds them, and cuts what is above the burst when it is next asked
 	}
 }
@@ -119,7 +119,7 @@ func (b *bucket) due(t int64) int64 {
 	if b.limiter == nil {
 		return t
 	}
-	return add(t, int64(b.until(b.rate.Burst, instant(t))))
+	return saturatingAdd(t, int64(b.until(b.rate.Burst, instant(t))))
 }
 
 func (b *bucket) inherit(from *bucket, t int64) {

@@ -106,7 +106,7 @@ func TestBucketsBound(t *testing.T) {
 		for range rapid.IntRange(1, 60).Draw(t, "calls") {
 			var now time.Time
 			if len(all) > 0 && rapid.IntRange(0, 4).Draw(t, "race") == 0 {
-				now = high.Add(-time.Duration(rapid.Int64Range(0, int64(leeway)).Draw(t, "behind")))
+				now = high.Add(-time.Duration(rapid.Int64Range(0, int64(raceTolerance)).Draw(t, "behind")))
 			} else {
 				now = high.Add(time.Duration(rapid.Int64Range(0, 3e9).Draw(t, "step")))
 				high = now
@@ -159,7 +159,7 @@ func TestBucketsJumps(t *testing.T) {
 			}
 		}
 		if retry, ok := b.Allow("k", r, 1, now); !ok {
-			if retry > time.Second+leeway {
+			if retry > time.Second+raceTolerance {
 				t.Fatalf("a wait of %v", retry)
 			}
 			if _, ok := b.Allow("k", r, 1, now.Add(retry)); !ok {
@@ -169,7 +169,7 @@ func TestBucketsJumps(t *testing.T) {
 	})
 }
 
-func TestBucketsTogether(t *testing.T) {
+func TestBucketsConcurrently(t *testing.T) {
 	b := NewBuckets[string](1000)
 	var passed [2]atomic.Int64
 	var wg sync.WaitGroup

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// parts is how many parts a window has: what was spent within one becomes free together.
-	parts = 16
+	// windowSlices is how many parts a window has: what was spent within one becomes free together.
+	windowSlices = 16
 	// maxSpends is how many groups of spends are kept. It takes windows that grew to reach it.
-	maxSpends = 2 * parts
+	maxSpends = 2 * windowSlices
 )
 
 // Allowance is how much may be spent in a window. Zero Records or Bytes means that one is not bounded; the zero Allowance is
@@ -31,10 +31,10 @@ func (a Allowance) Validate() error {
 }
 
 func (a Allowance) valid() bool {
-	return a.Records >= 0 && a.Bytes >= 0 && a.Window >= 0 && (a.Window > 0 || !a.bounds())
+	return a.Records >= 0 && a.Bytes >= 0 && a.Window >= 0 && (a.Window > 0 || !a.limited())
 }
 
-func (a Allowance) bounds() bool { return a.Records > 0 || a.Bytes > 0 }
+func (a Allowance) limited() bool { return a.Records > 0 || a.Bytes > 0 }
 
 // Budget bounds records and bytes by key in a sliding window. Make it with NewBudget. Goroutines may share it.
 //
@@ -60,7 +60,7 @@ func (b *Budget[K]) Spend(key K, a Allowance, records, bytes int64, now time.Tim
 	if !a.valid() || records < 0 || bytes < 0 {
 		return Never, false
 	}
-	if !a.bounds() || records == 0 && bytes == 0 {
+	if !a.limited() || records == 0 && bytes == 0 {
 		return 0, true
 	}
 	if !fits(a.Records, 0, records) || !fits(a.Bytes, 0, bytes) {
@@ -69,11 +69,11 @@ func (b *Budget[K]) Spend(key K, a Allowance, records, bytes int64, now time.Tim
 	s := b.table.lock(key)
 	defer s.mu.Unlock()
 	t, behind := s.clock.at(now)
-	r := s.place(key, t)
+	r := s.findOrInsert(key, t)
 	r.slide(a.Window, t)
 	r.allowance = a
 	if wait := r.wait(a, records, bytes, t); wait > 0 {
-		return min(later(wait, behind), a.Window), false
+		return min(adjustWait(wait, behind), a.Window), false
 	}
 	r.add(records, bytes, t)
 	return 0, true
@@ -88,7 +88,7 @@ func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, no
 	s := b.table.lock(key)
 	defer s.mu.Unlock()
 	t, _ := s.clock.at(now)
-	r := s.place(key, t)
+	r := s.findOrInsert(key, t)
 	r.slide(window, t)
 	r.add(records, bytes, t)
 }
@@ -105,25 +105,25 @@ func (b *Budget[K]) Used(key K, window time.Duration, now time.Time) (records, b
 	}
 	for _, p := range r.spends {
 		if t-p.last < int64(window) {
-			records, bytes = add(records, p.records), add(bytes, p.bytes)
+			records, bytes = saturatingAdd(records, p.records), saturatingAdd(bytes, p.bytes)
 		}
 	}
 	return records, bytes
 }
 
-// Fullest returns how much of its allowance the key has used that is nearest to it; 1 is all. Keys without a place of their own count as
+// MaxUtilization returns how much of its allowance the key has used that is nearest to it; 1 is all. Keys without a place of their own count as
 // one, and a key that nothing was asked for here, but only charged, does not count.
-func (b *Budget[K]) Fullest(now time.Time) float64 {
+func (b *Budget[K]) MaxUtilization(now time.Time) float64 {
 	most := 0.0
 	for i := range b.table.shards {
 		s := &b.table.shards[i]
 		s.mu.Lock()
 		t, _ := s.clock.at(now)
 		for _, e := range s.entries {
-			most = max(most, e.value.used(t))
+			most = max(most, e.value.utilization(t))
 		}
-		if s.sharing {
-			most = max(most, s.shared.used(t))
+		if s.overflowing {
+			most = max(most, s.overflow.utilization(t))
 		}
 		s.mu.Unlock()
 	}
@@ -135,10 +135,10 @@ func fits(bound, used, amount int64) bool { return bound == 0 || amount <= bound
 
 // spending is what a key has spent, oldest first, and the window and allowance that it was last held against.
 type spending struct {
-	spends    []spend
-	begun     int64 // when the last of spends began
-	window    time.Duration
-	allowance Allowance
+	spends     []spend
+	sliceStart int64 // when the last of spends began
+	window     time.Duration
+	allowance  Allowance
 }
 
 // spend is what was spent within a part of a window; last is the time of the last of it.
@@ -146,12 +146,12 @@ type spend struct {
 	last, records, bytes int64
 }
 
-// used returns which part of the allowance is used.
-func (r *spending) used(t int64) float64 {
+// utilization returns which part of the allowance is used.
+func (r *spending) utilization(t int64) float64 {
 	var records, bytes int64
 	for _, p := range r.spends {
 		if t-p.last < int64(r.allowance.Window) {
-			records, bytes = add(records, p.records), add(bytes, p.bytes)
+			records, bytes = saturatingAdd(records, p.records), saturatingAdd(bytes, p.bytes)
 		}
 	}
 	part := 0.0
@@ -167,12 +167,12 @@ func (r *spending) used(t int64) float64 {
 // slide forgets what the window has left behind.
 func (r *spending) slide(window time.Duration, t int64) {
 	r.window = window
-	gone := 0
-	for gone < len(r.spends) && t-r.spends[gone].last >= int64(window) {
-		gone++
+	expired := 0
+	for expired < len(r.spends) && t-r.spends[expired].last >= int64(window) {
+		expired++
 	}
-	if gone > 0 {
-		r.spends = append(r.spends[:0], r.spends[gone:]...)
+	if expired > 0 {
+		r.spends = append(r.spends[:0], r.spends[expired:]...)
 	}
 }
 
@@ -182,7 +182,7 @@ func (r *spending) wait(a Allowance, records, bytes, t int64) time.Duration {
 	// From the newest back: the first that does not fit beside those after it must have gone.
 	for i := len(r.spends) - 1; i >= 0; i-- {
 		p := &r.spends[i]
-		usedRecords, usedBytes = add(usedRecords, p.records), add(usedBytes, p.bytes)
+		usedRecords, usedBytes = saturatingAdd(usedRecords, p.records), saturatingAdd(usedBytes, p.bytes)
 		if !fits(a.Records, usedRecords, records) || !fits(a.Bytes, usedBytes, bytes) {
 			return a.Window - time.Duration(t-p.last)
 		}
@@ -191,26 +191,26 @@ func (r *spending) wait(a Allowance, records, bytes, t int64) time.Duration {
 }
 
 func (r *spending) add(records, bytes, t int64) {
-	if n := len(r.spends); n > 0 && t-r.begun < int64(r.window/parts) {
+	if n := len(r.spends); n > 0 && t-r.sliceStart < int64(r.window/windowSlices) {
 		p := &r.spends[n-1]
-		p.last, p.records, p.bytes = t, add(p.records, records), add(p.bytes, bytes)
+		p.last, p.records, p.bytes = t, saturatingAdd(p.records, records), saturatingAdd(p.bytes, bytes)
 		return
 	}
 	if len(r.spends) == maxSpends {
 		// The two oldest become one that goes when the later of them would have gone.
 		p := &r.spends[1]
-		p.records, p.bytes = add(p.records, r.spends[0].records), add(p.bytes, r.spends[0].bytes)
+		p.records, p.bytes = saturatingAdd(p.records, r.spends[0].records), saturatingAdd(p.bytes, r.spends[0].bytes)
 		r.spends = append(r.spends[:0], r.spends[1:]...)
 	}
 	r.spends = append(r.spends, spend{last: t, records: records, bytes: bytes})
-	r.begun = t
+	r.sliceStart = t
 }
 
 func (r *spending) due(t int64) int64 {
 	if len(r.spends) == 0 {
 		return t
 	}
-	return max(t, add(r.spends[len(r.spends)-1].last, int64(r.window)))
+	return max(t, saturatingAdd(r.spends[len(r.spends)-1].last, int64(r.window)))
 }
 
 func (r *spending) inherit(from *spending, _ int64) {

@@ -114,7 +114,7 @@ func TestBudgetBound(t *testing.T) {
 		for i := range rapid.IntRange(1, 80).Draw(t, "calls") {
 			var now time.Time
 			if i > 0 && rapid.IntRange(0, 4).Draw(t, "race") == 0 {
-				now = high.Add(-time.Duration(rapid.Int64Range(0, int64(leeway)).Draw(t, "behind")))
+				now = high.Add(-time.Duration(rapid.Int64Range(0, int64(raceTolerance)).Draw(t, "behind")))
 			} else {
 				high = high.Add(time.Duration(rapid.Int64Range(0, max(1, int64(a.Window)/rapid.SampledFrom([]int64{1, 8, 40}).Draw(t, "scale"))).Draw(t, "step")))
 				now = high
@@ -123,7 +123,7 @@ func TestBudgetBound(t *testing.T) {
 			if a.Records > 0 {
 				records = min(records, a.Records)
 			}
-			usedRecords, usedBytes := within(a.Window + a.Window/parts)
+			usedRecords, usedBytes := within(a.Window + a.Window/windowSlices)
 			retry, ok := b.Spend("k", a, records, bytes, now)
 			if !ok && room(usedRecords, usedBytes, records, bytes) {
 				t.Fatalf("refused %d and %d with %d and %d used", records, bytes, usedRecords, usedBytes)
@@ -180,7 +180,7 @@ func TestBudgetChanges(t *testing.T) {
 
 // TestManySpendsAreMerged lets the window grow so that nothing ever leaves it: all stays counted, in few groups.
 func TestManySpendsAreMerged(t *testing.T) {
-	b, window, groups := NewBudget[string](1), parts*time.Second, 0
+	b, window, groups := NewBudget[string](1), windowSlices*time.Second, 0
 	for i := range int64(2000) {
 		now := start.Add(time.Duration(i) * time.Second)
 		for window <= now.Sub(start) {
@@ -197,7 +197,7 @@ func TestManySpendsAreMerged(t *testing.T) {
 	}
 }
 
-func TestBudgetTogether(t *testing.T) {
+func TestBudgetConcurrently(t *testing.T) {
 	b := NewBudget[string](1000)
 	var records atomic.Int64
 	var wg sync.WaitGroup
@@ -250,8 +250,8 @@ func TestCharge(t *testing.T) {
 	}
 }
 
-// TestFullest finds the key that has used most of its own allowance, in its own window.
-func TestFullest(t *testing.T) {
+// TestMaxUtilization finds the key that has used most of its own allowance, in its own window.
+func TestMaxUtilization(t *testing.T) {
 	b, hour, day := NewBudget[string](1000), Allowance{Records: 10, Window: time.Hour}, Allowance{Records: 100, Bytes: 1000, Window: 24 * time.Hour}
 	for i, step := range []struct {
 		at             time.Duration
@@ -271,7 +271,7 @@ func TestFullest(t *testing.T) {
 	} {
 		now := start.Add(step.at)
 		b.Spend(step.key, step.allowance, step.records, step.bytes, now)
-		if got := b.Fullest(now); got != step.want {
+		if got := b.MaxUtilization(now); got != step.want {
 			t.Errorf("step %d: %v, want %v", i, got, step.want)
 		}
 	}

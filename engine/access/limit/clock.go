@@ -3,34 +3,34 @@ package limit
 import "time"
 
 const (
-	// leeway is how far behind a call may be and still be taken for one that raced with another.
-	leeway = time.Second
-	// longest is what one step forward counts at most, so that a clock that is set to some far year does not use up the
+	// raceTolerance is how far behind a call may be and still be taken for one that raced with another.
+	raceTolerance = time.Second
+	// maxStep is what one step forward counts at most, so that a clock that is set to some far year does not use up the
 	// 292 years that fit into nanoseconds.
-	longest = 365 * 24 * time.Hour
+	maxStep = 365 * 24 * time.Hour
 )
 
 // clock turns the callers' times into nanoseconds that never go back. The zero clock begins at its first call.
 type clock struct {
-	seen  time.Time
-	t     int64
-	begun bool
+	last    time.Time
+	t       int64
+	started bool
 }
 
-// at returns the time of a call, and how far behind the clock the call is: at most leeway.
+// at returns the time of a call, and how far behind the clock the call is: at most raceTolerance.
 func (c *clock) at(now time.Time) (t int64, behind time.Duration) {
-	if !c.begun {
-		c.begun, c.seen = true, now
+	if !c.started {
+		c.started, c.last = true, now
 	}
-	step := now.Sub(c.seen) // saturates
+	step := now.Sub(c.last) // saturates
 	switch {
 	case step >= 0:
-		c.t += int64(min(step, longest))
-		c.seen = now
-	case step >= -leeway:
+		c.t += int64(min(step, maxStep))
+		c.last = now
+	case step >= -raceTolerance:
 		return c.t, -step
 	default:
-		c.seen = now
+		c.last = now
 	}
 	return c.t, 0
 }

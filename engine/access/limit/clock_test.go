@@ -22,8 +22,8 @@ func TestClock(t *testing.T) {
 		{"set back", []time.Duration{time.Minute, -time.Hour}, time.Minute, 0},
 		{"goes on after it was set back", []time.Duration{time.Minute, -time.Hour, 5 * time.Second}, 65 * time.Second, 0},
 		{"there and back", []time.Duration{time.Hour, -time.Hour, time.Second}, time.Hour + time.Second, 0},
-		{"set to a far year", []time.Duration{200 * longest, time.Second}, longest + time.Second, 0},
-		{"set to a far year and back", []time.Duration{200 * longest, -200 * longest, time.Second}, longest + time.Second, 0},
+		{"set to a far year", []time.Duration{200 * maxStep, time.Second}, maxStep + time.Second, 0},
+		{"set to a far year and back", []time.Duration{200 * maxStep, -200 * maxStep, time.Second}, maxStep + time.Second, 0},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -54,13 +54,13 @@ func TestClockNeverGoesBack(t *testing.T) {
 				now = previous.Add(time.Duration(rapid.Int64Range(-3e9, 3e9).Draw(t, "step")))
 			}
 			if step := now.Sub(previous); !first && step > 0 {
-				forward += int64(min(step, longest))
+				forward += int64(min(step, maxStep))
 			}
 			got, behind := c.at(now)
 			if got < last || got > forward {
 				t.Fatalf("the clock went from %d to %d; forward steps add up to %d", last, got, forward)
 			}
-			if behind < 0 || behind > leeway {
+			if behind < 0 || behind > raceTolerance {
 				t.Fatalf("behind by %v", behind)
 			}
 			last, previous, first = got, now, false

@@ -54,9 +54,9 @@ func TestFailuresForgets(t *testing.T) {
 	}{
 		{"nothing", func(_ *Failures[string], now time.Time) time.Time { return now }, time.Second},
 		{"not before its time", func(f *Failures[string], now time.Time) time.Time {
-			return fail(f, "k", 7, now).Add(Forget - time.Nanosecond)
+			return fail(f, "k", 7, now).Add(FailureTTL - time.Nanosecond)
 		}, 8 * time.Second},
-		{"after its time", func(f *Failures[string], now time.Time) time.Time { return fail(f, "k", 7, now).Add(Forget) }, time.Second},
+		{"after its time", func(f *Failures[string], now time.Time) time.Time { return fail(f, "k", 7, now).Add(FailureTTL) }, time.Second},
 		{"by success", func(f *Failures[string], now time.Time) time.Time {
 			now = fail(f, "k", 7, now)
 			f.Succeeded("k")
@@ -70,7 +70,7 @@ func TestFailuresForgets(t *testing.T) {
 		{"not by refused checks", func(f *Failures[string], now time.Time) time.Time {
 			now = fail(f, "k", 7, now)
 			f.Check("k", now.Add(time.Second))
-			return now.Add(Forget)
+			return now.Add(FailureTTL)
 		}, time.Second},
 		{"not by a clock set back", func(f *Failures[string], now time.Time) time.Time {
 			now = fail(f, "k", 7, now).Add(-24 * time.Hour)
@@ -152,7 +152,7 @@ func TestGuessesInTheLongRun(t *testing.T) {
 			}
 			f.Failed("k", now)
 			if tries++; tries%pause == 0 {
-				now = now.Add(Forget)
+				now = now.Add(FailureTTL)
 			}
 		}
 		best = max(best, tries)
@@ -165,8 +165,8 @@ func TestGuessesInTheLongRun(t *testing.T) {
 func TestACheckThatIsBehindWaitsForTheClock(t *testing.T) {
 	f := NewFailures[string](10)
 	f.Check("k", start)
-	if retry, ok := f.Check("k", start.Add(-leeway)); ok || retry != TryEvery+leeway {
-		t.Errorf("%v, %v; want a wait of %v", retry, ok, TryEvery+leeway)
+	if retry, ok := f.Check("k", start.Add(-raceTolerance)); ok || retry != MinAttemptInterval+raceTolerance {
+		t.Errorf("%v, %v; want a wait of %v", retry, ok, MinAttemptInterval+raceTolerance)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	maxShards = 256
-	minPlaces = 128 // of a shard, when there is more than one
+	maxShards    = 256
+	minShardSize = 128 // of a shard, when there is more than one
 )
 
 // record is what is kept for a key. The zero record is that of a key never seen.
@@ -31,15 +31,15 @@ type table[K comparable, V any, P record[V]] struct {
 
 // shard is a part of the table with its own lock, which its users hold.
 type shard[K comparable, V any, P record[V]] struct {
-	mu      sync.Mutex
-	clock   clock
-	places  int
-	entries map[K]*entry[K, V]
-	queue   queue[K, V] // a heap: the entry that is due first comes first
-	// shared is the record of all keys that found no place. It is zero when it is as good as new.
-	shared  V
-	sharing bool
-	_       [64]byte // keeps the locks of neighbours off one cache line
+	mu       sync.Mutex
+	clock    clock
+	capacity int
+	entries  map[K]*entry[K, V]
+	queue    queue[K, V] // a heap: the entry that is due first comes first
+	// overflow is the record shared by all keys that have no entry. It is zero when it is as good as new.
+	overflow    V
+	overflowing bool
+	_           [64]byte // keeps the locks of neighbours off one cache line
 }
 
 // entry is a key with its record. Its due is no later than the record's: use of a record moves the true time on, and the
@@ -54,10 +54,10 @@ type entry[K comparable, V any] struct {
 // newTable returns a table of maxKeys places, one if maxKeys is below 1.
 func newTable[K comparable, V any, P record[V]](maxKeys int) table[K, V, P] {
 	maxKeys = max(maxKeys, 1)
-	n := 1 << (bits.Len(uint(min(max(maxKeys/minPlaces, 1), maxShards))) - 1) // a power of two
+	n := 1 << (bits.Len(uint(min(max(maxKeys/minShardSize, 1), maxShards))) - 1) // a power of two
 	t := table[K, V, P]{seed: maphash.MakeSeed(), shards: make([]shard[K, V, P], n)}
 	for i := range t.shards {
-		t.shards[i].places = maxKeys / n
+		t.shards[i].capacity = maxKeys / n
 		t.shards[i].entries = make(map[K]*entry[K, V])
 	}
 	return t
@@ -90,27 +90,27 @@ func (s *shard[K, V, P]) find(key K) *V {
 	if e, ok := s.entries[key]; ok {
 		return &e.value
 	}
-	if s.sharing {
-		return &s.shared
+	if s.overflowing {
+		return &s.overflow
 	}
 	return nil
 }
 
-// place returns the record of a key: its own, or the shared one when there is no place for it.
-func (s *shard[K, V, P]) place(key K, t int64) *V {
+// findOrInsert returns the record of a key: its own, or the shared one when there is no place for it.
+func (s *shard[K, V, P]) findOrInsert(key K, t int64) *V {
 	if e, ok := s.entries[key]; ok {
 		return &e.value
 	}
-	if len(s.entries) >= s.places && !s.drop(t) {
-		s.sharing = true
-		return &s.shared
+	if len(s.entries) >= s.capacity && !s.evict(t) {
+		s.overflowing = true
+		return &s.overflow
 	}
 	e := &entry[K, V]{key: key, due: t}
-	if s.sharing {
-		if P(&s.shared).due(t) <= t {
-			s.sharing, s.shared = false, *new(V)
+	if s.overflowing {
+		if P(&s.overflow).due(t) <= t {
+			s.overflowing, s.overflow = false, *new(V)
 		} else {
-			P(&e.value).inherit(&s.shared, t)
+			P(&e.value).inherit(&s.overflow, t)
 		}
 	}
 	s.entries[key] = e
@@ -118,8 +118,8 @@ func (s *shard[K, V, P]) place(key K, t int64) *V {
 	return &e.value
 }
 
-// drop takes the place of a key that is as good as new. It returns false if there is none.
-func (s *shard[K, V, P]) drop(t int64) bool {
+// evict removes the entry of a key that is as good as new. It returns false if there is none.
+func (s *shard[K, V, P]) evict(t int64) bool {
 	for {
 		first := s.queue[0]
 		if first.due > t {
@@ -134,8 +134,8 @@ func (s *shard[K, V, P]) drop(t int64) bool {
 	}
 }
 
-// sooner tells the queue that an entry's record became due sooner, which it would not notice.
-func (s *shard[K, V, P]) sooner(e *entry[K, V], t int64) {
+// reschedule tells the queue that an entry's record became due sooner, which it would not notice.
+func (s *shard[K, V, P]) reschedule(e *entry[K, V], t int64) {
 	e.due = P(&e.value).due(t)
 	heap.Fix(&s.queue, e.index)
 }
@@ -165,15 +165,15 @@ func (q *queue[K, V]) Pop() any {
 	return e
 }
 
-// add returns a + b, both not negative, or the largest number if that is too large.
-func add(a, b int64) int64 {
+// saturatingAdd returns a + b, both not negative, or the largest number if that is too large.
+func saturatingAdd(a, b int64) int64 {
 	if a > math.MaxInt64-b {
 		return math.MaxInt64
 	}
 	return a + b
 }
 
-// later returns the wait of a caller who is behind the clock.
-func later(wait, behind time.Duration) time.Duration {
-	return time.Duration(add(int64(wait), int64(behind)))
+// adjustWait returns the wait of a caller who is behind the clock.
+func adjustWait(wait, behind time.Duration) time.Duration {
+	return time.Duration(saturatingAdd(int64(wait), int64(behind)))
 }

@@ -70,8 +70,8 @@ func inUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestDropsTheFullOnesFirst fills two places, one of which is as good as new by the time a third key comes.
-func TestDropsTheFullOnesFirst(t *testing.T) {
+// TestEvictsFullBucketsFirst fills two places, one of which is as good as new by the time a third key comes.
+func TestEvictsFullBucketsFirst(t *testing.T) {
 	slow, fast := Rate{PerSecond: 0.01, Burst: 1}, Rate{PerSecond: 1, Burst: 1}
 	b := NewBuckets[string](2)
 	b.Allow("slow", slow, 1, start)
@@ -84,7 +84,7 @@ func TestDropsTheFullOnesFirst(t *testing.T) {
 	}
 }
 
-func TestUseKeepsAPlace(t *testing.T) {
+func TestUseKeepsEntry(t *testing.T) {
 	r := Rate{PerSecond: 1, Burst: 2}
 	b := NewBuckets[string](1)
 	b.Allow("k", r, 2, start)
@@ -113,8 +113,8 @@ func TestSharedRecord(t *testing.T) {
 	}
 }
 
-// TestNothingIsGainedByGettingAPlace lets a key use up the shared record and then get a place of its own.
-func TestNothingIsGainedByGettingAPlace(t *testing.T) {
+// TestNewEntryInheritsOverflowRecord lets a key use up the shared record and then get a place of its own.
+func TestNewEntryInheritsOverflowRecord(t *testing.T) {
 	t.Run("buckets", func(t *testing.T) {
 		b, slow := NewBuckets[string](1), Rate{PerSecond: 0.01, Burst: 3}
 		b.Allow("k", Rate{PerSecond: 1, Burst: 1}, 1, start)
@@ -152,8 +152,8 @@ func TestNothingIsGainedByGettingAPlace(t *testing.T) {
 	})
 }
 
-// TestSuccessGivesUpThePlace: who has succeeded is worth no place for a quarter of an hour.
-func TestSuccessGivesUpThePlace(t *testing.T) {
+// TestSuccessMakesEntryEvictable: who has succeeded is worth no place for a quarter of an hour.
+func TestSuccessMakesEntryEvictable(t *testing.T) {
 	f := NewFailures[string](1)
 	now := fail(f, "k", 3, start)
 	f.Check("new", now) // looks for a place, and learns how long k needs its own
@@ -169,7 +169,7 @@ func TestSizes(t *testing.T) {
 		b := newTable[int, bucket](tt.keys)
 		places := 0
 		for i := range b.shards {
-			places += b.shards[i].places
+			places += b.shards[i].capacity
 		}
 		if len(b.shards) != tt.shards || places > max(tt.keys, 1) || places < max(tt.keys, 1)-maxShards {
 			t.Errorf("%d keys: %d places in %d shards", tt.keys, places, len(b.shards))
@@ -177,16 +177,16 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestFailuresKeepTheirPlace: the wait is over long before the failures are forgotten, and the place is kept till then.
-func TestFailuresKeepTheirPlace(t *testing.T) {
+// TestFailuresKeepEntry: the wait is over long before the failures are forgotten, and the place is kept till then.
+func TestFailuresKeepEntry(t *testing.T) {
 	f := NewFailures[string](1)
-	now := fail(f, "k", 7, start).Add(Forget - time.Second)
+	now := fail(f, "k", 7, start).Add(FailureTTL - time.Second)
 	f.Check("new", now)
 	f.Check("k", now)
 	if retry, ok := f.Check("k", now); ok || retry != 8*time.Second {
 		t.Errorf("%v, %v; want a wait of 8 s", retry, ok)
 	}
-	if f.Check("new", now.Add(Forget)); f.table.shards[0].entries["new"] == nil {
+	if f.Check("new", now.Add(FailureTTL)); f.table.shards[0].entries["new"] == nil {
 		t.Error("there was no place after the failures were forgotten")
 	}
 }

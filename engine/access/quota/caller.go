@@ -7,10 +7,10 @@ type Caller struct {
 	// Network is the network of an unauthenticated caller (NetworkOf). The other fields are then empty.
 	Network string
 	Subject string // id of an application or user
-	Maker   string // id of the user who created the application: they share one account
+	Creator string // id of the user who created the application: they share one account
 	Tenant  string
-	// Mends gives access to the reserve: for administrators and operators.
-	Mends bool
+	// Privileged gives access to the reserve: for administrators and operators.
+	Privileged bool
 }
 
 // level is the kind of an account.
@@ -19,16 +19,16 @@ type level uint8
 const (
 	network level = iota
 	subject
-	maker
+	creator
 	tenant
 	levels
 )
 
-// ofLevel names the account that is over its share, in a refusal.
-var ofLevel = [levels]string{network: "this network address", subject: "this subject", maker: "the user who made this application", tenant: "this tenant"}
+// levelNames names the account that is over its share, in a refusal.
+var levelNames = [levels]string{network: "this network address", subject: "this subject", creator: "the user who made this application", tenant: "this tenant"}
 
-// names returns the accounts of a caller, the narrowest first. Users are their own makers.
-func (c *Caller) names() (list [levels - 1]account, n int) {
+// accounts returns the accounts of a caller, the narrowest first. Users are their own makers.
+func (c *Caller) accounts() (list [levels - 1]account, n int) {
 	add := func(l level, name string) {
 		if name != "" {
 			list[n] = account{l, name}
@@ -40,10 +40,10 @@ func (c *Caller) names() (list [levels - 1]account, n int) {
 		return list, n
 	}
 	add(subject, c.Subject)
-	if c.Maker == "" {
-		add(maker, c.Subject)
+	if c.Creator == "" {
+		add(creator, c.Subject)
 	} else {
-		add(maker, c.Maker)
+		add(creator, c.Creator)
 	}
 	add(tenant, c.Tenant)
 	return list, n

@@ -7,10 +7,10 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// A client that sends or takes less than slowest bytes a second, for longer than patience, counts as idle.
+// A client that sends or takes less than minBytesPerSecond for longer than idleAfter counts as idle.
 const (
-	patience = time.Second
-	slowest  = 4 << 10
+	idleAfter         = time.Second
+	minBytesPerSecond = 4 << 10
 )
 
 // Hold is something that a caller holds, such as a connection. Its zero value is ready, also again after Give. Whoever holds it
@@ -19,47 +19,47 @@ type Hold struct {
 	// End ends what is held, at once. The pool may call it when the hold is idle, even a moment after Give. Nil has it never end early.
 	End func()
 
-	pool  *Pool
-	of    [levels - 1]*balance
-	count int
-	n     int64
-	mends bool
-	ended bool
+	pool       *Pool
+	balances   [levels - 1]*balance
+	count      int
+	n          int64
+	privileged bool
+	released   bool
 
-	place int // in of[0].holds
+	index int // in balances[0].holds
 
-	// waits is 0 while the node works for it; else since when it waits for its client, negative with nothing under way.
-	waits atomic.Int64
-	// paid is the time up to which the client has sent or taken enough. A burst pays for one more second at most.
-	paid atomic.Int64
+	// waitingSince is 0 while the node works for it; else since when it waits for its client, negative with nothing under way.
+	waitingSince atomic.Int64
+	// activeUntil is the time up to which the client has sent or taken enough. A burst pays for one more second at most.
+	activeUntil atomic.Int64
 }
 
-// clock returns the time in nanoseconds. A step of the system clock disturbs the order of idle holds for a moment and nothing
+// nowNanos returns the time in nanoseconds. A step of the system clock disturbs the order of idle holds for a moment and nothing
 // else.
-func clock() int64 { return time.Now().UnixNano() }
+func nowNanos() int64 { return time.Now().UnixNano() }
 
 // Working says that the node works for the caller.
-func (h *Hold) Working() { h.waits.Store(0) }
+func (h *Hold) Working() { h.waitingSince.Store(0) }
 
 // Waiting says that the client has to send or take something; Moved reports progress.
 func (h *Hold) Waiting() {
-	now := clock()
-	h.paid.Store(now)
-	h.waits.Store(now)
+	now := nowNanos()
+	h.activeUntil.Store(now)
+	h.waitingSince.Store(now)
 }
 
 // Idle says that nothing is under way.
-func (h *Hold) Idle() { h.waits.Store(-clock()) }
+func (h *Hold) Idle() { h.waitingSince.Store(-nowNanos()) }
 
 // Moved counts bytes that the client sent or took.
 func (h *Hold) Moved(n int) {
-	if n > 0 && h.waits.Load() > 0 {
+	if n > 0 && h.waitingSince.Load() > 0 {
 		// Two who tell at once may lose one of both, which the next makes up for.
-		h.paid.Store(min(h.paid.Load()+int64(n)*int64(time.Second)/slowest, clock()+int64(patience)))
+		h.activeUntil.Store(min(h.activeUntil.Load()+int64(n)*int64(time.Second)/minBytesPerSecond, nowNanos()+int64(idleAfter)))
 	}
 }
 
-var errEnded = &fault.Error{
+var errEvicted = &fault.Error{
 	Kind: fault.Unavailable, Op: "quota.hold", RetryAfter: time.Second,
 	Detail: "the call stood still while others needed its place; try again, and send and read without pauses",
 }
@@ -68,13 +68,13 @@ var errEnded = &fault.Error{
 func (h *Hold) Resize(n int64) error {
 	p := h.pool
 	p.mu.Lock()
-	if h.ended {
+	if h.released {
 		p.mu.Unlock()
-		return errEnded
+		return errEvicted
 	}
 	ended, err := p.grow(h, n-h.n)
 	p.mu.Unlock()
-	end(ended)
+	runEvictions(ended)
 	return err
 }
 
@@ -88,8 +88,8 @@ func (h *Hold) Err() error {
 	}
 	h.pool.mu.Lock()
 	defer h.pool.mu.Unlock()
-	if h.ended {
-		return errEnded
+	if h.released {
+		return errEvicted
 	}
 	return nil
 }
@@ -107,9 +107,9 @@ func (h *Hold) Give() {
 
 // idleAt returns since when the hold is idle, and whether it is so now.
 func (h *Hold) idleAt(now int64) (since int64, idle bool) {
-	since = h.waits.Load()
+	since = h.waitingSince.Load()
 	if since <= 0 {
 		return -since, since < 0
 	}
-	return since, now-h.paid.Load() > int64(patience)
+	return since, now-h.activeUntil.Load() > int64(idleAfter)
 }

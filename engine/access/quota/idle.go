@@ -10,8 +10,8 @@ import (
 // all of them, so one search serves for many that have to go.
 type idleQueue struct {
 	found []idleHold
-	// searched is when nothing was found. Soon after there is nothing either.
-	searched int64
+	// lastEmptySearch is when nothing was found. Soon after there is nothing either.
+	lastEmptySearch int64
 }
 
 type idleHold struct {
@@ -19,29 +19,29 @@ type idleHold struct {
 	since int64
 }
 
-// searchAgain is how long a search that found nothing is good for.
-const searchAgain = int64(20 * time.Millisecond)
+// idleSearchInterval is how long a search that found nothing is good for.
+const idleSearchInterval = int64(20 * time.Millisecond)
 
 func (b *balance) add(h *Hold) {
-	h.place = len(b.holds)
+	h.index = len(b.holds)
 	b.holds = append(b.holds, h)
 }
 
 func (b *balance) remove(h *Hold) {
 	last := len(b.holds) - 1
-	b.holds[h.place] = b.holds[last]
-	b.holds[h.place].place = h.place
+	b.holds[h.index] = b.holds[last]
+	b.holds[h.index].index = h.index
 	b.holds[last] = nil
 	b.holds = b.holds[:last]
 }
 
 // oldestIdle returns the hold of an account that has been idle for the longest time, other than one; nil if there is none.
-func (b *balance) oldestIdle(but *Hold) *Hold {
-	now := clock()
-	if h := b.next(but, now); h != nil {
+func (b *balance) oldestIdle(except *Hold) *Hold {
+	now := nowNanos()
+	if h := b.nextIdle(except, now); h != nil {
 		return h
 	}
-	if b.idle.searched != 0 && now-b.idle.searched < searchAgain {
+	if b.idle.lastEmptySearch != 0 && now-b.idle.lastEmptySearch < idleSearchInterval {
 		return nil
 	}
 	for _, h := range b.holds {
@@ -50,20 +50,20 @@ func (b *balance) oldestIdle(but *Hold) *Hold {
 		}
 	}
 	slices.SortFunc(b.idle.found, func(x, y idleHold) int { return cmp.Compare(x.since, y.since) })
-	h := b.next(but, now)
-	b.idle.searched = 0
+	h := b.nextIdle(except, now)
+	b.idle.lastEmptySearch = 0
 	if h == nil {
-		b.idle.searched = now
+		b.idle.lastEmptySearch = now
 	}
 	return h
 }
 
-// next takes the next of those that were found, and are idle since then.
-func (b *balance) next(but *Hold, now int64) *Hold {
+// nextIdle takes the next of those that were found, and are idle since then.
+func (b *balance) nextIdle(except *Hold, now int64) *Hold {
 	for len(b.idle.found) > 0 {
 		f := b.idle.found[0]
 		b.idle.found = b.idle.found[1:]
-		if since, idle := f.idleAt(now); idle && since == f.since && f.of[0] == b && f.Hold != but {
+		if since, idle := f.idleAt(now); idle && since == f.since && f.balances[0] == b && f.Hold != except {
 			return f.Hold
 		}
 	}

@@ -12,23 +12,23 @@ import (
 
 // Resource is a limited thing.
 type Resource struct {
-	Name string // in refusals and documents: "streams"
-	Unit string // of its numbers, when they do not count the thing itself: "bytes"
-	Sum  int64  // of all callers
-	Kept int64  // of the sum, for administrators and operators
+	Name     string // in refusals and documents: "streams"
+	Unit     string // of its numbers, when they do not count the thing itself: "bytes"
+	Sum      int64  // of all callers
+	Reserved int64  // of the sum, for administrators and operators
 	// Shares is how much of what the others leave each caller may hold, in percent; 0 is all of it.
 	Shares Shares
-	// Yields has even a busy hold end for a newcomer who holds less than its owner.
-	Yields bool
+	// Preemptive has even a busy hold end for a newcomer who holds less than its owner.
+	Preemptive bool
 	// Unbounded has a share hold for a single hold too: nothing else bounds what one may ask for.
 	Unbounded bool
 }
 
 // Shares are parts in percent.
-type Shares struct{ Network, Subject, Maker, Tenant int64 }
+type Shares struct{ Network, Subject, Creator, Tenant int64 }
 
 func (s Shares) of(l level) int64 {
-	share := [levels]int64{network: s.Network, subject: s.Subject, maker: s.Maker, tenant: s.Tenant}[l]
+	share := [levels]int64{network: s.Network, subject: s.Subject, creator: s.Creator, tenant: s.Tenant}[l]
 	if share == 0 {
 		return 100
 	}
@@ -45,8 +45,8 @@ type Pool struct {
 	unused   int // accounts of which nothing is held; a few are remembered, as the next call comes soon
 }
 
-// mostUnused is how many unused accounts are remembered.
-const mostUnused = 1024
+// maxUnusedAccounts is how many unused accounts are remembered.
+const maxUnusedAccounts = 1024
 
 // account names who holds something.
 type account struct {
@@ -57,8 +57,8 @@ type account struct {
 // balance is what an account holds.
 type balance struct {
 	account
-	held int64
-	used int // holds that count here
+	held      int64
+	holdCount int // holds that count here
 	// holds are those for which this is the narrowest account.
 	holds []*Hold
 	idle  idleQueue
@@ -70,15 +70,15 @@ func NewPool(r Resource) *Pool { return &Pool{Resource: r, accounts: map[account
 // EndIdle ends the longest idle hold of the subject that has the most, and reports whether there was one.
 func (p *Pool) EndIdle() bool {
 	p.mu.Lock()
-	var greediest *balance
+	var largest *balance
 	for _, b := range p.accounts {
-		if len(b.holds) > 0 && (greediest == nil || b.held > greediest.held) {
-			greediest = b
+		if len(b.holds) > 0 && (largest == nil || b.held > largest.held) {
+			largest = b
 		}
 	}
 	var victim *Hold
-	if greediest != nil {
-		victim = greediest.oldestIdle(nil)
+	if largest != nil {
+		victim = largest.oldestIdle(nil)
 	}
 	if victim == nil {
 		p.mu.Unlock()
@@ -100,24 +100,24 @@ func (p *Pool) Held() int64 {
 
 // Take counts n for a caller in h. It never waits. It returns fault.RateLimited when the caller's share is used up, and
 // fault.Unavailable when the whole sum is; both say what to do. h must not be in use, and the caller calls h.Give after success.
-func (p *Pool) Take(h *Hold, who *Caller, n int64) error {
-	names, count := who.names()
+func (p *Pool) Take(h *Hold, caller *Caller, n int64) error {
+	names, count := caller.accounts()
 	h.Working()
 	p.mu.Lock()
-	h.pool, h.mends, h.ended, h.n, h.count = p, who.Mends, false, 0, count
+	h.pool, h.privileged, h.released, h.n, h.count = p, caller.Privileged, false, 0, count
 	for i, name := range names[:count] {
 		b := p.accounts[name]
 		if b == nil {
 			b = &balance{account: name}
 			p.accounts[name] = b
-		} else if b.used == 0 {
+		} else if b.holdCount == 0 {
 			p.unused--
 		}
-		b.used++
-		h.of[i] = b
+		b.holdCount++
+		h.balances[i] = b
 	}
 	if count > 0 {
-		h.of[0].add(h)
+		h.balances[0].add(h)
 	}
 	ended, err := p.grow(h, n)
 	if err != nil {
@@ -125,12 +125,12 @@ func (p *Pool) Take(h *Hold, who *Caller, n int64) error {
 		h.pool = nil
 	}
 	p.mu.Unlock()
-	end(ended)
+	runEvictions(ended)
 	return err
 }
 
-// end calls the End functions of evicted holds. Call it without the lock, since they may give back other holds.
-func end(list []func()) {
+// runEvictions calls the End functions of evicted holds. Call it without the lock, since they may give back other holds.
+func runEvictions(list []func()) {
 	for _, f := range list {
 		f()
 	}
@@ -143,14 +143,14 @@ func (p *Pool) grow(h *Hold, n int64) (ended []func(), err error) {
 		if fits {
 			p.held += n
 			h.n += n
-			for _, b := range h.of[:h.count] {
+			for _, b := range h.balances[:h.count] {
 				b.held += n
 			}
 			return ended, nil
 		}
-		victim := p.idle(h, full)
+		victim := p.findVictim(h, full)
 		if victim == nil {
-			return ended, p.refusal(full)
+			return ended, p.limitError(full)
 		}
 		if victim.End != nil {
 			ended = append(ended, victim.End)
@@ -165,72 +165,72 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 		return nil, true // to give back is never refused
 	}
 	sum := p.Sum
-	if !h.mends {
-		sum -= p.Kept
+	if !h.privileged {
+		sum -= p.Reserved
 	}
 	// Each account has a share of what the next wider one may hold and its other members leave.
 	room, held := sum, p.held
-	for _, b := range slices.Backward(h.of[:h.count]) {
-		most := (room - held + b.held) * p.Shares.of(b.level) / 100
+	for _, b := range slices.Backward(h.balances[:h.count]) {
+		limit := (room - held + b.held) * p.Shares.of(b.level) / 100
 		// A hold that is alone may have all that is left where requests have bounds of their own.
-		if b.held+n > most && (b.held > h.n || p.Unbounded) {
+		if b.held+n > limit && (b.held > h.n || p.Unbounded) {
 			return b, false
 		}
-		room, held = most, b.held
+		room, held = limit, b.held
 	}
 	return nil, p.held+n <= sum
 }
 
-// idle returns a hold that has to make room for another one, or nil: the greediest caller's, of those who share the full account.
-func (p *Pool) idle(h *Hold, full *balance) *Hold {
+// findVictim returns a hold that has to make room for another one, or nil: the greediest caller's, of those who share the full account.
+func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	if h.count == 0 {
 		return nil
 	}
-	own := h.of[0]
-	greediest := own
+	own := h.balances[0]
+	largest := own
 	if full != own {
 		for _, b := range p.accounts {
-			if len(b.holds) > 0 && b.held > greediest.held && (full == nil || b.holds[0].countsIn(full)) {
-				greediest = b
+			if len(b.holds) > 0 && b.held > largest.held && (full == nil || b.holds[0].countsIn(full)) {
+				largest = b
 			}
 		}
 	}
-	victim := greediest.oldestIdle(h)
-	if victim == nil && p.Yields && greediest != own {
-		victim = greediest.holds[0]
+	victim := largest.oldestIdle(h)
+	if victim == nil && p.Preemptive && largest != own {
+		victim = largest.holds[0]
 	}
 	return victim
 }
 
 // countsIn reports whether a hold counts in an account. The caller holds the pool's lock.
-func (h *Hold) countsIn(b *balance) bool { return slices.Contains(h.of[:h.count], b) }
+func (h *Hold) countsIn(b *balance) bool { return slices.Contains(h.balances[:h.count], b) }
 
 // drop removes a hold from all accounts. The caller holds p.mu.
 func (p *Pool) drop(h *Hold) {
-	if h.ended {
+	if h.released {
 		return
 	}
-	h.ended = true
+	h.released = true
 	p.held -= h.n
-	for i, b := range h.of[:h.count] {
+	for i, b := range h.balances[:h.count] {
 		b.held -= h.n
 		if i == 0 {
 			b.remove(h)
 		}
-		if b.used--; b.used == 0 {
+		if b.holdCount--; b.holdCount == 0 {
 			p.unused++
 		}
-		h.of[i] = nil
+		h.balances[i] = nil
 	}
 	h.n, h.count = 0, 0
-	if p.unused > mostUnused {
-		maps.DeleteFunc(p.accounts, func(_ account, b *balance) bool { return b.used == 0 })
+	if p.unused > maxUnusedAccounts {
+		maps.DeleteFunc(p.accounts, func(_ account, b *balance) bool { return b.holdCount == 0 })
 		p.unused = 0
 	}
 }
 
-// refusal says which limit is in the way and what to do.
-func (p *Pool) refusal(full *balance) error {
+// limitError says which limit is in the way and what to do.
+func (p *Pool) limitError(full *balance) error {
 	what := p.Name
 	if p.Unit != "" {
 		what = p.Unit + " of " + what
@@ -242,6 +242,6 @@ func (p *Pool) refusal(full *balance) error {
 	}
 	e.Kind = fault.RateLimited
 	e.Detail = fmt.Sprintf("%s holds %d of this node's %d %s, which is its share; try again when some of its own calls have ended",
-		ofLevel[full.level], full.held, p.Sum, what)
+		levelNames[full.level], full.held, p.Sum, what)
 	return e
 }

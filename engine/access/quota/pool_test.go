@@ -12,36 +12,36 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-func app(name string) *Caller { return &Caller{Subject: name, Maker: "maker of " + name} }
+func app(name string) *Caller { return &Caller{Subject: name, Creator: "maker of " + name} }
 
 // take takes n for a caller and fails the test if it is refused.
-func take(t *testing.T, p *Pool, who *Caller, n int64) *Hold {
+func take(t *testing.T, p *Pool, caller *Caller, n int64) *Hold {
 	t.Helper()
 	h := new(Hold)
-	if err := p.Take(h, who, n); err != nil {
-		t.Fatalf("%+v did not get %d: %v", *who, n, err)
+	if err := p.Take(h, caller, n); err != nil {
+		t.Fatalf("%+v did not get %d: %v", *caller, n, err)
 	}
 	return h
 }
 
-func refused(t *testing.T, p *Pool, who *Caller, n int64, kind fault.Kind, words string) {
+func refused(t *testing.T, p *Pool, caller *Caller, n int64, kind fault.Kind, words string) {
 	t.Helper()
 	h := new(Hold)
-	err := p.Take(h, who, n)
+	err := p.Take(h, caller, n)
 	if h.Taken() {
-		t.Errorf("%+v holds what was refused", *who)
+		t.Errorf("%+v holds what was refused", *caller)
 	}
 	if fault.Of(err) != kind || !strings.Contains(err.Error(), words) || fault.RetryAfterOf(err) == 0 {
-		t.Errorf("%+v wants %d: %v; want %s with %q", *who, n, err, kind.Code(), words)
+		t.Errorf("%+v wants %d: %v; want %s with %q", *caller, n, err, kind.Code(), words)
 	}
 }
 
 // TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext has callers take as much as they get, one after the other.
 func TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 1024, Shares: fair})
+	p := NewPool(Resource{Name: "places", Sum: 1024, Shares: fairShares})
 	for i, least := range []int{512, 256, 128, 64} {
-		who, got := &Caller{Network: string(rune('a' + i))}, 0
-		for p.Take(new(Hold), who, 1) == nil {
+		caller, got := &Caller{Network: string(rune('a' + i))}, 0
+		for p.Take(new(Hold), caller, 1) == nil {
 			got++
 		}
 		if got < least {
@@ -51,10 +51,10 @@ func TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext(t *testing.T) {
 	refused(t, p, &Caller{Network: "a"}, 1, fault.RateLimited, "this network address holds 512 of this node's 1024 places")
 }
 
-func TestWhatOneUserMakesSharesWithHim(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: fair})
+func TestApplicationsShareTheirCreatorsQuota(t *testing.T) {
+	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: fairShares})
 	for i := range 100 {
-		for who := (&Caller{Subject: strconv.Itoa(i), Maker: "eve"}); p.Take(new(Hold), who, 10) == nil; {
+		for caller := (&Caller{Subject: strconv.Itoa(i), Creator: "eve"}); p.Take(new(Hold), caller, 10) == nil; {
 		}
 	}
 	if p.Held() < 750 || p.Held() > 800 {
@@ -65,23 +65,23 @@ func TestWhatOneUserMakesSharesWithHim(t *testing.T) {
 
 // TestOthersOfTheSameTenantFindRoom: what is free is of use to the applications of a tenant that is alone.
 func TestOthersOfTheSameTenantFindRoom(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: fair})
-	of := func(name string) *Caller { return &Caller{Subject: name, Maker: "admin", Tenant: "only"} }
+	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: fairShares})
+	of := func(name string) *Caller { return &Caller{Subject: name, Creator: "admin", Tenant: "only"} }
 	for i, least := range []int{300, 150, 75, 35} {
-		who, got := of(strconv.Itoa(i)), 0
-		for p.Take(new(Hold), who, 1) == nil {
+		caller, got := of(strconv.Itoa(i)), 0
+		for p.Take(new(Hold), caller, 1) == nil {
 			got++
 		}
 		if got < least {
 			t.Errorf("application %d got %d, want %d", i, got, least)
 		}
 	}
-	take(t, p, &Caller{Subject: "another", Maker: "other", Tenant: "only"}, 50)
-	take(t, p, &Caller{Subject: "foreign", Maker: "she", Tenant: "second"}, 50)
+	take(t, p, &Caller{Subject: "another", Creator: "other", Tenant: "only"}, 50)
+	take(t, p, &Caller{Subject: "foreign", Creator: "she", Tenant: "second"}, 50)
 }
 
-// TestTheIdleOfATenantMakeRoomForItsOthers: not only the newcomer's own.
-func TestTheIdleOfATenantMakeRoomForItsOthers(t *testing.T) {
+// TestIdleHoldsAreEvictedWithinTenant: not only the newcomer's own.
+func TestIdleHoldsAreEvictedWithinTenant(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: Shares{Tenant: 10}})
 	ended := 0
 	for range 10 {
@@ -97,24 +97,24 @@ func TestTheIdleOfATenantMakeRoomForItsOthers(t *testing.T) {
 	}
 }
 
-func TestNobodyFillsWhatHasNoOtherBounds(t *testing.T) {
+func TestUnboundedResourceLimitsSingleHold(t *testing.T) {
 	h := take(t, NewPool(Spool()), app("a"), 0)
 	if err := h.Resize(15 << 30); fault.Of(err) != fault.RateLimited {
 		t.Errorf("one stream takes the whole disk: %v", err)
 	}
 }
 
-func TestTheReserveIsForThoseWhoMend(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 10, Kept: 2})
+func TestReserveIsForPrivilegedCallers(t *testing.T) {
+	p := NewPool(Resource{Name: "places", Sum: 10, Reserved: 2})
 	for range 8 {
 		take(t, p, app("greedy"), 1)
 	}
 	refused(t, p, app("other"), 1, fault.Unavailable, "all 10 places of this node are in use")
-	take(t, p, &Caller{Subject: "admin", Mends: true}, 2)
+	take(t, p, &Caller{Subject: "admin", Privileged: true}, 2)
 }
 
-func TestAHoldGrowsAndGivesBack(t *testing.T) {
-	p := NewPool(Resource{Name: "memory", Unit: "bytes", Sum: 100, Shares: fair})
+func TestHoldResize(t *testing.T) {
+	p := NewPool(Resource{Name: "memory", Unit: "bytes", Sum: 100, Shares: fairShares})
 	h := take(t, p, app("a"), 10)
 	if err := h.Resize(100); err != nil {
 		t.Errorf("the only hold may have everything: %v", err)
@@ -136,10 +136,10 @@ func TestAHoldGrowsAndGivesBack(t *testing.T) {
 	}
 }
 
-// TestTheLongestIdleOfTheGreediestGoesFirst fills the places and has newcomers come.
-func TestTheLongestIdleOfTheGreediestGoesFirst(t *testing.T) {
+// TestEvictionOrder fills the places and has newcomers come.
+func TestEvictionOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPool(Resource{Name: "places", Sum: 5, Yields: true})
+		p := NewPool(Resource{Name: "places", Sum: 5, Preemptive: true})
 		var ended []string
 		open := func(network, name string) *Hold {
 			h := &Hold{End: func() { ended = append(ended, name) }}
@@ -162,7 +162,7 @@ func TestTheLongestIdleOfTheGreediestGoesFirst(t *testing.T) {
 		}
 		slow.Waiting()
 		time.Sleep(10 * time.Second)
-		slow.Moved(8 * slowest)
+		slow.Moved(8 * minBytesPerSecond)
 		open("newcomer 3", "3")
 		works.Working()
 		if got := strings.Join(ended, ", "); got != "idle, later idle, slow" {
@@ -174,21 +174,21 @@ func TestTheLongestIdleOfTheGreediestGoesFirst(t *testing.T) {
 	})
 }
 
-func TestWhoMovesDataIsNotIdle(t *testing.T) {
+func TestTransferringHoldIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPool(Resource{Name: "places", Sum: 4, Shares: fair})
+		p := NewPool(Resource{Name: "places", Sum: 4, Shares: fairShares})
 		h := take(t, p, app("a"), 1)
 		h.End = func() { t.Error("ended") }
 		h.Waiting()
 		time.Sleep(10 * time.Second)
-		h.Moved(10 * slowest)
+		h.Moved(10 * minBytesPerSecond)
 		refused(t, p, app("a"), 1, fault.RateLimited, "this subject")
 	})
 }
 
-// TestManyAtOnce has the race detector look, and adds up.
-func TestManyAtOnce(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 50, Shares: fair, Yields: true})
+// TestConcurrentHolds has the race detector look, and adds up.
+func TestConcurrentHolds(t *testing.T) {
+	p := NewPool(Resource{Name: "places", Sum: 50, Shares: fairShares, Preemptive: true})
 	var all sync.WaitGroup
 	for i := range 16 {
 		all.Go(func() {
@@ -212,13 +212,13 @@ func TestManyAtOnce(t *testing.T) {
 	}
 }
 
-// TestNobodyFillsTheBooks has a million networks come and go.
-func TestNobodyFillsTheBooks(t *testing.T) {
+// TestAccountsAreBounded has a million networks come and go.
+func TestAccountsAreBounded(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Sum: 10})
 	for i := range 1_000_000 {
 		take(t, p, &Caller{Network: strconv.Itoa(i)}, 1).Give()
 	}
-	if len(p.accounts) > mostUnused+1 {
+	if len(p.accounts) > maxUnusedAccounts+1 {
 		t.Errorf("%d accounts are remembered", len(p.accounts))
 	}
 }
@@ -236,11 +236,11 @@ func TestNetworkOf(t *testing.T) {
 
 func BenchmarkTakeAndGive(b *testing.B) {
 	p := NewPool(RequestMemory())
-	who := &Caller{Subject: "app_shop_0123456789abcdef", Maker: "user_0123456789abcdef", Tenant: "tenant_0123456789abcdef"}
+	caller := &Caller{Subject: "app_shop_0123456789abcdef", Creator: "user_0123456789abcdef", Tenant: "tenant_0123456789abcdef"}
 	b.RunParallel(func(pb *testing.PB) {
 		h := new(Hold)
 		for pb.Next() {
-			if err := p.Take(h, who, RequestBytes); err != nil {
+			if err := p.Take(h, caller, RequestBytes); err != nil {
 				b.Error(err)
 			}
 			h.Give()

@@ -10,14 +10,14 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// TestTurnsGoRoundThePeople has one user fill the queue with several applications before others come.
-func TestTurnsGoRoundThePeople(t *testing.T) {
+// TestQueueIsFairAcrossUsers has one user fill the queue with several applications before others come.
+func TestQueueIsFairAcrossUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := NewQueue(Resource{Name: "places", Sum: 100}, 10, 1)
 		var order []string
-		work := func(name string, who *Caller, memory int64) {
+		work := func(name string, caller *Caller, memory int64) {
 			go func() {
-				end, err := q.Wait(t.Context(), who, memory)
+				end, err := q.Wait(t.Context(), caller, memory)
 				if err != nil {
 					t.Errorf("%s: %v", name, err)
 					return
@@ -27,27 +27,27 @@ func TestTurnsGoRoundThePeople(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		end, err := q.Wait(t.Context(), &Caller{Subject: "a1", Maker: "eve", Tenant: "t"}, 10)
+		end, err := q.Wait(t.Context(), &Caller{Subject: "a1", Creator: "eve", Tenant: "t"}, 10)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, app := range []string{"a1", "a2", "a3"} {
-			work("eve", &Caller{Subject: app, Maker: "eve", Tenant: "t"}, 1)
+			work("eve", &Caller{Subject: app, Creator: "eve", Tenant: "t"}, 1)
 		}
-		work("bob", &Caller{Subject: "b1", Maker: "bob", Tenant: "t"}, 10)
-		work("other tenant", &Caller{Subject: "c1", Maker: "carl", Tenant: "u"}, 1)
+		work("bob", &Caller{Subject: "b1", Creator: "bob", Tenant: "t"}, 10)
+		work("other tenant", &Caller{Subject: "c1", Creator: "carl", Tenant: "u"}, 1)
 		end()
 		synctest.Wait()
 		if want := []string{"other tenant", "bob", "eve", "eve", "eve"}; !slices.Equal(order, want) {
 			t.Errorf("turns: %v, want %v", order, want)
 		}
-		if len(q.last) != 0 || len(q.having) != 0 || q.memory != 10 || q.calls != 1 || q.places.Held() != 0 {
+		if len(q.lastGrant) != 0 || len(q.active) != 0 || q.memory != 10 || q.calls != 1 || q.slots.Held() != 0 {
 			t.Errorf("something is left: %+v", q)
 		}
 	})
 }
 
-func TestWhoGivesUpWaitingLeavesNoGap(t *testing.T) {
+func TestCanceledWaiterFreesItsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := NewQueue(Resource{Name: "places", Sum: 3}, 10, 2)
 		end, err := q.Wait(t.Context(), app("a"), 8)

@@ -41,10 +41,10 @@ type Subject struct {
 	Kind   SubjectKind
 	ID     string
 	Tenant string
-	// Maker is the id of the user who made an application, with whom it shares what callers may hold at once. Mends means that a user
+	// Maker is the id of the user who made an application, with whom it shares what callers may hold at once. Privileged means that a user
 	// has a role that may repair things, for which room is kept.
-	Maker string
-	Mends bool
+	Maker      string
+	Privileged bool
 	// Credential is the key id (applications) the token was signed with: the record must still carry it.
 	Credential string
 	// Session is the hash of the session token (users).
@@ -89,21 +89,21 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 	}
 }
 
-// Algorithm reports whether a context's algorithm policy lets a request take another algorithm than the context's own, and
+// CheckAlgorithm reports whether a context's algorithm policy lets a request take another algorithm than the context's own, and
 // what the caller reads about it.
-func Algorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
-	var against string
+func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
+	var violation string
 	switch {
 	case row.SecurityBits < c.MinimumBits:
-		against = "has less strength than the context's policy asks for"
+		violation = "has less strength than the context's policy asks for"
 	case c.QuantumSafe && !row.QuantumSafe:
-		against = "is not quantum-safe, as the context's policy asks"
+		violation = "is not quantum-safe, as the context's policy asks"
 	case len(c.Ciphers) != 0 && !slices.Contains(c.Ciphers, row.Cipher()):
-		against = "is not made of a cipher that the context's policy lists"
+		violation = "is not made of a cipher that the context's policy lists"
 	case len(c.Modes) != 0 && !slices.Contains(c.Modes, row.Mode()):
-		against = "is not in a mode that the context's policy lists"
-	case row.Name != c.Algorithm && !lists(c, row.Name):
-		against = "is not one that the context's policy lists"
+		violation = "is not in a mode that the context's policy lists"
+	case row.Name != c.Algorithm && !policyListsAlgorithm(c, row.Name):
+		violation = "is not one that the context's policy lists"
 	default:
 		return "", true
 	}
@@ -111,14 +111,14 @@ func Algorithm(c *directory.Context, row algs.Row) (warning string, allowed bool
 	case directory.EnforceNone:
 		return "", true
 	case directory.EnforceWarn:
-		return string(row.Name) + " " + against, true
+		return string(row.Name) + " " + violation, true
 	default:
 		return "", false
 	}
 }
 
-// lists reports whether a policy names an algorithm, or names none and is content with ciphers and modes.
-func lists(c *directory.Context, name algs.Name) bool {
+// policyListsAlgorithm reports whether a policy names an algorithm, or names none and is content with ciphers and modes.
+func policyListsAlgorithm(c *directory.Context, name algs.Name) bool {
 	if len(c.Allowed) == 0 {
 		return len(c.Ciphers)+len(c.Modes) != 0
 	}

@@ -54,8 +54,8 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-// TestNobodyRaisesHimself: who may give a role, or take it away.
-func TestNobodyRaisesHimself(t *testing.T) {
+// TestRoleAssignment: who may give a role, or take it away.
+func TestRoleAssignment(t *testing.T) {
 	may := map[directory.Role][]directory.Role{
 		directory.Admin:    {directory.Viewer, directory.Developer},
 		directory.Owner:    {directory.Viewer, directory.Developer, directory.Admin, directory.Owner},
@@ -142,7 +142,7 @@ func TestAlgorithmPolicy(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			warning, allowed := Algorithm(&tt.context, row(tt.algorithm))
+			warning, allowed := CheckAlgorithm(&tt.context, row(tt.algorithm))
 			if allowed != tt.allowed || (warning != "") != tt.warned {
 				t.Errorf("allowed %v, warning %q", allowed, warning)
 			}
@@ -192,8 +192,8 @@ func TestMayExempt(t *testing.T) {
 	}
 }
 
-// TestEachActionIsAChangeOrNot: whoever looks for what has changed finds a new action, unless it is one of those that they need not see.
-func TestEachActionIsAChangeOrNot(t *testing.T) {
+// TestEveryWriteIsClassified: whoever looks for what has changed finds a new action, unless it is one of those that they need not see.
+func TestEveryWriteIsClassified(t *testing.T) {
 	others := map[Action]bool{"unknown": true}
 	for _, a := range slices.Concat(withTrait(signIn), []Action{
 		EndSession, DecideDevice, Logout, BeginSignIn, AskPasskey, CreateDevice, IssueToken, RefreshToken,

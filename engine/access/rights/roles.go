@@ -32,8 +32,8 @@ func principalsOf(roles ...directory.Role) (p principals) {
 // UserMay reports whether one of the roles allows the action.
 func UserMay(roles []directory.Role, a Action) bool { return rows[a].who&principalsOf(roles...) != 0 }
 
-// Mends reports whether one of the roles may repair the tenant or the appliance.
-func Mends(roles []directory.Role) bool {
+// Privileged reports whether one of the roles may repair the tenant or the appliance.
+func Privileged(roles []directory.Role) bool {
 	return slices.ContainsFunc(roles, func(r directory.Role) bool {
 		return r == directory.Admin || r == directory.Owner || r == directory.Operator
 	})

@@ -20,22 +20,24 @@ import (
 // maxMessage is the longest message of CEL's that a refusal repeats, in characters: some list what they expected instead.
 const maxMessage = 160
 
-// refused is a rule that is not compiled, and why.
-func refused(detail string) *fault.Error { return fault.New(fault.Malformed, "rules.compile", detail) }
-
-// refusedAt says where, in lines and columns from 1.
-func refusedAt(at common.Location, detail string) *fault.Error {
-	if at == nil || at.Line() < 1 {
-		return refused(detail)
-	}
-	return refused(fmt.Sprintf("line %d, column %d: %s", at.Line(), at.Column()+1, detail))
+// compileError is a rule that is not compiled, and why.
+func compileError(detail string) *fault.Error {
+	return fault.New(fault.Malformed, "rules.compile", detail)
 }
 
-// refusedBy repeats the first thing that CEL found. parsed helps to say more of an unknown name; it may be nil.
-func refusedBy(issues *cel.Issues, parsed *ast.AST) *fault.Error {
+// compileErrorAt says where, in lines and columns from 1.
+func compileErrorAt(at common.Location, detail string) *fault.Error {
+	if at == nil || at.Line() < 1 {
+		return compileError(detail)
+	}
+	return compileError(fmt.Sprintf("line %d, column %d: %s", at.Line(), at.Column()+1, detail))
+}
+
+// compileErrorFrom repeats the first thing that CEL found. parsed helps to say more of an unknown name; it may be nil.
+func compileErrorFrom(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 	found := issues.Errors()
 	if len(found) == 0 {
-		return refused("the rule cannot be read")
+		return compileError("the rule cannot be read")
 	}
 	first := slices.MinFunc(found, func(a, b *cel.Error) int {
 		if a.Location.Line() != b.Location.Line() {
@@ -43,34 +45,34 @@ func refusedBy(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 		}
 		return a.Location.Column() - b.Location.Column()
 	})
-	return refusedAt(first.Location, reword(first, parsed))
+	return compileErrorAt(first.Location, reword(first, parsed))
 }
 
 // reword says what CEL says in words of the rule's text. Unknown messages stay as they are, on one line.
 func reword(e *cel.Error, parsed *ast.AST) string {
-	if name, ok := quoted(e.Message, "undeclared reference to '"); ok {
-		if field := selected(e.ExprID, parsed); field != "" && len(fields(name)) > 0 {
-			return fmt.Sprintf("%s has no field %s: it has %s", name, plain(field), strings.Join(fields(name), ", "))
+	if name, ok := quotedAfter(e.Message, "undeclared reference to '"); ok {
+		if field := selectedField(e.ExprID, parsed); field != "" && len(fields(name)) > 0 {
+			return fmt.Sprintf("%s has no field %s: it has %s", name, sanitize(field), strings.Join(fields(name), ", "))
 		}
 		if all := fields(name); len(all) > 0 {
 			return fmt.Sprintf("%s is not a value: name one of its fields %s", name, strings.Join(all, ", "))
 		}
-		return fmt.Sprintf("rules have no variable, function or macro %s", plain(name))
+		return fmt.Sprintf("rules have no variable, function or macro %s", sanitize(name))
 	}
-	if name, ok := quoted(e.Message, "found no matching overload for '"); ok {
+	if name, ok := quotedAfter(e.Message, "found no matching overload for '"); ok {
 		if name == operators.Conditional {
 			name = "?:" // which has no reverse
 		} else if symbol, ok := operators.FindReverse(name); ok {
 			name = symbol
 		}
 		_, operands, _ := strings.Cut(e.Message, "' applied to '")
-		return fmt.Sprintf("%s does not take %s", plain(name), plain(strings.TrimSuffix(operands, "'")))
+		return fmt.Sprintf("%s does not take %s", sanitize(name), sanitize(strings.TrimSuffix(operands, "'")))
 	}
-	return plain(e.Message)
+	return sanitize(e.Message)
 }
 
-// quoted returns what stands between a message's beginning and the next quote.
-func quoted(message, beginning string) (string, bool) {
+// quotedAfter returns what stands between a message's beginning and the next quote.
+func quotedAfter(message, beginning string) (string, bool) {
 	rest, ok := strings.CutPrefix(message, beginning)
 	if !ok {
 		return "", false
@@ -79,8 +81,8 @@ func quoted(message, beginning string) (string, bool) {
 	return before, found
 }
 
-// selected returns the field that is read from a node; empty if none is.
-func selected(id int64, parsed *ast.AST) string {
+// selectedField returns the field that is read from a node; empty if none is.
+func selectedField(id int64, parsed *ast.AST) string {
 	field := ""
 	if parsed != nil {
 		ast.PreOrderVisit(parsed.Expr(), ast.NewExprVisitor(func(e ast.Expr) {
@@ -92,8 +94,8 @@ func selected(id int64, parsed *ast.AST) string {
 	return field
 }
 
-// plain returns a message without what is not printable, and not too much of it.
-func plain(message string) string {
+// sanitize returns a message without what is not printable, and not too much of it.
+func sanitize(message string) string {
 	message = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
@@ -130,7 +132,7 @@ func checkShape(parsed *ast.AST) error {
 		default:
 		}
 		if detail != "" && err == nil {
-			err = refusedAt(parsed.SourceInfo().GetStartLocation(e.ID()), detail)
+			err = compileErrorAt(parsed.SourceInfo().GetStartLocation(e.ID()), detail)
 		}
 	}))
 	return err
@@ -166,7 +168,7 @@ func checkPattern(call ast.CallExpr) string {
 	}
 	n, err := instructions(string(text))
 	if err != nil {
-		return "the pattern is not a regular expression: " + plain(err.Error())
+		return "the pattern is not a regular expression: " + sanitize(err.Error())
 	}
 	if n > maxPattern {
 		return fmt.Sprintf("the pattern has %d instructions, %d at most: each repetition counts", n, maxPattern)
@@ -193,30 +195,30 @@ func instructions(pattern string) (int, error) {
 func checkTypes(checked *ast.AST) error {
 	var err error
 	ast.PreOrderVisit(checked.Expr(), ast.NewExprVisitor(func(e ast.Expr) {
-		if err == nil && !allowed(checked.GetType(e.ID())) {
-			name := plain(cel.FormatCELType(checked.GetType(e.ID())))
-			err = refusedAt(checked.SourceInfo().GetStartLocation(e.ID()),
+		if err == nil && !isAllowedType(checked.GetType(e.ID())) {
+			name := sanitize(cel.FormatCELType(checked.GetType(e.ID())))
+			err = compileErrorAt(checked.SourceInfo().GetStartLocation(e.ID()),
 				"the type "+name+" is not one of rules: plain values, and lists and maps of them")
 		}
 	}))
 	return err
 }
 
-func allowed(t *types.Type) bool {
+func isAllowedType(t *types.Type) bool {
 	switch t.Kind() {
 	case types.ListKind, types.MapKind:
 		for _, of := range t.Parameters() {
-			if !isPlain(of) {
+			if !isScalar(of) {
 				return false
 			}
 		}
 		return true
 	default:
-		return isPlain(t)
+		return isScalar(t)
 	}
 }
 
-func isPlain(t *types.Type) bool {
+func isScalar(t *types.Type) bool {
 	switch t.Kind() {
 	case types.BoolKind, types.IntKind, types.DoubleKind, types.StringKind, types.TimestampKind, types.DurationKind:
 		return true
@@ -225,8 +227,8 @@ func isPlain(t *types.Type) bool {
 	}
 }
 
-// readsMoment reports whether a checked rule reads what differs from one call to the next.
-func readsMoment(checked *ast.AST) bool {
+// isDynamic reports whether a checked rule reads what differs from one call to the next.
+func isDynamic(checked *ast.AST) bool {
 	for _, r := range checked.ReferenceMap() {
 		if r.Name == SizeName || r.Name == nowName {
 			return true

@@ -109,39 +109,39 @@ type variable struct {
 
 // variables is the table of all of them.
 var variables = []variable{
-	text("algorithm.name", func(in *Input) string { return in.Algorithm.Name }),
-	number("algorithm.key_bits", func(in *Input) int64 { return int64(in.Algorithm.KeyBits) }),
-	number("algorithm.security_bits", func(in *Input) int64 { return int64(in.Algorithm.SecurityBits) }),
-	flag("algorithm.quantum_resistant", func(in *Input) bool { return in.Algorithm.QuantumResistant }),
-	flag("algorithm.hardware_acceleration", func(in *Input) bool { return in.Algorithm.HardwareAcceleration }),
-	flag("algorithm.approved", func(in *Input) bool { return in.Algorithm.Approved }),
-	text("algorithm.mode", func(in *Input) string { return in.Algorithm.Mode }),
-	text("algorithm.cipher", func(in *Input) string { return in.Algorithm.Cipher }),
+	stringVariable("algorithm.name", func(in *Input) string { return in.Algorithm.Name }),
+	intVariable("algorithm.key_bits", func(in *Input) int64 { return int64(in.Algorithm.KeyBits) }),
+	intVariable("algorithm.security_bits", func(in *Input) int64 { return int64(in.Algorithm.SecurityBits) }),
+	boolVariable("algorithm.quantum_resistant", func(in *Input) bool { return in.Algorithm.QuantumResistant }),
+	boolVariable("algorithm.hardware_acceleration", func(in *Input) bool { return in.Algorithm.HardwareAcceleration }),
+	boolVariable("algorithm.approved", func(in *Input) bool { return in.Algorithm.Approved }),
+	stringVariable("algorithm.mode", func(in *Input) string { return in.Algorithm.Mode }),
+	stringVariable("algorithm.cipher", func(in *Input) string { return in.Algorithm.Cipher }),
 
-	text("context.name", func(in *Input) string { return in.Context.Name }),
-	text("context.sensitivity", func(in *Input) string { return in.Context.Sensitivity }),
-	flag("context.pii", func(in *Input) bool { return in.Context.PII }),
-	flag("context.phi", func(in *Input) bool { return in.Context.PHI }),
-	flag("context.pci", func(in *Input) bool { return in.Context.PCI }),
-	flag("context.notification_required", func(in *Input) bool { return in.Context.NotificationRequired }),
+	stringVariable("context.name", func(in *Input) string { return in.Context.Name }),
+	stringVariable("context.sensitivity", func(in *Input) string { return in.Context.Sensitivity }),
+	boolVariable("context.pii", func(in *Input) bool { return in.Context.PII }),
+	boolVariable("context.phi", func(in *Input) bool { return in.Context.PHI }),
+	boolVariable("context.pci", func(in *Input) bool { return in.Context.PCI }),
+	boolVariable("context.notification_required", func(in *Input) bool { return in.Context.NotificationRequired }),
 	{frameworksName, cel.ListType(cel.StringType), func(in *Input) ref.Val {
 		return types.NewStringList(types.DefaultTypeAdapter, in.Context.Frameworks)
 	}},
 	{"context.protection_lifetime_years", cel.DoubleType, func(in *Input) ref.Val {
 		return types.Double(in.Context.ProtectionLifetimeYears)
 	}},
-	text("context.frequency", func(in *Input) string { return in.Context.Frequency }),
-	text("context.audit_level", func(in *Input) string { return in.Context.AuditLevel }),
+	stringVariable("context.frequency", func(in *Input) string { return in.Context.Frequency }),
+	stringVariable("context.audit_level", func(in *Input) string { return in.Context.AuditLevel }),
 
-	text("identity.id", func(in *Input) string { return in.Identity.ID }),
-	text("identity.name", func(in *Input) string { return in.Identity.Name }),
-	text("identity.team", func(in *Input) string { return in.Identity.Team }),
-	text("identity.type", func(in *Input) string { return in.Identity.Type }),
-	text("identity.environment", func(in *Input) string { return in.Identity.Environment }),
+	stringVariable("identity.id", func(in *Input) string { return in.Identity.ID }),
+	stringVariable("identity.name", func(in *Input) string { return in.Identity.Name }),
+	stringVariable("identity.team", func(in *Input) string { return in.Identity.Team }),
+	stringVariable("identity.type", func(in *Input) string { return in.Identity.Type }),
+	stringVariable("identity.environment", func(in *Input) string { return in.Identity.Environment }),
 
-	text("operation", func(in *Input) string { return in.Operation }),
-	text("operation_class", func(in *Input) string { return in.Class }),
-	number(SizeName, func(in *Input) int64 { return in.Bytes }),
+	stringVariable("operation", func(in *Input) string { return in.Operation }),
+	stringVariable("operation_class", func(in *Input) string { return in.Class }),
+	intVariable(SizeName, func(in *Input) int64 { return in.Bytes }),
 	{nowName, cel.TimestampType, func(in *Input) ref.Val { return types.Timestamp{Time: in.Time.UTC()} }},
 }
 
@@ -161,15 +161,15 @@ var variableByName = func() map[string]*variable {
 	return m
 }()
 
-func text(name string, get func(*Input) string) variable {
+func stringVariable(name string, get func(*Input) string) variable {
 	return variable{name, cel.StringType, func(in *Input) ref.Val { return types.String(get(in)) }}
 }
 
-func number(name string, get func(*Input) int64) variable {
+func intVariable(name string, get func(*Input) int64) variable {
 	return variable{name, cel.IntType, func(in *Input) ref.Val { return types.Int(get(in)) }}
 }
 
-func flag(name string, get func(*Input) bool) variable {
+func boolVariable(name string, get func(*Input) bool) variable {
 	return variable{name, cel.BoolType, func(in *Input) ref.Val { return types.Bool(get(in)) }}
 }
 

@@ -55,8 +55,8 @@ var functions = map[string][]string{
 
 var macros = []string{operators.All, operators.Exists, operators.ExistsOne, operators.Map, operators.Filter}
 
-// language is the environment of all rules. It is immutable once made, and goroutines share it.
-var language = sync.OnceValues(func() (*cel.Env, error) {
+// celEnv is the environment of all rules. It is immutable once made, and goroutines share it.
+var celEnv = sync.OnceValues(func() (*cel.Env, error) {
 	subset := env.NewLibrarySubset().AddIncludedMacros(macros...)
 	for name, ids := range functions {
 		f := env.NewFunction(name)
@@ -81,8 +81,8 @@ var language = sync.OnceValues(func() (*cel.Env, error) {
 	return cel.NewCustomEnv(options...)
 })
 
-// program plans a checked rule: constants are computed once and patterns compiled once, and each evaluation counts its cost.
-func program(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Program, error) {
+// newProgram plans a checked rule: constants are computed once and patterns compiled once, and each evaluation counts its cost.
+func newProgram(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Program, error) {
 	return e.Program(checked,
 		cel.EvalOptions(append(further, cel.OptOptimize, cel.OptTrackCost)...),
 		cel.CostLimit(CostLimit),

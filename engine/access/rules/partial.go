@@ -18,16 +18,16 @@ type Partial struct {
 
 // CompilePartial is Compile for a Partial, whose evaluation takes longer.
 func CompilePartial(text string) (*Partial, error) {
-	return contained(func() (*Partial, error) {
+	return recoverCompile(func() (*Partial, error) {
 		e, checked, err := check(text)
 		if err != nil {
 			return nil, err
 		}
-		r, err := plan(e, checked)
+		r, err := newRule(e, checked)
 		if err != nil {
 			return nil, err
 		}
-		p, err := program(e, checked, cel.OptPartialEval)
+		p, err := newProgram(e, checked, cel.OptPartialEval)
 		if err != nil {
 			return nil, fault.Wrap(fault.Internal, "rules.compile", "", err)
 		}
@@ -36,7 +36,7 @@ func CompilePartial(text string) (*Partial, error) {
 }
 
 // EvalWithout is Eval without the variables of these names. When the answer depends on some of them it returns those, and no answer.
-func (r *Partial) EvalWithout(in *Input, unknown []string) (pass bool, lacks []string, err error) {
+func (r *Partial) EvalWithout(in *Input, unknown []string) (pass bool, missingInputs []string, err error) {
 	if len(unknown) == 0 {
 		pass, err = r.Eval(in)
 		return pass, nil, err
@@ -52,19 +52,19 @@ func (r *Partial) EvalWithout(in *Input, unknown []string) (pass bool, lacks []s
 	out, _, err := r.partial.Eval(vars)
 	missing, open := out.(*types.Unknown)
 	if !open {
-		pass, err = answer(out, err)
+		pass, err = evalResult(out, err)
 		return pass, nil, err
 	}
 	for _, id := range missing.IDs() {
 		trails, _ := missing.GetAttributeTrails(id)
 		for _, t := range trails {
-			if !slices.Contains(lacks, t.Variable()) {
-				lacks = append(lacks, t.Variable())
+			if !slices.Contains(missingInputs, t.Variable()) {
+				missingInputs = append(missingInputs, t.Variable())
 			}
 		}
 	}
-	slices.Sort(lacks)
-	return false, lacks, nil
+	slices.Sort(missingInputs)
+	return false, missingInputs, nil
 }
 
 // Fields returns the names of the variables that begin with a word and a dot.

@@ -14,10 +14,10 @@ func TestEvalWithout(t *testing.T) {
 		Time: time.Date(2026, 12, 24, 18, 0, 0, 0, time.UTC),
 	}
 	for _, c := range []struct {
-		rule    string
-		unknown []string
-		pass    bool
-		lacks   []string
+		rule          string
+		unknown       []string
+		pass          bool
+		missingInputs []string
 	}{
 		{"data.size < 10", nil, true, nil},
 		{"data.size < 10", []string{"algorithm.name"}, true, nil},
@@ -34,9 +34,9 @@ func TestEvalWithout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pass, lacks, err := r.EvalWithout(in, c.unknown)
-		if pass != c.pass || !slices.Equal(lacks, c.lacks) || err != nil {
-			t.Errorf("%s without %v: %v, lacks %v, %v", c.rule, c.unknown, pass, lacks, err)
+		pass, missingInputs, err := r.EvalWithout(in, c.unknown)
+		if pass != c.pass || !slices.Equal(missingInputs, c.missingInputs) || err != nil {
+			t.Errorf("%s without %v: %v, lacks %v, %v", c.rule, c.unknown, pass, missingInputs, err)
 		}
 	}
 	r, err := CompilePartial("1 / data.size > 0")
@@ -44,8 +44,8 @@ func TestEvalWithout(t *testing.T) {
 		t.Fatal(err)
 	}
 	in.Bytes = 0
-	if _, lacks, err := r.EvalWithout(in, []string{"now"}); err == nil || lacks != nil {
-		t.Errorf("a rule without an answer: lacks %v, %v", lacks, err)
+	if _, missingInputs, err := r.EvalWithout(in, []string{"now"}); err == nil || missingInputs != nil {
+		t.Errorf("a rule without an answer: lacks %v, %v", missingInputs, err)
 	}
 	if _, err := CompilePartial("data.size"); err == nil {
 		t.Error("a number is no rule")
@@ -56,7 +56,7 @@ func TestEvalWithout(t *testing.T) {
 // evaluation whatever the rest is.
 func TestAnswersWithoutAnInputHoldForEachValue(t *testing.T) {
 	seed := rand.Uint64()
-	g := ruleMaker{rand.New(rand.NewPCG(seed, 0))}
+	g := ruleGenerator{rand.New(rand.NewPCG(seed, 0))}
 	names := []string{"context.pii", "algorithm.approved", "data.size", "algorithm.key_bits", "identity.team", "context.frameworks", "now"}
 	answers, open := 0, 0
 	for range 800 {
@@ -67,11 +67,11 @@ func TestAnswersWithoutAnInputHoldForEachValue(t *testing.T) {
 		}
 		in := g.input()
 		unknown := slices.DeleteFunc(slices.Clone(names), func(string) bool { return g.IntN(2) == 0 })
-		pass, lacks, err := r.EvalWithout(in, unknown)
-		if len(lacks) > 0 {
+		pass, missingInputs, err := r.EvalWithout(in, unknown)
+		if len(missingInputs) > 0 {
 			open++
-			if slices.ContainsFunc(lacks, func(name string) bool { return !slices.Contains(unknown, name) }) {
-				t.Fatalf("%s lacks %v of %v (seed %d)", text, lacks, unknown, seed)
+			if slices.ContainsFunc(missingInputs, func(name string) bool { return !slices.Contains(unknown, name) }) {
+				t.Fatalf("%s lacks %v of %v (seed %d)", text, missingInputs, unknown, seed)
 			}
 			continue
 		}
@@ -113,12 +113,12 @@ func keep(name string, from, to *Input) {
 	}
 }
 
-// ruleMaker makes random rules, and inputs that they tell apart.
-type ruleMaker struct{ *rand.Rand }
+// ruleGenerator makes random rules, and inputs that they tell apart.
+type ruleGenerator struct{ *rand.Rand }
 
-func (g ruleMaker) one(of ...string) string { return of[g.IntN(len(of))] }
+func (g ruleGenerator) one(of ...string) string { return of[g.IntN(len(of))] }
 
-func (g ruleMaker) input() *Input {
+func (g ruleGenerator) input() *Input {
 	return &Input{
 		Algorithm: Algorithm{KeyBits: g.IntN(3), Approved: g.IntN(2) == 0},
 		Context:   Context{PII: g.IntN(2) == 0, Frameworks: [][]string{nil, {"red"}, {"HIPAA", "red"}, {"GDPR", "HIPAA"}}[g.IntN(4)]},
@@ -127,7 +127,7 @@ func (g ruleMaker) input() *Input {
 }
 
 // flag returns a rule, or a part of one that is true or false. Some have no answer for some inputs.
-func (g ruleMaker) flag(depth int) string {
+func (g ruleGenerator) flag(depth int) string {
 	if depth == 0 {
 		return g.one("true", "false", "context.pii", "algorithm.approved", "identity.team == 'red'", "identity.team in ['red', 'blue']",
 			"'HIPAA' in context.frameworks", "identity.team in context.frameworks", "context.frameworks[1] == 'HIPAA'", "identity.team.matches('^r.d$')",
@@ -152,7 +152,7 @@ func (g ruleMaker) flag(depth int) string {
 	}
 }
 
-func (g ruleMaker) number(depth int) string {
+func (g ruleGenerator) number(depth int) string {
 	if depth == 0 {
 		return g.one("0", "1", "2", "data.size", "algorithm.key_bits", "size(context.frameworks)", "size(identity.team)")
 	}

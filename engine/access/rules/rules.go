@@ -24,12 +24,12 @@ type Rule struct {
 // than MaxBytes, does not parse, names what rules do not have, has operands of wrong types, is not a bool as a whole, or passes
 // one of the bounds of the package comment. The detail repeats names of the text, and no value of any input.
 func Compile(text string) (*Rule, error) {
-	return contained(func() (*Rule, error) { return compile(text) })
+	return recoverCompile(func() (*Rule, error) { return compile(text) })
 }
 
-// contained refuses a rule on which the library panics. Every node of a cluster compiles the rules that it is given, so that a
+// recoverCompile refuses a rule on which the library panics. Every node of a cluster compiles the rules that it is given, so that a
 // panic would stop them all, again at each start.
-func contained[R any](compile func() (*R, error)) (r *R, err error) {
+func recoverCompile[R any](compile func() (*R, error)) (r *R, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			r, err = nil, fault.Wrap(fault.Malformed, "rules.compile", "the rule cannot be compiled", fmt.Errorf("panic: %v", v))
@@ -43,55 +43,55 @@ func compile(text string) (*Rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan(e, checked)
+	return newRule(e, checked)
 }
 
-func plan(e *cel.Env, checked *cel.Ast) (*Rule, error) {
-	p, err := program(e, checked)
+func newRule(e *cel.Env, checked *cel.Ast) (*Rule, error) {
+	p, err := newProgram(e, checked)
 	if err != nil {
 		// Planning computes constants: what fails here would fail each time.
 		return nil, fault.Wrap(fault.Malformed, "rules.compile", "a constant of the rule cannot be computed", err)
 	}
-	return &Rule{program: p, dynamic: readsMoment(checked.NativeRep())}, nil
+	return &Rule{program: p, dynamic: isDynamic(checked.NativeRep())}, nil
 }
 
 // check reads a rule and refuses one that passes a bound.
 func check(text string) (*cel.Env, *cel.Ast, error) {
 	switch {
 	case strings.TrimSpace(text) == "":
-		return nil, nil, refused("the rule is empty")
+		return nil, nil, compileError("the rule is empty")
 	case len(text) > MaxBytes:
-		return nil, nil, refused(fmt.Sprintf("a rule has at most %d bytes", MaxBytes))
+		return nil, nil, compileError(fmt.Sprintf("a rule has at most %d bytes", MaxBytes))
 	case !utf8.ValidString(text):
-		return nil, nil, refused("a rule is text in UTF-8")
+		return nil, nil, compileError("a rule is text in UTF-8")
 	}
-	e, err := language()
+	e, err := celEnv()
 	if err != nil {
 		return nil, nil, fault.Wrap(fault.Internal, "rules.compile", "", err)
 	}
 	parsed, issues := e.Parse(text)
 	if issues.Err() != nil {
-		return nil, nil, refusedBy(issues, nil)
+		return nil, nil, compileErrorFrom(issues, nil)
 	}
 	if err := checkShape(parsed.NativeRep()); err != nil {
 		return nil, nil, err
 	}
 	checked, issues := e.Check(parsed)
 	if issues.Err() != nil {
-		return nil, nil, refusedBy(issues, parsed.NativeRep())
+		return nil, nil, compileErrorFrom(issues, parsed.NativeRep())
 	}
 	if err := checkTypes(checked.NativeRep()); err != nil {
 		return nil, nil, err
 	}
 	if t := checked.OutputType(); t.Kind() != types.BoolKind {
-		return nil, nil, refused("a rule must be true or false, and this one is of type " + plain(cel.FormatCELType(t)))
+		return nil, nil, compileError("a rule must be true or false, and this one is of type " + sanitize(cel.FormatCELType(t)))
 	}
 	cost, err := e.EstimateCost(checked, estimator{})
 	if err != nil {
 		return nil, nil, fault.Wrap(fault.Internal, "rules.compile", "", err)
 	}
 	if cost.Max > CostLimit {
-		return nil, nil, refused(fmt.Sprintf(
+		return nil, nil, compileError(fmt.Sprintf(
 			"the rule may cost more than %d units: shorten its loops and the texts it puts together", CostLimit))
 	}
 	return e, checked, nil
@@ -106,12 +106,12 @@ func (r *Rule) Dynamic() bool { return r.dynamic }
 // which of them, and no value. The caller takes an error as a violation.
 func (r *Rule) Eval(in *Input) (bool, error) {
 	out, _, err := r.program.Eval((*activation)(in))
-	return answer(out, err)
+	return evalResult(out, err)
 }
 
-func answer(out ref.Val, err error) (bool, error) {
+func evalResult(out ref.Val, err error) (bool, error) {
 	if err != nil {
-		return false, fault.Wrap(fault.Forbidden, "rules.eval", "the rule has no answer: "+failure(err), err)
+		return false, fault.Wrap(fault.Forbidden, "rules.eval", "the rule has no answer: "+failureDetail(err), err)
 	}
 	pass, ok := out.(types.Bool)
 	if !ok {
@@ -120,8 +120,8 @@ func answer(out ref.Val, err error) (bool, error) {
 	return bool(pass), nil
 }
 
-// failures are parts of CEL's messages, which quote values, and what is reported instead.
-var failures = []struct{ part, detail string }{
+// evalFailures are parts of CEL's messages, which quote values, and what is reported instead.
+var evalFailures = []struct{ part, detail string }{
 	{"division by zero", "division by zero"},
 	{"modulus by zero", "division by zero"},
 	{"overflow", "a number out of range"},
@@ -133,12 +133,12 @@ var failures = []struct{ part, detail string }{
 	{"invalid", "a text cannot be converted"},
 }
 
-func failure(err error) string {
+func failureDetail(err error) string {
 	var cancelled interpreter.EvalCancelledError
 	if errors.As(err, &cancelled) && cancelled.Cause == interpreter.CostLimitExceeded {
 		return "it costs too much"
 	}
-	for _, f := range failures {
+	for _, f := range evalFailures {
 		if strings.Contains(err.Error(), f.part) {
 			return f.detail
 		}

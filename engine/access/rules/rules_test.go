@@ -135,7 +135,7 @@ func TestDynamic(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestCompileErrors(t *testing.T) {
 	tests := []struct{ text, detail string }{
 		{"", "the rule is empty"},
 		{" \n\t", "the rule is empty"},
@@ -193,7 +193,7 @@ func TestDetailIsPlain(t *testing.T) {
 	}
 }
 
-func TestNoAnswer(t *testing.T) {
+func TestEvalErrors(t *testing.T) {
 	in := sample()
 	in.Context.Sensitivity = "secret-value"
 	tests := []struct{ text, detail string }{
@@ -217,16 +217,16 @@ func TestNoAnswer(t *testing.T) {
 	}
 }
 
-// TestContained: a panic of the library refuses the rule and passes on nothing that was made.
-func TestContained(t *testing.T) {
-	r, err := contained(func() (*Rule, error) { panic("unhandled") })
+// TestCompilePanicIsRecovered: a panic of the library refuses the rule and passes on nothing that was made.
+func TestCompilePanicIsRecovered(t *testing.T) {
+	r, err := recoverCompile(func() (*Rule, error) { panic("unhandled") })
 	if r != nil || !errors.Is(err, fault.Malformed) {
 		t.Errorf("%v, %v", r, err)
 	}
 }
 
-// TestShared has goroutines compile and evaluate at once, each with an input of its own; -race watches.
-func TestShared(t *testing.T) {
+// TestConcurrentUse has goroutines compile and evaluate at once, each with an input of its own; -race watches.
+func TestConcurrentUse(t *testing.T) {
 	shared := compiled(t, "context.frameworks.exists(f, f == identity.name) && {1: 4, 2: 5}[algorithm.key_bits % 2 + 1] > 3 && "+
 		"identity.name.matches('^F[0-9]$')")
 	var wg sync.WaitGroup
