@@ -389,14 +389,3 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 	}
 	return out, nil
 }
-
-// growZeroizing returns b with capacity for n more bytes, and overwrites the old array if it moves.
-func growZeroizing(b []byte, n int) []byte {
-	if cap(b)-len(b) >= n {
-		return b
-	}
-	more := make([]byte, len(b), max(2*cap(b), len(b)+n))
-	copy(more, b)
-	clear(b)
-	return more
-}

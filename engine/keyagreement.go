@@ -4,10 +4,8 @@ import (
 	"context"
 	"crypto/hkdf"
 	"crypto/sha256"
-	"errors"
 
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/keyenc"
@@ -45,55 +43,6 @@ func (e *Engine) Encapsulate(ctx context.Context, c *usecase.Call, key string) (
 	if err != nil {
 		clear(out.SharedSecret)
 		return EncapsulateResult{}, err
-	}
-	return out, nil
-}
-
-// KeyUse names the key object of a request, and its version; empty means the active one.
-type KeyUse struct {
-	Key   string
-	KeyID string
-}
-
-// SecretResult is a secret recovered with a private key.
-type SecretResult struct {
-	Secret    []byte
-	KeyID     string
-	Algorithm string
-	Warnings  []string
-}
-
-// processWithVersion is processWithKey with exactly one version, the named or the active one, because the result does not show
-// whether the version was wrong.
-func (e *Engine) processWithVersion(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, use KeyUse, purpose keys.Purpose,
-	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
-) (SecretResult, error) {
-	var out SecretResult
-	r.Resource = use.Key
-	keyID := use.KeyID
-	if keyID == "" {
-		// Using another version than the peer gives a different secret and no error.
-		if err := e.base.BarrierOnce(ctx, c); err != nil {
-			return SecretResult{}, e.base.Finish(c, r, err)
-		}
-		// processWithKey authorizes again; after a rotation in between it still uses this version.
-		if p, err := e.authorizeKey(c, action, use.Key); err == nil {
-			keyID = p.active.ID
-		}
-	}
-	err := e.processWithKey(ctx, c, r, action, use.Key, keyID, purpose, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
-		got, err := work(ctx, v, row)
-		if err != nil {
-			return false, err
-		}
-		out = SecretResult{Secret: got, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
-		r.Out = len(got)
-		return true, nil
-	}, nil)
-	if err != nil {
-		clear(out.Secret)
-		return SecretResult{}, err
 	}
 	return out, nil
 }
@@ -193,123 +142,4 @@ func (e *Engine) agree(ctx context.Context, v *keys.Version, peer []byte) ([]byt
 	}
 	defer private.release()
 	return private.key.Agree(peer)
-}
-
-// KeyEncryptRequest asks to encrypt to a key object.
-type KeyEncryptRequest struct {
-	Key            string
-	Plaintext      []byte
-	Info           []byte // HPKE and ECIES
-	AssociatedData []byte // not for RSA-OAEP with a key in the token
-}
-
-// KeyEncryptResult holds the ciphertext, in the form that the algorithm's standard gives it.
-type KeyEncryptResult struct {
-	Ciphertext []byte
-	KeyID      string
-	Algorithm  string
-	Warnings   []string
-}
-
-// KeyEncrypt encrypts to the public half of a key object's active version, or with a symmetric key in the token.
-func (e *Engine) KeyEncrypt(ctx context.Context, c *usecase.Call, in *KeyEncryptRequest) (KeyEncryptResult, error) {
-	r := c.Begin(rights.KeyEncrypt)
-	r.Resource, r.In = in.Key, len(in.Plaintext)
-	var out KeyEncryptResult
-	err := e.protectWithKey(ctx, c, &r, rights.KeyEncrypt, in.Key, keys.PurposeEncrypt, func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
-		ciphertext, err := e.keyEncrypt(ctx, p.active, row, in)
-		if err != nil {
-			return err
-		}
-		out = KeyEncryptResult{Ciphertext: ciphertext, KeyID: p.active.ID, Algorithm: string(row.Name), Warnings: warnings}
-		r.Out = len(ciphertext)
-		return nil
-	})
-	if err != nil {
-		return KeyEncryptResult{}, err
-	}
-	return out, nil
-}
-
-func (e *Engine) keyEncrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyEncryptRequest) ([]byte, error) {
-	if row.Class != algs.ClassAEAD {
-		return kem.Encrypt(row.Name, v.Public, in.Plaintext, in.Info, in.AssociatedData)
-	}
-	if len(in.Info) != 0 {
-		return nil, fault.BadField("info", "is only for HPKE and ECIES")
-	}
-	// The token encrypts with the key itself under random nonces, so its messages are counted.
-	if err := e.spendMessage(ctx, v); err != nil {
-		if errors.Is(err, errSuperseded) {
-			return nil, errKeyChanging
-		}
-		return nil, err
-	}
-	return e.hsm.EncryptGCM(ctx, v.Wrapped, in.Plaintext, in.AssociatedData)
-}
-
-// KeyDecryptRequest asks to decrypt what was encrypted to a key object.
-type KeyDecryptRequest struct {
-	Key            string
-	KeyID          string // the version it was encrypted to; empty tries them, newest first
-	Ciphertext     []byte
-	Info           []byte
-	AssociatedData []byte
-}
-
-// KeyDecrypt decrypts. Every failure that depends on the ciphertext or the key is fault.DecryptFailed.
-func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryptRequest) (SecretResult, error) {
-	r := c.Begin(rights.KeyDecrypt)
-	r.Resource, r.In = in.Key, len(in.Ciphertext)
-	var out SecretResult
-	err := e.processWithKey(ctx, c, &r, rights.KeyDecrypt, in.Key, in.KeyID, keys.PurposeEncrypt, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
-		plaintext, err := e.keyDecrypt(ctx, v, row, in)
-		switch {
-		case fault.Of(err) == fault.DecryptFailed:
-			return false, nil
-		case err != nil:
-			return false, err
-		}
-		out = SecretResult{Secret: plaintext, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
-		r.Out = len(plaintext)
-		return true, nil
-	}, decryptFailed(causeTag))
-	if err != nil {
-		clear(out.Secret)
-		return SecretResult{}, err
-	}
-	return out, nil
-}
-
-// keyDecrypt decrypts where the version's key is: in the token, or on this node.
-func (e *Engine) keyDecrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
-	if len(v.Wrapped) != 0 {
-		return e.hsmDecrypt(ctx, v, row, in)
-	}
-	private, err := e.decryptionKey(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	defer private.release()
-	return private.key.Decrypt(in.Ciphertext, in.Info, in.AssociatedData)
-}
-
-func (e *Engine) hsmDecrypt(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
-	switch row.Name {
-	case algs.ECIESP256, algs.ECIESP384:
-		ephemeral, err := kem.ECIESEphemeral(row.Name, in.Ciphertext)
-		if err != nil {
-			return nil, err
-		}
-		shared, err := e.hsm.Agree(ctx, row.Name, v.Wrapped, ephemeral)
-		if err != nil {
-			return nil, err
-		}
-		defer shared.Destroy()
-		return kem.ECIESOpen(row.Name, shared.Reveal(), v.Public, in.Ciphertext, in.Info, in.AssociatedData)
-	case algs.RSAOAEP2048, algs.RSAOAEP3072, algs.RSAOAEP4096:
-		return e.hsm.DecryptOAEP(ctx, row.Name, v.Wrapped, in.Ciphertext, in.AssociatedData)
-	default:
-		return e.hsm.DecryptGCM(ctx, v.Wrapped, in.Ciphertext, in.AssociatedData)
-	}
 }

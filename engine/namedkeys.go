@@ -2,19 +2,17 @@ package engine
 
 import (
 	"context"
-	"fmt"
-	"time"
+
+	"cryptoserve/engine/crypto/keyenc"
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
-	"cryptoserve/engine/crypto/mac"
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
 )
 
@@ -301,159 +299,15 @@ func (e *Engine) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo, 
 	return info, nil
 }
 
-// importLifetime is the lifetime of an import's key pair.
-const importLifetime = time.Hour
-
-// CreateImport creates a key pair for importing one key, which must be wrapped for the public half as in PKCS#11 v3.0
-// CKM_RSA_AES_KEY_WRAP. For a key of protection hsm the private half stays in the token.
-func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection keys.Protection) (*keys.Import, error) {
-	now := e.now()
-	i := &keys.Import{
-		ID: "import_" + usecase.RandomID(), Tenant: c.Tenant(), Protection: protection, CreatedAt: now.UnixMilli(),
-		ExpiresAt: now.Add(importLifetime).UnixMilli(),
-	}
-	return i, e.base.ChangeResource(ctx, c, rights.CreateImport, i.ID, func() (command.Command, error) {
-		var err error
-		switch protection {
-		case keys.Token:
-			i.Public, i.Wrapped, i.Hash, err = e.hsm.ImportPair(ctx, i.Tenant)
-		case keys.Host:
-			err = e.generateImportPair(ctx, i)
-		default:
-			err = fault.BadField("protection", "is neither host nor hsm")
-		}
-		if err != nil {
-			return nil, err
-		}
-		if e.store.View().Cluster().Since3() {
-			i.CreatedBy = c.Subject.ID
-		}
-		return command.CreateImport{Import: *i}, nil
-	})
-}
-
-// Imports lists the open imports of the subject's tenant, in order of id.
-func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*keys.Import], error) {
-	now := e.now().UnixMilli()
-	return usecase.ListRecords(e.base, c, rights.ListImports, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*keys.Import] {
-		return usecase.ListOf(tenant.ImportsIn(part), func(i *keys.Import) string { return usecase.Unexpired(i.ID, i.ExpiresAt, now) })
-	})
-}
-
-// DropImport deletes an open import.
-func (e *Engine) DropImport(ctx context.Context, c *usecase.Call, id string) error {
-	r := c.Begin(rights.DropImport)
-	r.Resource = id
-	return e.base.Change(ctx, c, &r, rights.DropImport, func() (command.Command, error) {
-		view := e.store.View()
-		switch {
-		case view.Tenant(c.Subject.Tenant).Import(id) == nil:
-			return nil, fault.New(fault.NotFound, "engine.import", "there is no such import, or it was used")
-		case !view.Cluster().Since3():
-			return nil, fault.New(fault.Conflict, "engine.import",
-				"dropping an import needs commands of version 3: finalise version 3 first, or wait until it expires")
-		}
-		return command.DropImport{Tenant: c.Subject.Tenant, ID: id}, nil
-	})
-}
-
-// pendingImport returns an import that has not expired.
-func (e *Engine) pendingImport(tenant usecase.TenantView, id string) (*keys.Import, error) {
-	pair := tenant.Import(id)
-	if pair == nil || pair.ExpiresAt < e.now().UnixMilli() {
-		return nil, fault.New(fault.NotFound, "engine.import", "the import does not exist, was used or has expired: begin another")
-	}
-	return pair, nil
-}
-
-// ImportRequest is a key wrapped for the public half of an import's pair.
-type ImportRequest struct {
-	Import  string
-	Wrapped []byte
-	// Public is the public half of an elliptic-curve key for the token, which cannot compute it: SubjectPublicKeyInfo in PEM.
-	Public string
-}
-
-// ImportKey creates a key object from a wrapped key, or adds a version to an existing one of the same algorithm.
-func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, in ImportRequest) (KeyInfo, error) {
-	fill := func(o *keys.Object, v *keys.Version) (string, error) {
-		return in.Import, e.importMaterial(ctx, o, v, in)
-	}
-	if c.Subject != nil && keys.ValidName(spec.Name) {
-		if o := e.store.View().Tenant(c.Subject.Tenant).Object(spec.Name); o != nil && specMatchesKey(o, spec) {
-			return e.addKeyVersion(ctx, c, rights.ImportKey, spec.Name, fill)
-		}
-	}
-	return e.addKey(ctx, c, rights.ImportKey, spec, fill)
-}
-
-// specMatchesKey reports whether a spec matches an existing key object.
-func specMatchesKey(o *keys.Object, spec KeySpec) bool {
-	return o.Algorithm == algs.Canonical(spec.Algorithm) && o.Context == spec.Context &&
-		(spec.Purpose == keys.PurposeUnknown || spec.Purpose == o.Purpose) &&
-		(spec.Protection == keys.ProtectionUnknown || spec.Protection == o.Protection)
-}
-
-// importMaterial unwraps the key of a version.
-func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Version, in ImportRequest) error {
-	row, ok := algs.Lookup(o.Algorithm)
-	if !ok {
-		return fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
-	}
-	if err := e.checkFIPS(row, algs.Protect); err != nil {
-		return err
-	}
-	pair, err := e.pendingImport(e.store.View().Tenant(o.Tenant), in.Import)
-	if err != nil {
-		return err
-	}
-	if pair.Protection != o.Protection {
-		return fault.New(fault.Conflict, "engine.import", "the import was begun for protection "+pair.Protection.String())
-	}
-	v.Imported = true
-	if o.Protection == keys.Token {
-		return e.importIntoHSM(ctx, row, v, pair, in)
-	}
-	key, err := e.unwrapImported(ctx, pair, in.Wrapped)
-	if err != nil {
-		return err
-	}
-	defer key.Destroy()
-	return e.importOnHost(ctx, row, v, key)
-}
-
-// checkHashRestriction refuses a restricted hash while the cluster may have nodes that do not know the field.
-func (e *Engine) checkHashRestriction(v *keys.Version) error {
-	if v.Hash == "" || e.store.View().Cluster().Since3() {
+// setHSMPublicKey gives a version the public key of an HSM-protected key pair. A secret key has none.
+func setHSMPublicKey(v *keys.Version, row algs.Row, spki []byte) error {
+	if row.Class == algs.ClassMAC || row.Class == algs.ClassAEAD {
 		return nil
 	}
-	return fault.New(fault.Conflict, "engine.import",
-		"keys that are restricted to a hash function need commands of version 3: finalise version 3 first, or make the key without a restriction")
-}
-
-// importOnHost reads an unwrapped key: PKCS#8 for a pair, the bytes themselves for a secret key.
-func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version, key secret.Bytes) error {
-	var public, private []byte
-	var err error
-	switch row.Class {
-	case algs.ClassMAC:
-		if least, most := mac.KeyLengths(row.Name); key.Len() < least || key.Len() > most {
-			return fault.BadField("wrapped_key", fmt.Sprintf("holds a key of %d bytes; %s takes %d to %d", key.Len(), row.Name, least, most))
-		}
-		return e.sealKeyPair(ctx, v, nil, key.Reveal())
-	case algs.ClassSignature:
-		if public, private, err = signature.ImportPKCS8(row.Name, key.Reveal()); err == nil {
-			v.Hash, err = signature.OnlyHash(key.Reveal())
-		}
-	default:
-		public, private, err = kem.ImportPKCS8(row.Name, key.Reveal())
-	}
-	defer clear(private)
-	if err == nil {
-		err = e.checkHashRestriction(v)
-	}
+	public, err := keyenc.ParseSPKI(row.Name, spki)
 	if err != nil {
-		return err
+		return fault.Wrap(fault.Internal, "engine.key", "", err)
 	}
-	return e.sealKeyPair(ctx, v, public, private)
+	v.Public = public
+	return nil
 }

@@ -3,10 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/access/rules"
@@ -226,9 +223,4 @@ func compileRule(text string) error {
 		return fault.BadField("expression", f.Detail)
 	}
 	return err
-}
-
-// isPrintableLine reports whether a text is one printable line.
-func isPrintableLine(s string) bool {
-	return utf8.ValidString(s) && !slices.ContainsFunc([]rune(s), func(r rune) bool { return !unicode.IsPrint(r) })
 }

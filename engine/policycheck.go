@@ -198,19 +198,5 @@ func (e *Engine) checkPolicies(p *plan, class keys.Class, row algs.Row, size int
 	return append(slices.Clip(v.warnings), now.warnings...), now.denial
 }
 
-// mergeWarnings appends the warnings that are not in the list yet.
-func mergeWarnings(warnings, more []string) []string {
-	if len(more) == 0 {
-		return warnings
-	}
-	out := slices.Clip(warnings)
-	for _, w := range more {
-		if !slices.Contains(out, w) {
-			out = append(out, w)
-		}
-	}
-	return out
-}
-
 // isPolicyDenial reports whether an error is the refusal of a policy.
 func isPolicyDenial(err error) bool { return fault.CauseOf(err) == causePolicy }

@@ -177,10 +177,6 @@ func (p *useDecoder) input(kind loggedUseKey) *loggedInput {
 	return in
 }
 
-func removeNames(names []string, known ...string) []string {
-	return slices.DeleteFunc(names, func(n string) bool { return slices.Contains(known, n) })
-}
-
 // usesForPolicy returns the uses as a policy sees them: one for each operation name that it evaluates.
 func usesForPolicy(p *directory.Policy, uses []loggedUse) (seen []loggedUse) {
 	for _, u := range uses {

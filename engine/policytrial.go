@@ -141,14 +141,6 @@ func (e *Engine) evaluateEach(
 	out.Warnings = mergeWarnings(out.Warnings, all.warnings)
 }
 
-// publicDetail returns the public part of an error.
-func publicDetail(err error) string {
-	if f, ok := err.(*fault.Error); ok { //nolint:errorlint // it is not wrapped
-		return f.Detail
-	}
-	return "it failed"
-}
-
 // trialAlgorithm chooses the algorithm as the operation would. If it refuses the algorithm, the row is returned all the same.
 func (e *Engine) trialAlgorithm(
 	context *directory.Context, action rights.Action, name string,

@@ -114,11 +114,6 @@ func algorithmDisallowed(detail string) error {
 	return fault.New(fault.AlgorithmDisallowed, "engine.suite", detail)
 }
 
-// nonEmpty returns the texts that are not empty.
-func nonEmpty(texts ...string) []string {
-	return slices.DeleteFunc(texts, func(s string) bool { return s == "" })
-}
-
 // checkPlaintextSize refuses a message that is longer than the algorithm allows.
 func checkPlaintextSize(row algs.Row, plaintext uint64) error {
 	if row.MaxPlaintext != 0 && plaintext > row.MaxPlaintext {

@@ -2,8 +2,6 @@ package usecase
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"time"
 
 	"cryptoserve/engine/access/rights"
@@ -104,12 +102,6 @@ func (b *Base) GuardCommand(s *rights.Subject, user *directory.User, cmd command
 	}, nil
 }
 
-// InBackground runs a write whose result no caller needs.
-func (b *Base) InBackground(write func()) { b.background.Go(write) }
-
-// WaitBackground waits for the writes of InBackground.
-func (b *Base) WaitBackground() { b.background.Wait() }
-
 // CommitRecorded commits the command of a change that is authorized already. An audit record is written before it, so that no change goes unrecorded
 // even if the final record cannot be written.
 func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd command.Command) error {
@@ -126,13 +118,6 @@ func (b *Base) ChangeResource(
 	r := c.Begin(action)
 	r.Resource = resource
 	return b.Change(ctx, c, &r, action, build)
-}
-
-// RandomID returns 8 random bytes in hex.
-func RandomID() string {
-	var b [8]byte
-	rand.Read(b[:])
-	return hex.EncodeToString(b[:])
 }
 
 // ChangeAll is ChangeAs for several commands. If one fails, those before it stay applied.

@@ -74,13 +74,5 @@ func CheckRuleText(text string) error {
 	return nil
 }
 
-// Since3 reports whether rules hold that came with version 3 of the commands. No cluster goes back, so the records are read until they do.
-func (b *Base) Since3() bool {
-	if !b.since3.Load() && b.Ledger.View().Cluster().Since3() {
-		b.since3.Store(true)
-	}
-	return b.since3.Load()
-}
-
 // ErrNameIsID rejects a name for which directory.LooksLikeID is true.
 var ErrNameIsID = fault.BadField("name", "has the form of an ID: choose another name")

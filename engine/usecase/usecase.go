@@ -3,6 +3,8 @@
 package usecase
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -41,4 +43,25 @@ func (b *Base) Clock() clock.Reading {
 		return clock.Exact(b.Now())
 	}
 	return b.Guard.Read()
+}
+
+// RandomID returns 8 random bytes in hex.
+func RandomID() string {
+	var b [8]byte
+	rand.Read(b[:])
+	return hex.EncodeToString(b[:])
+}
+
+// InBackground runs a write whose result no caller needs.
+func (b *Base) InBackground(write func()) { b.background.Go(write) }
+
+// WaitBackground waits for the writes of InBackground.
+func (b *Base) WaitBackground() { b.background.Wait() }
+
+// Since3 reports whether rules hold that came with version 3 of the commands. No cluster goes back, so the records are read until they do.
+func (b *Base) Since3() bool {
+	if !b.since3.Load() && b.Ledger.View().Cluster().Since3() {
+		b.since3.Store(true)
+	}
+	return b.since3.Load()
 }

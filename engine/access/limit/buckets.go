@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-
-	"cryptoserve/engine/fault"
 )
 
 // Never is the wait of a call that will not pass however long it waits: it asks for more than the whole limit, for less than
@@ -20,15 +18,7 @@ type Rate struct {
 	Burst     int
 }
 
-// Validate returns fault.Malformed unless the rate is zero or both numbers are above zero and finite.
-func (r Rate) Validate() error {
-	if r == (Rate{}) || r.valid() {
-		return nil
-	}
-	return fault.New(fault.Malformed, "limit.rate", "a rate needs a number per second and a burst, both above zero, or neither")
-}
-
-// valid is false for NaN too.
+// valid reports whether both numbers are above zero and finite. It is false for NaN.
 func (r Rate) valid() bool {
 	return r.PerSecond > 0 && r.PerSecond <= math.MaxFloat64/2 && r.Burst > 0
 }
@@ -45,8 +35,8 @@ func NewBuckets[K comparable](maxKeys int) *Buckets[K] {
 
 // Allow takes n tokens from the bucket of a key, or none. If it returns false, retry is when there will be n. A bucket begins
 // full. When the rate changes, the bucket keeps its tokens, as far as they fit, and gains at the new rate from now on: a larger
-// burst is filled, not given. A call without a limit, or for no tokens, passes and leaves no trace. A rate that Validate
-// refuses and a negative n are refused with Never.
+// burst is filled, not given. A call without a limit, or for no tokens, passes and leaves no trace. An invalid
+// rate and a negative n are refused with Never.
 func (b *Buckets[K]) Allow(key K, r Rate, n int, now time.Time) (retry time.Duration, ok bool) {
 	if n < 0 {
 		return Never, false

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
-
-	"cryptoserve/engine/fault"
 )
 
 // TestReturn: what is put back can be taken again, and no more than the burst.
@@ -188,13 +186,13 @@ func TestBucketsConcurrently(t *testing.T) {
 
 func TestRateValidate(t *testing.T) {
 	for _, r := range []Rate{{}, {0.001, 1}, {1e6, 1e6}} {
-		if err := r.Validate(); err != nil {
-			t.Errorf("%v: %v", r, err)
+		if _, ok := NewBuckets[string](1).Allow("k", r, 1, start); !ok {
+			t.Errorf("%v is rejected", r)
 		}
 	}
 	for _, r := range []Rate{{1, 0}, {0, 1}, {-1, 1}, {1, -1}, {math.NaN(), 1}, {math.Inf(1), 1}, {math.MaxFloat64, 1}} {
-		if err := r.Validate(); fault.Of(err) != fault.Malformed {
-			t.Errorf("%v: %v", r, err)
+		if retry, ok := NewBuckets[string](1).Allow("k", r, 1, start); ok || retry != Never {
+			t.Errorf("%v: allowed %t, retry after %v", r, ok, retry)
 		}
 	}
 }

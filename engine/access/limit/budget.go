@@ -2,8 +2,6 @@ package limit
 
 import (
 	"time"
-
-	"cryptoserve/engine/fault"
 )
 
 const (
@@ -21,15 +19,7 @@ type Allowance struct {
 	Window  time.Duration
 }
 
-// Validate returns fault.Malformed for a negative number and for a bound without a window.
-func (a Allowance) Validate() error {
-	if a.valid() {
-		return nil
-	}
-	return fault.New(fault.Malformed, "limit.allowance",
-		"records and bytes must not be negative, and a bound needs a window above zero")
-}
-
+// valid is false for a negative number and for a bound without a window.
 func (a Allowance) valid() bool {
 	return a.Records >= 0 && a.Bytes >= 0 && a.Window >= 0 && (a.Window > 0 || !a.limited())
 }
@@ -54,8 +44,8 @@ func NewBudget[K comparable](maxKeys int) *Budget[K] {
 // false, retry is when both will fit: at most a window, or Never if they exceed the allowance by themselves.
 //
 // A changed allowance applies to what was spent before it, too. A longer window cannot count what a shorter one has already
-// let go, and nothing is counted while there is no limit. What is not bounded is counted along with what is. An allowance
-// that Validate refuses and negative amounts are refused with Never. Spending nothing passes and leaves no trace.
+// let go, and nothing is counted while there is no limit. What is not bounded is counted along with what is. An invalid
+// allowance and negative amounts are refused with Never. Spending nothing passes and leaves no trace.
 func (b *Budget[K]) Spend(key K, a Allowance, records, bytes int64, now time.Time) (retry time.Duration, ok bool) {
 	if !a.valid() || records < 0 || bytes < 0 {
 		return Never, false
@@ -91,24 +81,6 @@ func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, no
 	r := s.findOrInsert(key, t)
 	r.slide(window, t)
 	r.add(records, bytes, t)
-}
-
-// Used returns what counts against a key in a window that ends now, for showing it. It is zero for a key that is not known. A
-// key without a place of its own is shown what all of those have spent together, which is what it is held against.
-func (b *Budget[K]) Used(key K, window time.Duration, now time.Time) (records, bytes int64) {
-	s := b.table.lock(key)
-	defer s.mu.Unlock()
-	t, _ := s.clock.at(now)
-	r := s.find(key)
-	if r == nil {
-		return 0, 0
-	}
-	for _, p := range r.spends {
-		if t-p.last < int64(window) {
-			records, bytes = saturatingAdd(records, p.records), saturatingAdd(bytes, p.bytes)
-		}
-	}
-	return records, bytes
 }
 
 // MaxUtilization returns how much of its allowance the key has used that is nearest to it; 1 is all. Keys without a place of their own count as

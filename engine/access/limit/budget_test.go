@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
-
-	"cryptoserve/engine/fault"
 )
 
 func TestBudget(t *testing.T) {
@@ -218,13 +216,13 @@ func TestBudgetConcurrently(t *testing.T) {
 
 func TestAllowanceValidate(t *testing.T) {
 	for _, a := range []Allowance{{}, {1, 0, 1}, {0, 1, time.Hour}, {0, 0, time.Hour}} {
-		if err := a.Validate(); err != nil {
-			t.Errorf("%v: %v", a, err)
+		if _, ok := NewBudget[string](1).Spend("k", a, 1, 1, start); !ok {
+			t.Errorf("%v is rejected", a)
 		}
 	}
 	for _, a := range []Allowance{{1, 0, 0}, {0, 1, 0}, {-1, 1, 1}, {1, -1, 1}, {1, 1, -1}, {0, 0, -1}} {
-		if err := a.Validate(); fault.Of(err) != fault.Malformed {
-			t.Errorf("%v: %v", a, err)
+		if retry, ok := NewBudget[string](1).Spend("k", a, 1, 1, start); ok || retry != Never {
+			t.Errorf("%v: allowed %t, retry after %v", a, ok, retry)
 		}
 	}
 }
@@ -275,4 +273,22 @@ func TestMaxUtilization(t *testing.T) {
 			t.Errorf("step %d: %v, want %v", i, got, step.want)
 		}
 	}
+}
+
+// Used returns what counts against a key in a window that ends now, for showing it. It is zero for a key that is not known. A
+// key without a place of its own is shown what all of those have spent together, which is what it is held against.
+func (b *Budget[K]) Used(key K, window time.Duration, now time.Time) (records, bytes int64) {
+	s := b.table.lock(key)
+	defer s.mu.Unlock()
+	t, _ := s.clock.at(now)
+	r := s.find(key)
+	if r == nil {
+		return 0, 0
+	}
+	for _, p := range r.spends {
+		if t-p.last < int64(window) {
+			records, bytes = saturatingAdd(records, p.records), saturatingAdd(bytes, p.bytes)
+		}
+	}
+	return records, bytes
 }

@@ -73,29 +73,6 @@ func (t *table[K, V, P]) lock(key K) *shard[K, V, P] {
 	return s
 }
 
-// len returns how many keys have a place.
-func (t *table[K, V, P]) len() int {
-	n := 0
-	for i := range t.shards {
-		s := &t.shards[i]
-		s.mu.Lock()
-		n += len(s.entries)
-		s.mu.Unlock()
-	}
-	return n
-}
-
-// find returns the record that counts for a key without giving it a place: its own, the shared one, or nil.
-func (s *shard[K, V, P]) find(key K) *V {
-	if e, ok := s.entries[key]; ok {
-		return &e.value
-	}
-	if s.overflowing {
-		return &s.overflow
-	}
-	return nil
-}
-
 // findOrInsert returns the record of a key: its own, or the shared one when there is no place for it.
 func (s *shard[K, V, P]) findOrInsert(key K, t int64) *V {
 	if e, ok := s.entries[key]; ok {

@@ -190,3 +190,26 @@ func TestFailuresKeepEntry(t *testing.T) {
 		t.Error("there was no place after the failures were forgotten")
 	}
 }
+
+// len returns how many keys have a place.
+func (t *table[K, V, P]) len() int {
+	n := 0
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.Lock()
+		n += len(s.entries)
+		s.mu.Unlock()
+	}
+	return n
+}
+
+// find returns the record that counts for a key without giving it a place: its own, the shared one, or nil.
+func (s *shard[K, V, P]) find(key K) *V {
+	if e, ok := s.entries[key]; ok {
+		return &e.value
+	}
+	if s.overflowing {
+		return &s.overflow
+	}
+	return nil
+}

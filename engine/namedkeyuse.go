@@ -1,0 +1,248 @@
+package engine
+
+import (
+	"context"
+	"errors"
+
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// protectWithKey runs a protecting operation with a key object: authorize, work with the active version, recheck, record. work
+// runs again if another version became active meanwhile.
+func (e *Engine) protectWithKey(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name string, purpose keys.Purpose,
+	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
+) error {
+	ctx = quota.WithCaller(ctx, c.Caller())
+	err := e.base.RetryIfChanged(ctx, c, r, func() error {
+		for restart := range maxRestarts {
+			p, row, err := e.keyPlan(c, action, name, purpose, algs.Protect)
+			if err != nil {
+				return err
+			}
+			if restart == 0 {
+				if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
+					return err
+				}
+			}
+			if err := requireProtect(p.active); err != nil {
+				return err
+			}
+			r.Context, r.KeyID, r.Algorithm = p.context.Name, p.active.ID, string(p.active.Algorithm)
+			policyWarnings, err := e.checkPolicies(p, keys.Protect, row, r.In, r)
+			if err != nil {
+				return err
+			}
+			if err := work(ctx, p, row, mergeWarnings(e.fipsWarnings(row), policyWarnings)); err != nil {
+				return err
+			}
+			if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
+				return err
+			}
+			again, err := e.recheckProtect(c, action, p, row, r.In, r)
+			if err != nil {
+				return err
+			}
+			if !again {
+				e.countProtect(p, 1)
+				return nil
+			}
+		}
+		return errKeyChanging
+	})
+	return e.base.Finish(c, r, err)
+}
+
+// keyPlan authorizes an action with a key object, and checks the key's purpose and algorithm.
+func (e *Engine) keyPlan(c *usecase.Call, action rights.Action, name string, purpose keys.Purpose, use algs.Use) (*plan, algs.Row, error) {
+	p, err := e.authorizeKey(c, action, name)
+	if err != nil {
+		return nil, algs.Row{}, err
+	}
+	if p.namedKey.Purpose != purpose {
+		return nil, algs.Row{}, fault.New(fault.Conflict, "engine.key", "the key is for "+p.namedKey.Purpose.String()+", not for "+purpose.String())
+	}
+	row, ok := algs.Lookup(p.namedKey.Algorithm)
+	if !ok {
+		return nil, algs.Row{}, fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
+	}
+	return p, row, e.checkFIPS(row, use)
+}
+
+// maxCandidateVersions bounds the versions that one call tries if it names none.
+const maxCandidateVersions = 16
+
+// processWithKey runs a processing operation with a key object. It calls work with the version that keyID names, or with each
+// usable version, newest first, until work reports true. If it never does, the result is noMatchErr, which may be nil.
+func (e *Engine) processWithKey(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name, keyID string, purpose keys.Purpose,
+	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), noMatchErr error,
+) error {
+	ctx = quota.WithCaller(ctx, c.Caller())
+	err := e.base.RetryIfChanged(ctx, c, r, func() error {
+		p, row, err := e.keyPlan(c, action, name, purpose, algs.Process)
+		if err != nil {
+			return err
+		}
+		r.Context, r.Algorithm = p.context.Name, string(p.namedKey.Algorithm)
+		if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
+			return err
+		}
+		if action == rights.KeyDecrypt || action == rights.Decapsulate || action == rights.Agree { // the answer is a secret
+			if err := e.base.SpendBudget(c, p.context.Name, p.budget, 1, r.In); err != nil {
+				return err
+			}
+		}
+		// Before any version is looked up, so that a refusal reveals nothing about versions.
+		policyWarnings, err := e.checkPolicies(p, keys.Process, row, r.In, r)
+		if err != nil {
+			return err
+		}
+		warnings := mergeWarnings(e.fipsWarnings(row), policyWarnings)
+		candidates, err := p.candidates(keyID)
+		if err != nil {
+			return err
+		}
+		if keyID != "" {
+			r.KeyID = keyID
+		}
+		for _, v := range candidates {
+			done, err := work(ctx, v, row, warnings)
+			if err != nil {
+				return err
+			}
+			if !done {
+				continue
+			}
+			r.KeyID = v.ID
+			if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
+				return err
+			}
+			if err := e.recheckProcess(c, action, p, v, row, r); err != nil {
+				return err
+			}
+			e.countProcess(v)
+			return nil
+		}
+		if err := e.base.RenewLease(ctx, c, p.strict()); err != nil {
+			return err
+		}
+		if err := e.recheckProcess(c, action, p, nil, row, r); err != nil {
+			return err
+		}
+		return errNoVersionMatched
+	})
+	if errors.Is(err, errNoVersionMatched) {
+		err = noMatchErr
+	}
+	return e.base.Finish(c, r, err)
+}
+
+// errNoVersionMatched means that work succeeded with no version. It has the kind NotFound so that the operation is retried if
+// records changed.
+var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no version of the key did it")
+
+// candidates returns the versions of the plan's key object that may process, newest first, or only the one with this id.
+func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
+	if keyID == "" && p.namedKey.Versions == 1 {
+		return p.processable([]*keys.Version{p.active})
+	}
+	if keyID != "" {
+		v := p.tenant.Version(keyID)
+		if v == nil || v.Object != p.namedKey.Name {
+			return nil, fault.New(fault.NotFound, "engine.key", "the key has no such version")
+		}
+		return p.processable([]*keys.Version{v})
+	}
+	return p.processable(p.tenant.ObjectVersions(p.namedKey.Name))
+}
+
+func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
+	var may []*keys.Version
+	for _, v := range list {
+		if p.mayProcess(v) && len(may) < maxCandidateVersions {
+			may = append(may, v)
+		}
+	}
+	if len(may) == 0 {
+		return nil, fault.New(fault.KeyState, "engine.key", "no such version of the key may process")
+	}
+	return may, nil
+}
+
+// recheckProcess authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first. v is nil if no
+// version matched.
+func (e *Engine) recheckProcess(
+	c *usecase.Call, action rights.Action, p *plan, v *keys.Version, row algs.Row, r *audit.Record,
+) error {
+	if e.store.Epoch() == p.epoch {
+		return nil
+	}
+	now, err := e.authorizeKey(c, action, p.namedKey.Name)
+	if err != nil {
+		return err
+	}
+	if _, err := e.checkPolicies(now, keys.Process, row, r.In, r); err != nil || v == nil {
+		return err
+	}
+	if again := now.tenant.Version(v.ID); again == nil || !now.mayProcess(again) {
+		e.evictKey(v.ID)
+		return fault.New(fault.KeyState, "engine.key", "no such version of the key may process")
+	}
+	return nil
+}
+
+// KeyUse names the key object of a request, and its version; empty means the active one.
+type KeyUse struct {
+	Key   string
+	KeyID string
+}
+
+// SecretResult is a secret recovered with a private key.
+type SecretResult struct {
+	Secret    []byte
+	KeyID     string
+	Algorithm string
+	Warnings  []string
+}
+
+// processWithVersion is processWithKey with exactly one version, the named or the active one, because the result does not show
+// whether the version was wrong.
+func (e *Engine) processWithVersion(
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, use KeyUse, purpose keys.Purpose,
+	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
+) (SecretResult, error) {
+	var out SecretResult
+	r.Resource = use.Key
+	keyID := use.KeyID
+	if keyID == "" {
+		// Using another version than the peer gives a different secret and no error.
+		if err := e.base.BarrierOnce(ctx, c); err != nil {
+			return SecretResult{}, e.base.Finish(c, r, err)
+		}
+		// processWithKey authorizes again; after a rotation in between it still uses this version.
+		if p, err := e.authorizeKey(c, action, use.Key); err == nil {
+			keyID = p.active.ID
+		}
+	}
+	err := e.processWithKey(ctx, c, r, action, use.Key, keyID, purpose, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
+		got, err := work(ctx, v, row)
+		if err != nil {
+			return false, err
+		}
+		out = SecretResult{Secret: got, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
+		r.Out = len(got)
+		return true, nil
+	}, nil)
+	if err != nil {
+		clear(out.Secret)
+		return SecretResult{}, err
+	}
+	return out, nil
+}
