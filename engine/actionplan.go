@@ -53,8 +53,11 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rights.A
 	return err
 }
 
-// authorizePlan returns the user if they may do an action and an act to its target. Developers may do some acts to their own applications alone.
-func (e *Engine) authorizePlan(c *usecase.Call, action rights.Action, act *danger.Operation, target string) (*directory.User, error) {
+// authorizePlan returns the user if they may do an action and an act to its target. Developers may do some acts to
+// their own applications alone.
+func (e *Engine) authorizePlan(
+	c *usecase.Call, action rights.Action, act *danger.Operation, target string,
+) (*directory.User, error) {
 	user, err := e.base.ReauthorizeUser(c, action)
 	if err != nil {
 		return nil, err
@@ -71,8 +74,11 @@ func (e *Engine) authorizePlan(c *usecase.Call, action rights.Action, act *dange
 	return user, nil
 }
 
-// computePlan counts what an act does, for who may do it. Callers are looked for only where people read about them: it takes a search.
-func (e *Engine) computePlan(ctx context.Context, c *usecase.Call, action rights.Action, act *danger.Operation, target string, callers bool) (*danger.Plan, error) {
+// computePlan counts what an act does, for who may do it. Callers are looked for only where people read about them: it
+// takes a search.
+func (e *Engine) computePlan(
+	ctx context.Context, c *usecase.Call, action rights.Action, act *danger.Operation, target string, callers bool,
+) (*danger.Plan, error) {
 	user, err := e.authorizePlan(c, action, act, target)
 	if err != nil {
 		return nil, err
@@ -80,7 +86,8 @@ func (e *Engine) computePlan(ctx context.Context, c *usecase.Call, action rights
 	view := e.store.View()
 	tenant := view.Tenant(c.Subject.Tenant)
 	f := &danger.Facts{
-		Now: e.now(), Tenant: tenant, Cluster: view, Node: e.NodeID(), NeedsSecondOperator: e.NeedsAnotherOperator(user),
+		Now: e.now(), Tenant: tenant, Cluster: view, Node: e.NodeID(),
+		NeedsSecondOperator: e.NeedsAnotherOperator(user),
 		Find: func(ref string) danger.Tenant {
 			if t := usecase.FindTenant(view, ref); t != nil {
 				return view.Tenant(t.ID)
@@ -110,13 +117,16 @@ const (
 	callerSearchWindow = 30 * 24 * time.Hour
 )
 
-// recentCallers returns the applications whose calls with a key version the audit logs have, the newest first. What a busy or long log does not
-// tell in time is left out.
-func (e *Engine) recentCallers(ctx context.Context, user *directory.User, tenant usecase.TenantView, keyID string) []danger.Caller {
+// recentCallers returns the applications whose calls with a key version the audit logs have, the newest first. What a
+// busy or long log does not tell in time is left out.
+func (e *Engine) recentCallers(
+	ctx context.Context, user *directory.User, tenant usecase.TenantView, keyID string,
+) []danger.Caller {
 	ctx, cancel := context.WithTimeout(ctx, callerSearchTimeout)
 	defer cancel()
 	records := e.RecentRecords(ctx, user.ID, &audit.Query{
-		Tenant: user.Tenant, KeyID: keyID, Result: audit.Success.String(), From: e.now().Add(-callerSearchWindow), Limit: callerSearchLimit,
+		Tenant: user.Tenant, KeyID: keyID, Result: audit.Success.String(), From: e.now().Add(-callerSearchWindow),
+		Limit: callerSearchLimit,
 	})
 	var list []danger.Caller
 	for i := range records {
@@ -128,7 +138,8 @@ func (e *Engine) recentCallers(ctx context.Context, user *directory.User, tenant
 		at := slices.IndexFunc(list, func(c danger.Caller) bool { return c.Name == app.Name })
 		if at < 0 {
 			last, _ := time.Parse(time.RFC3339Nano, r.Time) // the log wrote it
-			at, list = len(list), append(list, danger.Caller{Name: app.Name, Last: last, More: len(records) == callerSearchLimit})
+			at, list = len(list), append(list,
+				danger.Caller{Name: app.Name, Last: last, More: len(records) == callerSearchLimit})
 		}
 		list[at].Calls++
 	}

@@ -24,11 +24,13 @@ type plan struct {
 	context *directory.Context
 	active  *keys.Version // of the key object, or of the context's own key
 	counter *usageCounter // of active
-	// defaultSuite is the context's own algorithm as the FIPS mode lets it protect; defaultSuiteErr says why it does not.
+	// defaultSuite is the context's own algorithm as the FIPS mode lets it protect; defaultSuiteErr says why it does
+	// not.
 	defaultSuite    suite
 	defaultSuiteErr error
 	namedKey        *keys.Object // nil when the action works with the context's own key
-	// minVersion closes the versions with lower numbers; allowCompromised lets the subject process with compromised ones.
+	// minVersion closes the versions with lower numbers; allowCompromised lets the subject process with compromised
+	// ones.
 	minVersion       uint32
 	allowCompromised bool
 	budget           limit.Allowance // of what the subject decrypts
@@ -119,7 +121,8 @@ func (e *Engine) compilePlan(s *rights.Subject, action rights.Action, name strin
 	}
 	grant, _ := app.Grant(name)
 	p := &plan{
-		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active), minVersion: context.MinimumVersion,
+		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active),
+		minVersion:       context.MinimumVersion,
 		allowCompromised: grant.Compromised, budget: usecase.BudgetOf(tenant.Record(), grant),
 	}
 	p.defaultSuite, p.defaultSuiteErr = e.defaultSuite(context)
@@ -185,7 +188,8 @@ func (e *Engine) compileKeyPlan(s *rights.Subject, action rights.Action, name st
 	}
 	grant, _ := app.Grant(context.Name)
 	p := &plan{
-		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active), namedKey: object,
+		epoch: epoch, tenant: tenant, context: context, active: active, counter: e.counters.forVersion(active),
+		namedKey:         object,
 		minVersion:       object.MinimumVersion,
 		allowCompromised: grant.Compromised, budget: usecase.BudgetOf(tenant.Record(), grant),
 	}

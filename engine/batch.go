@@ -110,7 +110,9 @@ func (e *Engine) RewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequ
 type batchFunc func(context.Context, *usecase.Call, *BatchRequest, *audit.Record) (BatchResult, error)
 
 // batch checks the size of a batch, runs the operation and writes the audit record.
-func (e *Engine) batch(ctx context.Context, c *usecase.Call, action rights.Action, in *BatchRequest, operate batchFunc) (BatchResult, error) {
+func (e *Engine) batch(
+	ctx context.Context, c *usecase.Call, action rights.Action, in *BatchRequest, operate batchFunc,
+) (BatchResult, error) {
 	r := c.Begin(action)
 	r.Context = in.Context
 	for i := range in.Items {
@@ -276,7 +278,9 @@ func (e *Engine) recheckItems(
 
 var errBatchCanceled = fault.New(fault.Unavailable, "engine.batch", "the caller has gone, or the time is up")
 
-func (e *Engine) encryptItems(ctx context.Context, p *plan, chosen suite, in *BatchRequest, r *audit.Record) (BatchResult, error) {
+func (e *Engine) encryptItems(
+	ctx context.Context, p *plan, chosen suite, in *BatchRequest, r *audit.Record,
+) (BatchResult, error) {
 	m, err := e.newEncrypter(ctx, p, chosen.row)
 	if err != nil {
 		return BatchResult{}, err
@@ -353,7 +357,8 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		out.Dst = append(out.Dst, o.plaintext...) // already in place
 		ends[i] = len(out.Dst)
 		out.Items[i] = BatchItemResult{
-			Algorithm: string(o.row.Name), KeyID: o.keyID, Format: o.frame.Format, Rewrap: err == nil && o.needsRewrap(p), Err: err,
+			Algorithm: string(o.row.Name), KeyID: o.keyID, Format: o.frame.Format,
+			Rewrap: err == nil && o.needsRewrap(p), Err: err,
 		}
 		if err == nil {
 			if opened == nil {

@@ -55,7 +55,8 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 func (e *Engine) contextDetail(s *rights.Subject, info ContextInfo) ContextDetail {
 	tenant := e.store.View().Tenant(info.Record.Tenant)
 	out := ContextDetail{
-		ContextInfo: info, Derived: resolveLayers(info.Record), Versions: tenant.ContextVersions(info.Record.Name), Grants: -1,
+		ContextInfo: info, Derived: resolveLayers(info.Record), Versions: tenant.ContextVersions(info.Record.Name),
+		Grants:   -1,
 		Warnings: ContextAdvice(info.Record),
 	}
 	if s.Kind != rights.KindApplication {

@@ -153,7 +153,9 @@ func newKeyID(context string) string {
 }
 
 // generateKeyPair gives a version a new key pair with a sealed private half, and tests that it can be unsealed.
-func (e *Engine) generateKeyPair(ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error)) error {
+func (e *Engine) generateKeyPair(
+	ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error),
+) error {
 	public, private, err := generate(v.Algorithm)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "engine.version", "", err)

@@ -64,7 +64,8 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 		record.Derivation = directory.Salted
 	}
 	return record, e.base.ChangeResource(ctx, c, rights.CreateContext, spec.Name, func() (command.Command, error) {
-		if directory.ValidContextName(spec.Name) && !directory.PlainName(spec.Name) && !e.store.View().Cluster().Since3() {
+		if directory.ValidContextName(spec.Name) && !directory.PlainName(spec.Name) &&
+			!e.store.View().Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, "engine.context", "a name with capitals, dots or underscores, or a digit in front, "+
 				"needs every node's new program: finalise version 3 first")
 		}
@@ -83,8 +84,8 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 	})
 }
 
-// applyContextSpec gives a record what a spec says, and what follows from its layers. Algorithm and format that the record has stay when
-// the spec has none.
+// applyContextSpec gives a record what a spec says, and what follows from its layers. Algorithm and format that the
+// record has stay when the spec has none.
 func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) error {
 	if err := e.base.CheckDescription("description", spec.Description, record.Description, directory.ContextDescriptionMax); err != nil {
 		return err
@@ -94,10 +95,12 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 	record.RotateAfter, record.SelfService, record.Layers = spec.RotateAfter, spec.SelfService, spec.Layers
 	record.Consistency, record.ClientKeySeconds = spec.Consistency, spec.ClientKeySeconds
 	var err error
-	if record.Ciphers, err = canonicalNames("algorithm_policy.allowed_ciphers", spec.Ciphers, algs.ParseCipher); err != nil {
+	record.Ciphers, err = canonicalNames("algorithm_policy.allowed_ciphers", spec.Ciphers, algs.ParseCipher)
+	if err != nil {
 		return err
 	}
-	if record.Modes, err = canonicalNames("algorithm_policy.allowed_modes", spec.Modes, algs.ParseCipherMode); err != nil {
+	record.Modes, err = canonicalNames("algorithm_policy.allowed_modes", spec.Modes, algs.ParseCipherMode)
+	if err != nil {
 		return err
 	}
 	if err := checkLayers(spec.Layers); err != nil {
@@ -137,8 +140,9 @@ func (e *Engine) applyContextSpec(record *directory.Context, spec *ContextSpec) 
 	return nil
 }
 
-// applyLayerMinimums makes the strength that the layers ask for part of the algorithm policy, where that says nothing and the context's own
-// algorithm has it: the bits of layers are those of the cipher, and a hybrid has fewer in its encapsulation.
+// applyLayerMinimums makes the strength that the layers ask for part of the algorithm policy, where that says nothing
+// and the context's own algorithm has it: the bits of layers are those of the cipher, and a hybrid has fewer in its
+// encapsulation.
 func applyLayerMinimums(record *directory.Context, spec *ContextSpec, resolved *classify.Derived) {
 	own, _ := algs.Lookup(record.Algorithm)
 	if spec.MinimumBits == 0 && own.SecurityBits >= resolved.MinimumSecurityBits {

@@ -198,8 +198,8 @@ func (k *frameKey) release() {
 	clear(k.shared)
 }
 
-// keyForFrame returns the key for a frame, which the caller must release, or the cause why there is none. The frame must then be
-// handled like one with a wrong key.
+// keyForFrame returns the key for a frame, which the caller must release, or the cause why there is none. The frame
+// must then be handled like one with a wrong key.
 func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (frameKey, fault.Cause, error) {
 	f := &o.frame
 	if f.OriginalHybrid { // only an import has keys for these. Their header names no context, so a caller may ask about keys of others.
@@ -239,7 +239,9 @@ func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (f
 }
 
 // recheckDecrypt authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first.
-func (e *Engine) recheckDecrypt(c *usecase.Call, action rights.Action, p *plan, o *decryptedFrame, size int, r *audit.Record) error {
+func (e *Engine) recheckDecrypt(
+	c *usecase.Call, action rights.Action, p *plan, o *decryptedFrame, size int, r *audit.Record,
+) error {
 	if e.store.Epoch() == p.epoch {
 		return nil
 	}

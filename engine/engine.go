@@ -142,7 +142,8 @@ type Engine struct {
 	hotPlans hotPlanCache
 	budgets  messageBudgets
 	counters usageCounters
-	// coarseNow is the time that uses are stamped with, in Unix milliseconds: updateCoarseNow sets it every second or so.
+	// coarseNow is the time that uses are stamped with, in Unix milliseconds: updateCoarseNow sets it every second or
+	// so.
 	coarseNow   atomic.Int64
 	tasks       taskState
 	sweepWindow sweepWindow
@@ -155,7 +156,8 @@ type Engine struct {
 	signingKeys    *keyCache[*signature.PrivateKey]
 	decryptionKeys *keyCache[*kem.PrivateKey]
 	decoys         map[algs.Name]decapsulator
-	// slowQueue gives turns at computations that take a processor for long: fewer than there are processors, so that everything else goes on.
+	// slowQueue gives turns at computations that take a processor for long: fewer than there are processors, so that
+	// everything else goes on.
 	slowQueue *quota.Queue
 }
 
@@ -192,13 +194,17 @@ func New(c Config) (*Engine, error) {
 	base.Guard = c.Clock
 	hsm := queuedHSM{c.Vault, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.TokenCalls, defaultHSMCalls)))}
 	e := &Engine{
-		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now, People: people.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
-		hsm: hsm, fips: c.FIPS, plans: plans, policyCache: cache, minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
+		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now,
+		People: people.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
+		hsm:    hsm, fips: c.FIPS, plans: plans, policyCache: cache,
+		minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}
 	e.Fleet = fleet.New(base, fleet.Config{
 		Standalone: c.Standalone,
-		Token:      hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive, Targets: c.Targets, Program: c.Program,
-		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority, NewAuthority: c.NewAuthority, Restored: e.evictAllKeys,
+		Token:      hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive,
+		Targets: c.Targets, Program: c.Program,
+		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority,
+		NewAuthority: c.NewAuthority, Restored: e.evictAllKeys,
 		Shutdown: c.Shutdown,
 	})
 	e.Queries = auditquery.New(base, auditquery.Config{

@@ -18,7 +18,8 @@ func (e *Engine) checkFIPS(row algs.Row, use algs.Use) error {
 	return fault.New(fault.AlgorithmNotApproved, "engine.fips", string(row.Name)+" is not a FIPS-approved algorithm, and FIPS mode is enabled")
 }
 
-// lookupAlgorithm returns the row of an algorithm that a request names to protect with, of one of the classes, if the FIPS mode allows it.
+// lookupAlgorithm returns the row of an algorithm that a request names to protect with, of one of the classes, if the
+// FIPS mode allows it.
 func (e *Engine) lookupAlgorithm(name string, classes ...algs.Class) (algs.Row, error) {
 	row, ok := algs.Of(algs.Canonical(name), classes...)
 	if !ok || row.ReadOnly {

@@ -5,8 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// hotPlanCache holds the plans of the last calls, each with its data key, so that a warm call searches neither the cache of plans nor that
-// of keys. Tend empties it every second: the caches then see what is in use, and old records are let go.
+// hotPlanCache holds the plans of the last calls, each with its data key, so that a warm call searches neither the
+// cache of plans nor that of keys. Tend empties it every second: the caches then see what is in use, and old records
+// are let go.
 type hotPlanCache struct {
 	slots [256]atomic.Pointer[plan]
 }

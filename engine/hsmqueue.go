@@ -14,8 +14,8 @@ import (
 // queueTimeout is how long a call waits for a slot.
 const queueTimeout = 10 * time.Second
 
-// acquireSlot waits for a slot for the caller in ctx (quota.WithCaller), and returns its release function. A caller that hung up has
-// none.
+// acquireSlot waits for a slot for the caller in ctx (quota.WithCaller), and returns its release function. A caller
+// that hung up has none.
 func acquireSlot(ctx context.Context, q *quota.Queue) (end func(), err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fault.Wrap(fault.Unavailable, "engine.turn", "the request ended before its turn", err)
@@ -29,12 +29,12 @@ func acquireSlot(ctx context.Context, q *quota.Queue) (end func(), err error) {
 	return end, err
 }
 
-// isSlowAlgorithm reports whether one use of a private key takes a processor for tens of milliseconds or more. Nothing can stop it once
-// it has begun.
+// isSlowAlgorithm reports whether one use of a private key takes a processor for tens of milliseconds or more. Nothing
+// can stop it once it has begun.
 func isSlowAlgorithm(name algs.Name) bool { return strings.HasPrefix(string(name), "SLH-DSA-") }
 
-// queuedHSM limits the concurrent HSM calls of callers, who take turns. The remaining sessions are for the node itself: TLS
-// handshakes and data keys that are not cached.
+// queuedHSM limits the concurrent HSM calls of callers, who take turns. The remaining sessions are for the node itself:
+// TLS handshakes and data keys that are not cached.
 type queuedHSM struct {
 	Vault
 
@@ -55,7 +55,9 @@ func (v queuedHSM) Random(ctx context.Context, n int) ([]byte, error) {
 	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.Random(ctx, n) })
 }
 
-func (v queuedHSM) SignDigest(ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte) ([]byte, error) {
+func (v queuedHSM) SignDigest(
+	ctx context.Context, name algs.Name, blob, public []byte, hash algs.Name, digest []byte,
+) ([]byte, error) {
 	return withSlot(ctx, v, func() ([]byte, error) { return v.Vault.SignDigest(ctx, name, blob, public, hash, digest) })
 }
 

@@ -28,18 +28,20 @@ func (e *Engine) Encapsulate(ctx context.Context, c *usecase.Call, key string) (
 	r := c.Begin(rights.Encapsulate)
 	r.Resource = key
 	var out EncapsulateResult
-	err := e.protectWithKey(ctx, c, &r, rights.Encapsulate, key, keys.PurposeKEM, func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
-		clear(out.SharedSecret)
-		ciphertext, shared, err := kem.Encapsulate(row.Name, p.active.Public)
-		if err != nil {
-			return fault.Wrap(fault.Internal, "engine.kem", "", err)
-		}
-		out = EncapsulateResult{
-			Ciphertext: ciphertext, SharedSecret: shared, KeyID: p.active.ID, Algorithm: string(row.Name), Warnings: warnings,
-		}
-		r.Out = len(ciphertext)
-		return nil
-	})
+	err := e.protectWithKey(ctx, c, &r, rights.Encapsulate, key, keys.PurposeKEM,
+		func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
+			clear(out.SharedSecret)
+			ciphertext, shared, err := kem.Encapsulate(row.Name, p.active.Public)
+			if err != nil {
+				return fault.Wrap(fault.Internal, "engine.kem", "", err)
+			}
+			out = EncapsulateResult{
+				Ciphertext: ciphertext, SharedSecret: shared, KeyID: p.active.ID, Algorithm: string(row.Name),
+				Warnings: warnings,
+			}
+			r.Out = len(ciphertext)
+			return nil
+		})
 	if err != nil {
 		clear(out.SharedSecret)
 		return EncapsulateResult{}, err
@@ -47,19 +49,22 @@ func (e *Engine) Encapsulate(ctx context.Context, c *usecase.Call, key string) (
 	return out, nil
 }
 
-// Decapsulate returns the shared secret of a ciphertext. A ciphertext for another key gives a random-looking secret, not an
-// error (FIPS 203 section 6.3).
-func (e *Engine) Decapsulate(ctx context.Context, c *usecase.Call, use KeyUse, ciphertext []byte) (SecretResult, error) {
+// Decapsulate returns the shared secret of a ciphertext. A ciphertext for another key gives a random-looking secret,
+// not an error (FIPS 203 section 6.3).
+func (e *Engine) Decapsulate(
+	ctx context.Context, c *usecase.Call, use KeyUse, ciphertext []byte,
+) (SecretResult, error) {
 	r := c.Begin(rights.Decapsulate)
 	r.In = len(ciphertext)
-	return e.processWithVersion(ctx, c, &r, rights.Decapsulate, use, keys.PurposeKEM, func(ctx context.Context, v *keys.Version, _ algs.Row) ([]byte, error) {
-		private, err := e.decryptionKey(ctx, v)
-		if err != nil {
-			return nil, err
-		}
-		defer private.release()
-		return private.key.Decapsulate(ciphertext)
-	})
+	return e.processWithVersion(ctx, c, &r, rights.Decapsulate, use, keys.PurposeKEM,
+		func(ctx context.Context, v *keys.Version, _ algs.Row) ([]byte, error) {
+			private, err := e.decryptionKey(ctx, v)
+			if err != nil {
+				return nil, err
+			}
+			defer private.release()
+			return private.key.Decapsulate(ciphertext)
+		})
 }
 
 // AgreeRequest asks for a key agreed with a peer.
@@ -76,8 +81,8 @@ type AgreeRequest struct {
 // maxAgreedKeyBytes is the longest agreed key in bytes.
 const maxAgreedKeyBytes = 1024
 
-// Agree returns HKDF-SHA256 of the shared secret of a key object and a peer (RFC 5869; SP 800-56C section 5). The raw shared
-// secret never leaves the engine.
+// Agree returns HKDF-SHA256 of the shared secret of a key object and a peer (RFC 5869; SP 800-56C section 5). The raw
+// shared secret never leaves the engine.
 func (e *Engine) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) (SecretResult, error) {
 	r := c.Begin(rights.Agree)
 	r.In = len(in.Peer)
@@ -85,28 +90,29 @@ func (e *Engine) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) (
 	if n == 0 {
 		n = 32
 	}
-	return e.processWithVersion(ctx, c, &r, rights.Agree, in.KeyUse, keys.PurposeAgree, func(ctx context.Context, v *keys.Version, row algs.Row) ([]byte, error) {
-		if n < 16 || n > maxAgreedKeyBytes {
-			return nil, fault.BadField("bytes", "is not between 16 and 1024")
-		}
-		if len(in.Salt) > maxAgreedKeyBytes || len(in.Info) > maxAgreedKeyBytes {
-			return nil, fault.BadField("info", "and salt have at most 1024 bytes each")
-		}
-		peer, err := in.peer(row)
-		if err != nil {
-			return nil, err
-		}
-		shared, err := e.agree(ctx, v, peer)
-		if err != nil {
-			return nil, err
-		}
-		defer clear(shared)
-		key, err := hkdf.Key(sha256.New, shared, in.Salt, string(in.Info), n)
-		if err != nil {
-			return nil, fault.Wrap(fault.Internal, "engine.agree", "", err)
-		}
-		return key, nil
-	})
+	return e.processWithVersion(ctx, c, &r, rights.Agree, in.KeyUse, keys.PurposeAgree,
+		func(ctx context.Context, v *keys.Version, row algs.Row) ([]byte, error) {
+			if n < 16 || n > maxAgreedKeyBytes {
+				return nil, fault.BadField("bytes", "is not between 16 and 1024")
+			}
+			if len(in.Salt) > maxAgreedKeyBytes || len(in.Info) > maxAgreedKeyBytes {
+				return nil, fault.BadField("info", "and salt have at most 1024 bytes each")
+			}
+			peer, err := in.peer(row)
+			if err != nil {
+				return nil, err
+			}
+			shared, err := e.agree(ctx, v, peer)
+			if err != nil {
+				return nil, err
+			}
+			defer clear(shared)
+			key, err := hkdf.Key(sha256.New, shared, in.Salt, string(in.Info), n)
+			if err != nil {
+				return nil, fault.Wrap(fault.Internal, "engine.agree", "", err)
+			}
+			return key, nil
+		})
 }
 
 // peer returns the peer's public key, checked.

@@ -101,7 +101,9 @@ func (c *keyCache[K]) cached(id string) (*cachedKey[K], error) {
 }
 
 // loadUncached loads a key without caching it. The caller must release it.
-func (c *keyCache[K]) loadUncached(ctx context.Context, of keyOwner, load func(context.Context) (K, error)) (*cachedKey[K], error) {
+func (c *keyCache[K]) loadUncached(
+	ctx context.Context, of keyOwner, load func(context.Context) (K, error),
+) (*cachedKey[K], error) {
 	if !c.usable() {
 		return nil, errHSMUnavailable
 	}
@@ -113,7 +115,9 @@ func (c *keyCache[K]) loadUncached(ctx context.Context, of keyOwner, load func(c
 }
 
 // get returns a key from the cache, or loads it. The caller must release it.
-func (c *keyCache[K]) get(ctx context.Context, id string, of keyOwner, load func(context.Context) (K, error)) (*cachedKey[K], error) {
+func (c *keyCache[K]) get(
+	ctx context.Context, id string, of keyOwner, load func(context.Context) (K, error),
+) (*cachedKey[K], error) {
 	if !c.usable() {
 		return nil, errHSMUnavailable
 	}
@@ -178,8 +182,8 @@ func (e *Engine) evictKey(keyID string) {
 	e.decryptionKeys.evict(keyID)
 }
 
-// sweepDuration is how long the caches are swept after a change of the epoch. An operation that was authorized before the change may
-// still add a key; none takes that long.
+// sweepDuration is how long the caches are swept after a change of the epoch. An operation that was authorized before
+// the change may still add a key; none takes that long.
 const sweepDuration = 2 * time.Minute
 
 // sweepWindow says when the caches must be swept.

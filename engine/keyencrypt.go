@@ -33,15 +33,17 @@ func (e *Engine) KeyEncrypt(ctx context.Context, c *usecase.Call, in *KeyEncrypt
 	r := c.Begin(rights.KeyEncrypt)
 	r.Resource, r.In = in.Key, len(in.Plaintext)
 	var out KeyEncryptResult
-	err := e.protectWithKey(ctx, c, &r, rights.KeyEncrypt, in.Key, keys.PurposeEncrypt, func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
-		ciphertext, err := e.keyEncrypt(ctx, p.active, row, in)
-		if err != nil {
-			return err
-		}
-		out = KeyEncryptResult{Ciphertext: ciphertext, KeyID: p.active.ID, Algorithm: string(row.Name), Warnings: warnings}
-		r.Out = len(ciphertext)
-		return nil
-	})
+	err := e.protectWithKey(ctx, c, &r, rights.KeyEncrypt, in.Key, keys.PurposeEncrypt,
+		func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
+			ciphertext, err := e.keyEncrypt(ctx, p.active, row, in)
+			if err != nil {
+				return err
+			}
+			out = KeyEncryptResult{Ciphertext: ciphertext, KeyID: p.active.ID, Algorithm: string(row.Name),
+				Warnings: warnings}
+			r.Out = len(ciphertext)
+			return nil
+		})
 	if err != nil {
 		return KeyEncryptResult{}, err
 	}
@@ -79,18 +81,19 @@ func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecrypt
 	r := c.Begin(rights.KeyDecrypt)
 	r.Resource, r.In = in.Key, len(in.Ciphertext)
 	var out SecretResult
-	err := e.processWithKey(ctx, c, &r, rights.KeyDecrypt, in.Key, in.KeyID, keys.PurposeEncrypt, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
-		plaintext, err := e.keyDecrypt(ctx, v, row, in)
-		switch {
-		case fault.Of(err) == fault.DecryptFailed:
-			return false, nil
-		case err != nil:
-			return false, err
-		}
-		out = SecretResult{Secret: plaintext, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
-		r.Out = len(plaintext)
-		return true, nil
-	}, decryptFailed(causeTag))
+	err := e.processWithKey(ctx, c, &r, rights.KeyDecrypt, in.Key, in.KeyID, keys.PurposeEncrypt,
+		func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
+			plaintext, err := e.keyDecrypt(ctx, v, row, in)
+			switch {
+			case fault.Of(err) == fault.DecryptFailed:
+				return false, nil
+			case err != nil:
+				return false, err
+			}
+			out = SecretResult{Secret: plaintext, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
+			r.Out = len(plaintext)
+			return true, nil
+		}, decryptFailed(causeTag))
 	if err != nil {
 		clear(out.Secret)
 		return SecretResult{}, err

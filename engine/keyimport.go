@@ -58,9 +58,11 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 // Imports lists the open imports of the subject's tenant, in order of id.
 func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*keys.Import], error) {
 	now := e.now().UnixMilli()
-	return usecase.ListRecords(e.base, c, rights.ListImports, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*keys.Import] {
-		return usecase.ListOf(tenant.ImportsIn(part), func(i *keys.Import) string { return usecase.Unexpired(i.ID, i.ExpiresAt, now) })
-	})
+	return usecase.ListRecords(e.base, c, rights.ListImports,
+		func(_ usecase.View, tenant usecase.TenantView) usecase.List[*keys.Import] {
+			return usecase.ListOf(tenant.ImportsIn(part),
+				func(i *keys.Import) string { return usecase.Unexpired(i.ID, i.ExpiresAt, now) })
+		})
 }
 
 // DropImport deletes an open import.
@@ -84,7 +86,8 @@ func (e *Engine) DropImport(ctx context.Context, c *usecase.Call, id string) err
 func (e *Engine) pendingImport(tenant usecase.TenantView, id string) (*keys.Import, error) {
 	pair := tenant.Import(id)
 	if pair == nil || pair.ExpiresAt < e.now().UnixMilli() {
-		return nil, fault.New(fault.NotFound, "engine.import", "the import does not exist, was used or has expired: begin another")
+		return nil, fault.New(fault.NotFound, "engine.import",
+			"the import does not exist, was used or has expired: begin another")
 	}
 	return pair, nil
 }
@@ -93,7 +96,8 @@ func (e *Engine) pendingImport(tenant usecase.TenantView, id string) (*keys.Impo
 type ImportRequest struct {
 	Import  string
 	Wrapped []byte
-	// Public is the public half of an elliptic-curve key for the token, which cannot compute it: SubjectPublicKeyInfo in PEM.
+	// Public is the public half of an elliptic-curve key for the token, which cannot compute it: SubjectPublicKeyInfo
+	// in PEM.
 	Public string
 }
 
@@ -131,7 +135,8 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 		return err
 	}
 	if pair.Protection != o.Protection {
-		return fault.New(fault.Conflict, "engine.import", "the import was begun for protection "+pair.Protection.String())
+		return fault.New(fault.Conflict, "engine.import",
+			"the import was begun for protection "+pair.Protection.String())
 	}
 	v.Imported = true
 	if o.Protection == keys.Token {
@@ -161,7 +166,8 @@ func (e *Engine) importOnHost(ctx context.Context, row algs.Row, v *keys.Version
 	switch row.Class {
 	case algs.ClassMAC:
 		if least, most := mac.KeyLengths(row.Name); key.Len() < least || key.Len() > most {
-			return fault.BadField("wrapped_key", fmt.Sprintf("holds a key of %d bytes; %s takes %d to %d", key.Len(), row.Name, least, most))
+			return fault.BadField("wrapped_key",
+				fmt.Sprintf("holds a key of %d bytes; %s takes %d to %d", key.Len(), row.Name, least, most))
 		}
 		return e.sealKeyPair(ctx, v, nil, key.Reveal())
 	case algs.ClassSignature:
@@ -196,7 +202,8 @@ func (e *Engine) generateImportPair(ctx context.Context, i *keys.Import) error {
 	i.Hash = algs.SHA256
 	der := x509.MarshalPKCS1PrivateKey(private)
 	defer clear(der)
-	i.Sealed, err = derive.Seal(ctx, e.hsm, derive.Owner{Tenant: i.Tenant, KeyID: i.ID, Version: 1, Algorithm: importAlgorithm}, der)
+	i.Sealed, err = derive.Seal(ctx, e.hsm,
+		derive.Owner{Tenant: i.Tenant, KeyID: i.ID, Version: 1, Algorithm: importAlgorithm}, der)
 	return err
 }
 
@@ -208,7 +215,8 @@ const maxWrappedKeyBytes = 16 << 10
 
 // unwrapImported returns a key that came wrapped for a pair on this node.
 func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped []byte) (secret.Bytes, error) {
-	der, err := derive.Unseal(ctx, e.hsm, derive.Owner{Tenant: pair.Tenant, KeyID: pair.ID, Version: 1, Algorithm: importAlgorithm}, pair.Sealed)
+	der, err := derive.Unseal(ctx, e.hsm,
+		derive.Owner{Tenant: pair.Tenant, KeyID: pair.ID, Version: 1, Algorithm: importAlgorithm}, pair.Sealed)
 	if err != nil {
 		return secret.Bytes{}, err
 	}
@@ -225,7 +233,9 @@ func (e *Engine) unwrapImported(ctx context.Context, pair *keys.Import, wrapped 
 }
 
 // importIntoHSM gives a version a key that is unwrapped inside the HSM only.
-func (e *Engine) importIntoHSM(ctx context.Context, row algs.Row, v *keys.Version, pair *keys.Import, in ImportRequest) error {
+func (e *Engine) importIntoHSM(
+	ctx context.Context, row algs.Row, v *keys.Version, pair *keys.Import, in ImportRequest,
+) error {
 	if len(in.Wrapped) > maxWrappedKeyBytes {
 		return fault.BadField("wrapped_key", "is too long")
 	}

@@ -43,8 +43,8 @@ func (e *Engine) signingKey(ctx context.Context, v *keys.Version) (*cachedKey[*s
 	})
 }
 
-// decryptionKey returns the private key of a version that decapsulates, agrees or decrypts on this node, which the caller must
-// release.
+// decryptionKey returns the private key of a version that decapsulates, agrees or decrypts on this node, which the
+// caller must release.
 func (e *Engine) decryptionKey(ctx context.Context, v *keys.Version) (*cachedKey[*kem.PrivateKey], error) {
 	return loadKey(ctx, e.decryptionKeys, v, func(ctx context.Context) (*kem.PrivateKey, error) {
 		return unsealPrivateKey(ctx, e, v, kem.ParsePrivate)
@@ -67,7 +67,9 @@ func loadKey[K destroyer](
 }
 
 // unsealPrivateKey unseals and parses the private half of a version.
-func unsealPrivateKey[K any, N ~string](ctx context.Context, e *Engine, v *keys.Version, parse func(N, []byte) (K, error)) (K, error) {
+func unsealPrivateKey[K any, N ~string](
+	ctx context.Context, e *Engine, v *keys.Version, parse func(N, []byte) (K, error),
+) (K, error) {
 	var none K
 	private, err := derive.Unseal(ctx, e.hsm, derive.OwnerOf(v), v.Sealed)
 	if err != nil {

@@ -136,8 +136,8 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	return &m, nil
 }
 
-// storeLegacyInHSM stores a newly imported master key in this node's token. It runs after the change, so that a failed import leaves
-// no object. Without the object the key is unwrapped from its record.
+// storeLegacyInHSM stores a newly imported master key in this node's token. It runs after the change, so that a failed
+// import leaves no object. Without the object the key is unwrapped from its record.
 func (e *Engine) storeLegacyInHSM(ctx context.Context, m *keys.LegacyMaster, pair, wrapped []byte) {
 	if err := e.hsm.KeepLegacy(ctx, m.Number, m.KCV, pair, wrapped); err != nil {
 		e.log.Warn("an imported master key has no object in the token; it is used from its record", "number", m.Number, "error", err)
@@ -170,7 +170,8 @@ func (e *Engine) legacyPairs(
 		info := p.Info()
 		key, ok := wrapping[info]
 		if !ok {
-			if key, err = e.hsm.LegacyExpand(ctx, m.Number, m.Wrapped, m.KCV, []byte(info), original.WrappingBytes); err != nil {
+			if key, err = e.hsm.LegacyExpand(ctx, m.Number, m.Wrapped, m.KCV, []byte(info),
+				original.WrappingBytes); err != nil {
 				return nil, 0, err
 			}
 			wrapping[info] = key
@@ -180,7 +181,8 @@ func (e *Engine) legacyPairs(
 			return nil, 0, err
 		}
 		added = append(added, keys.LegacyKey{
-			Tenant: tenantID, KeyID: p.KeyID, Context: p.Context, Master: m.Number, Number: legacyPairVersion, State: keys.Deactivated,
+			Tenant: tenantID, KeyID: p.KeyID, Context: p.Context, Master: m.Number, Number: legacyPairVersion,
+			State:     keys.Deactivated,
 			CreatedAt: e.now().UnixMilli(), Algorithm: name, Sealed: sealed,
 		})
 	}
@@ -200,7 +202,9 @@ func invalidPairError(p *LegacyPair, detail string) error {
 }
 
 // resealLegacyPair decrypts a private half as stored by the public original and seals it for this cluster.
-func (e *Engine) resealLegacyPair(ctx context.Context, tenant string, name algs.Name, wrapping []byte, p *LegacyPair) ([]byte, error) {
+func (e *Engine) resealLegacyPair(
+	ctx context.Context, tenant string, name algs.Name, wrapping []byte, p *LegacyPair,
+) ([]byte, error) {
 	private, err := p.Open(wrapping)
 	if err != nil {
 		return nil, invalidPairError(p, "does not open under the imported master key: its master string or salt is another, or the row is not whole")
@@ -211,7 +215,8 @@ func (e *Engine) resealLegacyPair(ctx context.Context, tenant string, name algs.
 		return nil, invalidPairError(p, "is not a decapsulation key of its algorithm")
 	}
 	key.Destroy()
-	return derive.Seal(ctx, e.hsm, derive.Owner{Tenant: tenant, KeyID: p.KeyID, Version: legacyPairVersion, Algorithm: string(name)}, private)
+	return derive.Seal(ctx, e.hsm,
+		derive.Owner{Tenant: tenant, KeyID: p.KeyID, Version: legacyPairVersion, Algorithm: string(name)}, private)
 }
 
 // legacyCommandBytes bounds the keys in one command, well below the ledger's limit.

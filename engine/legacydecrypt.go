@@ -26,14 +26,17 @@ func unusableLegacyCause(k *keys.LegacyKey, p *plan) fault.Cause {
 }
 
 // legacyKey returns the key of an imported deployment for a frame.
-func (e *Engine) legacyKey(ctx context.Context, p *plan, k *keys.LegacyKey, o *decryptedFrame) (frameKey, fault.Cause, error) {
+func (e *Engine) legacyKey(
+	ctx context.Context, p *plan, k *keys.LegacyKey, o *decryptedFrame,
+) (frameKey, fault.Cause, error) {
 	f := &o.frame
 	if cause := unusableLegacyCause(k, p); cause != "" {
 		return frameKey{}, cause, e.base.RequireReadable()
 	}
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	// A key pair opens hybrid frames of its own algorithm only, a derived key all others up to format 3.
-	if !ok || f.Format > 3 || f.OriginalHybrid != (k.Algorithm != "") || f.OriginalHybrid && k.Algorithm != f.Algorithm {
+	if !ok || f.Format > 3 || f.OriginalHybrid != (k.Algorithm != "") || f.OriginalHybrid &&
+		k.Algorithm != f.Algorithm {
 		return frameKey{}, causeAlgorithm, nil
 	}
 	o.row = row
@@ -47,31 +50,35 @@ func (e *Engine) legacyKey(ctx context.Context, p *plan, k *keys.LegacyKey, o *d
 	size := f.LegacyKeyBytes()
 	derived := original.Version{Context: k.Context, Tenant: k.OriginalTenant, Number: k.Number}
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
-	d, err := e.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s/%d", k.Master, k.Tenant, k.KeyID, size), of, func(ctx context.Context) (secret.Bytes, error) {
-		master := p.tenant.LegacyMaster(k.Master)
-		if master == nil {
-			return secret.Bytes{}, fault.New(fault.Internal, "engine.legacy", "the imported master key is missing")
-		}
-		return e.hsm.LegacyExpand(ctx, master.Number, master.Wrapped, master.KCV, derived.Info(size), size)
-	})
+	d, err := e.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s/%d", k.Master, k.Tenant, k.KeyID, size), of,
+		func(ctx context.Context) (secret.Bytes, error) {
+			master := p.tenant.LegacyMaster(k.Master)
+			if master == nil {
+				return secret.Bytes{}, fault.New(fault.Internal, "engine.legacy", "the imported master key is missing")
+			}
+			return e.hsm.LegacyExpand(ctx, master.Number, master.Wrapped, master.KCV, derived.Info(size), size)
+		})
 	return frameKey{cached: d}, "", err
 }
 
 // legacySharedSecret decapsulates the shared secret of a hybrid frame of the public original.
-func (e *Engine) legacySharedSecret(ctx context.Context, k *keys.LegacyKey, o *decryptedFrame) (frameKey, fault.Cause, error) {
+func (e *Engine) legacySharedSecret(
+	ctx context.Context, k *keys.LegacyKey, o *decryptedFrame,
+) (frameKey, fault.Cause, error) {
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
-	private, err := e.decryptionKeys.get(ctx, "legacy/"+k.Tenant+"/"+k.KeyID, of, func(ctx context.Context) (*kem.PrivateKey, error) {
-		expanded, err := derive.Unseal(ctx, e.hsm, legacyPairOwner(k), k.Sealed)
-		if err != nil {
-			return nil, err
-		}
-		defer expanded.Destroy()
-		key, err := kem.ParseExpanded(k.Algorithm, expanded.Reveal())
-		if err != nil {
-			return nil, fault.Wrap(fault.Internal, "engine.legacy", "", err)
-		}
-		return key, nil
-	})
+	private, err := e.decryptionKeys.get(ctx, "legacy/"+k.Tenant+"/"+k.KeyID, of,
+		func(ctx context.Context) (*kem.PrivateKey, error) {
+			expanded, err := derive.Unseal(ctx, e.hsm, legacyPairOwner(k), k.Sealed)
+			if err != nil {
+				return nil, err
+			}
+			defer expanded.Destroy()
+			key, err := kem.ParseExpanded(k.Algorithm, expanded.Reveal())
+			if err != nil {
+				return nil, fault.Wrap(fault.Internal, "engine.legacy", "", err)
+			}
+			return key, nil
+		})
 	if err != nil {
 		return frameKey{}, "", err
 	}

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// budgetBlock is how many messages a node draws from a version's budget at a time. That makes 4,096 draws for a whole budget.
-// What a node has left when it stops counts as used.
+// budgetBlock is how many messages a node draws from a version's budget at a time. That makes 4,096 draws for a whole
+// budget. What a node has left when it stops counts as used.
 const budgetBlock = 1 << 20
 
 // rotateByCountTimeout bounds a rotation by count.
@@ -26,8 +26,8 @@ type messageBudget struct {
 	refill    sync.Mutex // held while the next lease is drawn
 }
 
-// messageBudgets holds a budget for the active key version of each context whose format has a message limit. The remainder of an older
-// version is dropped and counts as used, so there are about as many budgets as contexts.
+// messageBudgets holds a budget for the active key version of each context whose format has a message limit. The
+// remainder of an older version is dropped and counts as used, so there are about as many budgets as contexts.
 type messageBudgets struct{ byKey sync.Map } // key version id -> *meter
 
 func (m *messageBudgets) forVersion(v *keys.Version) *messageBudget {
@@ -55,11 +55,12 @@ func (m *messageBudgets) dropBefore(v *keys.Version) {
 // errSuperseded makes an operation start over with the version that is active now.
 var errSuperseded = errors.New("engine: the key version no longer protects in its context")
 
-var errMessageLimit = fault.New(fault.KeyState, "engine.usage", "the key version has encrypted as many messages as one key may; rotate the context")
+var errMessageLimit = fault.New(fault.KeyState, "engine.usage",
+	"the key version has encrypted as many messages as one key may; rotate the context")
 
-// spendMessage takes one message from the version's budget of keys.GCMRandomNonceLimit, and draws another block if this node has none
-// left. Once the total drawn passes keys.RotateAt, the context is rotated. It returns errSuperseded if the version is no longer
-// active.
+// spendMessage takes one message from the version's budget of keys.GCMRandomNonceLimit, and draws another block if this
+// node has none left. Once the total drawn passes keys.RotateAt, the context is rotated. It returns errSuperseded if
+// the version is no longer active.
 func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	m := e.budgets.forVersion(v)
 	if m.remaining.Add(-1) >= 0 {
@@ -87,8 +88,8 @@ func (e *Engine) spendMessage(ctx context.Context, v *keys.Version) error {
 	return nil
 }
 
-// rotateByCount rotates a context whose active version is near its message limit. A failure is only logged: the block just
-// drawn is good, and the next draw tries again. The rotation continues if the caller disconnects.
+// rotateByCount rotates a context whose active version is near its message limit. A failure is only logged: the block
+// just drawn is good, and the next draw tries again. The rotation continues if the caller disconnects.
 func (e *Engine) rotateByCount(ctx context.Context, v *keys.Version) {
 	if !e.isActive(v) {
 		return

@@ -72,7 +72,8 @@ type actionPlan struct {
 }
 
 // keyIssuer produces a message key. The first plan is for the action itself.
-type keyIssuer func(ctx context.Context, c *usecase.Call, plans []actionPlan, in *MessageKeyRequest, r *audit.Record) (issuedKey, error)
+type keyIssuer func(ctx context.Context, c *usecase.Call, plans []actionPlan, in *MessageKeyRequest,
+	r *audit.Record) (issuedKey, error)
 
 func (e *Engine) issueMessageKey(
 	ctx context.Context, c *usecase.Call, action rights.Action, in *MessageKeyRequest, issue keyIssuer,
@@ -134,7 +135,8 @@ func messageKeysDenied(cause string) error {
 	return fault.New(fault.Forbidden, "engine.messagekey", "the context gives out no message keys: "+cause)
 }
 
-// authorizeMessageKey requires the right to everything that can be done with the key, in a context that allows message keys.
+// authorizeMessageKey requires the right to everything that can be done with the key, in a context that allows message
+// keys.
 func (e *Engine) authorizeMessageKey(c *usecase.Call, action rights.Action, context string) ([]actionPlan, error) {
 	var plans []actionPlan
 	for _, as := range messageKeyActions[action] {
@@ -157,9 +159,11 @@ func (e *Engine) authorizeMessageKey(c *usecase.Call, action rights.Action, cont
 	return plans, nil
 }
 
-// checkMessageKeyPolicies checks the policies for everything that can be done with the key. One that depends on the size or the time of a message is
-// not met, since no message will be seen.
-func (e *Engine) checkMessageKeyPolicies(plans []actionPlan, row algs.Row, r *audit.Record) (warnings []string, err error) {
+// checkMessageKeyPolicies checks the policies for everything that can be done with the key. One that depends on the
+// size or the time of a message is not met, since no message will be seen.
+func (e *Engine) checkMessageKeyPolicies(
+	plans []actionPlan, row algs.Row, r *audit.Record,
+) (warnings []string, err error) {
 	for _, p := range plans {
 		more, err := e.checkPolicies(p.plan, rights.ClassOf(p.action), row, sizeClientSide, r)
 		if err != nil {
@@ -196,7 +200,8 @@ func (e *Engine) newMessageKey(
 	head, key, err := m.messageKey()
 	return issuedKey{
 		MessageKeyResult{
-			Head: head, Key: key, Algorithm: string(row.Name), KeyID: p.active.ID, Warnings: mergeWarnings(p.defaultSuite.warnings, warnings),
+			Head: head, Key: key, Algorithm: string(row.Name), KeyID: p.active.ID,
+			Warnings: mergeWarnings(p.defaultSuite.warnings, warnings),
 		},
 		func(messages int) { e.countProtect(p, uint64(messages)) }, //nolint:gosec // not negative
 	}, err

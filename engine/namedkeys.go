@@ -72,7 +72,8 @@ func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error
 	if !directory.ValidContextName(spec.Context) {
 		return nil, errContextName
 	}
-	row, err := e.lookupAlgorithm(spec.Algorithm, algs.ClassSignature, algs.ClassMAC, algs.ClassKEM, algs.ClassAgreement,
+	row, err := e.lookupAlgorithm(spec.Algorithm, algs.ClassSignature, algs.ClassMAC, algs.ClassKEM,
+		algs.ClassAgreement,
 		algs.ClassPublicEncryption, algs.ClassAEAD)
 	if err != nil {
 		return nil, err

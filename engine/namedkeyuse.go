@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// protectWithKey runs a protecting operation with a key object: authorize, work with the active version, recheck, record. work
-// runs again if another version became active meanwhile.
+// protectWithKey runs a protecting operation with a key object: authorize, work with the active version, recheck,
+// record. work runs again if another version became active meanwhile.
 func (e *Engine) protectWithKey(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name string, purpose keys.Purpose,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
@@ -60,17 +60,21 @@ func (e *Engine) protectWithKey(
 }
 
 // keyPlan authorizes an action with a key object, and checks the key's purpose and algorithm.
-func (e *Engine) keyPlan(c *usecase.Call, action rights.Action, name string, purpose keys.Purpose, use algs.Use) (*plan, algs.Row, error) {
+func (e *Engine) keyPlan(
+	c *usecase.Call, action rights.Action, name string, purpose keys.Purpose, use algs.Use,
+) (*plan, algs.Row, error) {
 	p, err := e.authorizeKey(c, action, name)
 	if err != nil {
 		return nil, algs.Row{}, err
 	}
 	if p.namedKey.Purpose != purpose {
-		return nil, algs.Row{}, fault.New(fault.Conflict, "engine.key", "the key is for "+p.namedKey.Purpose.String()+", not for "+purpose.String())
+		return nil, algs.Row{}, fault.New(fault.Conflict, "engine.key",
+			"the key is for "+p.namedKey.Purpose.String()+", not for "+purpose.String())
 	}
 	row, ok := algs.Lookup(p.namedKey.Algorithm)
 	if !ok {
-		return nil, algs.Row{}, fault.New(fault.AlgorithmDisallowed, "engine.key", "the key's algorithm is not known to this node")
+		return nil, algs.Row{}, fault.New(fault.AlgorithmDisallowed, "engine.key",
+			"the key's algorithm is not known to this node")
 	}
 	return p, row, e.checkFIPS(row, use)
 }
@@ -78,10 +82,12 @@ func (e *Engine) keyPlan(c *usecase.Call, action rights.Action, name string, pur
 // maxCandidateVersions bounds the versions that one call tries if it names none.
 const maxCandidateVersions = 16
 
-// processWithKey runs a processing operation with a key object. It calls work with the version that keyID names, or with each
-// usable version, newest first, until work reports true. If it never does, the result is noMatchErr, which may be nil.
+// processWithKey runs a processing operation with a key object. It calls work with the version that keyID names, or
+// with each usable version, newest first, until work reports true. If it never does, the result is noMatchErr, which
+// may be nil.
 func (e *Engine) processWithKey(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name, keyID string, purpose keys.Purpose,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name, keyID string,
+	purpose keys.Purpose,
 	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), noMatchErr error,
 ) error {
 	ctx = quota.WithCaller(ctx, c.Caller())
@@ -144,11 +150,12 @@ func (e *Engine) processWithKey(
 	return e.base.Finish(c, r, err)
 }
 
-// errNoVersionMatched means that work succeeded with no version. It has the kind NotFound so that the operation is retried if
-// records changed.
+// errNoVersionMatched means that work succeeded with no version. It has the kind NotFound so that the operation is
+// retried if records changed.
 var errNoVersionMatched = fault.New(fault.NotFound, "engine.key", "no version of the key did it")
 
-// candidates returns the versions of the plan's key object that may process, newest first, or only the one with this id.
+// candidates returns the versions of the plan's key object that may process, newest first, or only the one with this
+// id.
 func (p *plan) candidates(keyID string) ([]*keys.Version, error) {
 	if keyID == "" && p.namedKey.Versions == 1 {
 		return p.processable([]*keys.Version{p.active})
@@ -176,8 +183,8 @@ func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
 	return may, nil
 }
 
-// recheckProcess authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first. v is nil if no
-// version matched.
+// recheckProcess authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first. v is
+// nil if no version matched.
 func (e *Engine) recheckProcess(
 	c *usecase.Call, action rights.Action, p *plan, v *keys.Version, row algs.Row, r *audit.Record,
 ) error {
@@ -212,8 +219,8 @@ type SecretResult struct {
 	Warnings  []string
 }
 
-// processWithVersion is processWithKey with exactly one version, the named or the active one, because the result does not show
-// whether the version was wrong.
+// processWithVersion is processWithKey with exactly one version, the named or the active one, because the result does
+// not show whether the version was wrong.
 func (e *Engine) processWithVersion(
 	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, use KeyUse, purpose keys.Purpose,
 	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
@@ -231,15 +238,16 @@ func (e *Engine) processWithVersion(
 			keyID = p.active.ID
 		}
 	}
-	err := e.processWithKey(ctx, c, r, action, use.Key, keyID, purpose, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
-		got, err := work(ctx, v, row)
-		if err != nil {
-			return false, err
-		}
-		out = SecretResult{Secret: got, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
-		r.Out = len(got)
-		return true, nil
-	}, nil)
+	err := e.processWithKey(ctx, c, r, action, use.Key, keyID, purpose,
+		func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
+			got, err := work(ctx, v, row)
+			if err != nil {
+				return false, err
+			}
+			out = SecretResult{Secret: got, KeyID: v.ID, Algorithm: string(row.Name), Warnings: warnings}
+			r.Out = len(got)
+			return true, nil
+		}, nil)
 	if err != nil {
 		clear(out.Secret)
 		return SecretResult{}, err

@@ -25,7 +25,9 @@ func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part 
 	return list, nil
 }
 
-func (e *Engine) listOldVersionsInUse(c *usecase.Call, name string, part usecase.Part) (usecase.List[VersionInfo], error) {
+func (e *Engine) listOldVersionsInUse(
+	c *usecase.Call, name string, part usecase.Part,
+) (usecase.List[VersionInfo], error) {
 	if _, err := e.base.AuthorizeUser(c, rights.KeyUsage); err != nil {
 		return nil, err
 	}

@@ -165,8 +165,8 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 	}
 }
 
-// dueByAge reports whether a version has been active for so many days; 0 means never. A version dated in the future has an
-// unknown age and counts as old.
+// dueByAge reports whether a version has been active for so many days; 0 means never. A version dated in the future has
+// an unknown age and counts as old.
 func (r *taskRound) dueByAge(active *keys.Version, days uint16) bool {
 	return days > 0 && active != nil && active.Allows(keys.Protect, false) &&
 		(r.now.UnixMilli()-active.CreatedAt >= int64(days)*dayMillis || r.clock.Future(time.UnixMilli(active.CreatedAt)))
@@ -210,7 +210,8 @@ func createdUnder(masters []*directory.MasterKey, v *keys.Version, now int64) ui
 	return min(byTime, cmp.Or(v.Origin, v.MasterKey()))
 }
 
-// dueByCount reports whether a version has protected about so many messages; 0 means never. The counts of other nodes lag behind.
+// dueByCount reports whether a version has protected about so many messages; 0 means never. The counts of other nodes
+// lag behind.
 func (e *Engine) dueByCount(tenant usecase.TenantView, active *keys.Version, after uint64) bool {
 	if after == 0 || active == nil || !active.Allows(keys.Protect, false) {
 		return false

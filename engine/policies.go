@@ -185,8 +185,8 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 	return p, e.checkDynamicLimit(tenant, p)
 }
 
-// maxDynamicPolicies is how many policies of a tenant may ask for the size or the time: these are recomputed in each call, and cost
-// processor time that all tenants share.
+// maxDynamicPolicies is how many policies of a tenant may ask for the size or the time: these are recomputed in each
+// call, and cost processor time that all tenants share.
 const maxDynamicPolicies = 16
 
 func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Policy) error {

@@ -81,8 +81,8 @@ type tenantPolicies struct {
 	enabled []*compiledPolicy
 }
 
-// policyCache keeps the policies of tenants, and compiled rules by their text, so that a rule is compiled once however often
-// other records change.
+// policyCache keeps the policies of tenants, and compiled rules by their text, so that a rule is compiled once however
+// often other records change.
 type policyCache struct {
 	tenants *otter.Cache[string, *tenantPolicies]
 	rules   *otter.Cache[string, *compiledPolicy] // only rule and compileErr
@@ -107,7 +107,8 @@ func newPolicyCache() (*policyCache, error) {
 	return &policyCache{tenants: cache, rules: compiled}, nil
 }
 
-// forTenant returns a tenant's policies in force, at least as new as the epoch, which must be read before the tenant's view.
+// forTenant returns a tenant's policies in force, at least as new as the epoch, which must be read before the tenant's
+// view.
 func (b *policyCache) forTenant(id string, tenant usecase.TenantView, epoch uint64) []*compiledPolicy {
 	policies, ok := b.tenants.GetIfPresent(id)
 	if !ok {
@@ -135,7 +136,8 @@ func (b *policyCache) compileEnabled(records []*directory.Policy) []*compiledPol
 			enabled = append(enabled, b.compilePolicy(p))
 		}
 	}
-	slices.SortStableFunc(enabled, func(x, y *compiledPolicy) int { return strictness(y.Enforcement) - strictness(x.Enforcement) })
+	slices.SortStableFunc(enabled,
+		func(x, y *compiledPolicy) int { return strictness(y.Enforcement) - strictness(x.Enforcement) })
 	return enabled
 }
 

@@ -15,8 +15,8 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// policySet holds the policies that apply to a plan's operation in one class, with the input that is the same for every call.
-// The verdict of the static ones is computed once for each algorithm.
+// policySet holds the policies that apply to a plan's operation in one class, with the input that is the same for every
+// call. The verdict of the static ones is computed once for each algorithm.
 type policySet struct {
 	static, dynamic []*compiledPolicy
 	input           rules.Input // but the algorithm, size and time
@@ -91,7 +91,8 @@ func (e *Engine) attachPolicies(p *plan, app *directory.Application, action righ
 
 // newPolicySet returns nil if no policy applies to the action in the context.
 func newPolicySet(
-	policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action, class keys.Class,
+	policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action,
+	class keys.Class,
 ) *policySet {
 	c := &policySet{}
 	for _, s := range policies {

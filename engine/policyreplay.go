@@ -85,7 +85,8 @@ func (e *Engine) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyRe
 	if err != nil {
 		return nil, err
 	}
-	replay := &policyReplayer{policy: p, rule: rule, decoder: newUseDecoder(tenant), unmet: map[[3]string]*UnmetCalls{}, missing: map[string]int{}}
+	replay := &policyReplayer{policy: p, rule: rule, decoder: newUseDecoder(tenant), unmet: map[[3]string]*UnmetCalls{},
+		missing: map[string]int{}}
 	for _, s := range e.policyCache.forTenant(id, tenant, epoch) {
 		if strictness(s.Enforcement) > strictness(directory.EnforceWarn) && s.Name != in.Name {
 			replay.saved = append(replay.saved, s)
@@ -117,7 +118,8 @@ type policyReplayer struct {
 	missing                             map[string]int
 }
 
-// replayVerdict is what the policy would have made of a call or an item of a batch. That of a batch is the last in this order.
+// replayVerdict is what the policy would have made of a call or an item of a batch. That of a batch is the last in this
+// order.
 type replayVerdict int
 
 const (
@@ -156,8 +158,11 @@ func (p *policyReplayer) evaluate(r *audit.Entry) {
 	p.evaluated++
 }
 
-// evaluateUses evaluates what is refused together, and adds what it lacks for that. The error says why the rule has no answer.
-func (p *policyReplayer) evaluateUses(uses []loggedUse, at time.Time, missingInputs map[string]bool) (verdict replayVerdict, err error) {
+// evaluateUses evaluates what is refused together, and adds what it lacks for that. The error says why the rule has no
+// answer.
+func (p *policyReplayer) evaluateUses(
+	uses []loggedUse, at time.Time, missingInputs map[string]bool,
+) (verdict replayVerdict, err error) {
 	for _, u := range usesForPolicy(p.policy, uses) {
 		pass, missing, failure := u.evaluate(p.rule, at)
 		switch {
@@ -172,7 +177,8 @@ func (p *policyReplayer) evaluateUses(uses []loggedUse, at time.Time, missingInp
 			verdict, err = verdictNewlyDenied, failure
 		}
 	}
-	if verdict > verdictAlreadyDenied && slices.ContainsFunc(uses, func(u loggedUse) bool { return u.deniedBy(p.saved, at) }) {
+	if verdict > verdictAlreadyDenied &&
+		slices.ContainsFunc(uses, func(u loggedUse) bool { return u.deniedBy(p.saved, at) }) {
 		return verdictAlreadyDenied, nil
 	}
 	return verdict, err
@@ -202,7 +208,8 @@ func (p *policyReplayer) addUnmet(r *audit.Entry, at time.Time, cause string) {
 // report sorts what was counted into an answer.
 func (p *policyReplayer) report(walked *auditquery.SearchResult) *ReplayedPolicy {
 	out := &ReplayedPolicy{
-		Judged: p.evaluated, Already: p.alreadyDenied, Unjudged: p.undecided, Reached: walked.Reached, Next: walked.Next, Missing: walked.Missing,
+		Judged: p.evaluated, Already: p.alreadyDenied, Unjudged: p.undecided, Reached: walked.Reached,
+		Next: walked.Next, Missing: walked.Missing,
 	}
 	for _, u := range p.unmet {
 		out.Unmet = append(out.Unmet, *u)

@@ -97,15 +97,19 @@ func (p *useDecoder) usesOfItems(r *audit.Entry, action rights.Action) (all [][]
 // usesOfRewrap returns both halves. The record has no size of the plaintext.
 func (p *useDecoder) usesOfRewrap(r *audit.Entry, action rights.Action, previousKeyID string, size int64) []loggedUse {
 	return []loggedUse{
-		p.use(r, action, keys.Process, p.candidateAlgorithms(previousKeyID), size), p.use(r, action, keys.Protect, algorithmsNamed(r.Algorithm), sizeUnknown),
+		p.use(r, action, keys.Process, p.candidateAlgorithms(previousKeyID), size),
+		p.use(r, action, keys.Protect, algorithmsNamed(r.Algorithm), sizeUnknown),
 	}
 }
 
-func (p *useDecoder) use(r *audit.Entry, action rights.Action, class keys.Class, algorithms []algs.Row, size int64) loggedUse {
+func (p *useDecoder) use(
+	r *audit.Entry, action rights.Action, class keys.Class, algorithms []algs.Row, size int64,
+) loggedUse {
 	return loggedUse{p.input(loggedUseKey{r.Subject, r.Context, action, class}), action, class, algorithms, size}
 }
 
-// parseBatchItem reads an item of a batch, as the package audit says that they are written; ok is false for one that failed.
+// parseBatchItem reads an item of a batch, as the package audit says that they are written; ok is false for one that
+// failed.
 func parseBatchItem(r *audit.Entry, item []any) (size int64, keyID string, ok bool) {
 	if len(item) == 0 || len(item) > 2 && item[2] != "" {
 		return 0, "", false
@@ -126,8 +130,8 @@ func algorithmsNamed(name string) []algs.Row {
 	return algs.Rows()
 }
 
-// candidateAlgorithms returns those that a frame can have had which a key version opened, since records do not say. Nothing is known of the frames
-// of other keys, such as those of an imported deployment.
+// candidateAlgorithms returns those that a frame can have had which a key version opened, since records do not say.
+// Nothing is known of the frames of other keys, such as those of an imported deployment.
 func (p *useDecoder) candidateAlgorithms(keyID string) []algs.Row {
 	rows, known := p.algorithmsByVersion[keyID]
 	if known {
@@ -200,7 +204,8 @@ func (u *loggedUse) evaluate(rule *rules.Partial, at time.Time) (pass bool, miss
 		unknown = append(unknown, rules.SizeName)
 	}
 	if len(u.algorithms) > 1 {
-		if pass, missingInputs, err = rule.EvalWithout(&in, append(unknown, rules.Fields("algorithm")...)); len(missingInputs) == 0 {
+		if pass, missingInputs, err = rule.EvalWithout(&in,
+			append(unknown, rules.Fields("algorithm")...)); len(missingInputs) == 0 {
 			return pass, nil, err
 		}
 	}

@@ -116,7 +116,8 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 
 // evaluateEach asks every policy that concerns the operation.
 func (e *Engine) evaluateEach(
-	out *PolicyVerdict, policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action,
+	out *PolicyVerdict, policies []*compiledPolicy, context *directory.Context, app *directory.Application,
+	action rights.Action,
 	class keys.Class, row algs.Row, size int,
 ) {
 	c := newPolicySet(policies, context, app, action, class)
@@ -141,7 +142,8 @@ func (e *Engine) evaluateEach(
 	out.Warnings = mergeWarnings(out.Warnings, all.warnings)
 }
 
-// trialAlgorithm chooses the algorithm as the operation would. If it refuses the algorithm, the row is returned all the same.
+// trialAlgorithm chooses the algorithm as the operation would. If it refuses the algorithm, the row is returned all the
+// same.
 func (e *Engine) trialAlgorithm(
 	context *directory.Context, action rights.Action, name string,
 ) (row algs.Row, warnings []string, denial *fault.Error, err error) {

@@ -95,8 +95,11 @@ type storedKeyID struct {
 
 func storedKeyIDOf(k command.ResealedKey) storedKeyID { return storedKeyID{k.Of, k.Tenant, k.ID} }
 
-// startingAfter yields the keys behind one first, then the others up to it. If that one is not among them they come in their order.
-func startingAfter(last storedKeyID, list iter.Seq2[derive.Owner, command.ResealedKey]) iter.Seq2[derive.Owner, command.ResealedKey] {
+// startingAfter yields the keys behind one first, then the others up to it. If that one is not among them they come in
+// their order.
+func startingAfter(
+	last storedKeyID, list iter.Seq2[derive.Owner, command.ResealedKey],
+) iter.Seq2[derive.Owner, command.ResealedKey] {
 	return func(yield func(derive.Owner, command.ResealedKey) bool) {
 		passed := false
 		for of, k := range list {
@@ -149,7 +152,8 @@ func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
 				continue
 			}
 			for k := range tenant.LegacyKeys() {
-				if due(k.Sealed) && !yield(legacyPairOwner(k), command.ResealedKey{Of: command.InLegacyKey, Tenant: t.ID, ID: k.KeyID, Sealed: k.Sealed}) {
+				if due(k.Sealed) && !yield(legacyPairOwner(k),
+					command.ResealedKey{Of: command.InLegacyKey, Tenant: t.ID, ID: k.KeyID, Sealed: k.Sealed}) {
 					return
 				}
 			}

@@ -17,9 +17,11 @@ import (
 // maxUnsegmentedFrame bounds a frame without segments, which must fit in memory.
 const maxUnsegmentedFrame = 17 << 20
 
-// DecryptStream decrypts a stream, or a frame without segments, from src. Only authenticated plaintext is written, but a
-// truncated stream is detected only at its end: the output is complete only if this returns nil.
-func (e *Engine) DecryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin) error {
+// DecryptStream decrypts a stream, or a frame without segments, from src. Only authenticated plaintext is written, but
+// a truncated stream is detected only at its end: the output is complete only if this returns nil.
+func (e *Engine) DecryptStream(
+	ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin,
+) error {
 	r := c.Begin(rights.DecryptStream)
 	r.Context = in.Context
 	counted := &countingReader{r: src}
@@ -31,7 +33,9 @@ func (e *Engine) DecryptStream(ctx context.Context, c *usecase.Call, in *StreamR
 	return e.base.Finish(c, &r, err)
 }
 
-func (e *Engine) decryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src *countingReader, begin Begin) error {
+func (e *Engine) decryptStream(
+	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src *countingReader, begin Begin,
+) error {
 	// Authorize before reading anything.
 	if err := e.base.RetryIfChanged(ctx, c, r, func() error {
 		_, err := e.authorize(c, rights.DecryptStream, in.Context)
@@ -118,10 +122,12 @@ func (e *Engine) streamKey(ctx context.Context, p *plan, o *decryptedFrame, r *a
 }
 
 func (e *Engine) decryptSegments(
-	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, p *plan, o *decryptedFrame, key []byte, src *countingReader, begin Begin,
+	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, p *plan, o *decryptedFrame, key []byte,
+	src *countingReader, begin Begin,
 ) error {
 	info := StreamInfo{
-		KeyID: o.keyID, Algorithm: string(o.row.Name), Format: o.frame.Format, Rewrap: o.needsRewrap(p), Length: -1, Total: -1,
+		KeyID: o.keyID, Algorithm: string(o.row.Name), Format: o.frame.Format, Rewrap: o.needsRewrap(p), Length: -1,
+		Total: -1,
 	}
 	body := int64(-1)
 	if in.Length >= 0 {
@@ -136,7 +142,8 @@ func (e *Engine) decryptSegments(
 	if err != nil {
 		return e.failAfterBarrier(ctx, c, classifyReadError(err))
 	}
-	// The first segment shows whether key and associated data are right. Until begin is called, errors get a normal response.
+	// The first segment shows whether key and associated data are right. Until begin is called, errors get a normal
+	// response.
 	segment, err := reader.Next()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return e.failAfterBarrier(ctx, c, classifyReadError(err))
@@ -180,7 +187,8 @@ func (e *Engine) decryptSegments(
 	e.countProcess(o.version)
 	if r.In = int(in.Length); in.Length < 0 {
 		r.In = src.n
-		if err := e.checkFinalSize(c, rights.DecryptStream, p.context.Name, o.row, in.Length, int64(src.n), r); err != nil {
+		if err := e.checkFinalSize(c, rights.DecryptStream, p.context.Name, o.row, in.Length, int64(src.n),
+			r); err != nil {
 			return err
 		}
 	}
@@ -199,7 +207,9 @@ func (e *Engine) decryptSegments(
 	return nil
 }
 
-func newSegmentReader(in *StreamRequest, info *StreamInfo, src io.Reader, length int64, key, associated []byte) (*stream.Reader, error) {
+func newSegmentReader(
+	in *StreamRequest, info *StreamInfo, src io.Reader, length int64, key, associated []byte,
+) (*stream.Reader, error) {
 	if in.Range == nil {
 		return stream.NewReader(src, key, associated)
 	}
@@ -217,7 +227,9 @@ func classifyReadError(err error) error {
 }
 
 // decryptUnsegmented decrypts a frame without segments, in memory.
-func (e *Engine) decryptUnsegmented(ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src io.Reader, begin Begin) error {
+func (e *Engine) decryptUnsegmented(
+	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, src io.Reader, begin Begin,
+) error {
 	frame, err := readUnsegmented(src)
 	if err != nil {
 		return err
@@ -246,7 +258,8 @@ func (e *Engine) decryptUnsegmented(ctx context.Context, c *usecase.Call, in *St
 		return err
 	}
 	out, err := begin(StreamInfo{
-		KeyID: got.KeyID, Algorithm: r.Algorithm, Format: r.Format, Rewrap: got.Rewrap, Length: int64(len(part)), Total: total,
+		KeyID: got.KeyID, Algorithm: r.Algorithm, Format: r.Format, Rewrap: got.Rewrap, Length: int64(len(part)),
+		Total: total,
 	})
 	if err != nil {
 		return err

@@ -194,7 +194,8 @@ func (g *streamWriter) Write(segment []byte) (int, error) {
 func (g *streamWriter) recheckSegment() error {
 	if g.plan.strict() {
 		since := g.engine.now().Sub(g.lastBarrier)
-		if g.segmentsSinceBarrier++; g.segmentsSinceBarrier < strictBarrierSegments && !g.lastBarrier.IsZero() && since >= 0 && since < strictBarrierInterval {
+		if g.segmentsSinceBarrier++; g.segmentsSinceBarrier < strictBarrierSegments && !g.lastBarrier.IsZero() &&
+			since >= 0 && since < strictBarrierInterval {
 			return g.recheckIfChanged()
 		}
 	}

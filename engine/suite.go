@@ -51,15 +51,15 @@ func (e *Engine) defaultSuite(c *directory.Context) (suite, error) {
 	return suite{row, e.fipsWarnings(row)}, nil
 }
 
-// allowsOtherAlgorithms reports whether a context can encrypt with other algorithms than its own: format 4 binds each message's key to its
-// algorithm; format 3 and encapsulated keys do not.
+// allowsOtherAlgorithms reports whether a context can encrypt with other algorithms than its own: format 4 binds each
+// message's key to its algorithm; format 3 and encapsulated keys do not.
 func allowsOtherAlgorithms(c *directory.Context) bool {
 	row, _ := algs.Lookup(c.Algorithm)
 	return c.Format == 4 && row.Class == algs.ClassAEAD
 }
 
-// chooseSuite chooses the algorithm of an encryption: the one that the request names, if the context's policy and the FIPS mode
-// allow it; else what the usage asks for, if they allow it; else the context's own.
+// chooseSuite chooses the algorithm of an encryption: the one that the request names, if the context's policy and the
+// FIPS mode allow it; else what the usage asks for, if they allow it; else the context's own.
 func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	if algorithm != "" {
 		return e.namedSuite(p, algorithm)
@@ -68,7 +68,8 @@ func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 		return p.defaultSuite, p.defaultSuiteErr
 	}
 	if usage == usageDisk {
-		return suite{p.defaultSuite.row, append(slices.Clone(p.defaultSuite.warnings), "the usage disk counts as at_rest: messages are not encrypted as sectors")}, p.defaultSuiteErr
+		return suite{p.defaultSuite.row, append(slices.Clone(p.defaultSuite.warnings),
+			"the usage disk counts as at_rest: messages are not encrypted as sectors")}, p.defaultSuiteErr
 	}
 	if !slices.Contains(Usages, usage) {
 		return suite{}, &fault.Error{

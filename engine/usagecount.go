@@ -104,7 +104,8 @@ func (e *Engine) countProcess(v *keys.Version) {
 	}
 }
 
-// updateCoarseNow updates the time that uses are stamped with, since reading the clock for each use would cost more than counting.
+// updateCoarseNow updates the time that uses are stamped with, since reading the clock for each use would cost more
+// than counting.
 func (e *Engine) updateCoarseNow() { e.coarseNow.Store(e.now().UnixMilli()) }
 
 // FlushUsage commits the use counts of this node. Counts that fail to commit are retried on the next flush; if the outcome is

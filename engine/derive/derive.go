@@ -109,7 +109,8 @@ func Seal(ctx context.Context, t Token, owner Owner, private []byte) ([]byte, er
 // Unseal returns a private key that Seal encrypted.
 func Unseal(ctx context.Context, t Token, owner Owner, sealed []byte) (secret.Bytes, error) {
 	generation, sealed := keys.SealedUnder(sealed)
-	private, err := underTenantKey(ctx, t, generation, owner, func(k *seal.Key) ([]byte, error) { return k.Open(nil, owner.associatedData(), sealed) })
+	private, err := underTenantKey(ctx, t, generation, owner,
+		func(k *seal.Key) ([]byte, error) { return k.Open(nil, owner.associatedData(), sealed) })
 	if err != nil {
 		return secret.Bytes{}, err
 	}
@@ -138,7 +139,9 @@ func Reseal(ctx context.Context, t Token, owner Owner, sealed []byte) ([]byte, e
 	return next, nil
 }
 
-func underTenantKey(ctx context.Context, t Token, generation uint32, owner Owner, work func(*seal.Key) ([]byte, error)) ([]byte, error) {
+func underTenantKey(
+	ctx context.Context, t Token, generation uint32, owner Owner, work func(*seal.Key) ([]byte, error),
+) ([]byte, error) {
 	key, err := Key(ctx, t, generation, purposeKeySeal, owner.Tenant)
 	if err != nil {
 		return nil, err

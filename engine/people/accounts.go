@@ -107,8 +107,8 @@ func checkUser(name, email string, roles []directory.Role) error {
 	}
 }
 
-// checkAssignable checks that a user may assign each of these roles. So an administrator cannot change an owner, and users cannot
-// raise their own rights. A nil user is the appliance.
+// checkAssignable checks that a user may assign each of these roles. So an administrator cannot change an owner, and
+// users cannot raise their own rights. A nil user is the appliance.
 func checkAssignable(actor *directory.User, roles ...directory.Role) error {
 	if actor == nil {
 		return nil
@@ -157,7 +157,8 @@ func (p *People) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec)
 // changeUser changes another user whom the caller may manage, and returns the record afterwards, or nil if it was deleted.
 // Users cannot lock themselves out, nor can a stolen session take over an account.
 func (p *People) changeUser(
-	ctx context.Context, c *usecase.Call, action rights.Action, id string, build func(actor, u *directory.User) (command.Command, error),
+	ctx context.Context, c *usecase.Call, action rights.Action, id string,
+	build func(actor, u *directory.User) (command.Command, error),
 ) (*directory.User, error) {
 	r := c.Begin(action)
 	r.Resource = id

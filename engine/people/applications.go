@@ -23,7 +23,8 @@ import (
 
 var (
 	// ErrNotCreator refuses who may do something to their own applications alone.
-	ErrNotCreator = fault.New(fault.Forbidden, "engine.application", "the user may do this only to applications that they created")
+	ErrNotCreator = fault.New(fault.Forbidden, "engine.application",
+		"the user may do this only to applications that they created")
 
 	errNoApplication = fault.New(fault.NotFound, "engine.application", "there is no such application")
 )
@@ -161,8 +162,8 @@ func (p *People) CreateApplication(ctx context.Context, c *usecase.Call, spec Ap
 	return app, nil
 }
 
-// checkGrants checks that a user may replace the grants before by others. Grants that the application has may stay or shrink. A
-// nil user is the appliance, which creates applications on the first run.
+// checkGrants checks that a user may replace the grants before by others. Grants that the application has may stay or
+// shrink. A nil user is the appliance, which creates applications on the first run.
 func (p *People) checkGrants(s *rights.Subject, user *directory.User, grants, before []directory.Grant) error {
 	if user == nil {
 		return nil

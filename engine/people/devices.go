@@ -58,7 +58,8 @@ func newUserCode() string {
 
 func hyphenated(code string) string { return code[:userCodeLength/2] + "-" + code[userCodeLength/2:] }
 
-// parseUserCode reads a code as people type it: in any case, with or without the hyphen. It reports false for what is none.
+// parseUserCode reads a code as people type it: in any case, with or without the hyphen. It reports false for what is
+// none.
 func parseUserCode(text string) (string, bool) {
 	code := strings.ToUpper(strings.NewReplacer("-", "", " ", "").Replace(text))
 	if len(code) != userCodeLength || strings.Trim(code, userCodeLetters) != "" {
@@ -109,8 +110,11 @@ func (p *People) Device(_ context.Context, c *usecase.Call, code string) (*direc
 	return d, nil
 }
 
-// pendingDevice returns the sign-in that waits under a user code. Codes are short enough to be guessed, so tries are bounded.
-func (p *People) pendingDevice(c *usecase.Call, u *directory.User, kind usecase.AttemptKind, code string) (*directory.Device, error) {
+// pendingDevice returns the sign-in that waits under a user code. Codes are short enough to be guessed, so tries are
+// bounded.
+func (p *People) pendingDevice(
+	c *usecase.Call, u *directory.User, kind usecase.AttemptKind, code string,
+) (*directory.Device, error) {
 	principal := usecase.UserAttempter(kind, c.Source, u.ID)
 	if err := p.base.CheckTries(principal); err != nil {
 		return nil, err
@@ -142,7 +146,8 @@ func (p *People) DecideDevice(ctx context.Context, c *usecase.Call, code string,
 			r.Cause = "approved"
 		}
 		cmd := command.DecideDevice{
-			UserCode: d.UserCode, Tenant: u.Tenant, User: u.ID, Approve: approve, At: p.now().UnixMilli(), Passkey: p.sessionPasskey(c.Subject.Session),
+			UserCode: d.UserCode, Tenant: u.Tenant, User: u.ID, Approve: approve, At: p.now().UnixMilli(),
+			Passkey: p.sessionPasskey(c.Subject.Session),
 		}
 		view := p.store.View()
 		if s := view.Session(c.Subject.Session); s != nil && view.Cluster().Since4() {

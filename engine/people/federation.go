@@ -50,7 +50,9 @@ func (i *Identity) roles() []directory.Role {
 // SignIn creates a session for a person whom an identity provider has authenticated. Users are identified by issuer and
 // subject, never by address. An unknown person becomes a user if the provider gives them roles, or by an invitation; if the
 // provider manages the roles, only by its roles.
-func (p *People) SignIn(ctx context.Context, c *usecase.Call, principal *Identity, session [32]byte) (SessionInfo, error) {
+func (p *People) SignIn(
+	ctx context.Context, c *usecase.Call, principal *Identity, session [32]byte,
+) (SessionInfo, error) {
 	r := c.Begin(rights.FinishSignIn)
 	r.Resource = principal.Provider
 	if err := p.base.RequireNewest(ctx, c, nil); err != nil {
@@ -105,11 +107,16 @@ func (p *People) SignIn(ctx context.Context, c *usecase.Call, principal *Identit
 	return info, nil
 }
 
-// newUserCommand returns the command that creates a user for an unknown person, or the reason why they do not become one.
-func (p *People) newUserCommand(view usecase.View, tenant *directory.Tenant, principal *Identity) (command.Command, error) {
+// newUserCommand returns the command that creates a user for an unknown person, or the reason why they do not become
+// one.
+func (p *People) newUserCommand(
+	view usecase.View, tenant *directory.Tenant, principal *Identity,
+) (command.Command, error) {
 	u := directory.User{
-		ID: "user_" + usecase.RandomID(), Tenant: tenant.ID, Name: p.unusedName(view.Tenant(tenant.ID), principal), Roles: principal.roles(),
-		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(), Email: principal.Email, Issuer: principal.Issuer, Subject: principal.Subject,
+		ID: "user_" + usecase.RandomID(), Tenant: tenant.ID, Name: p.unusedName(view.Tenant(tenant.ID), principal),
+		Roles:  principal.roles(),
+		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(), Email: principal.Email, Issuer: principal.Issuer,
+		Subject: principal.Subject,
 	}
 	if validName(principal.Name, directory.UserNameMax) {
 		u.DisplayName = principal.Name
@@ -163,7 +170,9 @@ func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role
 
 // mapRoles replaces a user's roles by those that the provider gives, if they differ, and returns the new record. Roles of the
 // appliance stay if the provider may not give them. The last owner stays an owner, and the last operator an operator.
-func (p *People) mapRoles(ctx context.Context, c *usecase.Call, u *directory.User, principal *Identity) (*directory.User, error) {
+func (p *People) mapRoles(
+	ctx context.Context, c *usecase.Call, u *directory.User, principal *Identity,
+) (*directory.User, error) {
 	var roles []directory.Role
 	given := append(principal.roles(), soleHeldRoles(p.store.View(), u)...)
 	for _, role := range directory.Roles {

@@ -20,9 +20,10 @@ func (p *People) ContainApplication(ctx context.Context, c *usecase.Call, id str
 			return nil, nil, err
 		}
 		now := p.now()
-		return incident.Application(p.store.View().Tenant(app.Tenant), app, disable, now.UnixMilli()), command.ContainApplication{
-			Tenant: app.Tenant, Application: app.ID, NotBefore: now.Add(TokenLeeway).UnixMilli(), Disable: disable,
-		}, nil
+		return incident.Application(p.store.View().Tenant(app.Tenant), app, disable,
+				now.UnixMilli()), command.ContainApplication{
+				Tenant: app.Tenant, Application: app.ID, NotBefore: now.Add(TokenLeeway).UnixMilli(), Disable: disable,
+			}, nil
 	})
 }
 
@@ -36,75 +37,84 @@ type PersonIncident struct {
 // ContainPerson ends everything that a person can sign in with and has left open, as ContainApplication does for an
 // application.
 func (p *People) ContainPerson(ctx context.Context, c *usecase.Call, id string, in PersonIncident, seen string) (*incident.Plan, error) {
-	return p.base.Contain(ctx, c, rights.ContainPerson, id, seen, func(actor *directory.User) (*incident.Plan, command.Command, error) {
-		u, err := p.userByID(c, id)
-		if err != nil {
-			return nil, nil, err
-		}
-		if err := checkAssignable(actor, u.Roles...); err != nil {
-			return nil, nil, err
-		}
-		if err := denySelf(actor, u, "you cannot do this to yourself: change your password, which ends your other sessions and all that you "+
-			"have left open, or ask another administrator"); err != nil {
-			return nil, nil, err
-		}
-		choices := incident.UserOptions{Left: in.Left, Revoke: in.Revoke}
-		if in.Heir != "" {
-			if choices.Heir, err = p.newApplicationOwner(c, in.Heir); err != nil {
+	return p.base.Contain(ctx, c, rights.ContainPerson, id, seen,
+		func(actor *directory.User) (*incident.Plan, command.Command, error) {
+			u, err := p.userByID(c, id)
+			if err != nil {
 				return nil, nil, err
 			}
-		}
-		now := p.now()
-		cmd := command.ContainPerson{Tenant: u.Tenant, User: u.ID, Left: in.Left, Heir: in.Heir}
-		if in.Revoke {
-			cmd.NotBefore = now.Add(TokenLeeway).UnixMilli()
-		}
-		view := p.store.View()
-		var tenants []incident.Tenant
-		for _, t := range view.Tenants() {
-			tenants = append(tenants, view.Tenant(t.ID))
-		}
-		return incident.User(view, tenants, view.Tenant(u.Tenant), u, choices, now.UnixMilli()), cmd, nil
-	})
+			if err := checkAssignable(actor, u.Roles...); err != nil {
+				return nil, nil, err
+			}
+			if err := denySelf(actor, u,
+				"you cannot do this to yourself: change your password, which ends your other sessions and all that you "+
+					"have left open, or ask another administrator"); err != nil {
+				return nil, nil, err
+			}
+			choices := incident.UserOptions{Left: in.Left, Revoke: in.Revoke}
+			if in.Heir != "" {
+				if choices.Heir, err = p.newApplicationOwner(c, in.Heir); err != nil {
+					return nil, nil, err
+				}
+			}
+			now := p.now()
+			cmd := command.ContainPerson{Tenant: u.Tenant, User: u.ID, Left: in.Left, Heir: in.Heir}
+			if in.Revoke {
+				cmd.NotBefore = now.Add(TokenLeeway).UnixMilli()
+			}
+			view := p.store.View()
+			var tenants []incident.Tenant
+			for _, t := range view.Tenants() {
+				tenants = append(tenants, view.Tenant(t.ID))
+			}
+			return incident.User(view, tenants, view.Tenant(u.Tenant), u, choices, now.UnixMilli()), cmd, nil
+		})
 }
 
 // ContainRecovered ends what came of a recovery of access that nobody knows of: a user, or an invitation that is not used yet, in any tenant,
 // so that an operator can stop an intruder where nobody else is left. who is an id, a name, or "NAME in TENANT", as the notice has them.
-func (p *People) ContainRecovered(ctx context.Context, c *usecase.Call, principal, seen string) (*incident.Plan, error) {
-	return p.base.Contain(ctx, c, rights.ContainRecovered, principal, seen, func(actor *directory.User) (*incident.Plan, command.Command, error) {
-		view, now := p.store.View(), p.now()
-		u, i, err := findRecovered(view, principal, now.UnixMilli())
-		if err != nil {
-			return nil, nil, err
-		}
-		if i != nil {
-			return incident.RecoveryInvitation(i), command.DropInvitation{Tenant: i.Tenant, ID: i.ID}, nil
-		}
-		if err := denySelf(actor, u, "it was you who came in: another operator can end that"); err != nil {
-			return nil, nil, err
-		}
-		var tenants []incident.Tenant
-		for _, t := range view.Tenants() {
-			tenants = append(tenants, view.Tenant(t.ID))
-		}
-		return incident.Recovered(view, tenants, view.Tenant(u.Tenant), u, now.UnixMilli()), command.ContainPerson{
-			Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: now.Add(TokenLeeway).UnixMilli(), RecoveredAt: now.UnixMilli(),
-		}, nil
-	})
+func (p *People) ContainRecovered(
+	ctx context.Context, c *usecase.Call, principal, seen string,
+) (*incident.Plan, error) {
+	return p.base.Contain(ctx, c, rights.ContainRecovered, principal, seen,
+		func(actor *directory.User) (*incident.Plan, command.Command, error) {
+			view, now := p.store.View(), p.now()
+			u, i, err := findRecovered(view, principal, now.UnixMilli())
+			if err != nil {
+				return nil, nil, err
+			}
+			if i != nil {
+				return incident.RecoveryInvitation(i), command.DropInvitation{Tenant: i.Tenant, ID: i.ID}, nil
+			}
+			if err := denySelf(actor, u, "it was you who came in: another operator can end that"); err != nil {
+				return nil, nil, err
+			}
+			var tenants []incident.Tenant
+			for _, t := range view.Tenants() {
+				tenants = append(tenants, view.Tenant(t.ID))
+			}
+			return incident.Recovered(view, tenants, view.Tenant(u.Tenant), u, now.UnixMilli()), command.ContainPerson{
+				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: now.Add(TokenLeeway).UnixMilli(), RecoveredAt: now.UnixMilli(),
+			}, nil
+		})
 }
 
 // findRecovered finds a user whom a recovery of access let in less than a week ago, or an invitation of one.
-func findRecovered(view usecase.View, principal string, now int64) (u *directory.User, i *directory.Invitation, err error) {
+func findRecovered(
+	view usecase.View, principal string, now int64,
+) (u *directory.User, i *directory.Invitation, err error) {
 	found := 0
 	for _, t := range view.Tenants() {
 		tenant := view.Tenant(t.ID)
 		for _, next := range tenant.Users() {
-			if next.Recovered(now) != 0 && (principal == next.ID || principal == next.Name || principal == next.Name+" in "+t.Name) {
+			if next.Recovered(now) != 0 &&
+				(principal == next.ID || principal == next.Name || principal == next.Name+" in "+t.Name) {
 				u, found = next, found+1
 			}
 		}
 		for _, next := range tenant.Invitations() {
-			if next.CreatedBy == "" && next.ExpiresAt > now && (principal == next.ID || principal == next.ID+" in "+t.Name) {
+			if next.CreatedBy == "" && next.ExpiresAt > now &&
+				(principal == next.ID || principal == next.ID+" in "+t.Name) {
 				i, found = next, found+1
 			}
 		}

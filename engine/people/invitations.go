@@ -98,7 +98,8 @@ func (p *People) invitation(view usecase.View, hash [32]byte) (*directory.Invita
 	if actor == nil && !hasOwner(tenant) {
 		return i, nil // by an operator for the first owner: the ledger checks the operator's record
 	}
-	if actor == nil || actor.Status != directory.Enabled || !rights.UserMay(actor.Roles, rights.CreateInvitation) || checkAssignable(actor, i.Roles...) != nil {
+	if actor == nil || actor.Status != directory.Enabled || !rights.UserMay(actor.Roles, rights.CreateInvitation) ||
+		checkAssignable(actor, i.Roles...) != nil {
 		return nil, fault.Wrap(fault.Unauthenticated, "engine.invitation", errNoInvitation.Detail, causeInviter)
 	}
 	return i, nil

@@ -152,14 +152,16 @@ func (p *People) checkPassword(ctx context.Context, u *directory.User, pass []by
 	if cause == "" && !got.Valid {
 		cause = causePassword
 	}
-	return passwordCheck{cause: cause, rehash: got.Valid && (got.NeedsRehash || p.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
+	return passwordCheck{cause: cause, rehash: got.Valid &&
+		(got.NeedsRehash || p.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
 }
 
 // rehash stores a password again with today's algorithm and cost. Errors are only logged: the next login tries again.
 func (p *People) rehash(ctx context.Context, u *directory.User, pass []byte) {
 	encoded, err := p.hashPassword(ctx, pass)
 	if err == nil {
-		_, err = p.store.Propose(ctx, command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Anew: u.Password})
+		_, err = p.store.Propose(ctx,
+			command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Anew: u.Password})
 	}
 	if err != nil {
 		p.log.Warn("a password could not be hashed again", "user", u.ID, "error", err)

@@ -16,7 +16,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// freshSessionAge is how old a session may be in which somebody without a password adds a passkey: a stolen session must not be enough.
+// freshSessionAge is how old a session may be in which somebody without a password adds a passkey: a stolen session
+// must not be enough.
 const freshSessionAge = 10 * time.Minute
 
 // passkeyAlgorithms are those that every authenticator has one of, in the order in which they are asked for.
@@ -57,7 +58,8 @@ func (p *People) Passkeys(_ context.Context, c *usecase.Call, part usecase.Part)
 	for i := range u.Passkeys {
 		list[i] = &u.Passkeys[i]
 	}
-	return usecase.SortedList(list, part.After, func(k *directory.Passkey) string { return newestFirstCursor(k.CreatedAt, k.ID) }), nil
+	return usecase.SortedList(list, part.After,
+		func(k *directory.Passkey) string { return newestFirstCursor(k.CreatedAt, k.ID) }), nil
 }
 
 // PasskeyOwner is whom a passkey is to be made for, and with which algorithms.
@@ -119,7 +121,9 @@ func (p *People) allowsPasskey(a algs.Name) bool {
 
 // AddPasskey gives the user a passkey that their authenticator has made after BeginPasskey. made checks its answer, for who may add one. What
 // is not the authenticator's is set here.
-func (p *People) AddPasskey(ctx context.Context, c *usecase.Call, name string, verify func() (directory.Passkey, error)) (*directory.Passkey, error) {
+func (p *People) AddPasskey(
+	ctx context.Context, c *usecase.Call, name string, verify func() (directory.Passkey, error),
+) (*directory.Passkey, error) {
 	id, name := "passkey_"+usecase.RandomID(), norm.NFC.String(name)
 	r := c.Begin(rights.AddPasskey)
 	r.Resource = id
@@ -151,7 +155,8 @@ func (p *People) AddPasskey(ctx context.Context, c *usecase.Call, name string, v
 		if need == usecase.ShowPasskey {
 			return nil, usecase.ErrPasskeyNotPresented
 		}
-		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: k, Session: s.Hash, First: need == usecase.PasskeyEnrollNeeded}, nil
+		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: k, Session: s.Hash,
+			First: need == usecase.PasskeyEnrollNeeded}, nil
 	})
 	if err != nil {
 		return nil, err
@@ -272,8 +277,9 @@ func (p *People) ShowPasskey(ctx context.Context, c *usecase.Call, in *PasskeyPr
 	return info, nil
 }
 
-// passkeySessionExpiry returns when the session of somebody who has shown a passkey ends. People of an identity provider show theirs after they have
-// signed in there, and again when that session is over: who was removed there must not stay here.
+// passkeySessionExpiry returns when the session of somebody who has shown a passkey ends. People of an identity
+// provider show theirs after they have signed in there, and again when that session is over: who was removed there must
+// not stay here.
 func (p *People) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
 	ends := p.now().Add(usecase.SessionLifetime).UnixMilli()
 	if u.Issuer == "" {
@@ -312,7 +318,8 @@ func (p *People) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.P
 	case k.Copied(counter):
 		return nil, 0, signInDenied(causeCounter)
 	}
-	if t := p.store.View().Tenant(u.Tenant).Record(); t == nil || t.Status != directory.Enabled || u.Status != directory.Enabled {
+	if t := p.store.View().Tenant(u.Tenant).Record(); t == nil || t.Status != directory.Enabled ||
+		u.Status != directory.Enabled {
 		return nil, 0, signInDenied(causeDisabled)
 	}
 	return k, counter, nil

@@ -37,12 +37,15 @@ type People struct {
 }
 
 // New returns People whose keys are derived by a token. verify compares passwords; nil is password.Verify.
-func New(base *usecase.Base, hsm derive.Token, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword) *People {
+func New(
+	base *usecase.Base, hsm derive.Token, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword,
+) *People {
 	if verify == nil {
 		verify = password.Verify
 	}
 	return &People{
-		base: base, store: base.Ledger, log: base.Log, now: base.Now, hsm: hsm, fips: fips, deletionMinimum: deletionMinimum, verify: verify,
+		base: base, store: base.Ledger, log: base.Log, now: base.Now, hsm: hsm, fips: fips,
+		deletionMinimum: deletionMinimum, verify: verify,
 		registrations: limit.NewBuckets[string](maxRegistrationKeys), touches: limit.NewBuckets[[32]byte](maxPollers),
 		devicePolls: limit.NewBuckets[[32]byte](maxPollers), decoy: password.Decoy(fips.Choose(algs.Argon2id)),
 	}

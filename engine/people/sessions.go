@@ -151,7 +151,8 @@ func (p *People) Sessions(_ context.Context, c *usecase.Call, part usecase.Part)
 	}
 	now := p.now().UnixMilli()
 	list = slices.DeleteFunc(list, func(s *directory.Session) bool { return sessionExpired(s, now) })
-	return usecase.SortedList(list, part.After, func(s *directory.Session) string { return newestFirstCursor(s.CreatedAt, SessionID(s.Hash)) }), nil
+	return usecase.SortedList(list, part.After,
+		func(s *directory.Session) string { return newestFirstCursor(s.CreatedAt, SessionID(s.Hash)) }), nil
 }
 
 // newestFirstCursor is where a record stands in a list whose newest come first.
@@ -186,7 +187,8 @@ func (p *People) Logout(ctx context.Context, c *usecase.Call) error {
 	})
 }
 
-// touchInterval is how often the use of a session is recorded; it must be far less than SessionIdle. touchTimeout bounds the write.
+// touchInterval is how often the use of a session is recorded; it must be far less than SessionIdle. touchTimeout
+// bounds the write.
 const (
 	touchInterval = 15 * time.Minute
 	touchTimeout  = 5 * time.Second

@@ -45,8 +45,8 @@ func (p *People) ChangeSettings(ctx context.Context, c *usecase.Call, s director
 	})
 }
 
-// checkPasskeyRoles refuses to ask more people for a passkey unless whoever does it has shown one in their session. Nobody can know better
-// that they work here: with the DNS name, and with a certificate that browsers trust.
+// checkPasskeyRoles refuses to ask more people for a passkey unless whoever does it has shown one in their session.
+// Nobody can know better that they work here: with the DNS name, and with a certificate that browsers trust.
 func (p *People) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settings) error {
 	if next.PasskeyRoles == nil {
 		next.PasskeyRoles = now.PasskeyRoles
@@ -76,8 +76,8 @@ func checkRates(s *directory.Settings) error {
 	return nil
 }
 
-// checkApproverCount refuses settings under which an act could never be approved because the tenant has too few approvers, and
-// settings that let one user avoid an approval.
+// checkApproverCount refuses settings under which an act could never be approved because the tenant has too few
+// approvers, and settings that let one user avoid an approval.
 func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error {
 	maxValue := 0
 	for _, rule := range s.Approvals {

@@ -41,7 +41,8 @@ var (
 // Tenants lists all tenants in order of id. The records contain no data of the tenants.
 func (p *People) Tenants(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Tenant], error) {
 	return usecase.ListRecords(p.base, c, rights.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.Tenant] {
-		return usecase.ListOf(view.TenantsIn(usecase.Part{After: part.After}), func(t *directory.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
+		return usecase.ListOf(view.TenantsIn(usecase.Part{After: part.After}),
+			func(t *directory.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
 	})
 }
 
@@ -115,7 +116,8 @@ func (p *People) ownerInvitation(user *directory.User, tenant string, invite Own
 	now := p.now()
 	invitation := &directory.Invitation{
 		ID: "invitation_" + usecase.RandomID(), Tenant: tenant, Hash: invite.Hash, Email: invite.Email,
-		Roles: []directory.Role{directory.Owner}, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(ownerInvitationLifetime).UnixMilli(),
+		Roles: []directory.Role{directory.Owner}, CreatedAt: now.UnixMilli(),
+		ExpiresAt: now.Add(ownerInvitationLifetime).UnixMilli(),
 	}
 	if user != nil {
 		invitation.CreatedBy = user.ID
@@ -218,7 +220,8 @@ func (p *People) deletionWait(s *directory.Settings, days *uint32) (time.Duratio
 		wait = time.Duration(min(*days, uint32(maxDeletionWait/day)+1)) * day // a larger product could overflow
 	}
 	if wait < minWait || wait > maxDeletionWait {
-		return 0, fault.BadField("wait_days", fmt.Sprintf("is not between %d and %d", (minWait+day-1)/day, maxDeletionWait/day))
+		return 0, fault.BadField("wait_days",
+			fmt.Sprintf("is not between %d and %d", (minWait+day-1)/day, maxDeletionWait/day))
 	}
 	return wait, nil
 }

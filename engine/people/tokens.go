@@ -48,9 +48,10 @@ func (p *People) StartRefresh(ctx context.Context, c *usecase.Call, family direc
 // liveFamilies returns the families of an application that can still be refreshed, the oldest first.
 func (p *People) liveFamilies(tenant, application string) []*directory.RefreshFamily {
 	now := p.now().UnixMilli()
-	list := slices.DeleteFunc(p.store.View().Tenant(tenant).RefreshFamilies(application), func(f *directory.RefreshFamily) bool {
-		return f.Revoked || f.ExpiresAt <= now
-	})
+	list := slices.DeleteFunc(p.store.View().Tenant(tenant).RefreshFamilies(application),
+		func(f *directory.RefreshFamily) bool {
+			return f.Revoked || f.ExpiresAt <= now
+		})
 	slices.SortFunc(list, func(a, b *directory.RefreshFamily) int {
 		return cmp.Or(cmp.Compare(a.CreatedAt, b.CreatedAt), cmp.Compare(a.ID, b.ID))
 	})
@@ -87,8 +88,8 @@ func (p *People) RotateRefresh(ctx context.Context, c *usecase.Call, rotation Re
 	return err
 }
 
-// checkRefreshable decides whether a family of refresh tokens may go on, and names its application in the record: the token is
-// the credential here, so the caller is not yet a subject.
+// checkRefreshable decides whether a family of refresh tokens may go on, and names its application in the record: the
+// token is the credential here, so the caller is not yet a subject.
 func (p *People) checkRefreshable(r *audit.Record, familyID string) error {
 	view := p.store.View()
 	family := view.RefreshFamily(familyID)
@@ -162,7 +163,9 @@ const causeUnknownToken = "unknown-token"
 
 // VerifyToken returns the application of an access token, from the subject that the token proved, or nil. It is nil too if the
 // token gives no right now, or belongs to another tenant than the caller's.
-func (p *People) VerifyToken(ctx context.Context, c *usecase.Call, verified *rights.Subject) (*directory.Application, error) {
+func (p *People) VerifyToken(
+	ctx context.Context, c *usecase.Call, verified *rights.Subject,
+) (*directory.Application, error) {
 	r := c.Begin(rights.VerifyToken)
 	err := p.base.AuthorizeKeyless(ctx, c, rights.VerifyToken)
 	var app *directory.Application

@@ -139,7 +139,8 @@ func (f *secretPattern) marker(found string) string {
 	return "[" + f.name + " withheld: " + fingerprint(found) + "]"
 }
 
-// fingerprint is the beginning of the SHA-256 of a random secret. Of our own codes it is that of their bytes, as in the records.
+// fingerprint is the beginning of the SHA-256 of a random secret. Of our own codes it is that of their bytes, as in the
+// records.
 func fingerprint(found string) string {
 	of := []byte(found)
 	if strings.HasPrefix(found, "cs_") {

@@ -55,8 +55,8 @@ func (b *Base) appendCopy(r *audit.Record) (audit.Receipt, error) {
 	return receipt, err
 }
 
-// redactRecord redacts secrets that a caller sent in the wrong field, such as a token as an id or a password as a name. The
-// names in a successful operation exist and stay, except the resource, which is always checked.
+// redactRecord redacts secrets that a caller sent in the wrong field, such as a token as an id or a password as a name.
+// The names in a successful operation exist and stay, except the resource, which is always checked.
 func redactRecord(r *audit.Record) {
 	if r.Code == fault.NotFound.Code() || r.Code == fault.Malformed.Code() {
 		r.Resource = redact.Path(r.Resource) // it names nothing that exists

@@ -35,8 +35,8 @@ func readsRecords(a rights.Action) bool {
 	return !strings.HasPrefix(string(a), "crypto.") || a == rights.Rewrap || a == rights.RewrapBatch
 }
 
-// barrierOnceTimeout bounds the wait for the log. It is longer than a lease: if the log does not answer for so long, the lease
-// has expired and the node would refuse anyway.
+// barrierOnceTimeout bounds the wait for the log. It is longer than a lease: if the log does not answer for so long,
+// the lease has expired and the node would refuse anyway.
 const barrierOnceTimeout = 3 * time.Second
 
 // BarrierOnce waits for the log barrier, at most once in a call.

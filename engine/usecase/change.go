@@ -71,7 +71,8 @@ const (
 	maxRebuilds  = 20
 )
 
-var errRotationBusy = fault.New(fault.Unavailable, "engine.rotate", "others are rotating it: try again when they have finished")
+var errRotationBusy = fault.New(fault.Unavailable, "engine.rotate",
+	"others are rotating it: try again when they have finished")
 
 // isRotation reports whether a command creates the next key version, whatever its number. After a conflict with another
 // rotation it can be rebuilt safely. Every other conflict is returned to the caller.

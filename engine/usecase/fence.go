@@ -17,7 +17,8 @@ import (
 // Call.lease is the lease that was read before the records. Finish calls ConfirmLease before any success is returned, so a use
 // case that never read a lease fails.
 
-// unlimitedLease never expires. The ledger of a single node returns it, and a call holds it after a log barrier or commit.
+// unlimitedLease never expires. The ledger of a single node returns it, and a call holds it after a log barrier or
+// commit.
 const unlimitedLease = math.MaxInt64
 
 // errStale means that this node cannot know whether its records are current.
@@ -32,8 +33,8 @@ func (b *Base) RequireLease(c *Call) error {
 	return b.CheckLease(c, b.Ledger.Lease(), false, nil)
 }
 
-// RequireReadable fails with fault.StaleReplica when this node could not read a record that lies on its disk. Whoever finds none asks this
-// before saying so.
+// RequireReadable fails with fault.StaleReplica when this node could not read a record that lies on its disk. Whoever
+// finds none asks this before saying so.
 func (b *Base) RequireReadable() error {
 	if err := b.Ledger.View().Unreadable(); err != nil {
 		return fault.Wrap(fault.StaleReplica, "engine.fence", "this node cannot read all of its records: ask another node", err)

@@ -19,8 +19,8 @@ const (
 	limitedContexts  = 1 << 14
 )
 
-// denialRate bounds the audit records that callers without a credential can cause, so that they cannot fill the disk. Further
-// refusals are counted.
+// denialRate bounds the audit records that callers without a credential can cause, so that they cannot fill the disk.
+// Further refusals are counted.
 var denialRate = limit.Rate{PerSecond: 10, Burst: 200}
 
 // budgetKey names what one application decrypts in one context.
@@ -66,7 +66,8 @@ func (b *Base) mayRepairSettings(c *Call) bool {
 	return u != nil && (rights.UserMay(u.Roles, rights.ChangeSettings) || rights.UserMay(u.Roles, rights.DecideApproval))
 }
 
-// authorizeAnyContext refuses a subject that lacks the right for every context: a user without the role, or an application without a grant.
+// authorizeAnyContext refuses a subject that lacks the right for every context: a user without the role, or an
+// application without a grant.
 func (b *Base) authorizeAnyContext(c *Call, action rights.Action) error {
 	s := c.Subject
 	if s.Kind != rights.KindApplication {
@@ -119,7 +120,8 @@ func (b *Base) denyRateLimited(c *Call, action rights.Action, what string, retry
 
 // TooMany is the error for a call over a limit.
 func TooMany(what string, retry time.Duration) error {
-	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+": wait as long as Retry-After says", causeLimited)
+	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+": wait as long as Retry-After says",
+		causeLimited)
 	if retry == limit.Never {
 		denial.Detail = "the request asks for more than the limit for " + what + " ever lets pass: make it smaller"
 		retry = math.MaxInt32 * time.Second

@@ -60,10 +60,12 @@ func (n PasskeyNeed) err() error {
 }
 
 // ErrPasskeyNotPresented is for a user who has a passkey and signed in without it.
-var ErrPasskeyNotPresented = fault.Wrap(fault.Forbidden, "engine.passkey", "your role needs a passkey, and you signed in without yours: sign in with it in "+
-	"a browser. There you can also approve the command line, after 'cryptoserve login' without --user", causePasskey)
+var ErrPasskeyNotPresented = fault.Wrap(fault.Forbidden, "engine.passkey",
+	"your role needs a passkey, and you signed in without yours: sign in with it in "+
+		"a browser. There you can also approve the command line, after 'cryptoserve login' without --user", causePasskey)
 
-// voidIfPasskeyRequired reports whether a command must not be applied once the tenant requires a passkey: its session has shown none.
+// voidIfPasskeyRequired reports whether a command must not be applied once the tenant requires a passkey: its session
+// has shown none.
 func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool {
 	switch cmd := cmd.(type) {
 	case command.AddPasskey:

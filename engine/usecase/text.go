@@ -27,8 +27,9 @@ func CheckText(field, text string, limit int) error {
 	return nil
 }
 
-// isMisleadingRune reports whether a character makes a text look like another one: line and paragraph separators, the marks of Unicode
-// Standard Annex 9 that embed, override and isolate, a byte-order mark, and what stands for a lost character.
+// isMisleadingRune reports whether a character makes a text look like another one: line and paragraph separators, the
+// marks of Unicode Standard Annex 9 that embed, override and isolate, a byte-order mark, and what stands for a lost
+// character.
 func isMisleadingRune(r rune) bool {
 	return r >= '\u2028' && r <= '\u202E' || r >= '\u2066' && r <= '\u2069' || r == '\uFEFF' || r == utf8.RuneError
 }
@@ -57,7 +58,8 @@ func (b *Base) CheckReason(reason string) error {
 	return b.checkVersion2Length("reason", reason, directory.ReasonMax)
 }
 
-// checkVersion2Length refuses a text with more bytes than a program takes that knows commands up to version 2, while the cluster may have such.
+// checkVersion2Length refuses a text with more bytes than a program takes that knows commands up to version 2, while
+// the cluster may have such.
 func (b *Base) checkVersion2Length(field, text string, bytes int) error {
 	if len(text) <= bytes || b.Since3() {
 		return nil

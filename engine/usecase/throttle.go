@@ -33,11 +33,12 @@ const (
 	attemptJoin
 )
 
-// networkFailureRate limits wrong passwords and codes from one address, whatever names they are for. One person who goes on failing has
-// 12 tries an hour, so many must fail before others at the address have to wait.
+// networkFailureRate limits wrong passwords and codes from one address, whatever names they are for. One person who
+// goes on failing has 12 tries an hour, so many must fail before others at the address have to wait.
 var networkFailureRate = limit.Rate{PerSecond: 1.0 / 30, Burst: 100}
 
-// Attempter identifies whose failed tries are counted together: a name from an address, a user, or an address that asks to join.
+// Attempter identifies whose failed tries are counted together: a name from an address, a user, or an address that asks
+// to join.
 type Attempter struct {
 	key     attemptKey
 	network string // whose failures are counted in all, too; empty is none
@@ -75,8 +76,8 @@ func newThrottles() throttles {
 
 const causeLimited fault.Cause = "limited"
 
-// CheckTries reserves a try for a guest, or refuses. The caller must report how it ended with CountFailure, AttemptSucceeded or
-// CancelAttempt.
+// CheckTries reserves a try for a guest, or refuses. The caller must report how it ended with CountFailure,
+// AttemptSucceeded or CancelAttempt.
 func (b *Base) CheckTries(g Attempter) error {
 	now := b.Now()
 	if retry, ok := b.throttles.attempts.Check(g.key, now); !ok {
@@ -94,7 +95,8 @@ func (b *Base) CheckTries(g Attempter) error {
 // CountFailure counts a failed try.
 func (b *Base) CountFailure(g Attempter) { b.throttles.attempts.Failed(g.key, b.Now()) }
 
-// AttemptSucceeded forgets the failed attempts of an Attempter after a successful one. Those of others at the address stay.
+// AttemptSucceeded forgets the failed attempts of an Attempter after a successful one. Those of others at the address
+// stay.
 func (b *Base) AttemptSucceeded(g Attempter) {
 	b.throttles.attempts.Succeeded(g.key)
 	b.CancelAttempt(g)
@@ -107,11 +109,12 @@ func (b *Base) CancelAttempt(g Attempter) {
 	}
 }
 
-// LoginAttempter returns the Attempter for a login: the name from that address. A name alone does not count, or anybody could lock its
-// owner out.
+// LoginAttempter returns the Attempter for a login: the name from that address. A name alone does not count, or anybody
+// could lock its owner out.
 func LoginAttempter(address, tenant, name string) Attempter {
 	network := quota.NetworkOf(address)
-	return Attempter{attemptKey{attemptLogin, sha256.Sum256(lp.Append(lp.Append(lp.Append(nil, network), tenant), name))}, network}
+	return Attempter{attemptKey{attemptLogin,
+		sha256.Sum256(lp.Append(lp.Append(lp.Append(nil, network), tenant), name))}, network}
 }
 
 // JoinGuest returns the guest that a node without a valid invitation counts for.
@@ -132,8 +135,8 @@ func (b *Base) ChargeVisit(c *Call) error {
 	return nil
 }
 
-// FinishGuest is Finish for unauthenticated callers. Of the refusals by a limit it records one a second for each action and
-// address, with the number of the others, so that they cannot fill the disk.
+// FinishGuest is Finish for unauthenticated callers. Of the refusals by a limit it records one a second for each action
+// and address, with the number of the others, so that they cannot fill the disk.
 func (b *Base) FinishGuest(c *Call, r *audit.Record, err error) error {
 	if fault.Of(err) != fault.RateLimited {
 		return b.Finish(c, r, err)
@@ -171,8 +174,8 @@ type denialCount struct {
 	record audit.Record
 }
 
-// add counts a refusal. It reports whether to record it, and then the number of unrecorded ones before it. Above the maximum
-// number of keys, the rest share one.
+// add counts a refusal. It reports whether to record it, and then the number of unrecorded ones before it. Above the
+// maximum number of keys, the rest share one.
 func (d *denialCounter) add(r *audit.Record, now time.Time) (n int, due bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -210,8 +213,8 @@ func (d *denialCounter) due(now time.Time) []denialCount {
 	return list
 }
 
-// FlushDenials records the counted refusals that no later refusal has recorded. Write errors lose the counts; the node's log
-// has the error.
+// FlushDenials records the counted refusals that no later refusal has recorded. Write errors lose the counts; the
+// node's log has the error.
 func (b *Base) FlushDenials() {
 	for _, one := range b.throttles.denials.due(b.Now()) {
 		r := one.record

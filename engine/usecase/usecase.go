@@ -34,7 +34,8 @@ type Base struct {
 
 // New returns a Base.
 func New(store Ledger, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
-	return &Base{Ledger: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(), throttles: newThrottles(), rotations: NewKeyedLock()}
+	return &Base{Ledger: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(),
+		throttles: newThrottles(), rotations: NewKeyedLock()}
 }
 
 // Clock returns the time for starting a waiting period or deciding that one is over.
@@ -58,7 +59,8 @@ func (b *Base) InBackground(write func()) { b.background.Go(write) }
 // WaitBackground waits for the writes of InBackground.
 func (b *Base) WaitBackground() { b.background.Wait() }
 
-// Since3 reports whether rules hold that came with version 3 of the commands. No cluster goes back, so the records are read until they do.
+// Since3 reports whether rules hold that came with version 3 of the commands. No cluster goes back, so the records are
+// read until they do.
 func (b *Base) Since3() bool {
 	if !b.since3.Load() && b.Ledger.View().Cluster().Since3() {
 		b.since3.Store(true)

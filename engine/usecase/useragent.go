@@ -15,13 +15,14 @@ const (
 	maxCachedUserAgents = 256
 )
 
-// userAgentCache remembers how the programs of callers are recorded: to look for secrets in the name of one takes longer than to encrypt, and most
-// calls come from few programs. Goroutines may share it.
+// userAgentCache remembers how the programs of callers are recorded: to look for secrets in the name of one takes
+// longer than to encrypt, and most calls come from few programs. Goroutines may share it.
 type userAgentCache struct {
 	cache atomic.Pointer[map[string]string]
 }
 
-// redact returns a User-Agent (RFC 9110 section 10.1.5) without the secrets in it, and of a long one the words at its beginning.
+// redact returns a User-Agent (RFC 9110 section 10.1.5) without the secrets in it, and of a long one the words at its
+// beginning.
 func (a *userAgentCache) redact(agent string) string {
 	if len(agent) > maxUserAgentBytes {
 		// A secret that is cut is not recognised any more, so no word is.

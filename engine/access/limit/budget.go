@@ -83,8 +83,8 @@ func (b *Budget[K]) Charge(key K, window time.Duration, records, bytes int64, no
 	r.add(records, bytes, t)
 }
 
-// MaxUtilization returns how much of its allowance the key has used that is nearest to it; 1 is all. Keys without a place of their own count as
-// one, and a key that nothing was asked for here, but only charged, does not count.
+// MaxUtilization returns how much of its allowance the key has used that is nearest to it; 1 is all. Keys without a
+// place of their own count as one, and a key that nothing was asked for here, but only charged, does not count.
 func (b *Budget[K]) MaxUtilization(now time.Time) float64 {
 	most := 0.0
 	for i := range b.table.shards {

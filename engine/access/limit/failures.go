@@ -11,8 +11,8 @@ const (
 	FreeFailures = 4
 	// MaxWait is the longest wait. It keeps a stranger who fails on purpose from shutting somebody out for longer.
 	MaxWait = 5 * time.Minute
-	// FailureTTL is how long after a key's last try its failures are forgotten. It must be longer than MaxWait: otherwise waiting
-	// would be the way round.
+	// FailureTTL is how long after a key's last try its failures are forgotten. It must be longer than MaxWait:
+	// otherwise waiting would be the way round.
 	FailureTTL = 15 * time.Minute
 )
 
@@ -58,8 +58,8 @@ func (f *Failures[K]) Failed(key K, now time.Time) {
 	r.failures = min(r.failures+1, maxFailures)
 }
 
-// Succeeded forgets the failures of a key; MinAttemptInterval holds on. Keys that share a record for want of a place do not share success:
-// somebody who can sign in would clear the failures of all the others.
+// Succeeded forgets the failures of a key; MinAttemptInterval holds on. Keys that share a record for want of a place do
+// not share success: somebody who can sign in would clear the failures of all the others.
 func (f *Failures[K]) Succeeded(key K) {
 	s := f.table.lock(key)
 	defer s.mu.Unlock()

@@ -25,7 +25,8 @@ const (
 )
 
 // levelNames names the account that is over its share, in a refusal.
-var levelNames = [levels]string{network: "this network address", subject: "this subject", creator: "the user who made this application", tenant: "this tenant"}
+var levelNames = [levels]string{network: "this network address", subject: "this subject",
+	creator: "the user who made this application", tenant: "this tenant"}
 
 // accounts returns the accounts of a caller, the narrowest first. Users are their own makers.
 func (c *Caller) accounts() (list [levels - 1]account, n int) {

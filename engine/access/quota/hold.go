@@ -28,14 +28,16 @@ type Hold struct {
 
 	index int // in balances[0].holds
 
-	// waitingSince is 0 while the node works for it; else since when it waits for its client, negative with nothing under way.
+	// waitingSince is 0 while the node works for it; else since when it waits for its client, negative with nothing
+	// under way.
 	waitingSince atomic.Int64
-	// activeUntil is the time up to which the client has sent or taken enough. A burst pays for one more second at most.
+	// activeUntil is the time up to which the client has sent or taken enough. A burst pays for one more second at
+	// most.
 	activeUntil atomic.Int64
 }
 
-// nowNanos returns the time in nanoseconds. A step of the system clock disturbs the order of idle holds for a moment and nothing
-// else.
+// nowNanos returns the time in nanoseconds. A step of the system clock disturbs the order of idle holds for a moment
+// and nothing else.
 func nowNanos() int64 { return time.Now().UnixNano() }
 
 // Working says that the node works for the caller.
@@ -55,7 +57,8 @@ func (h *Hold) Idle() { h.waitingSince.Store(-nowNanos()) }
 func (h *Hold) Moved(n int) {
 	if n > 0 && h.waitingSince.Load() > 0 {
 		// Two who tell at once may lose one of both, which the next makes up for.
-		h.activeUntil.Store(min(h.activeUntil.Load()+int64(n)*int64(time.Second)/minBytesPerSecond, nowNanos()+int64(idleAfter)))
+		h.activeUntil.Store(min(h.activeUntil.Load()+int64(n)*int64(time.Second)/minBytesPerSecond,
+			nowNanos()+int64(idleAfter)))
 	}
 }
 

@@ -129,7 +129,8 @@ func (p *Pool) Take(h *Hold, caller *Caller, n int64) error {
 	return err
 }
 
-// runEvictions calls the End functions of evicted holds. Call it without the lock, since they may give back other holds.
+// runEvictions calls the End functions of evicted holds. Call it without the lock, since they may give back other
+// holds.
 func runEvictions(list []func()) {
 	for _, f := range list {
 		f()
@@ -181,7 +182,8 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	return nil, p.held+n <= sum
 }
 
-// findVictim returns a hold that has to make room for another one, or nil: the greediest caller's, of those who share the full account.
+// findVictim returns a hold that has to make room for another one, or nil: the greediest caller's, of those who share
+// the full account.
 func (p *Pool) findVictim(h *Hold, full *balance) *Hold {
 	if h.count == 0 {
 		return nil

@@ -28,7 +28,8 @@ type waiter struct {
 
 // NewQueue returns a queue for so much memory and so many calls at once. A place in it is one of r.
 func NewQueue(r Resource, memory, calls int64) *Queue {
-	return &Queue{slots: NewPool(r), memory: memory, calls: calls, lastGrant: map[account]uint64{}, active: map[account]int{}}
+	return &Queue{slots: NewPool(r), memory: memory, calls: calls, lastGrant: map[account]uint64{},
+		active: map[account]int{}}
 }
 
 // Wait waits for a turn with so much memory, and returns what ends it. Errors are those of Pool.Take and of the context.
@@ -73,7 +74,8 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 	}, nil
 }
 
-// dispatch gives turns while there is room. Whoever waits for memory keeps others that need memory from overtaking, and nobody else.
+// dispatch gives turns while there is room. Whoever waits for memory keeps others that need memory from overtaking, and
+// nobody else.
 func (q *Queue) dispatch() {
 	for q.calls > 0 {
 		var next *waiter

@@ -3,8 +3,8 @@ package quota
 // The limited things of a node, with the numbers that it has unless its configuration says otherwise. appliance/docs/limits.md lists
 // them for operators.
 
-// fairShares gives one network a half of what the others leave, and a tenant four fifths; of these the user who made an application has four
-// fifths, and the application a half of that: a third of everything when it is alone.
+// fairShares gives one network a half of what the others leave, and a tenant four fifths; of these the user who made an
+// application has four fifths, and the application a half of that: a third of everything when it is alone.
 var fairShares = Shares{Network: 50, Subject: 50, Creator: 80, Tenant: 80}
 
 // Connections are open connections to the API, with TLS handshakes, idle ones and slow ones.

@@ -41,8 +41,8 @@ type Subject struct {
 	Kind   SubjectKind
 	ID     string
 	Tenant string
-	// Maker is the id of the user who made an application, with whom it shares what callers may hold at once. Privileged means that a user
-	// has a role that may repair things, for which room is kept.
+	// Maker is the id of the user who made an application, with whom it shares what callers may hold at once.
+	// Privileged means that a user has a role that may repair things, for which room is kept.
 	Maker      string
 	Privileged bool
 	// Credential is the key id (applications) the token was signed with: the record must still carry it.
@@ -89,8 +89,8 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 	}
 }
 
-// CheckAlgorithm reports whether a context's algorithm policy lets a request take another algorithm than the context's own, and
-// what the caller reads about it.
+// CheckAlgorithm reports whether a context's algorithm policy lets a request take another algorithm than the context's
+// own, and what the caller reads about it.
 func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed bool) {
 	var violation string
 	switch {
@@ -117,7 +117,8 @@ func CheckAlgorithm(c *directory.Context, row algs.Row) (warning string, allowed
 	}
 }
 
-// policyListsAlgorithm reports whether a policy names an algorithm, or names none and is content with ciphers and modes.
+// policyListsAlgorithm reports whether a policy names an algorithm, or names none and is content with ciphers and
+// modes.
 func policyListsAlgorithm(c *directory.Context, name algs.Name) bool {
 	if len(c.Allowed) == 0 {
 		return len(c.Ciphers)+len(c.Modes) != 0

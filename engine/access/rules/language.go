@@ -81,7 +81,8 @@ var celEnv = sync.OnceValues(func() (*cel.Env, error) {
 	return cel.NewCustomEnv(options...)
 })
 
-// newProgram plans a checked rule: constants are computed once and patterns compiled once, and each evaluation counts its cost.
+// newProgram plans a checked rule: constants are computed once and patterns compiled once, and each evaluation counts
+// its cost.
 func newProgram(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Program, error) {
 	return e.Program(checked,
 		cel.EvalOptions(append(further, cel.OptOptimize, cel.OptTrackCost)...),

@@ -27,8 +27,8 @@ func Compile(text string) (*Rule, error) {
 	return recoverCompile(func() (*Rule, error) { return compile(text) })
 }
 
-// recoverCompile refuses a rule on which the library panics. Every node of a cluster compiles the rules that it is given, so that a
-// panic would stop them all, again at each start.
+// recoverCompile refuses a rule on which the library panics. Every node of a cluster compiles the rules that it is
+// given, so that a panic would stop them all, again at each start.
 func recoverCompile[R any](compile func() (*R, error)) (r *R, err error) {
 	defer func() {
 		if v := recover(); v != nil {
