@@ -134,7 +134,7 @@ func BenchmarkSearch(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	k, err := NewKeeper(KeeperConfig{Log: l, Key: key, rests: -1})
+	k, err := NewKeeper(KeeperConfig{Log: l, Key: key, throttleFactor: -1})
 	if err != nil {
 		b.Fatal(err)
 	}

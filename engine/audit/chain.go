@@ -37,8 +37,8 @@ var (
 func (c *Chain) Next(b []byte) (Line, error) {
 	l, v := parseLine(b)
 	line := Line{Node: string(l.node), Sequence: l.seq, Hash: l.hash, Prev: l.prev, Time: l.time, Action: l.action}
-	if v != lineWhole || l.header {
-		if line, v = parseWithheld(b); v != lineWhole {
+	if v != lineValid || l.header {
+		if line, v = parseWithheld(b); v != lineValid {
 			return Line{}, ErrNoLine
 		}
 	}
@@ -47,7 +47,7 @@ func (c *Chain) Next(b []byte) (Line, error) {
 	case !line.Withheld && c.node != "" && line.Node != c.node:
 		return Line{}, fmt.Errorf("it is a record of node %s", line.Node)
 	case line.Sequence > c.next:
-		return Line{}, fmt.Errorf("record %d stands here, and %s is missing", line.Sequence, numbers(c.next, line.Sequence-1))
+		return Line{}, fmt.Errorf("record %d stands here, and %s is missing", line.Sequence, describeRange(c.next, line.Sequence-1))
 	case line.Sequence < c.next:
 		return Line{}, fmt.Errorf("record %d stands here, which was copied, moved or brought in", line.Sequence)
 	case !line.Withheld && l.prev != c.prev && l.prev != c.header(line.Node):
@@ -70,7 +70,7 @@ func (c *Chain) header(node string) [HashBytes]byte {
 	return hash
 }
 
-func numbers(from, to uint64) string {
+func describeRange(from, to uint64) string {
 	if from == to {
 		return fmt.Sprintf("record %d", from)
 	}
@@ -78,7 +78,7 @@ func numbers(from, to uint64) string {
 }
 
 // parseWithheld reads what stands for a record that somebody may not see.
-func parseWithheld(b []byte) (Line, verdict) {
+func parseWithheld(b []byte) (Line, parseStatus) {
 	c := cursor{b: b}
 	l := Line{Withheld: true}
 	c.literal(lineStart + lineSeq)
@@ -87,9 +87,9 @@ func parseWithheld(b []byte) (Line, verdict) {
 	c.hash(&l.Hash)
 	c.literal(lineEnd)
 	if c.stopped() || c.i != len(b) || l.Sequence == 0 {
-		return Line{}, lineBad
+		return Line{}, lineInvalid
 	}
-	return l, lineWhole
+	return l, lineValid
 }
 
 // LastLine returns the number of the last record in whole lines, or 0.

@@ -14,25 +14,25 @@ import (
 )
 
 const (
-	// roomName is the file into which the next segment is packed. It is made ahead, so that a full disk has room for packing.
-	roomName = "audit-packing"
-	// roomShare is the part of a segment that it takes. Records take an eighth.
-	roomShare = 4
-	// packAgain is how long a segment is left alone that could not be packed.
-	packAgain = 5 * time.Minute
+	// scratchName is the file into which the next segment is packed. It is made ahead, so that a full disk has room for packing.
+	scratchName = "audit-packing"
+	// scratchDivisor is the part of a segment that it takes. Records take an eighth.
+	scratchDivisor = 4
+	// compressRetryDelay is how long a segment is left alone that could not be packed.
+	compressRetryDelay = 5 * time.Minute
 )
 
-// packFirst packs the oldest of the first n segments whose time has come. One that cannot be packed stays as it is, and the next
+// compressOldest packs the oldest of the first n segments whose time has come. One that cannot be packed stays as it is, and the next
 // has its turn.
-func (k *Keeper) packFirst(ctx context.Context, refs []segmentRef, n int) (bool, error) {
+func (k *Keeper) compressOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	now := k.Now()
 	for i, ref := range refs[:n] {
-		if at, ok := k.failed[ref.first]; ref.packed || ok && now.Sub(at) < packAgain {
+		if at, ok := k.compressFailures[ref.first]; ref.compressed || ok && now.Sub(at) < compressRetryDelay {
 			continue
 		}
-		due := ref.twice || k.isShort()
+		due := ref.hasCompressedCopy || k.diskLow()
 		if !due && k.Searchable > 0 {
-			end, err := k.begin(refs[i+1])
+			end, err := k.startTime(refs[i+1])
 			if err != nil {
 				return false, err
 			}
@@ -41,9 +41,9 @@ func (k *Keeper) packFirst(ctx context.Context, refs []segmentRef, n int) (bool,
 		if !due {
 			return false, nil
 		}
-		err := k.pack(ctx, ref)
+		err := k.compressSegment(ctx, ref)
 		if err != nil && ctx.Err() == nil {
-			k.failed[ref.first] = now
+			k.compressFailures[ref.first] = now
 			err = fmt.Errorf("%s cannot be packed and stays as it is: %w", ref.name(), err)
 		}
 		return err == nil, err
@@ -51,8 +51,8 @@ func (k *Keeper) packFirst(ctx context.Context, refs []segmentRef, n int) (bool,
 	return false, nil
 }
 
-// pack puts a packed segment in the place of a plain one. The plain one goes when the packed one has been read back from the disk.
-func (k *Keeper) pack(ctx context.Context, ref segmentRef) error {
+// compressSegment puts a packed segment in the place of a plain one. The plain one goes when the packed one has been read back from the disk.
+func (k *Keeper) compressSegment(ctx context.Context, ref segmentRef) error {
 	from, size, err := ref.open()
 	if err != nil {
 		return err
@@ -61,35 +61,35 @@ func (k *Keeper) pack(ctx context.Context, ref segmentRef) error {
 	if size, err = contentEnd(from, size); err != nil {
 		return err
 	}
-	if err := k.before("pack"); err != nil {
+	if err := k.beforeStep("pack"); err != nil {
 		return err
 	}
-	room := filepath.Join(k.dir, roomName)
-	if err := k.packInto(ctx, room, from, size); err != nil {
+	room := filepath.Join(k.dir, scratchName)
+	if err := k.compressTo(ctx, room, from, size); err != nil {
 		return err
 	}
-	if err := k.readBack(ctx, room, size); err != nil {
+	if err := k.verifyCompressed(ctx, room, size); err != nil {
 		return err
 	}
-	if err := k.before("name the packed segment"); err != nil {
+	if err := k.beforeStep("name the packed segment"); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Rename(room, ref.path+packedSuffix), atomicfile.SyncDir(k.dir)); err != nil {
+	if err := errors.Join(os.Rename(room, ref.path+compressedSuffix), atomicfile.SyncDir(k.dir)); err != nil {
 		return err
 	}
-	if err := k.before("remove the plain segment"); err != nil {
+	if err := k.beforeStep("remove the plain segment"); err != nil {
 		return err
 	}
 	return errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir))
 }
 
-func (k *Keeper) packInto(ctx context.Context, path string, from lines, size int64) error {
+func (k *Keeper) compressTo(ctx context.Context, path string, from segmentReader, size int64) error {
 	room, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600) // #nosec G304 -- in the configured folder
 	if err != nil {
 		return err
 	}
-	to := &steadily{file: room}
-	if err = pack(to, k.paced(ctx, from), size); err == nil {
+	to := &syncingWriter{file: room}
+	if err = compress(to, k.throttled(ctx, from), size); err == nil {
 		err = room.Truncate(to.written)
 	}
 	if err == nil {
@@ -98,13 +98,13 @@ func (k *Keeper) packInto(ctx context.Context, path string, from lines, size int
 	return errors.Join(err, room.Close())
 }
 
-// steadily writes to a file and syncs it piece by piece: the log never waits behind much of it.
-type steadily struct {
+// syncingWriter writes to a file and syncs it piece by piece: the log never waits behind much of it.
+type syncingWriter struct {
 	file             *os.File
 	written, pending int64
 }
 
-func (s *steadily) Write(b []byte) (int, error) {
+func (s *syncingWriter) Write(b []byte) (int, error) {
 	n, err := s.file.Write(b)
 	s.written += int64(n)
 	if s.pending += int64(n); err == nil && s.pending >= 1<<20 {
@@ -113,33 +113,33 @@ func (s *steadily) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// readBack reports whether a packed segment can be unpacked. The checksum in it is that of the plain one.
-func (k *Keeper) readBack(ctx context.Context, path string, size int64) error {
-	file, unpackedSize, err := segmentRef{path: path, packed: true}.open()
+// verifyCompressed reports whether a packed segment can be unpacked. The checksum in it is that of the plain one.
+func (k *Keeper) verifyCompressed(ctx context.Context, path string, size int64) error {
+	file, uncompressedSize, err := segmentRef{path: path, compressed: true}.open()
 	if err != nil {
 		return err
 	}
-	if unpackedSize != size {
-		err = fmt.Errorf("%d bytes came back of %d", unpackedSize, size)
+	if uncompressedSize != size {
+		err = fmt.Errorf("%d bytes came back of %d", uncompressedSize, size)
 	}
 	b := make([]byte, windowBytes)
-	for r, off := k.paced(ctx, file), int64(0); err == nil && off < size; off += int64(len(b)) {
+	for r, off := k.throttled(ctx, file), int64(0); err == nil && off < size; off += int64(len(b)) {
 		b = b[:min(int64(len(b)), size-off)]
 		err = readFull(r, b, off)
 	}
 	if err == nil {
-		err = file.(*unpacked).end()
+		err = file.(*zstdReader).verifyEnd()
 	}
 	return errors.Join(err, file.Close())
 }
 
-// makeRoom makes the file for packing ahead. Without it packing needs free space.
-func (k *Keeper) makeRoom(ctx context.Context) {
-	path := filepath.Join(k.dir, roomName)
+// preallocateScratch makes the file for packing ahead. Without it packing needs free space.
+func (k *Keeper) preallocateScratch(ctx context.Context) {
+	path := filepath.Join(k.dir, scratchName)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	file, err := k.Log.cfg.storage.create(ctx, path, k.Log.cfg.SegmentBytes/roomShare)
+	file, err := k.Log.cfg.storage.create(ctx, path, k.Log.cfg.SegmentBytes/scratchDivisor)
 	if err == nil {
 		err = file.Close()
 	}
@@ -148,9 +148,9 @@ func (k *Keeper) makeRoom(ctx context.Context) {
 	}
 }
 
-// begin returns when the first record of a segment was written, or now when it has none.
-func (k *Keeper) begin(ref segmentRef) (time.Time, error) {
-	if at, ok := k.begins[ref.first]; ok {
+// startTime returns when the first record of a segment was written, or now when it has none.
+func (k *Keeper) startTime(ref segmentRef) (time.Time, error) {
+	if at, ok := k.startTimes[ref.first]; ok {
 		return at, nil
 	}
 	b, err := readStart(ref)
@@ -167,7 +167,7 @@ func (k *Keeper) begin(ref segmentRef) (time.Time, error) {
 	if !ok || !ended || err != nil {
 		return time.Time{}, fmt.Errorf("%s does not begin with a record", ref.name())
 	}
-	k.begins[ref.first] = at
+	k.startTimes[ref.first] = at
 	return at, nil
 }
 
@@ -181,7 +181,7 @@ func readHeader(ref segmentRef) (*line, error) {
 		return nil, nil
 	}
 	l, v := parseLine(b[:bytes.IndexByte(b, '\n')+1])
-	if v != lineWhole || !l.header {
+	if v != lineValid || !l.header {
 		return nil, fmt.Errorf("%s does not begin with its header", ref.name())
 	}
 	return &l, nil

@@ -26,8 +26,8 @@ const (
 	shortLine = 4608
 	// maxLine bounds any line, with its newline.
 	maxLine = shortLine + maxItems
-	// leastLine is less than any record's line takes.
-	leastLine = 250
+	// minLineBytes is less than any record's line takes.
+	minLineBytes = 250
 	// maxHeader bounds a segment's header line.
 	maxHeader = 512
 	// maxNode bounds a node's name.

@@ -79,7 +79,7 @@ func TestTextInLine(t *testing.T) {
 				t.Errorf("appendString(%q) = %s, want %q", tt.in, got, tt.want)
 			}
 			line := encoded(&Record{Subject: tt.in, Result: Success})
-			if _, v := parseLine(line); v != lineWhole {
+			if _, v := parseLine(line); v != lineValid {
 				t.Errorf("the line is not one of the log: %s", line)
 			}
 			var back struct{ Subject string }
@@ -122,7 +122,7 @@ func TestNegativeNumbersAreZero(t *testing.T) {
 	if !bytes.Contains(line, []byte(`,"in":0,"out":0,"result":"failed","latency_us":0,`)) {
 		t.Errorf("got %s", line)
 	}
-	if _, v := parseLine(line); v != lineWhole {
+	if _, v := parseLine(line); v != lineValid {
 		t.Error("the line is not one of the log")
 	}
 }
@@ -139,15 +139,15 @@ func TestEachBeginningOfALineIsShort(t *testing.T) {
 		"header": header, "record": encoded(full), "small record": encoded(&Record{Result: Denied}),
 	} {
 		for n := range line {
-			if _, v := parseLine(line[:n]); v != lineShort {
+			if _, v := parseLine(line[:n]); v != linePartial {
 				t.Errorf("%s cut to %q: verdict %d, want short", name, line[:n], v)
 			}
 		}
-		if l, v := parseLine(line); v != lineWhole || l.header != (name == "header") || string(l.node) != "node-1" {
+		if l, v := parseLine(line); v != lineValid || l.header != (name == "header") || string(l.node) != "node-1" {
 			t.Errorf("%s: %+v, verdict %d", name, l, v)
 		}
 		for _, more := range []string{"x", "\n", "\x00"} {
-			if _, v := parseLine(append(bytes.Clone(line), more...)); v != lineBad {
+			if _, v := parseLine(append(bytes.Clone(line), more...)); v != lineInvalid {
 				t.Errorf("%s with %q behind it: verdict %d, want bad", name, more, v)
 			}
 		}
@@ -163,7 +163,7 @@ func TestForeignLinesAreBad(t *testing.T) {
 		b, _ := appendHash([]byte(s), 0, &head)
 		return b
 	}
-	if _, v := parseLine(rehash(good)); v != lineWhole {
+	if _, v := parseLine(rehash(good)); v != lineValid {
 		t.Fatalf("the line to start from is not accepted: %s", good)
 	}
 	tests := []struct{ name, old, new string }{
@@ -203,7 +203,7 @@ func TestForeignLinesAreBad(t *testing.T) {
 			if !strings.Contains(good, tt.old) {
 				t.Fatalf("%q is not in the line", tt.old)
 			}
-			if _, v := parseLine(rehash(strings.Replace(good, tt.old, tt.new, 1))); v != lineBad {
+			if _, v := parseLine(rehash(strings.Replace(good, tt.old, tt.new, 1))); v != lineInvalid {
 				t.Errorf("verdict %d, want bad", v)
 			}
 		})
@@ -246,7 +246,7 @@ func FuzzRecord(f *testing.F) {
 		if bytes.IndexByte(line, '\n') != len(line)-1 || bytes.IndexByte(line, 0) >= 0 || !utf8.Valid(line) || !json.Valid(line) {
 			t.Fatalf("not one line of JSON: %q", line)
 		}
-		if l, v := parseLine(line); v != lineWhole || l.items != len(r.Items) {
+		if l, v := parseLine(line); v != lineValid || l.items != len(r.Items) {
 			t.Fatalf("verdict %d with %d of %d items: %q", v, l.items, len(r.Items), line)
 		}
 		step := 1 // each beginning of a long line would take too long
@@ -254,7 +254,7 @@ func FuzzRecord(f *testing.F) {
 			step = len(line) / 64
 		}
 		for n := max(size, 0) % step; n < len(line); n += step {
-			if _, v := parseLine(line[:n]); v != lineShort {
+			if _, v := parseLine(line[:n]); v != linePartial {
 				t.Fatalf("cut to %d bytes: verdict %d: %q", n, v, line[:n])
 			}
 		}
@@ -278,7 +278,7 @@ func FuzzLine(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte, at int) {
 		l, v := parseLine(b)
-		if v != lineWhole {
+		if v != lineValid {
 			return
 		}
 		if !json.Valid(b) || bytes.IndexByte(b, '\n') != len(b)-1 || l.seq == 0 {
@@ -286,7 +286,7 @@ func FuzzLine(f *testing.F) {
 		}
 		other := bytes.Clone(b)
 		other[uint(at)%uint(len(other))] ^= 0x01
-		if _, v := parseLine(other); v == lineWhole {
+		if _, v := parseLine(other); v == lineValid {
 			t.Fatalf("accepted both %q and %q", b, other)
 		}
 	})

@@ -28,7 +28,7 @@ func foreignLog(t *testing.T, change func(*Statement)) (Config, *Log) {
 func TestForeignStatementIsNotFollowed(t *testing.T) {
 	cfg, l := foreignLog(t, func(*Statement) {})
 	key := newKey(t)
-	check(t, keeperAt(t, l, key, 20, func(c *KeeperConfig) { c.Keep = 0 }).round(t.Context()))
+	check(t, keeperAt(t, l, key, 20, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Records != 20*24 || r.Statement.Removed != nil {
 		t.Errorf("got\n%s", r)
 	}
@@ -46,7 +46,7 @@ func TestVerifyDoubtsAForeignStatement(t *testing.T) {
 		t.Errorf("segments that were not read are not told:\n%s", r)
 	}
 	k := keeperAt(t, l, newKey(t), 20, nil)
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	r = verified(t, cfg.Dir, l.Status().Sequence)
 	own := k.statement.Fingerprint()
 	if r.CheckKey(strings.ToUpper(own)); !r.OK() {
@@ -68,9 +68,9 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 			cfg, key := smallConfig(t), newKey(t)
 			l := mustOpen(t, cfg)
 			appendHours(t, l, 20*24)
-			check(t, keeperAt(t, l, key, 20, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).round(t.Context()))
+			check(t, keeperAt(t, l, key, 20, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
 			mustClose(t, l)
-			said, err := os.ReadFile(filepath.Join(cfg.Dir, statementName))
+			statement, err := os.ReadFile(filepath.Join(cfg.Dir, statementName))
 			check(t, err)
 
 			cfg = smallConfig(t)
@@ -81,10 +81,10 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 				t.Fatal(err)
 			}
 			appendHours(t, l, hours-1)
-			check(t, os.WriteFile(filepath.Join(cfg.Dir, statementName), said, 0o600))
+			check(t, os.WriteFile(filepath.Join(cfg.Dir, statementName), statement, 0o600))
 			for range 2 {
 				k := keeperAt(t, l, key, 4000, nil)
-				if err := k.round(t.Context()); err == nil || !strings.Contains(err.Error(), "is not the one that had been closed") {
+				if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), "is not the one that had been closed") {
 					t.Errorf("got %v", err)
 				}
 				if k.statement.Removed != nil {
@@ -100,7 +100,7 @@ func TestOpenMissesTheSecondNewest(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Searchable, c.Keep = time.Second, 0 }).round(t.Context()))
+	check(t, keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Searchable, c.Keep = time.Second, 0 }).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
 	check(t, err)
@@ -117,7 +117,7 @@ func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 	appendHours(t, l, 20*24)
 	fails := false
 	k := keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
-		c.before = func(step string) error {
+		c.beforeStep = func(step string) error {
 			if fails && strings.HasPrefix(step, "write") {
 				return errCrash
 			}
@@ -126,7 +126,7 @@ func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 		}
 	})
 	for range 5 {
-		if err := k.round(t.Context()); !errors.Is(err, errCrash) {
+		if err := k.runOnce(t.Context()); !errors.Is(err, errCrash) {
 			t.Fatalf("got %v", err)
 		}
 	}

@@ -11,39 +11,39 @@ import (
 const (
 	// MaxDaysLeft stands for that many days and more, and for a disk that does not get full because old records go as new ones come.
 	MaxDaysLeft = 3650
-	// packedShare is the part of a segment that a packed one is expected to take. Seen was a seventh to an eighth.
-	packedShare = 6
-	aDay        = 24 * time.Hour
+	// compressionRatio is the part of a segment that a packed one is expected to take. Seen was a seventh to an eighth.
+	compressionRatio = 6
+	oneDay           = 24 * time.Hour
 )
 
-// warnAt are the days left at which the log says that the disk gets full.
-var warnAt = []int{21, 7, 2, 1}
+// warnAtDaysLeft are the days left at which the log says that the disk gets full.
+var warnAtDaysLeft = []int{21, 7, 2, 1}
 
-// occupation is how a log takes its disk.
-type occupation struct {
-	free   int64 // what nobody has taken
-	plain  int64 // closed segments that can be packed
-	packed int64
-	daily  int64 // what is written in a day, as it is written
+// diskUsage is how a log takes its disk.
+type diskUsage struct {
+	free       int64 // what nobody has taken
+	plain      int64 // closed segments that can be packed
+	compressed int64
+	daily      int64 // what is written in a day, as it is written
 }
 
 // daysLeft returns in how many days the disk is full, if the log goes on growing as it does: 1 to MaxDaysLeft. Keep is how long
 // segments are kept, zero for ever.
-func (o occupation) daysLeft(keep time.Duration) int {
-	daily := o.daily / packedShare
+func (o diskUsage) daysLeft(keep time.Duration) int {
+	daily := o.daily / compressionRatio
 	if daily == 0 {
 		return MaxDaysLeft
 	}
-	if keep > 0 && float64(daily)*keep.Hours()/24 < float64(o.free+o.plain+o.packed) {
+	if keep > 0 && float64(daily)*keep.Hours()/24 < float64(o.free+o.plain+o.compressed) {
 		return MaxDaysLeft
 	}
-	room := o.free + o.plain - o.plain/packedShare
+	room := o.free + o.plain - o.plain/compressionRatio
 	return int(min(max(room/daily, 1), MaxDaysLeft))
 }
 
 // forecast computes the days left and warns of a disk that gets full. What other programs write to the disk is not foreseen.
 func (k *Keeper) forecast(refs []segmentRef) error {
-	o, err := k.occupation(refs)
+	o, err := k.measureDisk(refs)
 	if err != nil {
 		return err
 	}
@@ -54,20 +54,20 @@ func (k *Keeper) forecast(refs []segmentRef) error {
 	days := o.daysLeft(keep)
 	k.Log.daysLeft.Store(int64(days))
 	level := 0
-	for _, at := range warnAt {
+	for _, at := range warnAtDaysLeft {
 		if days <= at {
 			level++
 		}
 	}
-	if level > k.warned {
+	if level > k.warningLevel {
 		k.log.Warn("the disk of the audit log gets full: give it more space, or keep the log for a shorter time (audit.keep)",
-			"dir", k.dir, "days", days, "free_bytes", o.free, "daily_bytes", o.daily/packedShare)
+			"dir", k.dir, "days", days, "free_bytes", o.free, "daily_bytes", o.daily/compressionRatio)
 	}
-	k.warned = level
+	k.warningLevel = level
 	return nil
 }
 
-func (k *Keeper) occupation(refs []segmentRef) (o occupation, err error) {
+func (k *Keeper) measureDisk(refs []segmentRef) (o diskUsage, err error) {
 	if o.free, _, err = k.space(k.dir); errors.Is(err, errors.ErrUnsupported) {
 		return o, nil
 	} else if err != nil || len(refs) == 0 {
@@ -79,15 +79,15 @@ func (k *Keeper) occupation(refs []segmentRef) (o occupation, err error) {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return o, err
-		case ref.packed:
-			o.packed += info.Size()
-		case i < len(refs)-untouched:
+		case ref.compressed:
+			o.compressed += info.Size()
+		case i < len(refs)-protectedSegments:
 			o.plain += info.Size()
 		}
 	}
 	// The busier of the last day and the last week counts: one sees a sudden growth, the other the weekdays.
-	for _, window := range []time.Duration{aDay, 7 * aDay} {
-		daily, err := k.growth(refs, window)
+	for _, window := range []time.Duration{oneDay, 7 * oneDay} {
+		daily, err := k.dailyGrowth(refs, window)
 		if err != nil {
 			return o, err
 		}
@@ -96,17 +96,17 @@ func (k *Keeper) occupation(refs []segmentRef) (o occupation, err error) {
 	return o, nil
 }
 
-// growth returns how many bytes were written in a day, over a time before now, or less when the log is younger.
-func (k *Keeper) growth(refs []segmentRef, window time.Duration) (int64, error) {
+// dailyGrowth returns how many bytes were written in a day, over a time before now, or less when the log is younger.
+func (k *Keeper) dailyGrowth(refs []segmentRef, window time.Duration) (int64, error) {
 	now := k.Now()
 	var failed error
 	i := sort.Search(len(refs), func(i int) bool {
-		at, err := k.begin(refs[i])
+		at, err := k.startTime(refs[i])
 		failed = errors.Join(failed, err)
 		return at.After(now.Add(-window))
 	})
 	from := refs[max(0, i-1)]
-	since, err := k.begin(from)
+	since, err := k.startTime(from)
 	if err = errors.Join(failed, err); err != nil {
 		return 0, err
 	}
@@ -119,8 +119,8 @@ func (l *Log) lineLength() (last uint64, length float64) {
 	const usual = 600
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.seq == l.resumed {
+	if l.seq == l.seqAtOpen {
 		return l.seq, usual
 	}
-	return l.seq, float64(l.grown) / float64(l.seq-l.resumed)
+	return l.seq, float64(l.bytesAppended) / float64(l.seq-l.seqAtOpen)
 }

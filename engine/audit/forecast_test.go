@@ -11,17 +11,17 @@ func TestDaysLeft(t *testing.T) {
 	const gib = 1 << 30
 	for _, tt := range []struct {
 		name string
-		o    occupation
+		o    diskUsage
 		keep time.Duration
 		want int
 	}{
-		{"nothing is written", occupation{free: gib}, 0, MaxDaysLeft},
-		{"free space takes packed records", occupation{free: 100 * gib, daily: 6 * gib}, 0, 100},
-		{"plain segments make room when they are packed", occupation{free: 10 * gib, plain: 60 * gib, daily: 6 * gib}, 0, 60},
-		{"full tomorrow", occupation{daily: gib}, 0, 1},
-		{"what is kept fits", occupation{free: 100 * gib, daily: 6 * gib}, 90 * day, MaxDaysLeft},
-		{"what is kept does not fit", occupation{free: 100 * gib, daily: 6 * gib}, 400 * day, 100},
-		{"old records go as new ones come", occupation{free: 10 * gib, packed: 395 * gib, daily: 6 * gib}, 400 * day, MaxDaysLeft},
+		{"nothing is written", diskUsage{free: gib}, 0, MaxDaysLeft},
+		{"free space takes packed records", diskUsage{free: 100 * gib, daily: 6 * gib}, 0, 100},
+		{"plain segments make room when they are packed", diskUsage{free: 10 * gib, plain: 60 * gib, daily: 6 * gib}, 0, 60},
+		{"full tomorrow", diskUsage{daily: gib}, 0, 1},
+		{"what is kept fits", diskUsage{free: 100 * gib, daily: 6 * gib}, 90 * day, MaxDaysLeft},
+		{"what is kept does not fit", diskUsage{free: 100 * gib, daily: 6 * gib}, 400 * day, 100},
+		{"old records go as new ones come", diskUsage{free: 10 * gib, compressed: 395 * gib, daily: 6 * gib}, 400 * day, MaxDaysLeft},
 	} {
 		if got := tt.o.daysLeft(tt.keep); got != tt.want {
 			t.Errorf("%s: %d days, want %d", tt.name, got, tt.want)

@@ -61,7 +61,7 @@ func TestCallerAloneNeverWaits(t *testing.T) {
 			both.Go(func() { mustAppend(t, l, 1) })
 		}
 		both.Wait()
-		if waited := alone() + alone() + alone(); waited > 2*gatherFor {
+		if waited := alone() + alone() + alone(); waited > 2*groupCommitDelay {
 			t.Fatalf("after a second caller left: waited for %v", waited)
 		}
 	})

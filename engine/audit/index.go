@@ -29,13 +29,13 @@ import (
 const (
 	indexSuffix = ".index"
 	indexMagic  = "cryptoserve audit index 1\n"
-	// indexAhead is how much of an index is read at first. The root of a segment of 64 MiB is shorter.
-	indexAhead = 16 << 10
-	maxRoot    = 16 << 20
+	// indexReadAhead is how much of an index is read at first. The root of a segment of 64 MiB is shorter.
+	indexReadAhead = 16 << 10
+	maxRoot        = 16 << 20
 
-	// usualBlock is about how long a block is: some hundred records.
-	usualBlock = 256 << 10
-	maxBlocks  = 1 << 16
+	// defaultBlockBytes is about how long a block is: some hundred records.
+	defaultBlockBytes = 256 << 10
+	maxBlocks         = 1 << 16
 	// maxBlockTerms is how many terms of a block are kept. One with more counts as having all.
 	maxBlockTerms = 4096
 	// pageTerms is about how many terms share a page.
@@ -53,9 +53,9 @@ type index struct {
 	began    time.Time
 	blocks   []block
 	actions  []posting
-	crowded  bitmap // blocks with too many terms
+	overflow bitmap // blocks with too many terms
 	pages    []section
-	uses     section
+	usage    section
 }
 
 // block is a run of whole lines.
@@ -85,12 +85,12 @@ func newBitmap(blocks int) bitmap { return make(bitmap, (blocks+7)/8) }
 func (m bitmap) set(i int)      { m[i/8] |= 1 << (i % 8) }
 func (m bitmap) has(i int) bool { return m[i/8]>>(i%8)&1 == 1 }
 func (m bitmap) empty() bool    { return len(bytes.Trim(m, "\x00")) == 0 }
-func (m bitmap) add(o bitmap) {
+func (m bitmap) union(o bitmap) {
 	for i := range o {
 		m[i] |= o[i]
 	}
 }
-func (m bitmap) keep(o bitmap) {
+func (m bitmap) intersect(o bitmap) {
 	for i := range m {
 		m[i] &= o[i]
 	}
@@ -124,10 +124,10 @@ func pageOf(term uint64, n int) int {
 	return int(page)                       // #nosec G115 -- less than n
 }
 
-// markOf is what stands for a term on its page: the end of what is not the number of a block.
-func markOf(term uint64) []byte { return binary.BigEndian.AppendUint64(nil, term)[3 : 3+markBytes] }
+// termTag is what stands for a term on its page: the end of what is not the number of a block.
+func termTag(term uint64) []byte { return binary.BigEndian.AppendUint64(nil, term)[3 : 3+termTagBytes] }
 
-const markBytes = 3
+const termTagBytes = 3
 
 // encodePages returns the pages of terms, which are in order, each with the number of a block.
 func encodePages(terms []uint64, blocks int) [][]byte {
@@ -141,7 +141,7 @@ func encodePages(terms []uint64, blocks int) [][]byte {
 			n++
 		}
 		page := &pages[pageOf(term, len(pages))]
-		*page = append(*page, markOf(term)...)
+		*page = append(*page, termTag(term)...)
 		*page = appendBlocks(*page, terms[:n], blocks)
 		terms = terms[n:]
 	}
@@ -167,13 +167,13 @@ func appendBlocks(b []byte, terms []uint64, blocks int) []byte {
 
 // findTerm adds the blocks of a term on its page to a bitmap.
 func findTerm(page []byte, term uint64, to bitmap, blocks int) error {
-	r, mark := fieldReader{b: page}, markOf(term)
+	r, mark := fieldReader{b: page}, termTag(term)
 	for len(r.b) > 0 && !r.bad {
-		wanted := bytes.Equal(r.take(markBytes), mark)
+		wanted := bytes.Equal(r.take(termTagBytes), mark)
 		n := r.count(blocks)
 		if n == 0 {
 			if in := r.take(len(to)); wanted && !r.bad {
-				to.add(in)
+				to.union(in)
 			}
 			continue
 		}
@@ -207,13 +207,13 @@ func (x *index) encode() []byte {
 		b = appendCount(b, k.to-k.from)
 		last = k
 	}
-	b = append(b, x.crowded...)
+	b = append(b, x.overflow...)
 	b = appendCount(b, len(x.actions))
 	for _, a := range x.actions {
 		b = append(appendText(b, a.text), a.in...)
 	}
 	b = appendCount(b, len(x.pages))
-	for _, s := range append(slices.Clone(x.pages), x.uses) {
+	for _, s := range append(slices.Clone(x.pages), x.usage) {
 		b = append(appendCount(b, s.length), s.hash[:]...)
 	}
 	return b
@@ -241,7 +241,7 @@ func decodeIndex(b []byte) (*index, error) {
 		}
 		x.blocks, last = append(x.blocks, k), k
 	}
-	x.crowded = bitmap(r.take((blocks + 7) / 8))
+	x.overflow = bitmap(r.take((blocks + 7) / 8))
 	for range r.count(len(r.b)) {
 		x.actions = append(x.actions, posting{string(r.take(r.count(maxString))), bitmap(r.take((blocks + 7) / 8))})
 		if r.bad {
@@ -251,7 +251,7 @@ func decodeIndex(b []byte) (*index, error) {
 	for range r.count(len(r.b)) {
 		x.pages = append(x.pages, r.section())
 	}
-	x.uses = r.section()
+	x.usage = r.section()
 	if len(r.b) > 0 || x.lastLine > x.size || x.lastLine > int64(maxLine) {
 		r.bad = true
 	}
@@ -343,7 +343,7 @@ type indexFile struct {
 
 // indexPath returns where the index of a segment is, packed or not.
 func (s segmentRef) indexPath() string {
-	return strings.TrimSuffix(strings.TrimSuffix(s.path, packedSuffix), segmentSuffix) + indexSuffix
+	return strings.TrimSuffix(strings.TrimSuffix(s.path, compressedSuffix), segmentSuffix) + indexSuffix
 }
 
 // openIndex opens an index and returns the hash of its root, which trusted knows or the key has signed. The error of one that is not as it was
@@ -361,7 +361,7 @@ func openIndex(path string, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Has
 }
 
 func readIndex(f *os.File, key *ecdsa.PublicKey, trusted Hash) (*indexFile, Hash, error) {
-	start := make([]byte, indexAhead)
+	start := make([]byte, indexReadAhead)
 	n, err := f.ReadAt(start, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, Hash{}, err
@@ -430,22 +430,22 @@ func (x *indexFile) find(term uint64, to bitmap) error {
 	return damaged(findTerm(b, term, to, len(x.blocks)))
 }
 
-// sums returns what the records add up to.
-func (x *indexFile) sums() (sums, error) {
+// totals returns what the records add up to.
+func (x *indexFile) totals() (usageTotals, error) {
 	offset := int64(0)
 	for _, s := range x.pages {
 		offset += s.length
 	}
-	b, err := x.section(offset, x.uses)
+	b, err := x.section(offset, x.usage)
 	if err != nil {
 		return nil, err
 	}
-	all, err := decodeSums(b)
+	all, err := decodeUsageTotals(b)
 	return all, damaged(err)
 }
 
-// fits reports whether the index is that of a segment as it is on the disk. It reads the end of the segment alone.
-func (x *index) fits(ref segmentRef, node string) error {
+// checkSegment reports whether the index is that of a segment as it is on the disk. It reads the end of the segment alone.
+func (x *index) checkSegment(ref segmentRef, node string) error {
 	if x.first != ref.first || x.node != node {
 		return damaged(fmt.Errorf("it is that of the segment from record %d of node %s", x.first, x.node))
 	}
@@ -454,10 +454,10 @@ func (x *index) fits(ref segmentRef, node string) error {
 		return err
 	}
 	var same bool
-	if ref.packed {
-		same, err = x.fitsPacked(f)
+	if ref.compressed {
+		same, err = x.matchesCompressed(f)
 	} else {
-		same, err = x.fitsPlain(f)
+		same, err = x.matchesPlain(f)
 	}
 	if err = errors.Join(err, f.Close()); err == nil && !same {
 		return damaged(errors.New("the segment is another one than it was made of"))
@@ -465,8 +465,8 @@ func (x *index) fits(ref segmentRef, node string) error {
 	return err
 }
 
-// fitsPlain compares the last line.
-func (x *index) fitsPlain(f *os.File) (bool, error) {
+// matchesPlain compares the last line.
+func (x *index) matchesPlain(f *os.File) (bool, error) {
 	b := make([]byte, x.lastLine+1)
 	n, err := f.ReadAt(b, x.size-x.lastLine)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -477,13 +477,13 @@ func (x *index) fitsPlain(f *os.File) (bool, error) {
 	return bytes.HasSuffix(line, []byte(lineHash+string(hash[:])+lineEnd)) && len(bytes.Trim(after, "\x00")) == 0, nil
 }
 
-// fitsPacked compares the length and the checksum that the packed segment has.
-func (x *index) fitsPacked(f *os.File) (bool, error) {
+// matchesCompressed compares the length and the checksum that the packed segment has.
+func (x *index) matchesCompressed(f *os.File) (bool, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return false, err
 	}
-	size, err := unpackedSize(f)
+	size, err := uncompressedSize(f)
 	if err != nil || size != x.size || info.Size() < 4 {
 		return false, err
 	}

@@ -62,7 +62,7 @@ func newIndexed(t *testing.T, records int, change func(*KeeperConfig)) *indexed 
 			change(c)
 		}
 	})
-	check(t, x.keeper.round(t.Context()))
+	check(t, x.keeper.runOnce(t.Context()))
 	x.index(t)
 	return x
 }
@@ -114,7 +114,7 @@ func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
 	x := newIndexed(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
 	check(t, err)
-	if n := len(x.indexes(t)); n != len(refs)-1 || !refs[0].packed || refs[n-1].packed || x.Log.indexes.open.Load().root.size == 0 {
+	if n := len(x.indexes(t)); n != len(refs)-1 || !refs[0].compressed || refs[n-1].compressed || x.Log.indexes.active.Load().root.size == 0 {
 		t.Fatalf("%d indexes of %d segments", n, len(refs))
 	}
 	for _, q := range indexQueries {
@@ -144,13 +144,13 @@ func TestFullAnswerSkipsNothing(t *testing.T) {
 	x := newIndexed(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
 	check(t, err)
-	file, err := x.Log.indexes.file(refs[0])
+	file, err := x.Log.indexes.openFile(refs[0])
 	check(t, err)
 	check(t, file.file.Close())
 	s, out, end := newSearch(&Query{Limit: 1000}), Found{}, file.blocks[1].start
-	s.size = foundBytes // of newer segments
-	_, err = s.segment(refs[0], &candidates{end: end, where: []stretch{{0, end}}}, &out)
-	if err != nil || !refs[0].packed || !s.full || len(out.Records) != 1 || out.Records[0].Sequence != refs[1].first-1 {
+	s.size = maxResultBytes // of newer segments
+	_, err = s.segment(refs[0], &candidates{end: end, ranges: []byteRange{{0, end}}}, &out)
+	if err != nil || !refs[0].compressed || !s.full || len(out.Records) != 1 || out.Records[0].Sequence != refs[1].first-1 {
 		t.Errorf("%d records, %v", len(out.Records), err)
 	}
 }
@@ -192,7 +192,7 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 	first, after := refs[1].first, refs[2].first
 	for name, b := range changes {
 		check(t, os.WriteFile(path, b, 0o600))
-		x.Log.indexes.forget(first, nil) // what was wrong with the one before
+		x.Log.indexes.invalidate(first, nil) // what was wrong with the one before
 		for _, n := range []uint64{first, after - 1} {
 			if got := x.find(t, Query{RequestID: fmt.Sprint("r-", n), Limit: 1}); !slices.Equal(got, []uint64{n}) {
 				t.Fatalf("an index that is %s hides record %d", name, n)
@@ -201,8 +201,8 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 	}
 	// A check reads no pages and no sums, of which a power cut can leave zeros: whoever needs them notices.
 	check(t, os.WriteFile(path, good, 0o600))
-	x.Log.indexes.forget(first, nil)
-	file, err := x.Log.indexes.file(refs[1])
+	x.Log.indexes.invalidate(first, nil)
+	file, err := x.Log.indexes.openFile(refs[1])
 	check(t, err)
 	check(t, file.file.Close())
 	for _, at := range []int{int(file.after), len(good) - 1} {
@@ -258,7 +258,7 @@ func TestIndexOfAChangedSegment(t *testing.T) {
 func TestIndexOnAFullDisk(t *testing.T) {
 	full := true
 	x := newIndexed(t, 100, func(c *KeeperConfig) {
-		c.before = func(step string) error {
+		c.beforeStep = func(step string) error {
 			if full && step == "write an index" {
 				return syscall.ENOSPC
 			}
@@ -269,7 +269,7 @@ func TestIndexOnAFullDisk(t *testing.T) {
 		t.Errorf("there are %v", list)
 	}
 	for range 3 { // each some time later
-		clear(x.keeper.indexer.again)
+		clear(x.keeper.indexer.retryAt)
 		for x.keeper.indexer.next(t.Context()) {
 		}
 	}
@@ -280,7 +280,7 @@ func TestIndexOnAFullDisk(t *testing.T) {
 		t.Errorf("found %v", got)
 	}
 	full = false
-	clear(x.keeper.indexer.again) // some time later
+	clear(x.keeper.indexer.retryAt) // some time later
 	x.index(t)
 	if len(x.indexes(t)) == 0 {
 		t.Error("no index was made when there was room again")
@@ -298,8 +298,8 @@ func TestIndexGoesWithItsSegment(t *testing.T) {
 	orphan := filepath.Join(cfg.Dir, strings.Replace(segmentName(9999), segmentSuffix, indexSuffix, 1))
 	check(t, os.WriteFile(orphan, []byte("x"), 0o600))
 	x.keeper = keeperAt(t, l, key, 20, nil)
-	check(t, x.keeper.round(t.Context()))
-	x.keeper.indexer.clean()
+	check(t, x.keeper.runOnce(t.Context()))
+	x.keeper.indexer.removeOrphans()
 	refs, err := listSegments(cfg.Dir)
 	check(t, err)
 	if list := x.indexes(t); len(list) == 0 || list[0] != refs[0].indexPath() || refs[0].first == 1 || slices.Contains(list, orphan) {
@@ -321,7 +321,7 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	})
 	work.Go(func() {
 		for ctx.Err() == nil {
-			if err := x.keeper.round(ctx); err != nil && ctx.Err() == nil {
+			if err := x.keeper.runOnce(ctx); err != nil && ctx.Err() == nil {
 				t.Error(err)
 			}
 		}
@@ -354,7 +354,7 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 // TestWork: the sums of indexes, of the open segment and of segments without an index are those of the records.
 func TestWork(t *testing.T) {
 	x := newIndexed(t, 400, nil)
-	want := wanted{q: &WorkQuery{Tenant: "tenant-1", Limit: 1000}, sums: sums{}}
+	want := usagePage{q: &WorkQuery{Tenant: "tenant-1", Limit: 1000}, usageTotals: usageTotals{}}
 	for n := 1; n <= 400; n++ {
 		r := varied(n)
 		if !strings.HasPrefix(r.Action, "crypto.") {
@@ -364,7 +364,7 @@ func TestWork(t *testing.T) {
 		if r.Result != Success {
 			one = Amount{Refused: 1}
 		}
-		want.add(sums{{r.Time.Format("2006-01"), r.Tenant, r.Subject, r.Action}: one})
+		want.add(usageTotals{{r.Time.Format("2006-01"), r.Tenant, r.Subject, r.Action}: one})
 	}
 	all := func() (rows []WorkDone) {
 		for q := (WorkQuery{Tenant: "tenant-1", Limit: 5}); ; q.After = rows[len(rows)-1].Work {
@@ -407,12 +407,12 @@ func TestOnlyLeavesOutWhatAnOlderProgramFound(t *testing.T) {
 }
 
 func FuzzDecodeIndex(f *testing.F) {
-	x := newIndexing(segmentRef{first: 1}, "node-1")
+	x := newIndexBuilder(segmentRef{first: 1}, "node-1")
 	if err := x.add(bytes.TrimRight(buildOf(varied(1), varied(41)).bytes, "\x00")); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(x.root.encode())
-	f.Add(x.uses.encode())
+	f.Add(x.usage.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if root, err := decodeIndex(b); err == nil {
 			again, err := decodeIndex(root.encode())
@@ -420,8 +420,8 @@ func FuzzDecodeIndex(f *testing.F) {
 				t.Errorf("%x changes: %v", b, err)
 			}
 		}
-		if all, err := decodeSums(b); err == nil {
-			if _, err := decodeSums(all.encode()); err != nil {
+		if all, err := decodeUsageTotals(b); err == nil {
+			if _, err := decodeUsageTotals(all.encode()); err != nil {
 				t.Errorf("%x: %v", b, err)
 			}
 		}
@@ -435,10 +435,10 @@ var update = flag.Bool("update", false, "write the golden file of indexes")
 
 // TestIndexFormat holds the bytes of an index: those that nodes have must stay readable, or get another version in their first line.
 func TestIndexFormat(t *testing.T) {
-	x := newIndexing(segmentRef{first: 1}, "node-1")
+	x := newIndexBuilder(segmentRef{first: 1}, "node-1")
 	check(t, x.add(bytes.TrimRight(buildOf(varied(1), varied(31), varied(41), varied(37)).bytes, "\x00")))
 	var b strings.Builder
-	for _, part := range append([][]byte{[]byte(indexMagic), x.root.encode(), x.uses.encode()}, encodePages(slices.Sorted(slices.Values(x.terms)), 1)...) {
+	for _, part := range append([][]byte{[]byte(indexMagic), x.root.encode(), x.usage.encode()}, encodePages(slices.Sorted(slices.Values(x.terms)), 1)...) {
 		fmt.Fprintf(&b, "%x\n", part)
 	}
 	const path = "testdata/index.golden"

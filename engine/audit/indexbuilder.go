@@ -18,32 +18,32 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// indexing makes the index of a segment, block by block, also while the segment is written to: searches may read it meanwhile. It takes
+// indexBuilder makes the index of a segment, block by block, also while the segment is written to: searches may read it meanwhile. It takes
 // at most maxBlockTerms terms of 8 bytes a block, and an entry for each application and operation.
-type indexing struct {
+type indexBuilder struct {
 	ref  segmentRef
 	node string
 
 	mu    sync.RWMutex
 	root  index
 	terms []uint64 // of all blocks, each with the number of one
-	uses  sums
-	at    place // where the chain stands
+	usage usageTotals
+	at    chainPos // where the chain stands
 	sum   *xxhash.Digest
 	// broken says that the segment is not as it was written. Nothing here counts then.
 	broken bool
 }
 
-// errNotWhole is a segment that is not as it was written. It has no index, and searches read it line by line.
-var errNotWhole = errors.New("it is not as it was written")
+// errSegmentCorrupt is a segment that is not as it was written. It has no index, and searches read it line by line.
+var errSegmentCorrupt = errors.New("it is not as it was written")
 
-func newIndexing(ref segmentRef, node string) *indexing {
-	return &indexing{ref: ref, node: node, root: index{node: node, first: ref.first}, uses: sums{}, sum: xxhash.New()}
+func newIndexBuilder(ref segmentRef, node string) *indexBuilder {
+	return &indexBuilder{ref: ref, node: node, root: index{node: node, first: ref.first}, usage: usageTotals{}, sum: xxhash.New()}
 }
 
-// grow goes on with what was written, as far as whole blocks of blockBytes reach. With closed, nothing more will be written, and the last
+// extend goes on with what was written, as far as whole blocks of blockBytes reach. With closed, nothing more will be written, and the last
 // block may be a short one. Rest runs after each block, without the lock.
-func (x *indexing) grow(file io.ReaderAt, size, blockBytes int64, closed bool, rest func() error) error {
+func (x *indexBuilder) extend(file io.ReaderAt, size, blockBytes int64, closed bool, rest func() error) error {
 	buffer := make([]byte, 0, blockBytes+shortLine)
 	for off := x.root.size; off < size; off = x.root.size {
 		lines, whole, err := nextBlock(file, off, size, blockBytes, buffer)
@@ -68,13 +68,13 @@ func (x *indexing) grow(file io.ReaderAt, size, blockBytes int64, closed bool, r
 	// What stands behind the last line would be found by a search without an index.
 	s := scan{file: file, size: size}
 	if end, err := s.lastByte(x.root.size); err != nil || end > x.root.size {
-		return errors.Join(err, errNotWhole)
+		return errors.Join(err, errSegmentCorrupt)
 	}
 	if x.root.size == 0 {
-		return errNotWhole
+		return errSegmentCorrupt
 	}
-	if u, ok := file.(*unpacked); ok {
-		return u.end()
+	if u, ok := file.(*zstdReader); ok {
+		return u.verifyEnd()
 	}
 	return nil
 }
@@ -100,11 +100,11 @@ func nextBlock(file io.ReaderAt, off, size, blockBytes int64, buffer []byte) (li
 			return b[:bytes.LastIndexByte(b, '\n')+1], false, nil
 		}
 	}
-	return nil, false, errNotWhole
+	return nil, false, errSegmentCorrupt
 }
 
 // add adds a block of whole lines.
-func (x *indexing) add(lines []byte) (err error) {
+func (x *indexBuilder) add(lines []byte) (err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	defer func() { x.broken = err != nil }()
@@ -117,7 +117,7 @@ func (x *indexing) add(lines []byte) (err error) {
 		k.first = x.ref.first
 	}
 	if number%8 == 0 {
-		x.root.crowded = append(x.root.crowded, 0)
+		x.root.overflow = append(x.root.overflow, 0)
 		for i := range x.root.actions {
 			x.root.actions[i].in = append(x.root.actions[i].in, 0)
 		}
@@ -126,18 +126,18 @@ func (x *indexing) add(lines []byte) (err error) {
 	for rest := lines; len(rest) > 0; {
 		n := bytes.IndexByte(rest, '\n') + 1
 		l, v := parseLine(rest[:n])
-		if v != lineWhole || !x.follows(&l) {
-			return errNotWhole
+		if v != lineValid || !x.advance(&l) {
+			return errSegmentCorrupt
 		}
 		rest, x.root.lastLine = rest[n:], int64(n)
 		if !l.header {
-			x.record(&l, number, &k)
+			x.addRecord(&l, number, &k)
 		}
 	}
 	fresh := x.terms[from:]
 	slices.Sort(fresh)
 	if fresh = slices.Compact(fresh); len(fresh) > maxBlockTerms {
-		x.root.crowded.set(number)
+		x.root.overflow.set(number)
 		fresh = nil
 	}
 	x.terms = x.terms[:from+len(fresh)]
@@ -149,22 +149,22 @@ func (x *indexing) add(lines []byte) (err error) {
 	return nil
 }
 
-// follows reports whether a line goes on with the chain, and takes it on.
-func (x *indexing) follows(l *line) bool {
-	if begins := x.at.next == 0; begins != l.header || begins && (l.seq != x.ref.first || string(l.node) != x.node) {
+// advance reports whether a line goes on with the chain, and takes it on.
+func (x *indexBuilder) advance(l *line) bool {
+	if startTimes := x.at.next == 0; startTimes != l.header || startTimes && (l.seq != x.ref.first || string(l.node) != x.node) {
 		return false
-	} else if !begins && (l.seq != x.at.next || l.prev != x.at.prev) {
+	} else if !startTimes && (l.seq != x.at.next || l.prev != x.at.prev) {
 		return false
 	}
-	x.at = place{next: l.seq, prev: l.hash}
+	x.at = chainPos{next: l.seq, prev: l.hash}
 	if !l.header {
 		x.at.next++
 	}
 	return true
 }
 
-// record adds a record to the block with a number.
-func (x *indexing) record(l *line, number int, k *block) {
+// addRecord adds a record to the block with a number.
+func (x *indexBuilder) addRecord(l *line, number int, k *block) {
 	at, err := time.Parse(time.RFC3339Nano, string(l.time))
 	if err != nil { // there is no such date: searches take it for the zero time
 		at = time.Time{}
@@ -188,22 +188,22 @@ func (x *indexing) record(l *line, number int, k *block) {
 	term(inKey, l.keyID)
 	term(inKey, l.resource)
 	lastTexts(l.batch, func(text []byte) { term(inKey, text) })
-	x.root.did(l.action, number)
-	x.uses.add(l)
+	x.root.addAction(l.action, number)
+	x.usage.add(l)
 }
 
-// did notes in which block an action stands. There are some hundred actions at most.
-func (x *index) did(action []byte, number int) {
+// addAction notes in which block an action stands. There are some hundred actions at most.
+func (x *index) addAction(action []byte, number int) {
 	i := slices.IndexFunc(x.actions, func(p posting) bool { return p.text == string(action) })
 	if i < 0 {
 		i = len(x.actions)
-		x.actions = append(x.actions, posting{string(action), make(bitmap, len(x.crowded))})
+		x.actions = append(x.actions, posting{string(action), make(bitmap, len(x.overflow))})
 	}
 	x.actions[i].in.set(number)
 }
 
 // find adds the blocks in which a term can stand. The lock is held.
-func (x *indexing) find(term uint64, to bitmap) error {
+func (x *indexBuilder) find(term uint64, to bitmap) error {
 	for _, t := range x.terms {
 		if t&termBits == term {
 			to.set(int(t &^ termBits)) // #nosec G115 -- the number of a block
@@ -212,18 +212,18 @@ func (x *indexing) find(term uint64, to bitmap) error {
 	return nil
 }
 
-// file returns the index as it stands in its file.
-func (x *indexing) file(key crypto.Signer) ([]byte, error) {
+// marshal returns the index as it stands in its file.
+func (x *indexBuilder) marshal(key crypto.Signer) ([]byte, error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	terms := slices.Sorted(slices.Values(x.terms))
-	root, parts := x.root, append(encodePages(terms, len(x.root.blocks)), x.uses.encode())
+	root, parts := x.root, append(encodePages(terms, len(x.root.blocks)), x.usage.encode())
 	root.sum, root.pages = x.sum.Sum64(), nil
 	for _, part := range parts {
 		root.pages = append(root.pages, section{int64(len(part)), sha256.Sum256(part)})
 	}
 	last := len(root.pages) - 1
-	root.pages, root.uses = root.pages[:last], root.pages[last]
+	root.pages, root.usage = root.pages[:last], root.pages[last]
 	body := root.encode()
 	if len(body) > maxRoot || len(parts[last]) > maxRoot {
 		return nil, fmt.Errorf("its index would have %d bytes", len(body)+len(parts[last]))
@@ -239,12 +239,12 @@ func (x *indexing) file(key crypto.Signer) ([]byte, error) {
 	return append(append(b, signature...), bytes.Join(parts, nil)...), nil
 }
 
-// sums returns what the records so far add up to, when they began, and where they end; nil when there is nothing that counts.
-func (x *indexing) sums() (all sums, began time.Time, end int64) {
+// totals returns what the records so far add up to, when they began, and where they end; nil when there is nothing that counts.
+func (x *indexBuilder) totals() (all usageTotals, began time.Time, end int64) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	if x.broken || x.root.size == 0 {
 		return nil, began, 0
 	}
-	return maps.Clone(x.uses), x.root.began, x.root.size
+	return maps.Clone(x.usage), x.root.began, x.root.size
 }

@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// indexes is what a process knows about the indexes of its log. Without the node's key, which a Keeper brings, there are none.
-type indexes struct {
+// indexCache is what a process knows about the indexes of its log. Without the node's key, which a Keeper brings, there are none.
+type indexCache struct {
 	node string
 	key  atomic.Pointer[ecdsa.PublicKey]
-	// open is the index of the segment that is written to, in memory.
-	open atomic.Pointer[indexing]
+	// active is the index of the segment that is written to, in memory.
+	active atomic.Pointer[indexBuilder]
 
 	mu    sync.Mutex
-	known map[uint64]knownIndex // by the first record of its segment
+	known map[uint64]cachedIndex // by the first record of its segment
 }
 
-// knownIndex is an index that was found to be right.
-type knownIndex struct {
+// cachedIndex is an index that was found to be right.
+type cachedIndex struct {
 	root    Hash
 	segment fs.FileInfo // as it was then
 	from    int64       // the earliest and the latest time in it, in Unix seconds
@@ -33,41 +33,41 @@ type knownIndex struct {
 	damage error
 }
 
-func (x *indexes) trust(key crypto.PublicKey) {
+func (x *indexCache) trust(key crypto.PublicKey) {
 	if key, ok := key.(*ecdsa.PublicKey); ok {
 		x.key.Store(key)
 	}
 }
 
 // has reports whether the index of a segment is known to be right.
-func (x *indexes) has(first uint64) bool {
+func (x *indexCache) has(first uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.known[first].segment != nil
 }
 
-// forget has the index of a segment checked again. The reason may be nil. One that is damage has the index made anew: it can be in a part
+// invalidate has the index of a segment checked again. The reason may be nil. One that is damage has the index made anew: it can be in a part
 // that a check does not read.
-func (x *indexes) forget(first uint64, why error) {
+func (x *indexCache) invalidate(first uint64, why error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	delete(x.known, first)
 	if errors.As(why, new(damagedError)) {
-		x.remember(first, knownIndex{damage: why})
+		x.store(first, cachedIndex{damage: why})
 	}
 }
 
-// remember keeps what is known of an index. The lock is held.
-func (x *indexes) remember(first uint64, k knownIndex) {
+// store keeps what is known of an index. The lock is held.
+func (x *indexCache) store(first uint64, k cachedIndex) {
 	if x.known == nil {
-		x.known = map[uint64]knownIndex{}
+		x.known = map[uint64]cachedIndex{}
 	}
 	x.known[first] = k
 }
 
-// file opens the index of a closed segment if there is one that is right. It is checked whenever it, or the segment, is another than last
+// openFile opens the index of a closed segment if there is one that is right. It is checked whenever it, or the segment, is another than last
 // time.
-func (x *indexes) file(ref segmentRef) (*indexFile, error) {
+func (x *indexCache) openFile(ref segmentRef) (*indexFile, error) {
 	key := x.key.Load()
 	if key == nil {
 		return nil, fs.ErrNotExist
@@ -88,7 +88,7 @@ func (x *indexes) file(ref segmentRef) (*indexFile, error) {
 		return file, nil
 	}
 	if err == nil {
-		if err = file.fits(ref, x.node); err != nil {
+		if err = file.checkSegment(ref, x.node); err != nil {
 			err = errors.Join(err, file.file.Close())
 		}
 	}
@@ -98,17 +98,17 @@ func (x *indexes) file(ref segmentRef) (*indexFile, error) {
 		delete(x.known, ref.first)
 		return nil, err
 	}
-	from, to := span(file.blocks)
-	x.remember(ref.first, knownIndex{root: root, segment: segment, from: from, to: to, began: file.began})
+	from, to := timeRange(file.blocks)
+	x.store(ref.first, cachedIndex{root: root, segment: segment, from: from, to: to, began: file.began})
 	return file, nil
 }
 
-// outside returns when a segment began, if its index is known and no record of it is of the time between two others.
-func (x *indexes) outside(ref segmentRef, from, to time.Time) (time.Time, bool) {
+// excludes returns when a segment began, if its index is known and no record of it is of the time between two others.
+func (x *indexCache) excludes(ref segmentRef, from, to time.Time) (time.Time, bool) {
 	x.mu.Lock()
 	k := x.known[ref.first]
 	x.mu.Unlock()
-	if k.segment == nil || within(k.from, k.to, from, to) {
+	if k.segment == nil || overlaps(k.from, k.to, from, to) {
 		return time.Time{}, false
 	}
 	segment, err := os.Stat(ref.path)
@@ -119,8 +119,8 @@ func sameFile(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// span returns the earliest and the latest time of blocks.
-func span(blocks []block) (from, to int64) {
+// timeRange returns the earliest and the latest time of blocks.
+func timeRange(blocks []block) (from, to int64) {
 	for i, k := range blocks {
 		if i == 0 || k.from < from {
 			from = k.from
@@ -132,19 +132,19 @@ func span(blocks []block) (from, to int64) {
 	return from, to
 }
 
-// within reports whether a time between two seconds can lie from one time to before another. A zero time is no limit.
-func within(first, last int64, from, to time.Time) bool {
+// overlaps reports whether a time between two seconds can lie from one time to before another. A zero time is no limit.
+func overlaps(first, last int64, from, to time.Time) bool {
 	return (from.IsZero() || last >= from.Unix()) && (to.IsZero() || first <= to.Unix())
 }
 
-// stretch is a part of a segment, of whole lines.
-type stretch struct{ from, to int64 }
+// byteRange is a part of a segment, of whole lines.
+type byteRange struct{ from, to int64 }
 
 // candidates is what an index says to a search.
 type candidates struct {
-	began time.Time
-	where []stretch // the blocks that can have what is wanted, in order
-	end   int64     // how far the index reaches
+	began  time.Time
+	ranges []byteRange // the blocks that can have what is wanted, in order
+	end    int64       // how far the index reaches
 }
 
 // candidates returns the blocks that can have records of a search. Find adds those with a term to a bitmap.
@@ -152,7 +152,7 @@ func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candida
 	c := &candidates{began: x.began, end: x.size}
 	in := newBitmap(len(x.blocks))
 	for i, k := range x.blocks {
-		if (s.Before == 0 || k.first < s.Before) && within(k.from, k.to, s.From, s.To) {
+		if (s.Before == 0 || k.first < s.Before) && overlaps(k.from, k.to, s.From, s.To) {
 			in.set(i)
 		}
 	}
@@ -160,20 +160,20 @@ func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candida
 		some := newBitmap(len(x.blocks))
 		for _, a := range x.actions {
 			if s.actions[a.text] {
-				some.add(a.in)
+				some.union(a.in)
 			}
 		}
-		in.keep(some)
+		in.intersect(some)
 	}
 	for _, term := range s.terms {
 		if in.empty() {
 			return c, nil
 		}
-		some := append(bitmap{}, x.crowded...)
+		some := append(bitmap{}, x.overflow...)
 		if err := find(term, some); err != nil {
 			return nil, err
 		}
-		in.keep(some)
+		in.intersect(some)
 	}
 	for i, k := range x.blocks {
 		if !in.has(i) {
@@ -183,17 +183,17 @@ func (s *search) candidates(x *index, find func(uint64, bitmap) error) (*candida
 		if i+1 < len(x.blocks) {
 			end = x.blocks[i+1].start
 		}
-		c.where = append(c.where, stretch{k.start, end})
+		c.ranges = append(c.ranges, byteRange{k.start, end})
 	}
 	return c, nil
 }
 
-// ask returns what the index of a segment says, or nil when it has none that is right.
-func (x *indexes) ask(ref segmentRef, s *search) *candidates {
+// lookup returns what the index of a segment says, or nil when it has none that is right.
+func (x *indexCache) lookup(ref segmentRef, s *search) *candidates {
 	if x == nil {
 		return nil
 	}
-	if open := x.open.Load(); open != nil && open.ref.first == ref.first {
+	if open := x.active.Load(); open != nil && open.ref.first == ref.first {
 		open.mu.RLock()
 		defer open.mu.RUnlock()
 		if open.broken || len(open.root.blocks) == 0 {
@@ -202,16 +202,16 @@ func (x *indexes) ask(ref segmentRef, s *search) *candidates {
 		c, _ := s.candidates(&open.root, open.find) // memory does not fail
 		return c
 	}
-	if began, ok := x.outside(ref, s.From, s.To); ok {
+	if began, ok := x.excludes(ref, s.From, s.To); ok {
 		return &candidates{began: began, end: wholeSegment}
 	}
-	file, err := x.file(ref)
+	file, err := x.openFile(ref)
 	if err != nil {
 		return nil
 	}
 	c, err := s.candidates(file.index, file.find)
 	if err := errors.Join(err, file.file.Close()); err != nil {
-		x.forget(ref.first, err)
+		x.invalidate(ref.first, err)
 		return nil
 	}
 	c.end = wholeSegment

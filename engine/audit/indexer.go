@@ -13,26 +13,26 @@ import (
 )
 
 const (
-	// indexEvery is the time between two looks at what was written meanwhile. Searches read it line by line until then.
-	indexEvery = 2 * time.Second
-	// newIndexName is the file in which an index is written.
-	newIndexName = "audit-indexing"
+	// indexInterval is the time between two looks at what was written meanwhile. Searches read it line by line until then.
+	indexInterval = 2 * time.Second
+	// indexTempName is the file in which an index is written.
+	indexTempName = "audit-indexing"
 )
 
 // indexer makes the indexes of a log: that of the segment that is written to in memory, and those of closed segments beside them, the
 // newest first.
 type indexer struct {
-	keeper *Keeper
-	again  map[uint64]time.Time // when a segment may be tried again that could not have an index
-	told   bool                 // the log knows that indexes cannot be made
+	worker      *Keeper
+	retryAt     map[uint64]time.Time // when a segment may be tried again that could not have an index
+	errorLogged bool                 // the log knows that indexes cannot be made
 }
 
 // run makes indexes until ctx ends.
 func (x *indexer) run(ctx context.Context) {
 	runtime.LockOSThread() // its processor time is measured
 	defer runtime.UnlockOSThread()
-	x.clean()
-	tick := time.NewTicker(indexEvery)
+	x.removeOrphans()
+	tick := time.NewTicker(indexInterval)
 	defer tick.Stop()
 	for {
 		for x.next(ctx) {
@@ -49,141 +49,141 @@ func (x *indexer) run(ctx context.Context) {
 // without indexes is only slower to search.
 func (x *indexer) next(ctx context.Context) (more bool) {
 	more, err := x.round(ctx)
-	if err != nil && ctx.Err() == nil && !x.told {
-		x.keeper.log.Warn("an index of the audit log cannot be made: searches take longer; it is tried again", "dir", x.keeper.dir, "error", err)
-		x.told = true
+	if err != nil && ctx.Err() == nil && !x.errorLogged {
+		x.worker.log.Warn("an index of the audit log cannot be made: searches take longer; it is tried again", "dir", x.worker.dir, "error", err)
+		x.errorLogged = true
 	}
 	return more && ctx.Err() == nil
 }
 
-// clean removes indexes whose segments are gone, and one that was being written.
-func (x *indexer) clean() {
-	_ = os.Remove(filepath.Join(x.keeper.dir, newIndexName)) // the next one takes its place
-	entries, err := os.ReadDir(x.keeper.dir)
+// removeOrphans removes indexes whose segments are gone, and one that was being written.
+func (x *indexer) removeOrphans() {
+	_ = os.Remove(filepath.Join(x.worker.dir, indexTempName)) // the next one takes its place
+	entries, err := os.ReadDir(x.worker.dir)
 	if err != nil {
 		return // the keeper says so
 	}
 	segments := map[string]bool{}
 	for _, e := range entries {
-		if name, ok := strings.CutSuffix(strings.TrimSuffix(e.Name(), packedSuffix), segmentSuffix); ok {
+		if name, ok := strings.CutSuffix(strings.TrimSuffix(e.Name(), compressedSuffix), segmentSuffix); ok {
 			segments[name] = true
 		}
 	}
 	for _, e := range entries {
 		name, ok := strings.CutSuffix(e.Name(), indexSuffix)
-		if _, own := firstOf(name + segmentSuffix); ok && own && !segments[name] {
-			_ = os.Remove(filepath.Join(x.keeper.dir, e.Name())) // it is tried again at the next start
+		if _, own := parseSegmentName(name + segmentSuffix); ok && own && !segments[name] {
+			_ = os.Remove(filepath.Join(x.worker.dir, e.Name())) // it is tried again at the next start
 		}
 	}
 }
 
 // round goes on with the open segment, and makes the index of one closed segment that has none. More says that others may wait.
 func (x *indexer) round(ctx context.Context) (more bool, err error) {
-	refs, err := listSegments(x.keeper.dir)
+	refs, err := listSegments(x.worker.dir)
 	if err != nil || len(refs) == 0 {
 		return false, err
 	}
-	known, now := &x.keeper.Log.indexes, x.keeper.Now()
+	known, now := &x.worker.Log.indexes, x.worker.Now()
 	newest := refs[len(refs)-1]
 	for _, ref := range slices.Backward(refs[:len(refs)-1]) {
-		if known.has(ref.first) || now.Before(x.again[ref.first]) {
+		if known.has(ref.first) || now.Before(x.retryAt[ref.first]) {
 			continue
 		}
-		if err = x.closed(ctx, ref); err != nil {
-			wait := packAgain
-			if errors.Is(err, errNotWhole) {
-				wait, err = lookAgainAfter, nil // Verify says so, and the keeper when its time has come
+		if err = x.indexClosed(ctx, ref); err != nil {
+			wait := compressRetryDelay
+			if errors.Is(err, errSegmentCorrupt) {
+				wait, err = recheckDelay, nil // Verify says so, and the keeper when its time has come
 			}
-			x.again[ref.first] = now.Add(wait)
+			x.retryAt[ref.first] = now.Add(wait)
 		} else {
-			delete(x.again, ref.first)
-			x.told = false
+			delete(x.retryAt, ref.first)
+			x.errorLogged = false
 		}
 		more = true
 		break
 	}
-	if newest.packed {
+	if newest.compressed {
 		return more, err
 	}
-	return more, errors.Join(err, x.open(ctx, newest))
+	return more, errors.Join(err, x.indexActive(ctx, newest))
 }
 
-// open goes on with the index of the segment that is written to.
-func (x *indexer) open(ctx context.Context, ref segmentRef) error {
-	known := &x.keeper.Log.indexes
-	making := known.open.Load()
-	if making == nil || making.ref.first != ref.first {
-		making = newIndexing(ref, known.node)
-		known.open.Store(making)
+// indexActive goes on with the index of the segment that is written to.
+func (x *indexer) indexActive(ctx context.Context, ref segmentRef) error {
+	known := &x.worker.Log.indexes
+	builder := known.active.Load()
+	if builder == nil || builder.ref.first != ref.first {
+		builder = newIndexBuilder(ref, known.node)
+		known.active.Store(builder)
 	}
-	if making.broken {
+	if builder.broken {
 		return nil
 	}
-	err := x.grow(ctx, making, ref, false)
-	if errors.Is(err, errNotWhole) {
+	err := x.extend(ctx, builder, ref, false)
+	if errors.Is(err, errSegmentCorrupt) {
 		return nil // it is searched line by line
 	}
 	return err
 }
 
-func (x *indexer) grow(ctx context.Context, making *indexing, ref segmentRef, closed bool) error {
+func (x *indexer) extend(ctx context.Context, builder *indexBuilder, ref segmentRef, closed bool) error {
 	file, size, err := ref.open()
 	if err != nil {
 		return err
 	}
 	began := threadTime()
-	err = making.grow(file, size, x.keeper.Log.cfg.blockBytes, closed, func() error {
+	err = builder.extend(file, size, x.worker.Log.cfg.blockBytes, closed, func() error {
 		worked := threadTime() - began
-		err := x.keeper.rest(ctx, worked)
+		err := x.worker.throttle(ctx, worked)
 		began = threadTime()
 		return err
 	})
 	return errors.Join(err, file.Close())
 }
 
-// closed sees to it that a closed segment has an index that is right.
-func (x *indexer) closed(ctx context.Context, ref segmentRef) error {
-	known := &x.keeper.Log.indexes
-	switch file, err := known.file(ref); {
+// indexClosed sees to it that a closed segment has an index that is right.
+func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
+	known := &x.worker.Log.indexes
+	switch file, err := known.openFile(ref); {
 	case err == nil:
 		return file.file.Close()
 	case errors.As(err, new(damagedError)):
-		x.keeper.log.Warn("the index of an audit segment is not what this node wrote: it is made anew", "file", ref.indexPath(), "error", err)
+		x.worker.log.Warn("the index of an audit segment is not what this node wrote: it is made anew", "file", ref.indexPath(), "error", err)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	if x.keeper.isShort() {
-		return errShort
+	if x.worker.diskLow() {
+		return errLowDiskSpace
 	}
-	making := known.open.Load()
-	if making == nil || making.ref.first != ref.first || making.broken {
-		making = newIndexing(ref, known.node)
+	builder := known.active.Load()
+	if builder == nil || builder.ref.first != ref.first || builder.broken {
+		builder = newIndexBuilder(ref, known.node)
 	}
-	if err := x.grow(ctx, making, ref, true); err != nil {
+	if err := x.extend(ctx, builder, ref, true); err != nil {
 		return err
 	}
-	b, err := making.file(x.keeper.Key)
+	b, err := builder.marshal(x.worker.Key)
 	if err != nil {
 		return err
 	}
 	if err := x.write(ref, b); err != nil {
 		return err
 	}
-	known.forget(ref.first, nil)
-	file, err := known.file(ref)
+	known.invalidate(ref.first, nil)
+	file, err := known.openFile(ref)
 	if err != nil {
 		return err
 	}
 	return file.file.Close()
 }
 
-// errShort leaves the disk to the records.
-var errShort = errors.New("the disk is nearly full")
+// errLowDiskSpace leaves the disk to the records.
+var errLowDiskSpace = errors.New("the disk is nearly full")
 
 // write puts an index beside its segment. It is not synced: after a power cut a part that is missing is noticed, and the index made anew.
 func (x *indexer) write(ref segmentRef, b []byte) error {
-	path := filepath.Join(x.keeper.dir, newIndexName)
-	err := x.keeper.before("write an index")
+	path := filepath.Join(x.worker.dir, indexTempName)
+	err := x.worker.beforeStep("write an index")
 	if err == nil {
 		err = os.WriteFile(path, b, 0o600)
 	}
@@ -191,19 +191,19 @@ func (x *indexer) write(ref segmentRef, b []byte) error {
 		err = os.Rename(path, ref.indexPath())
 	}
 	if err != nil {
-		return errors.Join(err, remove(path))
+		return errors.Join(err, removeIfExists(path))
 	}
 	if _, err := os.Stat(ref.path); errors.Is(err, fs.ErrNotExist) { // it was packed or removed meanwhile; then the next start cleans up
-		ref.path += packedSuffix
+		ref.path += compressedSuffix
 		if _, err := os.Stat(ref.path); errors.Is(err, fs.ErrNotExist) {
-			return remove(ref.indexPath())
+			return removeIfExists(ref.indexPath())
 		}
 	}
 	return nil
 }
 
-// remove removes a file that may not be there.
-func remove(path string) error {
+// removeIfExists removes a file that may not be there.
+func removeIfExists(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

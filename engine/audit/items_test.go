@@ -102,7 +102,7 @@ func TestItemsInLine(t *testing.T) {
 			if !bytes.Contains(line, []byte(want)) {
 				t.Errorf("got  %s\nwant %s", line, want)
 			}
-			if l, v := parseLine(line); v != lineWhole || l.items != len(tt.items) {
+			if l, v := parseLine(line); v != lineValid || l.items != len(tt.items) {
 				t.Errorf("verdict %d with %d items: %s", v, l.items, line)
 			}
 			if bytes.IndexByte(line, '\n') != len(line)-1 || !utf8.Valid(line) || !json.Valid(line) {
@@ -126,7 +126,7 @@ func TestLargeSizesAreExact(t *testing.T) {
 		if back.In != int64(n) || back.Out != int64(n-1) || !slices.Equal(back.Items[0], []int64{int64(n), int64(n - 1)}) {
 			t.Errorf("%d became %+v", n, back)
 		}
-		if _, v := parseLine(line); v != lineWhole {
+		if _, v := parseLine(line); v != lineValid {
 			t.Errorf("verdict %d: %s", v, line)
 		}
 	}
@@ -145,7 +145,7 @@ func TestLongestLineWithItemsFits(t *testing.T) {
 	if len(line) > maxLine {
 		t.Errorf("a line of %d bytes, %d are allowed", len(line), maxLine)
 	}
-	if l, v := parseLine(line); v != lineWhole || l.items != MaxItems {
+	if l, v := parseLine(line); v != lineValid || l.items != MaxItems {
 		t.Errorf("verdict %d with %d items", v, l.items)
 	}
 	if n := int64(maxHeader + len(body) + chainOverhead); n > minSegmentBytes/2 {
@@ -161,7 +161,7 @@ func TestEachBeginningOfItemsIsShort(t *testing.T) {
 		{In: 10, Out: 200}, {Code: "c"}, {Cause: "d"}, {KeyID: "l"}, {In: 1, Out: 2, KeyID: "kk", Code: "é\n", Cause: "\\"},
 	}, hostileItems...)})
 	for n := range line {
-		if _, v := parseLine(line[:n]); v != lineShort {
+		if _, v := parseLine(line[:n]); v != linePartial {
 			t.Fatalf("cut to %q: verdict %d, want short", line[:n], v)
 		}
 	}
@@ -172,7 +172,7 @@ func TestForeignItemsAreBad(t *testing.T) {
 	const good = `"items":[[1,2],[3,4,"c"],[5,6,"","d"],[7,8,"","","l"]]`
 	base := `{"v":1,"seq":2,"synced":1,"prev":"` + strings.Repeat("0", 64) + `","time":"2026-01-02T03:04:05Z","node":"n","key_id":"k",` +
 		`"in":0,"out":0,` + good + `,"result":"success","latency_us":1`
-	if _, v := parseLine(rehashed(base)); v != lineWhole {
+	if _, v := parseLine(rehashed(base)); v != lineValid {
 		t.Fatalf("the line to start from is not accepted: %s", base)
 	}
 	thousand := strings.Repeat("[1,2],", 1000)
@@ -221,18 +221,18 @@ func TestForeignItemsAreBad(t *testing.T) {
 				changed = strings.Replace(strings.Replace(base, ","+good, "", 1), `"in":0`, good+`,"in":0`, 1)
 			}
 			line := rehashed(changed)
-			if _, v := parseLine(line); v != lineBad {
+			if _, v := parseLine(line); v != lineInvalid {
 				t.Errorf("verdict %d, want bad: %s", v, line)
 			}
-			if _, v := parseLine(line[:bytes.Index(line, []byte(`"success"`))]); v != lineBad {
+			if _, v := parseLine(line[:bytes.Index(line, []byte(`"success"`))]); v != lineInvalid {
 				t.Errorf("without its end: verdict %d, want bad", v)
 			}
 		})
 	}
-	if _, v := parseLine(rehashed(strings.Replace(base, good, `"items":[`+thousand[:len(thousand)-1]+`]`, 1))); v != lineWhole {
+	if _, v := parseLine(rehashed(strings.Replace(base, good, `"items":[`+thousand[:len(thousand)-1]+`]`, 1))); v != lineValid {
 		t.Errorf("1000 items: verdict %d", v)
 	}
-	if _, v := parseLine(rehashed(strings.Replace(base, `"key_id":"k",`, ``, 1))); v != lineWhole {
+	if _, v := parseLine(rehashed(strings.Replace(base, `"key_id":"k",`, ``, 1))); v != lineValid {
 		t.Errorf("no key id of the record: verdict %d", v)
 	}
 }
@@ -243,10 +243,10 @@ func TestEndlessTextIsBad(t *testing.T) {
 	for before, limit := range map[string]int{`"subject":"`: maxString, `[0,0,"`: maxItemWord} {
 		i := bytes.Index(line, []byte(before)) + len(before)
 		endless := append(bytes.Clone(line[:i]), strings.Repeat("s", limit)...)
-		if _, v := parseLine(endless); v != lineShort {
+		if _, v := parseLine(endless); v != linePartial {
 			t.Errorf("%d bytes after %s: verdict %d, want short", limit, before, v)
 		}
-		if _, v := parseLine(append(endless, "ss"...)); v != lineBad {
+		if _, v := parseLine(append(endless, "ss"...)); v != lineInvalid {
 			t.Errorf("%d bytes after %s: verdict %d, want bad", limit+2, before, v)
 		}
 	}
@@ -309,7 +309,7 @@ func FuzzItems(f *testing.F) {
 		line := rehashed(`{"v":1,"seq":2,"synced":1,"prev":"` + strings.Repeat("0", 64) +
 			`","time":"2026-01-02T03:04:05Z","node":"n","key_id":"k","in":0,"out":0` + items + `,"result":"success","latency_us":1`)
 		l, v := parseLine(line)
-		if v != lineWhole {
+		if v != lineValid {
 			return
 		}
 		var back struct{ Items [][]any }

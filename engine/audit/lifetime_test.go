@@ -53,14 +53,14 @@ func TestLogOutlivesItsDisk(t *testing.T) {
 	var records atomic.Int64
 	now := func() time.Time { return begun.Add(time.Duration(records.Load()) * time.Second) }
 	keep := time.Duration(6*segment/line) * time.Second
-	k, err := NewKeeper(KeeperConfig{Log: l, Key: newKey(t), Now: now, Searchable: keep / 6, Keep: keep, rests: -1, space: d.space})
+	k, err := NewKeeper(KeeperConfig{Log: l, Key: newKey(t), Now: now, Searchable: keep / 6, Keep: keep, throttleFactor: -1, space: d.space})
 	check(t, err)
 
 	ctx, stop := context.WithCancel(t.Context())
 	var keeper, writers sync.WaitGroup
 	keeper.Go(func() {
 		for ctx.Err() == nil {
-			if err := k.round(ctx); err != nil && ctx.Err() == nil {
+			if err := k.runOnce(ctx); err != nil && ctx.Err() == nil {
 				t.Errorf("the keeper: %v", err)
 			}
 			time.Sleep(time.Millisecond)
@@ -90,7 +90,7 @@ func TestLogOutlivesItsDisk(t *testing.T) {
 	writers.Wait()
 	stop()
 	keeper.Wait()
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	last := l.Status().Sequence
 	mustClose(t, l)
 

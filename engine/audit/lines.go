@@ -30,7 +30,7 @@ type LinesQuery struct {
 func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	now := l.Status()
 	last := now.Durable
-	if q.After >= last && l.settle(ctx, now.Sequence) == nil { // the caller may know of a record that is not on the disk yet
+	if q.After >= last && l.waitSynced(ctx, now.Sequence) == nil { // the caller may know of a record that is not on the disk yet
 		last = now.Sequence
 	}
 	if q.Last > 0 {
@@ -52,7 +52,7 @@ func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	}
 	text := run.Text
 	if run.Last > last {
-		text = upTo(text, last)
+		text = linesUpTo(text, last)
 	}
 	if q.Tenant != "" {
 		text = withhold(text, newSearch(&Query{Tenant: q.Tenant, Appliance: q.Appliance}))
@@ -60,8 +60,8 @@ func (l *Log) Lines(ctx context.Context, q LinesQuery) ([]byte, error) {
 	return text, nil
 }
 
-// upTo returns the lines of records up to the last one that is wanted.
-func upTo(lines []byte, last uint64) []byte {
+// linesUpTo returns the lines of records up to the last one that is wanted.
+func linesUpTo(lines []byte, last uint64) []byte {
 	end := 0
 	for end < len(lines) {
 		if sequence, _ := sequenceOf(lines[end:]); sequence > last {
@@ -96,8 +96,8 @@ type Extent struct {
 // Extent finds the records from a time to before another; a zero time is no limit. When there is no time to look for the first one it may be
 // some that are older, too.
 func (l *Log) Extent(ctx context.Context, from, to time.Time) (Extent, error) {
-	end := endOf(ctx)
-	done, err := l.turn(ctx, end)
+	end := searchDeadline(ctx)
+	done, err := l.acquireSearch(ctx, end)
 	if err != nil {
 		return Extent{}, err
 	}
@@ -132,7 +132,7 @@ func (l *Log) firstSince(end, from time.Time) (uint64, error) {
 		if from.IsZero() || !time.Now().Before(end) {
 			return ref.first, nil
 		}
-		first, err := s.oldest(ref, l.indexes.ask(ref, s))
+		first, err := s.oldest(ref, l.indexes.lookup(ref, s))
 		if first > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) { // one that was removed meanwhile has none
 			return first, err
 		}
@@ -143,18 +143,18 @@ func (l *Log) firstSince(end, from time.Time) (uint64, error) {
 // oldest returns the first record of a segment that is wanted, or 0.
 func (s *search) oldest(ref segmentRef, index *candidates) (first uint64, err error) {
 	index = cmp.Or(index, new(candidates))
-	if index.end == wholeSegment && len(index.where) == 0 {
+	if index.end == wholeSegment && len(index.ranges) == 0 {
 		return 0, nil
 	}
-	file, size, err := ref.openNow()
+	file, size, err := ref.openCurrent()
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	for _, part := range append(index.where, stretch{min(index.end, size), size}) {
-		err := eachLines(file, part, func(lines []byte) {
+	for _, part := range append(index.ranges, byteRange{min(index.end, size), size}) {
+		err := forEachChunk(file, part, func(lines []byte) {
 			for line := range bytes.Lines(lines) {
-				if first == 0 && s.wants(line) {
+				if first == 0 && s.matches(line) {
 					first, _ = sequenceOf(line)
 				}
 			}

@@ -102,7 +102,7 @@ func TestExtent(t *testing.T) {
 	}
 	look("without indexes")
 	k := keeperAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 })
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	for more := true; more; {
 		var err error
 		more, err = k.indexer.round(t.Context())

@@ -31,8 +31,8 @@ const (
 	// fit into a segment any more fits into the next.
 	minSegmentBytes = int64(2*(maxHeader+maxLine)+64<<10-1) >> 16 << 16
 
-	// keeperShare is the part of the reserve for the records of removals, which free the disk.
-	keeperShare = 32
+	// retentionReserveDivisor is the part of the reserve for the records of removals, which free the disk.
+	retentionReserveDivisor = 32
 
 	// maxQueued bounds the bytes that wait for the disk; Append blocks above it.
 	maxQueued = 4 << 20
@@ -63,7 +63,7 @@ type Config struct {
 	storage    storage       // nil means the disk
 	retry      time.Duration // first wait before another try to make a spare; zero means 1 s
 	minSegment int64         // zero means minSegmentBytes; for tests without long lines
-	blockBytes int64         // of an index; zero means usualBlock
+	blockBytes int64         // of an index; zero means defaultBlockBytes
 }
 
 // validate fills in what zero means.
@@ -103,7 +103,7 @@ func (c *Config) validate() error {
 		c.retry = time.Second
 	}
 	if c.blockBytes == 0 {
-		c.blockBytes = usualBlock
+		c.blockBytes = defaultBlockBytes
 	}
 	return errors.Join(errs...)
 }
@@ -138,14 +138,14 @@ type Log struct {
 	queued  int      // bytes in queue and in the writer's hands
 	durable uint64   // sequence number up to which all is on the disk
 
-	resumed  uint64       // last sequence number when the log was opened
-	grown    int64        // bytes that were added since then
-	daysLeft atomic.Int64 // of the disk, 0 while not known; the keeper's
+	seqAtOpen     uint64       // last sequence number when the log was opened
+	bytesAppended int64        // bytes that were added since then
+	daysLeft      atomic.Int64 // of the disk, 0 while not known; the keeper's
 
 	searches chan struct{} // a place for each that runs
-	indexes  indexes
+	indexes  indexCache
 
-	begun time.Time // when the last record was written before the log was opened; zero when there was none
+	lastWritten time.Time // when the last record was written before the log was opened; zero when there was none
 
 	failure error // why everything is refused until the log is opened again
 	closing bool
@@ -204,13 +204,13 @@ func open(cfg Config) (*Log, error) {
 	if err := l.resume(); err != nil {
 		return nil, err
 	}
-	l.resumed = l.seq
+	l.seqAtOpen = l.seq
 	ctx, cancel := context.WithCancel(context.Background())
 	l.wantSpare <- struct{}{}
-	l.workers.Go(func() { l.keepSpare(ctx) })
+	l.workers.Go(func() { l.maintainSpare(ctx) })
 	l.workers.Go(func() {
 		defer cancel()
-		l.write()
+		l.writeLoop()
 	})
 	return l, nil
 }
@@ -245,7 +245,7 @@ func (l *Log) Append(r *Record) (Receipt, error) {
 		return Receipt{}, err
 	}
 	idle := len(l.queue) == 0
-	b := l.tail()
+	b := l.tailBatch()
 	from := len(b.buf)
 	receipt := Receipt{Node: l.cfg.Node, Sequence: l.seq + 1}
 	b.buf = appendRecordStart(b.buf, receipt.Sequence, b.synced, &l.head)
@@ -300,9 +300,9 @@ func (l *Log) admit(n int, r *Record) error {
 		case l.queued < maxQueued:
 			left := l.seg.size - l.off
 			switch {
-			case l.spare != nil || r.keeps:
+			case l.spare != nil || r.retention:
 			case r.Administrative:
-				left -= l.cfg.ReserveBytes / keeperShare
+				left -= l.cfg.ReserveBytes / retentionReserveDivisor
 			default:
 				left -= l.cfg.ReserveBytes
 			}
@@ -327,7 +327,7 @@ func (l *Log) roll() {
 	l.seg, l.spare, l.off = l.spare, nil, 0
 	l.seg.first = l.seq + 1
 	idle := len(l.queue) == 0
-	b := l.tail()
+	b := l.tailBatch()
 	b.buf = appendHeaderStart(b.buf, l.cfg.Node, l.seg.first, &l.head)
 	b.buf, _ = appendHash(b.buf, 0, &l.head)
 	l.advance(len(b.buf))
@@ -336,8 +336,8 @@ func (l *Log) roll() {
 	}
 }
 
-// tail returns the batch that the next line of the current segment joins. The lock is held.
-func (l *Log) tail() *batch {
+// tailBatch returns the batch that the next line of the current segment joins. The lock is held.
+func (l *Log) tailBatch() *batch {
 	if n := len(l.queue); n > 0 && l.queue[n-1].seg == l.seg {
 		return l.queue[n-1]
 	}
@@ -358,7 +358,7 @@ func (l *Log) tail() *batch {
 func (l *Log) advance(n int) {
 	l.off += int64(n)
 	l.queued += n
-	l.grown += int64(n)
+	l.bytesAppended += int64(n)
 }
 
 // Status is the state of a log at one moment.

@@ -52,7 +52,7 @@ func TestLinesAcrossWindows(t *testing.T) {
 			}
 			file := &countingReader{ReaderAt: bytes.NewReader(seg.bytes)}
 			s := &scan{
-				file: file, size: int64(len(seg.bytes)), ref: segmentRef{path: segmentName(1), first: 1}, at: place{next: 1}, newest: true,
+				file: file, size: int64(len(seg.bytes)), ref: segmentRef{path: segmentName(1), first: 1}, at: chainPos{next: 1}, newest: true,
 				report: func(f Finding) { t.Error(f) },
 			}
 			check(t, s.run())
@@ -90,7 +90,7 @@ func TestLineThatIsBeingWritten(t *testing.T) {
 		var found []Finding
 		s := &scan{
 			file: &switchingReader{now: now, then: seg.bytes, at: at}, size: int64(len(seg.bytes)),
-			ref: segmentRef{path: segmentName(1), first: 1}, at: place{next: 1}, newest: true, live: true,
+			ref: segmentRef{path: segmentName(1), first: 1}, at: chainPos{next: 1}, newest: true, live: true,
 			report: func(f Finding) { found = append(found, f) },
 		}
 		check(t, s.run())

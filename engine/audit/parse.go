@@ -9,13 +9,13 @@ import (
 	"unicode/utf8"
 )
 
-// verdict is what the parser says about the bytes of a line.
-type verdict uint8
+// parseStatus is what the parser says about the bytes of a line.
+type parseStatus uint8
 
 const (
-	lineBad   verdict = iota // no line of this format starts so
-	lineShort                // a line of this format starts so, and has not ended
-	lineWhole                // one whole line, its hash is right
+	lineInvalid parseStatus = iota // no line of this format starts so
+	linePartial                    // a line of this format starts so, and has not ended
+	lineValid                      // one whole line, its hash is right
 )
 
 // line is what the chain needs to know of a line. A header has no sequence number of its own: seq is that of the first
@@ -84,9 +84,9 @@ func (c *cursor) result(l *line) {
 // parseLine reads one line, newline included. It accepts exactly what the log writes: each record has one form, so a
 // line that parses but was not written by a log is not possible by a change of spelling. Anything after the newline
 // makes the line bad.
-func parseLine(b []byte) (line, verdict) {
+func parseLine(b []byte) (line, parseStatus) {
 	if len(b) > maxLine {
-		return line{}, lineBad
+		return line{}, lineInvalid
 	}
 	// The table of fields makes both escape: they are allocated at once.
 	p := struct {
@@ -111,13 +111,13 @@ func parseLine(b []byte) (line, verdict) {
 	c.literal(lineEnd)
 	switch {
 	case c.bad:
-		return *l, lineBad
+		return *l, lineInvalid
 	case c.short:
-		return *l, lineShort
+		return *l, linePartial
 	case c.i != len(b):
-		return *l, lineBad
+		return *l, lineInvalid
 	default:
-		return *l, lineWhole
+		return *l, lineValid
 	}
 }
 

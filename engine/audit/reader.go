@@ -14,12 +14,12 @@ type Reader struct {
 	log  *Log
 	next uint64 // sequence number of the next record
 
-	ref    segmentRef
-	file   lines // nil while none is open
-	size   int64
-	off    int64
-	window []byte
-	anew   bool // the segment does not continue any other
+	ref      segmentRef
+	file     segmentReader // nil while none is open
+	size     int64
+	off      int64
+	window   []byte
+	afterGap bool // the segment does not continue any other
 }
 
 // Run is a run of whole lines of one segment, without its header.
@@ -65,11 +65,11 @@ func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 		}
 		if run.Last > 0 {
 			run.Begins = run.First == r.ref.first
-			run.Anew = run.Begins && r.anew
+			run.Anew = run.Begins && r.afterGap
 			r.next = run.Last + 1
 			return run, nil
 		}
-		if err := r.pass(); err != nil {
+		if err := r.nextSegment(); err != nil {
 			return Run{}, err
 		}
 	}
@@ -103,8 +103,8 @@ func (r *Reader) seek() error {
 	return r.open(at)
 }
 
-// pass goes on from the end of a segment to the next one.
-func (r *Reader) pass() error {
+// nextSegment goes on from the end of a segment to the next one.
+func (r *Reader) nextSegment() error {
 	refs, err := listSegments(r.log.cfg.Dir)
 	if err != nil {
 		return err
@@ -118,14 +118,14 @@ func (r *Reader) pass() error {
 }
 
 func (r *Reader) open(ref segmentRef) error {
-	file, size, err := ref.openNow()
+	file, size, err := ref.openCurrent()
 	if err != nil {
 		return fmt.Errorf("audit: %w", err)
 	}
 	r.ref, r.file, r.size, r.off, r.next = ref, file, size, 0, max(r.next, ref.first)
 	header, err := readHeader(ref)
-	r.anew = err == nil && header != nil && header.seq > 1 && header.prev == Hash{}
-	if r.next > ref.first && !ref.packed {
+	r.afterGap = err == nil && header != nil && header.seq > 1 && header.prev == Hash{}
+	if r.next > ref.first && !ref.compressed {
 		near, err := nearRecord(file, size, r.next)
 		if err != nil {
 			return fmt.Errorf("audit: %w", err)

@@ -30,7 +30,7 @@ func TestReaderGivesEachRecordOnce(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Keep = 0 }).round(t.Context()))
+	check(t, keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
 	last := l.Status().Sequence
 	var want strings.Builder
 	for line := range strings.Lines(printed(t, cfg.Dir)) {
@@ -63,7 +63,7 @@ func TestReaderFollows(t *testing.T) {
 			t.Fatalf("records %d to %d, want %d", run.First, run.Last, i+1)
 		}
 		if i%50 == 49 {
-			check(t, k.round(t.Context()))
+			check(t, k.runOnce(t.Context()))
 		}
 	}
 	ctx, stop := context.WithTimeout(t.Context(), time.Millisecond)
@@ -78,7 +78,7 @@ func TestReaderGoesOnBehindWhatIsGone(t *testing.T) {
 	appendHours(t, l, 20*24)
 	r := l.ReadFrom(1)
 	defer func() { check(t, r.Close()) }()
-	check(t, keeperAt(t, l, newKey(t), 20, nil).round(t.Context()))
+	check(t, keeperAt(t, l, newKey(t), 20, nil).runOnce(t.Context()))
 	run, err := r.Next(t.Context(), 1)
 	check(t, err)
 	if run.First < 200 {

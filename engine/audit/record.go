@@ -38,8 +38,8 @@ type Record struct {
 	// its line is long.
 	Administrative bool
 
-	// keeps is for records of the log's keeper, who frees the disk: something of the reserve is theirs alone.
-	keeps bool
+	// retention is for records of the log's keeper, who frees the disk: something of the reserve is theirs alone.
+	retention bool
 }
 
 // Item is one operation of a batch, which has one record.

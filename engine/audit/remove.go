@@ -14,91 +14,91 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// lookAgainAfter is how long the oldest segment is left alone once it was read and something is wrong with it.
-const lookAgainAfter = time.Hour
+// recheckDelay is how long the oldest segment is left alone once it was read and something is wrong with it.
+const recheckDelay = time.Hour
 
-// removeFirst removes the oldest segment if a rule says so, and ends a removal that was cut off. Only the first n segments are
+// removeOldest removes the oldest segment if a rule says so, and ends a removal that was cut off. Only the first n segments are
 // closed.
-func (k *Keeper) removeFirst(ctx context.Context, refs []segmentRef, n int) (bool, error) {
+func (k *Keeper) removeOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	if n == 0 {
 		return false, nil
 	}
-	ref, from := refs[0], k.statement.place()
+	ref, from := refs[0], k.statement.firstPos()
 	if ref.first < from.next {
-		return k.endRemoval(ctx, ref)
+		return k.finishRemoval(ctx, ref)
 	}
 	if k.Keep == 0 {
 		return false, nil
 	}
 	reading := k.Clock()
 	now := reading.Earliest()
-	end, err := k.end(refs[1:], reading)
+	end, err := k.endTime(refs[1:], reading)
 	if err != nil || now.Sub(end) <= k.Keep {
 		return false, err
 	}
-	begin, err := k.begin(ref)
+	begin, err := k.startTime(ref)
 	span := Span{ref.first, refs[1].first - 1, begin, end}
 	if err != nil {
 		return false, err
 	}
-	if k.held = k.Needed(span, k.hurried()); k.held {
+	if k.held = k.Needed(span, k.diskNearlyFull()); k.held {
 		return false, nil
 	}
-	if now.Before(k.lookAgain) && k.lookAgain.Sub(now) <= max(k.Keep+clock.MaxSkew, lookAgainAfter) {
-		return false, k.keptBecause
+	if now.Before(k.recheckAt) && k.recheckAt.Sub(now) <= max(k.Keep+clock.MaxSkew, recheckDelay) {
+		return false, k.removalErr
 	}
-	word, err := k.lastWord(ctx, ref, from, &span, reading)
+	removal, err := k.prepareRemoval(ctx, ref, from, &span, reading)
 	if err != nil {
-		k.lookAgain, k.keptBecause = now.Add(lookAgainAfter), err
+		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
 		return false, err
 	}
-	if now.Sub(word.To) <= k.Keep { // its last records came later than the first ones of the next segment
-		k.lookAgain, k.keptBecause = word.To.Add(k.Keep), nil
+	if now.Sub(removal.To) <= k.Keep { // its last records came later than the first ones of the next segment
+		k.recheckAt, k.removalErr = removal.To.Add(k.Keep), nil
 		return false, nil
 	}
-	if k.Needed(span, k.hurried()) { // since it was read, or for a record whose time is out of order
-		k.lookAgain, k.keptBecause = now.Add(lookAgainAfter), nil
+	if k.Needed(span, k.diskNearlyFull()) { // since it was read, or for a record whose time is out of order
+		k.recheckAt, k.removalErr = now.Add(recheckDelay), nil
 		return false, nil
 	}
 	next := *k.statement
-	next.Removed = word
-	if err := k.signAndStore(next, func() error { return k.record(ref, word, Started) }); err != nil {
+	next.Removed = removal
+	if err := k.signAndStore(next, func() error { return k.recordRemoval(ref, removal, Started) }); err != nil {
 		// Each try has a record, and there is little room for them on a full disk.
-		k.lookAgain, k.keptBecause = now.Add(lookAgainAfter), err
+		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
 		return false, err
 	}
-	err = k.remove(ref, word)
+	err = k.removeSegment(ref, removal)
 	return err == nil, err
 }
 
-// end returns an upper bound for the time of a segment: the first record of the next segment that is not dated in the
+// endTime returns an upper bound for the time of a segment: the first record of the next segment that is not dated in the
 // future.
-func (k *Keeper) end(later []segmentRef, now clock.Reading) (at time.Time, err error) {
+func (k *Keeper) endTime(later []segmentRef, now clock.Reading) (at time.Time, err error) {
 	for _, ref := range later {
-		if at, err = k.begin(ref); err != nil || !now.Future(at) {
+		if at, err = k.startTime(ref); err != nil || !now.Future(at) {
 			break
 		}
 	}
 	return at, err
 }
 
-// lastWord reads the oldest segment for the last time, and widens its span to the times of all its records. A segment that is not as written
+// prepareRemoval reads the oldest segment for the last time, and widens its span to the times of all its records. A segment that is not as written
 // stays. A record dated in the future counts as written at the end of the span.
-func (k *Keeper) lastWord(
-	ctx context.Context, ref segmentRef, from place, span *Span, now clock.Reading,
+func (k *Keeper) prepareRemoval(
+	ctx context.Context, ref segmentRef, from chainPos, span *Span, now clock.Reading,
 ) (*Removal, error) {
-	word := &Removal{At: k.Now().UTC().Truncate(time.Millisecond), By: rights.KindAppliance.String(), Rule: "audit.keep: " + k.Keep.String()}
-	grown := &tree{}
+	removal := &Removal{At: k.Now().UTC().Truncate(time.Millisecond), By: rights.KindAppliance.String(), Rule: "audit.keep: " + k.Keep.String()}
+	grown := &compactTree{}
 	if before := k.statement.Removed; before != nil {
-		word.Missing, word.From, word.To = before.Missing, before.From, before.To
-		grown = &tree{size: before.Sequence, peaks: slices.Clone(before.Tree)}
+		removal.Missing, removal.From, removal.To = before.Missing, before.From, before.To
+		grown = &compactTree{size: before.Sequence, peaks: slices.Clone(before.Tree)}
 	}
 	if ref.first > from.next {
-		word.Missing += ref.first - from.next
-		from = place{unknown: true}
+		removal.Missing += ref.first - from.next
+		from = chainPos{unknown: true}
 	}
 	var bad error
-	end, findings, err := k.read(ctx, ref, from, func(l *line) {
+	end, findings, err := k.scanSegment(ctx, ref, from, func(l *line) {
 		at, err := time.Parse(time.RFC3339Nano, string(l.time))
 		if err != nil {
 			bad = err
@@ -112,13 +112,13 @@ func (k *Keeper) lastWord(
 		if at.After(span.To) {
 			span.To = at
 		}
-		if word.From.IsZero() || at.Before(word.From) {
-			word.From = at
+		if removal.From.IsZero() || at.Before(removal.From) {
+			removal.From = at
 		}
-		if at.After(word.To) {
-			word.To = at
+		if at.After(removal.To) {
+			removal.To = at
 		}
-		if word.Missing == 0 {
+		if removal.Missing == 0 {
 			grown.add(l.hash)
 		}
 	})
@@ -129,83 +129,83 @@ func (k *Keeper) lastWord(
 		return nil, fmt.Errorf("%s is past its time and not as it was written, so it is kept: copy it as evidence, then remove it by hand; %s",
 			ref.name(), findings[0])
 	}
-	word.Mark = Mark{end.next - 1, end.prev}
-	if word.Missing == 0 {
-		word.Tree = grown.peaks
+	removal.Mark = Mark{end.next - 1, end.prev}
+	if removal.Missing == 0 {
+		removal.Tree = grown.peaks
 	}
-	return word, nil
+	return removal, nil
 }
 
-// read walks a closed segment from a place of the chain and returns the place after it.
-func (k *Keeper) read(ctx context.Context, ref segmentRef, from place, record func(*line)) (place, []Finding, error) {
+// scanSegment walks a closed segment from a place of the chain and returns the place after it.
+func (k *Keeper) scanSegment(ctx context.Context, ref segmentRef, from chainPos, record func(*line)) (chainPos, []Finding, error) {
 	file, size, err := ref.open()
 	if err != nil {
 		return from, nil, err
 	}
 	var found []Finding
 	s := scan{
-		file: k.paced(ctx, file), size: size, ref: ref, node: k.Log.cfg.Node, at: from, record: record,
+		file: k.throttled(ctx, file), size: size, ref: ref, node: k.Log.cfg.Node, at: from, record: record,
 		report: func(f Finding) { found = append(found, f) },
 	}
 	err = s.run()
 	return s.at, found, errors.Join(err, file.Close())
 }
 
-// endRemoval removes a segment of which the last word was said already. Any other that stands before it was brought in by
+// finishRemoval removes a segment of which the last word was said already. Any other that stands before it was brought in by
 // somebody.
-func (k *Keeper) endRemoval(ctx context.Context, ref segmentRef) (bool, error) {
-	word := k.statement.Removed
-	end, _, err := k.read(ctx, ref, place{unknown: true}, nil)
+func (k *Keeper) finishRemoval(ctx context.Context, ref segmentRef) (bool, error) {
+	removal := k.statement.Removed
+	end, _, err := k.scanSegment(ctx, ref, chainPos{unknown: true}, nil)
 	if err != nil {
 		return false, err
 	}
-	if end.next != word.Sequence+1 || end.prev != word.Hash {
-		return false, fmt.Errorf("%s is of records that were removed already, up to %d: move it out of the folder", ref.name(), word.Sequence)
+	if end.next != removal.Sequence+1 || end.prev != removal.Hash {
+		return false, fmt.Errorf("%s is of records that were removed already, up to %d: move it out of the folder", ref.name(), removal.Sequence)
 	}
-	err = k.remove(ref, word)
+	err = k.removeSegment(ref, removal)
 	return err == nil, err
 }
 
-// remove removes a segment after its last word.
-func (k *Keeper) remove(ref segmentRef, word *Removal) error {
-	if ref.twice {
-		if err := k.before("remove the packed copy"); err != nil {
+// removeSegment removes a segment after its last word.
+func (k *Keeper) removeSegment(ref segmentRef, removal *Removal) error {
+	if ref.hasCompressedCopy {
+		if err := k.beforeStep("remove the packed copy"); err != nil {
 			return err
 		}
-		if err := os.Remove(ref.path + packedSuffix); err != nil {
+		if err := os.Remove(ref.path + compressedSuffix); err != nil {
 			return err
 		}
 	}
-	if err := k.before("remove"); err != nil {
+	if err := k.beforeStep("remove"); err != nil {
 		return err
 	}
 	if err := errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir)); err != nil {
 		return err
 	}
-	delete(k.begins, ref.first)
-	k.Log.indexes.forget(ref.first, nil)
+	delete(k.startTimes, ref.first)
+	k.Log.indexes.invalidate(ref.first, nil)
 	_ = os.Remove(ref.indexPath()) // one that stays is removed at the next start
-	return k.record(ref, word, Success)
+	return k.recordRemoval(ref, removal, Success)
 }
 
-// record writes an audit record of a removal, durably.
-func (k *Keeper) record(ref segmentRef, word *Removal, result Result) error {
-	if err := k.before("record " + result.String()); err != nil {
+// recordRemoval writes an audit record of a removal, durably.
+func (k *Keeper) recordRemoval(ref segmentRef, removal *Removal, result Result) error {
+	if err := k.beforeStep("record " + result.String()); err != nil {
 		return err
 	}
 	receipt, err := k.Log.Append(&Record{
-		Time: k.Now(), Action: string(rights.RemoveAudit), Kind: rights.KindAppliance.String(), Source: "local", Result: result, Cause: word.Rule,
-		Resource:       fmt.Sprintf("%s, records up to %d, last hash %x", ref.name(), word.Sequence, word.Hash),
-		Administrative: true, keeps: true,
+		Time: k.Now(), Action: string(rights.RemoveAudit), Kind: rights.KindAppliance.String(), Source: "local", Result: result, Cause: removal.Rule,
+		Resource:       fmt.Sprintf("%s, records up to %d, last hash %x", ref.name(), removal.Sequence, removal.Hash),
+		Administrative: true, retention: true,
 	})
 	if err != nil {
 		return err
 	}
-	return k.Log.settle(context.Background(), receipt.Sequence)
+	return k.Log.waitSynced(context.Background(), receipt.Sequence)
 }
 
-// settle waits until a record is on the disk, or ctx ends. It fails on a log that can be written no more.
-func (l *Log) settle(ctx context.Context, sequence uint64) error {
+// waitSynced waits until a record is on the disk, or ctx ends. It fails on a log that can be written no more.
+func (l *Log) waitSynced(ctx context.Context, sequence uint64) error {
 	_, err := l.awaitDurable(ctx, sequence)
 	return cmp.Or(l.failed(), err)
 }

@@ -21,15 +21,15 @@ func (l *Log) resume() error {
 		return err
 	}
 	n := len(refs)
-	if n == 0 || refs[n-1].packed {
-		return l.beginAgain(refs)
+	if n == 0 || refs[n-1].compressed {
+		return l.startAfterGap(refs)
 	}
-	at := place{next: 1}
+	at := chainPos{next: 1}
 	if n > 1 || refs[0].first > 1 {
-		at = place{unknown: true} // the segments before are not looked at here, or are kept elsewhere
+		at = chainPos{unknown: true} // the segments before are not looked at here, or are kept elsewhere
 	}
 	switch {
-	case n > 1 && refs[n-2].packed:
+	case n > 1 && refs[n-2].compressed:
 		// The newest two are never packed, so one was removed, or the log began anew behind a gap.
 		if header, err := readHeader(refs[n-1]); err != nil || header != nil && header.prev != (Hash{}) {
 			return errors.Join(err, &CorruptError{Dir: l.cfg.Dir, Finding: Finding{File: refs[n-1].name(), Sequence: refs[n-1].first,
@@ -57,7 +57,7 @@ func (l *Log) resume() error {
 }
 
 // walk reads a whole segment. It stays open.
-func (l *Log) walk(ref segmentRef, at place, newest bool) (*scan, segmentFile, error) {
+func (l *Log) walk(ref segmentRef, at chainPos, newest bool) (*scan, segmentFile, error) {
 	file, err := l.cfg.storage.open(ref.path)
 	if err != nil {
 		return nil, nil, err
@@ -77,9 +77,9 @@ func (l *Log) walk(ref segmentRef, at place, newest bool) (*scan, segmentFile, e
 	switch {
 	case err != nil:
 		err = fmt.Errorf("%s: %w", ref.path, err)
-	case s.holder != "" && s.holder != l.cfg.Node:
+	case s.headerNode != "" && s.headerNode != l.cfg.Node:
 		err = fmt.Errorf("the log in %s belongs to node %s, this is node %s: give each node a folder of its own",
-			l.cfg.Dir, s.holder, l.cfg.Node)
+			l.cfg.Dir, s.headerNode, l.cfg.Node)
 	case len(found) > 0:
 		err = &CorruptError{Dir: l.cfg.Dir, Finding: found[0]}
 	case s.end == 0 && (!newest || s.at.unknown):
@@ -94,7 +94,7 @@ func (l *Log) walk(ref segmentRef, at place, newest bool) (*scan, segmentFile, e
 		return nil, nil, errors.Join(err, file.Close())
 	}
 	if len(last) > 0 {
-		l.begun, _ = time.Parse(time.RFC3339Nano, string(last)) // the line was parsed: at worst the date does not exist
+		l.lastWritten, _ = time.Parse(time.RFC3339Nano, string(last)) // the line was parsed: at worst the date does not exist
 	}
 	return s, file, nil
 }
@@ -120,19 +120,19 @@ func (l *Log) continueAt(s *scan, file segmentFile) error {
 	return nil
 }
 
-// beginAgain begins a log in a folder without a segment that can be written on. If there were some, the sequence numbers go on
+// startAfterGap begins a log in a folder without a segment that can be written on. If there were some, the sequence numbers go on
 // behind all that the missing ones can have had, so that the gap is seen.
-func (l *Log) beginAgain(refs []segmentRef) error {
-	said, err := l.stated()
+func (l *Log) startAfterGap(refs []segmentRef) error {
+	statement, err := l.latestStatement()
 	if err != nil {
 		l.cfg.Log.Error("what the node had said about its audit log is damaged", "error", err)
 	}
-	if said == nil && len(refs) == 0 {
+	if statement == nil && len(refs) == 0 {
 		return l.create()
 	}
 	var last uint64
-	if said != nil {
-		last = max(said.Closed.Sequence, said.place().next-1)
+	if statement != nil {
+		last = max(statement.Closed.Sequence, statement.firstPos().next-1)
 	}
 	if n := len(refs); n > 0 {
 		size := l.cfg.SegmentBytes
@@ -140,15 +140,15 @@ func (l *Log) beginAgain(refs []segmentRef) error {
 			size = max(size, unpacked)
 			_ = file.Close() // it was only read
 		}
-		last = max(last, refs[n-1].first+uint64(size/leastLine)) // #nosec G115 -- a size
+		last = max(last, refs[n-1].first+uint64(size/minLineBytes)) // #nosec G115 -- a size
 	}
-	gap := uint64(untouched * l.cfg.SegmentBytes / leastLine) // #nosec G115 -- a size
-	if begun := l.readBegun(); begun > 0 {
+	gap := uint64(protectedSegments * l.cfg.SegmentBytes / minLineBytes) // #nosec G115 -- a size
+	if begun := l.readGapMarker(); begun > 0 {
 		last = max(last, begun+gap) // no segment may have been closed since
 	}
 	l.seq = last + gap
 	l.durable = l.seq
-	if err := l.writeBegun(l.seq + 1); err != nil {
+	if err := l.writeGapMarker(l.seq + 1); err != nil {
 		return err
 	}
 	l.cfg.Log.Error("the newest segments of the audit log are missing: somebody removed them; a new one begins behind them",
@@ -156,14 +156,14 @@ func (l *Log) beginAgain(refs []segmentRef) error {
 	return l.create()
 }
 
-// begunFile says with which record the log began the last time that it went on behind a gap. It lies beside the second copy of the statement.
-const begunFile = "audit-begun"
+// gapMarkerFile says with which record the log began the last time that it went on behind a gap. It lies beside the second copy of the statement.
+const gapMarkerFile = "audit-begun"
 
-func (l *Log) readBegun() uint64 {
+func (l *Log) readGapMarker() uint64 {
 	if l.cfg.StatementCopy == "" {
 		return 0
 	}
-	text, err := os.ReadFile(filepath.Join(filepath.Dir(l.cfg.StatementCopy), begunFile))
+	text, err := os.ReadFile(filepath.Join(filepath.Dir(l.cfg.StatementCopy), gapMarkerFile))
 	if err != nil {
 		return 0
 	}
@@ -174,11 +174,11 @@ func (l *Log) readBegun() uint64 {
 	return n
 }
 
-func (l *Log) writeBegun(sequence uint64) error {
+func (l *Log) writeGapMarker(sequence uint64) error {
 	if l.cfg.StatementCopy == "" {
 		return nil
 	}
-	return atomicfile.Replace(filepath.Join(filepath.Dir(l.cfg.StatementCopy), begunFile), fmt.Appendln(nil, sequence))
+	return atomicfile.Replace(filepath.Join(filepath.Dir(l.cfg.StatementCopy), gapMarkerFile), fmt.Appendln(nil, sequence))
 }
 
 // create makes the first segment of a new log. It gets its name when it is whole.
@@ -217,4 +217,4 @@ func (l *Log) writeHeader() error {
 }
 
 // LastWritten returns the time of the last record before the log was opened, or the zero time if there was none.
-func (l *Log) LastWritten() time.Time { return l.begun }
+func (l *Log) LastWritten() time.Time { return l.lastWritten }

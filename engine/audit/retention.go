@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	// keepEvery is the time between two looks at the folder, hurryEvery that while its disk is nearly full.
-	keepEvery  = time.Minute
-	hurryEvery = 2 * time.Second
-	// restFactor leaves the processor to the service: keeping takes a hundredth of one.
-	restFactor = 99
-	// untouched is how many of the newest segments stay as they are. The log needs two to be opened again, also by a program
+	// retentionInterval is the time between two looks at the folder, lowSpaceInterval that while its disk is nearly full.
+	retentionInterval = time.Minute
+	lowSpaceInterval  = 2 * time.Second
+	// throttleFactor leaves the processor to the service: keeping takes a hundredth of one.
+	throttleFactor = 99
+	// protectedSegments is how many of the newest segments stay as they are. The log needs two to be opened again, also by a program
 	// that does not know packed ones.
-	untouched = 2
-	// nearlyFull and lowSpaceFraction are the free space, in segments and as a part of the disk, below which packing does not rest, and
+	protectedSegments = 2
+	// nearlyFullSegments and lowSpaceFraction are the free space, in segments and as a part of the disk, below which packing does not rest, and
 	// does not wait until a segment is old enough.
-	nearlyFull       = 4
-	lowSpaceFraction = 10
+	nearlyFullSegments = 4
+	lowSpaceFraction   = 10
 )
 
 // KeeperConfig says how long a log is kept, and how.
@@ -51,11 +51,11 @@ type KeeperConfig struct {
 	// Clock decides whether a segment is old enough to remove. Nil trusts Now.
 	Clock func() clock.Reading
 
-	// Tests replace these: before fails as if the process had ended before a step, space is what a folder's disk has, and rests is
-	// restFactor.
-	before func(step string) error
-	space  func(dir string) (free, total int64, err error)
-	rests  time.Duration
+	// Tests replace these: beforeStep simulates a crash before a step, space reports the size of the disk, and
+	// throttleFactor overrides the constant.
+	beforeStep     func(step string) error
+	space          func(dir string) (free, total int64, err error)
+	throttleFactor time.Duration
 }
 
 // Span is what a closed segment has.
@@ -81,14 +81,14 @@ func (c *KeeperConfig) validate() error {
 	if now := c.Now; c.Clock == nil {
 		c.Clock = func() clock.Reading { return clock.Exact(now()) }
 	}
-	if c.before == nil {
-		c.before = func(string) error { return nil }
+	if c.beforeStep == nil {
+		c.beforeStep = func(string) error { return nil }
 	}
 	if c.space == nil {
 		c.space = Space
 	}
-	if c.rests == 0 {
-		c.rests = restFactor
+	if c.throttleFactor == 0 {
+		c.throttleFactor = throttleFactor
 	}
 	return errors.Join(errs...)
 }
@@ -100,17 +100,17 @@ type Keeper struct {
 	dir string
 	log *slog.Logger
 
-	statement   *Statement // the newest; nil before the first
-	signed      []byte
-	begins      map[uint64]time.Time // when the first record of a segment was written
-	lookAgain   time.Time            // when the oldest segment is read again, which had to stay
-	keptBecause error                // why it had to
-	held        bool                 // somebody needs the oldest segment, whose time has passed
-	broken      error                // why the log is not the one that was closed
-	failed      map[uint64]time.Time // segments that could not be packed, and when
-	lastLogged  string
-	warned      int // how often the log was told of a disk that gets full, since it had room
-	indexer     indexer
+	statement        *Statement // the newest; nil before the first
+	signed           []byte
+	startTimes       map[uint64]time.Time // when the first record of a segment was written
+	recheckAt        time.Time            // when the oldest segment is read again, which had to stay
+	removalErr       error                // why it had to
+	held             bool                 // somebody needs the oldest segment, whose time has passed
+	chainErr         error                // why the log is not the one that was closed
+	compressFailures map[uint64]time.Time // segments that could not be packed, and when
+	lastLogged       string
+	warningLevel     int // how often the log was told of a disk that gets full, since it had room
+	indexer          indexer
 }
 
 // NewKeeper returns the keeper of an open log.
@@ -120,9 +120,9 @@ func NewKeeper(c KeeperConfig) (*Keeper, error) {
 	}
 	c.Log.indexes.trust(c.Key.Public())
 	k := &Keeper{
-		KeeperConfig: c, dir: c.Log.cfg.Dir, log: c.Log.cfg.Log, begins: map[uint64]time.Time{}, failed: map[uint64]time.Time{},
+		KeeperConfig: c, dir: c.Log.cfg.Dir, log: c.Log.cfg.Log, startTimes: map[uint64]time.Time{}, compressFailures: map[uint64]time.Time{},
 	}
-	k.indexer = indexer{keeper: k, again: map[uint64]time.Time{}}
+	k.indexer = indexer{worker: k, retryAt: map[uint64]time.Time{}}
 	return k, nil
 }
 
@@ -137,8 +137,8 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer tick.Stop()
 	var last time.Time
 	for {
-		if since := time.Since(last); last.IsZero() || since >= keepEvery || since >= hurryEvery && k.hurried() {
-			k.logOnce(k.round(ctx))
+		if since := time.Since(last); last.IsZero() || since >= retentionInterval || since >= lowSpaceInterval && k.diskNearlyFull() {
+			k.logOnce(k.runOnce(ctx))
 			last = time.Now()
 		}
 		select {
@@ -161,28 +161,28 @@ func (k *Keeper) logOnce(err error) {
 	k.lastLogged = text
 }
 
-// round does all that is due. Without the node's key, as when the token is away, it packs and removes nothing.
-func (k *Keeper) round(ctx context.Context) error {
+// runOnce does all that is due. Without the node's key, as when the token is away, it packs and removes nothing.
+func (k *Keeper) runOnce(ctx context.Context) error {
 	for {
 		refs, err := listSegments(k.dir)
 		if err != nil {
 			return err
 		}
 		err = errors.Join(k.forecast(refs), k.updateStatement(refs))
-		err = errors.Join(err, k.broken) // a log that is not the node's own is evidence: nothing of it is removed
-		closed := max(0, len(refs)-untouched)
+		err = errors.Join(err, k.chainErr) // a log that is not the node's own is evidence: nothing of it is removed
+		closed := max(0, len(refs)-protectedSegments)
 		if closed > 0 {
-			k.makeRoom(ctx)
+			k.preallocateScratch(ctx)
 		}
-		if k.signed != nil && k.broken == nil {
-			removed, problem := k.removeFirst(ctx, refs, closed)
+		if k.signed != nil && k.chainErr == nil {
+			removed, problem := k.removeOldest(ctx, refs, closed)
 			if removed {
 				continue
 			}
 			err = errors.Join(err, problem)
 		}
-		packed, problem := k.packFirst(ctx, refs, closed)
-		if !packed || ctx.Err() != nil {
+		compressed, problem := k.compressOldest(ctx, refs, closed)
+		if !compressed || ctx.Err() != nil {
 			return errors.Join(err, problem)
 		}
 	}
@@ -200,7 +200,7 @@ func (k *Keeper) updateStatement(refs []segmentRef) error {
 		next = *k.statement
 	}
 	changed := k.signed == nil
-	if n := len(refs); n > 0 && !refs[n-1].packed {
+	if n := len(refs); n > 0 && !refs[n-1].compressed {
 		header, err := readHeader(refs[n-1])
 		if err != nil {
 			return err
@@ -211,14 +211,14 @@ func (k *Keeper) updateStatement(refs []segmentRef) error {
 		switch mark := (Mark{header.seq - 1, header.prev}); {
 		case mark == next.Closed, mark.Hash == Hash{}: // nothing new, or the log begins here
 		case mark.Sequence <= next.Closed.Sequence:
-			k.broken = k.notOwn(next.Closed)
+			k.chainErr = k.forkedLogError(next.Closed)
 		default:
-			if k.broken = k.follows(refs, next.Closed); k.broken == nil {
+			if k.chainErr = k.checkContinuity(refs, next.Closed); k.chainErr == nil {
 				next.Closed, changed = mark, true
 			}
 		}
 	}
-	for _, path := range k.Log.statements() {
+	for _, path := range k.Log.statementPaths() {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			changed = true
 		}
@@ -235,9 +235,9 @@ func (k *Keeper) loadStatement(refs []segmentRef) error {
 	if err != nil {
 		return fmt.Errorf("the node's key: %w", err)
 	}
-	for _, path := range k.Log.statements() {
+	for _, path := range k.Log.statementPaths() {
 		s, err := readStatement(path, own)
-		if errors.As(err, new(foreignError)) {
+		if errors.As(err, new(foreignKeyError)) {
 			aside := path + ".foreign"
 			k.log.Error("a statement about the audit log is not this node's: somebody put it there; it is kept as evidence and not followed",
 				"file", aside, "error", err)
@@ -258,9 +258,9 @@ func (k *Keeper) loadStatement(refs []segmentRef) error {
 	return nil
 }
 
-// follows reports whether the log goes on from where a segment was closed before.
-func (k *Keeper) follows(refs []segmentRef, closed Mark) error {
-	if closed.Sequence == 0 || k.statement.place().next > closed.Sequence {
+// checkContinuity reports whether the log goes on from where a segment was closed before.
+func (k *Keeper) checkContinuity(refs []segmentRef, closed Mark) error {
+	if closed.Sequence == 0 || k.statement.firstPos().next > closed.Sequence {
 		return nil
 	}
 	for _, ref := range refs {
@@ -278,10 +278,10 @@ func (k *Keeper) follows(refs []segmentRef, closed Mark) error {
 		}
 		break
 	}
-	return k.notOwn(closed)
+	return k.forkedLogError(closed)
 }
 
-func (k *Keeper) notOwn(closed Mark) error {
+func (k *Keeper) forkedLogError(closed Mark) error {
 	return fmt.Errorf("the audit log is not the one that had been closed at record %d, so nothing of it is removed: run 'cryptoserved audit verify %s', "+
 		"then stop the node, move the files of the folder away as evidence, and start it", closed.Sequence, k.dir)
 }
@@ -298,8 +298,8 @@ func (k *Keeper) signAndStore(next Statement, record func() error) error {
 	if err := record(); err != nil {
 		return err
 	}
-	for _, path := range k.Log.statements() {
-		if err := k.before("write " + filepath.Base(path)); err != nil {
+	for _, path := range k.Log.statementPaths() {
+		if err := k.beforeStep("write " + filepath.Base(path)); err != nil {
 			return err
 		}
 		if err := writeStatement(path, next.Revision, signed); err != nil {
@@ -310,12 +310,12 @@ func (k *Keeper) signAndStore(next Statement, record func() error) error {
 	return nil
 }
 
-// rest leaves the processor to the service for a while after some time of work.
-func (k *Keeper) rest(ctx context.Context, worked time.Duration) error {
-	if err := ctx.Err(); err != nil || k.hurried() {
+// throttle leaves the processor to the service for a while after some time of work.
+func (k *Keeper) throttle(ctx context.Context, worked time.Duration) error {
+	if err := ctx.Err(); err != nil || k.diskNearlyFull() {
 		return err
 	}
-	timer := time.NewTimer(min(k.rests*worked, time.Minute))
+	timer := time.NewTimer(min(k.throttleFactor*worked, time.Minute))
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
@@ -325,36 +325,36 @@ func (k *Keeper) rest(ctx context.Context, worked time.Duration) error {
 	}
 }
 
-// hurried reports whether the disk is so full that keeping the log is what the service needs most.
-func (k *Keeper) hurried() bool {
+// diskNearlyFull reports whether the disk is so full that keeping the log is what the service needs most.
+func (k *Keeper) diskNearlyFull() bool {
 	free, _, err := k.space(k.dir)
-	return err == nil && free < nearlyFull*k.Log.cfg.SegmentBytes || k.Log.Status().SpareMissing
+	return err == nil && free < nearlyFullSegments*k.Log.cfg.SegmentBytes || k.Log.Status().SpareMissing
 }
 
-// isShort reports whether segments are packed before their time.
-func (k *Keeper) isShort() bool {
+// diskLow reports whether segments are packed before their time.
+func (k *Keeper) diskLow() bool {
 	free, total, err := k.space(k.dir)
-	return err == nil && free < total/lowSpaceFraction || k.hurried()
+	return err == nil && free < total/lowSpaceFraction || k.diskNearlyFull()
 }
 
-// pacedReader reads a segment for a keeper, who rests after each piece.
-type pacedReader struct {
-	lines
-	keeper *Keeper
+// throttledReader reads a segment for a keeper, who rests after each piece.
+type throttledReader struct {
+	segmentReader
+	worker *Keeper
 	ctx    context.Context //nolint:containedctx // io.ReaderAt has no place for it
 	worked time.Duration   // of the thread, at the beginning of the last rest
 }
 
-func (k *Keeper) paced(ctx context.Context, l lines) *pacedReader {
-	return &pacedReader{l, k, ctx, threadTime()}
+func (k *Keeper) throttled(ctx context.Context, l segmentReader) *throttledReader {
+	return &throttledReader{l, k, ctx, threadTime()}
 }
 
-func (c *pacedReader) ReadAt(b []byte, off int64) (int, error) {
-	n, err := c.lines.ReadAt(b, off)
+func (c *throttledReader) ReadAt(b []byte, off int64) (int, error) {
+	n, err := c.segmentReader.ReadAt(b, off)
 	if err != nil {
 		return n, err
 	}
 	since := c.worked
 	c.worked = threadTime() // what resting itself takes counts for the next rest
-	return n, c.keeper.rest(c.ctx, c.worked-since)
+	return n, c.worker.throttle(c.ctx, c.worked-since)
 }

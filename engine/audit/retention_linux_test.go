@@ -17,9 +17,9 @@ func TestKeeperTakesAHundredthOfAProcessor(t *testing.T) {
 		cfg.SegmentBytes, cfg.Durability = 8<<20, Relaxed
 		l := mustOpen(t, cfg)
 		mustAppend(t, l, 3*int(cfg.SegmentBytes)/500)
-		k := keeperAt(t, l, newKey(t), 10000, func(c *KeeperConfig) { c.rests, c.Searchable, c.Keep = 0, time.Second, 0 })
+		k := keeperAt(t, l, newKey(t), 10000, func(c *KeeperConfig) { c.throttleFactor, c.Searchable, c.Keep = 0, time.Second, 0 })
 		start, worked := time.Now(), threadTime()
-		check(t, k.round(t.Context()))
+		check(t, k.runOnce(t.Context()))
 		rested, worked := time.Since(start), threadTime()-worked
 		if r := verified(t, cfg.Dir, l.Status().Sequence); r.Packed == 0 {
 			t.Fatal("nothing was packed")

@@ -46,8 +46,8 @@ func keeperAt(t *testing.T, l *Log, key crypto.Signer, days int, change func(*Ke
 	t.Helper()
 	c := KeeperConfig{
 		Log: l, Key: key, Searchable: 5 * day, Keep: 10 * day, Now: func() time.Time { return begun.Add(time.Duration(days) * day) },
-		space: func(string) (free, total int64, err error) { return 1 << 40, 1 << 40, nil },
-		rests: -1,
+		space:          func(string) (free, total int64, err error) { return 1 << 40, 1 << 40, nil },
+		throttleFactor: -1,
 	}
 	if change != nil {
 		change(&c)
@@ -62,7 +62,7 @@ func verified(t *testing.T, dir string, last uint64) Report {
 	t.Helper()
 	r, err := Verify(dir)
 	check(t, err)
-	removed := r.Statement.place().next - 1
+	removed := r.Statement.firstPos().next - 1
 	if !r.OK() || r.Last != last || removed+r.Records != last {
 		t.Fatalf("want %d records, removed ones included, got\n%s", last, r)
 	}
@@ -73,21 +73,21 @@ func TestSegmentsArePackedAndRemovedByTime(t *testing.T) {
 	cfg := smallConfig(t)
 	l, key := mustOpen(t, cfg), newKey(t)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, key, 20, nil).round(t.Context()))
+	check(t, keeperAt(t, l, key, 20, nil).runOnce(t.Context()))
 	last := l.Status().Sequence
 	r := verified(t, cfg.Dir, last)
-	word := r.Statement.Removed
-	if word == nil || r.Packed < 2 || r.Packed > r.Segments-4 {
+	removal := r.Statement.Removed
+	if removal == nil || r.Packed < 2 || r.Packed > r.Segments-4 {
 		t.Fatalf("got\n%s", r)
 	}
 	// Nothing of the last ten days is gone, and less than a segment of what is older is left.
-	if limit := begun.Add(10 * day); word.From != begun || !word.To.Before(limit) || word.To.Before(limit.Add(-3*day)) {
-		t.Errorf("removed %s to %s", word.From, word.To)
+	if limit := begun.Add(10 * day); removal.From != begun || !removal.To.Before(limit) || removal.To.Before(limit.Add(-3*day)) {
+		t.Errorf("removed %s to %s", removal.From, removal.To)
 	}
-	if word.Rule != "audit.keep: 240h0m0s" || word.By != "appliance" || word.Missing > 0 || len(word.Tree) == 0 {
-		t.Errorf("last word %+v", word)
+	if removal.Rule != "audit.keep: 240h0m0s" || removal.By != "appliance" || removal.Missing > 0 || len(removal.Tree) == 0 {
+		t.Errorf("last word %+v", removal)
 	}
-	if text := printed(t, cfg.Dir); strings.Count(text, `"action":"audit.remove"`) != 2*int(word.Sequence/28) ||
+	if text := printed(t, cfg.Dir); strings.Count(text, `"action":"audit.remove"`) != 2*int(removal.Sequence/28) ||
 		!strings.Contains(text, "records up to ") {
 		t.Errorf("the removals are not in the log:\n%s", text[len(text)-2000:])
 	}
@@ -110,7 +110,7 @@ func TestZeroKeepsAll(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 4000, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).round(t.Context()))
+	check(t, keeperAt(t, l, newKey(t), 4000, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Packed > 0 || r.Statement.Removed != nil {
 		t.Errorf("got\n%s", r)
 	}
@@ -129,7 +129,7 @@ func TestNeededSegmentsStay(t *testing.T) {
 				}
 				return s.Last >= needed
 			}
-		}).round(t.Context()))
+		}).runOnce(t.Context()))
 		run, err := l.ReadFrom(1).Next(t.Context(), 1)
 		check(t, err)
 		if run.First > needed || run.First+30 < needed {
@@ -147,12 +147,12 @@ func TestForecastCountsWhatIsNeeded(t *testing.T) {
 		c.Needed = func(Span, bool) bool { return needed }
 		c.space = func(string) (free, total int64, err error) { return 100 << 10, 200 << 10, nil }
 	})
-	check(t, k.round(t.Context()))
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	held := l.Status().DaysLeft
 	needed = false
-	check(t, k.round(t.Context()))
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	if free := l.Status().DaysLeft; held >= free || held == 0 {
 		t.Errorf("%d days while records are needed, %d after that", held, free)
 	}
@@ -170,7 +170,7 @@ func TestNeededRecordOutOfOrderStays(t *testing.T) {
 	appendHours(t, l, 20*24)
 	check(t, keeperAt(t, l, newKey(t), 40, func(c *KeeperConfig) {
 		c.Needed = func(s Span, _ bool) bool { return s.From.Before(begun) }
-	}).round(t.Context()))
+	}).runOnce(t.Context()))
 	run, err := l.ReadFrom(1).Next(t.Context(), 1)
 	check(t, err)
 	if run.First > receipt.Sequence || run.First == 1 {
@@ -191,7 +191,7 @@ func TestCrashAtEachStep(t *testing.T) {
 		appendHours(t, l, 12*24)
 		done := 0
 		k := keeperAt(t, l, key, 13, func(c *KeeperConfig) {
-			c.before = func(step string) error {
+			c.beforeStep = func(step string) error {
 				if done++; done < n {
 					return nil
 				}
@@ -199,7 +199,7 @@ func TestCrashAtEachStep(t *testing.T) {
 				return errCrash
 			}
 		})
-		err := k.round(t.Context())
+		err := k.runOnce(t.Context())
 		last := l.Status().Sequence
 		verified(t, cfg.Dir, last)
 		mustClose(t, l)
@@ -210,7 +210,7 @@ func TestCrashAtEachStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = mustOpen(t, cfg)
-		check(t, keeperAt(t, l, key, 13, nil).round(t.Context()))
+		check(t, keeperAt(t, l, key, 13, nil).runOnce(t.Context()))
 		r := verified(t, cfg.Dir, l.Status().Sequence)
 		if r.Statement.Removed == nil || r.Packed == 0 || r.Statement.Removed.Missing > 0 {
 			t.Fatalf("crash before step %d: the rest was not done:\n%s", n, r)
@@ -218,7 +218,7 @@ func TestCrashAtEachStep(t *testing.T) {
 		refs, err := listSegments(cfg.Dir)
 		check(t, err)
 		for _, ref := range refs {
-			if ref.twice {
+			if ref.hasCompressedCopy {
 				t.Errorf("crash before step %d: %s is there twice", n, ref.name())
 			}
 		}
@@ -235,7 +235,7 @@ func keptLog(t *testing.T) (Config, []segmentRef) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 20, nil).round(t.Context()))
+	check(t, keeperAt(t, l, newKey(t), 20, nil).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
 	check(t, err)
@@ -272,12 +272,12 @@ func TestLogGoesOnWithAGapAfterItWasEmptied(t *testing.T) {
 	l, key := mustOpen(t, cfg), newKey(t)
 	appendHours(t, l, 5)
 	k := keeperAt(t, l, key, 1, nil)
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	mustClose(t, l)
 	check(t, os.RemoveAll(cfg.Dir))
 	l = mustOpen(t, cfg)
 	mustAppend(t, l, 1)
-	check(t, keeperAt(t, l, key, 1, nil).round(t.Context()))
+	check(t, keeperAt(t, l, key, 1, nil).runOnce(t.Context()))
 	mustClose(t, l)
 	l = mustOpen(t, cfg)
 	mustAppend(t, l, 100)
@@ -335,16 +335,16 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	check(t, err)
 	rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = bytes.Replace(l[5], []byte("app_0"), []byte("app_1"), 1); return l })
 	k := keeperAt(t, l, newKey(t), 4000, nil)
-	if err := k.round(t.Context()); err == nil || !strings.Contains(err.Error(), refs[1].name()+" is past its time") {
+	if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), refs[1].name()+" is past its time") {
 		t.Fatalf("got %v", err)
 	}
 	if removed := k.statement.Removed; removed == nil || removed.Sequence != refs[1].first-1 {
 		t.Errorf("removed %+v", removed)
 	}
 	// Once it was moved away the rule goes on, and the last word says that something was missing.
-	check(t, os.Remove(refs[1].path+packedSuffix))
+	check(t, os.Remove(refs[1].path+compressedSuffix))
 	k = keeperAt(t, l, k.Key, 4000, nil)
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	if removed := k.statement.Removed; removed.Missing != refs[2].first-refs[1].first || removed.Tree != nil {
 		t.Errorf("removed %+v", removed)
 	}
@@ -363,12 +363,12 @@ func TestLateRecordKeepsItsSegment(t *testing.T) {
 	due := late.Time.Add(10 * day)
 	now := due.Add(-time.Minute)
 	k := keeperAt(t, l, newKey(t), 0, func(c *KeeperConfig) { c.Now = func() time.Time { return now } })
-	check(t, k.round(t.Context()))
-	if k.statement.Removed != nil || k.lookAgain.IsZero() {
-		t.Fatalf("removed %+v, looks again at %s", k.statement.Removed, k.lookAgain)
+	check(t, k.runOnce(t.Context()))
+	if k.statement.Removed != nil || k.recheckAt.IsZero() {
+		t.Fatalf("removed %+v, looks again at %s", k.statement.Removed, k.recheckAt)
 	}
 	now = due.Add(time.Minute)
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	if k.statement.Removed == nil {
 		t.Error("it stays although all of it is past its time")
 	}
@@ -381,12 +381,12 @@ func TestClockThatJumpsRemovesNothing(t *testing.T) {
 	appendHours(t, l, 9*24)
 	reading := clock.Reading{Wall: begun.Add(365 * day), Reference: begun.Add(9 * day)}
 	k := keeperAt(t, l, newKey(t), 365, func(c *KeeperConfig) { c.Clock = func() clock.Reading { return reading } })
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 9*24); r.Statement.Removed != nil {
 		t.Fatalf("removed by a clock a year ahead:\n%s", r)
 	}
 	reading = clock.Exact(reading.Wall)
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	if k.statement.Removed == nil {
 		t.Error("nothing was removed after the clock was accepted")
 	}
@@ -406,12 +406,12 @@ func TestFutureRecordsDoNotBlockRetention(t *testing.T) {
 	appendHours(t, l, 20*24)
 	key := newKey(t)
 	k := keeperAt(t, l, key, 9, nil)
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	if k.statement.Removed != nil {
 		t.Fatal("future-dated records were removed before the retention period ended")
 	}
 	k = keeperAt(t, l, key, 25, nil)
-	check(t, k.round(t.Context()))
+	check(t, k.runOnce(t.Context()))
 	if r := k.statement.Removed; r == nil || r.Sequence < last.Sequence {
 		t.Errorf("removed %+v, want at least %d records", r, last.Sequence)
 	}
@@ -426,8 +426,8 @@ func TestFullDiskPacksEarly(t *testing.T) {
 		c.Searchable, c.Keep = 0, 0
 		c.space = func(string) (free, total int64, err error) { return 0, 1 << 40, nil }
 	})
-	check(t, k.round(t.Context()))
-	if r := verified(t, cfg.Dir, 20*24); r.Packed != r.Segments-untouched || r.Statement.Removed != nil {
+	check(t, k.runOnce(t.Context()))
+	if r := verified(t, cfg.Dir, 20*24); r.Packed != r.Segments-protectedSegments || r.Statement.Removed != nil {
 		t.Errorf("got\n%s", r)
 	}
 }
@@ -439,7 +439,7 @@ func TestKeeperStops(t *testing.T) {
 	appendHours(t, l, 20*24)
 	ctx, cancel := context.WithCancel(t.Context())
 	k := keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
-		c.before = func(step string) error {
+		c.beforeStep = func(step string) error {
 			if step == "pack" {
 				cancel()
 			}

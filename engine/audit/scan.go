@@ -19,8 +19,8 @@ const (
 // zeros is what bytes are compared with; comparing is many times faster than looking at each.
 var zeros [windowBytes / 4]byte
 
-// place is where the chain stands: what the next line has to say.
-type place struct {
+// chainPos is where the chain stands: what the next line has to say.
+type chainPos struct {
 	next    uint64          // sequence number of the next record
 	prev    [HashBytes]byte // hash of the line before
 	unknown bool            // nothing is known: the next line says where it goes on
@@ -32,20 +32,20 @@ type scan struct {
 	size int64
 	ref  segmentRef
 	node string // whose log it is; empty until the first header is read
-	at   place
+	at   chainPos
 	// newest allows an unfinished end. live says that somebody may be writing to the segment meanwhile.
 	newest, live bool
 	report       func(Finding)
 	// record is called with each record that is whole, unless it is nil.
 	record func(*line)
 
-	holder   string // the node that the header names
-	records  uint64
-	items    uint64 // of all records
-	end      int64  // where the next line goes
-	torn     int64  // bytes after end that a write left unfinished
-	damaged  bool   // the bytes before the current line were not a line
-	findings int
+	headerNode string // the node that the header names
+	records    uint64
+	items      uint64 // of all records
+	end        int64  // where the next line goes
+	torn       int64  // bytes after end that a write left unfinished
+	damaged    bool   // the bytes before the current line were not a line
+	findings   int
 
 	window []byte // bytes of the file from base on
 	base   int64
@@ -59,14 +59,14 @@ func (s *scan) run() error {
 			return err
 		}
 		if n > 0 {
-			if l, v := parseLine(b[:n]); v == lineWhole {
+			if l, v := parseLine(b[:n]); v == lineValid {
 				s.link(off, &l)
 				off += int64(n)
 				s.end = off
 				continue
 			}
 		}
-		end, torn, err := s.judge(off)
+		end, torn, err := s.inspectTail(off)
 		if err != nil {
 			return err
 		}
@@ -84,13 +84,13 @@ func (s *scan) run() error {
 			continue
 		}
 		if torn {
-			s.found(off, "the line is unfinished, in a segment that is not the newest")
+			s.addFinding(off, "the line is unfinished, in a segment that is not the newest")
 		} else if !s.damaged {
-			s.found(off, "not a line of this log, or not the line that was written")
+			s.addFinding(off, "not a line of this log, or not the line that was written")
 		}
 		s.damaged = true
 		if s.findings >= maxFindings {
-			s.found(off, "too much is wrong with this segment: the rest of it was not looked at")
+			s.addFinding(off, "too much is wrong with this segment: the rest of it was not looked at")
 			s.at.unknown = true
 			return nil
 		}
@@ -107,39 +107,39 @@ func (s *scan) link(off int64, l *line) {
 	switch {
 	case l.header != (off == 0):
 		if l.header {
-			s.found(off, "a segment header inside a segment")
+			s.addFinding(off, "a segment header inside a segment")
 		} else {
-			s.found(off, "the segment does not begin with its header")
+			s.addFinding(off, "the segment does not begin with its header")
 		}
 	case l.header && l.seq != s.ref.first:
-		s.found(off, fmt.Sprintf("the header says that the segment begins at sequence %d, its file name says %d", l.seq, s.ref.first))
+		s.addFinding(off, fmt.Sprintf("the header says that the segment begins at sequence %d, its file name says %d", l.seq, s.ref.first))
 	}
 	if l.header && off == 0 {
-		s.holder = string(l.node)
+		s.headerNode = string(l.node)
 	}
 	if s.node == "" {
 		s.node = string(l.node)
 	}
 	switch {
 	case string(l.node) != s.node:
-		s.found(off, fmt.Sprintf("the line belongs to node %s, the log to node %s", l.node, s.node))
+		s.addFinding(off, fmt.Sprintf("the line belongs to node %s, the log to node %s", l.node, s.node))
 		return
 	case s.at.unknown:
 	case l.seq < s.at.next:
-		s.found(off, fmt.Sprintf("sequence %d stands here, %d was due: the line was copied, moved or brought in", l.seq, s.at.next))
+		s.addFinding(off, fmt.Sprintf("sequence %d stands here, %d was due: the line was copied, moved or brought in", l.seq, s.at.next))
 		return
 	case l.seq > s.at.next && s.damaged && off > 0:
 		// Already reported, as what stands where the lines between were.
 	case l.seq > s.at.next && l.header:
-		s.found(off, fmt.Sprintf("records %d to %d are missing before this segment: %s was removed, or the end of the segment before was cut off",
+		s.addFinding(off, fmt.Sprintf("records %d to %d are missing before this segment: %s was removed, or the end of the segment before was cut off",
 			s.at.next, l.seq-1, segmentName(s.at.next)))
 	case l.seq > s.at.next:
-		s.found(off, fmt.Sprintf("sequence %d stands here, %d was due: the records between are missing", l.seq, s.at.next))
+		s.addFinding(off, fmt.Sprintf("sequence %d stands here, %d was due: the records between are missing", l.seq, s.at.next))
 	case l.prev != s.at.prev:
-		s.found(off, "the line does not continue the line before it")
+		s.addFinding(off, "the line does not continue the line before it")
 	}
 	s.damaged = false
-	s.at = place{next: l.seq, prev: l.hash}
+	s.at = chainPos{next: l.seq, prev: l.hash}
 	if !l.header {
 		s.at.next++
 		s.records++
@@ -150,15 +150,15 @@ func (s *scan) link(off int64, l *line) {
 	}
 }
 
-func (s *scan) found(off int64, problem string) {
+func (s *scan) addFinding(off int64, problem string) {
 	s.findings++
 	s.report(Finding{File: s.ref.name(), Offset: off, Sequence: s.at.next, Problem: problem})
 }
 
-// judge looks at what follows off, where no whole line begins. The end is that of the last byte that is not zero: off
+// inspectTail looks at what follows off, where no whole line begins. The end is that of the last byte that is not zero: off
 // itself when nothing follows. Torn reports whether a write that was cut off can have left these bytes, none of which was
 // known to be durable.
-func (s *scan) judge(off int64) (end int64, torn bool, err error) {
+func (s *scan) inspectTail(off int64) (end int64, torn bool, err error) {
 	if end, err = s.lastByte(off); err != nil || end == off {
 		return end, false, err
 	}
@@ -167,18 +167,18 @@ func (s *scan) judge(off int64) (end int64, torn bool, err error) {
 		return 0, false, err
 	}
 	if bytes.IndexByte(region, 0) < 0 {
-		return end, s.unfinished(off, region), nil
+		return end, s.isPartialLine(off, region), nil
 	}
-	return end, s.holed(off, region), nil
+	return end, s.isTornWrite(off, region), nil
 }
 
-// unfinished reports whether the bytes are the beginning of the one line that is due at off.
-func (s *scan) unfinished(off int64, b []byte) bool {
+// isPartialLine reports whether the bytes are the beginning of the one line that is due at off.
+func (s *scan) isPartialLine(off int64, b []byte) bool {
 	if s.at.unknown {
 		return false
 	}
 	l, v := parseLine(b)
-	if v != lineShort {
+	if v != linePartial {
 		return false
 	}
 	var due []byte
@@ -199,10 +199,10 @@ func (s *scan) unfinished(off int64, b []byte) bool {
 	return bytes.Equal(due[:n], b[:n])
 }
 
-// holed reports whether the bytes from off on are what is left of a write of which some sectors did not reach the disk:
+// isTornWrite reports whether the bytes from off on are what is left of a write of which some sectors did not reach the disk:
 // the zeros fill whole sectors, all else is lines of the log or parts of them at the edge of a hole, and no line after
 // says that what is missing here had been durable. Such lines were never answered for.
-func (s *scan) holed(off int64, b []byte) bool {
+func (s *scan) isTornWrite(off int64, b []byte) bool {
 	aligned := func(i int) bool { return (off+int64(i))%sectorBytes == 0 }
 	for i := 0; i < len(b); {
 		if b[i] == 0 {
@@ -225,7 +225,7 @@ func (s *scan) holed(off int64, b []byte) bool {
 		} else {
 			j += i
 		}
-		if !s.island(b[i:j], i > 0) {
+		if !s.validFragment(b[i:j], i > 0) {
 			return false
 		}
 		i = j
@@ -233,18 +233,18 @@ func (s *scan) holed(off int64, b []byte) bool {
 	return true
 }
 
-// island checks a run of bytes between holes. After a hole it may begin inside a line.
-func (s *scan) island(b []byte, afterHole bool) bool {
+// validFragment checks a run of bytes between holes. After a hole it may begin inside a line.
+func (s *scan) validFragment(b []byte, afterHole bool) bool {
 	for first := true; len(b) > 0; first = false {
 		n := bytes.IndexByte(b, '\n') + 1
 		fragment := first && afterHole
 		if n == 0 {
 			_, v := parseLine(b)
-			return fragment || v == lineShort
+			return fragment || v == linePartial
 		}
 		l, v := parseLine(b[:n])
 		switch {
-		case v == lineWhole:
+		case v == lineValid:
 			if l.header || l.seq < s.at.next || l.synced >= s.at.next {
 				return false
 			}

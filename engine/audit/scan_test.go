@@ -51,7 +51,7 @@ func buildGroups(groups ...[]*Record) built {
 func scanned(t testing.TB, b []byte) (*scan, []Finding) {
 	var found []Finding
 	s := &scan{
-		file: bytes.NewReader(b), size: int64(len(b)), ref: segmentRef{path: segmentName(1), first: 1}, at: place{next: 1}, newest: true,
+		file: bytes.NewReader(b), size: int64(len(b)), ref: segmentRef{path: segmentName(1), first: 1}, at: chainPos{next: 1}, newest: true,
 		report: func(f Finding) { found = append(found, f) },
 	}
 	if err := s.run(); err != nil {
@@ -119,7 +119,7 @@ func TestOpenCutsATornTail(t *testing.T) {
 			t.Fatalf("cut at %d: %q was left behind the end", cut, rest)
 		}
 		whole := cut == lastTwo || cut == seg.starts[len(seg.starts)-1]
-		if warned := strings.Contains(out.String(), "was missing, its rest was cut"); warned == whole {
+		if warningLevel := strings.Contains(out.String(), "was missing, its rest was cut"); warningLevel == whole {
 			t.Errorf("cut at %d: logged %q", cut, &out)
 		}
 		l = mustOpen(t, cfg)

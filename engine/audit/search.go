@@ -53,9 +53,9 @@ func (f *Found) Only(q *Query) {
 	}
 }
 
-// foundBytes is about how long the lines are that one search finds, whatever its limit: a batch can have 300 KB. An answer between nodes
+// maxResultBytes is about how long the lines are that one search finds, whatever its limit: a batch can have 300 KB. An answer between nodes
 // is a message of at most transport.MaxMessageBytes, 4 MiB.
-const foundBytes = 2 << 20
+const maxResultBytes = 2 << 20
 
 // Found is what a search found.
 type Found struct {
@@ -97,28 +97,28 @@ type Entry struct {
 	Hash      string  `json:"hash"`
 }
 
-// applianceActs are how actions begin that are about the appliance and not about a tenant. What people look for in the log is not: it
+// applianceActionPrefixes are how actions begin that are about the appliance and not about a tenant. What people look for in the log is not: it
 // belongs to their tenant.
-var applianceActs = []string{"access.", "audit.remove", "backup.", "cluster.", "node.", "tenant."}
+var applianceActionPrefixes = []string{"access.", "audit.remove", "backup.", "cluster.", "node.", "tenant."}
 
 // search looks for the lines of a query. Lines have one fixed form in which no text can look like a field, so bytes tell.
 type search struct {
 	*Query
 
-	needles [][]byte // every line that is wanted has all of them; the rarest first
-	terms   []uint64 // the same for an index
-	actions map[string]bool
-	except  []byte
-	keyID   [][]byte // a line that is wanted has one of them
-	tenant  []byte
-	room    int      // how many lines are still wanted
-	found   [][]byte // the newest lines of a segment, the oldest first
-	size    int      // bytes of all lines found, in this segment and those before
-	full    bool     // older lines have no room
+	needles   [][]byte // every line that is wanted has all of them; the rarest first
+	terms     []uint64 // the same for an index
+	actions   map[string]bool
+	except    []byte
+	keyID     [][]byte // a line that is wanted has one of them
+	tenant    []byte
+	remaining int      // how many lines are still wanted
+	found     [][]byte // the newest lines of a segment, the oldest first
+	size      int      // bytes of all lines found, in this segment and those before
+	full      bool     // older lines have no room
 }
 
 func newSearch(q *Query) *search {
-	s := &search{Query: q, room: q.Limit, tenant: appendString([]byte(`,"tenant":`), q.Tenant, maxString)}
+	s := &search{Query: q, remaining: q.Limit, tenant: appendString([]byte(`,"tenant":`), q.Tenant, maxString)}
 	want := func(kind termKind, name, value string) {
 		if value != "" {
 			needle := appendString([]byte(name), value, maxString)
@@ -163,8 +163,8 @@ var ErrBusy = &fault.Error{
 // Search is the function Search on the log itself: it finds every record whose Append has returned, also one that is not on the disk yet.
 // It waits for its turn, and returns ErrBusy when that did not come in time.
 func (l *Log) Search(ctx context.Context, q Query) (Found, error) {
-	end := endOf(ctx)
-	done, err := l.turn(ctx, end)
+	end := searchDeadline(ctx)
+	done, err := l.acquireSearch(ctx, end)
 	if err != nil {
 		return Found{}, err
 	}
@@ -172,8 +172,8 @@ func (l *Log) Search(ctx context.Context, q Query) (Found, error) {
 	return searchUntil(ctx, end, l.cfg.Dir, &l.indexes, q)
 }
 
-// turn waits for the turn of a search, and until what it must find is written. The search ends with a call of done.
-func (l *Log) turn(ctx context.Context, end time.Time) (done func(), err error) {
+// acquireSearch waits for the turn of a search, and until what it must find is written. The search ends with a call of done.
+func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), err error) {
 	wait, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	select {
@@ -184,17 +184,17 @@ func (l *Log) turn(ctx context.Context, end time.Time) (done func(), err error) 
 	l.mu.Lock()
 	last := l.seq
 	l.mu.Unlock()
-	_ = l.settle(ctx, last) // a log that can be written no more can still be read
+	_ = l.waitSynced(ctx, last) // a log that can be written no more can still be read
 	return func() { <-l.searches }, nil
 }
 
 // Search looks through the log in a folder, the newest records first. When there is no time for more it says how far it got. It reads the
 // records alone, and no index.
 func Search(ctx context.Context, dir string, q Query) (Found, error) {
-	return searchUntil(ctx, endOf(ctx), dir, nil, q)
+	return searchUntil(ctx, searchDeadline(ctx), dir, nil, q)
 }
 
-func searchUntil(ctx context.Context, end time.Time, dir string, known *indexes, q Query) (Found, error) {
+func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCache, q Query) (Found, error) {
 	refs, err := listSegments(dir)
 	if err != nil {
 		return Found{}, err
@@ -211,7 +211,7 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexes,
 		if out.Next > 0 && (ctx.Err() != nil || !time.Now().Before(end)) {
 			return out, nil
 		}
-		index := known.ask(ref, s)
+		index := known.lookup(ref, s)
 		if index == nil && passed {
 			break
 		}
@@ -238,21 +238,21 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexes,
 	return out, nil
 }
 
-// longestSearch is for a context without a deadline.
-const longestSearch = time.Minute
+// defaultSearchTimeout is for a context without a deadline.
+const defaultSearchTimeout = time.Minute
 
-// endOf returns when a search ends. A quarter of the time until the deadline of ctx is left for a segment that has just begun and for the
+// searchDeadline returns when a search ends. A quarter of the time until the deadline of ctx is left for a segment that has just begun and for the
 // answer: whoever waits until then, such as another node, would get nothing that comes later.
-func endOf(ctx context.Context) time.Time {
-	now, left := time.Now(), longestSearch
+func searchDeadline(ctx context.Context) time.Time {
+	now, left := time.Now(), defaultSearchTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		left = deadline.Sub(now)
 	}
 	return now.Add(left - left/4)
 }
 
-// move moves what a segment had into the answer.
-func (s *search) move(to *Found) error {
+// flush moves what a segment had into the answer.
+func (s *search) flush(to *Found) error {
 	for _, line := range slices.Backward(s.found) {
 		var e Entry
 		if err := json.Unmarshal(line, &e); err != nil {
@@ -260,9 +260,9 @@ func (s *search) move(to *Found) error {
 		}
 		to.Records = append(to.Records, e)
 	}
-	s.room -= len(s.found)
+	s.remaining -= len(s.found)
 	s.found = nil
-	s.full = s.full || s.room == 0 || s.size >= foundBytes
+	s.full = s.full || s.remaining == 0 || s.size >= maxResultBytes
 	return nil
 }
 
@@ -285,28 +285,28 @@ const searchBytes = 1 << 20
 func (s *search) segment(ref segmentRef, index *candidates, to *Found) (began time.Time, err error) {
 	if index == nil {
 		index = new(candidates)
-	} else if index.end == wholeSegment && len(index.where) == 0 {
+	} else if index.end == wholeSegment && len(index.ranges) == 0 {
 		return index.began, nil
 	}
-	file, size, err := ref.openNow()
+	file, size, err := ref.openCurrent()
 	if err != nil {
 		return time.Time{}, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	began = index.began
-	if s.Sequence > 0 && !ref.packed {
+	if s.Sequence > 0 && !ref.compressed {
 		near, err := nearRecord(file, size, s.Sequence)
 		if err != nil {
 			return began, err
 		}
 		if _, err = s.read(file, near); err != nil || len(s.found) > 0 {
-			return began, errors.Join(err, s.move(to))
+			return began, errors.Join(err, s.flush(to))
 		}
 	}
 	if index.end < size { // what the index does not have yet
-		first, err := s.read(file, stretch{index.end, size})
+		first, err := s.read(file, byteRange{index.end, size})
 		if err == nil {
-			err = s.move(to)
+			err = s.flush(to)
 		}
 		if err != nil {
 			return began, err
@@ -318,20 +318,20 @@ func (s *search) segment(ref segmentRef, index *candidates, to *Found) (began ti
 	if s.full { // older records come next time
 		return began, nil
 	}
-	if ref.packed { // it can only be read from its beginning on
-		for _, part := range index.where {
+	if ref.compressed { // it can only be read from its beginning on
+		for _, part := range index.ranges {
 			if _, err := s.read(file, part); err != nil {
 				return began, err
 			}
 		}
-		return began, s.move(to)
+		return began, s.flush(to)
 	}
-	for _, part := range slices.Backward(index.where) {
+	for _, part := range slices.Backward(index.ranges) {
 		if s.full {
 			break
 		}
 		if _, err = s.read(file, part); err == nil {
-			err = s.move(to)
+			err = s.flush(to)
 		}
 		if err != nil {
 			return began, err
@@ -341,9 +341,9 @@ func (s *search) segment(ref segmentRef, index *candidates, to *Found) (began ti
 }
 
 // read looks through a part of a segment and returns the time of its first record.
-func (s *search) read(file io.ReaderAt, part stretch) (began time.Time, err error) {
+func (s *search) read(file io.ReaderAt, part byteRange) (began time.Time, err error) {
 	first := true
-	return began, eachLines(file, part, func(lines []byte) {
+	return began, forEachChunk(file, part, func(lines []byte) {
 		if first {
 			began, first = firstTime(lines), false
 		}
@@ -351,8 +351,8 @@ func (s *search) read(file io.ReaderAt, part stretch) (began time.Time, err erro
 	})
 }
 
-// eachLines calls f with whole lines of a part of a segment that begins with one, some at a time, up to the end of what is written.
-func eachLines(file io.ReaderAt, part stretch, f func([]byte)) error {
+// forEachChunk calls f with whole lines of a part of a segment that begins with one, some at a time, up to the end of what is written.
+func forEachChunk(file io.ReaderAt, part byteRange, f func([]byte)) error {
 	buffer := make([]byte, max(0, min(part.to-part.from, searchBytes)))
 	for off := part.from; off < part.to; {
 		b := buffer[:min(part.to-off, int64(len(buffer)))]
@@ -373,8 +373,8 @@ func eachLines(file io.ReaderAt, part stretch, f func([]byte)) error {
 }
 
 // nearRecord returns a part of a plain segment in which the record with a number stands, if the segment is as it was written.
-func nearRecord(file io.ReaderAt, size int64, wanted uint64) (stretch, error) {
-	at := stretch{0, size}
+func nearRecord(file io.ReaderAt, size int64, wanted uint64) (byteRange, error) {
+	at := byteRange{0, size}
 	b := make([]byte, maxLine+maxHeader)
 	for at.to-at.from > searchBytes {
 		middle := (at.from + at.to) / 2
@@ -433,9 +433,9 @@ func (s *search) lines(part []byte) {
 			start = bytes.LastIndexByte(part[:at], '\n') + 1
 		}
 		end := start + bytes.IndexByte(part[start:], '\n') + 1
-		if line := part[start:end]; s.wants(line) {
+		if line := part[start:end]; s.matches(line) {
 			s.found, s.size = append(s.found, bytes.Clone(line)), s.size+len(line)
-			for len(s.found) > s.room || len(s.found) > 1 && s.size > foundBytes {
+			for len(s.found) > s.remaining || len(s.found) > 1 && s.size > maxResultBytes {
 				s.size -= len(s.found[0])
 				s.found, s.full = slices.Delete(s.found, 0, 1), true
 			}
@@ -444,7 +444,7 @@ func (s *search) lines(part []byte) {
 	}
 }
 
-func (s *search) wants(line []byte) bool {
+func (s *search) matches(line []byte) bool {
 	sequence, ok := sequenceOf(line)
 	if !ok {
 		return false // a header
@@ -494,5 +494,5 @@ func (s *search) visible(line []byte) bool {
 	}
 	action := actionOf(line)
 	return !bytes.Contains(line, []byte(`,"tenant":`)) ||
-		slices.ContainsFunc(applianceActs, func(begin string) bool { return bytes.HasPrefix(action, []byte(begin)) })
+		slices.ContainsFunc(applianceActionPrefixes, func(begin string) bool { return bytes.HasPrefix(action, []byte(begin)) })
 }

@@ -33,10 +33,10 @@ func searched(t *testing.T, n int) string {
 			t.Fatal(err)
 		}
 	}
-	check(t, keeperAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 }).round(t.Context()))
+	check(t, keeperAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
-	if err != nil || len(refs) < 4 || !refs[0].packed || refs[len(refs)-1].packed {
+	if err != nil || len(refs) < 4 || !refs[0].compressed || refs[len(refs)-1].compressed {
 		t.Fatalf("the log does not have packed and plain segments: %v, %v", refs, err)
 	}
 	return cfg.Dir

@@ -11,9 +11,9 @@ import (
 const (
 	segmentPrefix = "audit-"
 	segmentSuffix = ".log"
-	// packedSuffix follows segmentSuffix in the name of a packed segment.
-	packedSuffix  = ".zst"
-	segmentDigits = 20
+	// compressedSuffix follows segmentSuffix in the name of a packed segment.
+	compressedSuffix = ".zst"
+	segmentDigits    = 20
 	// spareName is the zero-filled file that becomes the next segment.
 	spareName = "audit-spare"
 )
@@ -23,8 +23,8 @@ func segmentName(first uint64) string {
 	return fmt.Sprintf("%s%0*d%s", segmentPrefix, segmentDigits, first, segmentSuffix)
 }
 
-// firstOf returns the sequence number in a segment's file name.
-func firstOf(name string) (uint64, bool) {
+// parseSegmentName returns the sequence number in a segment's file name.
+func parseSegmentName(name string) (uint64, bool) {
 	digits, ok := strings.CutPrefix(name, segmentPrefix)
 	if !ok {
 		return 0, false
@@ -39,11 +39,11 @@ func firstOf(name string) (uint64, bool) {
 
 // segmentRef is a segment on the disk.
 type segmentRef struct {
-	path   string
-	first  uint64 // as the file name says
-	packed bool
-	// twice says that the packed file is there beside the plain one: packing was cut off before its end.
-	twice bool
+	path       string
+	first      uint64 // as the file name says
+	compressed bool
+	// hasCompressedCopy says that the packed file is there beside the plain one: packing was cut off before its end.
+	hasCompressedCopy bool
 }
 
 func (s segmentRef) name() string { return filepath.Base(s.path) }
@@ -56,14 +56,14 @@ func listSegments(dir string) ([]segmentRef, error) {
 	}
 	var refs []segmentRef
 	for _, e := range entries {
-		name, packed := strings.CutSuffix(e.Name(), packedSuffix)
-		first, ok := firstOf(name)
+		name, compressed := strings.CutSuffix(e.Name(), compressedSuffix)
+		first, ok := parseSegmentName(name)
 		switch last := len(refs) - 1; {
 		case !ok:
 		case last >= 0 && refs[last].first == first: // ReadDir sorts by name: the plain one comes first
-			refs[last].twice = true
+			refs[last].hasCompressedCopy = true
 		default:
-			refs = append(refs, segmentRef{path: filepath.Join(dir, e.Name()), first: first, packed: packed})
+			refs = append(refs, segmentRef{path: filepath.Join(dir, e.Name()), first: first, compressed: compressed})
 		}
 	}
 	return refs, nil

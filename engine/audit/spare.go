@@ -13,9 +13,9 @@ import (
 // maxRetry bounds the wait between two tries to make a spare.
 const maxRetry = 30 * time.Second
 
-// keepSpare makes the next segment ahead of time, so that no append waits for 64 MiB of zeros. When that fails it says
+// maintainSpare makes the next segment ahead of time, so that no append waits for 64 MiB of zeros. When that fails it says
 // so in the status and tries again until it works.
-func (l *Log) keepSpare(ctx context.Context) {
+func (l *Log) maintainSpare(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -25,7 +25,7 @@ func (l *Log) keepSpare(ctx context.Context) {
 		for delay := l.cfg.retry; ; delay = min(2*delay, maxRetry) {
 			seg, err := l.makeSpare(ctx)
 			if ctx.Err() == nil {
-				l.spareIs(seg, err)
+				l.setSpare(seg, err)
 			} else if seg != nil {
 				_ = seg.file.Close() // nothing was written to it; the next start finds it by its name
 			}
@@ -41,8 +41,8 @@ func (l *Log) keepSpare(ctx context.Context) {
 	}
 }
 
-// spareIs publishes what a try to make the spare gave.
-func (l *Log) spareIs(seg *segment, err error) {
+// setSpare publishes what a try to make the spare gave.
+func (l *Log) setSpare(seg *segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was := l.spareMissing
@@ -64,7 +64,7 @@ func (l *Log) spareIs(seg *segment, err error) {
 // makeSpare returns the spare of an earlier run if it is whole, else a new one.
 func (l *Log) makeSpare(ctx context.Context) (*segment, error) {
 	path := filepath.Join(l.cfg.Dir, spareName)
-	seg, err := l.adopt(path)
+	seg, err := l.reuseSpare(path)
 	switch {
 	case err == nil && seg != nil:
 		return seg, nil
@@ -78,8 +78,8 @@ func (l *Log) makeSpare(ctx context.Context) (*segment, error) {
 	return &segment{file: file, size: l.cfg.SegmentBytes}, nil
 }
 
-// adopt opens an existing spare. One of another size, or one that is not all zeros, is removed.
-func (l *Log) adopt(path string) (*segment, error) {
+// reuseSpare opens an existing spare. One of another size, or one that is not all zeros, is removed.
+func (l *Log) reuseSpare(path string) (*segment, error) {
 	file, err := l.cfg.storage.open(path)
 	if err != nil {
 		return nil, err

@@ -89,12 +89,12 @@ func (h *Hash) UnmarshalText(text []byte) error {
 	return err
 }
 
-// place returns where the log goes on behind what was removed.
-func (s *Statement) place() place {
+// firstPos returns where the log goes on behind what was removed.
+func (s *Statement) firstPos() chainPos {
 	if s == nil || s.Removed == nil {
-		return place{next: 1}
+		return chainPos{next: 1}
 	}
-	return place{next: s.Removed.Sequence + 1, prev: s.Removed.Hash}
+	return chainPos{next: s.Removed.Sequence + 1, prev: s.Removed.Hash}
 }
 
 // Fingerprint is the SHA-256 of the key that signed, as the cluster's list of members has it.
@@ -159,7 +159,7 @@ func parseStatement(b []byte) (*Statement, error) {
 	if s.Version != 1 || s.Format != statementFormat || !validNode(s.Node) {
 		return nil, fmt.Errorf("it is no statement of version 1 about an audit log, or a newer program wrote it")
 	}
-	if max(s.Revision, s.Closed.Sequence, s.place().next) > maxSequence {
+	if max(s.Revision, s.Closed.Sequence, s.firstPos().next) > maxSequence {
 		return nil, errors.New("it has a number that no log reaches")
 	}
 	text, ok := bytes.CutSuffix(b[i+len(statementSignature):], []byte(`"}`))
@@ -178,13 +178,15 @@ func parseStatement(b []byte) (*Statement, error) {
 	return s, nil
 }
 
-// foreignError says that a statement was signed by another key than the node's.
-type foreignError struct{ fingerprint string }
+// foreignKeyError says that a statement was signed by another key than the node's.
+type foreignKeyError struct{ fingerprint string }
 
-func (e foreignError) Error() string { return "it is signed by the key with SHA-256 " + e.fingerprint }
+func (e foreignKeyError) Error() string {
+	return "it is signed by the key with SHA-256 " + e.fingerprint
+}
 
 // readStatement returns the newest statement in a file that was signed by a key, or by any when that is nil; nil when there is no file.
-// When no statement in it is good the error says why, and a statement of another key is always a foreignError.
+// When no statement in it is good the error says why, and a statement of another key is always a foreignKeyError.
 func readStatement(path string, key []byte) (*Statement, error) {
 	b, err := os.ReadFile(path) // #nosec G304 -- in the configured folder
 	if errors.Is(err, fs.ErrNotExist) {
@@ -206,7 +208,7 @@ func readStatement(path string, key []byte) (*Statement, error) {
 		case err != nil:
 			problems = append(problems, err)
 		case key != nil && !bytes.Equal(s.Key, key):
-			foreign = foreignError{s.Fingerprint()}
+			foreign = foreignKeyError{s.Fingerprint()}
 		case newest == nil || s.Revision > newest.Revision:
 			newest = s
 		}
@@ -220,8 +222,8 @@ func readStatement(path string, key []byte) (*Statement, error) {
 	return newest, nil
 }
 
-// statements returns where the node's statement is kept.
-func (l *Log) statements() []string {
+// statementPaths returns where the node's statement is kept.
+func (l *Log) statementPaths() []string {
 	list := []string{filepath.Join(l.cfg.Dir, statementName)}
 	if l.cfg.StatementCopy != "" {
 		list = append(list, l.cfg.StatementCopy)
@@ -229,11 +231,11 @@ func (l *Log) statements() []string {
 	return list
 }
 
-// stated returns the newest statement in the name of this node, whatever key signed it, or nil when there is none.
-func (l *Log) stated() (*Statement, error) {
+// latestStatement returns the newest statement in the name of this node, whatever key signed it, or nil when there is none.
+func (l *Log) latestStatement() (*Statement, error) {
 	var newest *Statement
 	var errs []error
-	for _, path := range l.statements() {
+	for _, path := range l.statementPaths() {
 		s, err := readStatement(path, nil)
 		errs = append(errs, err)
 		if s != nil && s.Node == l.cfg.Node && (newest == nil || s.Revision > newest.Revision) {
@@ -248,7 +250,7 @@ func (l *Log) stated() (*Statement, error) {
 
 // Removed returns the last word of the records that a rule removed, or nil.
 func (l *Log) Removed() *Removal {
-	if s, err := l.stated(); err == nil && s != nil {
+	if s, err := l.latestStatement(); err == nil && s != nil {
 		return s.Removed
 	}
 	return nil
@@ -278,13 +280,13 @@ func writeStatement(path string, revision uint64, signed []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// tree grows a Merkle tree of RFC 6962 by its leaves, of which it keeps only the hashes of complete subtrees.
-type tree struct {
+// compactTree grows a Merkle tree of RFC 6962 by its leaves, of which it keeps only the hashes of complete subtrees.
+type compactTree struct {
 	size  uint64
 	peaks []Hash
 }
 
-func (t *tree) add(leaf [HashBytes]byte) {
+func (t *compactTree) add(leaf [HashBytes]byte) {
 	h := tlog.RecordHash(leaf[:])
 	for n := t.size; n&1 == 1; n >>= 1 {
 		last := len(t.peaks) - 1

@@ -60,14 +60,14 @@ func (d *disk) open(path string) (segmentFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(settle(f), d.syncNames(filepath.Dir(path))); err != nil {
+	if err := errors.Join(prepareExisting(f), d.syncDir(filepath.Dir(path))); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
 	return diskFile{f}, nil
 }
 
-// settle gets a file of an earlier run ready for use.
-func settle(f *os.File) error {
+// prepareExisting gets a file of an earlier run ready for use.
+func prepareExisting(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (d *disk) create(ctx context.Context, path string, size int64) (segmentFile
 	if err := fill(ctx, f, size); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(path))
 	}
-	if err := d.syncNames(filepath.Dir(path)); err != nil {
+	if err := d.syncDir(filepath.Dir(path)); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(path))
 	}
 	return diskFile{f}, nil
@@ -121,11 +121,11 @@ func (d *disk) rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	return d.syncNames(filepath.Dir(to))
+	return d.syncDir(filepath.Dir(to))
 }
 
-// syncNames makes the names in the log's folder durable.
-func (d *disk) syncNames(dir string) error {
+// syncDir makes the names in the log's folder durable.
+func (d *disk) syncDir(dir string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.dir == nil {

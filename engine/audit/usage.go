@@ -36,8 +36,8 @@ type Worked struct {
 
 // Work returns what the records of the log add up to. The sums of closed segments stand in their indexes. It takes its turn as a search does.
 func (l *Log) Work(ctx context.Context, q WorkQuery) (Worked, error) {
-	end := endOf(ctx)
-	done, err := l.turn(ctx, end)
+	end := searchDeadline(ctx)
+	done, err := l.acquireSearch(ctx, end)
 	if err != nil {
 		return Worked{}, err
 	}
@@ -50,17 +50,17 @@ func (l *Log) Work(ctx context.Context, q WorkQuery) (Worked, error) {
 	if err != nil {
 		return Worked{}, err
 	}
-	out, all := Worked{Before: len(refs) > 0 && refs[0].first > 1}, wanted{q: &q, sums: sums{}}
+	out, all := Worked{Before: len(refs) > 0 && refs[0].first > 1}, usagePage{q: &q, usageTotals: usageTotals{}}
 	for i, ref := range slices.Backward(refs) {
 		if i < len(refs)-1 && !time.Now().Before(end) {
 			out.Before = true
 			break
 		}
-		if began, ok := l.indexes.outside(ref, from, to); ok {
+		if began, ok := l.indexes.excludes(ref, from, to); ok {
 			out.Since = began
 			continue
 		}
-		part, began, err := l.indexes.sums(ref)
+		part, began, err := l.indexes.totals(ref)
 		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile, and so is all before it
 			out.Before = true
 			break
@@ -86,80 +86,80 @@ func monthSpan(month string) (from, to time.Time, err error) {
 	return from, from.AddDate(0, 1, 0), err
 }
 
-// wanted are the first sums that somebody asked for. It holds few times as many as that.
-type wanted struct {
-	sums
+// usagePage are the first sums that somebody asked for. It holds few times as many as that.
+type usagePage struct {
+	usageTotals
 
 	q *WorkQuery
 }
 
-func (w *wanted) add(part sums) {
+func (w *usagePage) add(part usageTotals) {
 	for work, n := range part {
 		if w.q.Whole {
 			work.Subject = ""
 		}
 		if (w.q.Tenant == "" || work.Tenant == w.q.Tenant) && (w.q.Month == "" || work.Month == w.q.Month) && work.Compare(w.q.After) > 0 {
-			w.sums[work] = w.sums[work].Plus(n)
+			w.usageTotals[work] = w.usageTotals[work].Plus(n)
 		}
 	}
-	if len(w.sums) > 4*w.q.Limit {
+	if len(w.usageTotals) > 4*w.q.Limit {
 		// What comes after the first ones now does so at the end, too.
 		for _, work := range w.order()[w.q.Limit:] {
-			delete(w.sums, work)
+			delete(w.usageTotals, work)
 		}
 	}
 }
 
-func (w *wanted) order() []Work { return slices.SortedFunc(maps.Keys(w.sums), Work.Compare) }
+func (w *usagePage) order() []Work { return slices.SortedFunc(maps.Keys(w.usageTotals), Work.Compare) }
 
-func (w *wanted) rows() []WorkDone {
+func (w *usagePage) rows() []WorkDone {
 	rows := []WorkDone{}
 	for _, work := range w.order() {
 		if len(rows) < w.q.Limit {
-			rows = append(rows, WorkDone{work, w.sums[work]})
+			rows = append(rows, WorkDone{work, w.usageTotals[work]})
 		}
 	}
 	return rows
 }
 
-// sums returns what the records of a segment add up to, and when it began. Without an index that is right they are counted.
-func (x *indexes) sums(ref segmentRef) (sums, time.Time, error) {
-	if open := x.open.Load(); open != nil && open.ref.first == ref.first {
-		if all, began, end := open.sums(); all != nil {
-			_, err := count(ref, end, all)
+// totals returns what the records of a segment add up to, and when it began. Without an index that is right they are counted.
+func (x *indexCache) totals(ref segmentRef) (usageTotals, time.Time, error) {
+	if open := x.active.Load(); open != nil && open.ref.first == ref.first {
+		if all, began, end := open.totals(); all != nil {
+			_, err := tallySegment(ref, end, all)
 			return all, began, err
 		}
 	}
-	if file, err := x.file(ref); err == nil {
-		all, err := file.sums()
+	if file, err := x.openFile(ref); err == nil {
+		all, err := file.totals()
 		if err = errors.Join(err, file.file.Close()); err == nil {
 			return all, file.began, nil
 		}
-		x.forget(ref.first, err)
+		x.invalidate(ref.first, err)
 	}
-	all := sums{}
-	began, err := count(ref, 0, all)
+	all := usageTotals{}
+	began, err := tallySegment(ref, 0, all)
 	return all, began, err
 }
 
-// count adds up the records of a segment from a place on, and returns the time of the first of them.
-func count(ref segmentRef, from int64, all sums) (began time.Time, err error) {
+// tallySegment adds up the records of a segment from a place on, and returns the time of the first of them.
+func tallySegment(ref segmentRef, from int64, all usageTotals) (began time.Time, err error) {
 	file, size, err := ref.open()
-	if errors.Is(err, fs.ErrNotExist) && !ref.packed { // packed meanwhile
-		ref.path, ref.packed = ref.path+packedSuffix, true
+	if errors.Is(err, fs.ErrNotExist) && !ref.compressed { // packed meanwhile
+		ref.path, ref.compressed = ref.path+compressedSuffix, true
 		file, size, err = ref.open()
 	}
 	if err != nil {
 		return began, err
 	}
 	first := true
-	err = eachLines(file, stretch{from, size}, func(lines []byte) {
+	err = forEachChunk(file, byteRange{from, size}, func(lines []byte) {
 		if first {
 			began, first = firstTime(lines), false
 		}
 		for len(lines) > 0 {
 			n := bytes.IndexByte(lines, '\n') + 1
-			if l, v := parseLine(lines[:n]); v == lineWhole && !l.header {
+			if l, v := parseLine(lines[:n]); v == lineValid && !l.header {
 				all.add(&l)
 			}
 			lines = lines[n:]

@@ -33,15 +33,15 @@ func (a Amount) Plus(o Amount) Amount {
 	return Amount{a.Calls + o.Calls, a.Items + o.Items, a.Refused + o.Refused}
 }
 
-// sums are what records add up to.
-type sums map[Work]Amount
+// usageTotals are what records add up to.
+type usageTotals map[Work]Amount
 
-// dataActs is how the operations begin that are counted: those with data.
-const dataActs = "crypto."
+// dataActionPrefix is how the operations begin that are counted: those with data.
+const dataActionPrefix = "crypto."
 
 // add counts a record.
-func (s sums) add(l *line) {
-	if len(l.subject) == 0 || len(l.time) < len("2026-12") || !bytes.HasPrefix(l.action, []byte(dataActs)) {
+func (s usageTotals) add(l *line) {
+	if len(l.subject) == 0 || len(l.time) < len("2026-12") || !bytes.HasPrefix(l.action, []byte(dataActionPrefix)) {
 		return
 	}
 	var one Amount
@@ -58,7 +58,7 @@ func (s sums) add(l *line) {
 }
 
 // encode returns the sums in their order. A text that begins as the one before it says so, and has only its end.
-func (s sums) encode() []byte {
+func (s usageTotals) encode() []byte {
 	b := appendCount(nil, len(s))
 	var last [4]string
 	for _, w := range slices.SortedFunc(maps.Keys(s), Work.Compare) {
@@ -78,11 +78,11 @@ func (s sums) encode() []byte {
 	return b
 }
 
-// decodeSums reads what encode wrote.
-func decodeSums(b []byte) (sums, error) {
+// decodeUsageTotals reads what encode wrote.
+func decodeUsageTotals(b []byte) (usageTotals, error) {
 	r := fieldReader{b: b}
 	n := r.count(len(b))
-	all := make(sums, min(n, 1<<16))
+	all := make(usageTotals, min(n, 1<<16))
 	var last [4]string
 	for ; n > 0 && !r.bad; n-- {
 		for i := range last {

@@ -102,14 +102,14 @@ func Verify(dir string) (Report, error) {
 	if len(refs) == 0 && r.Statement == nil && r.OK() {
 		return r, fmt.Errorf("audit: verify: no segment %s*%s in %s", segmentPrefix, segmentSuffix, dir)
 	}
-	at := r.Statement.place()
+	at := r.Statement.firstPos()
 	for i, ref := range refs {
 		if at, err = r.next(ref, at, i == len(refs)-1); err != nil {
 			return r, fmt.Errorf("audit: verify: %s: %w", ref.name(), err)
 		}
 	}
 	if s := r.Statement; s != nil && !at.unknown && at.next <= s.Closed.Sequence {
-		r.found(segmentName(at.next), at.next, fmt.Sprintf("it is missing, with records up to %d at least: the node had closed segments up to there",
+		r.addFinding(segmentName(at.next), at.next, fmt.Sprintf("it is missing, with records up to %d at least: the node had closed segments up to there",
 			s.Closed.Sequence))
 	}
 	r.checkRemoved(refs)
@@ -121,12 +121,12 @@ func Verify(dir string) (Report, error) {
 func (r *Report) checkRemoved(refs []segmentRef) {
 	var there []segmentRef
 	for _, ref := range refs {
-		if _, err := os.Stat(ref.path); err == nil && ref.first < r.Statement.place().next {
+		if _, err := os.Stat(ref.path); err == nil && ref.first < r.Statement.firstPos().next {
 			there = append(there, ref)
 		}
 	}
 	if len(there) > 1 {
-		r.found(there[0].name(), there[0].first, fmt.Sprintf("it and %d more segments are there and were not verified: the statement says that they "+
+		r.addFinding(there[0].name(), there[0].first, fmt.Sprintf("it and %d more segments are there and were not verified: the statement says that they "+
 			"were removed, so it is wrong, or somebody brought them back", len(there)-1))
 	}
 }
@@ -136,13 +136,13 @@ func (r *Report) checkRemoved(refs []segmentRef) {
 func (r *Report) CheckKey(fingerprint string) {
 	switch {
 	case r.Statement == nil:
-		r.found(statementName, 1, "there is no statement that the node signed")
+		r.addFinding(statementName, 1, "there is no statement that the node signed")
 	case !strings.EqualFold(r.Statement.Fingerprint(), fingerprint):
-		r.found(statementName, 1, "it is signed by the key with SHA-256 "+r.Statement.Fingerprint()+", which is not the node's")
+		r.addFinding(statementName, 1, "it is signed by the key with SHA-256 "+r.Statement.Fingerprint()+", which is not the node's")
 	}
 }
 
-func (r *Report) found(file string, sequence uint64, problem string) {
+func (r *Report) addFinding(file string, sequence uint64, problem string) {
 	r.Findings = append(r.Findings, Finding{File: file, Sequence: sequence, Problem: problem})
 }
 
@@ -150,7 +150,7 @@ func (r *Report) found(file string, sequence uint64, problem string) {
 func (r *Report) readStatement() (err error) {
 	r.Statement, err = readStatement(filepath.Join(r.Dir, statementName), nil)
 	if errors.As(err, new(damagedError)) {
-		r.found(statementName, 1, err.Error())
+		r.addFinding(statementName, 1, err.Error())
 		return nil
 	}
 	if r.Statement != nil {
@@ -160,38 +160,38 @@ func (r *Report) readStatement() (err error) {
 }
 
 // next walks one segment from a place of the chain and returns the place after it.
-func (r *Report) next(ref segmentRef, at place, newest bool) (place, error) {
-	if ref.first < r.Statement.place().next {
+func (r *Report) next(ref segmentRef, at chainPos, newest bool) (chainPos, error) {
+	if ref.first < r.Statement.firstPos().next {
 		return at, nil // its removal has not ended
 	}
 	after, err := r.segment(ref, at, newest)
 	if errors.Is(err, fs.ErrNotExist) {
 		// The node has packed or removed it meanwhile.
-		ref.path, ref.packed = ref.path+packedSuffix, true
+		ref.path, ref.compressed = ref.path+compressedSuffix, true
 		if after, err = r.segment(ref, at, newest); errors.Is(err, fs.ErrNotExist) {
 			if err := r.readStatement(); err != nil {
 				return at, err
 			}
-			if from := r.Statement.place(); ref.first < from.next {
+			if from := r.Statement.firstPos(); ref.first < from.next {
 				return from, nil
 			}
-			r.found(ref.name(), ref.first, "it was removed while the log was read")
-			return place{unknown: true}, nil
+			r.addFinding(ref.name(), ref.first, "it was removed while the log was read")
+			return chainPos{unknown: true}, nil
 		}
 	}
 	if errors.As(err, new(damagedError)) {
-		r.found(ref.name(), ref.first, "the packed segment is damaged: "+err.Error())
-		return place{unknown: true}, nil
+		r.addFinding(ref.name(), ref.first, "the packed segment is damaged: "+err.Error())
+		return chainPos{unknown: true}, nil
 	}
 	if s := r.Statement; err == nil && s != nil && s.Closed.Sequence > 0 && !after.unknown && at.next <= s.Closed.Sequence &&
 		after.next > s.Closed.Sequence && (after.next != s.Closed.Sequence+1 || after.prev != s.Closed.Hash) {
-		r.found(ref.name(), s.Closed.Sequence, "the log is not the one that the node had closed here: it was written anew, or put back to an older copy")
+		r.addFinding(ref.name(), s.Closed.Sequence, "the log is not the one that the node had closed here: it was written anew, or put back to an older copy")
 	}
 	return after, err
 }
 
 // segment walks one segment from a place of the chain and returns the place after it.
-func (r *Report) segment(ref segmentRef, at place, newest bool) (_ place, err error) {
+func (r *Report) segment(ref segmentRef, at chainPos, newest bool) (_ chainPos, err error) {
 	f, size, err := ref.open()
 	if err != nil {
 		return at, err
@@ -206,10 +206,10 @@ func (r *Report) segment(ref segmentRef, at place, newest bool) (_ place, err er
 		return at, err
 	}
 	if s.end == 0 && s.torn == 0 && !newest {
-		s.found(0, "the segment is empty")
+		s.addFinding(0, "the segment is empty")
 	}
-	if u, ok := f.(*unpacked); ok {
-		if err := u.end(); err != nil {
+	if u, ok := f.(*zstdReader); ok {
+		if err := u.verifyEnd(); err != nil {
 			return at, err
 		}
 		r.Packed++
@@ -231,13 +231,13 @@ func (r *Report) segment(ref segmentRef, at place, newest bool) (_ place, err er
 	return s.at, nil
 }
 
-// printable replaces control characters by question marks: records have none, and those of a changed file could steer a terminal.
-type printable struct {
+// sanitizingWriter replaces control characters by question marks: records have none, and those of a changed file could steer a terminal.
+type sanitizingWriter struct {
 	to   io.Writer
 	last byte
 }
 
-func (p *printable) Write(b []byte) (int, error) {
+func (p *sanitizingWriter) Write(b []byte) (int, error) {
 	b = bytes.Clone(b)
 	for i, c := range b {
 		if c < ' ' && c != '\n' || c == 0x7f || p.last == 0xc2 && c < 0xa0 { // U+0080 to U+009F begin with 0xC2
@@ -255,16 +255,16 @@ func Print(w io.Writer, dir string) error {
 		return fmt.Errorf("audit: print: %w", err)
 	}
 	for _, ref := range refs {
-		f, size, err := ref.openNow()
+		f, size, err := ref.openCurrent()
 		if errors.Is(err, fs.ErrNotExist) { // removed meanwhile
 			continue
 		}
 		if err == nil {
-			if !ref.packed {
+			if !ref.compressed {
 				size, err = contentEnd(f, size)
 			}
 			if err == nil {
-				_, err = io.Copy(&printable{to: w}, io.NewSectionReader(f, 0, size))
+				_, err = io.Copy(&sanitizingWriter{to: w}, io.NewSectionReader(f, 0, size))
 			}
 			err = errors.Join(err, f.Close())
 		}

@@ -10,26 +10,26 @@ import (
 )
 
 const (
-	// gatherFor is how long a writer lets records come together before it writes them. A relaxed one always does: a write
+	// groupCommitDelay is how long a writer lets records come together before it writes them. A relaxed one always does: a write
 	// each would cost more processor time than all the rest. A strict one does it when it has seen that many come.
-	gatherFor = time.Millisecond
-	// syncEvery is how long a relaxed writer lets written records wait for a sync. With the gathering before and the sync
+	groupCommitDelay = time.Millisecond
+	// relaxedSyncInterval is how long a relaxed writer lets written records wait for a sync. With the gathering before and the sync
 	// itself after it they are on the disk within 50 ms, unless the disk takes longer for one sync.
-	syncEvery = 25 * time.Millisecond
+	relaxedSyncInterval = 25 * time.Millisecond
 	// maxSpareBuffer is how large a batch's buffer is kept for the next one.
 	maxSpareBuffer = 1 << 20
 )
 
-// write is the only goroutine that writes to segments.
-func (l *Log) write() {
+// writeLoop is the only goroutine that writes to segments.
+func (l *Log) writeLoop() {
 	var dirty time.Time // when the oldest record was written that is not synced; zero when there is none
 	var last uint64
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		b, closing := l.take()
+		b, closing := l.dequeue()
 		// Under load there is always a batch, so time alone decides. The descriptor of a closed segment cannot be synced.
-		if !dirty.IsZero() && (time.Since(dirty) >= syncEvery || b == nil && closing || b != nil && b.seg != l.writing) {
+		if !dirty.IsZero() && (time.Since(dirty) >= relaxedSyncInterval || b == nil && closing || b != nil && b.seg != l.writing) {
 			dirty = time.Time{}
 			if err := l.sync(last); err != nil {
 				l.latch(err)
@@ -37,16 +37,16 @@ func (l *Log) write() {
 		}
 		switch {
 		case b != nil && l.cfg.Durability == Strict:
-			err := l.put(b)
+			err := l.writeBatch(b)
 			if err == nil {
 				err = l.sync(b.last)
 			}
-			callers := l.callers(b)
+			callers := l.inFlight(b)
 			l.finish(b, err)
-			l.await(callers, timer)
+			l.awaitGroup(callers, timer)
 			continue
 		case b != nil:
-			err := l.put(b)
+			err := l.writeBatch(b)
 			last = b.last
 			if dirty.IsZero() {
 				dirty = time.Now()
@@ -59,7 +59,7 @@ func (l *Log) write() {
 		}
 		var due <-chan time.Time
 		if !dirty.IsZero() {
-			timer.Reset(syncEvery - time.Since(dirty))
+			timer.Reset(relaxedSyncInterval - time.Since(dirty))
 			due = timer.C
 		}
 		select {
@@ -73,17 +73,17 @@ func (l *Log) write() {
 	}
 }
 
-// callers returns how many records were under way at once around a batch: those in it and those that came while it was
+// inFlight returns how many records were under way at once around a batch: those in it and those that came while it was
 // written. It must be asked before the batch's callers are let go.
-func (l *Log) callers(b *batch) uint64 {
+func (l *Log) inFlight(b *batch) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.seq - b.synced
 }
 
-// await lets the next group come together: as many records as there were callers, who are likely to come again soon. They
+// awaitGroup lets the next group come together: as many records as there were callers, who are likely to come again soon. They
 // then share one sync instead of two, which leaves the processor to them. A caller that is alone never waits.
-func (l *Log) await(callers uint64, timer *time.Timer) {
+func (l *Log) awaitGroup(callers uint64, timer *time.Timer) {
 	l.mu.Lock()
 	waiting := l.seq - l.durable
 	if callers < 2 || waiting >= callers || l.failure != nil {
@@ -98,7 +98,7 @@ func (l *Log) await(callers uint64, timer *time.Timer) {
 		case <-l.stop:
 		}
 	}
-	timer.Reset(gatherFor)
+	timer.Reset(groupCommitDelay)
 	select {
 	case <-l.full:
 	case <-timer.C:
@@ -114,15 +114,15 @@ func (l *Log) await(callers uint64, timer *time.Timer) {
 }
 
 func (l *Log) gather(timer *time.Timer) {
-	timer.Reset(gatherFor)
+	timer.Reset(groupCommitDelay)
 	select {
 	case <-timer.C:
 	case <-l.stop:
 	}
 }
 
-// take removes the first batch from the queue: from now on nobody adds to it.
-func (l *Log) take() (b *batch, closing bool) {
+// dequeue removes the first batch from the queue: from now on nobody adds to it.
+func (l *Log) dequeue() (b *batch, closing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.queue) == 0 {
@@ -135,14 +135,14 @@ func (l *Log) take() (b *batch, closing bool) {
 	return b, l.closing
 }
 
-// put writes a batch. All batches before it are synced if it opens a new segment. After a failure nothing is written any
+// writeBatch writes a batch. All batches before it are synced if it opens a new segment. After a failure nothing is written any
 // more: a descriptor that failed once may tell anything the second time.
-func (l *Log) put(b *batch) error {
+func (l *Log) writeBatch(b *batch) error {
 	if err := l.failed(); err != nil {
 		return err
 	}
 	if b.seg != l.writing {
-		if err := l.begin(b.seg); err != nil {
+		if err := l.activateSegment(b.seg); err != nil {
 			return err
 		}
 	}
@@ -152,8 +152,8 @@ func (l *Log) put(b *batch) error {
 	return nil
 }
 
-// begin gives the spare its name as the next segment.
-func (l *Log) begin(seg *segment) error {
+// activateSegment gives the spare its name as the next segment.
+func (l *Log) activateSegment(seg *segment) error {
 	path := filepath.Join(l.cfg.Dir, segmentName(seg.first))
 	if err := l.cfg.storage.rename(filepath.Join(l.cfg.Dir, spareName), path); err != nil {
 		return err

@@ -14,25 +14,25 @@ import (
 // long they are and has a checksum: "zstd -dc" shows them.
 
 const (
-	packWindow = 1 << 20 // how far back a packed segment refers: most of the memory that packing and reading take
+	compressWindow = 1 << 20 // how far back a packed segment refers: most of the memory that packing and reading take
 	// readWindow bounds the memory for segments that somebody packed by hand.
 	readWindow = 64 << 20
 )
 
-// lines is a segment that is open for reading.
-type lines interface {
+// segmentReader is a segment that is open for reading.
+type segmentReader interface {
 	io.ReaderAt
 	io.Closer
 }
 
 // open opens the segment for reading and returns its size, unpacked.
-func (s segmentRef) open() (lines, int64, error) {
+func (s segmentRef) open() (segmentReader, int64, error) {
 	f, err := os.Open(s.path)
 	if err != nil {
 		return nil, 0, err
 	}
-	if s.packed {
-		u, err := unpack(f)
+	if s.compressed {
+		u, err := newZstdReader(f)
 		if err != nil {
 			return nil, 0, errors.Join(err, f.Close())
 		}
@@ -45,11 +45,11 @@ func (s segmentRef) open() (lines, int64, error) {
 	return f, info.Size(), nil
 }
 
-// openNow opens the segment, also one that was packed after it was listed.
-func (s *segmentRef) openNow() (lines, int64, error) {
+// openCurrent opens the segment, also one that was packed after it was listed.
+func (s *segmentRef) openCurrent() (segmentReader, int64, error) {
 	file, size, err := s.open()
-	if errors.Is(err, fs.ErrNotExist) && !s.packed {
-		s.path, s.packed = s.path+packedSuffix, true
+	if errors.Is(err, fs.ErrNotExist) && !s.compressed {
+		s.path, s.compressed = s.path+compressedSuffix, true
 		file, size, err = s.open()
 	}
 	return file, size, err
@@ -68,9 +68,9 @@ func damaged(err error) error {
 	return damagedError{err}
 }
 
-// unpacked shows a packed segment as if it were plain. Reading on is cheap, and so is reading again what lies at most the longest
+// zstdReader shows a packed segment as if it were plain. Reading on is cheap, and so is reading again what lies at most the longest
 // line back; for anything before that unpacking begins anew.
-type unpacked struct {
+type zstdReader struct {
 	file    *os.File
 	decoder *zstd.Decoder
 	size    int64
@@ -78,8 +78,8 @@ type unpacked struct {
 	recent  []byte // what it gave before that
 }
 
-// unpackedSize returns how long a packed segment says that it is.
-func unpackedSize(f *os.File) (int64, error) {
+// uncompressedSize returns how long a packed segment says that it is.
+func uncompressedSize(f *os.File) (int64, error) {
 	start := make([]byte, zstd.HeaderMaxSize)
 	n, err := f.ReadAt(start, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -95,8 +95,8 @@ func unpackedSize(f *os.File) (int64, error) {
 	return int64(h.FrameContentSize), nil // #nosec G115 -- checked above
 }
 
-func unpack(f *os.File) (*unpacked, error) {
-	size, err := unpackedSize(f)
+func newZstdReader(f *os.File) (*zstdReader, error) {
+	size, err := uncompressedSize(f)
 	if err != nil {
 		return nil, err
 	}
@@ -104,11 +104,11 @@ func unpack(f *os.File) (*unpacked, error) {
 	if err != nil {
 		return nil, damaged(err)
 	}
-	return &unpacked{file: f, decoder: d, size: size}, nil
+	return &zstdReader{file: f, decoder: d, size: size}, nil
 }
 
 // ReadAt is for one reader at a time.
-func (u *unpacked) ReadAt(b []byte, off int64) (int, error) {
+func (u *zstdReader) ReadAt(b []byte, off int64) (int, error) {
 	if off < u.at-int64(len(u.recent)) {
 		if _, err := u.file.Seek(0, io.SeekStart); err != nil {
 			return 0, err
@@ -133,7 +133,7 @@ func (u *unpacked) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // remember keeps what was read last: as much as the longest line.
-func (u *unpacked) remember(b []byte) {
+func (u *zstdReader) remember(b []byte) {
 	b = b[max(0, len(b)-maxLine):]
 	if drop := len(u.recent) + len(b) - maxLine; drop > 0 {
 		u.recent = u.recent[:copy(u.recent, u.recent[drop:])]
@@ -141,8 +141,8 @@ func (u *unpacked) remember(b []byte) {
 	u.recent = append(u.recent, b...)
 }
 
-// end reads what is left and reports whether the whole file is as it was written.
-func (u *unpacked) end() error {
+// verifyEnd reads what is left and reports whether the whole file is as it was written.
+func (u *zstdReader) verifyEnd() error {
 	n, err := io.Copy(io.Discard, u.decoder)
 	u.at, u.recent = u.at+n, u.recent[:0]
 	if err == nil && u.at != u.size {
@@ -151,15 +151,15 @@ func (u *unpacked) end() error {
 	return damaged(err)
 }
 
-func (u *unpacked) Close() error {
+func (u *zstdReader) Close() error {
 	u.decoder.Close()
 	return u.file.Close()
 }
 
-// pack writes the first size bytes of a segment to w, packed.
-func pack(w io.Writer, from io.ReaderAt, size int64) error {
-	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(packWindow), zstd.WithLowerEncoderMem(true),
-		zstd.WithEncoderLevel(packLevel))
+// compress writes the first size bytes of a segment to w, packed.
+func compress(w io.Writer, from io.ReaderAt, size int64) error {
+	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(compressWindow), zstd.WithLowerEncoderMem(true),
+		zstd.WithEncoderLevel(compressLevel))
 	if err != nil {
 		return err
 	}
@@ -168,8 +168,8 @@ func pack(w io.Writer, from io.ReaderAt, size int64) error {
 	return errors.Join(err, e.Close())
 }
 
-// packLevel is the fastest: higher ones take two to five times as long and make records no smaller.
-const packLevel = zstd.SpeedFastest
+// compressLevel is the fastest: higher ones take two to five times as long and make records no smaller.
+const compressLevel = zstd.SpeedFastest
 
 // contentEnd returns the end of the last byte that is not zero.
 func contentEnd(f io.ReaderAt, size int64) (int64, error) {

@@ -29,14 +29,14 @@ type Config struct {
 
 // Queries implements the audit use cases. It is safe for concurrent use.
 type Queries struct {
-	base     *usecase.Base
-	config   Config
-	searches searches
-	proving  *usecase.KeyedLock // one proof per subject at a time
-	readings readings
+	base      *usecase.Base
+	config    Config
+	limiter   searchLimiter
+	proofLock *usecase.KeyedLock // one proof per subject at a time
+	reads     readLog
 }
 
 // New returns the audit use cases.
 func New(base *usecase.Base, c Config) *Queries {
-	return &Queries{base: base, config: c, searches: newSearches(), proving: usecase.NewKeyedLock()}
+	return &Queries{base: base, config: c, limiter: newSearchLimiter(), proofLock: usecase.NewKeyedLock()}
 }

@@ -28,7 +28,7 @@ func (s *Queries) AuditHolds(_ context.Context, c *usecase.Call, part usecase.Pa
 	user, err := s.base.AuthorizeUser(c, rights.ListAuditHolds)
 	var list []*directory.AuditHold
 	if err == nil {
-		list = s.holds(c, seesAppliance(user))
+		list = s.holds(c, canSeeApplianceRecords(user))
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 		if err := h.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, opHold, err.Error())
 		}
-		r.Resource = said(h)
+		r.Resource = holdResource(h)
 		return command.SetAuditHold{Hold: *h}, nil
 	})
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 		if found == nil {
 			return nil, fault.New(fault.NotFound, opHold, "there is no such hold")
 		}
-		r.Resource = said(found)
+		r.Resource = holdResource(found)
 		return command.ReleaseAuditHold{ID: found.ID}, nil
 	})
 }
@@ -115,8 +115,8 @@ func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	return nil, nil //nolint:nilnil // nobody needs it
 }
 
-// said is what the audit log says of a hold, which may be the only place that still knows it.
-func said(h *directory.AuditHold) string {
+// holdResource is what the audit log says of a hold, which may be the only place that still knows it.
+func holdResource(h *directory.AuditHold) string {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	end := "on"
 	if h.To != 0 {

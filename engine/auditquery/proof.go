@@ -17,15 +17,15 @@ import (
 // SignedLogs are the audit logs of the nodes as outsiders check them.
 type SignedLogs interface {
 	// Prove returns the proof that a record is in the log of its node (c2sp.org/tlog-proof). It waits until a signed checkpoint has the record.
-	Prove(ctx context.Context, of audit.Receipt) ([]byte, error)
+	Prove(ctx context.Context, entries audit.Receipt) ([]byte, error)
 	// File returns a file of a node's log (c2sp.org/tlog-tiles): checkpoint, or a tile by its path.
 	File(ctx context.Context, node, path string) ([]byte, error)
 }
 
-// proveFor bounds the wait for a checkpoint, of which there is one a second.
-const proveFor = 5 * time.Second
+// proofTimeout bounds the wait for a checkpoint, of which there is one a second.
+const proofTimeout = 5 * time.Second
 
-var errProving = &fault.Error{
+var errProofInProgress = &fault.Error{
 	Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second, Detail: "your last proof is still being made: ask for one after the other",
 }
 
@@ -50,21 +50,21 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	if err := s.base.AuthorizeKeyless(ctx, c, rights.ProveAudit); err != nil {
 		return nil, err
 	}
-	of, err := audit.ParseReceipt(receipt)
+	entries, err := audit.ParseReceipt(receipt)
 	if err != nil {
-		return nil, errAuditReceipt
+		return nil, errBadReceipt
 	}
 	if s.config.Signed == nil {
 		return nil, errNotSigned
 	}
-	wait, cancel := context.WithTimeout(ctx, proveFor)
+	wait, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
-	leave, ok := s.proving.Take(wait, c.Subject.ID, proveFor)
+	unlock, ok := s.proofLock.Take(wait, c.Subject.ID, proofTimeout)
 	if !ok {
-		return nil, errProving
+		return nil, errProofInProgress
 	}
-	defer leave()
-	proof, err := s.config.Signed.Prove(wait, of)
+	defer unlock()
+	proof, err := s.config.Signed.Prove(wait, entries)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path str
 	if err != nil {
 		r.Resource += ": " + path
 	}
-	return s.finishReading(c, &r, LinesRequest{Node: r.Resource}, file, err)
+	return s.finishRead(c, &r, LinesRequest{Node: r.Resource}, file, err)
 }
 
 func (s *Queries) auditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
@@ -147,7 +147,7 @@ func (s *Queries) auditFile(ctx context.Context, c *usecase.Call, node, path str
 	if s.config.Signed == nil {
 		return nil, errNotSigned
 	}
-	ctx, cancel := context.WithTimeout(ctx, searchFor)
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	file, err := s.config.Signed.File(ctx, node, path)
 	if err != nil {

@@ -24,10 +24,10 @@ const (
 )
 
 const (
-	// searchFor bounds the search of each node. What is older can be asked for next.
-	searchFor = 4 * time.Second
+	// searchTimeout bounds the search of each node. What is older can be asked for next.
+	searchTimeout = 4 * time.Second
 	// searchWait bounds the wait for the search before, which ends in that time. Both fit into the time of a request.
-	searchWait = searchFor + time.Second
+	searchWait = searchTimeout + time.Second
 	// maxSearches is how many searches this node has the others do at once. Each holds one of the calls that may be under way to a node.
 	maxSearches = 2
 )
@@ -53,11 +53,11 @@ type SearchResult struct {
 	Since time.Time
 	// Absent says that no log has the record of a receipt; empty when there is one, when its node did not answer, and without a receipt.
 	Absent string
-	next   places // what Next is made of
+	next   cursor // what Next is made of
 }
 
-// absent tells a caller no more than that: the record may be one of another tenant.
-const absent = "no log of the cluster has the record of this receipt: it was changed or removed, its node was removed, or you may not see it"
+// absentMessage tells a caller no more than that: the record may be one of another tenant.
+const absentMessage = "no log of the cluster has the record of this receipt: it was changed or removed, its node was removed, or you may not see it"
 
 // SearchRequest is what somebody looks for. Receipt, NODE/SEQUENCE/HASH, names one record.
 type SearchRequest struct {
@@ -71,66 +71,66 @@ type SearchRequest struct {
 }
 
 var (
-	errAuditLimit   = fault.New(fault.Malformed, "engine.audit", "limit is not 1 to 1000")
-	errAuditAfter   = fault.New(fault.Malformed, "engine.audit", "after is not what an answer had as next")
-	errAuditReceipt = fault.New(fault.Malformed, "engine.audit", "a receipt has the form NODE/SEQUENCE/HASH")
-	errSearchAgain  = &fault.Error{
+	errBadLimit         = fault.New(fault.Malformed, "engine.audit", "limit is not 1 to 1000")
+	errBadCursor        = fault.New(fault.Malformed, "engine.audit", "after is not what an answer had as next")
+	errBadReceipt       = fault.New(fault.Malformed, "engine.audit", "a receipt has the form NODE/SEQUENCE/HASH")
+	errSearchInProgress = &fault.Error{
 		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second, Detail: "your last search of the audit log still runs: wait for its answer, then try again",
 	}
-	errSearches = &fault.Error{
+	errTooManySearches = &fault.Error{
 		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,
 		Detail: "others are searching the audit log: try again in some seconds, or on another node",
 	}
-	errNoTrail = fault.New(fault.Unavailable, "engine.audit", "this node cannot search its audit log")
+	errSearchUnavailable = fault.New(fault.Unavailable, "engine.audit", "this node cannot search its audit log")
 )
 
-// searches has a subject search one after the other, and only a few at once for all.
-type searches struct {
+// searchLimiter has a subject search one after the other, and only a few at once for all.
+type searchLimiter struct {
 	bySubject *usecase.KeyedLock
 	running   chan struct{} // a place for each
 }
 
-func newSearches() searches {
-	return searches{bySubject: usecase.NewKeyedLock(), running: make(chan struct{}, maxSearches)}
+func newSearchLimiter() searchLimiter {
+	return searchLimiter{bySubject: usecase.NewKeyedLock(), running: make(chan struct{}, maxSearches)}
 }
 
 // begin waits for the turn of a subject, for a while: a person who goes on to the next page before the last one has come is no harm. The
 // search has the time of the context that it returns, and ends with a call of done.
-func (s *searches) begin(ctx context.Context, subject string) (searching context.Context, done func(), err error) {
+func (s *searchLimiter) begin(ctx context.Context, subject string) (searching context.Context, done func(), err error) {
 	waiting, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()
-	leave, ok := s.bySubject.Take(waiting, subject, searchWait)
+	unlock, ok := s.bySubject.Take(waiting, subject, searchWait)
 	if !ok {
-		return nil, nil, errSearchAgain
+		return nil, nil, errSearchInProgress
 	}
 	select {
 	case s.running <- struct{}{}:
-		searching, end := context.WithTimeout(ctx, searchFor)
+		searching, end := context.WithTimeout(ctx, searchTimeout)
 		return searching, func() {
 			end()
 			<-s.running
-			leave()
+			unlock()
 		}, nil
 	case <-waiting.Done():
-		leave()
-		return nil, nil, errSearches
+		unlock()
+		return nil, nil, errTooManySearches
 	}
 }
 
 // SearchAudit looks through the audit logs of all nodes. People see the records of their tenant, operators and auditors of the appliance
 // also those that are about the appliance.
-func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, wish *SearchRequest) (*SearchResult, error) {
+func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
 	r := c.Begin(rights.SearchAudit)
-	r.Resource = wish.words()
-	answer, err := s.searchAudit(ctx, c, wish)
+	r.Resource = req.resource()
+	result, err := s.searchAudit(ctx, c, req)
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
-	return answer, nil
+	return result, nil
 }
 
-// words says in the audit log what somebody looked for.
-func (w *SearchRequest) words() string {
+// resource says in the audit log what somebody looked for.
+func (w *SearchRequest) resource() string {
 	var words []string
 	for _, part := range [][2]string{
 		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action}, {"context", w.Context}, {"key_id", w.KeyID},
@@ -148,42 +148,42 @@ func (w *SearchRequest) words() string {
 	return strings.Join(words, " ")
 }
 
-func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, wish *SearchRequest) (*SearchResult, error) {
+func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
 	user, err := s.base.AuthorizeUser(c, rights.SearchAudit)
 	if err != nil {
 		return nil, err
 	}
 	if s.config.Search == nil {
-		return nil, errNoTrail
+		return nil, errSearchUnavailable
 	}
-	q := wish.Query
+	q := req.Query
 	if q.Limit = cmp.Or(q.Limit, DefaultLimit); q.Limit < 1 || q.Limit > MaxLimit {
-		return nil, errAuditLimit
+		return nil, errBadLimit
 	}
 	q.Tenant = c.Subject.Tenant
-	q.Appliance = seesAppliance(user)
+	q.Appliance = canSeeApplianceRecords(user)
 	only := ""
-	if wish.Receipt != "" {
-		place, err := audit.ParseReceipt(wish.Receipt)
+	if req.Receipt != "" {
+		place, err := audit.ParseReceipt(req.Receipt)
 		if err != nil {
-			return nil, errAuditReceipt
+			return nil, errBadReceipt
 		}
 		only, q.Sequence, q.Hash = place.Node, place.Sequence, hex.EncodeToString(place.Hash[:])
 	}
-	from, err := parsePlaces(wish.After)
+	from, err := parseCursor(req.After)
 	if err != nil {
 		return nil, err
 	}
-	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.limiter.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	if wish.Changes || wish.Missed {
+	if req.Changes || req.Missed {
 		q.Actions, q.Result = rights.Changes(), cmp.Or(q.Result, audit.Success.String())
 	}
 	var since time.Time
-	if wish.Missed {
+	if req.Missed {
 		if since = s.lastSession(ctx, c, &q); since.IsZero() {
 			return &SearchResult{Records: []audit.Entry{}}, nil
 		}
@@ -194,21 +194,21 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, wish *Search
 	}
 	parts := s.config.Search(ctx, &q, only, from)
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem != ProblemBusy }) {
-		return nil, errSearches
+		return nil, errTooManySearches
 	}
 	// The wait and the search may take longer than a lease.
 	if user, err = s.base.ReauthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
-	if q.Appliance && !seesAppliance(user) {
+	if q.Appliance && !canSeeApplianceRecords(user) {
 		return nil, usecase.ErrForbidden
 	}
-	answer := merge(parts, from, q.Limit)
-	answer.Since = since
-	if wish.Receipt != "" && len(answer.Records) == 0 && len(answer.Missing) == 0 {
-		answer.Absent = absent
+	result := merge(parts, from, q.Limit)
+	result.Since = since
+	if req.Receipt != "" && len(result.Records) == 0 && len(result.Missing) == 0 {
+		result.Absent = absentMessage
 	}
-	return answer, nil
+	return result, nil
 }
 
 // lastSession returns when the session began that a person had before the one in which they ask, as far as the logs tell; zero when there was none.
@@ -238,34 +238,34 @@ func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Que
 	return began
 }
 
-// seesAppliance reports whether a user, or the appliance itself, may see the records that are about the appliance.
-func seesAppliance(user *directory.User) bool {
+// canSeeApplianceRecords reports whether a user, or the appliance itself, may see the records that are about the appliance.
+func canSeeApplianceRecords(user *directory.User) bool {
 	return user == nil || slices.ContainsFunc(user.Roles, func(r directory.Role) bool { return r == directory.Operator || r == directory.Auditor })
 }
 
-// places is where the search of each node goes on: Query.Before by the node's id. 1 is the end of its log.
-type places map[string]uint64
+// cursor is where the search of each node goes on: Query.Before by the node's id. 1 is the end of its log.
+type cursor map[string]uint64
 
-const wholeLog = 1
+const endOfLog = 1
 
-// longestAfter is above the length of the places of many nodes.
-const longestAfter = 4096
+// maxCursorBytes is above the length of the places of many nodes.
+const maxCursorBytes = 4096
 
-func parsePlaces(after string) (places, error) {
+func parseCursor(after string) (cursor, error) {
 	if after == "" {
-		return places{}, nil
+		return cursor{}, nil
 	}
 	text, err := base64.RawURLEncoding.DecodeString(after)
-	var p places
-	if err != nil || len(after) > longestAfter || json.Unmarshal(text, &p) != nil || len(p) == 0 {
-		return nil, errAuditAfter
+	var p cursor
+	if err != nil || len(after) > maxCursorBytes || json.Unmarshal(text, &p) != nil || len(p) == 0 {
+		return nil, errBadCursor
 	}
 	return p, nil
 }
 
-func (p places) String() string {
+func (p cursor) String() string {
 	for _, before := range p {
-		if before != wholeLog {
+		if before != endOfLog {
 			text, _ := json.Marshal(p) // a map of numbers
 			return base64.RawURLEncoding.EncodeToString(text)
 		}
@@ -275,8 +275,8 @@ func (p places) String() string {
 
 // merge takes the newest records of what the nodes found. Where a node did not get to, the others wait, so that records come in the order
 // of their times over all pages.
-func merge(parts []NodeResult, from places, limit int) *SearchResult {
-	answer, next := &SearchResult{Records: []audit.Entry{}}, places{}
+func merge(parts []NodeResult, from cursor, limit int) *SearchResult {
+	result, next := &SearchResult{Records: []audit.Entry{}}, cursor{}
 	type found struct {
 		entry *audit.Entry
 		at    time.Time
@@ -286,16 +286,16 @@ func merge(parts []NodeResult, from places, limit int) *SearchResult {
 	for i := range parts {
 		p := &parts[i]
 		if p.Problem != "" {
-			answer.Missing = append(answer.Missing, *p)
+			result.Missing = append(result.Missing, *p)
 			if before, known := from[p.Node]; known {
 				next[p.Node] = before
 			}
 			continue
 		}
-		if p.Next > 0 && p.Reached.After(answer.Reached) {
-			answer.Reached = p.Reached
+		if p.Next > 0 && p.Reached.After(result.Reached) {
+			result.Reached = p.Reached
 		}
-		next[p.Node] = max(p.Next, wholeLog)
+		next[p.Node] = max(p.Next, endOfLog)
 		for j := range p.Records {
 			at, _ := time.Parse(time.RFC3339Nano, p.Records[j].Time) // the log wrote it
 			all = append(all, found{&p.Records[j], at, p})
@@ -307,14 +307,14 @@ func merge(parts []NodeResult, from places, limit int) *SearchResult {
 		if left[one.part] {
 			continue
 		}
-		if len(answer.Records) == limit || one.at.Before(answer.Reached) {
+		if len(result.Records) == limit || one.at.Before(result.Reached) {
 			left[one.part], next[one.part.Node] = true, one.entry.Sequence+1
 			continue
 		}
-		answer.Records = append(answer.Records, *one.entry)
+		result.Records = append(result.Records, *one.entry)
 	}
-	answer.next, answer.Next = next, next.String()
-	return answer
+	result.next, result.Next = next, next.String()
+	return result
 }
 
 // RecentRecords returns the newest audit records of all nodes that a query wants, the newest first. Nodes that do not answer are left out. It
@@ -323,7 +323,7 @@ func (s *Queries) RecentRecords(ctx context.Context, subject string, q *audit.Qu
 	if s.config.Search == nil {
 		return nil
 	}
-	ctx, done, err := s.searches.begin(ctx, subject)
+	ctx, done, err := s.limiter.begin(ctx, subject)
 	if err != nil {
 		return nil
 	}

@@ -46,15 +46,15 @@ func TestMergeGivesEachRecordOnce(t *testing.T) {
 	}
 	var got []string
 	for after := ""; ; {
-		from, err := parsePlaces(after)
+		from, err := parseCursor(after)
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer := merge([]NodeResult{search("node-0", from["node-0"]), search("node-1", from["node-1"]), search("node-2", from["node-2"])}, from, limit)
-		for _, e := range answer.Records {
+		result := merge([]NodeResult{search("node-0", from["node-0"]), search("node-1", from["node-1"]), search("node-2", from["node-2"])}, from, limit)
+		for _, e := range result.Records {
 			got = append(got, e.Node+"/"+fmt.Sprint(e.Sequence))
 		}
-		if after = answer.Next; after == "" || len(got) > len(all) {
+		if after = result.Next; after == "" || len(got) > len(all) {
 			break
 		}
 	}
@@ -63,18 +63,18 @@ func TestMergeGivesEachRecordOnce(t *testing.T) {
 	}
 }
 
-func TestPlacesOfOthersAreRefused(t *testing.T) {
+func TestParseCursorRejectsInvalidInput(t *testing.T) {
 	for _, after := range []string{"x", "!", "e30", "bnVsbA", "eyJhIjotMX0"} {
-		if p, err := parsePlaces(after); err == nil {
+		if p, err := parseCursor(after); err == nil {
 			t.Errorf("%q: %v", after, p)
 		}
 	}
 }
 
-// TestSearchesOneAfterTheOther: a person who clicks quickly waits for the search before, which takes 4 s at most. Nobody waits for ever.
-func TestSearchesOneAfterTheOther(t *testing.T) {
+// TestSearchLimiter: a person who clicks quickly waits for the search before, which takes 4 s at most. Nobody waits for ever.
+func TestSearchLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSearches()
+		s := newSearchLimiter()
 		begin := func(subject string, takes time.Duration) {
 			t.Helper()
 			_, done, err := s.begin(t.Context(), subject)
@@ -83,13 +83,13 @@ func TestSearchesOneAfterTheOther(t *testing.T) {
 			}
 			time.AfterFunc(takes, done)
 		}
-		begin("ann", searchFor)
+		begin("ann", searchTimeout)
 		begin("ann", time.Minute)
-		if _, _, err := s.begin(t.Context(), "ann"); !errors.Is(err, errSearchAgain) {
+		if _, _, err := s.begin(t.Context(), "ann"); !errors.Is(err, errSearchInProgress) {
 			t.Errorf("a second one of a subject: %v", err)
 		}
 		begin("ben", time.Minute)
-		if _, _, err := s.begin(t.Context(), "eve"); !errors.Is(err, errSearches) {
+		if _, _, err := s.begin(t.Context(), "eve"); !errors.Is(err, errTooManySearches) {
 			t.Errorf("a third one: %v", err)
 		}
 		time.Sleep(time.Minute)

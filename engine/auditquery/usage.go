@@ -48,10 +48,10 @@ type NodeUsage struct {
 	audit.Worked
 }
 
-var errMonth = fault.BadField("month", "is no month such as 2026-12")
+var errBadMonth = fault.BadField("month", "is no month such as 2026-12")
 
-// needs is the right that the wish takes: who may make tenants may know how much each of them does, but not by whom.
-func (w *UsageRequest) needs() rights.Action {
+// requiredAction is the right that the wish takes: who may make tenants may know how much each of them does, but not by whom.
+func (w *UsageRequest) requiredAction() rights.Action {
 	if w.Tenants {
 		return rights.CreateTenant
 	}
@@ -59,72 +59,72 @@ func (w *UsageRequest) needs() rights.Action {
 }
 
 // AuditUsage adds up the audit logs of all nodes. People see their own tenant, as in a search.
-func (s *Queries) AuditUsage(ctx context.Context, c *usecase.Call, wish *UsageRequest) (*UsageResult, error) {
+func (s *Queries) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = "usage"
-	if wish.Month != "" {
-		r.Resource += " month=" + wish.Month
+	if req.Month != "" {
+		r.Resource += " month=" + req.Month
 	}
-	if wish.Tenants {
+	if req.Tenants {
 		r.Resource += " of all tenants"
 	}
-	answer, err := s.auditUsage(ctx, c, wish)
+	result, err := s.auditUsage(ctx, c, req)
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
-	return answer, nil
+	return result, nil
 }
 
-func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, wish *UsageRequest) (*UsageResult, error) {
-	if _, err := s.base.AuthorizeUser(c, wish.needs()); err != nil {
+func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
+	if _, err := s.base.AuthorizeUser(c, req.requiredAction()); err != nil {
 		return nil, err
 	}
 	if s.config.Usage == nil {
-		return nil, errNoTrail
+		return nil, errSearchUnavailable
 	}
-	limit := cmp.Or(wish.Limit, MaxLimit)
+	limit := cmp.Or(req.Limit, MaxLimit)
 	if limit < 1 || limit > MaxLimit {
-		return nil, errAuditLimit
+		return nil, errBadLimit
 	}
-	if _, err := time.Parse("2006-01", wish.Month); wish.Month != "" && err != nil {
-		return nil, errMonth
+	if _, err := time.Parse("2006-01", req.Month); req.Month != "" && err != nil {
+		return nil, errBadMonth
 	}
-	q := audit.WorkQuery{Tenant: c.Subject.Tenant, Month: wish.Month, Limit: limit + 1} // one more tells whether there is more
-	if wish.Tenants {
+	q := audit.WorkQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1} // one more tells whether there is more
+	if req.Tenants {
 		q.Tenant, q.Whole = "", true
 	}
-	if wish.After != "" {
-		text, err := base64.RawURLEncoding.DecodeString(wish.After)
-		if err != nil || len(text) > longestAfter || json.Unmarshal(text, &q.After) != nil || q.After == (audit.Work{}) {
-			return nil, errAuditAfter
+	if req.After != "" {
+		text, err := base64.RawURLEncoding.DecodeString(req.After)
+		if err != nil || len(text) > maxCursorBytes || json.Unmarshal(text, &q.After) != nil || q.After == (audit.Work{}) {
+			return nil, errBadCursor
 		}
 	}
-	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.limiter.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	parts := s.config.Usage(ctx, &q)
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeUsage) bool { return p.Problem != ProblemBusy }) {
-		return nil, errSearches
+		return nil, errTooManySearches
 	}
 	// As after a search.
-	if _, err := s.base.ReauthorizeUser(c, wish.needs()); err != nil {
+	if _, err := s.base.ReauthorizeUser(c, req.requiredAction()); err != nil {
 		return nil, err
 	}
-	answer := addUp(parts, limit)
-	s.nameRows(answer.Rows)
-	return answer, nil
+	result := mergeUsage(parts, limit)
+	s.resolveNames(result.Rows)
+	return result, nil
 }
 
-// addUp returns the first rows of what the nodes have. Each has given as many as there can be in the answer, so none of them lacks a part.
-func addUp(parts []NodeUsage, limit int) *UsageResult {
-	answer, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.Work]audit.Amount{}
+// mergeUsage returns the first rows of what the nodes have. Each has given as many as there can be in the answer, so none of them lacks a part.
+func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
+	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.Work]audit.Amount{}
 	whole := true
 	for i := range parts {
 		p := &parts[i]
 		if p.Problem != "" {
-			answer.Missing = append(answer.Missing, NodeResult{Node: p.Node, Problem: p.Problem})
+			result.Missing = append(result.Missing, NodeResult{Node: p.Node, Problem: p.Problem})
 			continue
 		}
 		for _, row := range p.Rows {
@@ -132,25 +132,25 @@ func addUp(parts []NodeUsage, limit int) *UsageResult {
 		}
 		// A log that has lost records decides; otherwise the oldest one does.
 		switch {
-		case p.Before && (whole || p.Since.After(answer.Since)):
-			answer.Since, whole = p.Since, false
-		case whole && !p.Since.IsZero() && (answer.Since.IsZero() || p.Since.Before(answer.Since)):
-			answer.Since = p.Since
+		case p.Before && (whole || p.Since.After(result.Since)):
+			result.Since, whole = p.Since, false
+		case whole && !p.Since.IsZero() && (result.Since.IsZero() || p.Since.Before(result.Since)):
+			result.Since = p.Since
 		}
 	}
 	for _, work := range slices.SortedFunc(maps.Keys(sums), audit.Work.Compare) {
-		if len(answer.Rows) == limit {
-			text, _ := json.Marshal(answer.Rows[limit-1].Work) // texts alone
-			answer.Next = base64.RawURLEncoding.EncodeToString(text)
+		if len(result.Rows) == limit {
+			text, _ := json.Marshal(result.Rows[limit-1].Work) // texts alone
+			result.Next = base64.RawURLEncoding.EncodeToString(text)
 			break
 		}
-		answer.Rows = append(answer.Rows, UsageRow{WorkDone: audit.WorkDone{Work: work, Amount: sums[work]}})
+		result.Rows = append(result.Rows, UsageRow{WorkDone: audit.WorkDone{Work: work, Amount: sums[work]}})
 	}
-	return answer
+	return result
 }
 
-// nameRows says what tenants and subjects are called.
-func (s *Queries) nameRows(rows []UsageRow) {
+// resolveNames says what tenants and subjects are called.
+func (s *Queries) resolveNames(rows []UsageRow) {
 	view := s.base.Ledger.View()
 	for i := range rows {
 		row := &rows[i]

@@ -27,8 +27,8 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 	}
 	var after audit.Work
 	for seen := 0; ; {
-		answer := addUp([]NodeUsage{ask(0, after), ask(1, after), ask(2, after)}, limit)
-		for _, r := range answer.Rows {
+		result := mergeUsage([]NodeUsage{ask(0, after), ask(1, after), ask(2, after)}, limit)
+		for _, r := range result.Rows {
 			want := uint64(seen + 1)
 			if seen%4 == 0 {
 				want *= 3
@@ -38,21 +38,21 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 			}
 			seen++
 		}
-		if answer.Next == "" {
+		if result.Next == "" {
 			if seen != applications {
 				t.Errorf("%d rows", seen)
 			}
 			return
 		}
-		text, err := base64.RawURLEncoding.DecodeString(answer.Next)
+		text, err := base64.RawURLEncoding.DecodeString(result.Next)
 		if err != nil || json.Unmarshal(text, &after) != nil {
-			t.Fatal(answer.Next)
+			t.Fatal(result.Next)
 		}
 	}
 }
 
-// TestUsageSaysSinceWhen: a log that has lost records decides, and otherwise the oldest one.
-func TestUsageSaysSinceWhen(t *testing.T) {
+// TestUsageSince: a log that has lost records decides, and otherwise the oldest one.
+func TestUsageSince(t *testing.T) {
 	part := func(day int, before bool) NodeUsage {
 		return NodeUsage{Worked: audit.Worked{Since: time.Date(2026, 12, day, 0, 0, 0, 0, time.UTC), Before: before}}
 	}
@@ -63,7 +63,7 @@ func TestUsageSaysSinceWhen(t *testing.T) {
 		{[]NodeUsage{part(3, false), part(2, false), part(9, false)}, 2}, {[]NodeUsage{part(3, true), part(2, false), part(9, false)}, 3},
 		{[]NodeUsage{part(1, false), part(4, true), part(6, true), part(5, true)}, 6},
 	} {
-		if got := addUp(c.parts, 1).Since.Day(); got != c.want {
+		if got := mergeUsage(c.parts, 1).Since.Day(); got != c.want {
 			t.Errorf("%v: since day %d, want %d", c.parts, got, c.want)
 		}
 	}

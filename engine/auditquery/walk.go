@@ -14,38 +14,38 @@ import (
 // after about the time of a search, or when see returns false. The answer has no records and says how far it got: Next goes on there.
 //
 // A node that does not answer is left out from then on, so that the others are not held up by it at each page.
-func (s *Queries) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query, after string, see func(*audit.Entry) bool) (*SearchResult, error) {
+func (s *Queries) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query, after string, fn func(*audit.Entry) bool) (*SearchResult, error) {
 	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
 	if s.config.Search == nil {
-		return nil, errNoTrail
+		return nil, errSearchUnavailable
 	}
-	from, err := parsePlaces(after)
+	from, err := parseCursor(after)
 	if err != nil {
 		return nil, err
 	}
-	ctx, done, err := s.searches.begin(ctx, c.Subject.ID)
+	ctx, done, err := s.limiter.begin(ctx, c.Subject.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	q.Tenant, q.Limit = c.Subject.Tenant, MaxLimit
-	end := time.Now().Add(searchFor / 2) // which leaves the last page the other half
+	end := time.Now().Add(searchTimeout / 2) // which leaves the last page the other half
 	walked := &SearchResult{next: from}
 	for first := true; ; first = false {
 		parts := s.config.Search(ctx, &q, "", walked.next)
 		if slices.ContainsFunc(parts, func(p NodeResult) bool { return p.Problem == ProblemBusy }) {
 			if first {
-				return nil, errSearches
+				return nil, errTooManySearches
 			}
 			break // the next walk goes on there
 		}
 		page := merge(parts, walked.next, q.Limit)
 		for _, p := range page.Missing {
-			page.next[p.Node] = wholeLog
+			page.next[p.Node] = endOfLog
 		}
-		more := page.showTo(see, end)
+		more := page.visit(fn, end)
 		walked.next, walked.Reached, walked.Missing = page.next, page.Reached, append(walked.Missing, page.Missing...)
 		if walked.Next = walked.next.String(); walked.Next == "" {
 			walked.Reached = time.Time{}
@@ -61,11 +61,11 @@ func (s *Queries) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query,
 	return walked, nil
 }
 
-// showTo shows the records of a page until there is no time for more, but at least one, and moves next and Reached to where it ended.
-func (a *SearchResult) showTo(see func(*audit.Entry) bool, end time.Time) (more bool) {
+// visit shows the records of a page until there is no time for more, but at least one, and moves next and Reached to where it ended.
+func (a *SearchResult) visit(fn func(*audit.Entry) bool, end time.Time) (more bool) {
 	shown := 0
 	for more = true; more && shown < len(a.Records); shown++ {
-		more = see(&a.Records[shown]) && time.Now().Before(end)
+		more = fn(&a.Records[shown]) && time.Now().Before(end)
 	}
 	for _, left := range slices.Backward(a.Records[shown:]) { // the newest of each node says where to go on
 		a.next[left.Node] = left.Sequence + 1

@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestWalkGoesOnWhereItStopped ends within pages, as when there is no time for more.
-func TestWalkGoesOnWhereItStopped(t *testing.T) {
+// TestWalkResumes ends within pages, as when there is no time for more.
+func TestWalkResumes(t *testing.T) {
 	start := time.Date(2026, 12, 24, 0, 0, 0, 0, time.UTC)
 	logs := make([][]audit.Entry, 2) // the newest first
 	var all []string
@@ -22,7 +22,7 @@ func TestWalkGoesOnWhereItStopped(t *testing.T) {
 	}
 	const limit = 10
 	var got []string
-	for from := (places{}); len(got) < len(all); {
+	for from := (cursor{}); len(got) < len(all); {
 		var parts []NodeResult
 		for i, log := range logs {
 			p := NodeResult{Node: fmt.Sprint("node-", i)}
@@ -34,7 +34,7 @@ func TestWalkGoesOnWhereItStopped(t *testing.T) {
 		}
 		page := merge(parts, from, limit)
 		left := 4
-		more := page.showTo(func(e *audit.Entry) bool {
+		more := page.visit(func(e *audit.Entry) bool {
 			got = append(got, e.Time)
 			left--
 			return left > 0

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// unfinished begins the names of files that are being written.
-	unfinished = ".new-"
-	// abandoned is the age at which an unfinished file belongs to nobody any more: its process died.
-	abandoned = 24 * time.Hour
+	// tempPrefix begins the names of files that are being written.
+	tempPrefix = ".new-"
+	// staleTempAge is the age at which an unfinished file belongs to nobody any more: its process died.
+	staleTempAge = 24 * time.Hour
 )
 
 // Directory keeps backups as files of mode 0600 in one directory, on a disk or a share. It is a Target.
@@ -46,7 +46,7 @@ func (d *Directory) check() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("backup: %w: make the directory %s, or mount what should be there", ErrNoTarget, d.path)
 	case err != nil:
-		return d.say("look at", err)
+		return d.wrapError("look at", err)
 	case !info.IsDir():
 		return fmt.Errorf("backup: %w: %s is no directory", ErrNoTarget, d.path)
 	}
@@ -66,43 +66,43 @@ func (d *Directory) Put(ctx context.Context, name string, r io.Reader) (err erro
 	if _, err := os.Lstat(final); err == nil {
 		return fmt.Errorf("backup: %w: %s", ErrExists, name)
 	}
-	d.sweep()
-	f, err := os.CreateTemp(d.path, unfinished+"*") // mode 0600
+	d.removeStaleTemps()
+	f, err := os.CreateTemp(d.path, tempPrefix+"*") // mode 0600
 	if err != nil {
-		return d.say("write into", err)
+		return d.wrapError("write into", err)
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, removeIfThere(f.Name()))
+			err = errors.Join(err, removeIfExists(f.Name()))
 		}
 	}()
-	_, err = io.Copy(f, &source{ctx: ctx, r: r})
+	_, err = io.Copy(f, &contextReader{ctx: ctx, r: r})
 	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return d.say("write into", err)
+		return d.wrapError("write into", err)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), final); err != nil {
-		return d.say("write into", err)
+		return d.wrapError("write into", err)
 	}
 	if err := d.sync(); err != nil {
-		return errors.Join(err, removeIfThere(final))
+		return errors.Join(err, removeIfExists(final))
 	}
 	return nil
 }
 
-// sweep removes what processes left that died while they wrote. What cannot be removed stays until the next time.
-func (d *Directory) sweep() {
-	left, err := filepath.Glob(filepath.Join(d.path, unfinished+"*"))
+// removeStaleTemps removes what processes left that died while they wrote. What cannot be removed stays until the next time.
+func (d *Directory) removeStaleTemps() {
+	left, err := filepath.Glob(filepath.Join(d.path, tempPrefix+"*"))
 	if err != nil {
 		return
 	}
 	for _, path := range left {
-		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && time.Since(info.ModTime()) > abandoned {
+		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && time.Since(info.ModTime()) > staleTempAge {
 			_ = os.Remove(path)
 		}
 	}
@@ -118,14 +118,14 @@ func (d *Directory) Get(ctx context.Context, name string) (io.ReadCloser, error)
 		return nil, errors.Join(d.check(), fmt.Errorf("backup: %w: %s", ErrNotFound, name))
 	}
 	if err != nil {
-		return nil, d.say("read from", err)
+		return nil, d.wrapError("read from", err)
 	}
-	return &closing{source{ctx: ctx, r: f}, f}, nil
+	return &sourceCloser{contextReader{ctx: ctx, r: f}, f}, nil
 }
 
-// closing is a source that is closed.
-type closing struct {
-	source
+// sourceCloser is a source that is closed.
+type sourceCloser struct {
+	contextReader
 	io.Closer
 }
 
@@ -136,13 +136,13 @@ func (d *Directory) Part(name string, offset int64, most int) (part []byte, err 
 	}
 	f, err := os.Open(filepath.Join(d.path, name))
 	if err != nil {
-		return nil, d.say("read from", err)
+		return nil, d.wrapError("read from", err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	part = make([]byte, most)
 	n, err := f.ReadAt(part, offset)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, d.say("read from", err)
+		return nil, d.wrapError("read from", err)
 	}
 	return part[:n], nil
 }
@@ -154,7 +154,7 @@ func (d *Directory) List(ctx context.Context) ([]Item, error) {
 	}
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
-		return nil, d.say("list", err)
+		return nil, d.wrapError("list", err)
 	}
 	items := []Item{}
 	for _, e := range entries {
@@ -169,7 +169,7 @@ func (d *Directory) List(ctx context.Context) ([]Item, error) {
 			continue // removed meanwhile
 		}
 		if err != nil {
-			return nil, d.say("list", err)
+			return nil, d.wrapError("list", err)
 		}
 		items = append(items, Item{Name: e.Name(), Bytes: info.Size(), Modified: info.ModTime().UTC()})
 	}
@@ -189,7 +189,7 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 		return errors.Join(d.check(), fmt.Errorf("backup: %w: %s", ErrNotFound, name))
 	}
 	if err != nil {
-		return d.say("delete from", err)
+		return d.wrapError("delete from", err)
 	}
 	return d.sync()
 }
@@ -197,13 +197,13 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 // sync makes the names in the directory durable.
 func (d *Directory) sync() error {
 	if err := atomicfile.SyncDir(d.path); err != nil {
-		return d.say("write into", err)
+		return d.wrapError("write into", err)
 	}
 	return nil
 }
 
-// say gives an error of the system its sentinel and a next step.
-func (d *Directory) say(what string, err error) error {
+// wrapError gives an error of the system its sentinel and a next step.
+func (d *Directory) wrapError(what string, err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
 		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups: %w", ErrFull, d.path, err)
@@ -216,7 +216,7 @@ func (d *Directory) say(what string, err error) error {
 	return fmt.Errorf("backup: %s %s: %w", what, d.path, err)
 }
 
-func removeIfThere(path string) error {
+func removeIfExists(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

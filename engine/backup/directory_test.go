@@ -109,18 +109,18 @@ func TestDirectoryIgnoresOthers(t *testing.T) {
 // TestDirectorySweeps removes what a process left that died long ago, and leaves what another node may be writing.
 func TestDirectorySweeps(t *testing.T) {
 	d, path := directory(t)
-	old, young := filepath.Join(path, unfinished+"1"), filepath.Join(path, unfinished+"2")
+	old, young := filepath.Join(path, tempPrefix+"1"), filepath.Join(path, tempPrefix+"2")
 	for _, p := range []string{old, young} {
 		if err := os.WriteFile(p, []byte("half"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	then := time.Now().Add(-abandoned - time.Minute)
+	then := time.Now().Add(-staleTempAge - time.Minute)
 	if err := os.Chtimes(old, then, then); err != nil {
 		t.Fatal(err)
 	}
 	mustPut(t, d, fileName(1), []byte("x"))
-	if got := entries(t, path); !slices.Equal(got, []string{unfinished + "2", fileName(1)}) {
+	if got := entries(t, path); !slices.Equal(got, []string{tempPrefix + "2", fileName(1)}) {
 		t.Error(got)
 	}
 	if got := names(t, d); len(got) != 1 {

@@ -42,7 +42,7 @@ func write(w io.Writer, key secret.Bytes, m Manifest, body func(io.Writer) error
 	if err != nil {
 		return m, err
 	}
-	out := &counter{w: w, hash: sha256.New()}
+	out := &hashingWriter{w: w, hash: sha256.New()}
 	if _, err := out.Write(append(bytes.Clone(head), sealed...)); err != nil {
 		return m, err
 	}
@@ -83,13 +83,13 @@ func (b *bodyWriter) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-type counter struct {
+type hashingWriter struct {
 	w    io.Writer
 	hash hash.Hash
 	n    int64
 }
 
-func (c *counter) Write(p []byte) (int, error) {
+func (c *hashingWriter) Write(p []byte) (int, error) {
 	n, err := c.w.Write(p)
 	c.hash.Write(p[:n])
 	c.n += int64(n)
@@ -99,7 +99,7 @@ func (c *counter) Write(p []byte) (int, error) {
 // Reader gives the body of a backup. What it gives was authenticated, and io.EOF comes only when the file is whole. Whoever
 // must not act on a part waits for it. Goroutines must not share it.
 type Reader struct {
-	source *held
+	source *trailerReader
 	frames *seal.FrameReader
 	rest   []byte
 	last   bool
@@ -120,10 +120,10 @@ func Open(r io.Reader, keys ...secret.Bytes) (Manifest, *Reader, error) {
 }
 
 func open(r io.Reader, keys []secret.Bytes) (Manifest, *Reader, error) {
-	source := newHeld(r)
+	source := newTrailerReader(r)
 	m, head, err := readHead(source)
 	if err != nil {
-		return m, nil, source.why(err)
+		return m, nil, source.explain(err)
 	}
 	var k *seal.Key
 	var check Hex
@@ -137,7 +137,7 @@ func open(r io.Reader, keys []secret.Bytes) (Manifest, *Reader, error) {
 	}
 	sealed := make([]byte, seal.Overhead)
 	if _, err := io.ReadFull(source, sealed); err != nil {
-		return m, nil, source.why(broken("its seal", err))
+		return m, nil, source.explain(readError("its seal", err))
 	}
 	_, err = k.Open(nil, manifestData(head), sealed)
 	switch {
@@ -156,7 +156,7 @@ func open(r io.Reader, keys []secret.Bytes) (Manifest, *Reader, error) {
 	m.Authentic = true
 	frames, err := seal.NewFrameReader(source, k, bodyData(head, sealed))
 	if err != nil {
-		return m, nil, source.why(broken("its body", err))
+		return m, nil, source.explain(readError("its body", err))
 	}
 	return m, &Reader{source: source, frames: frames}, nil
 }
@@ -185,7 +185,7 @@ func (b *Reader) next() ([]byte, error) {
 	}
 	plaintext, last, err := b.frames.Next()
 	if err != nil {
-		return nil, b.source.why(damaged("of its body, " + frameDetail(err)))
+		return nil, b.source.explain(damaged("of its body, " + frameDetail(err)))
 	}
 	if last {
 		b.last = true
@@ -204,13 +204,13 @@ func frameDetail(err error) string {
 // Check reads a whole file without a key and returns its manifest with length and SHA-256. It finds a copy that was cut or
 // damaged by accident; it proves nothing against whoever wrote the file. Errors are those of Open but ErrWrongKey.
 func Check(r io.Reader) (Manifest, error) {
-	source := newHeld(r)
+	source := newTrailerReader(r)
 	m, _, err := readHead(source)
 	if err == nil {
 		_, err = io.Copy(io.Discard, source)
 	}
 	if err != nil {
-		return Manifest{}, fmt.Errorf("backup: check: %w", source.why(err))
+		return Manifest{}, fmt.Errorf("backup: check: %w", source.explain(err))
 	}
 	if err := source.checkTrailer(); err != nil {
 		return Manifest{}, fmt.Errorf("backup: check: %w", err)
@@ -219,8 +219,8 @@ func Check(r io.Reader) (Manifest, error) {
 	return m, nil
 }
 
-// held reads a source but for its last bytes, the trailer, and hashes what it reads.
-type held struct {
+// trailerReader reads a source but for its last bytes, the trailer, and hashes what it reads.
+type trailerReader struct {
 	r       *bufio.Reader
 	hash    hash.Hash
 	n       int64
@@ -228,12 +228,12 @@ type held struct {
 	err     error // of the source, io.EOF at its end
 }
 
-func newHeld(r io.Reader) *held {
-	return &held{r: bufio.NewReaderSize(r, frameBytes), hash: sha256.New()}
+func newTrailerReader(r io.Reader) *trailerReader {
+	return &trailerReader{r: bufio.NewReaderSize(r, frameBytes), hash: sha256.New()}
 }
 
 // Read implements io.Reader.
-func (h *held) Read(p []byte) (int, error) {
+func (h *trailerReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
@@ -253,9 +253,9 @@ func (h *held) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// why returns the error of the source when there was one, err otherwise. A file that is shorter than a trailer looks empty
+// explain returns the error of the source when there was one, err otherwise. A file that is shorter than a trailer looks empty
 // from above.
-func (h *held) why(err error) error {
+func (h *trailerReader) explain(err error) error {
 	switch {
 	case h.err != nil && !errors.Is(h.err, io.EOF):
 		return h.err
@@ -268,7 +268,7 @@ func (h *held) why(err error) error {
 }
 
 // checkTrailer compares what was read with the trailer. The source must have been read to its end.
-func (h *held) checkTrailer() error {
+func (h *trailerReader) checkTrailer() error {
 	if len(h.trailer) != trailerBytes {
 		return damaged("it was cut: its trailer is not whole")
 	}

@@ -205,7 +205,7 @@ func TestOpenRefuses(t *testing.T) {
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	// trailed puts a trailer that fits, as somebody would who changes a file on purpose.
 	trailed := func(b []byte) []byte {
-		h := newHeld(bytes.NewReader(append(bytes.Clone(b), make([]byte, trailerBytes)...)))
+		h := newTrailerReader(bytes.NewReader(append(bytes.Clone(b), make([]byte, trailerBytes)...)))
 		_, _ = io.Copy(io.Discard, h)
 		return append(binary.BigEndian.AppendUint64(bytes.Clone(b), uint64(len(b))), h.hash.Sum(nil)...)
 	}

@@ -212,10 +212,10 @@ func readHead(r io.Reader) (m Manifest, head []byte, err error) {
 	text := head[len(line):]
 	n, err := io.ReadFull(r, text)
 	if format != Format {
-		return m, nil, newer(format, text[:n])
+		return m, nil, newerFormatError(format, text[:n])
 	}
 	if err != nil {
-		return m, nil, broken("its manifest", err)
+		return m, nil, readError("its manifest", err)
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
 		return Manifest{}, nil, damaged("its manifest cannot be read")
@@ -266,10 +266,10 @@ func firstLineError(line []byte, err error) error {
 	case len(line) == 0:
 		return fmt.Errorf("%w: the file is empty", ErrNotBackup)
 	}
-	return broken("its first line", err)
+	return readError("its first line", err)
 }
 
-func newer(format int, text []byte) error {
+func newerFormatError(format int, text []byte) error {
 	program := "the program that made it"
 	if found := programPattern.FindSubmatch(text); found != nil {
 		program = "cryptoserved " + string(found[1])
@@ -298,8 +298,8 @@ func bodyData(head, sealed []byte) []byte {
 
 func damaged(how string) error { return fmt.Errorf("%w: %s; use another copy of it", ErrDamaged, how) }
 
-// broken is damaged where a read met the end, and the error itself where it failed.
-func broken(what string, err error) error {
+// readError is damaged where a read met the end, and the error itself where it failed.
+func readError(what string, err error) error {
 	if isEnd(err) {
 		return damaged("it was cut: " + what + " is not whole")
 	}

@@ -63,7 +63,7 @@ func (d *Directory) checkMarker() (marked bool, err error) {
 		}
 		return true, nil
 	case !errors.Is(err, fs.ErrNotExist):
-		return false, d.say("read from", err)
+		return false, d.wrapError("read from", err)
 	case seen:
 		return false, d.notMounted()
 	}
@@ -98,7 +98,7 @@ func (d *Directory) Claim(ctx context.Context, h History) (created bool, err err
 		return false, d.notMounted()
 	}
 	if err := atomicfile.Replace(filepath.Join(d.path, Marker), []byte(markerText)); err != nil {
-		return false, d.say("write into", err)
+		return false, d.wrapError("write into", err)
 	}
 	_, err = d.checkMarker()
 	return true, err

@@ -26,29 +26,29 @@ func Compare(a, b *Manifest) int {
 // ErrAmbiguous means that backups of several clusters could each be the latest.
 var ErrAmbiguous = errors.New("the latest backup cannot be determined")
 
-// span is the oldest and the latest backup of one cluster.
-type span struct{ first, last *Manifest }
+// clusterRange is the oldest and the latest backup of one cluster.
+type clusterRange struct{ first, last *Manifest }
 
 // Latest returns the most recent of some backups, or nil if there are none. A site restore starts a new cluster with a
 // new Raft log, so between clusters it follows Manifest.RestoredFrom, and then timestamps. It returns ErrAmbiguous
 // where those cannot be trusted: one is in the future, or, as in a drill, the younger cluster ran alongside the older
 // or was not restored from its last backup.
 func Latest(list []*Manifest, now time.Time) (*Manifest, error) {
-	var spans []span
+	var spans []clusterRange
 	var superseded []string
 	for _, m := range slices.SortedFunc(slices.Values(list), Compare) {
-		if i := slices.IndexFunc(spans, func(s span) bool { return s.last.Cluster == m.Cluster }); i >= 0 {
+		if i := slices.IndexFunc(spans, func(s clusterRange) bool { return s.last.Cluster == m.Cluster }); i >= 0 {
 			spans[i].last = m
 		} else {
-			spans = append(spans, span{m, m})
+			spans = append(spans, clusterRange{m, m})
 			superseded = append(superseded, m.RestoredFrom...)
 		}
 	}
-	spans = slices.DeleteFunc(spans, func(s span) bool { return slices.Contains(superseded, s.last.ID) })
+	spans = slices.DeleteFunc(spans, func(s clusterRange) bool { return slices.Contains(superseded, s.last.ID) })
 	if len(spans) == 0 {
 		return nil, nil //nolint:nilnil // there is none
 	}
-	slices.SortFunc(spans, func(a, b span) int { return b.last.CreatedAt.Compare(a.last.CreatedAt) })
+	slices.SortFunc(spans, func(a, b clusterRange) int { return b.last.CreatedAt.Compare(a.last.CreatedAt) })
 	top := spans[0]
 	for _, other := range spans[1:] {
 		began := top.first.CreatedAt

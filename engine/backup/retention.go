@@ -82,15 +82,15 @@ func keepLatest(kept map[string]bool, latestFirst []Stored, n int) {
 // keepByDate applies the daily, weekly and monthly rules to the regular backups.
 func keepByDate(kept map[string]bool, list []Stored, keep Retention) {
 	list = slices.DeleteFunc(byTime(list), func(s Stored) bool { return s.Manifest.Triggered })
-	keepNewestOf(kept, list, max(keep.Daily, 1), dated(func(t time.Time) string { return t.Format(time.DateOnly) }))
-	keepNewestOf(kept, list, keep.Weekly, dated(func(t time.Time) string {
+	keepNewestOf(kept, list, max(keep.Daily, 1), periodKey(func(t time.Time) string { return t.Format(time.DateOnly) }))
+	keepNewestOf(kept, list, keep.Weekly, periodKey(func(t time.Time) string {
 		year, week := t.ISOWeek()
 		return fmt.Sprint(year, "-", week)
 	}))
-	keepNewestOf(kept, list, keep.Monthly, dated(func(t time.Time) string { return t.Format("2006-01") }))
+	keepNewestOf(kept, list, keep.Monthly, periodKey(func(t time.Time) string { return t.Format("2006-01") }))
 }
 
-func dated(period func(time.Time) string) func(Stored) string {
+func periodKey(period func(time.Time) string) func(Stored) string {
 	return func(s Stored) string { return period(s.Manifest.CreatedAt) }
 }
 

@@ -24,14 +24,14 @@ import (
 const (
 	// partBytes is how much of a backup is in memory while it is stored; 10,000 parts are the most, so 156 GiB.
 	partBytes = 16 << 20
-	// attempts is how often a request is tried, and abortLimit how long the removal of a failed upload may take.
-	attempts   = 3
-	abortLimit = 10 * time.Second
+	// maxAttempts is how often a request is tried, and abortTimeout how long the removal of a failed upload may take.
+	maxAttempts  = 3
+	abortTimeout = 10 * time.Second
 	// defaultRegion is what stores that have no regions want in a signature.
 	defaultRegion = "us-east-1"
 
-	dialLimit   = 10 * time.Second
-	answerLimit = time.Minute
+	dialTimeout     = 10 * time.Second
+	responseTimeout = time.Minute
 )
 
 // S3Config says where a bucket is and how this node gets in.
@@ -98,14 +98,14 @@ func NewS3(c S3Config) (*S3, error) {
 	}
 	client, err := minio.New(host, &minio.Options{
 		Creds:  credentials.NewStaticV4(c.AccessKey, string(c.SecretKey.Reveal()), ""),
-		Secure: secure, Region: region, BucketLookup: lookup, MaxRetries: attempts,
+		Secure: secure, Region: region, BucketLookup: lookup, MaxRetries: maxAttempts,
 		Transport: &http.Transport{
 			Proxy:                 http.ProxyFromEnvironment,
-			DialContext:           (&net.Dialer{Timeout: dialLimit}).DialContext,
+			DialContext:           (&net.Dialer{Timeout: dialTimeout}).DialContext,
 			TLSClientConfig:       &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.Roots},
-			TLSHandshakeTimeout:   dialLimit,
-			ResponseHeaderTimeout: answerLimit,
-			IdleConnTimeout:       answerLimit,
+			TLSHandshakeTimeout:   dialTimeout,
+			ResponseHeaderTimeout: responseTimeout,
+			IdleConnTimeout:       responseTimeout,
 			DisableCompression:    true,
 			ForceAttemptHTTP2:     true,
 		},
@@ -133,9 +133,9 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	case err == nil:
 		return fmt.Errorf("backup: %w: %s", ErrExists, name)
 	case minio.ToErrorResponse(err).Code != minio.NoSuchKey:
-		return s.say(ctx, "look for a backup", err)
+		return s.wrapError(ctx, "look for a backup", err)
 	}
-	src := &source{ctx: ctx, r: r}
+	src := &contextReader{ctx: ctx, r: r}
 	_, err := s.core.Client.PutObject(ctx, s.bucket, s.prefix+name, src, -1, minio.PutObjectOptions{
 		ContentType: "application/octet-stream", PartSize: partBytes,
 		DisableContentSha256: true, // TLS guards the way, and not every store knows the signature of a body in chunks
@@ -143,11 +143,11 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 	})
 	if err != nil {
 		s.abort(ctx, name)
-		return s.say(ctx, "store a backup", err)
+		return s.wrapError(ctx, "store a backup", err)
 	}
 	info, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
 	if err != nil {
-		return s.say(ctx, "look at the stored backup", err)
+		return s.wrapError(ctx, "look at the stored backup", err)
 	}
 	if info.Size != src.read {
 		return fmt.Errorf("backup: %s holds %d bytes of %s and not %d: delete it and look at the store's log", s.name, info.Size, name, src.read)
@@ -158,7 +158,7 @@ func (s *S3) Put(ctx context.Context, name string, r io.Reader) error {
 // abort removes the parts of a failed upload, which would cost space that nobody sees. The library does it too, but not
 // when the context is what ended.
 func (s *S3) abort(ctx context.Context, name string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	_ = s.core.RemoveIncompleteUpload(ctx, s.bucket, s.prefix+name) // the error that matters is that of the upload
 }
@@ -170,7 +170,7 @@ func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	}
 	body, _, _, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
-		return nil, s.say(ctx, "read a backup", err)
+		return nil, s.wrapError(ctx, "read a backup", err)
 	}
 	return &object{body, s, ctx}, nil
 }
@@ -185,11 +185,11 @@ type object struct {
 // Read implements io.Reader.
 func (o *object) Read(p []byte) (int, error) {
 	if err := o.ctx.Err(); err != nil {
-		return 0, o.s.say(o.ctx, "read a backup", err)
+		return 0, o.s.wrapError(o.ctx, "read a backup", err)
 	}
 	n, err := o.ReadCloser.Read(p)
 	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF is no end, but how a failure shows
-		err = o.s.say(o.ctx, "read a backup", err)
+		err = o.s.wrapError(o.ctx, "read a backup", err)
 	}
 	return n, err
 }
@@ -201,7 +201,7 @@ func (s *S3) List(ctx context.Context) ([]Item, error) {
 	items := []Item{}
 	for o := range s.core.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + "backup_"}) {
 		if o.Err != nil {
-			return nil, s.say(ctx, "list the backups", o.Err)
+			return nil, s.wrapError(ctx, "list the backups", o.Err)
 		}
 		if name := strings.TrimPrefix(o.Key, s.prefix); IDOf(name) != "" {
 			items = append(items, Item{Name: name, Bytes: o.Size, Modified: o.LastModified.UTC()})
@@ -220,16 +220,16 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 	}
 	// The store answers the same whether there was an object or not.
 	if _, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{}); err != nil {
-		return s.say(ctx, "look for a backup", err)
+		return s.wrapError(ctx, "look for a backup", err)
 	}
 	if err := s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}); err != nil {
-		return s.say(ctx, "delete a backup", err)
+		return s.wrapError(ctx, "delete a backup", err)
 	}
 	return nil
 }
 
-// say gives an error of the library its sentinel and a next step.
-func (s *S3) say(ctx context.Context, what string, err error) error {
+// wrapError gives an error of the library its sentinel and a next step.
+func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 	if ended := ctx.Err(); ended != nil {
 		return fmt.Errorf("backup: %s in %s: %w", what, s.name, ended)
 	}
@@ -244,29 +244,29 @@ func (s *S3) say(ctx context.Context, what string, err error) error {
 		return fmt.Errorf("backup: %w: make the bucket of %s, or name another one", ErrNoTarget, s.name)
 	case response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("backup: %w: %s in %s gave %s; check access key, secret key, region and the rights of the key",
-			ErrCredentials, what, s.name, told(response))
+			ErrCredentials, what, s.name, describeS3Error(response))
 	case response.StatusCode == http.StatusInsufficientStorage || response.Code == "QuotaExceeded" ||
 		response.Code == "XMinioStorageFull" || response.Code == "XMinioAdminBucketQuotaExceeded":
 		return fmt.Errorf("backup: %w: free space in %s or keep fewer backups", ErrFull, s.name)
 	case response.StatusCode != 0:
-		return fmt.Errorf("backup: %s in %s: the store answered %d %s", what, s.name, response.StatusCode, told(response))
+		return fmt.Errorf("backup: %s in %s: the store answered %d %s", what, s.name, response.StatusCode, describeS3Error(response))
 	}
-	return fmt.Errorf("backup: %s in %s: %w", what, s.name, unexpected(err))
+	return fmt.Errorf("backup: %s in %s: %w", what, s.name, maskEOF(err))
 }
 
-// toldBytes is the most of a store's message that is shown.
-const toldBytes = 300
+// maxMessageBytes is the most of a store's message that is shown.
+const maxMessageBytes = 300
 
-// told returns the code of a store's refusal and its message, which often says what to change.
-func told(r minio.ErrorResponse) string {
+// describeS3Error returns the code of a store's refusal and its message, which often says what to change.
+func describeS3Error(r minio.ErrorResponse) string {
 	message := strings.Map(func(c rune) rune {
 		if !unicode.IsPrint(c) {
 			return ' '
 		}
 		return c
 	}, strings.ToValidUTF8(r.Message, ""))
-	if len(message) > toldBytes {
-		message = strings.ToValidUTF8(message[:toldBytes], "") + "..."
+	if len(message) > maxMessageBytes {
+		message = strings.ToValidUTF8(message[:maxMessageBytes], "") + "..."
 	}
 	if message == "" {
 		return r.Code
@@ -274,8 +274,8 @@ func told(r minio.ErrorResponse) string {
 	return r.Code + " (" + message + ")"
 }
 
-// unexpected keeps the end of a connection from looking like the end of a file.
-func unexpected(err error) error {
+// maskEOF keeps the end of a connection from looking like the end of a file.
+func maskEOF(err error) error {
 	if isEnd(err) {
 		return errors.New("the connection was cut")
 	}

@@ -19,7 +19,7 @@ func (s *S3) Hidden(ctx context.Context) ([]string, error) {
 	for o := range s.core.Client.ListObjects(ctx, s.bucket, options) {
 		switch id := IDOf(strings.TrimPrefix(o.Key, s.prefix)); {
 		case o.Err != nil:
-			return nil, s.say(ctx, "list object versions", o.Err)
+			return nil, s.wrapError(ctx, "list object versions", o.Err)
 		case id == "":
 		case !o.IsDeleteMarker:
 			stored[id] = true

@@ -57,8 +57,8 @@ func checkName(name string) error {
 	return nil
 }
 
-// source is a reader that ends when its context does, and whose errors no library mistakes for its end.
-type source struct {
+// contextReader is a reader that ends when its context does, and whose errors no library mistakes for its end.
+type contextReader struct {
 	ctx  context.Context // lives as long as one call
 	r    io.Reader
 	read int64
@@ -71,7 +71,7 @@ func (e sourceError) Error() string { return "read what is to be stored: " + e.e
 func (e sourceError) Unwrap() error { return e.err }
 
 // Read implements io.Reader.
-func (s *source) Read(p []byte) (int, error) {
+func (s *contextReader) Read(p []byte) (int, error) {
 	if err := s.ctx.Err(); err != nil {
 		return 0, sourceError{err}
 	}

@@ -27,8 +27,8 @@ func (m *Minute) Add(other *Minute) {
 	m.Token.Add(&other.Token)
 }
 
-// together adds up what the nodes did, the oldest minute first.
-func together(facts []NodeFacts) []Minute {
+// mergeActivity adds up what the nodes did, the oldest minute first.
+func mergeActivity(facts []NodeFacts) []Minute {
 	all := map[int64]*Minute{}
 	for i := range facts {
 		for j := range facts[i].Activity {

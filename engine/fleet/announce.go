@@ -14,7 +14,7 @@ import (
 // other updates its record. It proposes nothing if the record is current. fault.Forbidden means that the node is no member: it
 // was removed, or has never joined.
 func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self directory.Member) error {
-	view := f.ledger.View()
+	view := f.replica.View()
 	before := view.Member(self.ID)
 	switch {
 	case before == nil && len(view.Members()) > 0, before != nil && before.Status != directory.MemberActive:
@@ -39,11 +39,11 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 // registerStandalone creates the member record of a node without a cluster port. Such a node has none until an
 // operation counts members: master key rotation and finalizing a protocol version.
 func (f *Fleet) registerStandalone(ctx context.Context) error {
-	if f.config.Standalone == nil || len(f.ledger.View().Members()) > 0 {
+	if f.config.Standalone == nil || len(f.replica.View().Members()) > 0 {
 		return nil
 	}
 	err := f.AnnounceMember(ctx, f.base.DutyCall(""), f.config.Standalone())
-	if f.ledger.View().Member(f.config.NodeID) != nil { // possibly by a concurrent call
+	if f.replica.View().Member(f.config.NodeID) != nil { // possibly by a concurrent call
 		return nil
 	}
 	return err

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	checkLimit = 10 * time.Minute // for one check, which may read a whole backup
-	listLimit  = 30 * time.Second // for listing one target
+	checkTimeout = 10 * time.Minute // for one check, which may read a whole backup
+	listTimeout  = 30 * time.Second // for listing one target
 	// maxCheckReads is how many backups one check tries to read before it gives up.
 	maxCheckReads = 3
-	// refreshEvery limits the checks that status requests start, and refreshWait how long a request waits for one.
-	refreshEvery = time.Second
-	refreshWait  = time.Second
+	// refreshInterval limits the checks that status requests start, and refreshWait how long a request waits for one.
+	refreshInterval = time.Second
+	refreshWait     = time.Second
 )
 
 // checkResult is what this node last found in the targets. It is immutable.
@@ -45,8 +45,8 @@ type fileVersion struct {
 	failedRehearsal string
 }
 
-// contents is the outcome of reading a backup.
-type contents struct {
+// readResult is the outcome of reading a backup.
+type readResult struct {
 	keys keys.Inventory
 	err  error
 }
@@ -64,8 +64,8 @@ type backupChecker struct {
 	written atomic.Pointer[writtenBackup]
 	listing sync.Map // names of the targets with a List call that has not returned
 
-	turn chan struct{} // held during a check
-	read map[fileVersion]contents
+	running chan struct{} // held during a check
+	read    map[fileVersion]readResult
 
 	mu        sync.Mutex
 	refreshed time.Time     // when the last refresh started
@@ -77,7 +77,7 @@ type backupChecker struct {
 func (f *Fleet) expectedBackups() []*directory.BackupRun {
 	var created, restored []*directory.BackupRun
 	s := f.activeSchedule()
-	for _, r := range slices.Backward(f.ledger.View().BackupRuns()) {
+	for _, r := range slices.Backward(f.replica.View().BackupRuns()) {
 		switch {
 		case !r.Good() || r.Rehearse || s != nil && r.Target != s.Target:
 		case r.Restore:
@@ -97,12 +97,12 @@ func (f *Fleet) RefreshBackupStatus() {
 	}
 	c := &f.checker
 	c.mu.Lock()
-	if c.refresh == nil || isClosed(c.refresh) && time.Since(c.refreshed) >= refreshEvery {
+	if c.refresh == nil || isClosed(c.refresh) && time.Since(c.refreshed) >= refreshInterval {
 		done := make(chan struct{})
 		c.refresh, c.refreshed = done, time.Now()
 		f.base.InBackground(func() {
 			defer close(done)
-			f.checkBackups(f.backups.ctx, checkLimit)
+			f.checkBackups(f.backups.ctx, checkTimeout)
 		})
 	}
 	done, wait := c.refresh, refreshWait-time.Since(c.refreshed)
@@ -131,15 +131,15 @@ func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
 	defer cancel()
 	c := &f.checker
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case c.running <- struct{}{}:
+		defer func() { <-c.running }()
 	case <-ctx.Done():
 		return
 	}
-	p := &checkPass{f: f, listed: map[string]listing{}, read: map[fileVersion]contents{}}
-	p.elsewhere = sync.OnceValue(func() []BackupTarget { return f.elsewhere(ctx) })
+	p := &checkPass{f: f, listed: map[string]listing{}, read: map[fileVersion]readResult{}}
+	p.remoteTargets = sync.OnceValue(func() []BackupTarget { return f.remoteTargets(ctx) })
 	result, err := p.run(ctx)
-	if err != nil || f.backups.ctx.Err() != nil || ctx.Err() != nil && limit < checkLimit {
+	if err != nil || f.backups.ctx.Err() != nil || ctx.Err() != nil && limit < checkTimeout {
 		return // nothing was learned about the target; an HSM outage has its own finding
 	}
 	c.read = p.read
@@ -151,11 +151,11 @@ func (f *Fleet) checkBackups(ctx context.Context, limit time.Duration) {
 
 // checkPass is one check. It lists each target at most once.
 type checkPass struct {
-	f         *Fleet
-	elsewhere func() []BackupTarget
-	listed    map[string]listing
-	read      map[fileVersion]contents
-	reads     int
+	f             *Fleet
+	remoteTargets func() []BackupTarget
+	listed        map[string]listing
+	read          map[fileVersion]readResult
+	reads         int
 }
 
 type listing struct {
@@ -165,8 +165,8 @@ type listing struct {
 }
 
 var (
-	errBackupGone  = errors.New("it was deleted, moved or hidden by a delete marker")
-	errOtherTarget = errors.New("only other nodes have the target")
+	errBackupMissing = errors.New("it was deleted, moved or hidden by a delete marker")
+	errOtherTarget   = errors.New("only other nodes have the target")
 )
 
 func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
@@ -208,11 +208,11 @@ func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (key
 		}
 		failed = l.err
 	}
-	writer := p.f.ledger.View().Member(run.Node)
+	writer := p.f.replica.View().Member(run.Node)
 	if run.Node == p.f.config.NodeID || writer == nil || writer.Status != directory.MemberActive {
-		return nil, cmp.Or(failed, errBackupGone)
+		return nil, cmp.Or(failed, errBackupMissing)
 	}
-	for _, t := range p.elsewhere() {
+	for _, t := range p.remoteTargets() {
 		switch {
 		case t.Node != run.Node || t.Name != "" && t.Name != run.Target:
 		case t.Problem != "":
@@ -228,7 +228,7 @@ func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (key
 	if !known {
 		return nil, errOtherTarget
 	}
-	return nil, cmp.Or(failed, errBackupGone)
+	return nil, cmp.Or(failed, errBackupMissing)
 }
 
 func indexOf(items []backup.Item, id string) int {
@@ -242,7 +242,7 @@ func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	if ok {
 		return l
 	}
-	ctx, cancel := context.WithTimeout(ctx, listLimit)
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	l = listing{err: errors.New("the target does not respond")}
 	if _, stuck := p.f.checker.listing.LoadOrStore(t.Name, true); !stuck {
@@ -267,13 +267,13 @@ func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backup.Item) (keys.Inventory, error) {
 	f, id := p.f, backup.IDOf(item.Name)
 	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.config.Token.Held()), ""}
-	if r := rehearsalOf(f.ledger.View().BackupRuns(), id); r != nil && !r.Good() {
+	if r := rehearsalOf(f.replica.View().BackupRuns(), id); r != nil && !r.Good() {
 		version.failedRehearsal = r.ID
 	}
 	found, cached := f.checker.read[version]
 	if w := f.checker.written.Load(); w != nil && w.name == item.Name {
 		if f.checker.written.CompareAndSwap(w, nil); w.bytes == item.Bytes {
-			found, cached = contents{keys: w.keys}, true
+			found, cached = readResult{keys: w.keys}, true
 		}
 	}
 	if !cached {
@@ -287,7 +287,7 @@ func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backup.Item)
 
 // unusable reports whether a backup is certainly lost, as opposed to unreachable for the moment.
 func unusable(err error) bool {
-	return slices.ContainsFunc([]error{errBackupGone, backup.ErrNoTarget, backup.ErrDamaged, backup.ErrNotBackup},
+	return slices.ContainsFunc([]error{errBackupMissing, backup.ErrNoTarget, backup.ErrDamaged, backup.ErrNotBackup},
 		func(target error) bool { return errors.Is(err, target) })
 }
 

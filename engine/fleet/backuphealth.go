@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// backupLate is how long after its time a scheduled run counts as late.
-const backupLate = 15 * time.Minute
+// backupLateAfter is how long after its time a scheduled run counts as late.
+const backupLateAfter = 15 * time.Minute
 
 // Trouble is something that an operator has to look at while the node serves.
 type Trouble struct {
@@ -35,10 +35,10 @@ func (f *Fleet) BackupTrouble() *Trouble {
 	if s == nil {
 		return lost
 	}
-	return cmp.Or(f.runTrouble(false, s.EveryMinutes), lost, f.runTrouble(true, s.RehearseMinutes))
+	return cmp.Or(f.runProblem(false, s.EveryMinutes), lost, f.runProblem(true, s.RehearseMinutes))
 }
 
-func (f *Fleet) runTrouble(rehearse bool, minutes uint32) *Trouble {
+func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Trouble {
 	const next = "Run 'cryptoserve backup list --runs' to see what was tried and why it failed."
 	if minutes == 0 {
 		return nil
@@ -48,34 +48,36 @@ func (f *Fleet) runTrouble(rehearse bool, minutes uint32) *Trouble {
 		what = "rehearsal of a backup"
 	}
 	now := f.now()
-	h := f.history(rehearse, now)
+	h := f.summarizeRuns(rehearse, now)
 	if h.failed != nil {
 		return &Trouble{
-			Code: "backup-failed", Detail: fmt.Sprintf("The last scheduled %s failed, at %s; %s.", what, at(h.failed.At), lastGood(h.good)), NextStep: next,
+			Code: "backup-failed", Detail: fmt.Sprintf("The last scheduled %s failed, at %s; %s.", what, formatMillis(h.failed.At), describeLastSuccess(h.lastSuccess)), NextStep: next,
 			Reason: h.failed.Failed,
 		}
 	}
-	expected := time.UnixMilli(cmp.Or(h.good, h.first)).Add(time.Duration(minutes) * time.Minute)
+	expected := time.UnixMilli(cmp.Or(h.lastSuccess, h.first)).Add(time.Duration(minutes) * time.Minute)
 	if expected.Before(f.started) && f.started.UnixMilli() <= now.UnixMilli() {
 		expected = f.started // a node that was off gives the others, or itself, the time to catch up
 	}
-	if h.first == 0 || now.Sub(expected) < backupLate || since(h.pending, now) < backupLimit {
+	if h.first == 0 || now.Sub(expected) < backupLateAfter || since(h.pending, now) < backupTimeout {
 		return nil
 	}
-	return &Trouble{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is late; %s.", what, lastGood(h.good)), NextStep: next}
+	return &Trouble{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is late; %s.", what, describeLastSuccess(h.lastSuccess)), NextStep: next}
 }
 
-func lastGood(good int64) string {
+func describeLastSuccess(good int64) string {
 	if good == 0 {
 		return "there has been no good one"
 	}
-	return "the last good one is of " + at(good)
+	return "the last good one is of " + formatMillis(good)
 }
 
-func at(milliseconds int64) string { return time.UnixMilli(milliseconds).UTC().Format(time.RFC3339) }
+func formatMillis(milliseconds int64) string {
+	return time.UnixMilli(milliseconds).UTC().Format(time.RFC3339)
+}
 
-// backupsInWords says how the scheduled backups are, for the status of the cluster.
-func (f *Fleet) backupsInWords() string {
+// backupSummary says how the scheduled backups are, for the status of the cluster.
+func (f *Fleet) backupSummary() string {
 	if t := f.BackupTrouble(); t != nil {
 		return t.String()
 	}
@@ -87,8 +89,8 @@ func (f *Fleet) backupsInWords() string {
 	case !s.Checked:
 		return "scheduled; this node has not checked the target"
 	case s.Latest.IsZero():
-		return "as scheduled; " + lastGood(0)
+		return "as scheduled; " + describeLastSuccess(0)
 	default:
-		return "as scheduled; " + lastGood(s.Latest.UnixMilli())
+		return "as scheduled; " + describeLastSuccess(s.Latest.UnixMilli())
 	}
 }

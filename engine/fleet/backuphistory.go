@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	runTime = "20060102t150405.000z"
-	// triggerEvery is the minimum time between two backups that new keys trigger.
-	triggerEvery = 15 * time.Minute
+	runTimeLayout = "20060102t150405.000z"
+	// triggerInterval is the minimum time between two backups that new keys trigger.
+	triggerInterval = 15 * time.Minute
 )
 
 // newRun returns a run that starts now. Its ID sorts after those of all recorded runs, even if the clock has gone back,
 // so the order of runs is the order in which they started.
-func (f *Fleet) newRun(place *BackupTarget) *directory.BackupRun {
+func (f *Fleet) newRun(dest *BackupTarget) *directory.BackupRun {
 	now := f.now().UTC()
 	stamp := now.Truncate(time.Millisecond)
-	if runs := f.ledger.View().BackupRuns(); len(runs) > 0 {
+	if runs := f.replica.View().BackupRuns(); len(runs) > 0 {
 		text, _, _ := strings.Cut(strings.TrimPrefix(runs[len(runs)-1].ID, "run_"), "_")
-		if last, err := time.Parse(runTime, text); err == nil && !stamp.After(last) {
+		if last, err := time.Parse(runTimeLayout, text); err == nil && !stamp.After(last) {
 			stamp = last.Add(time.Millisecond)
 		}
 	}
 	return &directory.BackupRun{
-		ID: "run_" + stamp.Format(runTime) + "_" + usecase.RandomID(), Target: place.Name, Node: f.config.NodeID,
+		ID: "run_" + stamp.Format(runTimeLayout) + "_" + usecase.RandomID(), Target: dest.Name, Node: f.config.NodeID,
 		At: now.UnixMilli(),
 	}
 }
@@ -37,22 +37,22 @@ func (f *Fleet) newRun(place *BackupTarget) *directory.BackupRun {
 // isRun reports whether a run is a rehearsal, or a backup.
 func isRun(r *directory.BackupRun, rehearse bool) bool { return r.Rehearse == rehearse && !r.Restore }
 
-// history summarizes the backups or the rehearsals. Times are Unix milliseconds; 0 is never.
-type history struct {
-	first     int64 // start of the oldest run
-	good      int64 // of the last successful run, except triggered ones, which do not replace scheduled backups
-	tried     int64 // of the last run, except successful triggered ones
-	triggered int64 // of the last triggered run
-	pending   int64 // of the last run that another node is working on
+// runHistory summarizes the backups or the rehearsals. Times are Unix milliseconds; 0 is never.
+type runHistory struct {
+	first       int64 // start of the oldest run
+	lastSuccess int64 // of the last successful run, except triggered ones, which do not replace scheduled backups
+	lastAttempt int64 // of the last run, except successful triggered ones
+	triggered   int64 // of the last triggered run
+	pending     int64 // of the last run that another node is working on
 	// failed is the last automatic run if it failed and no run has succeeded since. Pause is the wait before a retry.
-	failed *directory.BackupRun
-	pause  time.Duration
+	failed     *directory.BackupRun
+	retryDelay time.Duration
 }
 
-// history leaves out runs that are dated in the future, which would stop the schedule until that date.
-func (f *Fleet) history(rehearse bool, now time.Time) history {
-	h := history{pause: backupRetry / 2}
-	for _, r := range f.ledger.View().BackupRuns() {
+// summarizeRuns leaves out runs that are dated in the future, which would stop the schedule until that date.
+func (f *Fleet) summarizeRuns(rehearse bool, now time.Time) runHistory {
+	h := runHistory{retryDelay: backupRetry / 2}
+	for _, r := range f.replica.View().BackupRuns() {
 		if !isRun(r, rehearse) || backup.FutureDated(time.UnixMilli(r.At), now) {
 			continue
 		}
@@ -63,23 +63,23 @@ func (f *Fleet) history(rehearse bool, now time.Time) history {
 			h.triggered = r.At
 		}
 		if !r.Triggered || !r.Good() {
-			h.tried = r.At
+			h.lastAttempt = r.At
 		}
 		switch {
 		case r.Pending && r.Node == f.config.NodeID && r.ID != f.backups.claimed.Load(): // interrupted by a restart
 		case r.Pending:
 			h.pending = r.At
 		case r.Good():
-			if h.failed, h.pause = nil, backupRetry/2; !r.Triggered {
-				h.good = r.At
+			if h.failed, h.retryDelay = nil, backupRetry/2; !r.Triggered {
+				h.lastSuccess = r.At
 			}
 		default:
-			if h.pause = min(2*h.pause, backupRetryMost); r.Scheduled {
+			if h.retryDelay = min(2*h.retryDelay, maxBackupRetry); r.Scheduled {
 				h.failed = r
 			}
 		}
 	}
-	h.pause = max(h.pause, backupRetry)
+	h.retryDelay = max(h.retryDelay, backupRetry)
 	return h
 }
 
@@ -89,43 +89,43 @@ func since(milliseconds int64, now time.Time) time.Duration {
 
 // due reports whether a scheduled run is due: the interval has passed since the last successful one, and a pause since
 // a failed one.
-func (h history) due(minutes uint32, now time.Time) bool {
+func (h runHistory) due(minutes uint32, now time.Time) bool {
 	every := time.Duration(minutes) * time.Minute
-	return minutes > 0 && since(h.good, now) >= every && since(h.tried, now) >= min(h.pause, every) &&
-		since(h.pending, now) >= backupLimit
+	return minutes > 0 && since(h.lastSuccess, now) >= every && since(h.lastAttempt, now) >= min(h.retryDelay, every) &&
+		since(h.pending, now) >= backupTimeout
 }
 
 // triggerDue reports whether a backup is due outside the schedule, because keys in use are in no retrievable backup or
 // the latest backup has been lost or has failed.
-func (f *Fleet) triggerDue(h history, now time.Time) bool {
+func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
 	// Earlier releases cannot read the manifest of a triggered backup, or the record of its run.
-	if f.activeSchedule() == nil || !f.ledger.View().Cluster().Since4() || since(h.triggered, now) < triggerEvery ||
-		since(h.pending, now) < backupLimit {
+	if f.activeSchedule() == nil || !f.replica.View().Cluster().Since4() || since(h.triggered, now) < triggerInterval ||
+		since(h.pending, now) < backupTimeout {
 		return false
 	}
 	if h.failed != nil {
-		return since(h.tried, now) >= max(h.pause, triggerEvery)
+		return since(h.lastAttempt, now) >= max(h.retryDelay, triggerInterval)
 	}
 	result := f.lastCheck()
 	return result != nil && !result.skipped && (unusable(result.problem) || f.keysNotBackedUp(result) > 0)
 }
 
 // claimDirectory checks the marker file of a directory target before a backup is written to it.
-func (f *Fleet) claimDirectory(ctx context.Context, place *BackupTarget, run *directory.BackupRun) error {
-	d, ok := place.Place.(*backup.Directory)
-	view := f.ledger.View()
+func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) error {
+	d, ok := dest.Place.(*backup.Directory)
+	view := f.replica.View()
 	cluster := view.Cluster()
 	if !ok || cluster == nil {
 		return nil
 	}
 	created, err := d.Claim(ctx, backup.History{
-		Mounted: slices.Contains(cluster.MountedTargets, place.Name),
+		Mounted: slices.Contains(cluster.MountedTargets, dest.Name),
 		UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *directory.BackupRun) bool {
-			return isRun(r, false) && r.Good() && r.Target == place.Name && r.Node == f.config.NodeID
+			return isRun(r, false) && r.Good() && r.Target == dest.Name && r.Node == f.config.NodeID
 		}),
 	})
 	if created {
-		f.log.Info("marked a directory as a backup target", "target", place.Name, "place", d.String())
+		f.log.Info("marked a directory as a backup target", "target", dest.Name, "place", d.String())
 	}
 	run.Mounted = err == nil && cluster.Since4() && d.Mounted()
 	return err

@@ -17,7 +17,7 @@ import (
 func (f *Fleet) sortBackups(list []BackupInfo) {
 	slices.SortStableFunc(list, func(a, b BackupInfo) int { return strings.Compare(b.ID, a.ID) })
 	rank := map[string]int{}
-	if c := f.ledger.View().Cluster(); c != nil {
+	if c := f.replica.View().Cluster(); c != nil {
 		rank[c.ID] = -1
 	}
 	var readable []BackupInfo
@@ -41,13 +41,13 @@ func (f *Fleet) sortBackups(list []BackupInfo) {
 }
 
 // latestIn returns the ID of the first backup of a target in the order of sortBackups.
-func (f *Fleet) latestIn(ctx context.Context, place *BackupTarget) (string, error) {
+func (f *Fleet) latestIn(ctx context.Context, dest *BackupTarget) (string, error) {
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer destroyAll(keys)
-	list, err := f.stored(ctx, place, keys)
+	list, err := f.listTarget(ctx, dest, keys)
 	if err != nil || len(list) == 0 {
 		return "", cmp.Or(err, error(errNoBackup))
 	}
@@ -57,9 +57,9 @@ func (f *Fleet) latestIn(ctx context.Context, place *BackupTarget) (string, erro
 
 // newestBackup selects the backup for a site restore that names none. It fails instead of silently selecting an older
 // one: every target must respond, and no backup that may be later may be unreadable or hidden.
-func (f *Fleet) newestBackup(ctx context.Context) (place *BackupTarget, id string, err error) {
+func (f *Fleet) newestBackup(ctx context.Context) (dest *BackupTarget, id string, err error) {
 	if len(f.config.Targets) == 0 {
-		return nil, "", errNoArchive
+		return nil, "", errNoBackupTarget
 	}
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
@@ -69,7 +69,7 @@ func (f *Fleet) newestBackup(ctx context.Context) (place *BackupTarget, id strin
 	var all []BackupInfo
 	for i := range f.config.Targets {
 		t := &f.config.Targets[i]
-		found, err := f.stored(ctx, t, keys)
+		found, err := f.listTarget(ctx, t, keys)
 		if err != nil {
 			return nil, "", fault.Wrap(fault.Unavailable, opBackup, fmt.Sprintf("the target %s does not answer, and may "+
 				"have the newest backup: repair it, or name the backup to restore", t.Name), err)
@@ -85,7 +85,7 @@ func (f *Fleet) newestBackup(ctx context.Context) (place *BackupTarget, id strin
 	}
 	for _, b := range all {
 		if b.Manifest == latest && latest != nil {
-			place, err = f.target(b.Target)
+			dest, err = f.target(b.Target)
 		}
 		hasCopy := func(o BackupInfo) bool { return o.ID == b.ID && o.Manifest != nil }
 		if b.Manifest == nil && b.ID > id && !slices.ContainsFunc(all, hasCopy) {
@@ -96,7 +96,7 @@ func (f *Fleet) newestBackup(ctx context.Context) (place *BackupTarget, id strin
 	if latest == nil {
 		return nil, "", errNoBackup
 	}
-	return place, id, err
+	return dest, id, err
 }
 
 // ownManifests leaves out the backups of other installations. It keeps those of this installation that the HSM cannot

@@ -21,11 +21,11 @@ func (f *Fleet) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList, 
 	r := c.Begin(rights.ListBackups)
 	_, err := f.base.AuthorizeUser(c, rights.ListBackups)
 	if err == nil && (f.config.Archive == nil || len(f.config.Targets) == 0) {
-		err = errNoArchive
+		err = errNoBackupTarget
 	}
 	list := &BackupList{}
 	if err == nil {
-		f.checkBackups(ctx, recordLimit)
+		f.checkBackups(ctx, recordTimeout)
 		err = cmp.Or(f.listBackups(ctx, list), f.base.RecheckUser(c, rights.ListBackups))
 	}
 	if err := f.base.Finish(c, &r, err); err != nil {
@@ -40,22 +40,22 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 		return err
 	}
 	defer destroyAll(keys)
-	list.Schedule, list.Runs, list.Trouble = f.schedule(), f.ledger.View().BackupRuns(), f.BackupTrouble()
+	list.Schedule, list.Runs, list.Trouble = f.schedule(), f.replica.View().BackupRuns(), f.BackupTrouble()
 	for i := range f.config.Targets {
 		t := &f.config.Targets[i]
 		info := TargetInfo{Name: t.Name, Place: t.Place.String()}
-		found, err := f.stored(ctx, t, keys)
+		found, err := f.listTarget(ctx, t, keys)
 		if err != nil {
-			info.Problem = describe(storageFault(err))
+			info.Problem = errorDetail(storageFault(err))
 		}
 		list.Targets, list.Backups = append(list.Targets, info), append(list.Backups, found...)
 	}
-	for _, t := range f.elsewhere(ctx) {
+	for _, t := range f.remoteTargets(ctx) {
 		if t.Problem != "" {
-			list.Unread = append(list.Unread, "the node "+nameOf(f.ledger.View().Member(t.Node), t.Node)+": "+t.Problem)
+			list.Unread = append(list.Unread, "the node "+memberName(f.replica.View().Member(t.Node), t.Node)+": "+t.Problem)
 			continue
 		}
-		found, err := f.stored(ctx, &BackupTarget{Name: t.Name, Node: t.Node, Place: unknown{t.Place, t.Name, list.Backups}}, keys)
+		found, err := f.listTarget(ctx, &BackupTarget{Name: t.Name, Node: t.Node, Place: dedupedTarget{t.Place, t.Name, list.Backups}}, keys)
 		if err == nil && len(found) > 0 {
 			list.Backups = append(list.Backups, found...)
 		}
@@ -67,15 +67,15 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 	return nil
 }
 
-// unknown is a target of another node without the backups that are known: nodes may share a directory.
-type unknown struct {
+// dedupedTarget is a target of another node without the backups that are known: nodes may share a directory.
+type dedupedTarget struct {
 	backup.Target
 	name  string
 	known []BackupInfo
 }
 
 // List returns the others.
-func (u unknown) List(ctx context.Context) ([]backup.Item, error) {
+func (u dedupedTarget) List(ctx context.Context) ([]backup.Item, error) {
 	items, err := u.Target.List(ctx)
 	return slices.DeleteFunc(slices.Clone(items), func(item backup.Item) bool {
 		return slices.ContainsFunc(u.known, func(b BackupInfo) bool { return b.Target == u.name && b.ID == backup.IDOf(item.Name) })
@@ -92,14 +92,14 @@ func rehearsalOf(runs []*directory.BackupRun, id string) (found *directory.Backu
 	return found
 }
 
-// stored reads the manifests of a target, in order of name.
-func (f *Fleet) stored(ctx context.Context, t *BackupTarget, keys []secret.Bytes) ([]BackupInfo, error) {
+// listTarget reads the manifests of a target, in order of name.
+func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.Bytes) ([]BackupInfo, error) {
 	items, err := t.Place.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	written := map[string]int64{} // bytes, by backup
-	for _, r := range f.ledger.View().BackupRuns() {
+	for _, r := range f.replica.View().BackupRuns() {
 		if isRun(r, false) && r.Good() {
 			written[r.Backup] = r.Bytes
 		}
@@ -120,7 +120,7 @@ func (f *Fleet) stored(ctx context.Context, t *BackupTarget, keys []secret.Bytes
 				err = fmt.Errorf("%w: it was truncated from %d to %d bytes", backup.ErrDamaged, want, item.Bytes)
 			}
 			if err != nil {
-				list[i].Problem = describe(storageFault(err))
+				list[i].Problem = errorDetail(storageFault(err))
 			}
 		})
 	}
@@ -130,15 +130,15 @@ func (f *Fleet) stored(ctx context.Context, t *BackupTarget, keys []secret.Bytes
 
 // readManifest returns an authenticated manifest. If it was made under another key, it returns the unauthenticated manifest and
 // an error.
-func readManifest(ctx context.Context, place backup.Target, name string, keys []secret.Bytes) (m backup.Manifest, err error) {
-	m, err = withBackup(ctx, place, name, func(from *backupFile) (backup.Manifest, error) {
+func readManifest(ctx context.Context, dest backup.Target, name string, keys []secret.Bytes) (m backup.Manifest, err error) {
+	m, err = withBackup(ctx, dest, name, func(from *backupFile) (backup.Manifest, error) {
 		m, _, err := backup.Open(from, keys...)
 		return m, err
 	})
 	if !errors.Is(err, backup.ErrWrongKey) {
 		return m, err
 	}
-	claimed, again := withBackup(ctx, place, name, func(from *backupFile) (backup.Manifest, error) { return backup.ReadManifest(from) })
+	claimed, again := withBackup(ctx, dest, name, func(from *backupFile) (backup.Manifest, error) { return backup.ReadManifest(from) })
 	if again != nil {
 		return backup.Manifest{}, err
 	}
@@ -153,8 +153,8 @@ type backupFile struct {
 func (f *backupFile) Read(p []byte) (int, error) { return f.read(p) }
 
 // withBackup opens a backup and closes it after work.
-func withBackup[T any](ctx context.Context, place backup.Target, name string, work func(*backupFile) (T, error)) (T, error) {
-	from, err := place.Get(ctx, name)
+func withBackup[T any](ctx context.Context, dest backup.Target, name string, work func(*backupFile) (T, error)) (T, error) {
+	from, err := dest.Get(ctx, name)
 	if err != nil {
 		var none T
 		return none, err

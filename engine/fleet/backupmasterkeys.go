@@ -38,7 +38,7 @@ func (f *Fleet) missingMasterKeys(state BackedState) (missing []string) {
 			effect += fmt.Sprintf(" and %d more", more)
 		}
 		missing = append(missing, fmt.Sprintf("master key generation %d of %s (check value %s) %s; %s",
-			m.Generation, owner, kcvText(m.Check.Master), problem, effect))
+			m.Generation, owner, formatKCV(m.Check.Master), problem, effect))
 	}
 	return missing
 }
@@ -58,7 +58,7 @@ func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
 
 // retiredHere reports whether this cluster has retired the generation since the backup.
 func (f *Fleet) retiredHere(m *directory.MasterKey) bool {
-	return slices.ContainsFunc(f.ledger.View().MasterKeys(), func(now *directory.MasterKey) bool {
+	return slices.ContainsFunc(f.replica.View().MasterKeys(), func(now *directory.MasterKey) bool {
 		return now.Generation == m.Generation && now.RetiredAt != 0
 	})
 }

@@ -29,9 +29,9 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 	r := c.Begin(rights.RehearseBackup)
 	r.Resource = id
 	_, err := f.base.AuthorizeUser(c, rights.RehearseBackup)
-	var place *BackupTarget
+	var dest *BackupTarget
 	if err == nil {
-		place, err = f.locate(ctx, id, target)
+		dest, err = f.locate(ctx, id, target)
 	}
 	if err != nil {
 		return nil, f.base.Finish(c, &r, err)
@@ -40,7 +40,7 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 	var found *Rehearsal
 	err = f.base.RecordAround(c, &r, func() error {
 		return f.exclusively(func() (err error) {
-			found, err = f.rehearse(ctx, place, id, f.newRun(place))
+			found, err = f.rehearse(ctx, dest, id, f.newRun(dest))
 			found.Tokens, _ = f.TokenCopies(ctx)
 			return cmp.Or(err, f.base.RecheckUser(c, rights.RehearseBackup))
 		})
@@ -53,31 +53,31 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 
 // rehearse verifies a backup and records the result. It fails if the records in the backup are inconsistent, or if
 // the HSM lacks one of its master keys.
-func (f *Fleet) rehearse(ctx context.Context, place *BackupTarget, id string, run *directory.BackupRun) (*Rehearsal, error) {
+func (f *Fleet) rehearse(ctx context.Context, dest *BackupTarget, id string, run *directory.BackupRun) (*Rehearsal, error) {
 	run.Rehearse, run.Backup = true, id
 	found := &Rehearsal{Run: run}
-	m, _, report, err := f.openBackup(ctx, place, id)
+	m, _, report, err := f.openBackup(ctx, dest, id)
 	if err == nil {
 		found.Manifest, found.Report = m, report
 		run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
 		if missing := report.MissingMasterKeys; len(missing) > 0 {
-			run.Failed = clip(missing[0], directory.BackupTextMax)
+			run.Failed = truncate(missing[0], directory.BackupTextMax)
 		} else if report.Found > 0 {
-			run.Failed = clip(fmt.Sprintf("%d records do not fit together, the first: %s", report.Found, report.Problems[0]), directory.BackupTextMax)
+			run.Failed = truncate(fmt.Sprintf("%d records do not fit together, the first: %s", report.Found, report.Problems[0]), directory.BackupTextMax)
 		}
 	}
-	return found, f.ended(ctx, run, err)
+	return found, f.finishRun(ctx, run, err)
 }
 
 // openBackup reads a whole backup, and verifies the manifest and the digest of the state.
-func (f *Fleet) openBackup(ctx context.Context, place *BackupTarget, id string) (m backup.Manifest, state BackedState, report StateReport, err error) {
+func (f *Fleet) openBackup(ctx context.Context, dest *BackupTarget, id string) (m backup.Manifest, state BackedState, report StateReport, err error) {
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
 		return m, nil, report, err
 	}
 	defer destroyAll(keys)
-	state, err = withBackup(ctx, place.Place, backup.FileName(id), func(from *backupFile) (BackedState, error) {
-		counted := &countedReader{from: from}
+	state, err = withBackup(ctx, dest.Place, backup.FileName(id), func(from *backupFile) (BackedState, error) {
+		counted := &countingReader{from: from}
 		var body *backup.Reader
 		var err error
 		if m, body, err = backup.Open(counted, keys...); err != nil {
@@ -103,12 +103,12 @@ func (f *Fleet) openBackup(ctx context.Context, place *BackupTarget, id string) 
 	return m, state, report, nil
 }
 
-type countedReader struct {
+type countingReader struct {
 	from *backupFile
 	n    int64
 }
 
-func (c *countedReader) Read(p []byte) (int, error) {
+func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.from.Read(p)
 	c.n += int64(n)
 	return n, err
@@ -140,15 +140,15 @@ func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, i
 	r := c.Begin(rights.RestoreBackup)
 	r.Resource = id
 	_, err := f.base.AuthorizeUser(c, rights.RestoreBackup)
-	var place *BackupTarget
+	var dest *BackupTarget
 	switch {
 	case err != nil:
 	case f.base.CheckReason(in.Reason) != nil:
 		err = f.base.CheckReason(in.Reason)
-	case !f.ledger.Leads():
+	case !f.replica.Leads():
 		err = fault.New(fault.NotLeader, opBackup, "only the node that leads restores a backup: ask that one (see the status of the cluster)")
 	default:
-		place, err = f.locate(ctx, id, in.Target)
+		dest, err = f.locate(ctx, id, in.Target)
 	}
 	if err != nil {
 		return nil, f.base.Finish(c, &r, err)
@@ -160,7 +160,7 @@ func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, i
 	var done *Restored
 	err = f.base.RecordAround(c, &r, func() error {
 		return f.exclusively(func() (err error) {
-			done, err = f.restore(ctx, c, place, id, in)
+			done, err = f.restore(ctx, c, dest, id, in)
 			return storageFault(err)
 		})
 	})
@@ -172,32 +172,32 @@ func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, i
 	return done, nil
 }
 
-func (f *Fleet) restore(ctx context.Context, c *usecase.Call, place *BackupTarget, id string, in RestoreSpec) (*Restored, error) {
-	run := f.newRun(place)
+func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget, id string, in RestoreSpec) (*Restored, error) {
+	run := f.newRun(dest)
 	run.Restore, run.Backup = true, id
-	m, state, report, err := f.openBackup(ctx, place, id)
+	m, state, report, err := f.openBackup(ctx, dest, id)
 	if err != nil {
 		return nil, err
 	}
 	out := &Restored{Manifest: m, Report: report, Replaced: report.ChangedFound}
-	if err := cmp.Or(f.mayRestore(m, report, in), f.sameMasterKeys(state)); err != nil {
+	if err := cmp.Or(f.checkRestore(m, report, in), f.checkMasterKeysMatch(state)); err != nil {
 		return nil, err
 	}
 	user, err := f.base.AuthorizeUser(c, rights.RestoreBackup)
 	if err == nil {
-		err = f.secondToRestore(ctx, user, run, in)
+		err = f.requireRestoreApproval(ctx, user, run, in)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if len(f.ledger.View().Tenants()) > 0 {
-		home, err := f.home(place)
+	if len(f.replica.View().Tenants()) > 0 {
+		home, err := f.localTarget(dest)
 		if err != nil {
 			return nil, err
 		}
 		before, err := f.backUp(ctx, home, f.newRun(home))
 		if err != nil {
-			return nil, fault.Wrap(fault.Of(err), opBackup, "nothing was restored: the present state could not be backed up first: "+describe(err), err)
+			return nil, fault.Wrap(fault.Of(err), opBackup, "nothing was restored: the present state could not be backed up first: "+errorDetail(err), err)
 		}
 		out.Before = before.Backup
 		// Changes made during that backup are not in it, and must not be lost silently.
@@ -214,53 +214,53 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, place *BackupTarge
 	c.SkipLease() // the restore has replaced the caller's session with the rest of the old state
 	f.config.Restored()
 	run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
-	return out, f.ended(ctx, run, nil)
+	return out, f.finishRun(ctx, run, nil)
 }
 
-// mayRestore refuses a restore that would lose data or cannot work. Each error says how to proceed.
-func (f *Fleet) mayRestore(m backup.Manifest, report StateReport, in RestoreSpec) error {
-	view := f.ledger.View()
+// checkRestore refuses a restore that would lose data or cannot work. Each error says how to proceed.
+func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSpec) error {
+	view := f.replica.View()
 	cluster := view.Cluster()
-	no := func(format string, args ...any) error {
+	conflict := func(format string, args ...any) error {
 		return fault.New(fault.Conflict, opBackup, fmt.Sprintf(format, args...))
 	}
 	switch {
 	case cluster == nil:
 		return errNoCluster
-	case kcvText(m.MasterKCV) != kcvText(cluster.MasterKCV):
-		return no("the backup belongs to the master key with the check value %s, and this cluster has %s: use a token with the right one",
-			kcvText(m.MasterKCV), kcvText(cluster.MasterKCV))
+	case formatKCV(m.MasterKCV) != formatKCV(cluster.MasterKCV):
+		return conflict("the backup belongs to the master key with the check value %s, and this cluster has %s: use a token with the right one",
+			formatKCV(m.MasterKCV), formatKCV(cluster.MasterKCV))
 	case m.Commands > cluster.Commands():
-		return no("the backup needs commands of version %d, and this cluster is finalised at %d: finalise version %d first", m.Commands,
+		return conflict("the backup needs commands of version %d, and this cluster is finalised at %d: finalise version %d first", m.Commands,
 			cluster.Commands(), m.Commands)
 	case m.Cluster != cluster.ID && !in.NewCluster:
-		return no("the backup is of the cluster %s, and this is %s: if that one is gone and this one was made in its place, say so (new_cluster)",
+		return conflict("the backup is of the cluster %s, and this is %s: if that one is gone and this one was made in its place, say so (new_cluster)",
 			m.Cluster, cluster.ID)
 	case m.Cluster == cluster.ID && in.NewCluster:
-		return no("the backup is of this cluster: leave new_cluster out")
+		return conflict("the backup is of this cluster: leave new_cluster out")
 	case in.Force:
 		return nil
 	case len(report.MissingMasterKeys) > 0:
-		return no("%s. Load the missing keys into the HSM, or force the restore without them",
+		return conflict("%s. Load the missing keys into the HSM, or force the restore without them",
 			strings.Join(report.MissingMasterKeys, ". "))
 	case report.Found > 0:
-		return no("%d records of the backup do not fit together, the first: %s; use another backup, or force it", report.Found, report.Problems[0])
+		return conflict("%d records of the backup do not fit together, the first: %s; use another backup, or force it", report.Found, report.Problems[0])
 	}
 	for _, r := range view.BackupRuns() {
 		if r.Restore && r.Good() && r.Backup == m.ID {
-			return no("the backup was restored already, at %s: what came after that would be lost; force it to restore it again",
+			return conflict("the backup was restored already, at %s: what came after that would be lost; force it to restore it again",
 				time.UnixMilli(r.At).UTC().Format(time.RFC3339))
 		}
 	}
 	if m.Cluster == cluster.ID && report.ChangedFound > 0 {
-		return no("the backup of %s is older than what is there, of which %d records would change: %s. Every key stays, so that what was encrypted "+
+		return conflict("the backup of %s is older than what is there, of which %d records would change: %s. Every key stays, so that what was encrypted "+
 			"since still opens. A rehearsal lists all; force the restore if it is meant", m.CreatedAt.Format(time.RFC3339), report.ChangedFound,
-			firstOf(report.Changed))
+			summarizeNames(report.Changed))
 	}
 	if m.Cluster != cluster.ID {
 		for _, t := range view.Tenants() {
 			if v := view.Tenant(t.ID); len(v.Applications())+len(v.Objects()) > 0 {
-				return no("this cluster is in use: tenant %s has applications or keys, and would stay beside "+
+				return conflict("this cluster is in use: tenant %s has applications or keys, and would stay beside "+
 					"those of the backup; force it if that is meant", t.Name)
 			}
 		}
@@ -268,10 +268,10 @@ func (f *Fleet) mayRestore(m backup.Manifest, report StateReport, in RestoreSpec
 	return nil
 }
 
-// sameMasterKeys refuses a backup with a generation of the master key that is another one here, or another tenant's: a cluster in the place of a
+// checkMasterKeysMatch refuses a backup with a generation of the master key that is another one here, or another tenant's: a cluster in the place of a
 // lost one has replaced its master key before the restore. Tokens have one key of each generation, so no force helps.
-func (f *Fleet) sameMasterKeys(state BackedState) error {
-	here := f.ledger.View().MasterKeys()
+func (f *Fleet) checkMasterKeysMatch(state BackedState) error {
+	here := f.replica.View().MasterKeys()
 	for _, m := range state.MasterKeys() {
 		i := slices.IndexFunc(here, func(o *directory.MasterKey) bool { return o.Generation == m.Generation })
 		if m.ActiveAt == 0 || i < 0 || here[i].Tenant == m.Tenant && here[i].Check.Equal(&m.Check) {
@@ -283,8 +283,8 @@ func (f *Fleet) sameMasterKeys(state BackedState) error {
 	return nil
 }
 
-// firstOf writes the first of some names, and says that there are more.
-func firstOf(names []string) string {
+// summarizeNames writes the first of some names, and says that there are more.
+func summarizeNames(names []string) string {
 	const most = 5
 	if len(names) <= most {
 		return strings.Join(names, ", ")

@@ -130,32 +130,32 @@ type BackupList struct {
 
 const opBackup = "engine.backup"
 
-var errNoArchive = fault.New(fault.Unavailable, opBackup,
+var errNoBackupTarget = fault.New(fault.Unavailable, opBackup,
 	"this node has no place for backups: name one in its configuration (backup.targets), and start it again")
 
 // Retries of what is written to the log about backups.
 const (
-	recordLimit  = 15 * time.Second
-	listParallel = 8
-	// dutyWait is how long a request waits for an automatic backup or rehearsal to finish.
-	dutyWait = 30 * time.Second
+	recordTimeout = 15 * time.Second
+	listParallel  = 8
+	// scheduledRunWait is how long a request waits for an automatic backup or rehearsal to finish.
+	scheduledRunWait = 30 * time.Second
 )
 
-// backupWork is the state of running backups: one at a time on this node.
-type backupWork struct {
-	busy    chan struct{} // held during a backup, rehearsal or restore
-	onDuty  atomic.Bool   // set during a round of BackupDuties
-	claimed atomic.Value  // the ID of the automatic run that this process started last
-	ctx     context.Context
-	cancel  context.CancelFunc
-	// due has since when this node has seen a scheduled backup (false) or rehearsal (true) due. Only the duties use it, one round at a time.
-	due map[bool]time.Time
+// backupState is the state of running backups: one at a time on this node.
+type backupState struct {
+	busy       chan struct{} // held during a backup, rehearsal or restore
+	scheduling atomic.Bool   // set during a round of BackupDuties
+	claimed    atomic.Value  // the ID of the automatic run that this process started last
+	ctx        context.Context
+	cancel     context.CancelFunc
+	// dueSince has since when this node has seen a scheduled backup (false) or rehearsal (true) due. Only the duties use it, one round at a time.
+	dueSince map[bool]time.Time
 }
 
 // target returns a target by name. The empty name is the schedule's target, or the only one.
 func (f *Fleet) target(name string) (*BackupTarget, error) {
 	if f.config.Archive == nil || len(f.config.Targets) == 0 {
-		return nil, errNoArchive
+		return nil, errNoBackupTarget
 	}
 	if name == "" {
 		if len(f.config.Targets) == 1 {
@@ -176,7 +176,7 @@ func (f *Fleet) target(name string) (*BackupTarget, error) {
 }
 
 func (f *Fleet) schedule() *directory.BackupSchedule {
-	if c := f.ledger.View().Cluster(); c != nil {
+	if c := f.replica.View().Cluster(); c != nil {
 		return c.Backups
 	}
 	return nil
@@ -194,8 +194,8 @@ func (f *Fleet) activeSchedule() *directory.BackupSchedule {
 // which the caller could not foresee.
 func (f *Fleet) exclusively(work func() error) error {
 	var wait time.Duration
-	if f.backups.onDuty.Load() {
-		wait = dutyWait
+	if f.backups.scheduling.Load() {
+		wait = scheduledRunWait
 	}
 	if !f.backups.acquire(wait) {
 		return &fault.Error{
@@ -207,7 +207,7 @@ func (f *Fleet) exclusively(work func() error) error {
 	return work()
 }
 
-func (w *backupWork) acquire(wait time.Duration) bool {
+func (w *backupState) acquire(wait time.Duration) bool {
 	select {
 	case w.busy <- struct{}{}:
 		return true
@@ -221,15 +221,15 @@ func (w *backupWork) acquire(wait time.Duration) bool {
 	}
 }
 
-func (w *backupWork) release() { <-w.busy }
+func (w *backupState) release() { <-w.busy }
 
 // CreateBackup writes the state to a target.
 func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string) (*directory.BackupRun, error) {
 	r := c.Begin(rights.CreateBackup)
 	_, err := f.base.AuthorizeUser(c, rights.CreateBackup)
-	var place *BackupTarget
+	var dest *BackupTarget
 	if err == nil {
-		place, err = f.target(target)
+		dest, err = f.target(target)
 	}
 	if err != nil {
 		return nil, f.base.Finish(c, &r, err)
@@ -238,7 +238,7 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 	var run *directory.BackupRun
 	err = f.base.RecordAround(c, &r, func() error {
 		return f.exclusively(func() (err error) {
-			run, err = f.backUp(ctx, place, f.newRun(place))
+			run, err = f.backUp(ctx, dest, f.newRun(dest))
 			r.Resource = run.Backup
 			return cmp.Or(err, f.base.RecheckUser(c, rights.CreateBackup))
 		})
@@ -250,30 +250,30 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 }
 
 // backUp makes a backup and records the run.
-func (f *Fleet) backUp(ctx context.Context, place *BackupTarget, run *directory.BackupRun) (*directory.BackupRun, error) {
+func (f *Fleet) backUp(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) (*directory.BackupRun, error) {
 	var random [8]byte
 	rand.Read(random[:])
 	run.Backup = backup.NewID(f.now(), random)
-	m, err := f.write(ctx, place, run)
+	m, err := f.writeBackup(ctx, dest, run)
 	if err == nil {
 		run.Bytes, run.Index, run.Digest = m.FileBytes(), m.Index, [32]byte(m.StateDigest)
 	}
-	err = f.ended(ctx, run, err)
-	f.checkBackups(ctx, recordLimit)
+	err = f.finishRun(ctx, run, err)
+	f.checkBackups(ctx, recordTimeout)
 	return run, err
 }
 
-// ended records the end of a run. Failing to record it does not undo the run.
-func (f *Fleet) ended(ctx context.Context, run *directory.BackupRun, err error) error {
+// finishRun records the end of a run. Failing to record it does not undo the run.
+func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err error) error {
 	err = storageFault(err)
 	run.Pending, run.Took = false, max(1, f.now().UnixMilli()-run.At)
 	if err != nil {
-		run.Failed = clip(describe(err), directory.BackupTextMax)
+		run.Failed = truncate(errorDetail(err), directory.BackupTextMax)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	if _, noted := f.ledger.Propose(ctx, command.RecordBackup{Run: *run}); noted != nil {
-		f.log.Warn("a run of backups could not be noted", "run", run.ID, "backup", run.Backup, "error", noted)
+	if _, recordErr := f.replica.Propose(ctx, command.RecordBackup{Run: *run}); recordErr != nil {
+		f.log.Warn("a run of backups could not be noted", "run", run.ID, "backup", run.Backup, "error", recordErr)
 	}
 	if err != nil {
 		f.log.Error("a backup, rehearsal or restore failed", "run", run.ID, "backup", run.Backup, "target", run.Target, "error", err)
@@ -303,8 +303,8 @@ func destroyAll(list []secret.Bytes) {
 	}
 }
 
-func (f *Fleet) write(ctx context.Context, place *BackupTarget, run *directory.BackupRun) (backup.Manifest, error) {
-	if err := f.claimDirectory(ctx, place, run); err != nil {
+func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) (backup.Manifest, error) {
+	if err := f.claimDirectory(ctx, dest, run); err != nil {
 		return backup.Manifest{}, err
 	}
 	id := run.Backup
@@ -312,7 +312,7 @@ func (f *Fleet) write(ctx context.Context, place *BackupTarget, run *directory.B
 	if err != nil {
 		return backup.Manifest{}, err
 	}
-	cluster := f.ledger.View().Cluster()
+	cluster := f.replica.View().Cluster()
 	if cluster == nil {
 		return backup.Manifest{}, errNoCluster
 	}
@@ -334,7 +334,7 @@ func (f *Fleet) write(ctx context.Context, place *BackupTarget, run *directory.B
 	if m.Recovery, err = f.recoveryBlobs(); err != nil {
 		return backup.Manifest{}, err
 	}
-	for _, later := range f.ledger.View().MasterKeys() {
+	for _, later := range f.replica.View().MasterKeys() {
 		if later.Generation == generation {
 			m.LaterKCV = later.Check.Master
 		}
@@ -347,7 +347,7 @@ func (f *Fleet) write(ctx context.Context, place *BackupTarget, run *directory.B
 		_ = to.CloseWithError(err) // it returns nil
 		written <- err
 	}()
-	err = place.Place.Put(ctx, backup.FileName(id), from)
+	err = dest.Place.Put(ctx, backup.FileName(id), from)
 	_ = from.CloseWithError(errors.Join(err, io.ErrClosedPipe)) // it returns nil
 	if wrote := <-written; err == nil {
 		err = wrote
@@ -367,15 +367,15 @@ func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, e
 		return nil, errNoBackup
 	}
 	if f.config.Archive == nil {
-		return nil, errNoArchive
+		return nil, errNoBackupTarget
 	}
 	places := f.config.Targets
 	if target != "" {
-		place, err := f.target(target)
+		dest, err := f.target(target)
 		if err != nil {
 			return nil, err
 		}
-		places = []BackupTarget{*place}
+		places = []BackupTarget{*dest}
 	}
 	var failed error
 	has := func(t *BackupTarget) bool {
@@ -388,7 +388,7 @@ func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, e
 			return &places[i], nil
 		}
 	}
-	for _, t := range f.elsewhere(ctx) {
+	for _, t := range f.remoteTargets(ctx) {
 		if t.Problem == "" && (target == "" || t.Name == target) && has(&t) {
 			return &t, nil
 		}
@@ -397,28 +397,28 @@ func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, e
 	case failed != nil:
 		return nil, storageFault(failed)
 	case len(places) == 0:
-		return nil, errNoArchive
+		return nil, errNoBackupTarget
 	}
 	return nil, errNoBackup
 }
 
-func (f *Fleet) elsewhere(ctx context.Context) []BackupTarget {
+func (f *Fleet) remoteTargets(ctx context.Context) []BackupTarget {
 	if f.config.Elsewhere == nil {
 		return nil
 	}
 	return f.config.Elsewhere(ctx)
 }
 
-// home returns where this node writes who reads from a place: the place itself, or for one of another node a target of its own.
-func (f *Fleet) home(place *BackupTarget) (*BackupTarget, error) {
-	if place.Node == "" {
-		return place, nil
+// localTarget returns where this node writes who reads from a place: the place itself, or for one of another node a target of its own.
+func (f *Fleet) localTarget(dest *BackupTarget) (*BackupTarget, error) {
+	if dest.Node == "" {
+		return dest, nil
 	}
-	if own, err := f.target(place.Name); err == nil {
+	if own, err := f.target(dest.Name); err == nil {
 		return own, nil
 	}
 	if len(f.config.Targets) == 0 {
-		return nil, errNoArchive
+		return nil, errNoBackupTarget
 	}
 	return &f.config.Targets[0], nil
 }
@@ -436,15 +436,15 @@ func storageFault(err error) error {
 	case errors.Is(err, backup.ErrNotFound):
 		return errNoBackup
 	case errors.Is(err, backup.ErrWrongKey), errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrNewer), errors.Is(err, backup.ErrNotBackup):
-		kind, detail = fault.Conflict, plain(err)
+		kind, detail = fault.Conflict, trimErrorPrefix(err)
 	case errors.Is(err, backup.ErrNoTarget), errors.Is(err, backup.ErrCredentials), errors.Is(err, backup.ErrFull), errors.Is(err, backup.ErrExists):
-		detail = plain(err)
+		detail = trimErrorPrefix(err)
 	}
 	return fault.Wrap(kind, opBackup, detail, err)
 }
 
-// plain returns the text of an error of package backup without the names of operations.
-func plain(err error) string {
+// trimErrorPrefix returns the text of an error of package backup without the names of operations.
+func trimErrorPrefix(err error) string {
 	text := err.Error()
 	for _, prefix := range []string{"backup: open: ", "backup: read: ", "backup: check: ", "backup: read manifest: ", "cluster: read backup: "} {
 		if i := strings.Index(text, prefix); i >= 0 {
@@ -454,8 +454,8 @@ func plain(err error) string {
 	return text
 }
 
-// describe returns the reason for a run's failure.
-func describe(err error) string {
+// errorDetail returns the reason for a run's failure.
+func errorDetail(err error) string {
 	var f *fault.Error
 	if errors.As(err, &f) && f.Detail != "" {
 		return f.Detail
@@ -463,7 +463,7 @@ func describe(err error) string {
 	return err.Error()
 }
 
-func clip(s string, n int) string {
+func truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}
@@ -476,9 +476,9 @@ func (f *Fleet) ReadBackup(ctx context.Context, c *usecase.Call, id, target stri
 	r := c.Begin(rights.ReadBackup)
 	r.Resource = id
 	_, err := f.base.AuthorizeUser(c, rights.ReadBackup)
-	var place *BackupTarget
+	var dest *BackupTarget
 	if err == nil {
-		place, err = f.locate(ctx, id, target)
+		dest, err = f.locate(ctx, id, target)
 	}
 	if err == nil {
 		recorded := func(bytes int64) (io.Writer, error) {
@@ -487,15 +487,15 @@ func (f *Fleet) ReadBackup(ctx context.Context, c *usecase.Call, id, target stri
 			}
 			return begin(bytes)
 		}
-		if err = storageFault(f.copyBackup(ctx, place, id, recorded)); err == nil {
+		if err = storageFault(f.copyBackup(ctx, dest, id, recorded)); err == nil {
 			err = f.base.RecheckUser(c, rights.ReadBackup)
 		}
 	}
 	return f.base.Finish(c, &r, err)
 }
 
-func (f *Fleet) copyBackup(ctx context.Context, place *BackupTarget, id string, begin func(int64) (io.Writer, error)) (err error) {
-	items, err := place.Place.List(ctx)
+func (f *Fleet) copyBackup(ctx context.Context, dest *BackupTarget, id string, begin func(int64) (io.Writer, error)) (err error) {
+	items, err := dest.Place.List(ctx)
 	if err != nil {
 		return err
 	}
@@ -503,7 +503,7 @@ func (f *Fleet) copyBackup(ctx context.Context, place *BackupTarget, id string, 
 	if i < 0 {
 		return errNoBackup
 	}
-	from, err := place.Place.Get(ctx, backup.FileName(id))
+	from, err := dest.Place.Get(ctx, backup.FileName(id))
 	if err != nil {
 		return err
 	}
@@ -557,5 +557,5 @@ func (f *Fleet) BackupSchedule(_ context.Context, c *usecase.Call) (*directory.B
 	return s, nil
 }
 
-// kcvText is a key check value as people compare it.
-func kcvText(kcv []byte) string { return hex.EncodeToString(kcv) }
+// formatKCV is a key check value as people compare it.
+func formatKCV(kcv []byte) string { return hex.EncodeToString(kcv) }

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// backupRetry is the pause after a failed scheduled run. It doubles with each further failure, up to backupRetryMost.
-	backupRetry     = 5 * time.Minute
-	backupRetryMost = time.Hour
-	// backupLimit bounds a scheduled run. If one is pending for longer, its node has stopped.
-	backupLimit = 2 * time.Hour
-	// takeOver is how long a run that is due waits for the node that leads before another one begins with it.
-	takeOver = 2 * time.Minute
+	// backupRetry is the pause after a failed scheduled run. It doubles with each further failure, up to maxBackupRetry.
+	backupRetry    = 5 * time.Minute
+	maxBackupRetry = time.Hour
+	// backupTimeout bounds a scheduled run. If one is pending for longer, its node has stopped.
+	backupTimeout = 2 * time.Hour
+	// takeoverDelay is how long a run that is due waits for the node that leads before another one begins with it.
+	takeoverDelay = 2 * time.Minute
 )
 
 // BackupDuties checks the latest backup and starts the backup or rehearsal that is due. It does not wait; the returned
@@ -29,14 +29,14 @@ const (
 // others take over a run that it leaves undone, because it lacks the target or failed with it.
 func (f *Fleet) BackupDuties(now time.Time, leads bool) <-chan struct{} {
 	done := make(chan struct{})
-	if f.config.Archive == nil || !f.backups.onDuty.CompareAndSwap(false, true) {
+	if f.config.Archive == nil || !f.backups.scheduling.CompareAndSwap(false, true) {
 		close(done)
 		return done
 	}
 	f.base.InBackground(func() {
 		defer close(done)
-		defer f.backups.onDuty.Store(false)
-		f.checkBackups(f.backups.ctx, checkLimit)
+		defer f.backups.scheduling.Store(false)
+		f.checkBackups(f.backups.ctx, checkTimeout)
 		if s := f.schedule(); s != nil && f.backups.ctx.Err() == nil {
 			f.runSchedule(s, now, leads)
 		}
@@ -45,83 +45,83 @@ func (f *Fleet) BackupDuties(now time.Time, leads bool) <-chan struct{} {
 }
 
 func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bool) {
-	place, err := f.target(s.Target)
-	backups, rehearsals := f.history(false, now), f.history(true, now)
+	dest, err := f.target(s.Target)
+	backups, rehearsals := f.summarizeRuns(false, now), f.summarizeRuns(true, now)
 	scheduled := backups.due(s.EveryMinutes, now)
-	backUp := f.turn(false, scheduled || f.triggerDue(backups, now), backups, now, leads, err == nil)
-	rehearse := f.turn(true, rehearsals.due(s.RehearseMinutes, now), rehearsals, now, leads, err == nil)
+	backUp := f.shouldStartRun(false, scheduled || f.triggerDue(backups, now), backups, now, leads, err == nil)
+	rehearse := f.shouldStartRun(true, rehearsals.due(s.RehearseMinutes, now), rehearsals, now, leads, err == nil)
 	if !backUp && !rehearse || !f.backups.acquire(0) { // a busy node tries again later
 		return
 	}
 	defer f.backups.release()
-	ctx, cancel := context.WithTimeout(f.backups.ctx, backupLimit)
+	ctx, cancel := context.WithTimeout(f.backups.ctx, backupTimeout)
 	defer cancel()
 	switch {
 	case err != nil:
-		f.homeless(ctx, s.Target, !backUp)
+		f.recordMissingTarget(ctx, s.Target, !backUp)
 		return
 	case backUp:
-		f.scheduledBackup(ctx, place, s, !scheduled)
+		f.scheduledBackup(ctx, dest, s, !scheduled)
 	}
 	if rehearse {
-		f.scheduledRehearsal(ctx, place)
+		f.scheduledRehearsal(ctx, dest)
 	}
 }
 
-// turn reports whether a run is due and it is this node's turn to begin it, or, without the target, to say that nobody does.
-func (f *Fleet) turn(rehearse, due bool, h history, now time.Time, leads, hasTarget bool) bool {
-	view := f.ledger.View()
+// shouldStartRun reports whether a run is due and it is this node's turn to begin it, or, without the target, to say that nobody does.
+func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, leads, hasTarget bool) bool {
+	view := f.replica.View()
 	if !due {
-		delete(f.backups.due, rehearse)
+		delete(f.backups.dueSince, rehearse)
 		return false
 	}
-	if seen := f.backups.due[rehearse]; seen.IsZero() || seen.After(now) {
-		f.backups.due[rehearse] = now
+	if seen := f.backups.dueSince[rehearse]; seen.IsZero() || seen.After(now) {
+		f.backups.dueSince[rehearse] = now
 	}
-	patience := time.Duration(0)
+	delay := time.Duration(0)
 	if others := slices.ContainsFunc(view.Members(), func(m *directory.Member) bool {
 		return m.Status == directory.MemberActive && m.ID != f.config.NodeID
 	}); others {
 		if !leads {
-			patience = takeOver
+			delay = takeoverDelay
 		}
 		if !hasTarget || h.failed != nil && h.failed.Node == f.config.NodeID {
-			patience += 2 * takeOver // the others first
+			delay += 2 * takeoverDelay // the others first
 		}
 	}
-	return (hasTarget || leads) && now.Sub(f.backups.due[rehearse]) >= patience
+	return (hasTarget || leads) && now.Sub(f.backups.dueSince[rehearse]) >= delay
 }
 
-// homeless records a run that failed because no node has the target.
-func (f *Fleet) homeless(ctx context.Context, target string, rehearse bool) {
+// recordMissingTarget records a run that failed because no node has the target.
+func (f *Fleet) recordMissingTarget(ctx context.Context, target string, rehearse bool) {
 	run := f.newRun(&BackupTarget{Name: target})
 	action := rights.CreateBackup
 	if run.Rehearse = rehearse; rehearse {
 		action = rights.RehearseBackup
 	}
-	f.duty(ctx, action, run, func(*audit.Record) error {
-		return f.ended(ctx, run, fault.New(fault.Unavailable, opBackup, "no node that could make it has a target named "+target+
+	f.runScheduled(ctx, action, run, func(*audit.Record) error {
+		return f.finishRun(ctx, run, fault.New(fault.Unavailable, opBackup, "no node that could make it has a target named "+target+
 			": add it to backup.targets in the nodes' configuration, or choose another one with 'cryptoserve backup schedule --target'"))
 	})
 }
 
-// claim records the start of a scheduled run. It fails if another node has started it.
-func (f *Fleet) claim(ctx context.Context, run *directory.BackupRun) error {
+// claimRun records the start of a scheduled run. It fails if another node has started it.
+func (f *Fleet) claimRun(ctx context.Context, run *directory.BackupRun) error {
 	follows := ""
-	for _, r := range f.ledger.View().BackupRuns() {
+	for _, r := range f.replica.View().BackupRuns() {
 		if r.Scheduled && r.Rehearse == run.Rehearse {
 			follows = r.ID
 		}
 	}
 	run.Pending, run.Scheduled = true, true
 	f.backups.claimed.Store(run.ID)
-	_, err := f.ledger.Propose(ctx, command.RecordBackup{Run: *run, Follows: follows})
+	_, err := f.replica.Propose(ctx, command.RecordBackup{Run: *run, Follows: follows})
 	return err
 }
 
-// duty runs a scheduled run with its audit records.
-func (f *Fleet) duty(ctx context.Context, action rights.Action, run *directory.BackupRun, work func(r *audit.Record) error) {
-	if err := f.claim(ctx, run); err != nil {
+// runScheduled runs a scheduled run with its audit records.
+func (f *Fleet) runScheduled(ctx context.Context, action rights.Action, run *directory.BackupRun, work func(r *audit.Record) error) {
+	if err := f.claimRun(ctx, run); err != nil {
 		if !errors.Is(err, fault.Conflict) && !errors.Is(err, fault.NotLeader) {
 			f.log.Warn("a scheduled backup or rehearsal could not begin", "error", err)
 		}
@@ -136,38 +136,38 @@ func (f *Fleet) duty(ctx context.Context, action rights.Action, run *directory.B
 	}
 }
 
-func (f *Fleet) scheduledBackup(ctx context.Context, place *BackupTarget, s *directory.BackupSchedule, triggered bool) {
-	run := f.newRun(place)
+func (f *Fleet) scheduledBackup(ctx context.Context, dest *BackupTarget, s *directory.BackupSchedule, triggered bool) {
+	run := f.newRun(dest)
 	run.Triggered = triggered
-	f.duty(ctx, rights.CreateBackup, run, func(r *audit.Record) error {
-		_, err := f.backUp(ctx, place, run)
+	f.runScheduled(ctx, rights.CreateBackup, run, func(r *audit.Record) error {
+		_, err := f.backUp(ctx, dest, run)
 		r.Resource = run.Backup
 		if err == nil {
-			f.prune(ctx, place, s)
+			f.prune(ctx, dest, s)
 		}
 		return err
 	})
 }
 
 // scheduledRehearsal rehearses the newest backup of this cluster.
-func (f *Fleet) scheduledRehearsal(ctx context.Context, place *BackupTarget) {
-	run := f.newRun(place)
+func (f *Fleet) scheduledRehearsal(ctx context.Context, dest *BackupTarget) {
+	run := f.newRun(dest)
 	run.Rehearse = true
-	f.duty(ctx, rights.RehearseBackup, run, func(r *audit.Record) error {
-		id, err := f.latestIn(ctx, place)
+	f.runScheduled(ctx, rights.RehearseBackup, run, func(r *audit.Record) error {
+		id, err := f.latestIn(ctx, dest)
 		if err != nil {
-			return f.ended(ctx, run, err)
+			return f.finishRun(ctx, run, err)
 		}
 		r.Resource = id
-		_, err = f.rehearse(ctx, place, id, run)
+		_, err = f.rehearse(ctx, dest, id, run)
 		return err
 	})
 }
 
 // prune deletes the backups that the schedule does not keep. Failed deletions are retried later.
-func (f *Fleet) prune(ctx context.Context, place *BackupTarget, s *directory.BackupSchedule) {
+func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.BackupSchedule) {
 	if !f.base.Clock().Trusted() {
-		f.log.Warn("old backups are kept because the clock is not trusted", "target", place.Name)
+		f.log.Warn("old backups are kept because the clock is not trusted", "target", dest.Name)
 		return
 	}
 	keys, err := f.backupKeys(ctx)
@@ -176,12 +176,12 @@ func (f *Fleet) prune(ctx context.Context, place *BackupTarget, s *directory.Bac
 		return
 	}
 	defer destroyAll(keys)
-	found, err := f.stored(ctx, place, keys)
+	found, err := f.listTarget(ctx, dest, keys)
 	if err != nil {
-		f.log.Warn("old backups were not deleted", "target", place.Name, "error", err)
+		f.log.Warn("old backups were not deleted", "target", dest.Name, "error", err)
 		return
 	}
-	view := f.ledger.View()
+	view := f.replica.View()
 	runs := view.BackupRuns()
 	list := make([]backup.Stored, 0, len(found))
 	for _, b := range found {
@@ -192,10 +192,10 @@ func (f *Fleet) prune(ctx context.Context, place *BackupTarget, s *directory.Bac
 	}
 	keep := backup.Retention{Newest: int(s.Keep), Daily: int(s.Days), Weekly: int(s.Weeks), Monthly: int(s.Months)}
 	for _, name := range backup.Prune(view.Cluster().ID, list, keep, f.now()) {
-		if err := place.Place.Delete(ctx, name); err != nil && !errors.Is(err, backup.ErrNotFound) {
-			f.log.Warn("an old backup could not be deleted", "backup", backup.IDOf(name), "target", place.Name, "error", err)
+		if err := dest.Place.Delete(ctx, name); err != nil && !errors.Is(err, backup.ErrNotFound) {
+			f.log.Warn("an old backup could not be deleted", "backup", backup.IDOf(name), "target", dest.Name, "error", err)
 			continue
 		}
-		f.log.Info("an old backup was deleted", "backup", backup.IDOf(name), "target", place.Name)
+		f.log.Info("an old backup was deleted", "backup", backup.IDOf(name), "target", dest.Name)
 	}
 }

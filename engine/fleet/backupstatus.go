@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// With more than manyKeys keys, the count of those in no backup is reused for recountAfter: anyone may ask for status.
-	manyKeys     = 2000
-	recountAfter = 10 * time.Second
-	// futureAlertFor is how long a future-dated backup is still reported after a correctly dated one has followed it.
-	futureAlertFor = 24 * time.Hour
+	// With more than manyKeys keys, the count of those in no backup is reused for keyCountTTL: anyone may ask for status.
+	manyKeys    = 2000
+	keyCountTTL = 10 * time.Second
+	// futureAlertDuration is how long a future-dated backup is still reported after a correctly dated one has followed it.
+	futureAlertDuration = 24 * time.Hour
 )
 
 // BackupStatus is what this node has verified about the cluster's backups.
@@ -42,10 +42,10 @@ func (f *Fleet) BackupStatus() BackupStatus {
 			s.Warnings = append(s.Warnings, *t)
 		}
 		if n := f.keysNotBackedUp(result); n > 0 {
-			s.Warnings = append(s.Warnings, f.notBackedUp(n))
+			s.Warnings = append(s.Warnings, f.keysNotBackedUpWarning(n))
 		}
 	}
-	if t := futureDated(f.ledger.View().BackupRuns(), f.now()); t != nil {
+	if t := futureDatedWarning(f.replica.View().BackupRuns(), f.now()); t != nil {
 		s.Warnings = append(s.Warnings, *t)
 	}
 	return s
@@ -75,17 +75,17 @@ func (f *Fleet) missingBackup() *Trouble {
 		return nil
 	}
 	return &Trouble{
-		Code: "backup-missing", Detail: "The latest backup, from " + at(result.expected.At) + ", cannot be retrieved.",
-		Reason: plain(result.problem),
+		Code: "backup-missing", Detail: "The latest backup, from " + formatMillis(result.expected.At) + ", cannot be retrieved.",
+		Reason: trimErrorPrefix(result.problem),
 		NextStep: "Run 'cryptoserve backup list' to see why. Mount the share or repair the target, then run " +
 			"'cryptoserve backup create'.",
 	}
 }
 
-// keyCount caches the result of keysNotBackedUp for a large state.
-type keyCount struct {
+// keyCountCache caches the result of keysNotBackedUp for a large state.
+type keyCountCache struct {
 	mu      sync.Mutex
-	of      *directory.BackupRun
+	run     *directory.BackupRun
 	missing int
 	until   time.Time
 }
@@ -95,42 +95,42 @@ func (f *Fleet) keysNotBackedUp(result *checkResult) int {
 	c := &f.keyCount
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.of == result.latest && time.Now().Before(c.until) {
+	if c.run == result.latest && time.Now().Before(c.until) {
 		return c.missing
 	}
-	current := f.ledger.View().KeyInventory()
-	c.of, c.missing, c.until = result.latest, current.MissingFrom(result.keys), time.Time{}
+	current := f.replica.View().KeyInventory()
+	c.run, c.missing, c.until = result.latest, current.MissingFrom(result.keys), time.Time{}
 	if len(current) > manyKeys {
-		c.until = time.Now().Add(recountAfter)
+		c.until = time.Now().Add(keyCountTTL)
 	}
 	return c.missing
 }
 
-func (f *Fleet) notBackedUp(n int) Trouble {
+func (f *Fleet) keysNotBackedUpWarning(n int) Trouble {
 	t := Trouble{
 		Code: "keys-not-backed-up", Reason: fmt.Sprintf("the latest retrievable backup lacks %d of them", n),
 		Detail:   "Some keys in use are in no backup. Data encrypted with them is unrecoverable if the cluster is lost.",
 		NextStep: "Run 'cryptoserve backup create', and see 'cryptoserve backup schedule --help'.",
 	}
-	if f.activeSchedule() != nil && f.ledger.View().Cluster().Since4() {
+	if f.activeSchedule() != nil && f.replica.View().Cluster().Since4() {
 		t.NextStep = "New keys are backed up automatically within about 15 minutes. To do it now, run " +
 			"'cryptoserve backup create'."
 	}
 	return t
 }
 
-// futureDated reports a backup with a timestamp in the future.
-func futureDated(runs []*directory.BackupRun, now time.Time) *Trouble {
+// futureDatedWarning reports a backup with a timestamp in the future.
+func futureDatedWarning(runs []*directory.BackupRun, now time.Time) *Trouble {
 	for _, r := range slices.Backward(runs) {
 		switch created := time.UnixMilli(r.At); {
 		case !isRun(r, false) || !r.Good():
 		case backup.FutureDated(created, now):
 			return &Trouble{
-				Code: "backup-future-dated", Detail: "A backup is dated " + at(r.At) + ", which is in the future.",
+				Code: "backup-future-dated", Detail: "A backup is dated " + formatMillis(r.At) + ", which is in the future.",
 				NextStep: "Check the clock of every node. Backups are ordered by their Raft index, and the schedule " +
 					"continues. This warning clears one day after the next backup.",
 			}
-		case now.Sub(created) > futureAlertFor:
+		case now.Sub(created) > futureAlertDuration:
 			return nil
 		}
 	}

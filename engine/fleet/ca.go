@@ -27,10 +27,10 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 		r.Cause = "used"
 	}
 	err := f.base.ChangeAs(ctx, c, &r, rights.ReplaceAuthority, func(*directory.User) (command.Command, error) {
-		record := f.ledger.View().Cluster()
+		record := f.replica.View().Cluster()
 		switch {
 		case f.config.NewAuthority == nil:
-			return nil, errNoFleet
+			return nil, errClusterUnavailable
 		case !record.Since3():
 			return nil, fault.New(fault.Conflict, opAuthority, "the CA can be replaced once the upgrade is finished: run 'cryptoserve cluster finalise 3' first")
 		case use && record.NextAuthority == nil:
@@ -50,7 +50,7 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 	if err != nil {
 		return nil, err
 	}
-	out := &AuthorityChange{Certificates: f.trusted()}
+	out := &AuthorityChange{Certificates: f.trustedCAs()}
 	if use {
 		out.NextStep = "The nodes show certificates of the new CA within a minute. Programs can forget the one before."
 	} else {
@@ -59,9 +59,9 @@ func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool)
 	return out, nil
 }
 
-// trusted returns the certificates that programs must trust: that of the CA which issues those of the API, and of the next one.
-func (f *Fleet) trusted() [][]byte {
-	record := f.cluster()
+// trustedCAs returns the certificates that programs must trust: that of the CA which issues those of the API, and of the next one.
+func (f *Fleet) trustedCAs() [][]byte {
+	record := f.clusterRecord()
 	if record == nil {
 		return nil
 	}

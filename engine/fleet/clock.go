@@ -17,9 +17,9 @@ import (
 
 const (
 	opClock = "engine.clock"
-	// longestWait bounds every waiting period. A deletion due later than that after the reference time was scheduled by
+	// maxWaitingPeriod bounds every waiting period. A deletion due later than that after the reference time was scheduled by
 	// a clock that had already moved.
-	longestWait = 366*24*time.Hour + clock.MaxGap
+	maxWaitingPeriod = 366*24*time.Hour + clock.MaxGap
 )
 
 // SyncClock lets the clock guard catch up from the other nodes and returns the IDs of those whose clocks disagree with
@@ -77,10 +77,10 @@ func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 
 // postponeDeletions delays the scheduled deletions by as much as the clock is ahead of the reference.
 func (f *Fleet) postponeDeletions(ctx context.Context, c *usecase.Call, user *directory.User, now clock.Reading) error {
-	if err := f.ledger.Barrier(ctx); err != nil {
+	if err := f.replica.Barrier(ctx); err != nil {
 		return err
 	}
-	view, until := f.ledger.View(), now.Reference.Add(longestWait).UnixMilli()
+	view, until := f.replica.View(), now.Reference.Add(maxWaitingPeriod).UnixMilli()
 	if now.Gap() < 0 || !deletionDueBy(view, until) {
 		return nil
 	}

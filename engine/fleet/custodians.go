@@ -26,7 +26,7 @@ func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *director
 	r := c.Begin(rights.SetCustodians)
 	r.Resource = in.ID
 	err := f.base.ChangeAs(ctx, c, &r, rights.SetCustodians, func(*directory.User) (command.Command, error) {
-		view := f.ledger.View()
+		view := f.replica.View()
 		if !view.Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, opCustodians, "the nodes learn of custodians once the upgrade is finished: run 'cryptoserve cluster "+
 				"finalise 3' first")
@@ -51,7 +51,7 @@ func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *director
 // wrapForCustodians has the token wrap what the backup of a ceremony must have.
 func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians) ([]directory.CustodianKeys, error) {
 	if f.config.Keys == nil {
-		return nil, errNoFleet
+		return nil, errClusterUnavailable
 	}
 	t, err := f.config.Keys.TransferKeys(ctx, in.PublicKey, algs.SHA256)
 	if fault.Of(err) == fault.AlgorithmDisallowed {
@@ -62,7 +62,7 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 		return nil, err
 	}
 	list := []directory.CustodianKeys{{Generation: 1, Transfer: t}}
-	for _, m := range f.ledger.View().MasterKeys() {
+	for _, m := range f.replica.View().MasterKeys() {
 		if m.ActiveAt == 0 || m.RetiredAt != 0 {
 			continue // it is wrapped before it becomes active
 		}
@@ -70,7 +70,7 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 		if err != nil {
 			return nil, err
 		}
-		wrapped, err := f.provedForCustodians(ctx, m, t)
+		wrapped, err := f.addCustodianProof(ctx, m, t)
 		if err != nil {
 			return nil, err
 		}
@@ -79,9 +79,9 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	return list, nil
 }
 
-// provedForCustodians adds the proof that the keys of a later generation come from somebody who has the first. It refuses other keys than those
+// addCustodianProof adds the proof that the keys of a later generation come from somebody who has the first. It refuses other keys than those
 // that the generation has in the cluster.
-func (f *Fleet) provedForCustodians(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
+func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
 		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("the token of this node has another master key of "+
 			"generation %d than the cluster: give it a newer copy of the token", m.Generation))
@@ -92,7 +92,7 @@ func (f *Fleet) provedForCustodians(ctx context.Context, m *directory.MasterKey,
 
 // recoveryBlobs returns what a backup has in clear, so that custodians can open it without a token.
 func (f *Fleet) recoveryBlobs() ([]backup.Blob, error) {
-	c := f.ledger.View().Custodians()
+	c := f.replica.View().Custodians()
 	if c == nil {
 		return nil, nil
 	}

@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// twoPeople returns the rule for acts that open the data of all tenants.
-func twoPeople(view usecase.View, at int64) directory.TwoPeople {
+// dualControl returns the rule for acts that open the data of all tenants.
+func dualControl(view usecase.View, at int64) directory.TwoPeople {
 	p := directory.TwoPeople{At: at, Cluster: view.Cluster(), First: func(id string) string {
 		tenant := view.Tenant(id)
 		return tenant.Record().FirstOf(tenant.Users())
@@ -32,8 +32,8 @@ func twoPeople(view usecase.View, at int64) directory.TwoPeople {
 	return p
 }
 
-// needsAnother refuses an act that needs two people if one person would do both parts, and names who can do the other.
-func needsAnother(p directory.TwoPeople, u *directory.User, what, next string) error {
+// secondApproverError refuses an act that needs two people if one person would do both parts, and names who can do the other.
+func secondApproverError(p directory.TwoPeople, u *directory.User, what, next string) error {
 	var names []string
 	for _, o := range p.Others(u) {
 		names = append(names, o.Name)
@@ -45,11 +45,11 @@ func needsAnother(p directory.TwoPeople, u *directory.User, what, next string) e
 	return fault.New(fault.Forbidden, "engine.two-people", what+" needs two people: "+next+" Who can: "+strings.Join(names, ", "))
 }
 
-// secondToRestore allows a restore if another operator has requested the same one in the last day. Otherwise it records the
+// requireRestoreApproval allows a restore if another operator has requested the same one in the last day. Otherwise it records the
 // request for the second operator.
-func (f *Fleet) secondToRestore(ctx context.Context, u *directory.User, run *directory.BackupRun, in RestoreSpec) error {
-	view := f.ledger.View()
-	p := twoPeople(view, run.At)
+func (f *Fleet) requireRestoreApproval(ctx context.Context, u *directory.User, run *directory.BackupRun, in RestoreSpec) error {
+	view := f.replica.View()
+	p := dualControl(view, run.At)
 	if u == nil || p.Enough(nil, u) {
 		return nil
 	}
@@ -70,5 +70,5 @@ func (f *Fleet) secondToRestore(ctx context.Context, u *directory.User, run *dir
 		}
 	}
 	run.AskedBy, run.Forced = u.ID, forced
-	return f.ended(ctx, run, needsAnother(p, u, "a restore", u.Name+" asks for it: another operator runs the same command within a day."))
+	return f.finishRun(ctx, run, secondApproverError(p, u, "a restore", u.Name+" asks for it: another operator runs the same command within a day."))
 }

@@ -68,29 +68,29 @@ type Config struct {
 // Fleet carries out these use cases. Goroutines may share it.
 type Fleet struct {
 	base      *usecase.Base
-	ledger    usecase.Ledger
+	replica   usecase.Ledger
 	log       *slog.Logger
 	now       func() time.Time
 	config    Config
-	backups   backupWork
+	backups   backupState
 	checker   backupChecker
-	keyCount  keyCount
+	keyCount  keyCountCache
 	joinPolls *limit.Buckets[[32]byte]
-	notices   notices
-	masters   masterWork
+	notices   noticeCache
+	masters   masterKeyState
 	started   time.Time
 
 	confirming sync.Mutex // held by ConfirmClock
 }
 
-// maxJoining is how many nodes that ask to join the limits remember.
-const maxJoining = 100_000
+// maxJoinPollers is how many nodes that ask to join the limits remember.
+const maxJoinPollers = 100_000
 
 // New returns a Fleet.
 func New(base *usecase.Base, c Config) *Fleet {
-	f := &Fleet{base: base, ledger: base.Ledger, log: base.Log, now: base.Now, config: c, joinPolls: limit.NewBuckets[[32]byte](maxJoining)}
-	f.started, f.backups.due = f.now(), map[bool]time.Time{}
-	f.backups.busy, f.checker.turn = make(chan struct{}, 1), make(chan struct{}, 1)
+	f := &Fleet{base: base, replica: base.Ledger, log: base.Log, now: base.Now, config: c, joinPolls: limit.NewBuckets[[32]byte](maxJoinPollers)}
+	f.started, f.backups.dueSince = f.now(), map[bool]time.Time{}
+	f.backups.busy, f.checker.running = make(chan struct{}, 1), make(chan struct{}, 1)
 	f.backups.ctx, f.backups.cancel = context.WithCancel(context.Background())
 	return f
 }

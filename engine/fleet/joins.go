@@ -65,14 +65,14 @@ type JoinRequest struct {
 // answer, because the node may not have received the first one.
 func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequest) (*directory.Join, error) {
 	r := c.Begin(rights.RequestJoin)
-	if saidBytes(&in.Join) > maxJoinBytes {
+	if joinRequestBytes(&in.Join) > maxJoinBytes {
 		return nil, f.base.FinishGuest(c, &r, fault.New(fault.TooLarge, "engine.join", "the request to join is too long"))
 	}
 	if err := f.base.RequireNewest(ctx, c, nil); err != nil {
 		return nil, f.base.FinishGuest(c, &r, err)
 	}
-	view := f.ledger.View()
-	if j := f.joinOf(view, in.Join.Hash); j != nil && f.joinKnown(j, in) {
+	view := f.replica.View()
+	if j := f.findJoin(view, in.Join.Hash); j != nil && f.isRepeatedJoin(j, in) {
 		r.Resource = j.ID
 		if err := f.base.ChargeVisit(c); err != nil {
 			return nil, f.base.FinishGuest(c, &r, err)
@@ -108,7 +108,7 @@ func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinReques
 // maxJoinBytes bounds the data that a node sends about itself.
 const maxJoinBytes = 8 << 10
 
-func saidBytes(j *directory.Join) int {
+func joinRequestBytes(j *directory.Join) int {
 	n := len(j.Node) + len(j.Name) + len(j.Address) + len(j.API) + len(j.Method) + len(j.NodeKey) + len(j.JoinKey) + len(j.OAEP)
 	return n + len(j.Check.Master) + len(j.Check.WrapPrivate) + len(j.Check.WrapSecret) + len(j.Program)
 }
@@ -123,8 +123,8 @@ func (f *Fleet) badJoinCode(c *usecase.Call) error {
 	return errJoinCode
 }
 
-// joinOf returns the open request that was made with a code.
-func (f *Fleet) joinOf(view usecase.View, hash [32]byte) *directory.Join {
+// findJoin returns the open request that was made with a code.
+func (f *Fleet) findJoin(view usecase.View, hash [32]byte) *directory.Join {
 	now := f.now().UnixMilli()
 	for _, j := range view.Joins() {
 		if j.Hash == hash && j.ExpiresAt > now {
@@ -134,8 +134,8 @@ func (f *Fleet) joinOf(view usecase.View, hash [32]byte) *directory.Join {
 	return nil
 }
 
-// joinKnown reports whether a request repeats a stored one.
-func (f *Fleet) joinKnown(j *directory.Join, in *JoinRequest) bool {
+// isRepeatedJoin reports whether a request repeats a stored one.
+func (f *Fleet) isRepeatedJoin(j *directory.Join, in *JoinRequest) bool {
 	return j.RequestDigest() == in.Join.RequestDigest() && signedBy(j, j.RequestDigest(), in.Signature)
 }
 
@@ -189,8 +189,8 @@ func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash
 	if err := f.base.RequireNewest(ctx, c, nil); err != nil {
 		return nil, f.base.FinishGuest(c, &r, err)
 	}
-	view := f.ledger.View()
-	j := f.joinOf(view, hash)
+	view := f.replica.View()
+	j := f.findJoin(view, hash)
 	if j == nil || j.ID != id {
 		return nil, f.base.FinishGuest(c, &r, f.badJoinCode(c))
 	}
@@ -198,33 +198,33 @@ func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash
 	if retry, ok := f.joinPolls.Allow(hash, joinPollRate, 1, f.now()); !ok {
 		return nil, f.base.FinishGuest(c, &r, usecase.TooMany("tries", retry))
 	}
-	answer := &JoinAnswer{Join: j}
+	status := &JoinAnswer{Join: j}
 	switch j.State {
 	case directory.JoinApproved, directory.JoinDone:
-		answer.Cluster, answer.Members = f.cluster(), slices.DeleteFunc(view.Members(), func(m *directory.Member) bool {
+		status.Cluster, status.Members = f.clusterRecord(), slices.DeleteFunc(view.Members(), func(m *directory.Member) bool {
 			return m.Status != directory.MemberActive
 		})
 		var err error
-		if answer.Check, err = f.checkValues(); err != nil {
+		if status.Check, err = f.checkValues(); err != nil {
 			return nil, f.base.Finish(c, &r, err)
 		}
 	case directory.JoinWaiting:
 		if err := f.base.ConfirmLease(c); err != nil {
 			return nil, f.base.Finish(c, &r, err)
 		}
-		return answer, nil
+		return status, nil
 	default:
 	}
 	if err := f.base.Finish(c, &r, nil); err != nil {
 		return nil, err
 	}
-	return answer, nil
+	return status, nil
 }
 
 // checkValues returns the check values of the keys in this node's token.
 func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
 	if f.config.Keys == nil {
-		return directory.KeyCheckValues{}, errNoPort
+		return directory.KeyCheckValues{}, errNoClusterPort
 	}
 	check := f.config.Keys.KeyCheckValues()
 	if len(check.Master) == 0 {
@@ -246,13 +246,13 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 		if err := matchesFingerprint(j, fingerprint); err != nil {
 			return nil, err
 		}
-		view := f.ledger.View()
-		if p := twoPeople(view, f.now().UnixMilli()); by != nil && !p.Enough(view.User(j.InvitedBy), by) {
-			return nil, needsAnother(p, by, "a join", "the node gets the keys with which it can decrypt the data of all tenants, and "+by.Name+
+		view := f.replica.View()
+		if p := dualControl(view, f.now().UnixMilli()); by != nil && !p.Enough(view.User(j.InvitedBy), by) {
+			return nil, secondApproverError(p, by, "a join", "the node gets the keys with which it can decrypt the data of all tenants, and "+by.Name+
 				" has invited it or could have. Another operator compares the fingerprint and approves it.")
 		}
-		decision := command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: decider(by)}
-		if err := f.giveKeys(ctx, j, &decision); err != nil {
+		decision := command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: deciderID(by)}
+		if err := f.transferKeys(ctx, j, &decision); err != nil {
 			return nil, err
 		}
 		r.Cause = "approved"
@@ -262,8 +262,8 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 	return f.decidedJoin(id, err)
 }
 
-// giveKeys has the token wrap the keys for a node, or compares the check values of those that it already has.
-func (f *Fleet) giveKeys(ctx context.Context, j *directory.Join, decision *command.DecideJoin) error {
+// transferKeys has the token wrap the keys for a node, or compares the check values of those that it already has.
+func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *command.DecideJoin) error {
 	check, err := f.checkValues()
 	if err != nil {
 		return err
@@ -296,12 +296,12 @@ func (f *Fleet) DenyJoin(ctx context.Context, c *usecase.Call, id string) (JoinI
 			return nil, err
 		}
 		r.Cause = "denied"
-		return command.DecideJoin{ID: j.ID, Fingerprint: j.Fingerprint(), By: decider(by), At: f.now().UnixMilli()}, nil
+		return command.DecideJoin{ID: j.ID, Fingerprint: j.Fingerprint(), By: deciderID(by), At: f.now().UnixMilli()}, nil
 	})
 	return f.decidedJoin(id, err)
 }
 
-func decider(by *directory.User) string {
+func deciderID(by *directory.User) string {
 	if by == nil {
 		return "appliance"
 	}
@@ -312,7 +312,7 @@ func (f *Fleet) decidedJoin(id string, err error) (JoinInfo, error) {
 	if err != nil {
 		return JoinInfo{}, err
 	}
-	j := f.ledger.View().Join(id)
+	j := f.replica.View().Join(id)
 	if j == nil {
 		return JoinInfo{}, errNoJoin // the request has expired, and a later one has removed it
 	}
@@ -321,7 +321,7 @@ func (f *Fleet) decidedJoin(id string, err error) (JoinInfo, error) {
 
 // waitingJoin returns a request that is waiting for an operator.
 func (f *Fleet) waitingJoin(id string) (*directory.Join, error) {
-	j := f.ledger.View().Join(id)
+	j := f.replica.View().Join(id)
 	switch {
 	case j == nil || j.ExpiresAt <= f.now().UnixMilli():
 		return nil, errNoJoin
@@ -365,8 +365,8 @@ func (f *Fleet) CompleteJoin(ctx context.Context, c *usecase.Call, in *JoinProof
 	if err := f.base.RequireNewest(ctx, c, nil); err != nil {
 		return f.base.FinishGuest(c, &r, err)
 	}
-	view := f.ledger.View()
-	j := f.joinOf(view, in.Hash)
+	view := f.replica.View()
+	j := f.findJoin(view, in.Hash)
 	if j == nil || j.ID != in.ID {
 		return f.base.FinishGuest(c, &r, f.badJoinCode(c))
 	}

@@ -68,7 +68,7 @@ type MasterKeyNode struct {
 // MasterKeys lists the generations of the master key, who has them and what needs them.
 func (f *Fleet) MasterKeys(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
 	return usecase.Read(f.base, c, rights.ReadMasterKeys, "", func() (*MasterKeys, error) {
-		if f.ledger.View().Cluster() == nil {
+		if f.replica.View().Cluster() == nil {
 			return nil, errNoCluster
 		}
 		return f.masterKeys(ctx), nil
@@ -76,7 +76,7 @@ func (f *Fleet) MasterKeys(ctx context.Context, c *usecase.Call) (*MasterKeys, e
 }
 
 func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
-	view := f.ledger.View()
+	view := f.replica.View()
 	out := &MasterKeys{Active: view.Generation("")}
 	needs := view.MasterNeeds(f.now().UnixMilli())
 	var facts []NodeFacts
@@ -95,7 +95,7 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 			}
 		}
 		for _, member := range view.Members() {
-			name := nameOf(member, member.ID)
+			name := memberName(member, member.ID)
 			if member.Status != directory.MemberActive {
 				if m == first || m.Holder(member.ID) != nil {
 					info.Removed = append(info.Removed, name)
@@ -127,8 +127,8 @@ func (k *MasterKeys) nextStep() string {
 			return step
 		}
 	}
-	if _, troubles := k.List[0].progress(); len(troubles) > 0 { // every generation lists a node's failed steps
-		return strings.Join(troubles, ". ")
+	if _, failures := k.List[0].progress(); len(failures) > 0 { // every generation lists a node's failed steps
+		return strings.Join(failures, ". ")
 	}
 	for i := range k.List { // the cluster's, or the first
 		if m := &k.List[i]; m.Protects && len(m.Removed) > 0 {
@@ -140,32 +140,32 @@ func (k *MasterKeys) nextStep() string {
 }
 
 // progress returns the names of the nodes that lack the generation, and the failures that nodes report.
-func (m *MasterKeyInfo) progress() (waits, troubles []string) {
+func (m *MasterKeyInfo) progress() (waiting, failures []string) {
 	for _, n := range m.Nodes {
 		if !n.Holds {
-			waits = append(waits, n.Name)
+			waiting = append(waiting, n.Name)
 		}
 		if n.Trouble != "" {
-			troubles = append(troubles, n.Name+": "+n.Trouble)
+			failures = append(failures, n.Name+": "+n.Trouble)
 		}
 	}
-	return waits, troubles
+	return waiting, failures
 }
 
 func (m *MasterKeyInfo) nextStep() string {
-	waits, troubles := m.progress()
+	waiting, failures := m.progress()
 	switch pending := m.ActiveAt == 0; {
 	case m.RetiredAt != 0:
 		return ""
-	case pending && len(troubles) > 0:
-		return "The rotation is stalled. " + strings.Join(troubles, ". ") + ". " + stalledAdvice
-	case !pending && len(waits) > 0 && len(waits) == len(m.Nodes):
+	case pending && len(failures) > 0:
+		return "The rotation is stalled. " + strings.Join(failures, ". ") + ". " + stalledAdvice
+	case !pending && len(waiting) > 0 && len(waiting) == len(m.Nodes):
 		return fmt.Sprintf("No node has the master key of generation %d. ", m.Generation) +
 			lostAdvice(m.Generation, m.Protects, m.TenantName)
-	case len(waits) > 0 && len(troubles) > 0:
-		return "The new master key is not in the token of " + strings.Join(waits, ", ") + " yet. " + strings.Join(troubles, ". ")
-	case len(waits) > 0:
-		return "The new master key is on its way to " + strings.Join(waits, ", ") + ": look again in a moment."
+	case len(waiting) > 0 && len(failures) > 0:
+		return "The new master key is not in the token of " + strings.Join(waiting, ", ") + " yet. " + strings.Join(failures, ". ")
+	case len(waiting) > 0:
+		return "The new master key is on its way to " + strings.Join(waiting, ", ") + ": look again in a moment."
 	case pending:
 		return "Every node has the new master key; waiting for the leader to activate it."
 	}

@@ -33,21 +33,21 @@ func (f *Fleet) RetireMasterKey(
 ) (*MasterKeys, error) {
 	r := c.Begin(rights.RetireMasterKey)
 	r.Resource = fmt.Sprint(generation)
-	var waits error
+	var waiting error
 	err := f.base.ChangeAs(ctx, c, &r, rights.RetireMasterKey, func(by *directory.User) (command.Command, error) {
-		waits = nil
-		m, err := f.mayRetire(generation, in)
+		waiting = nil
+		m, err := f.checkRetirement(generation, in)
 		if err == nil && !in.Abandon && !in.DeleteInherited {
 			err = f.rejectInherited(ctx, m)
 		}
 		if err == nil && !in.Abandon && !in.LoseBackups {
-			err = f.backupsWithout(ctx, m)
+			err = f.rejectIfBackupsNeed(ctx, m)
 		}
 		if err != nil {
 			return nil, err
 		}
 		r.Resource = masterResource(generation, m.Tenant)
-		view, at := f.ledger.View(), f.now().UnixMilli()
+		view, at := f.replica.View(), f.now().UnixMilli()
 		var asked *directory.User
 		if id := m.RetireRequester(at, in.Abandon); id != "" {
 			asked = view.User(id)
@@ -58,14 +58,14 @@ func (f *Fleet) RetireMasterKey(
 		case in.DeleteInherited:
 			r.Cause = "inherited"
 		}
-		if p := twoPeople(view, at); !p.Enough(asked, by) {
+		if p := dualControl(view, at); !p.Enough(asked, by) {
 			r.Cause = "asked"
-			waits = needsAnother(p, by, "to delete a master key", by.Name+" asks for it: another operator runs the same command within a day.")
+			waiting = secondApproverError(p, by, "to delete a master key", by.Name+" asks for it: another operator runs the same command within a day.")
 		}
 		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}, nil
 	})
 	if err == nil {
-		err = waits
+		err = waiting
 	}
 	if err != nil {
 		return nil, err
@@ -73,14 +73,14 @@ func (f *Fleet) RetireMasterKey(
 	return f.masterKeys(ctx), nil
 }
 
-// mayRetire refuses a generation that something needs, by name.
-func (f *Fleet) mayRetire(generation uint32, in RetirementSpec) (*directory.MasterKey, error) {
-	view := f.ledger.View()
-	no := func(format string, args ...any) (*directory.MasterKey, error) {
+// checkRetirement refuses a generation that something needs, by name.
+func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*directory.MasterKey, error) {
+	view := f.replica.View()
+	conflict := func(format string, args ...any) (*directory.MasterKey, error) {
 		return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
 	if f.config.Masters == nil {
-		return nil, errNoFleet
+		return nil, errClusterUnavailable
 	}
 	if in.Abandon && in.DeleteInherited {
 		return nil, fault.BadField("delete_inherited", "cannot be combined with abandon, which deletes nothing")
@@ -94,29 +94,29 @@ func (f *Fleet) mayRetire(generation uint32, in RetirementSpec) (*directory.Mast
 		names = append(names, n.String())
 	}
 	if generation == 1 {
-		return no("the first master key stays: the nodes know each other and open their own logs by it. It is also needed by %s", strings.Join(names, ", "))
+		return conflict("the first master key stays: the nodes know each other and open their own logs by it. It is also needed by %s", strings.Join(names, ", "))
 	}
 	for _, m := range view.MasterKeys() {
 		switch {
 		case m.Generation != generation:
 		case m.Pending():
-			return no("the rotation to generation %d is in progress: run 'cryptoserve cluster cancel-rotation'", generation)
+			return conflict("the rotation to generation %d is in progress: run 'cryptoserve cluster cancel-rotation'", generation)
 		case m.RetiredAt != 0:
-			return no("the master key of generation %d was retired already", generation)
+			return conflict("the master key of generation %d was retired already", generation)
 		case view.Protects(m):
 			if t := view.Tenant(m.Tenant).Record(); t != nil {
-				return no("the master key of generation %d is in use for the tenant %s: replace it first with '%s', or delete the tenant", generation,
+				return conflict("the master key of generation %d is in use for the tenant %s: replace it first with '%s', or delete the tenant", generation,
 					t.Name, rotateCommand(t.Name))
 			}
-			return no("the master key of generation %d is in use: replace it first with '%s'", generation, rotateCommand(""))
+			return conflict("the master key of generation %d is in use: replace it first with '%s'", generation, rotateCommand(""))
 		case len(names) > 0 && len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m):
 			if in.Abandon {
 				return m, nil
 			}
-			return no("no node has the master key of generation %d, which is needed by %s: restore it from an HSM "+
+			return conflict("no node has the master key of generation %d, which is needed by %s: restore it from an HSM "+
 				"backup, or add --abandon to continue without it", generation, strings.Join(names, ", "))
 		case len(names) > 0:
-			return no("the master key of generation %d is needed by %s: 'cryptoserve cluster master-key' says what ends that", generation,
+			return conflict("the master key of generation %d is needed by %s: 'cryptoserve cluster master-key' says what ends that", generation,
 				strings.Join(names, ", "))
 		default:
 			return m, nil
@@ -128,7 +128,7 @@ func (f *Fleet) mayRetire(generation uint32, in RetirementSpec) (*directory.Mast
 // rejectInherited fails if a retirement would delete keys that this cluster did not provably create. The cluster that
 // it was restored from may share the partition and still use them.
 func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) error {
-	view := f.ledger.View()
+	view := f.replica.View()
 	if len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m) {
 		return nil // there is nothing to delete
 	}
@@ -158,18 +158,18 @@ func (n MasterNeed) String() string {
 	return text
 }
 
-// backupsWithout refuses while there are backups that need a generation, or may: a target, a node or a file does not tell. They are sealed under
+// rejectIfBackupsNeed refuses while there are backups that need a generation, or may: a target, a node or a file does not tell. They are sealed under
 // the cluster's master key of their time, and have keys that were stored under others.
-func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) error {
-	view := f.ledger.View()
+func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey) error {
+	view := f.replica.View()
 	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {
 		return nil // what the tenant had is meant to be lost, and its key opens no backup
 	}
-	no := func(format string, args ...any) error {
+	conflict := func(format string, args ...any) error {
 		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or say that they may be lost (--lose-backups)")
 	}
 	if f.config.Archive == nil || len(f.config.Targets) == 0 {
-		return no("this node has no place for backups, so it does not know whether some need this master key: ask a node that has one")
+		return conflict("this node has no place for backups, so it does not know whether some need this master key: ask a node that has one")
 	}
 	var list BackupList
 	if err := f.listBackups(ctx, &list); err != nil {
@@ -177,18 +177,18 @@ func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) erro
 	}
 	for _, t := range list.Targets {
 		if t.Problem != "" {
-			return no("the target %s does not say which backups it has, and some may need this master key: %s. Mend it", t.Name, t.Problem)
+			return conflict("the target %s does not say which backups it has, and some may need this master key: %s. Mend it", t.Name, t.Problem)
 		}
 	}
 	if len(list.Unread) > 0 {
-		return no("some backups may need this master key, and not every node says which it has: %s. Mend or remove it", strings.Join(list.Unread, "; "))
+		return conflict("some backups may need this master key, and not every node says which it has: %s. Mend or remove it", strings.Join(list.Unread, "; "))
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
 	readLater, readAll := true, !f.timestampsInOrder(m, list)
 	for _, b := range slices.Backward(list.Backups) { // the oldest first
 		if b.Manifest == nil {
-			return no("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, b.Problem)
+			return conflict("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, b.Problem)
 		}
 		at := b.Manifest.CreatedAt.UnixMilli()
 		opens := bytes.Equal(b.Manifest.LaterKCV, m.Check.Master)
@@ -202,7 +202,7 @@ func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) erro
 			// a backup shows them. Once one backup has none, no later backup has any.
 			var err error
 			if mayHave, err = f.backupNeeds(ctx, b.ID, m.Generation); err != nil {
-				return no("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, describe(err))
+				return conflict("the backup %s may need this master key, and cannot be read: %s. Delete it", b.ID, errorDetail(err))
 			}
 			readLater = mayHave || !own && readLater
 		}
@@ -213,13 +213,13 @@ func (f *Fleet) backupsWithout(ctx context.Context, m *directory.MasterKey) erro
 	if found == 0 {
 		return nil
 	}
-	return no("%d backups need this master key, the newest is %s: delete them when their time is over", found, newest)
+	return conflict("%d backups need this master key, the newest is %s: delete them when their time is over", found, newest)
 }
 
 // timestampsInOrder reports whether timestamps can tell which backups were created while a generation was active. They
 // cannot if a wrong clock has dated its activation, its replacement or a backup.
 func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool {
-	replaced := replacedAt(f.ledger.View().MasterKeys(), m)
+	replaced := replacedAt(f.replica.View().MasterKeys(), m)
 	if replaced < m.ActiveAt || f.base.Clock().Future(time.UnixMilli(replaced)) {
 		return false
 	}
@@ -235,11 +235,11 @@ func (f *Fleet) timestampsInOrder(m *directory.MasterKey, list BackupList) bool 
 
 // backupNeeds reports whether a backup has keys under a generation.
 func (f *Fleet) backupNeeds(ctx context.Context, id string, generation uint32) (bool, error) {
-	place, err := f.locate(ctx, id, "")
+	dest, err := f.locate(ctx, id, "")
 	if err != nil {
 		return false, err
 	}
-	manifest, state, _, err := f.openBackup(ctx, place, id)
+	manifest, state, _, err := f.openBackup(ctx, dest, id)
 	if err != nil {
 		return false, storageFault(err)
 	}
@@ -263,7 +263,7 @@ func replacedAt(list []*directory.MasterKey, before *directory.MasterKey) int64 
 
 // dropMasterKey deletes a retired generation from this node's HSM, also when an older copy of the HSM has brought it
 // back. An inherited generation is deleted only if this cluster retired it, which took an explicit confirmation.
-func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps) (err error) {
+func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) (err error) {
 	known := m.Holder(f.config.NodeID) != nil
 	switch {
 	case m.Abandoned():
@@ -274,21 +274,21 @@ func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directo
 		}
 		err = f.config.Masters.DiscardMasterKey(ctx, m.Generation)
 		s.discarded = err == nil
-	case known, f.hasMasterKey(m) && !inherited(view, m), s.trouble != "":
+	case known, f.hasMasterKey(m) && !inherited(view, m), s.failure != "":
 		err = f.config.Masters.DropMasterKey(ctx, m.Generation)
 	}
 	if err != nil || !known {
 		return err
 	}
-	return f.moveMasterKey(ctx, m, f.config.NodeID, "dropped", command.DropMasterKey{Generation: m.Generation, Node: f.config.NodeID})
+	return f.proposeTransferStep(ctx, m, f.config.NodeID, "dropped", command.DropMasterKey{Generation: m.Generation, Node: f.config.NodeID})
 }
 
 // TellCovered tells the others that this node's disk is sealed under a generation, unless they know or its HSM does not
 // have that generation yet.
 func (f *Fleet) TellCovered(ctx context.Context, generation uint32) error {
-	for _, m := range f.ledger.View().MasterKeys() {
+	for _, m := range f.replica.View().MasterKeys() {
 		if h := m.Holder(f.config.NodeID); m.Generation == generation && m.Held(f.config.NodeID) && !h.Covers {
-			return f.moveMasterKey(ctx, m, f.config.NodeID, "disk-sealed", command.CoverDisk{Generation: generation, Node: f.config.NodeID})
+			return f.proposeTransferStep(ctx, m, f.config.NodeID, "disk-sealed", command.CoverDisk{Generation: generation, Node: f.config.NodeID})
 		}
 	}
 	return nil

@@ -31,10 +31,10 @@ const maxSkipped = 1000
 func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rights.RotateMasterKey)
 	err := f.base.ChangeAs(ctx, c, &r, rights.RotateMasterKey, func(*directory.User) (command.Command, error) {
-		view := f.ledger.View()
+		view := f.replica.View()
 		switch {
 		case f.config.Masters == nil:
-			return nil, errNoFleet
+			return nil, errClusterUnavailable
 		case !view.Cluster().Since3():
 			return nil, fault.New(fault.Conflict, opMaster, "the master key can be replaced once the upgrade is "+
 				"finished: run 'cryptoserve cluster finalise 3' first")
@@ -67,7 +67,7 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	}
 	if view.Custodians() != nil {
 		if err := f.config.Masters.CanWrapMasterKey(); err != nil {
-			detail := "the new master key cannot be wrapped for the custodians: " + describe(err)
+			detail := "the new master key cannot be wrapped for the custodians: " + errorDetail(err)
 			return 0, fault.Wrap(fault.Conflict, opMaster, detail, err)
 		}
 	}
@@ -77,7 +77,7 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	}
 	err = f.config.Masters.CanMakeMasterKey(ctx, generation)
 	if fault.Of(err) == fault.Unavailable && ctx.Err() == nil { // a retry does not help until an operator creates the key
-		err = fault.Wrap(fault.Conflict, opMaster, describe(err), err)
+		err = fault.Wrap(fault.Conflict, opMaster, errorDetail(err), err)
 	}
 	return generation, err
 }
@@ -96,11 +96,11 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 	conflict := func(format string, args ...any) (uint32, error) {
 		return 0, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
-	elsewhere := f.generationsElsewhere(ctx)
+	remoteTargets := f.generationsElsewhere(ctx)
 	var untagged uint32 // the first generation that needs the operator's decision
 	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
 		creator, err := f.config.Masters.MasterKeyCreator(ctx, generation)
-		if creator == keys.NoObjects && elsewhere[generation] {
+		if creator == keys.NoObjects && remoteTargets[generation] {
 			creator = keys.OtherCluster // that HSM could not receive a new key with this number
 		}
 		adopts := selected != 0 || !f.config.Masters.InheritedKeys()
@@ -151,7 +151,7 @@ func needsVersion4(what string) error {
 func (f *Fleet) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
 	r := c.Begin(rights.CancelRotation)
 	err := f.base.ChangeAs(ctx, c, &r, rights.CancelRotation, func(*directory.User) (command.Command, error) {
-		view := f.ledger.View()
+		view := f.replica.View()
 		m := pendingRotation(view)
 		switch {
 		case m == nil:

@@ -48,32 +48,32 @@ type MasterKeeper interface {
 const opMaster = "engine.master-key"
 
 const (
-	// masterPause is the wait after a step that failed, and between two searches for a missing generation.
-	masterPause = 15 * time.Second
-	// masterTakeover is how long a request for an active generation waits before the next holder answers it.
-	masterTakeover = 20 * time.Second
+	// masterKeyRetryDelay is the wait after a step that failed, and between two searches for a missing generation.
+	masterKeyRetryDelay = 15 * time.Second
+	// masterKeyTakeoverDelay is how long a request for an active generation waits before the next holder answers it.
+	masterKeyTakeoverDelay = 20 * time.Second
 )
 
-// masterWork is what this node remembers between two steps.
-type masterWork struct {
-	steps    map[uint32]*masterSteps           // by generation; only KeepMasterKeys uses it
-	troubles atomic.Pointer[map[uint32]string] // why the last step of a generation failed
+// masterKeyState is what this node remembers between two steps.
+type masterKeyState struct {
+	steps    map[uint32]*generationProgress    // by generation; only KeepMasterKeys uses it
+	failures atomic.Pointer[map[uint32]string] // why the last step of a generation failed
 	stall    atomic.Pointer[rotationStall]     // the last result of WatchRotation
 }
 
-// masterSteps is this node's progress with one generation. Generations fail and retry independently.
-type masterSteps struct {
+// generationProgress is this node's progress with one generation. Generations fail and retry independently.
+type generationProgress struct {
 	beganAt, retiredAt int64 // of the record; if either changes, the steps start over
 
-	trouble    string
-	failedAt   time.Time
-	searchedAt time.Time // when the HSM was last searched for the missing keys
-	askedSince time.Time // since when another member's request has been unanswered
-	discarded  bool
+	failure     string
+	failedAt    time.Time
+	searchedAt  time.Time // when the HSM was last searched for the missing keys
+	requestedAt time.Time // since when another member's request has been unanswered
+	discarded   bool
 }
 
-// recent reports whether less than masterPause has passed since a time. A clock step does not extend the pause.
-func (f *Fleet) recent(t time.Time) bool { return f.now().Sub(t).Abs() < masterPause }
+// withinRetryDelay reports whether less than masterKeyRetryDelay has passed since a time. A clock step does not extend the pause.
+func (f *Fleet) withinRetryDelay(t time.Time) bool { return f.now().Sub(t).Abs() < masterKeyRetryDelay }
 
 // masterResource names a generation in the audit log, with the tenant whose own it is.
 func masterResource(generation uint32, tenant string) string {
@@ -94,7 +94,7 @@ func rotateCommand(tenant string) string {
 // KeepMasterKeys takes the next step for each generation: every node brings it into its HSM or deletes it, and the
 // leader activates a new one when every node has it. It costs nothing at any other time. Only one goroutine calls it.
 func (f *Fleet) KeepMasterKeys(ctx context.Context) {
-	view := f.ledger.View()
+	view := f.replica.View()
 	list := view.MasterKeys()
 	if f.config.Masters == nil {
 		return
@@ -107,56 +107,56 @@ func (f *Fleet) KeepMasterKeys(ctx context.Context) {
 	if !isActive(view, f.config.NodeID) {
 		return
 	}
-	steps, troubles := map[uint32]*masterSteps{}, map[uint32]string{}
-	asking := false // the HSM has one key pair for requests, so it asks for one generation at a time
+	steps, failures := map[uint32]*generationProgress{}, map[uint32]string{}
+	requesting := false // the HSM has one key pair for requests, so it asks for one generation at a time
 	for _, m := range list {
 		s := f.masters.steps[m.Generation]
 		if s == nil || s.beganAt != m.BeganAt || s.retiredAt != m.RetiredAt {
-			s = &masterSteps{beganAt: m.BeganAt, retiredAt: m.RetiredAt}
+			s = &generationProgress{beganAt: m.BeganAt, retiredAt: m.RetiredAt}
 		}
 		steps[m.Generation] = s
-		if !f.recent(s.failedAt) {
-			f.noteStep(m, s, f.stepMasterKey(ctx, view, m, s, !asking))
+		if !f.withinRetryDelay(s.failedAt) {
+			f.recordStepResult(m, s, f.stepMasterKey(ctx, view, m, s, !requesting))
 		}
-		if s.trouble != "" {
-			troubles[m.Generation] = s.trouble
+		if s.failure != "" {
+			failures[m.Generation] = s.failure
 		}
-		asking = asking || s.trouble == "" && f.awaitsTransfer(m)
+		requesting = requesting || s.failure == "" && f.awaitsTransfer(m)
 	}
 	f.masters.steps = steps
-	f.masters.troubles.Store(&troubles)
+	f.masters.failures.Store(&failures)
 }
 
 // awaitsTransfer reports whether this node has an open request for a generation that another member can answer.
 func (f *Fleet) awaitsTransfer(m *directory.MasterKey) bool {
-	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldElsewhere(f.ledger.View(), m)
+	return m.RetiredAt == 0 && !f.hasMasterKey(m) && f.heldElsewhere(f.replica.View(), m)
 }
 
 func (f *Fleet) stepMasterKey(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps, mayAsk bool,
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
 	if m.RetiredAt != 0 {
 		return f.dropMasterKey(ctx, view, m, s)
 	}
-	if err := f.holdMasterKey(ctx, view, m, s, mayAsk); err != nil {
+	if err := f.ensureMasterKey(ctx, view, m, s, mayRequest); err != nil {
 		return err
 	}
-	return f.spreadMasterKey(ctx, view, m, s)
+	return f.distributeMasterKey(ctx, view, m, s)
 }
 
-func (f *Fleet) noteStep(m *directory.MasterKey, s *masterSteps, err error) {
+func (f *Fleet) recordStepResult(m *directory.MasterKey, s *generationProgress, err error) {
 	if err == nil || errors.Is(err, errSuperseded) {
-		s.trouble = ""
+		s.failure = ""
 		return
 	}
-	trouble := describe(err)
+	failure := errorDetail(err)
 	if m.RetiredAt != 0 {
-		trouble = fmt.Sprintf("generation %d could not be deleted: %s", m.Generation, trouble)
+		failure = fmt.Sprintf("generation %d could not be deleted: %s", m.Generation, failure)
 	}
-	if trouble != s.trouble {
+	if failure != s.failure {
 		f.log.Warn("a step of a master key failed; it is tried again", "generation", m.Generation, "error", err)
 	}
-	s.trouble, s.failedAt = trouble, f.now()
+	s.failure, s.failedAt = failure, f.now()
 }
 
 // errSuperseded marks a command that lost a race with another node or an operator. The next step sees the new state.
@@ -206,23 +206,23 @@ func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
 	return there && check.Equal(&m.Check)
 }
 
-// holdMasterKey takes the next step to have a generation in this node's HSM.
-func (f *Fleet) holdMasterKey(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps, mayAsk bool,
+// ensureMasterKey takes the next step to have a generation in this node's HSM.
+func (f *Fleet) ensureMasterKey(
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
-	keeper, self := f.config.Masters, f.config.NodeID
+	store, self := f.config.Masters, f.config.NodeID
 	switch {
-	case len(keeper.MasterKeys()) == 0: // the HSM is not loaded
+	case len(store.MasterKeys()) == 0: // the HSM is not loaded
 		return nil
 	case !m.Made():
-		if m.Maker != self && (isActive(view, m.Maker) || !f.ledger.Leads()) {
+		if m.Maker != self && (isActive(view, m.Maker) || !f.replica.Leads()) {
 			return nil // another node makes it
 		}
-		if err := keeper.MakeMasterKey(ctx, m.Generation); err != nil {
+		if err := store.MakeMasterKey(ctx, m.Generation); err != nil {
 			return err
 		}
 	case !f.hasMasterKey(m):
-		if err := f.fetchMasterKey(ctx, view, m, s, mayAsk); err != nil || !f.hasMasterKey(m) {
+		if err := f.fetchMasterKey(ctx, view, m, s, mayRequest); err != nil || !f.hasMasterKey(m) {
 			return err
 		}
 	}
@@ -230,30 +230,30 @@ func (f *Fleet) holdMasterKey(
 	if m.Held(self) {
 		return nil
 	}
-	check, there := keeper.MasterKeys()[m.Generation]
+	check, there := store.MasterKeys()[m.Generation]
 	if !there {
 		return fault.New(fault.HSMUnavailable, opMaster, "the token does not show the new master key: try again")
 	}
 	hold := command.HoldMasterKey{Generation: m.Generation, Node: self, Check: check, At: f.now().UnixMilli()}
-	return superseded(f.moveMasterKey(ctx, m, self, "held", hold))
+	return superseded(f.proposeTransferStep(ctx, m, self, "held", hold))
 }
 
 // fetchMasterKey takes the next step to obtain an existing generation that this node's HSM lacks.
 func (f *Fleet) fetchMasterKey(
-	ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps, mayAsk bool,
+	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
-	keeper, self := f.config.Masters, f.config.NodeID
-	if !f.recent(s.searchedAt) { // nodes may share an HSM, and an operator may have copied the keys into it
-		if err := keeper.FindMasterKeys(ctx); err != nil || f.hasMasterKey(m) {
+	store, self := f.config.Masters, f.config.NodeID
+	if !f.withinRetryDelay(s.searchedAt) { // nodes may share an HSM, and an operator may have copied the keys into it
+		if err := store.FindMasterKeys(ctx); err != nil || f.hasMasterKey(m) {
 			return err
 		}
 		s.searchedAt = f.now()
 	}
 	if m.Held(self) && view.Cluster().Since4() {
 		lose := command.LoseMasterKey{Generation: m.Generation, Node: self}
-		return superseded(f.moveMasterKey(ctx, m, self, "lost", lose))
+		return superseded(f.proposeTransferStep(ctx, m, self, "lost", lose))
 	}
-	_, other := keeper.MasterKeys()[m.Generation]
+	_, other := store.MasterKeys()[m.Generation]
 	switch h := m.Holder(self); {
 	case other && (m.Pending() || f.heldElsewhere(view, m)):
 		return fault.New(fault.Conflict, opMaster, fmt.Sprintf("the HSM has a different master key of generation %d, "+
@@ -261,42 +261,42 @@ func (f *Fleet) fetchMasterKey(
 	case other:
 		return nil
 	case h != nil && h.Transfer != nil:
-		err := keeper.ReceiveMasterKey(ctx, m.Generation, h.Transfer)
+		err := store.ReceiveMasterKey(ctx, m.Generation, h.Transfer)
 		if kind := fault.Of(err); kind != fault.Malformed && kind != fault.Unavailable {
 			return err
 		} // else it was wrapped for a key pair that the HSM no longer has
 	case h != nil && h.Request != nil:
 		return nil // another node wraps it
 	}
-	if !mayAsk || !f.heldElsewhere(view, m) {
+	if !mayRequest || !f.heldElsewhere(view, m) {
 		return nil
 	}
-	return f.askMasterKey(ctx, m)
+	return f.requestMasterKey(ctx, m)
 }
 
-func (f *Fleet) askMasterKey(ctx context.Context, m *directory.MasterKey) error {
+func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) error {
 	request, err := f.config.Masters.AskMasterKey(ctx, m.Generation)
 	if err != nil {
 		return err
 	}
 	ask := command.AskMasterKey{Generation: m.Generation, Node: f.config.NodeID, Request: request}
-	return superseded(f.moveMasterKey(ctx, m, f.config.NodeID, "asked", ask))
+	return superseded(f.proposeTransferStep(ctx, m, f.config.NodeID, "asked", ask))
 }
 
-// moveMasterKey records a step of a node.
-func (f *Fleet) moveMasterKey(ctx context.Context, m *directory.MasterKey, node, how string, cmd command.Command) error {
-	return f.proposeStep(ctx, rights.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), how, cmd)
+// proposeTransferStep records a step of a node.
+func (f *Fleet) proposeTransferStep(ctx context.Context, m *directory.MasterKey, node, cause string, cmd command.Command) error {
+	return f.proposeStep(ctx, rights.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
 }
 
-// spreadMasterKey wraps a generation for the nodes that ask for it, where that is for this node, and on the node that leads makes it active when
+// distributeMasterKey wraps a generation for the nodes that ask for it, where that is for this node, and on the node that leads makes it active when
 // every node has it.
-func (f *Fleet) spreadMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *masterSteps) error {
+func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) error {
 	if !m.Held(f.config.NodeID) || !f.hasMasterKey(m) {
 		return nil
 	}
-	leads, missing := f.ledger.Leads(), false
-	wraps := f.takesOver(view, m, s) || f.wrapsMasterKey(view, m, leads)
-	var refused error // a wrong request of one node keeps nobody else waiting
+	leads, missing := f.replica.Leads(), false
+	wraps := f.shouldTakeOver(view, m, s) || f.isKeyDistributor(view, m, leads)
+	var rejected error // a wrong request of one node keeps nobody else waiting
 	for _, member := range view.Members() {
 		if member.Status != directory.MemberActive || m.Held(member.ID) {
 			continue
@@ -307,14 +307,14 @@ func (f *Fleet) spreadMasterKey(ctx context.Context, view usecase.View, m *direc
 			continue
 		}
 		if err := verifyMasterRequest(view, member, m.Generation, h.Request); err != nil {
-			refused = err
+			rejected = err
 			continue
 		}
 		transfer, err := f.config.Masters.WrapMasterKey(ctx, m.Generation, h.Request)
 		if err != nil {
 			return err
 		}
-		if err := f.moveMasterKey(ctx, m, member.ID, "given", command.GiveMasterKey{
+		if err := f.proposeTransferStep(ctx, m, member.ID, "given", command.GiveMasterKey{
 			Generation: m.Generation, Node: member.ID, JoinKey: sha256.Sum256(h.Request.JoinKey), Transfer: transfer,
 		}); err != nil {
 			return superseded(err)
@@ -323,36 +323,36 @@ func (f *Fleet) spreadMasterKey(ctx context.Context, view usecase.View, m *direc
 	if err := f.wrapMasterForCustodians(ctx, view, m, leads); err != nil {
 		return err
 	}
-	custodians := f.ledger.View().Custodians()
+	custodians := f.replica.View().Custodians()
 	if missing || !leads || m.ActiveAt != 0 || custodians != nil && !custodians.Has(m) {
-		return refused
+		return rejected
 	}
 	activate := command.ActivateMasterKey{Generation: m.Generation, At: f.now().UnixMilli()}
 	return superseded(f.proposeStep(ctx, rights.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
 }
 
-// takesOver reports whether this node should answer requests for an active generation in place of the leader, which
+// shouldTakeOver reports whether this node should answer requests for an active generation in place of the leader, which
 // may itself lack the keys. Holders take over one after another.
-func (f *Fleet) takesOver(view usecase.View, m *directory.MasterKey, s *masterSteps) bool {
+func (f *Fleet) shouldTakeOver(view usecase.View, m *directory.MasterKey, s *generationProgress) bool {
 	unanswered := slices.ContainsFunc(m.Holders, func(h directory.MasterHolder) bool {
 		return h.Request != nil && h.Transfer == nil && isActive(view, h.Node)
 	})
 	if !unanswered || m.Pending() {
-		s.askedSince = time.Time{}
+		s.requestedAt = time.Time{}
 		return false
 	}
-	if s.askedSince.IsZero() {
-		s.askedSince = f.now()
+	if s.requestedAt.IsZero() {
+		s.requestedAt = f.now()
 	}
 	turn := slices.Index(holdersOf(view, m), f.config.NodeID) + 1
-	return f.now().Sub(s.askedSince).Abs() >= time.Duration(turn)*masterTakeover
+	return f.now().Sub(s.requestedAt).Abs() >= time.Duration(turn)*masterKeyTakeoverDelay
 }
 
 // wrapMasterForCustodians has the token wrap a generation for the custodians, if there are any: the backups that are made under it open for them
 // too.
 func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, m *directory.MasterKey, leads bool) error {
 	now := view.Custodians()
-	if now == nil || now.Has(m) || !f.wrapsMasterKey(view, m, leads) {
+	if now == nil || now.Has(m) || !f.isKeyDistributor(view, m, leads) {
 		return nil
 	}
 	t, err := f.config.Masters.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)})
@@ -360,7 +360,7 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 		return err
 	}
 	next := *now
-	wrapped, err := f.provedForCustodians(ctx, m, t)
+	wrapped, err := f.addCustodianProof(ctx, m, t)
 	if err != nil {
 		return err
 	}
@@ -370,9 +370,9 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	return superseded(f.proposeStep(ctx, rights.SetCustodians, now.ID, "", set))
 }
 
-// wrapsMasterKey reports whether it is for this node to give a generation to others: the one that leads once it is active, since every node
+// isKeyDistributor reports whether it is for this node to give a generation to others: the one that leads once it is active, since every node
 // has it; before that the one that made it, or the first that has it if that was removed.
-func (f *Fleet) wrapsMasterKey(view usecase.View, m *directory.MasterKey, leads bool) bool {
+func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, leads bool) bool {
 	switch {
 	case m.ActiveAt != 0:
 		return leads
@@ -387,7 +387,7 @@ func verifyMasterRequest(view usecase.View, member *directory.Member, generation
 	key, err := directory.ParseNodeKey(in.NodeKey)
 	digest := in.Digest(view.Cluster().ID, member.ID, generation)
 	if err != nil || sha256.Sum256(in.NodeKey) != member.Key || !ecdsa.VerifyASN1(key, digest[:], in.Signature) {
-		return fault.New(fault.Forbidden, opMaster, "the node "+nameOf(member, member.ID)+" asks for the master key with a request that its node "+
+		return fault.New(fault.Forbidden, opMaster, "the node "+memberName(member, member.ID)+" asks for the master key with a request that its node "+
 			"key has not signed: it gets none. Look at that machine")
 	}
 	return nil

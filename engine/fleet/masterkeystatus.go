@@ -33,11 +33,11 @@ func lostAdvice(generation uint32, protects bool, tenant string) string {
 
 // MasterTrouble returns why this node's steps with master keys fail, or "".
 func (f *Fleet) MasterTrouble() string {
-	troubles := f.masters.troubles.Load()
-	if troubles == nil {
+	failures := f.masters.failures.Load()
+	if failures == nil {
 		return ""
 	}
-	return strings.Join(slices.Compact(slices.Sorted(maps.Values(*troubles))), "; ")
+	return strings.Join(slices.Compact(slices.Sorted(maps.Values(*failures))), "; ")
 }
 
 // lacksMasterKey reports whether this node's HSM is loaded and does not have a generation.
@@ -49,7 +49,7 @@ func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
 // AwaitsMasterKey reports whether this node lacks a generation that another member has. Requests should then go to
 // that member. A generation that no node has does not count: the other generations still serve.
 func (f *Fleet) AwaitsMasterKey() bool {
-	view := f.ledger.View()
+	view := f.replica.View()
 	return slices.ContainsFunc(view.MasterKeys(), func(m *directory.MasterKey) bool {
 		return m.Live() && f.lacksMasterKey(m) && f.heldElsewhere(view, m)
 	})
@@ -58,7 +58,7 @@ func (f *Fleet) AwaitsMasterKey() bool {
 // MissingMasterKey reports the live generations that this node's HSM lacks, or nil. A node that has just joined lacks
 // the later ones briefly.
 func (f *Fleet) MissingMasterKey() *Trouble {
-	view := f.ledger.View()
+	view := f.replica.View()
 	var missing []string
 	var next string
 	urgent := false
@@ -108,7 +108,7 @@ type rotationStall struct {
 // WatchRotation asks the other members why a rotation in progress has not finished, for StalledRotation. Without a
 // rotation it makes no call.
 func (f *Fleet) WatchRotation(ctx context.Context) {
-	view := f.ledger.View()
+	view := f.replica.View()
 	m := pendingRotation(view)
 	if m == nil || f.config.Facts == nil {
 		return
@@ -119,7 +119,7 @@ func (f *Fleet) WatchRotation(ctx context.Context) {
 		if member.Status != directory.MemberActive || member.ID == f.config.NodeID {
 			continue
 		}
-		name := nameOf(member, member.ID)
+		name := memberName(member, member.ID)
 		switch i := slices.IndexFunc(facts, func(n NodeFacts) bool { return n.ID == member.ID }); {
 		case i >= 0 && facts[i].MasterTrouble != "":
 			stall.causes = append(stall.causes, name+": "+facts[i].MasterTrouble)
@@ -133,14 +133,14 @@ func (f *Fleet) WatchRotation(ctx context.Context) {
 // StalledRotation reports a rotation that makes no progress, with each node and cause, or nil. It makes no call to an
 // HSM or another node.
 func (f *Fleet) StalledRotation() *Trouble {
-	view := f.ledger.View()
+	view := f.replica.View()
 	m := pendingRotation(view)
 	if m == nil {
 		return nil
 	}
 	var causes []string
-	if own := f.masters.troubles.Load(); own != nil && (*own)[m.Generation] != "" {
-		causes = append(causes, nameOf(view.Member(f.config.NodeID), f.config.NodeID)+": "+(*own)[m.Generation])
+	if own := f.masters.failures.Load(); own != nil && (*own)[m.Generation] != "" {
+		causes = append(causes, memberName(view.Member(f.config.NodeID), f.config.NodeID)+": "+(*own)[m.Generation])
 	}
 	if s := f.masters.stall.Load(); s != nil && s.generation == m.Generation && s.beganAt == m.BeganAt {
 		causes = append(causes, s.causes...)

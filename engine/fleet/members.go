@@ -27,12 +27,12 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 		if err != nil {
 			return nil, nil, err
 		}
-		view, now := f.ledger.View(), f.now().UnixMilli()
+		view, now := f.replica.View(), f.now().UnixMilli()
 		switch m := view.Member(id); {
 		case m == nil:
 			return nil, nil, errNoMember
 		case m.Status == directory.MemberActive:
-			if err := mayRemove(status, id, force); err != nil {
+			if err := checkRemoval(status, id, force); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -51,8 +51,8 @@ const (
 )
 
 var (
-	errNoFleet = fault.New(fault.Unavailable, "engine.cluster", "this node does not know how the others are")
-	errNoPort  = fault.New(fault.Conflict, "engine.cluster",
+	errClusterUnavailable = fault.New(fault.Unavailable, "engine.cluster", "this node does not know how the others are")
+	errNoClusterPort      = fault.New(fault.Conflict, "engine.cluster",
 		"this node has no cluster port, so no other can join: set cluster.listen and start it again")
 	errNoMember = fault.New(fault.NotFound, "engine.cluster", "there is no such node in the cluster")
 )
@@ -110,8 +110,8 @@ func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterSta
 			return s, err
 		}
 		facts := f.config.Facts(ctx)
-		s.Tokens, _ = f.tokenCopies(facts)
-		s.Activity = together(facts)
+		s.Tokens, _ = f.hsmRedundancy(facts)
+		s.Activity = mergeActivity(facts)
 		for i := range s.Members {
 			for _, n := range facts {
 				if m := &s.Members[i]; m.Record.ID == n.ID {
@@ -138,14 +138,14 @@ func (f *Fleet) LookAtCluster(ctx context.Context) *ClusterStatus {
 
 func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	if f.config.Nodes == nil {
-		return nil, errNoFleet
+		return nil, errClusterUnavailable
 	}
-	view := f.ledger.View()
-	record := f.cluster()
+	view := f.replica.View()
+	record := f.clusterRecord()
 	if record == nil {
 		return nil, fault.New(fault.Unavailable, "engine.cluster", "this node has not learned of its cluster yet: try again")
 	}
-	s := &ClusterStatus{Record: record, Trusted: f.trusted(), Node: f.config.NodeID}
+	s := &ClusterStatus{Record: record, Trusted: f.trustedCAs(), Node: f.config.NodeID}
 	now := f.config.Nodes.Nodes(ctx)
 	leads := -1
 	for _, m := range view.Members() {
@@ -157,52 +157,52 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 		}
 		s.Members = append(s.Members, info)
 	}
-	var away, coming []string
+	var unhealthy, nonVoters []string
 	for i := range now {
 		n := &now[i]
 		if n.Leader && (leads < 0 || n.Term > now[leads].Term) { // of two the one before does not know yet
 			leads, s.Leader = i, n.ID
 		}
-		name := nameOf(view.Member(n.ID), n.ID)
+		name := memberName(view.Member(n.ID), n.ID)
 		switch {
 		case !n.Voter:
-			coming = append(coming, name)
+			nonVoters = append(nonVoters, name)
 			continue
 		case n.Reachable && n.Healthy:
 			s.Quorum.Healthy++
 		default:
-			away = append(away, name)
+			unhealthy = append(unhealthy, name)
 		}
 		s.Quorum.Voters++
 	}
 	s.Quorum.Majority = s.Quorum.Voters/2 + 1
-	s.FaultTolerance = tolerance(s.Quorum, away)
-	s.Upgrade, s.Notices, s.Backups = f.Upgrade(), noticesOf(view, f.now().UnixMilli()), f.backupsInWords()
-	if len(coming) > 0 {
-		s.FaultTolerance += "; not counted, because they are catching up: " + strings.Join(coming, ", ")
+	s.FaultTolerance = describeFaultTolerance(s.Quorum, unhealthy)
+	s.Upgrade, s.Notices, s.Backups = f.Upgrade(), collectNotices(view, f.now().UnixMilli()), f.backupSummary()
+	if len(nonVoters) > 0 {
+		s.FaultTolerance += "; not counted, because they are catching up: " + strings.Join(nonVoters, ", ")
 	}
 	return s, nil
 }
 
-// nameOf is what people call a node.
-func nameOf(m *directory.Member, id string) string {
+// memberName is what people call a node.
+func memberName(m *directory.Member, id string) string {
 	if m == nil || m.Name == "" {
 		return id
 	}
 	return m.Name
 }
 
-// tolerance says how many more nodes may fail, and what to do. away are the voters that are not healthy.
-func tolerance(q Quorum, away []string) string {
-	spare, names := q.Spare(), strings.Join(away, ", ")
+// describeFaultTolerance says how many more nodes may fail, and what to do. away are the voters that are not healthy.
+func describeFaultTolerance(q Quorum, unhealthy []string) string {
+	spare, names := q.Spare(), strings.Join(unhealthy, ", ")
 	switch {
 	case q.Voters == 0:
 		return "it is not known who belongs to the cluster: wait, or look at another node"
-	case len(away) == 0 && q.Voters == 1:
+	case len(unhealthy) == 0 && q.Voters == 1:
 		return "no node may fail: there is only one; add two nodes"
-	case len(away) == 0 && spare == 0:
+	case len(unhealthy) == 0 && spare == 0:
 		return "no node may fail: one more failure stops writes; add a node"
-	case len(away) == 0:
+	case len(unhealthy) == 0:
 		return fmt.Sprintf("%d of %d nodes can fail", spare, q.Voters)
 	case spare < 0:
 		return fmt.Sprintf("%d of %d nodes are healthy, which is no majority: changes may be refused, and nodes may stop serving; start or "+
@@ -230,7 +230,7 @@ func (f *Fleet) InviteFirst(ctx context.Context, c *usecase.Call, operator strin
 }
 
 func (f *Fleet) inviteMember(
-	ctx context.Context, c *usecase.Call, lifetime time.Duration, behalf string,
+	ctx context.Context, c *usecase.Call, lifetime time.Duration, onBehalfOf string,
 ) (*directory.JoinInvitation, *joincode.Code, error) {
 	r := c.Begin(rights.InviteMember)
 	i := &directory.JoinInvitation{ID: "joincode_" + usecase.RandomID()}
@@ -249,7 +249,7 @@ func (f *Fleet) inviteMember(
 		}
 		now := f.now()
 		i.Hash, i.CreatedAt, i.ExpiresAt = code.Secret.Hash(), now.UnixMilli(), now.Add(lifetime).UnixMilli()
-		if i.CreatedBy = behalf; by != nil {
+		if i.CreatedBy = onBehalfOf; by != nil {
 			i.CreatedBy = by.ID
 		}
 		return command.CreateJoinInvitation{Invitation: *i}, nil
@@ -262,8 +262,8 @@ func (f *Fleet) inviteMember(
 
 // newJoinCode creates a code that starts with this node's address.
 func (f *Fleet) newJoinCode() (*joincode.Code, error) {
-	view := f.ledger.View()
-	record := f.cluster()
+	view := f.replica.View()
+	record := f.clusterRecord()
 	code := &joincode.Code{}
 	self := view.Member(f.config.NodeID)
 	if self != nil && self.ClusterAddress() != "" {
@@ -275,7 +275,7 @@ func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 		}
 	}
 	if f.config.Nodes == nil || f.config.Keys == nil || record == nil || len(code.Addresses) == 0 {
-		return nil, errNoPort
+		return nil, errNoClusterPort
 	}
 	code.ClusterID, code.Fingerprint = record.ID, sha256.Sum256(record.CACertificate)
 	code.Since4 = record.Since4()
@@ -296,7 +296,7 @@ func (f *Fleet) DropJoinInvitation(ctx context.Context, c *usecase.Call, id stri
 	r := c.Begin(rights.DropJoinInvitation)
 	r.Resource = id
 	return f.base.ChangeAs(ctx, c, &r, rights.DropJoinInvitation, func(*directory.User) (command.Command, error) {
-		if !slices.ContainsFunc(f.ledger.View().JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.ID == id }) {
+		if !slices.ContainsFunc(f.replica.View().JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.ID == id }) {
 			return nil, fault.New(fault.NotFound, "engine.join", "there is no such invitation")
 		}
 		return command.DropJoinInvitation{ID: id}, nil
@@ -322,7 +322,7 @@ func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in
 		if err != nil {
 			return nil, err
 		}
-		if err := mayRemove(status, id, in.Force); err != nil {
+		if err := checkRemoval(status, id, in.Force); err != nil {
 			return nil, err
 		}
 		if in.Force {
@@ -334,12 +334,12 @@ func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in
 		return nil, err
 	}
 	f.log.Warn("a member was removed", "member", id, "forced", in.Force, "reason", in.Reason, "request", c.RequestID)
-	return f.ledger.View().Member(id), nil
+	return f.replica.View().Member(id), nil
 }
 
-// mayRemove refuses to remove a node that is no member, the last member, and, unless forced, one without which the others have
+// checkRemoval refuses to remove a node that is no member, the last member, and, unless forced, one without which the others have
 // no majority.
-func mayRemove(s *ClusterStatus, id string, force bool) error {
+func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	active := 0
 	var found *MemberInfo
 	for i := range s.Members {
@@ -380,7 +380,7 @@ func (f *Fleet) TransferLeadership(ctx context.Context, c *usecase.Call, to stri
 	r.Resource = to
 	_, err := f.base.AuthorizeUser(c, rights.TransferLeadership)
 	if err == nil {
-		err = f.mayLead(ctx, to)
+		err = f.checkLeadershipTransfer(ctx, to)
 	}
 	if err != nil {
 		return f.base.Finish(c, &r, err)
@@ -389,7 +389,7 @@ func (f *Fleet) TransferLeadership(ctx context.Context, c *usecase.Call, to stri
 	return f.base.RecordAround(c, &r, func() error { return f.config.Nodes.TransferLeadership(ctx, to) })
 }
 
-func (f *Fleet) mayLead(ctx context.Context, to string) error {
+func (f *Fleet) checkLeadershipTransfer(ctx context.Context, to string) error {
 	s, err := f.clusterStatus(ctx)
 	switch {
 	case err != nil:
@@ -431,13 +431,13 @@ func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeD
 	r := c.Begin(rights.ReadDigest)
 	_, err := f.base.AuthorizeUser(c, rights.ReadDigest)
 	if err == nil && f.config.Nodes == nil {
-		err = errNoFleet
+		err = errClusterUnavailable
 	}
 	var list []directory.NodeDigest
 	verdict := Unknown
 	if err == nil {
 		list = f.config.Nodes.Digests(ctx)
-		if verdict = agreement(list); verdict == Differ {
+		if verdict = compareDigests(list); verdict == Differ {
 			f.log.Error("nodes have different states at one index: remove the node that differs and let it join again",
 				"digests", list)
 			r.Cause = "different"
@@ -449,7 +449,7 @@ func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeD
 	return list, verdict, nil
 }
 
-func agreement(list []directory.NodeDigest) Agreement {
+func compareDigests(list []directory.NodeDigest) Agreement {
 	at := map[uint64][32]byte{}
 	whole := true
 	for _, d := range list {
@@ -477,7 +477,7 @@ type Upgrade struct {
 
 // Upgrade returns what is left of an upgrade, nil if nothing is. It makes no call to another node.
 func (f *Fleet) Upgrade() *Upgrade {
-	view, newest := f.ledger.View(), command.Newest()
+	view, newest := f.replica.View(), command.Newest()
 	record := view.Cluster()
 	if record == nil || record.Commands() >= newest {
 		return nil
@@ -488,18 +488,18 @@ func (f *Fleet) Upgrade() *Upgrade {
 			"corrected rules do not hold yet. Until then each node can go back to the program before.", newest),
 		NextStep: fmt.Sprintf("Run 'cryptoserve cluster finalise %d' when you are content with the new program.", newest),
 	}
-	if old := tooOld(view, newest); len(old) > 0 {
+	if old := outdatedMembers(view, newest); len(old) > 0 {
 		u.NextStep = fmt.Sprintf("Install the new program on the other nodes (%s), then run 'cryptoserve cluster finalise %d'.",
 			strings.Join(old, ", "), newest)
 	}
 	return u
 }
 
-// tooOld returns the active members that do not support a version.
-func tooOld(view usecase.View, version uint32) (old []string) {
+// outdatedMembers returns the active members that do not support a version.
+func outdatedMembers(view usecase.View, version uint32) (old []string) {
 	for _, m := range view.Members() {
 		if m.Status == directory.MemberActive && m.CommandVersion < version {
-			old = append(old, fmt.Sprintf("%s knows commands up to version %d", nameOf(m, m.ID), m.CommandVersion))
+			old = append(old, fmt.Sprintf("%s knows commands up to version %d", memberName(m, m.ID), m.CommandVersion))
 		}
 	}
 	return old
@@ -514,12 +514,12 @@ func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version ui
 		if err := f.registerStandalone(ctx); err != nil {
 			return nil, err
 		}
-		view := f.ledger.View()
+		view := f.replica.View()
 		now := view.Cluster().Commands()
 		if version <= now {
 			return nil, fault.New(fault.Conflict, "engine.cluster", fmt.Sprintf("the cluster writes commands of version %d already", now))
 		}
-		if old := tooOld(view, version); len(old) > 0 {
+		if old := outdatedMembers(view, version); len(old) > 0 {
 			return nil, fault.New(fault.Conflict, "engine.cluster", "not all nodes know this version: "+strings.Join(old, ", ")+
 				"; install a newer program there first")
 		}
@@ -528,7 +528,7 @@ func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version ui
 	if err != nil {
 		return nil, err
 	}
-	return f.ledger.View().Cluster(), nil
+	return f.replica.View().Cluster(), nil
 }
 
 // CreateCluster records a new cluster. It is the first entry of a log.

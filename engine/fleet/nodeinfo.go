@@ -47,9 +47,9 @@ type Certificate struct {
 	NotBefore, NotAfter time.Time
 }
 
-// cluster returns the record of the cluster with the newest certificate of its CA; nil before there is one.
-func (f *Fleet) cluster() *directory.Cluster {
-	record := f.ledger.View().Cluster()
+// clusterRecord returns the record of the cluster with the newest certificate of its CA; nil before there is one.
+func (f *Fleet) clusterRecord() *directory.Cluster {
+	record := f.replica.View().Cluster()
 	if record == nil || f.config.Authority == nil {
 		return record
 	}
@@ -62,17 +62,17 @@ func (f *Fleet) cluster() *directory.Cluster {
 }
 
 // TokenCopies says in words whether a token besides this node's is known to open the backups of the cluster. Without one, safe is false.
-func (f *Fleet) TokenCopies(ctx context.Context) (words string, safe bool) {
+func (f *Fleet) TokenCopies(ctx context.Context) (summary string, safe bool) {
 	if f.config.Facts == nil {
-		return f.tokenCopies(nil)
+		return f.hsmRedundancy(nil)
 	}
-	return f.tokenCopies(f.config.Facts(ctx))
+	return f.hsmRedundancy(f.config.Facts(ctx))
 }
 
-func (f *Fleet) tokenCopies(facts []NodeFacts) (words string, safe bool) {
+func (f *Fleet) hsmRedundancy(facts []NodeFacts) (summary string, safe bool) {
 	const lost = ". A backup is worth nothing without a token that opens it: let a node with a token of its own join, or copy the token and keep " +
 		"the copy elsewhere, as the manual's page on backups says"
-	if c := f.ledger.View().Custodians(); c != nil {
+	if c := f.replica.View().Custodians(); c != nil {
 		return fmt.Sprintf("%d of the %d custodians of ceremony %s bring a token back that opens the backups made since %s", c.Needed, c.Shares, c.ID,
 			time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly)), true
 	}

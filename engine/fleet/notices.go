@@ -16,18 +16,18 @@ type Notice struct {
 	Names            []string
 }
 
-// notices keeps what was found last, since every problem document and every probe asks for the node's state.
-type notices struct {
+// noticeCache keeps what was found last, since every problem document and every probe asks for the node's state.
+type noticeCache struct {
 	mu    sync.Mutex
 	list  []Notice
 	epoch uint64
 	at    time.Time
 }
 
-// Notices are found anew after a change of records, but not more often than noticeLeast, and at least after noticeMost.
+// Notices are found anew after a change of records, but not more often than noticeMinAge, and at least after noticeMaxAge.
 const (
-	noticeLeast = time.Second
-	noticeMost  = time.Minute
+	noticeMinAge = time.Second
+	noticeMaxAge = time.Minute
 )
 
 // Notices returns what waits for a person in the whole cluster. It makes no call to another node.
@@ -35,15 +35,15 @@ func (f *Fleet) Notices() []Notice {
 	n := &f.notices
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	now, epoch := f.now(), f.ledger.Epoch()
-	if age := now.Sub(n.at).Abs(); age >= noticeMost || epoch != n.epoch && age >= noticeLeast {
-		n.list, n.epoch, n.at = noticesOf(f.ledger.View(), now.UnixMilli()), epoch, now
+	now, epoch := f.now(), f.replica.Epoch()
+	if age := now.Sub(n.at).Abs(); age >= noticeMaxAge || epoch != n.epoch && age >= noticeMinAge {
+		n.list, n.epoch, n.at = collectNotices(f.replica.View(), now.UnixMilli()), epoch, now
 	}
 	return n.list
 }
 
-// noticesOf returns the notices: a recovery of access, and the lack of a second operator or owner.
-func noticesOf(view usecase.View, now int64) []Notice {
+// collectNotices returns the notices: a recovery of access, and the lack of a second operator or owner.
+func collectNotices(view usecase.View, now int64) []Notice {
 	operators, recovered := 0, int64(0)
 	var alone, back []string
 	for _, t := range view.Tenants() {
@@ -95,7 +95,7 @@ func noticesOf(view usecase.View, now int64) []Notice {
 	if operators < 2 {
 		list = append(list, Notice{
 			Code:   "one-operator",
-			Detail: people(operators) + " can sign in as an operator. Without an operator nobody administers the appliance.",
+			Detail: describeUserCount(operators) + " can sign in as an operator. Without an operator nobody administers the appliance.",
 			NextStep: "As an operator who is an owner too, run 'cryptoserve invitation create --role operator --role owner' and give the code " +
 				"to another person. Without a session of one, run 'cryptoserved recover-access' on the machine of a node.",
 		})
@@ -110,7 +110,7 @@ func noticesOf(view usecase.View, now int64) []Notice {
 	return list
 }
 
-func people(n int) string {
+func describeUserCount(n int) string {
 	if n == 0 {
 		return "Nobody"
 	}

@@ -21,5 +21,5 @@ func (f *Fleet) NodeStates(ctx context.Context) []directory.NodeStatus {
 
 // NeedsAnotherOperator reports whether what opens or ends the data of all tenants takes another operator beside this one.
 func (f *Fleet) NeedsAnotherOperator(u *directory.User) bool {
-	return !twoPeople(f.ledger.View(), f.now().UnixMilli()).Enough(nil, u)
+	return !dualControl(f.replica.View(), f.now().UnixMilli()).Enough(nil, u)
 }

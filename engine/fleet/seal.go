@@ -26,7 +26,7 @@ func (f *Fleet) Seal(ctx context.Context, c *usecase.Call, id string, all bool) 
 	var nodes []SealedNode
 	user, err := f.base.AuthorizeUser(c, rights.SealNode)
 	if err == nil {
-		nodes, err = f.toSeal(id, all)
+		nodes, err = f.nodesToSeal(id, all)
 	}
 	if err != nil {
 		return nil, f.base.Finish(c, &r, err)
@@ -47,15 +47,15 @@ func (f *Fleet) Seal(ctx context.Context, c *usecase.Call, id string, all bool) 
 	return nodes, err
 }
 
-func (f *Fleet) toSeal(id string, all bool) ([]SealedNode, error) {
+func (f *Fleet) nodesToSeal(id string, all bool) ([]SealedNode, error) {
 	if f.config.Seal == nil {
-		return nil, errNoFleet
+		return nil, errClusterUnavailable
 	}
 	if all && id != "" {
 		return nil, fault.BadField("node", "must be absent when all nodes are sealed")
 	}
 	var nodes []SealedNode
-	for _, m := range f.ledger.View().Members() {
+	for _, m := range f.replica.View().Members() {
 		if m.Status == directory.MemberActive && (all || m.ID == id || id == "" && m.ID == f.config.NodeID) {
 			nodes = append(nodes, SealedNode{ID: m.ID, Name: m.Name})
 		}

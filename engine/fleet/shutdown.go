@@ -27,14 +27,14 @@ func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopped
 	r := c.Begin(rights.ShutdownCluster)
 	user, err := f.base.AuthorizeUser(c, rights.ShutdownCluster)
 	if err == nil {
-		err = f.mayShutDown(ctx)
+		err = f.checkShutdown(ctx)
 	}
 	if err != nil {
 		return nil, f.base.Finish(c, &r, err)
 	}
 	var nodes []StoppedNode
 	ids := []string{f.config.NodeID} // a node without a cluster port may have no member record
-	view := f.ledger.View()
+	view := f.replica.View()
 	for _, m := range view.Members() {
 		if m.Status == directory.MemberActive && m.ID != f.config.NodeID {
 			ids = append(ids, m.ID)
@@ -43,7 +43,7 @@ func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopped
 	r.Administrative = true
 	err = f.base.RecordAround(c, &r, func() error {
 		for i, err := range f.config.Shutdown(ctx, ids, user.ID) {
-			nodes = append(nodes, StoppedNode{ID: ids[i], Name: nameOf(view.Member(ids[i]), ids[i])})
+			nodes = append(nodes, StoppedNode{ID: ids[i], Name: memberName(view.Member(ids[i]), ids[i])})
 			if err != nil {
 				nodes[i].Reason = err.Error()
 			}
@@ -53,15 +53,15 @@ func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopped
 	return nodes, err
 }
 
-// mayShutDown rejects a shutdown that would leave a running node behind because it has a previous version.
-func (f *Fleet) mayShutDown(ctx context.Context) error {
+// checkShutdown rejects a shutdown that would leave a running node behind because it has a previous version.
+func (f *Fleet) checkShutdown(ctx context.Context) error {
 	if f.config.Shutdown == nil {
-		return errNoFleet
+		return errClusterUnavailable
 	}
 	var old []string
 	for _, n := range f.NodeStates(ctx) {
 		if n.Reachable && n.CommandVersion < shutdownVersion {
-			old = append(old, nameOf(f.ledger.View().Member(n.ID), n.ID))
+			old = append(old, memberName(f.replica.View().Member(n.ID), n.ID))
 		}
 	}
 	if len(old) > 0 {

@@ -28,20 +28,20 @@ type SiteBackup struct {
 
 // ReadSiteBackup reads and verifies a whole backup of a cluster that is gone: the one with this id, or the newest in the targets if id is
 // empty. Place, if it is not nil, is where to look instead of the targets. One whose records do not fit together is read only if it is named.
-func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, place *BackupTarget) (*SiteBackup, error) {
+func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, dest *BackupTarget) (*SiteBackup, error) {
 	var err error
 	named := id != ""
 	switch {
-	case place != nil:
+	case dest != nil:
 	case id == "":
-		place, id, err = f.newestBackup(ctx)
+		dest, id, err = f.newestBackup(ctx)
 	default:
-		place, err = f.locate(ctx, id, "")
+		dest, err = f.locate(ctx, id, "")
 	}
 	if err != nil {
 		return nil, err
 	}
-	m, state, report, err := f.openBackup(ctx, place, id)
+	m, state, report, err := f.openBackup(ctx, dest, id)
 	if err != nil {
 		return nil, storageFault(err)
 	}
@@ -49,7 +49,7 @@ func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, place *BackupTarg
 		return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("%d records of %s, the newest backup, do not fit together, the first: %s; name the "+
 			"backup to restore, this one or an older one", report.Found, id, report.Problems[0]))
 	}
-	s := &SiteBackup{Manifest: m, Report: report, Cluster: state.Cluster(), Target: place.Name, state: state}
+	s := &SiteBackup{Manifest: m, Report: report, Cluster: state.Cluster(), Target: dest.Name, state: state}
 	if s.Cluster == nil {
 		return nil, fault.New(fault.Conflict, opBackup, "the backup has no record of its cluster: use another one")
 	}
@@ -73,7 +73,7 @@ func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup,
 		}
 		c.SkipLease()
 		run.Took = max(1, f.now().UnixMilli()-run.At)
-		_, err := f.ledger.Propose(ctx, command.RecordBackup{Run: *run})
+		_, err := f.replica.Propose(ctx, command.RecordBackup{Run: *run})
 		return err
 	})
 }

@@ -27,7 +27,7 @@ func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, int
 	}
 	user, err := f.base.AuthorizeUser(c, rights.UpgradeNode)
 	if err == nil {
-		err = f.mayUpgrade(r.Resource)
+		err = f.checkUpgrade(r.Resource)
 	}
 	if err != nil {
 		return nil, f.base.Finish(c, &r, err)
@@ -44,11 +44,11 @@ func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, int
 	return done, nil
 }
 
-func (f *Fleet) mayUpgrade(id string) error {
+func (f *Fleet) checkUpgrade(id string) error {
 	if f.config.Upgrade == nil {
-		return errNoFleet
+		return errClusterUnavailable
 	}
-	if m := f.ledger.View().Member(id); id != f.config.NodeID && (m == nil || m.Status != directory.MemberActive) {
+	if m := f.replica.View().Member(id); id != f.config.NodeID && (m == nil || m.Status != directory.MemberActive) {
 		return errNoMember
 	}
 	return nil
@@ -68,17 +68,17 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 		return fault.New(fault.Conflict, opUpgrade, "no other node can take over while this one restarts: choose a time, and accept the "+
 			"interruption of a few seconds with --interrupt")
 	}
-	var away []string
+	var unhealthy []string
 	for i := range s.Members {
 		m := &s.Members[i]
-		name := nameOf(m.Record, m.Record.ID)
+		name := memberName(m.Record, m.Record.ID)
 		switch n := m.Now; {
 		case n == nil || !n.Voter || m.Record.ID == f.config.NodeID:
 		case !n.Reachable:
-			away = append(away, name+" does not answer")
+			unhealthy = append(unhealthy, name+" does not answer")
 		case !n.Healthy:
-			away = append(away, name+" is not well: "+n.Reason)
+			unhealthy = append(unhealthy, name+" is not well: "+n.Reason)
 		}
 	}
-	return fault.New(fault.Unavailable, opUpgrade, "no node may be missing now, so this one does not restart: "+strings.Join(away, "; "))
+	return fault.New(fault.Unavailable, opUpgrade, "no node may be missing now, so this one does not restart: "+strings.Join(unhealthy, "; "))
 }

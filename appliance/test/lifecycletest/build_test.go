@@ -27,7 +27,7 @@ var patches = []patch{
 	constant("appliance", "joinPoll", "100 * time.Millisecond"),
 	constant("appliance", "coverRetry", "200 * time.Millisecond"),
 	constant("engine", "taskRetryDelay", "200 * time.Millisecond"),
-	constant("engine/fleet", "masterPause", "200 * time.Millisecond"),
+	constant("engine/fleet", "masterKeyRetryDelay", "200 * time.Millisecond"),
 	constant("cluster/state", "masterKeyDrainMillis", "500"),
 	{"appliance", `(?s)(func \(n \*node\) keepMasterKeys\(.*?NewTicker\()time\.Second`, "${1}100 * time.Millisecond"},
 	{"appliance", `func \(n \*node\) round\(.*\{`, `${0} defer println("` + roundMarker + `");`},

@@ -14,8 +14,8 @@ import (
 // maxPolicyBytes bounds what is read as a policy: thousands of logs and witnesses.
 const maxPolicyBytes = 1 << 20
 
-// none is the quorum that asks for no witness.
-const none = "none"
+// noQuorum is the quorum that asks for no witness.
+const noQuorum = "none"
 
 // Policy says which checkpoints count: those that one of its logs signed and enough of its witnesses cosigned. It does not change, and
 // goroutines may share it.
@@ -133,7 +133,7 @@ func (r *policyReader) key(kind, key string, address []string) (note.Verifier, e
 }
 
 func (r *policyReader) define(name string, p party) error {
-	if _, taken := r.parties[name]; taken || name == none {
+	if _, taken := r.parties[name]; taken || name == noQuorum {
 		return fmt.Errorf("the name %q is taken", name)
 	}
 	r.parties[name] = p
@@ -170,7 +170,7 @@ func (r *policyReader) setQuorum(name string) error {
 	if r.quorum != "" {
 		return errors.New("there is another quorum line before")
 	}
-	if _, known := r.parties[name]; !known && name != none {
+	if _, known := r.parties[name]; !known && name != noQuorum {
 		return fmt.Errorf("the quorum %q is not defined on a line before", name)
 	}
 	r.quorum = name
@@ -186,7 +186,7 @@ func (p *Policy) Check(signed []byte) (Checkpoint, error) {
 	if err := c.signedBy(p.logs, by); err != nil {
 		return Checkpoint{}, err
 	}
-	if p.quorum == none {
+	if p.quorum == noQuorum {
 		return c, nil
 	}
 	if missing := p.missing(p.quorum, by); missing != "" {
@@ -279,7 +279,7 @@ func ClusterPolicy(nodes []Node, outside []Outside, former ...string) ([]byte, e
 	group("outside", 1, members)
 	switch len(quorum) {
 	case 0:
-		quorum = []string{none}
+		quorum = []string{noQuorum}
 	case 2:
 		fmt.Fprintf(&b, "group both all %s\n", strings.Join(quorum, " "))
 		quorum = []string{"both"}

@@ -21,10 +21,10 @@ import (
 type Signer struct {
 	origin    string
 	memory    note.Signer
-	token     note.Signer
+	hsm       note.Signer
 	keys      []string
 	verifiers []note.Verifier
-	turn      chan struct{}
+	lock      chan struct{}
 }
 
 // NewSigner returns the signer of the log with an origin: memory is an Ed25519 key, token an ECDSA key on P-256 that signs a SHA-256 into
@@ -53,12 +53,12 @@ func NewSigner(origin string, memory ed25519.PrivateKey, token crypto.Signer) (*
 		return nil, fmt.Errorf("key in memory: %w", err)
 	}
 	s := &Signer{
-		origin: origin, memory: inMemory, token: &tokenSigner{origin: origin, id: id, key: token},
+		origin: origin, memory: inMemory, hsm: &hsmSigner{origin: origin, id: id, key: token},
 		keys: []string{
 			vkey(origin, inMemory.KeyHash(), typeEd25519, publicInMemory),
 			vkey(origin, id, typeECDSA, der),
 		},
-		turn: make(chan struct{}, 1),
+		lock: make(chan struct{}, 1),
 	}
 	for _, key := range s.keys {
 		v, err := NewVerifier(key)
@@ -80,7 +80,7 @@ func (s *Signer) Keys() []string { return append([]string(nil), s.keys...) }
 // cannot be cancelled: when the context ends first, Sign returns, and the next waits until the token has answered.
 func (s *Signer) Sign(ctx context.Context, tree tlog.Tree) ([]byte, error) {
 	select {
-	case s.turn <- struct{}{}:
+	case s.lock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, fmt.Errorf("sign a checkpoint: the token has not answered for the one before: %w", ctx.Err())
 	}
@@ -90,7 +90,7 @@ func (s *Signer) Sign(ctx context.Context, tree tlog.Tree) ([]byte, error) {
 	}
 	done := make(chan result, 1)
 	go func() {
-		defer func() { <-s.turn }()
+		defer func() { <-s.lock }()
 		signed, err := s.sign(tree)
 		done <- result{signed, err}
 	}()
@@ -104,7 +104,7 @@ func (s *Signer) Sign(ctx context.Context, tree tlog.Tree) ([]byte, error) {
 
 func (s *Signer) sign(tree tlog.Tree) ([]byte, error) {
 	text := Checkpoint{Origin: s.origin, Tree: tree}.text()
-	signed, err := note.Sign(&note.Note{Text: text}, s.memory, s.token)
+	signed, err := note.Sign(&note.Note{Text: text}, s.memory, s.hsm)
 	if err != nil {
 		return nil, fmt.Errorf("sign a checkpoint: %w", err)
 	}
@@ -115,17 +115,17 @@ func (s *Signer) sign(tree tlog.Tree) ([]byte, error) {
 	return signed, nil
 }
 
-// tokenSigner makes note signatures of type 0x02 with a key that is elsewhere.
-type tokenSigner struct {
+// hsmSigner makes note signatures of type 0x02 with a key that is elsewhere.
+type hsmSigner struct {
 	origin string
 	id     uint32
 	key    crypto.Signer
 }
 
-func (s *tokenSigner) Name() string    { return s.origin }
-func (s *tokenSigner) KeyHash() uint32 { return s.id }
+func (s *hsmSigner) Name() string    { return s.origin }
+func (s *hsmSigner) KeyHash() uint32 { return s.id }
 
-func (s *tokenSigner) Sign(text []byte) ([]byte, error) {
+func (s *hsmSigner) Sign(text []byte) ([]byte, error) {
 	sum := sha256.Sum256(text)
 	signature, err := s.key.Sign(rand.Reader, sum[:], crypto.SHA256)
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"cryptoserve/engine/audit/witness"
 )
 
-// knowsAnotherPast reports whether a witness refused a checkpoint since the log does not go on from what it knows: the log is shorter, or has grown
+// isForkError reports whether a witness refused a checkpoint since the log does not go on from what it knows: the log is shorter, or has grown
 // past that with other records.
-func knowsAnotherPast(err error) bool {
+func isForkError(err error) bool {
 	if _, ahead := errors.AsType[*witness.AheadError](err); ahead {
 		return true
 	}
@@ -23,15 +23,15 @@ func knowsAnotherPast(err error) bool {
 	return ok && refusal.Status == http.StatusUnprocessableEntity
 }
 
-// proven reports whether the claim of a witness that the log was changed holds. A refusal is not signed, so one witness that is damaged, or whoever
+// verifyForkClaim reports whether the claim of a witness that the log was changed holds. A refusal is not signed, so one witness that is damaged, or whoever
 // answers in its place, could otherwise raise the alarm: an outside witness has to show a checkpoint that the log signed and that does not fit.
-func (n *Notary) proven(ctx context.Context, w Witness, s *Signed, claim error) (bool, error) {
+func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, claim error) (bool, error) {
 	if w.Latest == nil {
 		return true, claim
 	}
 	signed, err := w.Latest(ctx, s.Origin)
 	if err == nil {
-		err = n.contradicted(signed, s)
+		err = n.checkConsistent(signed, s)
 	}
 	if err != nil {
 		return false, fmt.Errorf("%w; this is not taken for true, since the witness does not prove it: %w", claim, err)
@@ -39,8 +39,8 @@ func (n *Notary) proven(ctx context.Context, w Witness, s *Signed, claim error) 
 	return true, claim
 }
 
-// contradicted returns nil if the log signed a checkpoint that does not fit its newest one.
-func (n *Notary) contradicted(signed []byte, s *Signed) error {
+// checkConsistent returns nil if the log signed a checkpoint that does not fit its newest one.
+func (n *Notary) checkConsistent(signed []byte, s *Signed) error {
 	var keys []note.Verifier
 	for _, name := range s.Keys {
 		key, err := checkpoint.NewVerifier(name)

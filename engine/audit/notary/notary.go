@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	// signEvery is the time between two checkpoints of a log that grows, and askAgain that between two tries to have one cosigned by a witness that did
+	// signInterval is the time between two checkpoints of a log that grows, and witnessRetryInterval that between two tries to have one cosigned by a witness that did
 	// not answer, while the log does not grow.
-	signEvery = time.Second
-	askAgain  = 10 * time.Second
-	// witnessTime bounds the wait for witnesses: one that is away holds up no checkpoint.
-	witnessTime = time.Second
+	signInterval         = time.Second
+	witnessRetryInterval = 10 * time.Second
+	// witnessTimeout bounds the wait for witnesses: one that is away holds up no checkpoint.
+	witnessTimeout = time.Second
 )
 
 // Config is what a notary needs.
@@ -71,22 +71,22 @@ type Signed struct {
 type Notary struct {
 	Config
 
-	tree     *tree.Tree
-	witness  *witness.Witness
-	cosigner *checkpoint.Cosigner
-	signer   *checkpoint.Signer // of the tree that grows
-	first    uint64             // which one that is
-	feeders  map[string]*witness.Feeder
-	missing  int             // witnesses that did not cosign the newest checkpoint
-	repeated time.Time       // when the newest checkpoint was last shown again
-	against  map[string]bool // keys of witnesses that know another past of the log, and have not cosigned since
+	tree          *tree.Tree
+	witness       *witness.Witness
+	cosigner      *checkpoint.Cosigner
+	signer        *checkpoint.Signer // of the tree that grows
+	first         uint64             // which one that is
+	feeders       map[string]*witness.Feeder
+	missing       int             // witnesses that did not cosign the newest checkpoint
+	resubmittedAt time.Time       // when the newest checkpoint was last shown again
+	disputing     map[string]bool // keys of witnesses that know another past of the log, and have not cosigned since
 
-	newest atomic.Pointer[Signed]
-	broken atomic.Bool               // some are against the log
-	lacks  atomic.Pointer[time.Time] // since when more than half of the nodes do not cosign; nil while they do
+	newest        atomic.Pointer[Signed]
+	disputed      atomic.Bool               // some are against the log
+	noQuorumSince atomic.Pointer[time.Time] // since when more than half of the nodes do not cosign; nil while they do
 
-	told    bool        // the cluster has the newest checkpoint
-	refused atomic.Bool // it knows another past
+	recorded        bool        // the cluster has the newest checkpoint
+	clusterRejected atomic.Bool // it knows another past
 
 	mu      sync.Mutex
 	changed chan struct{}       // closed when there is a new checkpoint
@@ -147,11 +147,11 @@ func (n *Notary) alarm(a witness.Alarm) {
 }
 
 // Broken reports whether the node's own log does not go on from what others know of it.
-func (n *Notary) Broken() bool { return n.broken.Load() || n.refused.Load() }
+func (n *Notary) Broken() bool { return n.disputed.Load() || n.clusterRejected.Load() }
 
 // Uncosigned returns for how long too few nodes have cosigned the log.
 func (n *Notary) Uncosigned() time.Duration {
-	if since := n.lacks.Load(); since != nil {
+	if since := n.noQuorumSince.Load(); since != nil {
 		return time.Since(*since)
 	}
 	return 0

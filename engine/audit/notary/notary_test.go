@@ -187,7 +187,7 @@ func TestIdleNodeIsKnown(t *testing.T) {
 	n.Record = func(context.Context, *Signed) error { return nil } // as in a cluster that is not finalised
 	check(t, n.round(t.Context()))
 	n.Record = c.record
-	n.Newest().At = time.Now().Add(-askAgain)
+	n.Newest().At = time.Now().Add(-witnessRetryInterval)
 	check(t, n.round(t.Context()))
 	s := c.known[checkpoint.Origin("bank", "a")]
 	if s == nil || s.N != 0 || s.Witness != n.cosigner.Key() {
@@ -229,8 +229,8 @@ func TestRolledBackNodeIsTold(t *testing.T) {
 		t.Error("the node does not know any more that its log was put back, since it has grown past that")
 	}
 	for _, name := range []string{"b", "c"} {
-		if told := c.nodes[name].Contradicted(); !slices.ContainsFunc(told, func(s string) bool { return strings.Contains(s, "bank/a") }) {
-			t.Errorf("%s says %q", name, told)
+		if recorded := c.nodes[name].Contradicted(); !slices.ContainsFunc(recorded, func(s string) bool { return strings.Contains(s, "bank/a") }) {
+			t.Errorf("%s says %q", name, recorded)
 		}
 	}
 	if _, err := c.policy().Check(n.Newest().Text); err == nil {
@@ -274,8 +274,8 @@ func TestLogBeginsAnew(t *testing.T) {
 	if s.First != receipt.Sequence || s.N != 1 || n.missing > 0 || n.Broken() {
 		t.Errorf("%+v after %v, %d cosignatures are missing", s.Head, receipt, n.missing)
 	}
-	if told := c.nodes["b"].Contradicted(); len(told) > 0 {
-		t.Errorf("the other node says %q", told)
+	if recorded := c.nodes["b"].Contradicted(); len(recorded) > 0 {
+		t.Errorf("the other node says %q", recorded)
 	}
 
 	b := c.nodes["b"].Newest()
@@ -358,8 +358,8 @@ func TestProofWaitsForACheckpoint(t *testing.T) {
 // outside is a witness that is not of the cluster, over HTTP. Its answers can be replaced.
 type outside struct {
 	Witness
-	dir    string
-	answer http.HandlerFunc // instead of the witness
+	dir      string
+	response http.HandlerFunc // instead of the witness
 }
 
 func newOutside(t *testing.T, keys func(origin string) []note.Verifier) *outside {
@@ -374,8 +374,8 @@ func newOutside(t *testing.T, keys func(origin string) []note.Verifier) *outside
 	t.Cleanup(w.Close)
 	handler := w.Handler(func(err error) { t.Error(err) })
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		if o.answer != nil {
-			o.answer(rw, r)
+		if o.response != nil {
+			o.response(rw, r)
 			return
 		}
 		handler.ServeHTTP(rw, r)
@@ -422,22 +422,22 @@ func TestOutsideWitnessHasToProveItsClaim(t *testing.T) {
 			_, _ = rw.Write(genuine)
 		}
 	}
-	o.answer = refuse(http.StatusConflict, "1000000")
+	o.response = refuse(http.StatusConflict, "1000000")
 	round("a number alone", false)
-	o.answer = refuse(http.StatusUnprocessableEntity, "no")
+	o.response = refuse(http.StatusUnprocessableEntity, "no")
 	round("a refusal alone", false)
-	o.answer = func(rw http.ResponseWriter, _ *http.Request) { http.Error(rw, "1000000", http.StatusConflict) }
+	o.response = func(rw http.ResponseWriter, _ *http.Request) { http.Error(rw, "1000000", http.StatusConflict) }
 	round("no checkpoint", false)
-	o.answer = nil
+	o.response = nil
 	round("a good witness", false)
 
 	n.close(t)
 	n.dir = old
 	n.open(t)
 	round("an old copy", true)
-	o.answer = func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusServiceUnavailable) }
+	o.response = func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusServiceUnavailable) }
 	round("an old copy, while the witness is away", true)
-	o.answer = nil
+	o.response = nil
 	n.append(t, 20)
 	round("an old copy that has grown past what the witness knows", true)
 
@@ -465,7 +465,7 @@ func TestIdleLogIsShownAgain(t *testing.T) {
 	for _, tt := range []struct {
 		idle time.Duration
 		want int
-	}{{0, 1}, {askAgain / 2, 1}, {askAgain, 2}, {0, 2}} {
+	}{{0, 1}, {witnessRetryInterval / 2, 1}, {witnessRetryInterval, 2}, {0, 2}} {
 		if s := n.Newest(); s != nil {
 			earlier := *s
 			earlier.At = earlier.At.Add(-tt.idle)
@@ -476,8 +476,8 @@ func TestIdleLogIsShownAgain(t *testing.T) {
 			t.Errorf("after %v the witness was asked %d times, not %d", tt.idle, posted, tt.want)
 		}
 	}
-	o.answer = func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusServiceUnavailable) }
-	n.repeated = time.Time{}
+	o.response = func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusServiceUnavailable) }
+	n.resubmittedAt = time.Time{}
 	check(t, n.round(t.Context()))
 	if n.missing == 0 {
 		t.Error("nobody will say that the witness does not answer")
@@ -489,7 +489,7 @@ func TestTooFewCosignatures(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	n := c.nodes["a"]
 	all, away := n.Witnesses(), Witness{Post: func(context.Context, []byte) (int, []byte, error) { return 0, nil, errors.New("away") }}
-	for i, lacks := range []bool{false, false, true, true, false} {
+	for i, noQuorumSince := range []bool{false, false, true, true, false} {
 		now := slices.Clone(all)
 		for j := range []int{0, 1, 2, 2, 0}[i] {
 			now[j].Post = away.Post
@@ -497,7 +497,7 @@ func TestTooFewCosignatures(t *testing.T) {
 		n.Witnesses, n.feeders = func() []Witness { return now }, map[string]*witness.Feeder{}
 		n.append(t, 1)
 		check(t, n.round(t.Context()))
-		if (n.Uncosigned() > 0) != lacks {
+		if (n.Uncosigned() > 0) != noQuorumSince {
 			t.Errorf("round %d: uncosigned for %v", i, n.Uncosigned())
 		}
 	}

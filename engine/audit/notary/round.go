@@ -20,7 +20,7 @@ import (
 
 // Run signs the log until ctx ends.
 func (n *Notary) Run(ctx context.Context) {
-	tick := time.NewTicker(signEvery)
+	tick := time.NewTicker(signInterval)
 	defer tick.Stop()
 	for {
 		n.report("", n.round(ctx))
@@ -41,10 +41,10 @@ func (n *Notary) round(ctx context.Context) error {
 	before := n.newest.Load()
 	if before != nil && before.Head == head {
 		switch {
-		case time.Since(before.At) < askAgain || time.Since(n.repeated) < askAgain:
+		case time.Since(before.At) < witnessRetryInterval || time.Since(n.resubmittedAt) < witnessRetryInterval:
 			return nil
-		case n.missing == 0 && n.told:
-			n.repeat(ctx, before)
+		case n.missing == 0 && n.recorded:
+			n.resubmit(ctx, before)
 			return nil
 		}
 	}
@@ -58,10 +58,10 @@ func (n *Notary) round(ctx context.Context) error {
 		}
 	}
 	n.cosign(ctx, s)
-	n.show(s)
+	n.publish(s)
 	err = n.Record(ctx, s)
-	n.told = err == nil && len(n.Keys(s.Origin)) > 0 // while nodes with an older program are in the cluster it learns nothing
-	n.refused.Store(errors.Is(err, fault.Conflict))  // the cluster knows another past of this log
+	n.recorded = err == nil && len(n.Keys(s.Origin)) > 0    // while nodes with an older program are in the cluster it learns nothing
+	n.clusterRejected.Store(errors.Is(err, fault.Conflict)) // the cluster knows another past of this log
 	n.report("the cluster", err)
 	return nil
 }
@@ -81,14 +81,14 @@ func (n *Notary) sign(ctx context.Context, head tree.Head) (*Signed, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.signer, n.first, n.feeders, n.against = signer, head.First, map[string]*witness.Feeder{}, nil
+		n.signer, n.first, n.feeders, n.disputing = signer, head.First, map[string]*witness.Feeder{}, nil
 	}
 	text, err := n.signer.Sign(ctx, head.Tree)
 	return &Signed{Head: head, Origin: n.signer.Origin(), Keys: n.signer.Keys(), Witness: n.cosigner.Key(), Text: text, At: time.Now()}, err
 }
 
-// show makes a checkpoint the one that others get.
-func (n *Notary) show(s *Signed) {
+// publish makes a checkpoint the one that others get.
+func (n *Notary) publish(s *Signed) {
 	n.newest.Store(s)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -99,11 +99,11 @@ func (n *Notary) show(s *Signed) {
 // cosign adds the cosignatures of all witnesses that answer in time. The node is a witness itself: it remembers what it signed, whatever becomes
 // of the log.
 func (n *Notary) cosign(ctx context.Context, s *Signed) {
-	ctx, cancel := context.WithTimeout(ctx, witnessTime)
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	all := append([]Witness{{Key: n.cosigner.Key(), Post: n.witness.Answer}}, n.Witnesses()...)
 	lines := make([][]byte, len(all))
-	against := make([]bool, len(all))
+	disputing := make([]bool, len(all))
 	var wait sync.WaitGroup
 	for i, w := range all {
 		f, err := n.feeder(w)
@@ -114,8 +114,8 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 		wait.Go(func() {
 			line, err := f.Feed(ctx, s.Text, n.tree)
 			lines[i] = line
-			if knowsAnotherPast(err) {
-				against[i], err = n.proven(ctx, w, s, err)
+			if isForkError(err) {
+				disputing[i], err = n.verifyForkClaim(ctx, w, s, err)
 			}
 			n.report(w.Key, err)
 		})
@@ -131,9 +131,9 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 		}
 	}
 	if cosigned > nodes/2 {
-		n.lacks.Store(nil)
-	} else if n.lacks.Load() == nil {
-		n.lacks.Store(new(time.Now()))
+		n.noQuorumSince.Store(nil)
+	} else if n.noQuorumSince.Load() == nil {
+		n.noQuorumSince.Store(new(time.Now()))
 	}
 	n.missing = 0
 	still := map[string]bool{} // a witness that does not answer any more has not changed its mind
@@ -142,20 +142,20 @@ func (n *Notary) cosign(ctx context.Context, s *Signed) {
 			continue
 		}
 		n.missing++
-		if against[i] || n.against[w.Key] {
+		if disputing[i] || n.disputing[w.Key] {
 			still[w.Key] = true
 		}
 	}
-	n.against = still
-	n.broken.Store(len(still) > 0)
+	n.disputing = still
+	n.disputed.Store(len(still) > 0)
 	s.Text = slices.Concat(append([][]byte{s.Text}, lines...)...)
 }
 
-// repeat shows the checkpoint of a log that does not grow to outside witnesses again. Anybody can show them an older one, and they have to know
+// resubmit shows the checkpoint of a log that does not grow to outside witnesses again. Anybody can show them an older one, and they have to know
 // that the log still is where it was.
-func (n *Notary) repeat(ctx context.Context, s *Signed) {
-	n.repeated = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, witnessTime)
+func (n *Notary) resubmit(ctx context.Context, s *Signed) {
+	n.resubmittedAt = time.Now()
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
 	var refused atomic.Bool
@@ -175,7 +175,7 @@ func (n *Notary) repeat(ctx context.Context, s *Signed) {
 	}
 	wait.Wait()
 	if refused.Load() {
-		n.missing, n.repeated = n.missing+1, time.Time{} // so the next round asks everybody, and says what is wrong
+		n.missing, n.resubmittedAt = n.missing+1, time.Time{} // so the next round asks everybody, and says what is wrong
 	}
 }
 
@@ -191,8 +191,8 @@ func (n *Notary) feeder(w Witness) (*witness.Feeder, error) {
 	return f, err
 }
 
-// mostReasons is how many reasons of one trouble are logged until it is over.
-const mostReasons = 10
+// maxLoggedReasons is how many reasons of one trouble are logged until it is over.
+const maxLoggedReasons = 10
 
 // report logs a trouble when it begins, and when it has a reason that it did not have since then: on a full disk several take turns, each second.
 // One with an empty name is about the log itself.
@@ -202,7 +202,7 @@ func (n *Notary) report(name string, err error) {
 	}
 	n.mu.Lock()
 	reasons := n.reasons[name]
-	isNew := err != nil && len(reasons) < mostReasons && !slices.Contains(reasons, err.Error())
+	isNew := err != nil && len(reasons) < maxLoggedReasons && !slices.Contains(reasons, err.Error())
 	switch {
 	case err == nil:
 		delete(n.reasons, name)

@@ -19,7 +19,7 @@ func (n *Notary) Newest() *Signed { return n.newest.Load() }
 
 // Answer cosigns a checkpoint of another node, if it goes on from what this node cosigned before: the body of an add-checkpoint request, and the
 // status and body of its answer.
-func (n *Notary) Answer(ctx context.Context, body []byte) (status int, answer []byte, err error) {
+func (n *Notary) Answer(ctx context.Context, body []byte) (status int, response []byte, err error) {
 	return n.witness.Answer(ctx, body)
 }
 
@@ -31,7 +31,7 @@ var (
 // Prove returns the proof that a record is in the log, as a file of c2sp.org/tlog-proof with the receipt in its extra line. It waits for the next
 // checkpoint when the record is newer than the last one.
 func (n *Notary) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
-	s, err := n.covering(ctx, of.Sequence)
+	s, err := n.awaitCheckpoint(ctx, of.Sequence)
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +54,8 @@ func (n *Notary) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	return proof.Marshal(), nil
 }
 
-// covering returns the first checkpoint that has a record, or the newest when there is no such record yet.
-func (n *Notary) covering(ctx context.Context, sequence uint64) (*Signed, error) {
+// awaitCheckpoint returns the first checkpoint that has a record, or the newest when there is no such record yet.
+func (n *Notary) awaitCheckpoint(ctx context.Context, sequence uint64) (*Signed, error) {
 	for {
 		n.mu.Lock()
 		changed := n.changed

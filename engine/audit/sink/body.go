@@ -17,8 +17,8 @@ const (
 )
 
 const (
-	oneJSON = "application/json"
-	ndJSON  = "application/x-ndjson"
+	mediaTypeJSON   = "application/json"
+	mediaTypeNDJSON = "application/x-ndjson"
 )
 
 // bodies has a row for each Body.
@@ -28,12 +28,12 @@ var bodies = [...]struct {
 	add func(b []byte, e *encoder, records []record) []byte
 	// taken returns how many records of a batch, from the first on, the collector has by its answer, whose status was 2xx. If nil, that is all of
 	// them. What is no answer of such a collector comes from something else, such as the sign-in page of a proxy.
-	taken func(answer []byte, records int) (int, error)
+	taken func(response []byte, records int) (int, error)
 }{
-	Lines:         {"lines", ndJSON, addLines, nil},
-	Elasticsearch: {"elasticsearch", ndJSON, addBulk, takenInBulk},
-	Splunk:        {"splunk", oneJSON, addEvents, takenBySplunk},
-	Loki:          {"loki", oneJSON, addStream, takenByLoki},
+	Lines:         {"lines", mediaTypeNDJSON, addLines, nil},
+	Elasticsearch: {"elasticsearch", mediaTypeNDJSON, addBulk, acceptedByBulk},
+	Splunk:        {"splunk", mediaTypeJSON, addEvents, acceptedBySplunk},
+	Loki:          {"loki", mediaTypeJSON, addStream, acceptedByLoki},
 }
 
 // ParseBody returns the body of a name; an empty one is Lines.
@@ -55,8 +55,8 @@ func addLines(b []byte, e *encoder, records []record) []byte {
 	return b
 }
 
-// refuses reports whether a status says that a collector does not want what it got. All others are about the collector or its settings: they are
+// isRejection reports whether a status says that a collector does not want what it got. All others are about the collector or its settings: they are
 // the same for each record, and end some day.
-func refuses(status int) bool {
+func isRejection(status int) bool {
 	return status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity
 }

@@ -51,7 +51,7 @@ func TestBodies(t *testing.T) {
 func TestOtherDocumentsHaveOtherIDs(t *testing.T) {
 	line := []byte(sampleLines(t)[0])
 	ids := map[string]bool{}
-	for _, r := range []record{{line: line}, {line: line, refused: "no"}, {line: line, changed: "somehow"}} {
+	for _, r := range []record{{line: line}, {line: line, rejected: "no"}, {line: line, tampered: "somehow"}} {
 		first, _, _ := strings.Cut(string(addBulk(nil, &encoder{node: "node-1"}, []record{r})), "\n")
 		ids[first] = true
 	}
@@ -62,23 +62,23 @@ func TestOtherDocumentsHaveOtherIDs(t *testing.T) {
 
 func TestAnswers(t *testing.T) {
 	created, there := `{"create":{"status":201}}`, `{"create":{"status":409,"error":{"type":"version_conflict_engine_exception"}}}`
-	busy, refused := `{"create":{"status":429,"error":{"type":"rejected"}}}`, `{"create":{"status":400,"error":{"type":"mapper_parsing_exception","reason":"failed to parse [x]"}}}`
+	busy, rejected := `{"create":{"status":429,"error":{"type":"rejected"}}}`, `{"create":{"status":400,"error":{"type":"mapper_parsing_exception","reason":"failed to parse [x]"}}}`
 	blocked := `{"create":{"status":403,"error":{"type":"cluster_block_exception"}}}`
 	bulk := func(errors bool, items ...string) string {
 		return fmt.Sprintf(`{"took":1,"errors":%v,"items":[%s]}`, errors, strings.Join(items, ","))
 	}
 	for _, tt := range []struct {
-		body    Body
-		answer  string
-		taken   int
-		want    string // in the error
-		refused bool
+		body     Body
+		response string
+		taken    int
+		want     string // in the error
+		rejected bool
 	}{
 		{Elasticsearch, bulk(false, created, created, created), 3, "", false},
 		{Elasticsearch, bulk(true, created, there, created), 3, "", false},
 		{Elasticsearch, bulk(true, created, busy, created), 1, "429", false},
 		{Elasticsearch, bulk(true, blocked, blocked, blocked), 0, "cluster_block", false},
-		{Elasticsearch, bulk(true, created, there, refused), 2, "mapper_parsing_exception", true},
+		{Elasticsearch, bulk(true, created, there, rejected), 2, "mapper_parsing_exception", true},
 		{Elasticsearch, bulk(false, created, created), 0, "for 2 records", true},
 		{Elasticsearch, bulk(false, created, created, created)[:40], 0, "not that of a bulk API", false},
 		{Elasticsearch, `{"status":"ok"}`, 0, "not that of a bulk API", false},
@@ -91,12 +91,12 @@ func TestAnswers(t *testing.T) {
 		{Loki, "", 3, "", false},
 		{Loki, `<html>`, 0, "not that of Loki", false},
 	} {
-		n, err := bodies[tt.body].taken([]byte(tt.answer), 3)
+		n, err := bodies[tt.body].taken([]byte(tt.response), 3)
 		if n != tt.taken || (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: %d, %v", tt.answer, n, err)
+			t.Errorf("%s: %d, %v", tt.response, n, err)
 		}
-		if _, isRefused := errors.AsType[refusedError](err); isRefused != tt.refused {
-			t.Errorf("%s: %T", tt.answer, err)
+		if _, isRefused := errors.AsType[rejectedError](err); isRefused != tt.rejected {
+			t.Errorf("%s: %T", tt.response, err)
 		}
 	}
 }
@@ -148,8 +148,8 @@ func TestBulkWithFailedItems(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if refused := s.Status().Refused; refused != (Gap{1, 90, 90}) || len(documents) != 200 {
-		t.Errorf("refused %+v; the collector has %d documents", refused, len(documents))
+	if rejected := s.Status().Refused; rejected != (Gap{1, 90, 90}) || len(documents) != 200 {
+		t.Errorf("refused %+v; the collector has %d documents", rejected, len(documents))
 	}
 }
 
@@ -182,15 +182,15 @@ func TestTokenExpires(t *testing.T) {
 	defer server.Close()
 	l := newLog(t)
 	last := appendRecords(t, l, 20)
-	var said lockedBuffer
+	var body lockedBuffer
 	config := config(l, t.TempDir(), &HTTPS{URL: server.URL, Body: Splunk, Scheme: "Splunk", Token: func() (secret.Bytes, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		return secret.New([]byte(token)), nil
 	}})
-	config.Notices = slog.New(slog.NewTextHandler(&said, nil))
+	config.Notices = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)
-	for !strings.Contains(said.String(), "set its url to where it leads") {
+	for !strings.Contains(body.String(), "set its url to where it leads") {
 		time.Sleep(time.Millisecond)
 	}
 	mu.Lock()

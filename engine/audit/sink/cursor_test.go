@@ -94,8 +94,8 @@ func TestRemovedRecordsAreTold(t *testing.T) {
 	check(t, err)
 	defer func() { check(t, l.Close()) }()
 	c, deliver := fileSink(t, l)
-	var said bytes.Buffer
-	c.Notices = slog.New(slog.NewTextHandler(&said, nil))
+	var body bytes.Buffer
+	c.Notices = slog.New(slog.NewTextHandler(&body, nil))
 	appendRecords(t, l, 1)
 	deliver()
 	for range 4 {

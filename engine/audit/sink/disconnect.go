@@ -5,21 +5,21 @@ import (
 	"errors"
 )
 
-// mostHangUps is how many connections in a row may end behind records that had not settled. A collector that acknowledges nothing may do that
+// maxDisconnects is how many connections in a row may end behind records that had not settled. A collector that acknowledges nothing may do that
 // for a single record, and does not say for which; from then on the sink looks for it.
-const mostHangUps = 5
+const maxDisconnects = 5
 
-var errHungUp = refusedError{"the collector ended the connection"}
+var errDisconnected = rejectedError{"the collector ended the connection"}
 
-// noteHangUp notes that a connection to a collector has ended that acknowledges nothing.
-func (s *Sink) noteHangUp() {
+// noteDisconnect notes that a connection to a collector has ended that acknowledges nothing.
+func (s *Sink) noteDisconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sent <= s.cursor.Taken.Sequence {
 		return // nothing had been sent that could be why
 	}
-	if s.hangUps++; s.hangUps >= mostHangUps {
-		s.careful, s.suspect = true, s.sent
+	if s.disconnects++; s.disconnects >= maxDisconnects {
+		s.bisecting, s.suspect = true, s.sent
 	}
 }
 
@@ -27,17 +27,17 @@ func (s *Sink) noteHangUp() {
 // connection lives on, and a collector that ends it refuses them: so they become fewer until the one is found that it refuses alone.
 func (s *Sink) sendRecords(ctx context.Context, to collector, records []record) (int, error) {
 	n, err := to.send(ctx, records)
-	if !s.careful {
+	if !s.bisecting {
 		return n, err
 	}
 	if err == nil {
-		pause(ctx, s.Target.settles()) // ctx ends with the connection
+		pause(ctx, s.Target.ackDelay()) // ctx ends with the connection
 	}
 	switch cause := context.Cause(ctx); {
-	case cause != nil && !errors.Is(cause, errEnded):
+	case cause != nil && !errors.Is(cause, errClosedByCollector):
 		return 0, cause
 	case cause != nil || err != nil:
-		return 0, errHungUp
+		return 0, errDisconnected
 	}
 	return n, nil
 }

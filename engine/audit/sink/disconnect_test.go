@@ -20,10 +20,10 @@ func (p piped) open(_ context.Context, o options) (collector, error) {
 		_ = p.serve(its)
 		_ = its.Close()
 	}()
-	return &syslogCollector{connection: connect(own, o.patience, untilEnd), encoder: encoder{format: o.format, node: o.node}}, nil
+	return &syslogCollector{connection: connect(own, o.timeout, drain), encoder: encoder{format: o.format, node: o.node}}, nil
 }
 
-func (piped) settles() time.Duration { return settled }
+func (piped) ackDelay() time.Duration { return syslogAckDelay }
 
 // TestCollectorHangsUpOnARecord has a collector that acknowledges nothing and ends the connection whenever it gets one of two records. It gets all
 // others, and the numbers and hashes of those.
@@ -65,7 +65,7 @@ func TestCollectorHangsUpOnARecord(t *testing.T) {
 		}
 		last = appendRecords(t, l, 20)
 		for began := time.Now(); s.Needs(last); time.Sleep(time.Second) {
-			if time.Since(began) > 2*settled {
+			if time.Since(began) > 2*syslogAckDelay {
 				t.Fatal("the sink is still careful")
 			}
 		}

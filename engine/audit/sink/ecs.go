@@ -22,12 +22,12 @@ func appendECS(b []byte, l *line) []byte {
 		b = append(append(append(b, `,"duration":`...), took...), "000"...) // nanoseconds
 	}
 	b = append(b, '}')
-	b = l.within(b, `,"error":{"code":`, memberCode)
-	b = l.within(b, `,"user":{"id":`, memberSubject)
-	b = l.within(b, `,"organization":{"id":`, memberTenant)
-	b = l.within(b, `,"user_agent":{"original":`, memberUserAgent)
+	b = l.addAndClose(b, `,"error":{"code":`, memberCode)
+	b = l.addAndClose(b, `,"user":{"id":`, memberSubject)
+	b = l.addAndClose(b, `,"organization":{"id":`, memberTenant)
+	b = l.addAndClose(b, `,"user_agent":{"original":`, memberUserAgent)
 	if l.value[memberRequestID] != nil {
-		b = append(l.within(b, `,"http":{"request":{"id":`, memberRequestID), '}')
+		b = append(l.addAndClose(b, `,"http":{"request":{"id":`, memberRequestID), '}')
 	}
 	if from := l.value[memberSource]; from != nil {
 		b = append(append(b, `,"source":{"address":`...), from...)
@@ -61,8 +61,8 @@ func (l *line) add(b []byte, start string, member int) []byte {
 	return b
 }
 
-// within does the same and closes the object that start opens.
-func (l *line) within(b []byte, start string, member int) []byte {
+// addAndClose does the same and closes the object that start opens.
+func (l *line) addAndClose(b []byte, start string, member int) []byte {
 	if l.value[member] == nil {
 		return b
 	}

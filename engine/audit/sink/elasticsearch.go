@@ -24,9 +24,9 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 		hash := hashOf(r.line)
 		b = hex.AppendEncode(b, hash[:idHashBytes])
 		switch { // the record itself may come, or have come
-		case r.refused != "":
+		case r.rejected != "":
 			b = append(b, "-refused"...)
-		case r.changed != "":
+		case r.tampered != "":
 			b = append(b, "-changed"...)
 		}
 		b = append(b, "\"}}\n"...)
@@ -37,8 +37,8 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 
 var errNoBulk = errors.New("the collector's answer is not that of a bulk API: check the url, which ends with _bulk")
 
-// takenInBulk reads what a bulk API says of each record: its status is 200 also when it has refused them all.
-func takenInBulk(answer []byte, records int) (int, error) {
+// acceptedByBulk reads what a bulk API says of each record: its status is 200 also when it has refused them all.
+func acceptedByBulk(response []byte, records int) (int, error) {
 	var bulk struct {
 		Errors *bool
 		Items  []struct {
@@ -48,7 +48,7 @@ func takenInBulk(answer []byte, records int) (int, error) {
 			}
 		}
 	}
-	if err := json.Unmarshal(answer, &bulk); err != nil || bulk.Errors == nil {
+	if err := json.Unmarshal(response, &bulk); err != nil || bulk.Errors == nil {
 		return 0, errNoBulk
 	}
 	for i := range min(len(bulk.Items), records) {
@@ -56,14 +56,14 @@ func takenInBulk(answer []byte, records int) (int, error) {
 		if c.Status/100 == 2 || c.Status == http.StatusConflict { // it has that one
 			continue
 		}
-		said := fmt.Sprintf("the collector answered %d %.60q %.200q to record %d of a batch", c.Status, c.Error.Type, redact.Text(c.Error.Reason), i+1)
-		if refuses(c.Status) {
-			return i, refusedError{said}
+		body := fmt.Sprintf("the collector answered %d %.60q %.200q to record %d of a batch", c.Status, c.Error.Type, redact.Text(c.Error.Reason), i+1)
+		if isRejection(c.Status) {
+			return i, rejectedError{body}
 		}
-		return i, errors.New(said)
+		return i, errors.New(body)
 	}
 	if len(bulk.Items) != records { // nobody knows which it left out
-		return 0, refusedError{fmt.Sprintf("the collector answered for %d records and got %d", len(bulk.Items), records)}
+		return 0, rejectedError{fmt.Sprintf("the collector answered for %d records and got %d", len(bulk.Items), records)}
 	}
 	return records, nil
 }

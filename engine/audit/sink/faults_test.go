@@ -21,10 +21,10 @@ type taken struct {
 	t     *testing.T
 	mu    sync.Mutex
 	times map[uint64]int
-	// refuses is the record that the collector never takes, and standIn what it has instead. hangsUp: it does not say so, but ends the connection.
-	refuses uint64
-	hangsUp bool
-	standIn string
+	// refuses is the record that the collector never takes, and sendPlaceholder what it has instead. hangsUp: it does not say so, but ends the connection.
+	refuses         uint64
+	hangsUp         bool
+	sendPlaceholder string
 }
 
 // unwanted reports whether the collector refuses a line.
@@ -44,7 +44,7 @@ func (c *taken) record(line string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.Event.Sequence > 0 {
-		c.standIn = line
+		c.sendPlaceholder = line
 	}
 	c.times[max(r.Seq, r.Event.Sequence)]++
 }
@@ -112,7 +112,7 @@ func listen(t testing.TB, serve func(c net.Conn) error) string {
 }
 
 // commit does what a fault says with a record, and returns what the collector answers.
-func (c *taken) commit(conn net.Conn, f fault, line string) (answer string, err error) {
+func (c *taken) commit(conn net.Conn, f fault, line string) (response string, err error) {
 	if c.unwanted(line) {
 		if c.hangsUp {
 			return "", errClosed
@@ -154,12 +154,12 @@ func relpServer(t *testing.T, c *taken, next func() fault) string {
 			if _, err := io.ReadFull(r, data); err != nil {
 				return err
 			}
-			answer := "200 OK\ncommands=syslog"
+			response := "200 OK\ncommands=syslog"
 			if command == "syslog" {
 				f := next()
 				_, line, _ := strings.Cut(string(data[:size]), "] ")
 				var err error
-				if answer, err = c.commit(conn, f, line); err != nil {
+				if response, err = c.commit(conn, f, line); err != nil {
 					return err
 				}
 				if f == hang {
@@ -174,7 +174,7 @@ func relpServer(t *testing.T, c *taken, next func() fault) string {
 					return err
 				}
 			}
-			if _, err := fmt.Fprintf(conn, "%d rsp %d %s\n", number, len(answer), answer); err != nil {
+			if _, err := fmt.Fprintf(conn, "%d rsp %d %s\n", number, len(response), response); err != nil {
 				return err
 			}
 		}
@@ -283,7 +283,7 @@ func TestCollectorsFail(t *testing.T) {
 				l := newLog(t)
 				appendRecords(t, l, 20)
 				config := config(l, t.TempDir(), to(c, next))
-				config.patience = time.Second // a busy machine answers within it; if not, the record only comes again
+				config.timeout = time.Second // a busy machine answers within it; if not, the record only comes again
 				s, _ := run(t, config)
 				last := appendRecords(t, l, 20)
 				for !c.all(last) || kind != "syslog" && s.Needs(last) { // whose records settle later
@@ -319,8 +319,8 @@ func TestRefusedRecordHasStandIn(t *testing.T) {
 			var hash struct{ Hash string }
 			check(t, json.Unmarshal([]byte(linesOf(t, l)[89]), &hash))
 			for _, part := range []string{`"id":"node-1/90","sequence":90,`, `"reason":"refused: the collector `, `"hash":"` + hash.Hash + `"`} {
-				if !strings.Contains(c.standIn, part) {
-					t.Errorf("the stand-in %s lacks %s", c.standIn, part)
+				if !strings.Contains(c.sendPlaceholder, part) {
+					t.Errorf("the stand-in %s lacks %s", c.sendPlaceholder, part)
 				}
 			}
 		})

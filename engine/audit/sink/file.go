@@ -41,7 +41,7 @@ func (t *File) open(_ context.Context, o options) (collector, error) {
 	return c, nil
 }
 
-func (*File) settles() time.Duration { return 0 }
+func (*File) ackDelay() time.Duration { return 0 }
 
 type fileCollector struct {
 	*File
@@ -83,7 +83,7 @@ func (c *fileCollector) send(_ context.Context, records []record) (int, error) {
 }
 
 // errMoved has the file opened again.
-var errMoved = fmt.Errorf("the file was moved away: %w", errEnded)
+var errMoved = fmt.Errorf("the file was moved away: %w", errClosedByCollector)
 
 // follow returns the size of the file, if the path still leads to it.
 func (c *fileCollector) follow() (int64, error) {

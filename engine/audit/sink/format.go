@@ -42,7 +42,7 @@ type encoder struct {
 
 // append adds a record to b, without a newline.
 func (e *encoder) append(b []byte, r *record) []byte {
-	if r.changed+r.refused != "" {
+	if r.tampered+r.rejected != "" {
 		return e.appendError(b, r)
 	}
 	if e.format == Native {
@@ -71,13 +71,13 @@ func (e *encoder) appendError(b []byte, r *record) []byte {
 	b = appendText(b, e.node+"/"+strconv.FormatUint(r.sequence, 10))
 	b = append(b, `,"sequence":`...)
 	b = strconv.AppendUint(b, r.sequence, 10)
-	if r.refused != "" {
-		b = appendText(append(b, `,"reason":`...), "refused: "+r.refused)
+	if r.rejected != "" {
+		b = appendText(append(b, `,"reason":`...), "refused: "+r.rejected)
 		b = append(b, `,"hash":"`...)
 		hash := hashOf(r.line)
 		return append(hex.AppendEncode(b, hash[:]), `"}}`...)
 	}
-	b = appendText(append(b, `,"reason":`...), "changed: "+cmp.Or(r.changed, errLine.Error()))
+	b = appendText(append(b, `,"reason":`...), "changed: "+cmp.Or(r.tampered, errLine.Error()))
 	b = appendText(append(b, `,"original":`...), string(r.line))
 	return append(b, `}}`...)
 }

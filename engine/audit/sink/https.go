@@ -34,8 +34,8 @@ type HTTPS struct {
 	Key func() (secret.Bytes, error)
 }
 
-// maxAnswered bounds what is read of a collector's answer. A bulk API says something of each record.
-const maxAnswered = 4 << 20
+// maxHTTPResponse bounds what is read of a collector's answer. A bulk API says something of each record.
+const maxHTTPResponse = 4 << 20
 
 const (
 	// maxReason is how much of an error's text is looked through for secrets, before its first 200 characters are logged.
@@ -45,9 +45,9 @@ const (
 )
 
 func (t *HTTPS) open(_ context.Context, o options) (collector, error) {
-	c := &httpsCollector{HTTPS: t, encoder: encoder{format: o.format, node: o.node, started: o.started}, patience: o.patience}
+	c := &httpsCollector{HTTPS: t, encoder: encoder{format: o.format, node: o.node, started: o.started}, timeout: o.timeout}
 	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: o.patience, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true,
+		Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: o.timeout, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true,
 	}
 	var err error
 	if t.TLS != nil {
@@ -60,26 +60,26 @@ func (t *HTTPS) open(_ context.Context, o options) (collector, error) {
 		c.key, err = t.Key()
 	}
 	if err != nil {
-		c.forget()
+		c.zeroize()
 		return nil, err
 	}
 	c.client = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return c, nil
 }
 
-func (*HTTPS) settles() time.Duration { return 0 }
+func (*HTTPS) ackDelay() time.Duration { return 0 }
 
 type httpsCollector struct {
 	*HTTPS
 	client     *http.Client
 	encoder    encoder
-	patience   time.Duration
+	timeout    time.Duration
 	token, key secret.Bytes
 	body       []byte
 }
 
 func (c *httpsCollector) send(ctx context.Context, records []record) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	kind := &bodies[c.Body]
 	c.body = kind.add(c.body[:0], &c.encoder, records)
@@ -92,7 +92,7 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	last := &records[len(records)-1]
 	hash := hashOf(last.line) // after an older copy of the log was put back, there are other records under the same numbers
 	name := fmt.Sprintf("%s/%d-%d-%x", c.encoder.node, records[0].sequence, last.sequence, hash[:idHashBytes])
-	if records[0].refused != "" {
+	if records[0].rejected != "" {
 		name += "/refused" // a stand-in, which comes alone, is not the batch that was refused
 	}
 	request.Header.Set("Idempotency-Key", name)
@@ -108,10 +108,10 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	if err != nil {
 		return 0, c.failure(err)
 	}
-	said, err := io.ReadAll(io.LimitReader(response.Body, maxAnswered))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxHTTPResponse))
 	_ = response.Body.Close()
 	if token := c.token.Reveal(); len(token) > 0 { // it may have sent back what it was sent
-		said = bytes.ReplaceAll(said, token, []byte("[token withheld]"))
+		body = bytes.ReplaceAll(body, token, []byte("[token withheld]"))
 	}
 	switch status := response.StatusCode; {
 	case status/100 == 2 && kind.taken == nil: // whatever became of the answer
@@ -119,19 +119,19 @@ func (c *httpsCollector) send(ctx context.Context, records []record) (int, error
 	case err != nil:
 		return 0, c.failure(err)
 	case status/100 == 2:
-		return kind.taken(said, len(records))
+		return kind.taken(body, len(records))
 	case status/100 == 3: // to follow would take the token to another host
 		return 0, fmt.Errorf("the collector redirects (%d): set its url to where it leads", status)
-	case refuses(status):
-		return 0, refusedError{fmt.Sprintf("the collector answered %d%s", status, reason(said))}
+	case isRejection(status):
+		return 0, rejectedError{fmt.Sprintf("the collector answered %d%s", status, reason(body))}
 	default:
-		return 0, fmt.Errorf("the collector answered %d%s", status, reason(said))
+		return 0, fmt.Errorf("the collector answered %d%s", status, reason(body))
 	}
 }
 
 // reason returns what a collector gave as one, fit for a log.
-func reason(said []byte) string {
-	text := strings.TrimSpace(string(said[:min(len(said), maxReason)]))
+func reason(body []byte) string {
+	text := strings.TrimSpace(string(body[:min(len(body), maxReason)]))
 	if text == "" {
 		return ""
 	}
@@ -142,15 +142,15 @@ func (c *httpsCollector) ended() <-chan struct{} { return nil } // the next requ
 
 func (c *httpsCollector) close() {
 	c.client.CloseIdleConnections()
-	c.forget()
+	c.zeroize()
 }
 
-func (c *httpsCollector) forget() {
+func (c *httpsCollector) zeroize() {
 	c.token.Destroy()
 	c.key.Destroy()
 }
 
-var errAnswer = errors.New("the collector's answer cannot be read")
+var errBadResponse = errors.New("the collector's answer cannot be read")
 
 // failure returns an error of the client without what may hold a token: the address, which the client puts into it, and an answer that it quotes.
 func (c *httpsCollector) failure(err error) error {
@@ -159,7 +159,7 @@ func (c *httpsCollector) failure(err error) error {
 	}
 	text, token := err.Error(), string(c.token.Reveal())
 	if len(text) > maxFailure || token != "" && strings.Contains(text, token) {
-		return errAnswer
+		return errBadResponse
 	}
 	return err
 }

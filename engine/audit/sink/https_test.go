@@ -49,10 +49,10 @@ func TestCollectorRefusesForAWhile(t *testing.T) {
 	l := newLog(t)
 	last := appendRecords(t, l, 200)
 	config := config(l, t.TempDir(), &HTTPS{URL: server.URL, Scheme: "Bearer", Token: func() (secret.Bytes, error) { return secret.New([]byte(token)), nil }})
-	var said lockedBuffer
-	config.Notices = slog.New(slog.NewTextHandler(&said, nil))
+	var body lockedBuffer
+	config.Notices = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)
-	for !c.all(89) || !strings.Contains(said.String(), "answered 400") {
+	for !c.all(89) || !strings.Contains(body.String(), "answered 400") {
 		time.Sleep(time.Millisecond)
 	}
 	if !s.Needs(90) || s.Needs(89) {
@@ -64,11 +64,11 @@ func TestCollectorRefusesForAWhile(t *testing.T) {
 	for !c.all(last) || s.Needs(last) {
 		time.Sleep(time.Millisecond)
 	}
-	if refused := s.Status().Refused; refused.Records > 0 {
-		t.Errorf("it lacks %+v", refused)
+	if rejected := s.Status().Refused; rejected.Records > 0 {
+		t.Errorf("it lacks %+v", rejected)
 	}
-	if strings.Contains(said.String(), token) {
-		t.Errorf("the log has the token:\n%s", said.String())
+	if strings.Contains(body.String(), token) {
+		t.Errorf("the log has the token:\n%s", body.String())
 	}
 }
 

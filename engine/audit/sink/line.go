@@ -10,10 +10,10 @@ import (
 type record struct {
 	sequence uint64
 	line     []byte
-	// changed says how somebody is known to have changed the log here; empty when the line goes on from the one before and has its own hash.
-	changed string
-	// refused is what the collector answered to the record again and again: it gets a stand-in.
-	refused string
+	// tampered says how somebody is known to have changed the log here; empty when the line goes on from the one before and has its own hash.
+	tampered string
+	// rejected is what the collector answered to the record again and again: it gets a stand-in.
+	rejected string
 }
 
 // The members of a line that some format has a place for, in the order of the line.

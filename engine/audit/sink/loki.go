@@ -23,9 +23,9 @@ func addStream(b []byte, e *encoder, records []record) []byte {
 	return append(b, "]}]}"...)
 }
 
-// takenByLoki wants the empty answer of Loki.
-func takenByLoki(answer []byte, records int) (int, error) {
-	if len(bytes.TrimSpace(answer)) > 0 {
+// acceptedByLoki wants the empty answer of Loki.
+func acceptedByLoki(response []byte, records int) (int, error) {
+	if len(bytes.TrimSpace(response)) > 0 {
 		return 0, errors.New("the collector's answer is not that of Loki: check the url, which ends with /loki/api/v1/push")
 	}
 	return records, nil

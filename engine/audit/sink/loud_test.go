@@ -16,7 +16,7 @@ import (
 func TestErrorsOfALoudCollector(t *testing.T) {
 	const token, most = "6ba7b810-9dad-11d1-80b4-00c04fd430c8", 1 << 10
 	long := strings.Repeat("x", 1<<20)
-	for name, answer := range map[string]http.HandlerFunc{
+	for name, response := range map[string]http.HandlerFunc{
 		"item of a bulk": func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.WriteString(w, `{"errors":true,"items":[{"create":{"status":403,"error":{"reason":"`+r.Header.Get("Authorization")+`"}}}]}`)
 		},
@@ -32,9 +32,9 @@ func TestErrorsOfALoudCollector(t *testing.T) {
 			w.WriteHeader(http.StatusFound)
 		},
 	} {
-		server := httptest.NewServer(answer)
+		server := httptest.NewServer(response)
 		to := &HTTPS{URL: server.URL, Body: Elasticsearch, Scheme: "ApiKey", Token: func() (secret.Bytes, error) { return secret.New([]byte(token)), nil }}
-		c, err := to.open(t.Context(), options{node: "node-1", patience: time.Minute})
+		c, err := to.open(t.Context(), options{node: "node-1", timeout: time.Minute})
 		check(t, err)
 		_, err = c.send(t.Context(), []record{{sequence: 1, line: []byte(`{"seq":1}`)}})
 		if err == nil || strings.Contains(err.Error(), token[:8]) || len(err.Error()) > most {
@@ -50,7 +50,7 @@ func TestOtherBatchesHaveOtherKeys(t *testing.T) {
 	keys := map[string]bool{}
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { keys[r.Header.Get("Idempotency-Key")] = true }))
 	defer server.Close()
-	c, err := (&HTTPS{URL: server.URL}).open(t.Context(), options{node: "node-1", patience: time.Minute})
+	c, err := (&HTTPS{URL: server.URL}).open(t.Context(), options{node: "node-1", timeout: time.Minute})
 	check(t, err)
 	defer c.close()
 	for _, hash := range []string{"a", "b", "b"} {

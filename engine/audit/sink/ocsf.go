@@ -26,7 +26,7 @@ func appendOCSF(b []byte, l *line) []byte {
 	if a.activity == otherActivity {
 		b = l.add(b, `,"activity_name":`, memberAction)
 	}
-	b = append(b, resultInOCSF(l)...)
+	b = append(b, ocsfStatus(l)...)
 	b = l.add(b, `,"status_code":`, memberCode)
 	b = l.add(b, `,"status_detail":`, memberCause)
 
@@ -39,8 +39,8 @@ func appendOCSF(b []byte, l *line) []byte {
 	b = l.add(b, `,"tenant_uid":`, memberTenant)
 	b = l.add(b, `,"correlation_uid":`, memberRequestID)
 	b = append(b, '}')
-	b = appendWho(b, l)
-	b = l.within(b, `,"http_request":{"user_agent":`, memberUserAgent)
+	b = appendActor(b, l)
+	b = l.addAndClose(b, `,"http_request":{"user_agent":`, memberUserAgent)
 
 	unmapped := []int{memberPrevious, memberHash, memberKind, memberLatency}
 	switch a.class {
@@ -54,7 +54,7 @@ func appendOCSF(b []byte, l *line) []byte {
 	case apiActivity:
 		b = append(b, `,"api":{"operation":`...)
 		b = append(b, l.value[memberAction]...)
-		b = l.within(b, `,"request":{"uid":`, memberRequestID)
+		b = l.addAndClose(b, `,"request":{"uid":`, memberRequestID)
 		b = append(b, '}')
 		b = appendResources(b, l)
 	}
@@ -72,8 +72,8 @@ func appendOCSF(b []byte, l *line) []byte {
 	return append(b, "}}"...)
 }
 
-// resultInOCSF returns severity and status. One that has started has no status of the schema.
-func resultInOCSF(l *line) string {
+// ocsfStatus returns severity and status. One that has started has no status of the schema.
+func ocsfStatus(l *line) string {
 	switch string(l.text(memberResult)) {
 	case "success":
 		return `,"severity_id":1,"status_id":1`
@@ -86,11 +86,11 @@ func resultInOCSF(l *line) string {
 	}
 }
 
-// appendWho writes who did it, and from where.
-func appendWho(b []byte, l *line) []byte {
+// appendActor writes who did it, and from where.
+func appendActor(b []byte, l *line) []byte {
 	switch kind := string(l.text(memberKind)); {
 	case kind == "application" && l.value[memberSubject] != nil:
-		b = l.within(b, `,"actor":{"app_uid":`, memberSubject)
+		b = l.addAndClose(b, `,"actor":{"app_uid":`, memberSubject)
 	case kind == "appliance":
 		b = append(b, `,"actor":{"app_name":"cryptoserve"}`...)
 	default:
@@ -98,11 +98,11 @@ func appendWho(b []byte, l *line) []byte {
 	}
 	switch {
 	case l.value[memberSource] == nil:
-		return l.within(b, `,"src_endpoint":{"name":`, memberNode)
+		return l.addAndClose(b, `,"src_endpoint":{"name":`, memberNode)
 	case isAddress(l.text(memberSource)):
-		return l.within(b, `,"src_endpoint":{"ip":`, memberSource)
+		return l.addAndClose(b, `,"src_endpoint":{"ip":`, memberSource)
 	default:
-		return l.within(b, `,"src_endpoint":{"name":`, memberSource)
+		return l.addAndClose(b, `,"src_endpoint":{"name":`, memberSource)
 	}
 }
 
@@ -110,7 +110,7 @@ func appendUser(b []byte, l *line) []byte {
 	if l.value[memberSubject] == nil {
 		return append(b, `{"name":"unknown"}`...)
 	}
-	return l.within(b, `{"uid":`, memberSubject)
+	return l.addAndClose(b, `{"uid":`, memberSubject)
 }
 
 // entities has the kinds of what is changed that the schema has numbers for.
@@ -128,11 +128,11 @@ func appendEntity(b []byte, l *line) []byte {
 	b = append(append(b, `,"entity":{`...), kind...)
 	switch {
 	case l.value[memberResource] != nil:
-		return l.within(b, `,"uid":`, memberResource)
+		return l.addAndClose(b, `,"uid":`, memberResource)
 	case l.value[memberKeyID] != nil:
-		return l.within(b, `,"uid":`, memberKeyID)
+		return l.addAndClose(b, `,"uid":`, memberKeyID)
 	case l.value[memberContext] != nil:
-		return l.within(b, `,"name":`, memberContext)
+		return l.addAndClose(b, `,"name":`, memberContext)
 	default:
 		return append(append(append(b, `,"name":"`...), group...), `"}`...)
 	}
@@ -146,7 +146,7 @@ func appendResources(b []byte, l *line) []byte {
 		member     int
 	}{{"context", "name", memberContext}, {"key", "uid", memberKeyID}, {"resource", "uid", memberResource}} {
 		if l.value[r.member] != nil {
-			b = l.within(b, start+r.kind+`","`+r.name+`":`, r.member)
+			b = l.addAndClose(b, start+r.kind+`","`+r.name+`":`, r.member)
 			start = `,{"type":"`
 		}
 	}

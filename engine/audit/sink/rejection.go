@@ -2,53 +2,53 @@ package sink
 
 import "context"
 
-// mostRefusals is how often a collector refuses a record, with growing waits in between, until it gets a stand-in.
-const mostRefusals = 5
+// maxRejections is how often a collector refuses a record, with growing waits in between, until it gets a stand-in.
+const maxRejections = 5
 
-// refusal is what the collector says to one record, sent alone.
-type refusal struct {
+// rejection is what the collector says to one record, sent alone.
+type rejection struct {
 	sequence uint64
 	times    int
-	answer   string
-	// stoodIn: the collector took the stand-in. So it is the record that it does not want, and not everything.
-	stoodIn bool
+	response string
+	// placeholderSent: the collector took the stand-in. So it is the record that it does not want, and not everything.
+	placeholderSent bool
 }
 
-// needsStandIn reports whether a record was refused often enough.
-func (r *refusal) needsStandIn(sequence uint64) bool {
-	return r.sequence == sequence && r.times >= mostRefusals && !r.stoodIn
+// needsPlaceholder reports whether a record was refused often enough.
+func (r *rejection) needsPlaceholder(sequence uint64) bool {
+	return r.sequence == sequence && r.times >= maxRejections && !r.placeholderSent
 }
 
-// standIn sends number, hash and reason in place of the next record. The record itself is tried once more behind it: a collector that refused
+// sendPlaceholder sends number, hash and reason in place of the next record. The record itself is tried once more behind it: a collector that refused
 // everything for a while takes both.
-func (s *Sink) standIn(ctx context.Context, to collector) error {
+func (s *Sink) sendPlaceholder(ctx context.Context, to collector) error {
 	r := s.batch[0]
-	r.refused = s.refusal.answer
+	r.rejected = s.rejection.response
 	if _, err := s.sendRecords(ctx, to, []record{r}); err != nil {
-		s.refusal.times-- // the record has its turn again
+		s.rejection.times-- // the record has its turn again
 		return err
 	}
-	s.refusal.stoodIn, s.most = true, 1
+	s.rejection.placeholderSent, s.batchLimit = true, 1
 	return nil
 }
 
-// noteRefusal notes that the collector refused a record, and passes over it if it has the stand-in.
-func (s *Sink) noteRefusal(r *record, answer string) {
-	if s.refusal.sequence != r.sequence {
-		s.refusal = refusal{sequence: r.sequence}
+// noteRejection notes that the collector refused a record, and passes over it if it has the stand-in.
+func (s *Sink) noteRejection(r *record, response string) {
+	if s.rejection.sequence != r.sequence {
+		s.rejection = rejection{sequence: r.sequence}
 		if s.Status().Refused.Records > 0 {
-			s.refusal.times = mostRefusals - 1 // it is known to refuse some records for good
+			s.rejection.times = maxRejections - 1 // it is known to refuse some records for good
 		}
 	}
-	s.refusal.times++
-	s.refusal.answer = answer
-	if !s.refusal.stoodIn {
+	s.rejection.times++
+	s.rejection.response = response
+	if !s.rejection.placeholderSent {
 		return
 	}
-	s.Notices.Error("the collector refuses a record of the audit log, and got its number and hash instead", "record", r.sequence, "answer", answer)
-	s.noteTaken(r)
-	s.careful, s.batch = false, s.batch[1:]
+	s.Notices.Error("the collector refuses a record of the audit log, and got its number and hash instead", "record", r.sequence, "answer", response)
+	s.noteDelivered(r)
+	s.bisecting, s.batch = false, s.batch[1:]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refused.add(r.sequence, r.sequence)
+	s.rejected.add(r.sequence, r.sequence)
 }

@@ -19,33 +19,33 @@ import (
 type RELP struct{ Stream }
 
 const (
-	// window is how many records may be unacknowledged: enough for 50,000 a second over a way of 20 ms.
-	window = 1024
+	// relpWindow is how many records may be unacknowledged: enough for 50,000 a second over a way of 20 ms.
+	relpWindow = 1024
 	// maxTransaction is the last transaction number; 1 follows it.
 	maxTransaction = 999_999_999
-	// maxAnswer bounds the data of an answer.
-	maxAnswer = 64 << 10
-	// farewell is how long a collector may take to say that it has closed a session.
-	farewell = time.Second
+	// maxRELPResponse bounds the data of an answer.
+	maxRELPResponse = 64 << 10
+	// closeTimeout is how long a collector may take to say that it has closed a session.
+	closeTimeout = time.Second
 
-	offers  = "relp_version=0\nrelp_software=cryptoserve\ncommands=syslog"
-	granted = "200"
+	relpOffers = "relp_version=0\nrelp_software=cryptoserve\ncommands=syslog"
+	relpOK     = "200"
 )
 
-// answer is what a collector said to one command.
-type answer struct {
+// response is what a collector said to one command.
+type response struct {
 	transaction int
 	code, text  string
 }
 
 func (t *RELP) open(ctx context.Context, o options) (collector, error) {
-	c := &relpCollector{encoder: encoder{format: o.format, node: o.node}, answers: make(chan answer, window+1)}
+	c := &relpCollector{encoder: encoder{format: o.format, node: o.node}, responses: make(chan response, relpWindow+1)}
 	var err error
-	c.connection, err = t.Stream.open(ctx, o.patience, func(conn net.Conn) error { return readAnswers(conn, c.answers) })
+	c.connection, err = t.Stream.open(ctx, o.timeout, func(conn net.Conn) error { return readResponses(conn, c.responses) })
 	if err != nil {
 		return nil, err
 	}
-	err = c.connection.send(ctx, c.frame(nil, "open", []byte(offers)))
+	err = c.connection.send(ctx, c.frame(nil, "open", []byte(relpOffers)))
 	if err == nil {
 		err = c.await(ctx)
 	}
@@ -56,12 +56,12 @@ func (t *RELP) open(ctx context.Context, o options) (collector, error) {
 	return c, nil
 }
 
-func (*RELP) settles() time.Duration { return 0 }
+func (*RELP) ackDelay() time.Duration { return 0 }
 
 type relpCollector struct {
 	*connection
 	encoder       encoder
-	answers       chan answer
+	responses     chan response
 	last, taken   int // transaction numbers: of the last command, and of the last answer
 	broken        bool
 	message, sent []byte
@@ -84,14 +84,14 @@ func (c *relpCollector) frame(b []byte, command string, data []byte) []byte {
 func (c *relpCollector) send(ctx context.Context, records []record) (taken int, err error) {
 	defer func() {
 		c.broken = err != nil
-		if taken == 0 && (errors.Is(err, errEnded) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)) {
-			err = errHungUp
+		if taken == 0 && (errors.Is(err, errClosedByCollector) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)) {
+			err = errDisconnected
 		}
 	}()
 	for sent := 0; taken < len(records); {
-		if sent-taken <= window/2 && sent < len(records) {
+		if sent-taken <= relpWindow/2 && sent < len(records) {
 			c.sent = c.sent[:0]
-			for ; sent < len(records) && sent-taken < window; sent++ {
+			for ; sent < len(records) && sent-taken < relpWindow; sent++ {
 				c.message = c.encoder.message(c.message[:0], &records[sent])
 				c.sent = c.frame(c.sent, "syslog", c.message)
 			}
@@ -109,22 +109,22 @@ func (c *relpCollector) send(ctx context.Context, records []record) (taken int, 
 
 // await waits for the answer to the next command. They come in the order of the commands.
 func (c *relpCollector) await(ctx context.Context) error {
-	var a answer
+	var a response
 	select {
-	case a = <-c.answers:
+	case a = <-c.responses:
 	default:
-		patience := time.NewTimer(c.patience)
-		defer patience.Stop()
+		timeout := time.NewTimer(c.timeout)
+		defer timeout.Stop()
 		select {
-		case a = <-c.answers:
-		case <-c.over:
+		case a = <-c.responses:
+		case <-c.done:
 			select {
-			case a = <-c.answers: // it came before the end
+			case a = <-c.responses: // it came before the end
 			default:
-				return c.why
+				return c.err
 			}
-		case <-patience.C:
-			return fmt.Errorf("the collector did not answer for %v", c.patience)
+		case <-timeout.C:
+			return fmt.Errorf("the collector did not answer for %v", c.timeout)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -132,33 +132,33 @@ func (c *relpCollector) await(ctx context.Context) error {
 	if c.taken = c.taken%maxTransaction + 1; a.transaction != c.taken {
 		return fmt.Errorf("the collector answered command %d where %d is next", a.transaction, c.taken)
 	}
-	if a.code != granted {
-		return refusedError{fmt.Sprintf("the collector answered %.3q %.100q", a.code, redact.Text(a.text))}
+	if a.code != relpOK {
+		return rejectedError{fmt.Sprintf("the collector answered %.3q %.100q", a.code, redact.Text(a.text))}
 	}
 	return nil
 }
 
 // close ends the session in order if the collector lets it.
 func (c *relpCollector) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), farewell)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if !c.broken && c.connection.send(ctx, c.frame(nil, "close", nil)) == nil {
 		select {
-		case <-c.over:
+		case <-c.done:
 		case <-ctx.Done():
 		}
 	}
 	c.connection.close()
 }
 
-// readAnswers reads frames of a collector until the connection ends.
-func readAnswers(conn net.Conn, answers chan<- answer) error {
+// readResponses reads frames of a collector until the connection ends.
+func readResponses(conn net.Conn, responses chan<- response) error {
 	r := bufio.NewReader(conn)
 	for {
 		a, command, err := readFrame(r)
 		switch {
 		case errors.Is(err, io.EOF), err == nil && command == "serverclose":
-			return errEnded
+			return errClosedByCollector
 		case err != nil:
 			return err
 		case a.transaction == 0: // a hint
@@ -167,7 +167,7 @@ func readAnswers(conn net.Conn, answers chan<- answer) error {
 			return fmt.Errorf("the collector sent the command %.32q, which is no answer", command)
 		}
 		select {
-		case answers <- a:
+		case responses <- a:
 		default:
 			return errors.New("the collector sent more answers than there were commands")
 		}
@@ -177,7 +177,7 @@ func readAnswers(conn net.Conn, answers chan<- answer) error {
 var errFrame = errors.New("the collector sent what is no frame of RELP: check that its port is one for RELP, and whether it wants TLS")
 
 // readFrame reads a frame. Nothing of a collector is trusted to be short.
-func readFrame(r *bufio.Reader) (a answer, command string, err error) {
+func readFrame(r *bufio.Reader) (a response, command string, err error) {
 	head, err := r.Peek(1)
 	if err != nil {
 		return a, "", err
@@ -212,7 +212,7 @@ func readFrame(r *bufio.Reader) (a answer, command string, err error) {
 		return a, "", err
 	}
 	length, wrong := strconv.Atoi(string(size))
-	if a.transaction, err = strconv.Atoi(string(number)); err != nil || wrong != nil || length < 0 || length > maxAnswer {
+	if a.transaction, err = strconv.Atoi(string(number)); err != nil || wrong != nil || length < 0 || length > maxRELPResponse {
 		return a, "", errFrame
 	}
 	if end == '\n' {

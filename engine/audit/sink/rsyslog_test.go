@@ -71,8 +71,8 @@ template(name="got" type="string" string="%structured-data% %msg%\n")
 func (r *rsyslog) start() {
 	r.t.Helper()
 	r.process = exec.Command("rsyslogd", "-n", "-f", filepath.Join(r.dir, "rsyslog.conf"), "-i", filepath.Join(r.dir, "pid"))
-	var said bytes.Buffer
-	r.process.Stdout, r.process.Stderr = &said, &said
+	var body bytes.Buffer
+	r.process.Stdout, r.process.Stderr = &body, &body
 	r.process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // it ends with this process, however that ends
 	if os.Geteuid() == 0 {
 		r.process.SysProcAttr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
@@ -98,7 +98,7 @@ func (r *rsyslog) start() {
 		}
 		select {
 		case <-r.ended:
-			r.t.Fatalf("rsyslog has ended:\n%s", said.String())
+			r.t.Fatalf("rsyslog has ended:\n%s", body.String())
 		case <-time.After(10 * time.Millisecond):
 		}
 	}

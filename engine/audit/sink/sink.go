@@ -16,33 +16,33 @@ import (
 const (
 	// batchBytes is about how much of the log is sent at once.
 	batchBytes = 512 << 10
-	// gather is how long records gather behind a batch: a busy log is sent in few large ones.
-	gather = 100 * time.Millisecond
-	// usualPatience is how long a collector may take for a connection, a batch by HTTPS or the next acknowledgement.
-	usualPatience = 30 * time.Second
-	// firstWait is the time before another try. It doubles up to lastWait while nothing is taken.
-	firstWait = 100 * time.Millisecond
-	lastWait  = 30 * time.Second
-	// lookFor bounds the search for the last record that the collector took.
-	lookFor = 5 * time.Second
-	// quietTries are failures in a row that nobody is told of: a collector that restarts.
-	quietTries = 3
-	// storeEvery is the time between two writes of the cursor.
-	storeEvery = 5 * time.Second
+	// batchDelay is how long records gather behind a batch: a busy log is sent in few large ones.
+	batchDelay = 100 * time.Millisecond
+	// defaultTimeout is how long a collector may take for a connection, a batch by HTTPS or the next acknowledgement.
+	defaultTimeout = 30 * time.Second
+	// minBackoff is the time before another try. It doubles up to maxBackoff while nothing is taken.
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 30 * time.Second
+	// cursorLookupTimeout bounds the search for the last record that the collector took.
+	cursorLookupTimeout = 5 * time.Second
+	// quietAttempts are failures in a row that nobody is told of: a collector that restarts.
+	quietAttempts = 3
+	// cursorSaveInterval is the time between two writes of the cursor.
+	cursorSaveInterval = 5 * time.Second
 )
 
 // Target is a kind of collector with its address: RELP, HTTPS, Syslog or File.
 type Target interface {
 	open(ctx context.Context, o options) (collector, error)
-	// settles is how long a connection must live on behind a record until that counts as taken; 0 when the collector acknowledges it.
-	settles() time.Duration
+	// ackDelay is how long a connection must live on behind a record until that counts as taken; 0 when the collector acknowledges it.
+	ackDelay() time.Duration
 }
 
 type options struct {
-	format   Format
-	node     string
-	started  time.Time // when the program started
-	patience time.Duration
+	format  Format
+	node    string
+	started time.Time // when the program started
+	timeout time.Duration
 }
 
 // collector is an open way to a collector. One goroutine uses it.
@@ -54,10 +54,10 @@ type collector interface {
 	close()
 }
 
-// refusedError is the answer of a collector that does not want what it got. It may want a part of it.
-type refusedError struct{ answer string }
+// rejectedError is the answer of a collector that does not want what it got. It may want a part of it.
+type rejectedError struct{ response string }
 
-func (e refusedError) Error() string { return e.answer }
+func (e rejectedError) Error() string { return e.response }
 
 // Config says what is sent where.
 type Config struct {
@@ -72,7 +72,7 @@ type Config struct {
 	// Notices gets what an operator should know.
 	Notices *slog.Logger
 
-	patience time.Duration // zero means usualPatience
+	timeout time.Duration // zero means defaultTimeout
 }
 
 // Sink sends the records of a log to one collector.
@@ -81,35 +81,35 @@ type Sink struct {
 	started time.Time
 
 	// Of Run.
-	reader   *audit.Reader // nil while the next record is still to be found
-	read     audit.Mark    // the last record that was read
-	batch    []record      // what was read and is not sent yet
-	most     int           // how many records are sent at once; batchBytes is all of a batch, since none has as many
-	narrowed bool          // fewer than at the last try
-	began    time.Time     // when the batch was read
-	large    bool          // more waits behind it
-	refusal  refusal
-	careful  bool // a record up to suspect may be why the collector ends each connection
-	suspect  uint64
+	reader     *audit.Reader // nil while the next record is still to be found
+	read       audit.Mark    // the last record that was read
+	batch      []record      // what was read and is not sent yet
+	batchLimit int           // how many records are sent at once; batchBytes is all of a batch, since none has as many
+	narrowed   bool          // fewer than at the last try
+	began      time.Time     // when the batch was read
+	backlog    bool          // more waits behind it
+	rejection  rejection
+	bisecting  bool // a record up to suspect may be why the collector ends each connection
+	suspect    uint64
 
 	// Of keep, and then of Run.
-	stored   audit.Mark // what the file of the cursor says
-	unstored bool       // it could not be written
+	stored     audit.Mark // what the file of the cursor says
+	saveFailed bool       // it could not be written
 
-	mu        sync.Mutex
-	cursor    cursor
-	sent      uint64 // the last record that was sent; the cursor may be behind it
-	unsettled []mark
-	oldest    time.Time // when the first record was written that waits; zero while none does
-	failing   time.Time // since when the collector takes nothing
-	tries     int       // how often since then
-	hangUps   int       // connections since then that ended behind records that had not settled
-	lost      Gap
-	refused   Gap
+	mu          sync.Mutex
+	cursor      cursor
+	sent        uint64 // the last record that was sent; the cursor may be behind it
+	unacked     []pendingAck
+	oldest      time.Time // when the first record was written that waits; zero while none does
+	failing     time.Time // since when the collector takes nothing
+	attempts    int       // how often since then
+	disconnects int       // connections since then that ended behind records that had not settled
+	lost        Gap
+	rejected    Gap
 }
 
-// mark is a record that counts as taken at a time.
-type mark struct {
+// pendingAck is a record that counts as taken at a time.
+type pendingAck struct {
 	audit.Mark
 	at time.Time
 }
@@ -141,17 +141,17 @@ type Status struct {
 
 // New returns a sink that sends nothing yet.
 func New(c Config) *Sink {
-	if c.patience == 0 {
-		c.patience = usualPatience
+	if c.timeout == 0 {
+		c.timeout = defaultTimeout
 	}
 	c.Notices = c.Notices.With("sink", c.Name)
-	s := &Sink{Config: c, started: time.Now(), most: batchBytes}
+	s := &Sink{Config: c, started: time.Now(), batchLimit: batchBytes}
 	var err error
 	if s.cursor, err = readCursor(c.Cursor, c.Name, c.Node); err != nil {
 		c.Notices.Error("what the collector has of the audit log is not known any more: all of it is sent again", "error", err)
 	}
 	s.stored = s.cursor.Taken
-	s.recognise()
+	s.validateCursor()
 	s.read, s.sent = s.cursor.Taken, s.cursor.Taken.Sequence
 	return s
 }
@@ -161,7 +161,7 @@ func (s *Sink) Status() Status {
 	durable := s.Log.Status().Durable
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Status{Name: s.Name, Waiting: durable - min(s.sent, durable), Oldest: s.oldest, Failing: s.failing, Lost: s.lost, Refused: s.refused}
+	return Status{Name: s.Name, Waiting: durable - min(s.sent, durable), Oldest: s.oldest, Failing: s.failing, Lost: s.lost, Refused: s.rejected}
 }
 
 // Needs reports whether the collector may lack a record.
@@ -174,7 +174,7 @@ func (s *Sink) Needs(sequence uint64) bool {
 // Run sends records until ctx ends.
 func (s *Sink) Run(ctx context.Context) {
 	var keeping sync.WaitGroup
-	keeping.Go(func() { s.keep(ctx) })
+	keeping.Go(func() { s.checkpointLoop(ctx) })
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.deliver(ctx)
@@ -182,19 +182,19 @@ func (s *Sink) Run(ctx context.Context) {
 			pause(ctx, s.noteFailure(err, time.Since(began)))
 		}
 	}
-	s.forget()
+	s.rewind()
 	keeping.Wait()
-	s.store()
+	s.saveCursor()
 }
 
-// recognise begins anew if the log does not have the last record that the collector took: an older copy of the log was put back.
-func (s *Sink) recognise() {
+// validateCursor begins anew if the log does not have the last record that the collector took: an older copy of the log was put back.
+func (s *Sink) validateCursor() {
 	taken, last := s.cursor.Taken, s.Log.Status().Durable
 	known := taken.Sequence <= last
 	oldest, err := s.Log.Oldest()
 	if known && taken.Sequence > 0 && err == nil && taken.Sequence >= oldest { // else it was removed
 		r := s.Log.ReadFrom(taken.Sequence)
-		ctx, cancel := context.WithTimeout(context.Background(), lookFor) // a gap may be there, and nothing behind it yet
+		ctx, cancel := context.WithTimeout(context.Background(), cursorLookupTimeout) // a gap may be there, and nothing behind it yet
 		defer cancel()
 		run, err := r.Next(ctx, 1)
 		if err == nil && run.First == taken.Sequence { // else it was removed, or reading it again fails
@@ -213,11 +213,11 @@ func (s *Sink) recognise() {
 // deliver connects to the collector and sends records until that fails or ctx ends.
 func (s *Sink) deliver(ctx context.Context) error {
 	if len(s.batch) == 0 && s.Log.Status().Durable > s.sent { // so that Status knows how old they are
-		if err := s.readOn(ctx); err != nil {
+		if err := s.readBatch(ctx); err != nil {
 			return err
 		}
 	}
-	to, err := s.Target.open(ctx, options{s.Format, s.Node, s.started, s.patience})
+	to, err := s.Target.open(ctx, options{s.Format, s.Node, s.started, s.timeout})
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (s *Sink) deliver(ctx context.Context) error {
 	watching.Go(func() {
 		select {
 		case <-to.ended():
-			end(errEnded)
+			end(errClosedByCollector)
 		case <-live.Done():
 		}
 	})
@@ -234,9 +234,9 @@ func (s *Sink) deliver(ctx context.Context) error {
 	end(nil)
 	watching.Wait()
 	to.close()
-	if s.Target.settles() > 0 {
-		s.noteHangUp()
-		s.forget() // what is not settled comes again
+	if s.Target.ackDelay() > 0 {
+		s.noteDisconnect()
+		s.rewind() // what is not settled comes again
 	}
 	return err
 }
@@ -244,41 +244,41 @@ func (s *Sink) deliver(ctx context.Context) error {
 // sendAll sends what the log has and gets, until it fails.
 func (s *Sink) sendAll(ctx context.Context, to collector) error {
 	s.mu.Lock()
-	again := s.tries > 0
+	again := s.attempts > 0
 	s.mu.Unlock()
 	for {
 		if len(s.batch) == 0 {
 			s.noteIdle()
-			if err := s.readOn(ctx); err != nil {
+			if err := s.readBatch(ctx); err != nil {
 				return err
 			}
 		}
-		if s.refusal.needsStandIn(s.batch[0].sequence) {
-			if err := s.standIn(ctx, to); err != nil {
+		if s.rejection.needsPlaceholder(s.batch[0].sequence) {
+			if err := s.sendPlaceholder(ctx, to); err != nil {
 				return err
 			}
 		}
-		records := s.batch[:min(len(s.batch), s.most)]
+		records := s.batch[:min(len(s.batch), s.batchLimit)]
 		n, err := s.sendRecords(ctx, to, records)
 		if n > 0 {
-			s.noteTaken(&records[n-1])
+			s.noteDelivered(&records[n-1])
 			s.batch = s.batch[n:]
 		}
 		if err != nil {
-			answer, refused := errors.AsType[refusedError](err)
-			if n == 0 && (refused || again) {
-				s.most = max(1, len(records)/2) // so that all but what it does not take gets through
-				s.narrowed = refused && len(records) > 1
+			response, rejected := errors.AsType[rejectedError](err)
+			if n == 0 && (rejected || again) {
+				s.batchLimit = max(1, len(records)/2) // so that all but what it does not take gets through
+				s.narrowed = rejected && len(records) > 1
 			}
-			if n == 0 && refused && len(records) == 1 {
-				s.noteRefusal(&records[0], answer.answer)
+			if n == 0 && rejected && len(records) == 1 {
+				s.noteRejection(&records[0], response.response)
 			}
 			return err
 		}
-		again, s.most = false, min(2*s.most, batchBytes)
+		again, s.batchLimit = false, min(2*s.batchLimit, batchBytes)
 		if len(s.batch) == 0 {
-			rest := gather
-			if s.large { // to catch up takes half of a processor at most
+			rest := batchDelay
+			if s.backlog { // to catch up takes half of a processor at most
 				rest = min(rest, time.Since(s.began))
 			}
 			pause(ctx, rest)
@@ -286,8 +286,8 @@ func (s *Sink) sendAll(ctx context.Context, to collector) error {
 	}
 }
 
-// readOn reads the next records, and waits for them if there are none.
-func (s *Sink) readOn(ctx context.Context) error {
+// readBatch reads the next records, and waits for them if there are none.
+func (s *Sink) readBatch(ctx context.Context) error {
 	if s.reader == nil {
 		s.reader = s.Log.ReadFrom(s.sent + 1)
 	}
@@ -296,11 +296,11 @@ func (s *Sink) readOn(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	if err != nil {
-		s.forget()
+		s.rewind()
 		return fmt.Errorf("the audit log cannot be read: %w", err)
 	}
 	s.batch = s.batch[:0]
-	s.began, s.large = time.Now(), len(run.Text) > batchBytes/2
+	s.began, s.backlog = time.Now(), len(run.Text) > batchBytes/2
 	if run.Begins || run.First != s.read.Sequence+1 {
 		s.read = audit.Mark{} // what the record goes on from was not read
 	}
@@ -308,7 +308,7 @@ func (s *Sink) readOn(ctx context.Context) error {
 	for sequence, text := run.First, run.Text; len(text) > 0; sequence++ {
 		end := bytes.IndexByte(text, '\n')
 		r := record{sequence: sequence, line: text[:end]}
-		if r.changed = changeOf(r.line, s.read.Hash); r.changed != "" {
+		if r.tampered = detectTampering(r.line, s.read.Hash); r.tampered != "" {
 			changed = append(changed, sequence)
 		}
 		s.batch = append(s.batch, r)
@@ -341,81 +341,81 @@ func (s *Sink) noteLost(first, last uint64) {
 	s.Notices.Error("records of the audit log were removed before the collector had them", "first", first, "last", last, "records", last-first+1)
 }
 
-// forget has the next read begin behind what the collector has.
-func (s *Sink) forget() {
+// rewind has the next read begin behind what the collector has.
+func (s *Sink) rewind() {
 	if s.reader != nil {
 		_ = s.reader.Close() // it only reads
 	}
 	s.reader, s.batch = nil, nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.read, s.sent, s.unsettled = s.cursor.Taken, s.cursor.Taken.Sequence, nil
+	s.read, s.sent, s.unacked = s.cursor.Taken, s.cursor.Taken.Sequence, nil
 }
 
 // noteIdle notes that nothing waits.
 func (s *Sink) noteIdle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.oldest = (time.Time{}); s.Log.Status().Durable <= s.sent && len(s.unsettled) == 0 {
+	if s.oldest = (time.Time{}); s.Log.Status().Durable <= s.sent && len(s.unacked) == 0 {
 		s.failing = time.Time{}
 	}
 }
 
-// noteTaken notes that the collector has all records up to one, or will have them if nothing happens.
-func (s *Sink) noteTaken(last *record) {
+// noteDelivered notes that the collector has all records up to one, or will have them if nothing happens.
+func (s *Sink) noteDelivered(last *record) {
 	taken := audit.Mark{Sequence: last.sequence, Hash: hashOf(last.line)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sent = last.sequence
-	if wait := s.Target.settles(); wait == 0 || s.careful {
+	if wait := s.Target.ackDelay(); wait == 0 || s.bisecting {
 		s.cursor.Taken = taken
-		s.careful = s.careful && last.sequence < s.suspect
+		s.bisecting = s.bisecting && last.sequence < s.suspect
 		s.noteWorking()
-	} else if n := len(s.unsettled); n > 0 && time.Until(s.unsettled[n-1].at) > wait {
-		s.unsettled[n-1].Mark = taken // about 30 marks are enough
+	} else if n := len(s.unacked); n > 0 && time.Until(s.unacked[n-1].at) > wait {
+		s.unacked[n-1].Mark = taken // about 30 marks are enough
 	} else {
-		s.unsettled = append(s.unsettled, mark{taken, time.Now().Add(wait + wait/30)})
+		s.unacked = append(s.unacked, pendingAck{taken, time.Now().Add(wait + wait/30)})
 	}
 }
 
 // noteWorking notes that the collector takes records. The lock is held.
 func (s *Sink) noteWorking() {
-	if s.tries >= quietTries {
+	if s.attempts >= quietAttempts {
 		s.Notices.Info("the collector takes audit records again", "after", time.Since(s.failing).Round(time.Second))
 	}
-	s.tries, s.hangUps, s.failing = 0, 0, time.Time{}
+	s.attempts, s.disconnects, s.failing = 0, 0, time.Time{}
 }
 
 // noteFailure notes why a connection ended, after so long, and returns the time until the next try.
 func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 	s.mu.Lock()
-	if lived > lastWait && s.oldest.IsZero() { // it was there while nothing waited
+	if lived > maxBackoff && s.oldest.IsZero() { // it was there while nothing waited
 		s.noteWorking()
 	}
 	narrowed := s.narrowed
 	if s.narrowed = false; !narrowed { // a smaller batch is not another try
-		s.tries++
+		s.attempts++
 	}
-	if s.failing.IsZero() && (!errors.Is(err, errEnded) || !s.oldest.IsZero()) {
+	if s.failing.IsZero() && (!errors.Is(err, errClosedByCollector) || !s.oldest.IsZero()) {
 		s.failing = time.Now()
 	}
-	tries := s.tries
+	tries := s.attempts
 	s.mu.Unlock()
 	if narrowed {
-		return firstWait
+		return minBackoff
 	}
-	if tries == quietTries {
+	if tries == quietAttempts {
 		s.Notices.Warn("audit records do not reach their collector; they wait in the log, and it is tried again and again", "error", err)
 	}
-	if tries >= quietTries {
-		s.forget() // the log may lose what waits, and takes its space back only when nobody has it open
+	if tries >= quietAttempts {
+		s.rewind() // the log may lose what waits, and takes its space back only when nobody has it open
 	}
-	return min(firstWait<<min(tries-1, 16), lastWait)
+	return min(minBackoff<<min(tries-1, 16), maxBackoff)
 }
 
-// keep settles records and stores the cursor until ctx ends.
-func (s *Sink) keep(ctx context.Context) {
-	settle, store := time.NewTicker(time.Second), time.NewTicker(storeEvery)
+// checkpointLoop settles records and stores the cursor until ctx ends.
+func (s *Sink) checkpointLoop(ctx context.Context) {
+	settle, store := time.NewTicker(time.Second), time.NewTicker(cursorSaveInterval)
 	defer settle.Stop()
 	defer store.Stop()
 	for {
@@ -423,25 +423,25 @@ func (s *Sink) keep(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-settle.C:
-			s.settle()
+			s.ackPending()
 		case <-store.C:
-			s.store()
+			s.saveCursor()
 		}
 	}
 }
 
-// settle counts as taken what was sent long enough ago on a connection that still lives.
-func (s *Sink) settle() {
+// ackPending counts as taken what was sent long enough ago on a connection that still lives.
+func (s *Sink) ackPending() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.unsettled) > 0 && !time.Now().Before(s.unsettled[0].at) {
-		s.cursor.Taken, s.unsettled = s.unsettled[0].Mark, s.unsettled[1:]
+	for len(s.unacked) > 0 && !time.Now().Before(s.unacked[0].at) {
+		s.cursor.Taken, s.unacked = s.unacked[0].Mark, s.unacked[1:]
 		s.noteWorking()
 	}
 }
 
-// store writes the cursor down if it has moved.
-func (s *Sink) store() {
+// saveCursor writes the cursor down if it has moved.
+func (s *Sink) saveCursor() {
 	s.mu.Lock()
 	c := s.cursor
 	s.mu.Unlock()
@@ -451,10 +451,10 @@ func (s *Sink) store() {
 	err := s.Store(s.Cursor, c.text())
 	if err == nil {
 		s.stored = c.Taken
-	} else if !s.unstored {
+	} else if !s.saveFailed {
 		s.Notices.Error("what the collector has could not be written down; after a restart it gets some records again", "error", err)
 	}
-	s.unstored = err != nil
+	s.saveFailed = err != nil
 }
 
 // pause waits for a time, or until ctx ends.

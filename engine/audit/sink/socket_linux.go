@@ -7,19 +7,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnanswered has the system end a connection on which what was sent is not answered for some time.
-func limitUnanswered(_, _ string, raw syscall.RawConn) error {
+// setUserTimeout has the system end a connection on which what was sent is not answered for some time.
+func setUserTimeout(_, _ string, raw syscall.RawConn) error {
 	var err error
 	if failure := raw.Control(func(fd uintptr) {
-		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unanswered.Milliseconds()))
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(tcpUserTimeout.Milliseconds()))
 	}); failure != nil {
 		return failure
 	}
 	return err
 }
 
-// confirm sends the acknowledgement of TCP that the system would delay. The option does not last.
-func confirm(c net.Conn) {
+// quickAck sends the acknowledgement of TCP that the system would delay. The option does not last.
+func quickAck(c net.Conn) {
 	if c, ok := c.(*net.TCPConn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1) }) // it is only slower without

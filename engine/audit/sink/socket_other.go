@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// limitUnanswered does nothing: other systems have limits of their own, which are longer.
-func limitUnanswered(_, _ string, _ syscall.RawConn) error { return nil }
+// setUserTimeout does nothing: other systems have limits of their own, which are longer.
+func setUserTimeout(_, _ string, _ syscall.RawConn) error { return nil }
 
-func confirm(net.Conn) {}
+func quickAck(net.Conn) {}

@@ -18,10 +18,10 @@ func addEvents(b []byte, e *encoder, records []record) []byte {
 	return b
 }
 
-// takenBySplunk reads the code in an answer, which is 0 when all events were taken.
-func takenBySplunk(answer []byte, records int) (int, error) {
-	var said struct{ Code *int }
-	if err := json.Unmarshal(answer, &said); err != nil || said.Code == nil || *said.Code != 0 {
+// acceptedBySplunk reads the code in an answer, which is 0 when all events were taken.
+func acceptedBySplunk(response []byte, records int) (int, error) {
+	var body struct{ Code *int }
+	if err := json.Unmarshal(response, &body); err != nil || body.Code == nil || *body.Code != 0 {
 		return 0, errors.New("the collector's answer is not that of Splunk's HTTP Event Collector: check the url, which ends with /services/collector/event")
 	}
 	return records, nil

@@ -20,25 +20,25 @@ type Stream struct {
 // connection is an open one. What it receives goes to the function that it was opened with.
 type connection struct {
 	net.Conn
-	patience time.Duration
-	over     chan struct{} // closed when nothing more can be received
-	why      error         // set before
+	timeout time.Duration
+	done    chan struct{} // closed when nothing more can be received
+	err     error         // set before
 }
 
-var errEnded = errors.New("the collector ended the connection")
+var errClosedByCollector = errors.New("the collector ended the connection")
 
 // open connects. receive reads all that comes, until it fails.
-func (s *Stream) open(ctx context.Context, patience time.Duration, receive func(net.Conn) error) (*connection, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (s *Stream) open(ctx context.Context, timeout time.Duration, receive func(net.Conn) error) (*connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	dialer := net.Dialer{
-		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: unanswered / 2, Interval: unanswered / 8, Count: 4}, Control: limitUnanswered,
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: tcpUserTimeout / 2, Interval: tcpUserTimeout / 8, Count: 4}, Control: setUserTimeout,
 	}
 	conn, err := dialer.DialContext(ctx, "tcp", s.Address)
 	if err != nil {
 		return nil, err
 	}
-	conn = prompt{conn}
+	conn = quickAckConn{conn}
 	if s.TLS != nil {
 		config, err := s.TLS()
 		if err == nil {
@@ -54,36 +54,36 @@ func (s *Stream) open(ctx context.Context, patience time.Duration, receive func(
 			return nil, fmt.Errorf("TLS with the collector: %w", err)
 		}
 	}
-	return connect(conn, patience, receive), nil
+	return connect(conn, timeout, receive), nil
 }
 
 // connect has what comes on a connection received.
-func connect(conn net.Conn, patience time.Duration, receive func(net.Conn) error) *connection {
-	c := &connection{Conn: conn, patience: patience, over: make(chan struct{})}
+func connect(conn net.Conn, timeout time.Duration, receive func(net.Conn) error) *connection {
+	c := &connection{Conn: conn, timeout: timeout, done: make(chan struct{})}
 	go func() {
-		c.why = receive(conn)
-		close(c.over)
+		c.err = receive(conn)
+		close(c.done)
 	}()
 	return c
 }
 
-// prompt has the system confirm at once what it receives. Collectors send each acknowledgement by itself and hold back the next until then
+// quickAckConn has the system confirm at once what it receives. Collectors send each acknowledgement by itself and hold back the next until then
 // (RFC 896), which the usual delay of 40 ms would make slow.
-type prompt struct{ net.Conn }
+type quickAckConn struct{ net.Conn }
 
-// together is how long acknowledgements gather before they are read: to wake up for each costs more than all else.
-const together = time.Millisecond
+// ackReadDelay is how long acknowledgements gather before they are read: to wake up for each costs more than all else.
+const ackReadDelay = time.Millisecond
 
-func (p prompt) Read(b []byte) (int, error) {
-	time.Sleep(together)
+func (p quickAckConn) Read(b []byte) (int, error) {
+	time.Sleep(ackReadDelay)
 	n, err := p.Conn.Read(b)
-	confirm(p.Conn)
+	quickAck(p.Conn)
 	return n, err
 }
 
 // send writes everything, or fails when ctx ends or the collector takes nothing for too long.
 func (c *connection) send(ctx context.Context, b []byte) error {
-	if err := c.SetWriteDeadline(time.Now().Add(c.patience)); err != nil {
+	if err := c.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.SetWriteDeadline(time.Unix(1, 0)) })
@@ -95,8 +95,8 @@ func (c *connection) send(ctx context.Context, b []byte) error {
 // close ends the connection and waits for its reader.
 func (c *connection) close() {
 	_ = c.Close()
-	<-c.over
+	<-c.done
 }
 
 // ended is closed when the collector has ended the connection.
-func (c *connection) ended() <-chan struct{} { return c.over }
+func (c *connection) ended() <-chan struct{} { return c.done }

@@ -14,30 +14,30 @@ type Syslog struct {
 }
 
 const (
-	// settled is how long a connection must live on behind a record until that counts as taken.
-	settled = 30 * time.Second
-	// unanswered is how long the collector's machine may leave what was sent unanswered; then the connection is broken. It is shorter than
+	// syslogAckDelay is how long a connection must live on behind a record until that counts as taken.
+	syslogAckDelay = 30 * time.Second
+	// tcpUserTimeout is how long the collector's machine may leave what was sent unanswered; then the connection is broken. It is shorter than
 	// settled, so that nothing counts as taken that did not reach that machine.
-	unanswered = 20 * time.Second
+	tcpUserTimeout = 20 * time.Second
 )
 
 func (t *Syslog) open(ctx context.Context, o options) (collector, error) {
-	conn, err := t.Stream.open(ctx, o.patience, untilEnd)
+	conn, err := t.Stream.open(ctx, o.timeout, drain)
 	if err != nil {
 		return nil, err
 	}
 	return &syslogCollector{connection: conn, encoder: encoder{format: o.format, node: o.node}}, nil
 }
 
-// untilEnd waits for the end of a connection on which nothing comes that says anything.
-func untilEnd(c net.Conn) error {
+// drain waits for the end of a connection on which nothing comes that says anything.
+func drain(c net.Conn) error {
 	if _, err := io.Copy(io.Discard, c); err != nil {
 		return err
 	}
-	return errEnded
+	return errClosedByCollector
 }
 
-func (t *Syslog) settles() time.Duration { return settled }
+func (t *Syslog) ackDelay() time.Duration { return syslogAckDelay }
 
 type syslogCollector struct {
 	*connection

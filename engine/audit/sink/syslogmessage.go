@@ -3,8 +3,8 @@ package sink
 import "strconv"
 
 const (
-	// logAudit is the facility "log audit" of RFC 5424 section 6.2.1, as the part of a priority that it makes.
-	logAudit = 13 * 8
+	// facilityLogAudit is the facility "log audit" of RFC 5424 section 6.2.1, as the part of a priority that it makes.
+	facilityLogAudit = 13 * 8
 
 	severityError   = 3
 	severityWarning = 4
@@ -29,15 +29,15 @@ func (e *encoder) message(b []byte, r *record) []byte {
 		e.line.value = [members][]byte{}
 	}
 	switch result := string(e.line.text(memberResult)); {
-	case result == "failed", result == "", r.changed+r.refused != "":
+	case result == "failed", result == "", r.tampered+r.rejected != "":
 		severity = severityError
 	case result == "denied":
 		severity = severityWarning
 	}
 	b = append(b, '<')
-	b = strconv.AppendInt(b, int64(logAudit+severity), 10)
+	b = strconv.AppendInt(b, int64(facilityLogAudit+severity), 10)
 	b = append(b, ">1 "...)
-	b = appendField(b, stamp(e.line.text(memberTime)), maxField)
+	b = appendField(b, syslogTimestamp(e.line.text(memberTime)), maxField)
 	b = append(b, ' ')
 	b = appendField(b, e.line.text(memberNode), maxField)
 	b = append(b, " cryptoserve - "...)
@@ -46,7 +46,7 @@ func (e *encoder) message(b []byte, r *record) []byte {
 	b = strconv.AppendUint(b, (r.sequence-1)%maxSequenceID+1, 10)
 	b = append(b, `"] `...)
 	switch {
-	case r.changed+r.refused != "":
+	case r.tampered+r.rejected != "":
 		return e.appendError(b, r)
 	case e.format == Native:
 		return append(b, r.line...)
@@ -73,8 +73,8 @@ func appendField(b, text []byte, limit int) []byte {
 	return append(b, text...)
 }
 
-// stamp cuts a time of the log to the digits that syslog allows.
-func stamp(t []byte) []byte {
+// syslogTimestamp cuts a time of the log to the digits that syslog allows.
+func syslogTimestamp(t []byte) []byte {
 	const whole = len("2006-01-02T15:04:05.")
 	if len(t) <= whole+stampDigits+1 {
 		return t

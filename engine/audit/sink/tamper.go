@@ -12,13 +12,13 @@ const (
 	hashStart, hashEnd = `,"hash":"`, `"}`
 	previousStart      = `,"prev":"`
 	hashDigits         = 2 * audit.HashBytes
-	// previousWithin is where the hash of the line before stands at the latest: behind two numbers.
-	previousWithin = 160
+	// maxPreviousOffset is where the hash of the line before stands at the latest: behind two numbers.
+	maxPreviousOffset = 160
 )
 
-// changeOf says how a line shows that somebody changed the log; empty when it does not. previous is the hash of the line before, zero if that is
+// detectTampering says how a line shows that somebody changed the log; empty when it does not. previous is the hash of the line before, zero if that is
 // not known. It costs one SHA-256 and no more: each record passes here.
-func changeOf(line []byte, previous audit.Hash) string {
+func detectTampering(line []byte, previous audit.Hash) string {
 	end := len(line) - len(hashStart) - hashDigits - len(hashEnd)
 	if end < 0 || !bytes.HasPrefix(line[end:], []byte(hashStart)) || !bytes.HasSuffix(line, []byte(hashEnd)) || audit.Hash(sha256.Sum256(line[:end])) != hashOf(line) {
 		return "the record does not match its hash"
@@ -26,7 +26,7 @@ func changeOf(line []byte, previous audit.Hash) string {
 	if previous == (audit.Hash{}) {
 		return ""
 	}
-	_, digits, _ := bytes.Cut(line[:min(end, previousWithin)], []byte(previousStart))
+	_, digits, _ := bytes.Cut(line[:min(end, maxPreviousOffset)], []byte(previousStart))
 	if stated, err := hex.DecodeString(string(digits[:min(len(digits), hashDigits)])); err != nil || !bytes.Equal(stated, previous[:]) {
 		return "the record does not go on from the one before"
 	}

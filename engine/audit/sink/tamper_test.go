@@ -63,7 +63,7 @@ func BenchmarkChangeOf(b *testing.B) {
 	sum := sha256.Sum256(line)
 	line = append(hex.AppendEncode(append(line, hashStart...), sum[:]), hashEnd...)
 	for b.Loop() {
-		if changeOf(line, audit.Hash{}) != "" {
+		if detectTampering(line, audit.Hash{}) != "" {
 			b.Fatal("changed")
 		}
 	}

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// mostAhead is how many leaves are read at once for somebody who goes through the whole tree.
-	mostAhead = 1 << 16
-	// readFor bounds the reading of leaves: their records are on the disk.
-	readFor = 10 * time.Second
+	// maxReadAhead is how many leaves are read at once for somebody who goes through the whole tree.
+	maxReadAhead = 1 << 16
+	// readTimeout bounds the reading of leaves: their records are on the disk.
+	readTimeout = 10 * time.Second
 )
 
-// leaves reads the hashes of leaves from the lines of the log again. Goroutines share it.
-type leaves struct {
+// leafCache reads the hashes of leaves from the lines of the log again. Goroutines share it.
+type leafCache struct {
 	log *audit.Log
 
 	mu    sync.Mutex
@@ -31,14 +31,14 @@ type leaves struct {
 }
 
 // get returns the hash of a leaf, zero when its record is not in the log any more. first is the sequence number of leaf 0.
-func (l *leaves) get(n int64, first uint64) (tlog.Hash, error) {
+func (l *leafCache) get(n int64, first uint64) (tlog.Hash, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end := l.from + int64(len(l.known))
 	if n < l.from || n >= end {
 		want, from := tileWidth, n&^(tileWidth-1)
 		if from == end && len(l.known) > 0 { // whoever read the tiles before goes on
-			want = min(2*len(l.known), mostAhead)
+			want = min(2*len(l.known), maxReadAhead)
 		}
 		known, err := l.read(first+uint64(from), want) // #nosec G115 -- an index
 		if err != nil {
@@ -50,8 +50,8 @@ func (l *leaves) get(n int64, first uint64) (tlog.Hash, error) {
 }
 
 // read returns the hashes of so many leaves and a few more. Where the log ends there are fewer, but at least those of a tile.
-func (l *leaves) read(sequence uint64, want int) (known []tlog.Hash, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), readFor)
+func (l *leafCache) read(sequence uint64, want int) (known []tlog.Hash, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
 	r := l.log.ReadFrom(sequence)
 	defer func() { err = errors.Join(err, r.Close()) }()
@@ -77,7 +77,7 @@ func (l *leaves) read(sequence uint64, want int) (known []tlog.Hash, err error) 
 	return known, nil
 }
 
-func (l *leaves) forget() {
+func (l *leafCache) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.from, l.known = 0, nil
@@ -100,7 +100,7 @@ func (t *Tree) Entries(from int64, count int) (bundle []byte, err error) {
 	t.mu.RLock()
 	sequence := Head{tlog.Tree{N: from}, t.first}.Next()
 	t.mu.RUnlock()
-	ctx, cancel := context.WithTimeout(context.Background(), readFor)
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
 	r := t.Log.ReadFrom(sequence)
 	defer func() { err = errors.Join(err, r.Close()) }()

@@ -20,12 +20,12 @@ import (
 
 const (
 	headName = "head"
-	// saveEvery is the time between two heads on the disk. What came after the last one is read again at a start.
-	saveEvery = 10 * time.Second
-	// runBytes is how much of the log is taken in at once. While it is behind, the tree leaves the processor to the service for restFactor
+	// saveInterval is the time between two heads on the disk. What came after the last one is read again at a start.
+	saveInterval = 10 * time.Second
+	// runBytes is how much of the log is taken in at once. While it is behind, the tree leaves the processor to the service for throttleFactor
 	// times as long as that took.
-	runBytes   = 1 << 20
-	restFactor = 4
+	runBytes       = 1 << 20
+	throttleFactor = 4
 )
 
 // ErrRemoved says that a proof needs the hashes of records that are not in the log any more.
@@ -47,15 +47,15 @@ type Tree struct {
 	saved   time.Time // when it was last tried
 	unsaved bool      // because that failed
 
-	mu    sync.RWMutex
-	dir   string      // of this tree
-	first uint64      // sequence number of the first leaf
-	whole int64       // how many leaves are in whole tiles
-	edge  []tlog.Hash // of those behind them
-	rows  *rows
-	// before has the whole subtrees over records that a rule removed, by their index.
-	before map[int64]tlog.Hash
-	old    leaves
+	mu          sync.RWMutex
+	dir         string      // of this tree
+	first       uint64      // sequence number of the first leaf
+	tiledLeaves int64       // how many leaves are in whole tiles
+	edge        []tlog.Hash // of those behind them
+	rows        *rows
+	// removedSubtrees has the whole subtrees over records that a rule removed, by their index.
+	removedSubtrees map[int64]tlog.Hash
+	leafCache       leafCache
 }
 
 // Head is the state of a tree at one moment.
@@ -73,7 +73,7 @@ func Open(c Config) (*Tree, error) {
 	if c.Out == nil {
 		c.Out = slog.New(slog.DiscardHandler)
 	}
-	t := &Tree{Config: c, old: leaves{log: c.Log}}
+	t := &Tree{Config: c, leafCache: leafCache{log: c.Log}}
 	first, err := newest(c.Dir)
 	if err == nil {
 		err = t.begin(first)
@@ -117,8 +117,8 @@ func (t *Tree) begin(first uint64) error {
 	if t.rows != nil {
 		err = errors.Join(t.rows.close(), t.reader.Close())
 	}
-	t.dir, t.first, t.whole, t.edge, t.rows, t.before = dir, first, 0, nil, rows, nil
-	t.old.forget()
+	t.dir, t.first, t.tiledLeaves, t.edge, t.rows, t.removedSubtrees = dir, first, 0, nil, rows, nil
+	t.leafCache.reset()
 	t.reader = t.Log.ReadFrom(first)
 	return err
 }
@@ -134,7 +134,7 @@ func (t *Tree) resume() error {
 	}
 	head, err := tlog.ParseTree(text)
 	if err == nil {
-		if err = t.goOn(head); err == nil {
+		if err = t.replay(head); err == nil {
 			return nil
 		}
 	}
@@ -145,19 +145,19 @@ func (t *Tree) resume() error {
 	return t.begin(t.first)
 }
 
-// goOn takes in the leaves behind the last whole tile again, and compares.
-func (t *Tree) goOn(head tlog.Tree) error {
+// replay takes in the leaves behind the last whole tile again, and compares.
+func (t *Tree) replay(head tlog.Tree) error {
 	want := Head{head, t.first}
 	if last := t.Log.Status().Durable; want.Next() > last+1 {
 		return fmt.Errorf("the log ends at record %d, and the tree went on to %d", last, want.Next()-1)
 	}
-	t.whole = head.N &^ (tileWidth - 1)
+	t.tiledLeaves = head.N &^ (tileWidth - 1)
 	t.readRemoved()
 	if oldest, err := t.Log.Oldest(); err != nil || oldest > t.next() {
 		return errors.Join(err, fmt.Errorf("the log begins with record %d, and the tree went on to %d", oldest, want.Next()-1))
 	}
 	t.reader = t.Log.ReadFrom(t.next())
-	ctx, cancel := context.WithTimeout(context.Background(), readFor)
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
 	for t.size() < head.N {
 		if err := t.grow(ctx, tileWidth<<9); err != nil {
@@ -171,7 +171,7 @@ func (t *Tree) goOn(head tlog.Tree) error {
 	return err
 }
 
-func (t *Tree) size() int64  { return t.whole + int64(len(t.edge)) }
+func (t *Tree) size() int64  { return t.tiledLeaves + int64(len(t.edge)) }
 func (t *Tree) next() uint64 { return t.first + uint64(t.size()) } // #nosec G115 -- a size
 
 // readRemoved reads the whole subtrees over records that a rule removed, and returns how many records that are.
@@ -181,10 +181,10 @@ func (t *Tree) readRemoved() int64 {
 		return 0
 	}
 	size, end, subtrees := int64(word.Sequence), int64(0), word.Tree // #nosec G115 -- a statement's numbers are far below
-	t.before = map[int64]tlog.Hash{}
+	t.removedSubtrees = map[int64]tlog.Hash{}
 	for height := 62; height >= 0 && len(subtrees) > 0; height-- {
 		if size>>height&1 == 1 {
-			t.before[tlog.StoredHashIndex(height, end>>height)] = tlog.Hash(subtrees[0])
+			t.removedSubtrees[tlog.StoredHashIndex(height, end>>height)] = tlog.Hash(subtrees[0])
 			end, subtrees = end+1<<height, subtrees[1:]
 		}
 	}
@@ -203,13 +203,13 @@ func (t *Tree) Grow(ctx context.Context) (Head, error) {
 			continue
 		}
 		select {
-		case <-time.After(restFactor * time.Since(began)):
+		case <-time.After(throttleFactor * time.Since(began)):
 		case <-ctx.Done():
 			return Head{}, ctx.Err()
 		}
 	}
 	head, err := t.Head()
-	if err == nil && time.Since(t.saved) > saveEvery {
+	if err == nil && time.Since(t.saved) > saveInterval {
 		// The tree is as good without: a start reads more of the log again.
 		unsaved := t.save(head.Tree)
 		if unsaved != nil && !t.unsaved {
@@ -245,7 +245,7 @@ func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 	if err != nil {
 		return err
 	}
-	if run.First != t.next() && !t.passRemoved(run.First) {
+	if run.First != t.next() && !t.skipRemoved(run.First) {
 		t.Out.Error("records are missing in the audit log: a new tree begins behind them", "from", t.next(), "to", run.First-1)
 		return t.begin(run.First)
 	}
@@ -262,21 +262,21 @@ func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 	return nil
 }
 
-// passRemoved goes on at a record if a rule removed all before it.
-func (t *Tree) passRemoved(first uint64) bool {
+// skipRemoved goes on at a record if a rule removed all before it.
+func (t *Tree) skipRemoved(first uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	size := t.readRemoved()
 	if size == 0 || (Head{tlog.Tree{N: size}, t.first}).Next() != first {
 		return false
 	}
-	t.whole, t.edge = size&^(tileWidth-1), make([]tlog.Hash, size&(tileWidth-1))
+	t.tiledLeaves, t.edge = size&^(tileWidth-1), make([]tlog.Hash, size&(tileWidth-1))
 	return true
 }
 
 // complete writes down the subtrees that end with the last tile. The lock is held.
 func (t *Tree) complete() error {
-	end := t.whole + tileWidth
+	end := t.tiledLeaves + tileWidth
 	for row := range t.rows {
 		height := (row + 1) * tileHeight
 		if end&(1<<height-1) != 0 {
@@ -290,7 +290,7 @@ func (t *Tree) complete() error {
 			return err
 		}
 	}
-	t.whole, t.edge = end, t.edge[:0]
+	t.tiledLeaves, t.edge = end, t.edge[:0]
 	return nil
 }
 
@@ -322,7 +322,7 @@ func (t *Tree) readHashes(indexes []int64) ([]tlog.Hash, error) {
 
 // hash returns the hash of a whole subtree: the n-th of its height. The lock is held, at least for reading.
 func (t *Tree) hash(height int, n int64) (tlog.Hash, error) {
-	if h, ok := t.before[tlog.StoredHashIndex(height, n)]; ok {
+	if h, ok := t.removedSubtrees[tlog.StoredHashIndex(height, n)]; ok {
 		return h, nil
 	}
 	if height == 0 {
@@ -347,9 +347,9 @@ func (t *Tree) join(height int, n int64) (tlog.Hash, error) {
 }
 
 func (t *Tree) leaf(n int64) (h tlog.Hash, err error) {
-	if n >= t.whole {
-		h = t.edge[n-t.whole]
-	} else if h, err = t.old.get(n, t.first); err != nil {
+	if n >= t.tiledLeaves {
+		h = t.edge[n-t.tiledLeaves]
+	} else if h, err = t.leafCache.get(n, t.first); err != nil {
 		return h, err
 	}
 	if h == (tlog.Hash{}) {

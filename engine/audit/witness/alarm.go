@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// stillThere is after how long a checkpoint that does not fit counts when the log shows it once more. No request is on its way for so long.
-const stillThere = 5 * time.Second
+// confirmDelay is after how long a checkpoint that does not fit counts when the log shows it once more. No request is on its way for so long.
+const confirmDelay = 5 * time.Second
 
 // maxEvidence is how many folders with evidence there are at most, so that nobody can fill the disk with them. The first ones stay.
 const maxEvidence = 1000
@@ -49,33 +49,33 @@ func (a Alarm) String() string {
 	return what + "; evidence: " + a.Evidence
 }
 
-// watched is what a witness has in mind about a log, beside what it cosigned.
-type watched struct {
+// logState is what a witness has in mind about a log, beside what it cosigned.
+type logState struct {
 	sync.Mutex
-	doubt *tlog.Tree // the last checkpoint, if it did not fit
-	since time.Time  // none has fitted
-	told  bool       // an alarm was raised
+	conflicting *tlog.Tree // the last checkpoint, if it did not fit
+	since       time.Time  // none has fitted
+	alarmed     bool       // an alarm was raised
 }
 
-func (w *Witness) watched(origin string) *watched {
+func (w *Witness) stateOf(origin string) *logState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.logs[origin] == nil {
-		w.logs[origin] = &watched{}
+		w.logs[origin] = &logState{}
 	}
 	return w.logs[origin]
 }
 
 // contradicts reports whether an alarm is due about a tree that was refused.
-func (l *watched) contradicts(cosigned, shown tlog.Tree, refusal *Refusal, patience time.Duration) bool {
+func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *Refusal, patience time.Duration) bool {
 	switch {
 	case cosigned.N == 0 || shown == cosigned:
 		return false
-	case shown.N > cosigned.N && refusal.Status != http.StatusUnprocessableEntity:
+	case shown.N > cosigned.N && rejection.Status != http.StatusUnprocessableEntity:
 		return false // it only does not know yet what to prove
 	}
-	before := l.doubt
-	l.doubt = &shown
+	before := l.conflicting
+	l.conflicting = &shown
 	if before == nil {
 		l.since = time.Now()
 	}
@@ -84,39 +84,39 @@ func (l *watched) contradicts(cosigned, shown tlog.Tree, refusal *Refusal, patie
 		// What strangers repeat may have any order.
 		sure = sure || patience == 0 && shown.N >= before.N || patience > 0 && time.Since(l.since) >= patience
 	} else if before != nil { // a log that does not grow any more shows the same again
-		sure = sure || patience == 0 && time.Since(l.since) >= stillThere
+		sure = sure || patience == 0 && time.Since(l.since) >= confirmDelay
 	}
-	if !sure || l.told {
+	if !sure || l.alarmed {
 		return false
 	}
-	l.told = true
+	l.alarmed = true
 	return true
 }
 
 // raise keeps both checkpoints and tells the user.
 func (w *Witness) raise(latest tlog.Tree, cosigned []byte, r *request) {
 	a := Alarm{Origin: r.shown.Origin, Cosigned: latest.N, Shown: r.shown.N}
-	a.Evidence, a.Err = w.keep(cosigned, r.signed)
+	a.Evidence, a.Err = w.saveEvidence(cosigned, r.signed)
 	if w.Alarm != nil {
 		w.Alarm(a)
 	}
 }
 
-func (w *Witness) keep(cosigned, shown []byte) (folder string, err error) {
+func (w *Witness) saveEvidence(cosigned, shown []byte) (dir string, err error) {
 	const prefix = "evidence-"
 	if there, err := filepath.Glob(filepath.Join(w.Dir, prefix+"*")); err != nil || len(there) >= maxEvidence {
 		return "", errors.Join(err, fmt.Errorf("%s has evidence of %d alarms already: move it elsewhere", w.Dir, len(there)))
 	}
-	folder, err = os.MkdirTemp(w.Dir, prefix+time.Now().UTC().Format("20060102T150405Z")+"-*")
+	dir, err = os.MkdirTemp(w.Dir, prefix+time.Now().UTC().Format("20060102T150405Z")+"-*")
 	if err != nil {
 		return "", err
 	}
 	err = errors.Join(
-		atomicfile.Replace(filepath.Join(folder, "cosigned"+checkpointSuffix), cosigned), atomicfile.Replace(filepath.Join(folder, "shown"+checkpointSuffix), shown),
+		atomicfile.Replace(filepath.Join(dir, "cosigned"+checkpointSuffix), cosigned), atomicfile.Replace(filepath.Join(dir, "shown"+checkpointSuffix), shown),
 		atomicfile.SyncDir(w.Dir),
 	)
 	if err != nil {
 		return "", err
 	}
-	return folder, nil
+	return dir, nil
 }

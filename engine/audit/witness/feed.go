@@ -20,14 +20,14 @@ import (
 const AddPath = "/add-checkpoint"
 
 const (
-	// maxAnswerBytes is what is read of an answer: some signature lines, or a short reason.
-	maxAnswerBytes = 64 << 10
-	// maxTries bounds how often a witness can name another size for one checkpoint. Two are usual: the first and the right one.
-	maxTries = 4
+	// maxResponseBytes is what is read of an answer: some signature lines, or a short reason.
+	maxResponseBytes = 64 << 10
+	// maxAttempts bounds how often a witness can name another size for one checkpoint. Two are usual: the first and the right one.
+	maxAttempts = 4
 )
 
 // Post sends the body of an add-checkpoint request to a witness and returns status and body of the answer.
-type Post func(ctx context.Context, body []byte) (status int, answer []byte, err error)
+type Post func(ctx context.Context, body []byte) (status int, response []byte, err error)
 
 // PostTo returns a Post to the witness at a URL, its submission prefix.
 func PostTo(client *http.Client, url string) Post {
@@ -37,13 +37,13 @@ func PostTo(client *http.Client, url string) Post {
 			return 0, nil, err
 		}
 		r.Header.Set("Content-Type", "text/plain; charset=utf-8")
-		answer, err := client.Do(r)
+		response, err := client.Do(r)
 		if err != nil {
 			return 0, nil, err
 		}
-		defer func() { _ = answer.Body.Close() }()
-		text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswerBytes))
-		return answer.StatusCode, text, err
+		defer func() { _ = response.Body.Close() }()
+		text, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+		return response.StatusCode, text, err
 	}
 }
 
@@ -53,19 +53,19 @@ type Latest func(ctx context.Context, origin string) ([]byte, error)
 // LatestFrom returns a Latest of the witness at a URL that Witness.Handler serves. Other witnesses may offer nothing of the kind.
 func LatestFrom(client *http.Client, url string) Latest {
 	return func(ctx context.Context, origin string) ([]byte, error) {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/"+nameOf(origin)+"/checkpoint", nil)
+		r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/"+originHash(origin)+"/checkpoint", nil)
 		if err != nil {
 			return nil, err
 		}
-		answer, err := client.Do(r)
+		response, err := client.Do(r)
 		if err != nil {
 			return nil, err
 		}
-		defer func() { _ = answer.Body.Close() }()
-		if answer.StatusCode != http.StatusOK {
-			return nil, fmt.Errorf("it answered %d when it was asked for the checkpoint that it has", answer.StatusCode)
+		defer func() { _ = response.Body.Close() }()
+		if response.StatusCode != http.StatusOK {
+			return nil, fmt.Errorf("it answered %d when it was asked for the checkpoint that it has", response.StatusCode)
 		}
-		return io.ReadAll(io.LimitReader(answer.Body, checkpoint.MaxBytes+1))
+		return io.ReadAll(io.LimitReader(response.Body, checkpoint.MaxBytes+1))
 	}
 }
 
@@ -75,7 +75,7 @@ type Feeder struct {
 	witness note.Verifier
 	post    Post
 
-	turn chan struct{}
+	lock chan struct{}
 	size int64 // of the newest checkpoint that the witness cosigned, as far as known
 }
 
@@ -85,7 +85,7 @@ func NewFeeder(key string, post Post) (*Feeder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Feeder{witness: v, post: post, turn: make(chan struct{}, 1)}, nil
+	return &Feeder{witness: v, post: post, lock: make(chan struct{}, 1)}, nil
 }
 
 // AheadError says that the witness knows more records of the log than the log has: records were lost, as when an old copy of the disk was put
@@ -107,8 +107,8 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 		return nil, err
 	}
 	select {
-	case f.turn <- struct{}{}:
-		defer func() { <-f.turn }()
+	case f.lock <- struct{}{}:
+		defer func() { <-f.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -116,32 +116,32 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 	if f.size <= c.N { // else the witness has to see the checkpoint all the same, and says which size it knows
 		r.old = f.size
 	}
-	for range maxTries {
+	for range maxAttempts {
 		r.proof = nil
 		if r.old > 0 {
 			if r.proof, err = tlog.ProveTree(c.N, r.old, tree); err != nil {
 				return nil, fmt.Errorf("prove that %q grew from %d to %d records: %w", c.Origin, r.old, c.N, err)
 			}
 		}
-		status, answer, err := f.post(ctx, r.marshal())
+		status, response, err := f.post(ctx, r.marshal())
 		if err != nil {
 			return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), err)
 		}
 		switch status {
 		case http.StatusOK:
-			line, err := checkpoint.Cosignature(signed, answer, f.witness)
+			line, err := checkpoint.Cosignature(signed, response, f.witness)
 			if err != nil {
 				return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), err)
 			}
 			f.size = c.N
 			return line, nil
 		case http.StatusConflict:
-			known, err := strconv.ParseInt(strings.TrimSpace(string(answer)), 10, 64)
+			known, err := strconv.ParseInt(strings.TrimSpace(string(response)), 10, 64)
 			if err == nil && known == r.old && known == c.N && known > 0 {
-				return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), refuse(http.StatusUnprocessableEntity, "it knows another log with %d records", known))
+				return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), reject(http.StatusUnprocessableEntity, "it knows another log with %d records", known))
 			}
 			if err != nil || known < 0 || known == r.old {
-				return nil, fmt.Errorf("witness %q: it asks for a proof from another size than %d, and names %.40q", f.witness.Name(), r.old, answer)
+				return nil, fmt.Errorf("witness %q: it asks for a proof from another size than %d, and names %.40q", f.witness.Name(), r.old, response)
 			}
 			f.size = known
 			if known > c.N {
@@ -149,7 +149,7 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 			}
 			r.old = known
 		default:
-			return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), &Refusal{Status: status, Reason: fmt.Sprintf("it answered %d: %.200q", status, bytes.TrimSpace(answer))})
+			return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), &Refusal{Status: status, Reason: fmt.Sprintf("it answered %d: %.200q", status, bytes.TrimSpace(response))})
 		}
 	}
 	return nil, errors.New("witness " + strconv.Quote(f.witness.Name()) + ": it names another size each time; somebody else feeds it, too")

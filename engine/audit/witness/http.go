@@ -12,19 +12,19 @@ import (
 
 // Answer takes the body of an add-checkpoint request and returns status and body of the answer, as HTTP has them. It is for callers that reach
 // the witness in another way, such as between nodes. An error is a fault of the witness, which the answer does not tell.
-func (w *Witness) Answer(ctx context.Context, body []byte) (status int, answer []byte, err error) {
+func (w *Witness) Answer(ctx context.Context, body []byte) (status int, response []byte, err error) {
 	line, err := w.Add(ctx, body)
 	if err == nil {
 		return http.StatusOK, line, nil
 	}
-	refusal, ok := errors.AsType[*Refusal](err)
+	rejection, ok := errors.AsType[*Refusal](err)
 	switch {
 	case !ok:
 		return http.StatusInternalServerError, []byte("this witness cannot cosign now; its operator can see why\n"), err
-	case refusal.Status == http.StatusConflict:
-		return refusal.Status, fmt.Appendf(nil, "%d\n", refusal.Size), nil
+	case rejection.Status == http.StatusConflict:
+		return rejection.Status, fmt.Appendf(nil, "%d\n", rejection.Size), nil
 	}
-	return refusal.Status, []byte(refusal.Reason + "\n"), nil
+	return rejection.Status, []byte(rejection.Reason + "\n"), nil
 }
 
 // Handler serves the protocol: POST /add-checkpoint, and GET /ORIGIN-HASH/checkpoint for those who watch the log by themselves. Faults of the
@@ -40,7 +40,7 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 		if err != nil {
 			return // the caller is gone
 		}
-		status, answer, err := w.Answer(r.Context(), body)
+		status, response, err := w.Answer(r.Context(), body)
 		if err != nil && r.Context().Err() == nil {
 			failed(err)
 		}
@@ -50,7 +50,7 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 		}
 		rw.Header().Set("Content-Type", kind)
 		rw.WriteHeader(status)
-		_, _ = rw.Write(answer) // a caller who is gone asks again
+		_, _ = rw.Write(response) // a caller who is gone asks again
 	})
 	mux.HandleFunc("GET /{origin}/checkpoint", func(rw http.ResponseWriter, r *http.Request) {
 		name := r.PathValue("origin")

@@ -37,28 +37,28 @@ func TestOverHTTP(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"/" + nameOf(log.Origin()) + "/checkpoint", http.StatusOK, string(latest)},
-		{"/" + nameOf("another") + "/checkpoint", http.StatusNotFound, "no checkpoint of such a log"},
+		{"/" + originHash(log.Origin()) + "/checkpoint", http.StatusOK, string(latest)},
+		{"/" + originHash("another") + "/checkpoint", http.StatusNotFound, "no checkpoint of such a log"},
 		{"/%2e%2e%2flock/checkpoint", http.StatusNotFound, "SHA-256"},
 	}
 	for _, tt := range tests {
-		answer, err := server.Client().Get(server.URL + tt.path)
+		response, err := server.Client().Get(server.URL + tt.path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, err := io.ReadAll(answer.Body)
-		_ = answer.Body.Close()
-		if err != nil || answer.StatusCode != tt.status || !strings.Contains(string(body), tt.want) {
-			t.Errorf("%s: %d %q, %v, want %d with %q", tt.path, answer.StatusCode, body, err, tt.status, tt.want)
+		body, err := io.ReadAll(response.Body)
+		_ = response.Body.Close()
+		if err != nil || response.StatusCode != tt.status || !strings.Contains(string(body), tt.want) {
+			t.Errorf("%s: %d %q, %v, want %d with %q", tt.path, response.StatusCode, body, err, tt.status, tt.want)
 		}
 	}
-	answer, err := server.Client().Post(server.URL+"/add-checkpoint", "text/plain", bytes.NewReader(make([]byte, MaxRequestBytes+1)))
+	response, err := server.Client().Post(server.URL+"/add-checkpoint", "text/plain", bytes.NewReader(make([]byte, MaxRequestBytes+1)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = answer.Body.Close()
-	if answer.StatusCode != http.StatusRequestEntityTooLarge {
-		t.Errorf("a large request: %d", answer.StatusCode)
+	_ = response.Body.Close()
+	if response.StatusCode != http.StatusRequestEntityTooLarge {
+		t.Errorf("a large request: %d", response.StatusCode)
 	}
 }
 
@@ -69,9 +69,9 @@ func TestWitnessesThatMisbehave(t *testing.T) {
 	signed := sign(t, log, tree.Grow(5))
 	size := 0
 	tests := []struct {
-		name   string
-		answer func() (int, string, error)
-		want   string
+		name     string
+		response func() (int, string, error)
+		want     string
 	}{
 		{"no connection", func() (int, string, error) { return 0, "", errors.New("connection refused") }, "connection refused"},
 		{"a web page", func() (int, string, error) { return http.StatusOK, "<html>\n", nil }, "no good cosignature"},
@@ -86,8 +86,8 @@ func TestWitnessesThatMisbehave(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			f, err := NewFeeder(key, func(context.Context, []byte) (int, []byte, error) {
-				status, answer, err := tt.answer()
-				return status, []byte(answer), err
+				status, response, err := tt.response()
+				return status, []byte(response), err
 			})
 			if err != nil {
 				t.Fatal(err)

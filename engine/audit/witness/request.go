@@ -81,17 +81,17 @@ var emptyTree = tlog.Hash(sha256.Sum256(nil))
 func (r *request) check(latest tlog.Tree) *Refusal {
 	switch size := r.shown.N; {
 	case size == 0 && r.shown.Hash != emptyTree:
-		return refuse(http.StatusUnprocessableEntity, "a log without records has another root hash")
+		return reject(http.StatusUnprocessableEntity, "a log without records has another root hash")
 	case r.old > size:
-		return refuse(http.StatusBadRequest, "the old size %d is more than the %d of the checkpoint", r.old, size)
+		return reject(http.StatusBadRequest, "the old size %d is more than the %d of the checkpoint", r.old, size)
 	case r.old != latest.N:
-		refusal := refuse(http.StatusConflict, "the newest checkpoint that this witness cosigned has the size %d, not %d", latest.N, r.old)
-		refusal.Size = latest.N
-		return refusal
+		rejection := reject(http.StatusConflict, "the newest checkpoint that this witness cosigned has the size %d, not %d", latest.N, r.old)
+		rejection.Size = latest.N
+		return rejection
 	case r.old == 0 && len(r.proof) > 0:
-		return refuse(http.StatusUnprocessableEntity, "the old size is 0, so there is nothing to prove: leave the proof empty")
+		return reject(http.StatusUnprocessableEntity, "the old size is 0, so there is nothing to prove: leave the proof empty")
 	case r.old > 0 && tlog.CheckTree(r.proof, size, r.shown.Hash, latest.N, latest.Hash) != nil:
-		return refuse(http.StatusUnprocessableEntity, "the proof does not show that the log has the first %d records as this witness knows them", latest.N)
+		return reject(http.StatusUnprocessableEntity, "the proof does not show that the log has the first %d records as this witness knows them", latest.N)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ type Witness struct {
 	unlock func()
 
 	mu   sync.Mutex
-	logs map[string]*watched
+	logs map[string]*logState
 }
 
 // Open returns the witness of a folder.
@@ -61,7 +61,7 @@ func Open(c Config) (*Witness, error) {
 	if err != nil {
 		return nil, fmt.Errorf("folder of the witness: %w", err)
 	}
-	return &Witness{Config: c, unlock: unlock, logs: map[string]*watched{}}, nil
+	return &Witness{Config: c, unlock: unlock, logs: map[string]*logState{}}, nil
 }
 
 // Close lets another program have the folder.
@@ -77,7 +77,7 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.Reason }
 
-func refuse(status int, format string, args ...any) *Refusal {
+func reject(status int, format string, args ...any) *Refusal {
 	return &Refusal{Status: status, Reason: fmt.Sprintf(format, args...)}
 }
 
@@ -87,45 +87,45 @@ func refuse(status int, format string, args ...any) *Refusal {
 func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	r, err := parseRequest(body)
 	if err != nil {
-		return nil, refuse(http.StatusBadRequest, "%v", err)
+		return nil, reject(http.StatusBadRequest, "%v", err)
 	}
 	keys := w.Keys(r.shown.Origin)
 	if len(keys) == 0 {
-		return nil, refuse(http.StatusNotFound, "this witness does not know the log %q", r.shown.Origin)
+		return nil, reject(http.StatusNotFound, "this witness does not know the log %q", r.shown.Origin)
 	}
 	if _, err := checkpoint.Open(r.signed, keys...); err != nil {
-		return nil, refuse(http.StatusForbidden, "%v", err)
+		return nil, reject(http.StatusForbidden, "%v", err)
 	}
-	log := w.watched(r.shown.Origin)
+	log := w.stateOf(r.shown.Origin)
 	log.Lock()
 	defer log.Unlock()
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	latest, cosigned, err := w.read(nameOf(r.shown.Origin))
+	latest, cosigned, err := w.read(originHash(r.shown.Origin))
 	if err != nil {
 		return nil, err
 	}
-	if refusal := r.check(latest); refusal != nil {
-		if log.contradicts(latest, r.shown.Tree, refusal, w.Patience) {
+	if rejection := r.check(latest); rejection != nil {
+		if log.contradicts(latest, r.shown.Tree, rejection, w.Patience) {
 			w.raise(latest, cosigned, r)
 		}
-		return nil, refusal
+		return nil, rejection
 	}
 	line, err := w.Cosigner.Cosign(r.signed)
 	if err != nil {
 		return nil, err
 	}
-	log.doubt = nil
+	log.conflicting = nil
 	next := slices.Concat(r.signed, line)
 	if r.shown.Tree == latest && w.signatures(r.shown.Origin, next) <= w.signatures(r.shown.Origin, cosigned) {
 		return line, nil // anybody can repeat a checkpoint, and writing takes the log's turn
 	}
-	if err := atomicfile.Replace(filepath.Join(w.Dir, nameOf(r.shown.Origin)+checkpointSuffix), next); err != nil {
+	if err := atomicfile.Replace(filepath.Join(w.Dir, originHash(r.shown.Origin)+checkpointSuffix), next); err != nil {
 		return nil, fmt.Errorf("the witness cannot keep what it cosigns: %w", err)
 	}
-	if log.told && r.shown.Tree != latest {
-		log.told = false
+	if log.alarmed && r.shown.Tree != latest {
+		log.alarmed = false
 		if w.GoesOn != nil {
 			w.GoesOn(r.shown.Origin)
 		}
@@ -153,7 +153,7 @@ func (w *Witness) open(origin string, signed []byte) (*note.Note, error) {
 
 // Latest returns the newest checkpoint of a log that the witness cosigned, with the signatures of both; nil if there is none.
 func (w *Witness) Latest(origin string) ([]byte, error) {
-	_, signed, err := w.read(nameOf(origin))
+	_, signed, err := w.read(originHash(origin))
 	return signed, err
 }
 
@@ -180,7 +180,7 @@ func (w *Witness) recognize(name string, signed []byte) (tlog.Tree, error) {
 	if err != nil {
 		return tlog.Tree{}, err
 	}
-	if nameOf(c.Origin) != name {
+	if originHash(c.Origin) != name {
 		return tlog.Tree{}, fmt.Errorf("it is the file of another log, %q", c.Origin)
 	}
 	if _, err := w.open(c.Origin, signed); err != nil {
@@ -201,8 +201,8 @@ func (e *DamagedError) Error() string {
 
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// nameOf is what the protocol calls the origin hash.
-func nameOf(origin string) string {
+// originHash is what the protocol calls the origin hash.
+func originHash(origin string) string {
 	sum := sha256.Sum256([]byte(origin))
 	return hex.EncodeToString(sum[:])
 }

@@ -174,12 +174,12 @@ func TestRefusals(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			status, answer, err := w.Answer(t.Context(), tt.body)
+			status, response, err := w.Answer(t.Context(), tt.body)
 			if status != tt.want || err != nil {
-				t.Errorf("%d %q, %v, want %d", status, answer, err, tt.want)
+				t.Errorf("%d %q, %v, want %d", status, response, err, tt.want)
 			}
-			if status == http.StatusConflict && string(answer) != "3\n" {
-				t.Errorf("the answer is %q, want the size 3", answer)
+			if status == http.StatusConflict && string(response) != "3\n" {
+				t.Errorf("the answer is %q, want the size 3", response)
 			}
 		})
 	}
@@ -261,7 +261,7 @@ func TestRepeatedCheckpointIsNotWrittenAgain(t *testing.T) {
 		if _, err := feeder(t, w).Feed(t.Context(), tt.signed, &tree); err != nil {
 			t.Fatal(err)
 		}
-		now, err := os.Stat(filepath.Join(w.Dir, nameOf(log.Origin())+checkpointSuffix))
+		now, err := os.Stat(filepath.Join(w.Dir, originHash(log.Origin())+checkpointSuffix))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -353,7 +353,7 @@ func TestDamagedFileIsNeverTakenForNothing(t *testing.T) {
 	if _, err := feeder(t, w).Feed(t.Context(), sign(t, log, tree.Grow(3)), &tree); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(w.Dir, nameOf(log.Origin())+".checkpoint")
+	path := filepath.Join(w.Dir, originHash(log.Origin())+".checkpoint")
 	whole, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -362,7 +362,7 @@ func TestDamagedFileIsNeverTakenForNothing(t *testing.T) {
 		if err := os.WriteFile(path, damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		kept, _, err := w.read(nameOf(log.Origin()))
+		kept, _, err := w.read(originHash(log.Origin()))
 		if err == nil && kept == tree.Head() {
 			return // one signature was damaged, and another vouches for the rest
 		}
@@ -377,7 +377,7 @@ func TestDamagedFileIsNeverTakenForNothing(t *testing.T) {
 		look(fmt.Sprintf("byte %d changed", i), changed)
 	}
 
-	other := filepath.Join(w.Dir, nameOf("cryptoserve/bank/node-2")+".checkpoint")
+	other := filepath.Join(w.Dir, originHash("cryptoserve/bank/node-2")+".checkpoint")
 	if err := os.WriteFile(other, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -388,9 +388,9 @@ func TestDamagedFileIsNeverTakenForNothing(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, len(whole)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	status, answer, err := w.Answer(t.Context(), (&request{signed: sign(t, log, tree.Head())}).marshal())
-	if status != http.StatusInternalServerError || err == nil || strings.Contains(string(answer), w.Dir) {
-		t.Errorf("%d %q, %v, want a fault that the log does not learn", status, answer, err)
+	status, response, err := w.Answer(t.Context(), (&request{signed: sign(t, log, tree.Head())}).marshal())
+	if status != http.StatusInternalServerError || err == nil || strings.Contains(string(response), w.Dir) {
+		t.Errorf("%d %q, %v, want a fault that the log does not learn", status, response, err)
 	}
 }
 

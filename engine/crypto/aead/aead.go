@@ -50,7 +50,7 @@ var suites = map[algs.Name]*suite{
 	algs.AES256GCM: aes256GCM,
 	algs.AES256CCM: {
 		key: 32, nonce: nonceBytes, tag: tagBytes, max: CCMMaxPlaintext, tooLarge: "AES-256-CCM takes 65536 bytes of plaintext at most",
-		seal: drawn(nonceBytes, sealCCM), open: openCCM,
+		seal: withRandomNonce(nonceBytes, sealCCM), open: openCCM,
 	},
 	algs.AES256GCMSIV: {
 		key: 32, nonce: nonceBytes, tag: tagBytes, max: gcmSIVMaxPlaintext, tooLarge: "AES-256-GCM-SIV takes 2 GiB of plaintext at most",
@@ -58,20 +58,20 @@ var suites = map[algs.Name]*suite{
 	},
 	algs.ChaCha20Poly1305: {
 		key: 32, nonce: nonceBytes, tag: tagBytes, max: chachaMaxPlaintext, tooLarge: "ChaCha20-Poly1305 takes 256 GiB of plaintext at most",
-		seal: drawn(nonceBytes, sealChaCha), open: openChaCha,
+		seal: withRandomNonce(nonceBytes, sealChaCha), open: openChaCha,
 	},
 	algs.AES256CBC: {
 		key: 32 + macBytes, nonce: blockBytes, tag: macBytes, padding: blockBytes, max: math.MaxUint64,
-		seal: drawn(blockBytes, sealCBC), open: openCBC,
+		seal: withRandomNonce(blockBytes, sealCBC), open: openCBC,
 	},
 	algs.AES256CTR: {
 		key: 32 + macBytes, nonce: nonceBytes, tag: macBytes, max: gcmMaxPlaintext, tooLarge: "AES-256-CTR takes 64 GiB of plaintext at most",
-		seal: drawn(nonceBytes, sealCTR), open: openCTR,
+		seal: withRandomNonce(nonceBytes, sealCTR), open: openCTR,
 	},
 }
 
-// drawn returns seal with a random nonce of n bytes.
-func drawn(
+// withRandomNonce returns seal with a random nonce of n bytes.
+func withRandomNonce(
 	n int, seal func(dst, key, nonce, plaintext, associated []byte) ([]byte, error),
 ) func(dst, key, plaintext, associated []byte) ([]byte, error) {
 	return func(dst, key, plaintext, associated []byte) ([]byte, error) {

@@ -53,7 +53,7 @@ func SealOriginal(c Construction, key, plaintext, associated []byte) ([]byte, er
 	if len(associated) > 0 && !c.Authenticates() {
 		return nil, fmt.Errorf("aead: construction %d does not authenticate associated data", c)
 	}
-	if !c.fits(key) {
+	if !c.validKey(key) {
 		return nil, fmt.Errorf("aead: construction %d has no key of %d bytes", c, len(key))
 	}
 	if s := c.limit(); s != nil && uint64(len(plaintext)) > s.max {
@@ -103,7 +103,7 @@ func sealOriginal(dst []byte, c Construction, key, nonce, plaintext, associated 
 // OpenOriginal appends the plaintext of body = ciphertext || tag to dst and returns it. Constructions that do not
 // authenticate associated data ignore it: what that means is for the caller to decide. Whatever does not open is ErrOpen.
 func OpenOriginal(dst []byte, c Construction, key, nonce, body, associated []byte) ([]byte, error) {
-	if !c.fits(key) || len(nonce) != c.NonceBytes() {
+	if !c.validKey(key) || len(nonce) != c.NonceBytes() {
 		return nil, fmt.Errorf("aead: construction %d has no key of %d and nonce of %d bytes", c, len(key), len(nonce))
 	}
 	switch c {
@@ -123,8 +123,8 @@ func OpenOriginal(dst []byte, c Construction, key, nonce, body, associated []byt
 	}
 }
 
-// fits reports whether key has a length that the construction takes.
-func (c Construction) fits(key []byte) bool {
+// validKey reports whether key has a length that the construction takes.
+func (c Construction) validKey(key []byte) bool {
 	switch c {
 	case OriginalGCM, OriginalCCM:
 		return len(key) == 16 || len(key) == 24 || len(key) == 32

@@ -44,12 +44,12 @@ func (r Row) Cipher() string { return constructions[r.Name].cipher }
 func (r Row) Mode() string { return constructions[r.Name].mode }
 
 // ParseCipher returns a cipher as the table writes it, whatever the case. A cipher that nothing protects with is not known.
-func ParseCipher(s string) (string, bool) { return known(s, Row.Cipher) }
+func ParseCipher(s string) (string, bool) { return canonicalValue(s, Row.Cipher) }
 
 // ParseCipherMode does the same for a mode of a cipher.
-func ParseCipherMode(s string) (string, bool) { return known(s, Row.Mode) }
+func ParseCipherMode(s string) (string, bool) { return canonicalValue(s, Row.Mode) }
 
-func known(s string, of func(Row) string) (string, bool) {
+func canonicalValue(s string, of func(Row) string) (string, bool) {
 	for _, r := range rows {
 		if name := of(r); !r.ReadOnly && name != "" && strings.EqualFold(name, s) {
 			return name, true

@@ -20,9 +20,9 @@ const (
 	maxWait = 10 * time.Second
 )
 
-// collectFrom is how much memory a computation holds for which the collector is run at its end: that takes a few milliseconds, the
+// gcThresholdBytes is how much memory a computation holds for which the collector is run at its end: that takes a few milliseconds, the
 // computation far more.
-const collectFrom = 32 << 20
+const gcThresholdBytes = 32 << 20
 
 // budget is what the computations on passwords share. Those that sign people in have a queue of their own, so that no application
 // keeps anybody out.
@@ -74,19 +74,19 @@ func (b *budget) acquire(ctx context.Context, memoryBytes int64, wait time.Durat
 		queue = b.signIns
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, busy(err) // nobody waits for the result
+		return nil, busyError(err) // nobody waits for the result
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	end, err := queue.Wait(ctx, quota.CallerOf(ctx), memoryBytes)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return nil, busy(err)
+		return nil, busyError(err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return func() {
-		if memoryBytes >= collectFrom {
+		if memoryBytes >= gcThresholdBytes {
 			// What the computation held is garbage by now, and would count against nobody until it is collected.
 			runtime.GC()
 		}
@@ -94,6 +94,6 @@ func (b *budget) acquire(ctx context.Context, memoryBytes int64, wait time.Durat
 	}, nil
 }
 
-func busy(err error) error {
+func busyError(err error) error {
 	return fault.Wrap(fault.Unavailable, "kdf.acquire", "too many passwords are being worked on; try again in a few seconds", err)
 }

@@ -21,17 +21,17 @@ import (
 // package's limits, and fault.Unavailable when a password's turn did not come in time. Waiting ends with the context; a
 // computation that has begun does not.
 func Derive(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
-	return inTurn(ctx, name, p, floorOfNew)
+	return deriveWithBudget(ctx, name, p, minCostNew)
 }
 
 // Repeat computes a password's hash again, to compare it with one that exists. It is Derive, but takes costs down to the least that
 // the algorithm is defined for.
 func Repeat(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
-	return inTurn(ctx, name, p, floorOfOld(p.Cost))
+	return deriveWithBudget(ctx, name, p, minCostExisting(p.Cost))
 }
 
-func inTurn(ctx context.Context, name algs.Name, p *Params, least floor) ([]byte, error) {
-	if err := refused(check(name, p, least)); err != nil {
+func deriveWithBudget(ctx context.Context, name algs.Name, p *Params, least minCost) ([]byte, error) {
+	if err := invalidParams(check(name, p, least)); err != nil {
 		return nil, err
 	}
 	if row, _ := algs.Lookup(name); row.Class == algs.ClassPassword {

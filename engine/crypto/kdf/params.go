@@ -36,15 +36,15 @@ const (
 	maxScryptBytes    = 256 << 20 // 128 x N x r x p
 )
 
-// floor is the least that a password may cost.
-type floor struct{ iterations, memoryKiB, n int }
+// minCost is the least that a password may cost.
+type minCost struct{ iterations, memoryKiB, n int }
 
-// floorOfNew holds for what is derived now.
-var floorOfNew = floor{MinIterations, MinMemoryKiB, MinN}
+// minCostNew holds for what is derived now.
+var minCostNew = minCost{MinIterations, MinMemoryKiB, MinN}
 
-// floorOfOld is what the algorithms themselves are defined for (RFC 9106 section 3.1, RFC 7914 section 2): a weak hash that exists
+// minCostExisting is what the algorithms themselves are defined for (RFC 9106 section 3.1, RFC 7914 section 2): a weak hash that exists
 // must be verified, or nobody could be moved off it.
-func floorOfOld(c Cost) floor { return floor{1, 8 * max(1, c.Parallelism), 2} }
+func minCostExisting(c Cost) minCost { return minCost{1, 8 * max(1, c.Parallelism), 2} }
 
 // Cost is how much work a password costs. Each algorithm uses its own fields and refuses the others unless they are 0.
 type Cost struct {
@@ -114,10 +114,10 @@ func Approved(name algs.Name, p *Params) bool {
 
 // Check returns fault.Malformed with the field at fault when Derive would refuse the parameters.
 func Check(name algs.Name, p *Params) error {
-	return refused(check(name, p, floorOfNew))
+	return invalidParams(check(name, p, minCostNew))
 }
 
-func refused(bad *fault.Field) error {
+func invalidParams(bad *fault.Field) error {
 	if bad == nil {
 		return nil
 	}
@@ -129,10 +129,10 @@ func refused(bad *fault.Field) error {
 // CheckOld returns fault.Malformed when Repeat would refuse a cost, for outputs of so many bytes.
 func CheckOld(name algs.Name, c Cost, outputBytes int) error {
 	p := Params{Secret: make([]byte, 1), Salt: make([]byte, MinSaltBytes), Cost: c, OutputBytes: outputBytes}
-	return refused(check(name, &p, floorOfOld(c)))
+	return invalidParams(check(name, &p, minCostExisting(c)))
 }
 
-func check(name algs.Name, p *Params, least floor) *fault.Field {
+func check(name algs.Name, p *Params, least minCost) *fault.Field {
 	row, ok := algs.Of(name, algs.ClassKDF, algs.ClassPassword)
 	if !ok || MaxOutput(name) == 0 {
 		return &fault.Field{Name: "algorithm", Detail: "not a key derivation that this service has"}
@@ -146,10 +146,10 @@ func check(name algs.Name, p *Params, least floor) *fault.Field {
 	if bad != nil {
 		return bad
 	}
-	return within("output_bytes", p.OutputBytes, 1, MaxOutput(name))
+	return checkRange("output_bytes", p.OutputBytes, 1, MaxOutput(name))
 }
 
-func checkSecret(name algs.Name, p *Params, least floor) *fault.Field {
+func checkSecret(name algs.Name, p *Params, least minCost) *fault.Field {
 	hkdf := name == algs.HKDFSHA256 || name == algs.HKDFSHA384 || name == algs.HKDFSHA512
 	only := func(has bool) int {
 		if has {
@@ -160,39 +160,39 @@ func checkSecret(name algs.Name, p *Params, least floor) *fault.Field {
 	if bytes.IndexByte(p.Label, 0) >= 0 {
 		return &fault.Field{Name: "label", Detail: "without zero bytes"}
 	}
-	return first(
-		within("secret", len(p.Secret), MinSecretBytes, MaxSecretBytes, "bytes"),
-		within("salt", len(p.Salt), 0, only(hkdf), "bytes"),
-		within("info", len(p.Info), 0, only(hkdf), "bytes"),
-		within("label", len(p.Label), 0, only(!hkdf), "bytes"),
-		within("context", len(p.Context), 0, only(!hkdf), "bytes"),
+	return firstError(
+		checkRange("secret", len(p.Secret), MinSecretBytes, MaxSecretBytes, "bytes"),
+		checkRange("salt", len(p.Salt), 0, only(hkdf), "bytes"),
+		checkRange("info", len(p.Info), 0, only(hkdf), "bytes"),
+		checkRange("label", len(p.Label), 0, only(!hkdf), "bytes"),
+		checkRange("context", len(p.Context), 0, only(!hkdf), "bytes"),
 		checkCost(name, p.Cost, 1, least),
 	)
 }
 
-func checkPassword(name algs.Name, p *Params, least floor) *fault.Field {
-	return first(
-		within("password", len(p.Secret), MinPasswordBytes, MaxPasswordBytes, "bytes"),
-		within("salt", len(p.Salt), MinSaltBytes, MaxSaltBytes, "bytes"),
-		within("info", len(p.Info), 0, 0, "bytes"),
-		within("label", len(p.Label), 0, 0, "bytes"),
-		within("context", len(p.Context), 0, 0, "bytes"),
-		within("output_bytes", p.OutputBytes, 1, MaxOutput(name)), // before it is multiplied
+func checkPassword(name algs.Name, p *Params, least minCost) *fault.Field {
+	return firstError(
+		checkRange("password", len(p.Secret), MinPasswordBytes, MaxPasswordBytes, "bytes"),
+		checkRange("salt", len(p.Salt), MinSaltBytes, MaxSaltBytes, "bytes"),
+		checkRange("info", len(p.Info), 0, 0, "bytes"),
+		checkRange("label", len(p.Label), 0, 0, "bytes"),
+		checkRange("context", len(p.Context), 0, 0, "bytes"),
+		checkRange("output_bytes", p.OutputBytes, 1, MaxOutput(name)), // before it is multiplied
 		checkCost(name, p.Cost, p.OutputBytes, least),
 	)
 }
 
 // checkCost wants each field within its limits, and 0 where the algorithm has none.
-func checkCost(name algs.Name, c Cost, outputBytes int, from floor) *fault.Field {
+func checkCost(name algs.Name, c Cost, outputBytes int, from minCost) *fault.Field {
 	pbkdf2 := name == algs.PBKDF2SHA256 || name == algs.PBKDF2SHA512
 	argon2id, scrypt := name == algs.Argon2id, name == algs.Scrypt
 	limit := func(field string, n, least, most int, has bool) *fault.Field {
 		if !has {
 			least, most = 0, 0
 		}
-		return within(field, n, least, most)
+		return checkRange(field, n, least, most)
 	}
-	bad := first(
+	bad := firstError(
 		limit("iterations", c.Iterations, from.iterations, MaxIterations, pbkdf2),
 		limit("memory_kib", c.MemoryKiB, from.memoryKiB, MaxMemoryKiB, argon2id),
 		limit("time", c.Time, 1, MaxTime, argon2id),
@@ -228,8 +228,8 @@ func checkCost(name algs.Name, c Cost, outputBytes int, from floor) *fault.Field
 	return nil
 }
 
-// within returns the field when n is out of its limits. A most of 0 means that the algorithm does not use the field.
-func within(field string, n, least, most int, unit ...string) *fault.Field {
+// checkRange returns the field when n is out of its limits. A most of 0 means that the algorithm does not use the field.
+func checkRange(field string, n, least, most int, unit ...string) *fault.Field {
 	switch {
 	case n >= least && n <= most:
 		return nil
@@ -242,7 +242,7 @@ func within(field string, n, least, most int, unit ...string) *fault.Field {
 	}
 }
 
-func first(fields ...*fault.Field) *fault.Field {
+func firstError(fields ...*fault.Field) *fault.Field {
 	for _, f := range fields {
 		if f != nil {
 			return f

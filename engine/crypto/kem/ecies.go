@@ -176,7 +176,7 @@ func ECIESOpen(name algs.Name, sharedSecret, recipientPublic, ciphertext, info, 
 	if err != nil {
 		return nil, err
 	}
-	if zero(sharedSecret) { // an X25519 key of low order, which a token need not refuse
+	if allZero(sharedSecret) { // an X25519 key of low order, which a token need not refuse
 		return nil, decryptFailed(op, causePoint)
 	}
 	return s.open(op, sharedSecret, ephemeral.Bytes(), recipient.Bytes(), ciphertext, info, aad)
@@ -190,8 +190,8 @@ func lookupECIES(op string, name algs.Name) (ecies, error) {
 	return s, nil
 }
 
-// zero reports in constant time whether all bytes are zero.
-func zero(b []byte) bool {
+// allZero reports in constant time whether all bytes are zero.
+func allZero(b []byte) bool {
 	var all byte
 	for _, x := range b {
 		all |= x

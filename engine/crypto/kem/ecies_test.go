@@ -57,7 +57,7 @@ func TestECIESWithATokensSecret(t *testing.T) {
 				wantKind(t, what, err, c.kind)
 			}
 			given := bytes.Clone(secret)
-			if _, err := ECIESOpen(name, given, p.public, ciphertext, info, aad); err != nil || !zero(given) {
+			if _, err := ECIESOpen(name, given, p.public, ciphertext, info, aad); err != nil || !allZero(given) {
 				t.Errorf("the secret was not overwritten, or %v", err)
 			}
 			for n := range len(ciphertext) - len("hello") {

@@ -51,7 +51,7 @@ func unusablePublic(op, field string) error {
 	return malformed(op, field, "is not usable: it is not on the curve or of low order")
 }
 
-func wrongAlgorithm(op, unfit string) error { return malformed(op, "algorithm", unfit) }
+func wrongAlgorithm(op, detail string) error { return malformed(op, "algorithm", detail) }
 
 func tooLarge(op, field string, limit int) error {
 	detail := "must not be longer than " + strconv.Itoa(limit) + " bytes"

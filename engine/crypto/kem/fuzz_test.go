@@ -117,7 +117,7 @@ func FuzzDecrypt(f *testing.F) {
 		}
 		if secret, err := key.Agree(ciphertext); err != nil {
 			callersFault(t, err)
-		} else if len(secret) != key.size.Secret || zero(secret) {
+		} else if len(secret) != key.size.Secret || allZero(secret) {
 			t.Fatalf("a secret of %d bytes", len(secret))
 		}
 		if point, err := ECIESEphemeral(key.name, ciphertext); err != nil {

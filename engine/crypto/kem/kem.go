@@ -242,7 +242,7 @@ func (k *PrivateKey) Destroy() { k.key.Store(nil) }
 func (k *PrivateKey) Algorithm() algs.Name { return k.name }
 
 // use returns the key as a T, one of the things that private keys do. unfit tells what an algorithm without it lacks.
-func use[T any](k *PrivateKey, op, unfit string) (T, error) {
+func use[T any](k *PrivateKey, op, detail string) (T, error) {
 	var none T
 	p := k.key.Load()
 	if p == nil {
@@ -250,7 +250,7 @@ func use[T any](k *PrivateKey, op, unfit string) (T, error) {
 	}
 	key, ok := (*p).(T)
 	if !ok {
-		return none, wrongAlgorithm(op, unfit)
+		return none, wrongAlgorithm(op, detail)
 	}
 	return key, nil
 }

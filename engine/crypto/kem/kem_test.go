@@ -185,7 +185,7 @@ func TestEncapsulationRoundTrip(t *testing.T) {
 				if err != nil || !bytes.Equal(got, secret) {
 					t.Fatalf("another secret, or %v", err)
 				}
-				if seen[string(secret)] || zero(secret) {
+				if seen[string(secret)] || allZero(secret) {
 					t.Fatal("a secret came twice or is zero")
 				}
 				seen[string(secret)] = true
@@ -257,7 +257,7 @@ func TestAgreement(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {
 				a, b := otherPair(t, name), otherPair(t, name)
 				x, err := mustPrivate(t, name, a.private).Agree(b.public)
-				if err != nil || len(x) != schemes[name].size().Secret || zero(x) {
+				if err != nil || len(x) != schemes[name].size().Secret || allZero(x) {
 					rt.Fatalf("%d bytes, %v", len(x), err)
 				}
 				if y, err := mustPrivate(t, name, b.private).Agree(a.public); err != nil || !bytes.Equal(x, y) {

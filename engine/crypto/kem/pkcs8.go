@@ -26,9 +26,9 @@ const (
 )
 
 const (
-	errPKCS8    reason = "it is not a PKCS #8 private key in DER"
-	errOther    reason = "it is a key of another algorithm"
-	errMismatch reason = "its parts do not belong together"
+	errPKCS8          reason = "it is not a PKCS #8 private key in DER"
+	errOtherAlgorithm reason = "it is a key of another algorithm"
+	errMismatch       reason = "its parts do not belong together"
 )
 
 // ImportPKCS8 reads an unencrypted PKCS #8 private key in DER (RFC 5958) and returns both keys in canonical form: RSA, NIST
@@ -107,7 +107,7 @@ func bitString(contents []byte) ([]byte, bool) {
 // rsa returns the RSAPrivateKey inside. Its public key, which is part of it, leaves none to compare.
 func (k pkcs8Key) rsa() ([]byte, error) {
 	if k.oid != oidRSA {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	if len(k.parameters) != 0 && !bytes.Equal(k.parameters, encodingasn1.NullBytes) {
 		return nil, errPKCS8
@@ -123,7 +123,7 @@ func (k pkcs8Key) scalar(c curve) ([]byte, error) {
 	case k.oid == oidEC && c.ecdh != ecdh.X25519():
 		return k.ec(c)
 	default:
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 }
 
@@ -143,11 +143,11 @@ func (k pkcs8Key) ec(c curve) ([]byte, error) {
 	}
 	signer, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	key, err := signer.ECDH()
 	if err != nil || key.Curve() != c.ecdh {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	if err := checkECPublic(k.key, key.PublicKey().Bytes()); err != nil {
 		return nil, err
@@ -183,7 +183,7 @@ func checkECPublic(der cryptobyte.String, want []byte) error {
 // rawSeed returns the contents of the key, a seed of n bytes.
 func (k pkcs8Key) rawSeed(oid string, n int) ([]byte, error) {
 	if k.oid != oid {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	if len(k.parameters) != 0 || len(k.key) != n {
 		return nil, errPKCS8
@@ -195,7 +195,7 @@ func (k pkcs8Key) rawSeed(oid string, n int) ([]byte, error) {
 // seed.
 func (k pkcs8Key) mlkemSeed(oid string, expand func(seed []byte) ([]byte, error)) ([]byte, error) {
 	if k.oid != oid {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	if len(k.parameters) != 0 {
 		return nil, errPKCS8

@@ -98,7 +98,7 @@ func TestVectorsX25519Wycheproof(t *testing.T) {
 	zeros := 0
 	for _, g := range vectortest.Wycheproof[dhFile](t, "x25519_test.json").TestGroups {
 		for _, c := range g.Tests {
-			valid := !zero(c.Shared)
+			valid := !allZero(c.Shared)
 			if !valid {
 				zeros++
 			}

@@ -15,9 +15,9 @@ import (
 
 const maxKid = 1024
 
-// members are those of a public JWK, in the order in which they are written. A thumbprint takes those without omission that
+// jwkMembers are those of a public JWK, in the order in which they are written. A thumbprint takes those without omission that
 // RFC 7638 section 3.2 names, in lexicographic order, which is the order here.
-type members struct {
+type jwkMembers struct {
 	Alg string `json:"alg,omitzero"`
 	Crv string `json:"crv,omitzero"`
 	E   string `json:"e,omitzero"`
@@ -35,7 +35,7 @@ type members struct {
 // bytes are fault.Malformed.
 func JWK(name algs.Name, kid string, public []byte) ([]byte, error) {
 	const op = "keyenc.JWK"
-	m, err := required(op, name, public)
+	m, err := requiredMembers(op, name, public)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func JWK(name algs.Name, kid string, public []byte) ([]byte, error) {
 // those of JWK.
 func Thumbprint(name algs.Name, public []byte) (string, error) {
 	const op = "keyenc.Thumbprint"
-	m, err := required(op, name, public)
+	m, err := requiredMembers(op, name, public)
 	if err != nil {
 		return "", err
 	}
@@ -65,7 +65,7 @@ func Thumbprint(name algs.Name, public []byte) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(digest[:]), nil
 }
 
-func encode(op string, m members) ([]byte, error) {
+func encode(op string, m jwkMembers) ([]byte, error) {
 	text, err := json.Marshal(m)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, op, "", err)
@@ -73,35 +73,35 @@ func encode(op string, m members) ([]byte, error) {
 	return text, nil
 }
 
-// required returns the members that make up the key, which are also those of its thumbprint.
-func required(op string, name algs.Name, public []byte) (members, error) {
+// requiredMembers returns the members that make up the key, which are also those of its thumbprint.
+func requiredMembers(op string, name algs.Name, public []byte) (jwkMembers, error) {
 	k, err := find(op, name)
 	if err != nil {
-		return members{}, err
+		return jwkMembers{}, err
 	}
 	switch {
-	case k.family == familyUnshaped:
-		return members{}, malformed(op, "format", "does not exist for the algorithm, whose public keys have the raw form only")
-	case k.family == familyHashes || k.family == familyLattice && k.alg == "":
-		return members{}, malformed(op, "format", "is not registered for the algorithm, whose public keys have the raw form and PEM")
+	case k.family == familyRawOnly:
+		return jwkMembers{}, malformed(op, "format", "does not exist for the algorithm, whose public keys have the raw form only")
+	case k.family == familyHashBased || k.family == familyLattice && k.alg == "":
+		return jwkMembers{}, malformed(op, "format", "is not registered for the algorithm, whose public keys have the raw form and PEM")
 	}
 	if err := k.check(name, public); err != nil {
-		return members{}, malformed(op, "public_key", err.Error())
+		return jwkMembers{}, malformed(op, "public_key", err.Error())
 	}
 	text := base64.RawURLEncoding.EncodeToString
 	switch k.family {
 	case familyOctet:
-		return members{Kty: "OKP", Crv: k.crv, X: text(public)}, nil
+		return jwkMembers{Kty: "OKP", Crv: k.crv, X: text(public)}, nil
 	case familyEC:
 		half := 1 + (len(public)-1)/2
-		return members{Kty: "EC", Crv: k.crv, X: text(public[1:half]), Y: text(public[half:])}, nil
+		return jwkMembers{Kty: "EC", Crv: k.crv, X: text(public[1:half]), Y: text(public[half:])}, nil
 	case familyRSA:
 		key, err := x509.ParsePKCS1PublicKey(public)
 		if err != nil {
-			return members{}, fault.Wrap(fault.Internal, op, "", err)
+			return jwkMembers{}, fault.Wrap(fault.Internal, op, "", err)
 		}
-		return members{Kty: "RSA", N: text(key.N.Bytes()), E: text(big.NewInt(int64(key.E)).Bytes())}, nil
+		return jwkMembers{Kty: "RSA", N: text(key.N.Bytes()), E: text(big.NewInt(int64(key.E)).Bytes())}, nil
 	default:
-		return members{Kty: "AKP", Alg: k.alg, Pub: text(public)}, nil
+		return jwkMembers{Kty: "AKP", Alg: k.alg, Pub: text(public)}, nil
 	}
 }

@@ -51,7 +51,7 @@ func testKey(t testing.TB, name algs.Name) []byte {
 	switch {
 	case k.family == familyRSA:
 		return rsaKey(t, k.size)
-	case k.crv == "X25519", k.crv == "Ed25519", k.family == familyHashes, k.family == familyLattice && k.alg != "":
+	case k.crv == "X25519", k.crv == "Ed25519", k.family == familyHashBased, k.family == familyLattice && k.alg != "":
 		public := make([]byte, k.size)
 		rand.Read(public)
 		return public
@@ -126,7 +126,7 @@ func TestIdentifiersAreThoseOfTheLibrary(t *testing.T) {
 	}
 	seen := map[string]algs.Name{}
 	for name, k := range kinds {
-		if k.family != familyLattice && k.family != familyHashes {
+		if k.family != familyLattice && k.family != familyHashBased {
 			continue
 		}
 		if other, twice := seen[k.oid.String()]; twice {
@@ -141,7 +141,7 @@ func TestForms(t *testing.T) {
 	for _, name := range names() {
 		t.Run(string(name), func(t *testing.T) {
 			k := kinds[name]
-			if k.family == familyUnshaped {
+			if k.family == familyRawOnly {
 				for _, err := range []error{second(MarshalSPKI(name, nil)), second(ParseSPKI(name, nil)), second(PEM(name, nil)),
 					second(ParsePEM(name, nil)), second(JWK(name, "", nil)), second(Thumbprint(name, nil))} {
 					if !errors.Is(err, fault.Malformed) || !strings.Contains(err.Error(), "raw") {
@@ -182,7 +182,7 @@ func TestForms(t *testing.T) {
 				}
 			}
 			jwk, err := JWK(name, "kid", public)
-			if k.family == familyHashes || strings.HasPrefix(string(name), "ML-KEM") {
+			if k.family == familyHashBased || strings.HasPrefix(string(name), "ML-KEM") {
 				if !errors.Is(err, fault.Malformed) || !strings.Contains(err.Error(), "PEM") {
 					t.Errorf("a JWK that is not registered: %v", err)
 				}
@@ -207,7 +207,7 @@ func second[T any](_ T, err error) error { return err }
 func TestKeysThatAreRefused(t *testing.T) {
 	for _, name := range names() {
 		k := kinds[name]
-		if k.family == familyUnshaped {
+		if k.family == familyRawOnly {
 			continue
 		}
 		public := testKey(t, name)
@@ -436,7 +436,7 @@ func TestKid(t *testing.T) {
 // FuzzParseSPKI wants that what parses has one DER only.
 func FuzzParseSPKI(f *testing.F) {
 	for _, name := range names() {
-		if kinds[name].family == familyUnshaped {
+		if kinds[name].family == familyRawOnly {
 			continue
 		}
 		spki, err := MarshalSPKI(name, testKey(f, name))

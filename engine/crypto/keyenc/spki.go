@@ -25,7 +25,7 @@ const (
 // that form, and what is not a key of the algorithm, are fault.Malformed.
 func MarshalSPKI(name algs.Name, public []byte) ([]byte, error) {
 	const op = "keyenc.MarshalSPKI"
-	k, err := shaped(op, name)
+	k, err := findSPKIKind(op, name)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func MarshalSPKI(name algs.Name, public []byte) ([]byte, error) {
 // what it accepts MarshalSPKI gives the same DER. Everything else is fault.Malformed.
 func ParseSPKI(name algs.Name, spki []byte) ([]byte, error) {
 	const op = "keyenc.ParseSPKI"
-	k, err := shaped(op, name)
+	k, err := findSPKIKind(op, name)
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ func ParseSPKI(name algs.Name, spki []byte) ([]byte, error) {
 	return public, nil
 }
 
-func shaped(op string, name algs.Name) (kind, error) {
+func findSPKIKind(op string, name algs.Name) (kind, error) {
 	k, err := find(op, name)
-	if err == nil && k.family == familyUnshaped {
+	if err == nil && k.family == familyRawOnly {
 		err = malformed(op, "format", "does not exist for the algorithm, whose public keys have the raw form only")
 	}
 	return k, err
@@ -128,7 +128,7 @@ func PEM(name algs.Name, public []byte) ([]byte, error) {
 // and nothing else but white space around it. Everything else is fault.Malformed.
 func ParsePEM(name algs.Name, text []byte) ([]byte, error) {
 	const op = "keyenc.ParsePEM"
-	k, err := shaped(op, name)
+	k, err := findSPKIKind(op, name)
 	if err != nil {
 		return nil, err
 	}

@@ -18,13 +18,13 @@ import (
 type family uint8
 
 const (
-	familyUnknown  family = iota
-	familyOctet           // a point of Curve25519 or Ed25519
-	familyEC              // an uncompressed point
-	familyRSA             // RSAPublicKey
-	familyLattice         // ML-DSA and ML-KEM
-	familyHashes          // SLH-DSA
-	familyUnshaped        // no form but the canonical one
+	familyUnknown   family = iota
+	familyOctet            // a point of Curve25519 or Ed25519
+	familyEC               // an uncompressed point
+	familyRSA              // RSAPublicKey
+	familyLattice          // ML-DSA and ML-KEM
+	familyHashBased        // SLH-DSA
+	familyRawOnly          // no form but the canonical one
 )
 
 // kind is how the public keys of an algorithm are written.
@@ -48,7 +48,7 @@ var (
 	rsa2048 = kind{family: familyRSA, oid: oidRSA, size: 2048}
 	rsa3072 = kind{family: familyRSA, oid: oidRSA, size: 3072}
 	rsa4096 = kind{family: familyRSA, oid: oidRSA, size: 4096}
-	bare    = kind{family: familyUnshaped}
+	rawOnly = kind{family: familyRawOnly}
 )
 
 // kinds has a row for each algorithm of the classes that have public keys.
@@ -66,24 +66,24 @@ var kinds = map[algs.Name]kind{
 	algs.MLDSA44:         {family: familyLattice, oid: nist(3, 17), alg: "ML-DSA-44", size: 1312},
 	algs.MLDSA65:         {family: familyLattice, oid: nist(3, 18), alg: "ML-DSA-65", size: 1952},
 	algs.MLDSA87:         {family: familyLattice, oid: nist(3, 19), alg: "ML-DSA-87", size: 2592},
-	algs.SLHDSASHA2128s:  {family: familyHashes, oid: nist(3, 20), size: 32},
-	algs.SLHDSASHA2128f:  {family: familyHashes, oid: nist(3, 21), size: 32},
-	algs.SLHDSASHA2192s:  {family: familyHashes, oid: nist(3, 22), size: 48},
-	algs.SLHDSASHA2192f:  {family: familyHashes, oid: nist(3, 23), size: 48},
-	algs.SLHDSASHA2256s:  {family: familyHashes, oid: nist(3, 24), size: 64},
-	algs.SLHDSASHA2256f:  {family: familyHashes, oid: nist(3, 25), size: 64},
-	algs.SLHDSASHAKE128s: {family: familyHashes, oid: nist(3, 26), size: 32},
-	algs.SLHDSASHAKE128f: {family: familyHashes, oid: nist(3, 27), size: 32},
-	algs.SLHDSASHAKE192s: {family: familyHashes, oid: nist(3, 28), size: 48},
-	algs.SLHDSASHAKE192f: {family: familyHashes, oid: nist(3, 29), size: 48},
-	algs.SLHDSASHAKE256s: {family: familyHashes, oid: nist(3, 30), size: 64},
-	algs.SLHDSASHAKE256f: {family: familyHashes, oid: nist(3, 31), size: 64},
-	algs.Ed25519MLDSA65:  bare,
+	algs.SLHDSASHA2128s:  {family: familyHashBased, oid: nist(3, 20), size: 32},
+	algs.SLHDSASHA2128f:  {family: familyHashBased, oid: nist(3, 21), size: 32},
+	algs.SLHDSASHA2192s:  {family: familyHashBased, oid: nist(3, 22), size: 48},
+	algs.SLHDSASHA2192f:  {family: familyHashBased, oid: nist(3, 23), size: 48},
+	algs.SLHDSASHA2256s:  {family: familyHashBased, oid: nist(3, 24), size: 64},
+	algs.SLHDSASHA2256f:  {family: familyHashBased, oid: nist(3, 25), size: 64},
+	algs.SLHDSASHAKE128s: {family: familyHashBased, oid: nist(3, 26), size: 32},
+	algs.SLHDSASHAKE128f: {family: familyHashBased, oid: nist(3, 27), size: 32},
+	algs.SLHDSASHAKE192s: {family: familyHashBased, oid: nist(3, 28), size: 48},
+	algs.SLHDSASHAKE192f: {family: familyHashBased, oid: nist(3, 29), size: 48},
+	algs.SLHDSASHAKE256s: {family: familyHashBased, oid: nist(3, 30), size: 64},
+	algs.SLHDSASHAKE256f: {family: familyHashBased, oid: nist(3, 31), size: 64},
+	algs.Ed25519MLDSA65:  rawOnly,
 
 	algs.MLKEM512:                   {family: familyLattice, oid: nist(4, 1), size: mlkem512.PublicKeySize},
 	algs.MLKEM768:                   {family: familyLattice, oid: nist(4, 2), size: mlkem.EncapsulationKeySize768},
 	algs.MLKEM1024:                  {family: familyLattice, oid: nist(4, 3), size: mlkem.EncapsulationKeySize1024},
-	algs.XWing:                      bare,
+	algs.XWing:                      rawOnly,
 	algs.X25519:                     x25519,
 	algs.ECDHP256:                   p256,
 	algs.ECDHP384:                   p384,
@@ -92,8 +92,8 @@ var kinds = map[algs.Name]kind{
 	algs.HPKEP256AES128GCM:          p256,
 	algs.HPKEP256AES256GCM:          p256,
 	algs.HPKEP384AES256GCM:          p384,
-	algs.HPKEMLKEM768P256:           bare,
-	algs.HPKEMLKEM768X25519:         bare,
+	algs.HPKEMLKEM768P256:           rawOnly,
+	algs.HPKEMLKEM768X25519:         rawOnly,
 	algs.ECIESX25519:                x25519,
 	algs.ECIESP256:                  p256,
 	algs.ECIESP384:                  p384,

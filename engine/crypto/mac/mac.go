@@ -33,10 +33,10 @@ type Options struct {
 
 // algorithm is what the package knows of one row.
 type algorithm struct {
-	tagBytes int // the usual length
-	maxBytes int
-	custom   bool
-	longer   bool // takes keys of more than KeyBytes
+	tagBytes        int // the usual length
+	maxBytes        int
+	custom          bool
+	allowsLongerKey bool // takes keys of more than KeyBytes
 	// start returns the computation for a key of any length that the algorithm can take, and a tag of n bytes.
 	start func(key, customization []byte, n int) (computation, error)
 }
@@ -49,14 +49,14 @@ type computation interface {
 
 // algorithms is made once: a tag should not pay for closures.
 var algorithms = map[algs.Name]algorithm{
-	algs.HMACSHA256:   {tagBytes: 32, maxBytes: 32, longer: true, start: startHMAC(sha256.New)},
-	algs.HMACSHA384:   {tagBytes: 48, maxBytes: 48, longer: true, start: startHMAC(sha512.New384)},
-	algs.HMACSHA512:   {tagBytes: 64, maxBytes: 64, longer: true, start: startHMAC(sha512.New)},
-	algs.HMACSHA3_256: {tagBytes: 32, maxBytes: 32, longer: true, start: startHMAC(newSHA3)},
+	algs.HMACSHA256:   {tagBytes: 32, maxBytes: 32, allowsLongerKey: true, start: startHMAC(sha256.New)},
+	algs.HMACSHA384:   {tagBytes: 48, maxBytes: 48, allowsLongerKey: true, start: startHMAC(sha512.New384)},
+	algs.HMACSHA512:   {tagBytes: 64, maxBytes: 64, allowsLongerKey: true, start: startHMAC(sha512.New)},
+	algs.HMACSHA3_256: {tagBytes: 32, maxBytes: 32, allowsLongerKey: true, start: startHMAC(newSHA3)},
 	algs.AES128CMAC:   {tagBytes: 16, maxBytes: 16, start: startCMAC},
 	algs.AES256CMAC:   {tagBytes: 16, maxBytes: 16, start: startCMAC},
-	algs.KMAC128:      {tagBytes: 32, maxBytes: MaxTagBytes, custom: true, longer: true, start: startKMAC(sha3.NewCSHAKE128)},
-	algs.KMAC256:      {tagBytes: 64, maxBytes: MaxTagBytes, custom: true, longer: true, start: startKMAC(sha3.NewCSHAKE256)},
+	algs.KMAC128:      {tagBytes: 32, maxBytes: MaxTagBytes, custom: true, allowsLongerKey: true, start: startKMAC(sha3.NewCSHAKE128)},
+	algs.KMAC256:      {tagBytes: 64, maxBytes: MaxTagBytes, custom: true, allowsLongerKey: true, start: startKMAC(sha3.NewCSHAKE256)},
 }
 
 // KeyBytes returns how many bytes a new key of an algorithm has, that of its row; 0 for a name that is not a MAC.
@@ -72,7 +72,7 @@ func KeyBytes(name algs.Name) int {
 // take any from KeyBytes, below which RFC 2104 section 3 advises against it, to MaxKeyBytes; CMAC that of its cipher.
 func KeyLengths(name algs.Name) (least, most int) {
 	least = KeyBytes(name)
-	if algorithms[name].longer {
+	if algorithms[name].allowsLongerKey {
 		return least, MaxKeyBytes
 	}
 	return least, least
@@ -156,7 +156,7 @@ func start(op string, name algs.Name, key []byte, o Options) (*Stream, error) {
 		return nil, err
 	}
 	o.OutputBytes = n
-	return unchecked(op, a, key, o)
+	return newStream(op, a, key, o)
 }
 
 // Length returns how many bytes a tag with these options has. Errors are those of Sum.
@@ -179,8 +179,8 @@ func Length(name algs.Name, o Options) (int, error) {
 	}
 }
 
-// unchecked returns a stream for a key of any length that the algorithm can take.
-func unchecked(op string, a algorithm, key []byte, o Options) (*Stream, error) {
+// newStream returns a stream for a key of any length that the algorithm can take.
+func newStream(op string, a algorithm, key []byte, o Options) (*Stream, error) {
 	c, err := a.start(key, o.Customization, o.OutputBytes)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, op, "", err)
@@ -195,14 +195,14 @@ func malformed(op, field, detail string) *fault.Error {
 	}
 }
 
-// hmacs is crypto/hmac as a computation.
-type hmacs struct{ h hash.Hash }
+// hmacComputation is crypto/hmac as a computation.
+type hmacComputation struct{ h hash.Hash }
 
 func startHMAC(newHash func() hash.Hash) func(key, _ []byte, _ int) (computation, error) {
-	return func(key, _ []byte, _ int) (computation, error) { return hmacs{hmac.New(newHash, key)}, nil }
+	return func(key, _ []byte, _ int) (computation, error) { return hmacComputation{hmac.New(newHash, key)}, nil }
 }
 
-func (m hmacs) write(p []byte) { _, _ = m.h.Write(p) } // hash.Hash documents that it never fails
-func (m hmacs) sum() []byte    { return m.h.Sum(nil) }
+func (m hmacComputation) write(p []byte) { _, _ = m.h.Write(p) } // hash.Hash documents that it never fails
+func (m hmacComputation) sum() []byte    { return m.h.Sum(nil) }
 
 func newSHA3() hash.Hash { return sha3.New256() }

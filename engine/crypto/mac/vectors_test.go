@@ -30,11 +30,11 @@ var errTag = errors.New("the tag is not the message's")
 // verify is Verify for a key of any length, once with the whole message and once in parts of 7 bytes.
 func verify(name algs.Name, key, message, tag []byte, o Options) error {
 	o.OutputBytes = len(tag)
-	whole, err := unchecked("test", algorithms[name], key, o)
+	whole, err := newStream("test", algorithms[name], key, o)
 	if err != nil {
 		return err
 	}
-	parts, err := unchecked("test", algorithms[name], key, o)
+	parts, err := newStream("test", algorithms[name], key, o)
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ type Result struct {
 // fault.Unavailable when the computation's turn did not come in time.
 func Hash(ctx context.Context, name algs.Name, password []byte, cost *kdf.Cost) (string, error) {
 	if _, ok := algs.Of(name, algs.ClassPassword); !ok {
-		return "", refused("algorithm", "not an algorithm that this service stores passwords with")
+		return "", invalidField("algorithm", "not an algorithm that this service stores passwords with")
 	}
 	e := encoded{algorithm: name, cost: kdf.DefaultCost(name), salt: make([]byte, SaltBytes)}
 	if cost != nil {
@@ -89,7 +89,7 @@ func Verify(ctx context.Context, hash string, password []byte) (Result, error) {
 		return Result{}, err
 	}
 	if len(password) < kdf.MinPasswordBytes || len(password) > kdf.MaxPasswordBytes {
-		return Result{}, refused("password", fmt.Sprintf("%d to %d bytes", kdf.MinPasswordBytes, kdf.MaxPasswordBytes))
+		return Result{}, invalidField("password", fmt.Sprintf("%d to %d bytes", kdf.MinPasswordBytes, kdf.MaxPasswordBytes))
 	}
 	valid, err := e.matches(ctx, password)
 	if err != nil {
@@ -130,10 +130,10 @@ func (e *encoded) argon2i(ctx context.Context, password []byte) ([]byte, error) 
 
 func (e *encoded) matchesBcrypt(ctx context.Context, password []byte) (bool, error) {
 	if len(password) > bcryptPasswordBytes {
-		return false, refused("password", fmt.Sprintf("bcrypt takes %d bytes at most", bcryptPasswordBytes))
+		return false, invalidField("password", fmt.Sprintf("bcrypt takes %d bytes at most", bcryptPasswordBytes))
 	}
 	if bytes.IndexByte(password, 0) >= 0 {
-		return false, refused("password", "bcrypt takes no zero byte")
+		return false, invalidField("password", "bcrypt takes no zero byte")
 	}
 	release, err := kdf.Acquire(ctx, 0)
 	if err != nil {

@@ -198,9 +198,9 @@ func decode(s string, least, most int, padded bool) ([]byte, bool) {
 	return b, err == nil && len(b) >= least && len(b) <= most
 }
 
-func malformed(detail string) *fault.Error { return refused("hash", detail) }
+func malformed(detail string) *fault.Error { return invalidField("hash", detail) }
 
-func refused(field, detail string) *fault.Error {
+func invalidField(field, detail string) *fault.Error {
 	return &fault.Error{
 		Kind: fault.Malformed, Op: "password", Detail: "the password cannot be hashed or verified as asked",
 		Fields: []fault.Field{{Name: field, Detail: detail}},

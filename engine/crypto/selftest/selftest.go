@@ -23,8 +23,8 @@ import (
 //go:embed answers.json
 var answersJSON []byte
 
-// answer is what one algorithm makes of the fixed inputs. Its keys are for nothing else and no secret.
-type answer struct {
+// knownAnswer is what one algorithm makes of the fixed inputs. Its keys are for nothing else and no secret.
+type knownAnswer struct {
 	Algorithm algs.Name `json:"algorithm"`
 	Private   []byte    `json:"private,omitempty"` // key of a pair
 	Public    []byte    `json:"public,omitempty"`
@@ -37,19 +37,19 @@ var (
 	associated = []byte("associated data")
 )
 
-var errDiffers = errors.New("the answer differs")
+var errMismatch = errors.New("the answer differs")
 
 // Run checks every algorithm and returns the first that fails.
 func Run() error {
-	var answers []answer
+	var answers []knownAnswer
 	if err := json.Unmarshal(answersJSON, &answers); err != nil {
 		return fmt.Errorf("known answers: %w", err)
 	}
 	return run(answers)
 }
 
-func run(answers []answer) error {
-	byName := make(map[algs.Name]*answer, len(answers))
+func run(answers []knownAnswer) error {
+	byName := make(map[algs.Name]*knownAnswer, len(answers))
 	for i := range answers {
 		byName[answers[i].Algorithm] = &answers[i]
 	}
@@ -73,7 +73,7 @@ func run(answers []answer) error {
 	return nil
 }
 
-func runOne(row algs.Row, a *answer) error {
+func runOne(row algs.Row, a *knownAnswer) error {
 	if row.ReadOnly {
 		return nil // reads what others wrote; its primitives are those of other rows
 	}
@@ -87,7 +87,7 @@ func runOne(row algs.Row, a *answer) error {
 }
 
 // check computes one algorithm and refuses an altered input where the algorithm authenticates.
-func check(row algs.Row, a *answer) error {
+func check(row algs.Row, a *knownAnswer) error {
 	switch row.Class {
 	case algs.ClassAEAD:
 		return checkAEAD(a)
@@ -102,7 +102,7 @@ func check(row algs.Row, a *answer) error {
 }
 
 // compute returns the output of an algorithm that only computes.
-func compute(row algs.Row, a *answer) ([]byte, error) {
+func compute(row algs.Row, a *knownAnswer) ([]byte, error) {
 	switch row.Class {
 	case algs.ClassHash:
 		return hash.Sum(row.Name, message, 0)
@@ -127,7 +127,7 @@ func compute(row algs.Row, a *answer) ([]byte, error) {
 	}
 }
 
-func checkAEAD(a *answer) error {
+func checkAEAD(a *knownAnswer) error {
 	key := pattern(aead.KeyBytes(a.Algorithm))
 	got, err := aead.Open(nil, a.Algorithm, key, a.Input, associated)
 	if err := equal(got, message, err); err != nil {
@@ -144,7 +144,7 @@ func checkAEAD(a *answer) error {
 	return equal(got, message, err)
 }
 
-func checkSignature(a *answer) error {
+func checkSignature(a *knownAnswer) error {
 	public, err := signature.ParsePublic(a.Algorithm, a.Public)
 	if err != nil {
 		return err
@@ -158,7 +158,7 @@ func checkSignature(a *answer) error {
 	return nil
 }
 
-func checkDecryption(a *answer) error {
+func checkDecryption(a *knownAnswer) error {
 	key, err := kem.ParsePrivate(a.Algorithm, a.Private)
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func equal(got, want []byte, err error) error {
 		return err
 	}
 	if !bytes.Equal(got, want) {
-		return errDiffers
+		return errMismatch
 	}
 	return nil
 }

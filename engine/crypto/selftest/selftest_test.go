@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 
 // addAnswers makes the answers of algorithms that have none.
 func addAnswers() error {
-	var answers []answer
+	var answers []knownAnswer
 	if err := json.Unmarshal(answersJSON, &answers); err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func addAnswers() error {
 	return os.WriteFile("answers.json", answersJSON, 0o600)
 }
 
-func newAnswer(row algs.Row) (a answer, err error) {
+func newAnswer(row algs.Row) (a knownAnswer, err error) {
 	a.Algorithm = row.Name
 	switch row.Class {
 	case algs.ClassAEAD:
@@ -102,7 +102,7 @@ func TestKnownAnswers(t *testing.T) {
 
 // TestRunFindsEachWrongAnswer alters the answer of each algorithm in turn.
 func TestRunFindsEachWrongAnswer(t *testing.T) {
-	var answers []answer
+	var answers []knownAnswer
 	if err := json.Unmarshal(answersJSON, &answers); err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func TestRunFindsEachWrongAnswer(t *testing.T) {
 			t.Errorf("%s: an altered answer passes", a.Algorithm)
 		}
 	}
-	if err := run(answers[1:]); err == nil || errors.Is(err, errDiffers) {
+	if err := run(answers[1:]); err == nil || errors.Is(err, errMismatch) {
 		t.Errorf("an algorithm without an answer: %v", err)
 	}
 }

@@ -60,8 +60,8 @@ func (c *ecdsaScheme) public(encoded []byte) (verifier, error) {
 	return &ecdsaPublic{scheme: c, key: key}, nil
 }
 
-func (c *ecdsaScheme) settle(op string, o Options) (settings, error) {
-	s, err := hashed(op, o, c.hash, c.least)
+func (c *ecdsaScheme) resolveOptions(op string, o Options) (settings, error) {
+	s, err := prehashSettings(op, o, c.hash, c.least)
 	s.raw = o.Format == FormatRaw
 	return s, err
 }

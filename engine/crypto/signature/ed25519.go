@@ -35,8 +35,8 @@ func (ed25519Scheme) public(encoded []byte) (verifier, error) {
 	return ed25519Public(slices.Clone(encoded)), nil
 }
 
-func (ed25519Scheme) settle(op string, o Options) (settings, error) {
-	return selfHashing(op, o, algs.SHA512, false)
+func (ed25519Scheme) resolveOptions(op string, o Options) (settings, error) {
+	return pureSettings(op, o, algs.SHA512, false)
 }
 
 type ed25519Private ed25519.PrivateKey

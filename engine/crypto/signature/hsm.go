@@ -22,7 +22,7 @@ func Digest(name algs.Name, message []byte, o Options) (digest []byte, hash algs
 	default:
 		return nil, "", malformed(op, "algorithm", "signs messages, not digests")
 	}
-	s, err := c.settle(op, o)
+	s, err := c.resolveOptions(op, o)
 	if err != nil {
 		return nil, "", err
 	}

@@ -31,7 +31,7 @@ func (hybridScheme) generate() (public, private []byte, err error) {
 	}
 	defer clear(private)
 	defer clear(seed)
-	return joined(public, latticePublic), joined(private, seed), nil
+	return concat(public, latticePublic), concat(private, seed), nil
 }
 
 func (hybridScheme) private(encoded []byte) (signer, error) {
@@ -64,8 +64,8 @@ func (hybridScheme) public(encoded []byte) (verifier, error) {
 	return &hybridPublic{classical: classical, lattice: lattice}, nil
 }
 
-func (hybridScheme) settle(op string, o Options) (settings, error) {
-	return selfHashing(op, o, algs.SHA512, true)
+func (hybridScheme) resolveOptions(op string, o Options) (settings, error) {
+	return pureSettings(op, o, algs.SHA512, true)
 }
 
 type hybridPrivate struct {
@@ -82,7 +82,7 @@ func (k *hybridPrivate) sign(message []byte, s settings) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return joined(first, second), nil
+	return concat(first, second), nil
 }
 
 func (k *hybridPrivate) public() ([]byte, error) {
@@ -91,7 +91,7 @@ func (k *hybridPrivate) public() ([]byte, error) {
 		return nil, err
 	}
 	second, err := k.lattice.public()
-	return joined(first, second), err
+	return concat(first, second), err
 }
 
 func (k *hybridPrivate) destroy() {
@@ -127,6 +127,6 @@ func representative(message []byte, s settings) []byte {
 	return append(m, digest[:]...)
 }
 
-func joined(a, b []byte) []byte {
+func concat(a, b []byte) []byte {
 	return append(append(make([]byte, 0, len(a)+len(b)), a...), b...)
 }

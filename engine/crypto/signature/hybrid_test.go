@@ -58,13 +58,13 @@ func TestHybridWantsBothHalves(t *testing.T) {
 	}
 	stranger := mustSign(t, mustPrivate(t, name, strangerPrivate), message, Options{})
 	for what, bad := range map[string][]byte{
-		"Ed25519 of another message": joined(other[:64], signature[64:]),
-		"ML-DSA of another message":  joined(signature[:64], other[64:]),
-		"Ed25519 of another key":     joined(stranger[:64], signature[64:]),
-		"ML-DSA of another key":      joined(signature[:64], stranger[64:]),
-		"no Ed25519":                 joined(make([]byte, 64), signature[64:]),
-		"no ML-DSA":                  joined(signature[:64], make([]byte, mldsa65.SignatureSize)),
-		"the other order":            joined(signature[64:], signature[:64]),
+		"Ed25519 of another message": concat(other[:64], signature[64:]),
+		"ML-DSA of another message":  concat(signature[:64], other[64:]),
+		"Ed25519 of another key":     concat(stranger[:64], signature[64:]),
+		"ML-DSA of another key":      concat(signature[:64], stranger[64:]),
+		"no Ed25519":                 concat(make([]byte, 64), signature[64:]),
+		"no ML-DSA":                  concat(signature[:64], make([]byte, mldsa65.SignatureSize)),
+		"the other order":            concat(signature[64:], signature[:64]),
 		"Ed25519 alone":              signature[:64],
 		"ML-DSA alone":               signature[64:],
 	} {
@@ -96,7 +96,7 @@ func TestVectorsComposite(t *testing.T) {
 		WithContext                                  vectortest.Hex `json:"signature_with_context"`
 	}](t, "composite.json")
 	a := vectortest.New(t, string(algs.Ed25519MLDSA65), "draft-ietf-lamps-pq-composite-sigs")
-	swap := func(b []byte, first int) []byte { return joined(b[first:], b[:first]) }
+	swap := func(b []byte, first int) []byte { return concat(b[first:], b[:first]) }
 	private := mustPrivate(t, algs.Ed25519MLDSA65, swap(v.Private, 32))
 	a.Check("keys", true, vectortest.Differ("public key", string(private.Public()), string(swap(v.Public, 1952))))
 	public := mustPublic(t, algs.Ed25519MLDSA65, swap(v.Public, 1952))

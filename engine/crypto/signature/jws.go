@@ -76,7 +76,7 @@ func JWSInput(name algs.Name, hash algs.Name, kid string, payload []byte) (input
 		return nil, o, malformed(op, "algorithm", "has no registered name in JWS")
 	}
 	o = Options{Hash: hash, Format: FormatRaw}
-	s, err := c.settle(op, o)
+	s, err := c.resolveOptions(op, o)
 	if err != nil {
 		return nil, o, err
 	}

@@ -16,8 +16,8 @@ type scheme interface {
 	private(encoded []byte) (signer, error)
 	// public reads and validates a canonical public key. The encoding stays the caller's.
 	public(encoded []byte) (verifier, error)
-	// settle checks options and completes them.
-	settle(op string, o Options) (settings, error)
+	// resolveOptions checks options and completes them.
+	resolveOptions(op string, o Options) (settings, error)
 }
 
 type signer interface {
@@ -130,7 +130,7 @@ func (k *PrivateKey) Destroy() {
 // fault.Malformed.
 func (k *PrivateKey) Sign(message []byte, o Options) ([]byte, error) {
 	const op = "signature.Sign"
-	s, err := k.scheme.settle(op, o)
+	s, err := k.scheme.resolveOptions(op, o)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (k *PublicKey) Bytes() []byte { return bytes.Clone(k.encoded) }
 // reason. Options that do not fit the algorithm, and a digest of the wrong length, are fault.Malformed.
 func (k *PublicKey) Verify(message, signature []byte, o Options) error {
 	const op = "signature.Verify"
-	s, err := k.scheme.settle(op, o)
+	s, err := k.scheme.resolveOptions(op, o)
 	if err != nil {
 		return err
 	}

@@ -261,7 +261,7 @@ func TestPrehashed(t *testing.T) {
 	} {
 		private, public := testKeys(t, name)
 		hash := algs.SHA512
-		if s, err := private.scheme.settle("test", Options{}); err != nil {
+		if s, err := private.scheme.resolveOptions("test", Options{}); err != nil {
 			t.Fatal(err)
 		} else if s.hash != 0 {
 			hash = hashName(s.hash)

@@ -129,7 +129,7 @@ func mustSign(t testing.TB, k *PrivateKey, message []byte, o Options) []byte {
 
 // signDeterministic signs as vectors want it.
 func signDeterministic(k *PrivateKey, message []byte, o Options) ([]byte, error) {
-	s, err := k.scheme.settle("test", o)
+	s, err := k.scheme.resolveOptions("test", o)
 	if err != nil {
 		return nil, err
 	}

@@ -31,23 +31,23 @@ var (
 		identifier:  nistSignature(17),
 		publicBytes: mldsa44.PublicKeySize, signatureBytes: mldsa44.SignatureSize, keys: mldsa44.NewKeyFromSeed,
 		packPublic: (*mldsa44.PublicKey).Bytes, packPrivate: (*mldsa44.PrivateKey).Bytes,
-		unpack: unpacked[mldsa44.PublicKey], signTo: mldsa44.SignTo, verify: mldsa44.Verify,
+		unpack: unmarshalPublic[mldsa44.PublicKey], signTo: mldsa44.SignTo, verify: mldsa44.Verify,
 	}
 	mldsa65Scheme = &mldsaScheme[mldsa65.PrivateKey, mldsa65.PublicKey]{
 		identifier:  nistSignature(18),
 		publicBytes: mldsa65.PublicKeySize, signatureBytes: mldsa65.SignatureSize, keys: mldsa65.NewKeyFromSeed,
 		packPublic: (*mldsa65.PublicKey).Bytes, packPrivate: (*mldsa65.PrivateKey).Bytes,
-		unpack: unpacked[mldsa65.PublicKey], signTo: mldsa65.SignTo, verify: mldsa65.Verify,
+		unpack: unmarshalPublic[mldsa65.PublicKey], signTo: mldsa65.SignTo, verify: mldsa65.Verify,
 	}
 	mldsa87Scheme = &mldsaScheme[mldsa87.PrivateKey, mldsa87.PublicKey]{
 		identifier:  nistSignature(19),
 		publicBytes: mldsa87.PublicKeySize, signatureBytes: mldsa87.SignatureSize, keys: mldsa87.NewKeyFromSeed,
 		packPublic: (*mldsa87.PublicKey).Bytes, packPrivate: (*mldsa87.PrivateKey).Bytes,
-		unpack: unpacked[mldsa87.PublicKey], signTo: mldsa87.SignTo, verify: mldsa87.Verify,
+		unpack: unmarshalPublic[mldsa87.PublicKey], signTo: mldsa87.SignTo, verify: mldsa87.Verify,
 	}
 )
 
-func unpacked[P any, K interface {
+func unmarshalPublic[P any, K interface {
 	*P
 	UnmarshalBinary([]byte) error
 }](public []byte) (*P, error) {
@@ -98,8 +98,8 @@ func (c *mldsaScheme[S, P]) public(encoded []byte) (verifier, error) {
 	return &mldsaPublic[S, P]{scheme: c, key: key}, nil
 }
 
-func (c *mldsaScheme[S, P]) settle(op string, o Options) (settings, error) {
-	return selfHashing(op, o, "", true)
+func (c *mldsaScheme[S, P]) resolveOptions(op string, o Options) (settings, error) {
+	return pureSettings(op, o, "", true)
 }
 
 type mldsaPrivate[S, P any] struct {

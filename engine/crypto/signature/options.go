@@ -96,12 +96,12 @@ func hashName(h crypto.Hash) algs.Name {
 	return ""
 }
 
-// hashed completes the settings of ECDSA and RSA: the hash is that of the options or the default, and has at least so
+// prehashSettings completes the settings of ECDSA and RSA: the hash is that of the options or the default, and has at least so
 // many bytes.
-func hashed(op string, o Options, byDefault algs.Name, least int) (settings, error) {
+func prehashSettings(op string, o Options, defaultHash algs.Name, least int) (settings, error) {
 	name := o.Hash
 	if name == "" {
-		name = byDefault
+		name = defaultHash
 	}
 	hash, ok := hashes[name]
 	if !ok {
@@ -116,9 +116,9 @@ func hashed(op string, o Options, byDefault algs.Name, least int) (settings, err
 	return settings{hash: hash, prehashed: o.Prehashed}, nil
 }
 
-// selfHashing completes the settings of an algorithm that chooses its own hash. digest names the one hash that Prehashed
+// pureSettings completes the settings of an algorithm that chooses its own hash. digest names the one hash that Prehashed
 // may stand for, empty when the algorithm does not sign digests.
-func selfHashing(op string, o Options, digest algs.Name, contexts bool) (settings, error) {
+func pureSettings(op string, o Options, digest algs.Name, contexts bool) (settings, error) {
 	switch {
 	case o.Prehashed && digest == "":
 		return settings{}, malformed(op, "prehashed", "is not offered by the algorithm: it signs whole messages only")

@@ -116,7 +116,7 @@ func parsePKCS8(key []byte) (k oneAsymmetricKey, err error) {
 	return k, nil
 }
 
-var errOther = errors.New("is not a private key of the algorithm")
+var errOtherAlgorithm = errors.New("is not a private key of the algorithm")
 
 // oids has id-Ed25519: RFC 8410 section 3.
 func (ed25519Scheme) oids() []asn1.ObjectIdentifier {
@@ -126,11 +126,11 @@ func (ed25519Scheme) oids() []asn1.ObjectIdentifier {
 func (ed25519Scheme) fromPKCS8(whole, _ []byte) ([]byte, error) {
 	parsed, err := x509.ParsePKCS8PrivateKey(whole)
 	if err != nil {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	key, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	defer clear(key)
 	return key.Seed(), nil
@@ -144,24 +144,24 @@ func (*ecdsaScheme) oids() []asn1.ObjectIdentifier {
 func (c *ecdsaScheme) fromPKCS8(whole, inner []byte) ([]byte, error) {
 	parsed, err := x509.ParsePKCS8PrivateKey(whole)
 	if err != nil {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	defer destroyECDSA(key)
 	if key.Curve != c.curve {
 		return nil, errors.New("is of another curve")
 	}
-	if err := ownPoint(inner, &key.PublicKey); err != nil {
+	if err := checkPublicPoint(inner, &key.PublicKey); err != nil {
 		return nil, err
 	}
 	return key.Bytes()
 }
 
-// ownPoint compares the public key that an ECPrivateKey may hold (RFC 5915 section 3), which crypto/x509 does not read.
-func ownPoint(inner []byte, key *ecdsa.PublicKey) error {
+// checkPublicPoint compares the public key that an ECPrivateKey may hold (RFC 5915 section 3), which crypto/x509 does not read.
+func checkPublicPoint(inner []byte, key *ecdsa.PublicKey) error {
 	var parsed struct {
 		Version    int
 		PrivateKey []byte
@@ -170,7 +170,7 @@ func ownPoint(inner []byte, key *ecdsa.PublicKey) error {
 	}
 	defer func() { clear(parsed.PrivateKey) }()
 	if rest, err := asn1.Unmarshal(inner, &parsed); err != nil || len(rest) != 0 {
-		return errOther
+		return errOtherAlgorithm
 	}
 	if len(parsed.Public.Bytes) == 0 {
 		return nil
@@ -196,7 +196,7 @@ func (c rsaScheme) oids() []asn1.ObjectIdentifier {
 func (rsaScheme) fromPKCS8(_, inner []byte) ([]byte, error) {
 	key, err := x509.ParsePKCS1PrivateKey(inner)
 	if err != nil {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	defer destroyRSA(key)
 	return x509.MarshalPKCS1PrivateKey(key), nil
@@ -214,14 +214,14 @@ func (c *mldsaScheme[S, P]) fromPKCS8(_, inner []byte) ([]byte, error) {
 	switch {
 	case input.PeekASN1Tag(seedTag):
 		if !input.ReadASN1(&seed, seedTag) || !input.Empty() || len(seed) != mldsaSeed {
-			return nil, errOther
+			return nil, errOtherAlgorithm
 		}
 		return bytes.Clone(seed), nil
 	case input.PeekASN1Tag(der.SEQUENCE):
 		if !input.ReadASN1(&both, der.SEQUENCE) || !input.Empty() ||
 			!both.ReadASN1(&seed, der.OCTET_STRING) || !both.ReadASN1(&expanded, der.OCTET_STRING) || !both.Empty() ||
 			len(seed) != mldsaSeed {
-			return nil, errOther
+			return nil, errOtherAlgorithm
 		}
 		own, err := c.expanded(seed)
 		if err != nil {
@@ -235,7 +235,7 @@ func (c *mldsaScheme[S, P]) fromPKCS8(_, inner []byte) ([]byte, error) {
 	case input.PeekASN1Tag(der.OCTET_STRING):
 		return nil, errors.New("is an expanded key without its seed")
 	default:
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 }
 
@@ -246,7 +246,7 @@ func (c *slhdsaScheme) oids() []asn1.ObjectIdentifier {
 // fromPKCS8 takes the four parts as they are: RFC 9909 section 6.
 func (c *slhdsaScheme) fromPKCS8(_, inner []byte) ([]byte, error) {
 	if len(inner) != 4*c.n {
-		return nil, errOther
+		return nil, errOtherAlgorithm
 	}
 	if err := c.consistent(inner); err != nil {
 		return nil, err

@@ -81,11 +81,11 @@ func (c rsaScheme) check(key *rsa.PublicKey) error {
 	return nil
 }
 
-func (c rsaScheme) settle(op string, o Options) (settings, error) {
+func (c rsaScheme) resolveOptions(op string, o Options) (settings, error) {
 	if o.Format == FormatDER {
 		return settings{}, malformed(op, "signature_format", "der is only for ECDSA")
 	}
-	return hashed(op, o, c.hash, 0)
+	return prehashSettings(op, o, c.hash, 0)
 }
 
 type rsaPrivate struct {

@@ -84,8 +84,8 @@ func (c *slhdsaScheme) public(encoded []byte) (verifier, error) {
 	return &slhdsaPublic{scheme: c, key: key}, nil
 }
 
-func (c *slhdsaScheme) settle(op string, o Options) (settings, error) {
-	return selfHashing(op, o, "", true)
+func (c *slhdsaScheme) resolveOptions(op string, o Options) (settings, error) {
+	return pureSettings(op, o, "", true)
 }
 
 type slhdsaPrivate struct {

@@ -82,7 +82,7 @@ func TestEveryAlgorithmIsWritten(t *testing.T) {
 		}
 	}
 	for name, l := range layouts4 {
-		if over := aead.Overhead(l.body); over == 0 || over > roomAround || l.keys == 0 {
+		if over := aead.Overhead(l.body); over == 0 || over > aeadRoom || l.keys == 0 {
 			t.Errorf("%s has %d bytes around it and a key of %d", name, over, l.keys)
 		}
 	}

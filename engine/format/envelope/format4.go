@@ -53,7 +53,7 @@ type sealer func(dst []byte, name algs.Name, key, plaintext, associated []byte) 
 // More bytes than a header of format 4 has beside its names, and than an AEAD adds to a plaintext.
 const (
 	headerRoom = 200
-	roomAround = 64
+	aeadRoom   = 64
 )
 
 func seal4(dst []byte, p *Params, l *layout4, dek []byte, salt *[SaltBytes]byte, plaintext, associated []byte, seal sealer) ([]byte, error) {
@@ -62,14 +62,14 @@ func seal4(dst []byte, p *Params, l *layout4, dek []byte, salt *[SaltBytes]byte,
 		return nil, err
 	}
 	defer clear(okm)
-	key, kc := cut(okm)
+	key, kc := splitCommitment(okm)
 	names := len(p.Context) + len(p.KeyID) + len(p.Algorithm)
-	dst = slices.Grow(dst, headerRoom+names+len(p.Encapsulated)+len(plaintext)+roomAround)
+	dst = slices.Grow(dst, headerRoom+names+len(p.Encapsulated)+len(plaintext)+aeadRoom)
 	start := len(dst)
 	dst = appendHeader4(dst, p, salt, kc, false)
 	end := len(dst)
 	dst = append(dst, p.Encapsulated...)
-	return seal(dst, l.body, key, plaintext, joined(dst[start:end], associated))
+	return seal(dst, l.body, key, plaintext, concat(dst[start:end], associated))
 }
 
 func appendHeader4(dst []byte, p *Params, salt *[SaltBytes]byte, kc []byte, stream bool) []byte {
@@ -103,8 +103,8 @@ func (f *Frame) open4(dst, dek, associated []byte) ([]byte, error) {
 	if !f.committed(okm) {
 		return nil, ErrCommitment
 	}
-	key, _ := cut(okm)
-	out, err := aead.Open(dst, f.layout.body, key, f.body, joined(f.prefix, associated))
+	key, _ := splitCommitment(okm)
+	out, err := aead.Open(dst, f.layout.body, key, f.body, concat(f.prefix, associated))
 	return out, tagError(err)
 }
 
@@ -120,15 +120,15 @@ func messageKeys(dek []byte, alg algs.Name, encapsulated []byte, salt *[SaltByte
 	return hkdf.Expand(sha256.New, dek, string(info), keyBytes+CommitmentBytes)
 }
 
-// cut parts what messageKeys returns.
-func cut(okm []byte) (key, commitment []byte) {
+// splitCommitment parts what messageKeys returns.
+func splitCommitment(okm []byte) (key, commitment []byte) {
 	n := len(okm) - CommitmentBytes
 	return okm[:n:n], okm[n:]
 }
 
 // committed reports, in constant time, whether the last 32 bytes of okm are the frame's commitment.
 func (f *Frame) committed(okm []byte) bool {
-	_, kc := cut(okm)
+	_, kc := splitCommitment(okm)
 	return subtle.ConstantTimeCompare(kc, f.Commitment[:]) == 1
 }
 
@@ -159,7 +159,7 @@ func streamHeader(p *Params, dek []byte, salt *[SaltBytes]byte) (prefix, key []b
 	if err != nil {
 		return nil, nil, err
 	}
-	key, kc := cut(okm)
+	key, kc := splitCommitment(okm)
 	return appendHeader4(nil, p, salt, kc, true), key, nil
 }
 
@@ -178,6 +178,6 @@ func (f *Frame) StreamKey(dek []byte) ([]byte, error) {
 		clear(okm)
 		return nil, ErrCommitment
 	}
-	key, _ := cut(okm)
+	key, _ := splitCommitment(okm)
 	return key, nil
 }

@@ -43,7 +43,7 @@ func messageKey(p *Params, dek []byte, salt *[SaltBytes]byte) (head, key []byte,
 	if err != nil {
 		return nil, nil, err
 	}
-	key, kc := cut(okm)
+	key, kc := splitCommitment(okm)
 	return append(appendHeader4(nil, p, salt, kc, false), p.Encapsulated...), key, nil
 }
 
@@ -66,8 +66,8 @@ func NewMessages(p Params, dek []byte) (*Messages, error) {
 
 // Seal appends the frame of a message to dst, which must not overlap the other arguments. Frames under one key can be told to be so.
 func (m *Messages) Seal(dst, plaintext, associated []byte) []byte {
-	dst = append(slices.Grow(dst, len(m.head)+len(plaintext)+roomAround), m.head...)
-	return m.gcm.Seal(dst, nil, plaintext, joined(m.head, associated)) //nolint:gosec // G407: it draws the nonce itself
+	dst = append(slices.Grow(dst, len(m.head)+len(plaintext)+aeadRoom), m.head...)
+	return m.gcm.Seal(dst, nil, plaintext, concat(m.head, associated)) //nolint:gosec // G407: it draws the nonce itself
 }
 
 // ParseHead reads the head of a frame of format 4 that is no stream. Anything else, and a byte too many, is ErrFrame.
@@ -97,6 +97,6 @@ func (f *Frame) MessageKey(dek []byte) ([]byte, error) {
 		clear(okm)
 		return nil, ErrCommitment
 	}
-	key, _ := cut(okm)
+	key, _ := splitCommitment(okm)
 	return key, nil
 }

@@ -17,7 +17,7 @@ type scheme struct {
 	construction aead.Construction
 	dek          int  // bytes of the data key
 	nonce        int  // bytes of the nonce in the header
-	ours         bool // we write it in format 3; the others come from the original alone
+	writable     bool // we write it in format 3; the others come from the original alone
 }
 
 // schemes begins with what Pretend takes for an algorithm that nobody knows.
@@ -66,10 +66,10 @@ func schemeOf(format int, alg algs.Name, mode string) (found *scheme, known bool
 	return nil, known
 }
 
-// written3 returns how format 3 is written with an algorithm, nil if it is not.
-func written3(alg algs.Name) *scheme {
+// format3Scheme returns how format 3 is written with an algorithm, nil if it is not.
+func format3Scheme(alg algs.Name) *scheme {
 	for i := range schemes {
-		if s := &schemes[i]; s.ours && s.algorithm == alg {
+		if s := &schemes[i]; s.writable && s.algorithm == alg {
 			return s
 		}
 	}
@@ -106,8 +106,8 @@ func (s *scheme) bodyKey(dek []byte) ([]byte, error) {
 // splits reports whether the data key becomes two keys, which is so where the construction has a MAC of its own.
 func (s *scheme) splits() bool { return !s.construction.Authenticates() }
 
-// wipe overwrites what bodyKey returned, unless it is the data key itself.
-func (s *scheme) wipe(key []byte) {
+// zeroize overwrites what bodyKey returned, unless it is the data key itself.
+func (s *scheme) zeroize(key []byte) {
 	if s.splits() {
 		clear(key)
 	}
@@ -127,7 +127,7 @@ func seal3(dst []byte, p *Params, s *scheme, dek, plaintext, associated []byte, 
 	if err != nil {
 		return nil, err
 	}
-	defer s.wipe(key)
+	defer s.zeroize(key)
 	// The nonce belongs in the header, before the body, but is drawn by the AEAD: seal first, then put both in place.
 	sealed, err := seal(s.construction, key, plaintext, associated)
 	if err != nil {
@@ -199,7 +199,7 @@ func (f *Frame) openBody(dst []byte, s *scheme, dek, associated []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	defer s.wipe(key)
+	defer s.zeroize(key)
 	// ChaCha20-Poly1305 under mode ctr has a nonce of which it uses the beginning.
 	out, err := aead.OpenOriginal(dst, s.construction, key, f.nonceBuf[:s.construction.NonceBytes()], f.body, associated)
 	return out, tagError(err)

@@ -134,7 +134,7 @@ func TestOriginalCiphertexts(t *testing.T) {
 			}
 			// Of the formats before 4, a key of ours opens only what we could have written.
 			s := f.scheme
-			ours := c.Format == 3 && s.ours
+			ours := c.Format == 3 && s.writable
 			if _, err := f.Open(nil, key, aad); (err == nil) != ours {
 				t.Errorf("opened as ours: %v", err)
 			}
@@ -262,7 +262,7 @@ func TestOriginalSplit(t *testing.T) {
 		if want := append(unhex(t, split.EncKey), unhex(t, split.MACKey)...); !bytes.Equal(key, want) {
 			t.Errorf("split %d is another", i)
 		}
-		s.wipe(key)
+		s.zeroize(key)
 		if !bytes.Equal(key, make([]byte, len(key))) || bytes.Equal(dek, make([]byte, len(dek))) {
 			t.Errorf("split %d: the wrong key was overwritten", i)
 		}

@@ -37,7 +37,7 @@ func DEKBytes(format int, alg algs.Name) int {
 			return KeyBytes
 		}
 	case 3:
-		if s := written3(alg); s != nil {
+		if s := format3Scheme(alg); s != nil {
 			return s.dek
 		}
 	}
@@ -53,7 +53,7 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 	case 4:
 		l := layouts4[p.Algorithm]
 		if l == nil {
-			return nil, p.unwritten()
+			return nil, p.unsupportedError()
 		}
 		if err := p.check(dek, KeyBytes); err != nil {
 			return nil, err
@@ -65,10 +65,10 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 		_, _ = rand.Read(salt[:]) // never returns an error: crypto/rand documents that it ends the program instead
 		return seal4(dst, &p, l, dek, &salt, plaintext, associated, aead.Seal)
 	case 3:
-		s := written3(p.Algorithm)
+		s := format3Scheme(p.Algorithm)
 		if s == nil {
 			if layouts4[p.Algorithm] == nil {
-				return nil, p.unwritten()
+				return nil, p.unsupportedError()
 			}
 			return nil, &fault.Error{
 				Kind: fault.Malformed, Op: "envelope.seal", Detail: "the algorithm is not written in format 3",
@@ -80,11 +80,11 @@ func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, erro
 		}
 		return seal3(dst, &p, s, dek, plaintext, associated, aead.SealOriginal)
 	default:
-		return nil, p.unwritten()
+		return nil, p.unsupportedError()
 	}
 }
 
-func (p *Params) unwritten() error {
+func (p *Params) unsupportedError() error {
 	return fmt.Errorf("envelope: %q is not written in format %d", p.Algorithm, p.Format)
 }
 
@@ -109,7 +109,7 @@ func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 			return f.open4(dst, dek, associated)
 		}
 	case 3:
-		if s := f.scheme; s != nil && s.ours && len(dek) == s.dek {
+		if s := f.scheme; s != nil && s.writable && len(dek) == s.dek {
 			return f.open3(dst, s, dek, associated)
 		}
 	}
@@ -148,8 +148,8 @@ func (f *Frame) Pretend(associated []byte) {
 	}
 }
 
-// joined returns a || b, without copying when there is no b.
-func joined(a, b []byte) []byte {
+// concat returns a || b, without copying when there is no b.
+func concat(a, b []byte) []byte {
 	if len(b) == 0 {
 		return a
 	}

@@ -90,7 +90,7 @@ func examples() []example {
 			}
 			add(e, KeyBytes, nonce)
 		}
-		if s := written3(row.Name); s != nil {
+		if s := format3Scheme(row.Name); s != nil {
 			e := example{Format: 3, Algorithm: row.Name, Mode: s.mode, Kind: "ours"}
 			add(e, s.dek, nonce)
 			if s.construction.Authenticates() {
@@ -439,12 +439,12 @@ func (e *example) write(t *testing.T) {
 		got, err = seal4(nil, &p, layouts4[e.Algorithm], key, (*[SaltBytes]byte)(unhex(t, e.Salt)), plaintext, aad, seal)
 	default:
 		seal := func(c aead.Construction, key, plaintext, aad []byte) ([]byte, error) {
-			if c != written3(e.Algorithm).construction {
+			if c != format3Scheme(e.Algorithm).construction {
 				return nil, errors.New("another construction")
 			}
 			return protect(t, e.Algorithm, key, nonce, plaintext, aad, false), nil
 		}
-		got, err = seal3(nil, &p, written3(e.Algorithm), key, plaintext, aad, seal)
+		got, err = seal3(nil, &p, format3Scheme(e.Algorithm), key, plaintext, aad, seal)
 	}
 	if err != nil || hex.EncodeToString(got) != e.Frame {
 		t.Errorf("written otherwise: %v\n%x\n%s", err, got, e.Frame)

@@ -127,19 +127,19 @@ func Parse(text string) (Code, error) {
 
 var errMistyped = errors.New("the invitation code was typed wrongly or cut: copy the whole line again")
 
-// errForm is what a code with a right checksum and wrong content is: nobody types that by accident.
-var errForm = errors.New("the invitation code is not one of this version: use the program that the cluster has")
+// errUnsupportedVersion is what a code with a right checksum and wrong content is: nobody types that by accident.
+var errUnsupportedVersion = errors.New("the invitation code is not one of this version: use the program that the cluster has")
 
 func parse(b []byte) (Code, error) {
 	var c Code
 	if len(b) < 2*secretBytes {
-		return Code{}, errForm
+		return Code{}, errUnsupportedVersion
 	}
 	b = b[copy(c.Secret[:], b):]
 	b = b[copy(c.Fingerprint[:], b):]
 	id, b, ok := part(b)
 	if !ok || len(b) == 0 {
-		return Code{}, errForm
+		return Code{}, errUnsupportedVersion
 	}
 	c.ClusterID = id
 	n := int(b[0])
@@ -147,12 +147,12 @@ func parse(b []byte) (Code, error) {
 	for range n {
 		var address string
 		if address, b, ok = part(b); !ok {
-			return Code{}, errForm
+			return Code{}, errUnsupportedVersion
 		}
 		c.Addresses = append(c.Addresses, address)
 	}
 	if c.Since4 = bytes.Equal(b, []byte{since4Mark}); len(b) > 0 && !c.Since4 {
-		return Code{}, errForm
+		return Code{}, errUnsupportedVersion
 	}
 	return c, nil
 }

@@ -95,7 +95,7 @@ func TestNeverClosed(t *testing.T) {
 }
 
 func TestEveryBit(t *testing.T) {
-	for _, size := range []int64{0, 1, small.firstRoom(), small.start(2) + 5} {
+	for _, size := range []int64{0, 1, small.firstCapacity(), small.start(2) + 5} {
 		want := pattern(size)
 		stream := sealed(t, small, want)
 		for i := range stream {

@@ -70,14 +70,14 @@ func (e example) byHand(t *testing.T) []byte {
 	}
 	stream := append(append([]byte{40}, e.Salt...), e.Prefix...)
 	rest := e.plaintext()
-	room := int(e.Segment) - 40 - 16
+	capacity := int(e.Segment) - 40 - 16
 	for i := uint32(0); ; i++ {
 		nonce := binary.BigEndian.AppendUint32(bytes.Clone(e.Prefix), i)
-		if len(rest) <= room {
+		if len(rest) <= capacity {
 			return gcm.Seal(stream, append(nonce, 1), rest, nil)
 		}
-		stream = gcm.Seal(stream, append(nonce, 0), rest[:room], nil)
-		rest, room = rest[room:], int(e.Segment)-16
+		stream = gcm.Seal(stream, append(nonce, 0), rest[:capacity], nil)
+		rest, capacity = rest[capacity:], int(e.Segment)-16
 	}
 }
 

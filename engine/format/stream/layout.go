@@ -56,16 +56,16 @@ type layout struct {
 var standard = layout{segment: SegmentBytes, header: HeaderBytes}
 
 // The plaintext bytes in a full segment: the first, and each other.
-func (l layout) firstRoom() int64 { return l.segment - l.header - tagBytes }
-func (l layout) room() int64      { return l.segment - tagBytes }
+func (l layout) firstCapacity() int64 { return l.segment - l.header - tagBytes }
+func (l layout) capacity() int64      { return l.segment - tagBytes }
 
 func (l layout) ciphertextLength(plaintext int64) int64 {
 	if plaintext < 0 {
 		return -1
 	}
 	count := int64(1)
-	if plaintext > l.firstRoom() {
-		count += (plaintext-l.firstRoom()-1)/l.room() + 1
+	if plaintext > l.firstCapacity() {
+		count += (plaintext-l.firstCapacity()-1)/l.capacity() + 1
 	}
 	if count > MaxSegments {
 		return -1
@@ -96,10 +96,10 @@ func (l layout) segments(ciphertext int64) (int64, error) {
 
 // index returns the segment that holds byte number p of the plaintext, if the stream is that long.
 func (l layout) index(p int64) int64 {
-	if p < l.firstRoom() {
+	if p < l.firstCapacity() {
 		return 0
 	}
-	return (p-l.firstRoom())/l.room() + 1
+	return (p-l.firstCapacity())/l.capacity() + 1
 }
 
 // start returns the number of the first byte of plaintext in a segment below MaxSegments.
@@ -107,7 +107,7 @@ func (l layout) start(segment int64) int64 {
 	if segment == 0 {
 		return 0
 	}
-	return l.firstRoom() + (segment-1)*l.room()
+	return l.firstCapacity() + (segment-1)*l.capacity()
 }
 
 // newAEAD returns AES-256-GCM under the key of one stream.

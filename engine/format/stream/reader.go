@@ -75,7 +75,7 @@ func newReader(src io.Reader, l layout, length int64, key, associated []byte, fr
 	var header [HeaderBytes]byte
 	_, ended, err := fill(src, header[:])
 	if err != nil {
-		return nil, broken("read ciphertext", err)
+		return nil, readError("read ciphertext", err)
 	}
 	if ended || header[0] != HeaderBytes {
 		return nil, ErrDamaged
@@ -103,7 +103,7 @@ func newReaderAt(r io.ReaderAt, l layout, length int64, key, associated []byte, 
 	// Behind the end there is only the last segment to open: it proves where the end is.
 	if o.segment = min(o.first, o.count-1); o.segment > 0 {
 		if _, err := src.Seek(o.segment*l.segment, io.SeekStart); err != nil {
-			return nil, broken("read ciphertext", err)
+			return nil, readError("read ciphertext", err)
 		}
 	}
 	return o, nil
@@ -165,7 +165,7 @@ func (o *Reader) WriteTo(w io.Writer) (int64, error) {
 			err = io.ErrShortWrite
 		}
 		if err != nil {
-			o.err = broken("write plaintext", err)
+			o.err = readError("write plaintext", err)
 			return total, o.err
 		}
 	}
@@ -224,7 +224,7 @@ func (o *Reader) read() (sealed []byte, last bool, err error) {
 	}
 	n, ended, err := fill(o.src, buf[have:])
 	if err != nil {
-		return nil, false, broken("read ciphertext", err)
+		return nil, false, readError("read ciphertext", err)
 	}
 	n += have
 	o.segment++
@@ -243,9 +243,9 @@ func (o *Reader) read() (sealed []byte, last bool, err error) {
 	return buf[:size], false, nil
 }
 
-// broken wraps an error of a source or sink. One that wraps io.EOF becomes io.ErrUnexpectedEOF, because for who reads with
+// readError wraps an error of a source or sink. One that wraps io.EOF becomes io.ErrUnexpectedEOF, because for who reads with
 // errors.Is nothing but the authentic end may be io.EOF.
-func broken(what string, err error) error {
+func readError(what string, err error) error {
 	if errors.Is(err, io.EOF) {
 		return fmt.Errorf("stream: %s: %w (%v)", what, io.ErrUnexpectedEOF, err) //nolint:errorlint // the end of something else
 	}

@@ -89,7 +89,7 @@ func borders(l layout) []int64 {
 		b := l.start(i)
 		sizes = append(sizes, b-1, b, b+1)
 	}
-	return append(sizes, l.start(3)+l.room()/2)
+	return append(sizes, l.start(3)+l.capacity()/2)
 }
 
 func TestRoundTrip(t *testing.T) {
@@ -159,10 +159,10 @@ func writings(l layout) map[string]func(*Writer, []byte) error {
 	}
 	return map[string]func(*Writer, []byte) error{
 		"Write of 7 bytes":                 pieces(7),
-		"Write of a segment":               pieces(int(l.room())),
-		"Write of a first segment":         pieces(int(l.firstRoom())),
-		"Write of a segment and a byte":    pieces(int(l.room()) + 1),
-		"Write of two segments and a byte": pieces(2*int(l.room()) + 1),
+		"Write of a segment":               pieces(int(l.capacity())),
+		"Write of a first segment":         pieces(int(l.firstCapacity())),
+		"Write of a segment and a byte":    pieces(int(l.capacity()) + 1),
+		"Write of two segments and a byte": pieces(2*int(l.capacity()) + 1),
 		"ReadFrom":                         from(func(r io.Reader) io.Reader { return r }),
 		"ReadFrom halves":                  from(iotest.HalfReader),
 		"ReadFrom data with EOF":           from(iotest.DataErrReader),
@@ -174,7 +174,7 @@ func writings(l layout) map[string]func(*Writer, []byte) error {
 			return errors.Join(err1, err2, err3)
 		},
 		"a full segment, then ReadFrom": func(w *Writer, p []byte) error {
-			a := min(len(p), int(l.firstRoom()))
+			a := min(len(p), int(l.firstCapacity()))
 			_, err1 := w.Write(p[:a])
 			_, err2 := w.ReadFrom(bytes.NewReader(p[a:]))
 			return errors.Join(err1, err2)
@@ -300,7 +300,7 @@ func TestCounterLimit(t *testing.T) {
 	var b bytes.Buffer
 	w := testWriter(t, &b, small)
 	w.segment, w.start, w.end = MaxSegments-2, 0, 0
-	if _, err := w.Write(pattern(2 * small.room())); err != nil {
+	if _, err := w.Write(pattern(2 * small.capacity())); err != nil {
 		t.Fatal(err)
 	}
 	whole := *w
@@ -328,7 +328,7 @@ func TestCounterLimit(t *testing.T) {
 		return o
 	}
 	got, err := collect(at(MaxSegments-2, b.Bytes()))
-	if err != nil || !bytes.Equal(got, pattern(2*small.room())) {
+	if err != nil || !bytes.Equal(got, pattern(2*small.capacity())) {
 		t.Errorf("the last two segments: %d bytes, %v", len(got), err)
 	}
 	// Numbers that no writer gives, the second of which would be 0 again, sealed by somebody who has the key.

@@ -63,22 +63,22 @@ func (s *Writer) Write(p []byte) (int, error) {
 	taken := 0
 	for s.err == nil && len(p) > 0 {
 		// A full segment waits until more comes, because the last one carries the flag.
-		room := s.full - s.end
+		capacity := s.full - s.end
 		switch {
-		case room == 0:
+		case capacity == 0:
 			s.err = s.seal(s.buf[s.start:s.end], false)
 			continue
-		case s.end == s.start && len(p) > room: // a whole segment that is not the last: no need to copy it first
-			s.err = s.seal(p[:room], false)
+		case s.end == s.start && len(p) > capacity: // a whole segment that is not the last: no need to copy it first
+			s.err = s.seal(p[:capacity], false)
 			if s.err != nil {
 				return taken, s.err
 			}
 		default:
-			room = copy(s.buf[s.end:s.full], p)
-			s.end += room
+			capacity = copy(s.buf[s.end:s.full], p)
+			s.end += capacity
 		}
-		p = p[room:]
-		taken += room
+		p = p[capacity:]
+		taken += capacity
 	}
 	return taken, s.err
 }
