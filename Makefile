@@ -123,7 +123,7 @@ test-tokens: deps ## Run the conformance suite on real PKCS#11 modules, such as 
 
 witnesses: deps build ## Have programs that others wrote cosign the checkpoints of our audit logs, and check a whole log
 	cd tools/witnesses && $(GO) build -o ../../.cache/witnesses/ tool
-	$(GO) test -count=1 -v -run TestLitewitness ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
+	$(GO) test -count=1 -v -tags witnesses -run TestLitewitness ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
 	cd tools/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
 
 race: deps netdeps ## Run all tests, each with the race detector
@@ -168,7 +168,7 @@ e2e: deps ## Go through the console with a browser, and leave pictures of all pa
 sinks: ## Send audit records to a real rsyslog that restarts meanwhile; installs it
 	@tools/package/deps.sh rsyslogd:rsyslog "/usr/lib/$$(gcc -print-multiarch)/rsyslog/imrelp.so:rsyslog-relp" \
 		"/usr/lib/$$(gcc -print-multiarch)/rsyslog/lmnsd_gtls.so:rsyslog-gnutls"
-	$(GO) test -count=1 -v -run Rsyslog ./engine/audit/sink -args -rsyslog
+	$(GO) test -count=1 -v -tags rsyslog -run Rsyslog ./engine/audit/sink
 
 lint: ## Run the pinned linters
 	$(LINT) run --timeout 15m

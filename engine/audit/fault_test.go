@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // A failed write or sync refuses everything until the log is opened again, and no file is touched any more.
@@ -128,10 +129,8 @@ func TestFullDisk(t *testing.T) {
 	})
 	t.Run("small file system", func(t *testing.T) {
 		cfg := smallConfig(t)
-		if err := mountSmall(t, cfg.Dir); err != nil {
-			t.Logf("cannot mount (%v): only the injected full disk was tested", err)
-			return
-		}
+		testenv.Slow(t)
+		testenv.Require(t, mountSmall(t, cfg.Dir))
 		junk := filepath.Join(cfg.Dir, "junk")
 		fullDisk(t, cfg, func() {
 			err := os.WriteFile(junk, make([]byte, 1<<20), 0o600)

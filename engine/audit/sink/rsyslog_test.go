@@ -1,10 +1,9 @@
-//go:build linux
+//go:build linux && rsyslog
 
 package sink
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -19,8 +18,6 @@ import (
 
 	"cryptoserve/appliance/test/programs"
 )
-
-var needed = flag.Bool("rsyslog", false, "fail without rsyslog")
 
 // rsyslog is a daemon of the test's own: on a loopback port, in a folder of the test, without rights.
 type rsyslog struct {
@@ -40,12 +37,8 @@ const (
 // newRsyslog starts rsyslog with an input, in whose parameters PORT stands for its port. What it gets is in the file out, a message a line.
 func newRsyslog(t *testing.T, input string, prepare ...func(dir string)) *rsyslog {
 	t.Helper()
-	if _, err := exec.LookPath("rsyslogd"); err != nil {
-		if *needed {
-			t.Fatal(err)
-		}
-		t.Skip("rsyslog is not here: make sinks installs it")
-	}
+	_, err := exec.LookPath("rsyslogd")
+	check(t, err)
 	port, err := programs.FreePorts(1)
 	check(t, err)
 	r := &rsyslog{t: t, dir: t.TempDir(), address: net.JoinHostPort("127.0.0.1", strconv.Itoa(port))}

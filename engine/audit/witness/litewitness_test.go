@@ -1,3 +1,5 @@
+//go:build witnesses
+
 package witness
 
 import (
@@ -28,7 +30,7 @@ var programs = flag.String("witnesses", "", "folder with litewitness and witness
 // TestLitewitness has a witness that others wrote and run, torchwood's litewitness, cosign a log of ours and refuse what does not extend it.
 func TestLitewitness(t *testing.T) {
 	if *programs == "" {
-		t.Skip("'make witnesses' runs it")
+		t.Fatal("-witnesses is not set: run 'make witnesses'")
 	}
 	log := newLog(t, "cryptoserve/bank/node-1")
 	url, key := startLitewitness(t, log)
