@@ -74,7 +74,7 @@ var layers = []layer{
 	{path: "engine/format/seal", never: []string{"api/wire"}},
 	{path: "engine/backup", only: []string{"engine/sys/atomicfile", "engine/fault", "engine/secret", "engine/format/lp", "engine/format/seal"}},
 	{path: "engine/audit/checkpoint", alone: true},
-	{path: "engine/audit/witness", only: []string{"engine/sys/atomicfile", "engine/audit/checkpoint"}},
+	{path: "engine/audit/witness", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "engine/audit/checkpoint"}},
 	{path: "engine/audit", never: []string{"api/wire"}},
 	{path: "engine/audit/sink", only: []string{"engine/sys/atomicfile", "engine/access/rights", "engine/audit", "engine/redact", "engine/secret"}},
 	{path: "engine/audit/tree", only: []string{"engine/sys/atomicfile", "engine/audit", "engine/audit/checkpoint"}},

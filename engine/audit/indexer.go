@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 const (
@@ -182,16 +184,12 @@ var errLowDiskSpace = errors.New("the disk is nearly full")
 
 // write puts an index beside its segment. It is not synced: after a power cut a part that is missing is noticed, and the index made anew.
 func (x *indexer) write(ref segmentRef, b []byte) error {
-	path := filepath.Join(x.worker.dir, indexTempName)
-	err := x.worker.beforeStep("write an index")
-	if err == nil {
-		err = os.WriteFile(path, b, 0o600)
+	if err := x.worker.beforeStep("write an index"); err != nil {
+		return err
 	}
-	if err == nil {
-		err = os.Rename(path, ref.indexPath())
-	}
-	if err != nil {
-		return errors.Join(err, removeIfExists(path))
+	opts := atomicfile.Options{TempPath: filepath.Join(x.worker.dir, indexTempName), NoSync: true}
+	if err := atomicfile.Write(ref.indexPath(), b, opts); err != nil {
+		return err
 	}
 	if _, err := os.Stat(ref.path); errors.Is(err, fs.ErrNotExist) { // it was packed or removed meanwhile; then the next start cleans up
 		ref.path += compressedSuffix

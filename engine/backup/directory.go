@@ -14,12 +14,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-const (
-	// tempPrefix begins the names of files that are being written.
-	tempPrefix = ".new-"
-	// staleTempAge is the age at which an unfinished file belongs to nobody any more: its process died.
-	staleTempAge = 24 * time.Hour
-)
+// staleTempAge is the age at which a temporary file is assumed to belong to a dead process.
+const staleTempAge = 24 * time.Hour
 
 // Directory keeps backups as files of mode 0600 in one directory, on a disk or a share. It is a Target.
 type Directory struct {
@@ -55,7 +51,7 @@ func (d *Directory) check() error {
 }
 
 // Put implements Target.
-func (d *Directory) Put(ctx context.Context, name string, r io.Reader) (err error) {
+func (d *Directory) Put(ctx context.Context, name string, r io.Reader) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
@@ -67,37 +63,33 @@ func (d *Directory) Put(ctx context.Context, name string, r io.Reader) (err erro
 		return fmt.Errorf("backup: %w: %s", ErrExists, name)
 	}
 	d.removeStaleTemps()
-	f, err := os.CreateTemp(d.path, tempPrefix+"*") // mode 0600
+	f, err := atomicfile.New(final, atomicfile.Options{})
 	if err != nil {
 		return d.wrapError("write into", err)
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, removeIfExists(f.Name()))
-		}
-	}()
-	_, err = io.Copy(f, &contextReader{ctx: ctx, r: r})
-	if err == nil {
-		err = f.Sync()
+	defer f.Discard()
+	if _, err := io.Copy(f, &contextReader{ctx: ctx, r: r}); err != nil {
+		return d.wrapError("write into", err)
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	// Commit syncs too, but a cancellation during a slow sync must still prevent the backup from appearing.
+	if err := f.Temp().Sync(); err != nil {
 		return d.wrapError("write into", err)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), final); err != nil {
+	switch err := f.Commit(); {
+	case errors.As(err, new(*atomicfile.SyncDirError)):
+		return errors.Join(d.wrapError("write into", err), removeIfExists(final))
+	case err != nil:
 		return d.wrapError("write into", err)
-	}
-	if err := d.sync(); err != nil {
-		return errors.Join(err, removeIfExists(final))
 	}
 	return nil
 }
 
 // removeStaleTemps removes what processes left that died while they wrote. What cannot be removed stays until the next time.
 func (d *Directory) removeStaleTemps() {
-	left, err := filepath.Glob(filepath.Join(d.path, tempPrefix+"*"))
+	left, err := filepath.Glob(filepath.Join(d.path, atomicfile.TempPrefix+"*"))
 	if err != nil {
 		return
 	}

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cryptoserve/engine/sys/atomicfile"
 )
 
 var _ Target = (*Directory)(nil)
@@ -109,7 +111,7 @@ func TestDirectoryIgnoresOthers(t *testing.T) {
 // TestDirectorySweeps removes what a process left that died long ago, and leaves what another node may be writing.
 func TestDirectorySweeps(t *testing.T) {
 	d, path := directory(t)
-	old, young := filepath.Join(path, tempPrefix+"1"), filepath.Join(path, tempPrefix+"2")
+	old, young := filepath.Join(path, atomicfile.TempPrefix+"1"), filepath.Join(path, atomicfile.TempPrefix+"2")
 	for _, p := range []string{old, young} {
 		if err := os.WriteFile(p, []byte("half"), 0o600); err != nil {
 			t.Fatal(err)
@@ -120,7 +122,7 @@ func TestDirectorySweeps(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustPut(t, d, fileName(1), []byte("x"))
-	if got := entries(t, path); !slices.Equal(got, []string{tempPrefix + "2", fileName(1)}) {
+	if got := entries(t, path); !slices.Equal(got, []string{atomicfile.TempPrefix + "2", fileName(1)}) {
 		t.Error(got)
 	}
 	if got := names(t, d); len(got) != 1 {

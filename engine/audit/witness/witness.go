@@ -19,6 +19,7 @@ import (
 
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/engine/sys/filelock"
 )
 
 // Config is what a witness needs.
@@ -46,7 +47,7 @@ const PublicPatience = 35 * time.Second
 // Witness cosigns checkpoints. Goroutines may share it.
 type Witness struct {
 	Config
-	unlock func()
+	lock *filelock.Lock
 
 	mu   sync.Mutex
 	logs map[string]*logState
@@ -57,15 +58,27 @@ func Open(c Config) (*Witness, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("folder of the witness: %w", err)
 	}
-	unlock, err := lockDir(c.Dir)
+	lock, err := lockDir(c.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("folder of the witness: %w", err)
 	}
-	return &Witness{Config: c, unlock: unlock, logs: map[string]*logState{}}, nil
+	return &Witness{Config: c, lock: lock, logs: map[string]*logState{}}, nil
 }
 
 // Close lets another program have the folder.
-func (w *Witness) Close() { w.unlock() }
+func (w *Witness) Close() { _ = w.lock.Close() }
+
+// lockDir keeps other witnesses out of a directory: two of them could cosign inconsistent checkpoints.
+func lockDir(dir string) (*filelock.Lock, error) {
+	lock, err := filelock.Try(filepath.Join(dir, "lock"))
+	switch {
+	case errors.Is(err, filelock.ErrLocked):
+		return nil, fmt.Errorf("another program uses %s: end it first, or choose another folder", dir)
+	case err != nil && !errors.As(err, new(*fs.PathError)):
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return lock, err
+}
 
 // Refusal is an answer of the protocol that has no cosignature.
 type Refusal struct {
