@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"net/http/httptest"
@@ -202,8 +203,12 @@ func TestBackupCreateListRehearse(t *testing.T) {
 		if n := int64(copied.Len()); run.Bytes != n {
 			t.Errorf("the run tells of %d bytes, and the file has %d", run.Bytes, n)
 		}
-		if m, cerr := backup.Check(&copied); err != nil || cerr != nil || m.ID != run.Backup {
+		file := copied.Bytes()
+		if m, cerr := backup.ReadManifest(&copied); err != nil || cerr != nil || m.ID != run.Backup {
 			t.Fatalf("%v, %v", err, cerr)
+		}
+		if sum := sha256.Sum256(file[:len(file)-8-sha256.Size]); !bytes.HasSuffix(file, sum[:]) {
+			t.Error("the copy does not match the checksum in its trailer")
 		}
 	}
 	list, err := k.engine.ListBackups(t.Context(), k.userNamed("auditor", directory.Auditor))

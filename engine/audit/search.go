@@ -160,7 +160,8 @@ var ErrBusy = &fault.Error{
 	Kind: fault.RateLimited, Op: "audit.Search", RetryAfter: time.Second, Detail: "the audit log is being searched for others: try again in some seconds",
 }
 
-// Search is the function Search on the log itself: it finds every record whose Append has returned, also one that is not on the disk yet.
+// Search returns matching records, newest first. If time runs out it reports how far it got.
+// It finds every record whose Append has returned, also one that is not on the disk yet.
 // It waits for its turn, and returns ErrBusy when that did not come in time.
 func (l *Log) Search(ctx context.Context, q Query) (Found, error) {
 	end := searchDeadline(ctx)
@@ -186,12 +187,6 @@ func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), er
 	l.mu.Unlock()
 	_ = l.waitSynced(ctx, last) // a log that can be written no more can still be read
 	return func() { <-l.searches }, nil
-}
-
-// Search looks through the log in a folder, the newest records first. When there is no time for more it says how far it got. It reads the
-// records alone, and no index.
-func Search(ctx context.Context, dir string, q Query) (Found, error) {
-	return searchUntil(ctx, searchDeadline(ctx), dir, nil, q)
 }
 
 func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCache, q Query) (Found, error) {

@@ -14,7 +14,7 @@
 // that has the master key opens the backups of the old one. The seal proves the manifest, the associated data of the body
 // binds it to this manifest, and the frames prove order, end and content: an edit, a cut, a swap or the body of another
 // backup is found and named. The trailer proves nothing against an attacker. It lets whoever has no key, the backup role
-// and the operator of a store, find a copy that was damaged by accident: see Check.
+// and the operator of a store, find a copy that was damaged by accident.
 //
 // Everything is approved in FIPS mode: HKDF-SHA256 and AES-256-GCM with random nonces made by the module.
 package backup

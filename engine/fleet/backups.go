@@ -446,7 +446,7 @@ func storageFault(err error) error {
 // trimErrorPrefix returns the text of an error of package backup without the names of operations.
 func trimErrorPrefix(err error) string {
 	text := err.Error()
-	for _, prefix := range []string{"backup: open: ", "backup: read: ", "backup: check: ", "backup: read manifest: ", "cluster: read backup: "} {
+	for _, prefix := range []string{"backup: open: ", "backup: read: ", "backup: read manifest: ", "cluster: read backup: "} {
 		if i := strings.Index(text, prefix); i >= 0 {
 			text = text[i+len(prefix):]
 		}

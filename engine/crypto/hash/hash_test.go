@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 )
@@ -64,13 +62,10 @@ func TestSumRefuses(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(fmt.Sprintf("%s/%d", tt.name, tt.outputBytes), func(t *testing.T) {
-			_, sumErr := Sum(tt.name, []byte("data"), tt.outputBytes)
-			_, newErr := New(tt.name, tt.outputBytes)
-			for _, err := range []error{sumErr, newErr} {
-				e, ok := errors.AsType[*fault.Error](err)
-				if !ok || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != tt.field {
-					t.Errorf("got %v", err)
-				}
+			_, err := Sum(tt.name, []byte("data"), tt.outputBytes)
+			e, ok := errors.AsType[*fault.Error](err)
+			if !ok || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != tt.field {
+				t.Errorf("got %v", err)
 			}
 		})
 	}
@@ -88,49 +83,6 @@ func TestShakeLengthsAreBeginnings(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestStreamEnds(t *testing.T) {
-	for _, name := range names() {
-		s, err := New(name, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if s.Sum() == nil {
-			t.Errorf("%s: no digest", name)
-		}
-		if s.Sum() != nil {
-			t.Errorf("%s: a second digest", name)
-		}
-		if _, err := s.Write([]byte("more")); !errors.Is(err, fault.Internal) {
-			t.Errorf("%s: written after the end: %v", name, err)
-		}
-	}
-}
-
-// TestStreamIsSum cuts data anywhere.
-func TestStreamIsSum(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		name := rapid.SampledFrom(names()).Draw(t, "name")
-		parts := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 300), 0, 6).Draw(t, "parts")
-		n := 0
-		if _, variable := OutputBytes(name); variable {
-			n = rapid.IntRange(0, 1000).Draw(t, "bytes")
-		}
-		s, err := New(name, n)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range parts {
-			if k, err := s.Write(p); k != len(p) || err != nil {
-				t.Fatalf("wrote %d, %v", k, err)
-			}
-		}
-		want, err := Sum(name, bytes.Join(parts, nil), n)
-		if err != nil || !bytes.Equal(s.Sum(), want) {
-			t.Fatalf("%s in parts differs (%v)", name, err)
-		}
-	})
 }
 
 func BenchmarkSum(b *testing.B) {

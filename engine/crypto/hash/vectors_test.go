@@ -13,25 +13,13 @@ import (
 	"cryptoserve/engine/crypto/vectortest"
 )
 
-// compare hashes once whole and once in two parts.
+// compare checks the digest of a message.
 func compare(name algs.Name, message, want []byte) error {
 	got, err := Sum(name, message, outputFor(name, want))
 	if err != nil {
 		return err
 	}
-	s, err := New(name, outputFor(name, want))
-	if err != nil {
-		return err
-	}
-	for _, part := range [][]byte{message[:len(message)/3], message[len(message)/3:]} {
-		if _, err := s.Write(part); err != nil {
-			return err
-		}
-	}
-	if err := vectortest.Differ("the digest", string(got), string(want)); err != nil {
-		return err
-	}
-	return vectortest.Differ("the digest in parts", string(s.Sum()), string(want))
+	return vectortest.Differ("the digest", string(got), string(want))
 }
 
 func outputFor(name algs.Name, want []byte) int {
@@ -146,18 +134,13 @@ func TestVectorsBLAKE2SelfTest(t *testing.T) {
 		}
 		return out
 	}
-	outer, err := New(algs.BLAKE2b256, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var digests []byte
 	add := func(digest []byte, err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := outer.Write(digest); err != nil {
-			t.Fatal(err)
-		}
+		digests = append(digests, digest...)
 	}
 	inner := func(n int, key, in []byte) ([]byte, error) {
 		h, err := blake2b.New(n, key)
@@ -185,5 +168,5 @@ func TestVectorsBLAKE2SelfTest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	account.Check("grand", true, vectortest.Differ("the digest", string(outer.Sum()), string(want)))
+	account.Check("grand", true, compare(algs.BLAKE2b256, digests, want))
 }

@@ -3,9 +3,7 @@ package kdf
 import (
 	"context"
 	"errors"
-	"fmt"
 	"runtime"
-	"sync/atomic"
 	"time"
 
 	"cryptoserve/engine/access/quota"
@@ -13,8 +11,7 @@ import (
 )
 
 const (
-	// DefaultMemoryBytes is what all computations together hold unless SetBudget says otherwise. It is also the least that
-	// SetBudget takes: each computation within the limits must fit.
+	// DefaultMemoryBytes is the memory that all computations share. The largest permitted computation must fit.
 	DefaultMemoryBytes int64 = MaxMemoryKiB << 10
 	// maxWait is how long a computation waits for its turn.
 	maxWait = 10 * time.Second
@@ -28,31 +25,13 @@ const gcThresholdBytes = 32 << 20
 // keeps anybody out.
 type budget struct{ signIns, others *quota.Queue }
 
-var shared = func() *atomic.Pointer[budget] {
-	p := new(atomic.Pointer[budget])
-	p.Store(newBudget(DefaultMemoryBytes, runtime.GOMAXPROCS(0)))
-	return p
-}()
+var shared = newBudget(DefaultMemoryBytes, runtime.GOMAXPROCS(0))
 
 func newBudget(memoryBytes int64, calls int) *budget {
 	return &budget{
 		signIns: quota.NewQueue(quota.SignIns(), memoryBytes, int64(calls)),
 		others:  quota.NewQueue(quota.PasswordWork(), memoryBytes, int64(calls)),
 	}
-}
-
-// SetBudget sets how many bytes the computations on passwords hold together, and how many run at once: those of applications, and as
-// much again those that sign people in. It is for the start of a process: what runs already counts against the budget that it began
-// with.
-func SetBudget(memoryBytes int64, calls int) error {
-	if memoryBytes < DefaultMemoryBytes {
-		return fmt.Errorf("kdf: a budget of %d bytes of memory; one computation may need %d", memoryBytes, DefaultMemoryBytes)
-	}
-	if calls < 1 {
-		return fmt.Errorf("kdf: a budget of %d computations", calls)
-	}
-	shared.Store(newBudget(memoryBytes, calls))
-	return nil
 }
 
 type signInKey struct{}
@@ -65,7 +44,7 @@ func ForSignIn(ctx context.Context) context.Context { return context.WithValue(c
 // turn it is, quota.WithCaller says. It returns fault.RateLimited when the caller has too many computations waiting, and
 // fault.Unavailable when the context ended before, or after 10 seconds.
 func Acquire(ctx context.Context, memoryBytes int64) (release func(), err error) {
-	return shared.Load().acquire(ctx, memoryBytes, maxWait)
+	return shared.acquire(ctx, memoryBytes, maxWait)
 }
 
 func (b *budget) acquire(ctx context.Context, memoryBytes int64, wait time.Duration) (release func(), err error) {

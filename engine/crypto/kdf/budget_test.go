@@ -107,17 +107,11 @@ func testBudgetGivesBack(t *testing.T) {
 	}
 }
 
-func TestSetBudget(t *testing.T) { synctest.Test(t, testSetBudget) }
+func TestAcquireUsesSharedBudget(t *testing.T) { synctest.Test(t, testAcquireUsesSharedBudget) }
 
-func testSetBudget(t *testing.T) {
-	before := shared.Load()
-	defer shared.Store(before)
-	if SetBudget(DefaultMemoryBytes-1, 1) == nil || SetBudget(DefaultMemoryBytes, 0) == nil || shared.Load() != before {
-		t.Error("a budget into which nothing fits was set")
-	}
-	if err := SetBudget(DefaultMemoryBytes, 1); err != nil {
-		t.Fatal(err)
-	}
+func testAcquireUsesSharedBudget(t *testing.T) {
+	defer func(before *budget) { shared = before }(shared)
+	shared = newBudget(DefaultMemoryBytes, 1)
 	release, err := Acquire(t.Context(), 0)
 	if err != nil {
 		t.Fatal(err)

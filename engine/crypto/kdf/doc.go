@@ -41,6 +41,6 @@
 // # All calls together
 //
 // The calls of a process that work on passwords share two budgets: as many run at once as there are processors for Go
-// (GOMAXPROCS), and Argon2id and scrypt together hold 256 MiB. SetBudget changes both. A call waits for its turn as long as
+// (GOMAXPROCS), and Argon2id and scrypt together hold 256 MiB. A call waits for its turn as long as
 // its context lasts, 10 seconds at most, and is refused with fault.Unavailable after that. Goroutines may share the package.
 package kdf

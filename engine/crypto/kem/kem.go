@@ -70,15 +70,6 @@ type encrypter interface {
 	encrypt(plaintext, info, aad []byte) ([]byte, error)
 }
 
-// Sizes returns the sizes of an algorithm.
-func Sizes(name algs.Name) (Size, error) {
-	s, err := lookup("kem.Sizes", name)
-	if err != nil {
-		return Size{}, err
-	}
-	return s.size(), nil
-}
-
 // Generate returns a new key pair in canonical form. RSA takes up to some seconds. An algorithm that is read only is
 // fault.AlgorithmDisallowed.
 func Generate(name algs.Name) (public, private []byte, err error) {
@@ -125,9 +116,6 @@ func ParsePublic(name algs.Name, public []byte) (*PublicKey, error) {
 	}
 	return &PublicKey{name: name, size: s.size(), key: key, encoded: bytes.Clone(public)}, nil
 }
-
-// Algorithm returns the name that the key was parsed for.
-func (p *PublicKey) Algorithm() algs.Name { return p.name }
 
 // Bytes returns the public key as it was parsed. The caller may keep and change it.
 func (p *PublicKey) Bytes() []byte { return bytes.Clone(p.encoded) }
@@ -237,9 +225,6 @@ func newPrivateKey(name algs.Name, s scheme, key privateKey) *PrivateKey {
 // Destroy makes the key unusable and lets go of it; an operation that has begun goes on to its end. The parsed form belongs to
 // the libraries and is left to the garbage collector: they give no way to overwrite it.
 func (k *PrivateKey) Destroy() { k.key.Store(nil) }
-
-// Algorithm returns the name that the key was parsed for.
-func (k *PrivateKey) Algorithm() algs.Name { return k.name }
 
 // use returns the key as a T, one of the things that private keys do. unfit tells what an algorithm without it lacks.
 func use[T any](k *PrivateKey, op, detail string) (T, error) {

@@ -22,15 +22,10 @@ func Example() {
 	if err != nil {
 		panic(err)
 	}
-	thumbprint, err := keyenc.Thumbprint(algs.Ed25519, public)
-	if err != nil {
-		panic(err)
-	}
-	fmt.Printf("%s%s\n%s\n", text, jwk, thumbprint)
+	fmt.Printf("%s%s\n", text, jwk)
 	// Output:
 	// -----BEGIN PUBLIC KEY-----
 	// MCowBQYDK2VwAyEA11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=
 	// -----END PUBLIC KEY-----
 	// {"crv":"Ed25519","kty":"OKP","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo","kid":"release","use":"sig"}
-	// kPrK_qmxVWaYVA9wwBF6Iuo3vVzz7TxHCTwXBygrS4k
 }

@@ -1,7 +1,6 @@
 package keyenc
 
 import (
-	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
 	"math/big"
@@ -47,22 +46,6 @@ func JWK(name algs.Name, kid string, public []byte) ([]byte, error) {
 		m.Use = "sig"
 	}
 	return encode(op, m)
-}
-
-// Thumbprint returns the SHA-256 thumbprint of a key in base64url: RFC 7638, RFC 8037 section 2, RFC 9964 for AKP. Errors are
-// those of JWK.
-func Thumbprint(name algs.Name, public []byte) (string, error) {
-	const op = "keyenc.Thumbprint"
-	m, err := requiredMembers(op, name, public)
-	if err != nil {
-		return "", err
-	}
-	text, err := encode(op, m)
-	if err != nil {
-		return "", err
-	}
-	digest := sha256.Sum256(text)
-	return base64.RawURLEncoding.EncodeToString(digest[:]), nil
 }
 
 func encode(op string, m jwkMembers) ([]byte, error) {

@@ -7,8 +7,8 @@
 //	KMAC128, KMAC256                            key 32 bytes                tag 16 to 65536 bytes, usually 32 and 64
 //	                                            SP 800-185 section 4, over crypto/sha3's cSHAKE
 //
-// A tag is as long as Options say, and their zero value means the usual length. Verify accepts that length and no other, so
-// that nobody shortens a tag until it can be guessed. The output length of KMAC is part of what is authenticated: a short
+// A tag is as long as Options say, and their zero value means the usual length. A verifier must compare the whole tag, so
+// that an attacker cannot shorten it until it can be guessed. The output length of KMAC is part of what is authenticated: a short
 // tag is not the beginning of a long one.
 //
 // KMAC (SP 800-185 section 4.3), with rate 168 or 136 bytes:

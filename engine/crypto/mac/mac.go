@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"crypto/sha3"
 	"crypto/sha512"
-	"crypto/subtle"
 	"fmt"
 	"hash"
 
@@ -78,72 +77,10 @@ func KeyLengths(name algs.Name) (least, most int) {
 	return least, least
 }
 
-// TagBytes returns the usual length of an algorithm's tag in bytes; 0 for a name that is not a MAC.
-func TagBytes(name algs.Name) int {
-	return algorithms[name].tagBytes
-}
-
 // Sum returns the tag of a message. The key must be as long as KeyLengths says. It returns fault.Malformed, naming the field, for
 // anything that the algorithm does not take.
 func Sum(name algs.Name, key, message []byte, o Options) ([]byte, error) {
-	s, err := start("mac.sum", name, key, o)
-	if err != nil {
-		return nil, err
-	}
-	s.c.write(message)
-	return s.Sum(), nil
-}
-
-// Verify reports whether tag is the message's, in a time that does not depend on where they differ. A tag of another length
-// than the options ask for is not. Errors are those of Sum.
-func Verify(name algs.Name, key, message, tag []byte, o Options) (bool, error) {
-	s, err := start("mac.verify", name, key, o)
-	if err != nil {
-		return false, err
-	}
-	s.c.write(message)
-	return s.Verify(tag), nil
-}
-
-// Stream computes one tag of a message that arrives in parts. One goroutine uses it at a time.
-type Stream struct {
-	c     computation
-	bytes int
-	done  bool
-}
-
-// New returns a Stream. Key, options and errors are those of Sum.
-func New(name algs.Name, key []byte, o Options) (*Stream, error) {
-	return start("mac.new", name, key, o)
-}
-
-// Write adds to the message. It fails only after Sum or Verify, with fault.Internal.
-func (s *Stream) Write(p []byte) (int, error) {
-	if s.done {
-		return 0, fault.New(fault.Internal, "mac.write", "the tag has been taken already")
-	}
-	s.c.write(p)
-	return len(p), nil
-}
-
-// Sum ends the stream and returns the tag, or nil when the stream was ended before.
-func (s *Stream) Sum() []byte {
-	if s.done {
-		return nil
-	}
-	s.done = true
-	return s.c.sum()[:s.bytes]
-}
-
-// Verify ends the stream and reports whether tag is the message's, as the function Verify does. It is false when the stream
-// was ended before.
-func (s *Stream) Verify(tag []byte) bool {
-	want := s.Sum()
-	return want != nil && subtle.ConstantTimeCompare(tag, want) == 1
-}
-
-// start checks what the caller gave and returns a stream.
-func start(op string, name algs.Name, key []byte, o Options) (*Stream, error) {
+	const op = "mac.sum"
 	a, ok := algorithms[name]
 	if !ok {
 		return nil, malformed(op, "algorithm", "not a message authentication code that this service has")
@@ -155,8 +92,12 @@ func start(op string, name algs.Name, key []byte, o Options) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.OutputBytes = n
-	return newStream(op, a, key, o)
+	c, err := a.start(key, o.Customization, n)
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, op, "", err)
+	}
+	c.write(message)
+	return c.sum()[:n], nil
 }
 
 // Length returns how many bytes a tag with these options has. Errors are those of Sum.
@@ -177,15 +118,6 @@ func Length(name algs.Name, o Options) (int, error) {
 	default:
 		return o.OutputBytes, nil
 	}
-}
-
-// newStream returns a stream for a key of any length that the algorithm can take.
-func newStream(op string, a algorithm, key []byte, o Options) (*Stream, error) {
-	c, err := a.start(key, o.Customization, o.OutputBytes)
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, op, "", err)
-	}
-	return &Stream{c: c, bytes: o.OutputBytes}, nil
 }
 
 func malformed(op, field, detail string) *fault.Error {

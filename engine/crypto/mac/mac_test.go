@@ -26,6 +26,24 @@ func names() []algs.Name {
 
 func testKey(name algs.Name) []byte { return bytes.Repeat([]byte{0x5a}, KeyBytes(name)) }
 
+// matches reports whether tag is the one that Sum returns for message.
+func matches(name algs.Name, key, message, tag []byte, o Options) (bool, error) {
+	want, err := Sum(name, key, message, o)
+	return err == nil && bytes.Equal(tag, want), err
+}
+
+// sumParts computes a tag with one write per part. Unlike Sum it does not restrict the key length.
+func sumParts(name algs.Name, key []byte, o Options, parts ...[]byte) ([]byte, error) {
+	c, err := algorithms[name].start(key, o.Customization, o.OutputBytes)
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range parts {
+		c.write(part)
+	}
+	return c.sum()[:o.OutputBytes], nil
+}
+
 // TestEveryRow keeps the package and the table complete towards each other.
 func TestEveryRow(t *testing.T) {
 	if len(names()) != len(algorithms) {
@@ -33,10 +51,10 @@ func TestEveryRow(t *testing.T) {
 	}
 	for _, name := range names() {
 		tag, err := Sum(name, testKey(name), []byte("message"), Options{})
-		if err != nil || len(tag) != TagBytes(name) || len(tag) < MinTagBytes {
+		if err != nil || len(tag) != algorithms[name].tagBytes || len(tag) < MinTagBytes {
 			t.Errorf("%s: a tag of %d bytes, %v", name, len(tag), err)
 		}
-		if ok, err := Verify(name, testKey(name), []byte("message"), tag, Options{}); !ok || err != nil {
+		if ok, err := matches(name, testKey(name), []byte("message"), tag, Options{}); !ok || err != nil {
 			t.Errorf("%s: its own tag is %v, %v", name, ok, err)
 		}
 	}
@@ -76,12 +94,11 @@ func TestRefused(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			key := make([]byte, tt.keyBytes)
 			_, sumErr := Sum(tt.alg, key, nil, tt.o)
-			_, newErr := New(tt.alg, key, tt.o)
-			valid, verifyErr := Verify(tt.alg, key, nil, nil, tt.o)
+			valid, verifyErr := matches(tt.alg, key, nil, nil, tt.o)
 			if valid {
 				t.Error("verified")
 			}
-			for _, err := range []error{sumErr, newErr, verifyErr} {
+			for _, err := range []error{sumErr, verifyErr} {
 				e, ok := errors.AsType[*fault.Error](err)
 				if !ok || e.Kind != fault.Malformed || len(e.Fields) != 1 || e.Fields[0].Name != tt.field {
 					t.Errorf("got %v", err)
@@ -114,18 +131,18 @@ func TestVerifyIsAboutEveryBit(t *testing.T) {
 		for what, b := range map[string][]byte{"tag": tag, "key": key, "message": message} {
 			for i := range 8 * len(b) {
 				b[i/8] ^= 1 << (i % 8)
-				if ok, err := Verify(name, key, message, tag, Options{}); ok || err != nil {
+				if ok, err := matches(name, key, message, tag, Options{}); ok || err != nil {
 					t.Errorf("%s: bit %d of the %s changed: %v, %v", name, i, what, ok, err)
 				}
 				b[i/8] ^= 1 << (i % 8)
 			}
 		}
 		for n := range len(tag) {
-			if ok, err := Verify(name, key, message, tag[:n], Options{}); ok || err != nil {
+			if ok, err := matches(name, key, message, tag[:n], Options{}); ok || err != nil {
 				t.Errorf("%s: the first %d bytes of the tag: %v, %v", name, n, ok, err)
 			}
 		}
-		if ok, err := Verify(name, key, message, append(bytes.Clone(tag), 0), Options{}); ok || err != nil {
+		if ok, err := matches(name, key, message, append(bytes.Clone(tag), 0), Options{}); ok || err != nil {
 			t.Errorf("%s: a tag that is too long: %v, %v", name, ok, err)
 		}
 	}
@@ -144,16 +161,16 @@ func TestShorterTagsOnlyWhenAskedFor(t *testing.T) {
 		if err != nil || len(short) != MinTagBytes {
 			t.Fatalf("%s: %d bytes, %v", name, len(short), err)
 		}
-		if ok, _ := Verify(name, key, message, short, o); !ok {
+		if ok, _ := matches(name, key, message, short, o); !ok {
 			t.Errorf("%s: the shorter tag is not verified when asked for", name)
 		}
 		if len(full) == MinTagBytes {
 			continue
 		}
-		if ok, _ := Verify(name, key, message, short, Options{}); ok {
+		if ok, _ := matches(name, key, message, short, Options{}); ok {
 			t.Errorf("%s: the shorter tag stands for the full one", name)
 		}
-		if ok, _ := Verify(name, key, message, full, o); ok {
+		if ok, _ := matches(name, key, message, full, o); ok {
 			t.Errorf("%s: the full tag stands for the shorter one", name)
 		}
 		isKMAC := name == algs.KMAC128 || name == algs.KMAC256
@@ -177,22 +194,6 @@ func TestCustomizationSeparates(t *testing.T) {
 	}
 }
 
-func TestStreamEnds(t *testing.T) {
-	for _, name := range names() {
-		s, err := New(name, testKey(name), Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		tag := s.Sum()
-		if tag == nil || s.Sum() != nil || s.Verify(tag) || s.Verify(nil) {
-			t.Errorf("%s: the stream does not end", name)
-		}
-		if _, err := s.Write([]byte("more")); !errors.Is(err, fault.Internal) {
-			t.Errorf("%s: written after the end: %v", name, err)
-		}
-	}
-}
-
 // TestStreamIsSum cuts messages anywhere. CMAC's stream is compared with the library's own CMAC of the whole message.
 func TestStreamIsSum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -203,14 +204,9 @@ func TestStreamIsSum(t *testing.T) {
 			parts = append(parts, make([]byte, rapid.IntRange(500, 2000).Draw(t, "bytes")))
 		}
 		o := Options{OutputBytes: rapid.IntRange(MinTagBytes, algorithms[name].maxBytes).Draw(t, "tag")}
-		s, err := New(name, key, o)
+		got, err := sumParts(name, key, o, parts...)
 		if err != nil {
 			t.Fatal(err)
-		}
-		for _, p := range parts {
-			if k, err := s.Write(p); k != len(p) || err != nil {
-				t.Fatalf("wrote %d, %v", k, err)
-			}
 		}
 		whole := bytes.Join(parts, nil)
 		want, err := Sum(name, key, whole, o)
@@ -220,7 +216,7 @@ func TestStreamIsSum(t *testing.T) {
 		if name == algs.AES128CMAC || name == algs.AES256CMAC {
 			want = referenceCMAC(t, key, whole)
 		}
-		if !bytes.Equal(s.Sum(), want) {
+		if !bytes.Equal(got, want) {
 			t.Fatalf("%s in parts differs", name)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"testing"
 
 	prf "github.com/tink-crypto/tink-go/v2/prf/subtle"
@@ -27,33 +28,22 @@ func referenceCMAC(t interface{ Fatal(args ...any) }, key, message []byte) []byt
 
 var errTag = errors.New("the tag is not the message's")
 
-// verify is Verify for a key of any length, once with the whole message and once in parts of 7 bytes.
+// verify checks a tag for a key of any length, once with the whole message and once in parts of 7 bytes.
 func verify(name algs.Name, key, message, tag []byte, o Options) error {
 	o.OutputBytes = len(tag)
-	whole, err := newStream("test", algorithms[name], key, o)
-	if err != nil {
+	whole, wholeErr := sumParts(name, key, o, message)
+	parts, partsErr := sumParts(name, key, o, slices.Collect(slices.Chunk(message, 7))...)
+	if err := errors.Join(wholeErr, partsErr); err != nil {
 		return err
 	}
-	parts, err := newStream("test", algorithms[name], key, o)
-	if err != nil {
-		return err
-	}
-	if _, err := whole.Write(message); err != nil {
-		return err
-	}
-	for rest := message; len(rest) > 0; rest = rest[min(7, len(rest)):] {
-		if _, err := parts.Write(rest[:min(7, len(rest))]); err != nil {
-			return err
-		}
-	}
-	if !whole.Verify(tag) || !parts.Verify(tag) {
+	if !bytes.Equal(whole, tag) || !bytes.Equal(parts, tag) {
 		return errTag
 	}
 	if len(key) != KeyBytes(name) {
 		return nil
 	}
 	// What the package's callers use must say the same.
-	if ok, err := Verify(name, key, message, tag, o); !ok || err != nil {
+	if ok, err := matches(name, key, message, tag, o); !ok || err != nil {
 		return errors.Join(errTag, err)
 	}
 	return nil

@@ -111,9 +111,6 @@ func ParsePrivate(name algs.Name, private []byte) (*PrivateKey, error) {
 	return &PrivateKey{name: name, scheme: s, signer: signer, public: public}, nil
 }
 
-// Algorithm returns the name that the key was parsed with.
-func (k *PrivateKey) Algorithm() algs.Name { return k.name }
-
 // Public returns the canonical public key. The caller may keep and change it.
 func (k *PrivateKey) Public() []byte { return bytes.Clone(k.public) }
 
@@ -169,9 +166,6 @@ func ParsePublic(name algs.Name, public []byte) (*PublicKey, error) {
 	}
 	return &PublicKey{name: name, scheme: s, verifier: v, encoded: bytes.Clone(public)}, nil
 }
-
-// Algorithm returns the name that the key was parsed with.
-func (k *PublicKey) Algorithm() algs.Name { return k.name }
 
 // Bytes returns the canonical public key. The caller may keep and change it.
 func (k *PublicKey) Bytes() []byte { return bytes.Clone(k.encoded) }

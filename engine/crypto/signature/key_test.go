@@ -95,7 +95,7 @@ func refusesAllElse(t *testing.T, public *PublicKey, message, signature []byte, 
 		"halves interchanged": {message, append(bytes.Clone(signature[len(signature)/2:]), signature[:len(signature)/2]...)},
 	} {
 		if err := public.Verify(try.message, try.signature, o); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s, %s: %v", public.Algorithm(), what, err)
+			t.Errorf("%s, %s: %v", public.name, what, err)
 		}
 	}
 }

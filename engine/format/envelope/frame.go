@@ -13,7 +13,6 @@ import (
 const (
 	MaxHeader       = 4096
 	MaxEncapsulated = 16384 // of a KEM ciphertext
-	SegmentBytes    = 65536 // of a stream: the one value that "seg" has
 	SaltBytes       = 32
 	CommitmentBytes = 32
 	NonceBytes      = 12

@@ -29,22 +29,8 @@ type Params struct {
 	Encapsulated []byte
 }
 
-// DEKBytes returns the length of the key that Seal takes for a format and an algorithm, 0 when they are not written together.
-func DEKBytes(format int, alg algs.Name) int {
-	switch format {
-	case 4:
-		if layouts4[alg] != nil {
-			return KeyBytes
-		}
-	case 3:
-		if s := format3Scheme(alg); s != nil {
-			return s.dek
-		}
-	}
-	return 0
-}
-
-// Seal appends the frame of plaintext to dst. dst must not overlap the other arguments. The DEK has DEKBytes bytes; for a
+// Seal appends the frame of plaintext to dst. dst must not overlap the other arguments. The DEK has KeyBytes bytes in
+// format 4, and the key length of the cipher in format 3; for a
 // hybrid algorithm it is the encapsulated secret. A plaintext over the algorithm's limit is fault.TooLarge. Associated data
 // that format 3 cannot authenticate, and an algorithm that it does not have, are fault.Malformed. Anything else is a mistake
 // of the program.

@@ -29,7 +29,7 @@ func Example() {
 	fmt.Println(sealed.Len() == int(stream.CiphertextLength(17)))
 
 	file, size := bytes.NewReader(sealed.Bytes()), int64(sealed.Len())
-	part, err := stream.NewRangeReaderAt(file, size, key, associated, 2, 7)
+	part, err := stream.NewRangeReader(file, size, key, associated, 2, 7)
 	if err != nil {
 		panic(err)
 	}
