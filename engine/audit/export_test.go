@@ -4,8 +4,8 @@ import (
 	"context"
 )
 
-// Search looks through the log in a folder, the newest records first. When there is no time for more it says how far it got. It reads the
-// records alone, and no index.
+// Search looks through the log in a folder, the newest records first. When there is no time for more it says how far it
+// got. It reads the records alone, and no index.
 func Search(ctx context.Context, dir string, q Query) (Found, error) {
 	return searchUntil(ctx, searchDeadline(ctx), dir, nil, q)
 }

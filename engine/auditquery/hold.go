@@ -13,7 +13,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// HoldSpec says which records a case needs: those from one time to before another. A zero To keeps what is yet to come, too.
+// HoldSpec says which records a case needs: those from one time to before another. A zero To keeps what is yet to come,
+// too.
 type HoldSpec struct {
 	Name, Reason string
 	From, To     time.Time
@@ -21,9 +22,11 @@ type HoldSpec struct {
 
 const opHold = "engine.hold"
 
-// AuditHolds lists the holds of the subject's tenant, in order of name. Operators and auditors see those of all tenants, since each takes room
-// on every node's disk.
-func (s *Queries) AuditHolds(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.AuditHold], error) {
+// AuditHolds lists the holds of the subject's tenant, in order of name. Operators and auditors see those of all
+// tenants, since each takes room on every node's disk.
+func (s *Queries) AuditHolds(
+	_ context.Context, c *usecase.Call, part usecase.Part,
+) (usecase.List[*directory.AuditHold], error) {
 	r := c.Begin(rights.ListAuditHolds)
 	user, err := s.base.AuthorizeUser(c, rights.ListAuditHolds)
 	var list []*directory.AuditHold
@@ -38,13 +41,16 @@ func (s *Queries) AuditHolds(_ context.Context, c *usecase.Call, part usecase.Pa
 
 // holds returns those of the subject's tenant, or of all.
 func (s *Queries) holds(c *usecase.Call, all bool) []*directory.AuditHold {
-	return slices.DeleteFunc(s.base.Ledger.View().AuditHolds(), func(h *directory.AuditHold) bool { return !all && h.Tenant != c.Tenant() })
+	return slices.DeleteFunc(s.base.Ledger.View().AuditHolds(), func(h *directory.AuditHold) bool {
+		return !all && h.Tenant != c.Tenant()
+	})
 }
 
 // SetAuditHold keeps audit records for a case. When it has returned, no node removes one of them.
 func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldSpec) (*directory.AuditHold, error) {
 	h := &directory.AuditHold{
-		ID: "hold_" + usecase.RandomID(), Tenant: c.Tenant(), Name: spec.Name, Reason: spec.Reason, From: spec.From.UnixMilli(), At: s.base.Now().UnixMilli(),
+		ID: "hold_" + usecase.RandomID(), Tenant: c.Tenant(), Name: spec.Name, Reason: spec.Reason,
+		From: spec.From.UnixMilli(), At: s.base.Now().UnixMilli(),
 	}
 	if !spec.To.IsZero() {
 		h.To = spec.To.UnixMilli()
@@ -74,8 +80,8 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 	return h, nil
 }
 
-// ReleaseAuditHold ends a hold, by its name in the subject's tenant or by its id. Auditors release those of any tenant, so that none stays
-// for ever whose people are gone.
+// ReleaseAuditHold ends a hold, by its name in the subject's tenant or by its id. Auditors release those of any tenant,
+// so that none stays for ever whose people are gone.
 func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
 	r := c.Begin(rights.ReleaseAuditHold)
 	r.Resource = ref
@@ -94,8 +100,8 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 	})
 }
 
-// HoldOn returns a hold that keeps records of an audit segment, or nil. While this node cannot know, since it has no state yet or an old one,
-// the error is fault.StaleReplica: then nothing may be removed.
+// HoldOn returns a hold that keeps records of an audit segment, or nil. While this node cannot know, since it has no
+// state yet or an old one, the error is fault.StaleReplica: then nothing may be removed.
 func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
 	c := s.base.DutyCall("")
 	if err := s.base.RequireLease(c); err != nil {

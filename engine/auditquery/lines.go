@@ -20,7 +20,8 @@ type NodeExtent struct {
 	audit.Extent
 }
 
-// LinesRequest says which lines of one log somebody wants to have as they were written. Last is 0 for all that there will be.
+// LinesRequest says which lines of one log somebody wants to have as they were written. Last is 0 for all that there
+// will be.
 type LinesRequest struct {
 	Node        string
 	After, Last uint64
@@ -28,8 +29,9 @@ type LinesRequest struct {
 
 var (
 	errUnknownNode    = fault.BadField("node", "is no node of the cluster")
-	errLogUnavailable = fault.New(fault.Unavailable, "engine.audit", "the node does not answer, or cannot read its audit log; its own log says why")
-	errLinesRange     = fault.BadField("last", "is not above after")
+	errLogUnavailable = fault.New(fault.Unavailable, "engine.audit",
+		"the node does not answer, or cannot read its audit log; its own log says why")
+	errLinesRange = fault.BadField("last", "is not above after")
 )
 
 // AuditExtents says for the log of each node which records a time covers; a zero time is no limit.
@@ -62,8 +64,9 @@ func (s *Queries) auditExtents(ctx context.Context, c *usecase.Call, from, to ti
 	return parts, s.base.RecheckUser(c, rights.SearchAudit)
 }
 
-// AuditLines returns lines of one node's log, as audit.Log.Lines does, to whoever may search it. Who reads a log to its end asks some
-// thousand times: the first call leaves a record that names all that is wanted, and those that follow within it leave none for an hour.
+// AuditLines returns lines of one node's log, as audit.Log.Lines does, to whoever may search it. Who reads a log to its
+// end asks some thousand times: the first call leaves a record that names all that is wanted, and those that follow
+// within it leave none for an hour.
 func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = req.resource()
@@ -72,7 +75,9 @@ func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 }
 
 // finishRead ends a call that reads a part of a log, with a record unless there is one already that names the part.
-func (s *Queries) finishRead(c *usecase.Call, r *audit.Record, req LinesRequest, part []byte, err error) ([]byte, error) {
+func (s *Queries) finishRead(
+	c *usecase.Call, r *audit.Record, req LinesRequest, part []byte, err error,
+) ([]byte, error) {
 	if err == nil && s.reads.covers(c, req, s.base.Now()) {
 		if err = s.base.ConfirmLease(c); err == nil {
 			return part, nil
@@ -108,7 +113,9 @@ func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 		return nil, err
 	}
 	defer done()
-	q := audit.LinesQuery{After: req.After, Last: req.Last, Tenant: c.Subject.Tenant, Appliance: canSeeApplianceRecords(user)}
+	q := audit.LinesQuery{
+		After: req.After, Last: req.Last, Tenant: c.Subject.Tenant, Appliance: canSeeApplianceRecords(user),
+	}
 	lines, known, err := s.config.Lines(ctx, req.Node, q)
 	if !known {
 		return nil, errUnknownNode
@@ -160,7 +167,8 @@ func (m *readLog) covers(c *usecase.Call, req LinesRequest, now time.Time) bool 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	had, ok := m.entries[readKeyOf(c, req.Node)]
-	if !ok || !now.Before(had.until) || req.After < had.req.After || had.req.Last > 0 && (req.Last == 0 || req.Last > had.req.Last) {
+	if !ok || !now.Before(had.until) || req.After < had.req.After ||
+		had.req.Last > 0 && (req.Last == 0 || req.Last > had.req.Last) {
 		return false
 	}
 	c.Receipt = had.receipt

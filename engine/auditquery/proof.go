@@ -16,7 +16,8 @@ import (
 
 // SignedLogs are the audit logs of the nodes as outsiders check them.
 type SignedLogs interface {
-	// Prove returns the proof that a record is in the log of its node (c2sp.org/tlog-proof). It waits until a signed checkpoint has the record.
+	// Prove returns the proof that a record is in the log of its node (c2sp.org/tlog-proof). It waits until a signed
+	// checkpoint has the record.
 	Prove(ctx context.Context, entries audit.Receipt) ([]byte, error)
 	// File returns a file of a node's log (c2sp.org/tlog-tiles): checkpoint, or a tile by its path.
 	File(ctx context.Context, node, path string) ([]byte, error)
@@ -26,16 +27,18 @@ type SignedLogs interface {
 const proofTimeout = 5 * time.Second
 
 var errProofInProgress = &fault.Error{
-	Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second, Detail: "your last proof is still being made: ask for one after the other",
+	Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,
+	Detail: "your last proof is still being made: ask for one after the other",
 }
 
-var errPolicyNotReady = fault.New(fault.Unavailable, "engine.audit", "not every node of the cluster signs its audit log yet: try again in some "+
-	"seconds; if it stays so, start the node that is away, or finish the upgrade")
+var errPolicyNotReady = fault.New(fault.Unavailable, "engine.audit",
+	"not every node of the cluster signs its audit log yet: try again in some "+
+		"seconds; if it stays so, start the node that is away, or finish the upgrade")
 
 var errNotSigned = fault.New(fault.Unavailable, "engine.audit", "this node does not sign its audit log")
 
-// ProveRecord returns the proof that the record of a receipt is in the log. Every subject may ask: the proof has only hashes, and who asks
-// knows that of the record.
+// ProveRecord returns the proof that the record of a receipt is in the log. Every subject may ask: the proof has only
+// hashes, and who asks knows that of the record.
 func (s *Queries) ProveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
 	r := c.Begin(rights.ProveAudit)
 	r.Resource = receipt
@@ -71,9 +74,9 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	return proof, s.base.RecheckKeyless(ctx, c, rights.ProveAudit) // the wait may take longer than a lease
 }
 
-// AuditPolicy returns the file that says whose signatures count for the audit logs (c2sp.org/tlog-policy), to every subject: with it and a proof
-// they need the appliance no more. Logs that do not grow any more, as of nodes that were removed, are in it, too. Cosignatures are asked of all
-// active members.
+// AuditPolicy returns the file that says whose signatures count for the audit logs (c2sp.org/tlog-policy), to every
+// subject: with it and a proof they need the appliance no more. Logs that do not grow any more, as of nodes that were
+// removed, are in it, too. Cosignatures are asked of all active members.
 func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
 	r := c.Begin(rights.ProveAudit)
 	r.Resource = "policy"
@@ -88,11 +91,12 @@ func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, err
 	return policy, nil
 }
 
-// auditPolicy asks one of the witnesses of this node for its cosignature if there is no other node. Those of a cluster can have different ones,
-// and what more than half of the nodes cosign needs nobody else.
+// auditPolicy asks one of the witnesses of this node for its cosignature if there is no other node. Those of a cluster
+// can have different ones, and what more than half of the nodes cosign needs nobody else.
 func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	logs := slices.Clone(view.AuditLogs())
-	slices.SortStableFunc(logs, func(a, b *directory.AuditLog) int { return cmp.Compare(b.At, a.At) }) // the newest first
+	// the newest first
+	slices.SortStableFunc(logs, func(a, b *directory.AuditLog) int { return cmp.Compare(b.At, a.At) })
 	var nodes []checkpoint.Node
 	grow := ActiveLogs(logs)
 	var active []string
@@ -129,7 +133,8 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 	return checkpoint.ClusterPolicy(nodes, outside, former...)
 }
 
-// AuditFile returns a file of a node's signed log to whoever may search it. Who reads many leaves one record an hour, as with AuditLines.
+// AuditFile returns a file of a node's signed log to whoever may search it. Who reads many leaves one record an hour,
+// as with AuditLines.
 func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = "signed files of " + node

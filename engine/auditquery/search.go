@@ -3,9 +3,7 @@ package auditquery
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +26,8 @@ const (
 	searchTimeout = 4 * time.Second
 	// searchWait bounds the wait for the search before, which ends in that time. Both fit into the time of a request.
 	searchWait = searchTimeout + time.Second
-	// maxSearches is how many searches this node has the others do at once. Each holds one of the calls that may be under way to a node.
+	// maxSearches is how many searches this node has the others do at once. Each holds one of the calls that may be
+	// under way to a node.
 	maxSearches = 2
 )
 
@@ -51,13 +50,15 @@ type SearchResult struct {
 	Missing []NodeResult // nodes that did not answer
 	// Since is when the last session of whoever asked began, if they asked for what they missed and there was one.
 	Since time.Time
-	// Absent says that no log has the record of a receipt; empty when there is one, when its node did not answer, and without a receipt.
+	// Absent says that no log has the record of a receipt; empty when there is one, when its node did not answer, and
+	// without a receipt.
 	Absent string
 	next   cursor // what Next is made of
 }
 
 // absentMessage tells a caller no more than that: the record may be one of another tenant.
-const absentMessage = "no log of the cluster has the record of this receipt: it was changed or removed, its node was removed, or you may not see it"
+const absentMessage = "no log of the cluster has the record of this receipt: it was changed or removed, " +
+	"its node was removed, or you may not see it"
 
 // SearchRequest is what somebody looks for. Receipt, NODE/SEQUENCE/HASH, names one record.
 type SearchRequest struct {
@@ -65,8 +66,8 @@ type SearchRequest struct {
 
 	Receipt string
 	After   string // Next of an answer
-	// Changes are the acts that changed something, or with a result those that could have. Missed are the changes that others made since the
-	// session of a person began that was before the one in which they ask.
+	// Changes are the acts that changed something, or with a result those that could have. Missed are the changes that
+	// others made since the session of a person began that was before the one in which they ask.
 	Changes, Missed bool
 }
 
@@ -75,7 +76,8 @@ var (
 	errBadCursor        = fault.New(fault.Malformed, "engine.audit", "after is not what an answer had as next")
 	errBadReceipt       = fault.New(fault.Malformed, "engine.audit", "a receipt has the form NODE/SEQUENCE/HASH")
 	errSearchInProgress = &fault.Error{
-		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second, Detail: "your last search of the audit log still runs: wait for its answer, then try again",
+		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,
+		Detail: "your last search of the audit log still runs: wait for its answer, then try again",
 	}
 	errTooManySearches = &fault.Error{
 		Kind: fault.RateLimited, Op: "engine.audit", RetryAfter: time.Second,
@@ -84,41 +86,8 @@ var (
 	errSearchUnavailable = fault.New(fault.Unavailable, "engine.audit", "this node cannot search its audit log")
 )
 
-// searchLimiter has a subject search one after the other, and only a few at once for all.
-type searchLimiter struct {
-	bySubject *usecase.KeyedLock
-	running   chan struct{} // a place for each
-}
-
-func newSearchLimiter() searchLimiter {
-	return searchLimiter{bySubject: usecase.NewKeyedLock(), running: make(chan struct{}, maxSearches)}
-}
-
-// begin waits for the turn of a subject, for a while: a person who goes on to the next page before the last one has come is no harm. The
-// search has the time of the context that it returns, and ends with a call of done.
-func (s *searchLimiter) begin(ctx context.Context, subject string) (searching context.Context, done func(), err error) {
-	waiting, cancel := context.WithTimeout(ctx, searchWait)
-	defer cancel()
-	unlock, ok := s.bySubject.Take(waiting, subject, searchWait)
-	if !ok {
-		return nil, nil, errSearchInProgress
-	}
-	select {
-	case s.running <- struct{}{}:
-		searching, end := context.WithTimeout(ctx, searchTimeout)
-		return searching, func() {
-			end()
-			<-s.running
-			unlock()
-		}, nil
-	case <-waiting.Done():
-		unlock()
-		return nil, nil, errTooManySearches
-	}
-}
-
-// SearchAudit looks through the audit logs of all nodes. People see the records of their tenant, operators and auditors of the appliance
-// also those that are about the appliance.
+// SearchAudit looks through the audit logs of all nodes. People see the records of their tenant, operators and auditors
+// of the appliance also those that are about the appliance.
 func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
 	r := c.Begin(rights.SearchAudit)
 	r.Resource = req.resource()
@@ -133,7 +102,8 @@ func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 func (w *SearchRequest) resource() string {
 	var words []string
 	for _, part := range [][2]string{
-		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action}, {"context", w.Context}, {"key_id", w.KeyID},
+		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action},
+		{"context", w.Context}, {"key_id", w.KeyID},
 		{"result", w.Result}, {"code", w.Code},
 	} {
 		if part[1] != "" {
@@ -211,14 +181,16 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	return result, nil
 }
 
-// lastSession returns when the session began that a person had before the one in which they ask, as far as the logs tell; zero when there was none.
+// lastSession returns when the session began that a person had before the one in which they ask, as far as the logs
+// tell; zero when there was none.
 func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query) (began time.Time) {
 	session := s.base.Ledger.View().Session(c.Subject.Session)
 	if session == nil {
 		return began
 	}
 	own := audit.Query{
-		Tenant: q.Tenant, Appliance: q.Appliance, Subject: c.Subject.ID, Actions: rights.SignIns(), Result: audit.Success.String(),
+		Tenant: q.Tenant, Appliance: q.Appliance, Subject: c.Subject.ID,
+		Actions: rights.SignIns(), Result: audit.Success.String(),
 		To: time.UnixMilli(session.CreatedAt), Limit: 1,
 	}
 	var reached time.Time
@@ -238,87 +210,17 @@ func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Que
 	return began
 }
 
-// canSeeApplianceRecords reports whether a user, or the appliance itself, may see the records that are about the appliance.
+// canSeeApplianceRecords reports whether a user, or the appliance itself, may see the records that are about the
+// appliance.
 func canSeeApplianceRecords(user *directory.User) bool {
-	return user == nil || slices.ContainsFunc(user.Roles, func(r directory.Role) bool { return r == directory.Operator || r == directory.Auditor })
+	return user == nil || slices.ContainsFunc(user.Roles, func(r directory.Role) bool {
+		return r == directory.Operator || r == directory.Auditor
+	})
 }
 
-// cursor is where the search of each node goes on: Query.Before by the node's id. 1 is the end of its log.
-type cursor map[string]uint64
-
-const endOfLog = 1
-
-// maxCursorBytes is above the length of the places of many nodes.
-const maxCursorBytes = 4096
-
-func parseCursor(after string) (cursor, error) {
-	if after == "" {
-		return cursor{}, nil
-	}
-	text, err := base64.RawURLEncoding.DecodeString(after)
-	var p cursor
-	if err != nil || len(after) > maxCursorBytes || json.Unmarshal(text, &p) != nil || len(p) == 0 {
-		return nil, errBadCursor
-	}
-	return p, nil
-}
-
-func (p cursor) String() string {
-	for _, before := range p {
-		if before != endOfLog {
-			text, _ := json.Marshal(p) // a map of numbers
-			return base64.RawURLEncoding.EncodeToString(text)
-		}
-	}
-	return ""
-}
-
-// merge takes the newest records of what the nodes found. Where a node did not get to, the others wait, so that records come in the order
-// of their times over all pages.
-func merge(parts []NodeResult, from cursor, limit int) *SearchResult {
-	result, next := &SearchResult{Records: []audit.Entry{}}, cursor{}
-	type found struct {
-		entry *audit.Entry
-		at    time.Time
-		part  *NodeResult
-	}
-	var all []found
-	for i := range parts {
-		p := &parts[i]
-		if p.Problem != "" {
-			result.Missing = append(result.Missing, *p)
-			if before, known := from[p.Node]; known {
-				next[p.Node] = before
-			}
-			continue
-		}
-		if p.Next > 0 && p.Reached.After(result.Reached) {
-			result.Reached = p.Reached
-		}
-		next[p.Node] = max(p.Next, endOfLog)
-		for j := range p.Records {
-			at, _ := time.Parse(time.RFC3339Nano, p.Records[j].Time) // the log wrote it
-			all = append(all, found{&p.Records[j], at, p})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b found) int { return b.at.Compare(a.at) })
-	left := map[*NodeResult]bool{}
-	for _, one := range all {
-		if left[one.part] {
-			continue
-		}
-		if len(result.Records) == limit || one.at.Before(result.Reached) {
-			left[one.part], next[one.part.Node] = true, one.entry.Sequence+1
-			continue
-		}
-		result.Records = append(result.Records, *one.entry)
-	}
-	result.next, result.Next = next, next.String()
-	return result
-}
-
-// RecentRecords returns the newest audit records of all nodes that a query wants, the newest first. Nodes that do not answer are left out. It
-// takes the turn of a subject as any search does, and finds nothing if that does not come in time.
+// RecentRecords returns the newest audit records of all nodes that a query wants, the newest first. Nodes that do not
+// answer are left out. It takes the turn of a subject as any search does, and finds nothing if that does not come in
+// time.
 func (s *Queries) RecentRecords(ctx context.Context, subject string, q *audit.Query) []audit.Entry {
 	if s.config.Search == nil {
 		return nil

@@ -11,14 +11,18 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestMergeGivesEachRecordOnce pages through the logs of three nodes, one of which has no time for its whole log at first.
+// TestMergeGivesEachRecordOnce pages through the logs of three nodes, one of which has no time for its whole log at
+// first.
 func TestMergeGivesEachRecordOnce(t *testing.T) {
 	start := time.Date(2026, 12, 24, 0, 0, 0, 0, time.UTC)
 	logs := map[string][]audit.Entry{}
 	var all []string // the newest first
 	for i := range 60 {
 		node := fmt.Sprint("node-", i%7%3)
-		e := audit.Entry{Node: node, Sequence: uint64(len(logs[node]) + 1), Time: start.Add(time.Duration(i) * time.Minute).Format(time.RFC3339Nano)}
+		e := audit.Entry{
+			Node: node, Sequence: uint64(len(logs[node]) + 1),
+			Time: start.Add(time.Duration(i) * time.Minute).Format(time.RFC3339Nano),
+		}
 		logs[node] = append(logs[node], e)
 		all = append(all, node+"/"+fmt.Sprint(e.Sequence))
 	}
@@ -50,7 +54,9 @@ func TestMergeGivesEachRecordOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		result := merge([]NodeResult{search("node-0", from["node-0"]), search("node-1", from["node-1"]), search("node-2", from["node-2"])}, from, limit)
+		result := merge([]NodeResult{
+			search("node-0", from["node-0"]), search("node-1", from["node-1"]), search("node-2", from["node-2"]),
+		}, from, limit)
 		for _, e := range result.Records {
 			got = append(got, e.Node+"/"+fmt.Sprint(e.Sequence))
 		}
@@ -71,7 +77,8 @@ func TestParseCursorRejectsInvalidInput(t *testing.T) {
 	}
 }
 
-// TestSearchLimiter: a person who clicks quickly waits for the search before, which takes 4 s at most. Nobody waits for ever.
+// TestSearchLimiter: a person who clicks quickly waits for the search before, which takes 4 s at most. Nobody waits for
+// ever.
 func TestSearchLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSearchLimiter()

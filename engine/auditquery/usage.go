@@ -50,7 +50,8 @@ type NodeUsage struct {
 
 var errBadMonth = fault.BadField("month", "is no month such as 2026-12")
 
-// requiredAction is the right that the wish takes: who may make tenants may know how much each of them does, but not by whom.
+// requiredAction is the right that the wish takes: who may make tenants may know how much each of them does, but not by
+// whom.
 func (w *UsageRequest) requiredAction() rights.Action {
 	if w.Tenants {
 		return rights.CreateTenant
@@ -89,13 +90,15 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	if _, err := time.Parse("2006-01", req.Month); req.Month != "" && err != nil {
 		return nil, errBadMonth
 	}
-	q := audit.WorkQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1} // one more tells whether there is more
+	// one more tells whether there is more
+	q := audit.WorkQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1}
 	if req.Tenants {
 		q.Tenant, q.Whole = "", true
 	}
 	if req.After != "" {
 		text, err := base64.RawURLEncoding.DecodeString(req.After)
-		if err != nil || len(text) > maxCursorBytes || json.Unmarshal(text, &q.After) != nil || q.After == (audit.Work{}) {
+		if err != nil || len(text) > maxCursorBytes ||
+			json.Unmarshal(text, &q.After) != nil || q.After == (audit.Work{}) {
 			return nil, errBadCursor
 		}
 	}
@@ -117,7 +120,8 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 	return result, nil
 }
 
-// mergeUsage returns the first rows of what the nodes have. Each has given as many as there can be in the answer, so none of them lacks a part.
+// mergeUsage returns the first rows of what the nodes have. Each has given as many as there can be in the answer, so
+// none of them lacks a part.
 func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.Work]audit.Amount{}
 	whole := true

@@ -10,7 +10,8 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// TestUsageAddsUpEachRowOnce pages through the sums of three nodes, of which each gives no more rows than an answer can have.
+// TestUsageAddsUpEachRowOnce pages through the sums of three nodes, of which each gives no more rows than an answer can
+// have.
 func TestUsageAddsUpEachRowOnce(t *testing.T) {
 	const limit, applications = 3, 11
 	row := func(i int) audit.Work {
@@ -60,7 +61,8 @@ func TestUsageSince(t *testing.T) {
 		parts []NodeUsage
 		want  int
 	}{
-		{[]NodeUsage{part(3, false), part(2, false), part(9, false)}, 2}, {[]NodeUsage{part(3, true), part(2, false), part(9, false)}, 3},
+		{[]NodeUsage{part(3, false), part(2, false), part(9, false)}, 2},
+		{[]NodeUsage{part(3, true), part(2, false), part(9, false)}, 3},
 		{[]NodeUsage{part(1, false), part(4, true), part(6, true), part(5, true)}, 6},
 	} {
 		if got := mergeUsage(c.parts, 1).Since.Day(); got != c.want {

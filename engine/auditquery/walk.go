@@ -10,11 +10,14 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// WalkAudit shows a use case that has an audit record of its own what a query finds in the caller's tenant, the newest records first. It ends
-// after about the time of a search, or when see returns false. The answer has no records and says how far it got: Next goes on there.
+// WalkAudit shows a use case that has an audit record of its own what a query finds in the caller's tenant, the newest
+// records first. It ends after about the time of a search, or when see returns false. The answer has no records and
+// says how far it got: Next goes on there.
 //
 // A node that does not answer is left out from then on, so that the others are not held up by it at each page.
-func (s *Queries) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query, after string, fn func(*audit.Entry) bool) (*SearchResult, error) {
+func (s *Queries) WalkAudit(
+	ctx context.Context, c *usecase.Call, q audit.Query, after string, fn func(*audit.Entry) bool,
+) (*SearchResult, error) {
 	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
 		return nil, err
 	}
@@ -61,7 +64,8 @@ func (s *Queries) WalkAudit(ctx context.Context, c *usecase.Call, q audit.Query,
 	return walked, nil
 }
 
-// visit shows the records of a page until there is no time for more, but at least one, and moves next and Reached to where it ended.
+// visit shows the records of a page until there is no time for more, but at least one, and moves next and Reached to
+// where it ended.
 func (a *SearchResult) visit(fn func(*audit.Entry) bool, end time.Time) (more bool) {
 	shown := 0
 	for more = true; more && shown < len(a.Records); shown++ {

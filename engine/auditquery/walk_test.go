@@ -16,7 +16,10 @@ func TestWalkResumes(t *testing.T) {
 	var all []string
 	for i := range 40 {
 		at := i % 3 % 2
-		e := audit.Entry{Node: fmt.Sprint("node-", at), Sequence: uint64(len(logs[at]) + 1), Time: start.Add(time.Duration(i) * time.Minute).Format(time.RFC3339Nano)}
+		e := audit.Entry{
+			Node: fmt.Sprint("node-", at), Sequence: uint64(len(logs[at]) + 1),
+			Time: start.Add(time.Duration(i) * time.Minute).Format(time.RFC3339Nano),
+		}
 		logs[at] = slices.Insert(logs[at], 0, e)
 		all = slices.Insert(all, 0, e.Time)
 	}
@@ -26,7 +29,9 @@ func TestWalkResumes(t *testing.T) {
 		var parts []NodeResult
 		for i, log := range logs {
 			p := NodeResult{Node: fmt.Sprint("node-", i)}
-			log = slices.DeleteFunc(slices.Clone(log), func(e audit.Entry) bool { return from[p.Node] > 0 && e.Sequence >= from[p.Node] })
+			log = slices.DeleteFunc(slices.Clone(log), func(e audit.Entry) bool {
+				return from[p.Node] > 0 && e.Sequence >= from[p.Node]
+			})
 			if p.Records = log; len(log) > limit {
 				p.Records, p.Next = log[:limit], log[limit-1].Sequence
 			}

@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// Check reads a whole file without a key and returns its manifest with length and SHA-256. It finds a copy that was cut or
-// damaged by accident; it proves nothing against whoever wrote the file. Errors are those of Open but ErrWrongKey.
+// Check reads a whole file without a key and returns its manifest with length and SHA-256. It finds a copy that was cut
+// or damaged by accident; it proves nothing against whoever wrote the file. Errors are those of Open but ErrWrongKey.
 func Check(r io.Reader) (Manifest, error) {
 	source := newTrailerReader(r)
 	m, _, err := readHead(source)

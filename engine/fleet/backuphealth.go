@@ -9,21 +9,6 @@ import (
 // backupLateAfter is how long after its time a scheduled run counts as late.
 const backupLateAfter = 15 * time.Minute
 
-// Trouble is something that an operator has to look at while the node serves.
-type Trouble struct {
-	Code string // for programs
-	// Detail says what is wrong, in words that anybody may read, and NextStep what to do. Reason is for operators.
-	Detail, NextStep, Reason string
-}
-
-func (t *Trouble) String() string {
-	text := t.Detail
-	if t.Reason != "" {
-		text += " The reason: " + t.Reason + "."
-	}
-	return text + " " + t.NextStep
-}
-
 // BackupTrouble returns what is wrong with backups and rehearsals: the last automatic one failed, the latest backup is
 // lost, or the next one is late. Nil is nothing. It makes no call to another node or a target.
 func (f *Fleet) BackupTrouble() *Trouble {
@@ -70,10 +55,6 @@ func describeLastSuccess(good int64) string {
 		return "there has been no good one"
 	}
 	return "the last good one is of " + formatMillis(good)
-}
-
-func formatMillis(milliseconds int64) string {
-	return time.UnixMilli(milliseconds).UTC().Format(time.RFC3339)
 }
 
 // backupSummary says how the scheduled backups are, for the status of the cluster.

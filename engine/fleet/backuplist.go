@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/backup"
@@ -14,6 +15,35 @@ import (
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
 )
+
+// BackupInfo is one backup in a target.
+type BackupInfo struct {
+	ID       string
+	Target   string
+	Node     string // the other node whose directory has it; empty when a target of this one does
+	Bytes    int64
+	Stored   time.Time
+	Manifest *backup.Manifest // nil when it could not be read; see Authentic
+	Problem  string           // why it cannot be restored here
+	// Rehearsed is the newest rehearsal of it that is known.
+	Rehearsed *directory.BackupRun
+}
+
+// TargetInfo is a target, with the error if it could not be read.
+type TargetInfo struct {
+	Name, Place, Problem string
+}
+
+// BackupList holds the targets, backups and runs.
+type BackupList struct {
+	Targets  []TargetInfo
+	Backups  []BackupInfo // the newest first
+	Runs     []*directory.BackupRun
+	Schedule *directory.BackupSchedule // nil is never
+	Trouble  *Trouble                  // with the schedule
+	// Unread says which other nodes do not tell what their directories have, and why.
+	Unread []string
+}
 
 // ListBackups lists the backups in this node's targets, with the runs that made them. A target that does not answer is reported
 // and does not hide the others.

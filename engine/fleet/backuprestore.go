@@ -282,12 +282,3 @@ func (f *Fleet) checkMasterKeysMatch(state BackedState) error {
 	}
 	return nil
 }
-
-// summarizeNames writes the first of some names, and says that there are more.
-func summarizeNames(names []string) string {
-	const most = 5
-	if len(names) <= most {
-		return strings.Join(names, ", ")
-	}
-	return strings.Join(names[:most], ", ") + " and more"
-}

@@ -12,10 +12,12 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
 )
 
 const (
-	// backupRetry is the pause after a failed scheduled run. It doubles with each further failure, up to maxBackupRetry.
+	// backupRetry is the pause after a failed scheduled run. It doubles with each further failure, up to
+	// maxBackupRetry.
 	backupRetry    = 5 * time.Minute
 	maxBackupRetry = time.Hour
 	// backupTimeout bounds a scheduled run. If one is pending for longer, its node has stopped.
@@ -25,8 +27,8 @@ const (
 )
 
 // BackupDuties checks the latest backup and starts the backup or rehearsal that is due. It does not wait; the returned
-// channel is closed when the round has finished or was skipped. Every node calls it once a minute. The leader comes first;
-// others take over a run that it leaves undone, because it lacks the target or failed with it.
+// channel is closed when the round has finished or was skipped. Every node calls it once a minute. The leader comes
+// first; others take over a run that it leaves undone, because it lacks the target or failed with it.
 func (f *Fleet) BackupDuties(now time.Time, leads bool) <-chan struct{} {
 	done := make(chan struct{})
 	if f.config.Archive == nil || !f.backups.scheduling.CompareAndSwap(false, true) {
@@ -68,7 +70,8 @@ func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bo
 	}
 }
 
-// shouldStartRun reports whether a run is due and it is this node's turn to begin it, or, without the target, to say that nobody does.
+// shouldStartRun reports whether a run is due and it is this node's turn to begin it, or, without the target, to say
+// that nobody does.
 func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, leads, hasTarget bool) bool {
 	view := f.replica.View()
 	if !due {
@@ -100,8 +103,10 @@ func (f *Fleet) recordMissingTarget(ctx context.Context, target string, rehearse
 		action = rights.RehearseBackup
 	}
 	f.runScheduled(ctx, action, run, func(*audit.Record) error {
-		return f.finishRun(ctx, run, fault.New(fault.Unavailable, opBackup, "no node that could make it has a target named "+target+
-			": add it to backup.targets in the nodes' configuration, or choose another one with 'cryptoserve backup schedule --target'"))
+		return f.finishRun(ctx, run, fault.New(fault.Unavailable, opBackup,
+			"no node that could make it has a target named "+target+
+				": add it to backup.targets in the nodes' configuration, "+
+				"or choose another one with 'cryptoserve backup schedule --target'"))
 	})
 }
 
@@ -120,7 +125,9 @@ func (f *Fleet) claimRun(ctx context.Context, run *directory.BackupRun) error {
 }
 
 // runScheduled runs a scheduled run with its audit records.
-func (f *Fleet) runScheduled(ctx context.Context, action rights.Action, run *directory.BackupRun, work func(r *audit.Record) error) {
+func (f *Fleet) runScheduled(
+	ctx context.Context, action rights.Action, run *directory.BackupRun, work func(r *audit.Record) error,
+) {
 	if err := f.claimRun(ctx, run); err != nil {
 		if !errors.Is(err, fault.Conflict) && !errors.Is(err, fault.NotLeader) {
 			f.log.Warn("a scheduled backup or rehearsal could not begin", "error", err)
@@ -187,15 +194,72 @@ func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.Back
 	for _, b := range found {
 		rehearsed := rehearsalOf(runs, b.ID)
 		list = append(list, backup.Stored{
-			Name: backup.FileName(b.ID), Manifest: b.Manifest, Good: b.Problem == "" && (rehearsed == nil || rehearsed.Good()),
+			Name: backup.FileName(b.ID), Manifest: b.Manifest,
+			Good: b.Problem == "" && (rehearsed == nil || rehearsed.Good()),
 		})
 	}
 	keep := backup.Retention{Newest: int(s.Keep), Daily: int(s.Days), Weekly: int(s.Weeks), Monthly: int(s.Months)}
 	for _, name := range backup.Prune(view.Cluster().ID, list, keep, f.now()) {
 		if err := dest.Place.Delete(ctx, name); err != nil && !errors.Is(err, backup.ErrNotFound) {
-			f.log.Warn("an old backup could not be deleted", "backup", backup.IDOf(name), "target", dest.Name, "error", err)
+			f.log.Warn("an old backup could not be deleted",
+				"backup", backup.IDOf(name), "target", dest.Name, "error", err)
 			continue
 		}
 		f.log.Info("an old backup was deleted", "backup", backup.IDOf(name), "target", dest.Name)
 	}
+}
+
+func (f *Fleet) schedule() *directory.BackupSchedule {
+	if c := f.replica.View().Cluster(); c != nil {
+		return c.Backups
+	}
+	return nil
+}
+
+// activeSchedule returns the schedule if it creates backups, and otherwise nil.
+func (f *Fleet) activeSchedule() *directory.BackupSchedule {
+	if s := f.schedule(); s != nil && s.EveryMinutes > 0 {
+		return s
+	}
+	return nil
+}
+
+// SetBackupSchedule replaces the schedule of backups and their retention. The revision must be that of the current
+// schedule, 0 for none.
+func (f *Fleet) SetBackupSchedule(
+	ctx context.Context, c *usecase.Call, s directory.BackupSchedule,
+) (*directory.BackupSchedule, error) {
+	r := c.Begin(rights.SetBackupSchedule)
+	r.Resource = s.Target
+	err := f.base.ChangeAs(ctx, c, &r, rights.SetBackupSchedule, func(*directory.User) (command.Command, error) {
+		if s.Target == "" && len(f.config.Targets) == 1 {
+			s.Target = f.config.Targets[0].Name
+		}
+		if _, err := f.target(s.Target); err != nil {
+			return nil, err
+		}
+		if err := s.Validate(); err != nil {
+			return nil, fault.New(fault.Malformed, opBackup, err.Error())
+		}
+		s.Revision++
+		return command.SetBackupSchedule{Schedule: s}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &s, nil
+}
+
+// BackupSchedule returns the schedule of backups, or nil.
+func (f *Fleet) BackupSchedule(_ context.Context, c *usecase.Call) (*directory.BackupSchedule, error) {
+	r := c.Begin(rights.ListBackups)
+	_, err := f.base.AuthorizeUser(c, rights.ListBackups)
+	var s *directory.BackupSchedule
+	if err == nil {
+		s = f.schedule()
+	}
+	if err := f.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return s, nil
 }

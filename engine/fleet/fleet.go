@@ -1,4 +1,5 @@
-// Package fleet has the use cases with the nodes of the cluster: members, joins and upgrades, and the backups of the replicated state.
+// Package fleet has the use cases with the nodes of the cluster: members, joins and upgrades, and the backups of the
+// replicated state.
 package fleet
 
 import (
@@ -16,7 +17,8 @@ import (
 
 // Nodes asks the nodes of the cluster.
 type Nodes interface {
-	// Nodes returns how each active member is now, this one too, in order of id. One that does not answer in time is not reachable.
+	// Nodes returns how each active member is now, this one too, in order of id. One that does not answer in time is
+	// not reachable.
 	Nodes(ctx context.Context) []directory.NodeStatus
 	// Digests returns the digest of each member's state at one index, where they can agree on one in time.
 	Digests(ctx context.Context) []directory.NodeDigest
@@ -26,7 +28,8 @@ type Nodes interface {
 
 // KeyGiver hands the keys of the token to the token of a joining node.
 type KeyGiver interface {
-	// TransferKeys wraps the master key and the wrapping keys for a join key, SubjectPublicKeyInfo DER, with RSA-OAEP by that hash.
+	// TransferKeys wraps the master key and the wrapping keys for a join key, SubjectPublicKeyInfo DER, with RSA-OAEP
+	// by that hash.
 	TransferKeys(ctx context.Context, joinKey []byte, oaepHash algs.Name) (directory.KeyTransfer, error)
 	// KeyCheckValues says which keys the token has.
 	KeyCheckValues() directory.KeyCheckValues
@@ -43,23 +46,28 @@ type Config struct {
 	Standalone func() directory.Member
 	// Masters is needed to replace the master key.
 	Masters MasterKeeper
-	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the program.
+	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the
+	// program.
 	Archive Archive
 	Targets []BackupTarget
 	Program string
-	// Facts asks every active member, this node too, for what is not replicated; those that do not answer are left out. Nil knows nothing.
+	// Facts asks every active member, this node too, for what is not replicated; those that do not answer are left out.
+	// Nil knows nothing.
 	Facts func(ctx context.Context) []NodeFacts
-	// Authority returns the certificate of the cluster CA, DER, which is renewed beside the log. Nil means the one in the record of the cluster.
+	// Authority returns the certificate of the cluster CA, DER, which is renewed beside the log. Nil means the one in
+	// the record of the cluster.
 	Authority func() []byte
 	// NewAuthority makes another CA for the certificates of the API. It is needed to replace the one before.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
-	// Elsewhere returns the directories of other nodes with their backups, to read from, and the nodes that do not tell; nil knows none.
+	// Elsewhere returns the directories of other nodes with their backups, to read from, and the nodes that do not
+	// tell; nil knows none.
 	Elsewhere func(ctx context.Context) []BackupTarget
 	// Seal seals nodes and returns an error for each that it could not. By is the id of the user who wants it.
 	Seal func(ctx context.Context, ids []string, by string) []error
 	// Shutdown stops nodes as part of a cluster shutdown. It has the same arguments and results as Seal.
 	Shutdown func(ctx context.Context, ids []string, by string) []error
-	// Upgrade restarts a node into the program that is installed on its machine, and returns the versions from and to which it changes.
+	// Upgrade restarts a node into the program that is installed on its machine, and returns the versions from and to
+	// which it changes.
 	Upgrade func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
 	// Restored runs after the state was replaced by that of a backup.
 	Restored func()
@@ -88,7 +96,10 @@ const maxJoinPollers = 100_000
 
 // New returns a Fleet.
 func New(base *usecase.Base, c Config) *Fleet {
-	f := &Fleet{base: base, replica: base.Ledger, log: base.Log, now: base.Now, config: c, joinPolls: limit.NewBuckets[[32]byte](maxJoinPollers)}
+	f := &Fleet{
+		base: base, replica: base.Ledger, log: base.Log, now: base.Now, config: c,
+		joinPolls: limit.NewBuckets[[32]byte](maxJoinPollers),
+	}
 	f.started, f.backups.dueSince = f.now(), map[bool]time.Time{}
 	f.backups.busy, f.checker.running = make(chan struct{}, 1), make(chan struct{}, 1)
 	f.backups.ctx, f.backups.cancel = context.WithCancel(context.Background())

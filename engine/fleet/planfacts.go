@@ -6,7 +6,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// What the plans of acts are counted from, beside the records (package danger). None of it checks rights: the engine has.
+// What the plans of acts are counted from, beside the records (package danger). None of it checks rights: the engine
+// has.
 
 // NodeID is the id of this node.
 func (f *Fleet) NodeID() string { return f.config.NodeID }
@@ -19,7 +20,8 @@ func (f *Fleet) NodeStates(ctx context.Context) []directory.NodeStatus {
 	return f.config.Nodes.Nodes(ctx)
 }
 
-// NeedsAnotherOperator reports whether what opens or ends the data of all tenants takes another operator beside this one.
+// NeedsAnotherOperator reports whether what opens or ends the data of all tenants takes another operator beside this
+// one.
 func (f *Fleet) NeedsAnotherOperator(u *directory.User) bool {
 	return !dualControl(f.replica.View(), f.now().UnixMilli()).Enough(nil, u)
 }

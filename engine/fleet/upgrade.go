@@ -2,10 +2,12 @@ package fleet
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -18,8 +20,8 @@ type NodeUpgrade struct {
 	From, To string // versions of the program; equal when there is nothing to do
 }
 
-// UpgradeNode has a node, this one when id is empty, restart into the program that is installed on its machine, which may be an older
-// one. The node refuses when no node may fail, unless interrupt is set.
+// UpgradeNode has a node, this one when id is empty, restart into the program that is installed on its machine, which
+// may be an older one. The node refuses when no node may fail, unless interrupt is set.
 func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, interrupt bool) (*NodeUpgrade, error) {
 	r := c.Begin(rights.UpgradeNode)
 	if r.Resource = id; id == "" {
@@ -54,8 +56,8 @@ func (f *Fleet) checkUpgrade(id string) error {
 	return nil
 }
 
-// MayRestart reports whether the rest of the cluster goes on without this node, which already says that it is not healthy. So of two
-// nodes that ask at the same time at least one sees the other, and no majority is lost.
+// MayRestart reports whether the rest of the cluster goes on without this node, which already says that it is not
+// healthy. So of two nodes that ask at the same time at least one sees the other, and no majority is lost.
 func (f *Fleet) MayRestart(ctx context.Context) error {
 	s, err := f.clusterStatus(ctx)
 	if err != nil {
@@ -65,8 +67,9 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 		return nil
 	}
 	if s.Quorum.Voters < 3 {
-		return fault.New(fault.Conflict, opUpgrade, "no other node can take over while this one restarts: choose a time, and accept the "+
-			"interruption of a few seconds with --interrupt")
+		return fault.New(fault.Conflict, opUpgrade,
+			"no other node can take over while this one restarts: choose a time, and accept the "+
+				"interruption of a few seconds with --interrupt")
 	}
 	var unhealthy []string
 	for i := range s.Members {
@@ -80,5 +83,74 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 			unhealthy = append(unhealthy, name+" is not well: "+n.Reason)
 		}
 	}
-	return fault.New(fault.Unavailable, opUpgrade, "no node may be missing now, so this one does not restart: "+strings.Join(unhealthy, "; "))
+	return fault.New(fault.Unavailable, opUpgrade,
+		"no node may be missing now, so this one does not restart: "+strings.Join(unhealthy, "; "))
+}
+
+// Upgrade is a command version that this program supports and the cluster does not use yet.
+type Upgrade struct {
+	Version uint32
+	// Detail explains the state to people, NextStep what to do.
+	Detail, NextStep string
+}
+
+// Upgrade returns what is left of an upgrade, nil if nothing is. It makes no call to another node.
+func (f *Fleet) Upgrade() *Upgrade {
+	view, newest := f.replica.View(), command.Newest()
+	record := view.Cluster()
+	if record == nil || record.Commands() >= newest {
+		return nil
+	}
+	u := &Upgrade{
+		Version: newest,
+		Detail: fmt.Sprintf("An upgrade is not finished: version %d of the commands is not finalised, "+
+			"so what came with it is refused and "+
+			"corrected rules do not hold yet. Until then each node can go back to the program before.", newest),
+		NextStep: fmt.Sprintf(
+			"Run 'cryptoserve cluster finalise %d' when you are content with the new program.", newest),
+	}
+	if old := outdatedMembers(view, newest); len(old) > 0 {
+		u.NextStep = fmt.Sprintf("Install the new program on the other nodes (%s), "+
+			"then run 'cryptoserve cluster finalise %d'.",
+			strings.Join(old, ", "), newest)
+	}
+	return u
+}
+
+// outdatedMembers returns the active members that do not support a version.
+func outdatedMembers(view usecase.View, version uint32) (old []string) {
+	for _, m := range view.Members() {
+		if m.Status == directory.MemberActive && m.CommandVersion < version {
+			old = append(old, fmt.Sprintf("%s knows commands up to version %d", memberName(m, m.ID), m.CommandVersion))
+		}
+	}
+	return old
+}
+
+// FinaliseVersion lets the cluster use a command version, which all nodes must support. Older programs cannot run in
+// the cluster afterwards.
+func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version uint32) (*directory.Cluster, error) {
+	r := c.Begin(rights.FinaliseVersion)
+	r.Resource = fmt.Sprint(version)
+	err := f.base.ChangeAs(ctx, c, &r, rights.FinaliseVersion, func(*directory.User) (command.Command, error) {
+		if err := f.registerStandalone(ctx); err != nil {
+			return nil, err
+		}
+		view := f.replica.View()
+		now := view.Cluster().Commands()
+		if version <= now {
+			return nil, fault.New(fault.Conflict, "engine.cluster",
+				fmt.Sprintf("the cluster writes commands of version %d already", now))
+		}
+		if old := outdatedMembers(view, version); len(old) > 0 {
+			return nil, fault.New(fault.Conflict, "engine.cluster",
+				"not all nodes know this version: "+strings.Join(old, ", ")+
+					"; install a newer program there first")
+		}
+		return command.FinaliseVersion{Version: version}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return f.replica.View().Cluster(), nil
 }

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// Thumbprint returns the SHA-256 thumbprint of a key in base64url: RFC 7638, RFC 8037 section 2, RFC 9964 for AKP. Errors are
-// those of JWK.
+// Thumbprint returns the SHA-256 thumbprint of a key in base64url: RFC 7638, RFC 8037 section 2, RFC 9964 for AKP.
+// Errors are those of JWK.
 func Thumbprint(name algs.Name, public []byte) (string, error) {
 	const op = "keyenc.Thumbprint"
 	m, err := requiredMembers(op, name, public)

@@ -4,7 +4,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// DEKBytes returns the length of the key that Seal takes for a format and an algorithm, 0 when they are not written together.
+// DEKBytes returns the length of the key that Seal takes for a format and an algorithm, 0 when they are not written
+// together.
 func DEKBytes(format int, alg algs.Name) int {
 	switch format {
 	case 4:

@@ -31,9 +31,9 @@ type Params struct {
 
 // Seal appends the frame of plaintext to dst. dst must not overlap the other arguments. The DEK has KeyBytes bytes in
 // format 4, and the key length of the cipher in format 3; for a
-// hybrid algorithm it is the encapsulated secret. A plaintext over the algorithm's limit is fault.TooLarge. Associated data
-// that format 3 cannot authenticate, and an algorithm that it does not have, are fault.Malformed. Anything else is a mistake
-// of the program.
+// hybrid algorithm it is the encapsulated secret. A plaintext over the algorithm's limit is fault.TooLarge. Associated
+// data that format 3 cannot authenticate, and an algorithm that it does not have, are fault.Malformed. Anything else is
+// a mistake of the program.
 func Seal(dst []byte, p Params, dek, plaintext, associated []byte) ([]byte, error) {
 	switch p.Format {
 	case 4:
@@ -85,9 +85,9 @@ func (p *Params) check(dek []byte, want int) error {
 	return nil
 }
 
-// Open opens a frame of ours, format 3 or 4: it checks the commitment, then decrypts, and appends the plaintext to dst. It
-// returns ErrCommitment or ErrTag. The DEK has the length that Seal took for it; a frame that was never ours, a stream, or a
-// key that does not fit costs the work of a wrong key and is ErrCommitment.
+// Open opens a frame of ours, format 3 or 4: it checks the commitment, then decrypts, and appends the plaintext to dst.
+// It returns ErrCommitment or ErrTag. The DEK has the length that Seal took for it; a frame that was never ours, a
+// stream, or a key that does not fit costs the work of a wrong key and is ErrCommitment.
 func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 	switch f.Format {
 	case 4:
@@ -103,14 +103,15 @@ func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 	return nil, ErrCommitment
 }
 
-// decoy is the key that Pretend works with. It is drawn at the start of each process, so that nobody can make a frame that it opens.
+// decoy is the key that Pretend works with. It is drawn at the start of each process, so that nobody can make a frame
+// that it opens.
 var decoy = func() (key [64]byte) {
 	_, _ = rand.Read(key[:])
 	return key
 }()
 
-// Pretend does the work of an attempt to open the frame with a wrong key. Its caller has no key to try and does not want that
-// to be seen in the time it takes.
+// Pretend does the work of an attempt to open the frame with a wrong key. Its caller has no key to try and does not
+// want that to be seen in the time it takes.
 func (f *Frame) Pretend(associated []byte) {
 	switch {
 	case f.Format == 4:

@@ -5,9 +5,9 @@ import (
 	"io"
 )
 
-// NewRangeReaderAt is NewRangeReader for a source with random access, of which it reads the header and the segments of the
-// range only. The stream begins at offset 0 of r, and length says where it ends, so it must be known; what r holds behind it
-// is not looked at. Use io.NewSectionReader for a stream that begins elsewhere.
+// NewRangeReaderAt is NewRangeReader for a source with random access, of which it reads the header and the segments of
+// the range only. The stream begins at offset 0 of r, and length says where it ends, so it must be known; what r holds
+// behind it is not looked at. Use io.NewSectionReader for a stream that begins elsewhere.
 func NewRangeReaderAt(r io.ReaderAt, length int64, key, associated []byte, from, to int64) (*Reader, error) {
 	return newReaderAt(r, standard, length, key, associated, from, to)
 }

@@ -1,0 +1,84 @@
+package auditquery
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/audit"
+)
+
+// cursor is where the search of each node goes on: Query.Before by the node's id. 1 is the end of its log.
+type cursor map[string]uint64
+
+const endOfLog = 1
+
+// maxCursorBytes is above the length of the places of many nodes.
+const maxCursorBytes = 4096
+
+func parseCursor(after string) (cursor, error) {
+	if after == "" {
+		return cursor{}, nil
+	}
+	text, err := base64.RawURLEncoding.DecodeString(after)
+	var p cursor
+	if err != nil || len(after) > maxCursorBytes || json.Unmarshal(text, &p) != nil || len(p) == 0 {
+		return nil, errBadCursor
+	}
+	return p, nil
+}
+
+func (p cursor) String() string {
+	for _, before := range p {
+		if before != endOfLog {
+			text, _ := json.Marshal(p) // a map of numbers
+			return base64.RawURLEncoding.EncodeToString(text)
+		}
+	}
+	return ""
+}
+
+// merge takes the newest records of what the nodes found. Where a node did not get to, the others wait, so that records
+// come in the order of their times over all pages.
+func merge(parts []NodeResult, from cursor, limit int) *SearchResult {
+	result, next := &SearchResult{Records: []audit.Entry{}}, cursor{}
+	type found struct {
+		entry *audit.Entry
+		at    time.Time
+		part  *NodeResult
+	}
+	var all []found
+	for i := range parts {
+		p := &parts[i]
+		if p.Problem != "" {
+			result.Missing = append(result.Missing, *p)
+			if before, known := from[p.Node]; known {
+				next[p.Node] = before
+			}
+			continue
+		}
+		if p.Next > 0 && p.Reached.After(result.Reached) {
+			result.Reached = p.Reached
+		}
+		next[p.Node] = max(p.Next, endOfLog)
+		for j := range p.Records {
+			at, _ := time.Parse(time.RFC3339Nano, p.Records[j].Time) // the log wrote it
+			all = append(all, found{&p.Records[j], at, p})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b found) int { return b.at.Compare(a.at) })
+	left := map[*NodeResult]bool{}
+	for _, one := range all {
+		if left[one.part] {
+			continue
+		}
+		if len(result.Records) == limit || one.at.Before(result.Reached) {
+			left[one.part], next[one.part.Node] = true, one.entry.Sequence+1
+			continue
+		}
+		result.Records = append(result.Records, *one.entry)
+	}
+	result.next, result.Next = next, next.String()
+	return result
+}

@@ -1,0 +1,147 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fault"
+)
+
+// BackupTarget is a named storage location for backups.
+type BackupTarget struct {
+	Name  string
+	Place backup.Target
+	Node  string // of a directory of another node, which this one only reads; empty for its own targets
+	// Problem is why another node does not say what it has; there is no Place then.
+	Problem string
+}
+
+var errNoBackupTarget = fault.New(fault.Unavailable, opBackup,
+	"this node has no place for backups: name one in its configuration (backup.targets), and start it again")
+
+var errNoBackup = fault.New(fault.NotFound, opBackup,
+	"there is no such backup in the targets of this node, nor in the "+
+		"directories of others that answer")
+
+// target returns a target by name. The empty name is the schedule's target, or the only one.
+func (f *Fleet) target(name string) (*BackupTarget, error) {
+	if f.config.Archive == nil || len(f.config.Targets) == 0 {
+		return nil, errNoBackupTarget
+	}
+	if name == "" {
+		if len(f.config.Targets) == 1 {
+			return &f.config.Targets[0], nil
+		}
+		if s := f.schedule(); s != nil {
+			name = s.Target
+		}
+	}
+	var names []string
+	for i := range f.config.Targets {
+		if f.config.Targets[i].Name == name {
+			return &f.config.Targets[i], nil
+		}
+		names = append(names, f.config.Targets[i].Name)
+	}
+	return nil, fault.BadField("target",
+		"must be one of the targets in the node's configuration: "+strings.Join(names, ", "))
+}
+
+// locate finds a backup in a target, or in all of them if none is named: in those of this node, then in directories of
+// the others, of which one that led before may have it.
+func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, error) {
+	if !backup.ValidID(id) {
+		return nil, errNoBackup
+	}
+	if f.config.Archive == nil {
+		return nil, errNoBackupTarget
+	}
+	places := f.config.Targets
+	if target != "" {
+		dest, err := f.target(target)
+		if err != nil {
+			return nil, err
+		}
+		places = []BackupTarget{*dest}
+	}
+	var failed error
+	has := func(t *BackupTarget) bool {
+		items, err := t.Place.List(ctx)
+		failed = errors.Join(failed, err)
+		return slices.ContainsFunc(items, func(item backup.Item) bool { return item.Name == backup.FileName(id) })
+	}
+	for i := range places {
+		if has(&places[i]) {
+			return &places[i], nil
+		}
+	}
+	for _, t := range f.remoteTargets(ctx) {
+		if t.Problem == "" && (target == "" || t.Name == target) && has(&t) {
+			return &t, nil
+		}
+	}
+	switch {
+	case failed != nil:
+		return nil, storageFault(failed)
+	case len(places) == 0:
+		return nil, errNoBackupTarget
+	}
+	return nil, errNoBackup
+}
+
+func (f *Fleet) remoteTargets(ctx context.Context) []BackupTarget {
+	if f.config.Elsewhere == nil {
+		return nil
+	}
+	return f.config.Elsewhere(ctx)
+}
+
+// localTarget returns where this node writes who reads from a place: the place itself, or for one of another node a
+// target of its own.
+func (f *Fleet) localTarget(dest *BackupTarget) (*BackupTarget, error) {
+	if dest.Node == "" {
+		return dest, nil
+	}
+	if own, err := f.target(dest.Name); err == nil {
+		return own, nil
+	}
+	if len(f.config.Targets) == 0 {
+		return nil, errNoBackupTarget
+	}
+	return &f.config.Targets[0], nil
+}
+
+// storageFault classifies an error of a file or target, with a text for the caller.
+func storageFault(err error) error {
+	if err == nil || fault.Of(err) != fault.Internal && fault.Of(err) != fault.Unknown {
+		return err
+	}
+	kind, detail := fault.Unavailable, "the backup target returned an error: see the node's log"
+	switch {
+	case errors.Is(err, backup.ErrNotFound):
+		return errNoBackup
+	case errors.Is(err, backup.ErrWrongKey), errors.Is(err, backup.ErrDamaged),
+		errors.Is(err, backup.ErrNewer), errors.Is(err, backup.ErrNotBackup):
+		kind, detail = fault.Conflict, trimErrorPrefix(err)
+	case errors.Is(err, backup.ErrNoTarget), errors.Is(err, backup.ErrCredentials),
+		errors.Is(err, backup.ErrFull), errors.Is(err, backup.ErrExists):
+		detail = trimErrorPrefix(err)
+	}
+	return fault.Wrap(kind, opBackup, detail, err)
+}
+
+// trimErrorPrefix returns the text of an error of package backup without the names of operations.
+func trimErrorPrefix(err error) string {
+	text := err.Error()
+	for _, prefix := range []string{
+		"backup: open: ", "backup: read: ", "backup: read manifest: ", "cluster: read backup: ",
+	} {
+		if i := strings.Index(text, prefix); i >= 0 {
+			text = text[i+len(prefix):]
+		}
+	}
+	return text
+}

@@ -1,0 +1,51 @@
+package fleet
+
+import (
+	"encoding/hex"
+	"errors"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+)
+
+// errorDetail returns the reason for a run's failure.
+func errorDetail(err error) string {
+	var f *fault.Error
+	if errors.As(err, &f) && f.Detail != "" {
+		return f.Detail
+	}
+	return err.Error()
+}
+
+func truncate(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	return strings.ToValidUTF8(s[:n], "")
+}
+
+// formatKCV is a key check value as people compare it.
+func formatKCV(kcv []byte) string { return hex.EncodeToString(kcv) }
+
+func formatMillis(milliseconds int64) string {
+	return time.UnixMilli(milliseconds).UTC().Format(time.RFC3339)
+}
+
+// summarizeNames writes the first of some names, and says that there are more.
+func summarizeNames(names []string) string {
+	const most = 5
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return strings.Join(names[:most], ", ") + " and more"
+}
+
+// memberName is what people call a node.
+func memberName(m *directory.Member, id string) string {
+	if m == nil || m.Name == "" {
+		return id
+	}
+	return m.Name
+}
