@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	// scratchName is the file into which the next segment is packed. It is made ahead, so that a full disk has room for packing.
+	// scratchName is the file into which the next segment is compressed. It is made ahead, so that a full disk has room
+	// for packing.
 	scratchName = "audit-packing"
-	// scratchDivisor is the part of a segment that it takes. Records take an eighth.
+	// scratchDivisor sizes that file as a fraction of a segment. Records take an eighth.
 	scratchDivisor = 4
-	// compressRetryDelay is how long a segment is left alone that could not be packed.
+	// compressRetryDelay is the wait before retrying a segment that could not be compressed.
 	compressRetryDelay = 5 * time.Minute
 )
 
-// compressOldest packs the oldest of the first n segments whose time has come. One that cannot be packed stays as it is, and the next
-// has its turn.
+// compressOldest compresses the oldest of the first n segments that is due. One that cannot be packed stays as it is,
+// and the next has its turn.
 func (k *Keeper) compressOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	now := k.Now()
 	for i, ref := range refs[:n] {
@@ -51,7 +52,8 @@ func (k *Keeper) compressOldest(ctx context.Context, refs []segmentRef, n int) (
 	return false, nil
 }
 
-// compressSegment puts a packed segment in the place of a plain one. The plain one goes when the packed one has been read back from the disk.
+// compressSegment replaces a plain segment with a compressed one. The plain one goes when the packed one has been read
+// back from the disk.
 func (k *Keeper) compressSegment(ctx context.Context, ref segmentRef) error {
 	from, size, err := ref.open()
 	if err != nil {
@@ -98,7 +100,7 @@ func (k *Keeper) compressTo(ctx context.Context, path string, from segmentReader
 	return errors.Join(err, room.Close())
 }
 
-// syncingWriter writes to a file and syncs it piece by piece: the log never waits behind much of it.
+// syncingWriter syncs a file after every megabyte, so that the log never waits behind a large sync.
 type syncingWriter struct {
 	file             *os.File
 	written, pending int64
@@ -113,7 +115,7 @@ func (s *syncingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// verifyCompressed reports whether a packed segment can be unpacked. The checksum in it is that of the plain one.
+// verifyCompressed checks that a compressed segment decompresses. The checksum in it is that of the plain one.
 func (k *Keeper) verifyCompressed(ctx context.Context, path string, size int64) error {
 	file, uncompressedSize, err := segmentRef{path: path, compressed: true}.open()
 	if err != nil {
@@ -133,7 +135,8 @@ func (k *Keeper) verifyCompressed(ctx context.Context, path string, size int64) 
 	return errors.Join(err, file.Close())
 }
 
-// preallocateScratch makes the file for packing ahead. Without it packing needs free space.
+// preallocateScratch reserves the file for compression, which otherwise needs free space. Without it packing needs free
+// space.
 func (k *Keeper) preallocateScratch(ctx context.Context) {
 	path := filepath.Join(k.dir, scratchName)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

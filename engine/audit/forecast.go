@@ -11,7 +11,7 @@ import (
 const (
 	// MaxDaysLeft stands for that many days and more, and for a disk that does not get full because old records go as new ones come.
 	MaxDaysLeft = 3650
-	// compressionRatio is the part of a segment that a packed one is expected to take. Seen was a seventh to an eighth.
+	// compressionRatio is the compression ratio that the forecast assumes. Seen was a seventh to an eighth.
 	compressionRatio = 6
 	oneDay           = 24 * time.Hour
 )
@@ -19,7 +19,7 @@ const (
 // warnAtDaysLeft are the days left at which the log says that the disk gets full.
 var warnAtDaysLeft = []int{21, 7, 2, 1}
 
-// diskUsage is how a log takes its disk.
+// diskUsage is the disk space that a log uses.
 type diskUsage struct {
 	free       int64 // what nobody has taken
 	plain      int64 // closed segments that can be packed

@@ -477,7 +477,7 @@ func (x *index) matchesPlain(f *os.File) (bool, error) {
 	return bytes.HasSuffix(line, []byte(lineHash+string(hash[:])+lineEnd)) && len(bytes.Trim(after, "\x00")) == 0, nil
 }
 
-// matchesCompressed compares the length and the checksum that the packed segment has.
+// matchesCompressed compares the length and checksum of a compressed segment.
 func (x *index) matchesCompressed(f *os.File) (bool, error) {
 	info, err := f.Stat()
 	if err != nil {

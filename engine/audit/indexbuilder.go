@@ -18,8 +18,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// indexBuilder makes the index of a segment, block by block, also while the segment is written to: searches may read it meanwhile. It takes
-// at most maxBlockTerms terms of 8 bytes a block, and an entry for each application and operation.
+// indexBuilder builds the index of a segment block by block, and can be searched meanwhile. It takes at most
+// maxBlockTerms terms of 8 bytes a block, and an entry for each application and operation.
 type indexBuilder struct {
 	ref  segmentRef
 	node string
@@ -34,7 +34,7 @@ type indexBuilder struct {
 	broken bool
 }
 
-// errSegmentCorrupt is a segment that is not as it was written. It has no index, and searches read it line by line.
+// errSegmentCorrupt means that a segment fails verification. It has no index, and searches read it line by line.
 var errSegmentCorrupt = errors.New("it is not as it was written")
 
 func newIndexBuilder(ref segmentRef, node string) *indexBuilder {

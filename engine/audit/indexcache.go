@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// indexCache is what a process knows about the indexes of its log. Without the node's key, which a Keeper brings, there are none.
+// indexCache holds the verified indexes of a log. Without the node's key, which a Keeper brings, there are none.
 type indexCache struct {
 	node string
 	key  atomic.Pointer[ecdsa.PublicKey]

@@ -179,7 +179,7 @@ func (x *indexer) indexClosed(ctx context.Context, ref segmentRef) error {
 	return file.file.Close()
 }
 
-// errLowDiskSpace leaves the disk to the records.
+// errLowDiskSpace postpones indexing so that records get the remaining space.
 var errLowDiskSpace = errors.New("the disk is nearly full")
 
 // write puts an index beside its segment. It is not synced: after a power cut a part that is missing is noticed, and the index made anew.

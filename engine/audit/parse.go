@@ -153,8 +153,8 @@ func (c *cursor) header(l *line) {
 	}
 }
 
-// cursor reads from b. Once the bytes cannot be a line it is bad; once they end where a line could go on it is short.
-// After either every method does nothing.
+// cursor holds, by node ID, the Query.Before at which a search resumes. Once the bytes cannot be a line it is bad; once
+// they end where a line could go on it is short. After either every method does nothing.
 type cursor struct {
 	b     []byte
 	i     int

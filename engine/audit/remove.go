@@ -82,8 +82,9 @@ func (k *Keeper) endTime(later []segmentRef, now clock.Reading) (at time.Time, e
 	return at, err
 }
 
-// prepareRemoval reads the oldest segment for the last time, and widens its span to the times of all its records. A segment that is not as written
-// stays. A record dated in the future counts as written at the end of the span.
+// prepareRemoval verifies the oldest segment, widens its span to the times of all its records, and returns the
+// statement of its removal. A segment that is not as written stays. A record dated in the future counts as written at
+// the end of the span.
 func (k *Keeper) prepareRemoval(
 	ctx context.Context, ref segmentRef, from chainPos, span *Span, now clock.Reading,
 ) (*Removal, error) {
@@ -151,8 +152,8 @@ func (k *Keeper) scanSegment(ctx context.Context, ref segmentRef, from chainPos,
 	return s.at, found, errors.Join(err, file.Close())
 }
 
-// finishRemoval removes a segment of which the last word was said already. Any other that stands before it was brought in by
-// somebody.
+// finishRemoval removes a segment that the signed statement already lists as removed. Any other that stands before it
+// was brought in by somebody.
 func (k *Keeper) finishRemoval(ctx context.Context, ref segmentRef) (bool, error) {
 	removal := k.statement.Removed
 	end, _, err := k.scanSegment(ctx, ref, chainPos{unknown: true}, nil)
@@ -166,7 +167,7 @@ func (k *Keeper) finishRemoval(ctx context.Context, ref segmentRef) (bool, error
 	return err == nil, err
 }
 
-// removeSegment removes a segment after its last word.
+// removeSegment deletes a segment that the signed statement lists as removed.
 func (k *Keeper) removeSegment(ref segmentRef, removal *Removal) error {
 	if ref.hasCompressedCopy {
 		if err := k.beforeStep("remove the packed copy"); err != nil {

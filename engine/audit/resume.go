@@ -120,8 +120,8 @@ func (l *Log) continueAt(s *scan, file segmentFile) error {
 	return nil
 }
 
-// startAfterGap begins a log in a folder without a segment that can be written on. If there were some, the sequence numbers go on
-// behind all that the missing ones can have had, so that the gap is seen.
+// startAfterGap starts a log in a directory that has no writable segment. If there were some, the sequence numbers go
+// on behind all that the missing ones can have had, so that the gap is seen.
 func (l *Log) startAfterGap(refs []segmentRef) error {
 	statement, err := l.latestStatement()
 	if err != nil {

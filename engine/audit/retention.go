@@ -161,7 +161,8 @@ func (k *Keeper) logOnce(err error) {
 	k.lastLogged = text
 }
 
-// runOnce does all that is due. Without the node's key, as when the token is away, it packs and removes nothing.
+// runOnce performs the retention work that is due. Without the node's key, as when the token is away, it packs and
+// removes nothing.
 func (k *Keeper) runOnce(ctx context.Context) error {
 	for {
 		refs, err := listSegments(k.dir)
@@ -310,7 +311,7 @@ func (k *Keeper) signAndStore(next Statement, record func() error) error {
 	return nil
 }
 
-// throttle leaves the processor to the service for a while after some time of work.
+// throttle pauses in proportion to the CPU time just used.
 func (k *Keeper) throttle(ctx context.Context, worked time.Duration) error {
 	if err := ctx.Err(); err != nil || k.diskNearlyFull() {
 		return err
@@ -325,19 +326,19 @@ func (k *Keeper) throttle(ctx context.Context, worked time.Duration) error {
 	}
 }
 
-// diskNearlyFull reports whether the disk is so full that keeping the log is what the service needs most.
+// diskNearlyFull reports whether freeing space takes priority over serving requests.
 func (k *Keeper) diskNearlyFull() bool {
 	free, _, err := k.space(k.dir)
 	return err == nil && free < nearlyFullSegments*k.Log.cfg.SegmentBytes || k.Log.Status().SpareMissing
 }
 
-// diskLow reports whether segments are packed before their time.
+// diskLow reports whether free space is low enough to compress segments early.
 func (k *Keeper) diskLow() bool {
 	free, total, err := k.space(k.dir)
 	return err == nil && free < total/lowSpaceFraction || k.diskNearlyFull()
 }
 
-// throttledReader reads a segment for a keeper, who rests after each piece.
+// throttledReader reads a segment for the retention worker and pauses after each read.
 type throttledReader struct {
 	segmentReader
 	worker *Keeper

@@ -19,7 +19,7 @@ const (
 // zeros is what bytes are compared with; comparing is many times faster than looking at each.
 var zeros [windowBytes / 4]byte
 
-// chainPos is where the chain stands: what the next line has to say.
+// chainPos is a position in the hash chain: what the next line must contain.
 type chainPos struct {
 	next    uint64          // sequence number of the next record
 	prev    [HashBytes]byte // hash of the line before

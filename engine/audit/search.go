@@ -97,8 +97,8 @@ type Entry struct {
 	Hash      string  `json:"hash"`
 }
 
-// applianceActionPrefixes are how actions begin that are about the appliance and not about a tenant. What people look for in the log is not: it
-// belongs to their tenant.
+// applianceActionPrefixes select the actions that concern the appliance rather than a tenant. What people look for in
+// the log is not: it belongs to their tenant.
 var applianceActionPrefixes = []string{"access.", "audit.remove", "backup.", "cluster.", "node.", "tenant."}
 
 // search looks for the lines of a query. Lines have one fixed form in which no text can look like a field, so bytes tell.
@@ -173,7 +173,7 @@ func (l *Log) Search(ctx context.Context, q Query) (Found, error) {
 	return searchUntil(ctx, end, l.cfg.Dir, &l.indexes, q)
 }
 
-// acquireSearch waits for the turn of a search, and until what it must find is written. The search ends with a call of done.
+// acquireSearch waits for a search slot and for pending records to be written. The search ends with a call of done.
 func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), err error) {
 	wait, cancel := context.WithDeadline(ctx, end)
 	defer cancel()

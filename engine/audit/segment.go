@@ -11,7 +11,7 @@ import (
 const (
 	segmentPrefix = "audit-"
 	segmentSuffix = ".log"
-	// compressedSuffix follows segmentSuffix in the name of a packed segment.
+	// compressedSuffix follows segmentSuffix in the name of a compressed segment.
 	compressedSuffix = ".zst"
 	segmentDigits    = 20
 	// spareName is the zero-filled file that becomes the next segment.
@@ -42,7 +42,7 @@ type segmentRef struct {
 	path       string
 	first      uint64 // as the file name says
 	compressed bool
-	// hasCompressedCopy says that the packed file is there beside the plain one: packing was cut off before its end.
+	// hasCompressedCopy means that an interrupted compression left the compressed file next to the plain one.
 	hasCompressedCopy bool
 }
 

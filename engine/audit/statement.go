@@ -89,7 +89,7 @@ func (h *Hash) UnmarshalText(text []byte) error {
 	return err
 }
 
-// firstPos returns where the log goes on behind what was removed.
+// firstPos returns the chain position that follows the removed records.
 func (s *Statement) firstPos() chainPos {
 	if s == nil || s.Removed == nil {
 		return chainPos{next: 1}
@@ -280,7 +280,7 @@ func writeStatement(path string, revision uint64, signed []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// compactTree grows a Merkle tree of RFC 6962 by its leaves, of which it keeps only the hashes of complete subtrees.
+// compactTree is an RFC 6962 Merkle tree that keeps only the roots of its complete subtrees.
 type compactTree struct {
 	size  uint64
 	peaks []Hash

@@ -124,7 +124,7 @@ func (d *disk) rename(from, to string) error {
 	return d.syncDir(filepath.Dir(to))
 }
 
-// syncDir makes the names in the log's folder durable.
+// syncDir makes the entries of the log directory durable.
 func (d *disk) syncDir(dir string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

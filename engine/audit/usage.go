@@ -86,7 +86,7 @@ func monthSpan(month string) (from, to time.Time, err error) {
 	return from, from.AddDate(0, 1, 0), err
 }
 
-// usagePage are the first sums that somebody asked for. It holds few times as many as that.
+// usagePage accumulates the first totals that match a query. It holds few times as many as that.
 type usagePage struct {
 	usageTotals
 

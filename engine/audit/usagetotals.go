@@ -33,7 +33,7 @@ func (a Amount) Plus(o Amount) Amount {
 	return Amount{a.Calls + o.Calls, a.Items + o.Items, a.Refused + o.Refused}
 }
 
-// usageTotals are what records add up to.
+// usageTotals are the operation counts of a set of records.
 type usageTotals map[Work]Amount
 
 // dataActionPrefix is how the operations begin that are counted: those with data.

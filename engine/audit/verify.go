@@ -231,7 +231,7 @@ func (r *Report) segment(ref segmentRef, at chainPos, newest bool) (_ chainPos, 
 	return s.at, nil
 }
 
-// sanitizingWriter replaces control characters by question marks: records have none, and those of a changed file could steer a terminal.
+// sanitizingWriter replaces control characters with question marks, so that a tampered file cannot control a terminal.
 type sanitizingWriter struct {
 	to   io.Writer
 	last byte

@@ -45,7 +45,7 @@ func (s segmentRef) open() (segmentReader, int64, error) {
 	return f, info.Size(), nil
 }
 
-// openCurrent opens the segment, also one that was packed after it was listed.
+// openCurrent opens the segment, even if it was compressed after it was listed.
 func (s *segmentRef) openCurrent() (segmentReader, int64, error) {
 	file, size, err := s.open()
 	if errors.Is(err, fs.ErrNotExist) && !s.compressed {
@@ -68,8 +68,8 @@ func damaged(err error) error {
 	return damagedError{err}
 }
 
-// zstdReader shows a packed segment as if it were plain. Reading on is cheap, and so is reading again what lies at most the longest
-// line back; for anything before that unpacking begins anew.
+// zstdReader presents a compressed segment as a plain one. Reading on is cheap, and so is reading again what lies at
+// most the longest line back; for anything before that unpacking begins anew.
 type zstdReader struct {
 	file    *os.File
 	decoder *zstd.Decoder
@@ -78,7 +78,7 @@ type zstdReader struct {
 	recent  []byte // what it gave before that
 }
 
-// uncompressedSize returns how long a packed segment says that it is.
+// uncompressedSize returns the content size in the header of a compressed segment.
 func uncompressedSize(f *os.File) (int64, error) {
 	start := make([]byte, zstd.HeaderMaxSize)
 	n, err := f.ReadAt(start, 0)
@@ -156,7 +156,7 @@ func (u *zstdReader) Close() error {
 	return u.file.Close()
 }
 
-// compress writes the first size bytes of a segment to w, packed.
+// compress writes the first size bytes of a segment to w as one Zstandard frame.
 func compress(w io.Writer, from io.ReaderAt, size int64) error {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(compressWindow), zstd.WithLowerEncoderMem(true),
 		zstd.WithEncoderLevel(compressLevel))
@@ -168,7 +168,7 @@ func compress(w io.Writer, from io.ReaderAt, size int64) error {
 	return errors.Join(err, e.Close())
 }
 
-// compressLevel is the fastest: higher ones take two to five times as long and make records no smaller.
+// compressLevel is the fastest level: higher ones take two to five times as long and save nothing.
 const compressLevel = zstd.SpeedFastest
 
 // contentEnd returns the end of the last byte that is not zero.

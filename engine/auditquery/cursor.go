@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// cursor is where the search of each node goes on: Query.Before by the node's id. 1 is the end of its log.
+// cursor holds, by node ID, the Query.Before at which a search resumes. 1 is the end of its log.
 type cursor map[string]uint64
 
 const endOfLog = 1

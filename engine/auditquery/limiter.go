@@ -6,7 +6,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// searchLimiter has a subject search one after the other, and only a few at once for all.
+// searchLimiter allows one search per subject and maxSearches in total.
 type searchLimiter struct {
 	bySubject *usecase.KeyedLock
 	running   chan struct{} // a place for each

@@ -133,13 +133,13 @@ func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	return lines, nil
 }
 
-// readLog remembers which records say that somebody reads a log.
+// readLog remembers the audit records of log exports in progress.
 type readLog struct {
 	mu      sync.Mutex
 	entries map[readKey]readEntry
 }
 
-// readKey is who reads which log, from where.
+// readKey identifies a caller who exports the log of one node.
 type readKey struct {
 	subject, source, node string
 	session               [32]byte
@@ -152,7 +152,7 @@ type readEntry struct {
 }
 
 const (
-	// readRecordTTL is how long a record stands for calls that follow it.
+	// readRecordTTL is how long one audit record covers follow-up reads.
 	readRecordTTL = time.Hour
 	// maxReadEntries is how many are remembered. With more of them there are more records.
 	maxReadEntries = 1000

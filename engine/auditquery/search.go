@@ -56,7 +56,7 @@ type SearchResult struct {
 	next   cursor // what Next is made of
 }
 
-// absentMessage tells a caller no more than that: the record may be one of another tenant.
+// absentMessage is deliberately vague, because the record may belong to another tenant.
 const absentMessage = "no log of the cluster has the record of this receipt: it was changed or removed, " +
 	"its node was removed, or you may not see it"
 

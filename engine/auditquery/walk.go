@@ -64,8 +64,7 @@ func (s *Queries) WalkAudit(
 	return walked, nil
 }
 
-// visit shows the records of a page until there is no time for more, but at least one, and moves next and Reached to
-// where it ended.
+// visit passes the records of a page to fn until time runs out, at least one, and updates next and Reached.
 func (a *SearchResult) visit(fn func(*audit.Entry) bool, end time.Time) (more bool) {
 	shown := 0
 	for more = true; more && shown < len(a.Records); shown++ {

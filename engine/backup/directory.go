@@ -194,7 +194,7 @@ func (d *Directory) sync() error {
 	return nil
 }
 
-// wrapError gives an error of the system its sentinel and a next step.
+// wrapError adds the matching sentinel error and a fix.
 func (d *Directory) wrapError(what string, err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):

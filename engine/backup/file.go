@@ -201,7 +201,7 @@ func frameDetail(err error) string {
 	return strings.TrimSuffix(err.Error(), ": "+seal.ErrDamaged.Error())
 }
 
-// trailerReader reads a source but for its last bytes, the trailer, and hashes what it reads.
+// trailerReader reads and hashes a source, holding back its trailer.
 type trailerReader struct {
 	r       *bufio.Reader
 	hash    hash.Hash

@@ -228,7 +228,7 @@ func (s *S3) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// wrapError gives an error of the library its sentinel and a next step.
+// wrapError adds the matching sentinel error and a fix.
 func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 	if ended := ctx.Err(); ended != nil {
 		return fmt.Errorf("backup: %s in %s: %w", what, s.name, ended)
@@ -257,7 +257,7 @@ func (s *S3) wrapError(ctx context.Context, what string, err error) error {
 // maxMessageBytes is the most of a store's message that is shown.
 const maxMessageBytes = 300
 
-// describeS3Error returns the code of a store's refusal and its message, which often says what to change.
+// describeS3Error returns the code and message of an S3 error response.
 func describeS3Error(r minio.ErrorResponse) string {
 	message := strings.Map(func(c rune) rune {
 		if !unicode.IsPrint(c) {

@@ -57,7 +57,7 @@ func describeLastSuccess(good int64) string {
 	return "the last good one is of " + formatMillis(good)
 }
 
-// backupSummary says how the scheduled backups are, for the status of the cluster.
+// backupSummary describes the scheduled backups for the cluster status.
 func (f *Fleet) backupSummary() string {
 	if t := f.BackupTrouble(); t != nil {
 		return t.String()

@@ -97,7 +97,7 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 	return nil
 }
 
-// dedupedTarget is a target of another node without the backups that are known: nodes may share a directory.
+// dedupedTarget is another node's target without the backups already listed, since nodes may share a directory.
 type dedupedTarget struct {
 	backup.Target
 	name  string

@@ -217,7 +217,7 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	return out, f.finishRun(ctx, run, nil)
 }
 
-// checkRestore refuses a restore that would lose data or cannot work. Each error says how to proceed.
+// checkRestore rejects a restore that would lose data or cannot work. Each error says how to proceed.
 func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSpec) error {
 	view := f.replica.View()
 	cluster := view.Cluster()
@@ -268,8 +268,9 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	return nil
 }
 
-// checkMasterKeysMatch refuses a backup with a generation of the master key that is another one here, or another tenant's: a cluster in the place of a
-// lost one has replaced its master key before the restore. Tokens have one key of each generation, so no force helps.
+// checkMasterKeysMatch rejects a backup in which a master key generation has a different key or tenant than here,
+// because this cluster rotated its master key before the restore. Tokens have one key of each generation, so no force
+// helps.
 func (f *Fleet) checkMasterKeysMatch(state BackedState) error {
 	here := f.replica.View().MasterKeys()
 	for _, m := range state.MasterKeys() {

@@ -38,7 +38,8 @@ type backupState struct {
 	claimed    atomic.Value  // the ID of the automatic run that this process started last
 	ctx        context.Context
 	cancel     context.CancelFunc
-	// dueSince has since when this node has seen a scheduled backup (false) or rehearsal (true) due. Only the duties use it, one round at a time.
+	// dueSince records when this node first saw a scheduled backup (false) or rehearsal (true) as due. Only the duties
+	// use it, one round at a time.
 	dueSince map[bool]time.Time
 }
 

@@ -70,8 +70,7 @@ func (f *Fleet) runSchedule(s *directory.BackupSchedule, now time.Time, leads bo
 	}
 }
 
-// shouldStartRun reports whether a run is due and it is this node's turn to begin it, or, without the target, to say
-// that nobody does.
+// shouldStartRun reports whether this node should start a due run now or, if it lacks the target, record the failure.
 func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, leads, hasTarget bool) bool {
 	view := f.replica.View()
 	if !due {
@@ -124,7 +123,7 @@ func (f *Fleet) claimRun(ctx context.Context, run *directory.BackupRun) error {
 	return err
 }
 
-// runScheduled runs a scheduled run with its audit records.
+// runScheduled executes a scheduled run and writes its audit records.
 func (f *Fleet) runScheduled(
 	ctx context.Context, action rights.Action, run *directory.BackupRun, work func(r *audit.Record) error,
 ) {

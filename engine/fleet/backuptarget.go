@@ -99,8 +99,8 @@ func (f *Fleet) remoteTargets(ctx context.Context) []BackupTarget {
 	return f.config.Elsewhere(ctx)
 }
 
-// localTarget returns where this node writes who reads from a place: the place itself, or for one of another node a
-// target of its own.
+// localTarget returns the target to write to when reading from dest: dest itself, or one of this node's targets if dest
+// belongs to another node.
 func (f *Fleet) localTarget(dest *BackupTarget) (*BackupTarget, error) {
 	if dest.Node == "" {
 		return dest, nil

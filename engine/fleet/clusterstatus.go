@@ -142,7 +142,8 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	return s, nil
 }
 
-// describeFaultTolerance says how many more nodes may fail, and what to do. away are the voters that are not healthy.
+// describeFaultTolerance describes how many more nodes may fail, and what to do. away are the voters that are not
+// healthy.
 func describeFaultTolerance(q Quorum, unhealthy []string) string {
 	spare, names := q.Spare(), strings.Join(unhealthy, ", ")
 	switch {

@@ -79,8 +79,8 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 	return list, nil
 }
 
-// addCustodianProof adds the proof that the keys of a later generation come from somebody who has the first. It refuses other keys than those
-// that the generation has in the cluster.
+// addCustodianProof adds the proof that a later generation was wrapped by a holder of the first. It refuses other keys
+// than those that the generation has in the cluster.
 func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t directory.KeyTransfer) (directory.CustodianKeys, error) {
 	if !t.Check.Equal(&m.Check) {
 		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("the token of this node has another master key of "+

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// dualControl returns the rule for acts that open the data of all tenants.
+// dualControl returns the dual-control rule for operations that expose the data of all tenants.
 func dualControl(view usecase.View, at int64) directory.TwoPeople {
 	p := directory.TwoPeople{At: at, Cluster: view.Cluster(), First: func(id string) string {
 		tenant := view.Tenant(id)
@@ -32,7 +32,7 @@ func dualControl(view usecase.View, at int64) directory.TwoPeople {
 	return p
 }
 
-// secondApproverError refuses an act that needs two people if one person would do both parts, and names who can do the other.
+// secondApproverError denies an operation under dual control and names the operators who can approve it.
 func secondApproverError(p directory.TwoPeople, u *directory.User, what, next string) error {
 	var names []string
 	for _, o := range p.Others(u) {

@@ -26,7 +26,7 @@ func truncate(s string, n int) string {
 	return strings.ToValidUTF8(s[:n], "")
 }
 
-// formatKCV is a key check value as people compare it.
+// formatKCV formats a key check value for display.
 func formatKCV(kcv []byte) string { return hex.EncodeToString(kcv) }
 
 func formatMillis(milliseconds int64) string {
@@ -42,7 +42,7 @@ func summarizeNames(names []string) string {
 	return strings.Join(names[:most], ", ") + " and more"
 }
 
-// memberName is what people call a node.
+// memberName returns the display name of a node.
 func memberName(m *directory.Member, id string) string {
 	if m == nil || m.Name == "" {
 		return id

@@ -262,7 +262,7 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 	return f.decidedJoin(id, err)
 }
 
-// transferKeys has the token wrap the keys for a node, or compares the check values of those that it already has.
+// transferKeys has the HSM wrap the keys for a joining node, or compares check values if the node already has them.
 func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *command.DecideJoin) error {
 	check, err := f.checkValues()
 	if err != nil {

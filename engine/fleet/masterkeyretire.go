@@ -73,7 +73,7 @@ func (f *Fleet) RetireMasterKey(
 	return f.masterKeys(ctx), nil
 }
 
-// checkRetirement refuses a generation that something needs, by name.
+// checkRetirement rejects a generation that is still needed, and names what needs it.
 func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*directory.MasterKey, error) {
 	view := f.replica.View()
 	conflict := func(format string, args ...any) (*directory.MasterKey, error) {
@@ -158,8 +158,8 @@ func (n MasterNeed) String() string {
 	return text
 }
 
-// rejectIfBackupsNeed refuses while there are backups that need a generation, or may: a target, a node or a file does not tell. They are sealed under
-// the cluster's master key of their time, and have keys that were stored under others.
+// rejectIfBackupsNeed fails if a backup needs a generation, or if an unreadable target, node or file leaves that
+// unknown. They are sealed under the cluster's master key of their time, and have keys that were stored under others.
 func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey) error {
 	view := f.replica.View()
 	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {

@@ -288,8 +288,8 @@ func (f *Fleet) proposeTransferStep(ctx context.Context, m *directory.MasterKey,
 	return f.proposeStep(ctx, rights.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
 }
 
-// distributeMasterKey wraps a generation for the nodes that ask for it, where that is for this node, and on the node that leads makes it active when
-// every node has it.
+// distributeMasterKey wraps a generation for the nodes that request it, if this node is responsible for that. On the
+// leader it activates the generation once every node has it.
 func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress) error {
 	if !m.Held(f.config.NodeID) || !f.hasMasterKey(m) {
 		return nil
@@ -370,8 +370,8 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	return superseded(f.proposeStep(ctx, rights.SetCustodians, now.ID, "", set))
 }
 
-// isKeyDistributor reports whether it is for this node to give a generation to others: the one that leads once it is active, since every node
-// has it; before that the one that made it, or the first that has it if that was removed.
+// isKeyDistributor reports whether this node is responsible for sending a generation to other nodes. That is the leader
+// once the generation is active; before that it is its creator, or the first holder if the creator was removed.
 func (f *Fleet) isKeyDistributor(view usecase.View, m *directory.MasterKey, leads bool) bool {
 	switch {
 	case m.ActiveAt != 0:

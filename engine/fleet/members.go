@@ -176,8 +176,8 @@ func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in
 	return f.replica.View().Member(id), nil
 }
 
-// checkRemoval refuses to remove a node that is no member, the last member, and, unless forced, one without which the others have
-// no majority.
+// checkRemoval rejects the removal of a non-member, of the last member and, unless forced, of a node that the quorum
+// needs.
 func checkRemoval(s *ClusterStatus, id string, force bool) error {
 	active := 0
 	var found *MemberInfo

@@ -13,8 +13,7 @@ import (
 	"cryptoserve/engine/audit/witness"
 )
 
-// isForkError reports whether a witness refused a checkpoint since the log does not go on from what it knows: the log is shorter, or has grown
-// past that with other records.
+// isForkError reports whether a witness rejected a checkpoint because the log was rolled back or forked.
 func isForkError(err error) bool {
 	if _, ahead := errors.AsType[*witness.AheadError](err); ahead {
 		return true
@@ -23,8 +22,9 @@ func isForkError(err error) bool {
 	return ok && refusal.Status == http.StatusUnprocessableEntity
 }
 
-// verifyForkClaim reports whether the claim of a witness that the log was changed holds. A refusal is not signed, so one witness that is damaged, or whoever
-// answers in its place, could otherwise raise the alarm: an outside witness has to show a checkpoint that the log signed and that does not fit.
+// verifyForkClaim verifies a witness's claim that the log was changed. A refusal is not signed, so one witness that is
+// damaged, or whoever answers in its place, could otherwise raise the alarm: an outside witness has to show a
+// checkpoint that the log signed and that does not fit.
 func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, claim error) (bool, error) {
 	if w.Latest == nil {
 		return true, claim
@@ -39,7 +39,7 @@ func (n *Notary) verifyForkClaim(ctx context.Context, w Witness, s *Signed, clai
 	return true, claim
 }
 
-// checkConsistent returns nil if the log signed a checkpoint that does not fit its newest one.
+// checkConsistent returns nil if the log signed a checkpoint that contradicts its newest one.
 func (n *Notary) checkConsistent(signed []byte, s *Signed) error {
 	var keys []note.Verifier
 	for _, name := range s.Keys {

@@ -191,7 +191,7 @@ func (n *Notary) feeder(w Witness) (*witness.Feeder, error) {
 	return f, err
 }
 
-// maxLoggedReasons is how many reasons of one trouble are logged until it is over.
+// maxLoggedReasons bounds the distinct reasons that are logged for one ongoing problem.
 const maxLoggedReasons = 10
 
 // report logs a trouble when it begins, and when it has a reason that it did not have since then: on a full disk several take turns, each second.

@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// maxDisconnects is how many connections in a row may end behind records that had not settled. A collector that acknowledges nothing may do that
-// for a single record, and does not say for which; from then on the sink looks for it.
+// maxDisconnects is how many consecutive connections may close while records are unacknowledged. A collector that
+// acknowledges nothing may do that for a single record, and does not say for which; from then on the sink looks for it.
 const maxDisconnects = 5
 
 var errDisconnected = rejectedError{"the collector ended the connection"}

@@ -37,7 +37,7 @@ func addBulk(b []byte, e *encoder, records []record) []byte {
 
 var errNoBulk = errors.New("the collector's answer is not that of a bulk API: check the url, which ends with _bulk")
 
-// acceptedByBulk reads what a bulk API says of each record: its status is 200 also when it has refused them all.
+// acceptedByBulk counts the accepted records in a bulk response, whose status is 200 even if all were rejected.
 func acceptedByBulk(response []byte, records int) (int, error) {
 	var bulk struct {
 		Errors *bool

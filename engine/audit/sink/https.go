@@ -34,7 +34,7 @@ type HTTPS struct {
 	Key func() (secret.Bytes, error)
 }
 
-// maxHTTPResponse bounds what is read of a collector's answer. A bulk API says something of each record.
+// maxHTTPResponse bounds a collector's response. A bulk API says something of each record.
 const maxHTTPResponse = 4 << 20
 
 const (

@@ -23,7 +23,7 @@ func addStream(b []byte, e *encoder, records []record) []byte {
 	return append(b, "]}]}"...)
 }
 
-// acceptedByLoki wants the empty answer of Loki.
+// acceptedByLoki checks for Loki's empty response.
 func acceptedByLoki(response []byte, records int) (int, error) {
 	if len(bytes.TrimSpace(response)) > 0 {
 		return 0, errors.New("the collector's answer is not that of Loki: check the url, which ends with /loki/api/v1/push")

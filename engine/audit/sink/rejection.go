@@ -2,10 +2,10 @@ package sink
 
 import "context"
 
-// maxRejections is how often a collector refuses a record, with growing waits in between, until it gets a stand-in.
+// maxRejections is how often a collector may reject a record, with backoff, before it gets a placeholder.
 const maxRejections = 5
 
-// rejection is what the collector says to one record, sent alone.
+// rejection tracks a collector's responses to one record that was sent alone.
 type rejection struct {
 	sequence uint64
 	times    int
@@ -14,13 +14,13 @@ type rejection struct {
 	placeholderSent bool
 }
 
-// needsPlaceholder reports whether a record was refused often enough.
+// needsPlaceholder reports whether a record has been rejected maxRejections times.
 func (r *rejection) needsPlaceholder(sequence uint64) bool {
 	return r.sequence == sequence && r.times >= maxRejections && !r.placeholderSent
 }
 
-// sendPlaceholder sends number, hash and reason in place of the next record. The record itself is tried once more behind it: a collector that refused
-// everything for a while takes both.
+// sendPlaceholder sends the sequence number, hash and rejection reason instead of the next record. The record itself is
+// tried once more behind it: a collector that refused everything for a while takes both.
 func (s *Sink) sendPlaceholder(ctx context.Context, to collector) error {
 	r := s.batch[0]
 	r.rejected = s.rejection.response
@@ -32,7 +32,7 @@ func (s *Sink) sendPlaceholder(ctx context.Context, to collector) error {
 	return nil
 }
 
-// noteRejection notes that the collector refused a record, and passes over it if it has the stand-in.
+// noteRejection counts a rejection, and skips the record if the collector has accepted its placeholder.
 func (s *Sink) noteRejection(r *record, response string) {
 	if s.rejection.sequence != r.sequence {
 		s.rejection = rejection{sequence: r.sequence}

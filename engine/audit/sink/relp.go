@@ -23,7 +23,7 @@ const (
 	relpWindow = 1024
 	// maxTransaction is the last transaction number; 1 follows it.
 	maxTransaction = 999_999_999
-	// maxRELPResponse bounds the data of an answer.
+	// maxRELPResponse bounds the data of a RELP response.
 	maxRELPResponse = 64 << 10
 	// closeTimeout is how long a collector may take to say that it has closed a session.
 	closeTimeout = time.Second

@@ -34,7 +34,8 @@ const (
 // Target is a kind of collector with its address: RELP, HTTPS, Syslog or File.
 type Target interface {
 	open(ctx context.Context, o options) (collector, error)
-	// ackDelay is how long a connection must live on behind a record until that counts as taken; 0 when the collector acknowledges it.
+	// ackDelay is how long a connection must stay open after a record before it counts as delivered; 0 if the collector
+	// acknowledges records.
 	ackDelay() time.Duration
 }
 
@@ -54,7 +55,7 @@ type collector interface {
 	close()
 }
 
-// rejectedError is the answer of a collector that does not want what it got. It may want a part of it.
+// rejectedError means that a collector rejected a batch. It may want a part of it.
 type rejectedError struct{ response string }
 
 func (e rejectedError) Error() string { return e.response }
@@ -187,7 +188,8 @@ func (s *Sink) Run(ctx context.Context) {
 	s.saveCursor()
 }
 
-// validateCursor begins anew if the log does not have the last record that the collector took: an older copy of the log was put back.
+// validateCursor restarts from the beginning if the log lacks the last delivered record, which means that it was rolled
+// back.
 func (s *Sink) validateCursor() {
 	taken, last := s.cursor.Taken, s.Log.Status().Durable
 	known := taken.Sequence <= last
@@ -413,7 +415,7 @@ func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 	return min(minBackoff<<min(tries-1, 16), maxBackoff)
 }
 
-// checkpointLoop settles records and stores the cursor until ctx ends.
+// checkpointLoop acknowledges pending records and saves the cursor until ctx is canceled.
 func (s *Sink) checkpointLoop(ctx context.Context) {
 	settle, store := time.NewTicker(time.Second), time.NewTicker(cursorSaveInterval)
 	defer settle.Stop()
@@ -440,7 +442,7 @@ func (s *Sink) ackPending() {
 	}
 }
 
-// saveCursor writes the cursor down if it has moved.
+// saveCursor persists the cursor if it has moved.
 func (s *Sink) saveCursor() {
 	s.mu.Lock()
 	c := s.cursor

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout has the system end a connection on which what was sent is not answered for some time.
+// setUserTimeout sets TCP_USER_TIMEOUT, so that the kernel drops a connection whose data stays unacknowledged.
 func setUserTimeout(_, _ string, raw syscall.RawConn) error {
 	var err error
 	if failure := raw.Control(func(fd uintptr) {

@@ -18,7 +18,7 @@ func addEvents(b []byte, e *encoder, records []record) []byte {
 	return b
 }
 
-// acceptedBySplunk reads the code in an answer, which is 0 when all events were taken.
+// acceptedBySplunk checks the code in Splunk's response, which is 0 if all events were accepted.
 func acceptedBySplunk(response []byte, records int) (int, error) {
 	var body struct{ Code *int }
 	if err := json.Unmarshal(response, &body); err != nil || body.Code == nil || *body.Code != 0 {

@@ -16,8 +16,8 @@ type Syslog struct {
 const (
 	// syslogAckDelay is how long a connection must live on behind a record until that counts as taken.
 	syslogAckDelay = 30 * time.Second
-	// tcpUserTimeout is how long the collector's machine may leave what was sent unanswered; then the connection is broken. It is shorter than
-	// settled, so that nothing counts as taken that did not reach that machine.
+	// tcpUserTimeout is how long sent data may remain unacknowledged before the connection is dropped. It is shorter
+	// than settled, so that nothing counts as taken that did not reach that machine.
 	tcpUserTimeout = 20 * time.Second
 )
 

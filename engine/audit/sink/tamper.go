@@ -16,8 +16,8 @@ const (
 	maxPreviousOffset = 160
 )
 
-// detectTampering says how a line shows that somebody changed the log; empty when it does not. previous is the hash of the line before, zero if that is
-// not known. It costs one SHA-256 and no more: each record passes here.
+// detectTampering describes how a line was tampered with, or returns "". previous is the hash of the line before, zero
+// if that is not known. It costs one SHA-256 and no more: each record passes here.
 func detectTampering(line []byte, previous audit.Hash) string {
 	end := len(line) - len(hashStart) - hashDigits - len(hashEnd)
 	if end < 0 || !bytes.HasPrefix(line[end:], []byte(hashStart)) || !bytes.HasSuffix(line, []byte(hashEnd)) || audit.Hash(sha256.Sum256(line[:end])) != hashOf(line) {

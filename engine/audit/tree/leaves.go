@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxReadAhead is how many leaves are read at once for somebody who goes through the whole tree.
+	// maxReadAhead is the number of leaves that a sequential reader prefetches.
 	maxReadAhead = 1 << 16
 	// readTimeout bounds the reading of leaves: their records are on the disk.
 	readTimeout = 10 * time.Second

@@ -49,7 +49,7 @@ func (a Alarm) String() string {
 	return what + "; evidence: " + a.Evidence
 }
 
-// logState is what a witness has in mind about a log, beside what it cosigned.
+// logState is what a witness tracks about a log besides the cosigned checkpoint.
 type logState struct {
 	sync.Mutex
 	conflicting *tlog.Tree // the last checkpoint, if it did not fit

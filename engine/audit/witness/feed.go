@@ -20,7 +20,7 @@ import (
 const AddPath = "/add-checkpoint"
 
 const (
-	// maxResponseBytes is what is read of an answer: some signature lines, or a short reason.
+	// maxResponseBytes bounds a witness's response, which is a few signature lines or a short reason.
 	maxResponseBytes = 64 << 10
 	// maxAttempts bounds how often a witness can name another size for one checkpoint. Two are usual: the first and the right one.
 	maxAttempts = 4

@@ -23,7 +23,8 @@ import (
 //go:embed answers.json
 var answersJSON []byte
 
-// knownAnswer is what one algorithm makes of the fixed inputs. Its keys are for nothing else and no secret.
+// knownAnswer is the expected output of one algorithm for the fixed inputs. Its keys are for nothing else and no
+// secret.
 type knownAnswer struct {
 	Algorithm algs.Name `json:"algorithm"`
 	Private   []byte    `json:"private,omitempty"` // key of a pair

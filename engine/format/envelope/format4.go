@@ -120,7 +120,7 @@ func messageKeys(dek []byte, alg algs.Name, encapsulated []byte, salt *[SaltByte
 	return hkdf.Expand(sha256.New, dek, string(info), keyBytes+CommitmentBytes)
 }
 
-// splitCommitment parts what messageKeys returns.
+// splitCommitment splits the output of messageKeys into key and commitment.
 func splitCommitment(okm []byte) (key, commitment []byte) {
 	n := len(okm) - CommitmentBytes
 	return okm[:n:n], okm[n:]
