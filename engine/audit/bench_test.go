@@ -118,7 +118,7 @@ func BenchmarkSearch(b *testing.B) {
 	n := *searchedRecords
 	r := &Record{Tenant: "ten_0123456789abcdef", Kind: "application", Context: "user-pii", KeyID: "key_user-pii_0123456789abcdef", In: 32, Out: 310}
 	for i := range n {
-		r.Time, r.RequestID = begun.Add(time.Duration(i)*time.Second), fmt.Sprintf("%032x", uint64(i)*0x9e3779b97f4a7c15)
+		r.Time, r.RequestID = testStart.Add(time.Duration(i)*time.Second), fmt.Sprintf("%032x", uint64(i)*0x9e3779b97f4a7c15)
 		r.Subject, r.Action, r.Result, r.Code = fmt.Sprintf("app_%016x", i%100), "crypto.encrypt", Success, ""
 		switch {
 		case i%10_000 == 0:
@@ -160,7 +160,7 @@ func BenchmarkSearch(b *testing.B) {
 		{"page of refusals", func(i int) Query { return Query{Result: "denied", Limit: 50, Before: uint64(n - i%10*1000)} }, 50},
 		{"page of changes", func(int) Query { return Query{Actions: []string{"key.rotate", "key.destroy"}, Limit: 5} }, 5},
 		{"an hour", func(i int) Query {
-			from := begun.Add(time.Duration(i*7919%(n-7200)) * time.Second)
+			from := testStart.Add(time.Duration(i*7919%(n-7200)) * time.Second)
 			return Query{From: from, To: from.Add(time.Hour), Limit: 50}
 		}, 50},
 	} {

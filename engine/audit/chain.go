@@ -29,8 +29,8 @@ type Line struct {
 
 // The ways in which a line is not what was written.
 var (
-	ErrNoLine   = errors.New("this is not a line of an audit log, or not the line that was written: it does not match its hash")
-	ErrNotAfter = errors.New("it does not go on from the record before: one of both was changed")
+	ErrInvalidLine = errors.New("this is not a line of an audit log, or not the line that was written: it does not match its hash")
+	ErrNotAfter    = errors.New("it does not go on from the record before: one of both was changed")
 )
 
 // Next checks the line that follows, with its newline. After an error the chain is where it was.
@@ -39,7 +39,7 @@ func (c *Chain) Next(b []byte) (Line, error) {
 	line := Line{Node: string(l.node), Sequence: l.seq, Hash: l.hash, Prev: l.prev, Time: l.time, Action: l.action}
 	if v != lineValid || l.header {
 		if line, v = parseWithheld(b); v != lineValid {
-			return Line{}, ErrNoLine
+			return Line{}, ErrInvalidLine
 		}
 	}
 	switch {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// chained returns the number of the first line that a chain refuses, from 0 on, and why; -1 when it takes all.
-func chained(lines []string) (int, error) {
+// checkChain returns the number of the first line that a chain refuses, from 0 on, and why; -1 when it takes all.
+func checkChain(lines []string) (int, error) {
 	var c Chain
 	for i, line := range lines {
 		if _, err := c.Next([]byte(line)); err != nil {
@@ -25,7 +25,7 @@ func TestChainOutsideOfTheLog(t *testing.T) {
 	some := strings.SplitAfter(linesOf(t, l, LinesQuery{Tenant: "tenant-1", Appliance: true}), "\n")
 	some = some[:len(some)-1]
 	for name, lines := range map[string][]string{"all": whole, "a part": whole[17:200], "what a tenant sees": some} {
-		if i, err := chained(lines); err != nil {
+		if i, err := checkChain(lines); err != nil {
 			t.Errorf("%s: line %d: %v", name, i, err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestChainOutsideOfTheLog(t *testing.T) {
 		"nothing":       {[]string{""}, 0, "not a line"},
 		"hash withheld": {append(slices.Clone(some[:1]), `{"v":1,"seq":2,"hash":"ab"}`+"\n"), 1, "not a line"},
 	} {
-		if i, err := chained(test.lines); i != test.at || err == nil || !strings.Contains(err.Error(), test.says) {
+		if i, err := checkChain(test.lines); i != test.at || err == nil || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("%s: line %d: %v", name, i, err)
 		}
 	}
@@ -80,7 +80,7 @@ func TestChainOfAnotherNode(t *testing.T) {
 	var c Chain
 	for i, node := range []string{"node-1", "node-2"} {
 		line := appendRecordStart(nil, uint64(i+1), 0, new(hexOf(c.prev)))
-		line = appendBody(line, node, begun, sample())
+		line = appendBody(line, node, testStart, sample())
 		line, _ = appendHash(line, 0, new([hashHex]byte))
 		if _, err := c.Next(line); (err != nil) != (i == 1) || err != nil && (errors.Is(err, ErrNotAfter) || fmt.Sprint(err) != "it is a record of node node-2") {
 			t.Errorf("%s: %v", node, err)

@@ -23,8 +23,8 @@ func appendBody(b []byte, node string, at time.Time, r *Record) []byte {
 	return append(b, one.text...)
 }
 
-// TestBodiesOneAfterTheOther: what is kept from a record never stands in the line of another.
-func TestBodiesOneAfterTheOther(t *testing.T) {
+// TestBodyReuse: what is kept from a record never stands in the line of another.
+func TestBodyReuse(t *testing.T) {
 	full := Record{
 		RequestID: "r", Tenant: "t", Subject: "s", Kind: "k", Source: "a", UserAgent: "u", Action: "x", Resource: "o", Context: "c", KeyID: "i",
 		Algorithm: "g", Format: 4, In: 5, Out: 6, Result: Denied, Code: "d", Cause: "e", Policies: "p", Latency: time.Second,
@@ -39,7 +39,7 @@ func TestBodiesOneAfterTheOther(t *testing.T) {
 	}
 	var same body
 	for i := range all {
-		if same.write("node-1", begun, &all[i]); !bytes.Equal(same.text, appendBody(nil, "node-1", begun, &all[i])) {
+		if same.write("node-1", testStart, &all[i]); !bytes.Equal(same.text, appendBody(nil, "node-1", testStart, &all[i])) {
 			t.Errorf("record %d, %+v: %s", i, all[i], same.text)
 		}
 	}

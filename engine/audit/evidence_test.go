@@ -16,7 +16,7 @@ func foreignLog(t *testing.T, change func(*Statement)) (Config, *Log) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	s := Statement{Version: 1, Format: statementFormat, Node: cfg.Node, Revision: 1000, Time: begun, Removed: &Removal{Mark: Mark{Sequence: 300}}}
+	s := Statement{Version: 1, Format: statementFormat, Node: cfg.Node, Revision: 1000, Time: testStart, Removed: &Removal{Mark: Mark{Sequence: 300}}}
 	change(&s)
 	signed, err := s.sign(newKey(t))
 	check(t, err)
@@ -28,7 +28,7 @@ func foreignLog(t *testing.T, change func(*Statement)) (Config, *Log) {
 func TestForeignStatementIsNotFollowed(t *testing.T) {
 	cfg, l := foreignLog(t, func(*Statement) {})
 	key := newKey(t)
-	check(t, keeperAt(t, l, key, 20, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, key, 20, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Records != 20*24 || r.Statement.Removed != nil {
 		t.Errorf("got\n%s", r)
 	}
@@ -45,7 +45,7 @@ func TestVerifyDoubtsAForeignStatement(t *testing.T) {
 	if r.OK() || !strings.Contains(r.String(), segmentName(1)) {
 		t.Errorf("segments that were not read are not told:\n%s", r)
 	}
-	k := keeperAt(t, l, newKey(t), 20, nil)
+	k := workerAt(t, l, newKey(t), 20, nil)
 	check(t, k.runOnce(t.Context()))
 	r = verified(t, cfg.Dir, l.Status().Sequence)
 	own := k.statement.Fingerprint()
@@ -68,7 +68,7 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 			cfg, key := smallConfig(t), newKey(t)
 			l := mustOpen(t, cfg)
 			appendHours(t, l, 20*24)
-			check(t, keeperAt(t, l, key, 20, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
+			check(t, workerAt(t, l, key, 20, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
 			mustClose(t, l)
 			statement, err := os.ReadFile(filepath.Join(cfg.Dir, statementName))
 			check(t, err)
@@ -76,14 +76,14 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 			cfg = smallConfig(t)
 			l = mustOpen(t, cfg)
 			r := sample()
-			r.Subject, r.Time = "app_fedcba9876543210", begun
+			r.Subject, r.Time = "app_fedcba9876543210", testStart
 			if _, err := l.Append(r); err != nil {
 				t.Fatal(err)
 			}
 			appendHours(t, l, hours-1)
 			check(t, os.WriteFile(filepath.Join(cfg.Dir, statementName), statement, 0o600))
 			for range 2 {
-				k := keeperAt(t, l, key, 4000, nil)
+				k := workerAt(t, l, key, 4000, nil)
 				if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), "is not the one that had been closed") {
 					t.Errorf("got %v", err)
 				}
@@ -100,7 +100,7 @@ func TestOpenMissesTheSecondNewest(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Searchable, c.Keep = time.Second, 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Searchable, c.Keep = time.Second, 0 }).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
 	check(t, err)
@@ -116,7 +116,7 @@ func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
 	fails := false
-	k := keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
 		c.beforeStep = func(step string) error {
 			if fails && strings.HasPrefix(step, "write") {
 				return errCrash

@@ -21,17 +21,17 @@ func TestDiskErrorLatches(t *testing.T) {
 	broken := error(syscall.EIO)
 	tests := []struct {
 		name  string
-		cause func(*faulty, *error)
+		cause func(*faultyStorage, *error)
 		want  string
 	}{
-		{"write", func(d *faulty, e *error) { d.writeErr.Store(e) }, "write: input/output error"},
-		{"sync", func(d *faulty, e *error) { d.syncErr.Store(e) }, "sync: input/output error"},
+		{"write", func(d *faultyStorage, e *error) { d.writeErr.Store(e) }, "write: input/output error"},
+		{"sync", func(d *faultyStorage, e *error) { d.syncErr.Store(e) }, "sync: input/output error"},
 	}
 	for _, tt := range tests {
 		for _, durability := range []Durability{Strict, Relaxed} {
 			t.Run(tt.name+map[Durability]string{Strict: " strict", Relaxed: " relaxed"}[durability], func(t *testing.T) {
 				var out bytes.Buffer
-				d := newFaulty()
+				d := newFaultyStorage()
 				cfg := smallConfig(t)
 				cfg.storage, cfg.Durability, cfg.Log = d, durability, logTo(&out)
 				l := mustOpen(t, cfg)
@@ -83,7 +83,7 @@ func TestDiskErrorLatches(t *testing.T) {
 
 func TestNewSegmentThatCannotBeNamedLatches(t *testing.T) {
 	broken := error(syscall.EROFS)
-	d := newFaulty()
+	d := newFaultyStorage()
 	cfg := smallConfig(t)
 	cfg.storage = d
 	l := mustOpen(t, cfg)
@@ -122,7 +122,7 @@ func await(l *Log, done func() bool) {
 // is full everywhere.
 func TestFullDisk(t *testing.T) {
 	t.Run("injected", func(t *testing.T) {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := smallConfig(t)
 		cfg.storage = d
 		fullDisk(t, cfg, func() { d.full.Store(true) }, func() { d.full.Store(false) })
@@ -178,7 +178,7 @@ func fullDisk(t *testing.T, cfg Config, occupy, release func()) {
 
 func TestSpareIsTriedWithBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := smallConfig(t)
 		cfg.storage = d
 		l := mustOpen(t, cfg)
@@ -200,7 +200,7 @@ func TestSpareIsTriedWithBackOff(t *testing.T) {
 }
 
 func TestNoSpaceForTheFirstSegment(t *testing.T) {
-	d := newFaulty()
+	d := newFaultyStorage()
 	d.full.Store(true)
 	cfg := smallConfig(t)
 	cfg.storage = d
@@ -214,7 +214,7 @@ func TestNoSpaceForTheFirstSegment(t *testing.T) {
 // When the disk is slower than the callers the queue stays bounded: Append blocks, and goes on afterwards.
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := smallConfig(t)
 		cfg.SegmentBytes, cfg.storage, cfg.Durability = 16<<20, d, Relaxed
 		l := mustOpen(t, cfg)
@@ -251,7 +251,7 @@ func TestQueueIsBounded(t *testing.T) {
 // What waits behind a failed sync is refused without touching the disk.
 func TestQueueBehindAFailureIsNotWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := smallConfig(t)
 		cfg.storage = d
 		l := mustOpen(t, cfg)
@@ -287,7 +287,7 @@ func TestQueueBehindAFailureIsNotWritten(t *testing.T) {
 // A new segment gets its name only when all before it is durable: else a power cut could tear a segment in the middle.
 func TestSegmentsBeginInOrder(t *testing.T) {
 	for _, durability := range []Durability{Strict, Relaxed} {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := smallConfig(t)
 		cfg.storage, cfg.Durability = d, durability
 		l := mustOpen(t, cfg)

@@ -37,7 +37,7 @@ func TestForecast(t *testing.T) {
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
 	free := int64(10 << 20)
-	k := keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
 		c.Searchable, c.Keep = 0, 0
 		c.space = func(string) (int64, int64, error) { return free, 10 << 20, nil }
 	})
@@ -56,7 +56,7 @@ func TestForecast(t *testing.T) {
 	// Twenty times as much in one day is seen within that day.
 	for range 24 * 20 {
 		r := sample()
-		r.Time = begun.Add(20*day + time.Hour)
+		r.Time = testStart.Add(20*day + time.Hour)
 		_, err := l.Append(r)
 		check(t, err)
 	}

@@ -11,7 +11,7 @@ import (
 // comes first after a sync waits for those who had a part in it, so a round costs one sync and not two.
 func TestCallersShareASync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := smallConfig(t)
 		cfg.storage, cfg.SegmentBytes = d, 1<<20
 		l := mustOpen(t, cfg)

@@ -18,10 +18,10 @@ import (
 	"time"
 )
 
-// varied returns record n of a log in which every field that a search knows has some values, of which some are rare.
-func varied(n int) *Record {
+// variedRecord returns record n of a log in which every field that a search knows has some values, of which some are rare.
+func variedRecord(n int) *Record {
 	r := sample()
-	r.Time = begun.Add(time.Duration(n) * time.Hour)
+	r.Time = testStart.Add(time.Duration(n) * time.Hour)
 	r.RequestID, r.Tenant, r.Subject = fmt.Sprint("r-", n), fmt.Sprint("tenant-", n%2), fmt.Sprint("app_", n%7)
 	r.Context, r.KeyID, r.Result = fmt.Sprint("context-", n/50), fmt.Sprint("key_", n/50), Success
 	switch {
@@ -33,30 +33,30 @@ func varied(n int) *Record {
 		r.Action = "crypto.encrypt-batch"
 		r.Items = []Item{{In: 1, Out: 2}, {In: 3, Code: "forbidden"}, {In: 4, KeyID: `key "` + fmt.Sprint(n) + `"`}}
 	case n%43 == 0:
-		r.Time = begun.Add(-time.Duration(n) * 24 * time.Hour) // a clock that jumped
+		r.Time = testStart.Add(-time.Duration(n) * 24 * time.Hour) // a clock that jumped
 	}
 	return r
 }
 
-// indexed is a log with packed, closed and open segments, and a keeper that made their indexes.
-type indexed struct {
+// indexedLog is a log with packed, closed and open segments, and a keeper that made their indexes.
+type indexedLog struct {
 	*Log
 	keeper *Keeper
 	logged bytes.Buffer
 }
 
-func newIndexed(t *testing.T, records int, change func(*KeeperConfig)) *indexed {
+func newIndexedLog(t *testing.T, records int, change func(*KeeperConfig)) *indexedLog {
 	t.Helper()
-	x := &indexed{}
+	x := &indexedLog{}
 	cfg := smallConfig(t)
 	cfg.blockBytes, cfg.Log = 1500, slog.New(slog.NewTextHandler(&x.logged, nil))
 	x.Log = mustOpen(t, cfg)
 	for n := 1; n <= records; n++ {
-		if _, err := x.Append(varied(n)); err != nil {
+		if _, err := x.Append(variedRecord(n)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	x.keeper = keeperAt(t, x.Log, newKey(t), 14, func(c *KeeperConfig) {
+	x.keeper = workerAt(t, x.Log, newKey(t), 14, func(c *KeeperConfig) {
 		c.Keep = 0
 		if change != nil {
 			change(c)
@@ -68,7 +68,7 @@ func newIndexed(t *testing.T, records int, change func(*KeeperConfig)) *indexed 
 }
 
 // index makes all indexes that are missing.
-func (x *indexed) index(t *testing.T) {
+func (x *indexedLog) index(t *testing.T) {
 	t.Helper()
 	for more := true; more; {
 		var err error
@@ -78,7 +78,7 @@ func (x *indexed) index(t *testing.T) {
 	}
 }
 
-func (x *indexed) find(t *testing.T, q Query) []uint64 {
+func (x *indexedLog) find(t *testing.T, q Query) []uint64 {
 	t.Helper()
 	var all []uint64
 	for {
@@ -94,7 +94,7 @@ func (x *indexed) find(t *testing.T, q Query) []uint64 {
 }
 
 // indexes returns the paths of all indexes.
-func (x *indexed) indexes(t *testing.T) []string {
+func (x *indexedLog) indexes(t *testing.T) []string {
 	t.Helper()
 	list, err := filepath.Glob(filepath.Join(x.cfg.Dir, "*"+indexSuffix))
 	check(t, err)
@@ -105,13 +105,13 @@ var indexQueries = []Query{
 	{}, {RequestID: "r-17"}, {RequestID: "r-399"}, {RequestID: "r-4000"}, {Subject: "app_3"}, {Context: "context-2", Subject: "app_3"}, {KeyID: "key_3"},
 	{KeyID: `key "123"`}, {KeyID: "forbidden"}, {Result: "denied"}, {Code: "forbidden", Subject: "app_1"}, {Action: "key.rotate"},
 	{Actions: []string{"key.rotate", "key.destroy"}}, {Actions: []string{"crypto.encrypt"}, Except: "app_3", Tenant: "tenant-1"},
-	{Tenant: "tenant-1"}, {Tenant: "tenant-1", Appliance: true, Action: "key.rotate"}, {From: begun.Add(100 * time.Hour), To: begun.Add(101 * time.Hour)},
-	{To: begun}, {Before: 100, Subject: "app_1"},
+	{Tenant: "tenant-1"}, {Tenant: "tenant-1", Appliance: true, Action: "key.rotate"}, {From: testStart.Add(100 * time.Hour), To: testStart.Add(101 * time.Hour)},
+	{To: testStart}, {Before: 100, Subject: "app_1"},
 }
 
 // TestIndexFindsWhatTheRecordsHave: with indexes, searches find what they find without them.
 func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
-	x := newIndexed(t, 400, nil)
+	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
 	check(t, err)
 	if n := len(x.indexes(t)); n != len(refs)-1 || !refs[0].compressed || refs[n-1].compressed || x.Log.indexes.active.Load().root.size == 0 {
@@ -139,9 +139,9 @@ func TestIndexFindsWhatTheRecordsHave(t *testing.T) {
 	}
 }
 
-// TestFullAnswerSkipsNothing: what has no room among the newest records of a packed segment comes before anything older.
-func TestFullAnswerSkipsNothing(t *testing.T) {
-	x := newIndexed(t, 400, nil)
+// TestFullPageSkipsNothing: what has no room among the newest records of a packed segment comes before anything older.
+func TestFullPageSkipsNothing(t *testing.T) {
+	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
 	check(t, err)
 	file, err := x.Log.indexes.openFile(refs[0])
@@ -157,8 +157,8 @@ func TestFullAnswerSkipsNothing(t *testing.T) {
 
 // TestClockThatJumpedHidesNothing: the newest segments begin after a time, and older ones have records of it all the same.
 func TestClockThatJumpedHidesNothing(t *testing.T) {
-	x := newIndexed(t, 400, nil)
-	q := Query{To: begun.Add(-200 * 24 * time.Hour), From: begun.Add(-400 * 24 * time.Hour), Limit: 100}
+	x := newIndexedLog(t, 400, nil)
+	q := Query{To: testStart.Add(-200 * 24 * time.Hour), From: testStart.Add(-400 * 24 * time.Hour), Limit: 100}
 	if got := x.find(t, q); !slices.Equal(got, []uint64{387, 344, 301, 258, 215}) {
 		t.Errorf("found %v", got)
 	}
@@ -166,14 +166,14 @@ func TestClockThatJumpedHidesNothing(t *testing.T) {
 
 // TestIndexIsTrustedNoMoreThanTheLog: whatever somebody does to an index, a search finds every record, and the index is made anew.
 func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
-	x := newIndexed(t, 75, nil)
+	x := newIndexedLog(t, 75, nil)
 	paths := x.indexes(t)
 	path := paths[1]
 	good, err := os.ReadFile(path)
 	check(t, err)
 	other, err := os.ReadFile(paths[0])
 	check(t, err)
-	foreign := newIndexed(t, 75, nil)
+	foreign := newIndexedLog(t, 75, nil)
 	signed, err := os.ReadFile(foreign.indexes(t)[1])
 	check(t, err)
 	flipped := func(i int) []byte {
@@ -232,7 +232,7 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 
 // TestIndexOfAChangedSegment: a segment that was exchanged is searched as it is, not as its index says.
 func TestIndexOfAChangedSegment(t *testing.T) {
-	x := newIndexed(t, 400, nil)
+	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
 	check(t, err)
 	ref := refs[len(refs)-3]
@@ -257,7 +257,7 @@ func TestIndexOfAChangedSegment(t *testing.T) {
 // TestIndexOnAFullDisk: searches go on without the index, and nothing is left of it.
 func TestIndexOnAFullDisk(t *testing.T) {
 	full := true
-	x := newIndexed(t, 100, func(c *KeeperConfig) {
+	x := newIndexedLog(t, 100, func(c *KeeperConfig) {
 		c.beforeStep = func(step string) error {
 			if full && step == "write an index" {
 				return syscall.ENOSPC
@@ -291,13 +291,13 @@ func TestIndexOnAFullDisk(t *testing.T) {
 func TestIndexGoesWithItsSegment(t *testing.T) {
 	cfg := smallConfig(t)
 	l, key := mustOpen(t, cfg), newKey(t)
-	x := &indexed{Log: l}
+	x := &indexedLog{Log: l}
 	appendHours(t, l, 20*24)
-	x.keeper = keeperAt(t, l, key, 5, func(c *KeeperConfig) { c.Searchable = 0 })
+	x.keeper = workerAt(t, l, key, 5, func(c *KeeperConfig) { c.Searchable = 0 })
 	x.index(t)
 	orphan := filepath.Join(cfg.Dir, strings.Replace(segmentName(9999), segmentSuffix, indexSuffix, 1))
 	check(t, os.WriteFile(orphan, []byte("x"), 0o600))
-	x.keeper = keeperAt(t, l, key, 20, nil)
+	x.keeper = workerAt(t, l, key, 20, nil)
 	check(t, x.keeper.runOnce(t.Context()))
 	x.keeper.indexer.removeOrphans()
 	refs, err := listSegments(cfg.Dir)
@@ -309,7 +309,7 @@ func TestIndexGoesWithItsSegment(t *testing.T) {
 
 // TestSearchesWhileTheLogIsWritten has records written, segments closed, packed, indexed and removed, and two searches at once.
 func TestSearchesWhileTheLogIsWritten(t *testing.T) {
-	x := newIndexed(t, 100, nil)
+	x := newIndexedLog(t, 100, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	var work sync.WaitGroup
 	work.Go(func() {
@@ -330,7 +330,7 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	for range 2 {
 		searching.Go(func() {
 			for range 30 {
-				receipt, err := x.Append(varied(1))
+				receipt, err := x.Append(variedRecord(1))
 				if err != nil {
 					t.Error(err)
 					return
@@ -351,12 +351,12 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	work.Wait()
 }
 
-// TestWork: the sums of indexes, of the open segment and of segments without an index are those of the records.
-func TestWork(t *testing.T) {
-	x := newIndexed(t, 400, nil)
+// TestUsage: the sums of indexes, of the open segment and of segments without an index are those of the records.
+func TestUsage(t *testing.T) {
+	x := newIndexedLog(t, 400, nil)
 	want := usagePage{q: &WorkQuery{Tenant: "tenant-1", Limit: 1000}, usageTotals: usageTotals{}}
 	for n := 1; n <= 400; n++ {
-		r := varied(n)
+		r := variedRecord(n)
 		if !strings.HasPrefix(r.Action, "crypto.") {
 			continue
 		}
@@ -370,7 +370,7 @@ func TestWork(t *testing.T) {
 		for q := (WorkQuery{Tenant: "tenant-1", Limit: 5}); ; q.After = rows[len(rows)-1].Work {
 			got, err := x.Work(t.Context(), q)
 			check(t, err)
-			if got.Before || !got.Since.Equal(varied(1).Time) {
+			if got.Before || !got.Since.Equal(variedRecord(1).Time) {
 				t.Errorf("counted since %s, %v", got.Since, got.Before)
 			}
 			if rows = append(rows, got.Rows...); len(got.Rows) < q.Limit {
@@ -393,14 +393,14 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// TestOnlyLeavesOutWhatAnOlderProgramFound: it does not know all fields of a query.
-func TestOnlyLeavesOutWhatAnOlderProgramFound(t *testing.T) {
+// TestFilterResultsOfOlderNodes: it does not know all fields of a query.
+func TestFilterResultsOfOlderNodes(t *testing.T) {
 	found := Found{Next: 7, Records: []Entry{
 		{Sequence: 9, Action: "key.rotate", Subject: "user_1", Time: "2026-01-03T00:00:00Z"}, {Sequence: 8, Action: "key.rotate", Time: "2026-01-02T00:00:00Z"},
 		{Sequence: 7, Action: "crypto.encrypt", Time: "2026-01-01T00:00:00Z"},
 	}}
 	found.Only(&Query{Actions: []string{"key.rotate"}, Except: "user_1"})
-	if len(found.Records) != 1 || found.Records[0].Sequence != 8 || found.Reached != begun {
+	if len(found.Records) != 1 || found.Records[0].Sequence != 8 || found.Reached != testStart {
 		text, _ := json.Marshal(found)
 		t.Errorf("left %s", text)
 	}
@@ -408,7 +408,7 @@ func TestOnlyLeavesOutWhatAnOlderProgramFound(t *testing.T) {
 
 func FuzzDecodeIndex(f *testing.F) {
 	x := newIndexBuilder(segmentRef{first: 1}, "node-1")
-	if err := x.add(bytes.TrimRight(buildOf(varied(1), varied(41)).bytes, "\x00")); err != nil {
+	if err := x.add(bytes.TrimRight(buildOf(variedRecord(1), variedRecord(41)).bytes, "\x00")); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(x.root.encode())
@@ -436,7 +436,7 @@ var update = flag.Bool("update", false, "write the golden file of indexes")
 // TestIndexFormat holds the bytes of an index: those that nodes have must stay readable, or get another version in their first line.
 func TestIndexFormat(t *testing.T) {
 	x := newIndexBuilder(segmentRef{first: 1}, "node-1")
-	check(t, x.add(bytes.TrimRight(buildOf(varied(1), varied(31), varied(41), varied(37)).bytes, "\x00")))
+	check(t, x.add(bytes.TrimRight(buildOf(variedRecord(1), variedRecord(31), variedRecord(41), variedRecord(37)).bytes, "\x00")))
 	var b strings.Builder
 	for _, part := range append([][]byte{[]byte(indexMagic), x.root.encode(), x.usage.encode()}, encodePages(slices.Sorted(slices.Values(x.terms)), 1)...) {
 		fmt.Fprintf(&b, "%x\n", part)

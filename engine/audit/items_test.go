@@ -253,7 +253,7 @@ func TestEndlessTextIsBad(t *testing.T) {
 }
 
 func TestTooManyItems(t *testing.T) {
-	d := newFaulty()
+	d := newFaultyStorage()
 	cfg := longConfig(t)
 	cfg.storage = d
 	l := mustOpen(t, cfg)

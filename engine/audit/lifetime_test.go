@@ -51,7 +51,7 @@ func TestLogOutlivesItsDisk(t *testing.T) {
 	d := &smallDisk{dir: t.TempDir(), budget: 8 * segment}
 	l := mustOpen(t, Config{Dir: d.dir, Node: "node-1", SegmentBytes: segment, Durability: Relaxed, storage: d, retry: time.Millisecond})
 	var records atomic.Int64
-	now := func() time.Time { return begun.Add(time.Duration(records.Load()) * time.Second) }
+	now := func() time.Time { return testStart.Add(time.Duration(records.Load()) * time.Second) }
 	keep := time.Duration(6*segment/line) * time.Second
 	k, err := NewKeeper(KeeperConfig{Log: l, Key: newKey(t), Now: now, Searchable: keep / 6, Keep: keep, throttleFactor: -1, space: d.space})
 	check(t, err)

@@ -33,7 +33,7 @@ func tenants(t *testing.T, n int) (*Log, []string) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	for i := 1; i <= n; i++ {
-		r := Record{Time: begun.Add(time.Duration(i) * time.Hour), Tenant: fmt.Sprint("tenant-", i%2), Action: "crypto.encrypt", Result: Success}
+		r := Record{Time: testStart.Add(time.Duration(i) * time.Hour), Tenant: fmt.Sprint("tenant-", i%2), Action: "crypto.encrypt", Result: Success}
 		if i%10 == 0 {
 			r.Tenant, r.Action = "", "cluster.remove"
 		}
@@ -85,7 +85,7 @@ func TestExtent(t *testing.T) {
 		if hour == 0 {
 			return time.Time{}
 		}
-		return begun.Add(time.Duration(hour) * time.Hour)
+		return testStart.Add(time.Duration(hour) * time.Hour)
 	}
 	look := func(when string) {
 		t.Helper()
@@ -101,7 +101,7 @@ func TestExtent(t *testing.T) {
 		}
 	}
 	look("without indexes")
-	k := keeperAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 })
+	k := workerAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 })
 	check(t, k.runOnce(t.Context()))
 	for more := true; more; {
 		var err error

@@ -180,7 +180,7 @@ func readAll(t *testing.T, dir string) (all []byte) {
 
 // Invariant 3: a record that was answered for outlives a power cut.
 func TestStrictAnswersOnlyAfterTheSync(t *testing.T) {
-	d := newFaulty()
+	d := newFaultyStorage()
 	cfg := smallConfig(t)
 	cfg.storage = d
 	l := mustOpen(t, cfg)
@@ -204,7 +204,7 @@ func TestStrictAnswersOnlyAfterTheSync(t *testing.T) {
 
 func TestRelaxedSyncsWithin50ms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := smallConfig(t)
 		cfg.storage, cfg.Durability, cfg.SegmentBytes = d, Relaxed, 1<<20
 		l := mustOpen(t, cfg)
@@ -240,7 +240,7 @@ func TestRelaxedSyncsUnderLoad(t *testing.T) {
 	for _, pause := range []time.Duration{50 * time.Microsecond, 900 * time.Microsecond, 3 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := smallConfig(t)
-			cfg.storage, cfg.Durability, cfg.SegmentBytes = newFaulty(), Relaxed, 8<<20
+			cfg.storage, cfg.Durability, cfg.SegmentBytes = newFaultyStorage(), Relaxed, 8<<20
 			l := mustOpen(t, cfg)
 			defer mustClose(t, l)
 			awaitSpare(l)
@@ -306,7 +306,7 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-func TestFolderOfAnotherNode(t *testing.T) {
+func TestDirectoryOfAnotherNode(t *testing.T) {
 	cfg := smallConfig(t)
 	mustClose(t, mustOpen(t, cfg))
 	cfg.Node = "node-2"

@@ -271,7 +271,7 @@ func TestMixedLines(t *testing.T) {
 func TestDiskFullInALongLine(t *testing.T) {
 	full := error(syscall.ENOSPC)
 	for _, durability := range []Durability{Strict, Relaxed} {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := longConfig(t)
 		cfg.storage, cfg.Durability = d, durability
 		l := mustOpen(t, cfg)
@@ -303,7 +303,7 @@ func TestDiskFullInALongLine(t *testing.T) {
 // On a full disk no ordinary line, however long, takes anything from the reserve; a short one still goes where a long one
 // does not. An administrative one of any length fits into half a segment.
 func TestReserveIsKeptFromLongLines(t *testing.T) {
-	d := newFaulty()
+	d := newFaultyStorage()
 	cfg := longConfig(t)
 	cfg.storage, cfg.retry, cfg.ReserveBytes = d, time.Millisecond, minSegmentBytes/2
 	l := mustOpen(t, cfg)
@@ -369,7 +369,7 @@ func TestReserveIsKeptFromLongLines(t *testing.T) {
 // Long lines wait in a bounded queue as short ones do.
 func TestQueueOfLongLinesIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newFaulty()
+		d := newFaultyStorage()
 		cfg := longConfig(t)
 		cfg.SegmentBytes, cfg.storage, cfg.Durability = 16<<20, d, Relaxed
 		l := mustOpen(t, cfg)

@@ -24,9 +24,9 @@ type Reader struct {
 
 // Run is a run of whole lines of one segment, without its header.
 type Run struct {
-	First, Last uint64 // sequence numbers
-	Text        []byte // the lines, each with its newline; valid until the next call
-	Begins      bool   // the first line is the first record of its segment, so it goes on from a header
+	First, Last   uint64 // sequence numbers
+	Text          []byte // the lines, each with its newline; valid until the next call
+	StartsSegment bool   // the first line is the first record of its segment, so it goes on from a header
 	// Anew says that the log began anew with First, behind a gap: nobody knows how many records it had there.
 	Anew bool
 }
@@ -64,8 +64,8 @@ func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 			return Run{}, fmt.Errorf("audit: %s: %w", r.ref.name(), err)
 		}
 		if run.Last > 0 {
-			run.Begins = run.First == r.ref.first
-			run.Anew = run.Begins && r.afterGap
+			run.StartsSegment = run.First == r.ref.first
+			run.Anew = run.StartsSegment && r.afterGap
 			r.next = run.Last + 1
 			return run, nil
 		}

@@ -9,7 +9,7 @@ import (
 
 // Packing and removing leave the processor to the service: a hundredth of one. Only rests take time here, so that a busy machine
 // changes nothing.
-func TestKeeperTakesAHundredthOfAProcessor(t *testing.T) {
+func TestRetentionWorkerCPUBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
@@ -17,7 +17,7 @@ func TestKeeperTakesAHundredthOfAProcessor(t *testing.T) {
 		cfg.SegmentBytes, cfg.Durability = 8<<20, Relaxed
 		l := mustOpen(t, cfg)
 		mustAppend(t, l, 3*int(cfg.SegmentBytes)/500)
-		k := keeperAt(t, l, newKey(t), 10000, func(c *KeeperConfig) { c.throttleFactor, c.Searchable, c.Keep = 0, time.Second, 0 })
+		k := workerAt(t, l, newKey(t), 10000, func(c *KeeperConfig) { c.throttleFactor, c.Searchable, c.Keep = 0, time.Second, 0 })
 		start, worked := time.Now(), threadTime()
 		check(t, k.runOnce(t.Context()))
 		rested, worked := time.Since(start), threadTime()-worked

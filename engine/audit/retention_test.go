@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/clock"
 )
 
-// begun is the time of the first record in these tests. A record follows each hour.
-var begun = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+// testStart is the time of the first record in these tests. A record follows each hour.
+var testStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const day = 24 * time.Hour
 
@@ -34,18 +34,18 @@ func appendHours(t *testing.T, l *Log, n int) {
 	t.Helper()
 	for range n {
 		r := sample()
-		r.Time = begun.Add(time.Duration(l.Status().Sequence) * time.Hour)
+		r.Time = testStart.Add(time.Duration(l.Status().Sequence) * time.Hour)
 		if _, err := l.Append(r); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// keeperAt returns a keeper of a log with a large disk, at a time that many days after the first record.
-func keeperAt(t *testing.T, l *Log, key crypto.Signer, days int, change func(*KeeperConfig)) *Keeper {
+// workerAt returns a keeper of a log with a large disk, at a time that many days after the first record.
+func workerAt(t *testing.T, l *Log, key crypto.Signer, days int, change func(*KeeperConfig)) *Keeper {
 	t.Helper()
 	c := KeeperConfig{
-		Log: l, Key: key, Searchable: 5 * day, Keep: 10 * day, Now: func() time.Time { return begun.Add(time.Duration(days) * day) },
+		Log: l, Key: key, Searchable: 5 * day, Keep: 10 * day, Now: func() time.Time { return testStart.Add(time.Duration(days) * day) },
 		space:          func(string) (free, total int64, err error) { return 1 << 40, 1 << 40, nil },
 		throttleFactor: -1,
 	}
@@ -69,11 +69,11 @@ func verified(t *testing.T, dir string, last uint64) Report {
 	return r
 }
 
-func TestSegmentsArePackedAndRemovedByTime(t *testing.T) {
+func TestSegmentsAreCompressedAndRemovedByAge(t *testing.T) {
 	cfg := smallConfig(t)
 	l, key := mustOpen(t, cfg), newKey(t)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, key, 20, nil).runOnce(t.Context()))
+	check(t, workerAt(t, l, key, 20, nil).runOnce(t.Context()))
 	last := l.Status().Sequence
 	r := verified(t, cfg.Dir, last)
 	removal := r.Statement.Removed
@@ -81,7 +81,7 @@ func TestSegmentsArePackedAndRemovedByTime(t *testing.T) {
 		t.Fatalf("got\n%s", r)
 	}
 	// Nothing of the last ten days is gone, and less than a segment of what is older is left.
-	if limit := begun.Add(10 * day); removal.From != begun || !removal.To.Before(limit) || removal.To.Before(limit.Add(-3*day)) {
+	if limit := testStart.Add(10 * day); removal.From != testStart || !removal.To.Before(limit) || removal.To.Before(limit.Add(-3*day)) {
 		t.Errorf("removed %s to %s", removal.From, removal.To)
 	}
 	if removal.Rule != "audit.keep: 240h0m0s" || removal.By != "appliance" || removal.Missing > 0 || len(removal.Tree) == 0 {
@@ -110,7 +110,7 @@ func TestZeroKeepsAll(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 4000, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 4000, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Packed > 0 || r.Statement.Removed != nil {
 		t.Errorf("got\n%s", r)
 	}
@@ -122,9 +122,9 @@ func TestNeededSegmentsStay(t *testing.T) {
 	l, key := mustOpen(t, cfg), newKey(t)
 	appendHours(t, l, 20*24)
 	for _, needed := range []uint64{100, 200} {
-		check(t, keeperAt(t, l, key, 40, func(c *KeeperConfig) {
+		check(t, workerAt(t, l, key, 40, func(c *KeeperConfig) {
 			c.Needed = func(s Span, nearlyFull bool) bool {
-				if hours := time.Duration(s.First-1) * time.Hour; s.From != begun.Add(hours) || s.To != begun.Add(time.Duration(s.Last)*time.Hour) || nearlyFull {
+				if hours := time.Duration(s.First-1) * time.Hour; s.From != testStart.Add(hours) || s.To != testStart.Add(time.Duration(s.Last)*time.Hour) || nearlyFull {
 					t.Errorf("asked for %+v, nearly full %v", s, nearlyFull)
 				}
 				return s.Last >= needed
@@ -143,7 +143,7 @@ func TestForecastCountsWhatIsNeeded(t *testing.T) {
 	l, key := mustOpen(t, smallConfig(t)), newKey(t)
 	appendHours(t, l, 20*24)
 	needed := true
-	k := keeperAt(t, l, key, 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, key, 20, func(c *KeeperConfig) {
 		c.Needed = func(Span, bool) bool { return needed }
 		c.space = func(string) (free, total int64, err error) { return 100 << 10, 200 << 10, nil }
 	})
@@ -164,12 +164,12 @@ func TestNeededRecordOutOfOrderStays(t *testing.T) {
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 99)
 	r := sample()
-	r.Time = begun.Add(-day)
+	r.Time = testStart.Add(-day)
 	receipt, err := l.Append(r)
 	check(t, err)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 40, func(c *KeeperConfig) {
-		c.Needed = func(s Span, _ bool) bool { return s.From.Before(begun) }
+	check(t, workerAt(t, l, newKey(t), 40, func(c *KeeperConfig) {
+		c.Needed = func(s Span, _ bool) bool { return s.From.Before(testStart) }
 	}).runOnce(t.Context()))
 	run, err := l.ReadFrom(1).Next(t.Context(), 1)
 	check(t, err)
@@ -190,7 +190,7 @@ func TestCrashAtEachStep(t *testing.T) {
 		l, key := mustOpen(t, cfg), newKey(t)
 		appendHours(t, l, 12*24)
 		done := 0
-		k := keeperAt(t, l, key, 13, func(c *KeeperConfig) {
+		k := workerAt(t, l, key, 13, func(c *KeeperConfig) {
 			c.beforeStep = func(step string) error {
 				if done++; done < n {
 					return nil
@@ -210,7 +210,7 @@ func TestCrashAtEachStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = mustOpen(t, cfg)
-		check(t, keeperAt(t, l, key, 13, nil).runOnce(t.Context()))
+		check(t, workerAt(t, l, key, 13, nil).runOnce(t.Context()))
 		r := verified(t, cfg.Dir, l.Status().Sequence)
 		if r.Statement.Removed == nil || r.Packed == 0 || r.Statement.Removed.Missing > 0 {
 			t.Fatalf("crash before step %d: the rest was not done:\n%s", n, r)
@@ -229,13 +229,13 @@ func TestCrashAtEachStep(t *testing.T) {
 	}
 }
 
-// keptLog is a closed log of which some segments were removed by rule, some are packed and some are not.
-func keptLog(t *testing.T) (Config, []segmentRef) {
+// retainedLog is a closed log of which some segments were removed by rule, some are packed and some are not.
+func retainedLog(t *testing.T) (Config, []segmentRef) {
 	t.Helper()
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, keeperAt(t, l, newKey(t), 20, nil).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 20, nil).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
 	check(t, err)
@@ -244,7 +244,7 @@ func keptLog(t *testing.T) (Config, []segmentRef) {
 
 // What somebody removes by hand is told by its name.
 func TestVerifyNamesWhatWasRemovedByHand(t *testing.T) {
-	cfg, refs := keptLog(t)
+	cfg, refs := retainedLog(t)
 	n := len(refs)
 	for name, gone := range map[string][]segmentRef{
 		"the oldest": refs[:1], "the oldest two": refs[:2], "a packed one": refs[2:3], "a plain one": refs[n-4 : n-3], "the newest two": refs[n-2:],
@@ -266,18 +266,18 @@ func TestVerifyNamesWhatWasRemovedByHand(t *testing.T) {
 }
 
 // A log whose segments were all removed by hand goes on, and the gap stays visible.
-func TestLogGoesOnWithAGapAfterItWasEmptied(t *testing.T) {
+func TestEmptiedLogResumesAfterGap(t *testing.T) {
 	cfg := smallConfig(t)
 	cfg.StatementCopy = filepath.Join(t.TempDir(), "copy")
 	l, key := mustOpen(t, cfg), newKey(t)
 	appendHours(t, l, 5)
-	k := keeperAt(t, l, key, 1, nil)
+	k := workerAt(t, l, key, 1, nil)
 	check(t, k.runOnce(t.Context()))
 	mustClose(t, l)
 	check(t, os.RemoveAll(cfg.Dir))
 	l = mustOpen(t, cfg)
 	mustAppend(t, l, 1)
-	check(t, keeperAt(t, l, key, 1, nil).runOnce(t.Context()))
+	check(t, workerAt(t, l, key, 1, nil).runOnce(t.Context()))
 	mustClose(t, l)
 	l = mustOpen(t, cfg)
 	mustAppend(t, l, 100)
@@ -290,8 +290,8 @@ func TestLogGoesOnWithAGapAfterItWasEmptied(t *testing.T) {
 }
 
 // A flipped bit in a packed segment or a statement is found, or changes nothing that they say.
-func TestFlippedBitsOfPackedSegmentsAndStatements(t *testing.T) {
-	cfg, refs := keptLog(t)
+func TestFlippedBitsOfCompressedSegmentsAndStatements(t *testing.T) {
+	cfg, refs := retainedLog(t)
 	before, text := verified(t, cfg.Dir, lastOf(t, cfg.Dir)), printed(t, cfg.Dir)
 	found := 0
 	for _, path := range []string{refs[1].path, filepath.Join(cfg.Dir, statementName)} {
@@ -334,7 +334,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	refs, err := listSegments(cfg.Dir)
 	check(t, err)
 	rewrite(t, refs[1], func(l [][]byte) [][]byte { l[5] = bytes.Replace(l[5], []byte("app_0"), []byte("app_1"), 1); return l })
-	k := keeperAt(t, l, newKey(t), 4000, nil)
+	k := workerAt(t, l, newKey(t), 4000, nil)
 	if err := k.runOnce(t.Context()); err == nil || !strings.Contains(err.Error(), refs[1].name()+" is past its time") {
 		t.Fatalf("got %v", err)
 	}
@@ -343,7 +343,7 @@ func TestChangedSegmentIsNotRemoved(t *testing.T) {
 	}
 	// Once it was moved away the rule goes on, and the last word says that something was missing.
 	check(t, os.Remove(refs[1].path+compressedSuffix))
-	k = keeperAt(t, l, k.Key, 4000, nil)
+	k = workerAt(t, l, k.Key, 4000, nil)
 	check(t, k.runOnce(t.Context()))
 	if removed := k.statement.Removed; removed.Missing != refs[2].first-refs[1].first || removed.Tree != nil {
 		t.Errorf("removed %+v", removed)
@@ -356,13 +356,13 @@ func TestLateRecordKeepsItsSegment(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	late := sample()
-	late.Time = begun.Add(40 * time.Hour)
+	late.Time = testStart.Add(40 * time.Hour)
 	_, err := l.Append(late)
 	check(t, err)
 	appendHours(t, l, 5*24)
 	due := late.Time.Add(10 * day)
 	now := due.Add(-time.Minute)
-	k := keeperAt(t, l, newKey(t), 0, func(c *KeeperConfig) { c.Now = func() time.Time { return now } })
+	k := workerAt(t, l, newKey(t), 0, func(c *KeeperConfig) { c.Now = func() time.Time { return now } })
 	check(t, k.runOnce(t.Context()))
 	if k.statement.Removed != nil || k.recheckAt.IsZero() {
 		t.Fatalf("removed %+v, looks again at %s", k.statement.Removed, k.recheckAt)
@@ -379,8 +379,8 @@ func TestClockThatJumpsRemovesNothing(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 9*24)
-	reading := clock.Reading{Wall: begun.Add(365 * day), Reference: begun.Add(9 * day)}
-	k := keeperAt(t, l, newKey(t), 365, func(c *KeeperConfig) { c.Clock = func() clock.Reading { return reading } })
+	reading := clock.Reading{Wall: testStart.Add(365 * day), Reference: testStart.Add(9 * day)}
+	k := workerAt(t, l, newKey(t), 365, func(c *KeeperConfig) { c.Clock = func() clock.Reading { return reading } })
 	check(t, k.runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 9*24); r.Statement.Removed != nil {
 		t.Fatalf("removed by a clock a year ahead:\n%s", r)
@@ -398,19 +398,19 @@ func TestFutureRecordsDoNotBlockRetention(t *testing.T) {
 	var last Receipt
 	for range 5 * 24 {
 		r := sample()
-		r.Time = begun.Add(730 * day)
+		r.Time = testStart.Add(730 * day)
 		var err error
 		last, err = l.Append(r)
 		check(t, err)
 	}
 	appendHours(t, l, 20*24)
 	key := newKey(t)
-	k := keeperAt(t, l, key, 9, nil)
+	k := workerAt(t, l, key, 9, nil)
 	check(t, k.runOnce(t.Context()))
 	if k.statement.Removed != nil {
 		t.Fatal("future-dated records were removed before the retention period ended")
 	}
-	k = keeperAt(t, l, key, 25, nil)
+	k = workerAt(t, l, key, 25, nil)
 	check(t, k.runOnce(t.Context()))
 	if r := k.statement.Removed; r == nil || r.Sequence < last.Sequence {
 		t.Errorf("removed %+v, want at least %d records", r, last.Sequence)
@@ -418,11 +418,11 @@ func TestFutureRecordsDoNotBlockRetention(t *testing.T) {
 }
 
 // On a full disk segments are packed before their time, and nothing that must be kept is removed.
-func TestFullDiskPacksEarly(t *testing.T) {
+func TestFullDiskCompressesEarly(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	k := keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
 		c.Searchable, c.Keep = 0, 0
 		c.space = func(string) (free, total int64, err error) { return 0, 1 << 40, nil }
 	})
@@ -433,12 +433,12 @@ func TestFullDiskPacksEarly(t *testing.T) {
 }
 
 // A keeper stops at once, also while it rests.
-func TestKeeperStops(t *testing.T) {
+func TestRetentionWorkerStops(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
 	ctx, cancel := context.WithCancel(t.Context())
-	k := keeperAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
 		c.beforeStep = func(step string) error {
 			if step == "pack" {
 				cancel()

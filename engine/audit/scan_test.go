@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// built is a segment of node-1 made by hand, so that a test knows which records shared a sync.
-type built struct {
+// builtLog is a segment of node-1 made by hand, so that a test knows which records shared a sync.
+type builtLog struct {
 	bytes  []byte
 	starts []int // offset of each line, header first
 	end    int   // of the last line
 }
 
 // build makes a first segment with groups of records: groupSizes[i] records share sync i.
-func build(groupSizes ...int) built {
+func build(groupSizes ...int) builtLog {
 	groups := make([][]*Record, len(groupSizes))
 	for i, n := range groupSizes {
 		groups[i] = slices.Repeat([]*Record{sample()}, n)
@@ -27,11 +27,11 @@ func build(groupSizes ...int) built {
 }
 
 // buildOf makes a first segment with records of which each had a sync of its own.
-func buildOf(records ...*Record) built {
+func buildOf(records ...*Record) builtLog {
 	return buildGroups(slices.Collect(slices.Chunk(records, 1))...)
 }
 
-func buildGroups(groups ...[]*Record) built {
+func buildGroups(groups ...[]*Record) builtLog {
 	head := hexOf([HashBytes]byte{})
 	b, _ := appendHash(appendHeaderStart(nil, "node-1", 1, &head), 0, &head)
 	starts := []int{0}
@@ -45,7 +45,7 @@ func buildGroups(groups ...[]*Record) built {
 		}
 	}
 	end := len(b)
-	return built{append(b, make([]byte, smallSegment-end%smallSegment)...), starts, end}
+	return builtLog{append(b, make([]byte, smallSegment-end%smallSegment)...), starts, end}
 }
 
 func scanned(t testing.TB, b []byte) (*scan, []Finding) {

@@ -16,14 +16,14 @@ import (
 	"time"
 )
 
-// searched writes a log of several segments, some of them packed, and returns its folder. Record n is one of hour n.
-func searched(t *testing.T, n int) string {
+// searchFixture writes a log of several segments, some of them packed, and returns its folder. Record n is one of hour n.
+func searchFixture(t *testing.T, n int) string {
 	t.Helper()
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	for i := 1; i <= n; i++ {
 		r := Record{
-			Time: begun.Add(time.Duration(i) * time.Hour), RequestID: fmt.Sprint("r-", i), Tenant: fmt.Sprint("tenant-", i%2), Subject: `app "x"`,
+			Time: testStart.Add(time.Duration(i) * time.Hour), RequestID: fmt.Sprint("r-", i), Tenant: fmt.Sprint("tenant-", i%2), Subject: `app "x"`,
 			Action: "crypto.encrypt", Context: fmt.Sprint("context-", i%3), Result: Success,
 		}
 		if i%10 == 0 {
@@ -33,7 +33,7 @@ func searched(t *testing.T, n int) string {
 			t.Fatal(err)
 		}
 	}
-	check(t, keeperAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
 	if err != nil || len(refs) < 4 || !refs[0].compressed || refs[len(refs)-1].compressed {
@@ -72,8 +72,8 @@ func want(n uint64, wanted func(uint64) bool) (all []uint64) {
 
 func TestSearch(t *testing.T) {
 	const n = 400
-	dir := searched(t, n)
-	at := func(hour int) time.Time { return begun.Add(time.Duration(hour) * time.Hour) }
+	dir := searchFixture(t, n)
+	at := func(hour int) time.Time { return testStart.Add(time.Duration(hour) * time.Hour) }
 	own := func(i uint64) bool { return i <= n && i%2 == 1 }
 	tests := map[string]struct {
 		q    Query
@@ -108,7 +108,7 @@ func TestSearchOfLongRecordsEndsSooner(t *testing.T) {
 		if i%4 == 0 {
 			r = sample()
 		}
-		r.Time = begun.Add(time.Duration(i) * time.Minute)
+		r.Time = testStart.Add(time.Duration(i) * time.Minute)
 		if _, err := l.Append(r); err != nil {
 			t.Fatal(err)
 		}
@@ -166,7 +166,7 @@ func TestSearchOfTheApplianceLeavesOutWhatTenantsLookFor(t *testing.T) {
 
 // TestSearchEndsInTime says how far a search got that had no time for the whole log, and goes on from there.
 func TestSearchEndsInTime(t *testing.T) {
-	dir := searched(t, 400)
+	dir := searchFixture(t, 400)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	found, err := Search(ctx, dir, Query{RequestID: "r-3", Limit: 5})
@@ -188,7 +188,7 @@ func (c slowContext) Err() error {
 
 // TestSearchAnswersBeforeItsDeadline: whoever asked from another node has gone at the deadline, and would never see any part of a long log.
 func TestSearchAnswersBeforeItsDeadline(t *testing.T) {
-	dir := searched(t, 400)
+	dir := searchFixture(t, 400)
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 		defer cancel()

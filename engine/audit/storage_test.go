@@ -13,9 +13,9 @@ import (
 	"testing"
 )
 
-// faulty is the disk with faults on demand, on real files. It also keeps what would be left of each file after a power
+// faultyStorage is the disk with faults on demand, on real files. It also keeps what would be left of each file after a power
 // cut that loses all that was not synced.
-type faulty struct {
+type faultyStorage struct {
 	disk
 	full       atomic.Bool           // create fails as on a full disk
 	writeErr   atomic.Pointer[error] // what the next writes give
@@ -31,11 +31,11 @@ type faulty struct {
 	durable map[*faultyFile][]byte
 }
 
-func newFaulty() *faulty {
-	return &faulty{written: map[*faultyFile][]byte{}, durable: map[*faultyFile][]byte{}}
+func newFaultyStorage() *faultyStorage {
+	return &faultyStorage{written: map[*faultyFile][]byte{}, durable: map[*faultyFile][]byte{}}
 }
 
-func (d *faulty) open(path string) (segmentFile, error) {
+func (d *faultyStorage) open(path string) (segmentFile, error) {
 	f, err := d.disk.open(path)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (d *faulty) open(path string) (segmentFile, error) {
 	return d.watch(f.(diskFile))
 }
 
-func (d *faulty) create(ctx context.Context, path string, size int64) (segmentFile, error) {
+func (d *faultyStorage) create(ctx context.Context, path string, size int64) (segmentFile, error) {
 	if d.full.Load() {
 		return nil, &fs.PathError{Op: "fallocate", Path: path, Err: syscall.ENOSPC}
 	}
@@ -54,7 +54,7 @@ func (d *faulty) create(ctx context.Context, path string, size int64) (segmentFi
 	return d.watch(f.(diskFile))
 }
 
-func (d *faulty) watch(f diskFile) (segmentFile, error) {
+func (d *faultyStorage) watch(f diskFile) (segmentFile, error) {
 	b, err := os.ReadFile(f.Name())
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -67,7 +67,7 @@ func (d *faulty) watch(f diskFile) (segmentFile, error) {
 	return w, nil
 }
 
-func (d *faulty) rename(from, to string) error {
+func (d *faultyStorage) rename(from, to string) error {
 	if err := failure(&d.renameErr); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (d *faulty) rename(from, to string) error {
 }
 
 // surviving returns all bytes that a power cut would leave now.
-func (d *faulty) surviving() []byte {
+func (d *faultyStorage) surviving() []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var all []byte
@@ -94,7 +94,7 @@ func (d *faulty) surviving() []byte {
 
 type faultyFile struct {
 	diskFile
-	disk *faulty
+	disk *faultyStorage
 }
 
 func (f *faultyFile) WriteAt(b []byte, off int64) (int, error) {

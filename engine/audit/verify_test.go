@@ -182,7 +182,7 @@ func TestVerifyFindsEachTamper(t *testing.T) {
 }
 
 // One change makes few findings, and the rest of the log is still walked.
-func TestVerifyGoesOnAfterAFinding(t *testing.T) {
+func TestVerifyContinuesAfterAFinding(t *testing.T) {
 	dir, refs := fourSegments(t)
 	before, err := Verify(dir)
 	check(t, err)

@@ -124,10 +124,10 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 			former = append(former, l.Keys...)
 		}
 	}
-	var outside []checkpoint.Outside
+	var outside []checkpoint.ExternalWitness
 	if len(nodes) == 1 {
 		for _, key := range witnesses {
-			outside = append(outside, checkpoint.Outside{Key: key})
+			outside = append(outside, checkpoint.ExternalWitness{Key: key})
 		}
 	}
 	return checkpoint.ClusterPolicy(nodes, outside, former...)

@@ -41,8 +41,8 @@ type BackupList struct {
 	Runs     []*directory.BackupRun
 	Schedule *directory.BackupSchedule // nil is never
 	Trouble  *Trouble                  // with the schedule
-	// Unread says which other nodes do not tell what their directories have, and why.
-	Unread []string
+	// UnreadableNodes says which other nodes do not tell what their directories have, and why.
+	UnreadableNodes []string
 }
 
 // ListBackups lists the backups in this node's targets, with the runs that made them. A target that does not answer is reported
@@ -82,7 +82,7 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 	}
 	for _, t := range f.remoteTargets(ctx) {
 		if t.Problem != "" {
-			list.Unread = append(list.Unread, "the node "+memberName(f.replica.View().Member(t.Node), t.Node)+": "+t.Problem)
+			list.UnreadableNodes = append(list.UnreadableNodes, "the node "+memberName(f.replica.View().Member(t.Node), t.Node)+": "+t.Problem)
 			continue
 		}
 		found, err := f.listTarget(ctx, &BackupTarget{Name: t.Name, Node: t.Node, Place: dedupedTarget{t.Place, t.Name, list.Backups}}, keys)

@@ -180,8 +180,8 @@ func (f *Fleet) rejectIfBackupsNeed(ctx context.Context, m *directory.MasterKey)
 			return conflict("the target %s does not say which backups it has, and some may need this master key: %s. Mend it", t.Name, t.Problem)
 		}
 	}
-	if len(list.Unread) > 0 {
-		return conflict("some backups may need this master key, and not every node says which it has: %s. Mend or remove it", strings.Join(list.Unread, "; "))
+	if len(list.UnreadableNodes) > 0 {
+		return conflict("some backups may need this master key, and not every node says which it has: %s. Mend or remove it", strings.Join(list.UnreadableNodes, "; "))
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""

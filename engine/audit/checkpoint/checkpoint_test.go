@@ -192,7 +192,7 @@ func (r remote) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([
 	return r.PrivateKey.Sign(random, digest, opts)
 }
 
-func TestTokenFailsOrIsSlow(t *testing.T) {
+func TestHSMFailsOrIsSlow(t *testing.T) {
 	token := remote{newP256(t), make(chan error)}
 	s, err := NewSigner("cryptoserve/bank/node-1", newEd25519(t), token)
 	if err != nil {
@@ -223,15 +223,15 @@ func TestTokenFailsOrIsSlow(t *testing.T) {
 	}
 }
 
-// liar is a token whose signatures are wrong.
-type liar struct{ *ecdsa.PrivateKey }
+// badSigner is a token whose signatures are wrong.
+type badSigner struct{ *ecdsa.PrivateKey }
 
-func (l liar) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+func (l badSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	return l.PrivateKey.Sign(random, make([]byte, len(digest)), opts)
 }
 
-func TestWrongSignatureOfTheTokenDoesNotLeave(t *testing.T) {
-	s, err := NewSigner("cryptoserve/bank/node-1", newEd25519(t), liar{newP256(t)})
+func TestBadHSMSignatureIsNotPublished(t *testing.T) {
+	s, err := NewSigner("cryptoserve/bank/node-1", newEd25519(t), badSigner{newP256(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

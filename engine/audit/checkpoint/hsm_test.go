@@ -12,8 +12,8 @@ import (
 	"cryptoserve/hsm/hsmtest"
 )
 
-// TestKeyInATokenSigns uses the node's key in a SoftHSM2 token.
-func TestKeyInATokenSigns(t *testing.T) {
+// TestHSMKeySigns uses the node's key in a SoftHSM2 token.
+func TestHSMKeySigns(t *testing.T) {
 	config := hsmtest.InProcess(t, hsmtest.SoftHSM(t))
 	token, err := hsm.Open(t.Context(), config)
 	if err != nil {

@@ -228,8 +228,8 @@ type Node struct {
 // publicKey returns what a verifier key has beside its name.
 func publicKey(key string) string { return key[strings.LastIndexByte(key, '+')+1:] }
 
-// Outside is a witness that somebody else runs. URL may be empty.
-type Outside struct{ Key, URL string }
+// ExternalWitness is a witness that somebody else runs. URL may be empty.
+type ExternalWitness struct{ Key, URL string }
 
 // ClusterPolicy returns the policy file for a cluster: more than half of its nodes must have cosigned, so that no smaller part of them can
 // show a log that the others have not seen, and one of the outside witnesses, if there are any. A node cosigns its own log, too: it is then as
@@ -237,7 +237,7 @@ type Outside struct{ Key, URL string }
 //
 // former are the keys of logs that do not grow any more, so that proofs from their time still hold. A public key stands for one log in the format,
 // so those that stand for another one are left out; the first log that a key is named for has it, of nodes before others.
-func ClusterPolicy(nodes []Node, outside []Outside, former ...string) ([]byte, error) {
+func ClusterPolicy(nodes []Node, outside []ExternalWitness, former ...string) ([]byte, error) {
 	var b strings.Builder
 	listed := map[string]bool{}
 	for _, n := range nodes {

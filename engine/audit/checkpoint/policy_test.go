@@ -15,13 +15,13 @@ func TestClusterPolicy(t *testing.T) {
 		nodes = append(nodes, Node{Log: s.Keys(), Witness: c.Key()})
 	}
 	outsider := newCosigner(t, "witness.example/w1")
-	outside := []Outside{{Key: outsider.Key(), URL: "https://witness.example/"}}
+	outside := []ExternalWitness{{Key: outsider.Key(), URL: "https://witness.example/"}}
 	_, head := grow(7)
 	signed := sign(t, logs[0], head)
 	tests := []struct {
 		name    string
 		nodes   []Node
-		outside []Outside
+		outside []ExternalWitness
 		by      []*Cosigner
 		want    string // empty: it satisfies
 	}{
@@ -62,7 +62,7 @@ func TestCosignatureOfAnotherCheckpoint(t *testing.T) {
 	s, w := newSigner(t, "node-1"), newCosigner(t, "witness.example/w1")
 	_, head := grow(7)
 	_, later := grow(8)
-	file, err := ClusterPolicy([]Node{{Log: s.Keys()}}, []Outside{{Key: w.Key()}})
+	file, err := ClusterPolicy([]Node{{Log: s.Keys()}}, []ExternalWitness{{Key: w.Key()}})
 	if err != nil {
 		t.Fatal(err)
 	}

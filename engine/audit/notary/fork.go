@@ -18,7 +18,7 @@ func isForkError(err error) bool {
 	if _, ahead := errors.AsType[*witness.AheadError](err); ahead {
 		return true
 	}
-	refusal, ok := errors.AsType[*witness.Refusal](err)
+	refusal, ok := errors.AsType[*witness.RejectionError](err)
 	return ok && refusal.Status == http.StatusUnprocessableEntity
 }
 

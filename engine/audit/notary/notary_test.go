@@ -200,8 +200,8 @@ func TestIdleNodeIsKnown(t *testing.T) {
 	}
 }
 
-// TestRolledBackNodeIsTold puts the disk of a node back to an older copy. Its first checkpoint after that is enough.
-func TestRolledBackNodeIsTold(t *testing.T) {
+// TestRollbackIsDetected puts the disk of a node back to an older copy. Its first checkpoint after that is enough.
+func TestRollbackIsDetected(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	for _, n := range c.nodes {
 		n.append(t, 10)
@@ -238,8 +238,8 @@ func TestRolledBackNodeIsTold(t *testing.T) {
 	}
 }
 
-// TestLogBeginsAnew: what the manual says brings a log that was put back to cosignatures again.
-func TestLogBeginsAnew(t *testing.T) {
+// TestLogRestartsAfterGap: what the manual says brings a log that was put back to cosignatures again.
+func TestLogRestartsAfterGap(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	for _, n := range c.nodes {
 		n.append(t, 10)
@@ -503,25 +503,25 @@ func TestTooFewCosignatures(t *testing.T) {
 	}
 }
 
-// awayToken is a token that is taken away and put back.
-type awayToken struct {
+// unavailableHSM is a token that is taken away and put back.
+type unavailableHSM struct {
 	crypto.Signer
 
 	away bool
 }
 
-func (s *awayToken) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) ([]byte, error) {
+func (s *unavailableHSM) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) ([]byte, error) {
 	if s.away {
 		return nil, errors.New("the token is away")
 	}
 	return s.Signer.Sign(r, digest, o)
 }
 
-// TestTokenAway: a node without its token signs nothing, still cosigns for the others, and goes on with one checkpoint for all that it missed.
-func TestTokenAway(t *testing.T) {
+// TestHSMUnavailable: a node without its token signs nothing, still cosigns for the others, and goes on with one checkpoint for all that it missed.
+func TestHSMUnavailable(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	a, b := c.nodes["a"], c.nodes["b"]
-	token := &awayToken{Signer: a.Token}
+	token := &unavailableHSM{Signer: a.Token}
 	a.Token = token
 	before := a.append(t, 3)
 	check(t, a.round(t.Context()))

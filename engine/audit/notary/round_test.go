@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestTroubleIsLoggedOnce: on a full disk the cluster refuses a checkpoint for two reasons in turn, each second.
-func TestTroubleIsLoggedOnce(t *testing.T) {
+// TestProblemIsLoggedOnce: on a full disk the cluster refuses a checkpoint for two reasons in turn, each second.
+func TestProblemIsLoggedOnce(t *testing.T) {
 	n := newCluster(t, "a").nodes["a"]
 	var said strings.Builder
 	n.Out = slog.New(slog.NewTextHandler(&said, nil))

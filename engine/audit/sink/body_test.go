@@ -60,7 +60,7 @@ func TestOtherDocumentsHaveOtherIDs(t *testing.T) {
 	}
 }
 
-func TestAnswers(t *testing.T) {
+func TestResponses(t *testing.T) {
 	created, there := `{"create":{"status":201}}`, `{"create":{"status":409,"error":{"type":"version_conflict_engine_exception"}}}`
 	busy, rejected := `{"create":{"status":429,"error":{"type":"rejected"}}}`, `{"create":{"status":400,"error":{"type":"mapper_parsing_exception","reason":"failed to parse [x]"}}}`
 	blocked := `{"create":{"status":403,"error":{"type":"cluster_block_exception"}}}`

@@ -55,8 +55,8 @@ func fileSink(t *testing.T, l *audit.Log) (Config, func() string) {
 	}
 }
 
-// TestRestartGoesOn has a sink go on behind the last record that its collector took, and begin anew when that is not known.
-func TestRestartGoesOn(t *testing.T) {
+// TestRestartResumes has a sink go on behind the last record that its collector took, and begin anew when that is not known.
+func TestRestartResumes(t *testing.T) {
 	l := newLog(t)
 	c, deliver := fileSink(t, l)
 	want := func() string { return strings.Join(linesOf(t, l), "\n") + "\n" }
@@ -87,8 +87,8 @@ func TestRestartGoesOn(t *testing.T) {
 	}
 }
 
-// TestRemovedRecordsAreTold: what was removed before it was sent is counted, and the sink goes on behind it.
-func TestRemovedRecordsAreTold(t *testing.T) {
+// TestRemovedRecordsAreReported: what was removed before it was sent is counted, and the sink goes on behind it.
+func TestRemovedRecordsAreReported(t *testing.T) {
 	dir := t.TempDir()
 	l, err := audit.Open(audit.Config{Dir: dir, Node: "node-1", SegmentBytes: 1 << 20})
 	check(t, err)

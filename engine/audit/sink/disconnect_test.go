@@ -25,9 +25,9 @@ func (p piped) open(_ context.Context, o options) (collector, error) {
 
 func (piped) ackDelay() time.Duration { return syslogAckDelay }
 
-// TestCollectorHangsUpOnARecord has a collector that acknowledges nothing and ends the connection whenever it gets one of two records. It gets all
+// TestCollectorDisconnectsOnARecord has a collector that acknowledges nothing and ends the connection whenever it gets one of two records. It gets all
 // others, and the numbers and hashes of those.
-func TestCollectorHangsUpOnARecord(t *testing.T) {
+func TestCollectorDisconnectsOnARecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		standIns := map[string]bool{}

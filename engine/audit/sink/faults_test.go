@@ -294,8 +294,8 @@ func TestCollectorsFail(t *testing.T) {
 	}
 }
 
-// TestRefusedRecordHasStandIn has a collector that never takes one record. It gets all others, and the number and hash of that one.
-func TestRefusedRecordHasStandIn(t *testing.T) {
+// TestRejectedRecordGetsPlaceholder has a collector that never takes one record. It gets all others, and the number and hash of that one.
+func TestRejectedRecordGetsPlaceholder(t *testing.T) {
 	for kind, to := range map[string]func(c *taken, next func() fault) Target{
 		"relp": func(c *taken, next func() fault) Target { return &RELP{Stream{Address: relpServer(c.t, c, next)}} },
 		"relp that hangs up": func(c *taken, next func() fault) Target {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestFileGoesOn has a file moved away, and one that ends in the middle of a line.
-func TestFileGoesOn(t *testing.T) {
+// TestFileSurvivesRotation has a file moved away, and one that ends in the middle of a line.
+func TestFileSurvivesRotation(t *testing.T) {
 	l := newLog(t)
 	c, deliver := fileSink(t, l)
 	path := c.Target.(*File).Path

@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// TestErrorsOfALoudCollector has collectors send back what they got, in each part of an answer that an error quotes, and far more than anybody reads.
+// TestCollectorErrorsAreRedacted has collectors send back what they got, in each part of an answer that an error quotes, and far more than anybody reads.
 // An error goes to the log of the node.
-func TestErrorsOfALoudCollector(t *testing.T) {
+func TestCollectorErrorsAreRedacted(t *testing.T) {
 	const token, most = "6ba7b810-9dad-11d1-80b4-00c04fd430c8", 1 << 10
 	long := strings.Repeat("x", 1<<20)
 	for name, response := range map[string]http.HandlerFunc{

@@ -303,7 +303,7 @@ func (s *Sink) readBatch(ctx context.Context) error {
 	}
 	s.batch = s.batch[:0]
 	s.began, s.backlog = time.Now(), len(run.Text) > batchBytes/2
-	if run.Begins || run.First != s.read.Sequence+1 {
+	if run.StartsSegment || run.First != s.read.Sequence+1 {
 		s.read = audit.Mark{} // what the record goes on from was not read
 	}
 	var changed []uint64

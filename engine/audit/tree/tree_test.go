@@ -29,8 +29,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// world is a log with its tree, and all leaves that the log ever had.
-type world struct {
+// fixture is a log with its tree, and all leaves that the log ever had.
+type fixture struct {
 	t      *testing.T
 	config audit.Config
 	key    *ecdsa.PrivateKey
@@ -39,16 +39,16 @@ type world struct {
 	leaves [][]byte
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	check(t, err)
-	w := &world{t: t, key: key, config: audit.Config{Dir: t.TempDir(), Node: "node-1", SegmentBytes: 640 << 10, Durability: audit.Relaxed}}
+	w := &fixture{t: t, key: key, config: audit.Config{Dir: t.TempDir(), Node: "node-1", SegmentBytes: 640 << 10, Durability: audit.Relaxed}}
 	w.open()
 	t.Cleanup(func() { _ = w.log.Close() })
 	return w
 }
 
-func (w *world) open() {
+func (w *fixture) open() {
 	w.t.Helper()
 	var err error
 	w.log, err = audit.Open(w.config)
@@ -56,22 +56,22 @@ func (w *world) open() {
 	w.openTree()
 }
 
-func (w *world) openTree() {
+func (w *fixture) openTree() {
 	w.t.Helper()
 	var err error
 	w.tree, err = Open(Config{Log: w.log, Dir: w.treeDir()})
 	check(w.t, err)
 }
 
-func (w *world) treeDir() string { return filepath.Join(w.config.Dir, "tree") }
+func (w *fixture) treeDir() string { return filepath.Join(w.config.Dir, "tree") }
 
-func (w *world) close() {
+func (w *fixture) close() {
 	w.t.Helper()
 	check(w.t, w.tree.Close())
 	check(w.t, w.log.Close())
 }
 
-func (w *world) append(n int) {
+func (w *fixture) append(n int) {
 	w.t.Helper()
 	for range n {
 		at := begun.Add(time.Duration(len(w.leaves)) * time.Minute)
@@ -85,7 +85,7 @@ func (w *world) append(n int) {
 }
 
 // keep has a keeper remove what is older than so many records, until something is so.
-func (w *world) keep(records int, until func() bool) {
+func (w *fixture) keep(records int, until func() bool) {
 	w.t.Helper()
 	now := begun.Add(time.Duration(len(w.leaves)) * time.Minute)
 	k, err := audit.NewKeeper(audit.KeeperConfig{
@@ -127,7 +127,7 @@ func referenceOf(t *testing.T, leaves [][]byte) (r reference) {
 }
 
 // grown compares the tree over the whole log with the one of the library, and returns it.
-func (w *world) grown() Head {
+func (w *fixture) grown() Head {
 	w.t.Helper()
 	head, err := w.tree.Grow(w.t.Context())
 	check(w.t, err)
@@ -140,7 +140,7 @@ func (w *world) grown() Head {
 }
 
 // proves checks proofs for some records, and that the tree has only grown since each of some sizes.
-func (w *world) proves(head Head, from int64) {
+func (w *fixture) proves(head Head, from int64) {
 	w.t.Helper()
 	all := referenceOf(w.t, w.leaves)
 	for n := from; n < head.N; n += 1 + (head.N-from)/50 {
@@ -157,15 +157,15 @@ func (w *world) proves(head Head, from int64) {
 }
 
 func TestTreeIsThatOfTheRFC(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, n := range []int{1, 1, 5, 248, 1, 1, 255, 1000, 3000} {
 		w.append(n)
 		w.proves(w.grown(), 0)
 	}
 }
 
-func TestTreeGoesOnAfterARestart(t *testing.T) {
-	w := newWorld(t)
+func TestTreeResumesAfterRestart(t *testing.T) {
+	w := newFixture(t)
 	for _, n := range []int{1, 254, 1, 1, 600, 2000} {
 		w.append(n)
 		w.grown()
@@ -182,8 +182,8 @@ func TestTreeGoesOnAfterARestart(t *testing.T) {
 	w.proves(w.grown(), 0)
 }
 
-func TestDamagedTreeIsMadeAgain(t *testing.T) {
-	w := newWorld(t)
+func TestDamagedTreeIsRebuilt(t *testing.T) {
+	w := newFixture(t)
 	w.append(3000)
 	head := w.grown()
 	for name, change := range map[string]func(path string) error{
@@ -211,9 +211,9 @@ func TestDamagedTreeIsMadeAgain(t *testing.T) {
 	}
 }
 
-// TestTreeGoesOnAfterAFullDisk has the files of the tree refuse what is written, at the end of a tile and in the middle of a run of records.
-func TestTreeGoesOnAfterAFullDisk(t *testing.T) {
-	w := newWorld(t)
+// TestTreeResumesAfterFullDisk has the files of the tree refuse what is written, at the end of a tile and in the middle of a run of records.
+func TestTreeResumesAfterFullDisk(t *testing.T) {
+	w := newFixture(t)
 	w.append(300)
 	// Nor can the head be saved.
 	head := filepath.Join(w.treeDir(), fmt.Sprintf("%020d", 1), headName+".new")
@@ -239,7 +239,7 @@ func TestTreeGoesOnAfterAFullDisk(t *testing.T) {
 
 // TestTreeOutlivesRemoval removes the oldest records by rule. The tree stays the same one, also when it is made again or for the first time.
 func TestTreeOutlivesRemoval(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.append(8000)
 	w.grown()
 	w.keep(2000, func() bool {
@@ -263,7 +263,7 @@ func TestTreeOutlivesRemoval(t *testing.T) {
 }
 
 // catchUp learns the leaves of records that the log's keeper wrote.
-func (w *world) catchUp() {
+func (w *fixture) catchUp() {
 	w.t.Helper()
 	r := w.log.ReadFrom(uint64(len(w.leaves) + 1))
 	defer func() { check(w.t, r.Close()) }()
@@ -280,7 +280,7 @@ func (w *world) catchUp() {
 
 // TestGapBeginsAnotherTree has somebody empty the folder: the log goes on behind a gap, and no tree claims the records before.
 func TestGapBeginsAnotherTree(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.config.StatementCopy = filepath.Join(t.TempDir(), "audit-statement")
 	w.close()
 	w.open()

@@ -67,7 +67,7 @@ func (w *Witness) stateOf(origin string) *logState {
 }
 
 // contradicts reports whether an alarm is due about a tree that was refused.
-func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *Refusal, patience time.Duration) bool {
+func (l *logState) contradicts(cosigned, shown tlog.Tree, rejection *RejectionError, patience time.Duration) bool {
 	switch {
 	case cosigned.N == 0 || shown == cosigned:
 		return false

@@ -149,7 +149,7 @@ func (f *Feeder) Feed(ctx context.Context, signed []byte, tree tlog.HashReader) 
 			}
 			r.old = known
 		default:
-			return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), &Refusal{Status: status, Reason: fmt.Sprintf("it answered %d: %.200q", status, bytes.TrimSpace(response))})
+			return nil, fmt.Errorf("witness %q: %w", f.witness.Name(), &RejectionError{Status: status, Reason: fmt.Sprintf("it answered %d: %.200q", status, bytes.TrimSpace(response))})
 		}
 	}
 	return nil, errors.New("witness " + strconv.Quote(f.witness.Name()) + ": it names another size each time; somebody else feeds it, too")

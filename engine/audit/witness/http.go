@@ -17,7 +17,7 @@ func (w *Witness) Answer(ctx context.Context, body []byte) (status int, response
 	if err == nil {
 		return http.StatusOK, line, nil
 	}
-	rejection, ok := errors.AsType[*Refusal](err)
+	rejection, ok := errors.AsType[*RejectionError](err)
 	switch {
 	case !ok:
 		return http.StatusInternalServerError, []byte("this witness cannot cosign now; its operator can see why\n"), err

@@ -70,7 +70,7 @@ func TestLitewitness(t *testing.T) {
 	t.Logf("rolled back: %v", err)
 	forked.Add([]byte("another first record"))
 	_, err = newFeeder().Feed(t.Context(), sign(t, log, forked.Grow(400)), &forked)
-	if rejection, ok := errors.AsType[*Refusal](err); !ok || rejection.Status != http.StatusUnprocessableEntity {
+	if rejection, ok := errors.AsType[*RejectionError](err); !ok || rejection.Status != http.StatusUnprocessableEntity {
 		t.Errorf("a log that was forked: %v, want a refusal with the status 422", err)
 	}
 	t.Logf("forked: %v", err)

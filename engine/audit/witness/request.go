@@ -78,7 +78,7 @@ func parseRequest(body []byte) (*request, error) {
 var emptyTree = tlog.Hash(sha256.Sum256(nil))
 
 // check returns nil if the checkpoint extends the newest one that the witness cosigned, of size 0 if there is none.
-func (r *request) check(latest tlog.Tree) *Refusal {
+func (r *request) check(latest tlog.Tree) *RejectionError {
 	switch size := r.shown.N; {
 	case size == 0 && r.shown.Hash != emptyTree:
 		return reject(http.StatusUnprocessableEntity, "a log without records has another root hash")

@@ -80,18 +80,18 @@ func lockDir(dir string) (*filelock.Lock, error) {
 	return lock, err
 }
 
-// Refusal is an answer of the protocol that has no cosignature.
-type Refusal struct {
+// RejectionError is an answer of the protocol that has no cosignature.
+type RejectionError struct {
 	Status int // of HTTP
 	// Size is that of the newest checkpoint that the witness cosigned. It goes with the status 409.
 	Size   int64
 	Reason string
 }
 
-func (r *Refusal) Error() string { return r.Reason }
+func (r *RejectionError) Error() string { return r.Reason }
 
-func reject(status int, format string, args ...any) *Refusal {
-	return &Refusal{Status: status, Reason: fmt.Sprintf(format, args...)}
+func reject(status int, format string, args ...any) *RejectionError {
+	return &RejectionError{Status: status, Reason: fmt.Sprintf(format, args...)}
 }
 
 // Add takes the body of an add-checkpoint request and returns the line with the cosignature, which is on the disk by then. A Refusal says why

@@ -129,8 +129,8 @@ func TestWitnessFollowsALog(t *testing.T) {
 	}
 }
 
-// TestRefusals has the answers that the protocol asks for.
-func TestRefusals(t *testing.T) {
+// TestRejections has the answers that the protocol asks for.
+func TestRejections(t *testing.T) {
 	log, stranger := newLog(t, "cryptoserve/bank/node-1"), newLog(t, "cryptoserve/bank/node-2")
 	impostor := newLog(t, log.Origin())
 	var tree, other treetest.Tree
@@ -407,7 +407,7 @@ func TestNothingIsCosignedThatCannotBeKept(t *testing.T) {
 	}
 }
 
-func TestRequestThatNobodyWaitsForIsPassedOver(t *testing.T) {
+func TestCanceledRequestIsSkipped(t *testing.T) {
 	log := newLog(t, "cryptoserve/bank/node-1")
 	w, _ := open(t, t.TempDir(), newCosigner(t), log)
 	ended, cancel := context.WithCancel(t.Context())
@@ -418,7 +418,7 @@ func TestRequestThatNobodyWaitsForIsPassedOver(t *testing.T) {
 	}
 }
 
-func TestFolderHasOneWitness(t *testing.T) {
+func TestDirectoryIsLocked(t *testing.T) {
 	w, _ := open(t, t.TempDir(), newCosigner(t))
 	if _, err := Open(Config{Dir: w.Dir, Cosigner: w.Cosigner}); err == nil || !strings.Contains(err.Error(), "another program uses") {
 		t.Errorf("a second one: %v", err)

@@ -24,9 +24,9 @@ func Derive(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
 	return deriveWithBudget(ctx, name, p, minCostNew)
 }
 
-// Repeat computes a password's hash again, to compare it with one that exists. It is Derive, but takes costs down to the least that
+// DeriveExisting computes a password's hash again, to compare it with one that exists. It is Derive, but takes costs down to the least that
 // the algorithm is defined for.
-func Repeat(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
+func DeriveExisting(ctx context.Context, name algs.Name, p *Params) ([]byte, error) {
 	return deriveWithBudget(ctx, name, p, minCostExisting(p.Cost))
 }
 

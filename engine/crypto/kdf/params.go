@@ -126,8 +126,8 @@ func invalidParams(bad *fault.Field) error {
 	}
 }
 
-// CheckOld returns fault.Malformed when Repeat would refuse a cost, for outputs of so many bytes.
-func CheckOld(name algs.Name, c Cost, outputBytes int) error {
+// CheckExisting returns fault.Malformed when Repeat would refuse a cost, for outputs of so many bytes.
+func CheckExisting(name algs.Name, c Cost, outputBytes int) error {
 	p := Params{Secret: make([]byte, 1), Salt: make([]byte, MinSaltBytes), Cost: c, OutputBytes: outputBytes}
 	return invalidParams(check(name, &p, minCostExisting(c)))
 }

@@ -11,7 +11,7 @@ import (
 // raw is the agreement whose keys an ECIES algorithm has: it stands for a token that holds the private key.
 var raw = map[algs.Name]algs.Name{algs.ECIESX25519: algs.X25519, algs.ECIESP256: algs.ECDHP256, algs.ECIESP384: algs.ECDHP384}
 
-func TestECIESWithATokensSecret(t *testing.T) {
+func TestECIESWithHSMSecret(t *testing.T) {
 	for name, agreement := range raw {
 		t.Run(string(name), func(t *testing.T) {
 			p := keyPair(t, name)

@@ -109,7 +109,7 @@ func (e *encoded) matches(ctx context.Context, password []byte) (bool, error) {
 	case Argon2i:
 		got, err = e.argon2i(ctx, password)
 	default:
-		got, err = kdf.Repeat(ctx, e.algorithm, &kdf.Params{Secret: password, Salt: e.salt, Cost: e.cost, OutputBytes: len(e.hash)})
+		got, err = kdf.DeriveExisting(ctx, e.algorithm, &kdf.Params{Secret: password, Salt: e.salt, Cost: e.cost, OutputBytes: len(e.hash)})
 	}
 	if err != nil {
 		return false, err

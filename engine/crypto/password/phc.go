@@ -119,7 +119,7 @@ func parse(s string) (*encoded, error) {
 	if e.hash, ok = decode(text[1], minHashBytes, maxHashBytes, padded); !ok {
 		return nil, malformed(fmt.Sprintf("the hash is not %d to %d bytes of strict base64", minHashBytes, maxHashBytes))
 	}
-	if kdf.CheckOld(family(e.algorithm), e.cost, len(e.hash)) != nil {
+	if kdf.CheckExisting(family(e.algorithm), e.cost, len(e.hash)) != nil {
 		return nil, malformed("it costs more than this service computes, or less than its algorithm allows")
 	}
 	return e, nil

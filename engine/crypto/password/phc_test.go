@@ -182,7 +182,7 @@ func FuzzParse(f *testing.F) {
 		if len(e.salt) < minSaltBytes || len(e.salt) > maxSaltBytes || len(e.hash) < minHashBytes || len(e.hash) > maxHashBytes {
 			t.Fatalf("salt of %d bytes, hash of %d", len(e.salt), len(e.hash))
 		}
-		if err := kdf.CheckOld(family(e.algorithm), e.cost, len(e.hash)); err != nil {
+		if err := kdf.CheckExisting(family(e.algorithm), e.cost, len(e.hash)); err != nil {
 			t.Fatal(err)
 		}
 		written := e.String()

@@ -183,7 +183,7 @@ func TestPSSSaltLength(t *testing.T) {
 	}
 }
 
-func TestTokenPath(t *testing.T) {
+func TestHSMPath(t *testing.T) {
 	message := []byte("a message")
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.ECDSAP384, algs.ECDSAP521} {
 		for _, format := range []Format{FormatDefault, FormatDER, FormatRaw} {
@@ -193,7 +193,7 @@ func TestTokenPath(t *testing.T) {
 			if err != nil || hash != schemes[name].(*ecdsaScheme).hash {
 				t.Fatalf("%s: %s, %v", name, hash, err)
 			}
-			raw := asToken(t, name, p.private, digest)
+			raw := signLikeHSM(t, name, p.private, digest)
 			signature, err := FromToken(name, raw, format)
 			if err != nil {
 				t.Fatal(err)
@@ -236,8 +236,8 @@ func TestTokenPath(t *testing.T) {
 	}
 }
 
-// asToken signs a digest as PKCS#11 does: r || s.
-func asToken(t *testing.T, name algs.Name, private, digest []byte) []byte {
+// signLikeHSM signs a digest as PKCS#11 does: r || s.
+func signLikeHSM(t *testing.T, name algs.Name, private, digest []byte) []byte {
 	t.Helper()
 	key, err := ecdsa.ParseRawPrivateKey(schemes[name].(*ecdsaScheme).curve, private)
 	if err != nil {

@@ -315,8 +315,8 @@ func TestJWSInputRefuses(t *testing.T) {
 	}
 }
 
-// TestJWSOfAToken goes the way of a key that is in a token.
-func TestJWSOfAToken(t *testing.T) {
+// TestJWSWithHSMKey goes the way of a key that is in a token.
+func TestJWSWithHSMKey(t *testing.T) {
 	p := testPair(t, algs.ECDSAP384)
 	input, o, err := JWSInput(algs.ECDSAP384, "", "kid", []byte("payload"))
 	if err != nil {
@@ -326,7 +326,7 @@ func TestJWSOfAToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	signature, err := FromToken(algs.ECDSAP384, asToken(t, algs.ECDSAP384, p.private, digest), o.Format)
+	signature, err := FromToken(algs.ECDSAP384, signLikeHSM(t, algs.ECDSAP384, p.private, digest), o.Format)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func signsSlowly(name algs.Name) bool {
 }
 
 // slowsDown reports whether signing and making keys would take minutes under the race detector.
-func slowsDown(name algs.Name) bool { return slowed && signsSlowly(name) }
+func slowsDown(name algs.Name) bool { return raceEnabled && signsSlowly(name) }
 
 // wycheproofRSA names a file that holds private keys of each size, so that tests need not search for primes.
 var wycheproofRSA = map[algs.Name]string{

@@ -2,4 +2,4 @@
 
 package signature
 
-const slowed = false
+const raceEnabled = false
