@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // variedRecord returns record n of a log in which every field that a search knows has some values, of which some are rare.
@@ -166,6 +168,7 @@ func TestClockThatJumpedHidesNothing(t *testing.T) {
 
 // TestIndexIsTrustedNoMoreThanTheLog: whatever somebody does to an index, a search finds every record, and the index is made anew.
 func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
+	testenv.Slow(t)
 	x := newIndexedLog(t, 75, nil)
 	paths := x.indexes(t)
 	path := paths[1]
@@ -232,6 +235,7 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 
 // TestIndexOfAChangedSegment: a segment that was exchanged is searched as it is, not as its index says.
 func TestIndexOfAChangedSegment(t *testing.T) {
+	testenv.Slow(t)
 	x := newIndexedLog(t, 400, nil)
 	refs, err := listSegments(x.cfg.Dir)
 	check(t, err)
@@ -309,6 +313,7 @@ func TestIndexGoesWithItsSegment(t *testing.T) {
 
 // TestSearchesWhileTheLogIsWritten has records written, segments closed, packed, indexed and removed, and two searches at once.
 func TestSearchesWhileTheLogIsWritten(t *testing.T) {
+	testenv.Slow(t)
 	x := newIndexedLog(t, 100, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	var work sync.WaitGroup

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 var lifeBytes = flag.Int64("life", 64<<20, "how many bytes of records TestLogOutlivesItsDisk writes")
@@ -46,6 +47,8 @@ func (d *smallDisk) create(ctx context.Context, path string, size int64) (segmen
 // operator, and what is there verifies. The clock goes on by a second for each record, so that the rules do not depend on the speed of
 // the machine. `make longlog` does it with more.
 func TestLogOutlivesItsDisk(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	const line = 590 // bytes of a record
 	segment := min(max(*lifeBytes/64, 1<<20), 16<<20)
 	d := &smallDisk{dir: t.TempDir(), budget: 8 * segment}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // linesOf returns what Log.Lines gives for a query, answer by answer.
@@ -80,6 +82,7 @@ func TestLinesOfOthersAreWithheld(t *testing.T) {
 }
 
 func TestExtent(t *testing.T) {
+	testenv.Slow(t)
 	l, _ := tenants(t, 300)
 	at := func(hour int) time.Time {
 		if hour == 0 {

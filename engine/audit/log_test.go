@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // smallSegment is the size of segments in tests whose lines are short.
@@ -119,6 +120,7 @@ func TestRestartWithoutClose(t *testing.T) {
 }
 
 func TestConcurrentAppendersKeepTheChain(t *testing.T) {
+	testenv.Slow(t)
 	for _, d := range []Durability{Strict, Relaxed} {
 		t.Run(fmt.Sprintf("durability %d", d), func(t *testing.T) {
 			cfg := smallConfig(t)
@@ -237,6 +239,7 @@ func TestRelaxedSyncsWithin50ms(t *testing.T) {
 
 // TestRelaxedSyncsUnderLoad: records that never cease are synced as soon as others.
 func TestRelaxedSyncsUnderLoad(t *testing.T) {
+	testenv.Slow(t)
 	for _, pause := range []time.Duration{50 * time.Microsecond, 900 * time.Microsecond, 3 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := smallConfig(t)

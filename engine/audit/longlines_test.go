@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // countingReader counts what is read from it.
@@ -31,6 +32,7 @@ func (r *countingReader) ReadAt(b []byte, off int64) (int, error) {
 
 // Lines of all lengths are read across the ends of windows. That a line may be long costs a log of short ones nothing.
 func TestLinesAcrossWindows(t *testing.T) {
+	testenv.Slow(t)
 	tests := []struct {
 		name    string
 		records []*Record
@@ -85,6 +87,7 @@ func (r *switchingReader) ReadAt(b []byte, off int64) (int, error) {
 
 // A line that was being written while it was read, its end before its middle, is read again and is no finding.
 func TestLineThatIsBeingWritten(t *testing.T) {
+	testenv.Slow(t)
 	seg := buildOf(append(slices.Repeat([]*Record{sample()}, 200), longest(), sample())...)
 	walk := func(now []byte, at int) (*scan, []Finding) {
 		var found []Finding
@@ -115,6 +118,8 @@ func TestLineThatIsBeingWritten(t *testing.T) {
 }
 
 func TestEachFlippedBitOfABatchIsFound(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	seg := buildOf(sample(), &Record{KeyID: "k", Result: Denied, Items: append(hostileItems, Item{In: 1, Out: 2, KeyID: "l"})}, sample())
 	for i := seg.starts[2]; i < seg.starts[3]; i++ {
 		for bit := range 8 {
@@ -129,6 +134,7 @@ func TestEachFlippedBitOfABatchIsFound(t *testing.T) {
 
 // A long line that was cut off anywhere is a torn tail.
 func TestEachCutPointOfALongLineIsATornTail(t *testing.T) {
+	testenv.Slow(t)
 	for name, r := range map[string]*Record{"small batch": manyOf(20), "hostile": {Result: Denied, Items: hostileItems}, "longest": longest()} {
 		seg := buildOf(sample(), r)
 		start := seg.starts[2]
@@ -368,6 +374,7 @@ func TestReserveIsKeptFromLongLines(t *testing.T) {
 
 // Long lines wait in a bounded queue as short ones do.
 func TestQueueOfLongLinesIsBounded(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaultyStorage()
 		cfg := longConfig(t)

@@ -5,11 +5,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // Packing and removing leave the processor to the service: a hundredth of one. Only rests take time here, so that a busy machine
 // changes nothing.
 func TestRetentionWorkerCPUBudget(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/clock"
+	"cryptoserve/tools/testenv"
 )
 
 // testStart is the time of the first record in these tests. A record follows each hour.
@@ -183,6 +184,8 @@ var errCrash = errors.New("the process has ended")
 // The process ends before each step of packing and removing in turn. Nothing is lost, the log verifies as it was left, and the next
 // run does the rest.
 func TestCrashAtEachStep(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	steps := map[string]bool{}
 	for n := 1; ; n++ {
 		cfg := smallConfig(t)
@@ -291,6 +294,8 @@ func TestEmptiedLogResumesAfterGap(t *testing.T) {
 
 // A flipped bit in a packed segment or a statement is found, or changes nothing that they say.
 func TestFlippedBitsOfCompressedSegmentsAndStatements(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	cfg, refs := retainedLog(t)
 	before, text := verified(t, cfg.Dir, lastOf(t, cfg.Dir)), printed(t, cfg.Dir)
 	found := 0
@@ -328,6 +333,7 @@ func lastOf(t *testing.T, dir string) uint64 {
 
 // A segment that was changed is evidence: no rule removes it.
 func TestChangedSegmentIsNotRemoved(t *testing.T) {
+	testenv.Slow(t)
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // builtLog is a segment of node-1 made by hand, so that a test knows which records shared a sync.
@@ -62,6 +64,8 @@ func scanned(t testing.TB, b []byte) (*scan, []Finding) {
 
 // Every bit of a closed log counts, in its last line and in the zeros behind it too.
 func TestEachFlippedBitIsFound(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	seg := build(1, 1, 2, 1)
 	if s, found := scanned(t, seg.bytes); len(found) > 0 || s.records != 5 || s.end != int64(seg.end) || s.torn != 0 {
 		t.Fatalf("as built: %d records, end %d, torn %d, %v", s.records, s.end, s.torn, found)

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // searchFixture writes a log of several segments, some of them packed, and returns its folder. Record n is one of hour n.
@@ -101,6 +103,7 @@ func TestSearch(t *testing.T) {
 // TestSearchOfLongRecordsEndsSooner: batches of 300 KB do not fill the memory, and a search goes on behind them, also to the short records
 // between them.
 func TestSearchOfLongRecordsEndsSooner(t *testing.T) {
+	testenv.Slow(t)
 	l := mustOpen(t, longConfig(t))
 	const n = 40
 	for i := range n {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // A tamper is one way to change a log of four segments.
@@ -247,6 +249,7 @@ func TestVerifyOfWhatIsNoLog(t *testing.T) {
 
 // A log that is being written verifies.
 func TestVerifyWhileTheLogIsWritten(t *testing.T) {
+	testenv.Slow(t)
 	for _, d := range []Durability{Strict, Relaxed} {
 		cfg := smallConfig(t)
 		cfg.Durability, cfg.SegmentBytes, cfg.minSegment = d, 1<<20, 0

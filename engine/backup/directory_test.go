@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/tools/testenv"
 )
 
 var _ Target = (*Directory)(nil)
@@ -39,6 +40,7 @@ func entries(t testing.TB, path string) (found []string) {
 }
 
 func TestDirectory(t *testing.T) {
+	testenv.Sequential(t)
 	d, path := directory(t)
 	conformance(t, d)
 	for _, name := range entries(t, path) {

@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 func testKey(fill byte) secret.Bytes { return secret.New(bytes.Repeat([]byte{fill}, 32)) }
@@ -74,6 +75,7 @@ func borders(t testing.TB, file []byte) []int {
 }
 
 func TestRoundTrip(t *testing.T) {
+	testenv.Sequential(t)
 	for _, n := range []int{0, 1, frameBytes - 1, frameBytes, frameBytes + 1, 3 * frameBytes, 20 << 20} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			body := content(n)
@@ -129,6 +131,8 @@ func TestPieces(t *testing.T) {
 
 // TestInvariant02EveryBitOfABackupIsProtected flips each bit before the body, each near the border of a part, and some in between.
 func TestInvariant02EveryBitOfABackupIsProtected(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	body := content(2*frameBytes + 5000)
 	file, _ := mustWrite(t, testManifest(), body)
 	ends := borders(t, file)

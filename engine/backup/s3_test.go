@@ -25,6 +25,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 var _ Target = (*S3)(nil)
@@ -164,6 +165,8 @@ func refuse(r *http.Request) string {
 }
 
 func TestS3(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	s := newStore(t, false)
 	target := s.target(t)
 	conformance(t, target)
@@ -181,6 +184,7 @@ func TestS3(t *testing.T) {
 }
 
 func TestS3OverTLS(t *testing.T) {
+	testenv.Sequential(t)
 	s := newStore(t, true)
 	roots := x509.NewCertPool()
 	roots.AddCert(s.server.Certificate())
@@ -257,6 +261,8 @@ func isPart(n string) func(*http.Request) bool {
 
 // TestS3ObjectLock: a bucket with Object Lock takes no part without a checksum, and the store's own words reach the operator.
 func TestS3ObjectLock(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	s := newStore(t, false)
 	target := s.target(t)
 	unchecked := func(r *http.Request) bool { return r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "" }
@@ -284,6 +290,8 @@ func hangUp(_ http.ResponseWriter, r *http.Request) {
 }
 
 func TestS3ConnectionCutWhileStoring(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for name, fits := range map[string]func(*http.Request) bool{
 		"in the first part":  isPart("1"),
 		"in the second part": isPart("2"),
@@ -310,6 +318,8 @@ func TestS3ConnectionCutWhileStoring(t *testing.T) {
 
 // TestS3CutOnceGoesOn: one cut connection is tried again and leaves no mark in what is stored.
 func TestS3CutOnceGoesOn(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	s := newStore(t, false)
 	target := s.target(t)
 	var cuts atomic.Int32
@@ -380,6 +390,7 @@ func TestS3SlowServer(t *testing.T) {
 }
 
 func TestS3ListsMoreThanAPage(t *testing.T) {
+	testenv.Sequential(t)
 	s := newStore(t, false)
 	target := s.target(t)
 	var want []string

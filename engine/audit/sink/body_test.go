@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 func TestBodies(t *testing.T) {
@@ -104,6 +105,7 @@ func TestResponses(t *testing.T) {
 // TestBulkWithFailedItems has a collector that speaks as Elasticsearch does: it answers 200, compressed, and inside of that refuses one record for
 // good, is busy now and then, and says which documents it has already. In the end it has each record once.
 func TestBulkWithFailedItems(t *testing.T) {
+	testenv.Slow(t)
 	var mu sync.Mutex
 	documents, calls := map[string]string{}, 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

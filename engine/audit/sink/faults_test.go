@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // taken counts the records that a collector of a test has.
@@ -256,6 +258,7 @@ func httpServer(t *testing.T, c *taken, next func() fault) string {
 
 // TestCollectorsFail has each kind of collector do wrong again and again. In the end it has every record.
 func TestCollectorsFail(t *testing.T) {
+	testenv.Slow(t)
 	for kind, to := range map[string]func(c *taken, next func() fault) Target{
 		"relp":  func(c *taken, next func() fault) Target { return &RELP{Stream{Address: relpServer(c.t, c, next)}} },
 		"https": func(c *taken, next func() fault) Target { return &HTTPS{URL: httpServer(c.t, c, next)} },
@@ -296,6 +299,7 @@ func TestCollectorsFail(t *testing.T) {
 
 // TestRejectedRecordGetsPlaceholder has a collector that never takes one record. It gets all others, and the number and hash of that one.
 func TestRejectedRecordGetsPlaceholder(t *testing.T) {
+	testenv.Slow(t)
 	for kind, to := range map[string]func(c *taken, next func() fault) Target{
 		"relp": func(c *taken, next func() fault) Target { return &RELP{Stream{Address: relpServer(c.t, c, next)}} },
 		"relp that hangs up": func(c *taken, next func() fault) Target {

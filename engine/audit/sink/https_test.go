@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 // TestCollectorRefusesForAWhile has a collector that takes no large batches, and nothing from some record on until later. In the end it has every
 // record, and no log has what it was sent as a secret.
 func TestCollectorRefusesForAWhile(t *testing.T) {
+	testenv.Slow(t)
 	const token = "a1b2-token-of-a-test"
 	c := &taken{t: t, times: map[uint64]int{}}
 	keys := map[string]string{}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/testenv"
 )
 
 // begun is the time of the first record. One follows each minute.
@@ -183,6 +184,7 @@ func TestTreeResumesAfterRestart(t *testing.T) {
 }
 
 func TestDamagedTreeIsRebuilt(t *testing.T) {
+	testenv.Slow(t)
 	w := newFixture(t)
 	w.append(3000)
 	head := w.grown()
@@ -213,6 +215,7 @@ func TestDamagedTreeIsRebuilt(t *testing.T) {
 
 // TestTreeResumesAfterFullDisk has the files of the tree refuse what is written, at the end of a tile and in the middle of a run of records.
 func TestTreeResumesAfterFullDisk(t *testing.T) {
+	testenv.Slow(t)
 	w := newFixture(t)
 	w.append(300)
 	// Nor can the head be saved.
@@ -239,6 +242,7 @@ func TestTreeResumesAfterFullDisk(t *testing.T) {
 
 // TestTreeOutlivesRemoval removes the oldest records by rule. The tree stays the same one, also when it is made again or for the first time.
 func TestTreeOutlivesRemoval(t *testing.T) {
+	testenv.Slow(t)
 	w := newFixture(t)
 	w.append(8000)
 	w.grown()

@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/crypto/xts"
 	"pgregory.net/rapid"
+
+	"cryptoserve/tools/testenv"
 )
 
 // originalKeys lists the constructions with the lengths of key that each takes.
@@ -96,6 +98,7 @@ func TestOriginalEveryBitCounts(t *testing.T) {
 
 // TestOriginalShortAndLongXTS gives bodies of lengths that XTS has not, under a right MAC.
 func TestOriginalShortAndLongXTS(t *testing.T) {
+	testenv.Sequential(t)
 	key, nonce := randomBytes(96), randomBytes(nonceBytes)
 	for _, n := range []int{0, 1, 15, xtsMaxBytes + 1} {
 		body := make([]byte, n)

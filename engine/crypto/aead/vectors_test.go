@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 // vector is one case of AEAD or of a cipher mode, as Wycheproof writes it and as our files of RFC and SP vectors do.
@@ -55,6 +56,7 @@ func (v *vector) run(name algs.Name) error {
 }
 
 func TestVectorsWycheproof(t *testing.T) {
+	testenv.Sequential(t)
 	files := map[string]struct {
 		name  algs.Name         // for the account
 		sizes map[int]algs.Name // by bits of the key

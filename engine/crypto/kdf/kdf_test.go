@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func names() []algs.Name {
@@ -41,6 +42,7 @@ func cheap(name algs.Name) *Params {
 // TestEveryRow derives with every algorithm of the table, in the lengths at the ends of the limits, and sees that each part
 // of the input counts.
 func TestEveryRow(t *testing.T) {
+	testenv.Sequential(t)
 	for _, name := range names() {
 		t.Run(string(name), func(t *testing.T) {
 			p := cheap(name)

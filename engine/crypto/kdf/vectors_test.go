@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 func unhex(s string) []byte {
@@ -131,6 +132,8 @@ func TestVectorsKBKDF(t *testing.T) {
 }
 
 func TestVectorsPBKDF2(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	type file struct {
 		TestGroups []struct {
 			Tests []struct {
@@ -174,6 +177,7 @@ func TestVectorsPBKDF2(t *testing.T) {
 }
 
 func TestVectorsScrypt(t *testing.T) {
+	testenv.Sequential(t)
 	account := vectortest.New(t, string(algs.Scrypt), "RFC 7914 section 12")
 	for _, c := range []struct {
 		password, salt string
@@ -201,6 +205,8 @@ func TestVectorsScrypt(t *testing.T) {
 
 // TestVectorsArgon2id runs the reference implementation's own cases.
 func TestVectorsArgon2id(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	account := vectortest.New(t, string(algs.Argon2id), "phc-winner-argon2 src/test.c, version 0x13")
 	for i, c := range []struct {
 		password, salt string

@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // raw is the agreement whose keys an ECIES algorithm has: it stands for a token that holds the private key.
@@ -99,6 +100,7 @@ func TestECIESRefusesASecretOfZero(t *testing.T) {
 
 // TestEphemeralKeysAndNoncesDoNotRepeat looks at the parts of a ciphertext that must be fresh.
 func TestEphemeralKeysAndNoncesDoNotRepeat(t *testing.T) {
+	testenv.Sequential(t)
 	for name := range raw {
 		p, seen := keyPair(t, name), map[string]bool{}
 		for range 50 {

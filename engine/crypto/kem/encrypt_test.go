@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func isOAEP(name algs.Name) bool {
@@ -18,6 +19,7 @@ func isOAEP(name algs.Name) bool {
 }
 
 func TestEncryptionRoundTrip(t *testing.T) {
+	testenv.Sequential(t)
 	for _, name := range encrypting {
 		t.Run(string(name), func(t *testing.T) {
 			p := keyPair(t, name)
@@ -51,6 +53,8 @@ func TestEncryptionRoundTrip(t *testing.T) {
 // TestEveryBitCounts flips every bit of a small ciphertext (every eighth of one with ML-KEM or RSA, which is long and whose
 // bytes are alike), cuts it everywhere and extends it.
 func TestEveryBitCounts(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for _, name := range encrypting {
 		t.Run(string(name), func(t *testing.T) {
 			p := keyPair(t, name)
@@ -89,6 +93,7 @@ func TestEveryBitCounts(t *testing.T) {
 
 // TestWrongCircumstances decrypts with another key, info, aad or algorithm.
 func TestWrongCircumstances(t *testing.T) {
+	testenv.Sequential(t)
 	for _, name := range encrypting {
 		t.Run(string(name), func(t *testing.T) {
 			p := keyPair(t, name)
@@ -170,6 +175,8 @@ func TestFailuresLookTheSame(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for _, name := range encrypting {
 		t.Run(string(name), func(t *testing.T) {
 			p := keyPair(t, name)

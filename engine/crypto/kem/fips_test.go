@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/tools/testenv"
 )
 
 const fipsChild = "CRYPTOSERVE_KEM_FIPS_CHILD"
@@ -16,6 +17,8 @@ const fipsChild = "CRYPTOSERVE_KEM_FIPS_CHILD"
 // TestApprovedAlgorithmsUnderFIPS runs itself again with the Go module in its strictest mode, in which whatever is not approved
 // fails: every algorithm that our table calls approved must still work.
 func TestApprovedAlgorithmsUnderFIPS(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	if os.Getenv(fipsChild) == "" {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestApprovedAlgorithmsUnderFIPS$", "-test.v")
 		cmd.Env = append(os.Environ(), fipsChild+"=1", "GODEBUG=fips140=only")

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 type pair struct{ public, private []byte }
@@ -252,6 +253,7 @@ func otherPair(t *testing.T, name algs.Name) pair {
 }
 
 func TestAgreement(t *testing.T) {
+	testenv.Sequential(t)
 	for _, name := range agreeing {
 		t.Run(string(name), func(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {

@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 func agree(name algs.Name, private, peer []byte) ([]byte, error) {
@@ -20,6 +21,7 @@ func agree(name algs.Name, private, peer []byte) ([]byte, error) {
 // TestVectorsX25519RFC7748 has the vectors of RFC 7748 section 5.2 (two, and the iterated one after 1 and 1,000 rounds) and of
 // section 6.1.
 func TestVectorsX25519RFC7748(t *testing.T) {
+	testenv.Sequential(t)
 	a := vectortest.New(t, string(algs.X25519), "RFC 7748")
 	check := func(id, private, peer, want string) {
 		got, err := agree(algs.X25519, unhex(private), unhex(peer))
@@ -94,6 +96,7 @@ const otherEncoding = "its public keys are SubjectPublicKeyInfo or JWK, which th
 // TestVectorsX25519Wycheproof takes everything that the file calls acceptable (the twist, points of small order that give a
 // secret, encodings that are not canonical: RFC 7748 section 5 wants them computed) but a secret of zero.
 func TestVectorsX25519Wycheproof(t *testing.T) {
+	testenv.Sequential(t)
 	a := vectortest.New(t, string(algs.X25519), "Wycheproof")
 	zeros := 0
 	for _, g := range vectortest.Wycheproof[dhFile](t, "x25519_test.json").TestGroups {
@@ -114,6 +117,8 @@ func TestVectorsX25519Wycheproof(t *testing.T) {
 
 // TestVectorsECDHWycheproof refuses what the files call acceptable: compressed points.
 func TestVectorsECDHWycheproof(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for name, curve := range map[algs.Name]string{algs.ECDHP256: "ecdh_secp256r1", algs.ECDHP384: "ecdh_secp384r1"} {
 		a := vectortest.New(t, string(name), "Wycheproof")
 		n := schemes[name].size().Private
@@ -146,6 +151,8 @@ type oaepFile struct {
 }
 
 func TestVectorsRSAOAEPWycheproof(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for name, size := range map[algs.Name]int{algs.RSAOAEP2048: 2048, algs.RSAOAEP3072: 3072, algs.RSAOAEP4096: 4096} {
 		a := vectortest.New(t, string(name), "Wycheproof")
 		for _, file := range []string{fmt.Sprintf("rsa_oaep_%d_sha256_mgf1sha256_test.json", size), "rsa_oaep_misc_test.json"} {

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 // The reasons to leave out what is in the files of HPKE.
@@ -67,6 +68,7 @@ func checkSuite(a *vectortest.Account, s hpkeSuite, v *hpkeVector) {
 }
 
 func TestVectorsHPKERFC9180(t *testing.T) {
+	testenv.Sequential(t)
 	file := vectortest.Module[[]hpkeVector](t, circl, "hpke/testdata/vectors_rfc9180_5f503c5.json.gz")
 	ours := map[[3]uint16]algs.Name{
 		{0x20, 1, 2}: algs.HPKEX25519AES256GCM,

@@ -10,6 +10,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 const circl = "github.com/cloudflare/circl"
@@ -90,6 +91,8 @@ type mlkemFile struct {
 }
 
 func TestVectorsMLKEMWycheproof(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for name, n := range map[algs.Name]string{algs.MLKEM512: "512", algs.MLKEM768: "768", algs.MLKEM1024: "1024"} {
 		a := vectortest.New(t, string(name), "Wycheproof")
 		for _, kind := range []string{"", "_keygen_seed", "_encaps", "_semi_expanded_decaps"} {

@@ -27,6 +27,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // names returns every algorithm that has public keys.
@@ -138,6 +139,7 @@ func TestIdentifiersAreThoseOfTheLibrary(t *testing.T) {
 
 // TestForms writes each key in each form and reads it back; where crypto/x509 knows the form, it must agree.
 func TestForms(t *testing.T) {
+	testenv.Sequential(t)
 	for _, name := range names() {
 		t.Run(string(name), func(t *testing.T) {
 			k := kinds[name]

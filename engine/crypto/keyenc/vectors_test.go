@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 func fromTestdata[T any](t testing.TB, name string) T {
@@ -122,6 +123,7 @@ func TestVectorsJWK(t *testing.T) {
 
 // TestVectorsWycheproofKeys takes the public keys of Wycheproof's signature files, which give each in several forms.
 func TestVectorsWycheproofKeys(t *testing.T) {
+	testenv.Sequential(t)
 	for file, name := range map[string]algs.Name{
 		"ed25519_test.json":                      algs.Ed25519,
 		"ecdsa_secp256r1_sha256_p1363_test.json": algs.ECDSAP256,
@@ -190,6 +192,7 @@ func TestVectorsWycheproofKeys(t *testing.T) {
 // TestVectorsWycheproofSPKI reads public keys of files about key agreement. What Wycheproof calls acceptable must parse only if
 // it is the one text that we would write: not a compressed point, a curve by its parameters or a long form of a length.
 func TestVectorsWycheproofSPKI(t *testing.T) {
+	testenv.Sequential(t)
 	type testCase struct {
 		TcID            int
 		Public, Comment string
@@ -268,6 +271,7 @@ func crypto509Writes(der []byte) bool {
 
 // TestVectorsMLKEMKeys tries encapsulation keys whose coefficients are not reduced.
 func TestVectorsMLKEMKeys(t *testing.T) {
+	testenv.Sequential(t)
 	for set, name := range map[string]algs.Name{"512": algs.MLKEM512, "768": algs.MLKEM768, "1024": algs.MLKEM1024} {
 		a := vectortest.New(t, string(name)+" public keys", "Wycheproof mlkem_"+set+"_encaps")
 		for _, g := range vectortest.Wycheproof[struct {

@@ -20,6 +20,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 var testKey = sync.OnceValue(func() *rsa.PrivateKey {
@@ -38,6 +39,7 @@ func isBadKey(err error) bool {
 }
 
 func TestRoundTrip(t *testing.T) {
+	testenv.Sequential(t)
 	key := testKey()
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.Byte(), MinKey, 300).Draw(t, "key")
@@ -96,6 +98,8 @@ func TestNothingRepeats(t *testing.T) {
 }
 
 func TestEveryByteIsProtected(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	key := testKey()
 	wrapped, err := Wrap(&key.PublicKey, algs.SHA256, make([]byte, 32))
 	if err != nil {
@@ -111,6 +115,7 @@ func TestEveryByteIsProtected(t *testing.T) {
 }
 
 func TestUnwrapRefuses(t *testing.T) {
+	testenv.Sequential(t)
 	key := testKey()
 	other, err := rsa.GenerateKey(rand.Reader, minBits)
 	if err != nil {
@@ -174,6 +179,7 @@ func TestRefusedSettings(t *testing.T) {
 
 // TestFIPSMode runs this test's program again in Go's FIPS modes: SHA-1 works where FIPS mode is on and not where it is enforced.
 func TestFIPSMode(t *testing.T) {
+	testenv.Sequential(t)
 	if os.Getenv("KEYWRAP_CHILD") != "" {
 		key := testKey()
 		result := map[algs.Name]bool{}

@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 // TestVectorsWycheproof runs the inner half both ways.
@@ -60,6 +61,8 @@ func wrapsTo(key, msg, want []byte) error {
 
 // TestVectorsOAEP runs the outer half, as far as it goes with one hash for both and no label.
 func TestVectorsOAEP(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for _, f := range []struct {
 		hash algs.Name
 		file string

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // cheap holds the least costs that are allowed.
@@ -21,6 +22,8 @@ var cheap = map[algs.Name]kdf.Cost{
 }
 
 func TestHashAndVerify(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	forms := map[algs.Name]string{
 		algs.PBKDF2SHA256: `^\$pbkdf2-sha256\$i=600000`,
 		algs.PBKDF2SHA512: `^\$pbkdf2-sha512\$i=210000`,

@@ -6,10 +6,13 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 // TestVectorsHashes verifies strings that others wrote, and sees that a neighbouring password is not.
 func TestVectorsHashes(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	const imported = "correct horse battery staple"
 	accounts := map[string]*vectortest.Account{}
 	for _, c := range []struct {

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/signature"
+	"cryptoserve/tools/testenv"
 )
 
 var update = flag.Bool("update", false, "add the answers of algorithms that have none; existing ones never change")
@@ -95,6 +96,7 @@ func newAnswer(row algs.Row) (a knownAnswer, err error) {
 }
 
 func TestKnownAnswers(t *testing.T) {
+	testenv.Sequential(t)
 	if err := Run(); err != nil {
 		t.Fatal(err)
 	}
@@ -102,6 +104,7 @@ func TestKnownAnswers(t *testing.T) {
 
 // TestRunFindsEachWrongAnswer alters the answer of each algorithm in turn.
 func TestRunFindsEachWrongAnswer(t *testing.T) {
+	testenv.Sequential(t)
 	var answers []knownAnswer
 	if err := json.Unmarshal(answersJSON, &answers); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // jwk is a key as vectors write it.
@@ -169,6 +170,7 @@ func TestVectorsWycheproofJWS(t *testing.T) {
 }
 
 func TestJWSRoundTrip(t *testing.T) {
+	testenv.Sequential(t)
 	payload := []byte("a payload")
 	for _, name := range names() {
 		candidates := jwsAlgorithms[name]

@@ -15,6 +15,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func TestEveryRowHasAScheme(t *testing.T) {
@@ -46,6 +47,7 @@ var sizes = map[algs.Name]struct{ public, private, signature int }{
 
 // TestRoundTripAndSizes signs once with every algorithm and then tries what must not verify.
 func TestRoundTripAndSizes(t *testing.T) {
+	testenv.Sequential(t)
 	message := []byte("a message")
 	for _, name := range names() {
 		t.Run(string(name), func(t *testing.T) {
@@ -108,6 +110,8 @@ func flip(b []byte, bit int) []byte {
 
 // TestAnyMessageSigns tries messages, contexts and hashes at random with the algorithms that are quick.
 func TestAnyMessageSigns(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	quick := []algs.Name{algs.Ed25519, algs.ECDSAP256, algs.ECDSAP384, algs.ECDSAP521, algs.RSAPSS2048, algs.RSAPKCS12048,
 		algs.MLDSA44, algs.MLDSA65, algs.MLDSA87, algs.Ed25519MLDSA65}
 	for _, name := range quick {
@@ -381,6 +385,8 @@ func TestInvariant07PrivateKeysAreNotPrinted(t *testing.T) {
 
 // TestGenerate makes pairs, which other tests partly take from vectors. RSA with more bits differs in nothing but time.
 func TestGenerate(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for _, name := range names() {
 		if c, ok := schemes[name].(rsaScheme); ok && c.bits > 2048 || slowsDown(name) {
 			continue

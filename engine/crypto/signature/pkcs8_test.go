@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 type pkcs8Vector struct {
@@ -54,6 +55,7 @@ func spkiBits(t testing.TB, text string) []byte {
 }
 
 func TestVectorsPKCS8(t *testing.T) {
+	testenv.Sequential(t)
 	accounts := map[algs.Name]*vectortest.Account{}
 	for _, v := range pkcs8Vectors(t) {
 		if accounts[v.Algorithm] == nil {
@@ -72,6 +74,7 @@ func TestVectorsPKCS8(t *testing.T) {
 
 // TestImportOfWhatGoWrites reads the keys that crypto/x509 writes.
 func TestImportOfWhatGoWrites(t *testing.T) {
+	testenv.Sequential(t)
 	_, seed, err := Generate(algs.Ed25519)
 	if err != nil {
 		t.Fatal(err)

@@ -7,11 +7,13 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 var mldsaNames = map[string]algs.Name{"44": algs.MLDSA44, "65": algs.MLDSA65, "87": algs.MLDSA87}
 
 func TestVectorsMLDSAVerify(t *testing.T) {
+	testenv.Sequential(t)
 	for set, name := range mldsaNames {
 		t.Run(set, func(t *testing.T) {
 			t.Parallel()
@@ -37,6 +39,7 @@ func TestVectorsMLDSAVerify(t *testing.T) {
 }
 
 func TestVectorsMLDSASign(t *testing.T) {
+	testenv.Sequential(t)
 	type group struct {
 		Seed      vectortest.Hex `json:"privateSeed"`
 		PKCS8     vectortest.Hex `json:"privateKeyPkcs8"`
@@ -114,6 +117,7 @@ type acvp[T any] struct {
 }
 
 func TestVectorsMLDSAACVP(t *testing.T) {
+	testenv.Sequential(t)
 	const module, folder = "github.com/cloudflare/circl", "sign/mldsa/testdata/ML-DSA-"
 	type key struct {
 		TcID int
@@ -183,6 +187,8 @@ func slhdsaResults(t *testing.T, file string) map[int]slhdsaCase {
 }
 
 func TestVectorsSLHDSAKeyGen(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	prompt := vectortest.Module[acvp[slhdsaCase]](t, "github.com/cloudflare/circl", slhdsaFolder+"keyGen_prompt.json.gz")
 	want := slhdsaResults(t, "keyGen_results.json.gz")
@@ -222,6 +228,8 @@ func leftOutSLHDSA(signatureInterface, preHash string) string {
 
 // TestVectorsSLHDSASign signs a few cases of each set, and verifies the signatures of all.
 func TestVectorsSLHDSASign(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	prompt := vectortest.Module[acvp[slhdsaCase]](t, "github.com/cloudflare/circl", slhdsaFolder+"sigGen_prompt.json.gz")
 	want := slhdsaResults(t, "sigGen_results.json.gz")
@@ -269,6 +277,8 @@ func TestVectorsSLHDSASign(t *testing.T) {
 }
 
 func TestVectorsSLHDSAVerify(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	prompt := vectortest.Module[acvp[slhdsaCase]](t, "github.com/cloudflare/circl", slhdsaFolder+"verify_prompt.json.gz")
 	want := slhdsaResults(t, "verify_results.json.gz")

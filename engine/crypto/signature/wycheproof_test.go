@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 // hashOfWycheproof translates the names of hash functions.
@@ -76,6 +77,8 @@ func TestVectorsEd25519(t *testing.T) {
 
 // TestVectorsECDSA takes every file about our curves, in both formats.
 func TestVectorsECDSA(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for curve, name := range map[string]algs.Name{
 		"secp256r1": algs.ECDSAP256, "secp384r1": algs.ECDSAP384, "secp521r1": algs.ECDSAP521,
 	} {
@@ -178,6 +181,8 @@ func checkRSA(t *testing.T, a *vectortest.Account, name algs.Name, file string) 
 
 // TestVectorsRSAPKCS1 verifies what files of three sizes hold, and signs the messages of those that have private keys.
 func TestVectorsRSAPKCS1(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for size, hashNames := range map[string][]string{
 		"2048": {"sha224", "sha256", "sha384", "sha512", "sha512_224", "sha512_256", "sha3_224", "sha3_256", "sha3_384", "sha3_512"},
 		"3072": {"sha256", "sha384", "sha512", "sha512_256", "sha3_256", "sha3_384", "sha3_512"},
@@ -216,6 +221,7 @@ func TestVectorsRSAPKCS1(t *testing.T) {
 }
 
 func TestVectorsRSAPSS(t *testing.T) {
+	testenv.Sequential(t)
 	for size, kinds := range map[string][]string{
 		"2048": {"sha1_mgf1_20", "sha256_mgf1_0", "sha256_mgf1_32", "sha256_mgf1sha1_20", "sha384_mgf1_48", "sha512_224_mgf1_28",
 			"sha512_256_mgf1_32", "shake128", "shake256"},

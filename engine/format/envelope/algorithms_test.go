@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/crypto/aead"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func randomBytes(n int) []byte {
@@ -146,6 +147,7 @@ func TestRoundTripOfEveryAlgorithm(t *testing.T) {
 // TestEveryBitOfAFrame flips each bit of a small frame of each format and algorithm. Format 3 does not authenticate what it
 // claims of context and key id, which engine compares with records.
 func TestEveryBitOfAFrame(t *testing.T) {
+	testenv.Sequential(t)
 	for _, w := range written() {
 		t.Run(title(w.p), func(t *testing.T) {
 			frame, err := Seal(nil, w.p, w.dek, []byte("hello"), nil)
@@ -239,6 +241,7 @@ func unhex(t testing.TB, s string) []byte {
 // TestInvariant09WhatDoesNotFitCostsTheWorkOfAWrongKey compares the allocations of frames that cannot open with those of the
 // same frame under a wrong key: the work is the same, or more.
 func TestInvariant09WhatDoesNotFitCostsTheWorkOfAWrongKey(t *testing.T) {
+	testenv.Sequential(t)
 	frame := func(header string) Frame {
 		t.Helper()
 		f, err := Parse(withHeader(header, bytes.Repeat([]byte{1}, 200)))

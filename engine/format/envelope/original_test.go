@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/tools/testenv"
 )
 
 type originalCiphertext struct {
@@ -155,6 +156,7 @@ func TestOriginalCiphertexts(t *testing.T) {
 // TestOriginalEveryBit flips each bit of the shortest sample of each algorithm, mode and format. The header is not
 // authenticated: what it claims of context and key id is compared with records, in engine.
 func TestOriginalEveryBit(t *testing.T) {
+	testenv.Sequential(t)
 	o := loadOriginals(t)
 	shortest := map[string]originalCiphertext{}
 	for _, c := range o.Ciphertexts {

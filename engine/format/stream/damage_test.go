@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // entries are all the ways to open a whole stream.
@@ -45,6 +47,7 @@ func refused(t *testing.T, l layout, what string, at int, stream, plaintext []by
 }
 
 func TestCutAnywhere(t *testing.T) {
+	testenv.Sequential(t)
 	for _, size := range borders(small) {
 		want := pattern(size)
 		stream := sealed(t, small, want)
@@ -95,6 +98,7 @@ func TestNeverClosed(t *testing.T) {
 }
 
 func TestEveryBit(t *testing.T) {
+	testenv.Sequential(t)
 	for _, size := range []int64{0, 1, small.firstCapacity(), small.start(2) + 5} {
 		want := pattern(size)
 		stream := sealed(t, small, want)

@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine/crypto/vectortest"
 
+	"cryptoserve/tools/testenv"
 	"github.com/tink-crypto/tink-go/v2/streamingaead/subtle"
 )
 
@@ -36,6 +37,7 @@ func tinkOpen(t testing.TB, l layout, stream, aad []byte) ([]byte, error) {
 
 // TestTinkBothWays: tink-go reads what is written here, and what tink-go writes is read here, in every way.
 func TestTinkBothWays(t *testing.T) {
+	testenv.Sequential(t)
 	for _, l := range []layout{small, standard} {
 		sizes := append(borders(l), 10*l.segment, 10*l.segment+l.segment/3)
 		for _, size := range sizes {

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/fault"
 
+	"cryptoserve/tools/testenv"
 	"pgregory.net/rapid"
 )
 
@@ -57,6 +58,7 @@ func checkRange(l layout, stream, plaintext []byte, from, to int64) error {
 
 // TestEveryRange tries every range of streams around the borders, and ends far behind them.
 func TestEveryRange(t *testing.T) {
+	testenv.Sequential(t)
 	tiny := layout{segment: HeaderBytes + tagBytes + 3, header: HeaderBytes} // 3 and 43 bytes of plaintext
 	for _, size := range []int64{0, 1, 2, 3, 4, 45, 46, 47, 88, 89, 90} {
 		want := pattern(size)
@@ -237,6 +239,8 @@ func TestRangeOfDamaged(t *testing.T) {
 // TestRangeOfCut cuts a stream anywhere: a range is released or refused, never shortened, and none that ends behind the cut
 // stream's end or at it is released.
 func TestRangeOfCut(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	want := pattern(small.start(4) - 5)
 	whole := sealed(t, small, want)
 	places := slices.DeleteFunc(append(borders(small), 50, 120, 300), func(p int64) bool { return p > int64(len(want)) })

@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 var (
@@ -93,6 +94,7 @@ func borders(l layout) []int64 {
 }
 
 func TestRoundTrip(t *testing.T) {
+	testenv.Sequential(t)
 	for _, l := range []layout{small, standard} {
 		for _, size := range borders(l) {
 			t.Run(fmt.Sprintf("%d-%d", l.segment, size), func(t *testing.T) {
@@ -361,6 +363,7 @@ func TestNonce(t *testing.T) {
 }
 
 func TestNoAllocationPerSegment(t *testing.T) {
+	testenv.Sequential(t)
 	piece := pattern(SegmentBytes - tagBytes)
 	w := testWriter(t, io.Discard, standard)
 	again := bytes.NewReader(nil)
@@ -397,6 +400,8 @@ func TestNoAllocationPerSegment(t *testing.T) {
 
 // TestMemory: what a writer and a reader hold does not depend on the data, and is below 256 KiB for both.
 func TestMemory(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	r := testing.Benchmark(func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
