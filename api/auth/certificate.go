@@ -18,15 +18,15 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rights.Subject, 
 	now := v.now()
 	switch {
 	case now.Before(certificate.NotBefore):
-		return nil, refused(errNotYet)
+		return nil, unauthenticated(errNotYetValid)
 	case now.After(certificate.NotAfter):
-		return nil, refused(errExpired)
-	case !forClients(certificate):
-		return nil, refused(errUsage)
+		return nil, unauthenticated(errExpired)
+	case !allowsClientAuth(certificate):
+		return nil, unauthenticated(errCertificateUsage)
 	}
 	app := v.directory.ApplicationByCertificate(sha256.Sum256(certificate.RawSubjectPublicKeyInfo))
 	if app == nil || app.Status != directory.Enabled {
-		return nil, refused(errUnknown)
+		return nil, unauthenticated(errUnknownApplication)
 	}
 	// The engine remembers what it decided by the subject, which is why each request gets the same one.
 	hash := sha256.Sum256(certificate.Raw)
@@ -41,8 +41,8 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rights.Subject, 
 	return s, nil
 }
 
-// forClients reports whether a certificate is for authenticating clients, or does not say.
-func forClients(c *x509.Certificate) bool {
+// allowsClientAuth reports whether a certificate's extended key usage permits client authentication or is absent.
+func allowsClientAuth(c *x509.Certificate) bool {
 	if len(c.ExtKeyUsage) == 0 && len(c.UnknownExtKeyUsage) == 0 {
 		return true
 	}

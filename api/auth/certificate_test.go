@@ -28,8 +28,8 @@ func newKey(t testing.TB) *ecdsa.PrivateKey {
 	return key
 }
 
-// certify returns a certificate of a key, good for an hour around start unless edited.
-func certify(t testing.TB, key crypto.Signer, edit func(*x509.Certificate)) *x509.Certificate {
+// newCertificate returns a certificate of a key, good for an hour around start unless edited.
+func newCertificate(t testing.TB, key crypto.Signer, edit func(*x509.Certificate)) *x509.Certificate {
 	t.Helper()
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "shop"},
@@ -58,7 +58,7 @@ func (f *fixture) pin(id string, c *x509.Certificate) {
 func TestCertificate(t *testing.T) {
 	f := newFixture(t)
 	key := newKey(t)
-	certificate := certify(t, key, nil)
+	certificate := newCertificate(t, key, nil)
 	f.pin(shop, certificate)
 	s, err := f.verifier.Certificate(certificate)
 	if err != nil {
@@ -74,7 +74,7 @@ func TestCertificate(t *testing.T) {
 	if again, err := f.verifier.Certificate(certificate); err != nil || again != s {
 		t.Errorf("the second request has another subject: %v, %v", again, err)
 	}
-	renewed := certify(t, key, func(c *x509.Certificate) { c.SerialNumber = big.NewInt(2) })
+	renewed := newCertificate(t, key, func(c *x509.Certificate) { c.SerialNumber = big.NewInt(2) })
 	if s, err := f.verifier.Certificate(renewed); err != nil || s.ID != shop {
 		t.Errorf("a new certificate of the same key gave %v, %v", s, err)
 	}
@@ -88,21 +88,21 @@ func TestCertificateAttacks(t *testing.T) {
 	}{
 		"as it should be":     {nil, nil},
 		"expired":             {func(c *x509.Certificate) { c.NotAfter = start.Add(-time.Second) }, errExpired},
-		"not valid yet":       {func(c *x509.Certificate) { c.NotBefore = start.Add(time.Second) }, errNotYet},
-		"for servers":         {func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }, errUsage},
+		"not valid yet":       {func(c *x509.Certificate) { c.NotBefore = start.Add(time.Second) }, errNotYetValid},
+		"for servers":         {func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }, errCertificateUsage},
 		"without a purpose":   {func(c *x509.Certificate) { c.ExtKeyUsage = nil }, nil},
 		"for anything":        {func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageAny} }, nil},
-		"for something else":  {func(c *x509.Certificate) { c.ExtKeyUsage, c.UnknownExtKeyUsage = nil, unknownUsage }, errUsage},
+		"for something else":  {func(c *x509.Certificate) { c.ExtKeyUsage, c.UnknownExtKeyUsage = nil, unknownUsage }, errCertificateUsage},
 		"for both":            {func(c *x509.Certificate) { c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) }, nil},
 		"of an authority too": {func(c *x509.Certificate) { c.IsCA, c.BasicConstraintsValid = true, true }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			certificate := certify(t, key, c.edit)
+			certificate := newCertificate(t, key, c.edit)
 			f.pin(shop, certificate)
 			s, err := f.verifier.Certificate(certificate)
 			if c.want != nil {
-				wantRefused(t, err, c.want)
+				wantUnauthenticated(t, err, c.want)
 			} else if err != nil || s.ID != shop {
 				t.Errorf("got %v, %v", s, err)
 			}
@@ -110,39 +110,39 @@ func TestCertificateAttacks(t *testing.T) {
 	}
 	t.Run("not pinned", func(t *testing.T) {
 		f := newFixture(t)
-		f.pin(shop, certify(t, key, nil))
-		_, err := f.verifier.Certificate(certify(t, newKey(t), nil)) // with the same name and purpose
-		wantRefused(t, err, errUnknown)
+		f.pin(shop, newCertificate(t, key, nil))
+		_, err := f.verifier.Certificate(newCertificate(t, newKey(t), nil)) // with the same name and purpose
+		wantUnauthenticated(t, err, errUnknownApplication)
 	})
 	t.Run("expires between two requests", func(t *testing.T) {
 		f := newFixture(t)
-		certificate := certify(t, key, nil)
+		certificate := newCertificate(t, key, nil)
 		f.pin(shop, certificate)
 		if _, err := f.verifier.Certificate(certificate); err != nil {
 			t.Fatal(err)
 		}
 		f.clock.at = start.Add(time.Hour + time.Second)
 		_, err := f.verifier.Certificate(certificate)
-		wantRefused(t, err, errExpired)
+		wantUnauthenticated(t, err, errExpired)
 	})
 	t.Run("disabled", func(t *testing.T) {
 		f := newFixture(t)
-		certificate := certify(t, key, nil)
+		certificate := newCertificate(t, key, nil)
 		f.pin(shop, certificate)
 		f.change(shop, func(a *directory.Application) { a.Status = directory.Disabled })
 		_, err := f.verifier.Certificate(certificate)
-		wantRefused(t, err, errUnknown)
+		wantUnauthenticated(t, err, errUnknownApplication)
 	})
 	t.Run("given to another application", func(t *testing.T) {
 		f := newFixture(t)
-		certificate := certify(t, key, nil)
+		certificate := newCertificate(t, key, nil)
 		f.pin(shop, certificate)
 		if _, err := f.verifier.Certificate(certificate); err != nil {
 			t.Fatal(err)
 		}
 		f.change(shop, func(a *directory.Application) { a.Certificate = nil })
 		_, err := f.verifier.Certificate(certificate)
-		wantRefused(t, err, errUnknown)
+		wantUnauthenticated(t, err, errUnknownApplication)
 		f.pin(blog, certificate)
 		if s, err := f.verifier.Certificate(certificate); err != nil || s.ID != blog || s.Tenant != "tenant-2" {
 			t.Errorf("got %v, %v", s, err)
@@ -150,7 +150,7 @@ func TestCertificateAttacks(t *testing.T) {
 	})
 	t.Run("key rotated", func(t *testing.T) {
 		f := newFixture(t)
-		certificate := certify(t, key, nil)
+		certificate := newCertificate(t, key, nil)
 		f.pin(shop, certificate)
 		first, err := f.verifier.Certificate(certificate)
 		if err != nil {
@@ -172,9 +172,9 @@ func TestStolenCertificate(t *testing.T) {
 	now := func(c *x509.Certificate) {
 		c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	}
-	server := tls.Certificate{Certificate: [][]byte{certify(t, serverKey, now).Raw}, PrivateKey: serverKey}
+	server := tls.Certificate{Certificate: [][]byte{newCertificate(t, serverKey, now).Raw}, PrivateKey: serverKey}
 	key := newKey(t)
-	certificate := certify(t, key, now)
+	certificate := newCertificate(t, key, now)
 	for name, private := range map[string]*ecdsa.PrivateKey{"with its key": key, "stolen": newKey(t)} {
 		t.Run(name, func(t *testing.T) {
 			a, b := net.Pipe()

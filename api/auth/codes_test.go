@@ -35,19 +35,19 @@ func TestSession(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := f.verifier.Authenticate("Bearer " + c.token)
-			wantRefused(t, err, c.want)
+			wantUnauthenticated(t, err, c.want)
 		})
 	}
 	t.Run("expired", func(t *testing.T) {
 		f.clock.at = start.Add(time.Hour)
 		_, err := f.verifier.Authenticate("Bearer " + token)
-		wantRefused(t, err, errExpired)
+		wantUnauthenticated(t, err, errExpired)
 	})
 	t.Run("ended", func(t *testing.T) {
 		f.clock.at = start
 		delete(f.sessions, hash)
 		_, err := f.verifier.Authenticate("Bearer " + token)
-		wantRefused(t, err, errNoSession)
+		wantUnauthenticated(t, err, errNoSession)
 	})
 }
 

@@ -28,7 +28,7 @@ func FuzzVerify(f *testing.F) {
 			t.Fatalf("%q gave %v, %v", token, s, err)
 		}
 		if err != nil {
-			wantRefused(t, err, nil)
+			wantUnauthenticated(t, err, nil)
 		}
 	})
 }

@@ -30,8 +30,8 @@ type clock struct{ at time.Time }
 
 func (c *clock) now() time.Time { return c.at }
 
-// records is a small Authority and Directory: real keys and real rules, in memory.
-type records struct {
+// fakeDirectory is a small Authority and Directory: real keys and real rules, in memory.
+type fakeDirectory struct {
 	now        func() time.Time
 	mu         sync.Mutex
 	apps       map[string]*directory.Application
@@ -46,9 +46,9 @@ type records struct {
 	learn      func() // what the node does not know yet
 }
 
-func newRecords(t testing.TB, now func() time.Time) *records {
+func newFakeDirectory(t testing.TB, now func() time.Time) *fakeDirectory {
 	t.Helper()
-	r := &records{
+	r := &fakeDirectory{
 		now:        now,
 		apps:       map[string]*directory.Application{},
 		keys:       map[string]ed25519.PrivateKey{},
@@ -61,7 +61,7 @@ func newRecords(t testing.TB, now func() time.Time) *records {
 	return r
 }
 
-func (r *records) add(t testing.TB, id, tenant, keyID string, contexts ...string) {
+func (r *fakeDirectory) add(t testing.TB, id, tenant, keyID string, contexts ...string) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -78,7 +78,7 @@ func (r *records) add(t testing.TB, id, tenant, keyID string, contexts ...string
 }
 
 // change replaces the record of an application by an edited copy.
-func (r *records) change(id string, edit func(*directory.Application)) {
+func (r *fakeDirectory) change(id string, edit func(*directory.Application)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := *r.apps[id]
@@ -86,14 +86,14 @@ func (r *records) change(id string, edit func(*directory.Application)) {
 	r.apps[id] = &c
 }
 
-func (r *records) Application(id string) *directory.Application {
+func (r *fakeDirectory) Application(id string) *directory.Application {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.apps[id]
 }
 
 // Reconsider has nothing to wait for, unless a test has records learn something.
-func (r *records) Reconsider(_ context.Context, _ *usecase.Call, refusal error) error {
+func (r *fakeDirectory) Reconsider(_ context.Context, _ *usecase.Call, refusal error) error {
 	if r.learn == nil {
 		return refusal
 	}
@@ -101,9 +101,9 @@ func (r *records) Reconsider(_ context.Context, _ *usecase.Call, refusal error) 
 	return nil
 }
 
-func (r *records) SessionSubject(hash [32]byte) *rights.Subject { return r.sessions[hash] }
+func (r *fakeDirectory) SessionSubject(hash [32]byte) *rights.Subject { return r.sessions[hash] }
 
-func (r *records) ApplicationByCertificate(hash [32]byte) *directory.Application {
+func (r *fakeDirectory) ApplicationByCertificate(hash [32]byte) *directory.Application {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.apps {
@@ -114,7 +114,7 @@ func (r *records) ApplicationByCertificate(hash [32]byte) *directory.Application
 	return nil
 }
 
-func (r *records) RevokeToken(_ context.Context, _ *usecase.Call, what people.Revocation) error {
+func (r *fakeDirectory) RevokeToken(_ context.Context, _ *usecase.Call, what people.Revocation) error {
 	r.revoked = append(r.revoked, what)
 	if f, ok := r.families[what.Family]; ok && f.Tenant == what.Tenant {
 		f.Revoked = true
@@ -124,24 +124,24 @@ func (r *records) RevokeToken(_ context.Context, _ *usecase.Call, what people.Re
 	return r.revokeErr
 }
 
-func (r *records) AccessSigner(_ context.Context, id string) (crypto.Signer, string, error) {
+func (r *fakeDirectory) AccessSigner(_ context.Context, id string) (crypto.Signer, string, error) {
 	if r.signerErr != nil {
 		return nil, "", r.signerErr
 	}
 	return r.keys[id], r.apps[id].KeyID, nil
 }
 
-func (r *records) RefreshKey(context.Context) (secret.Bytes, error) {
+func (r *fakeDirectory) RefreshKey(context.Context) (secret.Bytes, error) {
 	r.derived++
 	return secret.Copy(r.refreshKey), nil
 }
 
-func (r *records) StartRefresh(_ context.Context, _ *usecase.Call, f directory.RefreshFamily) error {
+func (r *fakeDirectory) StartRefresh(_ context.Context, _ *usecase.Call, f directory.RefreshFamily) error {
 	r.families[f.ID] = f
 	return nil
 }
 
-func (r *records) RotateRefresh(_ context.Context, _ *usecase.Call, c people.RefreshRotation) error {
+func (r *fakeDirectory) RotateRefresh(_ context.Context, _ *usecase.Call, c people.RefreshRotation) error {
 	f, ok := r.families[c.Family]
 	if !ok || f.Revoked || r.now().UnixMilli() >= f.ExpiresAt {
 		return fault.New(fault.Unauthenticated, "rotate", "")
@@ -161,7 +161,7 @@ const shop, blog = "app_shop_0000000000000001", "app_blog_0000000000000002"
 
 // fixture is a Verifier and an Issuer over one set of records and one clock.
 type fixture struct {
-	*records
+	*fakeDirectory
 	clock    *clock
 	verifier *Verifier
 	issuer   *Issuer
@@ -170,12 +170,12 @@ type fixture struct {
 func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	c := &clock{at: start}
-	f := &fixture{records: newRecords(t, c.now), clock: c}
+	f := &fixture{fakeDirectory: newFakeDirectory(t, c.now), clock: c}
 	var err error
-	if f.verifier, err = NewVerifier(VerifierConfig{Directory: f.records, Now: f.clock.now}); err != nil {
+	if f.verifier, err = NewVerifier(VerifierConfig{Directory: f.fakeDirectory, Now: f.clock.now}); err != nil {
 		t.Fatal(err)
 	}
-	if f.issuer, err = NewIssuer(f.records, f.clock.now); err != nil {
+	if f.issuer, err = NewIssuer(f.fakeDirectory, f.clock.now); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -237,8 +237,8 @@ func claimsText(t testing.TB, base, edit map[string]any) string {
 	return string(text)
 }
 
-// wantRefused fails unless err is fault.Unauthenticated for the reason, in the words that every refusal has.
-func wantRefused(t testing.TB, err, reason error) {
+// wantUnauthenticated fails unless err is fault.Unauthenticated for the reason, in the words that every refusal has.
+func wantUnauthenticated(t testing.TB, err, reason error) {
 	t.Helper()
 	if !errors.Is(err, fault.Unauthenticated) {
 		t.Fatalf("error is %v, want unauthenticated", err)

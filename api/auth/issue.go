@@ -90,10 +90,10 @@ func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, fa
 	if err != nil {
 		return "", time.Time{}, fmt.Errorf("open the signing key of application %s: %w", app.ID, err)
 	}
-	c := i.claims(app, accessAudience, accessType, AccessLifetime)
+	c := i.newClaims(app, accessAudience, accessType, AccessLifetime)
 	if app.NotBefore != 0 {
-		c.IssuedAt = max(c.IssuedAt, seconds(app.NotBefore/1000+1))
-		if err := i.settle(ctx, c.IssuedAt); err != nil {
+		c.IssuedAt = max(c.IssuedAt, unixSeconds(app.NotBefore/1000+1))
+		if err := i.waitUntilValid(ctx, c.IssuedAt); err != nil {
 			return "", time.Time{}, err
 		}
 	}
@@ -111,8 +111,8 @@ func (i *Issuer) issueAccess(ctx context.Context, app *directory.Application, fa
 	return token, c.ExpiresAt.time(), nil
 }
 
-// settle waits until a token with this time of issue is good.
-func (i *Issuer) settle(ctx context.Context, issuedAt seconds) error {
+// waitUntilValid waits until a token with this issue time is valid.
+func (i *Issuer) waitUntilValid(ctx context.Context, issuedAt unixSeconds) error {
 	ahead := issuedAt.time().Sub(i.now().Add(leeway))
 	switch {
 	case ahead <= 0:
@@ -134,7 +134,7 @@ func (i *Issuer) settle(ctx context.Context, issuedAt seconds) error {
 // Issue returns the tokens that an application begins with: an access token, and the first refresh token of a new family.
 // Errors are those of IssueAccess and StartRefresh.
 func (i *Issuer) Issue(ctx context.Context, call *usecase.Call, app *directory.Application) (t Tokens, err error) {
-	family := newFamily()
+	family := newFamilyID()
 	if t.Access, t.AccessExpires, err = i.issueAccess(ctx, app, family); err != nil {
 		return Tokens{}, err
 	}
@@ -160,11 +160,11 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 	case !errors.Is(err, fault.Unauthenticated):
 		return err
 	default:
-		if what.Access, err = i.accessToken(token); NotKnown(err) {
+		if what.Access, err = i.accessRevocation(token); NotKnown(err) {
 			// Its application may have got its key on another node a moment ago.
 			switch err = i.authority.Reconsider(ctx, call, err); {
 			case err == nil:
-				what.Access, _ = i.accessToken(token)
+				what.Access, _ = i.accessRevocation(token)
 			case !errors.Is(err, fault.Unauthenticated):
 				return err
 			}
@@ -173,26 +173,26 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 	return i.authority.RevokeToken(ctx, call, what)
 }
 
-// accessToken returns what to write down of an access token that is to end, or why it is none that could be used. One of a
+// accessRevocation returns the revocation record for an access token, or an error if the token is not valid. One of a
 // disabled application could be, once that is enabled again.
-func (i *Issuer) accessToken(token string) (*directory.RevokedToken, error) {
+func (i *Issuer) accessRevocation(token string) (*directory.RevokedToken, error) {
 	c, err := i.access.parse(token, func(keyID string, c *claims) (any, error) {
 		return accessKey(i.authority.Application(c.Subject), keyID, c)
 	})
 	if err != nil {
-		return nil, refused(err)
+		return nil, unauthenticated(err)
 	}
 	return &directory.RevokedToken{
 		Token: sha256.Sum256([]byte(token)), Tenant: c.Tenant, Application: c.Subject, ExpiresAt: c.ExpiresAt.time().UnixMilli(),
 	}, nil
 }
 
-func newFamily() string { return "fam_" + hex.EncodeToString(random16()) }
+func newFamilyID() string { return "fam_" + hex.EncodeToString(random16()) }
 
 // StartRefresh returns the first refresh token of a new family and records its hash. Errors are those of
 // Authority.RefreshKey and Authority.StartRefresh.
 func (i *Issuer) StartRefresh(ctx context.Context, call *usecase.Call, app *directory.Application) (token string, expires time.Time, err error) {
-	return i.startRefresh(ctx, call, app, newFamily())
+	return i.startRefresh(ctx, call, app, newFamilyID())
 }
 
 func (i *Issuer) startRefresh(
@@ -251,7 +251,7 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 	})
 	if errors.Is(err, fault.Unauthenticated) {
 		// The same words as for a token that was never good.
-		return Tokens{}, refused(err)
+		return Tokens{}, unauthenticated(err)
 	}
 	if err != nil {
 		return Tokens{}, err
@@ -265,18 +265,18 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 func (i *Issuer) verifyRefresh(
 	ctx context.Context, call *usecase.Call, token string, disabled bool,
 ) (*claims, *directory.Application, secret.Bytes, error) {
-	c, app, key, err := i.proveRefresh(ctx, token, disabled)
+	c, app, key, err := i.parseRefresh(ctx, token, disabled)
 	if !NotKnown(err) {
 		return c, app, key, err
 	}
 	if err := i.authority.Reconsider(ctx, call, err); err != nil {
 		return nil, nil, key, err
 	}
-	return i.proveRefresh(ctx, token, disabled)
+	return i.parseRefresh(ctx, token, disabled)
 }
 
-// proveRefresh is verifyRefresh by what this node knows now.
-func (i *Issuer) proveRefresh(
+// parseRefresh is verifyRefresh against this node's current state only.
+func (i *Issuer) parseRefresh(
 	ctx context.Context, token string, disabled bool,
 ) (*claims, *directory.Application, secret.Bytes, error) {
 	var (
@@ -290,7 +290,7 @@ func (i *Issuer) proveRefresh(
 		case keyID != "":
 			return nil, errKeyID
 		case app == nil, app.Status != directory.Enabled && !disabled:
-			return nil, errUnknown
+			return nil, errUnknownApplication
 		case c.Tenant == "", c.Tenant != app.Tenant, c.Family == "":
 			return nil, errClaims
 		}
@@ -301,13 +301,13 @@ func (i *Issuer) proveRefresh(
 		return nil, nil, key, fmt.Errorf("derive the refresh key: %w", deriveErr)
 	}
 	if err != nil {
-		return nil, nil, key, refused(err)
+		return nil, nil, key, unauthenticated(err)
 	}
 	return c, app, key, nil
 }
 
 func (i *Issuer) signRefresh(key secret.Bytes, app *directory.Application, family string) (string, time.Time, error) {
-	c := i.claims(app, refreshAudience, refreshType, RefreshLifetime)
+	c := i.newClaims(app, refreshAudience, refreshType, RefreshLifetime)
 	c.Family = family
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(key.Reveal())
 	if err != nil {
@@ -316,13 +316,13 @@ func (i *Issuer) signRefresh(key secret.Bytes, app *directory.Application, famil
 	return token, c.ExpiresAt.time(), nil
 }
 
-func (i *Issuer) claims(app *directory.Application, whom, kind string, lifetime time.Duration) *claims {
+func (i *Issuer) newClaims(app *directory.Application, aud, kind string, lifetime time.Duration) *claims {
 	now := i.now()
 	return &claims{
-		Issuer: issuer, Subject: app.ID, Audience: audience{whom}, Type: kind, Tenant: app.Tenant,
+		Issuer: issuer, Subject: app.ID, Audience: audience{aud}, Type: kind, Tenant: app.Tenant,
 		ID:        base64.RawURLEncoding.EncodeToString(random16()),
-		IssuedAt:  seconds(now.Unix()),
-		ExpiresAt: seconds(now.Add(lifetime).Unix()),
+		IssuedAt:  unixSeconds(now.Unix()),
+		ExpiresAt: unixSeconds(now.Add(lifetime).Unix()),
 	}
 }
 

@@ -108,9 +108,9 @@ func TestRefreshReuseEndsTheFamily(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, first)
-	wantRefused(t, err, nil)
+	wantUnauthenticated(t, err, nil)
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, next.Refresh)
-	wantRefused(t, err, nil)
+	wantUnauthenticated(t, err, nil)
 	if _, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, other); err != nil {
 		t.Errorf("the application's other family is refused too: %v", err)
 	}
@@ -160,7 +160,7 @@ func TestRefreshAttacks(t *testing.T) {
 		"other tenant":            {sign(head, edit{"tid": "tenant-2"}), errClaims},
 		"no family":               {sign(head, edit{"fam": nil}), errClaims},
 		"no expiry":               {sign(head, edit{"exp": nil}), errClaims},
-		"unknown application":     {sign(head, edit{"sub": "app_none_0000000000000009"}), errUnknown},
+		"unknown application":     {sign(head, edit{"sub": "app_none_0000000000000009"}), errUnknownApplication},
 		"expired":                 {sign(head, edit{"iat": start.Unix() - 60, "exp": start.Unix() - 30}), errExpired},
 		"unknown family":          {sign(head, nil), nil},
 		"line break":              {sign(head, nil) + "\n", errMalformed},
@@ -169,7 +169,7 @@ func TestRefreshAttacks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, c.token)
-			wantRefused(t, err, c.want)
+			wantUnauthenticated(t, err, c.want)
 		})
 	}
 	t.Run("baseline", func(t *testing.T) {
@@ -177,7 +177,7 @@ func TestRefreshAttacks(t *testing.T) {
 		token := sign(head, nil)
 		_, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, token)
 		// It passes every check of the token and fails in the ledger, where its hash is not the newest.
-		wantRefused(t, err, nil)
+		wantUnauthenticated(t, err, nil)
 		if !f.families[family].Revoked {
 			t.Error("the forged token was refused before the ledger saw it")
 		}
@@ -191,7 +191,7 @@ func TestRefreshOfNobodyMakesNoHSMCall(t *testing.T) {
 	before := f.derived
 	for _, bad := range []string{token, "", "a.b.c", f.accessToken(t, blog)} {
 		_, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, bad)
-		wantRefused(t, err, nil)
+		wantUnauthenticated(t, err, nil)
 	}
 	if f.derived != before {
 		t.Errorf("the refresh key was derived %d times", f.derived-before)
@@ -215,5 +215,5 @@ func TestRefreshTokenSurvivesClockCorrection(t *testing.T) {
 	}
 	f.clock.at = start.Add(48 * time.Hour)
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, revoked)
-	wantRefused(t, err, nil)
+	wantUnauthenticated(t, err, nil)
 }

@@ -8,8 +8,9 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-// recentFor is how long a token is known by its text. Then the cache of tokens is asked again, and learns that it is in use.
-const recentFor = time.Second
+// recentTokenTTL is how long a token stays in recentTokens. Then the cache of tokens is asked again, and learns that it
+// is in use.
+const recentTokenTTL = time.Second
 
 // recentTokens holds the access tokens that were good a moment ago, so that one which comes again is not hashed again.
 type recentTokens struct {
@@ -17,9 +18,9 @@ type recentTokens struct {
 }
 
 type recentToken struct {
-	text    string
+	token   string
 	subject *rights.Subject
-	until   time.Time
+	expires time.Time
 }
 
 // slot returns the place for a token. Several tokens share one and take turns.
@@ -31,20 +32,21 @@ func (r *recentTokens) slot(token string) *atomic.Pointer[recentToken] {
 	return &r.slots[at]
 }
 
-// find returns what a token proved, or nil. The comparison takes many bytes at a time, so its duration lets nobody guess a token piece by piece.
-func (r *recentTokens) find(token string, now time.Time) *rights.Subject {
-	if t := r.slot(token).Load(); t != nil && t.text == token && now.Before(t.until) {
+// get returns the subject of a recently verified token, or nil. The comparison takes many bytes at a time, so its
+// duration lets nobody guess a token piece by piece.
+func (r *recentTokens) get(token string, now time.Time) *rights.Subject {
+	if t := r.slot(token).Load(); t != nil && t.token == token && now.Before(t.expires) {
 		return t.subject
 	}
 	return nil
 }
 
-func (r *recentTokens) keep(token string, s *rights.Subject, now time.Time) {
-	until := now.Add(recentFor)
+func (r *recentTokens) put(token string, s *rights.Subject, now time.Time) {
+	until := now.Add(recentTokenTTL)
 	if s.Expires.Before(until) {
 		until = s.Expires
 	}
 	r.slot(token).Store(&recentToken{strings.Clone(token), s, until}) // the rest of the request's headers may go
 }
 
-func (r *recentTokens) forget(token string) { r.slot(token).Store(nil) }
+func (r *recentTokens) remove(token string) { r.slot(token).Store(nil) }

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 func TestIssue(t *testing.T) {
@@ -78,7 +79,7 @@ func TestRevoke(t *testing.T) {
 	other := f.refreshToken(t, shop)
 	revoke(first) // used before, and still its holder's to give up
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, second.Refresh)
-	wantRefused(t, err, nil)
+	wantUnauthenticated(t, err, nil)
 	if _, err := f.issuer.Refresh(t.Context(), &usecase.Call{}, other); err != nil {
 		t.Errorf("another family: %v", err)
 	}
@@ -87,7 +88,7 @@ func TestRevoke(t *testing.T) {
 	f.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: "user-1", Session: hash, Expires: start.Add(time.Hour)}
 	revoke(session)
 	_, err = f.verifier.Authenticate("Bearer " + session)
-	wantRefused(t, err, errNoSession)
+	wantUnauthenticated(t, err, errNoSession)
 
 	access := f.accessToken(t, shop)
 	revoke(access)
@@ -104,7 +105,7 @@ func TestRevoke(t *testing.T) {
 	revoke(third)
 	f.change(blog, func(a *directory.Application) { a.Status = directory.Enabled })
 	_, err = f.issuer.Refresh(t.Context(), &usecase.Call{}, third)
-	wantRefused(t, err, nil)
+	wantUnauthenticated(t, err, nil)
 }
 
 // TestRevokeOnANodeThatIsBehind: the application has just got a new key on another node.
@@ -153,6 +154,7 @@ func TestRevokeOfNothing(t *testing.T) {
 
 // TestMoreHeaderAttacks completes those of RFC 8725: what a token of one tenant is worth in another, and sizes.
 func TestMoreHeaderAttacks(t *testing.T) {
+	testenv.Slow(t)
 	f := newFixture(t)
 	cross := func(keyID string, edit map[string]any, signer string) string {
 		return forge(t, `{"alg":"EdDSA","kid":"`+keyID+`","typ":"JWT"}`, goodClaims(t, edit), jwt.SigningMethodEdDSA, f.keys[signer])
@@ -171,12 +173,12 @@ func TestMoreHeaderAttacks(t *testing.T) {
 		"good token with 10 MB of a fourth":  {f.accessToken(t, shop) + "." + strings.Repeat("a", 10<<20), errMalformed},
 		"issue time of zero":                 {cross("key-1", map[string]any{"iat": 0}, shop), errClaims},
 		"not before as text":                 {cross("key-1", map[string]any{"nbf": "1"}, shop), errMalformed},
-		"not before of a far future":         {cross("key-1", map[string]any{"nbf": start.Add(time.Hour).Unix()}, shop), errNotYet},
+		"not before of a far future":         {cross("key-1", map[string]any{"nbf": start.Add(time.Hour).Unix()}, shop), errNotYetValid},
 		"expired by a second, inside leeway": {cross("key-1", map[string]any{"iat": start.Add(-time.Minute).Unix(), "exp": start.Add(-time.Second).Unix()}, shop), errExpired},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := f.verifier.Verify(c.token)
-			wantRefused(t, err, c.want)
+			wantUnauthenticated(t, err, c.want)
 		})
 	}
 }

@@ -36,15 +36,15 @@ const (
 
 // claims are the claims of both kinds of token (RFC 7519 section 4).
 type claims struct {
-	Issuer    string   `json:"iss"`
-	Subject   string   `json:"sub"` // application id
-	Audience  audience `json:"aud"`
-	IssuedAt  seconds  `json:"iat"`
-	NotBefore seconds  `json:"nbf,omitzero"`
-	ExpiresAt seconds  `json:"exp"`
-	Type      string   `json:"type"`
-	Tenant    string   `json:"tid"`
-	ID        string   `json:"jti"`
+	Issuer    string      `json:"iss"`
+	Subject   string      `json:"sub"` // application id
+	Audience  audience    `json:"aud"`
+	IssuedAt  unixSeconds `json:"iat"`
+	NotBefore unixSeconds `json:"nbf,omitzero"`
+	ExpiresAt unixSeconds `json:"exp"`
+	Type      string      `json:"type"`
+	Tenant    string      `json:"tid"`
+	ID        string      `json:"jti"`
 
 	// Access tokens only. Contexts narrows the token; nil does not.
 	Name        string   `json:"name,omitzero"`
@@ -72,23 +72,23 @@ func (c *claims) GetIssuer() (string, error)                   { return c.Issuer
 func (c *claims) GetSubject() (string, error)                  { return c.Subject, nil }
 func (c *claims) GetAudience() (jwt.ClaimStrings, error)       { return jwt.ClaimStrings(c.Audience), nil }
 
-func numericDate(t seconds) *jwt.NumericDate {
+func numericDate(t unixSeconds) *jwt.NumericDate {
 	if t == 0 {
 		return nil
 	}
 	return jwt.NewNumericDate(t.time())
 }
 
-// seconds is a time as Unix seconds. It reads a NumericDate (RFC 7519 section 2), which may have a fraction; that is cut off.
-type seconds int64
+// unixSeconds is a time as Unix seconds. It reads a NumericDate (RFC 7519 section 2), which may have a fraction; that is cut off.
+type unixSeconds int64
 
-func (s seconds) time() time.Time { return time.Unix(int64(s), 0) }
+func (s unixSeconds) time() time.Time { return time.Unix(int64(s), 0) }
 
 // maxSeconds is the end of the year 9999.
 const maxSeconds = 253402300799
 
 // UnmarshalJSON reads any JSON number from 0 to maxSeconds.
-func (s *seconds) UnmarshalJSON(b []byte) error {
+func (s *unixSeconds) UnmarshalJSON(b []byte) error {
 	var n float64 // exact to the second for 285 million years
 	if err := json.Unmarshal(b, &n); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (s *seconds) UnmarshalJSON(b []byte) error {
 	if n < 0 || n > maxSeconds {
 		return errClaims
 	}
-	*s = seconds(n)
+	*s = unixSeconds(n)
 	return nil
 }
 
@@ -142,18 +142,18 @@ func isJWT(typ string) bool {
 
 // Why a credential was refused: words for the audit log and the tests. The caller reads Detail alone.
 const (
-	errMissing    fault.Cause = "no-token"        // no bearer token
-	errMalformed  fault.Cause = "malformed-token" // not a well-formed token
-	errAlgorithm  fault.Cause = "token-algorithm" // wrong algorithm or token type in the header
-	errSignature  fault.Cause = "signature"
-	errExpired    fault.Cause = "expired"
-	errNotYet     fault.Cause = "not-yet-valid"
-	errClaims     fault.Cause = "claims"       // wrong issuer, audience, type, tenant or lifetime
-	errKeyID      fault.Cause = "key-id"       // not the application's present key
-	errUnknown    fault.Cause = "application"  // unknown or disabled
-	errNoSession  fault.Cause = "session"      // unknown or ended
-	errHeaderForm fault.Cause = "token-header" // a repeated member, or an extension that must be understood
-	errUsage      fault.Cause = "certificate-usage"
+	errMissing            fault.Cause = "no-token"        // no bearer token
+	errMalformed          fault.Cause = "malformed-token" // not a well-formed token
+	errAlgorithm          fault.Cause = "token-algorithm" // wrong algorithm or token type in the header
+	errSignature          fault.Cause = "signature"
+	errExpired            fault.Cause = "expired"
+	errNotYetValid        fault.Cause = "not-yet-valid"
+	errClaims             fault.Cause = "claims"       // wrong issuer, audience, type, tenant or lifetime
+	errKeyID              fault.Cause = "key-id"       // not the application's present key
+	errUnknownApplication fault.Cause = "application"  // unknown or disabled
+	errNoSession          fault.Cause = "session"      // unknown or ended
+	errBadHeader          fault.Cause = "token-header" // a repeated member, or an extension that must be understood
+	errCertificateUsage   fault.Cause = "certificate-usage"
 )
 
 // Detail is all that a caller learns about a credential that was refused.
@@ -162,14 +162,14 @@ const Detail = "the credential is missing, not valid or no longer valid"
 // NotKnown reports whether a credential was refused because the records do not have it, or not any more: newer records may.
 func NotKnown(err error) bool {
 	switch fault.CauseOf(err) {
-	case errUnknown, errKeyID, errNoSession:
+	case errUnknownApplication, errKeyID, errNoSession:
 		return true
 	default:
 		return false
 	}
 }
 
-func refused(reason error) error {
+func unauthenticated(reason error) error {
 	return fault.Wrap(fault.Unauthenticated, "authenticate", Detail, reason)
 }
 
@@ -182,17 +182,17 @@ type profile struct {
 	now        func() time.Time
 }
 
-// fullySpecified is the newer name of EdDSA with Ed25519: RFC 9864 section 2.2.
-const fullySpecified = "Ed25519"
+// algEd25519 is the fully specified name of EdDSA with Ed25519 (RFC 9864 section 2.2).
+const algEd25519 = "Ed25519"
 
 func init() {
-	jwt.RegisterSigningMethod(fullySpecified, func() jwt.SigningMethod { return jwt.SigningMethodEdDSA })
+	jwt.RegisterSigningMethod(algEd25519, func() jwt.SigningMethod { return jwt.SigningMethodEdDSA })
 }
 
 func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.Duration, now func() time.Time) profile {
 	algorithms := []string{method.Alg()}
 	if method == jwt.SigningMethodEdDSA {
-		algorithms = append(algorithms, fullySpecified)
+		algorithms = append(algorithms, algEd25519)
 	}
 	options := []jwt.ParserOption{
 		jwt.WithValidMethods([]string{method.Alg()}),
@@ -211,13 +211,13 @@ func newProfile(method jwt.SigningMethod, audience, kind string, lifetime time.D
 	return profile{algorithms: algorithms, kind: kind, lifetime: lifetime, now: now, parser: jwt.NewParser(options...)}
 }
 
-// keyFor finds the key that must have signed a token, from the key id in its header and its claims, none of which is
-// proved yet. Its errors reach the caller of parse unchanged.
-type keyFor func(keyID string, c *claims) (any, error)
+// keyFunc returns the key that must have signed a token, given its key ID and its claims, which are not yet verified.
+// Its errors reach the caller of parse unchanged.
+type keyFunc func(keyID string, c *claims) (any, error)
 
 // parse verifies everything about a token that needs no records. Its errors are reasons as above, or those of
 // key.
-func (p profile) parse(token string, key keyFor) (*claims, error) {
+func (p profile) parse(token string, key keyFunc) (*claims, error) {
 	if len(token) > MaxTokenBytes || !wellFormed(token) {
 		return nil, errMalformed
 	}
@@ -239,7 +239,7 @@ func (p profile) parse(token string, key keyFor) (*claims, error) {
 		return nil, keyErr
 	}
 	if err != nil {
-		return nil, reason(err)
+		return nil, causeOf(err)
 	}
 	return c, p.check(c)
 }
@@ -249,7 +249,7 @@ func (p profile) check(c *claims) error {
 	switch {
 	case c.Type != p.kind, c.ID == "", c.IssuedAt <= 0, c.ExpiresAt <= c.IssuedAt:
 		return errClaims
-	case c.ExpiresAt-c.IssuedAt > seconds(p.lifetime/time.Second):
+	case c.ExpiresAt-c.IssuedAt > unixSeconds(p.lifetime/time.Second):
 		return errClaims
 	case !p.now().Before(c.ExpiresAt.time()):
 		return errExpired
@@ -282,20 +282,20 @@ func parseHeader(token string) (header, error) {
 	}
 	var head header
 	if err := json.Unmarshal(raw, &head); err != nil || head.Critical != nil {
-		return header{}, errHeaderForm
+		return header{}, errBadHeader
 	}
 	return head, nil
 }
 
-// reason maps the library's errors to ours, which quote nothing from the token.
-func reason(err error) error {
+// causeOf maps the JWT library's errors to causes that quote nothing from the token.
+func causeOf(err error) error {
 	switch {
 	case errors.Is(err, jwt.ErrTokenSignatureInvalid):
 		return errSignature
 	case errors.Is(err, jwt.ErrTokenExpired):
 		return errExpired
 	case errors.Is(err, jwt.ErrTokenNotValidYet), errors.Is(err, jwt.ErrTokenUsedBeforeIssued):
-		return errNotYet
+		return errNotYetValid
 	case errors.Is(err, jwt.ErrTokenInvalidClaims):
 		return errClaims
 	default:

@@ -84,7 +84,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 func (v *Verifier) Authenticate(authorization string) (*rights.Subject, error) {
 	const scheme = "Bearer "
 	if len(authorization) <= len(scheme) || !strings.EqualFold(authorization[:len(scheme)], scheme) {
-		return nil, refused(errMissing)
+		return nil, unauthenticated(errMissing)
 	}
 	token := authorization[len(scheme):]
 	if strings.HasPrefix(token, SessionPrefix) {
@@ -96,14 +96,14 @@ func (v *Verifier) Authenticate(authorization string) (*rights.Subject, error) {
 func (v *Verifier) session(token string) (*rights.Subject, error) {
 	hash, ok := HashSession(token)
 	if !ok {
-		return nil, refused(errMalformed)
+		return nil, unauthenticated(errMalformed)
 	}
 	s := v.directory.SessionSubject(hash)
 	if s == nil {
-		return nil, refused(errNoSession)
+		return nil, unauthenticated(errNoSession)
 	}
 	if !v.now().Before(s.Expires) {
-		return nil, refused(errExpired)
+		return nil, unauthenticated(errExpired)
 	}
 	return s, nil
 }
@@ -114,10 +114,10 @@ func (v *Verifier) session(token string) (*rights.Subject, error) {
 // application's current record, its key id included, on every operation.
 func (v *Verifier) Verify(token string) (*rights.Subject, error) {
 	if len(token) > MaxTokenBytes {
-		return nil, refused(errMalformed)
+		return nil, unauthenticated(errMalformed)
 	}
 	now := v.now()
-	if s := v.recent.find(token, now); s != nil {
+	if s := v.recent.get(token, now); s != nil {
 		return s, nil
 	}
 	// The usual token fits the array, so that hashing it allocates nothing.
@@ -125,23 +125,23 @@ func (v *Verifier) Verify(token string) (*rights.Subject, error) {
 	hash := sha256.Sum256(append(text[:0], token...))
 	if s, ok := v.verified.GetIfPresent(hash); ok {
 		if now.Before(s.Expires) {
-			v.recent.keep(token, s, now)
+			v.recent.put(token, s, now)
 			return s, nil
 		}
 		v.verified.Invalidate(hash)
-		v.recent.forget(token)
-		return nil, refused(errExpired)
+		v.recent.remove(token)
+		return nil, unauthenticated(errExpired)
 	}
 	var app *directory.Application
 	c, err := v.access.parse(token, func(keyID string, c *claims) (any, error) {
 		app = v.directory.Application(c.Subject)
 		if app != nil && app.Status != directory.Enabled {
-			return nil, errUnknown
+			return nil, errUnknownApplication
 		}
 		return accessKey(app, keyID, c)
 	})
 	if err != nil {
-		return nil, refused(err)
+		return nil, unauthenticated(err)
 	}
 	s := &rights.Subject{
 		Kind:       rights.KindApplication,
@@ -168,13 +168,13 @@ func newAccessProfile(now func() time.Time) profile {
 func accessKey(app *directory.Application, keyID string, c *claims) (any, error) {
 	switch {
 	case app == nil:
-		return nil, errUnknown
+		return nil, errUnknownApplication
 	case c.Tenant == "", c.Tenant != app.Tenant:
 		return nil, errClaims
 	case keyID == "", keyID != app.KeyID:
 		return nil, errKeyID
 	case len(app.PublicKey) != ed25519.PublicKeySize:
-		return nil, errUnknown
+		return nil, errUnknownApplication
 	default:
 		return ed25519.PublicKey(app.PublicKey), nil
 	}

@@ -16,6 +16,7 @@ import (
 
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 func TestVerifyGoodToken(t *testing.T) {
@@ -83,7 +84,7 @@ func TestHeaderAttacks(t *testing.T) {
 		"HS256 with the refresh key":     {hs256(f.refreshKey), errAlgorithm},
 		"eddsa in small letters":         {eddsa(`{"alg":"eddsa","kid":"key-1","typ":"JWT"}`, key), errAlgorithm},
 		"no algorithm":                   {eddsa(`{"kid":"key-1","typ":"JWT"}`, key), errAlgorithm},
-		"algorithm of another type":      {eddsa(`{"alg":["EdDSA"],"kid":"key-1","typ":"JWT"}`, key), errHeaderForm},
+		"algorithm of another type":      {eddsa(`{"alg":["EdDSA"],"kid":"key-1","typ":"JWT"}`, key), errBadHeader},
 		"wrong key id":                   {eddsa(`{"alg":"EdDSA","kid":"key-2","typ":"JWT"}`, key), errKeyID},
 		"no key id":                      {eddsa(`{"alg":"EdDSA","typ":"JWT"}`, key), errKeyID},
 		"empty key id":                   {eddsa(`{"alg":"EdDSA","kid":"","typ":"JWT"}`, key), errKeyID},
@@ -92,24 +93,25 @@ func TestHeaderAttacks(t *testing.T) {
 		"own key in the header":          {eddsa(`{"alg":"EdDSA","kid":"key-1","typ":"JWT","jwk":`+jwk+`}`, attacker), errSignature},
 		"key from an address":            {eddsa(`{"alg":"EdDSA","kid":"key-1","typ":"JWT","jku":"https://a.example"}`, attacker), errSignature},
 		"certificate in the header":      {eddsa(`{"alg":"EdDSA","kid":"key-1","typ":"JWT","x5c":[]}`, attacker), errSignature},
-		"critical extension":             {eddsa(`{"alg":"EdDSA","kid":"key-1","typ":"JWT","crit":["exp"]}`, key), errHeaderForm},
-		"algorithm twice":                {eddsa(`{"alg":"none","alg":"EdDSA","kid":"key-1","typ":"JWT"}`, key), errHeaderForm},
-		"key id twice":                   {eddsa(`{"alg":"EdDSA","kid":"key-2","kid":"key-1","typ":"JWT"}`, key), errHeaderForm},
+		"critical extension":             {eddsa(`{"alg":"EdDSA","kid":"key-1","typ":"JWT","crit":["exp"]}`, key), errBadHeader},
+		"algorithm twice":                {eddsa(`{"alg":"none","alg":"EdDSA","kid":"key-1","typ":"JWT"}`, key), errBadHeader},
+		"key id twice":                   {eddsa(`{"alg":"EdDSA","kid":"key-2","kid":"key-1","typ":"JWT"}`, key), errBadHeader},
 		"member in other letters":        {eddsa(`{"ALG":"EdDSA","kid":"key-1","typ":"JWT"}`, key), errAlgorithm},
 		"header that is null":            {eddsa(`null`, key), errAlgorithm},
-		"header that is a list":          {eddsa(`[]`, key), errHeaderForm},
-		"header with something after it": {eddsa(goodHeader+`{}`, key), errHeaderForm},
+		"header that is a list":          {eddsa(`[]`, key), errBadHeader},
+		"header with something after it": {eddsa(goodHeader+`{}`, key), errBadHeader},
 		"signed with another key":        {eddsa(goodHeader, attacker), errSignature},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := f.verifier.Verify(c.token)
-			wantRefused(t, err, c.want)
+			wantUnauthenticated(t, err, c.want)
 		})
 	}
 }
 
 // TestAllowedForms writes a token in the other ways that RFC 7515, RFC 7519, RFC 9068 and RFC 9864 allow to whoever signs one.
 func TestAllowedForms(t *testing.T) {
+	testenv.Slow(t)
 	type edit = map[string]any
 	at := float64(start.Unix())
 	for name, c := range map[string]struct {
@@ -160,8 +162,8 @@ func TestClaimAttacks(t *testing.T) {
 		"no tenant":                   {edit{"tid": nil}, errClaims},
 		"other application":           {edit{"sub": blog}, errClaims},
 		"other application, its id":   {edit{"sub": blog, "tid": "tenant-2"}, errKeyID},
-		"unknown application":         {edit{"sub": "app_none_0000000000000009"}, errUnknown},
-		"no subject":                  {edit{"sub": nil}, errUnknown},
+		"unknown application":         {edit{"sub": "app_none_0000000000000009"}, errUnknownApplication},
+		"no subject":                  {edit{"sub": nil}, errUnknownApplication},
 		"no token id":                 {edit{"jti": nil}, errClaims},
 		"expired":                     {edit{"iat": start.Add(-2 * time.Hour).Unix(), "exp": start.Add(-time.Hour).Unix()}, errExpired},
 		"expires now":                 {edit{"iat": start.Add(-time.Hour).Unix(), "exp": start.Unix()}, errExpired},
@@ -169,18 +171,18 @@ func TestClaimAttacks(t *testing.T) {
 		"expiry as text":              {edit{"exp": "4102444800"}, errMalformed},
 		"expiry with a fraction, far": {edit{"exp": 4102444800.5}, errClaims},
 		"expiry out of range":         {edit{"exp": 1e300}, errMalformed},
-		"expiry before issue":         {edit{"iat": hour, "exp": hour - 1}, errNotYet},
+		"expiry before issue":         {edit{"iat": hour, "exp": hour - 1}, errNotYetValid},
 		"negative issue time":         {edit{"iat": -1}, errMalformed},
 		"no issue time":               {edit{"iat": nil}, errClaims},
-		"issued in the future":        {edit{"iat": start.Add(leeway + time.Second).Unix()}, errNotYet},
-		"not valid yet":               {edit{"nbf": start.Add(leeway + time.Second).Unix()}, errNotYet},
+		"issued in the future":        {edit{"iat": start.Add(leeway + time.Second).Unix()}, errNotYetValid},
+		"not valid yet":               {edit{"nbf": start.Add(leeway + time.Second).Unix()}, errNotYetValid},
 		"lives longer than an hour":   {edit{"exp": hour + 1}, errClaims},
 		"contexts that are not a set": {edit{"contexts": "user-pii"}, errMalformed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			_, err := f.verifier.Verify(forge(t, goodHeader, goodClaims(t, c.edit), jwt.SigningMethodEdDSA, f.keys[shop]))
-			wantRefused(t, err, c.want)
+			wantUnauthenticated(t, err, c.want)
 		})
 	}
 }
@@ -202,13 +204,13 @@ func TestClaimTextAttacks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := f.verifier.Verify(forge(t, goodHeader, body, jwt.SigningMethodEdDSA, f.keys[shop]))
-			wantRefused(t, err, nil)
+			wantUnauthenticated(t, err, nil)
 		})
 	}
 	t.Run("claim in other letters is no claim", func(t *testing.T) {
 		body := strings.Replace(good, `"sub"`, `"SUB"`, 1)
 		_, err := f.verifier.Verify(forge(t, goodHeader, body, jwt.SigningMethodEdDSA, f.keys[shop]))
-		wantRefused(t, err, errUnknown)
+		wantUnauthenticated(t, err, errUnknownApplication)
 	})
 }
 
@@ -243,7 +245,7 @@ func TestTokenFormAttacks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := f.verifier.Verify(token)
-			wantRefused(t, err, nil)
+			wantUnauthenticated(t, err, nil)
 		})
 	}
 }
@@ -275,12 +277,12 @@ func TestVerifyByCurrentRecord(t *testing.T) {
 		edit func(*directory.Application)
 		want error
 	}{
-		"disabled":       {func(a *directory.Application) { a.Status = directory.Disabled }, errUnknown},
-		"unknown status": {func(a *directory.Application) { a.Status = directory.StatusUnknown }, errUnknown},
+		"disabled":       {func(a *directory.Application) { a.Status = directory.Disabled }, errUnknownApplication},
+		"unknown status": {func(a *directory.Application) { a.Status = directory.StatusUnknown }, errUnknownApplication},
 		"new key id":     {func(a *directory.Application) { a.KeyID = "key-9" }, errKeyID},
 		"no key id":      {func(a *directory.Application) { a.KeyID = "" }, errKeyID},
 		"new key":        {func(a *directory.Application) { a.PublicKey = make([]byte, ed25519.PublicKeySize) }, errSignature},
-		"short key":      {func(a *directory.Application) { a.PublicKey = a.PublicKey[:31] }, errUnknown},
+		"short key":      {func(a *directory.Application) { a.PublicKey = a.PublicKey[:31] }, errUnknownApplication},
 		"other tenant":   {func(a *directory.Application) { a.Tenant = "tenant-2" }, errClaims},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -288,7 +290,7 @@ func TestVerifyByCurrentRecord(t *testing.T) {
 			token := f.accessToken(t, shop)
 			f.change(shop, c.edit)
 			_, err := f.verifier.Verify(token)
-			wantRefused(t, err, c.want)
+			wantUnauthenticated(t, err, c.want)
 		})
 	}
 }
@@ -345,14 +347,15 @@ func TestCacheHit(t *testing.T) {
 	}
 	f.clock.at = start.Add(AccessLifetime)
 	_, err = f.verifier.Verify(token)
-	wantRefused(t, err, errExpired)
+	wantUnauthenticated(t, err, errExpired)
 	f.clock.at = start
 	_, err = f.verifier.Verify(token)
-	wantRefused(t, err, errUnknown) // forgotten, so looked at in full
+	wantUnauthenticated(t, err, errUnknownApplication) // forgotten, so looked at in full
 }
 
 // TestRecentTokenIsKnownByAllOfIt: a token that only ends like one that was good a moment ago proves nothing.
 func TestRecentTokenIsKnownByAllOfIt(t *testing.T) {
+	testenv.Slow(t)
 	f := newFixture(t)
 	token := f.accessToken(t, shop)
 	for range 2 { // the second time it comes out of the cache, and is kept by its text
@@ -360,10 +363,10 @@ func TestRecentTokenIsKnownByAllOfIt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if f.verifier.recent.find(token, start) == nil {
+	if f.verifier.recent.get(token, start) == nil {
 		t.Error("the token is not known by its text")
 	}
-	if f.verifier.recent.find(token, start.Add(recentFor)) != nil {
+	if f.verifier.recent.get(token, start.Add(recentTokenTTL)) != nil {
 		t.Error("the token is still known a moment later")
 	}
 	for at := range len(token) - 3 {
@@ -380,7 +383,7 @@ func TestCacheKeepsNoRefusedToken(t *testing.T) {
 	token := f.accessToken(t, shop)
 	f.change(shop, func(a *directory.Application) { a.Status = directory.Disabled })
 	_, err := f.verifier.Verify(token)
-	wantRefused(t, err, errUnknown)
+	wantUnauthenticated(t, err, errUnknownApplication)
 	if n := f.verifier.verified.EstimatedSize(); n != 0 {
 		t.Errorf("%d refused tokens are remembered", n)
 	}
@@ -392,7 +395,7 @@ func TestCacheKeepsNoRefusedToken(t *testing.T) {
 
 func TestCacheIsBounded(t *testing.T) {
 	f := newFixture(t)
-	v, err := NewVerifier(VerifierConfig{Directory: f.records, Now: f.clock.now, CacheEntries: 4})
+	v, err := NewVerifier(VerifierConfig{Directory: f.fakeDirectory, Now: f.clock.now, CacheEntries: 4})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -433,7 +436,7 @@ func TestAuthenticateHeader(t *testing.T) {
 				}
 				return
 			}
-			wantRefused(t, err, nil)
+			wantUnauthenticated(t, err, nil)
 		})
 	}
 }
@@ -483,7 +486,7 @@ func BenchmarkEd25519(b *testing.B) {
 
 func BenchmarkCertificate(b *testing.B) {
 	f := newFixture(b)
-	certificate := certify(b, newKey(b), nil)
+	certificate := newCertificate(b, newKey(b), nil)
 	f.pin(shop, certificate)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -21,8 +21,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// maxAnswer bounds an answer, in bytes: keys, certificate and members need a few thousand.
-const maxAnswer = 1 << 20
+// maxResponseBytes limits a response: keys, certificate and members need a few kilobytes.
+const maxResponseBytes = 1 << 20
 
 // Client is how a new node asks the cluster. Goroutines share it.
 type Client struct {
@@ -38,7 +38,7 @@ func (c *Client) Request(ctx context.Context, r Request) (Accepted, error) {
 	var out acceptedBody
 	ahead, err := c.call(ctx, "/v1/request", requestBody{
 		Secret: r.Secret[:], Node: r.Node, Name: r.Name, Address: r.Address, API: r.API, Method: string(r.Method), NodeKey: r.NodeKey,
-		JoinKey: r.JoinKey, OAEP: r.OAEP, Check: checkOf(&r.Check), CommandVersion: r.CommandVersion, Program: r.Program,
+		JoinKey: r.JoinKey, OAEP: r.OAEP, Check: newCheckValues(&r.Check), CommandVersion: r.CommandVersion, Program: r.Program,
 		Signature: r.Signature,
 	}, &out)
 	return Accepted{ID: out.ID, Fingerprint: out.Fingerprint, Ahead: ahead}, err
@@ -58,7 +58,7 @@ func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, 
 	}
 	approved := out.State == directory.JoinApproved || out.State == directory.JoinDone
 	if out.State == directory.JoinUnknown || approved != (in.Approved != nil) {
-		return Status{}, errAnswer
+		return Status{}, errBadResponse
 	}
 	if !approved {
 		return out, nil
@@ -74,7 +74,7 @@ func (c *Client) Status(ctx context.Context, id string, secret Secret) (Status, 
 	}
 	for _, m := range a.Members {
 		if len(m.Key) != len(Member{}.Key) || !directory.ValidNodeID(m.ID) || !directory.ValidNodeAddress(m.Address) {
-			return Status{}, errAnswer
+			return Status{}, errBadResponse
 		}
 		out.Approved.Members = append(out.Approved.Members, Member{ID: m.ID, Address: m.Address, Key: [32]byte(m.Key)})
 	}
@@ -88,11 +88,11 @@ func (c *Client) Complete(ctx context.Context, id string, secret Secret, check d
 	if err != nil {
 		return fmt.Errorf("sign the proof: %w", err)
 	}
-	_, err = c.call(ctx, "/v1/complete", completeRequest{ID: id, Secret: secret[:], Check: checkOf(&check), Signature: signature}, &struct{}{})
+	_, err = c.call(ctx, "/v1/complete", completeRequest{ID: id, Secret: secret[:], Check: newCheckValues(&check), Signature: signature}, &struct{}{})
 	return err
 }
 
-var errAnswer = fault.New(fault.Internal, "join.client", "the cluster answered something else than a node that joins expects: "+
+var errBadResponse = fault.New(fault.Internal, "join.client", "the cluster answered something else than a node that joins expects: "+
 	"use the program that the cluster has")
 
 // call asks one node after the other until one answers for sure. ahead is as in Accepted.
@@ -107,7 +107,7 @@ func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time
 	}
 	var errs []error
 	for _, address := range c.Addresses {
-		ahead, err := c.ask(ctx, address, path, body, out)
+		ahead, err := c.post(ctx, address, path, body, out)
 		if err == nil || !fault.Of(err).Retryable() || fault.Of(err) == fault.RateLimited || ctx.Err() != nil {
 			return ahead, err
 		}
@@ -116,8 +116,8 @@ func (c *Client) call(ctx context.Context, path string, in, out any) (ahead time
 	return 0, errors.Join(errs...)
 }
 
-// ask asks one node. It follows no redirect: the secret goes where the invitation says.
-func (c *Client) ask(ctx context.Context, address, path string, body []byte, out any) (ahead time.Duration, err error) {
+// post sends a request to one node. It follows no redirect: the secret goes where the invitation says.
+func (c *Client) post(ctx context.Context, address, path string, body []byte, out any) (ahead time.Duration, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+address+path, bytes.NewReader(body))
 	if err != nil {
 		return 0, fault.New(fault.Malformed, "join.client", "the address "+address+" is not host:port")
@@ -142,40 +142,41 @@ func (c *Client) ask(ctx context.Context, address, path string, body []byte, out
 		return 0, fault.New(kind, "join.client", "the node at "+address+" does not answer, or is not believed: "+err.Error())
 	}
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
-		ahead = aheadOf(date, began, time.Now())
+		ahead = clockSkew(date, began, time.Now())
 	}
 	defer func() { _ = resp.Body.Close() }() // read to its end, or not worth keeping
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
+	respBody, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	switch media, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); {
 	case err != nil:
 		return 0, fault.Wrap(fault.Unavailable, "join.client", "the node at "+address+" broke its answer off", err)
-	case len(answer) > maxAnswer:
-		return 0, errAnswer
+	case len(respBody) > maxResponseBytes:
+		return 0, errBadResponse
 	case resp.StatusCode == http.StatusOK && media == "application/json":
-		if err := json.Unmarshal(answer, out); err != nil {
-			return 0, errAnswer
+		if err := json.Unmarshal(respBody, out); err != nil {
+			return 0, errBadResponse
 		}
 		return ahead, nil
 	case media == "application/problem+json":
-		return 0, problem(address, resp, answer)
+		return 0, errorFromProblem(address, resp, respBody)
 	default:
-		return 0, errAnswer
+		return 0, errBadResponse
 	}
 }
 
-// aheadOf returns how far this machine's clock is surely ahead of another one that said a whole second between two moments of this one.
-func aheadOf(said, from, to time.Time) time.Duration {
-	if before := from.Sub(said.Add(time.Second)); before > 0 {
+// clockSkew returns how far the local clock is certainly ahead of a remote one, which reported a time in whole seconds
+// between the local times from and to.
+func clockSkew(remote, from, to time.Time) time.Duration {
+	if before := from.Sub(remote.Add(time.Second)); before > 0 {
 		return before
 	}
-	return min(0, to.Sub(said))
+	return min(0, to.Sub(remote))
 }
 
-// problem returns the error that an answer stands for.
-func problem(address string, resp *http.Response, answer []byte) error {
+// errorFromProblem converts a problem document to an error.
+func errorFromProblem(address string, resp *http.Response, respBody []byte) error {
 	var p wire.Problem
-	if err := json.Unmarshal(answer, &p); err != nil {
-		return errAnswer
+	if err := json.Unmarshal(respBody, &p); err != nil {
+		return errBadResponse
 	}
 	kind := fault.Internal
 	for _, k := range fault.Kinds() {

@@ -23,11 +23,11 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxBody bounds a request, in bytes: one with an RSA-4096 key has about 2000.
-const maxBody = 16 << 10
+// maxBodyBytes bounds a request, in bytes: one with an RSA-4096 key has about 2000.
+const maxBodyBytes = 16 << 10
 
-// timeout bounds the work of a request: it waits for the cluster.
-const timeout = 10 * time.Second
+// requestTimeout bounds the work of a request: it waits for the cluster.
+const requestTimeout = 10 * time.Second
 
 // Engine is the cluster as the handler needs it. Each use case writes its own audit record. It is engine.Engine.
 type Engine interface {
@@ -51,11 +51,11 @@ func Handler(e Engine, log *slog.Logger) http.Handler {
 	}
 	h := &handler{e, log}
 	mux := http.NewServeMux()
-	mux.Handle("POST /v1/request", answering(h, rights.RequestJoin, h.request))
-	mux.Handle("POST /v1/status", answering(h, rights.ReadJoin, h.status))
-	mux.Handle("POST /v1/complete", answering(h, rights.CompleteJoin, h.complete))
+	mux.Handle("POST /v1/request", jsonHandler(h, rights.RequestJoin, h.request))
+	mux.Handle("POST /v1/status", jsonHandler(h, rights.ReadJoin, h.status))
+	mux.Handle("POST /v1/complete", jsonHandler(h, rights.CompleteJoin, h.complete))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		h.fail(w, r, newCall(r), fault.New(fault.NotFound, "join.route", "there is no such route: a node that joins sends POST to "+
+		h.writeError(w, r, newCall(r), fault.New(fault.NotFound, "join.route", "there is no such route: a node that joins sends POST to "+
 			"/v1/request, /v1/status and /v1/complete"))
 	})
 	return mux
@@ -71,45 +71,46 @@ func newCall(r *http.Request) *usecase.Call {
 	return &usecase.Call{RequestID: "join-" + hex.EncodeToString(id[:]), Source: host, UserAgent: r.UserAgent(), Start: time.Now()}
 }
 
-// answering reads the body of a request, carries it out and writes the answer.
-func answering[In, Out any](
-	h *handler, action rights.Action, act func(context.Context, *usecase.Call, *In) (Out, error),
+// jsonHandler returns a handler that decodes the request, runs an operation and encodes the response.
+func jsonHandler[In, Out any](
+	h *handler, action rights.Action, operation func(context.Context, *usecase.Call, *In) (Out, error),
 ) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		call := newCall(r)
-		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		var in In
-		if err := read(w, r, &in); err != nil {
-			h.fail(w, r, call, h.engine.Refuse(context.WithoutCancel(ctx), call, action, "", err))
+		if err := decodeBody(w, r, &in); err != nil {
+			h.writeError(w, r, call, h.engine.Refuse(context.WithoutCancel(ctx), call, action, "", err))
 			return
 		}
-		out, err := act(ctx, call, &in)
+		out, err := operation(ctx, call, &in)
 		if err != nil {
-			h.fail(w, r, call, err)
+			h.writeError(w, r, call, err)
 			return
 		}
 		body, err := json.Marshal(out)
 		if err != nil {
-			h.fail(w, r, call, fault.Wrap(fault.Internal, "join.answer", "", err))
+			h.writeError(w, r, call, fault.Wrap(fault.Internal, "join.answer", "", err))
 			return
 		}
 		h.write(w, r, call, http.StatusOK, "application/json", body)
 	})
 }
 
-// read reads a body into a value. It refuses unknown and repeated members, other letter case and trailing data.
-func read(w http.ResponseWriter, r *http.Request, into any) error {
+// decodeBody decodes a request body strictly. It refuses unknown and repeated members, other letter case and trailing
+// data.
+func decodeBody(w http.ResponseWriter, r *http.Request, into any) error {
 	media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || media != "application/json" || r.URL.RawQuery != "" {
 		return fault.New(fault.Malformed, "join.body", "the body must be application/json, and there is no query")
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
 	defer clear(body)
 	var tooLong *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLong):
-		return fault.New(fault.TooLarge, "join.body", "the body is longer than "+strconv.Itoa(maxBody)+" bytes")
+		return fault.New(fault.TooLarge, "join.body", "the body is longer than "+strconv.Itoa(maxBodyBytes)+" bytes")
 	case err != nil:
 		return fault.Wrap(fault.Malformed, "join.body", "the body cannot be read", err)
 	}
@@ -124,20 +125,20 @@ func read(w http.ResponseWriter, r *http.Request, into any) error {
 func (h *handler) request(ctx context.Context, call *usecase.Call, in *requestBody) (acceptedBody, error) {
 	defer clear(in.Secret)
 	j := directory.Join{
-		Hash: hashOf(in.Secret), Node: in.Node, Name: in.Name, Address: in.Address, API: in.API, Method: directory.JoinMethod(in.Method),
+		Hash: hashSecret(in.Secret), Node: in.Node, Name: in.Name, Address: in.Address, API: in.API, Method: directory.JoinMethod(in.Method),
 		NodeKey: in.NodeKey, JoinKey: in.JoinKey, OAEP: in.OAEP, Check: in.Check.values(), CommandVersion: in.CommandVersion,
 		Program: in.Program,
 	}
-	made, err := h.engine.RequestJoin(ctx, call, &fleet.JoinRequest{Join: j, Signature: in.Signature})
+	created, err := h.engine.RequestJoin(ctx, call, &fleet.JoinRequest{Join: j, Signature: in.Signature})
 	if err != nil {
 		return acceptedBody{}, err
 	}
-	return acceptedBody{ID: made.ID, Fingerprint: directory.FormatFingerprint(made.Fingerprint())}, nil
+	return acceptedBody{ID: created.ID, Fingerprint: directory.FormatFingerprint(created.Fingerprint())}, nil
 }
 
 func (h *handler) status(ctx context.Context, call *usecase.Call, in *statusRequest) (statusBody, error) {
 	defer clear(in.Secret)
-	found, err := h.engine.JoinStatus(ctx, call, in.ID, hashOf(in.Secret))
+	found, err := h.engine.JoinStatus(ctx, call, in.ID, hashSecret(in.Secret))
 	if err != nil {
 		return statusBody{}, err
 	}
@@ -146,12 +147,12 @@ func (h *handler) status(ctx context.Context, call *usecase.Call, in *statusRequ
 		return out, nil
 	}
 	out.Approved = &approvedBody{
-		ClusterID: found.Cluster.ID, CACertificate: found.Cluster.CACertificate, CAKey: found.Cluster.CAKey, Check: checkOf(&found.Check),
+		ClusterID: found.Cluster.ID, CACertificate: found.Cluster.CACertificate, CAKey: found.Cluster.CAKey, Check: newCheckValues(&found.Check),
 		Members: make([]memberBody, 0, len(found.Members)), CommandVersion: found.Cluster.Commands(),
 	}
 	if t := found.Join.Transfer; t != nil {
 		out.Approved.Transfer = &transferBody{
-			Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, Check: checkOf(&t.Check), OAEP: t.OAEP,
+			Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, Check: newCheckValues(&t.Check), OAEP: t.OAEP,
 		}
 	}
 	for _, m := range found.Members {
@@ -163,12 +164,13 @@ func (h *handler) status(ctx context.Context, call *usecase.Call, in *statusRequ
 func (h *handler) complete(ctx context.Context, call *usecase.Call, in *completeRequest) (struct{}, error) {
 	defer clear(in.Secret)
 	return struct{}{}, h.engine.CompleteJoin(ctx, call, &fleet.JoinProof{
-		ID: in.ID, Hash: hashOf(in.Secret), Check: in.Check.values(), Signature: in.Signature,
+		ID: in.ID, Hash: hashSecret(in.Secret), Check: in.Check.values(), Signature: in.Signature,
 	})
 }
 
-// fail makes an error the answer, in the form of the API. The one difference: whoever joins shows a code and no token.
-func (h *handler) fail(w http.ResponseWriter, r *http.Request, call *usecase.Call, err error) {
+// writeError responds with a problem document, as the API does. The one difference: whoever joins shows a code and no
+// token.
+func (h *handler) writeError(w http.ResponseWriter, r *http.Request, call *usecase.Call, err error) {
 	p := api.ProblemOf(err)
 	if p.Status == http.StatusUnauthorized {
 		p.Title, p.Detail = "The invitation code does not hold", "the invitation code is unknown, used or over: ask for a new one"
@@ -181,12 +183,12 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, call *usecase.Cal
 	if merr != nil {
 		panic(merr) // a struct of strings, numbers and booleans
 	}
-	h.log.Log(r.Context(), levelOf(p.Status), "join refused", "path", r.URL.Path, "code", p.Code, "source", call.Source,
+	h.log.Log(r.Context(), logLevel(p.Status), "join refused", "path", r.URL.Path, "code", p.Code, "source", call.Source,
 		"request", call.RequestID, "error", err)
 	h.write(w, r, call, p.Status, "application/problem+json", body)
 }
 
-func levelOf(status int) slog.Level {
+func logLevel(status int) slog.Level {
 	if status >= http.StatusInternalServerError {
 		return slog.LevelWarn
 	}

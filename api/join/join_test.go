@@ -31,17 +31,17 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// cluster stands in for the engine: it keeps one request, checks each signature, and answers as a test says.
-type cluster struct {
+// fakeEngine stands in for the engine: it keeps one request, checks each signature, and answers as a test says.
+type fakeEngine struct {
 	mu       sync.Mutex
 	got      any
-	answer   *fleet.JoinAnswer
+	respBody *fleet.JoinAnswer
 	failure  error
 	sources  []string
 	refusals []string
 }
 
-func (c *cluster) seen(call *usecase.Call, got any) error {
+func (c *fakeEngine) seen(call *usecase.Call, got any) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	call.Receipt = audit.Receipt{Node: "node_1", Sequence: 7}
@@ -49,7 +49,7 @@ func (c *cluster) seen(call *usecase.Call, got any) error {
 	return c.failure
 }
 
-func (c *cluster) RequestJoin(_ context.Context, call *usecase.Call, in *fleet.JoinRequest) (*directory.Join, error) {
+func (c *fakeEngine) RequestJoin(_ context.Context, call *usecase.Call, in *fleet.JoinRequest) (*directory.Join, error) {
 	if err := c.seen(call, *in); err != nil {
 		return nil, err
 	}
@@ -58,20 +58,20 @@ func (c *cluster) RequestJoin(_ context.Context, call *usecase.Call, in *fleet.J
 	if err != nil || !ecdsa.VerifyASN1(key, digest[:], in.Signature) {
 		return nil, fault.New(fault.Forbidden, "test", "the signature is wrong")
 	}
-	made := in.Join
-	made.ID = "join_1"
-	return &made, nil
+	created := in.Join
+	created.ID = "join_1"
+	return &created, nil
 }
 
-func (c *cluster) JoinStatus(_ context.Context, call *usecase.Call, id string, hash [32]byte) (*fleet.JoinAnswer, error) {
-	return c.answer, c.seen(call, []any{id, hash})
+func (c *fakeEngine) JoinStatus(_ context.Context, call *usecase.Call, id string, hash [32]byte) (*fleet.JoinAnswer, error) {
+	return c.respBody, c.seen(call, []any{id, hash})
 }
 
-func (c *cluster) CompleteJoin(_ context.Context, call *usecase.Call, in *fleet.JoinProof) error {
+func (c *fakeEngine) CompleteJoin(_ context.Context, call *usecase.Call, in *fleet.JoinProof) error {
 	return c.seen(call, *in)
 }
 
-func (c *cluster) Refuse(_ context.Context, _ *usecase.Call, action rights.Action, _ string, refusal error) error {
+func (c *fakeEngine) Refuse(_ context.Context, _ *usecase.Call, action rights.Action, _ string, refusal error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.refusals = append(c.refusals, string(action)+" "+fault.Of(refusal).Code())
@@ -79,7 +79,7 @@ func (c *cluster) Refuse(_ context.Context, _ *usecase.Call, action rights.Actio
 }
 
 // serve starts a handler over TLS and returns its address and a client that trusts it.
-func serve(t *testing.T, c *cluster) (*httptest.Server, *Client) {
+func serve(t *testing.T, c *fakeEngine) (*httptest.Server, *Client) {
 	t.Helper()
 	var log bytes.Buffer
 	server := httptest.NewTLSServer(Handler(c, slog.New(slog.NewTextHandler(&log, nil))))
@@ -92,7 +92,7 @@ func serve(t *testing.T, c *cluster) (*httptest.Server, *Client) {
 	return server, &Client{HTTP: server.Client(), Addresses: []string{strings.TrimPrefix(server.URL, "https://")}}
 }
 
-func secretOf() Secret { return Secret(bytes.Repeat([]byte{7}, 32)) }
+func testSecret() Secret { return Secret(bytes.Repeat([]byte{7}, 32)) }
 
 // secretText is the secret as it travels.
 const secretText = "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="
@@ -116,11 +116,11 @@ func check() directory.KeyCheckValues {
 
 // TestRequest: all that the node says arrives, and it is signed.
 func TestRequest(t *testing.T) {
-	c := &cluster{}
+	c := &fakeEngine{}
 	_, client := serve(t, c)
 	key, public := nodeKey(t)
 	r := Request{
-		Secret: secretOf(), Node: "node_2", Name: "host", Address: "h:8444", API: "h:8443", Method: directory.JoinWrap, NodeKey: public,
+		Secret: testSecret(), Node: "node_2", Name: "host", Address: "h:8444", API: "h:8443", Method: directory.JoinWrap, NodeKey: public,
 		JoinKey: []byte("join key"), OAEP: "SHA-256", Check: check(), CommandVersion: 3, Program: "1.0",
 	}
 	if err := r.Sign(key); err != nil {
@@ -128,7 +128,7 @@ func TestRequest(t *testing.T) {
 	}
 	got, err := client.Request(t.Context(), r)
 	want := directory.Join{
-		Hash: secretOf().Hash(), Node: "node_2", Name: "host", Address: "h:8444", API: "h:8443", Method: directory.JoinWrap, NodeKey: public,
+		Hash: testSecret().Hash(), Node: "node_2", Name: "host", Address: "h:8444", API: "h:8443", Method: directory.JoinWrap, NodeKey: public,
 		JoinKey: []byte("join key"), OAEP: "SHA-256", Check: check(), CommandVersion: 3, Program: "1.0",
 	}
 	if err != nil || got.ID != "join_1" || got.Fingerprint != directory.FormatFingerprint(want.Fingerprint()) {
@@ -152,21 +152,21 @@ func TestRequest(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
-	c := &cluster{}
+	c := &fakeEngine{}
 	_, client := serve(t, c)
 	ask := func(state directory.JoinState, more ...func(*fleet.JoinAnswer)) (Status, error) {
-		c.answer = &fleet.JoinAnswer{Join: &directory.Join{State: state}}
+		c.respBody = &fleet.JoinAnswer{Join: &directory.Join{State: state}}
 		for _, f := range more {
-			f(c.answer)
+			f(c.respBody)
 		}
-		return client.Status(t.Context(), "join_1", secretOf())
+		return client.Status(t.Context(), "join_1", testSecret())
 	}
 	for _, state := range []directory.JoinState{directory.JoinWaiting, directory.JoinDenied} {
 		if got, err := ask(state); err != nil || got.State != state || got.Approved != nil {
 			t.Fatalf("%+v, %v", got, err)
 		}
 	}
-	if !reflect.DeepEqual(c.got, []any{"join_1", secretOf().Hash()}) {
+	if !reflect.DeepEqual(c.got, []any{"join_1", testSecret().Hash()}) {
 		t.Errorf("the cluster was asked %v", c.got)
 	}
 	approved := func(a *fleet.JoinAnswer) {
@@ -195,34 +195,34 @@ func TestStatus(t *testing.T) {
 		"a member without an id": func(a *fleet.JoinAnswer) { approved(a); a.Members[0].ID = "" },
 		"a member nowhere":       func(a *fleet.JoinAnswer) { approved(a); a.Members[0].Address = "h" },
 	} {
-		if got, err := ask(directory.JoinApproved, wrong); !errors.Is(err, errAnswer) {
+		if got, err := ask(directory.JoinApproved, wrong); !errors.Is(err, errBadResponse) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 }
 
 func TestComplete(t *testing.T) {
-	c := &cluster{}
+	c := &fakeEngine{}
 	_, client := serve(t, c)
 	key, _ := nodeKey(t)
-	if err := client.Complete(t.Context(), "join_1", secretOf(), check(), key); err != nil {
+	if err := client.Complete(t.Context(), "join_1", testSecret(), check(), key); err != nil {
 		t.Fatal(err)
 	}
 	in := c.got.(fleet.JoinProof)
 	values := check()
 	digest := directory.JoinCompleteDigest("join_1", &values)
-	if in.ID != "join_1" || in.Hash != secretOf().Hash() || !reflect.DeepEqual(in.Check, check()) || !ecdsa.VerifyASN1(&key.PublicKey, digest[:], in.Signature) {
+	if in.ID != "join_1" || in.Hash != testSecret().Hash() || !reflect.DeepEqual(in.Check, check()) || !ecdsa.VerifyASN1(&key.PublicKey, digest[:], in.Signature) {
 		t.Errorf("%+v", in)
 	}
 }
 
 // TestErrors: the new node learns the kind of each failure, and in the same words what is wrong with a code.
 func TestErrors(t *testing.T) {
-	c := &cluster{}
+	c := &fakeEngine{}
 	_, client := serve(t, c)
 	for _, kind := range fault.Kinds() {
 		c.failure = &fault.Error{Kind: kind, Op: "test", Detail: "detail", RetryAfter: 1500 * time.Millisecond}
-		_, err := client.Status(t.Context(), "join_1", secretOf())
+		_, err := client.Status(t.Context(), "join_1", testSecret())
 		wait := fault.RetryAfterOf(err)
 		if fault.Of(err) != kind || wait != 2*time.Second {
 			t.Errorf("%s: %v, wait %s", kind.Code(), err, wait)
@@ -236,17 +236,17 @@ func TestErrors(t *testing.T) {
 		t.Error(err)
 	}
 	c.failure = errors.New("something inside")
-	if _, err := client.Status(t.Context(), "join_1", secretOf()); fault.Of(err) != fault.Internal || strings.Contains(err.Error(), "something inside") {
+	if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Internal || strings.Contains(err.Error(), "something inside") {
 		t.Errorf("%v", err)
 	}
 }
 
-// TestClientGoesOn to the next node when one does not answer or cannot, and not when one has decided.
-func TestClientGoesOn(t *testing.T) {
-	good := &cluster{answer: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
+// TestClientTriesNextAddress to the next node when one does not answer or cannot, and not when one has decided.
+func TestClientTriesNextAddress(t *testing.T) {
+	good := &fakeEngine{respBody: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
 	server, client := serve(t, good)
 	address := client.Addresses[0]
-	sick := &cluster{failure: fault.New(fault.LedgerUnavailable, "test", "no leader")}
+	sick := &fakeEngine{failure: fault.New(fault.LedgerUnavailable, "test", "no leader")}
 	other := httptest.NewUnstartedServer(Handler(sick, nil))
 	other.TLS = server.TLS.Clone()
 	other.StartTLS()
@@ -256,31 +256,31 @@ func TestClientGoesOn(t *testing.T) {
 		"dead, good": {"127.0.0.1:1", address}, "sick, good": {second, address}, "good, dead": {address, "127.0.0.1:1"},
 	} {
 		client.Addresses = list
-		if got, err := client.Status(t.Context(), "join_1", secretOf()); err != nil || got.State != directory.JoinWaiting {
+		if got, err := client.Status(t.Context(), "join_1", testSecret()); err != nil || got.State != directory.JoinWaiting {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 	client.Addresses = []string{"127.0.0.1:1", second}
-	if _, err := client.Status(t.Context(), "join_1", secretOf()); !fault.Of(err).Retryable() || !strings.Contains(err.Error(), "no leader") {
+	if _, err := client.Status(t.Context(), "join_1", testSecret()); !fault.Of(err).Retryable() || !strings.Contains(err.Error(), "no leader") {
 		t.Errorf("%v", err)
 	}
 	sick.failure = fault.New(fault.Unauthenticated, "test", "no")
 	client.Addresses = []string{second, address}
-	if _, err := client.Status(t.Context(), "join_1", secretOf()); fault.Of(err) != fault.Unauthenticated {
+	if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("%v", err)
 	}
 	client.Addresses = nil
-	if _, err := client.Status(t.Context(), "join_1", secretOf()); fault.Of(err) != fault.Malformed {
+	if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Malformed {
 		t.Errorf("%v", err)
 	}
 	client.Addresses = []string{"no address"}
-	if _, err := client.Status(t.Context(), "join_1", secretOf()); err == nil {
+	if _, err := client.Status(t.Context(), "join_1", testSecret()); err == nil {
 		t.Error("no error")
 	}
 }
 
-// TestStrangeAnswers: what is no answer of a cluster is none, and the secret follows no redirect.
-func TestStrangeAnswers(t *testing.T) {
+// TestUnexpectedResponses: what is no answer of a cluster is none, and the secret follows no redirect.
+func TestUnexpectedResponses(t *testing.T) {
 	var status int
 	var header, body string
 	asked := 0
@@ -294,20 +294,20 @@ func TestStrangeAnswers(t *testing.T) {
 	defer server.Close()
 	client := &Client{HTTP: server.Client(), Addresses: []string{strings.TrimPrefix(server.URL, "https://")}}
 	const jsonType, problemType = "Content-Type: application/json", "Content-Type: application/problem+json"
-	for name, answer := range map[string]struct {
+	for name, respBody := range map[string]struct {
 		status       int
 		header, body string
 	}{
 		"a page":          {200, "Content-Type: text/html", "<html>"},
 		"no JSON":         {200, jsonType, "{"},
-		"too long":        {200, jsonType, `{"state":"` + strings.Repeat("a", maxAnswer) + `"}`},
+		"too long":        {200, jsonType, `{"state":"` + strings.Repeat("a", maxResponseBytes) + `"}`},
 		"a redirect":      {307, "Location: " + server.URL + "/elsewhere", ""},
 		"half a problem":  {400, problemType, "{"},
 		"created":         {201, jsonType, `{"state":"waiting"}`},
 		"unknown problem": {400, problemType, `{"code":"new"}`},
 	} {
-		status, header, body, asked = answer.status, answer.header, answer.body, 0
-		if _, err := client.Status(t.Context(), "join_1", secretOf()); fault.Of(err) != fault.Internal || asked != 1 {
+		status, header, body, asked = respBody.status, respBody.header, respBody.body, 0
+		if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Internal || asked != 1 {
 			t.Errorf("%s: %v, asked %d times", name, err, asked)
 		}
 	}
@@ -315,7 +315,7 @@ func TestStrangeAnswers(t *testing.T) {
 
 // TestBadRequests: the handler is strict, and says so in a problem document that quotes nothing.
 func TestBadRequests(t *testing.T) {
-	c := &cluster{answer: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
+	c := &fakeEngine{respBody: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
 	server, _ := serve(t, c)
 	const good = `{"id":"join_1","secret":"` + secretText + `"}`
 	for name, test := range map[string]struct {
@@ -338,7 +338,7 @@ func TestBadRequests(t *testing.T) {
 		"more behind":     {"POST", "/v1/status", "application/json", good + "{}", 400},
 		"number for text": {"POST", "/v1/status", "application/json", strings.Replace(good, `"join_1"`, "1", 1), 400},
 		"bad base64":      {"POST", "/v1/status", "application/json", strings.Replace(good, "BwcH", "B?cH", 1), 400},
-		"huge":            {"POST", "/v1/status", "application/json", strings.Repeat(" ", maxBody+1) + good, 413},
+		"huge":            {"POST", "/v1/status", "application/json", strings.Repeat(" ", maxBodyBytes+1) + good, 413},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.mu.Lock()
@@ -395,7 +395,7 @@ func TestBadRequests(t *testing.T) {
 
 // FuzzRequest sends bodies of any kind. The handler never panics, and answers each with JSON.
 func FuzzRequest(f *testing.F) {
-	c := &cluster{answer: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
+	c := &fakeEngine{respBody: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
 	h := Handler(c, nil)
 	for i := range 3 {
 		f.Add(i, `{"id":"join_1","secret":"`+secretText+`"}`)
@@ -407,16 +407,16 @@ func FuzzRequest(f *testing.F) {
 		r.Header.Set("Content-Type", "application/json")
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)
-		var answer map[string]any
-		if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil || w.Code >= 500 {
+		var respBody map[string]any
+		if err := json.Unmarshal(w.Body.Bytes(), &respBody); err != nil || w.Code >= 500 {
 			t.Fatalf("%q: %d %s", body, w.Code, w.Body)
 		}
 	})
 }
 
-// TestAhead: a node learns how far its clock is off, and nothing of how slow the answer was.
-func TestAhead(t *testing.T) {
-	said := time.Unix(1_800_000_000, 0)
+// TestClockSkew: a node learns how far its clock is off, and nothing of how slow the answer was.
+func TestClockSkew(t *testing.T) {
+	remote := time.Unix(1_800_000_000, 0)
 	for name, c := range map[string]struct{ from, to, want time.Duration }{
 		"the same time":             {0, time.Millisecond, 0},
 		"a fraction of a second":    {999 * time.Millisecond, time.Second, 0},
@@ -425,17 +425,17 @@ func TestAhead(t *testing.T) {
 		"behind":                    {-time.Hour - time.Second, -time.Hour, -time.Hour},
 		"behind, and a slow answer": {-time.Hour, -time.Minute, -time.Minute},
 	} {
-		if got := aheadOf(said, said.Add(c.from), said.Add(c.to)); got != c.want {
+		if got := clockSkew(remote, remote.Add(c.from), remote.Add(c.to)); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
 }
 
-// TestWhyNobodyAnswers: whoever sets a node up reads what is wrong, also in the answer of an API that shows no causes.
-func TestWhyNobodyAnswers(t *testing.T) {
-	_, client := serve(t, &cluster{})
+// TestConnectionErrorsAreExplained: whoever sets a node up reads what is wrong, also in the answer of an API that shows no causes.
+func TestConnectionErrorsAreExplained(t *testing.T) {
+	_, client := serve(t, &fakeEngine{})
 	client.HTTP = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Time: func() time.Time { return time.Unix(0, 0) }}}}
-	_, err := client.Status(t.Context(), "join_1", secretOf())
+	_, err := client.Status(t.Context(), "join_1", testSecret())
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok || e.Kind != fault.Unavailable || !strings.Contains(e.Detail, client.Addresses[0]) || !strings.Contains(e.Detail, "certificate") {
 		t.Errorf("%v", err)

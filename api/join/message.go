@@ -99,7 +99,7 @@ type checkValues struct {
 	WrapSecret  []byte `json:"wrap_secret"`
 }
 
-func checkOf(k *directory.KeyCheckValues) checkValues {
+func newCheckValues(k *directory.KeyCheckValues) checkValues {
 	return checkValues{Master: k.Master, WrapPrivate: k.WrapPrivate, WrapSecret: k.WrapSecret}
 }
 
@@ -169,8 +169,8 @@ type completeRequest struct {
 	Signature []byte      `json:"signature"`
 }
 
-// hashOf returns the hash of a secret as it came; of one that can be none, a hash that no code has.
-func hashOf(secret []byte) [32]byte {
+// hashSecret returns the hash of a presented secret, or a hash that matches no invitation if its length is wrong.
+func hashSecret(secret []byte) [32]byte {
 	if len(secret) != len(Secret{}) {
 		return [32]byte{}
 	}

@@ -24,8 +24,8 @@ const (
 	// Lifetime is how long a ceremony may take.
 	Lifetime = 5 * time.Minute
 	// maxSkew is how far the clock of the node that began it may be ahead.
-	maxSkew = time.Minute
-	purpose = "cryptoserve/1/passkey"
+	maxSkew       = time.Minute
+	ticketPurpose = "cryptoserve/1/passkey"
 	// displayName is what browsers may show beside the DNS name.
 	displayName = "CryptoServe"
 	op          = "passkey"
@@ -33,10 +33,10 @@ const (
 
 // Why an answer was refused, for the auditor.
 const (
-	CauseState     fault.Cause = "state"     // the ceremony was not begun here, or is over
-	CauseAnswer    fault.Cause = "answer"    // the answer cannot be read
-	CauseProof     fault.Cause = "proof"     // another challenge, origin or relying party, no user verification, or a wrong signature
-	CauseAlgorithm fault.Cause = "algorithm" // the key is of none that was asked for
+	CauseState        fault.Cause = "state"     // the ceremony was not begun here, or is over
+	CauseResponse     fault.Cause = "answer"    // the answer cannot be read
+	CauseVerification fault.Cause = "proof"     // another challenge, origin or relying party, no user verification, or a wrong signature
+	CauseAlgorithm    fault.Cause = "algorithm" // the key is of none that was asked for
 )
 
 // RelyingParty makes ceremonies for one origin. Goroutines may share it.
@@ -80,8 +80,8 @@ type Ceremony struct {
 	State   string
 }
 
-// pending is a ceremony that began.
-type pending struct {
+// ceremonyState is the state of a ceremony between its two requests.
+type ceremonyState struct {
 	Challenge string   `json:"c"`           // as the browser gives it back
 	User      string   `json:"u,omitzero"`  // whose answer is wanted; empty is anybody's
 	Session   [32]byte `json:"s,omitzero"`  // in which a passkey is made
@@ -89,9 +89,9 @@ type pending struct {
 	IssuedAt  int64    `json:"t"`           // Unix milliseconds
 }
 
-func (p *RelyingParty) begin(options any, about pending) (Ceremony, error) {
-	about.IssuedAt = p.now().UnixMilli()
-	state, err := ticket.Seal(p.key, purpose, about)
+func (p *RelyingParty) begin(options any, ceremony ceremonyState) (Ceremony, error) {
+	ceremony.IssuedAt = p.now().UnixMilli()
+	state, err := ticket.Seal(p.key, ticketPurpose, ceremony)
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
 	}
@@ -103,29 +103,29 @@ func (p *RelyingParty) begin(options any, about pending) (Ceremony, error) {
 }
 
 // resume returns the ceremony that an answer belongs to.
-func (p *RelyingParty) resume(state string) (*pending, error) {
-	var about pending
-	if !ticket.Open(p.key, purpose, state, &about) {
-		return nil, refused(CauseState)
+func (p *RelyingParty) resume(state string) (*ceremonyState, error) {
+	var ceremony ceremonyState
+	if !ticket.Open(p.key, ticketPurpose, state, &ceremony) {
+		return nil, denied(CauseState)
 	}
-	if began := time.UnixMilli(about.IssuedAt); p.now().Sub(began) >= Lifetime || began.Sub(p.now()) > maxSkew {
-		return nil, refused(CauseState)
+	if began := time.UnixMilli(ceremony.IssuedAt); p.now().Sub(began) >= Lifetime || began.Sub(p.now()) > maxSkew {
+		return nil, denied(CauseState)
 	}
-	return &about, nil
+	return &ceremony, nil
 }
 
-// refused is the one answer to what does not hold.
-func refused(cause fault.Cause) error {
+// denied returns the error for a rejected passkey, which is the same to the user for every cause.
+func denied(cause fault.Cause) error {
 	return fault.Wrap(fault.Unauthenticated, op, "the passkey was not accepted, or it took longer than five minutes: begin again", cause)
 }
 
-// coseOf has the COSE algorithm (RFC 9053, RFC 8812) of each one that passkeys can have.
-var coseOf = map[algs.Name]webauthncose.COSEAlgorithmIdentifier{
+// coseAlgorithms maps the supported algorithms to their COSE identifiers (RFC 9053, RFC 8812).
+var coseAlgorithms = map[algs.Name]webauthncose.COSEAlgorithmIdentifier{
 	algs.ECDSAP256: webauthncose.AlgES256, algs.Ed25519: webauthncose.AlgEdDSA,
 	algs.RSAPKCS12048: webauthncose.AlgRS256, algs.RSAPKCS13072: webauthncose.AlgRS256, algs.RSAPKCS14096: webauthncose.AlgRS256,
 }
 
-func parameters(cose []int) []protocol.CredentialParameter {
+func credentialParameters(cose []int) []protocol.CredentialParameter {
 	list := make([]protocol.CredentialParameter, 0, len(cose))
 	for _, id := range cose {
 		list = append(list, protocol.CredentialParameter{Type: protocol.PublicKeyCredentialType, Algorithm: webauthncose.COSEAlgorithmIdentifier(id)})
@@ -149,49 +149,49 @@ func (p *RelyingParty) BeginAdd(owner people.PasskeyOwner, session [32]byte) (Ce
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
 	}
-	about := pending{Challenge: challenge.String(), User: owner.User.ID, Session: session}
+	ceremony := ceremonyState{Challenge: challenge.String(), User: owner.User.ID, Session: session}
 	for _, name := range owner.Algorithms {
-		if id := int(coseOf[name]); !slices.Contains(about.COSE, id) {
-			about.COSE = append(about.COSE, id)
+		if id := int(coseAlgorithms[name]); !slices.Contains(ceremony.COSE, id) {
+			ceremony.COSE = append(ceremony.COSE, id)
 		}
 	}
-	shown := owner.User.DisplayName
-	if shown == "" {
-		shown = owner.User.Name
+	userDisplayName := owner.User.DisplayName
+	if userDisplayName == "" {
+		userDisplayName = owner.User.Name
 	}
 	resident := true
 	return p.begin(protocol.PublicKeyCredentialCreationOptions{
 		RelyingParty: protocol.RelyingPartyEntity{ID: p.id, CredentialEntity: protocol.CredentialEntity{Name: displayName}},
 		User: protocol.UserEntity{
-			ID: protocol.URLEncodedBase64(owner.User.ID), DisplayName: shown, CredentialEntity: protocol.CredentialEntity{Name: owner.User.Name},
+			ID: protocol.URLEncodedBase64(owner.User.ID), DisplayName: userDisplayName, CredentialEntity: protocol.CredentialEntity{Name: owner.User.Name},
 		},
-		Challenge: challenge, Parameters: parameters(about.COSE), Timeout: int(Lifetime.Milliseconds()), CredentialExcludeList: p.descriptors(owner.User),
+		Challenge: challenge, Parameters: credentialParameters(ceremony.COSE), Timeout: int(Lifetime.Milliseconds()), CredentialExcludeList: p.descriptors(owner.User),
 		AuthenticatorSelection: protocol.AuthenticatorSelection{
 			RequireResidentKey: &resident, ResidentKey: protocol.ResidentKeyRequirementRequired, UserVerification: protocol.VerificationRequired,
 		},
 		Attestation: protocol.PreferNoAttestation,
-	}, about)
+	}, ceremony)
 }
 
 // FinishAdd returns the passkey that an authenticator has made, without a name. User and session must be those of BeginAdd.
-func (p *RelyingParty) FinishAdd(state string, answer []byte, user string, session [32]byte) (directory.Passkey, error) {
-	about, err := p.resume(state)
+func (p *RelyingParty) FinishAdd(state string, response []byte, user string, session [32]byte) (directory.Passkey, error) {
+	ceremony, err := p.resume(state)
 	if err != nil {
 		return directory.Passkey{}, err
 	}
-	if len(about.COSE) == 0 || about.Session != session || about.User != user {
-		return directory.Passkey{}, refused(CauseState)
+	if len(ceremony.COSE) == 0 || ceremony.Session != session || ceremony.User != user {
+		return directory.Passkey{}, denied(CauseState)
 	}
-	said, err := protocol.ParseCredentialCreationResponseBytes(answer)
+	parsed, err := protocol.ParseCredentialCreationResponseBytes(response)
 	if err != nil {
-		return directory.Passkey{}, refused(CauseAnswer)
+		return directory.Passkey{}, denied(CauseResponse)
 	}
-	_, err = said.Verify(about.Challenge, p.id, []string{p.origin}, nil, nil, protocol.TopOriginExplicitVerificationMode, false, true, true, nil,
-		parameters(about.COSE), protocol.AttestationPolicy{}, protocol.SignaturePolicy{})
+	_, err = parsed.Verify(ceremony.Challenge, p.id, []string{p.origin}, nil, nil, protocol.TopOriginExplicitVerificationMode, false, true, true, nil,
+		credentialParameters(ceremony.COSE), protocol.AttestationPolicy{}, protocol.SignaturePolicy{})
 	if err != nil {
-		return directory.Passkey{}, refused(CauseProof)
+		return directory.Passkey{}, denied(CauseVerification)
 	}
-	data := said.Response.AttestationObject.AuthData
+	data := parsed.Response.AttestationObject.AuthData
 	algorithm, err := algorithmOf(data.AttData.CredentialPublicKey)
 	if err != nil {
 		return directory.Passkey{}, err
@@ -206,7 +206,7 @@ func (p *RelyingParty) FinishAdd(state string, answer []byte, user string, sessi
 func algorithmOf(key []byte) (algs.Name, error) {
 	parsed, err := webauthncose.ParsePublicKey(key)
 	if err != nil {
-		return "", refused(CauseAnswer)
+		return "", denied(CauseResponse)
 	}
 	switch k := parsed.(type) {
 	case webauthncose.EC2PublicKeyData:
@@ -225,7 +225,7 @@ func algorithmOf(key []byte) (algs.Name, error) {
 			return algs.RSAPKCS14096, nil
 		}
 	}
-	return "", refused(CauseAlgorithm)
+	return "", denied(CauseAlgorithm)
 }
 
 // BeginShow begins a sign-in with a passkey: of a user, or of anybody if it is nil.
@@ -237,42 +237,42 @@ func (p *RelyingParty) BeginShow(u *directory.User) (Ceremony, error) {
 	options := protocol.PublicKeyCredentialRequestOptions{
 		Challenge: challenge, Timeout: int(Lifetime.Milliseconds()), RelyingPartyID: p.id, UserVerification: protocol.VerificationRequired,
 	}
-	about := pending{Challenge: challenge.String()}
+	ceremony := ceremonyState{Challenge: challenge.String()}
 	if u != nil {
-		about.User, options.AllowedCredentials = u.ID, p.descriptors(u)
+		ceremony.User, options.AllowedCredentials = u.ID, p.descriptors(u)
 	}
-	return p.begin(options, about)
+	return p.begin(options, ceremony)
 }
 
 // FinishShow returns what an authenticator has said, to be checked against the record of the passkey that it names.
-func (p *RelyingParty) FinishShow(state string, answer []byte) (*people.PasskeyProof, error) {
-	about, err := p.resume(state)
+func (p *RelyingParty) FinishShow(state string, response []byte) (*people.PasskeyProof, error) {
+	ceremony, err := p.resume(state)
 	if err != nil {
 		return nil, err
 	}
-	if len(about.COSE) > 0 {
-		return nil, refused(CauseState)
+	if len(ceremony.COSE) > 0 {
+		return nil, denied(CauseState)
 	}
-	said, err := protocol.ParseCredentialRequestResponseBytes(answer)
+	parsed, err := protocol.ParseCredentialRequestResponseBytes(response)
 	if err != nil {
-		return nil, refused(CauseAnswer)
+		return nil, denied(CauseResponse)
 	}
 	proof := &people.PasskeyProof{
-		User: string(said.Response.UserHandle), Credential: said.RawID, Challenge: sha256.Sum256([]byte(about.Challenge)), Only: about.User,
-		Verify: func(k *directory.Passkey) (uint32, error) { return p.verify(about, said, k) },
+		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), Only: ceremony.User,
+		Verify: func(k *directory.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
 	}
 	if proof.User == "" { // an authenticator may leave it out where it was told whose passkey is wanted
-		proof.User = about.User
+		proof.User = ceremony.User
 	}
 	return proof, nil
 }
 
-func (p *RelyingParty) verify(about *pending, said *protocol.ParsedCredentialAssertionData, k *directory.Passkey) (uint32, error) {
-	err := said.Verify(about.Challenge, p.id, "", []string{p.origin}, nil, nil, protocol.TopOriginExplicitVerificationMode, false, true, true, k.PublicKey,
+func (p *RelyingParty) verify(ceremony *ceremonyState, parsed *protocol.ParsedCredentialAssertionData, k *directory.Passkey) (uint32, error) {
+	err := parsed.Verify(ceremony.Challenge, p.id, "", []string{p.origin}, nil, nil, protocol.TopOriginExplicitVerificationMode, false, true, true, k.PublicKey,
 		protocol.SignaturePolicy{})
-	data := said.Response.AuthenticatorData
+	data := parsed.Response.AuthenticatorData
 	if err != nil || data.Flags.HasBackupEligible() != k.Synced || data.Flags.HasBackupState() && !k.Synced {
-		return 0, refused(CauseProof)
+		return 0, denied(CauseVerification)
 	}
 	return data.Counter, nil
 }

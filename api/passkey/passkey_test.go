@@ -82,18 +82,18 @@ func TestMakeRefuses(t *testing.T) {
 		cause fault.Cause
 	}{
 		"good":            {},
-		"foreign origin":  {bend: func(a *passkeytest.Authenticator) { a.Origin = "https://keys.example.org.evil.example" }, cause: passkey.CauseProof},
-		"another port":    {bend: func(a *passkeytest.Authenticator) { a.Origin = "https://keys.example.org" }, cause: passkey.CauseProof},
-		"foreign party":   {bend: func(a *passkeytest.Authenticator) { a.RelyingParty = "evil.example" }, cause: passkey.CauseProof},
-		"not verified":    {bend: func(a *passkeytest.Authenticator) { a.Flags = passkeytest.UserPresent }, cause: passkey.CauseProof},
-		"other challenge": {bend: func(a *passkeytest.Authenticator) { a.Bend = func(m map[string]any) { m["challenge"] = "AAAA" } }, cause: passkey.CauseProof},
-		"in a frame":      {bend: func(a *passkeytest.Authenticator) { a.Bend = func(m map[string]any) { m["crossOrigin"] = true } }, cause: passkey.CauseProof},
+		"foreign origin":  {bend: func(a *passkeytest.Authenticator) { a.Origin = "https://keys.example.org.evil.example" }, cause: passkey.CauseVerification},
+		"another port":    {bend: func(a *passkeytest.Authenticator) { a.Origin = "https://keys.example.org" }, cause: passkey.CauseVerification},
+		"foreign party":   {bend: func(a *passkeytest.Authenticator) { a.RelyingParty = "evil.example" }, cause: passkey.CauseVerification},
+		"not verified":    {bend: func(a *passkeytest.Authenticator) { a.Flags = passkeytest.UserPresent }, cause: passkey.CauseVerification},
+		"other challenge": {bend: func(a *passkeytest.Authenticator) { a.Bend = func(m map[string]any) { m["challenge"] = "AAAA" } }, cause: passkey.CauseVerification},
+		"in a frame":      {bend: func(a *passkeytest.Authenticator) { a.Bend = func(m map[string]any) { m["crossOrigin"] = true } }, cause: passkey.CauseVerification},
 		"an answer to another question": {bend: func(a *passkeytest.Authenticator) {
 			a.Bend = func(m map[string]any) { m["type"] = "webauthn.get" }
-		}, cause: passkey.CauseProof},
+		}, cause: passkey.CauseVerification},
 		"an algorithm that nobody asked for": {bend: func(a *passkeytest.Authenticator) {
 			a.Key, _ = ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
-		}, cause: passkey.CauseProof},
+		}, cause: passkey.CauseVerification},
 		"too late":           {later: passkey.Lifetime, cause: passkey.CauseState},
 		"from the future":    {later: -2 * time.Minute, cause: passkey.CauseState},
 		"no state":           {state: func(string) string { return "" }, cause: passkey.CauseState},
@@ -135,9 +135,9 @@ func TestMakeRefuses(t *testing.T) {
 			if c.in != [32]byte{} {
 				in = c.in
 			}
-			answer := a.Make(t, string(begun.Options))
+			response := a.Make(t, string(begun.Options))
 			s.later = c.later
-			k, err := s.FinishAdd(state, []byte(answer), as, in)
+			k, err := s.FinishAdd(state, []byte(response), as, in)
 			if c.cause != "" {
 				wantCause(t, err, c.cause)
 			} else if err != nil || k.Algorithm != algs.ECDSAP256 || string(k.Credential) != string(a.Credential) || k.Synced {
@@ -157,14 +157,14 @@ func TestShowRefuses(t *testing.T) {
 		cause  fault.Cause
 	}{
 		"good":            {},
-		"foreign origin":  {bend: func(a *passkeytest.Authenticator) { a.Origin = "https://evil.example" }, cause: passkey.CauseProof},
-		"foreign party":   {bend: func(a *passkeytest.Authenticator) { a.RelyingParty = "evil.example" }, cause: passkey.CauseProof},
-		"not verified":    {bend: func(a *passkeytest.Authenticator) { a.Flags = passkeytest.UserPresent }, cause: passkey.CauseProof},
-		"other challenge": {bend: func(a *passkeytest.Authenticator) { a.Bend = func(m map[string]any) { m["challenge"] = "AAAA" } }, cause: passkey.CauseProof},
+		"foreign origin":  {bend: func(a *passkeytest.Authenticator) { a.Origin = "https://evil.example" }, cause: passkey.CauseVerification},
+		"foreign party":   {bend: func(a *passkeytest.Authenticator) { a.RelyingParty = "evil.example" }, cause: passkey.CauseVerification},
+		"not verified":    {bend: func(a *passkeytest.Authenticator) { a.Flags = passkeytest.UserPresent }, cause: passkey.CauseVerification},
+		"other challenge": {bend: func(a *passkeytest.Authenticator) { a.Bend = func(m map[string]any) { m["challenge"] = "AAAA" } }, cause: passkey.CauseVerification},
 		"signed by another key": {bend: func(a *passkeytest.Authenticator) {
 			a.Key, _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		}, cause: passkey.CauseProof},
-		"now on several devices": {bend: func(a *passkeytest.Authenticator) { a.Flags |= passkeytest.Syncable }, cause: passkey.CauseProof},
+		}, cause: passkey.CauseVerification},
+		"now on several devices": {bend: func(a *passkeytest.Authenticator) { a.Flags |= passkeytest.Syncable }, cause: passkey.CauseVerification},
 		"too late":               {later: passkey.Lifetime, cause: passkey.CauseState},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -179,9 +179,9 @@ func TestShowRefuses(t *testing.T) {
 				c.bend(a)
 			}
 			a.Counter = 7
-			answer := a.Show(t, string(begun.Options))
+			response := a.Show(t, string(begun.Options))
 			s.later = c.later
-			proof, err := s.FinishShow(begun.State, []byte(answer))
+			proof, err := s.FinishShow(begun.State, []byte(response))
 			if err == nil {
 				if proof.User != alice.ID || proof.Only != "" || string(proof.Credential) != string(a.Credential) {
 					t.Errorf("it proves %+v", proof)
@@ -204,13 +204,13 @@ func TestShowRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = s.FinishShow(begun.State, []byte(rubbish))
-		wantCause(t, err, passkey.CauseAnswer)
+		wantCause(t, err, passkey.CauseResponse)
 		made, err := s.BeginAdd(s.owner(), session)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = s.FinishAdd(made.State, []byte(rubbish), alice.ID, session)
-		wantCause(t, err, passkey.CauseAnswer)
+		wantCause(t, err, passkey.CauseResponse)
 	}
 }
 

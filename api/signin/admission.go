@@ -15,27 +15,27 @@ const (
 )
 
 // admit decides whether the provider's configuration lets a person in, and which roles it gives them.
-func (p *provider) admit(found *person) (Identity, error) {
+func (p *provider) admit(found *profile) (Identity, error) {
 	if found.subject == "" || !isPrintable(found.subject, maxSubjectBytes) {
-		return Identity{}, refused(CauseClaims)
+		return Identity{}, denied(CauseClaims)
 	}
 	if len(p.AllowedDomains) > 0 {
 		if found.email == "" {
-			return Identity{}, refused(CauseEmail)
+			return Identity{}, denied(CauseEmail)
 		}
 		domain, ok := emailDomain(found.email)
 		if !ok || !slices.Contains(p.AllowedDomains, domain) {
-			return Identity{}, refused(CauseDomain)
+			return Identity{}, denied(CauseDomain)
 		}
 	}
 	if len(p.GitHubOrganisations) > 0 && !slices.ContainsFunc(p.GitHubOrganisations, func(org string) bool {
 		return slices.Contains(found.groups, org)
 	}) {
-		return Identity{}, refused(CauseOrganisation)
+		return Identity{}, denied(CauseOrganisation)
 	}
 	return Identity{
 		Provider: p.Name, Tenant: p.Tenant, Issuer: p.Issuer, Subject: found.subject,
-		Email: found.email, EmailVerified: found.email != "", Name: readable(found.name),
+		Email: found.email, EmailVerified: found.email != "", Name: sanitizeName(found.name),
 		Groups: found.groups, Roles: p.roles(found.groups),
 	}, nil
 }
@@ -60,8 +60,8 @@ func emailDomain(email string) (string, bool) {
 	if !found || local == "" || !isPrintable(email, maxEmailBytes) || strings.ContainsAny(email, " \"(),:;<>[\\]") {
 		return "", false
 	}
-	domain = lower(domain)
-	return domain, domainForm.MatchString(domain)
+	domain = asciiLower(domain)
+	return domain, domainPattern.MatchString(domain)
 }
 
 // isPrintable reports whether s is printable ASCII of at most limit bytes.
@@ -77,8 +77,8 @@ func isPrintable(s string, limit int) bool {
 	return true
 }
 
-// readable returns a name as people may see it: no control or format characters, valid UTF-8, at most maxNameBytes.
-func readable(name string) string {
+// sanitizeName makes a name safe to display: valid UTF-8, no control or format characters, at most maxNameBytes.
+func sanitizeName(name string) string {
 	var b strings.Builder
 	for _, r := range strings.ToValidUTF8(name, "") {
 		if !unicode.IsGraphic(r) {

@@ -9,14 +9,14 @@ import (
 // claims are what a provider says of a person: the ID token's, and what the UserInfo endpoint adds.
 type claims map[string]any
 
-// at returns the claim of a name, or the one at a dotted path, such as Keycloak's realm_access.roles. Names may have dots of their own.
-func (c claims) at(path string) any {
+// lookup returns the claim of a name, or the one at a dotted path, such as Keycloak's realm_access.roles. Names may have dots of their own.
+func (c claims) lookup(path string) any {
 	if v, ok := c[path]; ok {
 		return v
 	}
 	for i, r := range path {
 		if inner, ok := c[path[:i]].(map[string]any); r == '.' && ok {
-			if v := claims(inner).at(path[i+1:]); v != nil {
+			if v := claims(inner).lookup(path[i+1:]); v != nil {
 				return v
 			}
 		}
@@ -24,16 +24,16 @@ func (c claims) at(path string) any {
 	return nil
 }
 
-// elsewhere reports whether the provider left a claim out and says so: as a distributed or aggregated claim (OpenID Connect Core 1.0
-// section 5.6.2), or as Entra ID marks a person of too many groups in a token that came by way of a browser.
-func (c claims) elsewhere(name string) bool {
+// isDistributed reports whether the provider marks a claim as omitted: as a distributed or aggregated claim (OpenID
+// Connect Core 1.0 section 5.6.2), or with the group overage marker of Entra ID.
+func (c claims) isDistributed(name string) bool {
 	names, _ := c["_claim_names"].(map[string]any)
 	_, named := names[name]
-	return named || name == "groups" && c["hasgroups"] != nil && affirms(c["hasgroups"])
+	return named || name == "groups" && c["hasgroups"] != nil && isTrue(c["hasgroups"])
 }
 
-// affirms reads a claim that is true or false. Entra ID and Amazon Cognito write some of them as text or as a number.
-func affirms(claim any) bool {
+// isTrue reads a Boolean claim. Entra ID and Amazon Cognito write some of them as text or as a number.
+func isTrue(claim any) bool {
 	switch claim {
 	case true, "true", 1.0, "1":
 		return true
@@ -42,9 +42,9 @@ func affirms(claim any) bool {
 	}
 }
 
-// groupsIn reads a claim that is a string, a list of them, or an object whose members have the names of groups, as Zitadel writes them.
+// parseGroups reads a claim that is a string, a list of them, or an object whose members have the names of groups, as Zitadel writes them.
 // Of those that wanted does not want, a long list is cut.
-func groupsIn(claim any, wanted func(string) bool) []string {
+func parseGroups(claim any, wanted func(string) bool) []string {
 	var groups []string
 	add := func(v any) {
 		g, ok := v.(string)
@@ -69,25 +69,25 @@ func groupsIn(claim any, wanted func(string) bool) []string {
 	return groups
 }
 
-// vouching returns the claim that says whether the provider vouches for a person's address. Entra ID has no email_verified and lets
-// administrators of any tenant write any address; its xms_edov says that the owner of the domain was verified.
-func (p *ProviderConfig) vouching() string {
+// emailVerifiedClaim returns the name of the claim that says whether the email address is verified. Entra ID has no
+// email_verified and lets administrators of any tenant write any address; its xms_edov says that the owner of the
+// domain was verified.
+func (p *ProviderConfig) emailVerifiedClaim() string {
 	if p.Preset == Azure {
 		return "xms_edov"
 	}
 	return "email_verified"
 }
 
-// missing reports whether claims that decide whom to let in, and as what, are not there.
-func (p *ProviderConfig) missing(c claims) (groups, email bool) {
-	groups = p.GroupsClaim != "" && c.at(p.GroupsClaim) == nil
-	email = len(p.AllowedDomains) > 0 && (c["email"] == nil || c[p.vouching()] == nil)
+// missingClaims reports whether the claims needed for admission and role mapping are absent.
+func (p *ProviderConfig) missingClaims(c claims) (groups, email bool) {
+	groups = p.GroupsClaim != "" && c.lookup(p.GroupsClaim) == nil
+	email = len(p.AllowedDomains) > 0 && (c["email"] == nil || c[p.emailVerifiedClaim()] == nil)
 	return groups, email
 }
 
-// add takes what the UserInfo endpoint says beyond the ID token, which keeps the last word. The address and what vouches for it come
-// from one source.
-func (c claims) add(info claims, vouching string) {
+// merge adds the UserInfo claims that the ID token lacks. The address and what vouches for it come from one source.
+func (c claims) merge(info claims, vouching string) {
 	if c["email"] == nil || c[vouching] == nil {
 		delete(c, "email")
 		delete(c, vouching)
@@ -103,8 +103,8 @@ func (c claims) add(info claims, vouching string) {
 	}
 }
 
-// plainName returns the name that people read, empty if the provider says none.
-func (c claims) plainName() string {
+// displayName returns the user's name, or the empty string if the provider sends none.
+func (c claims) displayName() string {
 	for _, name := range []string{"name", "preferred_username"} {
 		if s, _ := c[name].(string); strings.TrimSpace(s) != "" {
 			return s

@@ -8,12 +8,14 @@ import (
 	"cryptoserve/api/signin"
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // TestGroupsWhereProvidersPutThem: as a list, under a path, as names of members, or elsewhere, which is not the same as none.
 func TestGroupsWhereProvidersPutThem(t *testing.T) {
+	testenv.Slow(t)
 	type object = map[string]any
-	p, _ := corp(t)
+	p, _ := newOIDCProvider(t)
 	for name, c := range map[string]struct {
 		claim  string
 		claims object
@@ -56,7 +58,8 @@ func TestGroupsWhereProvidersPutThem(t *testing.T) {
 
 // TestUserInfo: Okta and Zitadel put groups and addresses at the UserInfo endpoint alone.
 func TestUserInfo(t *testing.T) {
-	p, config := corp(t)
+	testenv.Slow(t)
+	p, config := newOIDCProvider(t)
 	config.AllowedDomains = []string{"corp.example"}
 	n := newNode(t, config)
 	p.AllowRedirect(n.callback("corp"))

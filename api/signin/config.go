@@ -30,9 +30,9 @@ const (
 const (
 	googleIssuer = "https://accounts.google.com"
 	azureHost    = "https://login.microsoftonline.com/"
-	// azurePersonal is the tenant of all personal Microsoft accounts: no organisation vouches for them.
-	azurePersonal = "9188040d-6c67-4c5b-b112-36a304b66dad"
-	githubIssuer  = "https://github.com"
+	// azureConsumerTenant is the tenant of all personal Microsoft accounts: no organisation vouches for them.
+	azureConsumerTenant = "9188040d-6c67-4c5b-b112-36a304b66dad"
+	githubIssuer        = "https://github.com"
 )
 
 // KeyBytes is the length of the key that seals the cookie.
@@ -105,22 +105,22 @@ type Config struct {
 }
 
 var (
-	nameForm   = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
-	guidForm   = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$`)
-	domainForm = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	scopeForm  = regexp.MustCompile(`^[!#-\[\]-~]+$`) // RFC 6749 section 3.3
-	// azureShared are Azure's issuers for the people of many tenants.
-	azureShared = regexp.MustCompile(`^https://[^/]*microsoftonline[^/]*/(common|organizations|consumers)(/|$)`)
+	namePattern   = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
+	guidPattern   = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$`)
+	domainPattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	scopePattern  = regexp.MustCompile(`^[!#-\[\]-~]+$`) // RFC 6749 section 3.3
+	// azureMultiTenantIssuer matches the issuers that Azure shares between tenants.
+	azureMultiTenantIssuer = regexp.MustCompile(`^https://[^/]*microsoftonline[^/]*/(common|organizations|consumers)(/|$)`)
 )
 
-// settle returns a checked copy of a provider's configuration with what the preset knows filled in. All problems are
-// joined. None of them holds a secret.
-func (p ProviderConfig) settle(loopback bool) (ProviderConfig, error) {
+// normalize returns a validated copy of the configuration with the preset's defaults applied. All problems are joined.
+// None of them holds a secret.
+func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	var problems []error
 	bad := func(format string, args ...any) {
 		problems = append(problems, fmt.Errorf("signin: provider %q: "+format, append([]any{p.Name}, args...)...))
 	}
-	if !nameForm.MatchString(p.Name) {
+	if !namePattern.MatchString(p.Name) {
 		bad("the name must be lower-case letters, digits and hyphens, at most 32")
 	}
 	if p.ClientID == "" {
@@ -138,17 +138,17 @@ func (p ProviderConfig) settle(loopback bool) (ProviderConfig, error) {
 	if p.Preset != Azure && p.TenantID != "" {
 		bad("a tenant id is for the preset azure only")
 	}
-	if err := p.preset(loopback); err != nil {
+	if err := p.applyPreset(loopback); err != nil {
 		bad("%w", err)
 	}
-	p.AllowedDomains = lowerAll(p.AllowedDomains)
+	p.AllowedDomains = asciiLowerAll(p.AllowedDomains)
 	for _, d := range p.AllowedDomains {
-		if !domainForm.MatchString(d) {
+		if !domainPattern.MatchString(d) {
 			bad("the allowed domain %q is not a domain name", d)
 		}
 	}
 	for _, s := range p.Scopes {
-		if !scopeForm.MatchString(s) {
+		if !scopePattern.MatchString(s) {
 			bad("the scope %q is not one", s)
 		}
 	}
@@ -158,7 +158,7 @@ func (p ProviderConfig) settle(loopback bool) (ProviderConfig, error) {
 			bad("the role mapping has an empty group or role")
 		}
 		if p.Preset == GitHub {
-			group = lower(group)
+			group = asciiLower(group)
 		}
 		mapping[group] = append(mapping[group], roles...)
 	}
@@ -172,30 +172,30 @@ func (p ProviderConfig) settle(loopback bool) (ProviderConfig, error) {
 	return p, errors.Join(problems...)
 }
 
-// preset checks and fills in what depends on the kind of provider.
-func (p *ProviderConfig) preset(loopback bool) error {
+// applyPreset checks and fills in what depends on the kind of provider.
+func (p *ProviderConfig) applyPreset(loopback bool) error {
 	display := p.Name
 	var err error
 	switch p.Preset {
 	case GitHub:
 		display = "GitHub"
-		err = p.github(loopback)
+		err = p.applyGitHubPreset(loopback)
 	case Google:
 		display = "Google"
-		err = p.knownIssuer(googleIssuer, loopback)
+		err = p.setFixedIssuer(googleIssuer, loopback)
 	case Azure:
 		display = "Microsoft"
-		if !guidForm.MatchString(p.TenantID) || p.TenantID == azurePersonal {
+		if !guidPattern.MatchString(p.TenantID) || p.TenantID == azureConsumerTenant {
 			return errors.New("azure needs the tenant id of one organisation, a GUID in lower case")
 		}
-		err = p.knownIssuer(azureHost+p.TenantID+"/v2.0", loopback)
+		err = p.setFixedIssuer(azureHost+p.TenantID+"/v2.0", loopback)
 	case Okta, OIDC:
 		if p.Preset == Okta {
 			display = "Okta"
 		}
 		if err = checkURL(p.Issuer, loopback); err != nil {
 			err = fmt.Errorf("the issuer %w", err)
-		} else if strings.ContainsAny(p.Issuer, "{}%") || azureShared.MatchString(p.Issuer) {
+		} else if strings.ContainsAny(p.Issuer, "{}%") || azureMultiTenantIssuer.MatchString(p.Issuer) {
 			err = errors.New("the issuer is that of many tenants, or no fixed address")
 		}
 	default:
@@ -207,8 +207,8 @@ func (p *ProviderConfig) preset(loopback bool) error {
 	return err
 }
 
-// knownIssuer sets the issuer of a preset that has one of its own. Tests may put a loopback address in its place.
-func (p *ProviderConfig) knownIssuer(issuer string, loopback bool) error {
+// setFixedIssuer sets the issuer of a preset that has one of its own. Tests may put a loopback address in its place.
+func (p *ProviderConfig) setFixedIssuer(issuer string, loopback bool) error {
 	switch {
 	case p.Issuer == "" || p.Issuer == issuer:
 		p.Issuer = issuer
@@ -220,15 +220,15 @@ func (p *ProviderConfig) knownIssuer(issuer string, loopback bool) error {
 	}
 }
 
-func (p *ProviderConfig) github(loopback bool) error {
+func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 	if p.GroupsClaim != "" {
 		return errors.New("github has no groups claim: its groups are the organisations")
 	}
-	api, err := p.githubServer(loopback)
+	api, err := p.resolveGitHubServer(loopback)
 	if err != nil {
 		return err
 	}
-	p.GitHubOrganisations = lowerAll(p.GitHubOrganisations)
+	p.GitHubOrganisations = asciiLowerAll(p.GitHubOrganisations)
 	if slices.Contains(p.GitHubOrganisations, "") {
 		return errors.New("a GitHub organisation is empty")
 	}
@@ -253,9 +253,9 @@ func (p *ProviderConfig) github(loopback bool) error {
 	return nil
 }
 
-// githubServer settles the issuer and returns the address of its API: beside github.com and tenants of ghe.com, a path on an Enterprise
-// server.
-func (p *ProviderConfig) githubServer(loopback bool) (api string, err error) {
+// resolveGitHubServer sets the issuer and returns the API's URL: a subdomain for github.com and ghe.com, a path on an
+// Enterprise server.
+func (p *ProviderConfig) resolveGitHubServer(loopback bool) (api string, err error) {
 	p.Issuer = strings.TrimSuffix(cmp.Or(p.Issuer, githubIssuer), "/")
 	if err := checkURL(p.Issuer, loopback); err != nil {
 		return "", fmt.Errorf("the issuer %w", err)
@@ -307,9 +307,9 @@ func isLoopback(text string) bool {
 	return err == nil && addr.IsLoopback()
 }
 
-// lower turns the ASCII capitals of s to small letters and leaves all else. Unicode's folding would make letters equal that
-// are not, such as the Kelvin sign and k.
-func lower(s string) string {
+// asciiLower converts only the ASCII letters of s to lower case. Unicode's folding would make letters equal that are
+// not, such as the Kelvin sign and k.
+func asciiLower(s string) string {
 	b := []byte(s)
 	for i, c := range b {
 		if 'A' <= c && c <= 'Z' {
@@ -319,10 +319,10 @@ func lower(s string) string {
 	return string(b)
 }
 
-func lowerAll(list []string) []string {
+func asciiLowerAll(list []string) []string {
 	out := make([]string, 0, len(list))
 	for _, s := range list {
-		out = append(out, lower(s))
+		out = append(out, asciiLower(s))
 	}
 	return out
 }

@@ -53,8 +53,8 @@ const (
 	CauseFull      fault.Cause = "full"     // too many sign-ins in the last ten minutes
 )
 
-// refused is the one answer to a sign-in that does not hold.
-func refused(cause fault.Cause) error { return fault.Wrap(fault.Unauthenticated, op, Detail, cause) }
+// denied returns the error for a failed sign-in, which is the same to the user for every cause.
+func denied(cause fault.Cause) error { return fault.Wrap(fault.Unauthenticated, op, Detail, cause) }
 
 // unavailable tells of a provider that gives no usable answer. The node's log learns of a connection that failed, a
 // certificate that is not good and a limit that passed. All else that a library says is dropped: it may quote the answer.

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	githubPage     = 100 // the most that GitHub gives
-	githubPages    = 10
+	githubPageSize = 100 // the most that GitHub gives
+	githubMaxPages = 10
 	githubVersion  = "2022-11-28"
 	githubAccept   = "application/vnd.github+json"
 	githubOAuthISS = "/login/oauth"
@@ -32,21 +32,21 @@ func newGitHub(p *ProviderConfig, client *http.Client) *gitHub {
 
 func (g *gitHub) httpClient() *http.Client { return g.client }
 
-// organisations reports whether it matters which organisations a person belongs to.
-func (g *gitHub) organisations() bool {
+// needsOrganizations reports whether admission or roles depend on the user's organizations.
+func (g *gitHub) needsOrganizations() bool {
 	return len(g.config.GitHubOrganisations) > 0 || len(g.config.RoleMapping) > 0
 }
 
 func (g *gitHub) scopes() []string {
 	scopes := []string{"read:user", "user:email"}
-	if g.organisations() {
+	if g.needsOrganizations() {
 		scopes = append(scopes, "read:org")
 	}
 	return scopes
 }
 
-func (g *gitHub) describe(context.Context) (*description, error) {
-	return &description{
+func (g *gitHub) fetchMetadata(context.Context) (*metadata, error) {
+	return &metadata{
 		endpoint: oauth2.Endpoint{
 			AuthURL: g.config.GitHubEndpoints.Authorize, TokenURL: g.config.GitHubEndpoints.Token, AuthStyle: oauth2.AuthStyleInParams,
 		},
@@ -56,7 +56,7 @@ func (g *gitHub) describe(context.Context) (*description, error) {
 }
 
 // identify asks the API. The subject is the numeric id: a login name can be given up and taken by somebody else.
-func (g *gitHub) identify(ctx context.Context, _ *description, token *oauth2.Token, _ string) (*person, error) {
+func (g *gitHub) identify(ctx context.Context, _ *metadata, token *oauth2.Token, _ string) (*profile, error) {
 	var user struct {
 		ID    int64  `json:"id"`
 		Login string `json:"login"`
@@ -66,9 +66,9 @@ func (g *gitHub) identify(ctx context.Context, _ *description, token *oauth2.Tok
 		return nil, err
 	}
 	if user.ID <= 0 {
-		return nil, refused(CauseClaims)
+		return nil, denied(CauseClaims)
 	}
-	found := &person{subject: strconv.FormatInt(user.ID, 10), name: user.Name}
+	found := &profile{subject: strconv.FormatInt(user.ID, 10), name: user.Name}
 	if found.name == "" {
 		found.name = user.Login
 	}
@@ -77,7 +77,7 @@ func (g *gitHub) identify(ctx context.Context, _ *description, token *oauth2.Tok
 		Primary  bool   `json:"primary"`
 		Verified bool   `json:"verified"`
 	}
-	addresses, err := pages[address](ctx, g, token, "/user/emails")
+	addresses, err := getAllPages[address](ctx, g, token, "/user/emails")
 	if err != nil {
 		return nil, err
 	}
@@ -87,34 +87,34 @@ func (g *gitHub) identify(ctx context.Context, _ *description, token *oauth2.Tok
 			break
 		}
 	}
-	if !g.organisations() {
+	if !g.needsOrganizations() {
 		return found, nil
 	}
-	type organisation struct {
+	type organization struct {
 		Login string `json:"login"`
 	}
-	all, err := pages[organisation](ctx, g, token, "/user/orgs")
+	all, err := getAllPages[organization](ctx, g, token, "/user/orgs")
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range all {
-		found.groups = append(found.groups, lower(o.Login))
+		found.groups = append(found.groups, asciiLower(o.Login))
 	}
 	slices.Sort(found.groups)
 	return found, nil
 }
 
-// pages reads a list of the API to its end, or to githubPages pages.
-func pages[T any](ctx context.Context, g *gitHub, token *oauth2.Token, path string) ([]T, error) {
+// getAllPages reads a list of the API to its end, or to githubMaxPages pages.
+func getAllPages[T any](ctx context.Context, g *gitHub, token *oauth2.Token, path string) ([]T, error) {
 	var all []T
-	for n := 1; n <= githubPages; n++ {
+	for n := 1; n <= githubMaxPages; n++ {
 		var page []T
-		query := url.Values{"per_page": {strconv.Itoa(githubPage)}, "page": {strconv.Itoa(n)}}
+		query := url.Values{"per_page": {strconv.Itoa(githubPageSize)}, "page": {strconv.Itoa(n)}}
 		if err := g.get(ctx, token, path+"?"+query.Encode(), &page); err != nil {
 			return nil, err
 		}
 		all = append(all, page...)
-		if len(page) < githubPage {
+		if len(page) < githubPageSize {
 			break
 		}
 	}
@@ -124,7 +124,7 @@ func pages[T any](ctx context.Context, g *gitHub, token *oauth2.Token, path stri
 // get reads one resource of the API into v.
 func (g *gitHub) get(ctx context.Context, token *oauth2.Token, path string, v any) error {
 	if !strings.EqualFold(token.TokenType, "bearer") {
-		return refused(CauseProfile)
+		return denied(CauseProfile)
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, g.config.GitHubEndpoints.API+path, nil)
 	if err != nil {
@@ -142,7 +142,7 @@ func (g *gitHub) get(ctx context.Context, token *oauth2.Token, path string, v an
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusNotFound: // a token without the scope gets the latter
-		return refused(CauseProfile)
+		return denied(CauseProfile)
 	default:
 		return unavailable(CauseProfile, nil)
 	}

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// octo is a GitHub account with all that a sign-in looks at.
-func octo() signintest.GitHubUser {
+// githubUser is a GitHub account with all that a sign-in looks at.
+func githubUser() signintest.GitHubUser {
 	return signintest.GitHubUser{
 		ID: 583231, Login: "octo", Password: password, Name: "Octo Cat",
 		Emails: []signintest.GitHubEmail{
@@ -45,13 +45,13 @@ func githubNode(t *testing.T, u signintest.GitHubUser, edit func(*signin.Provide
 
 // TestGitHubSignIn goes the whole way through a browser with cookies.
 func TestGitHubSignIn(t *testing.T) {
-	n, g := githubNode(t, octo(), func(c *signin.ProviderConfig) {
+	n, g := githubNode(t, githubUser(), func(c *signin.ProviderConfig) {
 		c.GitHubOrganisations = []string{"ACME"}
 		c.RoleMapping = map[string][]string{"Acme": {"admin"}}
 		c.AllowedDomains = []string{"corp.example"}
 	})
 	got, cause := n.signIn(t, "/login/hub?redirect=/console&invitation=inv-2", "octo")
-	want := arrived{
+	want := callbackResult{
 		Who: signin.Identity{
 			Provider: "hub", Tenant: "acme", Issuer: g.URL, Subject: "583231", Email: "octo@corp.example", EmailVerified: true,
 			Name: "Octo Cat", Groups: []string{"acme", "other"}, Roles: []string{"admin"}, Invitation: "inv-2",
@@ -97,13 +97,13 @@ func TestGitHubAdmission(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			u := octo()
+			u := githubUser()
 			tt.user(&u)
 			n, _ := githubNode(t, u, tt.config)
 			a := n.attempt(t, "hub", "octo")
 			who, _, err := n.finish(t, "hub", a)
 			if tt.cause != "" {
-				wantRefused(t, who, err, tt.cause, a)
+				wantDenied(t, who, err, tt.cause, a)
 				return
 			}
 			if err != nil {
@@ -118,7 +118,7 @@ func TestGitHubAdmission(t *testing.T) {
 
 // TestGitHubScopes asks for organisations only where they matter.
 func TestGitHubScopes(t *testing.T) {
-	n, _ := githubNode(t, octo(), nil)
+	n, _ := githubNode(t, githubUser(), nil)
 	who, _, err := n.finish(t, "hub", n.attempt(t, "hub", "octo"))
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func TestGitHubScopes(t *testing.T) {
 
 // TestGitHubNameFallsBack uses the login where there is no name.
 func TestGitHubNameFallsBack(t *testing.T) {
-	u := octo()
+	u := githubUser()
 	u.Name = ""
 	n, _ := githubNode(t, u, nil)
 	who, _, err := n.finish(t, "hub", n.attempt(t, "hub", "octo"))
@@ -140,31 +140,31 @@ func TestGitHubNameFallsBack(t *testing.T) {
 }
 
 func TestGitHubAttacks(t *testing.T) {
-	n, g := githubNode(t, octo(), nil)
+	n, g := githubNode(t, githubUser(), nil)
 	t.Run("code replayed", func(t *testing.T) {
 		a := n.attempt(t, "hub", "octo")
 		if _, _, err := n.finish(t, "hub", a); err != nil {
 			t.Fatal(err)
 		}
 		who, _, err := n.finish(t, "hub", a)
-		wantRefused(t, who, err, signin.CauseReplay, a)
+		wantDenied(t, who, err, signin.CauseReplay, a)
 		// The same code in another sign-in: GitHub has spent it, and it is bound to another verifier.
 		b := n.attempt(t, "hub", "octo")
 		b.query.Set("code", a.query.Get("code"))
 		who, _, err = n.finish(t, "hub", b)
-		wantRefused(t, who, err, signin.CauseCode, b)
+		wantDenied(t, who, err, signin.CauseCode, b)
 	})
 	t.Run("code of another sign-in", func(t *testing.T) {
 		a, b := n.attempt(t, "hub", "octo"), n.attempt(t, "hub", "octo")
 		b.query.Set("code", a.query.Get("code"))
 		who, _, err := n.finish(t, "hub", b)
-		wantRefused(t, who, err, signin.CauseCode, b)
+		wantDenied(t, who, err, signin.CauseCode, b)
 	})
 	t.Run("wrong client secret", func(t *testing.T) {
-		n, _ := githubNode(t, octo(), func(c *signin.ProviderConfig) { c.ClientSecret = secret.Copy([]byte("wrong")) })
+		n, _ := githubNode(t, githubUser(), func(c *signin.ProviderConfig) { c.ClientSecret = secret.Copy([]byte("wrong")) })
 		a := n.attempt(t, "hub", "octo")
 		who, _, err := n.finish(t, "hub", a)
-		wantRefused(t, who, err, signin.CauseClient, a)
+		wantDenied(t, who, err, signin.CauseClient, a)
 	})
 	for issuer, cause := range map[string]fault.Cause{
 		g.URL: "", g.URL + "/login/oauth": "", "https://github.com": signin.CauseIssuer, "https://evil.example": signin.CauseIssuer,
@@ -174,7 +174,7 @@ func TestGitHubAttacks(t *testing.T) {
 			a.query.Set("iss", issuer)
 			who, _, err := n.finish(t, "hub", a)
 			if cause != "" {
-				wantRefused(t, who, err, cause, a)
+				wantDenied(t, who, err, cause, a)
 			} else if err != nil {
 				t.Fatal(err)
 			}

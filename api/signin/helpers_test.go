@@ -50,8 +50,8 @@ func (c *clock) move(d time.Duration) {
 	c.moved += d
 }
 
-// arrived is what a node answers to a callback that holds.
-type arrived struct {
+// callbackResult is what a node answers to a callback that holds.
+type callbackResult struct {
 	Who      signin.Identity
 	Redirect string
 }
@@ -85,7 +85,7 @@ func newNode(t *testing.T, providers ...signin.ProviderConfig) *node {
 			http.Error(w, string(fault.CauseOf(err)), http.StatusUnauthorized)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(arrived{who, redirect})
+		_ = json.NewEncoder(w).Encode(callbackResult{who, redirect})
 	})
 	server := httptest.NewTLSServer(mux)
 	t.Cleanup(server.Close)
@@ -136,7 +136,7 @@ func (n *node) begin(t *testing.T, browser *http.Client, path string) string {
 }
 
 // arrive follows the provider's redirect back to the node. The cause is that of a refusal.
-func (n *node) arrive(t *testing.T, browser *http.Client, callback *url.URL) (a arrived, cause string) {
+func (n *node) arrive(t *testing.T, browser *http.Client, callback *url.URL) (a callbackResult, cause string) {
 	t.Helper()
 	resp, err := browser.Get(callback.String())
 	if err != nil {
@@ -157,7 +157,7 @@ func (n *node) arrive(t *testing.T, browser *http.Client, callback *url.URL) (a 
 }
 
 // signIn goes the whole way with the node's browser.
-func (n *node) signIn(t *testing.T, path, user string) (arrived, string) {
+func (n *node) signIn(t *testing.T, path, user string) (callbackResult, string) {
 	t.Helper()
 	callback := signintest.Authorize(t, n.browser, n.begin(t, n.browser, path), user, password)
 	return n.arrive(t, n.browser, callback)
@@ -185,8 +185,8 @@ func (n *node) finish(t *testing.T, provider string, a attempt) (signin.Identity
 	return n.Finish(t.Context(), provider, a.query, a.cookie)
 }
 
-// wantRefused fails unless err is the one refusal, with this cause and without the words of the attempt.
-func wantRefused(t *testing.T, who signin.Identity, err error, cause fault.Cause, a attempt) {
+// wantDenied fails unless err is the one refusal, with this cause and without the words of the attempt.
+func wantDenied(t *testing.T, who signin.Identity, err error, cause fault.Cause, a attempt) {
 	t.Helper()
 	if !errors.Is(err, fault.Unauthenticated) {
 		t.Fatalf("error is %v, want unauthenticated because of %q", err, cause)
@@ -201,11 +201,11 @@ func wantRefused(t *testing.T, who signin.Identity, err error, cause fault.Cause
 	if who.Subject != "" {
 		t.Error("a refusal comes with an identity")
 	}
-	wantSilent(t, err, a)
+	wantNoSecrets(t, err, a)
 }
 
-// wantSilent fails when an error shows a code, a state or a cookie.
-func wantSilent(t *testing.T, err error, a attempt) {
+// wantNoSecrets fails when an error shows a code, a state or a cookie.
+func wantNoSecrets(t *testing.T, err error, a attempt) {
 	t.Helper()
 	for _, word := range []string{a.query.Get("code"), a.query.Get("state"), a.cookie, password} {
 		if word != "" && strings.Contains(err.Error(), word) {
@@ -214,8 +214,8 @@ func wantSilent(t *testing.T, err error, a attempt) {
 	}
 }
 
-// corp returns a provider with the person ann, and the configuration for it. The node allows the callback afterwards.
-func corp(t *testing.T) (*signintest.Provider, signin.ProviderConfig) {
+// newOIDCProvider returns a provider with the person ann, and the configuration for it. The node allows the callback afterwards.
+func newOIDCProvider(t *testing.T) (*signintest.Provider, signin.ProviderConfig) {
 	t.Helper()
 	p := signintest.NewProvider(t)
 	p.AddUser(signintest.User{
@@ -233,10 +233,10 @@ func configFor(name string, p *signintest.Provider) signin.ProviderConfig {
 	}
 }
 
-// corpNode is a node with one provider, ready to sign ann in.
-func corpNode(t *testing.T, edit func(*signin.ProviderConfig)) (*node, *signintest.Provider) {
+// newOIDCNode is a node with one provider, ready to sign ann in.
+func newOIDCNode(t *testing.T, edit func(*signin.ProviderConfig)) (*node, *signintest.Provider) {
 	t.Helper()
-	p, c := corp(t)
+	p, c := newOIDCProvider(t)
 	if edit != nil {
 		edit(&c)
 	}

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	maxAnswerBytes = 1 << 20
-	maxHeaderBytes = 64 << 10
+	maxResponseBytes = 1 << 20
+	maxHeaderBytes   = 64 << 10
 )
 
 // newClient returns the client for one provider. It follows no redirect: a token request must not wander, and all other
 // addresses are those that the provider itself published. An answer that is longer than maxAnswerBytes is an error.
 func newClient(roots *x509.CertPool, timeout time.Duration) *http.Client {
 	return &http.Client{
-		Transport: bounded{&http.Transport{
+		Transport: limitedTransport{&http.Transport{
 			Proxy:                  http.ProxyFromEnvironment,
 			TLSClientConfig:        &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 			TLSHandshakeTimeout:    timeout,
@@ -31,20 +31,20 @@ func newClient(roots *x509.CertPool, timeout time.Duration) *http.Client {
 	}
 }
 
-// bounded limits the body of each answer, after decompression.
-type bounded struct{ next *http.Transport }
+// limitedTransport limits the size of each response body, after decompression.
+type limitedTransport struct{ next *http.Transport }
 
-func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
+func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := b.next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	resp.Body = http.MaxBytesReader(nil, resp.Body, maxAnswerBytes)
+	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
 	return resp, nil
 }
 
 // CloseIdleConnections lets http.Client reach the transport.
-func (b bounded) CloseIdleConnections() { b.next.CloseIdleConnections() }
+func (b limitedTransport) CloseIdleConnections() { b.next.CloseIdleConnections() }
 
 // drain reads what is left of an answer, so that the connection can be used again.
 func drain(body io.ReadCloser) {

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// descriptionLifetime is how long a discovery document is used before it is read again.
-	descriptionLifetime = time.Hour
-	// descriptionRetry is how long an old one is kept when it could not be read again.
-	descriptionRetry = time.Minute
+	// metadataLifetime is how long a discovery document is used before it is read again.
+	metadataLifetime = time.Hour
+	// metadataRetry is how long an old one is kept when it could not be read again.
+	metadataRetry = time.Minute
 )
 
 // signingAlgorithms are those that an ID token may be signed with: all of RFC 7518 section 3.1 and RFC 8037 that have a key pair. HS256,
@@ -35,52 +35,52 @@ type openID struct {
 	now      func() time.Time
 	loopback bool
 
-	turn  chan struct{} // holds one value while somebody reads the discovery document
-	known atomic.Pointer[dated]
+	discoveryLock chan struct{} // holds one value while somebody reads the discovery document
+	cached        atomic.Pointer[cachedMetadata]
 }
 
-type dated struct {
-	*description
-	until time.Time
+type cachedMetadata struct {
+	*metadata
+	expires time.Time
 }
 
-// verifiers check ID tokens. strict decides. naming checks the signature alone, and only to tell the auditor what else
+// verifiers check ID tokens. strict decides. signatureOnly checks just the signature, and only to tell the auditor what else
 // strict found wrong.
 type verifiers struct {
-	provider       *oidc.Provider // which knows the UserInfo endpoint
-	strict, naming *oidc.IDTokenVerifier
+	provider              *oidc.Provider // which knows the UserInfo endpoint
+	strict, signatureOnly *oidc.IDTokenVerifier
 }
 
 func newOpenID(p *ProviderConfig, client *http.Client, c *Config) *openID {
-	return &openID{config: p, client: client, now: c.Now, loopback: c.Loopback, turn: make(chan struct{}, 1)}
+	return &openID{config: p, client: client, now: c.Now, loopback: c.Loopback, discoveryLock: make(chan struct{}, 1)}
 }
 
 func (o *openID) httpClient() *http.Client { return o.client }
 
-// describe returns what the discovery document says, from memory for descriptionLifetime. One caller reads it, the others
+// fetchMetadata returns what the discovery document says, from memory for metadataLifetime. One caller reads it, the others
 // wait. When it cannot be read again the old one stays good for a while.
-func (o *openID) describe(ctx context.Context) (*description, error) {
-	if k := o.known.Load(); k != nil && o.now().Before(k.until) {
-		return k.description, nil
+func (o *openID) fetchMetadata(ctx context.Context) (*metadata, error) {
+	if k := o.cached.Load(); k != nil && o.now().Before(k.expires) {
+		return k.metadata, nil
 	}
 	select {
-	case o.turn <- struct{}{}:
-		defer func() { <-o.turn }()
+	case o.discoveryLock <- struct{}{}:
+		defer func() { <-o.discoveryLock }()
 	case <-ctx.Done():
 		return nil, unavailable(CauseDiscovery, nil)
 	}
-	k := o.known.Load()
-	if k != nil && o.now().Before(k.until) {
-		return k.description, nil
+	k := o.cached.Load()
+	if k != nil && o.now().Before(k.expires) {
+		return k.metadata, nil
 	}
 	d, err := o.discover(ctx)
 	switch {
 	case err == nil:
-		o.known.Store(&dated{description: d, until: o.now().Add(descriptionLifetime)})
+		o.cached.Store(&cachedMetadata{metadata: d, expires: o.now().Add(metadataLifetime)})
 		return d, nil
 	case k != nil:
-		o.known.Store(&dated{description: k.description, until: o.now().Add(descriptionRetry)})
-		return k.description, nil
+		o.cached.Store(&cachedMetadata{metadata: k.metadata, expires: o.now().Add(metadataRetry)})
+		return k.metadata, nil
 	default:
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (o *openID) describe(ctx context.Context) (*description, error) {
 
 // discover reads the discovery document (OpenID Connect Discovery 1.0 section 4). Its issuer must be the configured one to
 // the letter, and its addresses https.
-func (o *openID) discover(ctx context.Context) (*description, error) {
+func (o *openID) discover(ctx context.Context) (*metadata, error) {
 	p, err := oidc.NewProvider(oidc.ClientContext(ctx, o.client), o.config.Issuer)
 	if err != nil {
 		var other *oidc.IssuerMismatchError
@@ -120,14 +120,14 @@ func (o *openID) discover(ctx context.Context) (*description, error) {
 		return nil, unavailable(CauseDiscovery, nil)
 	}
 	keys := remoteKeys{oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), o.client), document.KeysURL)}
-	return &description{
+	return &metadata{
 		endpoint: endpoint, issuers: []string{o.config.Issuer}, issuerRequired: document.SendIssuer,
 		openid: &verifiers{
 			provider: p,
 			strict: oidc.NewVerifier(o.config.Issuer, keys, &oidc.Config{
 				ClientID: o.config.ClientID, SupportedSigningAlgs: signingAlgorithms, Now: o.now,
 			}),
-			naming: oidc.NewVerifier(o.config.Issuer, keys, &oidc.Config{
+			signatureOnly: oidc.NewVerifier(o.config.Issuer, keys, &oidc.Config{
 				SupportedSigningAlgs: signingAlgorithms, SkipClientIDCheck: true, SkipIssuerCheck: true, SkipExpiryCheck: true,
 			}),
 		},
@@ -135,42 +135,42 @@ func (o *openID) discover(ctx context.Context) (*description, error) {
 }
 
 // identify checks the ID token as OpenID Connect Core 1.0 section 3.1.3.7 asks, and reads the claims.
-func (o *openID) identify(ctx context.Context, d *description, token *oauth2.Token, nonce string) (*person, error) {
+func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token, nonce string) (*profile, error) {
 	raw, ok := token.Extra("id_token").(string)
 	if !ok || raw == "" {
-		return nil, refused(CauseSignature)
+		return nil, denied(CauseSignature)
 	}
 	id, err := d.openid.verify(ctx, raw, o.config)
 	if err != nil {
 		return nil, err
 	}
 	if subtle.ConstantTimeCompare([]byte(id.Nonce), []byte(nonce)) != 1 {
-		return nil, refused(CauseNonce)
+		return nil, denied(CauseNonce)
 	}
-	var said claims
-	if err := id.Claims(&said); err != nil {
-		return nil, refused(CauseClaims)
+	var idClaims claims
+	if err := id.Claims(&idClaims); err != nil {
+		return nil, denied(CauseClaims)
 	}
 	// The party that the token was issued to: it must be named when there are several audiences.
-	if azp, named := said["azp"]; named && azp != o.config.ClientID || !named && len(id.Audience) > 1 {
-		return nil, refused(CauseAudience)
+	if azp, named := idClaims["azp"]; named && azp != o.config.ClientID || !named && len(id.Audience) > 1 {
+		return nil, denied(CauseAudience)
 	}
-	if o.config.Preset == Azure && said["tid"] != o.config.TenantID {
-		return nil, refused(CauseTenant)
+	if o.config.Preset == Azure && idClaims["tid"] != o.config.TenantID {
+		return nil, denied(CauseTenant)
 	}
-	if err := o.complete(ctx, d, token, id.Subject, said); err != nil {
+	if err := o.addUserInfo(ctx, d, token, id.Subject, idClaims); err != nil {
 		return nil, err
 	}
-	found := &person{subject: id.Subject, name: said.plainName()}
+	found := &profile{subject: id.Subject, name: idClaims.displayName()}
 	if claim := o.config.GroupsClaim; claim != "" {
-		groups := said.at(claim)
-		if groups == nil && said.elsewhere(claim) {
+		groups := idClaims.lookup(claim)
+		if groups == nil && idClaims.isDistributed(claim) {
 			// Not the same as no groups: nobody must lose roles by being in many.
 			return nil, fault.Wrap(fault.Unauthenticated, op, detailGroups, CauseGroups)
 		}
-		found.groups = groupsIn(groups, func(group string) bool { return len(o.config.RoleMapping[group]) > 0 })
+		found.groups = parseGroups(groups, func(group string) bool { return len(o.config.RoleMapping[group]) > 0 })
 	}
-	if email, _ := said["email"].(string); affirms(said[o.config.vouching()]) {
+	if email, _ := idClaims["email"].(string); isTrue(idClaims[o.config.emailVerifiedClaim()]) {
 		if _, plain := emailDomain(email); plain {
 			found.email = email
 		}
@@ -178,11 +178,11 @@ func (o *openID) identify(ctx context.Context, d *description, token *oauth2.Tok
 	return found, nil
 }
 
-// complete asks the UserInfo endpoint (OpenID Connect Core 1.0 section 5.3) for claims that the ID token lacks: Okta and Zitadel put
+// addUserInfo asks the UserInfo endpoint (OpenID Connect Core 1.0 section 5.3) for claims that the ID token lacks: Okta and Zitadel put
 // groups and addresses only there. If it does not answer, a person who needs them is refused, since they would get too few roles.
 // Entra ID has nothing there that its tokens lack.
-func (o *openID) complete(ctx context.Context, d *description, token *oauth2.Token, subject string, said claims) error {
-	groups, email := o.config.missing(said)
+func (o *openID) addUserInfo(ctx context.Context, d *metadata, token *oauth2.Token, subject string, idClaims claims) error {
+	groups, email := o.config.missingClaims(idClaims)
 	if o.config.Preset == Azure || !groups && !email || d.openid.provider.UserInfoEndpoint() == "" {
 		return nil
 	}
@@ -191,13 +191,13 @@ func (o *openID) complete(ctx context.Context, d *description, token *oauth2.Tok
 		return unavailable(CauseUserInfo, err)
 	}
 	if info.Subject != subject { // section 5.3.2: else it is about somebody else
-		return refused(CauseUserInfo)
+		return denied(CauseUserInfo)
 	}
 	var more claims
 	if err := info.Claims(&more); err != nil {
 		return unavailable(CauseUserInfo, nil)
 	}
-	said.add(more, o.config.vouching())
+	idClaims.merge(more, o.config.emailVerifiedClaim())
 	return nil
 }
 
@@ -212,21 +212,21 @@ func (v *verifiers) verify(ctx context.Context, raw string, p *ProviderConfig) (
 	if fetch != nil {
 		return nil, unavailable(CauseKeys, fetch)
 	}
-	signed, badSignature := v.naming.Verify(ctx, raw)
+	signed, badSignature := v.signatureOnly.Verify(ctx, raw)
 	var expired *oidc.TokenExpiredError
 	switch {
 	case fetch != nil:
 		return nil, unavailable(CauseKeys, fetch)
 	case badSignature != nil:
-		return nil, refused(CauseSignature)
+		return nil, denied(CauseSignature)
 	case signed.Issuer != p.Issuer:
-		return nil, refused(CauseIssuer)
+		return nil, denied(CauseIssuer)
 	case !slices.Contains(signed.Audience, p.ClientID):
-		return nil, refused(CauseAudience)
+		return nil, denied(CauseAudience)
 	case errors.As(err, &expired):
-		return nil, refused(CauseExpired)
+		return nil, denied(CauseExpired)
 	default:
-		return nil, refused(CauseClaims)
+		return nil, denied(CauseClaims)
 	}
 }
 

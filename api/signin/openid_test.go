@@ -15,18 +15,20 @@ import (
 	"cryptoserve/api/signin"
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // TestSignIn goes the whole way, through a browser with cookies, with each algorithm that a provider may sign with.
 func TestSignIn(t *testing.T) {
+	testenv.Slow(t)
 	for _, alg := range []jose.SignatureAlgorithm{
 		jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 	} {
 		t.Run(string(alg), func(t *testing.T) {
-			n, p := corpNode(t, func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"other.example", "corp.example"} })
+			n, p := newOIDCNode(t, func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"other.example", "corp.example"} })
 			p.SetKey(t, alg)
 			got, cause := n.signIn(t, "/login/corp?redirect=/console%3Fpage%3D2&invitation=inv-1", "ann")
-			want := arrived{
+			want := callbackResult{
 				Who: signin.Identity{
 					Provider: "corp", Tenant: "acme", Issuer: p.URL, Subject: "ann", Email: "Ann@Corp.Example", EmailVerified: true,
 					Name: "Ann Example", Groups: []string{"crypto-admins", "staff"}, Roles: []string{"admin", "developer", "viewer"},
@@ -43,7 +45,7 @@ func TestSignIn(t *testing.T) {
 
 // TestSignInAfterKeyRotation signs in again after the provider changed its key: the keys are read again.
 func TestSignInAfterKeyRotation(t *testing.T) {
-	n, p := corpNode(t, nil)
+	n, p := newOIDCNode(t, nil)
 	for range 2 {
 		if _, cause := n.signIn(t, "/login/corp", "ann"); cause != "" {
 			t.Fatalf("refused because of %q", cause)
@@ -57,7 +59,7 @@ func TestSignInAfterKeyRotation(t *testing.T) {
 
 // TestForgedIDTokens changes one thing at a time in an otherwise good ID token.
 func TestForgedIDTokens(t *testing.T) {
-	n, p := corpNode(t, nil)
+	n, p := newOIDCNode(t, nil)
 	otherRSA, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +122,7 @@ func TestForgedIDTokens(t *testing.T) {
 			p.Edit(tt.edit)
 			defer p.Edit(nil)
 			who, _, err := n.finish(t, "corp", a)
-			wantRefused(t, who, err, tt.cause, a)
+			wantDenied(t, who, err, tt.cause, a)
 		})
 	}
 	t.Run("several audiences and our azp is good", func(t *testing.T) {
@@ -135,7 +137,8 @@ func TestForgedIDTokens(t *testing.T) {
 
 // TestEmails shows when an address counts.
 func TestEmails(t *testing.T) {
-	open, p := corpNode(t, nil)
+	testenv.Slow(t)
+	open, p := newOIDCNode(t, nil)
 	c := configFor("corp", p)
 	c.AllowedDomains = []string{"Corp.Example"}
 	closed := newNode(t, c)
@@ -197,7 +200,7 @@ func TestEmails(t *testing.T) {
 			a := closed.attempt(t, "corp", "ann")
 			who, _, err = closed.finish(t, "corp", a)
 			if tt.cause != "" {
-				wantRefused(t, who, err, tt.cause, a)
+				wantDenied(t, who, err, tt.cause, a)
 			} else if err != nil {
 				t.Error(err)
 			}
@@ -207,18 +210,18 @@ func TestEmails(t *testing.T) {
 
 // TestKelvinDomain tries a letter that Unicode's folding makes equal to k.
 func TestKelvinDomain(t *testing.T) {
-	n, p := corpNode(t, func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"bank.example"} })
+	n, p := newOIDCNode(t, func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"bank.example"} })
 	p.Edit(func(i *signintest.IDToken) { i.Claims["email"] = "ann@ban\u212a.example" })
 	a := n.attempt(t, "corp", "ann")
 	who, _, err := n.finish(t, "corp", a)
-	wantRefused(t, who, err, signin.CauseEmail, a)
+	wantDenied(t, who, err, signin.CauseEmail, a)
 }
 
 const azureTenant = "11111111-2222-3333-4444-555555555555"
 
 // TestAzure uses Azure's preset: another claim vouches for the address, and the tenant must be the configured one.
 func TestAzure(t *testing.T) {
-	n, p := corpNode(t, func(c *signin.ProviderConfig) {
+	n, p := newOIDCNode(t, func(c *signin.ProviderConfig) {
 		c.Preset, c.TenantID, c.AllowedDomains = signin.Azure, azureTenant, []string{"corp.example"}
 	})
 	tests := []struct {
@@ -246,7 +249,7 @@ func TestAzure(t *testing.T) {
 			a := n.attempt(t, "corp", "ann")
 			who, _, err := n.finish(t, "corp", a)
 			if tt.cause != "" {
-				wantRefused(t, who, err, tt.cause, a)
+				wantDenied(t, who, err, tt.cause, a)
 			} else if err != nil {
 				t.Fatal(err)
 			}
@@ -272,7 +275,7 @@ func TestRoles(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			n, p := corpNode(t, func(c *signin.ProviderConfig) { c.DefaultRoles = tt.defaults })
+			n, p := newOIDCNode(t, func(c *signin.ProviderConfig) { c.DefaultRoles = tt.defaults })
 			p.Edit(func(i *signintest.IDToken) { i.Claims["groups"] = tt.groups })
 			who, _, err := n.finish(t, "corp", n.attempt(t, "corp", "ann"))
 			if err != nil {

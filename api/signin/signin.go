@@ -55,8 +55,8 @@ type BeginOptions struct {
 	Invitation string
 }
 
-// person is what a protocol found out.
-type person struct {
+// profile is the user's data as the provider reports it.
+type profile struct {
 	subject string
 	email   string // empty unless verified
 	name    string
@@ -65,16 +65,16 @@ type person struct {
 
 // protocol is what differs between OpenID Connect and GitHub.
 type protocol interface {
-	// describe says how the provider is spoken to. It may ask the provider.
-	describe(context.Context) (*description, error)
+	// fetchMetadata returns the provider's metadata. It may ask the provider.
+	fetchMetadata(context.Context) (*metadata, error)
 	// identify turns the answer of the token endpoint into a person.
-	identify(ctx context.Context, d *description, token *oauth2.Token, nonce string) (*person, error)
+	identify(ctx context.Context, d *metadata, token *oauth2.Token, nonce string) (*profile, error)
 	// httpClient is for the token endpoint.
 	httpClient() *http.Client
 }
 
-// description is what is needed to speak to a provider.
-type description struct {
+// metadata holds a provider's endpoints and token verifiers.
+type metadata struct {
 	endpoint oauth2.Endpoint
 	// issuers are the values that the callback's parameter "iss" may have.
 	issuers []string
@@ -146,7 +146,7 @@ func New(c Config) (*SignIn, error) {
 }
 
 func newProvider(raw ProviderConfig, c *Config) (*provider, error) {
-	settled, err := raw.settle(c.Loopback)
+	settled, err := raw.normalize(c.Loopback)
 	if err != nil {
 		return nil, err
 	}
@@ -186,23 +186,23 @@ func (s *SignIn) Begin(ctx context.Context, name string, o BeginOptions) (redire
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	d, err := p.protocol.describe(ctx)
+	d, err := p.protocol.fetchMetadata(ctx)
 	if err != nil {
 		return "", State{}, err
 	}
-	begun := &pending{
-		Provider: name, State: random(), Nonce: random(), Verifier: random(), IssuedAt: s.now().UnixMilli(),
+	pending := &pendingSignIn{
+		Provider: name, State: randomToken(), Nonce: randomToken(), Verifier: randomToken(), IssuedAt: s.now().UnixMilli(),
 		Redirect: localPath(o.Redirect), Invitation: o.Invitation,
 	}
-	state, err = begun.seal(s.key)
+	state, err = pending.seal(s.key)
 	if err != nil {
 		return "", State{}, fault.Wrap(fault.Internal, op, "", err)
 	}
-	options := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(begun.Verifier)}
+	options := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(pending.Verifier)}
 	if d.openid != nil {
-		options = append(options, oauth2.SetAuthURLParam("nonce", begun.Nonce))
+		options = append(options, oauth2.SetAuthURLParam("nonce", pending.Nonce))
 	}
-	return p.oauth(d).AuthCodeURL(begun.State, options...), state, nil
+	return p.oauth(d).AuthCodeURL(pending.State, options...), state, nil
 }
 
 // Finish takes the query with which the provider sent the browser back, and the value of the browser's cookie. It returns
@@ -214,15 +214,15 @@ func (s *SignIn) Finish(
 ) (who Identity, redirect string, err error) {
 	p, known := s.providers[name]
 	if !known {
-		return Identity{}, "", refused(CauseProvider)
+		return Identity{}, "", denied(CauseProvider)
 	}
-	begun, err := s.resume(name, query, cookie)
+	pending, err := s.resume(name, query, cookie)
 	if err != nil {
 		return Identity{}, "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	d, err := p.protocol.describe(ctx)
+	d, err := p.protocol.fetchMetadata(ctx)
 	if err != nil {
 		return Identity{}, "", err
 	}
@@ -230,11 +230,11 @@ func (s *SignIn) Finish(
 	if err != nil {
 		return Identity{}, "", err
 	}
-	token, err := p.exchange(ctx, d, code, begun.Verifier)
+	token, err := p.exchange(ctx, d, code, pending.Verifier)
 	if err != nil {
 		return Identity{}, "", err
 	}
-	found, err := p.protocol.identify(ctx, d, token, begun.Nonce)
+	found, err := p.protocol.identify(ctx, d, token, pending.Nonce)
 	if err != nil {
 		return Identity{}, "", err
 	}
@@ -242,56 +242,56 @@ func (s *SignIn) Finish(
 	if err != nil {
 		return Identity{}, "", err
 	}
-	who.Invitation = begun.Invitation
-	return who, begun.Redirect, nil
+	who.Invitation = pending.Invitation
+	return who, pending.Redirect, nil
 }
 
 // resume returns the sign-in that a callback belongs to, and uses it up.
-func (s *SignIn) resume(name string, query url.Values, cookie string) (*pending, error) {
-	begun, ok := openCookie(cookie, s.key)
+func (s *SignIn) resume(name string, query url.Values, cookie string) (*pendingSignIn, error) {
+	pending, ok := openCookie(cookie, s.key)
 	if !ok {
-		return nil, refused(CauseCookie)
+		return nil, denied(CauseCookie)
 	}
-	state, ok := single(query, "state")
-	if !ok || subtle.ConstantTimeCompare([]byte(state), []byte(begun.State)) != 1 {
-		return nil, refused(CauseState)
+	state, ok := singleParam(query, "state")
+	if !ok || subtle.ConstantTimeCompare([]byte(state), []byte(pending.State)) != 1 {
+		return nil, denied(CauseState)
 	}
 	now := s.now()
 	switch {
-	case begun.expired(now):
-		return nil, refused(CauseExpired)
-	case begun.Provider != name:
-		return nil, refused(CauseProvider)
+	case pending.expired(now):
+		return nil, denied(CauseExpired)
+	case pending.Provider != name:
+		return nil, denied(CauseProvider)
 	}
-	return begun, s.used.use(begun.State, now)
+	return pending, s.used.use(pending.State, now)
 }
 
 // code returns the code in a callback, once the callback is known to come from the right issuer.
-func (d *description) code(query url.Values) (string, error) {
-	if issuer, ok := single(query, "iss"); ok {
+func (d *metadata) code(query url.Values) (string, error) {
+	if issuer, ok := singleParam(query, "iss"); ok {
 		if !slices.Contains(d.issuers, issuer) {
-			return "", refused(CauseIssuer)
+			return "", denied(CauseIssuer)
 		}
 	} else if d.issuerRequired || query.Has("iss") {
-		return "", refused(CauseIssuer)
+		return "", denied(CauseIssuer)
 	}
 	if query.Has("error") {
 		switch query.Get("error") {
 		case "server_error", "temporarily_unavailable": // RFC 6749 section 4.1.2.1
 			return "", unavailable(CauseProvider, nil)
 		default:
-			return "", refused(CauseDenied)
+			return "", denied(CauseDenied)
 		}
 	}
-	code, ok := single(query, "code")
+	code, ok := singleParam(query, "code")
 	if !ok || !isPrintable(code, maxCodeBytes) {
-		return "", refused(CauseCode)
+		return "", denied(CauseCode)
 	}
 	return code, nil
 }
 
-// single returns a parameter that is there once and not empty.
-func single(query url.Values, name string) (string, bool) {
+// singleParam returns a parameter that is there once and not empty.
+func singleParam(query url.Values, name string) (string, bool) {
 	values := query[name]
 	if len(values) != 1 || values[0] == "" {
 		return "", false
@@ -299,7 +299,7 @@ func single(query url.Values, name string) (string, bool) {
 	return values[0], true
 }
 
-func (p *provider) oauth(d *description) *oauth2.Config {
+func (p *provider) oauth(d *metadata) *oauth2.Config {
 	return &oauth2.Config{
 		ClientID: p.ClientID, ClientSecret: string(p.ClientSecret.Reveal()), Endpoint: d.endpoint,
 		RedirectURL: p.callback, Scopes: p.scopes,
@@ -307,23 +307,23 @@ func (p *provider) oauth(d *description) *oauth2.Config {
 }
 
 // exchange trades the code for tokens. oauth2's errors may hold the answer, so they go no further than this.
-func (p *provider) exchange(ctx context.Context, d *description, code, verifier string) (*oauth2.Token, error) {
+func (p *provider) exchange(ctx context.Context, d *metadata, code, verifier string) (*oauth2.Token, error) {
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, p.protocol.httpClient())
 	token, err := p.oauth(d).Exchange(ctx, code, oauth2.VerifierOption(verifier))
 	if err == nil {
 		return token, nil
 	}
-	var answer *oauth2.RetrieveError
-	if !errors.As(err, &answer) {
+	var retrieveErr *oauth2.RetrieveError
+	if !errors.As(err, &retrieveErr) {
 		return nil, unavailable(CauseToken, err)
 	}
-	switch answer.ErrorCode {
+	switch retrieveErr.ErrorCode {
 	case "invalid_client", "unauthorized_client", "incorrect_client_credentials":
-		return nil, refused(CauseClient)
+		return nil, denied(CauseClient)
 	}
 	// GitHub answers errors with status 200.
-	if status := answer.Response.StatusCode; status < 300 || status >= 400 && status < 500 {
-		return nil, refused(CauseCode)
+	if status := retrieveErr.Response.StatusCode; status < 300 || status >= 400 && status < 500 {
+		return nil, denied(CauseCode)
 	}
 	return nil, unavailable(CauseToken, nil)
 }

@@ -13,11 +13,12 @@ import (
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 // TestAuthorizationRequest looks at what the browser takes to the provider.
 func TestAuthorizationRequest(t *testing.T) {
-	n, p := corpNode(t, func(c *signin.ProviderConfig) { c.Scopes = []string{"groups", "email"} })
+	n, p := newOIDCNode(t, func(c *signin.ProviderConfig) { c.Scopes = []string{"groups", "email"} })
 	seen := map[string]bool{}
 	for range 2 {
 		target, state, err := n.Begin(t.Context(), "corp", signin.BeginOptions{})
@@ -53,7 +54,7 @@ func TestAuthorizationRequest(t *testing.T) {
 }
 
 func TestCookie(t *testing.T) {
-	n, _ := corpNode(t, nil)
+	n, _ := newOIDCNode(t, nil)
 	_, state, err := n.Begin(t.Context(), "corp", signin.BeginOptions{
 		Redirect: "/" + strings.Repeat("r", signin.MaxRedirectBytes-1), Invitation: strings.Repeat(`"`, signin.MaxInvitationBytes),
 	})
@@ -74,8 +75,9 @@ func TestCookie(t *testing.T) {
 
 // TestStates bends what a browser brings back.
 func TestStates(t *testing.T) {
-	p, corpConfig := corp(t)
-	rival, rivalConfig := corp(t)
+	testenv.Slow(t)
+	p, corpConfig := newOIDCProvider(t)
+	rival, rivalConfig := newOIDCProvider(t)
 	rivalConfig.Name = "rival"
 	n := newNode(t, corpConfig, rivalConfig)
 	p.AllowRedirect(n.callback("corp"))
@@ -132,7 +134,7 @@ func TestStates(t *testing.T) {
 			a := n.attempt(t, "corp", "ann")
 			tt.bend(&a)
 			who, redirect, err := n.finish(t, tt.at, a)
-			wantRefused(t, who, err, tt.cause, a)
+			wantDenied(t, who, err, tt.cause, a)
 			if redirect != "" {
 				t.Errorf("a refusal sends the browser to %q", redirect)
 			}
@@ -151,7 +153,7 @@ func TestStates(t *testing.T) {
 			t.Fatal(err)
 		}
 		who, _, err := n.finish(t, "corp", a)
-		wantRefused(t, who, err, signin.CauseReplay, a)
+		wantDenied(t, who, err, signin.CauseReplay, a)
 	})
 	t.Run("code replayed on a node that has not seen it", func(t *testing.T) {
 		a := n.attempt(t, "corp", "ann")
@@ -163,7 +165,7 @@ func TestStates(t *testing.T) {
 			t.Fatal(err)
 		}
 		who, _, err := second.Finish(t.Context(), "corp", a.query, a.cookie)
-		wantRefused(t, who, err, signin.CauseCode, a)
+		wantDenied(t, who, err, signin.CauseCode, a)
 	})
 	t.Run("second node finishes what the first began", func(t *testing.T) {
 		second, err := signin.New(n.config(corpConfig))
@@ -180,7 +182,7 @@ func TestStates(t *testing.T) {
 
 // TestBrowserWithoutTheCookie sends a good callback to another person's browser: login CSRF.
 func TestBrowserWithoutTheCookie(t *testing.T) {
-	n, _ := corpNode(t, nil)
+	n, _ := newOIDCNode(t, nil)
 	callback := signintest.Authorize(t, n.browser, n.begin(t, n.browser, "/login/corp"), "ann", password)
 	victim := n.newBrowser(t)
 	if _, cause := n.arrive(t, victim, callback); cause != string(signin.CauseCookie) {
@@ -211,13 +213,13 @@ func TestStateExpires(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			n, p := corpNode(t, nil)
+			n, p := newOIDCNode(t, nil)
 			p.Edit(func(i *signintest.IDToken) { i.Claims["exp"] = time.Now().Add(time.Hour).Unix() })
 			a := n.attempt(t, "corp", "ann")
 			n.clock.move(tt.moved)
 			who, _, err := n.finish(t, "corp", a)
 			if tt.cause != "" {
-				wantRefused(t, who, err, tt.cause, a)
+				wantDenied(t, who, err, tt.cause, a)
 			} else if err != nil {
 				t.Fatal(err)
 			}
@@ -227,11 +229,11 @@ func TestStateExpires(t *testing.T) {
 
 // TestIssuerPromised refuses an answer without "iss" from a provider that says it sends one.
 func TestIssuerPromised(t *testing.T) {
-	n, p := corpNode(t, nil)
+	n, p := newOIDCNode(t, nil)
 	p.EditDiscovery(func(d map[string]any) { d["authorization_response_iss_parameter_supported"] = true })
 	a := n.attempt(t, "corp", "ann")
 	who, _, err := n.finish(t, "corp", a)
-	wantRefused(t, who, err, signin.CauseIssuer, a)
+	wantDenied(t, who, err, signin.CauseIssuer, a)
 	a = n.attempt(t, "corp", "ann")
 	a.query.Set("iss", p.URL)
 	if _, _, err := n.finish(t, "corp", a); err != nil {
@@ -241,15 +243,15 @@ func TestIssuerPromised(t *testing.T) {
 
 // TestWrongSecret shows that the provider's refusal of the client is told from that of a code.
 func TestWrongSecret(t *testing.T) {
-	n, _ := corpNode(t, func(c *signin.ProviderConfig) { c.ClientSecret = secret.Copy([]byte("wrong")) })
+	n, _ := newOIDCNode(t, func(c *signin.ProviderConfig) { c.ClientSecret = secret.Copy([]byte("wrong")) })
 	a := n.attempt(t, "corp", "ann")
 	who, _, err := n.finish(t, "corp", a)
-	wantRefused(t, who, err, signin.CauseClient, a)
+	wantDenied(t, who, err, signin.CauseClient, a)
 }
 
 // TestOneStateOneUse races many callbacks with one state: one of them wins.
 func TestOneStateOneUse(t *testing.T) {
-	n, _ := corpNode(t, nil)
+	n, _ := newOIDCNode(t, nil)
 	a := n.attempt(t, "corp", "ann")
 	var wg sync.WaitGroup
 	errs := make([]error, 8)
@@ -272,7 +274,7 @@ func TestOneStateOneUse(t *testing.T) {
 
 // TestUsedStatesAreBounded fills the memory: no used state is forgotten before it expires, and none after.
 func TestUsedStatesAreBounded(t *testing.T) {
-	p, c := corp(t)
+	p, c := newOIDCProvider(t)
 	n := newNode(t, c)
 	p.AllowRedirect(n.callback("corp"))
 	config := n.config(c)
@@ -294,7 +296,7 @@ func TestUsedStatesAreBounded(t *testing.T) {
 		t.Errorf("a third sign-in: %v", err)
 	}
 	who, _, err := n.finish(t, "corp", first)
-	wantRefused(t, who, err, signin.CauseReplay, first)
+	wantDenied(t, who, err, signin.CauseReplay, first)
 	n.clock.move(signin.StateLifetime + signin.MaxSkew + time.Second)
 	if _, _, err := n.finish(t, "corp", n.attempt(t, "corp", "ann")); err != nil {
 		t.Errorf("a sign-in after the others expired: %v", err)
@@ -303,7 +305,8 @@ func TestUsedStatesAreBounded(t *testing.T) {
 
 // TestRedirects carries each target through a whole sign-in's cookie.
 func TestRedirects(t *testing.T) {
-	n, _ := corpNode(t, nil)
+	testenv.Slow(t)
+	n, _ := newOIDCNode(t, nil)
 	tests := []struct{ target, want string }{
 		{"/", "/"},
 		{"/console", "/console"},
@@ -364,7 +367,7 @@ func TestRedirects(t *testing.T) {
 }
 
 func TestBeginRefuses(t *testing.T) {
-	n, _ := corpNode(t, nil)
+	n, _ := newOIDCNode(t, nil)
 	if _, _, err := n.Begin(t.Context(), "nobody", signin.BeginOptions{}); !errors.Is(err, fault.NotFound) {
 		t.Errorf("an unknown provider: %v", err)
 	}

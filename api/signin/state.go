@@ -45,8 +45,8 @@ func newCookie(value string, seconds int) *http.Cookie {
 	}
 }
 
-// pending is a sign-in that began.
-type pending struct {
+// pendingSignIn is the state of a sign-in between Begin and Finish.
+type pendingSignIn struct {
 	Provider   string `json:"p"`
 	State      string `json:"s"`
 	Nonce      string `json:"n"`
@@ -57,27 +57,27 @@ type pending struct {
 }
 
 // expired reports whether the sign-in took too long, or was begun in the future.
-func (p *pending) expired(now time.Time) bool {
+func (p *pendingSignIn) expired(now time.Time) bool {
 	issued := time.UnixMilli(p.IssuedAt)
 	return !now.Before(issued.Add(StateLifetime)) || now.Before(issued.Add(-MaxSkew))
 }
 
-// random returns 256 random bits in base64url: 43 characters.
-func random() string {
+// randomToken returns 256 random bits in base64url: 43 characters.
+func randomToken() string {
 	var b [32]byte
 	rand.Read(b[:])
 	return base64.RawURLEncoding.EncodeToString(b[:])
 }
 
 // seal returns the sign-in as a State.
-func (p *pending) seal(key secret.Bytes) (State, error) {
+func (p *pendingSignIn) seal(key secret.Bytes) (State, error) {
 	value, err := ticket.Seal(key, cookieInfo, p)
 	return State{value: value}, err
 }
 
 // openCookie returns the sign-in in a cookie's value. It reports false for whatever this cluster did not seal.
-func openCookie(value string, key secret.Bytes) (*pending, bool) {
-	var p pending
+func openCookie(value string, key secret.Bytes) (*pendingSignIn, bool) {
+	var p pendingSignIn
 	if len(value) > maxCookieBytes || !ticket.Open(key, cookieInfo, value, &p) {
 		return nil, false
 	}

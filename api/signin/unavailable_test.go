@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/api/signin"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func wantUnavailable(t *testing.T, err error, cause fault.Cause) {
@@ -23,7 +24,7 @@ func wantUnavailable(t *testing.T, err error, cause fault.Cause) {
 
 // TestProviderDownAtStart starts a node without its provider, and signs in once it is there.
 func TestProviderDownAtStart(t *testing.T) {
-	n, p := corpNode(t, nil)
+	n, p := newOIDCNode(t, nil)
 	if got := p.Requests("/.well-known/openid-configuration"); got != 0 {
 		t.Errorf("New asked the provider %d times", got)
 	}
@@ -44,7 +45,7 @@ func TestProviderDownAtStart(t *testing.T) {
 
 // TestProviderGoesDown keeps the addresses it knows, and tells that the provider does not answer.
 func TestProviderGoesDown(t *testing.T) {
-	n, p := corpNode(t, nil)
+	n, p := newOIDCNode(t, nil)
 	a := n.attempt(t, "corp", "ann")
 	p.Stop()
 	n.clock.move(2 * time.Hour) // past the life of the discovery document
@@ -54,11 +55,11 @@ func TestProviderGoesDown(t *testing.T) {
 	n.clock.move(-2 * time.Hour)
 	_, _, err := n.finish(t, "corp", a)
 	wantUnavailable(t, err, signin.CauseToken)
-	wantSilent(t, err, a)
+	wantNoSecrets(t, err, a)
 }
 
 func TestDiscoveryIsReadAgain(t *testing.T) {
-	n, p := corpNode(t, nil)
+	n, p := newOIDCNode(t, nil)
 	for want := 1; want <= 2; want++ {
 		for range 3 {
 			if _, _, err := n.Begin(t.Context(), "corp", signin.BeginOptions{}); err != nil {
@@ -73,7 +74,7 @@ func TestDiscoveryIsReadAgain(t *testing.T) {
 }
 
 func TestUntrustedCertificate(t *testing.T) {
-	n, _ := corpNode(t, func(c *signin.ProviderConfig) { c.RootCAs = x509.NewCertPool() })
+	n, _ := newOIDCNode(t, func(c *signin.ProviderConfig) { c.RootCAs = x509.NewCertPool() })
 	_, _, err := n.Begin(t.Context(), "corp", signin.BeginOptions{})
 	wantUnavailable(t, err, signin.CauseDiscovery)
 	var unknown x509.UnknownAuthorityError
@@ -103,7 +104,7 @@ func TestDiscoveryDocuments(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			n, p := corpNode(t, nil)
+			n, p := newOIDCNode(t, nil)
 			p.EditDiscovery(func(d map[string]any) { d[tt.member] = tt.value })
 			_, _, err := n.Begin(t.Context(), "corp", signin.BeginOptions{})
 			wantUnavailable(t, err, tt.cause)
@@ -113,6 +114,7 @@ func TestDiscoveryDocuments(t *testing.T) {
 
 // TestEndpoints replaces an endpoint of a good provider by a bad one.
 func TestEndpoints(t *testing.T) {
+	testenv.Slow(t)
 	var wandered atomic.Int32
 	elsewhere := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { wandered.Add(1) }))
 	defer elsewhere.Close()
@@ -161,14 +163,14 @@ func TestEndpoints(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			bad := httptest.NewTLSServer(tt.handler)
 			defer bad.Close()
-			n, p := corpNode(t, nil)
+			n, p := newOIDCNode(t, nil)
 			p.EditDiscovery(func(d map[string]any) { d[tt.member] = bad.URL })
 			a := n.attempt(t, "corp", "ann")
 			_, _, err := n.finish(t, "corp", a)
 			if !errors.Is(err, tt.kind) || fault.CauseOf(err) != tt.cause {
 				t.Errorf("error is %v, want %s because of %q", err, tt.kind.Code(), tt.cause)
 			}
-			wantSilent(t, err, a)
+			wantNoSecrets(t, err, a)
 		})
 	}
 	if wandered.Load() != 0 {
@@ -202,23 +204,24 @@ func TestSilentProvider(t *testing.T) {
 
 // TestGitHubGoesDown tells that GitHub does not answer.
 func TestGitHubGoesDown(t *testing.T) {
-	n, g := githubNode(t, octo(), nil)
+	n, g := githubNode(t, githubUser(), nil)
 	a := n.attempt(t, "hub", "octo")
 	g.Stop()
 	_, _, err := n.finish(t, "hub", a)
 	wantUnavailable(t, err, signin.CauseToken)
-	wantSilent(t, err, a)
+	wantNoSecrets(t, err, a)
 }
 
 // TestGitHubAPIFails answers the code and nothing after it.
 func TestGitHubAPIFails(t *testing.T) {
+	testenv.Slow(t)
 	for code, want := range map[int]fault.Kind{
 		http.StatusInternalServerError: fault.Unavailable, http.StatusForbidden: fault.Unavailable, http.StatusFound: fault.Unavailable,
 		http.StatusUnauthorized: fault.Unauthenticated, http.StatusNotFound: fault.Unauthenticated,
 	} {
 		api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
 		defer api.Close()
-		n, _ := githubNode(t, octo(), func(c *signin.ProviderConfig) { c.GitHubEndpoints.API = api.URL })
+		n, _ := githubNode(t, githubUser(), func(c *signin.ProviderConfig) { c.GitHubEndpoints.API = api.URL })
 		_, _, err := n.finish(t, "hub", n.attempt(t, "hub", "octo"))
 		if !errors.Is(err, want) || fault.CauseOf(err) != signin.CauseProfile {
 			t.Errorf("status %d: %v, want %s", code, err, want.Code())
@@ -228,7 +231,7 @@ func TestGitHubAPIFails(t *testing.T) {
 
 // TestProviderSaysTemporarily makes the provider's own words for trouble retryable.
 func TestProviderSaysTemporarily(t *testing.T) {
-	n, _ := corpNode(t, nil)
+	n, _ := newOIDCNode(t, nil)
 	for _, word := range []string{"server_error", "temporarily_unavailable"} {
 		a := n.attempt(t, "corp", "ann")
 		a.query.Set("error", word)
@@ -240,7 +243,7 @@ func TestProviderSaysTemporarily(t *testing.T) {
 // TestPostedSecret sends the client secret as the provider wants it.
 func TestPostedSecret(t *testing.T) {
 	var seen atomic.Int32
-	n, p := corpNode(t, nil)
+	n, p := newOIDCNode(t, nil)
 	token := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _, basic := r.BasicAuth()
 		if !basic && r.PostFormValue("client_id") == p.ClientID && r.PostFormValue("client_secret") == p.ClientSecret &&
@@ -255,7 +258,7 @@ func TestPostedSecret(t *testing.T) {
 	})
 	a := n.attempt(t, "corp", "ann")
 	who, _, err := n.finish(t, "corp", a)
-	wantRefused(t, who, err, signin.CauseCode, a)
+	wantDenied(t, who, err, signin.CauseCode, a)
 	if seen.Load() != 1 {
 		t.Errorf("%d good token requests, want one", seen.Load())
 	}

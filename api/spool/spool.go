@@ -23,9 +23,9 @@ import (
 const BlockBytes = 64 << 10
 
 const (
-	headBytes = 4  // of a block: the length of what is sealed
-	overhead  = 28 // nonce and tag of AES-GCM
-	keyBytes  = 32
+	headerBytes = 4  // of a block: the length of what is sealed
+	overhead    = 28 // nonce and tag of AES-GCM
+	keyBytes    = 32
 )
 
 // ErrFull means that there is no room now, in the limit or on the disk.
@@ -33,23 +33,23 @@ var ErrFull = errors.New("spool: full")
 
 // Store is a folder for queues. Goroutines share it.
 type Store struct {
-	dir  string
-	keep int64
+	dir     string
+	minFree int64
 }
 
-// New returns a store in a folder, which it makes. It always leaves keep bytes of the disk free for others.
-func New(dir string, keep int64) (*Store, error) {
+// New returns a store in a folder, which it makes. It always leaves minFree bytes of the disk free for others.
+func New(dir string, minFree int64) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
 	}
-	return &Store{dir: dir, keep: keep}, nil
+	return &Store{dir: dir, minFree: minFree}, nil
 }
 
-// has reports whether the disk has room for n bytes more.
-func (s *Store) has(n int64) bool {
+// hasSpace reports whether the disk has space for n more bytes.
+func (s *Store) hasSpace(n int64) bool {
 	var disk syscall.Statfs_t
 	err := syscall.Statfs(s.dir, &disk)
-	return err == nil && int64(disk.Bavail)*disk.Bsize >= s.keep+n //nolint:gosec // G115: no disk is that large
+	return err == nil && int64(disk.Bavail)*disk.Bsize >= s.minFree+n //nolint:gosec // G115: no disk is that large
 }
 
 // Queue is a first-in, first-out of bytes on disk. One goroutine writes and one reads.
@@ -59,8 +59,8 @@ type Queue struct {
 	file   *os.File
 	aead   cipher.AEAD
 	block  []byte // of the writer
-	open   []byte // of the reader: what it has not given out of its block
-	plain  []byte // where open lies
+	unread []byte // of the reader: what it has not given out of its block
+	plain  []byte // backs unread
 
 	mu         sync.Mutex
 	changed    sync.Cond
@@ -97,17 +97,17 @@ func (s *Store) Queue(resize func(bytes int64) error) (*Queue, error) {
 
 // Write adds at most BlockBytes. With ErrFull it has added nothing.
 func (q *Queue) Write(p []byte) (int, error) {
-	size := int64(headBytes + len(p) + overhead)
+	size := int64(headerBytes + len(p) + overhead)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
 		return 0, os.ErrClosed
 	}
-	if q.tail > 0 && (!q.store.has(size) || q.resize(q.tail+size) != nil) {
+	if q.tail > 0 && (!q.store.hasSpace(size) || q.resize(q.tail+size) != nil) {
 		return 0, ErrFull
 	}
 	q.block = binary.BigEndian.AppendUint32(q.block[:0], uint32(len(p)+overhead)) //nolint:gosec // G115: BlockBytes at most
-	q.block = q.aead.Seal(q.block, nil, p, place(q.tail))                         //nolint:gosec // G407: the AEAD makes a random nonce for each block
+	q.block = q.aead.Seal(q.block, nil, p, offsetAAD(q.tail))                     //nolint:gosec // G407: the AEAD makes a random nonce for each block
 	if _, err := q.file.WriteAt(q.block, q.tail); err != nil {
 		if q.tail > 0 && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {
 			return 0, ErrFull
@@ -119,11 +119,11 @@ func (q *Queue) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// place binds a block to where it stands.
-func place(at int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(at)) } //nolint:gosec // G115: not negative
+// offsetAAD returns the associated data that binds a block to its offset in the file.
+func offsetAAD(at int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(at)) } //nolint:gosec // G115: not negative
 
-// End says what Read returns after the last byte: io.EOF, or why no more comes.
-func (q *Queue) End(err error) {
+// CloseWrite ends the stream and sets the error that Read returns after the last byte, normally io.EOF.
+func (q *Queue) CloseWrite(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.end = err
@@ -132,19 +132,19 @@ func (q *Queue) End(err error) {
 
 // Read waits for bytes, or for the end.
 func (q *Queue) Read(p []byte) (int, error) {
-	if len(q.open) == 0 {
-		if err := q.next(); err != nil {
+	if len(q.unread) == 0 {
+		if err := q.readBlock(); err != nil {
 			return 0, err
 		}
 	}
-	n := copy(p, q.open)
-	clear(q.open[:n])
-	q.open = q.open[n:]
+	n := copy(p, q.unread)
+	clear(q.unread[:n])
+	q.unread = q.unread[n:]
 	return n, nil
 }
 
-// next opens the next block.
-func (q *Queue) next() error {
+// readBlock waits for the next block and decrypts it.
+func (q *Queue) readBlock() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for q.head == q.tail {
@@ -156,34 +156,34 @@ func (q *Queue) next() error {
 		}
 		q.changed.Wait()
 	}
-	var head [headBytes]byte
+	var head [headerBytes]byte
 	if _, err := q.file.ReadAt(head[:], q.head); err != nil {
 		return fmt.Errorf("spool: %w", err)
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n > BlockBytes+overhead {
-		return errDamaged
+		return errCorrupt
 	}
 	sealed := make([]byte, n)
-	if _, err := q.file.ReadAt(sealed, q.head+headBytes); err != nil {
+	if _, err := q.file.ReadAt(sealed, q.head+headerBytes); err != nil {
 		return fmt.Errorf("spool: %w", err)
 	}
-	plain, err := q.aead.Open(q.plain[:0], nil, sealed, place(q.head))
+	plain, err := q.aead.Open(q.plain[:0], nil, sealed, offsetAAD(q.head))
 	if err != nil {
-		return errDamaged
+		return errCorrupt
 	}
-	q.plain, q.open = plain, plain
-	q.head += headBytes + int64(n)
+	q.plain, q.unread = plain, plain
+	q.head += headerBytes + int64(n)
 	if q.head == q.tail {
-		q.empty()
+		q.truncate()
 	}
 	return nil
 }
 
-var errDamaged = errors.New("spool: what was read is not what was written")
+var errCorrupt = errors.New("spool: what was read is not what was written")
 
-// empty gives back what the queue holds of the disk. It is called with the lock held.
-func (q *Queue) empty() {
+// truncate releases the disk space of an empty queue. It is called with the lock held.
+func (q *Queue) truncate() {
 	if q.file.Truncate(0) == nil {
 		q.head, q.tail = 0, 0
 		_ = q.resize(0) // to give back is never refused
@@ -191,8 +191,8 @@ func (q *Queue) empty() {
 	q.changed.Broadcast()
 }
 
-// Drained waits until the queue is empty, and reports false when it was closed before.
-func (q *Queue) Drained() bool {
+// WaitDrained waits until the queue is empty, and reports false when it was closed before.
+func (q *Queue) WaitDrained() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for q.head != q.tail && !q.closed {

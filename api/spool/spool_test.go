@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// room is what queues are told to stay in.
-type room struct{ limit, used int64 }
+// fakeQuota is what queues are told to stay in.
+type fakeQuota struct{ limit, used int64 }
 
-func (r *room) resize(n int64) error {
+func (r *fakeQuota) resize(n int64) error {
 	if n > r.limit {
 		return errors.New("no room")
 	}
@@ -22,13 +22,13 @@ func (r *room) resize(n int64) error {
 	return nil
 }
 
-func newQueue(t *testing.T, limit int64) (*room, *Queue) {
+func newQueue(t *testing.T, limit int64) (*fakeQuota, *Queue) {
 	t.Helper()
 	s, err := New(filepath.Join(t.TempDir(), "spool"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &room{limit: limit}
+	r := &fakeQuota{limit: limit}
 	q, err := s.Queue(r.resize)
 	if err != nil {
 		t.Fatal(err)
@@ -40,28 +40,31 @@ func newQueue(t *testing.T, limit int64) (*room, *Queue) {
 // TestInOrder: what two goroutines write and read at their own pace comes out as it went in, and gives its room back.
 func TestInOrder(t *testing.T) {
 	r, q := newQueue(t, 1<<30)
-	const total = 8 << 20
+	total := 8 << 20
+	if testing.Short() {
+		total = 1 << 20
+	}
 	sent := sha256.New()
 	go func() {
-		chance := rand.New(rand.NewPCG(1, 2))
+		rng := rand.New(rand.NewPCG(1, 2))
 		block := make([]byte, BlockBytes)
 		for left := total; left > 0; {
-			n := min(left, 1+chance.IntN(BlockBytes))
+			n := min(left, 1+rng.IntN(BlockBytes))
 			for i := range n {
-				block[i] = byte(chance.Uint32())
+				block[i] = byte(rng.Uint32())
 			}
 			if _, err := q.Write(block[:n]); err != nil {
-				q.End(err)
+				q.CloseWrite(err)
 				return
 			}
 			sent.Write(block[:n])
 			left -= n
 		}
-		q.End(io.EOF)
+		q.CloseWrite(io.EOF)
 	}()
 	got := sha256.New()
 	n, err := io.Copy(got, q)
-	if err != nil || n != total || !bytes.Equal(got.Sum(nil), sent.Sum(nil)) {
+	if err != nil || n != int64(total) || !bytes.Equal(got.Sum(nil), sent.Sum(nil)) {
 		t.Fatalf("%d of %d bytes, %v", n, total, err)
 	}
 	if r.used != 0 {
@@ -84,13 +87,13 @@ func TestFull(t *testing.T) {
 	if _, err := io.ReadFull(q, make([]byte, 2*BlockBytes)); err != nil {
 		t.Fatal(err)
 	}
-	if !q.Drained() {
+	if !q.WaitDrained() {
 		t.Fatal("it is closed")
 	}
 	if _, err := q.Write(block); err != nil {
 		t.Fatal(err)
 	}
-	q.store.keep = 1 << 62
+	q.store.minFree = 1 << 62
 	if _, err := q.Write(block); !errors.Is(err, ErrFull) {
 		t.Errorf("it takes what the disk must keep free: %v", err)
 	}
@@ -99,8 +102,8 @@ func TestFull(t *testing.T) {
 	}
 }
 
-// TestNothingReadable: no name, and no plaintext, is left in the folder or in the file.
-func TestNothingReadable(t *testing.T) {
+// TestFileIsEncrypted: no name, and no plaintext, is left in the folder or in the file.
+func TestFileIsEncrypted(t *testing.T) {
 	_, q := newQueue(t, 1<<20)
 	secret := []byte("a patient's record")
 	if _, err := q.Write(secret); err != nil {
@@ -117,13 +120,13 @@ func TestNothingReadable(t *testing.T) {
 	if _, err := q.file.WriteAt(raw, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := q.Read(make([]byte, 100)); !errors.Is(err, errDamaged) {
+	if _, err := q.Read(make([]byte, 100)); !errors.Is(err, errCorrupt) {
 		t.Errorf("a changed byte: %v", err)
 	}
 }
 
-// TestCloseEndsWhoWaits: a request that breaks off leaves nobody behind.
-func TestCloseEndsWhoWaits(t *testing.T) {
+// TestCloseWakesWaiters: a request that breaks off leaves nobody behind.
+func TestCloseWakesWaiters(t *testing.T) {
 	_, q := newQueue(t, 1<<20)
 	done := make(chan error)
 	go func() {
@@ -136,7 +139,7 @@ func TestCloseEndsWhoWaits(t *testing.T) {
 	if err := <-done; !errors.Is(err, os.ErrClosed) {
 		t.Error(err)
 	}
-	if q.Drained() {
+	if q.WaitDrained() {
 		t.Error("a closed queue is drained")
 	}
 }

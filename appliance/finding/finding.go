@@ -22,7 +22,7 @@ const (
 	Notice Urgency = "notice" // when there is time
 )
 
-var order = []Urgency{Page, Ticket, Notice}
+var urgencyOrder = []Urgency{Page, Ticket, Notice}
 
 // Kind is a row of the table.
 type Kind struct {
@@ -86,15 +86,15 @@ func (f *Finding) Urgency() Urgency {
 // Sort puts the worst first and keeps the order of equals.
 func Sort(list []Finding) {
 	slices.SortStableFunc(list, func(a, b Finding) int {
-		return cmp.Compare(slices.Index(order, a.Urgency()), slices.Index(order, b.Urgency()))
+		return cmp.Compare(slices.Index(urgencyOrder, a.Urgency()), slices.Index(urgencyOrder, b.Urgency()))
 	})
 }
 
 // When a cluster needs a person.
 const (
-	mostSkew  = time.Second
-	slowWrite = 50 * time.Millisecond // a quarter of the time after which leaders change
-	leastFree = 2 << 30
+	maxSkew            = time.Second
+	slowWriteThreshold = 50 * time.Millisecond // a quarter of the time after which leaders change
+	minFreeBytes       = 2 << 30
 )
 
 // OfCluster returns what is wrong between the nodes. Its details name nodes.
@@ -113,10 +113,10 @@ func OfCluster(s *fleet.ClusterStatus) (list []Finding) {
 		if m.Now == nil || !m.Now.Reachable {
 			continue
 		}
-		if skew := time.Duration(m.Now.Skew) * time.Millisecond; skew.Abs() > mostSkew {
+		if skew := time.Duration(m.Now.Skew) * time.Millisecond; skew.Abs() > maxSkew {
 			skewed = append(skewed, fmt.Sprintf("%s by %v", m.Record.Name, skew))
 		}
-		if took := time.Duration(m.Now.LogWrite) * time.Microsecond; took > slowWrite {
+		if took := time.Duration(m.Now.LogWrite) * time.Microsecond; took > slowWriteThreshold {
 			slow = append(slow, fmt.Sprintf("%s took %v", m.Record.Name, took.Round(time.Millisecond)))
 		}
 	}
@@ -137,7 +137,7 @@ func OfCluster(s *fleet.ClusterStatus) (list []Finding) {
 
 // OfDisk returns what is wrong with the disk of the data directory, which has so many bytes free.
 func OfDisk(free uint64) []Finding {
-	if free >= leastFree {
+	if free >= minFreeBytes {
 		return nil
 	}
 	return []Finding{{
@@ -166,7 +166,7 @@ func sentence(text string) string {
 
 // Summary says in a sentence or two how things are: the worst finding of a list that Sort has sorted, or, when there are notices at most,
 // that all is well.
-func Summary(list []Finding, well string) string {
+func Summary(list []Finding, healthyDetail string) string {
 	serious := 0
 	for i := range list {
 		if list[i].Urgency() != Notice {
@@ -179,8 +179,8 @@ func Summary(list []Finding, well string) string {
 	case serious == 1:
 		return list[0].Detail
 	case len(list) > 0:
-		return fmt.Sprintf("All well. %s Notices: %d.", well, len(list))
+		return fmt.Sprintf("All well. %s Notices: %d.", healthyDetail, len(list))
 	default:
-		return "All well. " + well
+		return "All well. " + healthyDetail
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-func TestKindsAreThereOnce(t *testing.T) {
+func TestKindsAreUnique(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range Kinds {
 		if seen[k.Code] {
@@ -39,16 +39,16 @@ func TestOfCluster(t *testing.T) {
 		s.Members = []fleet.MemberInfo{{Record: &directory.Member{ID: "n1", Name: "node-1"}, Now: now}, {Record: &directory.Member{ID: "n2"}}}
 		return s
 	}
-	well := func(*directory.NodeStatus) {}
+	healthyDetail := func(*directory.NodeStatus) {}
 	for _, tt := range []struct {
 		name string
 		s    *fleet.ClusterStatus
 		want string // code, then texts that detail and next step contain
 	}{
-		{"all is well", cluster(3, 3, well), ""},
-		{"a cluster of one", cluster(1, 1, well), ""},
-		{"one of three away", cluster(3, 2, well), "no-spare-node|one more failure stops writes.|Start or mend node-2"},
-		{"two of three away", cluster(3, 1, well), "no-majority||"},
+		{"all is well", cluster(3, 3, healthyDetail), ""},
+		{"a cluster of one", cluster(1, 1, healthyDetail), ""},
+		{"one of three away", cluster(3, 2, healthyDetail), "no-spare-node|one more failure stops writes.|Start or mend node-2"},
+		{"two of three away", cluster(3, 1, healthyDetail), "no-majority||"},
 		{"a clock ahead", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = 1500 }), "clock-skew|node-1 by 1.5s|chrony"},
 		{"a clock behind", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = -90_000 }), "clock-skew|node-1 by -1m30s|chrony"},
 		{"a clock nearly right", cluster(3, 3, func(n *directory.NodeStatus) { n.Skew = -1000 }), ""},

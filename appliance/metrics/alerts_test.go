@@ -11,6 +11,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"cryptoserve/appliance/finding"
+	"cryptoserve/tools/testenv"
 )
 
 const (
@@ -107,15 +108,11 @@ func TestAlerts(t *testing.T) {
 
 // TestRules has Prometheus's own tool check and try the rules.
 func TestRules(t *testing.T) {
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal("promtool is not here: run tools/promtool.sh")
-		}
-		t.Skip("promtool is not here: run tools/promtool.sh, or install Debian's package prometheus")
-	}
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	testenv.Require(t, testenv.HasPrograms("promtool"))
 	for _, args := range [][]string{{"check", "rules", rulesFile}, {"test", "rules", "../deploy/prometheus/rules_test.yml"}} {
-		if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
+		if out, err := exec.Command("promtool", args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
 		}
 	}

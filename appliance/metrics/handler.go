@@ -15,8 +15,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// scrapesAtOnce is how many answers are made at the same time; the next gets status 503.
-const scrapesAtOnce = 2
+// maxConcurrentScrapes limits concurrent scrapes; further ones get status 503.
+const maxConcurrentScrapes = 2
 
 // Config is what a Handler works with.
 type Config struct {
@@ -31,7 +31,7 @@ func Handler(c Config) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(newCollector(c.Read), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{Namespace: strings.TrimSuffix(Prefix, "_")}))
 	show := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
-		ErrorLog: failures{c.Log}, MaxRequestsInFlight: scrapesAtOnce, Timeout: 10 * time.Second,
+		ErrorLog: errorLogger{c.Log}, MaxRequestsInFlight: maxConcurrentScrapes, Timeout: 10 * time.Second,
 		DisableCompression: true, // it would cost more than everything else
 	})
 	mux := http.NewServeMux()
@@ -43,7 +43,7 @@ func Handler(c Config) http.Handler {
 				http.Error(w, "the node cannot read metrics.token_file; its log says why", http.StatusServiceUnavailable)
 				return
 			}
-			good := brings(r, token)
+			good := hasToken(r, token)
 			token.Destroy()
 			if !good {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="cryptoserve metrics"`)
@@ -56,14 +56,14 @@ func Handler(c Config) http.Handler {
 	return mux
 }
 
-// brings reports whether a request has the token. The time that it takes tells nothing of it.
-func brings(r *http.Request, token secret.Bytes) bool {
-	scheme, brought, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	want, got := sha256.Sum256(token.Reveal()), sha256.Sum256([]byte(brought))
+// hasToken reports whether a request presents the bearer token. The time that it takes tells nothing of it.
+func hasToken(r *http.Request, token secret.Bytes) bool {
+	scheme, presented, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	want, got := sha256.Sum256(token.Reveal()), sha256.Sum256([]byte(presented))
 	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(want[:], got[:]) == 1
 }
 
-type failures struct{ log *slog.Logger }
+type errorLogger struct{ log *slog.Logger }
 
 // Println logs an error of the library.
-func (f failures) Println(v ...any) { f.log.Error("metrics could not be shown", "error", v) }
+func (f errorLogger) Println(v ...any) { f.log.Error("metrics could not be shown", "error", v) }

@@ -5,7 +5,6 @@ package metrics
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -70,25 +69,25 @@ type Backups struct{ Made, Rehearsed time.Time }
 
 // Metric is a row of the table.
 type Metric struct {
-	Name   string // without Prefix
-	Kind   string // gauge, counter or histogram
-	Labels []string
-	Help   string
-	read   func(r *Reading, s sink)
+	Name    string // without Prefix
+	Kind    string // gauge, counter or histogram
+	Labels  []string
+	Help    string
+	collect func(r *Reading, s emitter)
 }
 
-// sink takes the samples of a metric.
-type sink struct {
+// emitter sends the samples of one metric to Prometheus.
+type emitter struct {
 	out  chan<- prometheus.Metric
 	desc *prometheus.Desc
 	kind prometheus.ValueType
 }
 
-func (s sink) value(v float64, labels ...string) {
+func (s emitter) value(v float64, labels ...string) {
 	s.out <- prometheus.MustNewConstMetric(s.desc, s.kind, v, labels...)
 }
 
-func (s sink) flag(v bool, labels ...string) {
+func (s emitter) flag(v bool, labels ...string) {
 	if v {
 		s.value(1, labels...)
 	} else {
@@ -96,8 +95,8 @@ func (s sink) flag(v bool, labels ...string) {
 	}
 }
 
-// at shows a time as seconds since 1970; 0 is never.
-func (s sink) at(t time.Time, labels ...string) {
+// timestamp emits a time in Unix seconds, or 0 for the zero time.
+func (s emitter) timestamp(t time.Time, labels ...string) {
 	if t.IsZero() {
 		s.value(0, labels...)
 		return
@@ -105,7 +104,7 @@ func (s sink) at(t time.Time, labels ...string) {
 	s.value(float64(t.UnixMilli())/1e3, labels...)
 }
 
-func (s sink) histogram(c *latency.Counts, labels ...string) {
+func (s emitter) histogram(c *latency.Counts, labels ...string) {
 	buckets, sum := make(map[float64]uint64, len(latency.Bounds)), uint64(0)
 	for i, bound := range latency.Bounds {
 		sum += c.Buckets[i]
@@ -146,7 +145,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		if m.Kind == counter {
 			kind = prometheus.CounterValue
 		}
-		m.read(r, sink{out, c.descs[i], kind})
+		m.collect(r, emitter{out, c.descs[i], kind})
 	}
 }
 
@@ -157,18 +156,4 @@ func (m *Metric) Names() []string {
 		return []string{name + "_bucket", name + "_sum", name + "_count"}
 	}
 	return []string{name}
-}
-
-// Page returns the table in Markdown.
-func Page() string {
-	var b strings.Builder
-	b.WriteString("| metric | kind | labels | what it says |\n|---|---|---|---|\n")
-	for _, m := range table {
-		labels := ""
-		if len(m.Labels) > 0 {
-			labels = "`" + strings.Join(m.Labels, "`, `") + "`"
-		}
-		b.WriteString("| `" + Prefix + m.Name + "` | " + m.Kind + " | " + labels + " | " + m.Help + " |\n")
-	}
-	return b.String()
 }

@@ -22,14 +22,28 @@ func TestPage(t *testing.T) {
 		t.Fatalf("%s has no table that begins with %q", page, head)
 	}
 	documented, after, _ := strings.Cut(head+rest, "\n\n")
-	if documented += "\n"; documented == Page() {
+	if documented += "\n"; documented == markdownTable() {
 		return
 	}
 	if *update {
-		if err := os.WriteFile(page, []byte(before+Page()+"\n"+after), 0o600); err != nil {
+		if err := os.WriteFile(page, []byte(before+markdownTable()+"\n"+after), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
-	t.Errorf("the table differs from the one in table.go; run with -update if that is right. Want:\n%s", Page())
+	t.Errorf("the table differs from the one in table.go; run with -update if that is right. Want:\n%s", markdownTable())
+}
+
+// markdownTable returns the table in Markdown.
+func markdownTable() string {
+	var b strings.Builder
+	b.WriteString("| metric | kind | labels | what it says |\n|---|---|---|---|\n")
+	for _, m := range table {
+		labels := ""
+		if len(m.Labels) > 0 {
+			labels = "`" + strings.Join(m.Labels, "`, `") + "`"
+		}
+		b.WriteString("| `" + Prefix + m.Name + "` | " + m.Kind + " | " + labels + " | " + m.Help + " |\n")
+	}
+	return b.String()
 }

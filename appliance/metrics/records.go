@@ -38,27 +38,27 @@ func CountRecords(view *cluster.View, now time.Time) (r Records) {
 }
 
 const (
-	// countedFor is how long Records are shown before they are counted again.
-	countedFor = time.Minute
-	// countShare bounds what counting takes of a processor, to one part in so many: with a million keys a count stands for longer.
-	countShare = 2000
+	// recordsTTL is how long Records are cached.
+	recordsTTL = time.Minute
+	// countCostRatio limits counting to this fraction (1/n) of one CPU, by caching a slow count for longer.
+	countCostRatio = 2000
 )
 
 // Counted keeps Records for a while, since scrapes must cost little. Its zero value is ready, and goroutines may share it.
 type Counted struct {
-	mu   sync.Mutex
-	till time.Time
-	last Records
+	mu      sync.Mutex
+	expires time.Time
+	last    Records
 }
 
 // Read returns what count returned a short time ago, or returns now.
 func (c *Counted) Read(count func() Records) Records {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if began := time.Now(); !began.Before(c.till) {
+	if began := time.Now(); !began.Before(c.expires) {
 		c.last = count()
 		ended := time.Now()
-		c.till = ended.Add(max(countedFor, countShare*ended.Sub(began)))
+		c.expires = ended.Add(max(recordsTTL, countCostRatio*ended.Sub(began)))
 	}
 	return c.last
 }

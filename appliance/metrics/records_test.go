@@ -26,8 +26,8 @@ func TestCountRecords(t *testing.T) {
 	}
 }
 
-// TestCountedSeldom counts once a minute, and less often when it takes long.
-func TestCountedSeldom(t *testing.T) {
+// TestRecordsAreCached counts once a minute, and less often when it takes long.
+func TestRecordsAreCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c Counted
 		counts, takes := 0, time.Duration(0)
@@ -43,7 +43,7 @@ func TestCountedSeldom(t *testing.T) {
 			after, takes time.Duration
 			want         int
 		}{
-			{0, 0, 1}, {countedFor - 1, 0, 1}, {1, time.Second, 2}, {countedFor, 0, 2}, {countShare*time.Second - countedFor, 0, 3},
+			{0, 0, 1}, {recordsTTL - 1, 0, 1}, {1, time.Second, 2}, {recordsTTL, 0, 2}, {countCostRatio*time.Second - recordsTTL, 0, 3},
 		} {
 			takes = step.takes
 			if got := read(step.after); got != step.want {

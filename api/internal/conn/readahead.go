@@ -102,7 +102,7 @@ func (a *ReadAhead) start() {
 	a.queue, a.pumped = q, make(chan struct{})
 	a.mu.Unlock()
 	defer close(a.pumped)
-	q.End(a.pump(q))
+	q.CloseWrite(a.pump(q))
 }
 
 // pump reads the source to its end and returns why it stopped.
@@ -122,7 +122,7 @@ func (a *ReadAhead) pump(q *spool.Queue) error {
 			}
 			a.full.Store(true)
 			a.SetWriteTimeout(fullSpoolTimeout)
-			if !q.Drained() {
+			if !q.WaitDrained() {
 				return ErrStalled
 			}
 			a.full.Store(false)
