@@ -8,8 +8,8 @@ import (
 	"cryptoserve/appliance/console/openapi"
 )
 
-// readAPI returns the description of the API, as the node serves it.
-func (v *visit) readAPI() (*openapi.Document, error) {
+// openAPIDocument returns the OpenAPI document that the node serves.
+func (v *request) openAPIDocument() (*openapi.Document, error) {
 	if known := v.console.document.Load(); known != nil {
 		return known, nil
 	}
@@ -17,7 +17,7 @@ func (v *visit) readAPI() (*openapi.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp, err := v.console.node.RoundTrip(r)
+	resp, err := v.console.transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
@@ -33,9 +33,9 @@ func (v *visit) readAPI() (*openapi.Document, error) {
 	return document, err
 }
 
-// callsPage lists what the API can do.
-func callsPage(v *visit) (*page, error) {
-	d, err := v.readAPI()
+// apiIndexPage lists the operations of the API.
+func apiIndexPage(v *request) (*page, error) {
+	d, err := v.openAPIDocument()
 	if err != nil {
 		return nil, err
 	}
@@ -43,54 +43,54 @@ func callsPage(v *visit) (*page, error) {
 	for _, tag := range d.Tags {
 		t := &table{Columns: []string{"Call", "What it does", "Who may"}}
 		for _, o := range d.Operations(tag.Name) {
-			t.Rows = append(t.Rows, []cell{{Text: o.Method + " " + o.Path, To: at("api", o.ID), Mono: true}, text(o.Summary), list(o.Roles, "")})
+			t.Rows = append(t.Rows, []cell{{Text: o.Method + " " + o.Path, URL: pageURL("api", o.ID), Mono: true}, text(o.Summary), listCell(o.Roles, "")})
 		}
-		p.Parts = append(p.Parts, part{Title: strings.ToUpper(tag.Name[:1]) + tag.Name[1:], Table: t})
+		p.Sections = append(p.Sections, section{Title: strings.ToUpper(tag.Name[:1]) + tag.Name[1:], Table: t})
 	}
 	return p, nil
 }
 
-// callPage explains one call, with a line that makes it.
-func callPage(v *visit) (*page, error) {
-	d, err := v.readAPI()
+// apiOperationPage documents one API operation, with an example command.
+func apiOperationPage(v *request) (*page, error) {
+	d, err := v.openAPIDocument()
 	if err != nil {
 		return nil, err
 	}
-	o := d.Operation(v.name("id"))
+	o := d.Operation(v.pathValue("id"))
 	if o == nil {
-		return nil, errNoPage
+		return nil, errNotFound
 	}
-	p := &page{Title: o.Summary, Up: &link{Text: "API", To: at("api")}, Parts: []part{
-		{Facts: []fact{{"Call", mono(o.Method + " " + o.Path)}, {"Who may", list(o.Roles, "")}}},
+	p := &page{Title: o.Summary, Parent: &link{Text: "API", URL: pageURL("api")}, Sections: []section{
+		{Facts: []fact{{"Call", mono(o.Method + " " + o.Path)}, {"Who may", listCell(o.Roles, "")}}},
 	}}
 	if o.Description != "" {
-		p.Parts[0].Text = []string{o.Description}
+		p.Sections[0].Text = []string{o.Description}
 	}
 	parameters := &table{Columns: []string{"Parameter", "Where", "Needed", "What it is"}}
 	for _, q := range o.Parameters {
-		parameters.Rows = append(parameters.Rows, []cell{mono(q.Name), text(q.In), yes(q.Required), text(q.Description)})
+		parameters.Rows = append(parameters.Rows, []cell{mono(q.Name), text(q.In), boolCell(q.Required), text(q.Description)})
 	}
 	if len(parameters.Rows) > 0 {
-		p.Parts = append(p.Parts, part{Title: "Parameters", Table: parameters})
+		p.Sections = append(p.Sections, section{Title: "Parameters", Table: parameters})
 	}
 	for _, body := range []struct {
 		title, required string
 		schema          *openapi.Schema
-	}{{"Body", "Needed", d.Body(o)}, {"Answer", "Always there", d.Answer(o)}} {
+	}{{"Body", "Needed", d.Body(o)}, {"Answer", "Always there", d.Response(o)}} {
 		t := &table{Columns: []string{"Member", "Type", body.required, "What it is"}}
 		for _, f := range d.Fields(body.schema) {
-			t.Rows = append(t.Rows, []cell{mono(f.Name), text(f.Type), yes(f.Required), text(f.Description)})
+			t.Rows = append(t.Rows, []cell{mono(f.Name), text(f.Type), boolCell(f.Required), text(f.Description)})
 		}
 		if len(t.Rows) > 0 {
-			p.Parts = append(p.Parts, part{Title: body.title, Table: t})
+			p.Sections = append(p.Sections, section{Title: body.title, Table: t})
 		}
 	}
-	p.Parts = append(p.Parts, part{Title: "Try it", Code: &code{Label: "With a token in $TOKEN; replace what stands in capitals", Text: curl(v, d, o)}})
+	p.Sections = append(p.Sections, section{Title: "Try it", Code: &code{Label: "With a token in $TOKEN; replace what stands in capitals", Text: curlCommand(v, d, o)}})
 	return p, nil
 }
 
-// curl returns a command that makes the call.
-func curl(v *visit, d *openapi.Document, o *openapi.Operation) string {
+// curlCommand returns a command that makes the call.
+func curlCommand(v *request, d *openapi.Document, o *openapi.Operation) string {
 	path := strings.NewReplacer("{", "", "}", "").Replace(upperParameters(o.Path))
 	line := `curl --cacert ca.pem -H "Authorization: Bearer $TOKEN"`
 	body := d.Body(o)
@@ -98,9 +98,9 @@ func curl(v *visit, d *openapi.Document, o *openapi.Operation) string {
 		line += " -X " + o.Method
 	}
 	if body != nil {
-		line += " \\\n  -d " + shellWord(d.Sample(body))
+		line += " \\\n  -d " + shellQuote(d.Sample(body))
 	}
-	return line + " \\\n  " + shellWord("https://"+v.r.Host+path)
+	return line + " \\\n  " + shellQuote("https://"+v.r.Host+path)
 }
 
 // upperParameters writes the parameters of a path in capitals.

@@ -7,38 +7,38 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-func approvalsPage(v *visit) (*page, error) {
+func approvalsPage(v *request) (*page, error) {
 	t := &table{
 		Columns: []string{"Act", "On", "State", "Asked by", "Asked", "Until"},
 		Empty:   "Nobody has asked for an act that others must approve. The page “Limits and approvals” shows which do.",
 	}
-	err := fill(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
-		return []cell{to(a.Act, "approvals", a.ID), text(a.Resource), state(a.State), text(a.Requester), when(a.CreatedAt), when(a.ExpiresAt)}
+	err := fillTable(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
+		return []cell{linkCell(a.Act, "approvals", a.ID), text(a.Resource), stateCell(a.State), text(a.Requester), timeCell(a.CreatedAt), timeCell(a.ExpiresAt)}
 	})
-	return &page{Title: "Approvals", Parts: []part{{Table: t}}}, err
+	return &page{Title: "Approvals", Sections: []section{{Table: t}}}, err
 }
 
-func approvalPage(v *visit) (*page, error) {
-	a, err := v.api.Approval(v.ctx, v.name("id"))
+func approvalPage(v *request) (*page, error) {
+	a, err := v.api.Approval(v.ctx, v.pathValue("id"))
 	if err != nil {
 		return nil, err
 	}
 	p := &page{
-		Title: a.Act + " " + a.Resource, Up: &link{Text: "Approvals", To: at("approvals")},
-		Parts: []part{
+		Title: a.Act + " " + a.Resource, Parent: &link{Text: "Approvals", URL: pageURL("approvals")},
+		Sections: []section{
 			{Text: a.Details},
 			{Facts: []fact{
-				{"State", state(a.State)}, {"Asked by", text(a.Requester)}, {"Reason", text(a.Reason)}, {"Asked", when(a.CreatedAt)}, {"Until", when(a.ExpiresAt)},
-				{"Approvals needed", count(a.Required)}, {"Decided", when(a.DecidedAt)},
+				{"State", stateCell(a.State)}, {"Asked by", text(a.Requester)}, {"Reason", text(a.Reason)}, {"Asked", timeCell(a.CreatedAt)}, {"Until", timeCell(a.ExpiresAt)},
+				{"Approvals needed", countCell(a.Required)}, {"Decided", timeCell(a.DecidedAt)},
 			}},
 			{Title: "Decisions", Table: decisionsTable(a.Decisions)},
 		},
 	}
 	if a.State == "pending" {
-		if a.Requester == v.who.User.ID {
-			p.Acts = v.offer(a.ID, "cancel-approval")
+		if a.Requester == v.user.User.ID {
+			p.Buttons = v.buttons(a.ID, "cancel-approval")
 		} else {
-			p.Acts = v.offer(a.ID, "decide-approval")
+			p.Buttons = v.buttons(a.ID, "decide-approval")
 		}
 	}
 	return p, nil
@@ -47,18 +47,18 @@ func approvalPage(v *visit) (*page, error) {
 func decisionsTable(decisions []wire.ApprovalDecision) *table {
 	t := &table{Columns: []string{"Who", "Decision", "When", "Reason"}, Empty: "Nobody has decided yet."}
 	for _, d := range decisions {
-		decision := state("rejected")
+		decision := stateCell("rejected")
 		if d.Approve {
-			decision = state("approved")
+			decision = stateCell("approved")
 		}
-		t.Rows = append(t.Rows, []cell{text(d.User), decision, when(d.At), text(d.Reason)})
+		t.Rows = append(t.Rows, []cell{text(d.User), decision, timeCell(d.At), text(d.Reason)})
 	}
 	return t
 }
 
-func toApproval(id string) string { return at("approvals", id) }
+func approvalURL(id string) string { return pageURL("approvals", id) }
 
-func approvalText(v *visit, id string) ([]string, error) {
+func approvalText(v *request, id string) ([]string, error) {
 	a, err := v.api.Approval(v.ctx, id)
 	if err != nil {
 		return nil, err
@@ -66,25 +66,25 @@ func approvalText(v *visit, id string) ([]string, error) {
 	return append([]string{strings.TrimSpace(a.Act + " " + a.Resource + ", asked by " + a.Requester + ": " + a.Reason)}, a.Details...), nil
 }
 
-var approvalActs = []*act{
+var approvalOperations = []*operation{
 	{
-		name: "decide-approval", needs: rights.DecideApproval, label: "Decide", title: "Approve or reject", back: toApproval, plan: approvalText,
-		command: "cryptoserve approval approve {}", done: "Your decision is recorded.",
-		fields: func(*visit, string) ([]field, error) {
+		name: "decide-approval", permission: rights.DecideApproval, label: "Decide", title: "Approve or reject", returnURL: approvalURL, plan: approvalText,
+		command: "cryptoserve approval approve {}", notice: "Your decision is recorded.",
+		fields: func(*request, string) ([]field, error) {
 			return []field{
-				{Name: "decision", Label: "Your decision", Kind: choiceField, Choices: []choice{{Value: "reject", Label: "reject"}, {Value: "approve", Label: "approve"}}},
-				reason(false),
+				{Name: "decision", Label: "Your decision", Kind: selectField, Choices: []choice{{Value: "reject", Label: "reject"}, {Value: "approve", Label: "approve"}}},
+				reasonField(false),
 			}, nil
 		},
-		do: func(v *visit, id string, f form) (outcome, error) {
+		run: func(v *request, id string, f formValues) (outcome, error) {
 			_, err := v.api.Decide(v.ctx, id, f.text("decision") == "approve", f.text("reason"))
 			return outcome{}, err
 		},
 	},
 	{
-		name: "cancel-approval", needs: rights.CancelApproval, label: "Withdraw", title: "Withdraw your request", back: toApproval, plan: approvalText,
-		command: "cryptoserve approval cancel {}", done: "The request is withdrawn. Nothing was changed.",
-		do: func(v *visit, id string, _ form) (outcome, error) {
+		name: "cancel-approval", permission: rights.CancelApproval, label: "Withdraw", title: "Withdraw your request", returnURL: approvalURL, plan: approvalText,
+		command: "cryptoserve approval cancel {}", notice: "The request is withdrawn. Nothing was changed.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
 			_, err := v.api.CancelApproval(v.ctx, id)
 			return outcome{}, err
 		},

@@ -18,21 +18,21 @@ var auditFields = []struct{ name, label string }{
 	{"request_id", "Request"}, {"from", "From"}, {"to", "Before"}, {"receipt", "Receipt"},
 }
 
-func auditPage(v *visit) (*page, error) {
+func auditPage(v *request) (*page, error) {
 	q := wire.AuditQuery{
 		From: v.query("from"), To: v.query("to"), RequestID: v.query("request_id"), Receipt: v.query("receipt"), Subject: v.query("subject"),
 		Action: v.query("action"), Context: v.query("context"), KeyID: v.query("key_id"), Result: v.query("result"), Code: v.query("code"),
-		Changes: v.query("changes") != "", Missed: v.query("missed") != "", Limit: rowsOfPage, After: v.query("after"),
+		Changes: v.query("changes") != "", Missed: v.query("missed") != "", Limit: pageSize, After: v.query("after"),
 	}
 	found, err := v.api.SearchAudit(v.ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	names, err := v.names()
+	names, err := v.subjectNames()
 	if err != nil {
 		return nil, err
 	}
-	ask := &formPart{Get: true, Button: "Find"}
+	ask := &formSpec{Get: true, Button: "Find"}
 	address := url.Values{}
 	for _, f := range auditFields {
 		value := v.query(f.name)
@@ -42,7 +42,7 @@ func auditPage(v *visit) (*page, error) {
 		}
 	}
 	for _, f := range []field{{Name: "changes", Label: "Only what changed something"}, {Name: "missed", Label: "Only changes by others since your last session began"}} {
-		f.Kind, f.Value = checkField, v.query(f.Name)
+		f.Kind, f.Value = checkboxField, v.query(f.Name)
 		ask.Fields = append(ask.Fields, f)
 		if f.Value != "" {
 			address.Set(f.Name, f.Value)
@@ -51,49 +51,49 @@ func auditPage(v *visit) (*page, error) {
 	t := &table{Columns: []string{"When", "Who", "Did", "On", "Result", "From"}, Empty: "No record matches."}
 	for i := range found.Records {
 		r := &found.Records[i]
-		t.Rows = append(t.Rows, append(deed(v, names, r), resultOf(r), text(r.Source)))
+		t.Rows = append(t.Rows, append(auditRow(v, names, r), resultCell(r), text(r.Source)))
 	}
 	if found.Next != "" {
 		address.Set("after", found.Next)
-		t.More = at("audit") + "?" + address.Encode()
+		t.NextURL = pageURL("audit") + "?" + address.Encode()
 	}
-	p := &page{Title: "Audit log", Lead: "Who did what, on all nodes, the newest first. This search is in the log too.", Parts: []part{{Form: ask}, {Table: t}, evidencePart(time.Now().UTC())}}
-	p.Parts[1].Alerts = missingLogs(found.Missing)
+	p := &page{Title: "Audit log", Lead: "Who did what, on all nodes, the newest first. This search is in the log too.", Sections: []section{{Form: ask}, {Table: t}, evidenceSection(time.Now().UTC())}}
+	p.Sections[1].Alerts = missingLogAlerts(found.Missing)
 	if found.SearchedTo != "" {
-		p.Parts[1].Alerts = append(p.Parts[1].Alerts, alert{Level: "notice", Lines: []string{
-			"Searched back to " + when(found.SearchedTo).Text + ". The next page goes on from there.",
+		p.Sections[1].Alerts = append(p.Sections[1].Alerts, alert{Level: "notice", Lines: []string{
+			"Searched back to " + timeCell(found.SearchedTo).Text + ". The next page goes on from there.",
 		}})
 	}
 	return p, nil
 }
 
-// deed says when somebody did what on what, with a link to the record.
-func deed(v *visit, names map[string]string, r *wire.AuditRecord) []cell {
-	record := at("audit", "record") + "?receipt=" + url.QueryEscape(r.Receipt())
-	return []cell{{Text: when(r.Time).Text, At: r.Time, To: record}, subject(v, names, r.Subject), text(r.Action), text(r.About())}
+// auditRow returns the table row of an audit record, with a link to it.
+func auditRow(v *request, names map[string]string, r *wire.AuditRecord) []cell {
+	record := pageURL("audit", "record") + "?receipt=" + url.QueryEscape(r.Receipt())
+	return []cell{{Text: timeCell(r.Time).Text, Time: r.Time, URL: record}, subjectCell(v, names, r.Subject), text(r.Action), text(r.About())}
 }
 
-func missingLogs(missing []wire.AuditMissing) (alerts []alert) {
+func missingLogAlerts(missing []wire.AuditMissing) (alerts []alert) {
 	for _, m := range missing {
 		alerts = append(alerts, alert{Level: "warn", Lines: []string{"The log of " + m.Node + " is missing here: " + m.Reason + "."}})
 	}
 	return alerts
 }
 
-// subject leads to whoever it was, if the person may see them.
-func subject(v *visit, names map[string]string, id string) cell {
+// subjectCell links to a subject, if the user may see it.
+func subjectCell(v *request, names map[string]string, id string) cell {
 	name := cmp.Or(names[id], id)
 	switch {
-	case strings.HasPrefix(id, "user_") && v.may(rights.ReadUser):
-		return to(name, "users", id)
-	case strings.HasPrefix(id, "app_") && v.may(rights.ReadApplication):
-		return to(name, "applications", id)
+	case strings.HasPrefix(id, "user_") && v.can(rights.ReadUser):
+		return linkCell(name, "users", id)
+	case strings.HasPrefix(id, "app_") && v.can(rights.ReadApplication):
+		return linkCell(name, "applications", id)
 	default:
 		return text(name)
 	}
 }
 
-func resultOf(r *wire.AuditRecord) cell {
+func resultCell(r *wire.AuditRecord) cell {
 	level := map[string]string{"success": "good", "denied": "warn", "failed": "bad"}[r.Result]
 	if level == "" {
 		level = "quiet"
@@ -105,23 +105,23 @@ func resultOf(r *wire.AuditRecord) cell {
 }
 
 // recordPage shows one record by its receipt, which the answer to the call had.
-func recordPage(v *visit) (*page, error) {
+func recordPage(v *request) (*page, error) {
 	found, err := v.api.SearchAudit(v.ctx, wire.AuditQuery{Receipt: v.query("receipt")})
 	if err != nil {
 		return nil, err
 	}
 	if len(found.Records) == 0 || found.Records[0].Receipt() != v.query("receipt") {
-		return &page{Title: "No such record", Up: &link{Text: "Audit log", To: at("audit")}, Alert: &alert{Level: "bad", Lines: []string{
+		return &page{Title: "No such record", Parent: &link{Text: "Audit log", URL: pageURL("audit")}, Alert: &alert{Level: "bad", Lines: []string{
 			"No node that answers has this record, or you may not see it. If you have the receipt of an answer, its record was changed or removed: verify the log of that node.",
 		}}}, nil
 	}
-	names, err := v.names()
+	names, err := v.subjectNames()
 	if err != nil {
 		return nil, err
 	}
 	r := &found.Records[0]
 	facts := []fact{
-		{"When", when(r.Time)}, {"Who", subject(v, names, r.Subject)}, {"Kind", text(r.Kind)}, {"From", text(r.Source)}, {"Did", text(r.Action)}, {"Result", resultOf(r)},
+		{"When", timeCell(r.Time)}, {"Who", subjectCell(v, names, r.Subject)}, {"Kind", text(r.Kind)}, {"From", text(r.Source)}, {"Did", text(r.Action)}, {"Result", resultCell(r)},
 	}
 	for _, f := range []struct{ name, value string }{
 		{"Program", r.UserAgent}, {"On", r.Resource}, {"Context", r.Context}, {"Key version", r.KeyID}, {"Algorithm", r.Algorithm}, {"Cause", r.Cause}, {"Policies not met", r.Policies}, {"Request", r.RequestID},
@@ -130,33 +130,33 @@ func recordPage(v *visit) (*page, error) {
 			facts = append(facts, fact{f.name, text(f.value)})
 		}
 	}
-	facts = append(facts, fact{"Bytes in", count(r.In)}, fact{"Bytes out", count(r.Out)}, fact{"Took", text(thousands(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", mono(r.Node)})
+	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Took", text(groupDigits(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", mono(r.Node)})
 	return &page{
-		Title: r.Action, Up: &link{Text: "Audit log", To: at("audit")},
-		Parts: []part{{Facts: facts}, {Code: &code{Label: "Receipt", Text: r.Receipt()}, Acts: []link{
-			{Text: "Proof as a file", To: at("audit", "proof") + "?receipt=" + url.QueryEscape(r.Receipt())},
-			{Text: "All of this request", To: at("audit") + "?request_id=" + url.QueryEscape(r.RequestID)},
-			{Text: "All of this subject", To: at("audit") + "?subject=" + url.QueryEscape(r.Subject)},
+		Title: r.Action, Parent: &link{Text: "Audit log", URL: pageURL("audit")},
+		Sections: []section{{Facts: facts}, {Code: &code{Label: "Receipt", Text: r.Receipt()}, Buttons: []link{
+			{Text: "Proof as a file", URL: pageURL("audit", "proof") + "?receipt=" + url.QueryEscape(r.Receipt())},
+			{Text: "All of this request", URL: pageURL("audit") + "?request_id=" + url.QueryEscape(r.RequestID)},
+			{Text: "All of this subject", URL: pageURL("audit") + "?subject=" + url.QueryEscape(r.Subject)},
 		}}},
 	}, nil
 }
 
-// evidencePart says how an auditor takes the log and the evidence with them, of the last whole quarter as an example.
-func evidencePart(now time.Time) part {
+// evidenceSection says how an auditor takes the log and the evidence with them, of the last whole quarter as an example.
+func evidenceSection(now time.Time) section {
 	to := time.Date(now.Year(), now.Month()-(now.Month()-1)%3, 1, 0, 0, 0, 0, time.UTC)
 	from := to.AddDate(0, -3, 0)
-	return part{
+	return section{
 		Title: "For an audit",
 		Text: []string{
 			"The command line makes a folder with the signed logs, tables of people, keys, changes and refusals, and a page that says which part answers " +
 				"what the standards ask for. It is verified without the appliance, by keys that you get now and keep yourself.",
 		},
-		Code: &code{Label: "Evidence pack", Text: fmt.Sprintf("cryptoserve audit report --from %s --to %s --out evidence", from.Format(time.DateOnly), to.Format(time.DateOnly))},
-		Acts: []link{{Text: "Get the keys", To: at("audit", "policy")}},
+		Code:    &code{Label: "Evidence pack", Text: fmt.Sprintf("cryptoserve audit report --from %s --to %s --out evidence", from.Format(time.DateOnly), to.Format(time.DateOnly))},
+		Buttons: []link{{Text: "Get the keys", URL: pageURL("audit", "policy")}},
 	}
 }
 
-func policyFile(v *visit) (*page, error) {
+func policyFile(v *request) (*page, error) {
 	policy, err := v.api.AuditPolicy(v.ctx)
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func policyFile(v *visit) (*page, error) {
 }
 
 // proofFile is the proof that a record is in the log, which can be checked without the appliance.
-func proofFile(v *visit) (*page, error) {
+func proofFile(v *request) (*page, error) {
 	proof, err := v.api.ProveRecord(v.ctx, v.query("receipt"))
 	if err != nil {
 		return nil, err

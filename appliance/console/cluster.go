@@ -24,9 +24,9 @@ func membersTable(c *wire.Cluster) *table {
 		if m.Now == nil {
 			continue
 		}
-		row := []cell{to(m.Name, "nodes", m.ID), memberHealth(m.Now), text(partOf(m.Now)), text("–"), text("–"), text("–"), text(m.Program)}
+		row := []cell{linkCell(m.Name, "nodes", m.ID), memberHealth(m.Now), text(raftRole(m.Now)), text("–"), text("–"), text("–"), text(m.Program)}
 		if m.Now.Reachable {
-			row[3] = count(newest - min(newest, m.Now.Applied))
+			row[3] = countCell(newest - min(newest, m.Now.Applied))
 			row[4] = text(strconv.FormatFloat(float64(m.Now.LogWriteUS)/1000, 'f', 1, 64) + " ms")
 			row[5] = text(strconv.FormatInt(m.Now.SkewMS, 10) + " ms")
 		}
@@ -38,15 +38,15 @@ func membersTable(c *wire.Cluster) *table {
 func memberHealth(now *wire.MemberState) cell {
 	switch {
 	case now.Healthy:
-		return state("healthy")
+		return stateCell("healthy")
 	case now.Reachable:
-		return state("unhealthy")
+		return stateCell("unhealthy")
 	default:
-		return state("unreachable")
+		return stateCell("unreachable")
 	}
 }
 
-func partOf(now *wire.MemberState) string {
+func raftRole(now *wire.MemberState) string {
 	switch {
 	case now.Leader:
 		return "leads"
@@ -59,14 +59,14 @@ func partOf(now *wire.MemberState) string {
 	}
 }
 
-func nodesPage(v *visit) (*page, error) {
+func nodesPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
 		return nil, err
 	}
 	p := &page{
 		Title: "Nodes", Alert: &alert{Level: "good", Lines: []string{sentence(c.FaultTolerance)}},
-		Acts: v.offer("", "invite-node", "transfer", "seal-all", "shutdown"),
+		Buttons: v.buttons("", "invite-node", "transfer", "seal-all", "shutdown"),
 	}
 	if c.CanFail <= 0 && c.Voters > 1 {
 		p.Alert.Level = "warn"
@@ -74,36 +74,36 @@ func nodesPage(v *visit) (*page, error) {
 	if c.Healthy < c.Majority {
 		p.Alert.Level = "bad"
 	}
-	p.Parts = []part{{Title: "Members", Table: membersTable(&c)}}
+	p.Sections = []section{{Title: "Members", Table: membersTable(&c)}}
 	for i := range c.Members {
 		if m := &c.Members[i]; m.Now != nil && m.Now.Reason != "" {
-			p.Parts[0].Alerts = append(p.Parts[0].Alerts, alert{Level: "warn", Lines: []string{m.Name + ": " + m.Now.Reason}})
+			p.Sections[0].Alerts = append(p.Sections[0].Alerts, alert{Level: "warn", Lines: []string{m.Name + ": " + m.Now.Reason}})
 		}
 	}
 	if c.Upgrade != "" {
-		p.Parts = append(p.Parts, part{Title: "Upgrade", Text: []string{c.Upgrade}, Acts: v.offer("", "finalise")})
+		p.Sections = append(p.Sections, section{Title: "Upgrade", Text: []string{c.Upgrade}, Buttons: v.buttons("", "finalise")})
 	}
-	if v.may(rights.ListJoins) {
-		joins, err := joinParts(v)
+	if v.can(rights.ListJoins) {
+		joins, err := joinSections(v)
 		if err != nil {
 			return nil, err
 		}
-		p.Parts = append(p.Parts, joins...)
+		p.Sections = append(p.Sections, joins...)
 	}
 	removed := &table{Columns: []string{"Node", "Removed", "What it still knows"}}
 	for i := range c.Members {
 		if m := &c.Members[i]; m.Now == nil {
-			removed.Rows = append(removed.Rows, []cell{to(m.Name, "nodes", m.ID), when(m.RemovedAt), text(m.StillKnows)})
+			removed.Rows = append(removed.Rows, []cell{linkCell(m.Name, "nodes", m.ID), timeCell(m.RemovedAt), text(m.StillKnows)})
 		}
 	}
 	if len(removed.Rows) > 0 {
-		p.Parts = append(p.Parts, part{Title: "Removed", Table: removed})
+		p.Sections = append(p.Sections, section{Title: "Removed", Table: removed})
 	}
 	return p, nil
 }
 
-// joinParts show who asks to join, with the fingerprint to compare.
-func joinParts(v *visit) ([]part, error) {
+// joinSections show who asks to join, with the fingerprint to compare.
+func joinSections(v *request) ([]section, error) {
 	joins, err := v.api.Joins(v.ctx)
 	if err != nil {
 		return nil, err
@@ -113,13 +113,13 @@ func joinParts(v *visit) ([]part, error) {
 		Empty:   "No node asks to join. Invite one, and run the command that you get on its machine.",
 	}
 	for _, j := range joins {
-		row := []cell{text(j.Name + " at " + j.Address), state(j.State), mono(grouped(j.Fingerprint)), when(j.CreatedAt), {}}
+		row := []cell{text(j.Name + " at " + j.Address), stateCell(j.State), mono(formatFingerprint(j.Fingerprint)), timeCell(j.CreatedAt), {}}
 		if j.State == "waiting" {
-			row[4].Acts = v.offer(j.ID, "approve-join", "deny-join")
+			row[4].Buttons = v.buttons(j.ID, "approve-join", "deny-join")
 		}
 		asked.Rows = append(asked.Rows, row)
 	}
-	parts := []part{{Title: "Asked to join", Table: asked}}
+	parts := []section{{Title: "Asked to join", Table: asked}}
 	invitations, err := v.api.JoinInvitations(v.ctx)
 	if err != nil {
 		return nil, err
@@ -127,48 +127,48 @@ func joinParts(v *visit) ([]part, error) {
 	if len(invitations) > 0 {
 		open := &table{Columns: []string{"Invitation", "Made", "Ends", ""}}
 		for _, i := range invitations {
-			open.Rows = append(open.Rows, []cell{mono(i.ID), when(i.CreatedAt), when(i.ExpiresAt), {Acts: v.offer(i.ID, "uninvite-node")}})
+			open.Rows = append(open.Rows, []cell{mono(i.ID), timeCell(i.CreatedAt), timeCell(i.ExpiresAt), {Buttons: v.buttons(i.ID, "uninvite-node")}})
 		}
-		parts = append(parts, part{Title: "Open invitations", Table: open})
+		parts = append(parts, section{Title: "Open invitations", Table: open})
 	}
 	return parts, nil
 }
 
-func nodePage(v *visit) (*page, error) {
+func nodePage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
 		return nil, err
 	}
 	for i := range c.Members {
 		m := &c.Members[i]
-		if m.ID != v.name("id") {
+		if m.ID != v.pathValue("id") {
 			continue
 		}
-		p := &page{Title: m.Name, Up: &link{Text: "Nodes", To: at("nodes")}}
+		p := &page{Title: m.Name, Parent: &link{Text: "Nodes", URL: pageURL("nodes")}}
 		facts := []fact{
-			{"Id", mono(m.ID)}, {"State", state(m.Status)}, {"Cluster port", text(m.Address)}, {"API", text(m.API)},
-			{"Program", text(m.Program)}, {"Joined", when(m.JoinedAt)}, {"Key fingerprint", mono(grouped(m.KeyFingerprint))},
+			{"Id", mono(m.ID)}, {"State", stateCell(m.Status)}, {"Cluster port", text(m.Address)}, {"API", text(m.API)},
+			{"Program", text(m.Program)}, {"Joined", timeCell(m.JoinedAt)}, {"Key fingerprint", mono(formatFingerprint(m.KeyFingerprint))},
 		}
 		if m.Now != nil {
-			p.Acts = v.offer(m.ID, "lead", "seal-node", "remove-node", "contain-node")
-			facts = append(facts, fact{"Now", memberHealth(m.Now)}, fact{"Part", text(partOf(m.Now))})
+			p.Buttons = v.buttons(m.ID, "lead", "seal-node", "remove-node", "contain-node")
+			facts = append(facts, fact{"Now", memberHealth(m.Now)}, fact{"Part", text(raftRole(m.Now))})
 			if m.Now.Reason != "" {
 				p.Alert = &alert{Level: "warn", Lines: []string{sentence(m.Now.Reason)}}
 			}
 		} else {
-			facts = append(facts, fact{"Removed", when(m.RemovedAt)})
+			facts = append(facts, fact{"Removed", timeCell(m.RemovedAt)})
 			if m.StillKnows != "" {
 				p.Alert = &alert{Level: "notice", Lines: []string{m.StillKnows}}
 			}
 		}
-		p.Parts = []part{{Facts: facts}, {Title: "Certificates", Table: certificatesTable(&c, m.ID)}}
+		p.Sections = []section{{Facts: facts}, {Title: "Certificates", Table: certificatesTable(&c, m.ID)}}
 		return p, nil
 	}
-	return nil, errNoPage
+	return nil, errNotFound
 }
 
-// endsSoon is how long before its end a certificate is marked.
-const endsSoon = 30 * 24 * time.Hour
+// expiryWarning is how long before its expiry a certificate is highlighted.
+const expiryWarning = 30 * 24 * time.Hour
 
 func certificatesTable(c *wire.Cluster, node string) *table {
 	names := map[string]string{}
@@ -183,32 +183,32 @@ func certificatesTable(c *wire.Cluster, node string) *table {
 		if node != "" && cert.Node != node {
 			continue
 		}
-		row := []cell{text(names[cert.Node]), text(uses[cert.Use]), when(cert.NotBefore), when(cert.NotAfter), {}}
+		row := []cell{text(names[cert.Node]), text(uses[cert.Use]), timeCell(cert.NotBefore), timeCell(cert.NotAfter), {}}
 		end, err := time.Parse(time.RFC3339, cert.NotAfter)
-		if err == nil && strings.HasSuffix(cert.Use, "-ca") && time.Until(end) < endsSoon {
-			row[4] = state("ends soon")
+		if err == nil && strings.HasSuffix(cert.Use, "-ca") && time.Until(end) < expiryWarning {
+			row[4] = stateCell("ends soon")
 		}
 		t.Rows = append(t.Rows, row)
 	}
 	return t
 }
 
-func certificatesPage(v *visit) (*page, error) {
+func certificatesPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
 		return nil, err
 	}
 	return &page{
 		Title: "Certificates", Lead: "Nodes renew their own certificates, and the CA of the cluster before its end. A CA that has replaced it for programs is replaced by people.",
-		Acts: v.offer("", "rotate-ca"),
-		Parts: []part{
+		Buttons: v.buttons("", "rotate-ca"),
+		Sections: []section{
 			{Table: certificatesTable(&c, "")},
 			{Title: "The CA that programs trust", Code: &code{Label: "ca.pem", Text: strings.TrimSpace(c.CACertificate)}},
 		},
 	}, nil
 }
 
-func masterKeysPage(v *visit) (*page, error) {
+func masterKeysPage(v *request) (*page, error) {
 	keys, err := v.api.MasterKeys(v.ctx)
 	if err != nil {
 		return nil, err
@@ -235,13 +235,13 @@ func masterKeysPage(v *visit) (*page, error) {
 			acts = append(acts, "cancel-rotation")
 		}
 		t.Rows = append(t.Rows, []cell{
-			text(name), text(cmp.Or(g.Tenant, g.TenantID, "the cluster")), mono(grouped(g.KCV)), when(g.BeganAt), count(g.KeyVersions),
-			list(holders, "no node"), list(g.Removed, "none"),
+			text(name), text(cmp.Or(g.Tenant, g.TenantID, "the cluster")), mono(formatFingerprint(g.KCV)), timeCell(g.BeganAt), countCell(g.KeyVersions),
+			listCell(holders, "no node"), listCell(g.Removed, "none"),
 		})
 	}
 	p := &page{
 		Title: "Master keys", Lead: "They never leave the tokens. Every other key is derived from one of them, or wrapped under it.",
-		Acts: v.offer("", acts...), Parts: []part{{Table: t}},
+		Buttons: v.buttons("", acts...), Sections: []section{{Table: t}},
 	}
 	if keys.NextStep != "" {
 		p.Alert = &alert{Level: "notice", Lines: []string{keys.NextStep}}

@@ -11,10 +11,10 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-func toNodes(string) string { return at("nodes") }
+func nodesURL(string) string { return pageURL("nodes") }
 
 // nodeName returns the name of a node that is known by its id.
-func nodeName(v *visit, id string) (string, error) {
+func nodeName(v *request, id string) (string, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
 		return "", err
@@ -24,45 +24,45 @@ func nodeName(v *visit, id string) (string, error) {
 			return c.Members[i].Name, nil
 		}
 	}
-	return "", errNoPage
+	return "", errNotFound
 }
 
-// planned returns what the node says that an act will do, and more that the page knows.
-func planned(v *visit, act, target string, more ...string) ([]string, error) {
+// planEffects returns the node's plan for an operation, followed by further lines.
+func planEffects(v *request, act, target string, more ...string) ([]string, error) {
 	plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: act, Target: target})
 	return append(more, plan.Effects...), err
 }
 
-var clusterActs = []*act{
+var clusterOperations = []*operation{
 	{
-		name: "invite-node", needs: rights.InviteMember, label: "Invite a node", title: "Invite a node", command: "cryptoserve cluster invite",
-		back: toNodes, done: "One node may ask to join",
-		fields: func(*visit, string) ([]field, error) {
+		name: "invite-node", permission: rights.InviteMember, label: "Invite a node", title: "Invite a node", command: "cryptoserve cluster invite",
+		returnURL: nodesURL, notice: "One node may ask to join",
+		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "minutes", Label: "Minutes for which the code is good", Kind: numberField, Value: "60", Required: true}}, nil
 		},
-		do: func(v *visit, _ string, f form) (outcome, error) {
+		run: func(v *request, _ string, f formValues) (outcome, error) {
 			minutes, err := f.number("minutes")
 			if err != nil {
 				return outcome{}, err
 			}
 			invited, err := v.api.InviteMember(v.ctx, wire.InviteMemberRequest{ExpiresMinutes: minutes})
-			return outcome{parts: []part{{
-				Text: []string{"Run this on the machine of the new node. The code is good until " + when(invited.ExpiresAt).Text + " and is not shown again."},
+			return outcome{sections: []section{{
+				Text: []string{"Run this on the machine of the new node. The code is good until " + timeCell(invited.ExpiresAt).Text + " and is not shown again."},
 				Code: &code{Label: "On the new node", Text: "cryptoserve join " + invited.Code},
 			}}}, err
 		},
 	},
 	{
-		name: "uninvite-node", needs: rights.DropJoinInvitation, label: "Take back", title: "Take the invitation back", back: toNodes,
-		command: "cryptoserve cluster uninvite {}", done: "The invitation is good for nothing any more.",
-		do: func(v *visit, id string, _ form) (outcome, error) {
+		name: "uninvite-node", permission: rights.DropJoinInvitation, label: "Take back", title: "Take the invitation back", returnURL: nodesURL,
+		command: "cryptoserve cluster uninvite {}", notice: "The invitation is good for nothing any more.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropJoinInvitation(v.ctx, id)
 		},
 	},
 	{
-		name: "approve-join", needs: rights.DecideJoin, label: "Compare and approve", title: "Let a node join", button: "Let it join", back: toNodes,
-		command: "cryptoserve cluster approve {} FINGERPRINT", done: "The node may join. It gets the keys now.",
-		plan: func(v *visit, id string) ([]string, error) {
+		name: "approve-join", permission: rights.DecideJoin, label: "Compare and approve", title: "Let a node join", button: "Let it join", returnURL: nodesURL,
+		command: "cryptoserve cluster approve {} FINGERPRINT", notice: "The node may join. It gets the keys now.",
+		plan: func(v *request, id string) ([]string, error) {
 			joins, err := v.api.Joins(v.ctx)
 			if err != nil {
 				return nil, err
@@ -79,79 +79,79 @@ var clusterActs = []*act{
 					return plan, nil
 				}
 			}
-			return nil, errNoPage
+			return nil, errNotFound
 		},
-		fields: func(*visit, string) ([]field, error) {
-			return []field{{Name: fingerprintID, Label: "Fingerprint that the node shows", Kind: textField, Required: true}}, nil
+		fields: func(*request, string) ([]field, error) {
+			return []field{{Name: fingerprintFieldName, Label: "Fingerprint that the node shows", Kind: textField, Required: true}}, nil
 		},
-		do: func(v *visit, id string, f form) (outcome, error) {
-			_, err := v.api.ApproveJoin(v.ctx, id, withoutSpaces(f.Get(fingerprintID)))
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			_, err := v.api.ApproveJoin(v.ctx, id, withoutSpaces(f.Get(fingerprintFieldName)))
 			return outcome{}, err
 		},
 	},
 	{
-		name: "deny-join", needs: rights.DecideJoin, label: "Refuse", title: "Refuse the node", back: toNodes, command: "cryptoserve cluster deny {}",
-		done: "The node was refused. It got no keys.",
-		do: func(v *visit, id string, _ form) (outcome, error) {
+		name: "deny-join", permission: rights.DecideJoin, label: "Refuse", title: "Refuse the node", returnURL: nodesURL, command: "cryptoserve cluster deny {}",
+		notice: "The node was refused. It got no keys.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
 			_, err := v.api.DenyJoin(v.ctx, id)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "transfer", needs: rights.TransferLeadership, label: "Have another node lead", title: "Have another node lead", takes: "cluster.transfer", back: toNodes,
-		command: "cryptoserve cluster transfer", done: "Another node leads.",
-		do: func(v *visit, _ string, _ form) (outcome, error) {
+		name: "transfer", permission: rights.TransferLeadership, label: "Have another node lead", title: "Have another node lead", planName: "cluster.transfer", returnURL: nodesURL,
+		command: "cryptoserve cluster transfer", notice: "Another node leads.",
+		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.TransferLeadership(v.ctx, "")
 		},
 	},
 	{
-		name: "confirm-clock", needs: rights.ConfirmClock, beside: "transfer", label: "Confirm the clock",
-		title: "Confirm that the clock is correct", takes: "cluster.confirm-clock", back: toNodes,
-		command: "cryptoserve cluster confirm-clock", done: "The clock is trusted.",
-		do: func(v *visit, _ string, _ form) (outcome, error) { return outcome{}, v.api.ConfirmClock(v.ctx) },
+		name: "confirm-clock", permission: rights.ConfirmClock, after: "transfer", label: "Confirm the clock",
+		title: "Confirm that the clock is correct", planName: "cluster.confirm-clock", returnURL: nodesURL,
+		command: "cryptoserve cluster confirm-clock", notice: "The clock is trusted.",
+		run: func(v *request, _ string, _ formValues) (outcome, error) { return outcome{}, v.api.ConfirmClock(v.ctx) },
 	},
 	{
-		name: "lead", needs: rights.TransferLeadership, label: "Have it lead", title: "Have {} lead", takes: "cluster.transfer", about: nodeName, back: toNodes,
-		command: "cryptoserve cluster transfer {}", done: "The node leads.",
-		do: func(v *visit, id string, _ form) (outcome, error) {
+		name: "lead", permission: rights.TransferLeadership, label: "Have it lead", title: "Have {} lead", planName: "cluster.transfer", targetName: nodeName, returnURL: nodesURL,
+		command: "cryptoserve cluster transfer {}", notice: "The node leads.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.TransferLeadership(v.ctx, id)
 		},
 	},
 	{
-		name: "remove-node", needs: rights.RemoveMember, label: "Remove", title: "Remove {} from the cluster", about: nodeName, takes: "cluster.remove",
-		back: toNodes, command: "cryptoserve cluster remove {} --yes", done: "The node is no member any more.",
-		fields: func(*visit, string) ([]field, error) {
+		name: "remove-node", permission: rights.RemoveMember, label: "Remove", title: "Remove {} from the cluster", targetName: nodeName, planName: "cluster.remove",
+		returnURL: nodesURL, command: "cryptoserve cluster remove {} --yes", notice: "The node is no member any more.",
+		fields: func(*request, string) ([]field, error) {
 			return []field{
-				reason(false),
-				{Name: "force", Label: "Even if the rest has no majority then", Kind: checkField},
+				reasonField(false),
+				{Name: "force", Label: "Even if the rest has no majority then", Kind: checkboxField},
 			}, nil
 		},
-		do: func(v *visit, id string, f form) (outcome, error) {
+		run: func(v *request, id string, f formValues) (outcome, error) {
 			_, err := v.api.RemoveMember(v.ctx, id, wire.RemoveMemberRequest{Force: f.checked("force"), Reason: f.text("reason")})
 			return outcome{}, err
 		},
 	},
 	{
-		name: "seal-node", needs: rights.SealNode, label: "Seal", title: "Seal {}", about: nodeName, takes: "node.seal", back: toNodes,
-		command: "cryptoserve seal {} --yes", done: "The node is sealed.",
-		do: func(v *visit, id string, _ form) (outcome, error) {
+		name: "seal-node", permission: rights.SealNode, label: "Seal", title: "Seal {}", targetName: nodeName, planName: "node.seal", returnURL: nodesURL,
+		command: "cryptoserve seal {} --yes", notice: "The node is sealed.",
+		run: func(v *request, id string, _ formValues) (outcome, error) {
 			nodes, err := v.api.Seal(v.ctx, wire.SealRequest{Node: id})
-			return sealed(nodes), err
+			return sealOutcome(nodes), err
 		},
 	},
 	{
-		name: "seal-all", needs: rights.SealNode, label: "Seal the cluster", title: "Seal every node", whole: "all nodes", takes: "cluster.seal", back: toNodes,
-		command: "cryptoserve seal --all --yes", done: "The nodes are sealed",
-		do: func(v *visit, _ string, _ form) (outcome, error) {
+		name: "seal-all", permission: rights.SealNode, label: "Seal the cluster", title: "Seal every node", defaultName: "all nodes", planName: "cluster.seal", returnURL: nodesURL,
+		command: "cryptoserve seal --all --yes", notice: "The nodes are sealed",
+		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			nodes, err := v.api.Seal(v.ctx, wire.SealRequest{All: true})
-			return sealed(nodes), err
+			return sealOutcome(nodes), err
 		},
 	},
 	{
-		name: "shutdown", needs: rights.ShutdownCluster, label: "Shut down the cluster", title: "Stop every node",
-		whole: "all nodes", takes: "cluster.shutdown", back: toNodes,
-		command: "cryptoserve cluster shutdown --yes", done: "The cluster is shutting down",
-		do: func(v *visit, _ string, _ form) (outcome, error) {
+		name: "shutdown", permission: rights.ShutdownCluster, label: "Shut down the cluster", title: "Stop every node",
+		defaultName: "all nodes", planName: "cluster.shutdown", returnURL: nodesURL,
+		command: "cryptoserve cluster shutdown --yes", notice: "The cluster is shutting down",
+		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			nodes, err := v.api.ShutdownCluster(v.ctx)
 			t := &table{Columns: []string{"Node", "State", "Reason"}}
 			for _, n := range nodes {
@@ -161,78 +161,78 @@ var clusterActs = []*act{
 				}
 				t.Rows = append(t.Rows, []cell{text(n.Name), text(now), text(n.Reason)})
 			}
-			return outcome{parts: []part{{Table: t}}}, err
+			return outcome{sections: []section{{Table: t}}}, err
 		},
 	},
 	{
-		name: "upgrade-node", needs: rights.UpgradeNode, beside: "seal-node", label: "Change over", title: "Have {} run the program that is installed",
-		button: "Restart it", about: nodeName, takes: "node.upgrade", back: toNodes, command: "cryptoserve upgrade {}", done: "The node restarts.",
-		plan: func(v *visit, id string) ([]string, error) {
+		name: "upgrade-node", permission: rights.UpgradeNode, after: "seal-node", label: "Change over", title: "Have {} run the program that is installed",
+		button: "Restart it", targetName: nodeName, planName: "node.upgrade", returnURL: nodesURL, command: "cryptoserve upgrade {}", notice: "The node restarts.",
+		plan: func(v *request, id string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
 			if err != nil {
 				return nil, err
 			}
 			for i := range c.Members {
 				if m := &c.Members[i]; m.ID == id {
-					return planned(v, "node.upgrade", id, runs(m))
+					return planEffects(v, "node.upgrade", id, formatProgramVersion(m))
 				}
 			}
-			return nil, errNoPage
+			return nil, errNotFound
 		},
-		fields: func(*visit, string) ([]field, error) {
-			return []field{{Name: "interrupt", Label: "Even if nobody is served meanwhile", Kind: checkField}}, nil
+		fields: func(*request, string) ([]field, error) {
+			return []field{{Name: "interrupt", Label: "Even if nobody is served meanwhile", Kind: checkboxField}}, nil
 		},
-		do: func(v *visit, id string, f form) (outcome, error) {
+		run: func(v *request, id string, f formValues) (outcome, error) {
 			node, err := v.api.UpgradeNode(v.ctx, wire.UpgradeNodeRequest{Node: id, Interrupt: f.checked("interrupt")})
 			if err == nil && node.From == node.To {
-				return outcome{parts: []part{{Text: []string{"It runs " + node.From + ", which is installed, and goes on as it is."}}}}, nil
+				return outcome{sections: []section{{Text: []string{"It runs " + node.From + ", which is installed, and goes on as it is."}}}}, nil
 			}
 			return outcome{}, err
 		},
 	},
 	{
-		name: "contain-recovery", needs: rights.ContainRecovered, beside: "seal-all", label: "End a recovery of access",
-		title: "End who came in by a recovery of access that nobody knows of", button: "End it", takes: "incident.recovery", back: toNodes,
-		command: "cryptoserve incident recovery NAME", done: "What was ended, and what is left to do",
-		plan: func(v *visit, _ string) ([]string, error) {
-			who := form{v.r.PostForm}.text("who")
+		name: "contain-recovery", permission: rights.ContainRecovered, after: "seal-all", label: "End a recovery of access",
+		title: "End who came in by a recovery of access that nobody knows of", button: "End it", planName: "incident.recovery", returnURL: nodesURL,
+		command: "cryptoserve incident recovery NAME", notice: "What was ended, and what is left to do",
+		plan: func(v *request, _ string) ([]string, error) {
+			who := formValues{v.r.PostForm}.text("who")
 			if who == "" {
 				return []string{"Say who it was. You see what will end before anything does."}, nil
 			}
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: who})
-			if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusNotFound {
-				return []string{sentence(refused.Detail)}, nil // the form stays
+			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusNotFound {
+				return []string{sentence(apiErr.Detail)}, nil // the form stays
 			}
 			return planLines(&plan), err
 		},
-		fields: func(*visit, string) ([]field, error) {
+		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "who", Label: "Who came in", Kind: textField, Required: true, Help: "As the notice about it names them, or by id."}}, nil
 		},
-		do: func(v *visit, _ string, f form) (outcome, error) {
+		run: func(v *request, _ string, f formValues) (outcome, error) {
 			plan, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: f.text("who")})
 			if err != nil {
 				return outcome{}, err
 			}
 			done, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: f.text("who"), Plan: plan.Plan})
-			return outcome{parts: []part{{Text: planLines(&done)}}}, err
+			return outcome{sections: []section{{Text: planLines(&done)}}}, err
 		},
 	},
-	incidentAct("contain-node", rights.ContainNode, "Somebody had access to it", "Contain the node {}", "cryptoserve incident node {}", nodeName,
-		toNodes, []field{{Name: "force", Label: "Even if the rest has no majority then", Kind: checkField}},
-		func(v *visit, id, plan string, f form) (wire.IncidentPlan, error) {
+	incidentOperation("contain-node", rights.ContainNode, "Somebody had access to it", "Contain the node {}", "cryptoserve incident node {}", nodeName,
+		nodesURL, []field{{Name: "force", Label: "Even if the rest has no majority then", Kind: checkboxField}},
+		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
 			return v.api.ContainNode(v.ctx, wire.NodeIncident{Node: id, Force: f.checked("force"), Plan: plan})
 		}),
 	{
-		name: "finalise", needs: rights.FinaliseVersion, label: "Finish the upgrade", title: "Finish the upgrade", takes: "cluster.finalise", back: toNodes,
-		command: "cryptoserve cluster finalise VERSION", done: "The upgrade is finished.",
-		plan: func(v *visit, _ string) ([]string, error) {
+		name: "finalise", permission: rights.FinaliseVersion, label: "Finish the upgrade", title: "Finish the upgrade", planName: "cluster.finalise", returnURL: nodesURL,
+		command: "cryptoserve cluster finalise VERSION", notice: "The upgrade is finished.",
+		plan: func(v *request, _ string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
 			if err != nil {
 				return nil, err
 			}
-			return planned(v, "cluster.finalise", "", c.Upgrade)
+			return planEffects(v, "cluster.finalise", "", c.Upgrade)
 		},
-		do: func(v *visit, _ string, _ form) (outcome, error) {
+		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			c, err := v.api.Cluster(v.ctx)
 			if err != nil {
 				return outcome{}, err
@@ -248,20 +248,20 @@ var clusterActs = []*act{
 		},
 	},
 	{
-		name: "rotate-master-key", needs: rights.RotateMasterKey, label: "Make a new one", title: "Make a new master key", takes: "cluster.master-key-rotate",
-		command: "cryptoserve cluster rotate-master-key", done: "A new master key is on its way to all tokens.",
-		back: func(string) string { return at("master-keys") },
-		fields: func(*visit, string) ([]field, error) {
+		name: "rotate-master-key", permission: rights.RotateMasterKey, label: "Make a new one", title: "Make a new master key", planName: "cluster.master-key-rotate",
+		command: "cryptoserve cluster rotate-master-key", notice: "A new master key is on its way to all tokens.",
+		returnURL: func(string) string { return pageURL("master-keys") },
+		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "tenant", Label: "Tenant", Kind: textField, Help: "Whose own master key it is to be. Without one it is the cluster's."},
-				{Name: "keys", Label: "Then give every context and named key a new version, or those of the tenant", Kind: checkField},
+				{Name: "keys", Label: "Then give every context and named key a new version, or those of the tenant", Kind: checkboxField},
 				{
 					Name: "generation", Label: "Generation", Kind: numberField,
 					Help: "Leave it empty for the next free number, or enter the number of keys that you provisioned.",
 				},
 			}, nil
 		},
-		do: func(v *visit, _ string, f form) (outcome, error) {
+		run: func(v *request, _ string, f formValues) (outcome, error) {
 			generation, err := f.number("generation")
 			if err != nil {
 				return outcome{}, err
@@ -274,19 +274,19 @@ var clusterActs = []*act{
 		},
 	},
 	{
-		name: "cancel-rotation", needs: rights.CancelRotation, label: "Cancel the rotation",
+		name: "cancel-rotation", permission: rights.CancelRotation, label: "Cancel the rotation",
 		title: "Cancel the master key rotation", command: "cryptoserve cluster cancel-rotation",
-		done: "The rotation was canceled.", back: func(string) string { return at("master-keys") },
-		do: func(v *visit, _ string, _ form) (outcome, error) {
+		notice: "The rotation was canceled.", returnURL: func(string) string { return pageURL("master-keys") },
+		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			_, err := v.api.CancelRotation(v.ctx)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "retire-master-key", needs: rights.RetireMasterKey, beside: "rotate-master-key", label: "Delete a former one", title: "Delete a former master key",
-		button: "Delete it", takes: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", done: "The nodes delete the master key from their tokens.",
-		back: func(string) string { return at("master-keys") },
-		plan: func(v *visit, _ string) ([]string, error) {
+		name: "retire-master-key", permission: rights.RetireMasterKey, after: "rotate-master-key", label: "Delete a former one", title: "Delete a former master key",
+		button: "Delete it", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes delete the master key from their tokens.",
+		returnURL: func(string) string { return pageURL("master-keys") },
+		plan: func(v *request, _ string) ([]string, error) {
 			keys, err := v.api.MasterKeys(v.ctx)
 			if err != nil {
 				return nil, err
@@ -299,15 +299,15 @@ var clusterActs = []*act{
 			}
 			return lines, nil
 		},
-		fields: func(*visit, string) ([]field, error) {
+		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "generation", Label: "Generation", Kind: numberField, Required: true},
-				{Name: "lose", Label: "Even if there are backups that need this key, or may", Kind: checkField},
-				{Name: "inherited", Label: "Delete it even if another cluster created it", Kind: checkField},
-				{Name: "abandon", Label: "Abandon it: delete nothing, and accept that it may be lost", Kind: checkField},
+				{Name: "lose", Label: "Even if there are backups that need this key, or may", Kind: checkboxField},
+				{Name: "inherited", Label: "Delete it even if another cluster created it", Kind: checkboxField},
+				{Name: "abandon", Label: "Abandon it: delete nothing, and accept that it may be lost", Kind: checkboxField},
 			}, nil
 		},
-		do: func(v *visit, _ string, f form) (outcome, error) {
+		run: func(v *request, _ string, f formValues) (outcome, error) {
 			generation, err := f.number("generation")
 			if err != nil {
 				return outcome{}, err
@@ -319,20 +319,20 @@ var clusterActs = []*act{
 		},
 	},
 	{
-		name: "rotate-ca", needs: rights.ReplaceAuthority, label: "Replace the CA", title: "Replace the CA that programs trust", takes: "cluster.ca-rotate",
-		command: "cryptoserve cluster rotate-ca", back: func(string) string { return at("certificates") }, done: "What programs must trust now",
-		fields: func(*visit, string) ([]field, error) {
-			return []field{{Name: "use", Label: "Second step: all programs trust the new CA, so use it", Kind: checkField}}, nil
+		name: "rotate-ca", permission: rights.ReplaceAuthority, label: "Replace the CA", title: "Replace the CA that programs trust", planName: "cluster.ca-rotate",
+		command: "cryptoserve cluster rotate-ca", returnURL: func(string) string { return pageURL("certificates") }, notice: "What programs must trust now",
+		fields: func(*request, string) ([]field, error) {
+			return []field{{Name: "use", Label: "Second step: all programs trust the new CA, so use it", Kind: checkboxField}}, nil
 		},
-		do: func(v *visit, _ string, f form) (outcome, error) {
+		run: func(v *request, _ string, f formValues) (outcome, error) {
 			made, err := v.api.RotateCA(v.ctx, wire.RotateCARequest{Use: f.checked("use")})
-			return outcome{parts: []part{{Text: []string{made.NextStep}, Code: &code{Label: "ca.pem", Text: made.CACertificate}}}}, err
+			return outcome{sections: []section{{Text: []string{made.NextStep}, Code: &code{Label: "ca.pem", Text: made.CACertificate}}}}, err
 		},
 	},
 }
 
-// runs says which program a node runs, and which it would after a restart.
-func runs(m *wire.ClusterMember) string {
+// formatProgramVersion describes the version that a node runs, and the one that it would run after a restart.
+func formatProgramVersion(m *wire.ClusterMember) string {
 	switch m.Installed {
 	case "":
 		return "It runs " + m.Program + ". Which program is installed is not known."
@@ -356,14 +356,38 @@ func neededBy(g *wire.MasterKey) string {
 	return name + " is needed by " + strings.Join(what, ", ") + "."
 }
 
-func sealed(nodes []wire.SealedNode) outcome {
+func sealOutcome(nodes []wire.SealedNode) outcome {
 	t := &table{Columns: []string{"Node", "State", "Why not"}}
 	for _, n := range nodes {
-		now := state("sealed")
+		now := stateCell("sealed")
 		if !n.Sealed {
 			now = text("not sealed")
 		}
 		t.Rows = append(t.Rows, []cell{text(n.Name), now, text(n.Reason)})
 	}
-	return outcome{parts: []part{{Table: t}}}
+	return outcome{sections: []section{{Table: t}}}
+}
+
+// compareDigestsOperation compares the states of the nodes.
+var compareDigestsOperation = &operation{
+	name: "compare-nodes", permission: rights.ReadDigest, after: "transfer", label: "Compare the nodes", title: "Compare the states of the nodes", button: "Compare",
+	returnURL: nodesURL, command: "cryptoserve cluster digest", notice: "What the nodes say",
+	run: func(v *request, _ string, _ formValues) (outcome, error) {
+		d, err := v.api.ClusterDigest(v.ctx)
+		if err != nil {
+			return outcome{}, err
+		}
+		verdict := map[string]alert{
+			"equal":     {Level: "good", Lines: []string{"All nodes have the same state."}},
+			"different": {Level: "bad", Lines: []string{"Nodes have different states at one index, which must never be."}, Next: "Run 'cryptoserve cluster digest': it says what to do."},
+		}[d.Agreement]
+		if verdict.Level == "" {
+			verdict = alert{Level: "notice", Lines: []string{"Not all nodes told their state at one index."}, Next: "Try again in a moment."}
+		}
+		t := &table{Columns: []string{"Node", "Applied", "Digest", "Why not"}}
+		for _, n := range d.Nodes {
+			t.Rows = append(t.Rows, []cell{mono(n.ID), countCell(n.Applied), mono(n.Digest), text(n.Reason)})
+		}
+		return outcome{sections: []section{{Alerts: []alert{verdict}, Table: t}}}, nil
+	},
 }

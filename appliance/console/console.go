@@ -18,46 +18,52 @@ import (
 )
 
 const (
-	root       = "/console"
-	signInPath = root + "/sign-in"
+	basePath   = "/console"
+	signInPath = basePath + "/sign-in"
 	devicePath = "/device"
 
-	// pagesAtOnce bounds how many pages are being made for people, and formsAtOnce for strangers, who must not keep people waiting.
-	pagesAtOnce = 64
-	formsAtOnce = 16
-	// pagesOfOne is how many pages of one person are made at once, so that others get theirs.
-	pagesOfOne = 8
-	// knownPeople is how many sessions are remembered, and knownFor for how long: only which buttons are shown depends on it.
-	knownPeople = 10_000
-	knownFor    = 30 * time.Second
-	// knownTenants is for how many tenants the names of their subjects are remembered.
-	knownTenants = 100
-	// formBytes is the longest form.
-	formBytes = 64 << 10
+	// maxUserPages and maxAnonymousPages limit concurrent pages separately, so that anonymous requests cannot
+	// delay signed-in users.
+	maxUserPages      = 64
+	maxAnonymousPages = 16
+	// maxPagesPerUser is how many pages of one person are made at once, so that others get theirs.
+	maxPagesPerUser = 8
+	// sessionCacheSize is how many sessions are remembered, and cacheTTL for how long: only which buttons are shown
+	// depends on it.
+	sessionCacheSize = 10_000
+	cacheTTL         = 30 * time.Second
+	// nameCacheSize is for how many tenants the names of their subjects are remembered.
+	nameCacheSize = 100
+	// maxFormBytes is the longest form.
+	maxFormBytes = 64 << 10
 )
 
 // Console serves the pages. Goroutines share it.
 type Console struct {
-	api     *client.Client
-	node    inside // the same without the SDK
-	log     *slog.Logger
-	assets  *assets
-	mux     *http.ServeMux
-	origins *http.CrossOriginProtection
-	people  *otter.Cache[[32]byte, *wire.WhoAmIResponse] // by the hash of their session token
-	names   *otter.Cache[string, map[string]string]      // of subjects by id, by tenant
+	api       *client.Client
+	transport localTransport // the same without the SDK
+	log       *slog.Logger
+	assets    *assets
+	mux       *http.ServeMux
+	origins   *http.CrossOriginProtection
+	sessions  *otter.Cache[[32]byte, *wire.WhoAmIResponse] // by the hash of their session token
+	names     *otter.Cache[string, map[string]string]      // of subjects by id, by tenant
 	// A token for each page that is being made.
-	pages, forms chan struct{}
-	document     atomic.Pointer[openapi.Document] // that describes the API, once somebody has asked for it
-	making       sync.Map                         // id of a person -> *atomic.Int32, how many of the pages are theirs
+	userSlots, anonymousSlots chan struct{}
+	document                  atomic.Pointer[openapi.Document] // that describes the API, once somebody has asked for it
+	pagesByUser               sync.Map                         // id of a person -> *atomic.Int32, how many of the pages are theirs
 }
 
 // newConsole returns a console without pages. Timeout bounds its calls; 0 is that of the SDK.
 func newConsole(api http.Handler, timeout time.Duration, log *slog.Logger) (*Console, error) {
-	c := &Console{node: inside{api}, log: log, origins: http.NewCrossOriginProtection(), pages: make(chan struct{}, pagesAtOnce), forms: make(chan struct{}, formsAtOnce)}
+	c := &Console{
+		transport: localTransport{api}, log: log, origins: http.NewCrossOriginProtection(),
+		userSlots: make(chan struct{}, maxUserPages), anonymousSlots: make(chan struct{}, maxAnonymousPages),
+	}
 	var err error
 	c.api, err = client.New(client.Config{
-		Server: "https://node.invalid", Transport: c.node, Token: sessionToken{}, Retry: client.Retry{Attempts: 1}, Timeout: timeout,
+		Server: "https://node.invalid", Transport: c.transport, Token: sessionToken{}, Retry: client.Retry{Attempts: 1},
+		Timeout: timeout,
 	})
 	if err != nil {
 		return nil, err
@@ -72,14 +78,14 @@ func New(api http.Handler, log *slog.Logger) (*Console, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.people, err = otter.New(&otter.Options[[32]byte, *wire.WhoAmIResponse]{
-		MaximumSize: knownPeople, ExpiryCalculator: otter.ExpiryWriting[[32]byte, *wire.WhoAmIResponse](knownFor),
+	c.sessions, err = otter.New(&otter.Options[[32]byte, *wire.WhoAmIResponse]{
+		MaximumSize: sessionCacheSize, ExpiryCalculator: otter.ExpiryWriting[[32]byte, *wire.WhoAmIResponse](cacheTTL),
 	})
 	if err != nil {
 		return nil, err
 	}
 	c.names, err = otter.New(&otter.Options[string, map[string]string]{
-		MaximumSize: knownTenants, ExpiryCalculator: otter.ExpiryWriting[string, map[string]string](knownFor),
+		MaximumSize: nameCacheSize, ExpiryCalculator: otter.ExpiryWriting[string, map[string]string](cacheTTL),
 	})
 	if err != nil {
 		return nil, err
@@ -90,21 +96,23 @@ func New(api http.Handler, log *slog.Logger) (*Console, error) {
 
 // ServeHTTP answers a browser.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	setHeaders(w.Header())
+	setSecurityHeaders(w.Header())
 	if err := c.origins.Check(r); err != nil {
-		c.fail(c.visit(w, r), http.StatusForbidden, "This form was sent by another site, so nothing was done.")
+		c.renderMessage(c.newRequest(w, r), http.StatusForbidden,
+			"This form was sent by another site, so nothing was done.")
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, formBytes)
+	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	if err := r.ParseForm(); err != nil {
-		c.fail(c.visit(w, r), http.StatusBadRequest, "The form is too long, or was cut off. Nothing was done.")
+		c.renderMessage(c.newRequest(w, r), http.StatusBadRequest,
+			"The form is too long, or was cut off. Nothing was done.")
 		return
 	}
 	c.mux.ServeHTTP(w, r)
 }
 
-// setHeaders sets what keeps a page to itself: nothing comes from elsewhere, nothing is framed, sent on or kept.
-func setHeaders(h http.Header) {
+// setSecurityHeaders forbids external resources, framing, cross-origin referrers and caching.
+func setSecurityHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "+
 		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types console")
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -117,147 +125,138 @@ func setHeaders(h http.Header) {
 // routes returns the addresses of all pages.
 func (c *Console) routes() *http.ServeMux {
 	mux := http.NewServeMux()
-	home := http.RedirectHandler(root+"/", http.StatusSeeOther)
+	home := http.RedirectHandler(basePath+"/", http.StatusSeeOther)
 	mux.Handle("GET /{$}", home)
-	mux.Handle("GET "+root, home)
+	mux.Handle("GET "+basePath, home)
 	mux.Handle(setupPath, home) // whoever has set the node up goes back, or reloads
 	mux.Handle(setupPath+"/", home)
-	mux.Handle("GET "+root+"/assets/{file}", c.assets)
-	mux.HandleFunc("GET "+signInPath, c.open(signInPage))
-	mux.HandleFunc("POST "+signInPath, c.open(signIn))
-	mux.HandleFunc("GET "+root+"/invitation", c.open(invitationPage))
-	mux.HandleFunc("POST "+root+"/invitation", c.open(acceptInvitation))
-	mux.HandleFunc("POST "+passkeyPath, c.open(showPasskey))
-	mux.HandleFunc("GET "+confirmPath, c.person(confirmPage))
-	mux.HandleFunc("POST "+confirmPath, c.person(confirm))
-	mux.HandleFunc("GET "+addKeyPath, c.person(addPasskeyPage))
-	mux.HandleFunc("POST "+addKeyPath, c.person(addPasskey))
-	mux.HandleFunc("POST "+root+"/sign-out", c.person(signOut))
-	mux.HandleFunc("POST "+root+"/theme", c.open(setTheme))
+	mux.Handle("GET "+basePath+"/assets/{file}", c.assets)
+	mux.HandleFunc("GET "+signInPath, c.public(signInPage))
+	mux.HandleFunc("POST "+signInPath, c.public(signIn))
+	mux.HandleFunc("GET "+basePath+"/invitation", c.public(invitationPage))
+	mux.HandleFunc("POST "+basePath+"/invitation", c.public(acceptInvitation))
+	mux.HandleFunc("POST "+passkeyPath, c.public(signInWithPasskey))
+	mux.HandleFunc("GET "+confirmPath, c.authenticated(confirmPage))
+	mux.HandleFunc("POST "+confirmPath, c.authenticated(confirmWithPasskey))
+	mux.HandleFunc("GET "+addPasskeyPath, c.authenticated(addPasskeyPage))
+	mux.HandleFunc("POST "+addPasskeyPath, c.authenticated(addPasskey))
+	mux.HandleFunc("POST "+basePath+"/sign-out", c.authenticated(signOut))
+	mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))
 	for _, v := range views() {
-		mux.HandleFunc("GET "+root+"/"+v.path, c.person(v.handler()))
+		mux.HandleFunc("GET "+basePath+"/"+v.path, c.authenticated(v.handler()))
 	}
-	mux.HandleFunc("GET "+devicePath, c.person(devicePage))
-	mux.HandleFunc("GET "+actPath+"{act}/{target...}", c.person(askAct))
-	mux.HandleFunc("POST "+actPath+"{act}/{target...}", c.person(doAct))
-	mux.HandleFunc("/", c.open(func(*visit) (*page, error) { return nil, errNoPage }))
+	mux.HandleFunc("GET "+devicePath, c.authenticated(devicePage))
+	mux.HandleFunc("GET "+operationPath+"{act}/{target...}", c.authenticated(operationPage))
+	mux.HandleFunc("POST "+operationPath+"{act}/{target...}", c.authenticated(runOperation))
+	mux.HandleFunc("/", c.public(func(*request) (*page, error) { return nil, errNotFound }))
 	return mux
 }
 
 // handler makes a page, or answers by itself and returns nil.
-type handler func(*visit) (*page, error)
+type handler func(*request) (*page, error)
 
-// errNoPage is an address that leads nowhere.
-var errNoPage = errors.New("there is no such page")
+// errNotFound is the error for a URL that has no page.
+var errNotFound = errors.New("there is no such page")
 
-// errManyPages is for a person who asks for more pages than the node makes for one.
-var errManyPages = errors.New("the node still makes other pages for you")
+// errTooManyPages is the error for a user who has too many concurrent requests.
+var errTooManyPages = errors.New("the node still makes other pages for you")
 
-// open serves a page to anybody.
-func (c *Console) open(h handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) { c.answer(c.visit(w, r), h) }
+// public serves a page without authentication.
+func (c *Console) public(h handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { c.serve(c.newRequest(w, r), h) }
 }
 
-// person serves a page to people who have signed in, and lets others do so first.
-func (c *Console) person(h handler) http.HandlerFunc {
+// authenticated serves a page to signed-in users and redirects others to the sign-in page.
+func (c *Console) authenticated(h handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		v := c.visit(w, r)
+		v := c.newRequest(w, r)
 		if err := v.identify(); err != nil {
-			c.refuse(v, err)
+			c.renderError(v, err)
 			return
 		}
-		if first := v.needsPasskey(); first != "" {
+		if first := v.passkeyRedirect(); first != "" {
 			http.Redirect(w, r, first, http.StatusSeeOther) // #nosec G710 -- a page of the console, which looks at what follows "next"
 			return
 		}
-		c.answer(v, h)
+		c.serve(v, h)
 	}
 }
 
-func (c *Console) answer(v *visit, h handler) {
-	p, err := c.make(v, h)
+func (c *Console) serve(v *request, h handler) {
+	p, err := c.buildPage(v, h)
 	switch {
 	case err != nil:
-		c.refuse(v, err)
+		c.renderError(v, err)
 	case p != nil:
-		c.show(v, http.StatusOK, p)
+		c.render(v, http.StatusOK, p)
 	}
 }
 
-// make makes a page when there is room. It is sent without holding the room, which a slow browser would take from others.
-func (c *Console) make(v *visit, h handler) (*page, error) {
-	room := c.forms
-	if v.who != nil {
-		room = c.pages
-		found, _ := c.making.LoadOrStore(v.who.User.ID, new(atomic.Int32))
+// buildPage runs a handler once a slot is free. The page is sent after the slot is released, so that a slow browser
+// cannot hold it.
+func (c *Console) buildPage(v *request, h handler) (*page, error) {
+	slots := c.anonymousSlots
+	if v.user != nil {
+		slots = c.userSlots
+		found, _ := c.pagesByUser.LoadOrStore(v.user.User.ID, new(atomic.Int32))
 		mine := found.(*atomic.Int32)
 		defer mine.Add(-1)
-		if mine.Add(1) > pagesOfOne {
-			return nil, errManyPages
+		if mine.Add(1) > maxPagesPerUser {
+			return nil, errTooManyPages
 		}
 	}
 	select {
-	case room <- struct{}{}:
-		defer func() { <-room }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 		return h(v)
 	case <-v.ctx.Done():
 		return nil, v.ctx.Err()
 	}
 }
 
-// refuse shows why there is no page. Whoever is not signed in, or no longer, is sent to do so and comes back.
-func (c *Console) refuse(v *visit, err error) {
-	var refused *client.Error
+// renderError responds with an error page. Whoever is not signed in, or no longer, is sent to do so and comes back.
+func (c *Console) renderError(v *request, err error) {
+	var apiErr *client.Error
 	switch {
-	case errors.Is(err, errNoPage):
-		c.fail(v, http.StatusNotFound, "There is no such page.")
-	case errors.Is(err, errManyPages):
-		c.fail(v, http.StatusTooManyRequests, "The node still makes other pages for you.", "Nothing was done: try again in a moment.")
-	case errors.Is(err, client.ErrNoToken), errors.As(err, &refused) && refused.Status == http.StatusUnauthorized:
-		c.people.Invalidate(v.key())
+	case errors.Is(err, errNotFound):
+		c.renderMessage(v, http.StatusNotFound, "There is no such page.")
+	case errors.Is(err, errTooManyPages):
+		c.renderMessage(v, http.StatusTooManyRequests, "The node still makes other pages for you.",
+			"Nothing was done: try again in a moment.")
+	case errors.Is(err, client.ErrNoToken), errors.As(err, &apiErr) && apiErr.Status == http.StatusUnauthorized:
+		c.sessions.Invalidate(v.sessionHash())
 		next := ""
-		if v.r.Method == http.MethodGet && v.r.URL.Path != root+"/" {
+		if v.r.Method == http.MethodGet && v.r.URL.Path != basePath+"/" {
 			next = "?next=" + url.QueryEscape(v.r.URL.RequestURI())
 		}
 		http.Redirect(v.w, v.r, signInPath+next, http.StatusSeeOther)
-	case refused != nil:
-		v.w.Header().Set("X-Request-Id", refused.RequestID)
-		c.fail(v, refused.Status, v.explain(refused)...)
+	case apiErr != nil:
+		v.w.Header().Set("X-Request-Id", apiErr.RequestID)
+		c.renderMessage(v, apiErr.Status, v.errorLines(apiErr)...)
 	default:
 		c.log.Error("page failed", "path", v.r.URL.Path, "error", err)
-		c.fail(v, http.StatusInternalServerError, "The page could not be made. The node's log says why.")
+		c.renderMessage(v, http.StatusInternalServerError, "The page could not be made. The node's log says why.")
 	}
 }
 
-// explain says in words what the API refused.
-func (v *visit) explain(refused *client.Error) []string {
-	lines := []string{sentence(refused.Detail)}
-	if refused.Detail == "" {
-		lines[0] = sentence(refused.Title)
+// errorLines describes an API error for the user.
+func (v *request) errorLines(apiErr *client.Error) []string {
+	lines := []string{sentence(apiErr.Detail)}
+	if apiErr.Detail == "" {
+		lines[0] = sentence(apiErr.Title)
 	}
-	for _, f := range refused.Fields {
+	for _, f := range apiErr.Fields {
 		lines = append(lines, sentence(f.Field+": "+f.Detail))
 	}
 	switch {
-	case refused.Status == http.StatusForbidden && v.who != nil && !strings.Contains(refused.Detail, "Who can"):
+	case apiErr.Status == http.StatusForbidden && v.user != nil && !strings.Contains(apiErr.Detail, "Who can"):
 		lines = append(lines, "Your account page shows what you may do. An owner of your tenant can change it.")
-	case refused.Retryable:
+	case apiErr.Retryable:
 		lines = append(lines, "Nothing is lost: try again in a moment.")
 	}
-	return append(lines, "Request "+refused.RequestID)
+	return append(lines, "Request "+apiErr.RequestID)
 }
 
-// sentence gives a text of the API the form of one.
-func sentence(s string) string {
-	if s == "" {
-		return ""
-	}
-	if !strings.ContainsAny(s[len(s)-1:], ".!?") {
-		s += "."
-	}
-	return strings.ToUpper(s[:1]) + s[1:]
-}
-
-func (c *Console) fail(v *visit, status int, lines ...string) {
-	c.show(v, status, &page{Title: http.StatusText(status), Alert: &alert{Level: "bad", Lines: lines}})
+func (c *Console) renderMessage(v *request, status int, lines ...string) {
+	c.render(v, status, &page{Title: http.StatusText(status), Alert: &alert{Level: "bad", Lines: lines}})
 }

@@ -13,31 +13,22 @@ import (
 	"cryptoserve/engine/record/classify"
 )
 
-// Names of what lists hold, for the searches.
-type (
-	wireContext     = wire.Context
-	wireKey         = wire.Key
-	wirePolicy      = wire.Policy
-	wireApplication = wire.Application
-	wireUser        = wire.User
-)
-
-func contextsPage(v *visit) (*page, error) {
+func contextsPage(v *request) (*page, error) {
 	t := &table{
 		Columns: []string{"Context", "Algorithm", "State", "Version", "What it is for"},
 		Empty: "A context is a class of data with an algorithm and rules of its own, such as user-pii or invoices. " +
 			"Make one, then let an application use it.",
 	}
-	err := fill(v, t, v.api.AllContexts, func(c *wire.Context) []cell {
-		return []cell{to(c.Name, "contexts", c.Name), text(c.Algorithm), state(c.Status), count(c.Version), text(c.Description)}
+	err := fillTable(v, t, v.api.AllContexts, func(c *wire.Context) []cell {
+		return []cell{linkCell(c.Name, "contexts", c.Name), text(c.Algorithm), stateCell(c.Status), countCell(c.Version), text(c.Description)}
 	})
 	return &page{
-		Title: "Contexts", Acts: v.offer("", "create-context"), Parts: []part{{Filter: v.find("contexts"), Table: t}},
+		Title: "Contexts", Buttons: v.buttons("", "create-context"), Sections: []section{{Filter: v.nameFilter("contexts"), Table: t}},
 	}, err
 }
 
-func contextPage(v *visit) (*page, error) {
-	c, err := v.api.Context(v.ctx, v.name("name"))
+func contextPage(v *request) (*page, error) {
+	c, err := v.api.Context(v.ctx, v.pathValue("name"))
 	if err != nil {
 		return nil, err
 	}
@@ -46,40 +37,40 @@ func contextPage(v *visit) (*page, error) {
 		change = "enable-context"
 	}
 	p := &page{
-		Title: c.Name, Up: &link{Text: "Contexts", To: at("contexts")}, Lead: c.Description,
-		Acts: v.offer(c.Name, "rotate-context", "change-context", change, "delete-context"),
+		Title: c.Name, Parent: &link{Text: "Contexts", URL: pageURL("contexts")}, Lead: c.Description,
+		Buttons: v.buttons(c.Name, "rotate-context", "change-context", change, "delete-context"),
 	}
 	facts := []fact{
-		{"State", state(c.Status)}, {"Algorithm", text(c.Algorithm)}, {"Rotated", text(rotation(c.RotationDays, c.RotateAfter))},
+		{"State", stateCell(c.Status)}, {"Algorithm", text(c.Algorithm)}, {"Rotated", text(formatRotation(c.RotationDays, c.RotateAfter))},
 		{"Rights are checked", text(map[string]string{"strict": "with the majority, at every call"}[c.Consistency])},
-		{"Developers may grant it", yes(c.SelfService)}, {"Made", when(c.CreatedAt)},
+		{"Developers may grant it", boolCell(c.SelfService)}, {"Made", timeCell(c.CreatedAt)},
 	}
 	if facts[3].Value.Text == "" {
 		facts[3].Value.Text = "by this node, as long as it has a lease"
 	}
 	if c.Grants != nil {
-		facts = append(facts, fact{"Applications that may use it", count(*c.Grants)})
+		facts = append(facts, fact{"Applications that may use it", countCell(*c.Grants)})
 	}
 	if c.MinimumVersion > 0 {
-		facts = append(facts, fact{"Oldest version in use", count(c.MinimumVersion)})
+		facts = append(facts, fact{"Oldest version in use", countCell(c.MinimumVersion)})
 	}
-	p.Parts = []part{{Facts: facts}}
+	p.Sections = []section{{Facts: facts}}
 	if len(c.Warnings) > 0 {
 		p.Alert = &alert{Level: "warn", Lines: c.Warnings}
 	}
 	if d := c.Derived; d != nil {
-		why := part{Title: "Why this algorithm", Text: []string{d.Detail.Summary}}
+		why := section{Title: "Why this algorithm", Text: []string{d.Detail.Summary}}
 		why.Table = factorsTable(d)
-		p.Parts = append(p.Parts, why)
+		p.Sections = append(p.Sections, why)
 	}
-	versions, err := versionsPart(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
+	versions, err := versionsSection(v, func(ctx context.Context, p *client.Page) iter.Seq2[wire.Version, error] {
 		return v.api.AllContextVersions(ctx, c.Name, p)
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.Parts = append(p.Parts, versions, part{
-		Title: "Use it", Code: &code{Label: "With the command line", Text: "echo hello | cryptoserve encrypt --context " + shellWord(c.Name)},
+	p.Sections = append(p.Sections, versions, section{
+		Title: "Use it", Code: &code{Label: "With the command line", Text: "echo hello | cryptoserve encrypt --context " + shellQuote(c.Name)},
 	})
 	return p, nil
 }
@@ -93,13 +84,13 @@ func factorsTable(d *wire.Derived) *table {
 	return t
 }
 
-func rotation(days int, after uint64) string {
+func formatRotation(days int, after uint64) string {
 	var when []string
 	if days > 0 {
 		when = append(when, "after "+plural(days, "day"))
 	}
 	if after > 0 {
-		when = append(when, "after "+thousands(strconv.FormatUint(after, 10))+" messages")
+		when = append(when, "after "+groupDigits(strconv.FormatUint(after, 10))+" messages")
 	}
 	if len(when) == 0 {
 		return "by people only"
@@ -107,29 +98,29 @@ func rotation(days int, after uint64) string {
 	return strings.Join(when, " or ")
 }
 
-// versionsPart shows key versions with their use, for people who may see them.
-func versionsPart(v *visit, all func(context.Context, *client.Page) iter.Seq2[wire.Version, error]) (part, error) {
-	if !v.may(rights.ListVersions) {
-		return part{}, nil
+// versionsSection shows key versions with their use, for people who may see them.
+func versionsSection(v *request, all func(context.Context, *client.Page) iter.Seq2[wire.Version, error]) (section, error) {
+	if !v.can(rights.ListVersions) {
+		return section{}, nil
 	}
 	t := &table{Columns: []string{"Version", "State", "Made", "Protected", "Opened", "Last opened", "Key id"}}
-	err := fill(v, t, all, func(ver *wire.Version) []cell {
-		now := state(ver.State)
+	err := fillTable(v, t, all, func(ver *wire.Version) []cell {
+		now := stateCell(ver.State)
 		if ver.DestroyAt != "" && ver.DestroyedAt == "" {
-			now = cell{Text: "destroyed on " + when(ver.DestroyAt).Text, State: "warn"}
+			now = cell{Text: "destroyed on " + timeCell(ver.DestroyAt).Text, State: "warn"}
 		}
 		number := strconv.Itoa(int(ver.Version))
 		if ver.Active {
 			number += " (protects)"
 		}
 		return []cell{
-			text(number), now, when(ver.CreatedAt), count(ver.Protected), count(ver.Processed), when(ver.LastProcessedAt), to(ver.KeyID, "versions", ver.KeyID),
+			text(number), now, timeCell(ver.CreatedAt), countCell(ver.Protected), countCell(ver.Processed), timeCell(ver.LastProcessedAt), linkCell(ver.KeyID, "versions", ver.KeyID),
 		}
 	})
-	return part{Title: "Key versions", Table: t}, err
+	return section{Title: "Key versions", Table: t}, err
 }
 
-func toContext(name string) string { return at("contexts", name) }
+func contextURL(name string) string { return pageURL("contexts", name) }
 
 // rotationFields ask when keys are rotated by themselves.
 func rotationFields(days int, after uint64) []field {
@@ -141,84 +132,84 @@ func rotationFields(days int, after uint64) []field {
 
 // layerFields ask what follows the algorithm from.
 var layerFields = []field{
-	{Name: "sensitivity", Label: "How bad is it if others read it?", Kind: choiceField, Choices: []choice{
+	{Name: "sensitivity", Label: "How bad is it if others read it?", Kind: selectField, Choices: []choice{
 		{Value: "", Label: "not said"}, {Value: "low", Label: "no harm"}, {Value: "medium", Label: "embarrassing"},
 		{Value: "high", Label: "harms people or the company"}, {Value: "critical", Label: "a disaster"},
 	}},
-	{Name: "kinds", Label: "It holds", Kind: manyField, Choices: []choice{
+	{Name: "kinds", Label: "It holds", Kind: multiSelectField, Choices: []choice{
 		{Value: "pii", Label: "data about people"}, {Value: "phi", Label: "health data"}, {Value: "pci", Label: "payment cards"},
 	}},
 	{Name: "years", Label: "Years for which it must stay secret", Kind: numberField, Help: "Long times ask for algorithms that quantum computers cannot break."},
 }
 
-var contextActs = []*act{
+var contextOperations = []*operation{
 	{
-		name: "create-context", needs: rights.CreateContext, label: "New context", title: "Make a context", button: "Make it",
-		command: "cryptoserve context create NAME", back: func(string) string { return at("contexts") }, done: "The context is there.",
-		fields: func(*visit, string) ([]field, error) {
+		name: "create-context", permission: rights.CreateContext, label: "New context", title: "Make a context", button: "Make it",
+		command: "cryptoserve context create NAME", returnURL: func(string) string { return pageURL("contexts") }, notice: "The context is there.",
+		fields: func(*request, string) ([]field, error) {
 			return slices.Concat([]field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Programs name it in each call. It cannot be changed."},
 				{Name: "description", Label: "What the data is", Kind: textField},
-			}, layerFields, []field{{Name: "self", Label: "Developers may grant it to their applications", Kind: checkField}}, rotationFields(0, 0)), nil
+			}, layerFields, []field{{Name: "self", Label: "Developers may grant it to their applications", Kind: checkboxField}}, rotationFields(0, 0)), nil
 		},
-		do: createContext,
+		run: createContext,
 	},
 	{
-		name: "rotate-context", needs: rights.RotateContext, label: "Rotate", title: "Give {} a new key version", takes: "context.rotate", back: toContext,
-		command: "cryptoserve context rotate {}", done: "A new key version protects from now on. Older ones still open what they protected.",
-		do: func(v *visit, name string, _ form) (outcome, error) {
+		name: "rotate-context", permission: rights.RotateContext, label: "Rotate", title: "Give {} a new key version", planName: "context.rotate", returnURL: contextURL,
+		command: "cryptoserve context rotate {}", notice: "A new key version protects from now on. Older ones still open what they protected.",
+		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.Rotate(v.ctx, name)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "change-context", needs: rights.ChangeContext, label: "Change", title: "Change {}", back: toContext, button: "Save",
-		command: "cryptoserve context change {}", done: "Saved.",
-		fields: func(v *visit, name string) ([]field, error) {
+		name: "change-context", permission: rights.ChangeContext, label: "Change", title: "Change {}", returnURL: contextURL, button: "Save",
+		command: "cryptoserve context change {}", notice: "Saved.",
+		fields: func(v *request, name string) ([]field, error) {
 			c, err := v.api.Context(v.ctx, name)
 			if err != nil {
 				return nil, err
 			}
 			return append([]field{
 				{Name: "description", Label: "What the data is", Kind: textField, Value: c.Description},
-				{Name: "self", Label: "Developers may grant it to their applications", Kind: checkField, Value: checked(c.SelfService)},
-				{Name: "strict", Label: "Ask the majority of nodes about rights at every call", Kind: checkField, Value: checked(c.Consistency == "strict")},
+				{Name: "self", Label: "Developers may grant it to their applications", Kind: checkboxField, Value: checkboxValue(c.SelfService)},
+				{Name: "strict", Label: "Ask the majority of nodes about rights at every call", Kind: checkboxField, Value: checkboxValue(c.Consistency == "strict")},
 				{
 					Name: "lent", Label: "Seconds for which applications may use a message key by themselves", Kind: numberField,
 					Value: strconv.Itoa(c.ClientKeySeconds), Help: "0 is never. What they do with it is not in the audit log.",
 				},
 			}, rotationFields(c.RotationDays, c.RotateAfter)...), nil
 		},
-		do: changeContext,
+		run: changeContext,
 	},
 	{
-		name: "disable-context", needs: rights.DisableContext, label: "Disable", title: "Disable {}", takes: "context.disable", back: toContext,
-		command: "cryptoserve context disable {}", done: "The context serves nothing until it is enabled.",
-		do: func(v *visit, name string, _ form) (outcome, error) {
+		name: "disable-context", permission: rights.DisableContext, label: "Disable", title: "Disable {}", planName: "context.disable", returnURL: contextURL,
+		command: "cryptoserve context disable {}", notice: "The context serves nothing until it is enabled.",
+		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableContext(v.ctx, name)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "enable-context", needs: rights.EnableContext, label: "Enable", title: "Enable {}", back: toContext,
-		command: "cryptoserve context enable {}", done: "The context serves again.",
-		do: func(v *visit, name string, _ form) (outcome, error) {
+		name: "enable-context", permission: rights.EnableContext, label: "Enable", title: "Enable {}", returnURL: contextURL,
+		command: "cryptoserve context enable {}", notice: "The context serves again.",
+		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableContext(v.ctx, name)
 			return outcome{}, err
 		},
 	},
 	{
-		name: "delete-context", needs: rights.DeleteContext, label: "Delete", title: "Delete {}", takes: "context.delete",
-		back: func(string) string { return at("contexts") }, command: "cryptoserve context delete {} --yes", done: "The context is gone.",
-		do: func(v *visit, name string, _ form) (outcome, error) {
+		name: "delete-context", permission: rights.DeleteContext, label: "Delete", title: "Delete {}", planName: "context.delete",
+		returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context delete {} --yes", notice: "The context is gone.",
+		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteContext(v.ctx, name)
 		},
 	},
 	{
-		name: "context-minimum", needs: rights.SetMinimumVersion, label: "Close older versions", title: "Close old key versions of {}", takes: "context.minimum-version",
-		back: toContext, command: "cryptoserve context minimum-version {} VERSION", done: "Older versions open nothing any more.",
+		name: "context-minimum", permission: rights.SetMinimumVersion, label: "Close older versions", title: "Close old key versions of {}", planName: "context.minimum-version",
+		returnURL: contextURL, command: "cryptoserve context minimum-version {} VERSION", notice: "Older versions open nothing any more.",
 		fields: minimumField,
-		do: func(v *visit, name string, f form) (outcome, error) {
+		run: func(v *request, name string, f formValues) (outcome, error) {
 			version, err := f.number("version")
 			if err == nil {
 				_, err = v.api.SetContextMinimum(v.ctx, name, uint32(version))
@@ -228,23 +219,15 @@ var contextActs = []*act{
 	},
 }
 
-func minimumField(*visit, string) ([]field, error) {
+func minimumField(*request, string) ([]field, error) {
 	return []field{{
 		Name: "version", Label: "Oldest version that stays in use", Kind: numberField, Required: true, Help: "0 opens all again.",
 	}}, nil
 }
 
-// checked is the value of a check.
-func checked(b bool) string {
-	if b {
-		return "yes"
-	}
-	return ""
-}
+const daysPerYear = 365
 
-const daysOfYear = 365
-
-func createContext(v *visit, _ string, f form) (outcome, error) {
+func createContext(v *request, _ string, f formValues) (outcome, error) {
 	days, err := f.number("days")
 	if err != nil {
 		return outcome{}, err
@@ -253,7 +236,7 @@ func createContext(v *visit, _ string, f form) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	layers, err := layersOf(f)
+	layers, err := parseLayers(f)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -265,11 +248,11 @@ func createContext(v *visit, _ string, f form) (outcome, error) {
 		in.RotationDays = &days
 	}
 	made, err := v.api.CreateContext(v.ctx, in)
-	return outcome{back: toContext(made.Name)}, err
+	return outcome{returnURL: contextURL(made.Name)}, err
 }
 
-// layersOf returns what the answers say about the data; nil is nothing.
-func layersOf(f form) (*wire.Layers, error) {
+// parseLayers returns what the answers say about the data; nil is nothing.
+func parseLayers(f formValues) (*wire.Layers, error) {
 	years, err := f.number("years")
 	if err != nil {
 		return nil, err
@@ -293,12 +276,12 @@ func layersOf(f form) (*wire.Layers, error) {
 			layers.DataIdentity.PCI, layers.DataIdentity.Category = true, string(classify.Financial)
 		}
 	}
-	layers.ThreatModel.ProtectionLifetimeDays = uint32(years * daysOfYear) //nolint:gosec // a form has no larger number
+	layers.ThreatModel.ProtectionLifetimeDays = uint32(years * daysPerYear) //nolint:gosec // a form has no larger number
 	return layers, nil
 }
 
 // changeContext keeps what the form does not ask.
-func changeContext(v *visit, name string, f form) (outcome, error) {
+func changeContext(v *request, name string, f formValues) (outcome, error) {
 	days, err := f.number("days")
 	if err != nil {
 		return outcome{}, err
@@ -325,4 +308,28 @@ func changeContext(v *visit, name string, f form) (outcome, error) {
 	}
 	_, err = v.api.ChangeContext(v.ctx, name, in)
 	return outcome{}, err
+}
+
+// explainContextOperation tells which algorithm a context would get, without making one.
+var explainContextOperation = &operation{
+	name: "explain-context", permission: rights.ExplainContext, after: "create-context", label: "Which algorithm?", title: "Which algorithm would a context get?",
+	button: "Tell me", returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context explain FILE", notice: "Nothing was made",
+	fields: func(*request, string) ([]field, error) { return layerFields, nil },
+	run: func(v *request, _ string, f formValues) (outcome, error) {
+		layers, err := parseLayers(f)
+		if err != nil {
+			return outcome{}, err
+		}
+		if layers == nil {
+			layers = &wire.Layers{DataIdentity: wire.DataIdentity{Category: string(classify.GeneralData), Sensitivity: "medium"}}
+		}
+		r, err := v.api.ExplainContext(v.ctx, *layers)
+		if err != nil {
+			return outcome{}, err
+		}
+		return outcome{sections: []section{
+			{Facts: []fact{{"Algorithm", text(r.Algorithm)}, {"Rotated", text(formatRotation(int(r.Derived.RotationDays), 0))}}, Text: []string{r.Derived.Detail.Summary}},
+			{Title: "Why", Table: factorsTable(&r.Derived)},
+		}}, nil
+	},
 }

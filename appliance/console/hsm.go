@@ -6,8 +6,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// tokensPage shows the PKCS#11 token of each node: whether it answers, how busy and how quick it is, and what it cannot do.
-func tokensPage(v *visit) (*page, error) {
+// hsmPage shows each node's HSM: its availability, load, latency and missing algorithms.
+func hsmPage(v *request) (*page, error) {
 	c, err := v.api.Cluster(v.ctx)
 	if err != nil {
 		return nil, err
@@ -16,27 +16,27 @@ func tokensPage(v *visit) (*page, error) {
 		Columns: []string{"Node", "State", "Module", "Keys", "Sessions busy", "Half of calls within", "99 of 100 within", "Algorithms it lacks"},
 		Empty:   "This node has no cluster port. On its machine 'cryptoserved hsm probe' says how its token is.",
 	}
-	p := &page{Title: "Tokens", Lead: "The master key and the node's own key are in them. Times are those of the last hour.", Parts: []part{{Table: t}}}
+	p := &page{Title: "Tokens", Lead: "The master key and the node's own key are in them. Times are those of the last hour.", Sections: []section{{Table: t}}}
 	for i := range c.Members {
 		m := &c.Members[i]
 		switch {
 		case m.Now == nil: // removed
 		case m.Token == nil:
-			t.Rows = append(t.Rows, []cell{to(m.Name, "nodes", m.ID), state("unreachable")})
+			t.Rows = append(t.Rows, []cell{linkCell(m.Name, "nodes", m.ID), stateCell("unreachable")})
 		default:
-			t.Rows = append(t.Rows, tokenRow(m))
+			t.Rows = append(t.Rows, hsmRow(m))
 		}
 	}
 	if c.Tokens != "" {
-		p.Parts = append(p.Parts, part{Title: "Who opens the backups", Text: []string{sentence(c.Tokens)}})
+		p.Sections = append(p.Sections, section{Title: "Who opens the backups", Text: []string{sentence(c.Tokens)}})
 	}
 	return p, nil
 }
 
-func tokenRow(m *wire.ClusterMember) []cell {
-	now := state("unreachable")
+func hsmRow(m *wire.ClusterMember) []cell {
+	now := stateCell("unreachable")
 	if m.Token.Answers {
-		now = state("healthy")
+		now = stateCell("healthy")
 	}
 	took := func(microseconds int64) cell {
 		if microseconds == 0 {
@@ -45,7 +45,7 @@ func tokenRow(m *wire.ClusterMember) []cell {
 		return text(strconv.FormatFloat(float64(microseconds)/1000, 'f', -1, 64) + " ms")
 	}
 	return []cell{
-		to(m.Name, "nodes", m.ID), now, text(m.Token.Profile), text(m.Token.Keys), text(strconv.Itoa(m.Token.Busy) + " of " + strconv.Itoa(m.Token.Sessions)),
-		took(m.Token.MedianUS), took(m.Token.WithinUS), list(m.Token.Lacks, "none"),
+		linkCell(m.Name, "nodes", m.ID), now, text(m.Token.Profile), text(m.Token.Keys), text(strconv.Itoa(m.Token.Busy) + " of " + strconv.Itoa(m.Token.Sessions)),
+		took(m.Token.MedianUS), took(m.Token.WithinUS), listCell(m.Token.Lacks, "none"),
 	}
 }

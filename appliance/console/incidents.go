@@ -10,32 +10,30 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-func withoutSpaces(s string) string { return strings.Join(strings.Fields(s), "") }
-
-// incidentAct is an act about an incident. The API makes the plan and refuses one that has changed.
-func incidentAct(name string, needs rights.Action, label, title, command string, about func(*visit, string) (string, error),
-	back func(string) string, fields []field, call func(v *visit, id, plan string, f form) (wire.IncidentPlan, error),
-) *act {
+// incidentOperation is an act about an incident. The API makes the plan and refuses one that has changed.
+func incidentOperation(name string, needs rights.Action, label, title, command string, about func(*request, string) (string, error),
+	back func(string) string, fields []field, call func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error),
+) *operation {
 	// The answers that the plan depends on are those that were sent, or none yet.
-	answers := func(v *visit) form { return form{v.r.PostForm} }
-	return &act{
-		name: name, needs: needs, label: label, title: title, command: command, about: about, back: back, takes: string(needs),
-		done: "What was ended, and what is left to do",
-		plan: func(v *visit, id string) ([]string, error) {
+	answers := func(v *request) formValues { return formValues{v.r.PostForm} }
+	return &operation{
+		name: name, permission: needs, label: label, title: title, command: command, targetName: about, returnURL: back, planName: string(needs),
+		notice: "What was ended, and what is left to do",
+		plan: func(v *request, id string) ([]string, error) {
 			plan, err := call(v, id, "", answers(v))
-			if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusConflict {
-				return []string{sentence(refused.Detail)}, nil // another answer may do
+			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {
+				return []string{sentence(apiErr.Detail)}, nil // another answer may do
 			}
 			return planLines(&plan), err
 		},
-		fields: func(*visit, string) ([]field, error) { return fields, nil },
-		do: func(v *visit, id string, f form) (outcome, error) {
+		fields: func(*request, string) ([]field, error) { return fields, nil },
+		run: func(v *request, id string, f formValues) (outcome, error) {
 			plan, err := call(v, id, "", f)
 			if err != nil {
 				return outcome{}, err
 			}
 			done, err := call(v, id, plan.Plan, f)
-			return outcome{parts: []part{{Text: planLines(&done)}}}, err
+			return outcome{sections: []section{{Text: planLines(&done)}}}, err
 		},
 	}
 }

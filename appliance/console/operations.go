@@ -16,54 +16,56 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-const actPath = root + "/do/"
+const operationPath = basePath + "/do/"
 
-// act is something that a person can do. It has one page, which is also where the form is sent to.
-type act struct {
-	name  string        // in its address
-	needs rights.Action // who is shown it
-	label string        // on buttons that lead to it
-	// beside is the act whose button its own stands behind, wherever that is; empty for acts that pages offer by name.
-	beside string
-	title  string // {} is what it is about
-	// takes is the row of package danger that says how much care it needs, and whose plan the node makes; empty for what takes nothing away.
-	takes string
+// operation is something that a user can do in the console. It has one page, which is also where the form is sent to.
+type operation struct {
+	name       string        // in its address
+	permission rights.Action // who is shown it
+	label      string        // on buttons that lead to it
+	// after names the operation whose button this one always follows; empty for operations that pages offer by name.
+	after string
+	title string // {} is what it is about
+	// planName names the row of package danger that sets the confirmation level and selects the node's plan; empty if
+	// the operation is not destructive.
+	planName string
 	// button is what the person presses; empty is label.
 	button string
-	// command does the same on the command line; {} is the target. It is never the name, which may match something else.
+	// command does the same on the command line; {} is the target. It is never the name, which may match something
+	// else.
 	command string
-	// about is what people call the target; nil is the target itself.
-	about func(v *visit, target string) (string, error)
-	// whole is what it is about when there is no target.
-	whole string
+	// targetName returns the display name of the target; nil means the target itself.
+	targetName func(v *request, target string) (string, error)
+	// defaultName is the display name if there is no target.
+	defaultName string
 	// fields are the questions, with today's answers.
-	fields func(v *visit, target string) ([]field, error)
-	// plan says what will happen where the node makes no plan, or one that depends on the answers. When it changes before the button is
-	// pressed, nothing is done.
-	plan func(v *visit, target string) ([]string, error)
-	do   func(v *visit, target string, f form) (outcome, error)
-	// back is the page that shows what has changed.
-	back func(target string) string
-	// done is what is said there.
-	done string
+	fields func(v *request, target string) ([]field, error)
+	// plan says what will happen where the node makes no plan, or one that depends on the answers. When it changes
+	// before the button is pressed, nothing is done.
+	plan func(v *request, target string) ([]string, error)
+	run  func(v *request, target string, f formValues) (outcome, error)
+	// returnURL returns the page that shows the result.
+	returnURL func(target string) string
+	// notice is the message shown on that page.
+	notice string
 }
 
 // outcome is what came of an act. Without parts the browser goes back to the page that shows it.
 type outcome struct {
-	parts   []part         // shown once
-	waiting *wire.Approval // others must agree first
-	back    string         // instead of that of the act
+	sections  []section      // shown once
+	approval  *wire.Approval // others must agree first
+	returnURL string         // instead of that of the act
 }
 
-// everyAct lists all acts, and acts has them by name.
+// allOperations lists all operations, and operationsByName indexes them.
 var (
-	everyAct = slices.Concat(contextActs, versionActs, keyActs, policyActs, applicationActs, peopleActs, accountActs, passkeyActs, approvalActs,
-		tenantActs, clusterActs, backupActs, settingsActs, holdActs, oldKeyActs, []*act{digestsAct, explainAct})
-	acts = byName(everyAct)
+	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
+		tenantOperations, clusterOperations, backupOperations, settingsOperations, holdOperations, oldKeyOperations, []*operation{compareDigestsOperation, explainContextOperation})
+	operationsByName = indexByName(allOperations)
 )
 
-func byName(list []*act) map[string]*act {
-	all := make(map[string]*act, len(list))
+func indexByName(list []*operation) map[string]*operation {
+	all := make(map[string]*operation, len(list))
 	for _, a := range list {
 		if all[a.name] != nil {
 			panic("console: two acts are called " + a.name)
@@ -73,125 +75,135 @@ func byName(list []*act) map[string]*act {
 	return all
 }
 
-// offer returns buttons for those of the acts that the person may do. What a list begins with stands out.
-func (v *visit) offer(target string, names ...string) []link {
+// buttons returns buttons for those of the named operations that the user may run. What a list begins with stands out.
+func (v *request) buttons(target string, names ...string) []link {
 	var links []link
-	var offered []*act
+	var offered []*operation
 	for _, name := range names {
-		offered = append(offered, acts[name])
-		for _, a := range everyAct {
-			if a.beside == name {
+		offered = append(offered, operationsByName[name])
+		for _, a := range allOperations {
+			if a.after == name {
 				offered = append(offered, a)
 			}
 		}
 	}
 	for _, a := range offered {
-		if v.may(a.needs) {
-			links = append(links, link{Text: a.label, To: a.address(target), Strong: target == "" && len(links) == 0 && a.level() == rights.NoConfirm, Danger: a.warns()})
+		if v.can(a.permission) {
+			primary := target == "" && len(links) == 0 && a.level() == rights.NoConfirm
+			links = append(links, link{Text: a.label, URL: a.url(target), Primary: primary, Danger: a.destructive()})
 		}
 	}
 	return links
 }
 
-func (a *act) address(target string) string {
+func (a *operation) url(target string) string {
 	if target == "" {
-		return actPath + a.name + "/"
+		return operationPath + a.name + "/"
 	}
-	return actPath + a.name + "/" + url.PathEscape(target)
+	return operationPath + a.name + "/" + url.PathEscape(target)
 }
 
-// askAct shows the page of an act.
-func askAct(v *visit) (*page, error) {
-	a := acts[v.name("act")]
+// operationPage shows the form of an operation.
+func operationPage(v *request) (*page, error) {
+	a := operationsByName[v.pathValue("act")]
 	if a == nil {
-		return nil, errNoPage
+		return nil, errNotFound
 	}
-	return a.page(v, v.name("target"), nil, nil)
+	return a.page(v, v.pathValue("target"), nil, nil)
 }
 
-// page returns the page of the act. With a form it is one that was sent and could not be carried out, for what the alert says.
-func (a *act) page(v *visit, target string, sent *form, why *alert) (*page, error) {
-	name, err := a.subject(v, target)
+// page returns the page of the act. With a form it is one that was sent and could not be carried out, for what the
+// alert says.
+func (a *operation) page(v *request, target string, submitted *formValues, why *alert) (*page, error) {
+	name, err := a.displayName(v, target)
 	if err != nil {
 		return nil, err
 	}
 	p := &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: why}
-	f := &formPart{Button: a.button, Danger: a.warns(), Back: a.backFrom(v, target)}
+	f := &formSpec{Button: a.button, Danger: a.destructive(), CancelURL: a.backURL(v, target)}
 	if f.Button == "" {
 		f.Button = a.label
 	}
-	plan, digestOfPlan, err := a.consequences(v, target)
+	plan, planDigest, err := a.effects(v, target)
 	if err != nil {
 		return nil, err
 	}
 	if len(plan) > 0 {
-		p.Parts = append(p.Parts, part{Text: plan})
+		p.Sections = append(p.Sections, section{Text: plan})
 	}
 	if a.fields != nil {
 		if f.Fields, err = a.fields(v, target); err != nil {
 			return nil, err
 		}
 	}
-	f.Hidden = []field{{Name: "plan", Value: digest(f.Fields) + "." + digestOfPlan}}
-	if a.asksFor(name) {
-		f.Fields = append(f.Fields, field{Name: "confirm", Label: "To confirm, type " + name, Kind: textField, Required: true})
+	f.Hidden = []field{{Name: "plan", Value: digest(f.Fields) + "." + planDigest}}
+	if a.needsConfirmation(name) {
+		f.Fields = append(f.Fields, field{
+			Name: "confirm", Label: "To confirm, type " + name, Kind: textField, Required: true,
+		})
 	}
-	if sent != nil {
-		f.Fields = filled(f.Fields, *sent)
+	if submitted != nil {
+		f.Fields = withSubmitted(f.Fields, *submitted)
 	}
-	p.Parts = append(p.Parts, part{Form: f})
+	p.Sections = append(p.Sections, section{Form: f})
 	if a.command != "" && !strings.HasPrefix(target, "-") { // which a command would take for an option
-		p.Parts = append(p.Parts, part{Code: &code{Label: "The same on the command line", Text: strings.ReplaceAll(a.command, "{}", shellWord(target))}})
+		p.Sections = append(p.Sections, section{
+			Code: &code{
+				Label: "The same on the command line", Text: strings.ReplaceAll(a.command, "{}", shellQuote(target)),
+			},
+		})
 	}
 	return p, nil
 }
 
-func (a *act) subject(v *visit, target string) (string, error) {
+func (a *operation) displayName(v *request, target string) (string, error) {
 	if target == "" {
-		return a.whole, nil
+		return a.defaultName, nil
 	}
-	if a.about == nil {
+	if a.targetName == nil {
 		return target, nil
 	}
-	return a.about(v, target)
+	return a.targetName(v, target)
 }
 
 // level is how much care the act needs.
-func (a *act) level() rights.Confirmation {
-	if row := danger.Find(a.takes); row != nil {
+func (a *operation) level() rights.Confirmation {
+	if row := danger.Find(a.planName); row != nil {
 		return row.Level
 	}
 	return rights.NoConfirm
 }
 
-// warns reports whether the act takes something away.
-func (a *act) warns() bool {
-	row := danger.Find(a.takes)
+// destructive reports whether the operation is destructive.
+func (a *operation) destructive() bool {
+	row := danger.Find(a.planName)
 	return row != nil && !row.Harmless
 }
 
-// asksFor reports whether people type the name of what it is about. Where it has none, the form asks for it.
-func (a *act) asksFor(name string) bool { return name != "" && a.level() >= rights.ConfirmName }
+// needsConfirmation reports whether the user must type the target's name. Where it has none, the form asks for it.
+func (a *operation) needsConfirmation(name string) bool {
+	return name != "" && a.level() >= rights.ConfirmName
+}
 
-// consequences says what will happen, with its digest.
-func (a *act) consequences(v *visit, target string) (lines []string, digestOfPlan string, err error) {
+// effects returns what the operation will do, and a digest of that.
+func (a *operation) effects(v *request, target string) (lines []string, planDigest string, err error) {
 	switch {
 	case a.plan != nil:
 		lines, err = a.plan(v, target)
 		return lines, digest(lines), err
-	case a.takes != "":
-		plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: a.takes, Target: target})
+	case a.planName != "":
+		plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: a.planName, Target: target})
 		return plan.Effects, plan.Plan, err
 	default:
 		return nil, digest(lines), nil
 	}
 }
 
-func (a *act) backFrom(_ *visit, target string) string {
-	if a.back == nil {
-		return root + "/"
+func (a *operation) backURL(_ *request, target string) string {
+	if a.returnURL == nil {
+		return basePath + "/"
 	}
-	return a.back(target)
+	return a.returnURL(target)
 }
 
 // digest is of what a page says. Whoever sends the form has seen that.
@@ -200,113 +212,120 @@ func digest(of any) string {
 	return hex.EncodeToString(hash[:8])
 }
 
-// doAct carries an act out.
-func doAct(v *visit) (*page, error) {
-	a := acts[v.name("act")]
+// runOperation handles the submitted form of an operation.
+func runOperation(v *request) (*page, error) {
+	a := operationsByName[v.pathValue("act")]
 	if a == nil {
-		return nil, errNoPage
+		return nil, errNotFound
 	}
-	target := v.name("target")
-	sent := form{v.r.PostForm}
-	if why, err := a.objection(v, target, sent); why != nil || err != nil {
+	target := v.pathValue("target")
+	submitted := formValues{v.r.PostForm}
+	if why, err := a.checkSubmission(v, target, submitted); why != nil || err != nil {
 		if err != nil {
 			return nil, err
 		}
-		if why == staleForm { // what was typed is about what was before
+		if why == staleFormAlert { // what was typed is about what was before
 			return a.page(v, target, nil, why)
 		}
-		return a.page(v, target, &sent, why)
+		return a.page(v, target, &submitted, why)
 	}
-	out, err := a.do(v, target, sent)
+	out, err := a.run(v, target, submitted)
 	if err != nil {
-		if why := v.refusal(err); why != nil {
-			return a.page(v, target, &sent, why)
+		if why := v.formAlert(err); why != nil {
+			return a.page(v, target, &submitted, why)
 		}
 		return nil, err
 	}
-	back := a.backFrom(v, target)
-	if out.back != "" {
-		back = out.back
+	back := a.backURL(v, target)
+	if out.returnURL != "" {
+		back = out.returnURL
 	}
 	switch {
-	case out.waiting != nil:
-		return waitingPage(out.waiting), nil
-	case len(out.parts) > 0:
-		done := a.done
+	case out.approval != nil:
+		return pendingApprovalPage(out.approval), nil
+	case len(out.sections) > 0:
+		done := a.notice
 		if done == "" {
 			done = "Done."
 		}
-		out.parts = append(out.parts, part{Acts: []link{{Text: "Go on", To: back, Strong: true}}})
-		return &page{Title: done, Parts: out.parts}, nil
+		out.sections = append(out.sections, section{Buttons: []link{{Text: "Go on", URL: back, Primary: true}}})
+		return &page{Title: done, Sections: out.sections}, nil
 	default:
 		http.Redirect(v.w, v.r, withNotice(back, a.name), http.StatusSeeOther)
 		return nil, nil //nolint:nilnil // the answer is written
 	}
 }
 
-// staleForm is for a form whose answers of today have changed.
-var staleForm = &alert{
-	Level: "warn", Lines: []string{"Something has changed since you opened this page. Nothing was done."}, Next: "This is how it is now. Read it once more.",
+// staleFormAlert is shown if the current values of a form have changed since it was rendered.
+var staleFormAlert = &alert{
+	Level: "warn", Lines: []string{"Something has changed since you opened this page. Nothing was done."},
+	Next: "This is how it is now. Read it once more.",
 }
 
-// changedPlan is for an act that would do something else by now.
-var changedPlan = &alert{
-	Level: "warn", Lines: []string{"Nothing was done yet: this is what it will do now."}, Next: "Read it, then press the button again.",
+// changedPlanAlert is shown if the effects of an operation have changed since its form was rendered.
+var changedPlanAlert = &alert{
+	Level: "warn", Lines: []string{"Nothing was done yet: this is what it will do now."},
+	Next: "Read it, then press the button again.",
 }
 
-// objection says why the act is not carried out yet: what it does has changed since the page was made, or the name was not typed.
-func (a *act) objection(v *visit, target string, sent form) (*alert, error) {
-	var today []field
+// checkSubmission returns an alert if the operation must not run yet: its effects have changed since the page was
+// rendered, or the name was not typed.
+func (a *operation) checkSubmission(v *request, target string, submitted formValues) (*alert, error) {
+	var current []field
 	var err error
 	if a.fields != nil {
-		if today, err = a.fields(v, target); err != nil {
+		if current, err = a.fields(v, target); err != nil {
 			return nil, err
 		}
 	}
-	before, seen, _ := strings.Cut(sent.Get("plan"), ".")
-	if before != digest(today) || seen == "" {
-		return staleForm, nil
+	before, seen, _ := strings.Cut(submitted.Get("plan"), ".")
+	if before != digest(current) || seen == "" {
+		return staleFormAlert, nil
 	}
-	if a.plan == nil && a.takes != "" { // the node compares it when it does the act
+	if a.plan == nil && a.planName != "" { // the node compares it when it does the act
 		v.ctx = client.WithPlan(v.ctx, seen)
-	} else if _, now, err := a.consequences(v, target); err != nil {
+	} else if _, now, err := a.effects(v, target); err != nil {
 		return nil, err
 	} else if now != seen { // also because of what was typed
-		return changedPlan, nil
+		return changedPlanAlert, nil
 	}
-	name, err := a.subject(v, target)
+	name, err := a.displayName(v, target)
 	if err != nil {
 		return nil, err
 	}
-	if a.asksFor(name) && sent.text("confirm") != name {
+	if a.needsConfirmation(name) && submitted.text("confirm") != name {
 		return &alert{Level: "warn", Lines: []string{"What you typed is not " + name + ". Nothing was done."}}, nil
 	}
 	return nil, nil //nolint:nilnil // no objection
 }
 
-// refusal returns what to say above a form that can be sent again: nil when the person must sign in, or the fault is the node's.
-func (v *visit) refusal(err error) *alert {
-	var answer *answerError
+// formAlert returns the alert to show above a form that can be resubmitted, or nil if the user must sign in or the node
+// has failed.
+func (v *request) formAlert(err error) *alert {
+	var answer *fieldError
 	if errors.As(err, &answer) {
 		return &alert{Level: "bad", Lines: []string{sentence(answer.Error())}}
 	}
-	var refused *client.Error
-	if errors.As(err, &refused) && refused.ActPlan != nil {
-		return changedPlan
+	var apiErr *client.Error
+	if errors.As(err, &apiErr) && apiErr.ActPlan != nil {
+		return changedPlanAlert
 	}
-	if refused != nil && refused.Status != http.StatusUnauthorized {
-		return &alert{Level: "bad", Lines: v.explain(refused)}
+	if apiErr != nil && apiErr.Status != http.StatusUnauthorized {
+		return &alert{Level: "bad", Lines: v.errorLines(apiErr)}
 	}
 	return nil
 }
 
-func waitingPage(a *wire.Approval) *page {
+func pendingApprovalPage(a *wire.Approval) *page {
 	return &page{
 		Title: "Others must agree first",
 		Alert: &alert{Level: "notice", Lines: []string{
-			"Nothing has changed yet. " + plural(a.Required, "approval") + " needed until " + when(a.ExpiresAt).Text + ".",
+			"Nothing has changed yet. " + plural(a.Required,
+				"approval") + " needed until " + timeCell(a.ExpiresAt).Text + ".",
 		}},
-		Parts: []part{{Acts: []link{{Text: "Show the request", To: at("approvals", a.ID), Strong: true}}}},
+		Sections: []section{{
+			Buttons: []link{{Text: "Show the request", URL: pageURL("approvals", a.ID), Primary: true}},
+		}},
 	}
 }
 
@@ -319,30 +338,15 @@ func withNotice(to, name string) string {
 	return to + separator + "did=" + name
 }
 
-func noticeOf(v *visit) string {
+func noticeOf(v *request) string {
 	// Links of other sites must not say that something was done. Old browsers do not tell where a link is.
 	from := v.r.Header.Get("Sec-Fetch-Site")
-	if a := acts[v.query("did")]; a != nil && v.r.Method == http.MethodGet && (from == "" || from == "same-origin") {
-		if a.done != "" {
-			return a.done
+	if a := operationsByName[v.query("did")]; a != nil && v.r.Method == http.MethodGet &&
+		(from == "" || from == "same-origin") {
+		if a.notice != "" {
+			return a.notice
 		}
 		return "Done."
 	}
 	return ""
-}
-
-// shellWord quotes a name for a shell where it needs that.
-func shellWord(s string) string {
-	safe := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_./:@", r)
-	}
-	if s != "" && strings.IndexFunc(s, func(r rune) bool { return !safe(r) }) < 0 {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// reason is a field that most grave acts have.
-func reason(required bool) field {
-	return field{Name: "reason", Label: "Reason", Kind: textField, Required: required, Help: "Others read it when they look back."}
 }

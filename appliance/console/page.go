@@ -10,14 +10,14 @@ import (
 
 // page is what a view shows. Its parts are the whole design language; the page "elements" shows each of them.
 type page struct {
-	Title string
-	Up    *link  // the page that it belongs to
-	Lead  string // what the page is about, in a sentence
-	Alert *alert
-	Acts  []link
-	Parts []part
-	Wide  bool  // more than a form for strangers
-	File  *file // is sent instead of all else
+	Title    string
+	Parent   *link  // the page that it belongs to
+	Lead     string // what the page is about, in a sentence
+	Alert    *alert
+	Buttons  []link
+	Sections []section
+	Wide     bool  // more than a form for strangers
+	File     *file // is sent instead of all else
 }
 
 // file is what a browser saves.
@@ -28,24 +28,24 @@ type file struct {
 
 // alert is what must be seen first.
 type alert struct {
-	Level string // good, notice, warn or bad
-	Lines []string
-	Next  string // what to do
-	Acts  []link
+	Level   string // good, notice, warn or bad
+	Lines   []string
+	Next    string // what to do
+	Buttons []link
 }
 
-// part is a section of a page. It has what is set, in this order.
-type part struct {
-	Title  string
-	Text   []string
-	Alerts []alert
-	Facts  []fact
-	Charts []chart
-	Filter *filter
-	Table  *table
-	Form   *formPart
-	Code   *code
-	Acts   []link
+// section is one section of a page. It has what is set, in this order.
+type section struct {
+	Title   string
+	Text    []string
+	Alerts  []alert
+	Facts   []fact
+	Charts  []chart
+	Filter  *filter
+	Table   *table
+	Form    *formSpec
+	Code    *code
+	Buttons []link
 }
 
 // fact is a name with its value.
@@ -59,7 +59,7 @@ type table struct {
 	Columns []string
 	Rows    [][]cell
 	Empty   string
-	More    string // address of what follows
+	NextURL string // address of what follows
 }
 
 // filter searches in a list, on the server.
@@ -70,19 +70,19 @@ type code struct{ Label, Text string }
 
 // link leads to a page or an act.
 type link struct {
-	Text, To string
-	Strong   bool // the usual next act of the page
-	Danger   bool
+	Text, URL string
+	Primary   bool // the usual next act of the page
+	Danger    bool
 }
 
 // cell is one value, shown by its kind.
 type cell struct {
-	Text  string
-	To    string // address
-	At    string // a time, RFC 3339
-	State string // level of a state: good, notice, warn, bad or quiet
-	Mono  bool
-	Acts  []link
+	Text    string
+	URL     string // address
+	Time    string // a time, RFC 3339
+	State   string // level of a state: good, notice, warn, bad or quiet
+	Mono    bool
+	Buttons []link
 }
 
 func text(s string) cell { return cell{Text: s} }
@@ -90,95 +90,64 @@ func text(s string) cell { return cell{Text: s} }
 // mono is for what is compared or copied: ids, fingerprints, expressions.
 func mono(s string) cell { return cell{Text: s, Mono: true} }
 
-func count[N int | int64 | uint32 | uint64](n N) cell { return cell{Text: thousands(fmt.Sprint(n))} }
-
-// thousands groups the digits of a number.
-func thousands(digits string) string {
-	sign := ""
-	if strings.HasPrefix(digits, "-") {
-		sign, digits = "-", digits[1:]
-	}
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "\u202f" + digits[i:]
-	}
-	return sign + digits
+func countCell[N int | int64 | uint32 | uint64](n N) cell {
+	return cell{Text: groupDigits(fmt.Sprint(n))}
 }
 
-// when is a time of the API.
-func when(at string) cell {
+// timeCell shows an RFC 3339 time from the API.
+func timeCell(at string) cell {
 	t, err := time.Parse(time.RFC3339, at)
 	if err != nil {
 		return cell{Text: "–"}
 	}
-	return cell{Text: t.UTC().Format("2006-01-02 15:04") + " UTC", At: at}
+	return cell{Text: t.UTC().Format("2006-01-02 15:04") + " UTC", Time: at}
 }
 
-// to is a link to a thing by its name.
-func to(name string, path ...string) cell { return cell{Text: name, To: at(path...)} }
+// linkCell links to a resource by its name.
+func linkCell(name string, path ...string) cell { return cell{Text: name, URL: pageURL(path...)} }
 
-// at returns the address of a page.
-func at(path ...string) string {
+// pageURL returns the address of a page.
+func pageURL(path ...string) string {
 	for i, part := range path {
 		path[i] = url.PathEscape(part)
 	}
-	return root + "/" + strings.Join(path, "/")
+	return basePath + "/" + strings.Join(path, "/")
 }
 
-// levels of states, which have colours.
-var levels = map[string]string{
+// stateLevels maps states to the levels that determine their color.
+var stateLevels = map[string]string{
 	"operational": "good", "active": "good", "healthy": "good", "done": "good", "executed": "good", "approved": "good", "leads": "good",
 	"pending": "warn", "waiting": "warn", "degraded": "warn", "suspended": "warn", "running": "warn", "ends soon": "warn",
 	"failed": "bad", "compromised": "bad", "unreachable": "bad", "unhealthy": "bad", "sealed": "bad",
 	"disabled": "bad", "rejected": "bad", "denied": "bad",
 }
 
-// state is a state in its colour and in words, so that nobody needs the colour.
-func state(s string) cell {
-	level := levels[s]
+// stateCell is a state in its colour and in words, so that nobody needs the colour.
+func stateCell(s string) cell {
+	level := stateLevels[s]
 	if level == "" {
 		level = "quiet"
 	}
 	return cell{Text: s, State: level}
 }
 
-func yes(b bool) cell {
+func boolCell(b bool) cell {
 	if b {
 		return text("yes")
 	}
 	return text("no")
 }
 
-// list joins names, or says that there are none.
-func list(names []string, none string) cell {
+// listCell joins names, or says that there are none.
+func listCell(names []string, none string) cell {
 	if len(names) == 0 {
 		return text(none)
 	}
 	return text(strings.Join(names, ", "))
 }
 
-// every is a period in the largest unit that fits.
-func every(minutes uint32) string {
-	switch {
-	case minutes == 0:
-		return "never"
-	case minutes%1440 == 0:
-		return "every " + plural(int(minutes/1440), "day")
-	case minutes%60 == 0:
-		return "every " + plural(int(minutes/60), "hour")
-	default:
-		return "every " + plural(int(minutes), "minute")
-	}
-}
-
-func plural(n int, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return thousands(strconv.Itoa(n)) + " " + one + "s"
-}
-
-// size is a number of bytes for people.
-func size(n int64) cell {
+// sizeCell shows a number of bytes in binary units.
+func sizeCell(n int64) cell {
 	const unit = 1024
 	value, units := float64(n), []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	i := 0
@@ -189,14 +158,4 @@ func size(n int64) cell {
 		return text(strconv.FormatInt(n, 10) + " B")
 	}
 	return text(fmt.Sprintf("%.1f %s", value, units[i]))
-}
-
-// grouped shows a fingerprint in groups of four, as the command line does, to be compared by eye.
-func grouped(hex string) string {
-	var groups []string
-	hex = withoutSpaces(hex)
-	for len(hex) > 4 {
-		groups, hex = append(groups, hex[:4]), hex[4:]
-	}
-	return strings.Join(append(groups, hex), " ")
 }

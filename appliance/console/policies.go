@@ -9,38 +9,38 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-func policiesPage(v *visit) (*page, error) {
+func policiesPage(v *request) (*page, error) {
 	t := &table{
 		Columns: []string{"Policy", "In force", "If it is not met", "Contexts", "What it is for"},
 		Empty:   "A policy is a rule that operations must meet, such as a strong algorithm for payment data.",
 	}
-	err := fill(v, t, v.api.AllPolicies, func(p *wire.Policy) []cell {
-		return []cell{to(p.Name, "policies", p.Name), yes(p.Enabled), text(enforcement(p.Enforcement)), list(p.Contexts, "all"), text(p.Description)}
+	err := fillTable(v, t, v.api.AllPolicies, func(p *wire.Policy) []cell {
+		return []cell{linkCell(p.Name, "policies", p.Name), boolCell(p.Enabled), text(formatEnforcement(p.Enforcement)), listCell(p.Contexts, "all"), text(p.Description)}
 	})
-	p := &page{Title: "Policies", Acts: v.offer("", "create-policy", "test-policy"), Parts: []part{{Filter: v.find("policies"), Table: t}}}
-	if err != nil || !v.may(rights.CreatePolicy) || t.More != "" || v.query("after") != "" {
+	p := &page{Title: "Policies", Buttons: v.buttons("", "create-policy", "test-policy"), Sections: []section{{Filter: v.nameFilter("policies"), Table: t}}}
+	if err != nil || !v.can(rights.CreatePolicy) || t.NextURL != "" || v.query("after") != "" {
 		return p, err
 	}
-	defaults, err := defaultsPart(v)
-	p.Parts = append(p.Parts, defaults)
+	defaults, err := defaultPoliciesSection(v)
+	p.Sections = append(p.Sections, defaults)
 	return p, err
 }
 
-func enforcement(e string) string {
+func formatEnforcement(e string) string {
 	return map[string]string{"enforce": "refuse", "warn": "allow, with a warning", "none": "allow, and record it"}[e]
 }
 
-func policyPage(v *visit) (*page, error) {
-	p, err := v.api.Policy(v.ctx, v.name("name"))
+func policyPage(v *request) (*page, error) {
+	p, err := v.api.Policy(v.ctx, v.pathValue("name"))
 	if err != nil {
 		return nil, err
 	}
 	return &page{
-		Title: p.Name, Up: &link{Text: "Policies", To: at("policies")}, Lead: p.Description, Acts: v.offer(p.Name, "change-policy", "test-policy", "delete-policy"),
-		Parts: []part{
+		Title: p.Name, Parent: &link{Text: "Policies", URL: pageURL("policies")}, Lead: p.Description, Buttons: v.buttons(p.Name, "change-policy", "test-policy", "delete-policy"),
+		Sections: []section{
 			{Facts: []fact{
-				{"In force", yes(p.Enabled)}, {"If it is not met", text(enforcement(p.Enforcement))}, {"Callers read", text(p.Message)},
-				{"Contexts", list(p.Contexts, "all")}, {"Operations", list(p.Operations, "all")}, {"Changed", when(p.UpdatedAt)},
+				{"In force", boolCell(p.Enabled)}, {"If it is not met", text(formatEnforcement(p.Enforcement))}, {"Callers read", text(p.Message)},
+				{"Contexts", listCell(p.Contexts, "all")}, {"Operations", listCell(p.Operations, "all")}, {"Changed", timeCell(p.UpdatedAt)},
 			}},
 			{Title: "Rule", Code: &code{Label: "CEL: true lets the operation pass", Text: p.Expression}},
 		},
@@ -50,20 +50,20 @@ func policyPage(v *visit) (*page, error) {
 func policyFields(p *wire.Policy) []field {
 	return []field{
 		{Name: "description", Label: "What it is for", Kind: textField, Value: p.Description},
-		{Name: "expression", Label: "Rule in CEL", Kind: longField, Required: true, Value: p.Expression, Help: "True lets the operation pass, such as: algorithm.security_bits >= 256"},
-		{Name: "enforcement", Label: "If it is not met", Kind: choiceField, Choices: []choice{
-			{Value: "warn", Label: enforcement("warn"), Chosen: p.Enforcement == "warn"},
-			{Value: "enforce", Label: enforcement("enforce"), Chosen: p.Enforcement == "enforce"},
-			{Value: "none", Label: enforcement("none"), Chosen: p.Enforcement == "none"},
+		{Name: "expression", Label: "Rule in CEL", Kind: textareaField, Required: true, Value: p.Expression, Help: "True lets the operation pass, such as: algorithm.security_bits >= 256"},
+		{Name: "enforcement", Label: "If it is not met", Kind: selectField, Choices: []choice{
+			{Value: "warn", Label: formatEnforcement("warn"), Selected: p.Enforcement == "warn"},
+			{Value: "enforce", Label: formatEnforcement("enforce"), Selected: p.Enforcement == "enforce"},
+			{Value: "none", Label: formatEnforcement("none"), Selected: p.Enforcement == "none"},
 		}},
 		{Name: "message", Label: "What callers read then", Kind: textField, Value: p.Message},
 		{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "None is all."},
 		{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Such as crypto.encrypt, protect or process. None is all."},
-		{Name: "enabled", Label: "In force", Kind: checkField, Value: checked(p.Enabled)},
+		{Name: "enabled", Label: "In force", Kind: checkboxField, Value: checkboxValue(p.Enabled)},
 	}
 }
 
-func policySpec(f form) wire.PolicySpec {
+func policySpec(f formValues) wire.PolicySpec {
 	enabled := f.checked("enabled")
 	return wire.PolicySpec{
 		Description: f.text("description"), Expression: f.text("expression"), Message: f.text("message"), Enforcement: f.text("enforcement"),
@@ -71,79 +71,79 @@ func policySpec(f form) wire.PolicySpec {
 	}
 }
 
-func toPolicy(name string) string { return at("policies", name) }
+func policyURL(name string) string { return pageURL("policies", name) }
 
-var policyActs = []*act{
+var policyOperations = []*operation{
 	{
-		name: "create-policy", needs: rights.CreatePolicy, label: "New policy", title: "Make a policy", button: "Make it",
-		back: func(string) string { return at("policies") }, command: "cryptoserve policy create NAME", done: "The policy is there.",
-		fields: func(v *visit, from string) ([]field, error) {
+		name: "create-policy", permission: rights.CreatePolicy, label: "New policy", title: "Make a policy", button: "Make it",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME", notice: "The policy is there.",
+		fields: func(v *request, from string) ([]field, error) {
 			begin, err := defaultPolicy(v, from)
 			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true, Value: begin.Name}}, policyFields(begin)...), err
 		},
-		do: func(v *visit, _ string, f form) (outcome, error) {
+		run: func(v *request, _ string, f formValues) (outcome, error) {
 			p, err := v.api.CreatePolicy(v.ctx, wire.CreatePolicyRequest{Name: f.text("name"), PolicySpec: policySpec(f)})
-			return outcome{back: toPolicy(p.Name)}, err
+			return outcome{returnURL: policyURL(p.Name)}, err
 		},
 	},
 	{
-		name: "change-policy", needs: rights.ChangePolicy, label: "Change", title: "Change {}", button: "Save", back: toPolicy, command: "cryptoserve policy change {}",
-		done: "Saved. Every node goes by it.",
-		fields: func(v *visit, name string) ([]field, error) {
+		name: "change-policy", permission: rights.ChangePolicy, label: "Change", title: "Change {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
+		notice: "Saved. Every node goes by it.",
+		fields: func(v *request, name string) ([]field, error) {
 			p, err := v.api.Policy(v.ctx, name)
 			return policyFields(&p), err
 		},
-		do: func(v *visit, name string, f form) (outcome, error) {
+		run: func(v *request, name string, f formValues) (outcome, error) {
 			_, err := v.api.ChangePolicy(v.ctx, name, policySpec(f))
 			return outcome{}, err
 		},
 	},
 	{
-		name: "delete-policy", needs: rights.DeletePolicy, label: "Delete", title: "Delete {}", takes: "policy.delete", back: func(string) string { return at("policies") },
-		command: "cryptoserve policy delete {} --yes", done: "The policy is gone.",
-		do: func(v *visit, name string, _ form) (outcome, error) {
+		name: "delete-policy", permission: rights.DeletePolicy, label: "Delete", title: "Delete {}", planName: "policy.delete", returnURL: func(string) string { return pageURL("policies") },
+		command: "cryptoserve policy delete {} --yes", notice: "The policy is gone.",
+		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeletePolicy(v.ctx, name)
 		},
 	},
 	{
-		name: "test-policy", needs: rights.TestPolicy, label: "Try", title: "What would policies make of an operation?", button: "Try it",
-		back: func(string) string { return at("policies") }, command: "cryptoserve policy test --context NAME --operation ACTION", done: "Nothing was done but this trial",
-		fields: func(*visit, string) ([]field, error) {
+		name: "test-policy", permission: rights.TestPolicy, label: "Try", title: "What would policies make of an operation?", button: "Try it",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy test --context NAME --operation ACTION", notice: "Nothing was done but this trial",
+		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "context", Label: "Context", Kind: textField, Required: true},
 				{Name: "operation", Label: "Operation", Kind: textField, Required: true, Value: "crypto.encrypt"},
 				{Name: "application", Label: "Id of an application", Kind: textField, Help: "Without one, grants do not count."},
 				{Name: "algorithm", Label: "Algorithm", Kind: textField, Help: "None is that of the context."},
-				{Name: "expression", Label: "A rule to try that is not saved", Kind: longField},
+				{Name: "expression", Label: "A rule to try that is not saved", Kind: textareaField},
 			}, nil
 		},
-		do: testPolicy,
+		run: testPolicy,
 	},
 	{
-		name: "replay-policy", needs: rights.ReplayPolicy, label: "Try on past calls", beside: "test-policy", title: "Which past calls would it have refused?", button: "Try it",
-		back: func(string) string { return at("policies") }, command: "cryptoserve policy replay FILE --since 7d", done: "Nothing was done but this trial",
-		fields: func(v *visit, name string) ([]field, error) {
+		name: "replay-policy", permission: rights.ReplayPolicy, label: "Try on past calls", after: "test-policy", title: "Which past calls would it have refused?", button: "Try it",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy replay FILE --since 7d", notice: "Nothing was done but this trial",
+		fields: func(v *request, name string) ([]field, error) {
 			var p wire.Policy
 			var err error
 			if name != "" {
 				p, err = v.api.Policy(v.ctx, name)
 			}
 			return []field{
-				{Name: "expression", Label: "The rule", Kind: longField, Required: true, Value: p.Expression, Help: "Change it as you like: it is not saved."},
+				{Name: "expression", Label: "The rule", Kind: textareaField, Required: true, Value: p.Expression, Help: "Change it as you like: it is not saved."},
 				{Name: "contexts", Label: "Contexts", Kind: textField, Value: strings.Join(p.Contexts, ", "), Help: "Those that it is for; empty is all."},
 				{Name: "operations", Label: "Operations", Kind: textField, Value: strings.Join(p.Operations, ", "), Help: "Likewise."},
 				{Name: "days", Label: "Calls of so many days", Kind: numberField, Value: "7"},
 			}, err
 		},
-		do: replayPolicy,
+		run: replayPolicy,
 	},
 }
 
 // replayPolicy shows what there is time for in one request: the newest calls.
-func replayPolicy(v *visit, name string, f form) (outcome, error) {
+func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	days, err := f.number("days")
 	if err == nil && (days < 1 || days > 3650) {
-		err = &answerError{"days", "is not between 1 and 3650"}
+		err = &fieldError{"days", "is not between 1 and 3650"}
 	}
 	if err != nil {
 		return outcome{}, err
@@ -161,13 +161,13 @@ func replayPolicy(v *visit, name string, f form) (outcome, error) {
 		calls += u.Calls
 		who := text(u.Subject) // of one that is gone
 		if u.Name != "" {
-			who = to(u.Name, "applications", u.Subject)
+			who = linkCell(u.Name, "applications", u.Subject)
 		}
-		t.Rows = append(t.Rows, []cell{who, text(u.Action), text(u.Context), count(u.Calls), when(u.First), when(u.Last), text(u.Error)})
+		t.Rows = append(t.Rows, []cell{who, text(u.Action), text(u.Context), countCell(u.Calls), timeCell(u.First), timeCell(u.Last), text(u.Error)})
 	}
 	verdict := alert{Level: "good", Lines: []string{"It would have refused none of " + plural(r.Judged, "call") + "."}}
 	if calls > 0 {
-		verdict = alert{Level: "warn", Lines: []string{"It would have refused " + thousands(strconv.Itoa(calls)) + " of " + plural(r.Judged, "call") + "."}}
+		verdict = alert{Level: "warn", Lines: []string{"It would have refused " + groupDigits(strconv.Itoa(calls)) + " of " + plural(r.Judged, "call") + "."}}
 	}
 	if r.RefusedAlready > 0 {
 		verdict.Lines = append(verdict.Lines, "Saved policies refuse "+plural(r.RefusedAlready, "other call")+" by now, whatever this one says.")
@@ -175,14 +175,14 @@ func replayPolicy(v *visit, name string, f form) (outcome, error) {
 	for _, l := range r.Lacking {
 		verdict.Lines = append(verdict.Lines, plural(l.Calls, "more call")+" cannot be judged: nothing has "+l.Input+" of them any more.")
 	}
-	alerts := append([]alert{verdict}, missingLogs(r.Missing)...)
+	alerts := append([]alert{verdict}, missingLogAlerts(r.Missing)...)
 	if r.Next != "" {
-		alerts = append(alerts, alert{Level: "notice", Lines: []string{"There was time back to " + when(r.SearchedTo).Text + ". The command line looks further."}})
+		alerts = append(alerts, alert{Level: "notice", Lines: []string{"There was time back to " + timeCell(r.SearchedTo).Text + ". The command line looks further."}})
 	}
-	return outcome{parts: []part{{Alerts: alerts, Table: t}}}, nil
+	return outcome{sections: []section{{Alerts: alerts, Table: t}}}, nil
 }
 
-func testPolicy(v *visit, _ string, f form) (outcome, error) {
+func testPolicy(v *request, _ string, f formValues) (outcome, error) {
 	r, err := v.api.TestPolicy(v.ctx, wire.PolicyTestRequest{
 		Context: f.text("context"), Operation: f.text("operation"), Application: f.text("application"), Algorithm: f.text("algorithm"), Expression: f.text("expression"),
 	})
@@ -195,7 +195,33 @@ func testPolicy(v *visit, _ string, f form) (outcome, error) {
 	}
 	t := &table{Columns: []string{"Policy", "Met", "If not", "Why there is no answer"}, Empty: "No policy is in force there."}
 	for _, d := range r.Decisions {
-		t.Rows = append(t.Rows, []cell{text(d.Policy), yes(d.Met), text(enforcement(d.Enforcement)), text(d.Error)})
+		t.Rows = append(t.Rows, []cell{text(d.Policy), boolCell(d.Met), text(formatEnforcement(d.Enforcement)), text(d.Error)})
 	}
-	return outcome{parts: []part{{Alerts: []alert{verdict}, Table: t}}}, nil
+	return outcome{sections: []section{{Alerts: []alert{verdict}, Table: t}}}, nil
+}
+
+// defaultPoliciesSection offers policies to begin with, for who may make them.
+func defaultPoliciesSection(v *request) (section, error) {
+	defaults, err := v.api.PolicyDefaults(v.ctx)
+	t := &table{Columns: []string{"Policy", "What it is for", ""}}
+	for i := range defaults {
+		d := &defaults[i]
+		t.Rows = append(t.Rows, []cell{text(d.Name), text(d.Description), {Buttons: v.buttons(d.Name, "create-policy")}})
+	}
+	return section{Title: "To begin with", Text: []string{"None of these is in force until somebody makes it."}, Table: t}, err
+}
+
+// defaultPolicy returns what the form for a new policy begins with.
+func defaultPolicy(v *request, name string) (*wire.Policy, error) {
+	none := &wire.Policy{Enforcement: "warn", Enabled: true}
+	if name == "" {
+		return none, nil
+	}
+	defaults, err := v.api.PolicyDefaults(v.ctx)
+	for i := range defaults {
+		if strings.EqualFold(defaults[i].Name, name) {
+			return &defaults[i], nil
+		}
+	}
+	return none, err
 }

@@ -24,12 +24,12 @@ var assetFiles embed.FS
 type assets struct {
 	layout *template.Template
 	files  map[string]asset // by name
-	at     map[string]string
+	urls   map[string]string
 }
 
 type asset struct {
-	contentType  string
-	plain, small []byte // small is compressed
+	contentType    string
+	plain, gzipped []byte // small is compressed
 }
 
 var contentTypes = map[string]string{
@@ -37,7 +37,7 @@ var contentTypes = map[string]string{
 }
 
 func newAssets() (*assets, error) {
-	a := &assets{files: map[string]asset{}, at: map[string]string{}}
+	a := &assets{files: map[string]asset{}, urls: map[string]string{}}
 	entries, err := assetFiles.ReadDir("assets")
 	if err != nil {
 		return nil, err
@@ -56,10 +56,10 @@ func newAssets() (*assets, error) {
 			return nil, err
 		}
 		hash := sha256.Sum256(body)
-		a.files[e.Name()] = asset{contentType: contentTypes[path.Ext(e.Name())], plain: body, small: small.Bytes()}
-		a.at[e.Name()] = root + "/assets/" + e.Name() + "?" + hex.EncodeToString(hash[:6])
+		a.files[e.Name()] = asset{contentType: contentTypes[path.Ext(e.Name())], plain: body, gzipped: small.Bytes()}
+		a.urls[e.Name()] = basePath + "/assets/" + e.Name() + "?" + hex.EncodeToString(hash[:6])
 	}
-	a.layout, err = template.New("page").Funcs(template.FuncMap{"asset": func(name string) string { return a.at[name] }}).Parse(pageHTML)
+	a.layout, err = template.New("page").Funcs(template.FuncMap{"asset": func(name string) string { return a.urls[name] }}).Parse(pageHTML)
 	return a, err
 }
 
@@ -77,36 +77,38 @@ func (a *assets) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body := file.plain
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		h.Set("Content-Encoding", "gzip")
-		body = file.small
+		body = file.gzipped
 	}
 	_, _ = w.Write(body) // the browser may have gone
 }
 
-// frame is a page with what stands around it.
-type frame struct {
+// layoutData is the template's data: a page and its surrounding layout.
+type layoutData struct {
 	*page
 
-	Person, Tenant string // empty for strangers
-	Menu           []menuGroup
-	Theme          string
-	Here           string // address, to come back to
-	Search         string
-	Notice         string // what an act that sent the browser here has done
+	User, Tenant string // empty for strangers
+	Menu         []menuGroup
+	Theme        string
+	CurrentURL   string // address, to come back to
+	Search       string
+	Notice       string // what an act that sent the browser here has done
 }
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// show writes a page. It is made whole before anything is sent.
-func (c *Console) show(v *visit, status int, p *page) {
+// render writes a page. It is made whole before anything is sent.
+func (c *Console) render(v *request, status int, p *page) {
 	if p.File != nil {
 		v.w.Header().Set("Content-Type", p.File.Type)
 		v.w.Header().Set("Content-Disposition", `attachment; filename="`+p.File.Name+`"`)
 		_, _ = v.w.Write(p.File.Body) // #nosec G705 -- a browser saves it and shows nothing of it; it may have gone
 		return
 	}
-	f := frame{page: p, Theme: themeOf(v.r), Here: v.r.URL.RequestURI(), Search: v.query("q"), Notice: noticeOf(v)}
-	if v.who != nil {
-		f.Person, f.Tenant, f.Menu = v.who.User.Name, v.who.Tenant, menu(v)
+	f := layoutData{
+		page: p, Theme: themeOf(v.r), CurrentURL: v.r.URL.RequestURI(), Search: v.query("q"), Notice: noticeOf(v),
+	}
+	if v.user != nil {
+		f.User, f.Tenant, f.Menu = v.user.User.Name, v.user.Tenant, menu(v)
 	}
 	out := buffers.Get().(*bytes.Buffer)
 	defer func() {
@@ -123,4 +125,23 @@ func (c *Console) show(v *visit, status int, p *page) {
 	v.w.Header().Set("Content-Length", fmt.Sprint(out.Len()))
 	v.w.WriteHeader(status)
 	_, _ = v.w.Write(out.Bytes()) // the browser may have gone
+}
+
+const themeCookie = "theme"
+
+func themeOf(r *http.Request) string {
+	if c, err := r.Cookie(themeCookie); err == nil && (c.Value == "light" || c.Value == "dark") {
+		return c.Value
+	}
+	return "" // as the system
+}
+
+func setTheme(v *request) (*page, error) {
+	const year = 365 * 24 * 3600
+	http.SetCookie(v.w, &http.Cookie{
+		Name: themeCookie, Value: v.r.PostForm.Get("theme"), Path: basePath, MaxAge: year, Secure: true, HttpOnly: true,
+		SameSite: http.SameSiteLaxMode,
+	})
+	http.Redirect(v.w, v.r, safeRedirect(v.r.PostForm.Get("back")), http.StatusSeeOther) //nolint:gosec // safeRedirect keeps people here
+	return nil, nil                                                                      //nolint:nilnil // the answer is written
 }

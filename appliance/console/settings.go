@@ -8,54 +8,54 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-func settingsPage(v *visit) (*page, error) {
+func settingsPage(v *request) (*page, error) {
 	s, err := v.api.Settings(v.ctx)
 	if err != nil {
 		return nil, err
 	}
 	approvals := &table{Columns: []string{"Act", "People who must agree"}, Empty: "One person alone can do everything that their role allows."}
 	for _, r := range s.Approvals {
-		approvals.Rows = append(approvals.Rows, []cell{text(r.Act), count(r.Approvers)})
+		approvals.Rows = append(approvals.Rows, []cell{text(r.Act), countCell(r.Approvers)})
 	}
 	budget := "none"
 	if b := s.DecryptBudget; b != nil {
-		budget = thousands(strconv.Itoa(int(b.Records))) + " records, " + size(int64(b.Bytes)).Text + " in " + plural(int(b.Seconds), "second")
+		budget = groupDigits(strconv.Itoa(int(b.Records))) + " records, " + sizeCell(int64(b.Bytes)).Text + " in " + plural(int(b.Seconds), "second")
 	}
 	return &page{
-		Title: "Limits and approvals", Acts: v.offer("", "change-settings"),
-		Parts: []part{
+		Title: "Limits and approvals", Buttons: v.buttons("", "change-settings"),
+		Sections: []section{
 			{Title: "Limits", Facts: []fact{
-				{"Each network address", text(rate(s.AddressRate))}, {"Each application and person", text(rate(s.SubjectRate))}, {"Each context", text(rate(s.ContextRate))},
-				{"What an application may decrypt in a context", text(budget)}, {"Key versions wait for their destruction", text(plural(orSeven(s.DestroyWaitDays), "day"))},
-				{"Roles that need a passkey", list(s.PasskeyRoles, "none")},
+				{"Each network address", text(formatRate(s.AddressRate))}, {"Each application and person", text(formatRate(s.SubjectRate))}, {"Each context", text(formatRate(s.ContextRate))},
+				{"What an application may decrypt in a context", text(budget)}, {"Key versions wait for their destruction", text(plural(waitDaysOrDefault(s.DestroyWaitDays), "day"))},
+				{"Roles that need a passkey", listCell(s.PasskeyRoles, "none")},
 			}},
 			{Title: "Acts that others must approve", Table: approvals},
 		},
 	}, nil
 }
 
-// orSeven is the waiting period that is meant by 0.
-func orSeven(days int) int {
+// waitDaysOrDefault is the waiting period that is meant by 0.
+func waitDaysOrDefault(days int) int {
 	if days == 0 {
 		return 7
 	}
 	return days
 }
 
-func rate(r wire.Rate) string {
+func formatRate(r wire.Rate) string {
 	if r.PerSecond == 0 {
 		return "no limit"
 	}
-	return thousands(strconv.Itoa(int(r.PerSecond))) + " calls a second, " + thousands(strconv.Itoa(int(r.Burst))) + " at once"
+	return groupDigits(strconv.Itoa(int(r.PerSecond))) + " calls a second, " + groupDigits(strconv.Itoa(int(r.Burst))) + " at once"
 }
 
 // approvable are the acts that can need approval.
 var approvable = []string{"key.destroy", "tenant.delete", "settings.change"}
 
-var settingsActs = []*act{{
-	name: "change-settings", needs: rights.ChangeSettings, label: "Change", title: "Change limits and approvals", button: "Save", takes: "settings.change",
-	command: "cryptoserve settings set FILE", back: func(string) string { return at("settings") }, done: "Saved. Every node goes by it.",
-	fields: func(v *visit, _ string) ([]field, error) {
+var settingsOperations = []*operation{{
+	name: "change-settings", permission: rights.ChangeSettings, label: "Change", title: "Change limits and approvals", button: "Save", planName: "settings.change",
+	command: "cryptoserve settings set FILE", returnURL: func(string) string { return pageURL("settings") }, notice: "Saved. Every node goes by it.",
+	fields: func(v *request, _ string) ([]field, error) {
 		s, err := v.api.Settings(v.ctx)
 		if err != nil {
 			return nil, err
@@ -66,7 +66,7 @@ var settingsActs = []*act{{
 		fields := []field{
 			number("subject", "Calls a second of each application and person", int(s.SubjectRate.PerSecond)), number("subject-burst", "and at once", int(s.SubjectRate.Burst)),
 			number("context", "Calls a second in each context", int(s.ContextRate.PerSecond)), number("context-burst", "and at once", int(s.ContextRate.Burst)),
-			number("wait", "Days that key versions wait for their destruction", orSeven(s.DestroyWaitDays)),
+			number("wait", "Days that key versions wait for their destruction", waitDaysOrDefault(s.DestroyWaitDays)),
 		}
 		for _, name := range approvable {
 			needed := 0
@@ -78,21 +78,21 @@ var settingsActs = []*act{{
 			fields = append(fields, number("approvers-"+name, "People who must agree to "+name, needed))
 		}
 		fields[len(fields)-1].Help = "As many as for any other act, or one person could take the rules away and act alone."
-		if v.who.PasskeyAddress != "" {
+		if v.user.PasskeyAddress != "" {
 			fields = append(fields, field{
-				Name: passkeyRoles, Label: "Roles that need a passkey", Kind: manyField, Choices: choices(s.PasskeyRoles, namesOf(directory.Roles)...),
+				Name: passkeyRoles, Label: "Roles that need a passkey", Kind: multiSelectField, Choices: choices(s.PasskeyRoles, roleNames(directory.Roles)...),
 				Help: "Their people can do nothing without one, from now on. Sign in with a passkey yourself first.",
 			})
 		}
-		return append(fields, reason(false)), nil
+		return append(fields, reasonField(false)), nil
 	},
-	do: changeSettings,
+	run: changeSettings,
 }}
 
 // passkeyRoles is the field for the roles that need a passkey.
 const passkeyRoles = "passkey-roles"
 
-func namesOf(roles []directory.Role) []string {
+func roleNames(roles []directory.Role) []string {
 	names := make([]string, 0, len(roles))
 	for _, r := range roles {
 		names = append(names, string(r))
@@ -100,7 +100,7 @@ func namesOf(roles []directory.Role) []string {
 	return names
 }
 
-func changeSettings(v *visit, _ string, f form) (outcome, error) {
+func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 	s, err := v.api.Settings(v.ctx)
 	if err != nil {
 		return outcome{}, err
@@ -123,14 +123,14 @@ func changeSettings(v *visit, _ string, f form) (outcome, error) {
 			s.Approvals = append(s.Approvals, wire.ApprovalRule{Act: name, Approvers: n})
 		}
 	}
-	if v.who.PasskeyAddress != "" {
+	if v.user.PasskeyAddress != "" {
 		s.PasskeyRoles = append([]string{}, f.Values[passkeyRoles]...) // none is an answer too
 	}
 	changed, err := v.api.ChangeSettings(v.ctx, wire.ChangeSettingsRequest{Settings: s, Reason: f.text("reason")})
-	return outcome{waiting: changed.Approval}, err
+	return outcome{approval: changed.Approval}, err
 }
 
-func algorithmsPage(v *visit) (*page, error) {
+func algorithmsPage(v *request) (*page, error) {
 	fips, err := v.api.FIPS(v.ctx)
 	if err != nil {
 		return nil, err
@@ -142,12 +142,12 @@ func algorithmsPage(v *visit) (*page, error) {
 	t := &table{Columns: []string{"Algorithm", "For", "Security", "Quantum-safe", "Approved by FIPS", "Protects here", "Source"}}
 	for _, a := range algorithms {
 		t.Rows = append(t.Rows, []cell{
-			text(a.Name), text(a.Class), text(strconv.Itoa(a.SecurityBits) + " bits"), yes(a.QuantumSafe), text(a.ApprovedAlgorithm), yes(a.Protect), text(a.Source),
+			text(a.Name), text(a.Class), text(strconv.Itoa(a.SecurityBits) + " bits"), boolCell(a.QuantumSafe), text(a.ApprovedAlgorithm), boolCell(a.Protect), text(a.Source),
 		})
 	}
-	return &page{Title: "Algorithms and FIPS", Parts: []part{
+	return &page{Title: "Algorithms and FIPS", Sections: []section{
 		{Title: "FIPS 140", Facts: []fact{
-			{"Mode", text(fips.Mode)}, {"Go Cryptographic Module", text(fips.Module)}, {"Validated", yes(fips.ValidatedModule)}, {"Token", text(fips.Token)},
+			{"Mode", text(fips.Mode)}, {"Go Cryptographic Module", text(fips.Module)}, {"Validated", boolCell(fips.ValidatedModule)}, {"Token", text(fips.Token)},
 		}},
 		{Title: "Algorithms", Table: t},
 	}}, nil

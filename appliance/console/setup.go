@@ -14,37 +14,37 @@ import (
 )
 
 const (
-	setupPath   = root + "/setup"
+	setupPath   = basePath + "/setup"
 	setupCookie = "__Host-setup"
 	// setupTimeout bounds each step of a first run: some tokens take minutes to make their keys.
 	setupTimeout = 10 * time.Minute
-	// setupBrowsers is how many browsers are remembered. Each had the setup code once.
-	setupBrowsers = 16
-	setupDay      = 24 * 3600 // seconds that a browser keeps its cookie: no setup code holds longer
+	// maxSetupSessions limits the number of setup sessions. Each had the setup code once.
+	maxSetupSessions  = 16
+	setupCookieMaxAge = 24 * 3600 // seconds that a browser keeps its cookie: no setup code holds longer
 )
 
-// setup serves the pages of a node that was not set up yet, for those who have its setup code.
-type setup struct {
+// setupWizard serves the pages of a node that was not set up yet, for those who have its setup code.
+type setupWizard struct {
 	*Console
 	fingerprint string // of the certificate that the node shows now
 
-	mu       sync.Mutex
-	browsers map[string]*setupBrowser // by their cookie
-	latest   *firstRun                // nil before the node was made
+	mu            sync.Mutex
+	setupSessions map[string]*setupSession // by their cookie
+	latest        *provisionedNode         // nil before the node was made
 }
 
-// setupBrowser is what one browser has done. Its requests take turns.
-type setupBrowser struct {
-	mu   sync.Mutex
-	code string // the setup code, which the API looks at each time
-	came time.Time
+// setupSession is the state of the wizard in one browser. Its requests take turns.
+type setupSession struct {
+	mu      sync.Mutex
+	code    string // the setup code, which the API looks at each time
+	created time.Time
 
-	place   wire.SetupPlace
-	answers url.Values        // as they were sent last, nil for none
-	checked *checkedAnswers   // nil until answers could be taken
-	run     *firstRun         // nil until this browser has made the node
-	join    *wire.JoinCluster // nil unless the node joins
-	refused *alert            // why it does not
+	host        wire.SetupPlace
+	answers     url.Values        // as they were sent last, nil for none
+	checked     *checkedAnswers   // nil until answers could be taken
+	provisioned *provisionedNode  // nil until this browser has made the node
+	join        *wire.JoinCluster // nil unless the node joins
+	joinAlert   *alert            // why it does not
 }
 
 // NewSetup returns the pages of a node that was not set up yet. Its certificate, which nobody has signed, has the fingerprint.
@@ -53,44 +53,44 @@ func NewSetup(api http.Handler, fingerprint string, log *slog.Logger) (http.Hand
 	if err != nil {
 		return nil, err
 	}
-	s := &setup{Console: c, fingerprint: fingerprint, browsers: map[string]*setupBrowser{}}
+	s := &setupWizard{Console: c, fingerprint: fingerprint, setupSessions: map[string]*setupSession{}}
 	mux := http.NewServeMux()
-	mux.Handle("GET "+root+"/assets/{file}", c.assets)
-	mux.HandleFunc("POST "+root+"/theme", c.open(setTheme))
-	mux.HandleFunc("GET "+setupPath, s.known(s.questionsPage))
-	mux.HandleFunc("POST "+setupPath, s.known(s.takeAnswers))
-	mux.HandleFunc("GET "+setupPath+"/code", c.open(s.codePage))
-	mux.HandleFunc("POST "+setupPath+"/code", c.open(s.takeCode))
-	mux.HandleFunc("GET "+setupPath+"/make", s.known(s.makePage))
-	mux.HandleFunc("POST "+setupPath+"/make", s.known(s.makeNode))
-	mux.HandleFunc("GET "+setupPath+"/papers", s.known(s.papersPage))
-	mux.HandleFunc("POST "+setupPath+"/papers", s.known(s.takePapers))
-	mux.HandleFunc("GET "+setupPath+"/papers/{share}", s.known(s.sharePage))
-	mux.HandleFunc("GET "+setupPath+"/record", s.known(s.recordPage))
-	mux.HandleFunc("POST "+setupPath+"/record", s.known(s.startNode))
-	mux.HandleFunc("GET "+setupPath+"/join", s.known(s.joinPage))
-	mux.HandleFunc("POST "+setupPath+"/join", s.known(s.takeInvitation))
-	mux.HandleFunc("GET "+setupPath+"/joining", s.known(s.joiningPage))
+	mux.Handle("GET "+basePath+"/assets/{file}", c.assets)
+	mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))
+	mux.HandleFunc("GET "+setupPath, s.withSetupCode(s.questionsPage))
+	mux.HandleFunc("POST "+setupPath, s.withSetupCode(s.submitAnswers))
+	mux.HandleFunc("GET "+setupPath+"/code", c.public(s.codePage))
+	mux.HandleFunc("POST "+setupPath+"/code", c.public(s.submitCode))
+	mux.HandleFunc("GET "+setupPath+"/make", s.withSetupCode(s.reviewPage))
+	mux.HandleFunc("POST "+setupPath+"/make", s.withSetupCode(s.provision))
+	mux.HandleFunc("GET "+setupPath+"/papers", s.withSetupCode(s.secretsPage))
+	mux.HandleFunc("POST "+setupPath+"/papers", s.withSetupCode(s.confirmSecrets))
+	mux.HandleFunc("GET "+setupPath+"/papers/{share}", s.withSetupCode(s.sharePage))
+	mux.HandleFunc("GET "+setupPath+"/record", s.withSetupCode(s.recordPage))
+	mux.HandleFunc("POST "+setupPath+"/record", s.withSetupCode(s.startNode))
+	mux.HandleFunc("GET "+setupPath+"/join", s.withSetupCode(s.joinPage))
+	mux.HandleFunc("POST "+setupPath+"/join", s.withSetupCode(s.submitInvitation))
+	mux.HandleFunc("GET "+setupPath+"/joining", s.withSetupCode(s.joiningPage))
 	mux.Handle("/", http.RedirectHandler(setupPath, http.StatusSeeOther))
 	c.mux = mux
 	return c, nil
 }
 
 // setupHandler makes a page for a browser with the setup code. The client of v has that.
-type setupHandler func(v *visit, b *setupBrowser) (*page, error)
+type setupHandler func(v *request, b *setupSession) (*page, error)
 
-// known serves a page to browsers with the setup code, and asks others for it.
-func (s *setup) known(h setupHandler) http.HandlerFunc {
-	return s.open(func(v *visit) (*page, error) {
-		b := s.browser(v.r)
+// withSetupCode serves a page to browsers that have presented the setup code, and asks others for it.
+func (s *setupWizard) withSetupCode(h setupHandler) http.HandlerFunc {
+	return s.public(func(v *request) (*page, error) {
+		b := s.session(v.r)
 		if b == nil {
-			return s.askCode(v)
+			return s.redirectToCode(v)
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		v.api = s.api.WithToken(client.StaticToken(b.code))
 		var err error
-		if b.place, err = v.api.SetupPlace(v.ctx); err == nil {
+		if b.host, err = v.api.SetupPlace(v.ctx); err == nil {
 			var p *page
 			if p, err = h(v, b); err == nil {
 				if p != nil {
@@ -99,69 +99,69 @@ func (s *setup) known(h setupHandler) http.HandlerFunc {
 				return p, nil
 			}
 		}
-		if wrongCode(err) {
-			return s.askCode(v)
+		if isInvalidSetupCode(err) {
+			return s.redirectToCode(v)
 		}
 		return nil, err
 	})
 }
 
-func wrongCode(err error) bool {
-	refused, ok := errors.AsType[*client.Error](err)
-	return ok && refused.Status == http.StatusUnauthorized
+func isInvalidSetupCode(err error) bool {
+	apiErr, ok := errors.AsType[*client.Error](err)
+	return ok && apiErr.Status == http.StatusUnauthorized
 }
 
-// browser returns what is known of a browser, nil for nothing.
-func (s *setup) browser(r *http.Request) *setupBrowser {
+// session returns the browser's session, or nil.
+func (s *setupWizard) session(r *http.Request) *setupSession {
 	cookies := r.CookiesNamed(setupCookie)
 	if len(cookies) != 1 {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.browsers[cookies[0].Value]
+	return s.setupSessions[cookies[0].Value]
 }
 
-// newBrowser remembers a browser, in place of the oldest one when there are many.
-func (s *setup) newBrowser() (cookie string, b *setupBrowser) {
+// newSession creates a session, evicting the oldest one if there are too many.
+func (s *setupWizard) newSession() (cookie string, b *setupSession) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.browsers) >= setupBrowsers {
+	if len(s.setupSessions) >= maxSetupSessions {
 		oldest := ""
-		for cookie, other := range s.browsers {
-			if oldest == "" || other.came.Before(s.browsers[oldest].came) {
+		for cookie, other := range s.setupSessions {
+			if oldest == "" || other.created.Before(s.setupSessions[oldest].created) {
 				oldest = cookie
 			}
 		}
-		delete(s.browsers, oldest)
+		delete(s.setupSessions, oldest)
 	}
-	cookie, b = rand.Text(), &setupBrowser{came: time.Now()}
-	s.browsers[cookie] = b
+	cookie, b = rand.Text(), &setupSession{created: time.Now()}
+	s.setupSessions[cookie] = b
 	return cookie, b
 }
 
-// askCode sends a browser to the page that asks for the setup code. One that has lost a form is told so there.
-func (s *setup) askCode(v *visit) (*page, error) {
+// redirectToCode sends a browser to the page that asks for the setup code. One that has lost a form is told so there.
+func (s *setupWizard) redirectToCode(v *request) (*page, error) {
 	if v.r.Method == http.MethodGet {
-		return s.goOn(v, "/code")
+		return s.redirect(v, "/code")
 	}
-	return s.goOn(v, "/code?again=yes")
+	return s.redirect(v, "/code?again=yes")
 }
 
-// goOn sends a browser to another page of the first run.
-func (*setup) goOn(v *visit, to string) (*page, error) {
+// redirect redirects to another page of the wizard.
+func (*setupWizard) redirect(v *request, to string) (*page, error) {
 	http.Redirect(v.w, v.r, setupPath+to, http.StatusSeeOther)
 	return nil, nil //nolint:nilnil // the answer is written
 }
 
-// showRefused shows a page that says why nothing was done.
-func (s *setup) showRefused(v *visit, status int, p *page) (*page, error) {
+// renderRejection renders a page that explains why a submission was rejected.
+func (s *setupWizard) renderRejection(v *request, status int, p *page) (*page, error) {
 	p.Wide = true
-	s.show(v, status, p)
+	s.render(v, status, p)
 	return nil, nil //nolint:nilnil // the answer is written
 }
 
-func (s *setup) codePage(v *visit) (*page, error) {
+func (s *setupWizard) codePage(v *request) (*page, error) {
 	if v.query("again") == "" {
 		return s.codeForm(nil), nil
 	}
@@ -171,11 +171,11 @@ func (s *setup) codePage(v *visit) (*page, error) {
 	}), nil
 }
 
-func (s *setup) codeForm(why *alert) *page {
+func (s *setupWizard) codeForm(why *alert) *page {
 	return &page{
 		Title: "Set up this node", Lead: "It waits for its first run.", Alert: why, Wide: true,
-		Parts: []part{
-			{Form: &formPart{To: setupPath + "/code", Button: "Begin", Fields: []field{{
+		Sections: []section{
+			{Form: &formSpec{URL: setupPath + "/code", Button: "Begin", Fields: []field{{
 				Name: "code", Label: "Setup code", Kind: textField, Required: true,
 				Help: "It stands in setup.json in the data directory of the node, /var/lib/cryptoserve as a rule. Root may read it there.",
 			}}}},
@@ -191,33 +191,33 @@ func (s *setup) codeForm(why *alert) *page {
 	}
 }
 
-// takeCode begins, or goes on in a browser whose code has ended.
-func (s *setup) takeCode(v *visit) (*page, error) {
-	code := form{v.r.PostForm}.text("code")
+// submitCode starts a session, or resumes one whose setup code has expired.
+func (s *setupWizard) submitCode(v *request) (*page, error) {
+	code := formValues{v.r.PostForm}.text("code")
 	_, err := s.api.WithToken(client.StaticToken(code)).SetupPlace(v.ctx)
-	if wrongCode(err) || errors.Is(err, client.ErrNoToken) {
-		return s.showRefused(v, http.StatusUnauthorized, s.codeForm(&alert{
+	if isInvalidSetupCode(err) || errors.Is(err, client.ErrNoToken) {
+		return s.renderRejection(v, http.StatusUnauthorized, s.codeForm(&alert{
 			Level: "bad", Lines: []string{"This is not the setup code of this node."}, Next: "Copy what stands after \"code\" in its setup.json.",
 		}))
 	}
 	if err != nil {
 		return nil, err
 	}
-	b := s.browser(v.r)
+	b := s.session(v.r)
 	if b == nil {
 		var cookie string
-		cookie, b = s.newBrowser()
+		cookie, b = s.newSession()
 		http.SetCookie(v.w, &http.Cookie{
-			Name: setupCookie, Value: cookie, Path: "/", MaxAge: setupDay, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+			Name: setupCookie, Value: cookie, Path: "/", MaxAge: setupCookieMaxAge, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		})
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.code = code
-	return s.goOn(v, "")
+	return s.redirect(v, "")
 }
 
-// endCookie has the browser forget that it has set up a node.
-func endCookie(w http.ResponseWriter) {
+// clearSetupCookie removes the setup cookie from the browser.
+func clearSetupCookie(w http.ResponseWriter) {
 	http.SetCookie(w, &http.Cookie{Name: setupCookie, Path: "/", MaxAge: -1, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 }

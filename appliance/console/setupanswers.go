@@ -16,8 +16,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// heldCeremony is the field for the ceremony.pem of custodians who have their shares already.
-const heldCeremony = "ceremony"
+// ceremonyField is the field for the ceremony.pem of custodians who have their shares already.
+const ceremonyField = "ceremony"
 
 // checkedAnswers are answers that the node can take.
 type checkedAnswers struct {
@@ -27,22 +27,22 @@ type checkedAnswers struct {
 	notes []wire.AnswerNote
 }
 
-func (s *setup) questionsPage(v *visit, b *setupBrowser) (*page, error) {
-	p := questionsForm(b, s.underWay(b))
-	if b.run != nil && !s.replaced(b) {
-		p.Acts = []link{{Text: "Go on where you were", To: setupPath + "/papers", Strong: true}}
+func (s *setupWizard) questionsPage(v *request, b *setupSession) (*page, error) {
+	p := questionsForm(b, s.inProgressAlert(b))
+	if b.provisioned != nil && !s.replaced(b) {
+		p.Buttons = []link{{Text: "Go on where you were", URL: setupPath + "/papers", Primary: true}}
 	}
 	return p, nil
 }
 
-// underWay tells somebody who begins that the node was made and not started yet.
-func (s *setup) underWay(b *setupBrowser) *alert {
+// inProgressAlert warns that the node is already provisioned but not yet started.
+func (s *setupWizard) inProgressAlert(b *setupSession) *alert {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.latest == nil:
 		return nil
-	case b.run != nil && s.latest.Cluster == b.run.Cluster:
+	case b.provisioned != nil && s.latest.Cluster == b.provisioned.Cluster:
 		return &alert{
 			Level: "notice", Lines: []string{"The node is made, and waits until you have written down what it shows."},
 			Next: "Other answers make it anew, and what you have written down is worthless then.",
@@ -55,57 +55,57 @@ func (s *setup) underWay(b *setupBrowser) *alert {
 	}
 }
 
-func questionsForm(b *setupBrowser, why *alert) *page {
+func questionsForm(b *setupSession, why *alert) *page {
 	return &page{
 		Title: "Set up this node", Lead: "It becomes the first one of a cluster. Every answer is tried before anything is made.", Alert: why,
-		Acts:  []link{{Text: "It joins a cluster instead", To: setupPath + "/join"}},
-		Parts: []part{{Form: &formPart{To: setupPath, Button: "Check the answers", Fields: questionFields(interview.Questions(b.place), b.answers)}}},
+		Buttons:  []link{{Text: "It joins a cluster instead", URL: setupPath + "/join"}},
+		Sections: []section{{Form: &formSpec{URL: setupPath, Button: "Check the answers", Fields: questionFields(interview.Questions(b.host), b.answers)}}},
 	}
 }
 
 // questionFields returns the fields for questions, with what was sent before.
-func questionFields(questions []interview.Question, sent url.Values) []field {
+func questionFields(questions []interview.Question, submitted url.Values) []field {
 	var fields []field
 	for _, q := range questions {
 		f := field{Name: q.Answer, Label: q.Name, Kind: textField, Value: q.Default, Required: true, Help: sentence(q.Consequence)}
 		if q.Choices != nil {
-			f.Kind, f.Choices = choiceField, choices([]string{q.Default}, q.Choices...)
+			f.Kind, f.Choices = selectField, choices([]string{q.Default}, q.Choices...)
 		}
 		fields = append(fields, f)
 	}
 	if interview.About(questions, interview.Custodians) != nil {
 		fields = append(fields, field{
-			Name: heldCeremony, Label: "Text of a ceremony.pem", Kind: longField,
+			Name: ceremonyField, Label: "Text of a ceremony.pem", Kind: textareaField,
 			Help: "Only if custodians have their shares already, of a ceremony on a machine without a network. It counts instead of the choice above.",
 		})
 	}
-	if sent != nil {
-		fields = filled(fields, form{sent})
+	if submitted != nil {
+		fields = withSubmitted(fields, formValues{submitted})
 	}
 	return fields
 }
 
-// answersOf returns the answers of a form.
-func answersOf(questions []interview.Question, f form) wire.FirstRun {
+// parseAnswers returns the answers of a form.
+func parseAnswers(questions []interview.Question, f formValues) wire.FirstRun {
 	in := interview.New()
 	for _, q := range questions {
 		text := cmp.Or(f.text(q.Answer), q.Default)
 		if q.Answer == interview.Custodians {
-			text = cmp.Or(f.text(heldCeremony), text)
+			text = cmp.Or(f.text(ceremonyField), text)
 		}
 		q.Take(&in, text)
 	}
 	return in
 }
 
-// refusal says which answers were wrong, by the names that the form has for them. It is nil for another error.
-func refusal(questions []interview.Question, err error) *alert {
-	refused, ok := errors.AsType[*client.Error](err)
-	if !ok || refused.Status == http.StatusUnauthorized {
+// answersAlert lists the invalid answers under their labels in the form. It is nil for another error.
+func answersAlert(questions []interview.Question, err error) *alert {
+	apiErr, ok := errors.AsType[*client.Error](err)
+	if !ok || apiErr.Status == http.StatusUnauthorized {
 		return nil
 	}
-	a := &alert{Level: "bad", Lines: []string{sentence(cmp.Or(refused.Detail, refused.Title))}}
-	for _, f := range refused.Fields {
+	a := &alert{Level: "bad", Lines: []string{sentence(cmp.Or(apiErr.Detail, apiErr.Title))}}
+	for _, f := range apiErr.Fields {
 		name := f.Field
 		if q := interview.About(questions, f.Field); q != nil {
 			name = q.Name
@@ -115,14 +115,14 @@ func refusal(questions []interview.Question, err error) *alert {
 	return a
 }
 
-// takeAnswers has the node try the answers.
-func (s *setup) takeAnswers(v *visit, b *setupBrowser) (*page, error) {
+// submitAnswers has the node validate the answers.
+func (s *setupWizard) submitAnswers(v *request, b *setupSession) (*page, error) {
 	b.answers, b.checked = v.r.PostForm, nil
-	questions := interview.Questions(b.place)
-	in := answersOf(questions, form{b.answers})
+	questions := interview.Questions(b.host)
+	in := parseAnswers(questions, formValues{b.answers})
 	check, err := v.api.CheckFirstRun(v.ctx, in)
-	if why := refusal(questions, err); why != nil {
-		return s.showRefused(v, http.StatusBadRequest, questionsForm(b, why))
+	if why := answersAlert(questions, err); why != nil {
+		return s.renderRejection(v, http.StatusBadRequest, questionsForm(b, why))
 	}
 	if err != nil {
 		return nil, err
@@ -133,39 +133,39 @@ func (s *setup) takeAnswers(v *visit, b *setupBrowser) (*page, error) {
 	}
 	sum := sha256.Sum256(text)
 	b.checked = &checkedAnswers{in: in, text: string(text), plan: hex.EncodeToString(sum[:8]), notes: check.Notes}
-	return s.goOn(v, "/make")
+	return s.redirect(v, "/make")
 }
 
-func (s *setup) makePage(v *visit, b *setupBrowser) (*page, error) {
+func (s *setupWizard) reviewPage(v *request, b *setupSession) (*page, error) {
 	if b.checked == nil {
-		return s.goOn(v, "")
+		return s.redirect(v, "")
 	}
-	return makeForm(b, nil), nil
+	return reviewForm(b, nil), nil
 }
 
-func makeForm(b *setupBrowser, why *alert) *page {
+func reviewForm(b *setupSession, why *alert) *page {
 	in := &b.checked.in
 	custodians := in.Custodians
 	if strings.Contains(custodians, "\n") {
 		custodians = "those of the ceremony.pem"
 	}
-	facts := []fact{{"Owners", list(in.Owners, "none")}, {"Custodians", text(custodians)}}
-	for _, q := range interview.Settings(b.place) {
-		facts = append(facts, fact{q.Name, text(cmp.Or(form{b.answers}.text(q.Answer), q.Default))})
+	facts := []fact{{"Owners", listCell(in.Owners, "none")}, {"Custodians", text(custodians)}}
+	for _, q := range interview.Settings(b.host) {
+		facts = append(facts, fact{q.Name, text(cmp.Or(formValues{b.answers}.text(q.Answer), q.Default))})
 	}
 	return &page{
-		Title: "Make this node?", Up: &link{Text: "Change the answers", To: setupPath}, Alert: why,
+		Title: "Make this node?", Parent: &link{Text: "Change the answers", URL: setupPath}, Alert: why,
 		Lead: "The node can take every answer. Making it takes some seconds, with some HSMs minutes.",
-		Parts: []part{
-			{Title: "Good to know", Text: notes(b.checked.notes)},
-			{Title: "Your answers", Facts: facts, Form: &formPart{
-				To: setupPath + "/make", Hidden: []field{{Name: "plan", Value: b.checked.plan}}, Button: "Make the node",
+		Sections: []section{
+			{Title: "Good to know", Text: noteLines(b.checked.notes)},
+			{Title: "Your answers", Facts: facts, Form: &formSpec{
+				URL: setupPath + "/make", Hidden: []field{{Name: "plan", Value: b.checked.plan}}, Button: "Make the node",
 			}},
 		},
 	}
 }
 
-func notes(list []wire.AnswerNote) []string {
+func noteLines(list []wire.AnswerNote) []string {
 	lines := make([]string, 0, len(list))
 	for _, n := range list {
 		lines = append(lines, sentence(n.Detail))
@@ -173,38 +173,38 @@ func notes(list []wire.AnswerNote) []string {
 	return lines
 }
 
-// makeNode makes the node. Sent twice, it finds the one that was made.
-func (s *setup) makeNode(v *visit, b *setupBrowser) (*page, error) {
+// provision provisions the node. Sent twice, it finds the one that was made.
+func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 	if b.checked == nil {
-		return s.goOn(v, "")
+		return s.redirect(v, "")
 	}
 	if b.checked.plan != v.r.PostForm.Get("plan") {
-		return s.showRefused(v, http.StatusConflict, makeForm(b, &alert{
+		return s.renderRejection(v, http.StatusConflict, reviewForm(b, &alert{
 			Level: "warn", Lines: []string{"Nothing was made: the answers were changed since, perhaps in another window. These count now."},
 		}))
 	}
 	// It goes on when the browser has gone, and is there when that comes back.
 	record, err := v.api.FirstRun(context.WithoutCancel(v.ctx), b.checked.in)
 	if err != nil { // what was made before is gone, too
-		s.made(b, nil)
+		s.setProvisioned(b, nil)
 	}
-	if why := refusal(interview.Questions(b.place), err); why != nil {
+	if why := answersAlert(interview.Questions(b.host), err); why != nil {
 		why.Next = "Nothing is kept of this. Change the answers, or try again."
-		return s.showRefused(v, http.StatusBadRequest, makeForm(b, why))
+		return s.renderRejection(v, http.StatusBadRequest, reviewForm(b, why))
 	}
 	if err != nil {
 		return nil, err
 	}
-	if b.run == nil || b.run.Cluster != record.Cluster {
-		b.run = &firstRun{FirstRunRecord: record, answers: b.checked.text, opened: make([]bool, len(record.Shares))}
+	if b.provisioned == nil || b.provisioned.Cluster != record.Cluster {
+		b.provisioned = &provisionedNode{FirstRunRecord: record, answers: b.checked.text, opened: make([]bool, len(record.Shares))}
 	}
-	s.made(b, b.run)
-	return s.goOn(v, "/papers")
+	s.setProvisioned(b, b.provisioned)
+	return s.redirect(v, "/papers")
 }
 
-// made remembers the node that there is now, nil for none.
-func (s *setup) made(b *setupBrowser, run *firstRun) {
+// setProvisioned records the most recently provisioned node, or nil.
+func (s *setupWizard) setProvisioned(b *setupSession, run *provisionedNode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	b.run, s.latest = run, run
+	b.provisioned, s.latest = run, run
 }

@@ -5,26 +5,27 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-// namesAtMost is for how many people, and applications, names are shown where records have ids. Those after them keep their ids.
-const namesAtMost = 1000
+// maxSubjectNames limits how many user names, and how many application names, are resolved from IDs. Those after them
+// keep their ids.
+const maxSubjectNames = 1000
 
-// names returns what the subjects of the person's tenant are called, by id, as far as the person may list them.
-func (v *visit) names() (map[string]string, error) {
-	key := v.who.TenantID
-	if !v.may(rights.ListUsers) || !v.may(rights.ListApplications) {
+// subjectNames maps the IDs of the tenant's subjects to their names, if the user may list them.
+func (v *request) subjectNames() (map[string]string, error) {
+	key := v.user.TenantID
+	if !v.can(rights.ListUsers) || !v.can(rights.ListApplications) {
 		return map[string]string{}, nil
 	}
 	if known, ok := v.console.names.GetIfPresent(key); ok {
 		return known, nil
 	}
 	names := map[string]string{}
-	for u, err := range v.api.AllUsers(v.ctx, &client.Page{Limit: namesAtMost}) {
+	for u, err := range v.api.AllUsers(v.ctx, &client.Page{Limit: maxSubjectNames}) {
 		if err != nil {
 			return nil, err
 		}
 		names[u.ID] = u.Name
 	}
-	for a, err := range v.api.AllApplications(v.ctx, &client.Page{Limit: namesAtMost}) {
+	for a, err := range v.api.AllApplications(v.ctx, &client.Page{Limit: maxSubjectNames}) {
 		if err != nil {
 			return nil, err
 		}

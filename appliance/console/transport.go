@@ -8,15 +8,15 @@ import (
 	"net/http"
 )
 
-// inside carries the calls of a page to the API of the same node. They come from the address of whoever looks at the page, and count
-// among what their connection holds.
-type inside struct{ api http.Handler }
+// localTransport passes the calls of a page to the API handler of the same node, in process. They come from the address
+// of whoever looks at the page, and count among what their connection holds.
+type localTransport struct{ api http.Handler }
 
-var errBrokeOff = errors.New("the API broke the answer off")
+var errResponseAborted = errors.New("the API broke the answer off")
 
 // RoundTrip has the API answer a request.
-func (t inside) RoundTrip(r *http.Request) (_ *http.Response, err error) {
-	v := visitOf(r.Context())
+func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
+	v := requestFrom(r.Context())
 	in := r.Clone(r.Context())
 	in.RequestURI, in.RemoteAddr, in.Host = r.URL.RequestURI(), v.r.RemoteAddr, v.r.Host
 	in.Proto, in.ProtoMajor, in.ProtoMinor = v.r.Proto, v.r.ProtoMajor, v.r.ProtoMinor // what it holds is counted by that
@@ -29,10 +29,10 @@ func (t inside) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	if agent := v.r.UserAgent(); agent != "" {
 		in.Header.Set("User-Agent", agent)
 	}
-	out := &answer{header: http.Header{}, status: http.StatusOK}
+	out := &responseBuffer{header: http.Header{}, status: http.StatusOK}
 	defer func() {
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // a panic value is compared as net/http does
-			err = errBrokeOff
+			err = errResponseAborted
 		} else if p != nil {
 			panic(p)
 		}
@@ -47,18 +47,18 @@ func (t inside) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	}, nil
 }
 
-// answer is an http.ResponseWriter that keeps what is written.
-type answer struct {
+// responseBuffer is an http.ResponseWriter that buffers the response.
+type responseBuffer struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func (a *answer) Header() http.Header         { return a.header }
-func (a *answer) WriteHeader(status int)      { a.status = status }
-func (a *answer) Write(p []byte) (int, error) { return a.body.Write(p) }
+func (a *responseBuffer) Header() http.Header         { return a.header }
+func (a *responseBuffer) WriteHeader(status int)      { a.status = status }
+func (a *responseBuffer) Write(p []byte) (int, error) { return a.body.Write(p) }
 
 // sessionToken is the token of the session that the browser has in its cookie.
 type sessionToken struct{}
 
-func (sessionToken) Token(ctx context.Context) (string, error) { return visitOf(ctx).token(), nil }
+func (sessionToken) Token(ctx context.Context) (string, error) { return requestFrom(ctx).token(), nil }

@@ -84,7 +84,7 @@ func Read(text []byte) (*Document, error) {
 		for method, o := range methods {
 			o.Method, o.Path = strings.ToUpper(method), path
 			for i, p := range o.Parameters {
-				if of := d.Components.Parameters[last(p.Ref)]; of != nil {
+				if of := d.Components.Parameters[refName(p.Ref)]; of != nil {
 					o.Parameters[i] = of
 				}
 			}
@@ -93,7 +93,7 @@ func Read(text []byte) (*Document, error) {
 	return d, nil
 }
 
-func last(ref string) string { return ref[strings.LastIndex(ref, "/")+1:] }
+func refName(ref string) string { return ref[strings.LastIndex(ref, "/")+1:] }
 
 // Operations returns the calls with a tag, in order of path and method.
 func (d *Document) Operations(tag string) (list []*Operation) {
@@ -125,8 +125,8 @@ const jsonType = "application/json"
 // Body returns the schema of the JSON body that the call takes; nil is none.
 func (d *Document) Body(o *Operation) *Schema { return d.resolve(o.Request.Content[jsonType].Schema) }
 
-// Answer returns the schema of the JSON that the call answers with when it succeeds; nil is none.
-func (d *Document) Answer(o *Operation) *Schema {
+// Response returns the schema of the JSON that the call answers with when it succeeds; nil is none.
+func (d *Document) Response(o *Operation) *Schema {
 	for status, r := range o.Responses {
 		if strings.HasPrefix(status, "2") {
 			return d.resolve(r.Content[jsonType].Schema)
@@ -138,7 +138,7 @@ func (d *Document) Answer(o *Operation) *Schema {
 // resolve follows references. What stands beside one holds too.
 func (d *Document) resolve(s *Schema) *Schema {
 	for s != nil && s.Ref != "" {
-		of := d.Components.Schemas[last(s.Ref)]
+		of := d.Components.Schemas[refName(s.Ref)]
 		if of == nil {
 			return nil
 		}

@@ -42,7 +42,7 @@ func TestDocument(t *testing.T) {
 	if got, want := d.Sample(d.Body(encrypt)), `{"plaintext":"aGVsbG8=","context":"user-pii"}`; got != want {
 		t.Errorf("the body of encrypt is %s, want %s", got, want)
 	}
-	fields := d.Fields(d.Answer(encrypt))
+	fields := d.Fields(d.Response(encrypt))
 	if len(fields) < 5 || !fields[0].Required || !strings.Contains(fields[1].Type, "base64") {
 		t.Errorf("the members of its answer are %+v", fields)
 	}

@@ -1,0 +1,97 @@
+package console
+
+import (
+	"context"
+	"iter"
+	"net/url"
+	"strings"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rights"
+)
+
+// Names of what lists hold, for the searches.
+type (
+	wireContext     = wire.Context
+	wireKey         = wire.Key
+	wirePolicy      = wire.Policy
+	wireApplication = wire.Application
+	wireUser        = wire.User
+)
+
+// searchPage looks for what a person has in their hand: a name or an id.
+func searchPage(v *request) (*page, error) {
+	wanted := v.query("q")
+	p := &page{Title: "Search", Lead: "Names that begin with “" + wanted + "”."}
+	if wanted == "" {
+		p.Lead = "Type the beginning of a name above, or a whole id."
+		return p, nil
+	}
+	t := &table{Columns: []string{"Name", "What it is"}, Empty: "Nothing that you may see has such a name."}
+	if strings.Count(wanted, "/") == 2 && strings.HasPrefix(wanted, "node_") {
+		t.Rows = append(t.Rows, []cell{{Text: wanted, URL: pageURL("audit",
+			"record") + "?receipt=" + url.QueryEscape(wanted)}, text("receipt of an answer")})
+	}
+	if strings.HasPrefix(wanted, "key_") {
+		t.Rows = append(t.Rows, []cell{linkCell(wanted, "versions", wanted), text("key version")})
+	}
+	for _, s := range searches {
+		if !v.can(s.needs) {
+			continue
+		}
+		rows, err := s.find(v, wanted)
+		if err != nil {
+			return nil, err
+		}
+		for _, found := range rows {
+			t.Rows = append(t.Rows, []cell{found, text(s.what)})
+		}
+	}
+	p.Sections = []section{{Table: t}}
+	return p, nil
+}
+
+// maxSearchResults limits the search results of each kind.
+const maxSearchResults = 10
+
+// searches are the kinds of things that have names.
+var searches = []struct {
+	what  string
+	needs rights.Action
+	find  func(v *request, prefix string) ([]cell, error)
+}{
+	{"context", rights.ListContexts, func(v *request, prefix string) ([]cell, error) {
+		return searchByPrefix(v, prefix, v.api.AllContexts,
+			func(c *wireContext) cell { return linkCell(c.Name, "contexts", c.Name) })
+	}},
+	{"named key", rights.ListKeys, func(v *request, prefix string) ([]cell, error) {
+		return searchByPrefix(v, prefix, v.api.AllKeys,
+			func(k *wireKey) cell { return linkCell(k.Name, "keys", k.Name) })
+	}},
+	{"policy", rights.ListPolicies, func(v *request, prefix string) ([]cell, error) {
+		return searchByPrefix(v, prefix, v.api.AllPolicies,
+			func(p *wirePolicy) cell { return linkCell(p.Name, "policies", p.Name) })
+	}},
+	{"application", rights.ListApplications, func(v *request, prefix string) ([]cell, error) {
+		return searchByPrefix(v, prefix, v.api.AllApplications,
+			func(a *wireApplication) cell { return linkCell(a.Name, "applications", a.ID) })
+	}},
+	{"person", rights.ListUsers, func(v *request, prefix string) ([]cell, error) {
+		return searchByPrefix(v, prefix, v.api.AllUsers,
+			func(u *wireUser) cell { return linkCell(u.Name, "users", u.ID) })
+	}},
+}
+
+func searchByPrefix[T any](
+	v *request, prefix string, all func(context.Context, *client.Page) iter.Seq2[T, error], show func(*T) cell,
+) ([]cell, error) {
+	var found []cell
+	for item, err := range all(v.ctx, &client.Page{Prefix: prefix, Limit: maxSearchResults}) {
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, show(&item))
+	}
+	return found, nil
+}
