@@ -19,6 +19,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
+
 func TestVerifyGoodToken(t *testing.T) {
 	f := newFixture(t)
 	s, err := f.verifier.Authenticate("Bearer " + f.accessToken(t, shop))
@@ -111,7 +112,6 @@ func TestHeaderAttacks(t *testing.T) {
 
 // TestAllowedForms writes a token in the other ways that RFC 7515, RFC 7519, RFC 9068 and RFC 9864 allow to whoever signs one.
 func TestAllowedForms(t *testing.T) {
-	testenv.Slow(t)
 	type edit = map[string]any
 	at := float64(start.Unix())
 	for name, c := range map[string]struct {

@@ -11,6 +11,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
+
 // TestGroupsWhereProvidersPutThem: as a list, under a path, as names of members, or elsewhere, which is not the same as none.
 func TestGroupsWhereProvidersPutThem(t *testing.T) {
 	testenv.Slow(t)
@@ -58,7 +59,6 @@ func TestGroupsWhereProvidersPutThem(t *testing.T) {
 
 // TestUserInfo: Okta and Zitadel put groups and addresses at the UserInfo endpoint alone.
 func TestUserInfo(t *testing.T) {
-	testenv.Slow(t)
 	p, config := newOIDCProvider(t)
 	config.AllowedDomains = []string{"corp.example"}
 	n := newNode(t, config)
