@@ -30,15 +30,15 @@ func (r *barrierGroup) join(ctx context.Context, do func() (uint64, error)) (uin
 	if r.next == nil {
 		r.next = &barrierRound{done: make(chan struct{})}
 	}
-	mine := r.next
+	joined := r.next
 	if !r.running {
 		r.running = true
 		go r.run(do)
 	}
 	r.mu.Unlock()
 	select {
-	case <-mine.done:
-		return mine.index, mine.err
+	case <-joined.done:
+		return joined.index, joined.err
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	}

@@ -71,13 +71,13 @@ func (n *Node) lockSnapshots(ctx context.Context) (release func(), err error) {
 // snapshotAndTruncate takes a snapshot and leaves at most trailing entries in the log before it. Who calls it holds the
 // snapshots.
 func (n *Node) snapshotAndTruncate(ctx context.Context, trailing uint64) (err error) {
-	usual := n.raft.ReloadableConfig()
-	short := usual
+	original := n.raft.ReloadableConfig()
+	short := original
 	short.TrailingLogs = trailing
 	if err := n.raft.ReloadConfig(short); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, n.raft.ReloadConfig(usual)) }()
+	defer func() { err = errors.Join(err, n.raft.ReloadConfig(original)) }()
 	return n.snapshot(ctx)
 }
 

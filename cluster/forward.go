@@ -90,15 +90,15 @@ func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFun
 
 // submitWithRetry tries to commit an entry until that succeeds, the next try would fail too, or ctx ends.
 func (n *Node) submitWithRetry(ctx context.Context, data []byte, fenced bool) (uint64, command.Outcome, error) {
-	handed := false
+	maybeLogged := false
 	for pause := pollInterval; ; pause = min(2*pause, 100*time.Millisecond) {
 		index, outcome, failed := n.submit(ctx, data, fenced)
 		if failed == nil {
 			return index, outcome, nil
 		}
-		handed = handed || failed.mayBeLogged
+		maybeLogged = maybeLogged || failed.mayBeLogged
 		if failed.permanent || !n.sleep(ctx, pause) {
-			if handed {
+			if maybeLogged {
 				return 0, command.Outcome{}, unavailable(failed)
 			}
 			return 0, command.Outcome{}, fault.Wrap(fault.NotLeader, opPropose, "no leader took the change, and nothing was changed", failed)
@@ -165,12 +165,12 @@ func (n *Node) leader() string {
 func (n *Node) leaderContext(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
 	ctx, stop := context.WithCancelCause(ctx)
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
-	look := time.NewTicker(pollInterval)
+	ticker := time.NewTicker(pollInterval)
 	go func() {
-		defer look.Stop()
+		defer ticker.Stop()
 		for {
 			select {
-			case <-look.C:
+			case <-ticker.C:
 				if n.leader() != leader {
 					stop(errNewLeader)
 				}

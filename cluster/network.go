@@ -110,13 +110,13 @@ func (n *Node) member(id string) *directory.Member {
 
 // learnedMember returns what another node said of a member when this one started, nil as soon as this one has had a lease.
 func (n *Node) learnedMember(id string) *directory.Member {
-	told := n.learnedMembers.Load()
-	if told == nil || n.Current() {
+	learned := n.learnedMembers.Load()
+	if learned == nil || n.Current() {
 		return nil
 	}
-	for i := range *told {
-		if (*told)[i].ID == id {
-			return &(*told)[i]
+	for i := range *learned {
+		if (*learned)[i].ID == id {
+			return &(*learned)[i]
 		}
 	}
 	return nil

@@ -49,11 +49,11 @@ func (f *fsm) readSnapshot(r io.ReadCloser) (*memdb.MemDB, uint64, error) {
 	txn := db.Txn(true)
 	defer txn.Abort()
 	records := state.NewLoader(txn)
-	applied, shelf, err := file.Load(records)
+	applied, frames, err := file.Load(records)
 	if err != nil {
 		return nil, 0, err
 	}
-	records.AttachFrames(shelf, f.failOnDiskKeyError)
+	records.AttachFrames(frames, f.failOnDiskKeyError)
 	txn.Commit()
 	return db, applied, nil
 }
@@ -74,7 +74,7 @@ func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 		return nil
 	}
 	records := state.NewLoader(nil)
-	shelf, err := f.loadWrittenSnapshot(id, records)
+	frames, err := f.loadWrittenSnapshot(id, records)
 	if err != nil && !errors.Is(err, ErrClosed) {
 		// What cannot be read must not be the newest snapshot at the next start: the log and the one before have everything.
 		return errors.Join(err, f.disk.DropSnapshot(id))
@@ -82,7 +82,7 @@ func (f *fsm) offloadKeys(id string, s *fsmSnapshot) error {
 	if err != nil {
 		return err
 	}
-	moved := f.updateLayout(s.db, func(txn *memdb.Txn) { records.SwitchFrames(txn, s.view, shelf, f.failOnDiskKeyError) })
+	moved := f.updateLayout(s.db, func(txn *memdb.Txn) { records.SwitchFrames(txn, s.view, frames, f.failOnDiskKeyError) })
 	for part := range slices.Chunk(s.view.LegacyKeysInMemory(), unloadBatchSize) {
 		moved = moved && f.updateLayout(s.db, func(txn *memdb.Txn) { state.Unload(txn, part) })
 	}
@@ -99,8 +99,8 @@ func (f *fsm) loadWrittenSnapshot(id string, records *state.Loader) (*storage.La
 		return nil, err
 	}
 	file := r.(*storage.SnapshotFile)
-	_, shelf, err := file.Load(cancelableLoader{records, f})
-	return shelf, errors.Join(err, file.Close())
+	_, frames, err := file.Load(cancelableLoader{records, f})
+	return frames, errors.Join(err, file.Close())
 }
 
 // cancelableLoader is a Loader that ends when the node is closed.

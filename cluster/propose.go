@@ -51,11 +51,11 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 		return command.Outcome{}, err
 	}
 	if outcome.Refused != 0 {
-		refusal := fault.New(outcome.Refused, opPropose, outcome.Detail)
+		rejection := fault.New(outcome.Refused, opPropose, outcome.Detail)
 		if outcome.Cause != "" {
-			refusal.Err = outcome.Cause
+			rejection.Err = outcome.Cause
 		}
-		return outcome, refusal
+		return outcome, rejection
 	}
 	return outcome, nil
 }

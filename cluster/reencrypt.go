@@ -29,7 +29,7 @@ func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey 
 	if err := errors.Join(keys.AddOuterKey(generation, storageKey), keys.UseOuterKey(generation)); err != nil {
 		return err
 	}
-	if covered, err := n.storage.EncryptedUnder(generation); covered || err != nil {
+	if reencrypted, err := n.storage.EncryptedUnder(generation); reencrypted || err != nil {
 		return err
 	}
 	// The newest entry stays in the log behind a snapshot, so there has to be one from after this.
@@ -39,8 +39,8 @@ func (n *Node) reencryptDisk(ctx context.Context, generation uint32, storageKey 
 	if err := n.compact(ctx); err != nil {
 		return err
 	}
-	covered, err := n.storage.EncryptedUnder(generation)
-	if err == nil && !covered {
+	reencrypted, err := n.storage.EncryptedUnder(generation)
+	if err == nil && !reencrypted {
 		err = errReencryptIncomplete
 	}
 	return err

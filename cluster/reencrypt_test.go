@@ -37,7 +37,7 @@ func TestReencryptedDiskNeedsItsKey(t *testing.T) {
 		t.Error("the state is another one")
 	}
 	mustPropose(t, n, statetest.NewContext("ten-a", "later", statetest.KeyID("later", 1)))
-	if covered, err := n.storage.EncryptedUnder(2); err != nil || !covered {
+	if reencrypted, err := n.storage.EncryptedUnder(2); err != nil || !reencrypted {
 		t.Errorf("it writes without the cover after a start: %v", err)
 	}
 	if err := n.Cover(testContext(t), 3, secret.New(bytes.Repeat([]byte{9}, 32))); err != nil {

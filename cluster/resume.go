@@ -94,17 +94,17 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 
 // reviewQuorum looks at the voters that answered a recall. If they form a quorum whose newest log ends at a cluster
 // shutdown, the guard trusts that quorum. It also records whether one of them is blocked, for Status.
-func (n *Node) reviewQuorum(voters []string, answers map[string]rollback.Comparison) {
+func (n *Node) reviewQuorum(voters []string, comparisons map[string]rollback.Comparison) {
 	n.rollbackCheckVoters.Store(&voters)
-	if len(answers)+1 <= len(voters)/2 {
+	if len(comparisons)+1 <= len(voters)/2 {
 		n.blockage.Store(nil)
 		return
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, rollbackCheckTimeout)
 	defer cancel()
-	states := n.guardStates(ctx, slices.Collect(maps.Keys(answers)))
+	states := n.guardStates(ctx, slices.Collect(maps.Keys(comparisons)))
 	newest := n.lastPosition()
-	for _, a := range answers {
+	for _, a := range comparisons {
 		if newest.Before(a.End) {
 			newest = a.End
 		}
@@ -144,9 +144,9 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 	if known := n.rollbackCheckVoters.Load(); known != nil && n.checkingRollback.Load() {
 		voters = *known
 	}
-	survey, cancel := context.WithTimeout(ctx, resumeTimeout)
+	queryCtx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
-	states := n.guardStates(survey, voters)
+	states := n.guardStates(queryCtx, voters)
 	absent := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { _, ok := states[id]; return ok })
 	blocked, blockage := blockedNodes(states)
 	switch present := len(voters) - len(absent); {

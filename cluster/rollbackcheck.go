@@ -47,14 +47,14 @@ type compareLogsResponse struct {
 // that forgot".
 func (n *Node) runRollbackCheck() {
 	defer n.checkingRollback.Store(false)
-	putBack := n.storage.RolledBack()
+	wasRolledBack := n.storage.RolledBack()
 	var voters []string
 	var newest rollback.Position // where the log ends that voters are from: others may have come and gone while this node was away
 	for {
 		if end := n.lastPosition(); voters == nil || newest.Before(end) {
 			voters, newest = voterIDs(n.servers()), end
 		}
-		if len(voters) == 0 || putBack && len(voters) == 1 { // it joins, or is back at when it was alone
+		if len(voters) == 0 || wasRolledBack && len(voters) == 1 { // it joins, or is back at when it was alone
 			voters = n.seedIDs()
 		}
 		if !slices.Contains(voters, n.cfg.NodeID) || len(voters) == 1 {
@@ -62,19 +62,19 @@ func (n *Node) runRollbackCheck() {
 			return
 		}
 		asked := voters
-		answers, older := n.compareLogsWithVoters(asked, func(r compareLogsResponse) {
+		comparisons, unsupported := n.compareLogsWithVoters(asked, func(r compareLogsResponse) {
 			if end := (rollback.Position{Term: r.Term, Index: r.Index}); newest.Before(end) && len(r.Voters) > 0 {
 				voters, newest = r.Voters, end
 				n.learnMembers(r.Members)
 			}
 		})
-		if older { // a program that does not know the question: the guard begins when the cluster is upgraded
+		if unsupported { // a program that does not know the question: the guard begins when the cluster is upgraded
 			n.guard.Release()
 			return
 		}
 		if slices.Equal(asked, voters) {
-			n.reviewQuorum(voters, answers)
-			if _, putBack = n.guard.Decide(n.cfg.NodeID, voters, answers, putBack); putBack && !n.rolledBack.Swap(true) {
+			n.reviewQuorum(voters, comparisons)
+			if _, wasRolledBack = n.guard.Decide(n.cfg.NodeID, voters, comparisons, wasRolledBack); wasRolledBack && !n.rolledBack.Swap(true) {
 				n.cfg.raftLog().Error("the records of this node were put back to an older copy: it has no vote until it has caught up")
 			}
 		}
@@ -120,8 +120,8 @@ func (n *Node) withNames(text string) string {
 	for _, m := range n.cfg.Seeds {
 		names[m.ID] = m.Name
 	}
-	if told := n.learnedMembers.Load(); told != nil {
-		for _, m := range *told {
+	if learned := n.learnedMembers.Load(); learned != nil {
+		for _, m := range *learned {
 			names[m.ID] = m.Name
 		}
 	}
@@ -156,14 +156,14 @@ func (n *Node) seedIDs() []string {
 	return ids
 }
 
-// compareLogsWithVoters asks all other voters at once. older is set when one has a program that does not know the question.
-func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsResponse)) (answers map[string]rollback.Comparison, older bool) {
+// compareLogsWithVoters asks all other voters at once. unsupported is set when one has a program that does not know the question.
+func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsResponse)) (comparisons map[string]rollback.Comparison, unsupported bool) {
 	ctx, cancel := context.WithTimeout(n.ctx, rollbackCheckTimeout)
 	defer cancel()
-	answers = map[string]rollback.Comparison{}
+	comparisons = map[string]rollback.Comparison{}
 	end, err := n.storage.LastPosition()
 	if err != nil {
-		return answers, false
+		return comparisons, false
 	}
 	var mu sync.Mutex
 	var wait sync.WaitGroup
@@ -181,17 +181,17 @@ func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsRespo
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				older = older || isUnknownMethod(err, methodCompareLogs)
+				unsupported = unsupported || isUnknownMethod(err, methodCompareLogs)
 				return
 			}
 			each(r)
-			answers[id] = rollback.Comparison{
+			comparisons[id] = rollback.Comparison{
 				Term: r.Now, End: rollback.Position{Term: r.Term, Index: r.Index}, Missed: r.Missed, Lacks: lacks, Gap: r.Gap + gap,
 			}
 		})
 	}
 	wait.Wait()
-	return answers, older
+	return comparisons, unsupported
 }
 
 func (n *Node) serveCompareLogs(ctx context.Context, from string, c compareLogsRequest) (compareLogsResponse, error) {
@@ -238,20 +238,20 @@ func (n *Node) countTicksAfter(ctx context.Context, index uint64, node string) (
 			first = since + 1
 		}
 		gap = cappedDistance(min(first-1, since), index)
-		more, whole := n.countTicksInLog(ctx, max(index+1, first), since, node)
-		if count += more; !whole {
+		more, complete := n.countTicksInLog(ctx, max(index+1, first), since, node)
+		if count += more; !complete {
 			return count, maxCountedTicks
 		}
 	}
-	more, whole := n.countTicksInLog(ctx, max(index, applied, first-min(first, 1))+1, last, node)
-	if count += more; !whole {
+	more, complete := n.countTicksInLog(ctx, max(index, applied, first-min(first, 1))+1, last, node)
+	if count += more; !complete {
 		return count, maxCountedTicks
 	}
 	return min(count, maxCountedTicks), gap + cappedDistance(end, max(index, applied, last))
 }
 
-// countTicksInLog counts the ticks in a part of the log that name a node, or any, up to maxCountedTicks. whole is false when not all could be read.
-func (n *Node) countTicksInLog(ctx context.Context, from, to uint64, node string) (count int, whole bool) {
+// countTicksInLog counts the ticks in a part of the log that name a node, or any, up to maxCountedTicks. complete is false when not all could be read.
+func (n *Node) countTicksInLog(ctx context.Context, from, to uint64, node string) (count int, complete bool) {
 	for i := from; i <= to && count < maxCountedTicks; i++ {
 		var l raft.Log
 		if ctx.Err() != nil || n.storage.Logs().GetLog(i, &l) != nil {

@@ -280,8 +280,8 @@ func TestStartAfterReplacement(t *testing.T) {
 		if back.Status().PutBack {
 			t.Error("a node that was only away says that it was put back")
 		}
-		if told := learned.Load(); told == nil || !slices.ContainsFunc(*told, func(m directory.Member) bool { return m.ID == nodeID(4) }) {
-			t.Errorf("the network is told of %+v", told)
+		if learned := learned.Load(); learned == nil || !slices.ContainsFunc(*learned, func(m directory.Member) bool { return m.ID == nodeID(4) }) {
+			t.Errorf("the network is told of %+v", learned)
 		}
 		g.assertEqualDigests()
 	})
@@ -353,10 +353,10 @@ func TestLearnedMembers(t *testing.T) {
 		g.net.Isolate(n.cfg.NodeID)
 		eventually(t, "its lease is over", func() bool { return !n.Current() })
 		for _, c := range []struct {
-			told directory.Member
-			want string
+			learned directory.Member
+			want    string
 		}{{moved, moved.Address}, {other, before}} {
-			n.learnMembers([]directory.Member{c.told, member("node-8")})
+			n.learnMembers([]directory.Member{c.learned, member("node-8")})
 			if address, ok := n.Address(moved.ID); !ok || address != c.want {
 				t.Errorf("the address is %q, not %q", address, c.want)
 			}

@@ -152,12 +152,12 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 	return command.Marshal(response)
 }
 
-func decodeAndHandle[Q, A any](request []byte, answer func(Q) (A, error)) (any, error) {
+func decodeAndHandle[Q, A any](request []byte, result func(Q) (A, error)) (any, error) {
 	var q Q
 	if err := command.Unmarshal(request, &q); err != nil {
 		return nil, err
 	}
-	return answer(q)
+	return result(q)
 }
 
 // isUnknownMethod reports whether a call failed because the other node runs a version without the method.

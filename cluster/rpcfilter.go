@@ -38,11 +38,11 @@ func (s *rpcFilter) run(from <-chan raft.RPC) {
 	for {
 		select {
 		case rpc := <-from:
-			if answer, err := s.intercept(rpc.Command); answer != nil || err != nil {
+			if result, err := s.intercept(rpc.Command); result != nil || err != nil {
 				if rpc.Reader != nil {
 					_, _ = io.Copy(io.Discard, rpc.Reader) // the next message comes behind it
 				}
-				rpc.Respond(answer, err)
+				rpc.Respond(result, err)
 				continue
 			}
 			if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && (q.PrevLogEntry > 0 || len(q.Entries) > 0) {
@@ -62,7 +62,7 @@ func (s *rpcFilter) run(from <-chan raft.RPC) {
 }
 
 // intercept returns the answer to what Raft must not see, nil when it may. An answer with a newer term makes the other node take that.
-func (s *rpcFilter) intercept(command any) (answer any, err error) {
+func (s *rpcFilter) intercept(command any) (result any, err error) {
 	if s.guard.Waiting() {
 		return nil, errRollbackCheckPending
 	}

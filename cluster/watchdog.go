@@ -28,8 +28,8 @@ type watchdog struct {
 // followerTimeoutFactor is how many limits a leader waits for the others when its own disk is well.
 const followerTimeoutFactor = 60
 
-func newWatchdog(limit time.Duration, leads, slow func() bool, bark func()) *watchdog {
-	return &watchdog{timeout: limit, isLeader: leads, localDiskSlow: slow, onTrip: bark}
+func newWatchdog(limit time.Duration, leads, slow func() bool, onTrip func()) *watchdog {
+	return &watchdog{timeout: limit, isLeader: leads, localDiskSlow: slow, onTrip: onTrip}
 }
 
 func (w *watchdog) trip() {

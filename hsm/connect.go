@@ -193,8 +193,8 @@ func (c *Config) sessionCount(p *Profile, token pkcs11.TokenInfo) int {
 		return c.Sessions
 	}
 	want := cmp.Or(p.Sessions, DefaultSessions)
-	if most, known := sessionLimit(token); known {
-		want = max(1, min(want, most-reservedSessions))
+	if limit, known := sessionLimit(token); known {
+		want = max(1, min(want, limit-reservedSessions))
 	}
 	return want
 }
@@ -208,20 +208,20 @@ func (c *Config) parameters() string {
 }
 
 // sessionLimit returns the session limit of a token. Many report zero or all ones, which means unknown.
-func sessionLimit(token pkcs11.TokenInfo) (most int, known bool) {
+func sessionLimit(token pkcs11.TokenInfo) (limit int, known bool) {
 	for _, n := range []uint{token.MaxSessionCount, token.MaxRwSessionCount} {
-		if n == pkcs11.CK_EFFECTIVELY_INFINITE || n > 1<<31 || known && int(n) >= most { // #nosec G115 -- bounded before
+		if n == pkcs11.CK_EFFECTIVELY_INFINITE || n > 1<<31 || known && int(n) >= limit { // #nosec G115 -- bounded before
 			continue
 		}
-		most, known = int(n), true // #nosec G115 -- bounded above
+		limit, known = int(n), true // #nosec G115 -- bounded above
 	}
-	return most, known
+	return limit, known
 }
 
 // checkSessions refuses a token whose session limit is too low.
 func checkSessions(op string, token pkcs11.TokenInfo, want int) error {
-	if most, known := sessionLimit(token); known && most < want {
-		return fault.New(fault.Malformed, op, fmt.Sprintf("the token allows %d sessions and %d are wanted; configure fewer", most, want))
+	if limit, known := sessionLimit(token); known && limit < want {
+		return fault.New(fault.Malformed, op, fmt.Sprintf("the token allows %d sessions and %d are wanted; configure fewer", limit, want))
 	}
 	return nil
 }

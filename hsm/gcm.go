@@ -27,10 +27,10 @@ const (
 )
 
 func (t *Token) checkMessage(op string, parts ...[]byte) error {
-	most := t.module.profile.MessageLimit()
+	limit := t.module.profile.MessageLimit()
 	for _, part := range parts {
-		if len(part) > most {
-			return fault.New(fault.TooLarge, op, fmt.Sprintf("the token takes %d bytes at most", most))
+		if len(part) > limit {
+			return fault.New(fault.TooLarge, op, fmt.Sprintf("the token takes %d bytes at most", limit))
 		}
 	}
 	return nil

@@ -319,7 +319,7 @@ func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err e
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, t.destroy(s, wrapping)) }()
-	const added, most = 8, 7 // by wrapping, and by padding
+	const added, limit = 8, 7 // by wrapping, and by padding
 	odd := 0
 	if (*t.mechanisms.Load())[pkcs11.CKM_AES_KEY_WRAP] {
 		plain := p11.Mechanism{Type: pkcs11.CKM_AES_KEY_WRAP}
@@ -327,7 +327,7 @@ func (t *Token) secretKeyLength(s *session, h pkcs11.ObjectHandle) (n int, err e
 		if err == nil {
 			return len(wrapped) - added, nil
 		}
-		odd = most
+		odd = limit
 	}
 	wrapped, err := t.module.WrapKey(s.handle, keyWrap(), wrapping, h)
 	return len(wrapped) - added - odd, err

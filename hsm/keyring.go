@@ -67,8 +67,8 @@ type keyring struct {
 	drained         chan struct{} // closed when lost reaches zero; nil when nobody waits
 }
 
-func newKeyring(most int) *keyring {
-	return &keyring{capacity: most, keys: map[[sha256.Size]byte]*cachedKey{}, recent: list.New()}
+func newKeyring(limit int) *keyring {
+	return &keyring{capacity: limit, keys: map[[sha256.Size]byte]*cachedKey{}, recent: list.New()}
 }
 
 // find returns the key with its user counted, nil when it is not there.

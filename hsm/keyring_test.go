@@ -21,10 +21,10 @@ import (
 )
 
 // ringToken is a provisioned token whose keyring holds a few keys only.
-func ringToken(tb testing.TB, most int) *rig {
+func ringToken(tb testing.TB, limit int) *rig {
 	tb.Helper()
 	r := readyRig(tb)
-	r.cfg.UnwrappedKeys, r.cfg.Wait = most, 30*time.Second // the machine may be busy with other tests
+	r.cfg.UnwrappedKeys, r.cfg.Wait = limit, 30*time.Second // the machine may be busy with other tests
 	return r.load(tb)
 }
 

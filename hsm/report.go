@@ -257,8 +257,8 @@ func (r *Report) writeVerdict(b *strings.Builder) {
 	default:
 		say("profile: save these lines as a file and name it in hsm.profile\n\n%s", v.Profile)
 	}
-	if mend := r.profile.Mend; mend != "" {
-		say("vendor's tools: %s", mend)
+	if fix := r.profile.Mend; fix != "" {
+		say("vendor's tools: %s", fix)
 	}
 }
 

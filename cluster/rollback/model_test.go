@@ -22,7 +22,7 @@ type model struct {
 	next    int // value to write
 	history []porcupine.Operation
 
-	putBack, noticed, blind int
+	knownRollback, noticed, blind int
 }
 
 // disk is what a node keeps, and what a copy has.
@@ -41,13 +41,13 @@ type record struct {
 
 type modelNode struct {
 	disk
-	id        int
-	copies    []disk
-	down, cut bool
-	frozen    int64 // until then
-	leads     bool
-	guard     Guard
-	forgot    bool
+	id         int
+	copies     []disk
+	down, cut  bool
+	frozen     int64 // until then
+	leads      bool
+	guard      Guard
+	rolledBack bool
 }
 
 const modelKeys = 2
@@ -100,18 +100,18 @@ func (m *model) run(steps int) {
 
 // runRollbackCheck is what a node does after its start: package cluster has the same in Node.runRollbackCheck.
 func (m *model) runRollbackCheck(n *modelNode) {
-	voters, answers := []string{}, map[string]Comparison{}
+	voters, comparisons := []string{}, map[string]Comparison{}
 	for _, o := range m.nodes {
 		voters = append(voters, fmt.Sprint(o.id))
 		if o != n && m.reach(n, o) {
-			answers[fmt.Sprint(o.id)] = compare(n, o)
+			comparisons[fmt.Sprint(o.id)] = compare(n, o)
 		}
 	}
-	decided, forgot := n.guard.Decide(fmt.Sprint(n.id), voters, answers, n.forgot)
-	if decided && forgot && !n.forgot {
+	decided, rolledBack := n.guard.Decide(fmt.Sprint(n.id), voters, comparisons, n.rolledBack)
+	if decided && rolledBack && !n.rolledBack {
 		m.noticed++
 	}
-	n.forgot = forgot
+	n.rolledBack = rolledBack
 }
 
 func compare(n, o *modelNode) Comparison {
@@ -261,7 +261,7 @@ func (m *model) fault(n *modelNode) {
 }
 
 func (m *model) start(n *modelNode) {
-	n.down, n.leads, n.forgot = false, false, false
+	n.down, n.leads, n.rolledBack = false, false, false
 	if m.guarded {
 		n.guard.Start()
 	}
@@ -271,7 +271,7 @@ func (m *model) start(n *modelNode) {
 // an honest log is counted and left alone: DESIGN.md says which they are.
 func (m *model) restore(n *modelNode) {
 	for _, o := range m.nodes {
-		if o.forgot || o.guard.Reason(o.end()) != "" {
+		if o.rolledBack || o.guard.Reason(o.end()) != "" {
 			return
 		}
 	}
@@ -286,7 +286,7 @@ func (m *model) restore(n *modelNode) {
 		}
 	}
 	n.disk = old.disk
-	m.putBack++
+	m.knownRollback++
 	m.start(n)
 }
 
@@ -328,17 +328,17 @@ func (m *model) checkLinearizable() porcupine.CheckResult {
 // TestModel: whatever is put back while others stop, freeze and are cut off, what was acknowledged is never gone.
 func TestModel(t *testing.T) {
 	const seeds = 250
-	var putBack, noticed, blind, operations int
+	var knownRollback, noticed, blind, operations int
 	for seed := range uint64(seeds) {
 		m := newModel(seed, true)
 		m.run(600)
 		if result := m.checkLinearizable(); result != porcupine.Ok {
 			t.Fatalf("seed %d: %v", seed, result)
 		}
-		putBack, noticed, blind, operations = putBack+m.putBack, noticed+m.noticed, blind+m.blind, operations+len(m.history)
+		knownRollback, noticed, blind, operations = knownRollback+m.knownRollback, noticed+m.noticed, blind+m.blind, operations+len(m.history)
 	}
-	t.Logf("%d seeds: %d times put back, %d of them noticed as such, %d copies left out, %d operations: nothing lost", seeds, putBack, noticed, blind, operations)
-	if putBack < seeds/2 || noticed < putBack/10 || operations < 100*seeds {
+	t.Logf("%d seeds: %d times put back, %d of them noticed as such, %d copies left out, %d operations: nothing lost", seeds, knownRollback, noticed, blind, operations)
+	if knownRollback < seeds/2 || noticed < knownRollback/10 || operations < 100*seeds {
 		t.Error("the model does too little to show anything")
 	}
 }

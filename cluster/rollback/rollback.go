@@ -67,53 +67,53 @@ func (g *Guard) Trust(acceptLoss bool) {
 	g.trusted.Store(true)
 }
 
-// Decide judges by the answers of other voters, and returns whether they were enough. Voters are all of them, this node too, and PutBack
-// says that the node knows it already. Forgot tells that the records of this node were put back to an older copy.
+// Decide judges by the answers of other voters, and returns whether they were enough. Voters are all of them, this node too, and knownRollback
+// says that the node knows it already. rolledBack tells that the records of this node were put back to an older copy.
 //
 // Either a majority, this node included, has logs that fit together; or so many others answer that one of them was part of every
 // majority that this node ever was in, which is all others of three.
-func (g *Guard) Decide(self string, voters []string, answers map[string]Comparison, putBack bool) (decided, forgot bool) {
+func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comparison, knownRollback bool) (decided, rolledBack bool) {
 	l := &restrictions{}
-	var silent []string
+	var unreachable []string
 	var newest string // the voter whose log ends at l.best
-	vouch, forgot := 1, putBack
+	consistentCount, rolledBack := 1, knownRollback
 	for _, id := range voters {
-		a, ok := answers[id]
+		a, ok := comparisons[id]
 		switch {
 		case id == self:
 			continue
 		case !ok:
-			silent = append(silent, id)
+			unreachable = append(unreachable, id)
 			continue
 		case a.consistent():
-			vouch++
+			consistentCount++
 		}
-		forgot = forgot || a.Missed > maxTickLag
+		rolledBack = rolledBack || a.Missed > maxTickLag
 		l.term = max(l.term, a.Term)
 		if l.best.Before(a.End) {
 			l.best, newest = a.End, id
 		}
 	}
 	l.reason = "this node has just started and cannot vote until it has caught up with " + newest
-	if forgot {
+	if rolledBack {
 		l.reason = "the records of this node were put back to an older copy: it catches up, and has no vote before"
 	}
 	majority := len(voters)/2 + 1
-	decided = len(silent) < majority-1 || !forgot && vouch >= majority
-	l.quorum = len(voters)-len(silent) >= majority
-	decided = decided || l.quorum && g.trusted.Load() && (!forgot || g.acceptLoss.Load())
+	decided = len(unreachable) < majority-1 || !rolledBack && consistentCount >= majority
+	l.quorum = len(voters)-len(unreachable) >= majority
+	decided = decided || l.quorum && g.trusted.Load() && (!rolledBack || g.acceptLoss.Load())
 	if !decided {
-		slices.Sort(silent)
+		slices.Sort(unreachable)
 		what := "it is not sure that the records of this node are the newest that it had"
-		if forgot {
+		if rolledBack {
 			what = "the records of this node were put back to an older copy"
 		}
 		l.waiting = true
 		l.reason = fmt.Sprintf("%s, and the nodes that answer cannot tell what is missing: start %s",
-			what, strings.Join(silent, " or "))
+			what, strings.Join(unreachable, " or "))
 	}
 	g.restrictions.Store(l)
-	return decided, forgot
+	return decided, rolledBack
 }
 
 // Waiting reports whether the node may do nothing yet.

@@ -101,20 +101,20 @@ func TestApplicationsRefuse(t *testing.T) {
 
 // TestApplicationNames: one maker has one of a name in an environment; others, and other environments, may have the same.
 func TestApplicationNames(t *testing.T) {
-	same := func(id, maker, environment string) command.CreateApplication {
+	same := func(id, creator, environment string) command.CreateApplication {
 		c := statetest.NewApplication("ten-a", id)
-		c.Application.Name, c.Application.CreatedBy, c.Application.Environment = "name of "+statetest.AppID("ten-a"), maker, environment
+		c.Application.Name, c.Application.CreatedBy, c.Application.Environment = "name of "+statetest.AppID("ten-a"), creator, environment
 		return c
 	}
 	db := world(t)
 	mustApply(t, db, same("app-2", statetest.UserID("ten-a", 1), "test"), same("app-3", statetest.UserID("ten-a", 2), "production"),
 		same("app-4", "", ""), same("app-5", "", ""), same("app-6", statetest.UserID("ten-a", 1), ""))
 	a := tenantA(db)
-	for _, c := range []struct{ id, maker, environment string }{
+	for _, c := range []struct{ id, creator, environment string }{
 		{statetest.AppID("ten-a"), statetest.UserID("ten-a", 1), "production"}, {"app-2", statetest.UserID("ten-a", 1), "test"}, {"app-3", statetest.UserID("ten-a", 2), "production"},
 		{"app-6", statetest.UserID("ten-a", 1), ""},
 	} {
-		if found := a.ApplicationOf(c.maker, "name of "+statetest.AppID("ten-a"), c.environment); found == nil || found.ID != c.id {
+		if found := a.ApplicationOf(c.creator, "name of "+statetest.AppID("ten-a"), c.environment); found == nil || found.ID != c.id {
 			t.Errorf("%v: found %+v", c, found)
 		}
 	}

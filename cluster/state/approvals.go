@@ -181,12 +181,12 @@ func requiredApprovals(txn *memdb.Txn, a *directory.Approval) int {
 // withdrawApprovals drops a user's approvals from the pending requests of their tenant. All their decisions are
 // approvals: a rejection ends a request.
 func withdrawApprovals(txn *memdb.Txn, u *directory.User) {
-	theirs := func(d directory.Decision) bool { return d.User == u.ID }
+	byUser := func(d directory.Decision) bool { return d.User == u.ID }
 	for _, a := range all[directory.Approval](txn, tableApprovals, indexID+"_prefix", u.Tenant) {
-		if a.State != directory.ApprovalPending || !slices.ContainsFunc(a.Decisions, theirs) {
+		if a.State != directory.ApprovalPending || !slices.ContainsFunc(a.Decisions, byUser) {
 			continue
 		}
-		replace(txn, tableApprovals, a, func(n *directory.Approval) { n.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), theirs) })
+		replace(txn, tableApprovals, a, func(n *directory.Approval) { n.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser) })
 	}
 }
 

@@ -26,8 +26,8 @@ func createDevice(txn *memdb.Txn, c command.CreateDevice) command.Outcome {
 	case full && !since3(txn):
 		return rejection(fault.RateLimited, "too many sign-ins wait: try again later")
 	case full:
-		if gone := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); gone != nil {
-			ended = append(ended, gone)
+		if evicted := pickEviction(pendingDevices(waiting, d.CreatedAt), networkOf(d.Source), maxDevices, 0); evicted != nil {
+			ended = append(ended, evicted)
 		}
 	}
 	for _, old := range ended {

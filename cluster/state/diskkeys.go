@@ -30,11 +30,11 @@ type diskKeys struct {
 }
 
 // newDiskKeys returns nil when no frame stayed in its file.
-func newDiskKeys(index *diskKeyIndex, frames Frames, unreadable func(error)) *diskKeys {
+func newDiskKeys(index *diskKeyIndex, frames Frames, onReadError func(error)) *diskKeys {
 	if len(index.first) == 0 {
 		return nil
 	}
-	return &diskKeys{diskKeyIndex: index, frames: frames, onReadError: unreadable}
+	return &diskKeys{diskKeyIndex: index, frames: frames, onReadError: onReadError}
 }
 
 // frameCacheSize is how many frames that were read last stay in memory, each in the place of its number: callers come back to the same keys.

@@ -68,13 +68,13 @@ func containUser(txn *memdb.Txn, c command.ContainPerson) command.Outcome {
 	} else if out := checkLastRoleHolder(txn, u); out.Refused != 0 { // without a password they could not come back either
 		return out
 	}
-	theirs := applicationsOf(txn, u)
-	for _, a := range theirs {
+	owned := applicationsOf(txn, u)
+	for _, a := range owned {
 		if heir != nil && first[directory.Application](txn, tableApplications, indexOwner, heir.ID, a.Tenant, a.Name, a.Environment) != nil {
 			return rejection(fault.Conflict, "who is to have the applications has one with the same name and environment: rename or delete it first")
 		}
 	}
-	for _, a := range theirs {
+	for _, a := range owned {
 		next := *a
 		if c.NotBefore > 0 {
 			next.NotBefore = max(a.NotBefore, c.NotBefore)

@@ -137,8 +137,8 @@ func createImport(txn *memdb.Txn, c command.CreateImport) command.Outcome {
 		if len(waiting) >= maxImportsPerUser {
 			return rejection(fault.Conflict, "too many imports wait for their keys: use one of them, or wait until they expire")
 		}
-	} else if gone := pickEviction(waiting, i.CreatedBy, maxImportsPerUser, maxImports); gone != nil {
-		ended = append(ended, gone)
+	} else if evicted := pickEviction(waiting, i.CreatedBy, maxImportsPerUser, maxImports); evicted != nil {
+		ended = append(ended, evicted)
 	}
 	for _, old := range ended {
 		drop(txn, tableImports, old)

@@ -152,9 +152,9 @@ func (l *Loader) LoadSummary(summary []byte) error {
 	return nil
 }
 
-// AttachFrames completes the state that was read: the frames that stay are read from there. Unreadable is told when one cannot be.
-func (l *Loader) AttachFrames(frames Frames, unreadable func(error)) {
-	s := newDiskKeys(&l.index, frames, unreadable)
+// AttachFrames completes the state that was read: the frames that stay are read from there. onReadError is called when one cannot be.
+func (l *Loader) AttachFrames(frames Frames, onReadError func(error)) {
+	s := newDiskKeys(&l.index, frames, onReadError)
 	if s == nil {
 		return
 	}

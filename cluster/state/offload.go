@@ -11,8 +11,8 @@ import (
 
 // SwitchFrames has a state find its keys in the snapshot that this Loader has read, which was written when it was as before. What changed since
 // still counts.
-func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, unreadable func(error)) {
-	next := newDiskKeys(&l.index, frames, unreadable)
+func (l *Loader) SwitchFrames(txn *memdb.Txn, before *View, frames Frames, onReadError func(error)) {
+	next := newDiskKeys(&l.index, frames, onReadError)
 	for _, key := range l.mixedFrameKeys { // which the new shelf does not have
 		tenant, id := splitLegacyID(key)
 		if k := legacyKey(txn, tenant, id); k != nil {

@@ -73,11 +73,11 @@ func removePasskey(txn *memdb.Txn, c command.RemovePasskey) command.Outcome {
 	case c.Passkey != "" && u.Passkey(c.Passkey) == nil:
 		return passkeyNotFound
 	}
-	gone := func(id string) bool { return id != "" && (c.Passkey == "" || id == c.Passkey) }
-	dropDevices(txn, func(d *directory.Device) bool { return d.User == u.ID && gone(d.Passkey) })
+	isRemoved := func(id string) bool { return id != "" && (c.Passkey == "" || id == c.Passkey) }
+	dropDevices(txn, func(d *directory.Device) bool { return d.User == u.ID && isRemoved(d.Passkey) })
 	for _, s := range all[directory.Session](txn, tableSessions, indexOwner, u.ID) {
 		switch {
-		case !gone(s.Passkey):
+		case !isRemoved(s.Passkey):
 		case s.Hash == c.Keep:
 			replace(txn, tableSessions, s, func(n *directory.Session) { n.Passkey = "" })
 		default:
@@ -85,6 +85,6 @@ func removePasskey(txn *memdb.Txn, c command.RemovePasskey) command.Outcome {
 		}
 	}
 	return replace(txn, tableUsers, u, func(n *directory.User) {
-		n.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k directory.Passkey) bool { return gone(k.ID) })
+		n.Passkeys = slices.DeleteFunc(slices.Clone(u.Passkeys), func(k directory.Passkey) bool { return isRemoved(k.ID) })
 	})
 }

@@ -48,7 +48,7 @@ var recordCountIndexes = map[string]*memdb.IndexSchema{
 }
 
 // ownerOf tells whose a counted record is.
-func ownerOf(record any) (tenant, maker string, counted bool) {
+func ownerOf(record any) (tenant, creator string, counted bool) {
 	switch r := record.(type) {
 	case *directory.Tenant:
 		return "", "", true
@@ -79,36 +79,36 @@ func recordExists(txn *memdb.Txn, name string, record any) bool {
 
 // adjustRecordCounts adds by to the tallies that a record belongs to.
 func adjustRecordCounts(txn *memdb.Txn, table string, record any, by int) {
-	tenant, maker, counted := ownerOf(record)
+	tenant, creator, counted := ownerOf(record)
 	if !counted {
 		return
 	}
-	tallies := []*recordCount{{table: table}}
+	counts := []*recordCount{{table: table}}
 	if tenant != "" {
-		tallies = append(tallies, &recordCount{table: table, tenant: tenant})
+		counts = append(counts, &recordCount{table: table, tenant: tenant})
 	}
-	if maker != "" {
-		tallies = append(tallies, &recordCount{table: table, tenant: tenant, creator: maker})
+	if creator != "" {
+		counts = append(counts, &recordCount{table: table, tenant: tenant, creator: creator})
 	}
-	for _, t := range tallies { // all are read first: memdb copies what it has written as soon as that is read
+	for _, t := range counts { // all are read first: memdb copies what it has written as soon as that is read
 		t.n = countRecords(txn, t.table, t.tenant, t.creator) + by
 	}
-	for _, t := range tallies {
+	for _, t := range counts {
 		if err := txn.Insert(tableRecordCounts, t); err != nil {
 			panic(fmt.Sprintf("cluster: count a record of %s: %v", table, err)) // the schema is fixed
 		}
 	}
 }
 
-func countRecords(txn *memdb.Txn, table, tenant, maker string) int {
-	if t := first[recordCount](txn, tableRecordCounts, indexID, table, tenant, maker); t != nil {
+func countRecords(txn *memdb.Txn, table, tenant, creator string) int {
+	if t := first[recordCount](txn, tableRecordCounts, indexID, table, tenant, creator); t != nil {
 		return t.n
 	}
 	return 0
 }
 
 // checkQuota refuses a new record for which there is no place. The released program took any number, so it does nothing before version 3.
-func checkQuota(txn *memdb.Txn, table, tenant, maker string) command.Outcome {
+func checkQuota(txn *memdb.Txn, table, tenant, creator string) command.Outcome {
 	if !since3(txn) {
 		return accepted
 	}
@@ -121,7 +121,7 @@ func checkQuota(txn *memdb.Txn, table, tenant, maker string) command.Outcome {
 			return rejection(fault.Conflict, fmt.Sprintf("the cluster has %d %s, as many as it can have: delete those that nobody needs", q.perCluster, q.noun))
 		case q.perTenant > 0 && countRecords(txn, table, tenant, "") >= q.perTenant:
 			return rejection(fault.Conflict, fmt.Sprintf("the tenant has %d %s, as many as it can have: delete those that nobody needs", q.perTenant, q.noun))
-		case q.perCreator > 0 && maker != "" && countRecords(txn, table, tenant, maker) >= q.perCreator && !isTenantAdmin(txn, maker):
+		case q.perCreator > 0 && creator != "" && countRecords(txn, table, tenant, creator) >= q.perCreator && !isTenantAdmin(txn, creator):
 			return rejection(fault.Conflict, fmt.Sprintf(
 				"the user has made %d %s, as many as a developer can have: delete those that nobody needs, or ask an administrator to make more",
 				q.perCreator, q.noun))
@@ -145,13 +145,13 @@ type pendingRecord[R any] struct {
 
 // pickEviction returns which of the records that wait must go for one more of a maker, nil when none must: their oldest when they have
 // as many as one can have, and the oldest of whoever has most when all places are taken. So nobody keeps others out.
-func pickEviction[R any](waiting []pendingRecord[R], maker string, each, all int) *R {
+func pickEviction[R any](waiting []pendingRecord[R], creator string, each, all int) *R {
 	has := map[string]int{}
 	for _, w := range waiting {
 		has[w.creator]++
 	}
-	from := maker
-	if has[maker] < each {
+	from := creator
+	if has[creator] < each {
 		if len(waiting) < all {
 			return nil
 		}

@@ -25,9 +25,9 @@ func atVersion(db *memdb.MemDB, version uint32) *memdb.MemDB {
 }
 
 // setRecordCount makes a tally say that there are n records.
-func setRecordCount(db *memdb.MemDB, table, tenant, maker string, n int) {
+func setRecordCount(db *memdb.MemDB, table, tenant, creator string, n int) {
 	edit(db, func(txn *memdb.Txn) {
-		if err := txn.Insert(tableRecordCounts, &recordCount{table: table, tenant: tenant, creator: maker, n: n}); err != nil {
+		if err := txn.Insert(tableRecordCounts, &recordCount{table: table, tenant: tenant, creator: creator, n: n}); err != nil {
 			panic(err)
 		}
 	})
@@ -36,7 +36,7 @@ func setRecordCount(db *memdb.MemDB, table, tenant, maker string, n int) {
 // TestQuotas: one record more than a limit allows is refused and says how many there are; another tenant, an administrator and
 // whatever the released program took are not.
 func TestQuotas(t *testing.T) {
-	maker, admin := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 2)
+	creator, admin := statetest.UserID("ten-a", 1), statetest.UserID("ten-a", 2)
 	application := func(tenant, by string) command.CreateApplication {
 		return command.CreateApplication{Application: directory.Application{
 			ID: "app_new", Tenant: tenant, Name: "new", Status: directory.Enabled, CreatedBy: by,
@@ -50,14 +50,14 @@ func TestQuotas(t *testing.T) {
 		})
 	}
 	for name, tt := range map[string]struct {
-		tenant, maker string // whose tally is full
-		most          int
-		version       uint32
-		make          command.CreateApplication
-		says          string
+		tenant, creator string // whose tally is full
+		most            int
+		version         uint32
+		make            command.CreateApplication
+		says            string
 	}{
-		"a developer's":            {"ten-a", maker, 500, 3, application("ten-a", maker), "the user has made 500 applications"},
-		"a developer's, before":    {"ten-a", maker, 500, 2, application("ten-a", maker), ""},
+		"a developer's":            {"ten-a", creator, 500, 3, application("ten-a", creator), "the user has made 500 applications"},
+		"a developer's, before":    {"ten-a", creator, 500, 2, application("ten-a", creator), ""},
 		"an administrator's":       {"ten-a", admin, 500, 3, application("ten-a", admin), ""},
 		"a tenant's":               {"ten-a", "", 100_000, 3, application("ten-a", admin), "the tenant has 100000 applications"},
 		"a tenant's, and another":  {"ten-a", "", 100_000, 3, application("ten-b", ""), ""},
@@ -66,9 +66,9 @@ func TestQuotas(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := atVersion(world(t), tt.version)
-			setRole(db, maker, directory.Developer)
+			setRole(db, creator, directory.Developer)
 			setRole(db, admin, directory.Admin)
-			setRecordCount(db, tableApplications, tt.tenant, tt.maker, tt.most)
+			setRecordCount(db, tableApplications, tt.tenant, tt.creator, tt.most)
 			out := applyAll(t, db, tt.make)[0]
 			if (out.Refused != 0) != (tt.says != "") || !strings.Contains(out.Detail, tt.says) {
 				t.Errorf("%+v, want that it says %q", out, tt.says)
@@ -83,7 +83,7 @@ func TestRecordCounts(t *testing.T) {
 		t.Helper()
 		want := map[recordCount]int{}
 		eachRecord(t, db, func(table string, record any, _ []byte) {
-			tenant, maker, counted := ownerOf(record)
+			tenant, creator, counted := ownerOf(record)
 			if !counted {
 				return
 			}
@@ -91,8 +91,8 @@ func TestRecordCounts(t *testing.T) {
 			if tenant != "" {
 				want[recordCount{table: table, tenant: tenant}]++
 			}
-			if maker != "" {
-				want[recordCount{table: table, tenant: tenant, creator: maker}]++
+			if creator != "" {
+				want[recordCount{table: table, tenant: tenant, creator: creator}]++
 			}
 		})
 		got := 0

@@ -20,7 +20,7 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 			denyJoin(txn, j)
 		}
 	}
-	theirs := func(d directory.Decision) bool { return d.User == u.ID && d.At >= since }
+	byUser := func(d directory.Decision) bool { return d.User == u.ID && d.At >= since }
 	for _, a := range all[directory.Approval](txn, tableApprovals, indexID) {
 		next := *a
 		switch {
@@ -28,8 +28,8 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 			continue
 		case a.Requester == u.ID && a.CreatedAt >= since:
 			next.State = directory.ApprovalCancelled // without a time: the entry that ends it may have none
-		case slices.ContainsFunc(a.Decisions, theirs):
-			next.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), theirs)
+		case slices.ContainsFunc(a.Decisions, byUser):
+			next.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser)
 		default:
 			continue
 		}

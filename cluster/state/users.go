@@ -232,14 +232,14 @@ func acceptInvitation(txn *memdb.Txn, c command.AcceptInvitation) command.Outcom
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
 	t := first[directory.Tenant](txn, tableTenants, indexID, i.Tenant)
-	maker := first[directory.User](txn, tableUsers, indexID, i.CreatedBy)
-	if t == nil || t.Status != directory.Enabled || i.CreatedBy != "" && (maker == nil || maker.Status != directory.Enabled) {
+	creator := first[directory.User](txn, tableUsers, indexID, i.CreatedBy)
+	if t == nil || t.Status != directory.Enabled || i.CreatedBy != "" && (creator == nil || creator.Status != directory.Enabled) {
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
-	if maker != nil && since3(txn) && !maySignIn(txn, maker) {
+	if creator != nil && since3(txn) && !maySignIn(txn, creator) {
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}
-	if maker != nil && maker.Tenant != i.Tenant && (!maker.Has(directory.Operator) || hasOwner(txn, i.Tenant)) {
+	if creator != nil && creator.Tenant != i.Tenant && (!creator.Has(directory.Operator) || hasOwner(txn, i.Tenant)) {
 		// An operator invites the first owner of a tenant and nobody else.
 		return unauthenticated("invitation", "the invitation is unknown, used or over")
 	}

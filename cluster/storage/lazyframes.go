@@ -114,7 +114,7 @@ func (r *recordReader) position() (position, error) {
 
 // Load hands the records over, as ReadSnapshot does. The shelf is nil when none were left there. What was handed over counts only when there
 // is no error.
-func (f *SnapshotFile) Load(take RecordLoader) (applied uint64, _ *LazyFrames, err error) {
+func (f *SnapshotFile) Load(loader RecordLoader) (applied uint64, _ *LazyFrames, err error) {
 	frames, header, err := f.keys.openSnapshot(io.NewSectionReader(f, 0, f.Size()))
 	if err != nil {
 		return 0, nil, err
@@ -124,15 +124,15 @@ func (f *SnapshotFile) Load(take RecordLoader) (applied uint64, _ *LazyFrames, e
 	if s.frames, err = seal.OpenFrames(stream, stream.Size(), f.keys.seal, f.keys.associatedData(snapshotPurpose)); err != nil {
 		return 0, nil, err
 	}
-	jumped, err := s.load(&recordReader{frames: frames, digest: sha256.New()}, take, f.keys.readIndex(s))
+	skipped, err := s.load(&recordReader{frames: frames, digest: sha256.New()}, loader, f.keys.readIndex(s))
 	if err != nil {
 		return 0, nil, err
 	}
 	if s.size() == 0 {
 		return header.Applied, nil, nil
 	}
-	if !jumped {
-		if s.index.Summary, err = take.Summary(); err != nil {
+	if !skipped {
+		if s.index.Summary, err = loader.Summary(); err != nil {
 			return 0, nil, err
 		}
 		_ = f.keys.writeIndex(s) // without it the next start reads all of the snapshot
@@ -142,43 +142,43 @@ func (f *SnapshotFile) Load(take RecordLoader) (applied uint64, _ *LazyFrames, e
 }
 
 // load reads the records. With an index that is known it jumps over those on the shelf.
-func (s *LazyFrames) load(r *recordReader, take RecordLoader, known *frameIndex) (jumped bool, err error) {
+func (s *LazyFrames) load(r *recordReader, loader RecordLoader, known *frameIndex) (skipped bool, err error) {
 	for {
 		at, err := r.position()
 		if err != nil {
-			return jumped, err
+			return skipped, err
 		}
 		if known != nil && at.equal(known.First) {
-			if jumped = s.skip(r, take, known) == nil; jumped { // an index that does not fit is made again
+			if skipped = s.skip(r, loader, known) == nil; skipped { // an index that does not fit is made again
 				at = known.Behind
 			}
 			known = nil
 		}
 		encoded, last, err := r.next()
 		if err != nil {
-			return jumped, err
+			return skipped, err
 		}
 		leave := false
 		if !last {
 			var n uint64
-			if n, leave, err = take.LoadFrame(encoded); err != nil {
-				return jumped, fmt.Errorf("frame %d: %w", at.Number, err)
+			if n, leave, err = loader.LoadFrame(encoded); err != nil {
+				return skipped, fmt.Errorf("frame %d: %w", at.Number, err)
 			}
 			r.count += n
 		}
 		if err := s.add(at, leave); err != nil || last {
-			return jumped, err
+			return skipped, err
 		}
 	}
 }
 
 // skip goes on behind the shelf.
-func (s *LazyFrames) skip(r *recordReader, take RecordLoader, known *frameIndex) error {
+func (s *LazyFrames) skip(r *recordReader, loader RecordLoader, known *frameIndex) error {
 	digest := sha256.New()
 	if err := digest.(encoding.BinaryUnmarshaler).UnmarshalBinary(known.Behind.Digest); err != nil {
 		return err
 	}
-	if err := take.LoadSummary(known.Summary); err != nil {
+	if err := loader.LoadSummary(known.Summary); err != nil {
 		return err
 	}
 	s.index = *known
@@ -226,17 +226,17 @@ func (k *Keys) writeIndex(s *LazyFrames) error {
 		return err
 	}
 	var file bytes.Buffer
-	cover, err := k.newOuterWriter(&file)
+	outer, err := k.newOuterWriter(&file)
 	if err != nil {
 		return err
 	}
-	if cover == nil {
+	if outer == nil {
 		return atomicfile.Replace(s.indexPath(), sealed)
 	}
-	if _, err := cover.Write(sealed); err != nil {
+	if _, err := outer.Write(sealed); err != nil {
 		return err
 	}
-	if err := cover.finish(); err != nil {
+	if err := outer.finish(); err != nil {
 		return err
 	}
 	return atomicfile.Replace(s.indexPath(), file.Bytes())

@@ -139,7 +139,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 	if err := s.closeGap(logs[0].Index); err != nil {
 		return err
 	}
-	coded := make([]*raft.Log, len(logs))
+	authenticated := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		c := *l
 		c.AppendedAt = c.AppendedAt.Round(0).UTC() // what survives being stored, since the code covers it
@@ -153,9 +153,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) (err error) {
 		if c.Extensions, err = s.keys.entryMAC(&c); err != nil {
 			return err
 		}
-		coded[i] = &c
+		authenticated[i] = &c
 	}
-	if err := s.store.StoreLogs(coded); err != nil {
+	if err := s.store.StoreLogs(authenticated); err != nil {
 		return fmt.Errorf("store log entries: %w", err) // without their index, so that the same trouble has the same text
 	}
 	end := logs[len(logs)-1].Index
@@ -261,7 +261,7 @@ func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 		return 0, Damaged("log entry 0", "there is no such entry: the index of another was changed")
 	}
 	var l raft.Log
-	unread := new(entryRun)
+	cache := new(entryRun)
 	for i := first; i <= last && first != 0; i++ {
 		if err := s.GetLog(i, &l); err != nil {
 			if errors.Is(err, raft.ErrLogNotFound) {
@@ -271,10 +271,10 @@ func (s *logStore) verify(reach, covered uint64) (n int, err error) {
 		}
 		n++
 		if i > covered {
-			unread.add(&l)
+			cache.add(&l)
 		}
 	}
-	s.startupCache.Store(unread)
+	s.startupCache.Store(cache)
 	if last < reach {
 		return n, Damaged(fmt.Sprintf("log entry %d", reach), fmt.Sprintf("it is missing: the log ends at %d", last))
 	}

@@ -169,11 +169,11 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		return nil, errors.Join(err, file.Cancel())
 	}
-	cover, err := s.keys.newOuterWriter(sink)
+	outer, err := s.keys.newOuterWriter(sink)
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
-	return &Sink{SnapshotSink: sink, keys: s.keys, outer: cover, Meta: raft.SnapshotMeta{
+	return &Sink{SnapshotSink: sink, keys: s.keys, outer: outer, Meta: raft.SnapshotMeta{
 		Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}}, nil
 }
@@ -238,9 +238,9 @@ func (s *snapshotStore) dropUnfinished() error {
 	indexes, wrong := filepath.Glob(filepath.Join(s.dir, "*", frameIndexFile))
 	err = errors.Join(err, wrong)
 	for _, path := range indexes {
-		folder := filepath.Dir(path)
-		if files, err := os.ReadDir(folder); err == nil && len(files) == 1 {
-			left = append(left, folder)
+		dirPath := filepath.Dir(path)
+		if files, err := os.ReadDir(dirPath); err == nil && len(files) == 1 {
+			left = append(left, dirPath)
 		}
 	}
 	for _, path := range left {

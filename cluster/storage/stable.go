@@ -115,9 +115,9 @@ func (s *stableStore) verify() error {
 
 // put stores value || code and does not return before that is durable.
 func (s *stableStore) put(key, value []byte) error {
-	coded := s.keys.appendMAC("stable/"+string(key), value)
+	authenticated := s.keys.appendMAC("stable/"+string(key), value)
 	for {
-		err := s.writeOnce(key, coded)
+		err := s.writeOnce(key, authenticated)
 		if err == nil {
 			if s.writeErr.Load() != nil {
 				s.writeErr.Store(nil)
@@ -137,9 +137,9 @@ func (s *stableStore) put(key, value []byte) error {
 	}
 }
 
-func (s *stableStore) writeOnce(key, coded []byte) (err error) {
+func (s *stableStore) writeOnce(key, authenticated []byte) (err error) {
 	defer RecoverDamage("the Raft log", &err)
-	return s.store.Set(key, coded)
+	return s.store.Set(key, authenticated)
 }
 
 func encodeUint64(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }

@@ -129,7 +129,7 @@ func Open(cfg Config) (_ *Store, err error) {
 		path: filepath.Join(cfg.Dir, walFile),
 	}
 	s.snaps.beforeCreate = s.wal.flushAndMark
-	tailErr := s.wal.replay()
+	walErr := s.wal.replay()
 	var logs raft.LogStore = s.wal
 	if cfg.Wrap != nil {
 		logs, stable = cfg.Wrap(logs, stable)
@@ -137,8 +137,8 @@ func Open(cfg Config) (_ *Store, err error) {
 	s.logs = &logStore{store: logs, keys: cfg.Keys, mark: s.mark, onLogConflict: cfg.OnLogConflict}
 	s.stable = &stableStore{store: stable, keys: cfg.Keys, closed: cfg.Closed, retry: stableRetry}
 	err = s.verify(reach, marked)
-	if tailErr != nil && !errors.Is(err, ErrWrongKey) { // which is why the tail does not open either
-		return nil, tailErr
+	if walErr != nil && !errors.Is(err, ErrWrongKey) { // which is why the tail does not open either
+		return nil, walErr
 	}
 	if err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func (s *Store) RolledBack() bool { return s.rolledBack }
 // SetApplied notes that the state machine has applied the log up to an entry: what is before is never removed from the end of the log.
 func (s *Store) SetApplied(index uint64) {
 	s.logs.applied.Store(index)
-	if unread := s.logs.startupCache.Load(); unread != nil && unread.get(index+1) == nil {
+	if cache := s.logs.startupCache.Load(); cache != nil && cache.get(index+1) == nil {
 		s.logs.startupCache.Store(nil)
 	}
 	_ = s.applied.set(index) // a hint: the next one makes up for it

@@ -25,9 +25,9 @@ type syncingSink struct {
 }
 
 func newSyncingSink(sink raft.SnapshotSink, snapshots string) (*syncingSink, error) {
-	folder := filepath.Join(snapshots, sink.ID()+".tmp")
-	file, err := os.Open(filepath.Join(folder, stateFile)) // #nosec G304 -- the node's own
-	return &syncingSink{SnapshotSink: sink, tempDir: folder, file: file}, err
+	dirPath := filepath.Join(snapshots, sink.ID()+".tmp")
+	file, err := os.Open(filepath.Join(dirPath, stateFile)) // #nosec G304 -- the node's own
+	return &syncingSink{SnapshotSink: sink, tempDir: dirPath, file: file}, err
 }
 
 func (s *syncingSink) Write(b []byte) (int, error) {

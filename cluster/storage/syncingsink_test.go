@@ -42,15 +42,15 @@ func TestSnapshotsAreSyncedWhileTheyAreWritten(t *testing.T) {
 // TestFailedSnapshotLeavesNothing: it would take the space that the log needs, and hold keys that are destroyed later.
 func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	for name, end := range map[string]func(*syncingSink) error{"closed": (*syncingSink).Close, "cancelled": (*syncingSink).Cancel} {
-		folder := filepath.Join(t.TempDir(), "1-2-3.tmp")
-		if err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, "state.bin"), []byte("x"), 0o600)); err != nil {
+		dirPath := filepath.Join(t.TempDir(), "1-2-3.tmp")
+		if err := errors.Join(os.Mkdir(dirPath, 0o700), os.WriteFile(filepath.Join(dirPath, "state.bin"), []byte("x"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		err := end(&syncingSink{SnapshotSink: fullSink{}, tempDir: folder, file: &countedSyncs{}})
+		err := end(&syncingSink{SnapshotSink: fullSink{}, tempDir: dirPath, file: &countedSyncs{}})
 		if !errors.Is(err, errFull) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(dirPath); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%s: the folder is still there: %v", name, err)
 		}
 	}

@@ -47,7 +47,7 @@ var errNoEntries = errors.New("it does not consist of log entries")
 // readEntries returns the entries of a group.
 func readEntries(b []byte) (list []raft.Log, err error) {
 	// take returns the next n bytes, or some zeros when there are not as many.
-	take := func(n uint32) []byte {
+	loader := func(n uint32) []byte {
 		if uint64(n) > uint64(len(b)) {
 			b, err = nil, errNoEntries
 			return make([]byte, 8)
@@ -58,10 +58,10 @@ func readEntries(b []byte) (list []raft.Log, err error) {
 	}
 	for len(b) > 0 && err == nil {
 		var l raft.Log
-		l.Index, l.Term, l.Type = binary.BigEndian.Uint64(take(8)), binary.BigEndian.Uint64(take(8)), raft.LogType(take(1)[0])
-		at := take(uint32(binary.BigEndian.Uint16(take(2))))
-		l.Extensions = take(uint32(binary.BigEndian.Uint16(take(2))))
-		l.Data = take(binary.BigEndian.Uint32(take(4)))
+		l.Index, l.Term, l.Type = binary.BigEndian.Uint64(loader(8)), binary.BigEndian.Uint64(loader(8)), raft.LogType(loader(1)[0])
+		at := loader(uint32(binary.BigEndian.Uint16(loader(2))))
+		l.Extensions = loader(uint32(binary.BigEndian.Uint16(loader(2))))
+		l.Data = loader(binary.BigEndian.Uint32(loader(4)))
 		if err == nil {
 			err = l.AppendedAt.UnmarshalBinary(at)
 		}

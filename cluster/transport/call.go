@@ -35,11 +35,11 @@ func (t *Transport) Call(ctx context.Context, peer Peer, method string, request 
 	case method == "" || len(method) > maxMethodBytes:
 		return nil, fmt.Errorf("a method has 1 to %d bytes, not %d", maxMethodBytes, len(method))
 	}
-	answer, err := t.call(ctx, peer, method, request)
+	response, err := t.call(ctx, peer, method, request)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", method, err)
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (t *Transport) call(ctx context.Context, peer Peer, method string, request []byte) ([]byte, error) {
@@ -65,12 +65,12 @@ func (t *Transport) call(ctx context.Context, peer Peer, method string, request 
 			}
 			return nil, fmt.Errorf("node %s: %w: %w", peer, ErrUnreachable, err)
 		}
-		answer, err := c.call(ctx, method, request)
+		response, err := c.call(ctx, method, request)
 		// A connection that had ended unnoticed: nothing was sent, and a new one may do.
 		if !fresh && errors.Is(err, ErrUnreachable) && ctx.Err() == nil && t.ctx.Err() == nil {
 			continue
 		}
-		return answer, err
+		return response, err
 	}
 }
 
@@ -317,7 +317,7 @@ func (c *clientConn) handleFrame(f frame) error {
 func (c *clientConn) keepAliveLoop() {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
-	var heard uint64
+	var bytesRead uint64
 	var quiet int
 	asked := false
 	for {
@@ -326,8 +326,8 @@ func (c *clientConn) keepAliveLoop() {
 			return
 		case <-tick.C:
 		}
-		if now := c.bytesRead.Load(); now != heard || c.writingLarge.Load() {
-			heard, quiet, asked = now, 0, false
+		if now := c.bytesRead.Load(); now != bytesRead || c.writingLarge.Load() {
+			bytesRead, quiet, asked = now, 0, false
 			continue
 		}
 		quiet++

@@ -20,9 +20,9 @@ func TestCall(t *testing.T) {
 	a, b := w.node("node_a"), w.node("node_b")
 	for _, size := range []int{0, 1, bufferBytes, bufferBytes + 1, 1 << 20} {
 		request := bytes.Repeat([]byte{byte(size)}, size)
-		answer, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "echo", request)
-		if want := append([]byte("node_a echo "), request...); err != nil || !bytes.Equal(answer, want) {
-			t.Errorf("%d bytes: %d bytes, %v", size, len(answer), err)
+		response, err := a.Call(contextWithTimeout(t, testTimeout), b.peer, "echo", request)
+		if want := append([]byte("node_a echo "), request...); err != nil || !bytes.Equal(response, want) {
+			t.Errorf("%d bytes: %d bytes, %v", size, len(response), err)
 		}
 	}
 	if n := len(a.conns.list()); n != 1 {
@@ -199,12 +199,12 @@ func TestConcurrentCalls(t *testing.T) {
 				}
 				ctx, cancel := context.WithTimeout(context.Background(), limit)
 				method := fmt.Sprintf("m%d", i)
-				answer, err := from.Call(ctx, to.peer, method, request)
+				response, err := from.Call(ctx, to.peer, method, request)
 				cancel()
 				switch {
 				case err == nil:
 					answered.Add(1)
-					if want := append([]byte(from.peer.ID+" "+method+" "), request...); !bytes.Equal(answer, want) {
+					if want := append([]byte(from.peer.ID+" "+method+" "), request...); !bytes.Equal(response, want) {
 						t.Errorf("the answer to %s is that of another call", method)
 					}
 				case errors.Is(err, ErrInterrupted) || errors.Is(err, ErrUnreachable):

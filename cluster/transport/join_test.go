@@ -20,12 +20,12 @@ func get(t *testing.T, c *http.Client, url string) (string, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := c.Do(r)
+	response, err := c.Do(r)
 	if err != nil {
 		return "", err
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,11 +122,11 @@ func TestJoin(t *testing.T) {
 		}
 		c := JoinClient(fingerprint, testCluster)
 		defer c.CloseIdleConnections()
-		answer, err := c.Do(r)
+		response, err := c.Do(r)
 		if err == nil {
-			answer.Body.Close()
-			if answer.StatusCode != http.StatusRequestEntityTooLarge {
-				t.Errorf("status %d", answer.StatusCode)
+			response.Body.Close()
+			if response.StatusCode != http.StatusRequestEntityTooLarge {
+				t.Errorf("status %d", response.StatusCode)
 			}
 		}
 	})
@@ -139,12 +139,12 @@ func TestJoin(t *testing.T) {
 		if _, err := conn.Write(append(requestHeader(1, time.Second, "propose", 4), "\r\n\r\n"...)); err != nil {
 			t.Fatal(err)
 		}
-		answer, _ := io.ReadAll(conn)
-		if !strings.HasPrefix(string(answer), "HTTP/1.1 400") {
-			t.Errorf("answer %q", answer)
+		response, _ := io.ReadAll(conn)
+		if !strings.HasPrefix(string(response), "HTTP/1.1 400") {
+			t.Errorf("answer %q", response)
 		}
-		if strings.Contains(string(answer), "node_") {
-			t.Errorf("a call was answered: %q", answer)
+		if strings.Contains(string(response), "node_") {
+			t.Errorf("a call was answered: %q", response)
 		}
 	})
 }

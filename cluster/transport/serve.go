@@ -140,9 +140,9 @@ func (s *serverConn) startRequest(f frame) error {
 }
 
 func (s *serverConn) respond(ctx context.Context, h Handler, id uint64, began time.Time, method string, request []byte) {
-	answer, err := s.handle(ctx, h, method, request)
-	if err == nil && len(answer) > MaxMessageBytes {
-		err = &RemoteError{Code: CodeTooLarge, Detail: fmt.Sprintf("the answer has %d bytes", len(answer))}
+	response, err := s.handle(ctx, h, method, request)
+	if err == nil && len(response) > MaxMessageBytes {
+		err = &RemoteError{Code: CodeTooLarge, Detail: fmt.Sprintf("the answer has %d bytes", len(response))}
 	}
 	if err != nil {
 		refused, ok := errors.AsType[*RemoteError](err)
@@ -158,16 +158,16 @@ func (s *serverConn) respond(ctx context.Context, h Handler, id uint64, began ti
 		s.sendError(id, began, refused)
 		return
 	}
-	s.enqueue(outgoingFrame{head: responseHeader(id, s.timing(began), len(answer)), payload: answer})
+	s.enqueue(outgoingFrame{head: responseHeader(id, s.timing(began), len(response)), payload: response})
 }
 
 // handle calls the handler. A panic in it is the end of the call, not of the node.
-func (s *serverConn) handle(ctx context.Context, h Handler, method string, request []byte) (answer []byte, err error) {
+func (s *serverConn) handle(ctx context.Context, h Handler, method string, request []byte) (response []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.t.warnings.warn(msgHandlerPanicked, slog.String("node", s.conn.node), slog.String("method", method),
 				slog.String("stack", string(debug.Stack())))
-			answer, err = nil, &RemoteError{Code: CodeInternal}
+			response, err = nil, &RemoteError{Code: CodeInternal}
 		}
 	}()
 	return h(ctx, s.conn.node, method, request)

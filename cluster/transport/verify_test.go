@@ -184,12 +184,12 @@ func TestHandshakesRefused(t *testing.T) {
 			_, _ = conn.Write([]byte(garbage))
 			_ = conn.(*net.TCPConn).CloseWrite()
 			_ = conn.SetReadDeadline(time.Now().Add(handshakeTimeout))
-			answer, err := io.ReadAll(conn)
+			response, err := io.ReadAll(conn)
 			if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
 				t.Errorf("%q: not closed", garbage)
 			}
-			if len(answer) > 0 && answer[0] != 21 { // an alert
-				t.Errorf("%q got the answer %q", garbage, answer)
+			if len(response) > 0 && response[0] != 21 { // an alert
+				t.Errorf("%q got the answer %q", garbage, response)
 			}
 			conn.Close()
 		}

@@ -76,21 +76,21 @@ func (c *validator) reject(path, detail string) {
 }
 
 // text checks a text that may be empty.
-func (c *validator) text(path, s string, most int) {
+func (c *validator) text(path, s string, limit int) {
 	switch {
-	case len(s) > most:
-		c.reject(path, fmt.Sprintf("more than %d bytes", most))
+	case len(s) > limit:
+		c.reject(path, fmt.Sprintf("more than %d bytes", limit))
 	case !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }):
 		c.reject(path, "a character that cannot be printed")
 	}
 }
 
-func (c *validator) texts(path string, items []string, most int) {
+func (c *validator) texts(path string, items []string, limit int) {
 	validateList(c, path, items, func(path, s string) {
 		if s == "" {
 			c.reject(path, "empty")
 		}
-		c.text(path, s, most)
+		c.text(path, s, limit)
 	})
 }
 

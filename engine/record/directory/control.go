@@ -62,21 +62,21 @@ func (u *User) ControlledBy(id string) bool {
 //
 // Somebody must say who the people of a tenant are, and that is its first user. So accounts that the first user only created
 // count as other people; accounts whose password the first user has set do not.
-func CouldBeBoth(wants, approves *User, first string) string {
-	if wants.ID == approves.ID || approves.PasswordBy == wants.ID {
-		return wants.ID
+func CouldBeBoth(requester, approver *User, first string) string {
+	if requester.ID == approver.ID || approver.PasswordBy == requester.ID {
+		return requester.ID
 	}
-	if c, ok := approves.controlOf(wants.ID); ok && (!c.Made || wants.ID != first) {
-		return wants.ID
+	if c, ok := approver.controlOf(requester.ID); ok && (!c.Made || requester.ID != first) {
+		return requester.ID
 	}
-	if c, ok := wants.controlOf(approves.ID); ok && (!c.Made || approves.ID != first) {
-		return approves.ID
+	if c, ok := requester.controlOf(approver.ID); ok && (!c.Made || approver.ID != first) {
+		return approver.ID
 	}
-	for _, c := range wants.Controls {
+	for _, c := range requester.Controls {
 		if _, ok := c.isRecovery(); ok {
 			continue // who came back, and whom they let in, are told apart by time: see Recovered
 		}
-		if o, ok := approves.controlOf(c.User); ok && (c.User != first || !c.Made && !o.Made) {
+		if o, ok := approver.controlOf(c.User); ok && (c.User != first || !c.Made && !o.Made) {
 			return c.User
 		}
 	}

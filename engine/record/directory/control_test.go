@@ -13,8 +13,8 @@ func TestCommonController(t *testing.T) {
 	const first = "first"
 	letIn := func(by string) []Control { return ControlBy(person(by, Recovery(1)), true) }
 	for name, c := range map[string]struct {
-		wants, approves *User
-		both            string
+		requester, approver *User
+		both                string
 	}{
 		"strangers":                             {person("ann"), person("bob"), ""},
 		"the same":                              {person("ann"), person("ann"), "ann"},
@@ -40,7 +40,7 @@ func TestCommonController(t *testing.T) {
 		"let in by a first who came back":       {person(first, Recovery(1)), person("cyd", letIn(first)...), ""},
 		"more than a record lists":              {person("bob"), person("cyd", Control{User: anyone}), "bob"},
 	} {
-		if got := CouldBeBoth(c.wants, c.approves, first); got != c.both {
+		if got := CouldBeBoth(c.requester, c.approver, first); got != c.both {
 			t.Errorf("%s: %q", name, got)
 		}
 	}

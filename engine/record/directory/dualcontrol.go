@@ -28,15 +28,15 @@ func (p TwoPeople) Others(u *User) []*User {
 	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.independent(u, o) || o.Recovered(p.At) != 0 })
 }
 
-// Enough reports whether the user does may complete what began has begun. A nil began, such as a deleted user, counts as the same
-// person.
-func (p TwoPeople) Enough(began, does *User) bool {
+// Enough reports whether approver may complete what initiator began. A nil initiator, such as a deleted user, counts as
+// the same person.
+func (p TwoPeople) Enough(initiator, approver *User) bool {
 	if p.Cluster == nil || !p.Cluster.TwoPeople || !p.Cluster.Since3() {
 		return true
 	}
-	if began != nil && p.independent(began, does) && began.Recovered(p.At) == 0 && does.Recovered(p.At) == 0 {
+	if initiator != nil && p.independent(initiator, approver) && initiator.Recovered(p.At) == 0 && approver.Recovered(p.At) == 0 {
 		return true
 	}
 	ended := p.Cluster.OperatorEnded
-	return len(p.Others(does)) == 0 && (ended == 0 || ended+dualControlHoldover <= p.At)
+	return len(p.Others(approver)) == 0 && (ended == 0 || ended+dualControlHoldover <= p.At)
 }

@@ -82,8 +82,8 @@ func (l *Library) InitPIN(s pkcs11.SessionHandle, pin []byte) error {
 }
 
 // SetPIN is C_SetPIN.
-func (l *Library) SetPIN(s pkcs11.SessionHandle, former, next []byte) error {
-	return l.Ctx.SetPIN(s, string(former), string(next))
+func (l *Library) SetPIN(s pkcs11.SessionHandle, oldPIN, next []byte) error {
+	return l.Ctx.SetPIN(s, string(oldPIN), string(next))
 }
 
 // Login is C_Login.

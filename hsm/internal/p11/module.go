@@ -22,7 +22,7 @@ type Module interface {
 	GetMechanismInfo(slot, mechanism uint) (pkcs11.MechanismInfo, error)
 	InitToken(slot uint, soPIN []byte, label string) error
 	InitPIN(s pkcs11.SessionHandle, pin []byte) error
-	SetPIN(s pkcs11.SessionHandle, former, next []byte) error
+	SetPIN(s pkcs11.SessionHandle, oldPIN, next []byte) error
 
 	OpenSession(slot, flags uint) (pkcs11.SessionHandle, error)
 	CloseSession(s pkcs11.SessionHandle) error

@@ -100,8 +100,8 @@ func (c *Client) Finalize() error {
 	p.expected.Store(true)
 	_, err := p.call(&request{call: callFinalize}, c.config.Timeout)
 	p.stop()
-	var lost *LostError
-	if errors.As(err, &lost) {
+	var onExit *LostError
+	if errors.As(err, &onExit) {
 		return nil
 	}
 	return err
@@ -196,8 +196,8 @@ func (c *Client) InitPIN(s pkcs11.SessionHandle, pin []byte) error {
 	return err
 }
 
-func (c *Client) SetPIN(s pkcs11.SessionHandle, former, next []byte) error {
-	_, err := c.call(&request{call: callSetPIN, session: s, data: former, label: next})
+func (c *Client) SetPIN(s pkcs11.SessionHandle, oldPIN, next []byte) error {
+	_, err := c.call(&request{call: callSetPIN, session: s, data: oldPIN, label: next})
 	return err
 }
 

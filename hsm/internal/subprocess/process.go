@@ -53,8 +53,8 @@ type pendingCall struct {
 }
 
 // newProcess returns a process that is spoken to through conn and ended by kill.
-func newProcess(conn *os.File, kill func(), lost func(error)) *process {
-	return &process{conn: conn, out: sender{to: conn}, in: bufio.NewReaderSize(conn, bufferSize), kill: kill, onExit: lost,
+func newProcess(conn *os.File, kill func(), onExit func(error)) *process {
+	return &process{conn: conn, out: sender{to: conn}, in: bufio.NewReaderSize(conn, bufferSize), kill: kill, onExit: onExit,
 		exited: make(chan struct{}), calls: map[uint64]*pendingCall{}}
 }
 
@@ -65,7 +65,7 @@ func start(c *Config) (*process, error) {
 		return nil, err
 	}
 	defer func() { _ = theirs.Close() }() // the child has its own
-	said, say, err := os.Pipe()
+	output, say, err := os.Pipe()
 	if err != nil {
 		return nil, errors.Join(err, ours.Close())
 	}
@@ -92,19 +92,19 @@ func start(c *Config) (*process, error) {
 		close(p.exited)
 	}()
 	if err := <-started; err != nil {
-		return nil, errors.Join(fmt.Errorf("start a process for the PKCS#11 module: %w", err), ours.Close(), said.Close())
+		return nil, errors.Join(fmt.Errorf("start a process for the PKCS#11 module: %w", err), ours.Close(), output.Close())
 	}
 	p.pid = command.Process.Pid
-	p.log(said, c)
+	p.log(output, c)
 	return p, nil
 }
 
 // log takes what the process writes into the log until stop.
-func (p *process) log(said io.ReadCloser, c *Config) {
-	p.output, p.logDone = said, make(chan struct{})
+func (p *process) log(output io.ReadCloser, c *Config) {
+	p.output, p.logDone = output, make(chan struct{})
 	go func() {
 		defer close(p.logDone)
-		logLines(said, c)
+		logLines(output, c)
 	}()
 }
 

@@ -26,8 +26,8 @@ func talk(t *testing.T, limit time.Duration, peer func(conn *os.File)) (*Client,
 	if err != nil {
 		t.Fatal(err)
 	}
-	lost := make(chan error, 1)
-	p := newProcess(ours, func() {}, func(err error) { lost <- err })
+	onExit := make(chan error, 1)
+	p := newProcess(ours, func() {}, func(err error) { onExit <- err })
 	go func() {
 		defer close(p.exited)
 		defer theirs.Close()
@@ -36,7 +36,7 @@ func talk(t *testing.T, limit time.Duration, peer func(conn *os.File)) (*Client,
 	c := New(Config{Timeout: limit})
 	c.process.Store(p)
 	t.Cleanup(p.stop)
-	return c, lost
+	return c, onExit
 }
 
 // echo is a module that signs by giving the data back.
@@ -133,13 +133,13 @@ func TestNonsenseIsALoss(t *testing.T) {
 			if name == "nothing in time" {
 				limit = 10 * time.Millisecond
 			}
-			c, lost := talk(t, limit, peer)
+			c, onExit := talk(t, limit, peer)
 			_, err := c.Sign(1, p11.Mechanism{}, 1, nil)
 			var loss *LostError
 			if !errors.As(err, &loss) || !errors.Is(err, pkcs11.Error(pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED)) {
 				t.Errorf("got %v", err)
 			}
-			if told := <-lost; told.Error() != err.Error() {
+			if told := <-onExit; told.Error() != err.Error() {
 				t.Errorf("told of %v, not of %v", told, err)
 			}
 			if _, err := c.GetSlotList(true); !errors.As(err, &loss) {
@@ -204,12 +204,12 @@ func TestLinesOfTheModule(t *testing.T) {
 // A program that the module started can keep its output open. Nobody reads that after Finalize: the PIN is overwritten then.
 func TestNobodyReadsLinesAfterTheEnd(t *testing.T) {
 	c, _ := talk(t, time.Minute, serveEcho())
-	said, say, err := os.Pipe()
+	output, say, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer say.Close()
-	c.process.Load().log(said, &Config{Log: slog.New(slog.DiscardHandler)})
+	c.process.Load().log(output, &Config{Log: slog.New(slog.DiscardHandler)})
 	if _, err := c.call(&request{call: callLoad}); err != nil {
 		t.Fatal(err)
 	}
@@ -253,8 +253,8 @@ func TestSlowCallsGetMoreTime(t *testing.T) {
 	for _, call := range []call{callLoad, callInitialize, callLogin, callInitToken, callGenerateKeyPair} {
 		c, _ := talk(t, limit, func(conn *os.File) { _, _ = io.Copy(io.Discard, conn) })
 		begin := time.Now()
-		var lost *LostError
-		if _, err := c.call(&request{call: call}); !errors.As(err, &lost) {
+		var onExit *LostError
+		if _, err := c.call(&request{call: call}); !errors.As(err, &onExit) {
 			t.Errorf("call %d: %v", call, err)
 		}
 		if took := time.Since(begin); took < slowFactor*limit {

@@ -56,8 +56,8 @@ func (i *Injector) Calls(call string) int {
 	return i.calls[call]
 }
 
-// strike counts the call and returns the error it must fail with, if any.
-func (i *Injector) strike(call string) error {
+// inject counts the call and returns the error it must fail with, if any.
+func (i *Injector) inject(call string) error {
 	f := i.match(call)
 	if f == nil {
 		return nil
@@ -89,14 +89,14 @@ func (i *Injector) match(call string) *Fault {
 
 // run0 and run1 make one call unless a fault strikes it.
 func run0(i *Injector, call string, f func() error) error {
-	if err := i.strike(call); err != nil {
+	if err := i.inject(call); err != nil {
 		return err
 	}
 	return f()
 }
 
 func run1[T any](i *Injector, call string, f func() (T, error)) (T, error) {
-	if err := i.strike(call); err != nil {
+	if err := i.inject(call); err != nil {
 		var zero T
 		return zero, err
 	}
@@ -135,8 +135,8 @@ func (i *Injector) InitPIN(s pkcs11.SessionHandle, pin []byte) error {
 	return run0(i, "C_InitPIN", func() error { return i.next.InitPIN(s, pin) })
 }
 
-func (i *Injector) SetPIN(s pkcs11.SessionHandle, former, next []byte) error {
-	return run0(i, "C_SetPIN", func() error { return i.next.SetPIN(s, former, next) })
+func (i *Injector) SetPIN(s pkcs11.SessionHandle, oldPIN, next []byte) error {
+	return run0(i, "C_SetPIN", func() error { return i.next.SetPIN(s, oldPIN, next) })
 }
 
 func (i *Injector) OpenSession(slot, flags uint) (pkcs11.SessionHandle, error) {
@@ -225,7 +225,7 @@ func (i *Injector) Decrypt(s pkcs11.SessionHandle, m p11.Mechanism, key pkcs11.O
 }
 
 func (i *Injector) twoSteps(call string, f func() ([]byte, error)) ([]byte, error) {
-	if err := i.strike(call + "Init"); err != nil {
+	if err := i.inject(call + "Init"); err != nil {
 		return nil, &p11.InitError{err}
 	}
 	return run1(i, call, f)
