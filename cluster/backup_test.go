@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 func manifestOf(b *state.Backup) backup.Manifest {
@@ -113,6 +114,7 @@ func TestBackupTermAfterLogTruncation(t *testing.T) {
 
 // TestRehearsalOfRandomState: whatever commands make fits together, in a backup as on the node.
 func TestRehearsalOfRandomState(t *testing.T) {
+	testenv.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		db := state.New()
 		index := uint64(0)

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // configOf is the configuration with which a node of a group was started, for work on its directory.
@@ -188,6 +189,7 @@ func TestSnapshotInstall(t *testing.T) {
 
 // TestRestartBehindASnapshot: the process ends after it took a snapshot of the leader and before it stored an entry behind it.
 func TestRestartBehindASnapshot(t *testing.T) {
+	testenv.Slow(t)
 	for name, drop := range map[string]bool{"the old entries are there": false, "the old entries are gone": true} {
 		t.Run(name, func(t *testing.T) {
 			cfg := testConfig(t, t.TempDir())

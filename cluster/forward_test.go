@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 func leasedMessages(n *Node) uint64 {
@@ -143,6 +144,7 @@ func mustMarshal(t testing.TB, v any) []byte {
 
 // TestMangledForwards: forwards come twice, late, out of order, and their answers are lost. Each proposal takes effect once.
 func TestMangledForwards(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
 		follower := g.follower()

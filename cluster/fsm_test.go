@@ -10,12 +10,14 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/tools/testenv"
 )
 
 // TestEpochIsNeverAheadOfTheView reads as the engine does, the epoch and then the view, while entries are applied: the
 // view must be at least the one that made the epoch. The engine keeps a decision for as long as its epoch stands, so a
 // decision from an older view would keep a right alive that was taken away.
 func TestEpochIsNeverAheadOfTheView(t *testing.T) {
+	testenv.Slow(t)
 	const rounds = 1000
 	f := testFSM(t)
 	logs := make([]*raft.Log, rounds)

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // other returns a node that is none of these.
@@ -63,6 +64,7 @@ func (g *testCluster) kill(n *Node) {
 
 // TestNodesAgreeOnHealth: a node that lost its token counts as one that failed, whoever is asked.
 func TestNodesAgreeOnHealth(t *testing.T) {
+	testenv.Slow(t)
 	var lost atomic.Bool
 	g := newTestClusterWith(t, 3, func(c *Config) {
 		id := c.NodeID

@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 func TestRestartReplaysTheLog(t *testing.T) {
@@ -193,6 +194,7 @@ func TestEpoch(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
+	testenv.Slow(t)
 	good := testConfig(t, t.TempDir())
 	n := mustOpen(t, good)
 	mustPropose(t, n, statetest.Seed()...)
@@ -304,6 +306,7 @@ func encodeCommand(t testing.TB, c command.Command) []byte {
 }
 
 func TestUndecodableEntryStopsTheNode(t *testing.T) {
+	testenv.Slow(t)
 	for name, make := range map[string]func(n *Node) []byte{
 		"not sealed": func(*Node) []byte { return encodeCommand(t, statetest.NewTenant("ten-a")) },
 		"sealed rubbish": func(n *Node) []byte {

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 // withKeysOnDisk is a node that has imported keys on its disk. Before is a backup from the time without them.
@@ -41,6 +42,7 @@ func corruptDiskKeys(t *testing.T, cfg Config) {
 // TestUnreadableDiskKeysFailOperations: when a key on the disk cannot be read, a node does not say that there is none. It stops, and neither restores, nor
 // backs up, nor writes a snapshot without the key.
 func TestUnreadableDiskKeysFailOperations(t *testing.T) {
+	testenv.Slow(t)
 	for name, use := range map[string]func(t *testing.T, n *Node, before *bytes.Buffer) error{
 		"a lookup": func(_ *testing.T, n *Node, _ *bytes.Buffer) error {
 			for i := range importedKeys {
@@ -81,6 +83,7 @@ func TestUnreadableDiskKeysFailOperations(t *testing.T) {
 
 // TestIndexChoosesNoMasterKey: who has the disk, and not the token, cannot have it sealed under a master key that is not in use.
 func TestIndexChoosesNoMasterKey(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n, cfg, _ := withKeysOnDisk(t)
 		mustClose(t, n)
@@ -102,6 +105,7 @@ func TestIndexChoosesNoMasterKey(t *testing.T) {
 
 // TestSnapshotThatCannotBeReadIsDropped: the next start goes by the one before and the log.
 func TestSnapshotThatCannotBeReadIsDropped(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n, cfg, _ := withKeysOnDisk(t)
 		mustPropose(t, n, command.LeaseUsage{Key: statetest.OrchardKey(3, 2), Count: 1})

@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 // importedKeys is how many keys importMany brings: 2.4 MB, of which a snapshot has 37 frames.
@@ -122,6 +123,7 @@ func TestImportedKeysOnDisk(t *testing.T) {
 
 // TestSmallImportsShareASnapshot: all keys are written again only when many have come, or no more come for a while.
 func TestSmallImportsShareASnapshot(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := nodeWithImportedKeys(t, testConfig(t, t.TempDir()))
 		bring := func(name string, keys int) {
@@ -150,6 +152,7 @@ func TestSmallImportsShareASnapshot(t *testing.T) {
 
 // TestNoSnapshotWithoutNeed: keys that were destroyed again are no reason to write one.
 func TestNoSnapshotWithoutNeed(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := nodeWithImportedKeys(t, cfg)
@@ -175,6 +178,7 @@ func flipIn(path string, at int) error {
 
 // TestInvariant02FlippedByteOfAnImportedKey: a start does not read it, but soon after it the node says which snapshot is damaged, and stops.
 func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := nodeWithImportedKeys(t, cfg)
@@ -204,6 +208,7 @@ func TestInvariant02FlippedByteOfAnImportedKey(t *testing.T) {
 
 // TestBackupOfImportedKeys: a node reads and restores a backup with more of them than it has memory for.
 func TestBackupOfImportedKeys(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := nodeWithImportedKeys(t, testConfig(t, t.TempDir()))
 		awaitOffload(t, n)
@@ -238,6 +243,7 @@ func TestBackupOfImportedKeys(t *testing.T) {
 
 // TestImportedKeysOfALeader: a node that is sent a snapshot leaves them there too.
 func TestImportedKeysOfALeader(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestClusterWith(t, 1, func(c *Config) { c.TrailingLogs = 2 })
 		importMany(t, g.leader())
@@ -279,6 +285,7 @@ func TestCloseWhileASnapshotIsWritten(t *testing.T) {
 
 // TestImportedKeysUnderANewMasterKey: the disk is sealed once more, and so is the index that leads to the keys.
 func TestImportedKeysUnderANewMasterKey(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := nodeWithImportedKeys(t, cfg)

@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 func testFSM(t interface{ Fatal(...any) }) *fsm {
@@ -31,6 +32,8 @@ func testFSM(t interface{ Fatal(...any) }) *fsm {
 // TestInvariant10ApplyIsPure applies one random log three times: entry by entry, in one batch, and with a snapshot and a
 // restore in the middle. State and outcomes are the same, and the records obey the rules that outlast any command.
 func TestInvariant10ApplyIsPure(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	rapid.Check(t, func(t *rapid.T) {
 		commands := initialCommands()
 		scratch := state.New()

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testenv"
 )
 
 // takeBackup returns what a node has now, as a restore reads it.
@@ -98,6 +99,7 @@ func TestRestoreKeepsDestroyedKeys(t *testing.T) {
 // TestRestoreOnAllNodes: a restore reaches all nodes, is refused where none leads, and loses no removal of a member that was
 // acknowledged while it ran. It runs on real time: Restore waits for a lock, and the clock of testing/synctest does not go on for that.
 func TestRestoreOnAllNodes(t *testing.T) {
+	testenv.Slow(t)
 	g := newTestCluster(t, 3)
 	leader := g.leader()
 	s := takeBackup(t, leader)

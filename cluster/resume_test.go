@@ -12,6 +12,7 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // seededCluster is a cluster whose nodes know all members at every start, as they do in the appliance.
@@ -74,6 +75,7 @@ func (g *testCluster) assertBlocked(n *Node, want Blockage) {
 func proceed() error { return nil }
 
 func TestAnyQuorumRestartsAfterShutdown(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ planned, start []int }{
 		{[]int{1, 2, 3}, []int{1, 3}},
 		{[]int{1, 2, 3}, []int{3, 2}},
@@ -110,6 +112,7 @@ func TestShutdownMarkerExpires(t *testing.T) {
 }
 
 func TestRollbackToShutdownIsDetected(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := seededCluster(t, 3)
 		one := g.nodes[nodeID(1)]

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // crash ends a node as a power cut does.
@@ -158,6 +159,7 @@ func TestRollbackIsReported(t *testing.T) {
 // TestRecoverAfterRollback: a node that was put back goes on alone. It does not wait for those that were removed with that, and is not
 // taken for an older copy again.
 func TestRecoverAfterRollback(t *testing.T) {
+	testenv.Slow(t)
 	for name, marks := range map[string]bool{"whole": true, "cut short before the mark": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -2,5 +2,5 @@
 
 package fence
 
-// seeds is how many clusters TestSimulation simulates.
-const seeds = 1500
+// simSeeds is how many clusters TestSimulation simulates.
+const simSeeds = 1500

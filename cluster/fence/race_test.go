@@ -2,5 +2,5 @@
 
 package fence
 
-// seeds is fewer under the race detector, which makes the simulation ten times as slow: each of its worlds is one goroutine.
-const seeds = 150
+// simSeeds is fewer under the race detector, which makes the simulation ten times as slow: each of its worlds is one goroutine.
+const simSeeds = 150

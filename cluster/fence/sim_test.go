@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/anishathalye/porcupine"
 )
 
@@ -79,7 +81,11 @@ func (t *simResults) add(w *world, seed uint64, result porcupine.CheckResult) {
 // the state before it. Every step of every node may be delayed; nodes stop, restart, lag, install snapshots, join and are
 // removed; lines are cut one way or both; the lead moves.
 func TestSimulation(t *testing.T) {
-	sum := simulate(rule{}, 0, seeds)
+	seeds := simSeeds
+	if testing.Short() {
+		seeds = 30
+	}
+	sum := simulate(rule{}, 0, uint64(seeds))
 	if sum.stale > 0 || len(sum.illegal) > 0 || sum.unknown > 0 {
 		t.Fatalf("%d stale uses (first seed %d), histories refused %v, not decided %d", sum.stale, sum.first, sum.illegal, sum.unknown)
 	}
@@ -94,6 +100,7 @@ func TestSimulation(t *testing.T) {
 // TestBrokenRules breaks each part of the rule in turn. The simulation must find a stale use, and porcupine must find it too
 // from what clients saw alone.
 func TestBrokenRules(t *testing.T) {
+	testenv.Slow(t)
 	for _, r := range []rule{
 		{name: "lease from the last contact with the leader", lastContact: true},
 		{name: "mutations do not wait", noWait: true},

@@ -22,7 +22,7 @@ type model struct {
 	next    int // value to write
 	history []porcupine.Operation
 
-	knownRollback, noticed, blind int
+	rollbacks, noticed, blind int
 }
 
 // disk is what a node keeps, and what a copy has.
@@ -286,7 +286,7 @@ func (m *model) restore(n *modelNode) {
 		}
 	}
 	n.disk = old.disk
-	m.knownRollback++
+	m.rollbacks++
 	m.start(n)
 }
 
@@ -327,18 +327,21 @@ func (m *model) checkLinearizable() porcupine.CheckResult {
 
 // TestModel: whatever is put back while others stop, freeze and are cut off, what was acknowledged is never gone.
 func TestModel(t *testing.T) {
-	const seeds = 250
-	var knownRollback, noticed, blind, operations int
+	seeds := 250
+	if testing.Short() {
+		seeds = 25
+	}
+	var rollbacks, noticed, blind, operations int
 	for seed := range uint64(seeds) {
 		m := newModel(seed, true)
 		m.run(600)
 		if result := m.checkLinearizable(); result != porcupine.Ok {
 			t.Fatalf("seed %d: %v", seed, result)
 		}
-		knownRollback, noticed, blind, operations = knownRollback+m.knownRollback, noticed+m.noticed, blind+m.blind, operations+len(m.history)
+		rollbacks, noticed, blind, operations = rollbacks+m.rollbacks, noticed+m.noticed, blind+m.blind, operations+len(m.history)
 	}
-	t.Logf("%d seeds: %d times put back, %d of them noticed as such, %d copies left out, %d operations: nothing lost", seeds, knownRollback, noticed, blind, operations)
-	if knownRollback < seeds/2 || noticed < knownRollback/10 || operations < 100*seeds {
+	t.Logf("%d seeds: %d times put back, %d of them noticed as such, %d copies left out, %d operations: nothing lost", seeds, rollbacks, noticed, blind, operations)
+	if rollbacks < seeds/2 || noticed < rollbacks/10 || operations < 100*seeds {
 		t.Error("the model does too little to show anything")
 	}
 }

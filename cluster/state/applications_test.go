@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 var orchardGrant = []directory.Grant{{Context: statetest.Orchard, Encrypt: true, Decrypt: true}}
@@ -27,6 +28,7 @@ func newAppKey(kid string) command.SetApplicationKey {
 }
 
 func TestApplicationsRefuse(t *testing.T) {
+	testenv.Sequential(t)
 	fresh := statetest.NewApplication("ten-a", "app-new", statetest.Orchard)
 	owned := func(name, environment string) command.CreateApplication {
 		c := fresh

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testenv"
 )
 
 // The request of statetest.FullTenant: user 1 of ten-a wants OrchardKey(1, 1) destroyed, which needs two approvals, until
@@ -45,6 +46,7 @@ func requestOf(t testing.TB, db *memdb.MemDB) *directory.Approval {
 }
 
 func TestApprovalsRefuse(t *testing.T) {
+	testenv.Sequential(t)
 	old := statetest.OrchardKey(1, 1)
 	request := func(f func(*directory.Approval)) command.Command {
 		c := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActDestroyKey, statetest.Destruction("ten-a", old))

@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testenv"
 )
 
 // frames are those of a snapshot that stay in their file.
@@ -168,6 +169,8 @@ func sameImported(t *rapid.T, want, got *View) {
 // TestDiskKeysMatchMemory changes two states in the same way. One has all keys in memory, the other leaves them in snapshots of any kind of
 // frames, which are written while changes go on, and starts from them again.
 func TestDiskKeysMatchMemory(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	base := world(t)
 	edit(base, func(txn *memdb.Txn) {
 		replace(txn, tableCluster, first[directory.Cluster](txn, tableCluster, indexID, ""), func(c *directory.Cluster) { c.CommandVersion = 3 })

@@ -10,12 +10,15 @@ import (
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // TestTenantViewIsolates calls every method of TenantView with everything that stands in the records of ten-a, in every
 // combination. For ten-a each finds something, else this test would see nothing; for another tenant none finds a record of
 // ten-a, and for one that does not exist none finds anything. A new method is called too.
 func TestTenantViewIsolates(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	db := world(t)
 	of := ownedBy(t, db)
 	given := argumentsFrom(t, of["ten-a"])
@@ -59,6 +62,7 @@ func TestVersionsByOwner(t *testing.T) {
 
 // TestTenantViewAfterDeletion: of a deleted tenant nobody finds anything, not even a tenant without a name.
 func TestTenantViewAfterDeletion(t *testing.T) {
+	testenv.Sequential(t)
 	db := world(t)
 	given := argumentsFrom(t, ownedBy(t, db)["ten-a"])
 	mustApply(t, db, deletion(10, 0), command.DeleteTenant{Tenant: "ten-a", At: 10})

@@ -13,9 +13,11 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 func TestJoinsRefuse(t *testing.T) {
+	testenv.Sequential(t)
 	invite := func(f func(*directory.JoinInvitation)) command.Command {
 		return statetest.Changed(statetest.NewJoinInvitation(9, 100, 200), func(c *command.CreateJoinInvitation) { f(&c.Invitation) })
 	}

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testenv"
 )
 
 // changeState takes a version of ten-a to another state at 500.
@@ -118,6 +119,7 @@ func inState(t *testing.T, key string, s keys.State) *memdb.MemDB {
 // TestVersionStates is the whole table of states and commands, for a context's key and a key object's: SP 800-57 part 1,
 // section 7.2. What it does not list is refused and changes nothing.
 func TestVersionStates(t *testing.T) {
+	testenv.Sequential(t)
 	const toActive, toSuspended, toDeactivated, toCompromised, schedule = "active", "suspended", "deactivated", "compromised", "schedule"
 	allowed := map[keys.State][]string{
 		keys.PreActivation: {toActive, toCompromised, schedule},

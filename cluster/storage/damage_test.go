@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 )
@@ -91,6 +93,7 @@ func (w logFixture) openCopy(t *testing.T, scratch string, data []byte) error {
 // TestInvariant02FlippedByteInEntry flips one bit in every byte of some entries, wherever it is: type, index, term, time, sealed data
 // and authentication code. Each is detected and named.
 func TestInvariant02FlippedByteInEntry(t *testing.T) {
+	testenv.Slow(t)
 	w := writeLog(t)
 	scratch := t.TempDir()
 	for _, index := range []uint64{w.first, w.first + 3, w.last} {
@@ -134,6 +137,8 @@ func TestInvariant02FlippedByteInEntry(t *testing.T) {
 // fails the test when an entry is lost. Neither bbolt nor Raft may panic, and a damaged meta page may not bring the state
 // before the last transaction back.
 func TestInvariant02FlippedBitInPages(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := writeLog(t)
 	scratch := t.TempDir()
 	pageSize := os.Getpagesize()

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -292,6 +294,7 @@ func (m *modelStore) fail() {
 
 // TestWALMatchesModel does what Raft does with a log, at random, and crashes at any time.
 func TestWALMatchesModel(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &modelStore{t: t, cfg: testConfig(t, t.TempDir()), r: rand.New(rand.NewPCG(seed, 1)), allowed: [][]raft.Log{nil}}

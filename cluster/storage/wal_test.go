@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -123,6 +125,7 @@ func TestPowerCutInAGroup(t *testing.T) {
 // named, or changes nothing. After a power cut the mark does not tell whether the last group was durable, so that one may be taken for
 // unfinished: never one before.
 func TestInvariant02FlippedByteInTail(t *testing.T) {
+	testenv.Slow(t)
 	c := newCrashImage(t, 30, 30, 30)
 	lengthOf := func(group int) int { return 4 + int(binary.BigEndian.Uint32(c.tail[c.at[group]:])) + macBytes }
 	for group := range 3 {

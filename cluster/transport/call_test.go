@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 func TestCall(t *testing.T) {
@@ -336,6 +338,7 @@ func (c *gatedConn) Write(b []byte) (int, error) {
 // TestPartition loses a peer without a sign: the calls under way end when it was silent long enough, and after the partition
 // calls get through on a new connection.
 func TestPartition(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	g := &gate{}
@@ -360,6 +363,7 @@ func TestPartition(t *testing.T) {
 
 // TestSlowHandlerIsNotSilent keeps a connection whose peer takes its time.
 func TestSlowHandlerIsNotSilent(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestClientsRefused dials a member with every credential that must not be let in. Each of them is refused for both protocols
@@ -211,6 +213,7 @@ func (c *countingCache) Put(_ string, s *tls.ClientSessionState) {
 
 // TestSlowHandshakes opens connections that never begin a handshake. They end by themselves, and members get in meanwhile.
 func TestSlowHandshakes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
@@ -455,6 +458,7 @@ func TestRemovalDuringHandshake(t *testing.T) {
 
 // TestExpiry closes a live connection whose certificate has run out; with the renewed one the next call gets through.
 func TestExpiry(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	a, b := w.node("node_a"), w.node("node_b")
