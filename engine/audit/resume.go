@@ -136,8 +136,8 @@ func (l *Log) startAfterGap(refs []segmentRef) error {
 	}
 	if n := len(refs); n > 0 {
 		size := l.cfg.SegmentBytes
-		if file, unpacked, err := refs[n-1].open(); err == nil {
-			size = max(size, unpacked)
+		if file, uncompressed, err := refs[n-1].open(); err == nil {
+			size = max(size, uncompressed)
 			_ = file.Close() // it was only read
 		}
 		last = max(last, refs[n-1].first+uint64(size/minLineBytes)) // #nosec G115 -- a size

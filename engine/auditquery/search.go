@@ -100,22 +100,22 @@ func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 
 // resource says in the audit log what somebody looked for.
 func (w *SearchRequest) resource() string {
-	var words []string
+	var terms []string
 	for _, part := range [][2]string{
 		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action},
 		{"context", w.Context}, {"key_id", w.KeyID},
 		{"result", w.Result}, {"code", w.Code},
 	} {
 		if part[1] != "" {
-			words = append(words, part[0]+"="+part[1])
+			terms = append(terms, part[0]+"="+part[1])
 		}
 	}
 	if w.Missed {
-		words = append(words, "missed")
+		terms = append(terms, "missed")
 	} else if w.Changes {
-		words = append(words, "changes")
+		terms = append(terms, "changes")
 	}
-	return strings.Join(words, " ")
+	return strings.Join(terms, " ")
 }
 
 func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {

@@ -326,26 +326,26 @@ func TestWriteRefuses(t *testing.T) {
 
 // TestErrorsOfOthersStay: what the source, the sink or the body say is not taken for damage.
 func TestErrorsOfOthersStay(t *testing.T) {
-	gone := errors.New("the disk is gone")
+	expired := errors.New("the disk is gone")
 	body := content(2 * frameBytes)
 	file, _ := mustWrite(t, testManifest(), body)
 	for _, n := range append(borders(t, file), 0, 1, 500, frameBytes) {
-		for _, e := range []error{gone, io.ErrUnexpectedEOF} {
+		for _, e := range []error{expired, io.ErrUnexpectedEOF} {
 			_, _, err := readAll(io.MultiReader(bytes.NewReader(file[:n]), iotest.ErrReader(e)), testKey(7))
 			if !errors.Is(err, e) || errors.Is(err, ErrDamaged) {
 				t.Errorf("%v after %d bytes: %v", e, n, err)
 			}
 		}
 	}
-	if _, err := Write(io.Discard, testKey(7), testManifest(), func(io.Writer) error { return gone }); !errors.Is(err, gone) {
+	if _, err := Write(io.Discard, testKey(7), testManifest(), func(io.Writer) error { return expired }); !errors.Is(err, expired) {
 		t.Errorf("body: %v", err)
 	}
 	for n := range 4 {
-		_, err := Write(&failing{after: n, err: gone}, testKey(7), testManifest(), func(w io.Writer) error {
+		_, err := Write(&failing{after: n, err: expired}, testKey(7), testManifest(), func(w io.Writer) error {
 			_, err := w.Write(body)
 			return err
 		})
-		if !errors.Is(err, gone) {
+		if !errors.Is(err, expired) {
 			t.Errorf("sink after %d writes: %v", n, err)
 		}
 	}

@@ -51,11 +51,11 @@ func TestFutureBackupsEvictNothing(t *testing.T) {
 		stored(today.Add(-2*day), 1), stored(today.Add(30*day), 2), stored(today.Add(31*day), 3),
 		stored(today.Add(-day), 4), stored(today, 5),
 	}
-	if gone := Prune(cluster, list, Retention{Newest: 2, Daily: 3}, today); len(gone) != 0 {
-		t.Errorf("deletes %v", gone)
+	if expired := Prune(cluster, list, Retention{Newest: 2, Daily: 3}, today); len(expired) != 0 {
+		t.Errorf("deletes %v", expired)
 	}
-	if gone := Prune(cluster, list, Retention{Newest: 2}, today); !slices.Equal(gone, []string{list[0].Name, list[1].Name}) {
-		t.Errorf("deletes %v", gone)
+	if expired := Prune(cluster, list, Retention{Newest: 2}, today); !slices.Equal(expired, []string{list[0].Name, list[1].Name}) {
+		t.Errorf("deletes %v", expired)
 	}
 }
 
@@ -71,9 +71,9 @@ func TestTriggeredBackupsAreRetainedSeparately(t *testing.T) {
 			s.Manifest.Triggered = kind == 't'
 			list = append(list, s)
 		}
-		gone, got := Prune(cluster, list, Retention{Newest: 2}, today), []byte(kinds)
+		expired, got := Prune(cluster, list, Retention{Newest: 2}, today), []byte(kinds)
 		for i, s := range list {
-			if slices.Contains(gone, s.Name) {
+			if slices.Contains(expired, s.Name) {
 				got[i] = '-'
 			}
 		}
@@ -86,7 +86,7 @@ func TestTriggeredBackupsAreRetainedSeparately(t *testing.T) {
 func TestPruneKeepsBackupsAfterARollback(t *testing.T) {
 	list := []Stored{stored(today.Add(-3*day), 90), stored(today.Add(-2*day), 91), stored(today.Add(-day), 5), stored(today, 6)}
 	list[3].Manifest.Triggered = true
-	if gone := Prune(cluster, list, Retention{Newest: 2}, today); len(gone) != 0 {
-		t.Errorf("deletes %v", gone)
+	if expired := Prune(cluster, list, Retention{Newest: 2}, today); len(expired) != 0 {
+		t.Errorf("deletes %v", expired)
 	}
 }

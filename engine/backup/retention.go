@@ -52,13 +52,13 @@ func Prune(cluster string, list []Stored, keep Retention, now time.Time) []strin
 	keepLatest(kept, byTime(past), keep.Newest) // after a disk was rolled back, later backups have lower indexes
 	keepByDate(kept, past, keep)
 	keepByDate(kept, future, keep) // it may be the present clock that is wrong
-	var gone []string
+	var expired []string
 	for _, s := range slices.Backward(good) {
 		if !kept[s.Name] {
-			gone = append(gone, s.Name)
+			expired = append(expired, s.Name)
 		}
 	}
-	return gone
+	return expired
 }
 
 func byTime(list []Stored) []Stored {

@@ -31,9 +31,9 @@ func at(text string) time.Time {
 
 func TestPrune(t *testing.T) {
 	for name, c := range map[string]struct {
-		keep  Retention
-		times []string // oldest first
-		gone  []int
+		keep    Retention
+		times   []string // oldest first
+		expired []int
 	}{
 		"nothing set keeps all": {Retention{}, []string{"2026-01-01 00:00", "2026-01-02 00:00"}, nil},
 		"nothing there":         {Retention{Newest: 1}, nil, nil},
@@ -65,7 +65,7 @@ func TestPrune(t *testing.T) {
 				list = append(list, stored(at(text), uint64(i)))
 			}
 			var want []string
-			for _, i := range c.gone {
+			for _, i := range c.expired {
 				want = append(want, list[i].Name)
 			}
 			slices.Reverse(list) // the order of the list means nothing
@@ -117,7 +117,7 @@ func TestPruneProperties(t *testing.T) {
 			Newest: rapid.IntRange(-1, 5).Draw(t, "newest"), Daily: rapid.IntRange(0, 5).Draw(t, "daily"),
 			Weekly: rapid.IntRange(0, 5).Draw(t, "weekly"), Monthly: rapid.IntRange(0, 5).Draw(t, "monthly"),
 		}
-		gone := Prune(cluster, list, keep, today)
+		expired := Prune(cluster, list, keep, today)
 		var newest *Stored
 		var rest []Stored
 		good := 0
@@ -128,7 +128,7 @@ func TestPruneProperties(t *testing.T) {
 			if s.Good {
 				good++
 			}
-			if slices.Contains(gone, s.Name) {
+			if slices.Contains(expired, s.Name) {
 				if !s.Good {
 					t.Fatal("one that is no good is deleted")
 				}
@@ -136,7 +136,7 @@ func TestPruneProperties(t *testing.T) {
 			}
 			rest = append(rest, s)
 		}
-		if len(rest)+len(gone) != n {
+		if len(rest)+len(expired) != n {
 			t.Fatal("a name that is not in the list")
 		}
 		if newest != nil && !slices.ContainsFunc(rest, func(s Stored) bool {
@@ -144,8 +144,8 @@ func TestPruneProperties(t *testing.T) {
 		}) {
 			t.Fatal("the newest good one is deleted")
 		}
-		if good-len(gone) < min(good, keep.Newest) {
-			t.Fatalf("%d good ones are left", good-len(gone))
+		if good-len(expired) < min(good, keep.Newest) {
+			t.Fatalf("%d good ones are left", good-len(expired))
 		}
 		if again := Prune(cluster, rest, keep, today); len(again) != 0 {
 			t.Fatalf("the second time deletes %v", again)

@@ -111,8 +111,8 @@ func conformance(t *testing.T, target Target) {
 		}
 	})
 	t.Run("a source that fails leaves nothing", func(t *testing.T) {
-		gone := errors.New("the source is gone")
-		for _, e := range []error{gone, io.ErrUnexpectedEOF, fmt.Errorf("cut: %w", io.EOF)} {
+		expired := errors.New("the source is gone")
+		for _, e := range []error{expired, io.ErrUnexpectedEOF, fmt.Errorf("cut: %w", io.EOF)} {
 			for _, n := range []int{0, 10, partBytes + 10} {
 				err := target.Put(t.Context(), fileName(7), io.MultiReader(bytes.NewReader(content(n)), iotest.ErrReader(e)))
 				if !errors.Is(err, e) {

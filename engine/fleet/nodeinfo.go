@@ -81,16 +81,16 @@ func (f *Fleet) hsmRedundancy(facts []NodeFacts) (summary string, safe bool) {
 		return "the token of this node does not answer, so it is not known who could open the backups", false
 	}
 	own := &facts[i]
-	tokens, nodes := map[string]bool{}, 0
+	hsms, nodes := map[string]bool{}, 0
 	for i := range facts {
 		if n := &facts[i]; n.Token != "" && n.Check.Equal(&own.Check) {
-			tokens[n.Token] = true
+			hsms[n.Token] = true
 			nodes++
 		}
 	}
 	switch {
-	case len(tokens) > 1:
-		return fmt.Sprintf("%d tokens of the cluster open its backups; if all of them can be lost at once, keep a copy of one elsewhere", len(tokens)), true
+	case len(hsms) > 1:
+		return fmt.Sprintf("%d tokens of the cluster open its backups; if all of them can be lost at once, keep a copy of one elsewhere", len(hsms)), true
 	case nodes > 1:
 		return fmt.Sprintf("%d nodes share one token, and no copy of it is known", nodes) + lost, false
 	default:

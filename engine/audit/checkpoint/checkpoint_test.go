@@ -193,15 +193,15 @@ func (r remote) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([
 }
 
 func TestHSMFailsOrIsSlow(t *testing.T) {
-	token := remote{newP256(t), make(chan error)}
-	s, err := NewSigner("cryptoserve/bank/node-1", newEd25519(t), token)
+	hsmKey := remote{newP256(t), make(chan error)}
+	s, err := NewSigner("cryptoserve/bank/node-1", newEd25519(t), hsmKey)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, head := grow(3)
 
 	away := errors.New("CKR_DEVICE_REMOVED")
-	go func() { token.answers <- away }()
+	go func() { hsmKey.answers <- away }()
 	if signed, err := s.Sign(t.Context(), head); !errors.Is(err, away) || signed != nil {
 		t.Errorf("a token that fails: %q, %v", signed, err)
 	}
@@ -215,7 +215,7 @@ func TestHSMFailsOrIsSlow(t *testing.T) {
 	}
 	go func() {
 		for range 2 {
-			token.answers <- nil
+			hsmKey.answers <- nil
 		}
 	}()
 	if _, err := s.Sign(t.Context(), head); err != nil {
@@ -249,7 +249,7 @@ func TestNewSignerRefuses(t *testing.T) {
 	tests := []struct {
 		name, origin string
 		memory       ed25519.PrivateKey
-		token        crypto.Signer
+		hsmKey       crypto.Signer
 		want         string
 	}{
 		{"space in the name", "cryptoserve/my bank/node-1", newEd25519(t), newP256(t), "spaces or a plus"},
@@ -259,7 +259,7 @@ func TestNewSignerRefuses(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if _, err := NewSigner(tt.origin, tt.memory, tt.token); err == nil || !strings.Contains(err.Error(), tt.want) {
+			if _, err := NewSigner(tt.origin, tt.memory, tt.hsmKey); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error %v, want one with %q", err, tt.want)
 			}
 		})

@@ -15,19 +15,19 @@ import (
 // TestHSMKeySigns uses the node's key in a SoftHSM2 token.
 func TestHSMKeySigns(t *testing.T) {
 	config := hsmtest.InProcess(t, hsmtest.SoftHSM(t))
-	token, err := hsm.Open(t.Context(), config)
+	hsmKey, err := hsm.Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = token.Close(context.Background()) })
-	if err := token.Provision(t.Context()); err != nil {
+	t.Cleanup(func() { _ = hsmKey.Close(context.Background()) })
+	if err := hsmKey.Provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	_, memory, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := checkpoint.NewSigner(checkpoint.Origin("bank", "node-1"), memory, token.NodeSigner())
+	s, err := checkpoint.NewSigner(checkpoint.Origin("bank", "node-1"), memory, hsmKey.NodeSigner())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -154,12 +154,12 @@ func (c *Cosigner) Cosign(signed []byte) ([]byte, error) {
 }
 
 // Cosignature returns the line of a witness from its answer to a checkpoint, and passes over what others signed there.
-func Cosignature(signed, answer []byte, witness note.Verifier) ([]byte, error) {
+func Cosignature(signed, response []byte, witness note.Verifier) ([]byte, error) {
 	text, err := textOf(signed)
 	if err != nil {
 		return nil, err
 	}
-	n, err := note.Open(append([]byte(text+"\n"), answer...), note.VerifierList(witness))
+	n, err := note.Open(append([]byte(text+"\n"), response...), note.VerifierList(witness))
 	if err != nil {
 		return nil, fmt.Errorf("the answer has no good cosignature of %q: %w", witness.Name(), err)
 	}

@@ -45,7 +45,7 @@ func TestCosignatureIsTakenFromTheAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tests := []struct{ name, answer, want string }{
+	tests := []struct{ name, response, want string }{
 		{"alone", good, good},
 		{"with that of another key", line(other, signed) + good, good},
 		{"of another key", line(other, signed), ""},
@@ -56,7 +56,7 @@ func TestCosignatureIsTakenFromTheAnswer(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got, err := Cosignature(signed, []byte(tt.answer), verifiers(t, w.Key())[0])
+			got, err := Cosignature(signed, []byte(tt.response), verifiers(t, w.Key())[0])
 			if string(got) != tt.want || (err == nil) != (tt.want != "") {
 				t.Errorf("%q, %v, want %q", got, err, tt.want)
 			}

@@ -29,14 +29,14 @@ type Signer struct {
 
 // NewSigner returns the signer of the log with an origin: memory is an Ed25519 key, token an ECDSA key on P-256 that signs a SHA-256 into
 // ASN.1, such as one in a PKCS#11 token.
-func NewSigner(origin string, memory ed25519.PrivateKey, token crypto.Signer) (*Signer, error) {
+func NewSigner(origin string, memory ed25519.PrivateKey, hsmKey crypto.Signer) (*Signer, error) {
 	if !validName(origin) {
 		return nil, fmt.Errorf("the origin %q has spaces or a plus, or is empty; name cluster and node without them", origin)
 	}
 	if len(memory) != ed25519.PrivateKeySize {
 		return nil, errors.New("the key in memory is no Ed25519 key")
 	}
-	public, ok := token.Public().(*ecdsa.PublicKey)
+	public, ok := hsmKey.Public().(*ecdsa.PublicKey)
 	if !ok || public.Curve != elliptic.P256() {
 		return nil, errors.New("the key in the token is no ECDSA key on P-256")
 	}
@@ -53,7 +53,7 @@ func NewSigner(origin string, memory ed25519.PrivateKey, token crypto.Signer) (*
 		return nil, fmt.Errorf("key in memory: %w", err)
 	}
 	s := &Signer{
-		origin: origin, memory: inMemory, hsm: &hsmSigner{origin: origin, id: id, key: token},
+		origin: origin, memory: inMemory, hsm: &hsmSigner{origin: origin, id: id, key: hsmKey},
 		keys: []string{
 			vkey(origin, inMemory.KeyHash(), typeEd25519, publicInMemory),
 			vkey(origin, id, typeECDSA, der),

@@ -18,8 +18,8 @@ func isForkError(err error) bool {
 	if _, ahead := errors.AsType[*witness.AheadError](err); ahead {
 		return true
 	}
-	refusal, ok := errors.AsType[*witness.RejectionError](err)
-	return ok && refusal.Status == http.StatusUnprocessableEntity
+	rejection, ok := errors.AsType[*witness.RejectionError](err)
+	return ok && rejection.Status == http.StatusUnprocessableEntity
 }
 
 // verifyForkClaim verifies a witness's claim that the log was changed. A refusal is not signed, so one witness that is

@@ -158,7 +158,7 @@ func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
-	var refused atomic.Bool
+	var rejected atomic.Bool
 	for _, w := range n.Witnesses() {
 		if w.Latest == nil {
 			continue
@@ -169,12 +169,12 @@ func (n *Notary) resubmit(ctx context.Context, s *Signed) {
 		}
 		wait.Go(func() {
 			if _, err := f.Feed(ctx, s.Text, n.tree); err != nil {
-				refused.Store(true)
+				rejected.Store(true)
 			}
 		})
 	}
 	wait.Wait()
-	if refused.Load() {
+	if rejected.Load() {
 		n.missing, n.resubmittedAt = n.missing+1, time.Time{} // so the next round asks everybody, and says what is wrong
 	}
 }

@@ -60,9 +60,9 @@ func (l *leafCache) read(sequence uint64, want int) (known []tlog.Hash, err erro
 		if err != nil {
 			return nil, err
 		}
-		if gone := run.First - sequence; gone > 0 {
-			known = append(known, make([]tlog.Hash, min(gone, tileWidth))...)
-			if gone >= tileWidth {
+		if removed := run.First - sequence; removed > 0 {
+			known = append(known, make([]tlog.Hash, min(removed, tileWidth))...)
+			if removed >= tileWidth {
 				return known, nil
 			}
 		}

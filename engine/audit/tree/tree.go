@@ -176,11 +176,11 @@ func (t *Tree) next() uint64 { return t.first + uint64(t.size()) } // #nosec G11
 
 // readRemoved reads the whole subtrees over records that a rule removed, and returns how many records that are.
 func (t *Tree) readRemoved() int64 {
-	word := t.Log.Removed()
-	if word == nil || len(word.Tree) == 0 || t.first != 1 {
+	removal := t.Log.Removed()
+	if removal == nil || len(removal.Tree) == 0 || t.first != 1 {
 		return 0
 	}
-	size, end, subtrees := int64(word.Sequence), int64(0), word.Tree // #nosec G115 -- a statement's numbers are far below
+	size, end, subtrees := int64(removal.Sequence), int64(0), removal.Tree // #nosec G115 -- a statement's numbers are far below
 	t.removedSubtrees = map[int64]tlog.Hash{}
 	for height := 62; height >= 0 && len(subtrees) > 0; height-- {
 		if size>>height&1 == 1 {

@@ -247,8 +247,8 @@ func TestTreeOutlivesRemoval(t *testing.T) {
 	w.append(8000)
 	w.grown()
 	w.keep(2000, func() bool {
-		word := w.log.Removed()
-		return word != nil && word.Sequence > 1500
+		removal := w.log.Removed()
+		return removal != nil && removal.Sequence > 1500
 	})
 	removed := int64(w.log.Removed().Sequence)
 	w.catchUp()

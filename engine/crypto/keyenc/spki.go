@@ -132,27 +132,27 @@ func ParsePEM(name algs.Name, text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	refuse := func(detail string) ([]byte, error) { return nil, malformed(op, "public_key", detail) }
+	reject := func(detail string) ([]byte, error) { return nil, malformed(op, "public_key", detail) }
 	if len(text) > maxInput {
-		return refuse("is longer than 16 KiB")
+		return reject("is longer than 16 KiB")
 	}
 	// pem.Decode looks for the first block that it understands, so what is around that one is looked at here.
 	text = bytes.TrimSpace(text)
 	if !bytes.HasPrefix(text, []byte(pemBegin)) || bytes.Count(text, []byte(pemBegin)) != 1 {
-		return refuse("is not exactly one PEM block")
+		return reject("is not exactly one PEM block")
 	}
 	block, rest := pem.Decode(text)
 	switch {
 	case block == nil || len(rest) != 0:
-		return refuse("is not exactly one PEM block")
+		return reject("is not exactly one PEM block")
 	case block.Type != pemType:
-		return refuse("is a PEM block of another type than PUBLIC KEY")
+		return reject("is a PEM block of another type than PUBLIC KEY")
 	case len(block.Headers) != 0:
-		return refuse("has PEM headers")
+		return reject("has PEM headers")
 	}
 	public, err := k.parse(name, block.Bytes)
 	if err != nil {
-		return refuse(err.Error())
+		return reject(err.Error())
 	}
 	return public, nil
 }

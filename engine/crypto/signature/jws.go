@@ -162,42 +162,42 @@ type detached struct {
 
 func parseJWS(jws string) (d detached, err error) {
 	const op = "signature.VerifyJWS"
-	refuse := func(detail string) (detached, error) { return detached{}, malformed(op, "jws", detail) }
+	reject := func(detail string) (detached, error) { return detached{}, malformed(op, "jws", detail) }
 	if len(jws) > maxJWS {
-		return refuse("is longer than 64 KiB")
+		return reject("is longer than 64 KiB")
 	}
 	header, rest, _ := bytes.Cut([]byte(jws), []byte{'.'})
 	payload, signature, dots := bytes.Cut(rest, []byte{'.'})
 	switch {
 	case !dots || bytes.IndexByte(signature, '.') >= 0:
-		return refuse("does not have the three parts of a compact JWS")
+		return reject("does not have the three parts of a compact JWS")
 	case len(payload) != 0:
-		return refuse("has its payload inside: give a detached one")
+		return reject("has its payload inside: give a detached one")
 	}
 	text, ok := decodeBase64url(header)
 	if !ok {
-		return refuse("has a header that is not strict base64url")
+		return reject("has a header that is not strict base64url")
 	}
 	if d.signature, ok = decodeBase64url(signature); !ok {
-		return refuse("has a signature that is not strict base64url")
+		return reject("has a signature that is not strict base64url")
 	}
 	d.header = header
 	// Repeated members, other than UTF-8 and trailing data are errors of this decoder.
 	var members map[string]jsontext.Value
 	if err := json.Unmarshal(text, &members); err != nil || members == nil {
-		return refuse("has a header that is not a JSON object with distinct members")
+		return reject("has a header that is not a JSON object with distinct members")
 	}
 	if _, ok := members["crit"]; ok {
-		return refuse("has a crit header: no extension is understood")
+		return reject("has a crit header: no extension is understood")
 	}
 	if b64, ok := members["b64"]; ok && string(b64) != "true" {
-		return refuse("has an unencoded payload (b64), which is not supported")
+		return reject("has an unencoded payload (b64), which is not supported")
 	}
 	if d.alg, ok = memberString(members, "alg"); !ok || d.alg == "" {
-		return refuse("has no alg header that is a string")
+		return reject("has no alg header that is a string")
 	}
 	if d.kid, ok = memberString(members, "kid"); !ok || len(d.kid) > maxKid {
-		return refuse("has a kid header that is not a string of at most 1024 bytes")
+		return reject("has a kid header that is not a string of at most 1024 bytes")
 	}
 	return d, nil
 }

@@ -41,30 +41,30 @@ func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	refuse := func(detail string) ([]byte, []byte, error) {
+	reject := func(detail string) ([]byte, []byte, error) {
 		return nil, nil, malformed(op, "private_key", detail)
 	}
 	c, ok := s.(importer)
 	if !ok {
-		return refuse("has no PKCS#8 form with this algorithm")
+		return reject("has no PKCS#8 form with this algorithm")
 	}
 	if len(key) > maxPKCS8 {
-		return refuse("is longer than 16 KiB")
+		return reject("is longer than 16 KiB")
 	}
 	outer, err := parsePKCS8(key)
 	if err != nil {
-		return refuse(err.Error())
+		return reject(err.Error())
 	}
 	if !slices.ContainsFunc(c.oids(), outer.oid.Equal) {
-		return refuse("is of another algorithm")
+		return reject("is of another algorithm")
 	}
 	if private, err = c.fromPKCS8(key, outer.private); err != nil {
-		return refuse(err.Error())
+		return reject(err.Error())
 	}
 	signer, err := c.private(private)
 	if err != nil {
 		clear(private)
-		return refuse(err.Error())
+		return reject(err.Error())
 	}
 	defer signer.destroy()
 	if public, err = signer.public(); err != nil {
@@ -73,7 +73,7 @@ func ImportPKCS8(name algs.Name, key []byte) (public, private []byte, err error)
 	}
 	if outer.public != nil && !bytes.Equal(outer.public, public) {
 		clear(private)
-		return refuse("does not belong to the public key beside it")
+		return reject("does not belong to the public key beside it")
 	}
 	return public, private, nil
 }
