@@ -118,18 +118,7 @@ func keepCopy(object, kept string) error {
 
 // replace writes a file as a whole: after a power cut it holds the old bytes or the new ones.
 func replace(path string, raw []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, werr := f.Write(raw)
-	if err := errors.Join(werr, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(path))
+	return atomicfile.Write(path, raw, atomicfile.Options{TempPath: path + ".new"})
 }
 
 func syncFile(path string) error {

@@ -70,10 +70,7 @@ func Open(dir string) (*Store, error) {
 		return nil, fmt.Errorf("open SoftHSM2 store: %s: %w", s.Tokens(), fs.ErrNotExist)
 	}
 	if moved, ok := repoint(string(conf), s.Tokens()); ok {
-		if err := os.WriteFile(s.Conf()+".new", []byte(moved), 0o600); err != nil {
-			return nil, fmt.Errorf("open SoftHSM2 store: %w", err)
-		}
-		if err := os.Rename(s.Conf()+".new", s.Conf()); err != nil {
+		if err := replace(s.Conf(), []byte(moved)); err != nil {
 			return nil, fmt.Errorf("open SoftHSM2 store: %w", err)
 		}
 	}
