@@ -3,7 +3,8 @@ version: "2"
 
 run:
   timeout: 15m
-  build-tags: [realtoken] # tests that need a token of somebody else's module: make test-tokens
+  # Suites with their own make target: compat, e2e and e2e-install, lifecycle, test-tokens, sinks, witnesses.
+  build-tags: [compat, e2e, lifecycle, realtoken, rsyslog, witnesses]
 
 linters:
   default: none

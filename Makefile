@@ -21,13 +21,13 @@ BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that programs are built with: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
-.PHONY: help deps netdeps build deb image install run cluster test test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
+.PHONY: help deps netdeps build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
 
 help: ## Show the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 deps: ## Install SoftHSM2 when it is missing
-	@$(GO) run ./softhsm/cmd/softhsm-install
+	@$(GO) run -trimpath ./softhsm/cmd/softhsm-install
 
 # Not for a node: only the tests of clusters need them.
 netdeps:
@@ -61,77 +61,40 @@ CLUSTERDIR ?= .cluster
 cluster: deps build ## Run three nodes of one cluster in .cluster and say how to use them
 	@exec tools/cluster.sh $(CLUSTERDIR)
 
-# Nothing happens at the same time in these packages, so the race detector has nothing to find there and makes them ten times as slow.
-PURE := ./cluster/state ./engine/backup ./engine/crypto/... ./engine/format/... ./engine/record/...
+# Tests choose their own tier: see tools/testenv. Suites that need other programs are behind build tags and have a target each.
+#
+# -trimpath lets all targets, and all clones, share compiled packages. `make lint` runs vet.
+TEST := $(GO) test -trimpath -vet=off
+# Many tests mostly wait, so test more packages at once than a small host has cores.
+TESTJOBS ?= $(shell cores=$$(getconf _NPROCESSORS_ONLN); echo $$((cores > 4 ? cores : 4)))
+# With GOGC=400 the tests, the compiler and the linker need about 10% less CPU time.
+TIER = GOGC=400 $(TEST) -p $(TESTJOBS) -timeout $(TESTTIMEOUT)
+# HSMs and logs call fsync thousands of times, so keep TMPDIR in memory. GOTMPDIR would override it. Load tests stay on disk.
+INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/testdir.sh) TEST_DISK_DIR=$${GOTMPDIR:-$${TMPDIR:-/tmp}}
 
-# Whole nodes, the programs and tokens: most of these tests walk from one request to the next, and under the race detector that takes
-# four times as long. Those that load a node, or fail it under load, run with it too, if it watches the node and not only its clients.
-WHOLE := ./appliance/test/systemtest ./appliance/test/clustertest ./appliance/test/drills ./hsm/hsmtest ./tools/cryptoserve ./engine
-LOADED := ./appliance/test/clustertest ./appliance/test/systemtest ./tools/cryptoserve
-LOADS := ChaosPasses|KillUnderLoad|StopLosesNoRequest|TokenAway|GraceServesCachedKeys|TestSessions/stream
+test: deps ## Run the short tests; needs no privileges
+	$(INMEMORY) $(TIER) -short ./...
 
-# The engine's tests make one call after the other, too, but for these: several calls at once, or one that leaves work behind.
-MEETING := ./engine
-MEETS := AtOnce|Backup|Session|SignIn|LoginRehashes|ActPlans|TwoLeaders|OneLeaseForAllWhoWait|TurnsAtTheToken|SearchesAreBounded|NeverProtects|LosesNothing
+test-integration: deps netdeps ## Run the slow tests too; those that lack a privilege skip, or fail if CI is set
+	$(INMEMORY) $(TIER) ./...
 
-# These have a target each: e2e, e2e-install and lifecycle.
-APART := ./appliance/test/browsertest ./appliance/test/installtest ./appliance/test/lifecycletest
-
-# Long tests of other packages that take one step after the other: each bit, each route, each algorithm.
-STEPS := TestRanges|TestEncryptDecrypt|TestLongList|FramesThatComeAsStreams|CrashAtEachStep|FlippedBit|LogOutlivesItsDisk|BadBodiesOfEachRoute|StreamsTakeNoMemory|LargeBatch|EachStatusOfTheDocument|EachRouteRefuses|WhatWasEncryptedStaysReadable|DecoyCostsTheSame|LoginInFIPSMode|FIPSGatesEveryUseCase|EveryKeyAlgorithm|EveryUseCaseLosesItsRight|ApplyIsPure|EachEditIsFound|MasterKeyIsInTheModuleOnly|AnswersWithoutAnInput|CostAtRunTime|TestVectorsToken|TestImportPair|TestImportRefuses|TestImportOf|TestAgree
-STEPPED := ./api ./api/evidence ./cluster ./cluster/storage ./engine/access/rules ./engine/audit ./hsm
-
-# Other programs are needed for these, and have a target each: witnesses and sinks.
-FOREIGN := TestLitewitness|TestRsyslog
-
-# Many tests wait, so two of the parts below run at once, each with two packages. The longest part comes first.
-# With -trimpath Go uses what it has compiled in another folder: a new clone compiles nothing that is the same. With more garbage between
-# two collections, tests, compiler and linker take a tenth less processor time.
-TEST := GOGC=400 $(GO) test -p 2 -trimpath -vet=off -timeout $(TESTTIMEOUT)
-# Tokens and logs sync all that they write, thousands of times, and no test cuts the power.
-# Where GOTMPDIR is set, Go puts the folders of tests there and not into TMPDIR.
-INMEMORY := env -u GOTMPDIR TMPDIR=$$(tools/testdir.sh)
-
-# Empty where the linters run too.
-VET ?= $(GO) vet -trimpath ./...
-
-PARTS := test-raced test-whole test-loaded test-stepped test-meeting
-
-test: deps netdeps ## Run all tests, with the race detector where there is something to race
-	$(VET)
-	@$(MAKE) --no-print-directory --jobs=2 --keep-going $(PARTS)
-
-.PHONY: $(PARTS)
-test-raced:
-	$(INMEMORY) $(TEST) -race -skip '^TestCompat|$(STEPS)|$(FOREIGN)' cryptoserve/hsm $$($(GO) list ./... | grep -vxF "$$($(GO) list $(PURE) $(WHOLE) $(APART))")
-
-test-whole:
-	$(INMEMORY) $(TEST) -skip '^TestCompat' $(WHOLE) $(PURE)
-
-# On the real disk: under load a sync takes as long as it does for users.
-test-loaded:
-	$(TEST) -race -run '$(LOADS)' $(LOADED)
-
-test-stepped:
-	$(INMEMORY) $(TEST) -run '$(STEPS)' $(STEPPED)
-
-test-meeting:
-	$(INMEMORY) $(TEST) -race -run '$(MEETS)' $(MEETING)
+test-race: deps netdeps ## Run the tests with the race detector, except those that are marked as sequential
+	$(INMEMORY) TEST_SKIP_SEQUENTIAL=1 $(TIER) -race ./...
 
 test-tokens: deps ## Run the conformance suite on real PKCS#11 modules, such as NSS and a TPM in software, and a cluster of three; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
 
 witnesses: deps build ## Have programs that others wrote cosign the checkpoints of our audit logs, and check a whole log
 	cd tools/witnesses && $(GO) build -o ../../.cache/witnesses/ tool
-	$(GO) test -count=1 -v -tags witnesses -run TestLitewitness ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
+	$(TEST) -count=1 -v -tags witnesses ./engine/audit/witness -args -witnesses '$(abspath .cache/witnesses)'
 	cd tools/witnesses && $(GO) test -count=1 -v . -args -cryptoserved '$(abspath bin/cryptoserved)' -fsck '$(abspath .cache/witnesses/fsck)'
 
 race: deps netdeps ## Run all tests, each with the race detector
-	$(GO) test -race -timeout 20m ./...
+	$(INMEMORY) $(TEST) -race -timeout 1h ./...
 
 compat: deps netdeps ## Compare with the released programs: API, SDK, command lines, stored data, an upgrade; needs root
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
-	@$(GO) run ./tools/compat/cmd/compat
+	@$(GO) run -trimpath ./tools/compat/cmd/compat
 
 python: deps build ## Check the Python SDK, build its wheel in .cache/python and test it on a node
 	@tools/python.sh .cache/python
@@ -141,21 +104,21 @@ SEED    ?= 0
 MINUTES ?= 10
 
 chaos: deps netdeps ## Break a cluster for MINUTES (10), with SEED (0: a new one), and check what it promised; needs root
-	$(GO) test -count=1 -timeout 0 -v -run 'TestChaosOnARealCluster' ./appliance/test/clustertest -args -seed $(SEED) -minutes $(MINUTES)
+	$(TEST) -count=1 -timeout 0 -v ./appliance/test/clustertest -args -chaos -seed $(SEED) -minutes $(MINUTES)
 
 # The default of MINUTES is for chaos: lifecycle explores only if the caller sets it.
 EXPLORE = $(if $(filter file,$(origin MINUTES)),0,$(MINUTES))
 
 lifecycle: deps ## Run random key, backup and node operations against a model: fixed seeds, one SEED, or new seeds for MINUTES
-	$(INMEMORY) $(GO) test -count=1 -trimpath -timeout 0 -v -run 'TestLifecycle/$(SCENARIO)' ./appliance/test/lifecycletest \
-		-args -seed $(SEED) -minutes $(EXPLORE)
+	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle ./appliance/test/lifecycletest \
+		-args -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(EXPLORE)
 
 drills: deps ## Go through the bad days of the manual on three real nodes
-	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) -run 'TestDrills' ./appliance/test/drills
+	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/drills
 
 e2e-install: image ## Install the packages on Debian hosts in containers and follow the runbooks under systemd; needs root
 	@tools/package/deps.sh mmdebstrap ip:iproute2 pgrep:procps lintian skopeo
-	VERSION='$(VERSION)' $(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
+	VERSION='$(VERSION)' $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/installtest -args -packages '$(abspath $(PACKAGES))'
 
 PICTURES ?= dist/pictures
 
@@ -163,12 +126,12 @@ e2e: deps ## Go through the console with a browser, and leave pictures of all pa
 	@tools/package/deps.sh chromium
 	@tools/axe.sh .cache/axe
 	@mkdir -p '$(PICTURES)'
-	$(GO) test -count=1 -v -timeout $(TESTTIMEOUT) ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
+	$(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags e2e ./appliance/test/browsertest -args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
 sinks: ## Send audit records to a real rsyslog that restarts meanwhile; installs it
 	@tools/package/deps.sh rsyslogd:rsyslog "/usr/lib/$$(gcc -print-multiarch)/rsyslog/imrelp.so:rsyslog-relp" \
 		"/usr/lib/$$(gcc -print-multiarch)/rsyslog/lmnsd_gtls.so:rsyslog-gnutls"
-	$(GO) test -count=1 -v -tags rsyslog -run Rsyslog ./engine/audit/sink
+	$(TEST) -count=1 -v -tags rsyslog ./engine/audit/sink -args -rsyslog
 
 lint: ## Run the pinned linters
 	$(LINT) run --timeout 15m
@@ -177,7 +140,7 @@ fmt: ## Format all Go files
 	$(LINT) fmt
 
 vectors: deps ## Run the test vectors of others and print what passed
-	@$(GO) test -count=1 -v -run Vectors ./engine/... ./hsm/... | $(GO) run ./tools/vectors
+	@$(GO) run -trimpath ./tools/vectors ./engine/... ./hsm/...
 
 # How much make bigfile sends and make longlog writes, in bytes.
 BYTES ?= 5368709120
@@ -186,23 +149,22 @@ bigfile: deps build ## Send 5 GiB (BYTES) through encrypt and back with 200 MiB 
 	@tools/bigfile.sh .cache/bigfile 127.0.0.1:18543 $(BYTES)
 
 longlog: deps ## Have a node write 5 GiB (BYTES) of audit log to a disk of 128 MiB, and verify what is there; needs root
-	$(GO) test -count=1 -v -timeout 0 -run TestNodeOutlivesItsAuditDisk ./appliance/test/systemtest -args -log $(BYTES)
+	$(TEST) -count=1 -v -timeout 0 ./appliance/test/systemtest -args -longlog -log $(BYTES)
 
 bin/bench: deps build
-	$(GO) test -c -trimpath -o bin/bench ./tools/bench
+	$(TEST) -c -o bin/bench ./tools/bench
 	mkdir -p .cache # the benchmark's folder is not in /tmp, which may be memory: an audit log there would cost nothing
 
 # The table of goals comes last: it is what to read, and what can fail.
 bench: bin/bench ## Compare with a bare Go server, and fail when a number is far behind its goal; writes bench.txt
-	$(GO) test ./appliance/test/systemtest -run '^$$' -bench 'Scale|Imported|Pages|Site' -benchtime 5x -timeout 1h
+	GO='$(GO)' tools/benchmarks.sh node
 	bin/bench --dir .cache --out bench.txt $(BENCHFLAGS)
 
 bench-short: bin/bench ## Check, with moments of load, that make bench has a number for each goal
 	bin/bench --dir .cache --short
 
 bench-cluster: deps netdeps ## Measure failover, revocation and cost of a cluster of three nodes; needs root
-	$(GO) test -run '^$$' -bench 'Revoke|FollowerCost' -benchtime 1x -timeout 10m ./appliance/test/clustertest
-	$(GO) test -run '^$$' -bench Failover -benchtime 20x -timeout 10m ./appliance/test/clustertest
+	GO='$(GO)' tools/benchmarks.sh cluster
 
 # How long make abuse goes on in each way.
 SECONDS ?= 60

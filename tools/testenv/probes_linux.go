@@ -46,7 +46,7 @@ func probeInspect() error {
 
 // runWith starts a process that does nothing, so that a successful probe leaves the test process unchanged.
 func runWith(attributes *syscall.SysProcAttr) error {
-	cmd := exec.Command("true")
+	cmd := exec.Command("/bin/sh", "-c", ":")
 	cmd.SysProcAttr = attributes
 	return cmd.Run()
 }

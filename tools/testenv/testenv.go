@@ -1,8 +1,20 @@
 // Package testenv lets a test declare its tier and its requirements, so that no script has to list test names.
+//
+//	make test               go test -short: every test that does not call Slow
+//	make test-integration   every test
+//	make test-race          every test that does not call Sequential, with the race detector
+//
+// A test that needs a privilege or an optional program calls Slow and then Require, so that the short tier passes
+// on any host.
 package testenv
 
 import (
+	"flag"
 	"os"
+	"path"
+	"reflect"
+	"runtime"
+	"strings"
 	"testing"
 )
 
@@ -18,20 +30,47 @@ func Slow(tb testing.TB) {
 // test instead, so that missing coverage cannot go unnoticed.
 func Require(tb testing.TB, err error) {
 	tb.Helper()
-	if err == nil {
-		return
-	}
-	if os.Getenv("CI") != "" {
+	switch {
+	case err == nil:
+	case os.Getenv("CI") != "":
 		tb.Fatalf("required in CI: %v", err)
+	default:
+		tb.Skip(err)
 	}
-	tb.Skip(err)
 }
 
-// Sequential declares that a test has no concurrency of its own and is too expensive for the race detector.
-// `make test-race` leaves it out. Never use it for a test that exercises concurrent calls or background work.
+// Sequential declares that a test has no concurrency that the race detector could observe, and is too expensive for
+// it. `make test-race` leaves it out. Never use it for a test that exercises concurrent calls or background work in
+// instrumented code.
 func Sequential(tb testing.TB) {
 	tb.Helper()
-	if os.Getenv("TEST_SKIP_SEQUENTIAL") != "" {
+	if SkipsSequential() {
 		tb.Skip("sequential test: it runs without the race detector")
 	}
+}
+
+// SkipsSequential reports whether this run leaves out the tests that call Sequential, as `make test-race` does.
+func SkipsSequential() bool { return os.Getenv("TEST_SKIP_SEQUENTIAL") != "" }
+
+// SelectFlag defines a flag that runs only the given test. A make target passes the flag instead of a -run pattern,
+// which would silently match nothing after the test is renamed. Call it before the flags are parsed.
+func SelectFlag(name string, test func(*testing.T)) {
+	testName := strings.TrimPrefix(path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()), ".")
+	flag.BoolFunc(name, "run only "+testName, func(string) error { return flag.Set("test.run", "^"+testName+"$") })
+}
+
+// DiskDir is like tb.TempDir, for a test that depends on the latency of fsync. The Makefile keeps TMPDIR in memory and
+// names a directory on disk in TEST_DISK_DIR.
+func DiskDir(tb testing.TB) string {
+	tb.Helper()
+	dir, err := os.MkdirTemp(os.Getenv("TEST_DISK_DIR"), "testenv")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			tb.Error(err)
+		}
+	})
+	return dir
 }

@@ -1,15 +1,17 @@
-// Command vectors prints the account of the test vectors: it reads the output of `go test -v` and writes a line for each
+// Command vectors runs the tests of the given packages that have Vectors in their name, and prints a line for each
 // algorithm and source. `make vectors` runs it.
 package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -29,7 +31,11 @@ type line struct {
 }
 
 func main() {
-	if err := run(os.Stdin, os.Stdout); err != nil {
+	args := append([]string{"test", "-trimpath", "-vet=off", "-count=1", "-v", "-run", "Vectors"}, os.Args[1:]...)
+	cmd := exec.Command("go", args...) // #nosec G204 G702 -- the packages that the developer names
+	cmd.Stderr = os.Stderr
+	output, err := cmd.Output()
+	if err := errors.Join(run(bytes.NewReader(output), os.Stdout), err); err != nil {
 		fmt.Fprintln(os.Stderr, "vectors:", err)
 		os.Exit(1)
 	}

@@ -51,7 +51,7 @@ func newSite(t *testing.T) *site {
 func emptySite(t *testing.T) *site {
 	t.Helper()
 	if *axeFile == "" {
-		t.Skip("make e2e runs this test")
+		t.Fatal("-axe is missing: run this test with 'make e2e'")
 	}
 	s := &site{t: t, bin: t.TempDir(), dir: filepath.Join(t.TempDir(), "nodes")}
 	for _, program := range []string{programs.Daemon, programs.CommandLine} {

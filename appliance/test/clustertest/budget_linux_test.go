@@ -8,10 +8,13 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestBudgetOverTheCluster spends the budget of an application on one node and then asks another one, which has heard of it soon.
 func TestBudgetOverTheCluster(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	const budget, name = 40, "bounded"
 	c := startCluster(t, 2)
 	ctx := context.Background()

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/anishathalye/porcupine"
 )
 
@@ -23,6 +25,7 @@ func brief(t *testing.T, c Cluster, o Options) *Report {
 
 // TestChaosPasses takes a service that keeps its promises through every fault.
 func TestChaosPasses(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := brief(t, startToys(t, ""), Options{Duration: 5500 * time.Millisecond, LeastFaults: 8, LeastCalls: 5})
 	if err := r.Err(); err != nil {
@@ -49,6 +52,8 @@ func TestChaosPasses(t *testing.T) {
 
 // TestChaosFindsBugs takes services that break one promise each.
 func TestChaosFindsBugs(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	tests := []struct {
 		bug    string

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/anishathalye/porcupine"
 )
 
@@ -27,7 +29,7 @@ type daemonCluster struct {
 
 func startDaemon(t *testing.T) *daemonCluster {
 	t.Helper()
-	needNetwork(t)
+	requireNetwork(t)
 	c := &daemonCluster{binary: program(t), dir: filepath.Join(t.TempDir(), "node")}
 	network := NewNetwork(t, "n1")
 	h := network.Host("n1")
@@ -110,6 +112,8 @@ var (
 
 // TestChaosOnARealNode takes the daemon through the faults that a single node can have.
 func TestChaosOnARealNode(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	c := startDaemon(t)
 	r, err := Run(t.Context(), c, Options{

@@ -23,7 +23,9 @@
 //
 // # What it needs
 //
-// Linux, root, ip and iptables (nft or legacy; `make netdeps`). Without root its tests are skipped. Nothing of it stays behind, however
+// Linux, root with CAP_SYS_ADMIN and CAP_NET_ADMIN, ip and iptables (nft or legacy; `make netdeps`). Without them its
+// tests skip, or fail in CI. The tests of real daemons are testenv.Sequential: the race detector would see only their
+// clients. Nothing of it stays behind, however
 // a test ends: namespaces have no names and end with the processes in them, processes die with the test (PR_SET_PDEATHSIG), and
 // small disks are taken away at an interrupt or, after kill -9, by the next test that makes one.
 //

@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/tools/testenv"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -46,8 +48,8 @@ type Host struct {
 
 // Available says why networks cannot be made here, nil if they can.
 func Available() error {
-	if os.Geteuid() != 0 {
-		return errors.New("clustertest: network namespaces need root: run the tests as root, as continuous integration does")
+	if err := testenv.CanManageNetworks(); err != nil {
+		return err
 	}
 	var missing []string
 	if _, err := exec.LookPath("ip"); err != nil {
@@ -84,14 +86,14 @@ func NewNetwork(tb testing.TB, names ...string) *Network {
 	return n
 }
 
-func newNetwork(names []string) (n *Network, err error) {
+func newNetwork(names []string) (_ *Network, err error) {
 	if err := Available(); err != nil {
 		return nil, err
 	}
 	if len(names) == 0 || len(names) > 200 {
 		return nil, fmt.Errorf("clustertest: a network of %d hosts: ask for 1 to 200", len(names))
 	}
-	n = &Network{link: "cstest-" + strings.ToLower(crand.Text()[:8]), cut: map[[2]string]bool{}}
+	n := &Network{link: "cstest-" + strings.ToLower(crand.Text()[:8]), cut: map[[2]string]bool{}}
 	defer func() {
 		if err != nil {
 			n.Close()

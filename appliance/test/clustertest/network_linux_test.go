@@ -3,6 +3,7 @@ package clustertest
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -15,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // echoes starts a toy on each host of a network and returns them.
@@ -63,7 +66,8 @@ func reaches(t *testing.T, from, to *Host, within time.Duration) bool {
 }
 
 func TestNetworkCuts(t *testing.T) {
-	needNetwork(t)
+	testenv.Slow(t)
+	requireNetwork(t)
 	n := NewNetwork(t, "a", "b", "c")
 	echoes(t, n)
 	a, b, c := n.Host("a"), n.Host("b"), n.Host("c")
@@ -109,7 +113,8 @@ func TestNetworkCuts(t *testing.T) {
 
 // TestOneWayCut sends datagrams, which need no answers: b does not hear a, but a hears b.
 func TestOneWayCut(t *testing.T) {
-	needNetwork(t)
+	testenv.Slow(t)
+	requireNetwork(t)
 	n := NewNetwork(t, "a", "b")
 	a, b := n.Host("a"), n.Host("b")
 	if err := n.Partition(a, b, true); err != nil {
@@ -163,7 +168,8 @@ func TestOneWayCut(t *testing.T) {
 }
 
 func TestFlapEndsJoined(t *testing.T) {
-	needNetwork(t)
+	testenv.Slow(t)
+	requireNetwork(t)
 	n := NewNetwork(t, "a", "b")
 	echoes(t, n)
 	a, b := n.Host("a"), n.Host("b")
@@ -189,7 +195,8 @@ func TestFlapEndsJoined(t *testing.T) {
 
 // TestNetworkRefusals names what is missing.
 func TestNetworkRefusals(t *testing.T) {
-	needNetwork(t)
+	testenv.Slow(t)
+	requireNetwork(t)
 	if _, err := newNetwork(nil); err == nil {
 		t.Error("a network without hosts is made")
 	}
@@ -214,11 +221,19 @@ func TestNetworkRefusals(t *testing.T) {
 	if _, err := newNetwork([]string{"a"}); err == nil || !strings.Contains(err.Error(), "no iptables works here") {
 		t.Errorf("with an iptables that does nothing: %v", err)
 	}
+	failingIP := filepath.Join(dir, "ip")
+	if err := errors.Join(os.Remove(failingIP), os.Symlink("/bin/false", failingIP)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := newNetwork([]string{"a"}); err == nil || !strings.Contains(err.Error(), "ip -batch") {
+		t.Errorf("when the setup fails halfway: %v", err)
+	}
 }
 
 // TestNothingStaysBehind ends a test with a network, a process and a mounted disk in the ways that leave it no time for cleanups.
 func TestNothingStaysBehind(t *testing.T) {
-	needNetwork(t)
+	testenv.Slow(t)
+	requireNetwork(t)
 	for _, end := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(end.String(), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "disk")

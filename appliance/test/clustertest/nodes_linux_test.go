@@ -16,6 +16,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
+	"cryptoserve/tools/testenv"
 )
 
 // realCluster is three daemons, each with a token and a disk of its own in a network namespace of its own, joined as an operator
@@ -43,7 +44,7 @@ func startCluster(t testing.TB, size int) *realCluster {
 // prepareCluster makes the machines and starts nothing. The environment is that of each daemon, besides the test's.
 func prepareCluster(t testing.TB, size int, env ...string) *realCluster {
 	t.Helper()
-	needNetwork(t)
+	requireNetwork(t)
 	c := &realCluster{binary: program(t)}
 	var names []string
 	for i := range size {
@@ -253,6 +254,8 @@ func (c *realCluster) VerifyAudit(ctx context.Context) error {
 
 // TestChaosOnARealCluster takes three daemons through every fault that the machine can make.
 func TestChaosOnARealCluster(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	c := startCluster(t, 3)
 	r, err := Run(context.Background(), c, Options{
 		Seed: *seed, Duration: time.Duration(*minutes * float64(time.Minute)), Lease: 2 * time.Second, Log: t.Logf, Artifacts: t.TempDir(),

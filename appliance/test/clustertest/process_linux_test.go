@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // toyAt starts one toy outside of any network.
@@ -67,6 +69,7 @@ func TestStopIsClean(t *testing.T) {
 
 // TestRestartsWithALimit kills a process behind the back of its manager.
 func TestRestartsWithALimit(t *testing.T) {
+	testenv.Slow(t)
 	p := toyAt(t, Spec{Restarts: 2, Window: time.Hour})
 	for i := range 2 {
 		old := p.PID()
@@ -117,7 +120,8 @@ func TestProcessThatNeverGetsReady(t *testing.T) {
 
 // TestDiskSlows makes the syncs of a process slow, hang and fail, and lets them through again.
 func TestDiskSlows(t *testing.T) {
-	needNetwork(t)
+	testenv.Slow(t)
+	requireNetwork(t)
 	disk := &Disk{}
 	p := toyAt(t, Spec{Disk: disk}, "--dir", t.TempDir())
 	c := NewCaller(nil, time.Minute)
@@ -178,7 +182,8 @@ func TestDiskSlows(t *testing.T) {
 }
 
 func TestSmallDiskFills(t *testing.T) {
-	needNetwork(t)
+	testenv.Slow(t)
+	testenv.Require(t, testenv.CanMount())
 	dir := filepath.Join(t.TempDir(), "disk")
 	s, err := NewSmallDisk(dir, 1<<20)
 	if err != nil {

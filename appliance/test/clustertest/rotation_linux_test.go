@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestMasterKeyRotatesUnderLoad replaces the master key of three nodes, and the key of every context, while clients work, and then gives their
 // tenant one of its own. No request may fail that a client repeats at the next node, as after any moment of a busy machine; how many had to be
 // is told.
 func TestMasterKeyRotatesUnderLoad(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	c := prepareCluster(t, 3)
 	c.first(t)
 	c.join(t, 1)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 // TestMain is also the program of the toy cluster: this binary, started again with the argument "toy".
@@ -32,6 +33,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "behind:", runBehind(os.Args[2]))
 		os.Exit(1)
 	}
+	testenv.SelectFlag("chaos", TestChaosOnARealCluster)
 	code, err := withQuickPairs(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -370,7 +372,7 @@ const toyLease = 250 * time.Millisecond
 
 func startToys(t *testing.T, bug string) *toyCluster {
 	t.Helper()
-	needNetwork(t)
+	requireNetwork(t)
 	names := []string{"n1", "n2", "n3"}
 	network := NewNetwork(t, names...)
 	c := &toyCluster{caller: NewCaller(nil, time.Second)}
@@ -407,11 +409,10 @@ func startToys(t *testing.T, bug string) *toyCluster {
 	return c
 }
 
-func needNetwork(t testing.TB) {
+// requireNetwork checks the requirements of a Network and of the SmallDisks that its nodes use.
+func requireNetwork(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root; continuous integration has it")
-	}
+	testenv.Require(t, errors.Join(Available(), testenv.CanMount()))
 }
 
 func self(t *testing.T) string {

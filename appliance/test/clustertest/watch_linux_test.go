@@ -29,6 +29,7 @@ import (
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
+	"cryptoserve/tools/testenv"
 )
 
 // TestInvariant01JoinShowsNoMasterKey has a cluster made with a token whose keys this test knows, and joins two nodes to it. All that
@@ -36,6 +37,9 @@ import (
 // idle between and after them; and so is the child that works as the security officer, and every file. None of it holds the master key or
 // a wrapping key, in any form, but for what the token's library has outside of the Go heap while it computes with them.
 func TestInvariant01JoinShowsNoMasterKey(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	testenv.Require(t, testenv.CanInspectProcesses())
 	planted := make([]byte, 32)
 	rand.Read(planted)
 	for i := range planted {
@@ -363,18 +367,17 @@ func makeKnownToken(t *testing.T, dir string) [3][]byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv(softhsm.ConfEnv, store.Conf())
 	pin, soPIN := rand.Text(), rand.Text()
 	for name, text := range map[string]string{"token.pin": pin, "token.so-pin": soPIN} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	user := func() secret.Bytes { return secret.New([]byte(pin)) }
-	if err := hsm.InitToken(library, "cryptoserve", secret.New([]byte(soPIN)), user()); err != nil {
+	config := hsm.Config{Module: library, Env: store.Env(), TokenLabel: "cryptoserve", PIN: secret.New([]byte(pin))}
+	if err := hsm.InitTokenWith(config, secret.New([]byte(soPIN))); err != nil {
 		t.Fatal(err)
 	}
-	token, err := hsm.Open(t.Context(), hsm.Config{Module: library, TokenLabel: "cryptoserve", PIN: user()})
+	token, err := hsm.Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,12 +70,13 @@ func (s *site) endedCertificate(m *machine, certificate, wrapped []byte) []byte 
 	s.t.Helper()
 	store, err := softhsm.Open(filepath.Join(m.dir, "token"))
 	s.must(err)
-	s.must(store.Use())
 	library, err := softhsm.Library()
 	s.must(err)
 	pin, err := os.ReadFile(filepath.Join(m.dir, "token.pin"))
 	s.must(err)
-	token, err := hsm.Open(s.t.Context(), hsm.Config{Module: library, TokenLabel: "cryptoserve", PIN: secret.New(bytes.TrimSpace(pin))})
+	token, err := hsm.Open(s.t.Context(), hsm.Config{
+		Module: library, Env: store.Env(), TokenLabel: "cryptoserve", PIN: secret.New(bytes.TrimSpace(pin)),
+	})
 	s.must(err)
 	defer func() { s.must(token.Close(s.t.Context())) }()
 	s.must(token.Load(s.t.Context()))

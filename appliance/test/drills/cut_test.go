@@ -8,11 +8,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestDrillsCutOff cuts the power at the steps of each long command that the pages have typed, and types the same again: one disaster in the
 // middle of another.
 func TestDrillsCutOff(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	s := newSite(t, 1, "")
 	first := s.machines[0]

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cryptoserve/softhsm"
+	"cryptoserve/tools/testenv"
 )
 
 // drill is a bad day: it begins with a site of three nodes that hold data, and ends when the site serves again.
@@ -49,6 +50,8 @@ var drills = map[string]drill{
 
 // TestDrills has each bad day once.
 func TestDrills(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	var mu sync.Mutex
 	var table strings.Builder
@@ -148,9 +151,7 @@ func lockedOut(s *site) *outcome {
 
 // diskFull finds a core dump on the disk of an audit log, which has no room for its next segment.
 func diskFull(s *site) *outcome {
-	if os.Geteuid() != 0 {
-		s.t.Skip("mounting a small disk needs root; continuous integration has it")
-	}
+	testenv.Require(s.t, testenv.CanMount())
 	m := s.machines[2]
 	s.stop(m)
 	folder := filepath.Join(m.dir, "audit")
@@ -280,14 +281,12 @@ func (s *site) ticks() {
 // prepare gives a machine what its owner prepares: a configuration, and a token that is initialised and empty.
 func (s *site) prepare(m *machine) {
 	s.t.Helper()
-	tokens := filepath.Join(m.dir, "token")
-	if _, err := softhsm.Create(tokens); err != nil {
-		s.t.Fatal(err)
-	}
+	store, err := softhsm.Create(filepath.Join(m.dir, "token"))
+	s.must(err)
 	s.write(m, "token.pin", "246810")
 	s.write(m, "token.so-pin", "13579111")
 	init := exec.Command("softhsm2-util", "--init-token", "--free", "--label", "cryptoserve", "--pin", "246810", "--so-pin", "13579111")
-	init.Env = append(os.Environ(), "SOFTHSM2_CONF="+filepath.Join(tokens, "softhsm2.conf"))
+	init.Env = append(os.Environ(), store.Env()...)
 	if out, err := init.CombinedOutput(); err != nil {
 		s.t.Fatalf("make a token: %v\n%s", err, out)
 	}

@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/test/programs"
+	"cryptoserve/tools/testenv"
 )
 
 // TestMovedWhileTheOtherWasOff: of two nodes that are left one starts under a new address, then the other, which knows the old one.
 func TestMovedWhileTheOtherWasOff(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	s := newSite(t, 2, "")
 	s.seal("before")

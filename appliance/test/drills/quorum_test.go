@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 func (s *site) start(machines ...*machine) {
@@ -90,6 +92,8 @@ func quorumBlocked(s *site) *outcome {
 
 // TestSplitBrain starts the previous cluster beside one that force-new created. Both must report it.
 func TestSplitBrain(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	t.Parallel()
 	s := newSite(t, 3, "")
 	forced := s.machines[0]

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -41,16 +42,22 @@ func withPrograms(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(bin)) }()
-	for _, program := range []string{programs.Daemon, programs.CommandLine} {
-		if _, err := programs.Build(bin, program); err != nil {
-			return 0, err
-		}
-	}
 	if err := softhsmtest.QuickPairs(bin); err != nil {
 		return 0, err
 	}
 	return m.Run(), nil
 }
+
+// buildPrograms builds the daemon and the CLI into bin. It runs on first use, because the short and race tiers start no
+// node.
+var buildPrograms = sync.OnceValue(func() error {
+	for _, program := range []string{programs.Daemon, programs.CommandLine} {
+		if _, err := programs.Build(bin, program); err != nil {
+			return err
+		}
+	}
+	return nil
+})
 
 // patience ends a drill that hangs. It is far above what any step takes.
 const patience = 2 * time.Minute
@@ -136,6 +143,7 @@ func (s *site) copyTo(m *machine) {
 // newMachine returns an empty machine with free addresses.
 func (s *site) newMachine() *machine {
 	s.t.Helper()
+	s.must(buildPrograms())
 	m := &machine{name: fmt.Sprintf("node-%d", len(s.machines)+1), api: programs.FreeAddress(s.t), port: programs.FreeAddress(s.t)}
 	m.dir = filepath.Join(s.dir, m.name)
 	s.machines = append(s.machines, m)

@@ -11,11 +11,11 @@ import (
 	"testing"
 )
 
-// needPackages skips the test when there are none.
+// needPackages fails the test if no package directory was given.
 func needPackages(t *testing.T) {
 	t.Helper()
 	if *packages == "" {
-		t.Skip("make e2e-install runs this test")
+		t.Fatal("-packages is missing: run this test with 'make e2e-install'")
 	}
 }
 

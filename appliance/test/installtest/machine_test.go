@@ -3,8 +3,8 @@ package installtest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 var packages = flag.String("packages", "", "the folder of the packages and their apt repository, from make deb")
@@ -34,9 +36,7 @@ type lab struct {
 func newLab(t *testing.T) *lab {
 	t.Helper()
 	needPackages(t)
-	if os.Geteuid() != 0 {
-		cannot(t, "it needs root")
-	}
+	testenv.Require(t, errors.Join(testenv.CanMount(), testenv.CanManageNetworks()))
 	cache, err := filepath.Abs("../../../.cache/installtest")
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func newLab(t *testing.T) *lab {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("mount", "-t", "tmpfs", "installtest", l.state).CombinedOutput(); err != nil {
-		cannot(t, fmt.Sprintf("mount: %v: %s", err, out))
+		t.Fatalf("mount: %v: %s", err, out)
 	}
 	t.Cleanup(func() {
 		l.boot("clean")
@@ -62,16 +62,6 @@ func newLab(t *testing.T) *lab {
 
 // making keeps tests that run beside each other from making the same tree.
 var making sync.Mutex
-
-// cannot ends a test in a place that boots no machines. CI, which cannot choose its place, goes on without the test.
-func cannot(t *testing.T, why string) {
-	t.Helper()
-	why = "NOT TESTED: this place cannot boot a systemd in a container (testdata/boot.sh says what that needs): " + why
-	if os.Getenv("CI") != "" {
-		t.Skip(why)
-	}
-	t.Fatal(why)
-}
 
 // command returns a call of boot.sh, which says itself what each of its commands does.
 func (l *lab) command(ctx context.Context, args ...string) *exec.Cmd {
@@ -100,7 +90,7 @@ func (l *lab) start(name, address string) *machine {
 	m := &machine{lab: l, name: name, address: address}
 	if out, err := l.command(context.Background(), "start", l.root, name, address).CombinedOutput(); err != nil {
 		console, _ := os.ReadFile(filepath.Join(l.state, "nodes", name, "console.log"))
-		cannot(l.t, fmt.Sprintf("%v: %s\n%s", err, out, console))
+		l.t.Fatalf("boot %s (testdata/boot.sh lists the requirements): %v: %s\n%s", name, err, out, console)
 	}
 	l.t.Cleanup(func() {
 		if l.t.Failed() {

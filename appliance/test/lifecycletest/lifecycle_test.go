@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +18,7 @@ import (
 )
 
 var (
+	only     = flag.String("scenario", "", "run only the scenarios that match this regular expression")
 	seedFlag = flag.Int("seed", 0, "run this seed instead of the fixed seeds")
 	minutes  = flag.Float64("minutes", 0, "start runs with new seeds for this many minutes")
 	trace    = flag.Bool("trace", false, "log each step when it starts")
@@ -49,6 +51,7 @@ var (
 func TestMain(m *testing.M) {
 	// A run mostly waits, so all scenarios run in parallel regardless of the number of CPUs.
 	err := flag.Set("test.parallel", fmt.Sprint(len(scenarios)))
+	flag.Parse()
 	code := 1
 	if err == nil {
 		code, err = runTests(m)
@@ -78,7 +81,15 @@ func TestLifecycle(t *testing.T) {
 	executed := &tally{counts: map[string]int{}}
 	t.Cleanup(func() { t.Logf("executed operations:\n%s", executed) })
 	end := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
-	for _, s := range scenarios {
+	pattern, err := regexp.Compile(*only)
+	if err != nil {
+		t.Fatal(err)
+	}
+	selected := filter(scenarios, func(s scenario) bool { return pattern.MatchString(s.name) })
+	if len(selected) == 0 {
+		t.Fatalf("no scenario matches %q", *only)
+	}
+	for _, s := range selected {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			runSeed := func(seed int) {

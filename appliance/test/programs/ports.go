@@ -5,53 +5,77 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"sync"
 	"syscall"
 	"testing"
 )
 
-// FreePorts returns the first of some free ports in a row. Processes that ask at the same time look in different places.
-func FreePorts(n int) (int, error) {
-	const lowest, highest = 21000, 32000
-next:
-	for first := lowest + os.Getpid()%600*15; first+n <= highest; first += n {
-		for port := first; port < first+n; port++ {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-			if err != nil {
-				continue next
-			}
-			if err := l.Close(); err != nil {
-				return 0, err
-			}
-		}
-		return first, nil
-	}
-	return 0, fmt.Errorf("no %d ports in a row are free", n)
+// The range of ports for tests. It ends below the ephemeral range of Linux, so a node can bind its port again after a
+// restart.
+const firstPort, lastPort = 10_000, 32_000
+
+// reservations holds a UDP socket for each TCP port that this process has handed out. A TCP port looks free until its
+// node starts, and again while the node is stopped. The UDP socket keeps parallel tests and other test processes from
+// choosing it, and the kernel releases it when this process exits.
+var reservations struct {
+	sync.Mutex
+	sockets []net.PacketConn
 }
 
-// reserved holds the addresses that FreeAddress has returned, because the address of a stopped node looks free.
-var reserved sync.Map
+// FreePorts reserves n consecutive TCP ports on 127.0.0.1 for the life of the process, and returns the first.
+func FreePorts(n int) (int, error) {
+	for range 1000 {
+		first := firstPort + rand.IntN(lastPort-firstPort-n) // #nosec G404 -- a port for a test
+		if err := reserve(first, n); !errors.Is(err, syscall.EADDRINUSE) {
+			return first, err
+		}
+	}
+	return 0, fmt.Errorf("found no %d consecutive free ports", n)
+}
 
-// FreeAddress returns a loopback address that a node can bind again after a restart: its port is below the ephemeral
-// range of Linux.
+// FreeAddress reserves one port as FreePorts does, and returns its loopback address.
 func FreeAddress(tb testing.TB) string {
 	tb.Helper()
-	for {
-		address := fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000)) // #nosec G404 -- a port for a test
-		if _, taken := reserved.LoadOrStore(address, true); taken {
-			continue
-		}
-		l, err := net.Listen("tcp", address)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			continue
-		}
-		if err == nil {
-			err = l.Close()
-		}
-		if err != nil {
-			tb.Fatal(err)
-		}
-		return address
+	port, err := FreePorts(1)
+	if err != nil {
+		tb.Fatal(err)
 	}
+	return loopback(port)
 }
+
+// reserve reserves either all of the ports or none.
+func reserve(first, n int) (err error) {
+	var sockets []net.PacketConn
+	defer func() {
+		if err != nil {
+			for _, socket := range sockets {
+				err = errors.Join(err, socket.Close())
+			}
+		}
+	}()
+	for port := first; port < first+n; port++ {
+		socket, err := net.ListenPacket("udp", loopback(port))
+		if err != nil {
+			return err
+		}
+		sockets = append(sockets, socket)
+		if err := probeTCP(port); err != nil {
+			return err
+		}
+	}
+	reservations.Lock()
+	defer reservations.Unlock()
+	reservations.sockets = append(reservations.sockets, sockets...)
+	return nil
+}
+
+// probeTCP returns an error if a TCP port is in use.
+func probeTCP(port int) error {
+	l, err := net.Listen("tcp", loopback(port))
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

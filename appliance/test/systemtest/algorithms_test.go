@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 const (
@@ -36,6 +37,8 @@ func newKey(owner *caller, algorithm, protection string) string {
 // TestInvariant06WhatWasMadeBeforeARestartServesAfterIt makes ciphertexts, streams, signatures, codes and secrets of every kind, ends the
 // node as a power cut would, and uses all of them after the next start.
 func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "node")
 	d := dev(t, dir)
 	app, owner := d.as("app.token"), d.as("owner.token")
@@ -152,6 +155,8 @@ type fipsWalk struct {
 // TestInvariant05FIPSRoutesTimesAlgorithms walks every route that takes an algorithm, with every algorithm of the table, on a
 // node in mode enabled; then every route that works with what was made in mode disabled.
 func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "node")
 	d := dev(t, dir)
 	app, owner := d.as("app.token"), d.as("owner.token")
@@ -312,6 +317,8 @@ func kdfRequest(algorithm string) any {
 
 // TestFIPSEnabledRefusesToStart: mode enabled needs the frozen module in its FIPS mode, and one word about the mode.
 func TestFIPSEnabledRefusesToStart(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "node")
 	dev(t, dir).stop()
 	t.Setenv("FIPS_MODE", "enabled")

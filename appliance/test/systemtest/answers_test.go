@@ -6,11 +6,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestWrongAnswers gives each answer of a first run wrongly, in turn. Each refusal names the answer and what to do, and leaves nothing behind:
 // the same command with the right answers then makes the node.
 func TestWrongAnswers(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f := newFresh(t)
 	d, lines := f.serve("unprovisioned")
 	raw, err := os.ReadFile(f.answers)

@@ -12,10 +12,12 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestAuditSearch finds the record of a call by the receipt that its answer had, and shows each tenant its own.
 func TestAuditSearch(t *testing.T) {
+	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	owner := d.as("owner.token")
 	blue := d.with(invited(t, d, created[wire.InvitedTenant](owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"}).InvitationCode, "blue-owner"))
@@ -83,6 +85,7 @@ func TestAuditSearch(t *testing.T) {
 
 // TestAuditLines reads a log over the API as it stands on the disk. Another tenant gets the hashes of what it may not see.
 func TestAuditLines(t *testing.T) {
+	testenv.Slow(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	owner := d.as("owner.token")

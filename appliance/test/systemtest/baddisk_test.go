@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,11 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestFirstRunOnABadDisk sets a node up whose disk is full, read-only, or has a folder of another user. Each refusal says what to do, and then
 // the same command makes the node.
 func TestFirstRunOnABadDisk(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	testenv.Require(t, errors.Join(testenv.CanMount(), testenv.CanSwitchUser()))
 	f := newFresh(t)
 	mountSmall(t, f.dir, 300<<20)
 	data := filepath.Join(f.dir, "data")

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 func segment(v any) string {
@@ -45,6 +46,8 @@ func parts(t *testing.T, token string) (header, claims map[string]any) {
 
 // TestForgedTokens tries the attacks of RFC 8725 on a running node; api/auth has the full table.
 func TestForgedTokens(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
 	good := d.file("app.token")
 	header, claims := parts(t, good)
@@ -101,6 +104,8 @@ func TestForgedTokens(t *testing.T) {
 
 // TestBadRequests sends what a careless or hostile caller sends.
 func TestBadRequests(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
 	app := d.as("app.token")
 	frame := base64.StdEncoding.EncodeToString(app.encrypt("user-pii", "hello").Ciphertext)
@@ -152,6 +157,8 @@ func TestBadRequests(t *testing.T) {
 // TestInvariant09EveryEditedHeaderGetsOneAnswer flips one bit in each byte of a ciphertext frame, its header included, and compares
 // whole answers.
 func TestInvariant09EveryEditedHeaderGetsOneAnswer(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
 	app := d.as("app.token")
 	frame := app.encrypt("user-pii", "hello").Ciphertext
@@ -182,6 +189,8 @@ func TestInvariant09EveryEditedHeaderGetsOneAnswer(t *testing.T) {
 
 // TestInvariant07NothingSecretIsWritten looks for payloads and tokens in the node's log and the audit log.
 func TestInvariant07NothingSecretIsWritten(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir, "--log-level", "debug")
 	app := d.as("app.token")

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // smallCA is the CA of a company: a root, and an intermediate that issues.
@@ -80,6 +82,9 @@ func inPEM(c *x509.Certificate) []byte {
 
 // TestCompanyCertificate follows the five steps of docs/tls.md, renews the certificate, and has a wrong one refused.
 func TestCompanyCertificate(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	blocks := codeBlocks(t, "tls.md", "A certificate of your company's CA")
 	if len(blocks) != 6 {
 		t.Fatalf("%d blocks", len(blocks))

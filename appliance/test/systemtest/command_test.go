@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // run runs the daemon's program to its end and returns its output and exit code.
@@ -24,6 +26,9 @@ func run(t *testing.T, args ...string) (output string, code int) {
 }
 
 func TestCommands(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "D")
 	dev(t, dir).stop()
 	config := filepath.Join(dir, "config.yaml")
@@ -87,6 +92,8 @@ func TestCommands(t *testing.T) {
 
 // TestAuditVerifyFindsAChangedByte changes one byte of a record in the middle of a node's log.
 func TestAuditVerifyFindsAChangedByte(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	for range 3 {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // browser is somebody who looks at the console, without scripts.
@@ -100,6 +101,7 @@ func (b *browser) signIn(form url.Values) (*http.Response, string) {
 
 // TestConsoleLifeActs finds the buttons for what happens to a cluster once in a while, and presses them where there is nothing to do.
 func TestConsoleLifeActs(t *testing.T) {
+	testenv.Slow(t)
 	port := freePorts(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed", "--listen", fmt.Sprint("127.0.0.1:", port), "--cluster", fmt.Sprint("127.0.0.1:", port+1))
 	b := browse(t, d, d.file("owner.token"))
@@ -140,6 +142,7 @@ const hostile = `<script>alert(1)</script>'"&{{.}}=cmd()`
 // TestConsoleEveryPage follows every link of the console as each role. Nobody is led to a page that they may not see, and what others
 // typed is only ever text.
 func TestConsoleEveryPage(t *testing.T) {
+	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	owner := d.as("owner.token")
 	created[wire.Context](owner, "/api/v1/contexts", wire.CreateContextRequest{Name: "hostile", Description: hostile})
@@ -192,6 +195,7 @@ func TestConsoleEveryPage(t *testing.T) {
 
 // TestConsoleActs carries acts out as a person without scripts does.
 func TestConsoleActs(t *testing.T) {
+	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	b := browse(t, d, d.file("owner.token"))
 
@@ -254,6 +258,8 @@ func TestConsoleActs(t *testing.T) {
 
 // TestConsoleSignIn signs in and out, and is sent nowhere else by an address that somebody else made.
 func TestConsoleSignIn(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	invited(t, d, created[wire.InvitationResponse](d.as("owner.token"), "/api/v1/invitations", wire.CreateInvitationRequest{Roles: []string{"viewer"}}).Code, "ann")
 	b := browse(t, d, "")
@@ -291,6 +297,7 @@ func TestConsoleSignIn(t *testing.T) {
 
 // TestConsoleCallsToCopy runs lines that the pages about the API give, as they stand there.
 func TestConsoleCallsToCopy(t *testing.T) {
+	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	b := browse(t, d, d.file("owner.token"))
 	line := regexp.MustCompile(`(?s)<code>(curl .*?)</code>`)

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -24,12 +25,15 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 // binary is the daemon, built once.
 var binary string
 
 func TestMain(m *testing.M) {
+	testenv.SelectFlag("longlog", TestNodeOutlivesItsAuditDisk)
+	flag.Parse()
 	dir, err := os.MkdirTemp("", "cryptoserved")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -166,6 +170,7 @@ func startUnprivileged(t *testing.T, dir string) *daemon {
 	t.Helper()
 	var user *syscall.Credential
 	if os.Geteuid() == 0 {
+		testenv.Require(t, testenv.CanSwitchUser())
 		user = &syscall.Credential{Uid: nobody, Gid: nobody}
 		for parent := filepath.Dir(dir); parent != os.TempDir() && parent != "/"; parent = filepath.Dir(parent) {
 			if err := os.Chmod(parent, 0o711); err != nil { // #nosec G302 -- to be passed through

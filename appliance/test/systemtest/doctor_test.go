@@ -4,10 +4,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestDoctor examines a machine whose node runs, and then does not.
 func TestDoctor(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := t.TempDir()
 	d := dev(t, dir)
 	config := filepath.Join(dir, "config.yaml")

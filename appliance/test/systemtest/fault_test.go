@@ -18,10 +18,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestTokenAway takes the token directory away while the daemon runs, and gives it back.
 func TestTokenAway(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	faults := map[string]struct {
 		away, back func(t *testing.T, token string)
 	}{
@@ -97,6 +100,8 @@ func rename(t *testing.T, from, to string) {
 
 // TestGraceServesCachedKeys takes the token away for less than the grace.
 func TestGraceServesCachedKeys(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	app := d.as("app.token")
@@ -119,6 +124,8 @@ func TestGraceServesCachedKeys(t *testing.T) {
 
 // TestKeysServeWhileTheModuleDies kills the process of the PKCS#11 module again and again while applications encrypt.
 func TestKeysServeWhileTheModuleDies(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
 	app := d.as("app.token")
 	app.encrypt("default", "before") // from now on the key is cached
@@ -194,6 +201,9 @@ func chmod(t *testing.T, path string, mode os.FileMode) {
 // TestRefusedPINNeedsAPerson puts a token with another PIN in the place of the one that the daemon uses. The node says what is the
 // matter and what to do; started again with the right token it serves.
 func TestRefusedPINNeedsAPerson(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir, other := filepath.Join(t.TempDir(), "D"), filepath.Join(t.TempDir(), "other")
 	dev(t, other).stop()
 	d := dev(t, dir)
@@ -218,6 +228,8 @@ func TestRefusedPINNeedsAPerson(t *testing.T) {
 // TestInvariant01NoCoreDump looks at a running daemon from outside: it leaves no core file, and its memory belongs to root, so that
 // no other process of its user reads it.
 func TestInvariant01NoCoreDump(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	dev(t, dir).stop()
 	d := startUnprivileged(t, dir)
@@ -237,6 +249,8 @@ func TestInvariant01NoCoreDump(t *testing.T) {
 }
 
 func TestSecondDaemonIsRefused(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	refuses(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "another cryptoserved works in "+dir)
@@ -246,6 +260,8 @@ func TestSecondDaemonIsRefused(t *testing.T) {
 }
 
 func TestWrongPIN(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	frame := d.as("app.token").encrypt("default", "x")
@@ -277,6 +293,8 @@ func TestWrongPIN(t *testing.T) {
 // TestInvariant02NothingReadableWithoutTheToken looks into every file of a node that has worked, and tries a copy of it without its
 // token and with another one. TestInvariant02NoFileHoldsAKey looks into a snapshot too.
 func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	app := d.as("app.token")
@@ -338,6 +356,9 @@ func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 // not start as if nothing had happened with other data: it refuses and names what is damaged, or the byte was in unused space and
 // everything that was acknowledged is there.
 func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	frame := d.as("app.token").encrypt("user-pii", "hello")
@@ -401,9 +422,7 @@ func usedBytes(raw []byte) []int {
 // mountSmall puts a file system of its own, of a size in bytes, under a folder of the directory, keeping what is in it.
 func mountSmall(t *testing.T, path string, bytes int) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("mounting a small file system needs root; continuous integration has it")
-	}
+	testenv.Require(t, testenv.CanMount())
 	saved := path + ".saved"
 	rename(t, path, saved)
 	if err := os.Mkdir(path, 0o700); err != nil {
@@ -449,6 +468,9 @@ func fill(t *testing.T, path string) (free func()) {
 // TestAuditDiskFull fills the disk of the audit folder. Operations go on in the segment that was written in advance and are refused
 // when it is full; nothing answered is without its record, and the node serves again when there is space.
 func TestAuditDiskFull(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "D")
 	dev(t, dir).stop()
 	mountSmall(t, filepath.Join(dir, "audit"), 48<<20)
@@ -507,6 +529,9 @@ func TestAuditDiskFull(t *testing.T) {
 
 // TestRaftDiskFull fills the disk of the Raft log. Changes are refused, encrypt and decrypt go on.
 func TestRaftDiskFull(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "D")
 	dev(t, dir).stop()
 	mountSmall(t, filepath.Join(dir, "raft"), 8<<20)

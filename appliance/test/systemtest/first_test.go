@@ -8,10 +8,14 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestDev is the first quarter of an hour with the product: start, encrypt, decrypt, refresh, rotate, restart.
+// It is the end-to-end encryption test of the short tier.
 func TestDev(t *testing.T) {
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	for _, name := range []string{"ca.pem", "app.token", "app.refresh", "owner.token"} {
@@ -74,6 +78,8 @@ func TestDev(t *testing.T) {
 
 // TestDevKeepsTheConfig changes the config that the first run wrote. Later starts go on with it and leave it alone.
 func TestDevKeepsTheConfig(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	dev(t, dir).stop()
 	path := filepath.Join(dir, "config.yaml")
@@ -109,6 +115,8 @@ func TestDevKeepsTheConfig(t *testing.T) {
 }
 
 func TestRefreshRotatesAndNoticesReuse(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
 	anyone := d.as("")
 	first := d.file("app.refresh")
@@ -128,6 +136,8 @@ func TestRefreshRotatesAndNoticesReuse(t *testing.T) {
 
 // TestFirstRunCutOff ends the first run at whatever moment it has reached and wants the next start to finish it.
 func TestFirstRunCutOff(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d, _ := launch(t, "dev", "--dir", dir, "--listen", "127.0.0.1:0")
 	waitFor(t, "the first run to begin", func() bool {

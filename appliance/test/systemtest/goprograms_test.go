@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/sdk"
+	"cryptoserve/tools/testenv"
 )
 
 // localCluster is three nodes that tools/cluster.sh runs, and the home of a developer who has signed in to the first.
@@ -102,6 +103,8 @@ func (c *localCluster) kill(n int) {
 
 // TestGoPrograms runs the programs of docs/go-programs.md on a cluster: the first one registers itself, loses its token and then its node.
 func TestGoPrograms(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	page, err := os.ReadFile("../../docs/go-programs.md")
 	noError(t, err)
 	var blocks []string

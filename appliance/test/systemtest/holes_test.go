@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 const (
@@ -56,6 +57,7 @@ func (h *holes) user(r directory.Role) *caller { return h.with(h.sessions[r]) }
 // TestOriginalHoles tries what the public original let pass. Each subtest shows first that what is allowed works, with the same
 // bytes or the same request, so that nothing is refused for another reason.
 func TestOriginalHoles(t *testing.T) {
+	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	h := &holes{daemon: d, app: d.as("app.token"), owner: d.as("owner.token"), sessions: map[directory.Role]string{}}
 	tenant := created[wire.InvitedTenant](h.owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"})

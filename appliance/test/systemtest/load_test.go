@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // made is what a caller was told: the plaintext, its ciphertext, the key and the request id of the answer.
@@ -72,7 +73,8 @@ func encryptOnce(client *http.Client, url, token, plaintext string, trace *httpt
 // it again and wants everything that was acknowledged: each ciphertext opens, each request has its audit record, the chain
 // holds, and each rotation that was answered is there.
 func TestInvariant03And06KillUnderLoad(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "D")
+	testenv.Slow(t)
+	dir := filepath.Join(testenv.DiskDir(t), "D")
 	d := dev(t, dir)
 	transport := d.transport()
 	defer transport.CloseIdleConnections()
@@ -151,7 +153,8 @@ func auditText(t *testing.T, dir string) string {
 // TestStopLosesNoRequest sends SIGTERM under load. A request that went out on a connection must be answered; a connection
 // that could not be made, or no handshake on it, is no request.
 func TestStopLosesNoRequest(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "D")
+	testenv.Slow(t)
+	dir := filepath.Join(testenv.DiskDir(t), "D")
 	d := dev(t, dir)
 	transport := d.transport()
 	defer transport.CloseIdleConnections()

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 var logBytes = flag.Int64("log", 48<<20, "how many bytes of audit log TestNodeOutlivesItsAuditDisk writes")
@@ -29,6 +30,8 @@ const auditMemory = 640
 // are packed and removed by rule meanwhile; in the end the node still encrypts, what is there verifies, and the node has signed what is not.
 // `make longlog` writes more.
 func TestNodeOutlivesItsAuditDisk(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t) // the race detector would distort the peak memory
 	segment := min(max(*logBytes/64, 4<<20), 16<<20)
 	disk := 8 * segment
 	keep := time.Duration(2+*logBytes>>30) * time.Second // of a clock that steps by a quarter of it a node removes nothing for a day

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 const masterKeysPath = "/api/v1/cluster/master-keys"
@@ -41,6 +42,9 @@ func rotateMasterKey(t *testing.T, c *caller, req wire.RotateMasterKeyRequest) (
 }
 
 func TestStandaloneNodeRotatesMasterKeys(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node")
 	d := dev(t, dir)
 	before := d.as("app.token").encrypt("user-pii", "before")
@@ -84,6 +88,9 @@ func hsmObjects(t *testing.T, dir string) (files []string) {
 }
 
 func TestLostMasterKeyIsReportedAndAbandoned(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node")
 	d := dev(t, dir)
 	owner := d.as("owner.token")
@@ -119,6 +126,9 @@ func TestLostMasterKeyIsReportedAndAbandoned(t *testing.T) {
 
 // A cluster restored onto the original's HSM uses the keys of its backup, and neither adopts nor deletes others.
 func TestRestoredClusterSharesAnHSM(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node")
 	d := dev(t, dir)
 	owner := d.as("owner.token")

@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/metrics"
+	"cryptoserve/tools/testenv"
 )
 
 // metricsURL returns where a node shows its metrics.
@@ -28,6 +29,8 @@ func (d *daemon) metricsURL() string {
 
 // TestMetrics reads the metrics of a node as Prometheus does, and has Prometheus's own tool check them.
 func TestMetrics(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := t.TempDir()
 	dev(t, dir).stop()
 	const token = "b4c5-of-a-test"
@@ -109,11 +112,8 @@ func TestMetrics(t *testing.T) {
 	if t.Failed() {
 		t.Log(text)
 	}
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is not here: run tools/promtool.sh")
-	}
-	check := exec.Command(tool, "check", "metrics")
+	testenv.Require(t, testenv.HasPrograms("promtool")) // tools/promtool.sh installs it
+	check := exec.Command("promtool", "check", "metrics")
 	check.Stdin = strings.NewReader(text)
 	if out, err := check.CombinedOutput(); err != nil {
 		t.Errorf("promtool check metrics: %v\n%s", err, out)

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // codeBlocks returns the blocks of code in a section of a page in docs, each a list of lines.
@@ -93,6 +95,9 @@ func (m *threeMachines) join(node int, invite, join, approve []string) {
 
 // TestFromNothingToThreeNodes follows operations.md, and then seals the whole cluster.
 func TestFromNothingToThreeNodes(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	const (
 		_ = iota // the systemd drop-in
 		configure

@@ -5,10 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestChangePIN gives a node's token another PIN, and leaves it as a power cut does between each two steps.
 func TestChangePIN(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f := newFresh(t)
 	d, lines := f.serve("unprovisioned")
 	record := f.init()

@@ -10,10 +10,13 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestReload has a node read its configuration again: all of it, or nothing.
 func TestReload(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	dev(t, dir).stop()
 	config := filepath.Join(dir, "config.yaml")

@@ -196,12 +196,14 @@ func withLog(b *testing.B, dir string, fill func(node *cluster.Node, tenant stri
 	must(b, json.Unmarshal(raw, &id))
 	store, err := softhsm.Open(filepath.Join(dir, "token"))
 	must(b, err)
-	must(b, store.Use())
 	library, err := softhsm.Library()
 	must(b, err)
 	pin, err := os.ReadFile(filepath.Join(dir, "token.pin"))
 	must(b, err)
-	token, err := hsm.Open(ctx, hsm.Config{Module: library, TokenLabel: "cryptoserve", PIN: secret.Copy([]byte(strings.TrimSpace(string(pin))))})
+	token, err := hsm.Open(ctx, hsm.Config{
+		Module: library, Env: store.Env(), TokenLabel: "cryptoserve",
+		PIN: secret.Copy([]byte(strings.TrimSpace(string(pin)))),
+	})
 	must(b, err)
 	defer func() { must(b, token.Close(ctx)) }()
 	must(b, token.Load(ctx))

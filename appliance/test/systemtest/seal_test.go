@@ -5,10 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestSeal seals a node that has its PIN in a file. It stays sealed over a restart, until somebody unseals it.
 func TestSeal(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f := newFresh(t)
 	d, lines := f.serve("unprovisioned")
 	record := f.init()

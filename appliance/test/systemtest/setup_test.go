@@ -16,6 +16,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
+	"cryptoserve/tools/testenv"
 )
 
 // buildCommandLine puts the command line beside the daemon.
@@ -149,6 +150,8 @@ func (f *fresh) signsIn(r *wire.FirstRunRecord, owner int) {
 
 // TestFirstRun makes a node with 'cryptoserve init' and starts it again. Before, it tells nobody anything.
 func TestFirstRun(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f := newFresh(t)
 	d, _ := f.serve("unprovisioned")
 	access := f.access()
@@ -209,6 +212,8 @@ func TestFirstRun(t *testing.T) {
 
 // TestFirstRunAfterPowerCut kills the node in each step of its first run. The same command then makes it.
 func TestFirstRunAfterPowerCut(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f := newFresh(t)
 	for _, step := range []string{"audit log", "token", "cluster CA", "cluster port", "replicated state", "cluster", "contents", "certificates"} {
 		d, _ := f.serve("unprovisioned")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cryptoserve/api/client"
+	"cryptoserve/tools/testenv"
 )
 
 func (f *fresh) read(path string) string {
@@ -39,6 +40,8 @@ func (f *fresh) expect(code int, text, stdin string, args ...string) string {
 // TestSetupOnCorporateHost sets up a node whose public name does not resolve, with a corporate certificate, a proxy
 // that rejects everything, an identity provider, and a separate volume for each directory.
 func TestSetupOnCorporateHost(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f, ca := newFresh(t), newSmallCA(t)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)
@@ -99,6 +102,8 @@ sign_in:
 
 // TestSetupRecordStaysOutOfCredentials uses the whole record as a CA file, and as the CA of saved credentials.
 func TestSetupRecordStaysOutOfCredentials(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f := newFresh(t)
 	d, lines := f.serve("unprovisioned")
 	f.expect(0, "", "", "init", "--file", f.answers, "--setup", d.dir+"/setup.json", "-o", f.out)

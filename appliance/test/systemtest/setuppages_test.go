@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // installer sets a node up in a browser without scripts. It trusts the certificates that it was shown.
@@ -126,6 +127,8 @@ var (
 
 // TestFirstRunInBrowser sets a node up in a browser, with what people do wrong, and has a second one join.
 func TestFirstRunInBrowser(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f, d := freshForBrowser(t, "node-1")
 	access := f.shown()
 	b := newInstaller(t, access)

@@ -21,10 +21,14 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/testenv"
 )
 
 // TestAuditSinks has a node send its audit log to a collector by HTTPS, to a file, and to a collector that never says a word.
 func TestAuditSinks(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	const token, key = "b4c5-token-of-a-test", "d6e7-key-of-a-test"
 	var mu sync.Mutex
 	var got []audit.Entry // in the order of their arrival, each once

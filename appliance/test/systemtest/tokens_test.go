@@ -16,6 +16,7 @@ import (
 	"cryptoserve/hsm"
 	"cryptoserve/hsm/hsmtest"
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 // writeTokenConfig writes a config file that says no more than which token there is. It also sets SOFTHSM2_CONF
@@ -35,6 +36,8 @@ func writeTokenConfig(t *testing.T, c hsm.Config) string {
 
 // TestDevOnOtherTokens makes a node with a token of somebody's own: one that can wrap keys, and one that cannot.
 func TestDevOnOtherTokens(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for _, v := range hsmtest.Vendors() {
 		if v.Name != "cloudhsm" && v.Name != "luna" {
 			continue
@@ -67,6 +70,8 @@ func TestDevOnOtherTokens(t *testing.T) {
 
 // TestProbeExitCodes has scripts learn the verdict on a token without reading it.
 func TestProbeExitCodes(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	good := hsmtest.SoftHSM(t)
 	useless, locked := good, good
 	useless.Module = hsmtest.Shim(t, good.Module, hsmtest.Renumbers(pkcs11.CKM_SHA256_HMAC, hsmtest.Any))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/test/programs"
+	"cryptoserve/tools/testenv"
 )
 
 // tourTimeout is far above what the tour takes.
@@ -30,6 +31,8 @@ func freePorts(t *testing.T) int {
 // TestClusterTour runs the script that docs/tour.md names: three nodes with three tokens, a ciphertext that another node reads, a
 // leader that is killed while the others encrypt without a failure, and a right that a paused node does not honour any more.
 func TestClusterTour(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	bin := filepath.Dir(commandLine(t))
 	ctx, cancel := context.WithTimeout(t.Context(), tourTimeout)
 	defer cancel()

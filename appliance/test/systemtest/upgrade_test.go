@@ -7,10 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/tools/testenv"
 )
 
 // TestUpgrade puts other programs in the place of the one that runs. The node refuses those that cannot take over, and goes on.
 func TestUpgrade(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	f := newFresh(t)
 	program := filepath.Join(f.dir, "cryptoserved")
 	raw, err := os.ReadFile(binary)
@@ -74,6 +78,8 @@ esac
 
 // TestUpgradeClosedNode upgrades a node before its setup, and again while it is sealed.
 func TestUpgradeClosedNode(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for _, state := range []string{"unprovisioned", "sealed"} {
 		f := newFresh(t)
 		program := filepath.Join(f.dir, "cryptoserved")

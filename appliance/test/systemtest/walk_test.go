@@ -20,6 +20,7 @@ import (
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // walker is somebody who walks all routes.
@@ -53,6 +54,7 @@ var missing = map[string]string{
 // document says, which a test holds equal to the policy's table; and what belongs to another tenant answers as what does not
 // exist.
 func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
+	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	document, err := apitest.Load()
 	if err != nil {

@@ -29,7 +29,7 @@ end() {
 }
 trap 'end; rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
-go test -tags realtoken -c -o "$work/test" .
+go test -trimpath -vet=off -tags realtoken -c -o "$work/test" .
 for t in ${*:-softhsm nss nss-fips p11-kit caml-crush tpm2}; do
 	settings=$(sh "testdata/tokens/$t.sh" up "$work/$t")
 	tokens=$t
@@ -49,7 +49,7 @@ if [ $# = 0 ]; then
 		export "MODULE_$(echo $t | tr -d -)=$PKCS11_MODULE" "PARAMETERS_$(echo $t | tr -d -)=${PKCS11_PARAMETERS-}"
 		unset PKCS11_PARAMETERS
 	done
-	PKCS11_PIN=1234 go test -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/test/drills || failed="$failed cluster"
+	PKCS11_PIN=1234 go test -trimpath -vet=off -count=1 -tags realtoken -run '^TestThreeModules$' ../../appliance/test/drills || failed="$failed cluster"
 	end
 fi
 printf '\nwhat hsm probe said, and what then worked:\n'

@@ -181,7 +181,8 @@ type event struct{ Action, Package, Test, Output string }
 
 // tests runs the tests that compare, and returns what they did and what failed.
 func tests(ctx context.Context) (lines []compat.Line, failures []string, err error) {
-	c := exec.CommandContext(ctx, "go", append([]string{"test", "-count=1", "-json", "-run", "^TestCompat"}, packages...)...) // #nosec G204
+	args := []string{"test", "-trimpath", "-vet=off", "-tags", "compat", "-count=1", "-json", "-run", "^TestCompat"}
+	c := exec.CommandContext(ctx, "go", append(args, packages...)...) // #nosec G204 -- constant arguments
 	c.Stderr = os.Stderr
 	out, err := c.StdoutPipe()
 	if err != nil {

@@ -1,0 +1,110 @@
+package clustertest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cryptoserve/tools/compat"
+)
+
+// rolling is a cluster whose nodes change their program one at a time.
+type rolling struct {
+	*testing.T
+	*realCluster
+
+	right, key string
+	sealed     []Ciphertext // by every program, on every node
+	repeated   atomic.Int64 // requests under load that the first node did not do
+}
+
+// serves wants every node to read what any node ever encrypted, to encrypt, and to change things.
+func (r *rolling) serves() {
+	r.Helper()
+	ctx := r.Context()
+	for _, n := range r.nodes {
+		r.does("rotate on "+n.Name, func() (string, bool) {
+			a := r.Rotate(ctx, n, r.key)
+			return a.Detail, a.Outcome == OK
+		})
+		r.does("encrypt on "+n.Name, func() (string, bool) {
+			c, a := r.Encrypt(ctx, n, r.right)
+			if a.Outcome == OK {
+				r.sealed = append(r.sealed, c)
+			}
+			return a.Detail, a.Outcome == OK
+		})
+	}
+	for _, n := range r.nodes {
+		r.does("read on "+n.Name, func() (string, bool) {
+			bad, err := r.Unreadable(ctx, n, r.sealed)
+			return fmt.Sprintf("%d of %d: %v", len(bad), len(r.sealed), err), err == nil && len(bad) == 0
+		})
+	}
+}
+
+// does repeats something until it succeeds, for three minutes: on a busy machine a node can lose its leader for a moment, and a client of load changes
+// the same things.
+func (r *rolling) does(what string, try func() (says string, ok bool)) {
+	r.Helper()
+	for late := time.Now().Add(3 * time.Minute); ; {
+		says, ok := try()
+		if ok {
+			return
+		}
+		if time.Now().After(late) || sleep(r.Context(), 20*time.Millisecond) != nil {
+			r.Fatalf("%s: %s", what, says)
+		}
+	}
+}
+
+// load has clients encrypt, decrypt and rotate all the time, and returns how to end that. Each request goes to one node after the other
+// until one does it, as clients do that know several addresses, and fails when none has for a minute. They rest between their
+// rounds, because the processors are for the nodes.
+func (r *rolling) load(what string) (end func()) {
+	ctx, stop := context.WithCancel(r.Context())
+	var clients sync.WaitGroup
+	var served atomic.Int64
+	for i := range 3 {
+		clients.Go(func() {
+			for n := i; ctx.Err() == nil; n++ {
+				var made Ciphertext
+				r.persists(ctx, n, func(at *Node) (a Answer) { made, a = r.Encrypt(ctx, at, r.right); return a })
+				r.persists(ctx, n+1, func(at *Node) Answer { return r.Decrypt(ctx, at, r.right, made) })
+				if i == 0 {
+					r.persists(ctx, n, func(at *Node) Answer { return r.Rotate(ctx, at, r.key) })
+				}
+				served.Add(1)
+				_ = sleep(ctx, 20*time.Millisecond) // the loop looks at ctx
+			}
+		})
+	}
+	return sync.OnceFunc(func() {
+		stop()
+		clients.Wait()
+		compat.Report(r.T, what, "rounds of requests meanwhile", int(served.Load()))
+		compat.Report(r.T, what, "requests that had to be repeated", int(r.repeated.Load()))
+	})
+}
+
+func (r *rolling) persists(ctx context.Context, first int, send func(*Node) Answer) {
+	late := time.Now().Add(time.Minute)
+	for i := first; ctx.Err() == nil; i++ {
+		a := send(r.nodes[i%len(r.nodes)])
+		if a.Outcome == OK || ctx.Err() != nil {
+			return
+		}
+		if i == first {
+			r.repeated.Add(1)
+			r.Logf("%s is asked next, because %s answers %+v", r.nodes[(i+1)%len(r.nodes)].Name, r.nodes[i%len(r.nodes)].Name, a)
+		}
+		if time.Now().After(late) || a.Detail == WrongPlaintext {
+			r.Errorf("a client that tries all nodes is not served: %+v", a)
+			return
+		}
+		_ = sleep(ctx, 20*time.Millisecond) // the loop looks at ctx
+	}
+}

@@ -1,0 +1,103 @@
+package systemtest
+
+import (
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/test/programs"
+)
+
+// TestThreeNodeCluster is the cluster smoke test of the short tier: three daemons on loopback, each with its own HSM,
+// and no privileges. A key rotation through any node takes effect on all, and each decrypts what the others encrypted.
+func TestThreeNodeCluster(t *testing.T) {
+	t.Parallel()
+	first := dev(t, filepath.Join(t.TempDir(), "node-1"), "--cluster", programs.FreeAddress(t), "--name", "node-1")
+	ownerToken, appToken := first.file("owner.token"), first.file("app.token")
+	owner := first.retrying(ownerToken)
+	nodes := []*daemon{first, joinNode(t, owner, "node-2"), joinNode(t, owner, "node-3")}
+	waitFor(t, "three healthy voters", func() bool {
+		c := ask[wire.Cluster](owner, http.MethodGet, "/api/v1/cluster", nil)
+		return c.Voters == len(nodes) && c.Healthy == len(nodes)
+	})
+
+	for _, writer := range nodes {
+		const rotatePath = "/api/v1/contexts/user-pii/rotate"
+		rotated := ask[wire.RotateResponse](writer.retrying(ownerToken), http.MethodPost, rotatePath, nil)
+		encrypted := writer.retrying(appToken).encrypt("user-pii", "hello")
+		if encrypted.KeyID != rotated.KeyID {
+			t.Errorf("%s encrypts with %s after the rotation to %s", writer.url, encrypted.KeyID, rotated.KeyID)
+		}
+		for _, reader := range nodes {
+			reader.retrying(appToken).opens("user-pii", encrypted.Ciphertext, "hello")
+		}
+	}
+	for _, n := range nodes {
+		n.stop()
+	}
+}
+
+// joinNode starts a node with an invitation, approves its fingerprint, and waits until it is ready.
+func joinNode(t *testing.T, owner *caller, name string) *daemon {
+	t.Helper()
+	invited := created[wire.InvitedMember](owner, "/api/v1/cluster/invitations", wire.InviteMemberRequest{})
+	dir := filepath.Join(t.TempDir(), name)
+	d, lines := launch(t, "dev", "--dir", dir, "--listen", programs.FreeAddress(t), "--cluster", programs.FreeAddress(t),
+		"--name", name, "--join", invited.Code)
+	d.dir = dir
+	request, fingerprint := awaitLine(t, lines, "join "), awaitLine(t, lines, "fingerprint ")
+	approval := wire.ApproveJoinRequest{Fingerprint: fingerprint}
+	created[wire.Join](owner, "/api/v1/cluster/joins/"+request+"/approve", approval)
+	d.url = awaitLine(t, lines, "ready ")
+	return d
+}
+
+// awaitLine returns the rest of the next line that starts with prefix.
+func awaitLine(t *testing.T, lines <-chan string, prefix string) string {
+	t.Helper()
+	timeout := time.After(startTimeout)
+	for {
+		select {
+		case line, ok := <-lines:
+			if !ok {
+				t.Fatalf("the daemon exited before it printed %q", prefix)
+			}
+			if rest, found := strings.CutPrefix(line, prefix); found {
+				return rest
+			}
+		case <-timeout:
+			t.Fatalf("the daemon did not print %q", prefix)
+		}
+	}
+}
+
+// retrying returns a caller that retries a request while the node responds with 503, as the SDKs do. On a busy host a
+// cluster can lose its leader at any moment.
+func (d *daemon) retrying(token string) *caller {
+	c := d.with(token)
+	c.http.Transport = retryTransport{d.t, c.http.Transport}
+	return c
+}
+
+type retryTransport struct {
+	t    testing.TB
+	next http.RoundTripper
+}
+
+func (rt retryTransport) RoundTrip(r *http.Request) (response *http.Response, err error) {
+	waitFor(rt.t, "a response other than 503", func() bool {
+		attempt := r.Clone(r.Context())
+		if attempt.Body, err = r.GetBody(); err == nil {
+			response, err = rt.next.RoundTrip(attempt)
+		}
+		if err != nil || response.StatusCode != http.StatusServiceUnavailable {
+			return true
+		}
+		response.Body.Close()
+		return false
+	})
+	return response, err
+}

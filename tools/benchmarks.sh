@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# Runs the Go benchmarks that start real daemons: tools/benchmarks.sh node|cluster
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+# bench PACKAGE PATTERN ITERATIONS TIMEOUT
+bench() { "${GO:-go}" test -trimpath -vet=off -run '^$' -bench "$2" -benchtime "$3x" -timeout "$4" "./appliance/test/$1"; }
+
+case ${1:-} in
+node)
+	bench systemtest 'Scale|Imported|Pages|Site' 5 1h
+	;;
+cluster)
+	bench clustertest 'Revoke|FollowerCost' 1 10m
+	bench clustertest Failover 20 10m
+	;;
+*)
+	echo "usage: tools/benchmarks.sh node|cluster" >&2
+	exit 2
+	;;
+esac
