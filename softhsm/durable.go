@@ -29,7 +29,7 @@ var ErrCopy = errors.New("the tokens are safe, but not the copy of what a login 
 func (s *Store) Sync() error {
 	err := syncTree(s.Tokens())
 	if err == nil {
-		if err = s.eachToken(keepCopy); err != nil {
+		if err = s.eachToken(backUp); err != nil {
 			err = fmt.Errorf("%w: %w", ErrCopy, err)
 		}
 	}
@@ -62,14 +62,14 @@ func syncTree(root string, pass ...error) error {
 	})
 }
 
-// heal puts back the copies of files that a power cut left empty, and returns the paths that it mended.
-func (s *Store) heal() (mended []string, err error) {
-	err = s.eachToken(func(object, kept string) error {
+// restoreEmptyFiles restores files that a power failure left empty from their backups, and returns their paths.
+func (s *Store) restoreEmptyFiles() (mended []string, err error) {
+	err = s.eachToken(func(object, backup string) error {
 		info, err := os.Stat(object)
 		if err != nil || info.Size() > 0 {
 			return err
 		}
-		raw, err := os.ReadFile(kept)
+		raw, err := os.ReadFile(backup)
 		if errors.Is(err, fs.ErrNotExist) || len(raw) == 0 && err == nil {
 			return nil // no copy: SoftHSM2 will say that the token is gone
 		}
@@ -85,7 +85,7 @@ func (s *Store) heal() (mended []string, err error) {
 }
 
 // eachToken calls f with the path of each token's object and of its copy.
-func (s *Store) eachToken(f func(object, kept string) error) error {
+func (s *Store) eachToken(f func(object, backup string) error) error {
 	tokens, err := os.ReadDir(s.Tokens())
 	if err != nil {
 		return err
@@ -102,18 +102,18 @@ func (s *Store) eachToken(f func(object, kept string) error) error {
 	return nil
 }
 
-func keepCopy(object, kept string) error {
+func backUp(object, backup string) error {
 	raw, err := os.ReadFile(object)
 	if err != nil || len(raw) == 0 {
 		return err // an empty one is never worth keeping
 	}
-	if old, err := os.ReadFile(kept); err == nil && bytes.Equal(old, raw) {
+	if old, err := os.ReadFile(backup); err == nil && bytes.Equal(old, raw) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(kept), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(backup), 0o700); err != nil {
 		return err
 	}
-	return replace(kept, raw)
+	return replace(backup, raw)
 }
 
 // replace writes a file as a whole: after a power cut it holds the old bytes or the new ones.

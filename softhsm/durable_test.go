@@ -28,8 +28,8 @@ func tokenOf(t *testing.T) (s *Store, object string) {
 	return s, object
 }
 
-// TestLoginCutOff leaves the file that a login rewrites empty, as a power cut does.
-func TestLoginCutOff(t *testing.T) {
+// TestInterruptedLoginIsRepaired leaves the file that a login rewrites empty, as a power cut does.
+func TestInterruptedLoginIsRepaired(t *testing.T) {
 	s, object := tokenOf(t)
 	if err := s.Sync(); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestLoginCutOff(t *testing.T) {
 	}
 }
 
-func TestWholeFilesStay(t *testing.T) {
+func TestIntactFilesAreNotRestored(t *testing.T) {
 	s, object := tokenOf(t)
 	if err := s.Sync(); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestWholeFilesStay(t *testing.T) {
 	}
 }
 
-func TestSyncTellsWhatIsGone(t *testing.T) {
+func TestSyncReportsMissingTokens(t *testing.T) {
 	s, _ := tokenOf(t)
 	if err := os.RemoveAll(s.Tokens()); err != nil {
 		t.Fatal(err)

@@ -9,14 +9,14 @@ import (
 	"os/exec"
 )
 
-// manager is a package manager: the commands that install SoftHSM2, in order.
-type manager struct {
+// packageManager holds the commands that install SoftHSM2, in order.
+type packageManager struct {
 	program  string
 	root     bool // whether it must run as root
 	commands [][]string
 }
 
-var managers = []manager{
+var packageManagers = []packageManager{
 	{"apt-get", true, [][]string{
 		{"apt-get", "-q", "update"},
 		{"apt-get", "-q", "install", "-y", "--no-install-recommends", "softhsm2"},
@@ -41,7 +41,7 @@ func install(ctx context.Context, w io.Writer, find func() (string, error), look
 	if !errors.Is(err, ErrNotFound) {
 		return err
 	}
-	m, err := choose(look)
+	m, err := choosePackageManager(look)
 	if err != nil {
 		return err
 	}
@@ -63,13 +63,13 @@ func install(ctx context.Context, w io.Writer, find func() (string, error), look
 	return err
 }
 
-func choose(look func(string) (string, error)) (manager, error) {
-	for _, m := range managers {
+func choosePackageManager(look func(string) (string, error)) (packageManager, error) {
+	for _, m := range packageManagers {
 		if _, err := look(m.program); err == nil {
 			return m, nil
 		}
 	}
-	return manager{}, fmt.Errorf("install SoftHSM2: none of apt-get, dnf and brew is here; install it by hand, and set %s if"+
+	return packageManager{}, fmt.Errorf("install SoftHSM2: none of apt-get, dnf and brew is here; install it by hand, and set %s if"+
 		" it is in an unusual place", LibraryEnv)
 }
 

@@ -10,8 +10,8 @@ import (
 // LibraryEnv names the environment variable that gives the path of libsofthsm2.so and goes before every known place.
 const LibraryEnv = "SOFTHSM2_LIB"
 
-// places are the patterns of path/filepath.Glob where distributions install the module, most common first.
-var places = []string{
+// libraryPatterns are the patterns of path/filepath.Glob where distributions install the module, most common first.
+var libraryPatterns = []string{
 	"/usr/lib/softhsm/libsofthsm2.so",           // Debian, Ubuntu
 	"/usr/lib/*-linux-*/softhsm/libsofthsm2.so", // Debian, Ubuntu, multiarch
 	"/usr/lib64/pkcs11/libsofthsm2.so",          // Fedora, RHEL
@@ -29,7 +29,7 @@ var ErrNotFound = errors.New("SoftHSM2 is not installed")
 
 // Library returns the absolute path of the SoftHSM2 module. ErrNotFound when there is none; an error that names the
 // variable when SOFTHSM2_LIB points to nothing.
-func Library() (string, error) { return library(os.Getenv(LibraryEnv), places) }
+func Library() (string, error) { return library(os.Getenv(LibraryEnv), libraryPatterns) }
 
 func library(fromEnv string, patterns []string) (string, error) {
 	if fromEnv != "" {

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// configurations are where distributions have SoftHSM2 look for its configuration, after the places of the user.
-var configurations = []string{
+// systemConfigs are where distributions have SoftHSM2 look for its configuration, after the places of the user.
+var systemConfigs = []string{
 	"/etc/softhsm/softhsm2.conf", // Debian, Ubuntu
 	"/etc/softhsm2.conf",         // Fedora, RHEL, Arch, Alpine
 }
@@ -41,7 +41,7 @@ func SyncShared() error {
 func sharedTokens() string {
 	places := []string{os.Getenv(ConfEnv)}
 	if places[0] == "" {
-		places = configurations
+		places = systemConfigs
 		if home, err := os.UserHomeDir(); err == nil {
 			places = append([]string{filepath.Join(home, ".config/softhsm2/softhsm2.conf")}, places...)
 		}

@@ -21,13 +21,13 @@ const (
 // Store is a directory that holds SoftHSM2 tokens and nothing else's: DIR/softhsm2.conf and DIR/tokens/, both for the
 // owner only. Whoever has this directory and the PIN has the keys. Goroutines may share a Store.
 type Store struct {
-	dir    string // absolute
-	mended []string
+	dir      string // absolute
+	restored []string
 }
 
 // Create makes a new, empty store at dir, which may exist but must not hold a store.
 func Create(dir string) (*Store, error) {
-	s, err := at(dir)
+	s, err := newStore(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func Create(dir string) (*Store, error) {
 // an absolute path in it, and files that a power cut left empty are put back from their copies (see Sync). An error when
 // there is none; fs.ErrNotExist is in its chain.
 func Open(dir string) (*Store, error) {
-	s, err := at(dir)
+	s, err := newStore(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -69,12 +69,12 @@ func Open(dir string) (*Store, error) {
 	} else if !info.IsDir() {
 		return nil, fmt.Errorf("open SoftHSM2 store: %s: %w", s.Tokens(), fs.ErrNotExist)
 	}
-	if moved, ok := repoint(string(conf), s.Tokens()); ok {
+	if moved, ok := withTokenDir(string(conf), s.Tokens()); ok {
 		if err := replace(s.Conf(), []byte(moved)); err != nil {
 			return nil, fmt.Errorf("open SoftHSM2 store: %w", err)
 		}
 	}
-	if s.mended, err = s.heal(); err != nil {
+	if s.restored, err = s.restoreEmptyFiles(); err != nil {
 		return nil, fmt.Errorf("open SoftHSM2 store: %w", err)
 	}
 	return s, nil
@@ -97,10 +97,10 @@ func Remove(dir string) error {
 }
 
 // Mended returns the files that Open put back from their copies.
-func (s *Store) Mended() []string { return s.mended }
+func (s *Store) Mended() []string { return s.restored }
 
-// repoint returns the configuration with the given token directory, and whether that changed it.
-func repoint(conf, tokens string) (string, bool) {
+// withTokenDir returns the configuration with the given token directory, and whether that changed it.
+func withTokenDir(conf, tokens string) (string, bool) {
 	lines := strings.Split(conf, "\n")
 	for i, line := range lines {
 		if key, _, ok := strings.Cut(line, "="); ok && strings.TrimSpace(key) == "directories.tokendir" {
@@ -111,7 +111,7 @@ func repoint(conf, tokens string) (string, bool) {
 	return out, out != conf
 }
 
-func at(dir string) (*Store, error) {
+func newStore(dir string) (*Store, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, fmt.Errorf("SoftHSM2 store: %w", err)

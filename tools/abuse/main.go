@@ -23,8 +23,8 @@ import (
 	"time"
 )
 
-// mostWait is how long a signed-in caller may wait for an answer.
-const mostWait = time.Second
+// maxLatency is the longest that an authenticated caller may wait for a response.
+const maxLatency = time.Second
 
 func main() {
 	daemon := flag.String("daemon", "bin/cryptoserved", "the `program` to try")
@@ -43,19 +43,19 @@ func run(daemon, dir string, length time.Duration, memory int, only string) erro
 	fmt.Printf("each way for %v, a node with %d MiB\n\n| way | peak memory, MiB | calls of others | p50 | p99 | worst | failed |\n|---|---|---|---|---|---|---|\n",
 		length, memory)
 	var problems []error
-	for _, w := range ways {
+	for _, w := range scenarios {
 		if only != "" && only != w.name {
 			continue
 		}
-		if err := try(daemon, dir, length, memory, w); err != nil {
+		if err := runScenario(daemon, dir, length, memory, w); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", w.name, err))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// try does one way to a new node.
-func try(daemon, parent string, length time.Duration, memory int, w way) error {
+// runScenario runs one scenario against a new node.
+func runScenario(daemon, parent string, length time.Duration, memory int, w scenario) error {
 	n, err := start(daemon, parent, memory)
 	if err != nil {
 		return err
@@ -66,17 +66,17 @@ func try(daemon, parent string, length time.Duration, memory int, w way) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.act(ctx, n)
+		w.run(ctx, n)
 	}()
-	others := callWell(ctx, n)
+	others := runGoodClient(ctx, n)
 	<-done
 	peak, err := n.peak()
 	if err != nil {
 		return fmt.Errorf("the node ended: %w\n%s", err, n.log())
 	}
-	fmt.Printf("| %s | %d | %d | %v | %v | %v | %d |\n", w.name, peak, len(others.took), others.at(50), others.at(99), others.at(100), others.failed)
-	if others.at(100) > mostWait || others.failed > 0 {
-		return fmt.Errorf("others waited for up to %v and %d calls failed, the last with: %w", others.at(100), others.failed, others.why)
+	fmt.Printf("| %s | %d | %d | %v | %v | %v | %d |\n", w.name, peak, len(others.latencies), others.percentile(50), others.percentile(99), others.percentile(100), others.failed)
+	if others.percentile(100) > maxLatency || others.failed > 0 {
+		return fmt.Errorf("others waited for up to %v and %d calls failed, the last with: %w", others.percentile(100), others.failed, others.lastErr)
 	}
 	return nil
 }

@@ -11,28 +11,28 @@ import (
 	"time"
 )
 
-// pause is between two calls of the others.
-const pause = 20 * time.Millisecond
+// callInterval is the pause between two requests of the well-behaved client.
+const callInterval = 20 * time.Millisecond
 
-// calls is how others were served.
-type calls struct {
-	took   []time.Duration
-	failed int
-	why    error // of the last that failed
+// callStats records how the well-behaved client was served.
+type callStats struct {
+	latencies []time.Duration
+	failed    int
+	lastErr   error // of the last that failed
 }
 
-// at returns the latency that so many percent of the calls stayed below.
-func (c *calls) at(percent int) time.Duration {
-	if len(c.took) == 0 {
+// percentile returns a latency percentile.
+func (c *callStats) percentile(percent int) time.Duration {
+	if len(c.latencies) == 0 {
 		return 0
 	}
-	slices.Sort(c.took)
-	return c.took[min(len(c.took)-1, len(c.took)*percent/100)].Round(100 * time.Microsecond)
+	slices.Sort(c.latencies)
+	return c.latencies[min(len(c.latencies)-1, len(c.latencies)*percent/100)].Round(100 * time.Microsecond)
 }
 
-// callWell encrypts as an application until the time is over, every tenth time over a new connection.
-func callWell(ctx context.Context, n *node) *calls {
-	var c calls
+// runGoodClient encrypts as an application until the time is over, every tenth time over a new connection.
+func runGoodClient(ctx context.Context, n *node) *callStats {
+	var c callStats
 	transport := &http.Transport{TLSClientConfig: n.tls.Clone()}
 	client := &http.Client{Transport: transport, Timeout: 10 * time.Second}
 	for i := 0; ctx.Err() == nil; i++ {
@@ -42,10 +42,10 @@ func callWell(ctx context.Context, n *node) *calls {
 		began := time.Now()
 		if err := encrypt(client, n); err != nil {
 			c.failed++
-			c.why = err
+			c.lastErr = err
 		}
-		c.took = append(c.took, time.Since(began))
-		time.Sleep(pause)
+		c.latencies = append(c.latencies, time.Since(began))
+		time.Sleep(callInterval)
 	}
 	return &c
 }

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// way is one that a caller can harm others in. All are bounded in number and time.
-type way struct {
+// scenario is an abusive traffic pattern. All are bounded in number and time.
+type scenario struct {
 	name string
-	act  func(ctx context.Context, n *node)
+	run  func(ctx context.Context, n *node)
 }
 
 const (
@@ -24,12 +24,12 @@ const (
 	openAtOnce      = 16
 )
 
-var ways = []way{
+var scenarios = []scenario{
 	{"idle connections", func(ctx context.Context, n *node) {
-		hold(ctx, mostConnections, func() io.Closer { return say(n, "", "GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n") })
+		holdConnections(ctx, mostConnections, func() io.Closer { return dialAndWrite(n, "", "GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n") })
 	}},
 	{"TLS handshakes that stop", func(ctx context.Context, n *node) {
-		hold(ctx, mostConnections, func() io.Closer {
+		holdConnections(ctx, mostConnections, func() io.Closer {
 			c, err := net.DialTimeout("tcp", n.address, time.Second)
 			if err != nil {
 				return nil
@@ -39,41 +39,41 @@ var ways = []way{
 		})
 	}},
 	{"headers that do not end", func(ctx context.Context, n *node) {
-		hold(ctx, mostConnections, func() io.Closer {
-			return say(n, "", "GET / HTTP/1.1\r\nHost: x\r\nX-Long: "+strings.Repeat("x", 12<<10))
+		holdConnections(ctx, mostConnections, func() io.Closer {
+			return dialAndWrite(n, "", "GET / HTTP/1.1\r\nHost: x\r\nX-Long: "+strings.Repeat("x", 12<<10))
 		})
 	}},
 	{"bodies that do not end, HTTP/1.1", func(ctx context.Context, n *node) {
-		hold(ctx, mostConnections, func() io.Closer {
-			return say(n, "", "POST /api/v1/auth/login HTTP/1.1\r\nHost: x\r\nContent-Length: 65536\r\n\r\n"+strings.Repeat(" ", 60_000))
+		holdConnections(ctx, mostConnections, func() io.Closer {
+			return dialAndWrite(n, "", "POST /api/v1/auth/login HTTP/1.1\r\nHost: x\r\nContent-Length: 65536\r\n\r\n"+strings.Repeat(" ", 60_000))
 		})
 	}},
 	{"bodies that do not end, HTTP/2", func(ctx context.Context, n *node) {
-		hold(ctx, 200, func() io.Closer { return streams(n, "/api/v1/auth/login", 65535, 500) })
+		holdConnections(ctx, 200, func() io.Closer { return streams(n, "/api/v1/auth/login", 65535, 500) })
 	}},
 	{"small answers that nobody takes, HTTP/2", func(ctx context.Context, n *node) {
-		hold(ctx, 500, func() io.Closer { return streams(n, "/health/live", 0, 0) })
+		holdConnections(ctx, 500, func() io.Closer { return streams(n, "/health/live", 0, 0) })
 	}},
 	{"large answers that nobody takes, HTTP/2", func(ctx context.Context, n *node) {
-		hold(ctx, 500, func() io.Closer { return streams(n, "/openapi.yaml", 0, 0) })
+		holdConnections(ctx, 500, func() io.Closer { return streams(n, "/openapi.yaml", 0, 0) })
 	}},
 	{"streams that stand still", func(ctx context.Context, n *node) {
-		hold(ctx, 500, func() io.Closer {
-			return say(n, "", "POST /api/v1/crypto/encrypt?context=user-pii HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+n.token+
+		holdConnections(ctx, 500, func() io.Closer {
+			return dialAndWrite(n, "", "POST /api/v1/crypto/encrypt?context=user-pii HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+n.token+
 				"\r\nContent-Type: application/octet-stream\r\nContent-Length: 1000000000\r\n\r\n"+strings.Repeat("x", 100_000))
 		})
 	}},
 	{"computations on passwords", func(ctx context.Context, n *node) {
 		const work = `{"algorithm":"Argon2id","secret":"eHh4eHh4eHh4eHh4eHh4eA==","salt":"eXl5eXl5eXl5eXl5eXl5eQ==","output_bytes":32}`
-		hold(ctx, 200, func() io.Closer {
-			return say(n, "", fmt.Sprintf("POST /api/v1/crypto/kdf HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s",
+		holdConnections(ctx, 200, func() io.Closer {
+			return dialAndWrite(n, "", fmt.Sprintf("POST /api/v1/crypto/kdf HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s",
 				n.token, len(work), work))
 		})
 	}},
 }
 
-// hold opens so many connections, again and again as the node ends them, until the time is over.
-func hold(ctx context.Context, most int, open func() io.Closer) {
+// holdConnections opens so many connections, again and again as the node ends them, until the time is over.
+func holdConnections(ctx context.Context, most int, open func() io.Closer) {
 	var all sync.WaitGroup
 	for range openAtOnce {
 		all.Go(func() {
@@ -95,8 +95,8 @@ func hold(ctx context.Context, most int, open func() io.Closer) {
 	all.Wait()
 }
 
-// say opens a connection of TLS and writes to it; nil when it is refused.
-func say(n *node, protocol, words string) io.Closer {
+// dialAndWrite opens a TLS connection and writes to it, or returns nil if it is rejected.
+func dialAndWrite(n *node, protocol, words string) io.Closer {
 	config := n.tls.Clone()
 	if protocol != "" {
 		config.NextProtos = []string{protocol}
@@ -135,5 +135,5 @@ func streams(n *node, path string, window uint32, body int) io.Closer {
 			frame(0, 0, 2*i+1, bytes.Repeat([]byte{' '}, body))
 		}
 	}
-	return say(n, "h2", b.String())
+	return dialAndWrite(n, "h2", b.String())
 }

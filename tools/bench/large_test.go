@@ -47,7 +47,7 @@ func (s *bench) peakMemory(b *testing.B, of *server, size int) {
 	var callers sync.WaitGroup
 	errs := make([]error, manyCallers)
 	for i := range errs {
-		callers.Go(func() { errs[i] = l.insist(ctx, &served, &refused) })
+		callers.Go(func() { errs[i] = l.retryUntilDone(ctx, &served, &refused) })
 	}
 	callers.Wait()
 	peak, err := of.memory("VmHWM")
@@ -62,8 +62,8 @@ func (s *bench) peakMemory(b *testing.B, of *server, size int) {
 	})
 }
 
-// insist repeats a request until ctx ends, also when it is refused for want of room.
-func (l *load) insist(ctx context.Context, served, refused *atomic.Int64) error {
+// retryUntilDone repeats a request until ctx ends, also when it is refused for want of room.
+func (l *load) retryUntilDone(ctx context.Context, served, refused *atomic.Int64) error {
 	for ctx.Err() == nil {
 		c, err := dial(ctx, l.server)
 		if ctx.Err() != nil {

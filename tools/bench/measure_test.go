@@ -101,12 +101,12 @@ func (o *options) modes() []string {
 	case o.only[partSingle], o.only[partLarge], o.only[partBatch]:
 		return auditModes
 	case o.only[partStream], o.only[partSign]:
-		return []string{usualMode}
+		return []string{defaultAuditMode}
 	}
 	return nil
 }
 
-var given options
+var flagOptions options
 
 // TestMain lets the test binary also be the bare server, which the benchmark starts, and `bin/bench`, which runs all benchmarks once.
 func TestMain(m *testing.M) {
@@ -119,17 +119,17 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	given.register(flag.CommandLine)
+	flagOptions.register(flag.CommandLine)
 	if filepath.Base(os.Args[0]) == "bench" {
 		for name, value := range map[string]string{"test.run": "^$", "test.bench": ".", "test.benchtime": "1x", "test.timeout": "0"} {
 			_ = flag.Set(name, value) // a flag of every test binary
 		}
 	}
 	flag.Parse()
-	err := given.check()
+	err := flagOptions.check()
 	end := func() {}
-	if err == nil && given.out != "" {
-		end, err = copyOutput(given.out)
+	if err == nil && flagOptions.out != "" {
+		end, err = copyOutput(flagOptions.out)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -137,12 +137,12 @@ func TestMain(m *testing.M) {
 	}
 	code := m.Run()
 	if filepath.Base(os.Args[0]) == "bench" {
-		behind, missing := verdict(os.Stdout, given.only)
-		if behind > 0 && !given.short {
+		behind, missing := verdict(os.Stdout, flagOptions.only)
+		if behind > 0 && !flagOptions.short {
 			fmt.Printf("%d numbers are behind their limits: see the table\n", behind)
 			code = 1
 		}
-		if len(missing) > 0 && given.short {
+		if len(missing) > 0 && flagOptions.short {
 			fmt.Println("goals without a number:", strings.Join(missing, ", "))
 			code = 1
 		}
@@ -177,9 +177,9 @@ func copyOutput(name string) (end func(), err error) {
 }
 
 // The two ways in which the daemon writes its audit log. The usual one is also that of the parts where it makes no difference.
-const usualMode = "strict"
+const defaultAuditMode = "strict"
 
-var auditModes = []string{"relaxed", usualMode}
+var auditModes = []string{"relaxed", defaultAuditMode}
 
 // bench holds the servers.
 type bench struct {
@@ -206,11 +206,11 @@ func show(b *testing.B, name string, m metrics) {
 }
 
 func BenchmarkSideBySide(b *testing.B) {
-	fmt.Printf("go: %s\nload: %d connections, %d slices of %v\n", runtime.Version(), given.connections, given.rounds, given.slice)
-	if !given.bareOnly {
-		fmt.Printf("daemon: GOFIPS140=%s\n", moduleOf(given.daemon))
+	fmt.Printf("go: %s\nload: %d connections, %d slices of %v\n", runtime.Version(), flagOptions.connections, flagOptions.rounds, flagOptions.slice)
+	if !flagOptions.bareOnly {
+		fmt.Printf("daemon: GOFIPS140=%s\n", moduleOf(flagOptions.daemon))
 	}
-	s := newBench(b, &given)
+	s := newBench(b, &flagOptions)
 	for _, part := range []struct {
 		name    string
 		measure func(*testing.B)
@@ -223,19 +223,19 @@ func BenchmarkSideBySide(b *testing.B) {
 
 // BenchmarkPackages runs the benchmarks of packages that this one must not import, with the cryptographic module of the daemon.
 func BenchmarkPackages(b *testing.B) {
-	if given.short || !given.only[partSign] && !given.only[partFormat4] {
+	if flagOptions.short || !flagOptions.only[partSign] && !flagOptions.only[partFormat4] {
 		b.Skip("they belong to the parts sign and format4, and take long")
 	}
 	for _, p := range []struct{ part, path, pattern string }{
 		{partSign, "./hsm", "^BenchmarkSignDigest$/^" + tokenAlgorithm + "$"},
 		{partFormat4, "./engine/format/envelope", "^BenchmarkSeal$/^(plain-AES-256-GCM|v4)-32B$"},
 	} {
-		if !given.only[p.part] {
+		if !flagOptions.only[p.part] {
 			continue
 		}
-		cmd := exec.CommandContext(b.Context(), given.goTool, "test", "-run=^$", "-bench="+p.pattern, "-count=5", p.path)
-		cmd.Dir, cmd.Stdout, cmd.Stderr = given.source, os.Stdout, os.Stderr
-		cmd.Env = append(os.Environ(), "GOFIPS140="+moduleOf(given.daemon))
+		cmd := exec.CommandContext(b.Context(), flagOptions.goTool, "test", "-run=^$", "-bench="+p.pattern, "-count=5", p.path)
+		cmd.Dir, cmd.Stdout, cmd.Stderr = flagOptions.source, os.Stdout, os.Stderr
+		cmd.Env = append(os.Environ(), "GOFIPS140="+moduleOf(flagOptions.daemon))
 		if err := cmd.Run(); err != nil {
 			b.Fatal(err)
 		}
@@ -367,8 +367,8 @@ func (s *bench) take(b *testing.B, rounds int, length time.Duration, rows ...*ro
 	}
 }
 
-// usual are the metrics of each kind of load.
-func usual(all []slice) metrics {
+// baseMetrics are the metrics of each kind of load.
+func baseMetrics(all []slice) metrics {
 	var latencies []time.Duration
 	for _, one := range all {
 		latencies = append(latencies, one.latencies...)
@@ -382,7 +382,7 @@ func usual(all []slice) metrics {
 
 // compared returns the metrics of a load, with its ratios to another: of-NAME, cpu-of-NAME and p99-of-NAME.
 func compared(r, other *row, name string) metrics {
-	m, base := usual(r.slices), usual(other.slices)
+	m, base := baseMetrics(r.slices), baseMetrics(other.slices)
 	if r != other {
 		m["of-"+name] = median(ratios(r.slices, other.slices))
 		m["cpu-of-"+name] = m["cpu-us/op"] / base["cpu-us/op"]

@@ -59,7 +59,7 @@ var libraries = []struct {
 // signatures compares a request to sign with what the library takes in as many goroutines of this process, and a request that only
 // hashes. The private key is in the daemon's memory; the last one is in the token.
 func (s *bench) signatures(b *testing.B) {
-	daemon, message := s.daemons[usualMode], plaintext(messageBytes)
+	daemon, message := s.daemons[defaultAuditMode], plaintext(messageBytes)
 	hash := &row{name: "hash", load: hashLoad(b, daemon, message)}
 	token := &row{name: "token/" + tokenAlgorithm, load: signLoad(b, daemon, tokenAlgorithm, "hsm", message, 60)}
 	rows, alone := []*row{hash, token}, map[*row]*row{}
@@ -77,7 +77,7 @@ func (s *bench) signatures(b *testing.B) {
 		if r.name == "" {
 			continue
 		}
-		m := usual(r.slices)
+		m := baseMetrics(r.slices)
 		if library := alone[r]; library != nil {
 			m["library/s"] = median(rates(library.slices))
 			m["of-library-and-hash"] = median(timeRatios(r.slices, library.slices, hash.slices))

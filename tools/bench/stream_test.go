@@ -37,28 +37,28 @@ type streamLoad struct {
 	told   bool // the answer must say in a trailer that it is complete
 }
 
-// moved is what one stream, or several at once, showed.
-type moved struct {
+// streamResult is what one stream, or several at once, showed.
+type streamResult struct {
 	bytes   int64 // of the plaintexts
 	elapsed time.Duration
 	cpu     time.Duration // of the server
 	load    time.Duration // processor time of this process
 }
 
-func (m moved) perSecond() float64 { return float64(m.bytes) / m.elapsed.Seconds() }
+func (m streamResult) perSecond() float64 { return float64(m.bytes) / m.elapsed.Seconds() }
 
 // run moves one stream and measures what it costs the server and this process. The answer goes to sink; the bytes are for the caller to
 // fill in.
-func (l *streamLoad) run(ctx context.Context, sink io.Writer) (moved, error) {
+func (l *streamLoad) run(ctx context.Context, sink io.Writer) (streamResult, error) {
 	before, err := l.server.cpu()
 	if err != nil {
-		return moved{}, err
+		return streamResult{}, err
 	}
 	own, begin := ownCPU(), time.Now()
 	if err := l.move(ctx, sink); err != nil {
-		return moved{}, fmt.Errorf("%s: %w", l.server.name, err)
+		return streamResult{}, fmt.Errorf("%s: %w", l.server.name, err)
 	}
-	m := moved{elapsed: time.Since(begin), load: ownCPU() - own}
+	m := streamResult{elapsed: time.Since(begin), load: ownCPU() - own}
 	after, err := l.server.cpu()
 	m.cpu = after - before
 	return m, err
@@ -154,14 +154,14 @@ type writerOnly struct{ io.Writer }
 func (s *bench) streams(b *testing.B) {
 	servers := []*server{s.bare}
 	if !s.bareOnly {
-		s.restart(b, usualMode)
-		servers = append(servers, s.daemons[usualMode])
+		s.restart(b, defaultAuditMode)
+		servers = append(servers, s.daemons[defaultAuditMode])
 	}
 	for _, one := range servers {
 		s.memory(b, one)
 	}
 	for _, direction := range []struct{ name, path string }{{"encrypt", encryptPath}, {"decrypt", decryptPath}} {
-		loads, results := make([]*streamLoad, len(servers)), make([][]moved, len(servers))
+		loads, results := make([]*streamLoad, len(servers)), make([][]streamResult, len(servers))
 		for i, one := range servers {
 			loads[i] = s.streamLoad(b, one, direction.path)
 		}
@@ -177,7 +177,7 @@ func (s *bench) streams(b *testing.B) {
 			}
 		}
 		for i, one := range servers {
-			m := movedMetrics(results[i])
+			m := streamMetrics(results[i])
 			if i > 0 {
 				m["of-bare"] = median(speedRatios(results[i], results[0]))
 			}
@@ -186,8 +186,8 @@ func (s *bench) streams(b *testing.B) {
 	}
 }
 
-// movedMetrics are the speed, and seconds of processor time for each GiB of plaintext.
-func movedMetrics(all []moved) metrics {
+// streamMetrics are the speed, and seconds of processor time for each GiB of plaintext.
+func streamMetrics(all []streamResult) metrics {
 	var speeds []float64
 	var bytes, server, load float64
 	for _, m := range all {
@@ -198,7 +198,7 @@ func movedMetrics(all []moved) metrics {
 }
 
 // speedRatios compares two servers round by round.
-func speedRatios(one, base []moved) []float64 {
+func speedRatios(one, base []streamResult) []float64 {
 	each := make([]float64, len(one))
 	for i := range each {
 		each[i] = one[i].perSecond() / base[i].perSecond()

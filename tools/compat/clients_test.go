@@ -72,7 +72,7 @@ func (u user) python(source string, args ...string) string {
 // TestCompatClientsAndCredentialFiles runs released and current clients against a current node. Each CLI writes a login
 // and an application's credential file, and every client of both versions must work with them.
 func TestCompatClientsAndCredentialFiles(t *testing.T) {
-	daemon, _ := current(t)
+	daemon, _ := buildCurrent(t)
 	currentCLI, currentClients := clientsOf(t, "../..")
 	eachRelease(t, "v2", func(t *testing.T, version string) {
 		releasedCLI, clients := clientsOf(t, releasedSource(t, version))

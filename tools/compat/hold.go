@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// wording are the fields that hold sentences for people, which may be put better.
-var wording = []string{
+// proseFields hold human-readable text, which may be reworded.
+var proseFields = []string{
 	"detail", "details", "rationale", "warnings", "summary", "fault_tolerance", "source", "title", "next_step", "consequence",
 	"why_not", "message", "token",
 }
@@ -27,10 +27,10 @@ func Lacks(answer, older []byte) ([]string, error) {
 	if err := json.Unmarshal(answer, &got); err != nil {
 		return nil, fmt.Errorf("the answer is no JSON: %w", err)
 	}
-	return lacks("", got, want), nil
+	return missingFields("", got, want), nil
 }
 
-func lacks(at string, got, want any) (list []string) {
+func missingFields(at string, got, want any) (list []string) {
 	switch want := want.(type) {
 	case map[string]any:
 		fields, ok := got.(map[string]any)
@@ -43,8 +43,8 @@ func lacks(at string, got, want any) (list []string) {
 				list = append(list, fmt.Sprintf("%s.%s is missing", at, name))
 				continue
 			}
-			if !slices.Contains(wording, name) && name != buildDependent {
-				list = append(list, lacks(at+"."+name, value, want[name])...)
+			if !slices.Contains(proseFields, name) && name != buildDependent {
+				list = append(list, missingFields(at+"."+name, value, want[name])...)
 			}
 		}
 	case []any:
@@ -55,7 +55,7 @@ func lacks(at string, got, want any) (list []string) {
 		for i, w := range want {
 			var nearest []string
 			if !slices.ContainsFunc(elements, func(g any) bool {
-				missing := lacks(fmt.Sprintf("%s[%d]", at, i), g, w)
+				missing := missingFields(fmt.Sprintf("%s[%d]", at, i), g, w)
 				if nearest == nil || len(missing) < len(nearest) {
 					nearest = missing
 				}
@@ -80,9 +80,9 @@ func text(v any) string {
 	return string(b)
 }
 
-// common returns what two answers of the same program have in common: the fields with equal values, and the elements of lists of one
+// commonFields returns what two answers of the same program have in common: the fields with equal values, and the elements of lists of one
 // length. ok is false when there is nothing.
-func common(a, b any) (both any, ok bool) {
+func commonFields(a, b any) (both any, ok bool) {
 	switch a := a.(type) {
 	case map[string]any:
 		fields, is := b.(map[string]any)
@@ -91,7 +91,7 @@ func common(a, b any) (both any, ok bool) {
 		}
 		out := map[string]any{}
 		for name, value := range a {
-			if same, ok := common(value, fields[name]); ok {
+			if same, ok := commonFields(value, fields[name]); ok {
 				out[name] = same
 			}
 		}
@@ -103,7 +103,7 @@ func common(a, b any) (both any, ok bool) {
 		}
 		out := []any{}
 		for i := range a {
-			if same, ok := common(a[i], elements[i]); ok {
+			if same, ok := commonFields(a[i], elements[i]); ok {
 				out = append(out, same)
 			}
 		}

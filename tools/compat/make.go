@@ -14,25 +14,25 @@ import (
 // object is a JSON object of a request or an answer.
 type object = map[string]any
 
-// maker makes what a node holds. After the first error it does nothing more.
-type maker struct {
+// populator creates the objects that a recorded node holds. After the first error it does nothing more.
+type populator struct {
 	Recorder
 
 	ctx      context.Context //nolint:containedctx // of one run
-	node     *running
+	node     *daemonProcess
 	dir      string
 	manifest *Manifest
 	err      error
 }
 
-func (m *maker) failed(format string, args ...any) {
+func (m *populator) fail(format string, args ...any) {
 	if m.err == nil {
 		m.err = fmt.Errorf(format, args...)
 	}
 }
 
-// everything makes one of each thing. What is asked for by requests that change things comes last.
-func (m *maker) everything() {
+// populate makes one of each thing. What is asked for by requests that change things comes last.
+func (m *populator) populate() {
 	if m.err = m.node.trust(m.dir); m.err != nil {
 		return
 	}
@@ -51,19 +51,19 @@ func (m *maker) everything() {
 	m.imports()
 	m.legacy()
 	m.passwords()
-	m.people()
+	m.users()
 	m.applications()
-	m.rules()
+	m.policies()
 	m.masterKeys()
 	m.auditEvidence()
 	m.backups()
 	m.lastWrite()
 	m.lists()
-	m.acts()
+	m.singleUseOperations()
 }
 
 // send sends a request and returns the answer, and whether the node did it.
-func (m *maker) send(as, method, path string, body any) (object, bool) {
+func (m *populator) send(as, method, path string, body any) (object, bool) {
 	if m.err != nil {
 		return object{}, false
 	}
@@ -76,7 +76,7 @@ func (m *maker) send(as, method, path string, body any) (object, bool) {
 	answer := object{}
 	if len(raw) > 0 {
 		if err := json.Unmarshal(raw, &answer); err != nil {
-			m.failed("%s %s: %w", method, path, err)
+			m.fail("%s %s: %w", method, path, err)
 		}
 	}
 	if status >= 300 {
@@ -87,20 +87,20 @@ func (m *maker) send(as, method, path string, body any) (object, bool) {
 }
 
 // do sends a request that must be done.
-func (m *maker) do(as, method, path string, body any) object {
+func (m *populator) do(as, method, path string, body any) object {
 	answer, ok := m.send(as, method, path, body)
 	for tries := 1; !ok && answer["retryable"] == true && tries < 10; tries++ { // a busy machine
 		answer, ok = m.send(as, method, path, body)
 		ok = ok || answer["code"] == "conflict" // it had been done after all
 	}
 	if !ok {
-		m.failed("%v", answer)
+		m.fail("%v", answer)
 	}
 	return answer
 }
 
-// keep has a request be sent to later programs, too. Its answer must hold what is wanted.
-func (m *maker) keep(kind, name, as, method, path string, body any, want object) {
+// record records a request for replay against later versions. Its answer must hold what is wanted.
+func (m *populator) record(kind, name, as, method, path string, body any, want object) {
 	if want == nil {
 		want = object{}
 	}
@@ -121,7 +121,7 @@ func encode(v any) []byte {
 }
 
 // command runs the command line as the owner.
-func (m *maker) command(args ...string) {
+func (m *populator) command(args ...string) {
 	if m.err != nil {
 		return
 	}
@@ -130,23 +130,23 @@ func (m *maker) command(args ...string) {
 		"CRYPTOSERVE_TOKEN_FILE="+filepath.Join(m.dir, "owner.token"), "CRYPTOSERVE_HOME="+m.Work)
 	out, err := c.CombinedOutput()
 	if err != nil {
-		m.failed("cryptoserve %v: %w: %s", args, err, out)
+		m.fail("cryptoserve %v: %w: %s", args, err, out)
 	}
 }
 
 // file writes a file for the command line.
-func (m *maker) file(name string, data []byte) string {
+func (m *populator) file(name string, data []byte) string {
 	path := filepath.Join(m.Work, name)
 	if err := os.WriteFile(path, data, 0o600); err != nil {
-		m.failed("%w", err)
+		m.fail("%w", err)
 	}
 	return path
 }
 
 func b64(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 
-// str returns a text in an answer, by its path.
-func str(o object, path ...string) string {
+// stringAt returns the string at a path in a response.
+func stringAt(o object, path ...string) string {
 	for _, name := range path[:len(path)-1] {
 		o, _ = o[name].(object)
 	}
@@ -154,8 +154,8 @@ func str(o object, path ...string) string {
 	return s
 }
 
-// each returns the objects of a list in an answer.
-func each(o object, name string) (list []object) {
+// objectsAt returns the objects of a list in a response.
+func objectsAt(o object, name string) (list []object) {
 	elements, _ := o[name].([]any)
 	for _, e := range elements {
 		if o, ok := e.(object); ok {

@@ -14,9 +14,9 @@ const (
 )
 
 // algorithms returns those of some classes that may protect.
-func (m *maker) algorithms(classes string) (list []object) {
-	for _, a := range each(m.do("demo", http.MethodGet, "/api/v1/algorithms", nil), "algorithms") {
-		if strings.Contains(classes, str(a, "class")) && a["protect"] == true {
+func (m *populator) algorithms(classes string) (list []object) {
+	for _, a := range objectsAt(m.do("demo", http.MethodGet, "/api/v1/algorithms", nil), "algorithms") {
+		if strings.Contains(classes, stringAt(a, "class")) && a["protect"] == true {
 			list = append(list, a)
 		}
 	}
@@ -24,11 +24,11 @@ func (m *maker) algorithms(classes string) (list []object) {
 }
 
 // contexts makes a context for each algorithm, format and derivation that there is.
-func (m *maker) contexts() (names []string) {
+func (m *populator) contexts() (names []string) {
 	for _, a := range m.algorithms("aead hybrid") {
 		for _, format := range []int{3, 4} {
 			for _, derivation := range []string{"salted", "deterministic"} {
-				name := fmt.Sprintf("%s-f%d-%s", slug(str(a, "name")), format, derivation)
+				name := fmt.Sprintf("%s-f%d-%s", slug(stringAt(a, "name")), format, derivation)
 				answer, ok := m.send("owner", http.MethodPost, contextsPath, object{
 					"name": name, "algorithm": a["name"], "format": format, "derivation": derivation, "rotation_days": 0,
 				})
@@ -59,13 +59,13 @@ func (m *maker) contexts() (names []string) {
 }
 
 // application makes the one that uses all contexts.
-func (m *maker) application(contexts []string) {
+func (m *populator) application(contexts []string) {
 	var grants []object
 	for _, c := range contexts {
 		grants = append(grants, object{"context": c, "encrypt": true, "decrypt": true})
 	}
 	app := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "everything", "team": "release", "grants": grants})
-	m.manifest.Tokens["application"] = str(app, "access_token")
+	m.manifest.Tokens["application"] = stringAt(app, "access_token")
 	// Once a second tenant exists, registering a public key requires proof of possession.
 	m.do("owner", http.MethodPost, "/api/v1/applications", object{
 		"name": "own-key", "public_key": "A6EHv/POEL4dcN0Y50vAmWfk1jCbpQ1fHdyGZBJVMbg=",
@@ -73,14 +73,14 @@ func (m *maker) application(contexts []string) {
 	})
 }
 
-// decrypts keeps a ciphertext.
-func (m *maker) decrypts(name, context, aad, ciphertext, plaintext string) {
-	m.keep("ciphertext", name, "application", http.MethodPost, cryptoPath+"decrypt",
+// recordDecrypt records the decryption of a ciphertext.
+func (m *populator) recordDecrypt(name, context, aad, ciphertext, plaintext string) {
+	m.record("ciphertext", name, "application", http.MethodPost, cryptoPath+"decrypt",
 		object{"context": context, "associated_data": aad, "ciphertext": ciphertext}, object{"plaintext": plaintext})
 }
 
 // ciphertexts encrypts in each context before and after a rotation, and rewraps.
-func (m *maker) ciphertexts(contexts []string) {
+func (m *populator) ciphertexts(contexts []string) {
 	for _, c := range contexts {
 		plaintext, aad := b64("plaintext of "+c), b64("row 17")
 		if _, ok := m.send("application", http.MethodPost, cryptoPath+"encrypt",
@@ -88,51 +88,51 @@ func (m *maker) ciphertexts(contexts []string) {
 			aad = "" // some algorithms do not authenticate any in format 3
 		}
 		encrypt := func() string {
-			return str(m.do("application", http.MethodPost, cryptoPath+"encrypt",
+			return stringAt(m.do("application", http.MethodPost, cryptoPath+"encrypt",
 				object{"context": c, "plaintext": plaintext, "associated_data": aad}), "ciphertext")
 		}
 		first := encrypt()
 		m.do("owner", http.MethodPost, contextsPath+"/"+c+"/rotate", nil)
 		second := encrypt()
-		third := str(m.do("application", http.MethodPost, cryptoPath+"rewrap",
+		third := stringAt(m.do("application", http.MethodPost, cryptoPath+"rewrap",
 			object{"context": c, "ciphertext": first, "associated_data": aad}), "ciphertext")
-		m.decrypts(c+" before a rotation", c, aad, first, plaintext)
-		m.decrypts(c+" after a rotation", c, aad, second, plaintext)
-		m.decrypts(c+" rewrapped", c, aad, third, plaintext)
-		m.keep("ciphertext", c+" to be rewrapped", "application", http.MethodPost, cryptoPath+"rewrap",
+		m.recordDecrypt(c+" before a rotation", c, aad, first, plaintext)
+		m.recordDecrypt(c+" after a rotation", c, aad, second, plaintext)
+		m.recordDecrypt(c+" rewrapped", c, aad, third, plaintext)
+		m.record("ciphertext", c+" to be rewrapped", "application", http.MethodPost, cryptoPath+"rewrap",
 			object{"context": c, "ciphertext": first, "associated_data": aad}, nil)
 	}
 	for _, usage := range []string{"at_rest", "in_transit", "in_use", "streaming"} {
 		made := m.do("application", http.MethodPost, cryptoPath+"encrypt", object{"context": "general", "plaintext": b64(usage), "usage": usage})
-		m.decrypts("usage "+usage, "general", "", str(made, "ciphertext"), b64(usage))
+		m.recordDecrypt("usage "+usage, "general", "", stringAt(made, "ciphertext"), b64(usage))
 	}
-	m.several()
+	m.batchAndDataKeys()
 	m.stream()
 }
 
-// several makes a batch and data keys.
-func (m *maker) several() {
+// batchAndDataKeys makes a batch and data keys.
+func (m *populator) batchAndDataKeys() {
 	batch := m.do("application", http.MethodPost, cryptoPath+"batch/encrypt", object{
 		"context": "general", "items": []object{{"reference": "a", "plaintext": b64("one")}, {"reference": "b", "plaintext": ""}},
 	})
 	var items []object
-	for _, r := range each(batch, "results") {
+	for _, r := range objectsAt(batch, "results") {
 		items = append(items, object{"reference": r["reference"], "ciphertext": r["ciphertext"]})
 	}
-	m.keep("ciphertext", "batch", "application", http.MethodPost, cryptoPath+"batch/decrypt", object{"context": "general", "items": items},
+	m.record("ciphertext", "batch", "application", http.MethodPost, cryptoPath+"batch/decrypt", object{"context": "general", "items": items},
 		object{"succeeded": 2, "results": []object{{"reference": "a", "plaintext": b64("one")}, {"reference": "b", "plaintext": ""}}})
 	for _, size := range []int{16, 24, 32, 64} {
 		key := m.do("application", http.MethodPost, cryptoPath+"datakey", object{"context": "user-pii", "bytes": size})
-		m.decrypts(fmt.Sprint("data key of ", size, " bytes"), "user-pii", "", str(key, "ciphertext"), str(key, "plaintext"))
+		m.recordDecrypt(fmt.Sprint("data key of ", size, " bytes"), "user-pii", "", stringAt(key, "ciphertext"), stringAt(key, "plaintext"))
 	}
 	wrapped := m.do("application", http.MethodPost, cryptoPath+"datakey/wrapped", object{"context": "user-pii"})
-	m.decrypts("wrapped data key", "user-pii", "", str(wrapped, "ciphertext"), "")
+	m.recordDecrypt("wrapped data key", "user-pii", "", stringAt(wrapped, "ciphertext"), "")
 	last := &m.manifest.Requests[len(m.manifest.Requests)-1]
 	last.Answer = encode(object{}) // only the node knows the key: what it says twice is right
 }
 
 // stream encrypts one of some segments.
-func (m *maker) stream() {
+func (m *populator) stream() {
 	if m.err != nil {
 		return
 	}
@@ -146,7 +146,7 @@ func (m *maker) stream() {
 	}
 	status, frame, err := m.manifest.Send(m.ctx, m.node.client, m.node.url, q)
 	if err != nil || status != http.StatusOK {
-		m.failed("stream: %d %.300s %w", status, frame, err)
+		m.fail("stream: %d %.300s %w", status, frame, err)
 	}
 	for name, part := range map[string][]byte{"": plaintext, "bytes=40000-40099": plaintext[40000:40100]} {
 		header := map[string]string{}
@@ -164,10 +164,10 @@ func (m *maker) stream() {
 }
 
 // passwords keeps a hash of each algorithm.
-func (m *maker) passwords() {
+func (m *populator) passwords() {
 	for _, a := range m.algorithms("password") {
 		hash := m.do("application", http.MethodPost, cryptoPath+"password/hash", object{"password": "correct horse", "algorithm": a["name"]})
-		m.keep("password", str(a, "name"), "application", http.MethodPost, cryptoPath+"password/verify",
+		m.record("password", stringAt(a, "name"), "application", http.MethodPost, cryptoPath+"password/verify",
 			object{"password": "correct horse", "hash": hash["hash"]}, object{"valid": true})
 	}
 }

@@ -8,27 +8,27 @@ import (
 )
 
 // keys makes a key of each algorithm, in the host and where it can be in the token, and uses it before and after a rotation.
-func (m *maker) keys() {
+func (m *populator) keys() {
 	for _, a := range m.algorithms("signature mac kem agreement public-encryption") {
 		for _, protection := range []string{"host", "hsm"} {
 			if protection == "hsm" && a["token_keys"] != true {
 				continue
 			}
-			name := slug(str(a, "name")) + "-" + protection
+			name := slug(stringAt(a, "name")) + "-" + protection
 			m.do("owner", http.MethodPost, keysPath, object{
 				"name": name, "context": "general", "algorithm": a["name"], "protection": protection, "description": "of a release",
 			})
-			m.use(str(a, "class"), name)
+			m.useKey(stringAt(a, "class"), name)
 			if !strings.Contains(name, "rsa") && !strings.Contains(name, "slh") { // those take a while
 				m.do("owner", http.MethodPost, keysPath+"/"+name+"/rotate", nil)
-				m.use(str(a, "class"), name)
+				m.useKey(stringAt(a, "class"), name)
 			}
 		}
 	}
 	if answer, ok := m.send("owner", http.MethodPost, keysPath, object{
 		"name": "aes-hsm", "context": "general", "algorithm": "AES-256-GCM", "protection": "hsm", "purpose": "encrypt",
 	}); ok {
-		m.use("public-encryption", "aes-hsm")
+		m.useKey("public-encryption", "aes-hsm")
 	} else {
 		m.Log("no AES key in the token: %v", answer["detail"])
 	}
@@ -38,12 +38,12 @@ func (m *maker) keys() {
 		{"key": "ed25519-host", "signature_format": "jws"}, {"key": "ml-dsa-65-host", "signature_context": b64("context")},
 		{"key": "rsa-pss-2048-host", "hash": "SHA-512"},
 	} {
-		m.signs(str(form, "key"), form)
+		m.recordSignature(stringAt(form, "key"), form)
 	}
 }
 
-// use makes something with a key that later programs must process.
-func (m *maker) use(class, key string) {
+// useKey makes something with a key that later programs must process.
+func (m *populator) useKey(class, key string) {
 	message := b64("message for " + key)
 	post := func(path string, body object) object {
 		body["key"] = key
@@ -51,11 +51,11 @@ func (m *maker) use(class, key string) {
 	}
 	keep := func(kind, path string, body, want object) {
 		body["key"] = key
-		m.keep(kind, key, "application", http.MethodPost, cryptoPath+path, body, want)
+		m.record(kind, key, "application", http.MethodPost, cryptoPath+path, body, want)
 	}
 	switch class {
 	case "signature":
-		m.signs(key, object{"key": key})
+		m.recordSignature(key, object{"key": key})
 	case "mac":
 		keep("MAC", "mac/verify", object{"message": message, "mac": post("mac", object{"message": message})["mac"]}, object{"valid": true})
 	case "kem":
@@ -73,7 +73,7 @@ func (m *maker) use(class, key string) {
 	}
 }
 
-func (m *maker) signs(key string, form object) {
+func (m *populator) recordSignature(key string, form object) {
 	form["message"] = b64("message for " + key)
 	made := m.do("application", http.MethodPost, cryptoPath+"sign", form)
 	verify := object{}
@@ -85,7 +85,7 @@ func (m *maker) signs(key string, form object) {
 			verify[name] = made[name]
 		}
 	}
-	m.keep("signature", key, "application", http.MethodPost, cryptoPath+"verify", verify, object{"valid": true, "key_id": made["key_id"]})
+	m.record("signature", key, "application", http.MethodPost, cryptoPath+"verify", verify, object{"valid": true, "key_id": made["key_id"]})
 }
 
 // A key pair that anybody may know.
@@ -103,22 +103,22 @@ kgidCSMF0xpDPod4BC5FU6PO0aZkBw7t/MILbPmaixppC+iEuwXj2+EB
 )
 
 // imports brings keys into the host and into the token.
-func (m *maker) imports() {
+func (m *populator) imports() {
 	ed, ec := m.file("ed.pem", []byte(ed25519PEM)), m.file("ec.pem", []byte(ecPEM))
 	mac := m.file("mac.bin", []byte("0123456789abcdef0123456789abcdef"))
 	m.command("key", "import", "imported-ed", ed, "--context", "general", "--algorithm", "Ed25519")
-	m.use("signature", "imported-ed")
+	m.useKey("signature", "imported-ed")
 	m.command("key", "import", "imported-ec", ec, "--context", "general", "--algorithm", "ECDSA-P256", "--protection", "hsm")
-	m.use("signature", "imported-ec")
+	m.useKey("signature", "imported-ec")
 	m.command("key", "import", "imported-mac", mac, "--context", "general", "--algorithm", "HMAC-SHA256")
-	m.use("mac", "imported-mac")
+	m.useKey("mac", "imported-mac")
 }
 
 // legacy imports keys of the public original, with ciphertexts of it.
-func (m *maker) legacy() {
+func (m *populator) legacy() {
 	raw, err := os.ReadFile(m.Legacy)
 	if err != nil {
-		m.failed("%w", err)
+		m.fail("%w", err)
 		return
 	}
 	parts := map[string]string{}
@@ -129,6 +129,6 @@ func (m *maker) legacy() {
 	}
 	in := func(name string) string { return filepath.Join(m.Work, name) }
 	m.command("import-legacy", "--master-file", in("master.txt"), "--salt-file", in("salt.txt"), "--keys", in("keys.json"))
-	m.decrypts("frame of the public original", "user-pii", b64("record:42|tenant:acme"), parts["frame.b64"], "AwoRGB8mLTQ7QklQV15lbA==")
-	m.decrypts("hybrid frame of the public original", "user-pii", "", parts["hybrid.b64"], "Aw==")
+	m.recordDecrypt("frame of the public original", "user-pii", b64("record:42|tenant:acme"), parts["frame.b64"], "AwoRGB8mLTQ7QklQV15lbA==")
+	m.recordDecrypt("hybrid frame of the public original", "user-pii", "", parts["hybrid.b64"], "Aw==")
 }

@@ -12,46 +12,46 @@ const (
 	password        = "correct horse battery"
 )
 
-// people makes users of all roles who sign in with passwords, a session, an invitation and a second tenant with two owners.
-func (m *maker) people() {
+// users makes users of all roles who sign in with passwords, a session, an invitation and a second tenant with two owners.
+func (m *populator) users() {
 	for _, role := range []string{"viewer", "developer", "admin", "owner", "operator", "auditor", "backup"} {
 		name := "user-" + role
 		m.do("owner", http.MethodPost, usersPath, object{"name": name, "roles": []string{role}, "password": password, "email": name + "@example.com"})
-		m.keep("user", name+" signs in", "", http.MethodPost, loginPath, object{"username": name, "password": password},
+		m.record("user", name+" signs in", "", http.MethodPost, loginPath, object{"username": name, "password": password},
 			object{"user": object{"name": name, "roles": []string{role}}})
 	}
-	m.manifest.Tokens["admin"] = str(m.do("", http.MethodPost, loginPath, object{"username": "user-admin", "password": password}), "token")
-	m.keep("user", "session of user-admin", "admin", http.MethodGet, "/api/v1/session", nil, object{"user": object{"name": "user-admin"}})
+	m.manifest.Tokens["admin"] = stringAt(m.do("", http.MethodPost, loginPath, object{"username": "user-admin", "password": password}), "token")
+	m.record("user", "session of user-admin", "admin", http.MethodGet, "/api/v1/session", nil, object{"user": object{"name": "user-admin"}})
 	gone := m.do("owner", http.MethodPost, usersPath, object{"name": "disabled", "roles": []string{"viewer"}, "password": password})
-	m.do("owner", http.MethodPost, usersPath+"/"+str(gone, "id")+"/disable", nil)
+	m.do("owner", http.MethodPost, usersPath+"/"+stringAt(gone, "id")+"/disable", nil)
 
 	tenant := m.do("owner", http.MethodPost, "/api/v1/tenants", object{"name": "acme"})
-	m.manifest.Tokens["olga"] = m.accept(str(tenant, "invitation_code"), "olga")
+	m.manifest.Tokens["olga"] = m.accept(stringAt(tenant, "invitation_code"), "olga")
 	invited := m.do("olga", http.MethodPost, invitationsPath, object{"roles": []string{"owner"}})
-	m.manifest.Tokens["otto"] = m.accept(str(invited, "code"), "otto")
-	m.keep("user", "olga of acme signs in", "", http.MethodPost, loginPath, object{"tenant": "acme", "username": "olga", "password": password},
+	m.manifest.Tokens["otto"] = m.accept(stringAt(invited, "code"), "otto")
+	m.record("user", "olga of acme signs in", "", http.MethodPost, loginPath, object{"tenant": "acme", "username": "olga", "password": password},
 		object{"user": object{"name": "olga"}})
 }
 
-func (m *maker) accept(code, name string) (session string) {
-	return str(m.do("", http.MethodPost, "/api/v1/auth/invitations/accept", object{"code": code, "name": name, "password": password}), "token")
+func (m *populator) accept(code, name string) (session string) {
+	return stringAt(m.do("", http.MethodPost, "/api/v1/auth/invitations/accept", object{"code": code, "name": name, "password": password}), "token")
 }
 
 // applications creates a self-registered application in the second tenant and a disabled one in the first.
-func (m *maker) applications() {
+func (m *populator) applications() {
 	m.do("olga", http.MethodPost, contextsPath, object{"name": "records", "self_service": true})
 	ward := m.do("olga", http.MethodPost, "/api/v1/applications/sdk/register", object{"app_name": "ward", "team": "night", "contexts": []string{"records"}})
-	m.manifest.Tokens["ward"] = str(ward, "access_token")
+	m.manifest.Tokens["ward"] = stringAt(ward, "access_token")
 	made := m.do("ward", http.MethodPost, cryptoPath+"encrypt", object{"context": "records", "plaintext": b64("dear bob")})
-	m.keep("ciphertext", "of another tenant", "ward", http.MethodPost, cryptoPath+"decrypt",
+	m.record("ciphertext", "of another tenant", "ward", http.MethodPost, cryptoPath+"decrypt",
 		object{"context": "records", "ciphertext": made["ciphertext"]}, object{"plaintext": b64("dear bob")})
 
 	off := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "off"})
-	m.do("owner", http.MethodPost, "/api/v1/applications/"+str(off, "application", "id")+"/disable", nil)
+	m.do("owner", http.MethodPost, "/api/v1/applications/"+stringAt(off, "application", "id")+"/disable", nil)
 }
 
-// rules makes policies and settings, and has an act wait for approval.
-func (m *maker) rules() {
+// policies makes policies and settings, and has an act wait for approval.
+func (m *populator) policies() {
 	m.do("owner", http.MethodPost, "/api/v1/policies", object{
 		"name": "team", "expression": "identity.team != 'night'", "message": "only by day", "enforcement": "enforce", "contexts": []string{"general"},
 	})
@@ -64,9 +64,9 @@ func (m *maker) rules() {
 	settings["decrypt_budget"] = object{"records": 1000, "seconds": 60}
 	settings["reason"] = "four eyes"
 	m.do("olga", http.MethodPut, "/api/v1/settings", settings)
-	for _, v := range each(m.do("olga", http.MethodGet, contextsPath+"/records/versions", nil), "versions") {
+	for _, v := range objectsAt(m.do("olga", http.MethodGet, contextsPath+"/records/versions", nil), "versions") {
 		if v["version"] == 1.0 {
-			m.do("olga", http.MethodPost, "/api/v1/key-versions/"+str(v, "key_id")+"/destroy", object{"reason": "nobody needs it", "wait_days": 30})
+			m.do("olga", http.MethodPost, "/api/v1/key-versions/"+stringAt(v, "key_id")+"/destroy", object{"reason": "nobody needs it", "wait_days": 30})
 		}
 	}
 	// Key versions in each state.
@@ -74,14 +74,14 @@ func (m *maker) rules() {
 	for range 4 {
 		m.do("owner", http.MethodPost, contextsPath+"/states/rotate", nil)
 	}
-	for _, v := range each(m.do("owner", http.MethodGet, contextsPath+"/states/versions", nil), "versions") {
+	for _, v := range objectsAt(m.do("owner", http.MethodGet, contextsPath+"/states/versions", nil), "versions") {
 		acts := map[any]string{3.0: "compromise", 4.0: "destroy", 5.0: "suspend"}
 		if act := acts[v["version"]]; act != "" {
 			body := object{"reason": "of a release"}
 			if act == "destroy" {
 				body["wait_days"] = 30
 			}
-			m.do("owner", http.MethodPost, "/api/v1/key-versions/"+str(v, "key_id")+"/"+act, body)
+			m.do("owner", http.MethodPost, "/api/v1/key-versions/"+stringAt(v, "key_id")+"/"+act, body)
 		}
 	}
 	m.do("owner", http.MethodPut, keysPath+"/ed25519-host/rotation", object{"days": 90})
@@ -91,82 +91,82 @@ func (m *maker) rules() {
 }
 
 // backups makes one, and the schedule.
-func (m *maker) backups() {
+func (m *populator) backups() {
 	run := m.do("owner", http.MethodPost, "/api/v1/backups", object{"target": "local"})
 	m.do("owner", http.MethodPut, "/api/v1/backup-schedule", object{
 		"every_minutes": 60 * 24 * 365, "target": "local", "keep": 3, "days": 7, "weeks": 4, "months": 12, "rehearse_minutes": 0, "revision": 0,
 	})
-	m.keep("backup", "rehearsed", "owner", http.MethodPost, "/api/v1/backups/"+str(run, "backup")+"/rehearse", object{"target": "local"},
+	m.record("backup", "rehearsed", "owner", http.MethodPost, "/api/v1/backups/"+stringAt(run, "backup")+"/rehearse", object{"target": "local"},
 		object{"backup": run["backup"], "problems_found": 0})
 }
 
 // lists keeps everything that can be looked at.
-func (m *maker) lists() {
+func (m *populator) lists() {
 	look := func(kind, as, path string) object {
-		m.keep(kind, path, as, http.MethodGet, path, nil, nil)
+		m.record(kind, path, as, http.MethodGet, path, nil, nil)
 		return m.do(as, http.MethodGet, path, nil)
 	}
 	for _, as := range []string{"owner", "olga"} {
-		for _, c := range each(look("context", as, contextsPath), "contexts") {
-			look("context", as, contextsPath+"/"+str(c, "name"))
-			look("key version", as, contextsPath+"/"+str(c, "name")+"/versions")
+		for _, c := range objectsAt(look("context", as, contextsPath), "contexts") {
+			look("context", as, contextsPath+"/"+stringAt(c, "name"))
+			look("key version", as, contextsPath+"/"+stringAt(c, "name")+"/versions")
 		}
-		for _, a := range each(look("application", as, "/api/v1/applications"), "applications") {
-			look("application", as, "/api/v1/applications/"+str(a, "id"))
-			look("application", as, "/api/v1/applications/"+str(a, "id")+"/tokens")
+		for _, a := range objectsAt(look("application", as, "/api/v1/applications"), "applications") {
+			look("application", as, "/api/v1/applications/"+stringAt(a, "id"))
+			look("application", as, "/api/v1/applications/"+stringAt(a, "id")+"/tokens")
 		}
-		for _, u := range each(look("user", as, usersPath), "users") {
-			look("user", as, usersPath+"/"+str(u, "id"))
+		for _, u := range objectsAt(look("user", as, usersPath), "users") {
+			look("user", as, usersPath+"/"+stringAt(u, "id"))
 		}
 		look("user", as, invitationsPath)
 		look("user", as, "/api/v1/sessions")
 		look("user", as, "/api/v1/roles")
-		for _, p := range each(look("policy", as, "/api/v1/policies"), "policies") {
-			look("policy", as, "/api/v1/policies/"+str(p, "name"))
+		for _, p := range objectsAt(look("policy", as, "/api/v1/policies"), "policies") {
+			look("policy", as, "/api/v1/policies/"+stringAt(p, "name"))
 		}
 		look("policy", as, "/api/v1/policy-defaults")
 		look("setting", as, "/api/v1/settings")
-		for _, a := range each(look("approval", as, "/api/v1/approvals"), "approvals") {
-			look("approval", as, "/api/v1/approvals/"+str(a, "id"))
+		for _, a := range objectsAt(look("approval", as, "/api/v1/approvals"), "approvals") {
+			look("approval", as, "/api/v1/approvals/"+stringAt(a, "id"))
 		}
 	}
-	for _, k := range each(look("key", "owner", keysPath), "keys") {
-		look("key", "owner", keysPath+"/"+str(k, "name"))
-		look("key version", "owner", keysPath+"/"+str(k, "name")+"/versions")
-		if len(each(k, "versions")) > 0 && each(k, "versions")[0]["public_key"] != nil {
-			look("key", "owner", keysPath+"/"+str(k, "name")+"/public")
+	for _, k := range objectsAt(look("key", "owner", keysPath), "keys") {
+		look("key", "owner", keysPath+"/"+stringAt(k, "name"))
+		look("key version", "owner", keysPath+"/"+stringAt(k, "name")+"/versions")
+		if len(objectsAt(k, "versions")) > 0 && objectsAt(k, "versions")[0]["public_key"] != nil {
+			look("key", "owner", keysPath+"/"+stringAt(k, "name")+"/public")
 		}
 	}
 	look("algorithm", "owner", "/api/v1/algorithms")
 	look("tenant", "owner", "/api/v1/tenants")
-	m.keepOnly("cluster", "owner", "/api/v1/cluster",
+	m.recordOnly("cluster", "owner", "/api/v1/cluster",
 		pick(m.do("owner", http.MethodGet, "/api/v1/cluster", nil), "id", "created_at", "command_version", "voters"))
 	look("backup", "owner", "/api/v1/backups")
 	look("backup", "owner", "/api/v1/backup-schedule")
 }
 
-// acts keeps what can be done once: an invitation, a refresh, an approval, a restore.
-func (m *maker) acts() {
-	code := str(m.do("owner", http.MethodPost, invitationsPath, object{"roles": []string{"viewer"}}), "code")
-	m.keep("user", "accepts an invitation", "", http.MethodPost, "/api/v1/auth/invitations/accept",
+// singleUseOperations records requests that work only once: an invitation, a refresh, an approval and a restore.
+func (m *populator) singleUseOperations() {
+	code := stringAt(m.do("owner", http.MethodPost, invitationsPath, object{"roles": []string{"viewer"}}), "code")
+	m.record("user", "accepts an invitation", "", http.MethodPost, "/api/v1/auth/invitations/accept",
 		object{"code": code, "name": "late", "password": password}, object{"user": object{"name": "late"}})
 
 	app := m.do("owner", http.MethodPost, "/api/v1/applications", object{"name": "refreshing"})
 	first := m.do("", http.MethodPost, "/api/v1/auth/refresh", object{"refresh_token": app["refresh_token"]})
-	m.keep("application", "refreshes its tokens", "", http.MethodPost, "/api/v1/auth/refresh",
+	m.record("application", "refreshes its tokens", "", http.MethodPost, "/api/v1/auth/refresh",
 		object{"refresh_token": first["refresh_token"]}, object{"token_type": "bearer"})
 
-	for _, a := range each(m.do("olga", http.MethodGet, "/api/v1/approvals", nil), "approvals") {
-		if strings.HasPrefix(str(a, "act"), "key.destroy") {
-			m.keep("approval", "given", "otto", http.MethodPost, "/api/v1/approvals/"+str(a, "id")+"/approve", object{"reason": "agreed"},
+	for _, a := range objectsAt(m.do("olga", http.MethodGet, "/api/v1/approvals", nil), "approvals") {
+		if strings.HasPrefix(stringAt(a, "act"), "key.destroy") {
+			m.record("approval", "given", "otto", http.MethodPost, "/api/v1/approvals/"+stringAt(a, "id")+"/approve", object{"reason": "agreed"},
 				object{"state": "executed"})
 		}
 	}
-	for _, b := range each(m.do("owner", http.MethodGet, "/api/v1/backups", nil), "backups") {
-		m.keep("backup", "restored", "owner", http.MethodPost, "/api/v1/backups/"+str(b, "id")+"/restore",
+	for _, b := range objectsAt(m.do("owner", http.MethodGet, "/api/v1/backups", nil), "backups") {
+		m.record("backup", "restored", "owner", http.MethodPost, "/api/v1/backups/"+stringAt(b, "id")+"/restore",
 			object{"reason": "a drill", "force": true}, object{"backup": b["id"]})
 	}
 	// A restore ends all tokens and sessions. People sign in again.
-	m.keep("user", "signs in after a restore", "", http.MethodPost, loginPath, object{"username": "user-viewer", "password": password},
+	m.record("user", "signs in after a restore", "", http.MethodPost, loginPath, object{"username": "user-viewer", "password": password},
 		object{"user": object{"name": "user-viewer"}})
 }

@@ -12,8 +12,8 @@ import (
 	"cryptoserve/appliance/test/programs"
 )
 
-// current builds the daemon and the CLI of the working tree.
-func current(t *testing.T) (daemon, cli string) {
+// buildCurrent builds the daemon and the CLI of the working tree.
+func buildCurrent(t *testing.T) (daemon, cli string) {
 	t.Helper()
 	dir := t.TempDir()
 	daemon, err := programs.Build(dir, programs.Daemon)

@@ -40,8 +40,8 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &maker{Recorder: r, ctx: ctx, node: n, dir: dir, manifest: &Manifest{Tokens: map[string]string{}}}
-	m.everything()
+	m := &populator{Recorder: r, ctx: ctx, node: n, dir: dir, manifest: &Manifest{Tokens: map[string]string{}}}
+	m.populate()
 	if err := errors.Join(m.err, n.crash()); err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var replies [2][]reply
+	var replies [2][]response
 	for i := range replies {
 		if replies[i], err = r.replay(ctx, raw, filepath.Join(r.Work, fmt.Sprint("copy", i))); err != nil {
 			return nil, err
@@ -67,7 +67,7 @@ func (r Recorder) Record(ctx context.Context) ([]byte, error) {
 }
 
 // provision starts a development node that has a cluster port and custodians.
-func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*running, error) {
+func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*daemonProcess, error) {
 	dev := []string{"dev", "--dir", dir, "--listen", at.api, "--cluster", at.cluster, "--name", "node-1", "--log-level", "error"}
 	n, err := r.start(ctx, dev...)
 	if err != nil {
@@ -90,7 +90,7 @@ func (r Recorder) provision(ctx context.Context, dir string, at addresses) (*run
 }
 
 // settle has a request expect what two answers have in common. It must hold what the maker wants.
-func settle(q *Request, a, b reply) error {
+func settle(q *Request, a, b response) error {
 	if a.status != b.status {
 		return fmt.Errorf("%s %s: status %d, then %d", q.Kind, q.Name, a.status, b.status)
 	}
@@ -105,7 +105,7 @@ func settle(q *Request, a, b reply) error {
 	if err := errors.Join(json.Unmarshal(a.answer, &x), json.Unmarshal(b.answer, &y)); err != nil {
 		return fmt.Errorf("%s %s: %w", q.Kind, q.Name, err)
 	}
-	both, _ := common(x, y)
+	both, _ := commonFields(x, y)
 	all, err := json.Marshal(both)
 	if err != nil {
 		return err
@@ -123,13 +123,13 @@ func settle(q *Request, a, b reply) error {
 	return nil
 }
 
-type reply struct {
+type response struct {
 	status int
 	answer []byte
 }
 
 // replay opens a copy with the released program and returns its answers.
-func (r Recorder) replay(ctx context.Context, raw []byte, dir string) (replies []reply, err error) {
+func (r Recorder) replay(ctx context.Context, raw []byte, dir string) (replies []response, err error) {
 	m, err := unpack(raw, dir)
 	if err != nil {
 		return nil, err
@@ -148,20 +148,20 @@ func (r Recorder) replay(ctx context.Context, raw []byte, dir string) (replies [
 		if err != nil || status >= http.StatusMultipleChoices {
 			return nil, fmt.Errorf("%s %s: %s %s: status %d: %.500s %w", q.Kind, q.Name, q.Method, q.Path, status, answer, err)
 		}
-		replies = append(replies, reply{status, answer})
+		replies = append(replies, response{status, answer})
 	}
 	return replies, nil
 }
 
-// running is a daemon.
-type running struct {
+// daemonProcess is a running daemon.
+type daemonProcess struct {
 	cmd    *exec.Cmd
 	url    string
 	client *http.Client
 }
 
-func (r Recorder) start(ctx context.Context, args ...string) (*running, error) {
-	n := &running{cmd: exec.CommandContext(ctx, r.Daemon, args...)} // #nosec G204 -- of the developer who records
+func (r Recorder) start(ctx context.Context, args ...string) (*daemonProcess, error) {
+	n := &daemonProcess{cmd: exec.CommandContext(ctx, r.Daemon, args...)} // #nosec G204 -- of the developer who records
 	n.cmd.Stderr = os.Stderr
 	out, err := n.cmd.StdoutPipe()
 	if err != nil {
@@ -179,18 +179,18 @@ func (r Recorder) start(ctx context.Context, args ...string) (*running, error) {
 	return n, nil
 }
 
-func (n *running) stop() error {
+func (n *daemonProcess) stop() error {
 	return errors.Join(n.cmd.Process.Signal(syscall.SIGTERM), n.cmd.Wait())
 }
 
 // crash kills the daemon, so that its directory is archived as a power failure would leave it.
-func (n *running) crash() error {
+func (n *daemonProcess) crash() error {
 	err := n.cmd.Process.Kill()
 	_ = n.cmd.Wait() // reports the signal
 	return err
 }
 
-func (n *running) trust(dir string) (err error) {
+func (n *daemonProcess) trust(dir string) (err error) {
 	n.client, err = Client(dir)
 	return err
 }

@@ -21,7 +21,7 @@ func unpacked(t *testing.T, version string) (string, *Manifest) {
 // TestCompatCustodianRecovery recovers a release's backup into a new HSM with three of that release's shares, and
 // decrypts the ciphertexts of its main application.
 func TestCompatCustodianRecovery(t *testing.T) {
-	daemon, cli := current(t)
+	daemon, cli := buildCurrent(t)
 	eachRelease(t, "v3", func(t *testing.T, version string) {
 		lost, m := unpacked(t, version)
 		backups, err := filepath.Glob(filepath.Join(lost, "backups", "*"))
@@ -67,7 +67,7 @@ func TestCompatCustodianRecovery(t *testing.T) {
 // TestCompatAuditEvidence verifies a release's export. It then lets the current daemon continue that release's signed
 // log, and verifies the whole log against the trust policy that an auditor saved before the upgrade.
 func TestCompatAuditEvidence(t *testing.T) {
-	daemon, cli := current(t)
+	daemon, cli := buildCurrent(t)
 	eachRelease(t, "v3", func(t *testing.T, version string) {
 		dir, _ := unpacked(t, version)
 		u, policy, export := newUser(t), filepath.Join(dir, policyFile), filepath.Join(t.TempDir(), "export")

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Mark begins what a test reports for the table of `make compat`.
-const Mark = "COMPARED "
+// ReportPrefix starts a line that a test reports for the table of `make compat`.
+const ReportPrefix = "COMPARED "
 
 // Line is a row of that table.
 type Line struct {
@@ -22,5 +22,5 @@ func Report(tb testing.TB, what, kind string, count int) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	tb.Log(Mark + string(raw))
+	tb.Log(ReportPrefix + string(raw))
 }

@@ -19,8 +19,8 @@ type browser struct {
 	url string
 }
 
-// watcher notes what the content policy refuses, before anything of a page runs.
-const watcher = `document.addEventListener("securitypolicyviolation", (v) => {
+// cspWatcher notes what the content policy refuses, before anything of a page runs.
+const cspWatcher = `document.addEventListener("securitypolicyviolation", (v) => {
   (window.refused ??= []).push(v.violatedDirective + " " + v.blockedURI + " " + v.sourceFile + ":" + v.lineNumber);
 });`
 
@@ -43,8 +43,8 @@ func startChromium(t *testing.T) context.Context {
 	return ctx
 }
 
-// newPerson opens a window without anything in it.
-func newPerson(t *testing.T, chromium context.Context, url string) *browser {
+// newBrowser opens a window without anything in it.
+func newBrowser(t *testing.T, chromium context.Context, url string) *browser {
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(chromium, chromedp.WithNewBrowserContext())
 	t.Cleanup(cancel)
@@ -53,26 +53,26 @@ func newPerson(t *testing.T, chromium context.Context, url string) *browser {
 	}
 	b := &browser{t: t, ctx: ctx, url: url}
 	b.do("watch the content policy", chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
-		_, err := chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: watcher})
+		_, err := chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: cspWatcher})
 		return err
 	}))
-	b.looks(desk, "light")
+	b.setScreen(desk, "light")
 	return b
 }
 
 // do carries steps out, and says what was tried when one fails.
 func (b *browser) do(what string, steps ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, stepTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
-		b.t.Fatalf("%s: %v\nThe page says: %s", what, err, b.says())
+		b.t.Fatalf("%s: %v\nThe page says: %s", what, err, b.pageText())
 	}
 }
 
-// says returns the text of the page.
-func (b *browser) says() string {
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+// pageText returns the text of the page.
+func (b *browser) pageText() string {
+	ctx, cancel := context.WithTimeout(b.ctx, stepTimeout)
 	defer cancel()
 	text, err := chromedp.Run(ctx, chromedp.Evaluate[string]("document.body?.innerText ?? ''"))
 	if err != nil {
@@ -81,51 +81,51 @@ func (b *browser) says() string {
 	return text
 }
 
-// sees fails the test unless the page has a text.
-func (b *browser) sees(text string) {
+// requireText fails the test unless the page has a text.
+func (b *browser) requireText(text string) {
 	b.t.Helper()
-	if said := b.says(); !strings.Contains(said, text) {
+	if said := b.pageText(); !strings.Contains(said, text) {
 		b.t.Fatalf("%q is not on the page:\n%s", text, said)
 	}
 }
 
-// loads does something that leads to another page, and waits until that is there.
-func (b *browser) loads(what string, step chromedp.Action[chromedp.Void]) {
+// navigate does something that leads to another page, and waits until that is there.
+func (b *browser) navigate(what string, step chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
 	b.do(what, func(ctx context.Context, t *chromedp.Target) (chromedp.Void, error) {
 		_, err := chromedp.WaitEvent(page.LoadEventFired, nil, step)(ctx, t)
 		return chromedp.Void{}, err
 	})
-	b.obeys()
+	b.requireNoCSPViolation()
 }
 
 func (b *browser) open(path string) {
 	b.t.Helper()
 	b.do("open "+path, chromedp.Navigate(b.url+path))
-	b.obeys()
+	b.requireNoCSPViolation()
 }
 
-// presses clicks the link or button with a text.
-func (b *browser) presses(text string) {
+// click clicks the link or button with a text.
+func (b *browser) click(text string) {
 	b.t.Helper()
-	b.loads("press "+text, chromedp.Click(fmt.Sprintf(`//*[self::a or self::button][normalize-space()=%q]`, text)))
+	b.navigate("press "+text, chromedp.Click(fmt.Sprintf(`//*[self::a or self::button][normalize-space()=%q]`, text)))
 }
 
-// answers fills a field in. What a field of a form has is replaced.
-func (b *browser) answers(name, value string) {
+// fillIn fills a field in. What a field of a form has is replaced.
+func (b *browser) fillIn(name, value string) {
 	b.t.Helper()
 	field := chromedp.CSS(fmt.Sprintf("main form [name=%q]", name))
 	b.do("answer "+name, chromedp.SetValue(field, value))
 }
 
-// ticks clicks the box, or the answer, with a value.
-func (b *browser) ticks(name, value string) {
+// check clicks the box, or the answer, with a value.
+func (b *browser) check(name, value string) {
 	b.t.Helper()
 	b.do("tick "+name, chromedp.Click(chromedp.CSS(fmt.Sprintf("main form [name=%q][value=%q]", name, value))))
 }
 
-// obeys fails the test if the content policy refused something.
-func (b *browser) obeys() {
+// requireNoCSPViolation fails the test if the content policy refused something.
+func (b *browser) requireNoCSPViolation() {
 	b.t.Helper()
 	refused, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string]("window.refused ?? []"))
 	if err != nil {
@@ -147,8 +147,8 @@ var (
 	phone = screen{"phone", 360, 740}
 )
 
-// looks gives the person another screen, in light or dark.
-func (b *browser) looks(at screen, colours string) {
+// setScreen sets the viewport and the color scheme.
+func (b *browser) setScreen(at screen, colours string) {
 	b.t.Helper()
 	b.do("look at a "+at.name, chromedp.EmulateViewport(at.width, at.height), chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
 		_, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{

@@ -12,15 +12,15 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// finding is something that people with disabilities stumble over.
-type finding struct {
+// violation is an accessibility violation.
+type violation struct {
 	ID    string   `json:"id"`
 	Help  string   `json:"help"`
 	Where []string `json:"where"`
 }
 
-// look has axe look at a page by the rules of WCAG 2.2 AA.
-const look = `axe.run({runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]}).then((r) =>
+// checkAccessibility runs axe with the WCAG 2.2 AA rules.
+const checkAccessibility = `axe.run({runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]}).then((r) =>
   r.violations.map((v) => ({id: v.id, help: v.help, where: v.nodes.map((n) => n.html + " " + n.failureSummary)})))`
 
 // wide returns what is wider than a screen, so that people would have to scroll to it.
@@ -52,10 +52,10 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	fillSite(s)
-	b := newPerson(t, startChromium(t), s.url(2))
+	b := newBrowser(t, startChromium(t), s.url(2))
 	queue := []string{"/console/sign-in", "/console/invitation"}
-	photograph(b, string(axe), "sign-in", queue[0])
-	photograph(b, string(axe), "invitation", queue[1])
+	capturePage(b, string(axe), "sign-in", queue[0])
+	capturePage(b, string(axe), "invitation", queue[1])
 	becomeUser(s, b, "olga", "owner,operator,auditor")
 	queue, seen := []string{"/console/", "/console/search?q=in", "/device", "/console/elements"}, map[string]bool{}
 	for len(queue) > 0 {
@@ -66,7 +66,7 @@ func TestPages(t *testing.T) {
 		} else {
 			seen[kind] = true
 		}
-		photograph(b, string(axe), strings.Trim(strings.ReplaceAll(strings.TrimPrefix(kindOf(path), "/console"), "/", "-"), "-"), path)
+		capturePage(b, string(axe), strings.Trim(strings.ReplaceAll(strings.TrimPrefix(kindOf(path), "/console"), "/", "-"), "-"), path)
 		links, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string](`[...document.querySelectorAll("a[href]")].map((a) => a.getAttribute("href"))`))
 		if err != nil {
 			t.Fatal(err)
@@ -84,8 +84,8 @@ func TestPages(t *testing.T) {
 	t.Logf("%d kinds of pages", len(seen))
 }
 
-// photograph opens a page, has it looked at, and keeps pictures of it. An act has one: they are all made alike.
-func photograph(b *browser, axe, name, path string) {
+// capturePage opens a page, has it looked at, and keeps pictures of it. An act has one: they are all made alike.
+func capturePage(b *browser, axe, name, path string) {
 	b.t.Helper()
 	if name == "" {
 		name = "overview"
@@ -100,8 +100,8 @@ func photograph(b *browser, axe, name, path string) {
 			if act && (colours == "dark") != (at == phone) { // light on a desk, dark on a phone
 				continue
 			}
-			b.looks(at, colours)
-			b.keepPicture(fmt.Sprintf("%s-%s-%s.png", name, at.name, colours))
+			b.setScreen(at, colours)
+			b.saveScreenshot(fmt.Sprintf("%s-%s-%s.png", name, at.name, colours))
 			if outside, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string](fmt.Sprintf(wide, at.width))); err != nil || len(outside) > 0 {
 				b.t.Errorf("%s is wider than a %s: %v %v", path, at.name, err, outside)
 			}
@@ -110,7 +110,7 @@ func photograph(b *browser, axe, name, path string) {
 			continue
 		}
 		b.do("load axe", chromedp.Evaluate[chromedp.Void](axe+";undefined"))
-		findings, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]finding](look, chromedp.EvalAwaitPromise))
+		findings, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]violation](checkAccessibility, chromedp.EvalAwaitPromise))
 		if err != nil {
 			b.t.Fatalf("%s: axe: %v", path, err)
 		}
@@ -118,11 +118,11 @@ func photograph(b *browser, axe, name, path string) {
 			b.t.Errorf("%s in %s colours: %s (%s)\n%s", path, colours, f.Help, f.ID, strings.Join(f.Where, "\n"))
 		}
 	}
-	b.looks(desk, "light")
+	b.setScreen(desk, "light")
 }
 
-// keepPicture keeps what the person sees, if somebody wants pictures.
-func (b *browser) keepPicture(name string) {
+// saveScreenshot saves a screenshot if -pictures is set.
+func (b *browser) saveScreenshot(name string) {
 	b.t.Helper()
 	if *pictures == "" {
 		return
@@ -140,10 +140,10 @@ func (b *browser) keepPicture(name string) {
 func fillSite(s *site) {
 	s.t.Helper()
 	owner := s.owner()
-	s.types(owner, "", "context", "create", "invoices", "--description", "what customers owe")
-	s.types(owner, "", "key", "create", "bills", "--context", "invoices", "--algorithm", "ML-DSA-65")
-	s.types(owner, "", "policy", "create", "small", "--context", "invoices", "--operation", "protect", "--expression", "data.size <= 1000", "--message", "an invoice fits into 1000 bytes")
-	s.types(owner, "", "cluster", "invite")
-	s.types(owner, "", "backup", "create")
-	s.types(filepath.Join(s.dir, "1", "app.token"), "hello", "encrypt", "--context", "user-pii")
+	s.runCLI(owner, "", "context", "create", "invoices", "--description", "what customers owe")
+	s.runCLI(owner, "", "key", "create", "bills", "--context", "invoices", "--algorithm", "ML-DSA-65")
+	s.runCLI(owner, "", "policy", "create", "small", "--context", "invoices", "--operation", "protect", "--expression", "data.size <= 1000", "--message", "an invoice fits into 1000 bytes")
+	s.runCLI(owner, "", "cluster", "invite")
+	s.runCLI(owner, "", "backup", "create")
+	s.runCLI(filepath.Join(s.dir, "1", "app.token"), "hello", "encrypt", "--context", "user-pii")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// getsDevice gives the browser a device that keeps passkeys and knows its owner's finger.
-func (b *browser) getsDevice() {
+// addAuthenticator adds a virtual authenticator with user verification.
+func (b *browser) addAuthenticator() {
 	b.t.Helper()
 	b.do("get a device", chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
 		if _, err := chromedp.Call(ctx, webauthn.Enable, webauthn.EnableParams{}); err != nil {
@@ -24,12 +24,12 @@ func (b *browser) getsDevice() {
 	}))
 }
 
-// addsPasskey answers the form for a new passkey.
-func (b *browser) addsPasskey(name string) {
+// addPasskey completes the form for a new passkey.
+func (b *browser) addPasskey(name string) {
 	b.t.Helper()
-	b.answers("name", name)
-	b.answers("password", password)
-	b.presses("Add it")
+	b.fillIn("name", name)
+	b.fillIn("password", password)
+	b.click("Add it")
 }
 
 // TestPasskeys: one signs in alone, and is what a password lacks once the owners say so.
@@ -40,52 +40,52 @@ func TestPasskeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	chromium := startChromium(t)
-	olga := newPerson(t, chromium, s.named())
-	olga.getsDevice()
+	olga := newBrowser(t, chromium, s.named())
+	olga.addAuthenticator()
 	becomeUser(s, olga, "olga", "owner")
-	photograph(olga, string(axe), "passkey-add", "/console/passkey/add")
+	capturePage(olga, string(axe), "passkey-add", "/console/passkey/add")
 	olga.open("/console/account")
-	olga.sees("None yet")
-	olga.presses("Add a passkey")
-	olga.addsPasskey("phone")
-	olga.sees("phone")
-	olga.sees("never")
-	photograph(olga, string(axe), "passkey-account", "/console/account")
-	olga.presses("Add a passkey")
-	olga.answers("name", "phone again")
+	olga.requireText("None yet")
+	olga.click("Add a passkey")
+	olga.addPasskey("phone")
+	olga.requireText("phone")
+	olga.requireText("never")
+	capturePage(olga, string(axe), "passkey-account", "/console/account")
+	olga.click("Add a passkey")
+	olga.fillIn("name", "phone again")
 	olga.do("press Add it", chromedp.Click(`//button[normalize-space()="Add it"]`), chromedp.WaitVisible(chromedp.CSS("output:not(:empty)")))
-	olga.sees("This device has a passkey of yours already.")
+	olga.requireText("This device has a passkey of yours already.")
 
-	olga.presses("Sign out")
-	photograph(olga, string(axe), "passkey-sign-in", "/console/sign-in")
-	olga.presses("Sign in with a passkey")
-	olga.sees("How things are")
+	olga.click("Sign out")
+	capturePage(olga, string(axe), "passkey-sign-in", "/console/sign-in")
+	olga.click("Sign in with a passkey")
+	olga.requireText("How things are")
 
 	// From now on owners need one. The session that invites is one of them, and has none.
 	code := invite(s, "owner")
 	olga.open("/console/settings")
-	olga.presses("Change")
-	olga.ticks("passkey-roles", "owner")
-	olga.presses("Save")
-	olga.sees("Saved. Every node goes by it.")
-	olga.presses("Sign out")
+	olga.click("Change")
+	olga.check("passkey-roles", "owner")
+	olga.click("Save")
+	olga.requireText("Saved. Every node goes by it.")
+	olga.click("Sign out")
 	olga.open("/console/sign-in")
-	olga.signsIn("olga", password, "Show your passkey too")
-	photograph(olga, string(axe), "passkey-confirm", "/console/users")
-	olga.sees("Show your passkey too")
-	olga.presses("Use your passkey")
-	olga.sees("People")
+	olga.signIn("olga", password, "Show your passkey too")
+	capturePage(olga, string(axe), "passkey-confirm", "/console/users")
+	olga.requireText("Show your passkey too")
+	olga.click("Use your passkey")
+	olga.requireText("People")
 
 	// Somebody without one gets no further than to their first.
-	oscar := newPerson(t, chromium, s.named())
-	oscar.getsDevice()
-	oscar.accepts(code, "oscar")
-	oscar.sees("Your role needs a passkey")
-	oscar.addsPasskey("key on the ring")
-	oscar.sees("How things are")
+	oscar := newBrowser(t, chromium, s.named())
+	oscar.addAuthenticator()
+	oscar.acceptInvitation(code, "oscar")
+	oscar.requireText("Your role needs a passkey")
+	oscar.addPasskey("key on the ring")
+	oscar.requireText("How things are")
 
 	// At another address browsers would not give the passkey.
-	abroad := newPerson(t, chromium, s.url(2))
+	abroad := newBrowser(t, chromium, s.url(2))
 	abroad.open("/console/sign-in")
-	abroad.signsIn("olga", password, "Passkeys work at "+s.named()+" only.")
+	abroad.signIn("olga", password, "Passkeys work at "+s.named()+" only.")
 }

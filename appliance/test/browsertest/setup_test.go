@@ -52,7 +52,7 @@ func (s *site) newNode(number int) (url, code, log string) {
 func until(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for begun := time.Now(); !holds(); time.Sleep(100 * time.Millisecond) {
-		if time.Since(begun) > patience {
+		if time.Since(begun) > stepTimeout {
 			t.Fatalf("waited in vain for %s", what)
 		}
 	}
@@ -61,20 +61,20 @@ func until(t *testing.T, what string, holds func() bool) {
 // found returns what a pattern finds on the page.
 func (b *browser) found(pattern string) string {
 	b.t.Helper()
-	match := regexp.MustCompile(pattern).FindStringSubmatch(b.says())
+	match := regexp.MustCompile(pattern).FindStringSubmatch(b.pageText())
 	if match == nil {
-		b.t.Fatalf("%s is not on the page:\n%s", pattern, b.says())
+		b.t.Fatalf("%s is not on the page:\n%s", pattern, b.pageText())
 	}
 	return match[1]
 }
 
-// signsIn signs a person in, who then sees a text.
-func (b *browser) signsIn(name, password, sees string) {
+// signIn signs a user in and requires a text on the next page.
+func (b *browser) signIn(name, password, sees string) {
 	b.t.Helper()
-	b.answers("username", name)
-	b.answers("password", password)
-	b.presses("Sign in")
-	b.sees(sees)
+	b.fillIn("username", name)
+	b.fillIn("password", password)
+	b.click("Sign in")
+	b.requireText(sees)
 }
 
 // TestFirstRun makes a node and has another one join it, both in a browser, and signs in on each.
@@ -86,59 +86,59 @@ func TestFirstRun(t *testing.T) {
 	}
 	chromium := startChromium(t)
 	url, code, firstLog := s.newNode(1)
-	alice := newPerson(t, chromium, url)
+	alice := newBrowser(t, chromium, url)
 	alice.open("/")
-	photograph(alice, string(axe), "setup-code", "/console/setup/code")
-	alice.answers("code", code)
-	alice.presses("Begin")
-	photograph(alice, string(axe), "setup-questions", "/console/setup")
-	photograph(alice, string(axe), "setup-join", "/console/setup/join")
+	capturePage(alice, string(axe), "setup-code", "/console/setup/code")
+	alice.fillIn("code", code)
+	alice.click("Begin")
+	capturePage(alice, string(axe), "setup-questions", "/console/setup")
+	capturePage(alice, string(axe), "setup-join", "/console/setup/join")
 	alice.open("/console/setup")
-	alice.answers("owners", "alice, alice")
-	alice.presses("Check the answers")
-	alice.sees(`"alice" is there twice`)
-	alice.keepPicture("setup-refused-desk-light.png")
-	alice.answers("owners", "alice, bob")
-	alice.presses("Check the answers")
-	photograph(alice, string(axe), "setup-make", "/console/setup/make")
-	alice.presses("Make the node")
-	photograph(alice, string(axe), "setup-papers", "/console/setup/papers")
+	alice.fillIn("owners", "alice, alice")
+	alice.click("Check the answers")
+	alice.requireText(`"alice" is there twice`)
+	alice.saveScreenshot("setup-refused-desk-light.png")
+	alice.fillIn("owners", "alice, bob")
+	alice.click("Check the answers")
+	capturePage(alice, string(axe), "setup-make", "/console/setup/make")
+	alice.click("Make the node")
+	capturePage(alice, string(axe), "setup-papers", "/console/setup/papers")
 	alicesPassword, bobsPassword := alice.found(`alice\s+([a-z0-9-]{23})`), alice.found(`bob\s+([a-z0-9-]{23})`)
 	invitation := alice.found(`(csj1_\S+)`)
-	photograph(alice, string(axe), "setup-share", "/console/setup/papers/1")
+	capturePage(alice, string(axe), "setup-share", "/console/setup/papers/1")
 	share := alice.found(`(\d{7} \d{7} \d{7} \d{7})`)
 	for i := 2; i <= 5; i++ {
 		alice.open("/console/setup/papers")
-		alice.presses(fmt.Sprintf("Share %d of 5", i))
+		alice.click(fmt.Sprintf("Share %d of 5", i))
 	}
-	alice.presses("All papers")
-	alice.ticks("kept", "yes")
-	alice.presses("Go on")
-	photograph(alice, string(axe), "setup-record", "/console/setup/record")
-	alice.presses("Start the node")
-	alice.signsIn("alice", alicesPassword, "How things are")
+	alice.click("All papers")
+	alice.check("kept", "yes")
+	alice.click("Go on")
+	capturePage(alice, string(axe), "setup-record", "/console/setup/record")
+	alice.click("Start the node")
+	alice.signIn("alice", alicesPassword, "How things are")
 
 	url, secondCode, secondLog := s.newNode(2)
-	joins, bob := newPerson(t, chromium, url), newPerson(t, chromium, alice.url)
+	joins, bob := newBrowser(t, chromium, url), newBrowser(t, chromium, alice.url)
 	joins.open("/console/keys")
-	joins.answers("code", secondCode)
-	joins.presses("Begin")
-	joins.presses("It joins a cluster instead")
-	joins.answers("invitation", invitation)
-	joins.answers("config.cluster.name", "node-2")
-	joins.presses("Ask to join")
-	until(t, "the digits", func() bool { return strings.Contains(joins.says(), "An operator lets it in") })
-	photograph(joins, string(axe), "setup-joining", "/console/setup/joining?still=yes")
+	joins.fillIn("code", secondCode)
+	joins.click("Begin")
+	joins.click("It joins a cluster instead")
+	joins.fillIn("invitation", invitation)
+	joins.fillIn("config.cluster.name", "node-2")
+	joins.click("Ask to join")
+	until(t, "the digits", func() bool { return strings.Contains(joins.pageText(), "An operator lets it in") })
+	capturePage(joins, string(axe), "setup-joining", "/console/setup/joining?still=yes")
 	fingerprint := joins.found(`Fingerprint\s+([0-9a-f ]+)`)
-	joins.presses("Look again")
+	joins.click("Look again")
 	bob.open("/console/nodes")
-	bob.signsIn("bob", bobsPassword, "Compare and approve")
-	bob.presses("Compare and approve")
-	bob.answers("fingerprint", fingerprint)
-	bob.presses("Let it join")
-	bob.sees("The node may join")
-	until(t, "the sign-in", func() bool { return strings.Contains(joins.says(), "Password") }) // by itself
-	joins.signsIn("alice", alicesPassword, "How things are")
+	bob.signIn("bob", bobsPassword, "Compare and approve")
+	bob.click("Compare and approve")
+	bob.fillIn("fingerprint", fingerprint)
+	bob.click("Let it join")
+	bob.requireText("The node may join")
+	until(t, "the sign-in", func() bool { return strings.Contains(joins.pageText(), "Password") }) // by itself
+	joins.signIn("alice", alicesPassword, "How things are")
 
 	for _, log := range []string{firstLog, secondLog} {
 		said, err := os.ReadFile(log)

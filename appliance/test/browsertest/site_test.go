@@ -22,8 +22,8 @@ var (
 	pictures = flag.String("pictures", "", "a folder for the pictures of all pages")
 )
 
-// patience is far above what anything here takes: it ends a test that hangs.
-const patience = 5 * time.Minute
+// stepTimeout is far above what anything here takes: it ends a test that hangs.
+const stepTimeout = 5 * time.Minute
 
 // site is a cluster of three nodes on this machine, and its programs.
 type site struct {
@@ -105,7 +105,7 @@ func (s *site) run(c *exec.Cmd, until string) string {
 		return rest
 	case <-ended:
 		s.t.Fatalf("%s ended with %v:\n%s", c.Path, err, said.String())
-	case <-time.After(patience):
+	case <-time.After(stepTimeout):
 		s.t.Fatalf("%s did not say %q", c.Path, until)
 	}
 	return ""
@@ -122,10 +122,10 @@ func (s *site) url(node int) string { return "https://" + s.address(node-1) }
 
 func (s *site) address(port int) string { return fmt.Sprintf("127.0.0.1:%d", s.firstPort+port) }
 
-// types runs the command line as whoever has a token, and returns what it says.
-func (s *site) types(token, stdin string, args ...string) string {
+// runCLI runs the CLI with an access token and returns its output.
+func (s *site) runCLI(token, stdin string, args ...string) string {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), stepTimeout)
 	defer cancel()
 	c := exec.CommandContext(ctx, filepath.Join(s.bin, "cryptoserve"), args...)
 	c.Env = append(os.Environ(), "CRYPTOSERVE_SERVER="+s.url(2), "CRYPTOSERVE_CA="+filepath.Join(s.dir, "1", "ca.pem"), "CRYPTOSERVE_TOKEN_FILE="+token)

@@ -28,7 +28,7 @@ func TestBudgetOverTheCluster(t *testing.T) {
 	bounded := grants(name)
 	bounded[0].Budget = &wire.GrantBudget{Records: budget, Seconds: 3600}
 	path := applications + "/" + c.right(name).application
-	if a := c.send(ctx, c.nodes[0], http.MethodPut, path, c.Admin, wire.ChangeApplicationRequest{Grants: bounded}).Answer(); a.Outcome != OK {
+	if a := c.send(ctx, c.nodes[0], http.MethodPut, path, c.Admin, wire.ChangeApplicationRequest{Grants: bounded}).Result(); a.Outcome != OK {
 		t.Fatalf("%+v", a)
 	}
 	spend := func(n *Node, pause time.Duration) (passed int) {

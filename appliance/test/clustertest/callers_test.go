@@ -23,8 +23,8 @@ type Caller struct {
 	fresh *http.Client // for GET, each on its own connection: on a kept one net/http repeats it by itself
 }
 
-// maxAnswerBytes is more than any answer to a test has.
-const maxAnswerBytes = 16 << 20
+// maxResponseBytes is more than any answer to a test has.
+const maxResponseBytes = 16 << 20
 
 // NewCaller returns a Caller that trusts the given roots, and gives up a request after a time. Nil roots are for servers without TLS.
 func NewCaller(roots *x509.CertPool, timeout time.Duration) *Caller {
@@ -44,9 +44,9 @@ func NewCaller(roots *x509.CertPool, timeout time.Duration) *Caller {
 // Close ends the connections that are kept.
 func (c *Caller) Close() { c.kept.CloseIdleConnections() }
 
-// Reply is what became of a request. Status is 0 when there was no whole answer. Sent reports whether anything of the request may have
+// Response is what became of a request. Status is 0 when there was no whole answer. Sent reports whether anything of the request may have
 // reached the server.
-type Reply struct {
+type Response struct {
 	Status int
 	Body   []byte
 	Sent   bool
@@ -54,8 +54,8 @@ type Reply struct {
 }
 
 // Do sends a request. A body that is not nil goes out as JSON; token, if not empty, authenticates.
-func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Reply {
-	var reply Reply
+func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Response {
+	var reply Response
 	var sent atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }})
 	client := c.kept
@@ -66,13 +66,13 @@ func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Re
 	if body != nil {
 		raw, err := json.Marshal(body)
 		if err != nil {
-			return Reply{Err: err}
+			return Response{Err: err}
 		}
 		content = bytes.NewReader(raw)
 	}
 	r, err := http.NewRequestWithContext(ctx, method, url, content)
 	if err != nil {
-		return Reply{Err: err}
+		return Response{Err: err}
 	}
 	r.GetBody = nil // what cannot be read again is not sent again, should anything ever mark it as repeatable
 	if token != "" {
@@ -87,7 +87,7 @@ func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Re
 		reply.Err = err
 		return reply
 	}
-	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswerBytes))
+	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxResponseBytes))
 	if err = errors.Join(err, answer.Body.Close()); err != nil {
 		reply.Err = err
 		return reply
@@ -96,21 +96,21 @@ func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Re
 	return reply
 }
 
-// Answer says what the client knows. A status of 4xx is a clear no, as is a request that found no connection. Everything else that is not
+// Result says what the client knows. A status of 4xx is a clear no, as is a request that found no connection. Everything else that is not
 // 2xx leaves it open whether the request took effect: a node may answer 503 after it has proposed a change.
-func (r Reply) Answer() Answer {
+func (r Response) Result() Result {
 	switch {
 	case r.Status >= 200 && r.Status < 300:
-		return Answer{Outcome: OK, Detail: r.detail()}
+		return Result{Outcome: OK, Detail: r.detail()}
 	case r.Status >= 400 && r.Status < 500 || r.Status == 0 && !r.Sent:
-		return Answer{Outcome: Refused, Detail: r.detail()}
+		return Result{Outcome: Refused, Detail: r.detail()}
 	default:
-		return Answer{Outcome: Unknown, Detail: r.detail()}
+		return Result{Outcome: Unknown, Detail: r.detail()}
 	}
 }
 
 // detail is the status with the code of a problem document (RFC 9457), or the error, shortened to what tells them apart.
-func (r Reply) detail() string {
+func (r Response) detail() string {
 	if r.Status == 0 {
 		switch text := fmt.Sprint(r.Err); {
 		case !r.Sent:
@@ -131,7 +131,7 @@ func (r Reply) detail() string {
 }
 
 // Read decodes the answer of a request that succeeded.
-func Read[T any](r Reply) (out T, err error) {
+func Read[T any](r Response) (out T, err error) {
 	if r.Status < 200 || r.Status >= 300 {
 		return out, fmt.Errorf("clustertest: answer %s: %w", r.detail(), errors.Join(r.Err, errors.New(string(r.Body))))
 	}

@@ -158,9 +158,9 @@ func (c *Capture) Close() error {
 	return c.err
 }
 
-// inClear returns what a stream of TLS 1.3 records shows before its keys are agreed: the hellos and early alerts (RFC 8446 section 5.1).
+// unencryptedRecords returns what a stream of TLS 1.3 records shows before its keys are agreed: the hellos and early alerts (RFC 8446 section 5.1).
 // An error when it is none. The last record may be cut off.
-func inClear(b []byte) (shown []byte, sealed int, err error) {
+func unencryptedRecords(b []byte) (shown []byte, sealed int, err error) {
 	const head, most = 5, 1<<14 + 256
 	for at := 0; at+head <= len(b); {
 		kind, size := b[at], int(binary.BigEndian.Uint16(b[at+3:]))

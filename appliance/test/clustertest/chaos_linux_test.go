@@ -11,8 +11,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// brief is a run that injects each fault of a list about once in a few seconds.
-func brief(t *testing.T, c Cluster, o Options) *Report {
+// runBriefChaos injects each listed fault about once within a few seconds.
+func runBriefChaos(t *testing.T, c Cluster, o Options) *Report {
 	t.Helper()
 	o.Seed, o.Lease, o.Quiet, o.Log, o.Artifacts = max(1, o.Seed), toyLease, 100*time.Millisecond, t.Logf, t.TempDir()
 	r, err := Run(t.Context(), c, o)
@@ -27,7 +27,7 @@ func brief(t *testing.T, c Cluster, o Options) *Report {
 func TestChaosPasses(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	r := brief(t, startToys(t, ""), Options{Duration: 5500 * time.Millisecond, LeastFaults: 8, LeastCalls: 5})
+	r := runBriefChaos(t, startToys(t, ""), Options{Duration: 5500 * time.Millisecond, LeastFaults: 8, LeastCalls: 5})
 	if err := r.Err(); err != nil {
 		t.Error(err)
 	}
@@ -61,9 +61,9 @@ func TestChaosFindsBugs(t *testing.T) {
 		found  func(r *Report) bool
 	}{
 		{bugStaleLease, []Fault{IsolateFollower}, func(r *Report) bool { return len(r.Stale) > 0 && r.Fence == "Illegal" }},
-		{bugLazy, []Fault{KillLeader}, func(r *Report) bool { return len(r.Lost) > 0 && !r.Linearisable() }},
+		{bugLazy, []Fault{KillLeader}, func(r *Report) bool { return len(r.Lost) > 0 && !r.Linearizable() }},
 		{bugFalseNo, []Fault{PauseFollower}, func(r *Report) bool { return r.Denials == porcupine.Illegal }},
-		{bugDouble, []Fault{PauseFollower}, func(r *Report) bool { return !r.Linearisable() }},
+		{bugDouble, []Fault{PauseFollower}, func(r *Report) bool { return !r.Linearizable() }},
 		{bugDiverge, []Fault{PauseFollower}, func(r *Report) bool {
 			return slices.ContainsFunc(r.Failures, func(err error) bool { return strings.Contains(err.Error(), "differ at index") })
 		}},
@@ -73,7 +73,7 @@ func TestChaosFindsBugs(t *testing.T) {
 			t.Parallel()
 			// Whether a call meets the bug is a matter of chance, more so on a busy machine.
 			for seed := range uint64(10) {
-				r := brief(t, startToys(t, tt.bug), Options{Seed: seed + 1, Duration: 2 * time.Second, Faults: tt.faults, LeastFaults: 4})
+				r := runBriefChaos(t, startToys(t, tt.bug), Options{Seed: seed + 1, Duration: 2 * time.Second, Faults: tt.faults, LeastFaults: 4})
 				if tt.found(r) && r.Err() != nil {
 					t.Log(r.Err())
 					return
@@ -84,7 +84,7 @@ func TestChaosFindsBugs(t *testing.T) {
 	}
 }
 
-func TestFaultsNeedTheirParts(t *testing.T) {
+func TestFaultPreconditions(t *testing.T) {
 	bare := []*Node{{Name: "n1"}}
 	for _, f := range AllFaults {
 		possible := f == KillLeader || f == KillAll || f == StopLeader || f == PauseLeader

@@ -10,11 +10,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-const patience = 10 * time.Second
+const checkTimeout = 10 * time.Second
 
-// line reads a history in short: "revoke 10-20, encrypt 21-30". A "?" after the interval means that the outcome is unknown, "!" that it was
+// parseHistory reads a history in short: "revoke 10-20, encrypt 21-30". A "?" after the interval means that the outcome is unknown, "!" that it was
 // refused, "=3" that the value was 3.
-func line(t *testing.T, text string) []Operation {
+func parseHistory(t *testing.T, text string) []Operation {
 	t.Helper()
 	var ops []Operation
 	for i, item := range strings.Split(text, ", ") {
@@ -78,7 +78,7 @@ func TestCheckFence(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			ops := line(t, tt.history)
+			ops := parseHistory(t, tt.history)
 			if got := CheckFence(ops); len(got) != tt.stale {
 				t.Errorf("found %v, want %d", got, tt.stale)
 			}
@@ -86,21 +86,21 @@ func TestCheckFence(t *testing.T) {
 			if tt.stale > 0 {
 				want = porcupine.Illegal
 			}
-			if got := CheckFenceModel(ops, patience); got != want {
+			if got := CheckFenceModel(ops, checkTimeout); got != want {
 				t.Errorf("the model says %s, want %s", got, want)
 			}
 		})
 	}
 }
 
-// TestCheckFenceByRight holds the rights apart: what happens to one says nothing about another.
-func TestCheckFenceByRight(t *testing.T) {
-	ops := line(t, "revoke 10-20, encrypt 30-40")
+// TestCheckFenceByGrant holds the rights apart: what happens to one says nothing about another.
+func TestCheckFenceByGrant(t *testing.T) {
+	ops := parseHistory(t, "revoke 10-20, encrypt 30-40")
 	ops[1].Object = "y"
 	if got := CheckFence(ops); len(got) != 0 {
 		t.Errorf("found %v", got)
 	}
-	if got := CheckFenceModel(ops, patience); got != porcupine.Ok {
+	if got := CheckFenceModel(ops, checkTimeout); got != porcupine.Ok {
 		t.Errorf("the model says %s", got)
 	}
 }
@@ -123,7 +123,7 @@ func TestFenceScanAgainstModel(t *testing.T) {
 			want = porcupine.Illegal
 		}
 		verdicts[len(scan) > 0]++
-		if got := CheckFenceModel(ops, patience); got != want {
+		if got := CheckFenceModel(ops, checkTimeout); got != want {
 			t.Fatalf("the scan finds %v, the model says %s about %v", scan, got, ops)
 		}
 	})
@@ -157,11 +157,11 @@ func TestCheckVersions(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			ops := line(t, tt.history)
+			ops := parseHistory(t, tt.history)
 			if err := CheckVersions(ops); (err == nil) != tt.good {
 				t.Errorf("answer %v, want good=%v", err, tt.good)
 			}
-			if got := CheckVersionModel(ops, patience); (got == porcupine.Ok) != tt.good {
+			if got := CheckVersionModel(ops, checkTimeout); (got == porcupine.Ok) != tt.good {
 				t.Errorf("the model says %s, want good=%v", got, tt.good)
 			}
 		})
@@ -190,7 +190,7 @@ func TestVersionScanAgainstModel(t *testing.T) {
 			}
 			ops = append(ops, op)
 		}
-		err, got := CheckVersions(ops), CheckVersionModel(ops, patience)
+		err, got := CheckVersions(ops), CheckVersionModel(ops, checkTimeout)
 		verdicts[err == nil]++
 		if (err == nil) != (got == porcupine.Ok) {
 			t.Fatalf("the scan says %v, the model %s about %v", err, got, ops)
@@ -201,7 +201,7 @@ func TestVersionScanAgainstModel(t *testing.T) {
 	}
 }
 
-func TestCheckRightModel(t *testing.T) {
+func TestCheckGrantModel(t *testing.T) {
 	tests := map[string]struct {
 		history string
 		good    bool
@@ -217,7 +217,7 @@ func TestCheckRightModel(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got := CheckRightModel(line(t, tt.history), patience); (got == porcupine.Ok) != tt.good {
+			if got := CheckGrantModel(parseHistory(t, tt.history), checkTimeout); (got == porcupine.Ok) != tt.good {
 				t.Errorf("the model says %s, want good=%v", got, tt.good)
 			}
 		})
@@ -242,7 +242,7 @@ func TestCheckDenialModel(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got := CheckDenialModel(line(t, tt.history), patience); (got == porcupine.Ok) != tt.good {
+			if got := CheckDenialModel(parseHistory(t, tt.history), checkTimeout); (got == porcupine.Ok) != tt.good {
 				t.Errorf("the model says %s, want good=%v", got, tt.good)
 			}
 		})
@@ -263,7 +263,7 @@ func TestCheckOpening(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got := CheckVersionModel(line(t, tt.history), patience); (got == porcupine.Ok) != tt.good {
+			if got := CheckVersionModel(parseHistory(t, tt.history), checkTimeout); (got == porcupine.Ok) != tt.good {
 				t.Errorf("the model says %s, want good=%v", got, tt.good)
 			}
 		})
@@ -272,8 +272,8 @@ func TestCheckOpening(t *testing.T) {
 
 func TestHistoryKeepsOutcomes(t *testing.T) {
 	h := NewHistory()
-	h.Do(1, "n1", Rotate, "k", func() Answer { time.Sleep(time.Millisecond); return Answer{Outcome: OK, Value: 2, Detail: "200"} })
-	h.Do(2, "n2", Encrypt, "r", func() Answer { return Answer{Outcome: Unknown} })
+	h.Do(1, "n1", Rotate, "k", func() Result { time.Sleep(time.Millisecond); return Result{Outcome: OK, Value: 2, Detail: "200"} })
+	h.Do(2, "n2", Encrypt, "r", func() Result { return Result{Outcome: Unknown} })
 	ops := h.Operations()
 	if len(ops) != 2 || ops[0].Value != 2 || ops[0].Return-ops[0].Call < int64(time.Millisecond) || ops[1].returned() != never {
 		t.Errorf("recorded %v", ops)

@@ -39,7 +39,7 @@ func TestCallerSendsOnce(t *testing.T) {
 				if i%2 == 1 {
 					want = Unknown
 				}
-				if r := c.Do(t.Context(), method, s.URL, "", body); r.Answer().Outcome != want || !r.Sent {
+				if r := c.Do(t.Context(), method, s.URL, "", body); r.Result().Outcome != want || !r.Sent {
 					t.Errorf("request %d: %+v, want %v", i, r, want)
 				}
 			}
@@ -52,7 +52,7 @@ func TestCallerSendsOnce(t *testing.T) {
 	}
 }
 
-func TestReplyTellsWhatIsKnown(t *testing.T) {
+func TestResponseOutcome(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/slow":
@@ -80,7 +80,7 @@ func TestReplyTellsWhatIsKnown(t *testing.T) {
 	}
 	c := NewCaller(nil, 100*time.Millisecond)
 	defer c.Close()
-	tests := map[string]Answer{
+	tests := map[string]Result{
 		s.URL + "/made":   {Outcome: OK, Detail: "200"},
 		s.URL + "/denied": {Outcome: Refused, Detail: "403 forbidden"},
 		s.URL + "/sealed": {Outcome: Unknown, Detail: "503 hsm-unavailable"},
@@ -88,7 +88,7 @@ func TestReplyTellsWhatIsKnown(t *testing.T) {
 		nowhere:           {Outcome: Refused, Detail: "no connection"},
 	}
 	for url, want := range tests {
-		if got := c.Do(t.Context(), http.MethodPost, url, "me", struct{}{}).Answer(); got != want {
+		if got := c.Do(t.Context(), http.MethodPost, url, "me", struct{}{}).Result(); got != want {
 			t.Errorf("%s: %+v, want %+v", strings.TrimPrefix(url, s.URL), got, want)
 		}
 	}

@@ -52,21 +52,21 @@ type Service interface {
 	// NewKey makes a key that only Rotate rotates. It has version 1. Its name is also a right that nobody takes away.
 	NewKey(ctx context.Context, n *Node) (string, error)
 	// Create makes a right of a name, given.
-	Create(ctx context.Context, n *Node, name string) Answer
+	Create(ctx context.Context, n *Node, name string) Result
 	// Missing returns which of the rights a node does not know.
 	Missing(ctx context.Context, n *Node, names []string) ([]string, error)
 	// Encrypt and Decrypt use a right. Decrypt answers WrongPlaintext when it brings something else than went in.
-	Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Answer)
-	Decrypt(ctx context.Context, n *Node, right string, c Ciphertext) Answer
+	Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Result)
+	Decrypt(ctx context.Context, n *Node, right string, c Ciphertext) Result
 	// Unreadable returns which of the ciphertexts do not decrypt to what went in, whatever became of the rights that made them.
 	Unreadable(ctx context.Context, n *Node, list []Ciphertext) ([]Ciphertext, error)
-	Revoke(ctx context.Context, n *Node, right string) Answer
-	Grant(ctx context.Context, n *Node, right string) Answer
+	Revoke(ctx context.Context, n *Node, right string) Result
+	Grant(ctx context.Context, n *Node, right string) Result
 	// Rotate brings the number of the new version.
-	Rotate(ctx context.Context, n *Node, key string) Answer
-	// ReadRight and ReadVersion bring what holds at some moment of the call. What cannot be read is answered with Refused.
-	ReadRight(ctx context.Context, n *Node, right string) Answer
-	ReadVersion(ctx context.Context, n *Node, key string) Answer
+	Rotate(ctx context.Context, n *Node, key string) Result
+	// ReadGrant and ReadVersion bring what holds at some moment of the call. What cannot be read is answered with Refused.
+	ReadGrant(ctx context.Context, n *Node, right string) Result
+	ReadVersion(ctx context.Context, n *Node, key string) Result
 }
 
 // Ciphertext is one that was acknowledged.
@@ -79,8 +79,8 @@ type Ciphertext struct {
 // WrongPlaintext is the Detail of a decryption that succeeded with something else than went in.
 const WrongPlaintext = "wrong plaintext"
 
-// restore undoes everything that can be done to nodes, and starts those that are down.
-func restore(ctx context.Context, nodes []*Node) error {
+// healAll undoes everything that can be done to nodes, and starts those that are down.
+func healAll(ctx context.Context, nodes []*Node) error {
 	var failed []error
 	for _, n := range nodes {
 		if n.Network != nil {
@@ -93,7 +93,7 @@ func restore(ctx context.Context, nodes []*Node) error {
 			failed = append(failed, n.Small.Free())
 		}
 		if n.TokenDir != "" {
-			failed = append(failed, giveBack(n.TokenDir))
+			failed = append(failed, restoreHSM(n.TokenDir))
 		}
 		failed = append(failed, n.Process.Resume(), n.Process.Launch())
 	}
@@ -103,9 +103,9 @@ func restore(ctx context.Context, nodes []*Node) error {
 	return errors.Join(failed...)
 }
 
-// converged waits until all nodes are at one index with one digest. Different digests at one index end it at once: no time makes
+// awaitConvergence waits until all nodes are at one index with one digest. Different digests at one index end it at once: no time makes
 // them equal.
-func converged(ctx context.Context, c Cluster) error {
+func awaitConvergence(ctx context.Context, c Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	seen := map[uint64]Digest{}
@@ -155,8 +155,8 @@ func CheckLost(ctx context.Context, c Cluster, ciphertexts []Ciphertext, rights 
 	return lost, nil
 }
 
-// names returns the names of nodes for people.
-func names(nodes []*Node) string {
+// nodeNames returns the names of nodes for messages.
+func nodeNames(nodes []*Node) string {
 	var list []string
 	for _, n := range nodes {
 		list = append(list, n.Name)

@@ -30,7 +30,7 @@ type daemonCluster struct {
 func startDaemon(t *testing.T) *daemonCluster {
 	t.Helper()
 	requireNetwork(t)
-	c := &daemonCluster{binary: program(t), dir: filepath.Join(t.TempDir(), "node")}
+	c := &daemonCluster{binary: buildDaemon(t), dir: filepath.Join(t.TempDir(), "node")}
 	network := NewNetwork(t, "n1")
 	h := network.Host("n1")
 	small, err := NewSmallDisk(c.dir, 256<<20)

@@ -104,7 +104,7 @@ type seccompNotif struct {
 	args       [6]uint64
 }
 
-type seccompAnswer struct {
+type seccompResponse struct {
 	id    uint64
 	value int64
 	err   int32
@@ -162,7 +162,7 @@ func (d *Disk) serve(fd int, ended <-chan struct{}) {
 			continue // whoever asked was killed meanwhile
 		}
 		pending.Go(func() {
-			answer := seccompAnswer{id: told.id, flags: seccompContinue}
+			answer := seccompResponse{id: told.id, flags: seccompContinue}
 			if errno := d.wait(); errno != 0 {
 				answer.err, answer.flags = -int32(errno), 0 // #nosec G115 -- a small number
 			}
@@ -187,7 +187,7 @@ func NewSmallDisk(dir string, bytes int64) (*SmallDisk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	sweepDisks()
+	removeStaleDisks()
 	source := smallDiskSource + strconv.Itoa(os.Getpid())
 	if err := unix.Mount(source, dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, fmt.Sprintf("size=%d,mode=700", bytes)); err != nil {
 		return nil, fmt.Errorf("clustertest: mount a small disk at %s, which needs root: %w", dir, err)
@@ -196,8 +196,8 @@ func NewSmallDisk(dir string, bytes int64) (*SmallDisk, error) {
 	return &SmallDisk{dir: dir}, nil
 }
 
-// sweepDisks takes away the disks of tests that were killed.
-func sweepDisks() {
+// removeStaleDisks unmounts the disks of killed tests.
+func removeStaleDisks() {
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
 		return

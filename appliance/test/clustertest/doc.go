@@ -7,7 +7,7 @@
 // cut between nodes cuts no client off. A Process keeps one program running the way a service manager does, and kills, stops, pauses
 // and resumes it with its children. A Disk stands before the syncs of a process and makes them slow, hang or fail; a SmallDisk can be
 // filled. A History records what clients called, between which moments, and what they know of the outcome. CheckFence,
-// CheckVersions and CheckLost judge it exactly and in little time; FenceModel, VersionModel and RightModel let porcupine judge it
+// CheckVersions and CheckLost judge it exactly and in little time; FenceModel, VersionModel and GrantModel let porcupine judge it
 // by a search that knows nothing of how the others reason. Run puts all together: clients and faults drawn from one seed, then
 // the checks and a Report.
 //

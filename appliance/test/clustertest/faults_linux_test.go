@@ -142,11 +142,11 @@ func (f Fault) place(rng *rand.Rand, nodes []*Node, leader *Node) injection {
 			return errors.Join(one.Small.Free(), one.Process.Start(ctx))
 		}}
 	case LostToken:
-		return injection{[]*Node{one}, func() error { return takeAway(one.TokenDir) }, func(ctx context.Context) error {
-			return errors.Join(giveBack(one.TokenDir), one.Process.Start(ctx))
+		return injection{[]*Node{one}, func() error { return removeHSM(one.TokenDir) }, func(ctx context.Context) error {
+			return errors.Join(restoreHSM(one.TokenDir), one.Process.Start(ctx))
 		}}
 	case PutBack:
-		return putBack(follower, leader)
+		return rollBack(follower, leader)
 	default:
 		return injection{inject: func() error { return fmt.Errorf("clustertest: %q is no fault", string(f)) }}
 	}
@@ -195,9 +195,9 @@ func disk(n *Node, inject func() error) injection {
 	}}
 }
 
-// putBack puts a follower's records back to the copy that was made the last time, and has it start while the leader is gone: with a node
+// rollBack puts a follower's records back to the copy that was made the last time, and has it start while the leader is gone: with a node
 // that is behind it could then elect a leader that lacks what both had confirmed.
-func putBack(follower, leader *Node) injection {
+func rollBack(follower, leader *Node) injection {
 	both := kill(follower, leader)
 	return injection{both.nodes, func() error {
 		if err := both.inject(); err != nil {
@@ -226,10 +226,10 @@ func exchange(dir string) error {
 
 const away = ".away"
 
-// takeAway and giveBack are the pulling of a token: its files are there under another name.
-func takeAway(dir string) error { return os.Rename(dir, dir+away) }
+// removeHSM and restoreHSM are the pulling of a token: its files are there under another name.
+func removeHSM(dir string) error { return os.Rename(dir, dir+away) }
 
-func giveBack(dir string) error {
+func restoreHSM(dir string) error {
 	if err := os.Rename(dir+away, dir); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

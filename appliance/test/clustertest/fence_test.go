@@ -9,20 +9,20 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Stale is a successful use of a right that began after a call had returned that took it away, when no call that gives it back had
+// StaleUse is a successful use of a right that began after a call had returned that took it away, when no call that gives it back had
 // begun before the use ended.
-type Stale struct {
+type StaleUse struct {
 	Use, Revoke Operation
 }
 
-func (s Stale) String() string {
+func (s StaleUse) String() string {
 	return fmt.Sprintf("%v; it began %v after the return of: %v", s.Use, time.Duration(s.Use.Call-s.Revoke.Return), s.Revoke)
 }
 
 // CheckFence returns all stale uses of a history, in order of their call. Each right is given at the beginning. It agrees with FenceModel
 // about every history, however long.
-func CheckFence(ops []Operation) []Stale {
-	var found []Stale
+func CheckFence(ops []Operation) []StaleUse {
+	var found []StaleUse
 	for _, of := range byObject(ops, func(o Operation) bool {
 		return o.Kind == Revoke || o.Kind == Grant || o.Kind.use() && o.Outcome == OK
 	}) {
@@ -39,12 +39,12 @@ func CheckFence(ops []Operation) []Stale {
 		}
 		found = append(found, staleUses(uses, revokes, grants)...)
 	}
-	slices.SortFunc(found, func(a, b Stale) int { return cmp.Compare(a.Use.Call, b.Use.Call) })
+	slices.SortFunc(found, func(a, b StaleUse) int { return cmp.Compare(a.Use.Call, b.Use.Call) })
 	return found
 }
 
-func staleUses(uses, revokes, grants []Operation) []Stale {
-	var found []Stale
+func staleUses(uses, revokes, grants []Operation) []StaleUse {
+	var found []StaleUse
 	// Both go forward with the uses: the newest revoke, by its call, of those that returned before the use began, and the newest
 	// return of the re-grants that began before the use ended.
 	slices.SortFunc(uses, func(a, b Operation) int { return cmp.Compare(a.Call, b.Call) })
@@ -61,7 +61,7 @@ func staleUses(uses, revokes, grants []Operation) []Stale {
 		}
 		revoke := revokes[newest]
 		if !slices.ContainsFunc(grants, func(g Operation) bool { return g.Call <= use.Return && g.returned() >= revoke.Call }) {
-			found = append(found, Stale{Use: use, Revoke: revoke})
+			found = append(found, StaleUse{Use: use, Revoke: revoke})
 		}
 	}
 	return found
@@ -69,14 +69,14 @@ func staleUses(uses, revokes, grants []Operation) []Stale {
 
 // A mutation of a right is two operations with the same interval: from "requested" on both answers are legal, from "reported" on only
 // the new one. A register would be too strict: while a revoke waits for its fence, two nodes may answer differently.
-type rightStep struct {
+type grantStep struct {
 	kind     Kind
 	reported bool
 	denied   bool // of a use: a node said that there is no right
 }
 
-// rightState is a right with the mutations that were requested and are not reported yet.
-type rightState struct {
+// grantState is a right with the mutations that were requested and are not reported yet.
+type grantState struct {
 	given           bool
 	revokes, grants int
 }
@@ -85,9 +85,9 @@ type rightState struct {
 // when it was given and nobody takes it away, does.
 var FenceModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation { return partition(history) },
-	Init:      func() any { return rightState{given: true} },
+	Init:      func() any { return grantState{given: true} },
 	Step: func(state, input, _ any) (bool, any) {
-		s, step := state.(rightState), input.(rightStep)
+		s, step := state.(grantState), input.(grantStep)
 		switch {
 		case step.denied:
 			return !s.given || s.revokes > 0, s
@@ -113,7 +113,7 @@ var FenceModel = porcupine.Model{
 		return true, s
 	},
 	DescribeOperation: func(input, _ any) string {
-		step := input.(rightStep)
+		step := input.(grantStep)
 		switch {
 		case step.reported:
 			return step.kind.String() + " reported"
@@ -152,7 +152,7 @@ func CheckDenialModel(ops []Operation, timeout time.Duration) porcupine.CheckRes
 // fenceOperations returns the mutations of rights with the uses that succeeded, or with those that were denied.
 func fenceOperations(ops []Operation, denied bool) []porcupine.Operation {
 	var history []porcupine.Operation
-	add := func(op Operation, step rightStep) {
+	add := func(op Operation, step grantStep) {
 		history = append(history, porcupine.Operation{
 			ClientId: op.Client, Input: step, Call: op.Call, Return: op.returned(), Metadata: op.Object,
 		})
@@ -160,18 +160,18 @@ func fenceOperations(ops []Operation, denied bool) []porcupine.Operation {
 	for _, op := range ops {
 		switch {
 		case op.Kind.use() && op.Outcome == OK && !denied:
-			add(op, rightStep{kind: op.Kind})
+			add(op, grantStep{kind: op.Kind})
 		case op.Kind.use() && op.denied() && denied:
-			add(op, rightStep{kind: op.Kind, denied: true})
+			add(op, grantStep{kind: op.Kind, denied: true})
 		case op.Kind == Revoke && op.Outcome == Unknown && denied:
 			// It may be taken away from now on.
-			add(op, rightStep{kind: op.Kind})
+			add(op, grantStep{kind: op.Kind})
 		case op.Kind == Grant && op.Outcome == Unknown:
 			// It may be given from now on, and need never be reported.
-			add(op, rightStep{kind: op.Kind})
+			add(op, grantStep{kind: op.Kind})
 		case op.Kind == Grant && op.Outcome == OK, op.Kind == Revoke && op.Outcome == OK:
-			add(op, rightStep{kind: op.Kind})
-			add(op, rightStep{kind: op.Kind, reported: true})
+			add(op, grantStep{kind: op.Kind})
+			add(op, grantStep{kind: op.Kind, reported: true})
 		}
 		// A revoke of unknown outcome forbids no use: it may take effect never.
 	}

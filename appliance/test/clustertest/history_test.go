@@ -13,7 +13,7 @@ import (
 // Kind is what an operation does.
 type Kind uint8
 
-// The kinds of operations. Encrypt and Decrypt use a right, Revoke and Grant change it, ReadRight reads it. Rotate makes the next
+// The kinds of operations. Encrypt and Decrypt use a right, Revoke and Grant change it, ReadGrant reads it. Rotate makes the next
 // version of a key, ReadVersion reads its number. Create makes something with a name of its own. Open decrypts what a version of a key
 // has encrypted.
 const (
@@ -21,7 +21,7 @@ const (
 	Decrypt
 	Revoke
 	Grant
-	ReadRight
+	ReadGrant
 	Rotate
 	ReadVersion
 	Create
@@ -30,7 +30,7 @@ const (
 
 // kinds are all kinds with their names, in the order of the report.
 var kinds = []string{
-	Encrypt: "encrypt", Decrypt: "decrypt", Revoke: "revoke", Grant: "re-grant", ReadRight: "read right", Rotate: "rotate",
+	Encrypt: "encrypt", Decrypt: "decrypt", Revoke: "revoke", Grant: "re-grant", ReadGrant: "read right", Rotate: "rotate",
 	ReadVersion: "read version", Create: "create", Open: "open",
 }
 
@@ -80,7 +80,7 @@ type Operation struct {
 	Call    int64   `json:"call"`
 	Return  int64   `json:"return"`
 	Outcome Outcome `json:"outcome"`
-	// Value is the version that Rotate made, ReadVersion found or Open needs, and 1 or 0 for a right that ReadRight found given or taken away.
+	// Value is the version that Rotate made, ReadVersion found or Open needs, and 1 or 0 for a right that ReadGrant found given or taken away.
 	Value  uint64 `json:"value,omitempty"`
 	Detail string `json:"detail,omitempty"` // status and problem code
 }
@@ -125,15 +125,15 @@ func NewHistory() *History { return &History{start: time.Now()} }
 // Now is the time on the history's clock.
 func (h *History) Now() time.Duration { return time.Since(h.start) }
 
-// Answer is what a call brought.
-type Answer struct {
+// Result is what a call brought.
+type Result struct {
 	Outcome Outcome
 	Value   uint64
 	Detail  string
 }
 
 // Do makes a call and records it.
-func (h *History) Do(client int, node string, kind Kind, object string, call func() Answer) Answer {
+func (h *History) Do(client int, node string, kind Kind, object string, call func() Result) Result {
 	op := Operation{Client: client, Node: node, Kind: kind, Object: object, Call: int64(h.Now())}
 	a := call()
 	op.Return, op.Outcome, op.Value, op.Detail = int64(h.Now()), a.Outcome, a.Value, a.Detail

@@ -106,9 +106,9 @@ func CheckVersionModel(ops []Operation, timeout time.Duration) porcupine.CheckRe
 	return check(VersionModel, ops, timeout, Rotate, ReadVersion, Open)
 }
 
-// RightModel is the model of rights as the replicated state knows them, for porcupine: a register that Grant and Revoke write. What
+// GrantModel is the model of rights as the replicated state knows them, for porcupine: a register that Grant and Revoke write. What
 // a use of the right meets on a node is another thing: see FenceModel.
-var RightModel = porcupine.Model{
+var GrantModel = porcupine.Model{
 	Partition: partition,
 	Init:      func() any { return true },
 	Step: func(state, input, output any) (bool, any) {
@@ -124,9 +124,9 @@ var RightModel = porcupine.Model{
 	DescribeOperation: func(_, output any) string { return output.(Operation).String() },
 }
 
-// CheckRightModel checks that the rights are linearisable as strict reads find them.
-func CheckRightModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
-	return check(RightModel, ops, timeout, Grant, Revoke, ReadRight)
+// CheckGrantModel checks that the rights are linearisable as strict reads find them.
+func CheckGrantModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
+	return check(GrantModel, ops, timeout, Grant, Revoke, ReadGrant)
 }
 
 // check gives the operations of some kinds to porcupine. Those that were refused changed and told nothing, nor do reads that failed. That a
@@ -134,7 +134,7 @@ func CheckRightModel(ops []Operation, timeout time.Duration) porcupine.CheckResu
 func check(model porcupine.Model, ops []Operation, timeout time.Duration, of ...Kind) porcupine.CheckResult {
 	var history []porcupine.Operation
 	for _, op := range ops {
-		read := op.Kind == ReadRight || op.Kind == ReadVersion || op.Kind == Open
+		read := op.Kind == ReadGrant || op.Kind == ReadVersion || op.Kind == Open
 		told := op.Outcome == OK || op.Outcome == Unknown && !read || op.Kind == Open && op.denied()
 		if !slices.Contains(of, op.Kind) || !told {
 			continue

@@ -15,40 +15,40 @@ import (
 	"strings"
 )
 
-// form is a way to write a key.
-type form struct {
+// keyEncoding is a way to write a key.
+type keyEncoding struct {
 	name string
 	text []byte
 }
 
-// forms are the ways in which a key is looked for: also backwards, and in base64 wherever in a longer text it begins.
-func forms(key []byte) []form {
+// keyEncodings are the ways in which a key is looked for: also backwards, and in base64 wherever in a longer text it begins.
+func keyEncodings(key []byte) []keyEncoding {
 	backwards := slices.Clone(key)
 	slices.Reverse(backwards)
 	lower := hex.EncodeToString(key)
-	list := []form{{"raw", slices.Clone(key)}, {"reversed", backwards}, {"hex", []byte(lower)}, {"HEX", []byte(strings.ToUpper(lower))}}
+	list := []keyEncoding{{"raw", slices.Clone(key)}, {"reversed", backwards}, {"hex", []byte(lower)}, {"HEX", []byte(strings.ToUpper(lower))}}
 	for before := range 3 {
 		text := append(make([]byte, before), key...)
 		for name, encoding := range map[string]*base64.Encoding{"base64": base64.RawStdEncoding, "base64url": base64.RawURLEncoding} {
 			whole := []byte(encoding.EncodeToString(text))
 			// Only characters whose six bits are all of the key.
 			own := whole[(before*8+5)/6 : len(text)*8/6]
-			if !slices.ContainsFunc(list, func(f form) bool { return bytes.Equal(f.text, own) }) {
-				list = append(list, form{fmt.Sprintf("%s+%d", name, before), own})
+			if !slices.ContainsFunc(list, func(f keyEncoding) bool { return bytes.Equal(f.text, own) }) {
+				list = append(list, keyEncoding{fmt.Sprintf("%s+%d", name, before), own})
 			}
 		}
 	}
 	return list
 }
 
-// hit is where a form begins.
-type hit struct {
+// match is the offset of an encoded key.
+type match struct {
 	form string
 	at   int
 }
 
 // find looks for all forms in one pass: it compares where two bytes are those that a form begins with. A daemon has 100 MB.
-func find(b []byte, list []form) (found []hit) {
+func find(b []byte, list []keyEncoding) (found []match) {
 	var begins [1 << 16 / 64]uint64 // a bit for each two bytes
 	for _, f := range list {
 		pair := uint16(f.text[0])<<8 | uint16(f.text[1])
@@ -62,7 +62,7 @@ func find(b []byte, list []form) (found []hit) {
 		}
 		for _, f := range list {
 			if bytes.HasPrefix(b[i-1:], f.text) {
-				found = append(found, hit{f.name, i - 1})
+				found = append(found, match{f.name, i - 1})
 			}
 		}
 	}
@@ -152,24 +152,24 @@ func (m *memory) add(mem, pages *os.File, begin, end uint64, name string) error 
 	return nil
 }
 
-// place is where a form of a key is in a memory.
-type place struct {
+// memoryLocation is where an encoded key was found in a memory dump.
+type memoryLocation struct {
 	form    string
 	at      uint64
 	mapping string
 }
 
-func (p place) String() string {
+func (p memoryLocation) String() string {
 	if p.mapping == "" {
 		return fmt.Sprintf("%s at %#x", p.form, p.at)
 	}
 	return fmt.Sprintf("%s at %#x in %s", p.form, p.at, p.mapping)
 }
 
-func (m *memory) find(list []form) (found []place) {
+func (m *memory) find(list []keyEncoding) (found []memoryLocation) {
 	for _, r := range m.runs {
 		for _, h := range find(r.data, list) {
-			found = append(found, place{h.form, r.begin + uint64(h.at), r.mapping}) // #nosec G115 -- an index
+			found = append(found, memoryLocation{h.form, r.begin + uint64(h.at), r.mapping}) // #nosec G115 -- an index
 		}
 	}
 	return found
@@ -180,7 +180,7 @@ const heapSpan = 64 << 30
 
 // heap says where the Go heap is: around the copy that Go's runtime makes of the environment, in which there is a planted text. The
 // kernel's copy of it is in the mapping [stack].
-func (m *memory) heap(planted []form) (uint64, error) {
+func (m *memory) heap(planted []keyEncoding) (uint64, error) {
 	var base uint64
 	for _, p := range m.find(planted) {
 		switch {

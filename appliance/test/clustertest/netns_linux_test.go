@@ -55,7 +55,7 @@ func Available() error {
 	if _, err := exec.LookPath("ip"); err != nil {
 		missing = append(missing, "ip")
 	}
-	if len(filters()) == 0 {
+	if len(iptablesPrograms()) == 0 {
 		missing = append(missing, "iptables")
 	}
 	if missing != nil {
@@ -64,8 +64,8 @@ func Available() error {
 	return nil
 }
 
-// filters returns the programs that can drop packets, the machine's choice first.
-func filters() []string {
+// iptablesPrograms returns the programs that can drop packets, the machine's choice first.
+func iptablesPrograms() []string {
 	var found []string
 	for _, name := range []string{"iptables", "iptables-nft", "iptables-legacy"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -140,7 +140,7 @@ func newNetwork(names []string) (_ *Network, err error) {
 // chooseFilter takes the first program that works with this kernel.
 func (n *Network) chooseFilter() error {
 	var why []error
-	for _, path := range filters() {
+	for _, path := range iptablesPrograms() {
 		err := n.hosts[0].space.run(nil, path, "-w", "-S", "INPUT")
 		if err == nil {
 			n.iptables = path

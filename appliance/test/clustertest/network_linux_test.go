@@ -20,14 +20,14 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// echoes starts a toy on each host of a network and returns them.
-func echoes(t *testing.T, n *Network) []*Process {
+// startEchoServers starts a toy on each host of a network and returns them.
+func startEchoServers(t *testing.T, n *Network) []*Process {
 	t.Helper()
 	var list []*Process
 	logs := t.TempDir()
 	for _, h := range n.Hosts() {
 		p := NewProcess(t, Spec{
-			Name: h.Name, Path: self(t), Args: []string{"toy", "--listen", h.Addr.String() + ":7000", "--dir", t.TempDir()}, Host: h, Logs: logs,
+			Name: h.Name, Path: testBinary(t), Args: []string{"toy", "--listen", h.Addr.String() + ":7000", "--dir", t.TempDir()}, Host: h, Logs: logs,
 		})
 		if err := p.Start(t.Context()); err != nil {
 			t.Fatal(err)
@@ -37,8 +37,8 @@ func echoes(t *testing.T, n *Network) []*Process {
 	return list
 }
 
-// reaches tells whether a host, nil for the test itself, can open a connection to another one within a time, and bytes come back on it.
-func reaches(t *testing.T, from, to *Host, within time.Duration) bool {
+// canConnect tells whether a host, nil for the test itself, can open a connection to another one within a time, and bytes come back on it.
+func canConnect(t *testing.T, from, to *Host, within time.Duration) bool {
 	t.Helper()
 	var space *namespace
 	if from != nil {
@@ -65,11 +65,11 @@ func reaches(t *testing.T, from, to *Host, within time.Duration) bool {
 	return err == nil
 }
 
-func TestNetworkCuts(t *testing.T) {
+func TestPartitions(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
 	n := NewNetwork(t, "a", "b", "c")
-	echoes(t, n)
+	startEchoServers(t, n)
 	a, b, c := n.Host("a"), n.Host("b"), n.Host("c")
 	want := func(what string, open ...string) {
 		t.Helper()
@@ -77,17 +77,17 @@ func TestNetworkCuts(t *testing.T) {
 		defer all.Wait()
 		for _, from := range n.Hosts() {
 			all.Go(func() {
-				if !reaches(t, nil, from, patience) {
+				if !canConnect(t, nil, from, checkTimeout) {
 					t.Errorf("%s: the test does not reach %s", what, from.Name)
 				}
 			})
 			for _, to := range n.Hosts() {
-				expected, within := from == to || slices.Contains(open, from.Name+to.Name), patience
+				expected, within := from == to || slices.Contains(open, from.Name+to.Name), checkTimeout
 				if !expected {
 					within = 200 * time.Millisecond
 				}
 				all.Go(func() {
-					if is := reaches(t, from, to, within); is != expected {
+					if is := canConnect(t, from, to, within); is != expected {
 						t.Errorf("%s: %s to %s works: %v, want %v", what, from.Name, to.Name, is, expected)
 					}
 				})
@@ -111,8 +111,8 @@ func TestNetworkCuts(t *testing.T) {
 	want("healed", "ab", "ac", "ba", "bc", "ca", "cb")
 }
 
-// TestOneWayCut sends datagrams, which need no answers: b does not hear a, but a hears b.
-func TestOneWayCut(t *testing.T) {
+// TestOneWayPartition sends datagrams, which need no answers: b does not hear a, but a hears b.
+func TestOneWayPartition(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
 	n := NewNetwork(t, "a", "b")
@@ -162,21 +162,21 @@ func TestOneWayCut(t *testing.T) {
 	if hears(a, b, 300*time.Millisecond) {
 		t.Error("b hears a")
 	}
-	if !hears(b, a, patience) {
+	if !hears(b, a, checkTimeout) {
 		t.Error("a does not hear b")
 	}
 }
 
-func TestFlapEndsJoined(t *testing.T) {
+func TestFlapEndsConnected(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
 	n := NewNetwork(t, "a", "b")
-	echoes(t, n)
+	startEchoServers(t, n)
 	a, b := n.Host("a"), n.Host("b")
 	stop := n.Flap(a, 600*time.Millisecond)
 	open, closed := false, false
-	for end := time.Now().Add(patience); time.Now().Before(end) && (!open || !closed); {
-		if reaches(t, a, b, 200*time.Millisecond) {
+	for end := time.Now().Add(checkTimeout); time.Now().Before(end) && (!open || !closed); {
+		if canConnect(t, a, b, 200*time.Millisecond) {
 			open = true
 		} else {
 			closed = true
@@ -188,13 +188,13 @@ func TestFlapEndsJoined(t *testing.T) {
 	if !open || !closed {
 		t.Errorf("open %v, closed %v", open, closed)
 	}
-	if !reaches(t, a, b, patience) {
+	if !canConnect(t, a, b, checkTimeout) {
 		t.Error("the link is cut after the flapping")
 	}
 }
 
-// TestNetworkRefusals names what is missing.
-func TestNetworkRefusals(t *testing.T) {
+// TestNetworkReportsMissingRequirements names what is missing.
+func TestNetworkReportsMissingRequirements(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
 	if _, err := newNetwork(nil); err == nil {
@@ -230,14 +230,14 @@ func TestNetworkRefusals(t *testing.T) {
 	}
 }
 
-// TestNothingStaysBehind ends a test with a network, a process and a mounted disk in the ways that leave it no time for cleanups.
-func TestNothingStaysBehind(t *testing.T) {
+// TestInterruptedTestLeavesNoResources ends a test with a network, a process and a mounted disk in the ways that leave it no time for cleanups.
+func TestInterruptedTestLeavesNoResources(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
 	for _, end := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(end.String(), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "disk")
-			cmd := exec.Command(self(t), "behind", dir)
+			cmd := exec.Command(testBinary(t), "behind", dir)
 			cmd.Stderr = os.Stderr
 			out, err := cmd.StdoutPipe()
 			if err != nil {
@@ -273,8 +273,8 @@ func TestNothingStaysBehind(t *testing.T) {
 			}
 			if end == syscall.SIGKILL {
 				// The next one that needs a disk takes away what nobody uses any more.
-				defer sweepDisks()
-				sweepDisks()
+				defer removeStaleDisks()
+				removeStaleDisks()
 			}
 			left := gone()
 			for until := time.Now().Add(5 * time.Second); left != "" && time.Now().Before(until); left = gone() {
@@ -287,8 +287,8 @@ func TestNothingStaysBehind(t *testing.T) {
 	}
 }
 
-// runBehind is the program of that test.
-func runBehind(dir string) error {
+// runLeakCheckChild is the child process of TestInterruptedTestLeavesNoResources.
+func runLeakCheckChild(dir string) error {
 	if _, err := NewSmallDisk(dir, 1<<20); err != nil {
 		return err
 	}

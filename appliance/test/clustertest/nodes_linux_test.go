@@ -31,11 +31,11 @@ type realCluster struct {
 func startCluster(t testing.TB, size int) *realCluster {
 	t.Helper()
 	c := prepareCluster(t, size)
-	c.first(t)
+	c.bootstrap(t)
 	for i := 1; i < size; i++ {
 		c.join(t, i)
 	}
-	if err := c.settled(context.Background(), size); err != nil {
+	if err := c.awaitHealthy(context.Background(), size); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -45,7 +45,7 @@ func startCluster(t testing.TB, size int) *realCluster {
 func prepareCluster(t testing.TB, size int, env ...string) *realCluster {
 	t.Helper()
 	requireNetwork(t)
-	c := &realCluster{binary: program(t)}
+	c := &realCluster{binary: buildDaemon(t)}
 	var names []string
 	for i := range size {
 		names = append(names, fmt.Sprintf("n%d", i+1))
@@ -76,8 +76,8 @@ func prepareCluster(t testing.TB, size int, env ...string) *realCluster {
 	return c
 }
 
-// program builds a daemon.
-func program(t testing.TB) string {
+// buildDaemon builds a daemon.
+func buildDaemon(t testing.TB) string {
 	t.Helper()
 	path, err := programs.Build(t.TempDir(), programs.Daemon)
 	if err != nil {
@@ -97,8 +97,8 @@ func (c *realCluster) args(dir string, n *Node, code string) []string {
 	return args
 }
 
-// first starts the node that makes the cluster.
-func (c *realCluster) first(t testing.TB, more ...string) {
+// bootstrap starts the node that makes the cluster.
+func (c *realCluster) bootstrap(t testing.TB, more ...string) {
 	t.Helper()
 	c.nodes[0].Process.SetArgs(append(c.args(c.dirs[0], c.nodes[0], ""), more...)...)
 	if err := c.nodes[0].Process.Start(context.Background()); err != nil {
@@ -116,7 +116,7 @@ func (c *realCluster) join(t testing.TB, i int) {
 	deadline := time.Now().Add(2 * time.Minute)
 	var invited wire.InvitedMember
 	for { // the leader may have lost its place on a busy machine
-		var a Answer
+		var a Result
 		if invited, a = created[wire.InvitedMember](ctx, c.REST, c.nodes[0], "/api/v1/cluster/invitations", wire.InviteMemberRequest{}); a.Outcome == OK {
 			break
 		} else if a.Outcome != Unknown || time.Now().After(deadline) {
@@ -156,8 +156,8 @@ func (c *realCluster) join(t testing.TB, i int) {
 	n.Process.SetArgs(c.args(c.dirs[i], n, "")...)
 }
 
-// settled waits until all nodes are voters and healthy.
-func (c *realCluster) settled(ctx context.Context, size int) error {
+// awaitHealthy waits until all nodes are voters and healthy.
+func (c *realCluster) awaitHealthy(ctx context.Context, size int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
@@ -215,7 +215,7 @@ func (c *realCluster) Settle(ctx context.Context) error {
 			}
 		}
 	}
-	return c.settled(ctx, len(c.nodes))
+	return c.awaitHealthy(ctx, len(c.nodes))
 }
 
 // Digests has one node ask all.

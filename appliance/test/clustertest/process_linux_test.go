@@ -14,10 +14,10 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// toyAt starts one toy outside of any network.
-func toyAt(t *testing.T, spec Spec, more ...string) *Process {
+// startToy starts one toy outside of any network.
+func startToy(t *testing.T, spec Spec, more ...string) *Process {
 	t.Helper()
-	spec.Name, spec.Path, spec.Logs = "p", self(t), t.TempDir()
+	spec.Name, spec.Path, spec.Logs = "p", testBinary(t), t.TempDir()
 	spec.Args = append([]string{"toy", "--listen", "127.0.0.1:0"}, more...)
 	p := NewProcess(t, spec)
 	if err := p.Start(t.Context()); err != nil {
@@ -27,37 +27,37 @@ func toyAt(t *testing.T, spec Spec, more ...string) *Process {
 }
 
 // ask tells whether a toy answers in a time.
-func answers(p *Process, within time.Duration) bool {
+func responds(p *Process, within time.Duration) bool {
 	c := NewCaller(nil, within)
 	defer c.Close()
 	return c.Do(context.Background(), "POST", p.URL(), "", toyRequest{Op: "digest"}).Status == 200
 }
 
 func TestPauseAndResume(t *testing.T) {
-	p := toyAt(t, Spec{})
+	p := startToy(t, Spec{})
 	if err := p.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	if !p.Paused() || !stopped(p.PID()) || answers(p, 200*time.Millisecond) {
+	if !p.Paused() || !stopped(p.PID()) || responds(p, 200*time.Millisecond) {
 		t.Error("a paused process works on")
 	}
 	if err := p.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	if p.Paused() || !answers(p, time.Minute) {
+	if p.Paused() || !responds(p, time.Minute) {
 		t.Error("a resumed process does not work")
 	}
 	// What is paused can be killed.
 	if err := errors.Join(p.Pause(), p.Kill()); err != nil || p.PID() != 0 || p.Paused() {
 		t.Errorf("killed while paused: %v, process %d", err, p.PID())
 	}
-	if err := p.Start(t.Context()); err != nil || !answers(p, time.Minute) {
+	if err := p.Start(t.Context()); err != nil || !responds(p, time.Minute) {
 		t.Errorf("started again: %v", err)
 	}
 }
 
 func TestStopIsClean(t *testing.T) {
-	p := toyAt(t, Spec{Restarts: 5})
+	p := startToy(t, Spec{Restarts: 5})
 	if err := p.Stop(t.Context()); err != nil || p.PID() != 0 || p.URL() != "" {
 		t.Errorf("stopped: %v, process %d at %q", err, p.PID(), p.URL())
 	}
@@ -70,7 +70,7 @@ func TestStopIsClean(t *testing.T) {
 // TestRestartsWithALimit kills a process behind the back of its manager.
 func TestRestartsWithALimit(t *testing.T) {
 	testenv.Slow(t)
-	p := toyAt(t, Spec{Restarts: 2, Window: time.Hour})
+	p := startToy(t, Spec{Restarts: 2, Window: time.Hour})
 	for i := range 2 {
 		old := p.PID()
 		if err := syscall.Kill(old, syscall.SIGKILL); err != nil {
@@ -118,12 +118,12 @@ func TestProcessThatNeverGetsReady(t *testing.T) {
 	}
 }
 
-// TestDiskSlows makes the syncs of a process slow, hang and fail, and lets them through again.
-func TestDiskSlows(t *testing.T) {
+// TestDiskFaults makes the syncs of a process slow, hang and fail, and lets them through again.
+func TestDiskFaults(t *testing.T) {
 	testenv.Slow(t)
 	requireNetwork(t)
 	disk := &Disk{}
-	p := toyAt(t, Spec{Disk: disk}, "--dir", t.TempDir())
+	p := startToy(t, Spec{Disk: disk}, "--dir", t.TempDir())
 	c := NewCaller(nil, time.Minute)
 	defer c.Close()
 	number := 0

@@ -24,7 +24,7 @@ type Report struct {
 	// Checked is how many ciphertexts and rights were looked for on every node.
 	Checked int
 	Lost    []string
-	Stale   []Stale
+	Stale   []StaleUse
 	// Fence, Denials, Versions and Rights are the verdicts of porcupine; Unknown when it found no answer in its time. NotLinearisable is that of
 	// the scan, which always finds one.
 	Fence, Denials, Versions, Rights porcupine.CheckResult
@@ -43,9 +43,9 @@ type Count struct {
 	Why map[string]int
 }
 
-// judge checks the promises of a cluster that has settled.
-func (r *Report) judge(ctx context.Context, c Cluster, w *workload) {
-	if err := converged(ctx, c); err != nil {
+// verify checks the promises of a cluster that has settled.
+func (r *Report) verify(ctx context.Context, c Cluster, w *workload) {
+	if err := awaitConvergence(ctx, c); err != nil {
 		r.Failures = append(r.Failures, err)
 	}
 	var err error
@@ -59,17 +59,17 @@ func (r *Report) judge(ctx context.Context, c Cluster, w *workload) {
 	for _, text := range w.wrong {
 		r.Failures = append(r.Failures, errors.New(text))
 	}
-	r.judgeHistory(w.history.Operations())
+	r.verifyHistory(w.history.Operations())
 }
 
-func (r *Report) judgeHistory(ops []Operation) {
+func (r *Report) verifyHistory(ops []Operation) {
 	r.Counts = count(ops)
 	r.Stale = CheckFence(ops)
 	r.NotLinearisable = CheckVersions(ops)
 	r.Fence = CheckFenceModel(ops, modelTimeout)
 	r.Denials = CheckDenialModel(ops, modelTimeout)
 	r.Versions = CheckVersionModel(ops, modelTimeout)
-	r.Rights = CheckRightModel(ops, modelTimeout)
+	r.Rights = CheckGrantModel(ops, modelTimeout)
 }
 
 func count(ops []Operation) map[Kind]*Count {
@@ -100,8 +100,8 @@ func count(ops []Operation) map[Kind]*Count {
 	return counts
 }
 
-// Linearisable reports whether the state that administrators change behaved like one copy.
-func (r *Report) Linearisable() bool {
+// Linearizable reports whether the state that administrators change behaved like one copy.
+func (r *Report) Linearizable() bool {
 	return r.NotLinearisable == nil && r.Versions != porcupine.Illegal && r.Rights != porcupine.Illegal
 }
 
@@ -173,7 +173,7 @@ func (r *Report) String() string {
 	fmt.Fprintf(t, "\nlost\t%d\tof %d acknowledged, each on every node\n", len(r.Lost), r.Checked)
 	fmt.Fprintf(t, "stale uses\t%d\tporcupine: %s, denials %s\n", len(r.Stale), r.Fence, r.Denials)
 	linearisable := "no"
-	if r.Linearisable() {
+	if r.Linearizable() {
 		linearisable = "yes"
 	}
 	fmt.Fprintf(t, "linearisable\t%s\tporcupine: versions %s, rights %s\n", linearisable, r.Versions, r.Rights)

@@ -24,22 +24,22 @@ type REST struct {
 	Admin string
 
 	mu     sync.Mutex
-	rights map[string]*restRight
+	rights map[string]*restGrant
 	made   int
 }
 
-type restRight struct {
-	kind        rightKind
+type restGrant struct {
+	kind        grantKind
 	application string // id
 	token       string // of it
 	keeper      string // token of the application that keeps its right
 	version     string // id of the context's key version
 }
 
-type rightKind int
+type grantKind int
 
 const (
-	byApplication rightKind = iota
+	byApplication grantKind = iota
 	byGrant
 	byVersion
 	rightKinds
@@ -51,23 +51,23 @@ const (
 )
 
 // send makes a request to a node.
-func (s *REST) send(ctx context.Context, n *Node, method, path, token string, body any) Reply {
+func (s *REST) send(ctx context.Context, n *Node, method, path, token string, body any) Response {
 	url := n.URL()
 	if url == "" {
-		return Reply{Err: errors.New("the node is down")}
+		return Response{Err: errors.New("the node is down")}
 	}
 	return s.Caller.Do(ctx, method, url+path, token, body)
 }
 
 // created makes something with an administrator's POST and reads what was made.
-func created[T any](ctx context.Context, s *REST, n *Node, path string, body any) (out T, a Answer) {
+func created[T any](ctx context.Context, s *REST, n *Node, path string, body any) (out T, a Result) {
 	reply := s.send(ctx, n, http.MethodPost, path, s.Admin, body)
-	if a = reply.Answer(); a.Outcome != OK {
+	if a = reply.Result(); a.Outcome != OK {
 		return out, a
 	}
 	out, err := Read[T](reply)
 	if err != nil {
-		return out, Answer{Outcome: Unknown, Detail: err.Error()}
+		return out, Result{Outcome: Unknown, Detail: err.Error()}
 	}
 	return out, a
 }
@@ -83,14 +83,14 @@ func (s *REST) NewKey(ctx context.Context, n *Node) (string, error) {
 	if a.Outcome != OK {
 		return "", fmt.Errorf("create an application for %s: %s %s", name, a.Outcome, a.Detail)
 	}
-	s.keep(name, &restRight{application: issued.Application.ID, token: issued.AccessToken})
+	s.keep(name, &restGrant{application: issued.Application.ID, token: issued.AccessToken})
 	return name, nil
 }
 
 // Create makes the context and the two applications of a right. It exists when all three are made.
-func (s *REST) Create(ctx context.Context, n *Node, name string) Answer {
+func (s *REST) Create(ctx context.Context, n *Node, name string) Result {
 	s.mu.Lock()
-	right := &restRight{kind: rightKind(s.made) % rightKinds}
+	right := &restGrant{kind: grantKind(s.made) % rightKinds}
 	s.made++
 	s.mu.Unlock()
 	made, a := created[wire.Context](ctx, s, n, contexts, wire.CreateContextRequest{Name: name})
@@ -114,11 +114,11 @@ func (s *REST) Create(ctx context.Context, n *Node, name string) Answer {
 	return a
 }
 
-func (s *REST) keep(name string, right *restRight) {
+func (s *REST) keep(name string, right *restGrant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rights == nil {
-		s.rights = map[string]*restRight{}
+		s.rights = map[string]*restGrant{}
 	}
 	s.rights[name] = right
 }
@@ -127,13 +127,13 @@ func grants(context string) []wire.Grant {
 	return []wire.Grant{{Context: context, Encrypt: true, Decrypt: true}}
 }
 
-func (s *REST) right(name string) *restRight {
+func (s *REST) right(name string) *restGrant {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.rights[name]; r != nil {
 		return r
 	}
-	return &restRight{}
+	return &restGrant{}
 }
 
 // Missing looks for the applications of rights.
@@ -150,15 +150,15 @@ func (s *REST) Missing(ctx context.Context, n *Node, names []string) ([]string, 
 }
 
 // Encrypt encrypts something new with a right.
-func (s *REST) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Answer) {
+func (s *REST) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Result) {
 	made := Ciphertext{Right: right, Plaintext: []byte("plaintext " + rand.Text())}
 	reply := s.send(ctx, n, http.MethodPost, "/api/v1/crypto/encrypt", s.right(right).token,
 		wire.EncryptRequest{Context: right, Plaintext: made.Plaintext})
-	a := reply.Answer()
+	a := reply.Result()
 	if a.Outcome == OK {
 		out, err := Read[wire.EncryptResponse](reply)
 		if err != nil {
-			return made, Answer{Outcome: Unknown, Detail: err.Error()}
+			return made, Result{Outcome: Unknown, Detail: err.Error()}
 		}
 		made.Frame = out.Ciphertext
 	}
@@ -166,13 +166,13 @@ func (s *REST) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, 
 }
 
 // Decrypt decrypts with a right.
-func (s *REST) Decrypt(ctx context.Context, n *Node, right string, c Ciphertext) Answer {
+func (s *REST) Decrypt(ctx context.Context, n *Node, right string, c Ciphertext) Result {
 	return s.open(ctx, n, s.right(right).token, c)
 }
 
-func (s *REST) open(ctx context.Context, n *Node, token string, c Ciphertext) Answer {
+func (s *REST) open(ctx context.Context, n *Node, token string, c Ciphertext) Result {
 	reply := s.send(ctx, n, http.MethodPost, "/api/v1/crypto/decrypt", token, wire.DecryptRequest{Context: c.Right, Ciphertext: c.Frame})
-	a := reply.Answer()
+	a := reply.Result()
 	if a.Outcome == OK {
 		if out, err := Read[wire.DecryptResponse](reply); err != nil || !bytes.Equal(out.Plaintext, c.Plaintext) {
 			a.Detail = WrongPlaintext
@@ -181,8 +181,8 @@ func (s *REST) open(ctx context.Context, n *Node, token string, c Ciphertext) An
 	return a
 }
 
-// mostItems is how many frames go into one batch: far below what a request may hold.
-const mostItems = 100
+// maxBatchItems is how many frames go into one batch: far below what a request may hold.
+const maxBatchItems = 100
 
 // Unreadable decrypts with the applications that keep their rights. A key version that was left suspended is resumed first.
 func (s *REST) Unreadable(ctx context.Context, n *Node, list []Ciphertext) (unreadable []Ciphertext, err error) {
@@ -192,7 +192,7 @@ func (s *REST) Unreadable(ctx context.Context, n *Node, list []Ciphertext) (unre
 	}
 	for name, all := range of {
 		right := s.right(name)
-		for batch := range slices.Chunk(all, mostItems) {
+		for batch := range slices.Chunk(all, maxBatchItems) {
 			request := wire.BatchDecryptRequest{Context: name}
 			for _, c := range batch {
 				request.Items = append(request.Items, wire.BatchDecryptItem{Ciphertext: c.Frame})
@@ -223,16 +223,16 @@ func (s *REST) Unreadable(ctx context.Context, n *Node, list []Ciphertext) (unre
 }
 
 // Revoke takes a right away.
-func (s *REST) Revoke(ctx context.Context, n *Node, right string) Answer {
+func (s *REST) Revoke(ctx context.Context, n *Node, right string) Result {
 	return s.change(ctx, n, right, false)
 }
 
 // Grant gives a right back.
-func (s *REST) Grant(ctx context.Context, n *Node, right string) Answer {
+func (s *REST) Grant(ctx context.Context, n *Node, right string) Result {
 	return s.change(ctx, n, right, true)
 }
 
-func (s *REST) change(ctx context.Context, n *Node, name string, give bool) Answer {
+func (s *REST) change(ctx context.Context, n *Node, name string, give bool) Result {
 	right := s.right(name)
 	method, path, act := http.MethodPost, applications+"/"+right.application, "/disable"
 	var body any
@@ -255,24 +255,24 @@ func (s *REST) change(ctx context.Context, n *Node, name string, give bool) Answ
 			act = "/enable"
 		}
 	}
-	return s.send(ctx, n, method, path+act, s.Admin, body).Answer()
+	return s.send(ctx, n, method, path+act, s.Admin, body).Result()
 }
 
 // Rotate rotates the key of a context.
-func (s *REST) Rotate(ctx context.Context, n *Node, key string) Answer {
+func (s *REST) Rotate(ctx context.Context, n *Node, key string) Result {
 	out, a := created[wire.RotateResponse](ctx, s, n, contexts+"/"+key+"/rotate", nil)
 	a.Value = uint64(out.Version)
 	return a
 }
 
-// ReadRight reads the record that tells about a right.
-func (s *REST) ReadRight(ctx context.Context, n *Node, name string) Answer {
+// ReadGrant reads the record of a grant.
+func (s *REST) ReadGrant(ctx context.Context, n *Node, name string) Result {
 	right := s.right(name)
 	if right.kind == byVersion {
-		return Answer{Outcome: Refused, Detail: "not read"}
+		return Result{Outcome: Refused, Detail: "not read"}
 	}
 	reply := s.send(ctx, n, http.MethodGet, applications+"/"+right.application, s.Admin, nil)
-	a := reply.Answer()
+	a := reply.Result()
 	if app, err := Read[wire.Application](reply); err == nil && app.Status == "active" && len(app.Grants) > 0 {
 		a.Value = 1
 	}
@@ -280,13 +280,13 @@ func (s *REST) ReadRight(ctx context.Context, n *Node, name string) Answer {
 }
 
 // ReadVersion reads which version of a key protects.
-func (s *REST) ReadVersion(ctx context.Context, n *Node, key string) Answer {
+func (s *REST) ReadVersion(ctx context.Context, n *Node, key string) Result {
 	reply := s.send(ctx, n, http.MethodGet, contexts, s.Admin, nil)
-	a := reply.Answer()
+	a := reply.Result()
 	if list, err := Read[wire.ContextsResponse](reply); err == nil {
 		i := slices.IndexFunc(list.Contexts, func(c wire.Context) bool { return c.Name == key })
 		if i < 0 {
-			return Answer{Outcome: Unknown, Detail: "the context is not listed"}
+			return Result{Outcome: Unknown, Detail: "the context is not listed"}
 		}
 		a.Value = uint64(list.Contexts[i].Version)
 	}

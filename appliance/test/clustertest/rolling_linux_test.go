@@ -11,8 +11,8 @@ import (
 	"cryptoserve/tools/compat"
 )
 
-// rolling is a cluster whose nodes change their program one at a time.
-type rolling struct {
+// rollingChange is a cluster whose nodes change their program one at a time.
+type rollingChange struct {
 	*testing.T
 	*realCluster
 
@@ -21,16 +21,16 @@ type rolling struct {
 	repeated   atomic.Int64 // requests under load that the first node did not do
 }
 
-// serves wants every node to read what any node ever encrypted, to encrypt, and to change things.
-func (r *rolling) serves() {
+// requireServing wants every node to read what any node ever encrypted, to encrypt, and to change things.
+func (r *rollingChange) requireServing() {
 	r.Helper()
 	ctx := r.Context()
 	for _, n := range r.nodes {
-		r.does("rotate on "+n.Name, func() (string, bool) {
+		r.retry("rotate on "+n.Name, func() (string, bool) {
 			a := r.Rotate(ctx, n, r.key)
 			return a.Detail, a.Outcome == OK
 		})
-		r.does("encrypt on "+n.Name, func() (string, bool) {
+		r.retry("encrypt on "+n.Name, func() (string, bool) {
 			c, a := r.Encrypt(ctx, n, r.right)
 			if a.Outcome == OK {
 				r.sealed = append(r.sealed, c)
@@ -39,16 +39,16 @@ func (r *rolling) serves() {
 		})
 	}
 	for _, n := range r.nodes {
-		r.does("read on "+n.Name, func() (string, bool) {
+		r.retry("read on "+n.Name, func() (string, bool) {
 			bad, err := r.Unreadable(ctx, n, r.sealed)
 			return fmt.Sprintf("%d of %d: %v", len(bad), len(r.sealed), err), err == nil && len(bad) == 0
 		})
 	}
 }
 
-// does repeats something until it succeeds, for three minutes: on a busy machine a node can lose its leader for a moment, and a client of load changes
+// retry repeats something until it succeeds, for three minutes: on a busy machine a node can lose its leader for a moment, and a client of load changes
 // the same things.
-func (r *rolling) does(what string, try func() (says string, ok bool)) {
+func (r *rollingChange) retry(what string, try func() (says string, ok bool)) {
 	r.Helper()
 	for late := time.Now().Add(3 * time.Minute); ; {
 		says, ok := try()
@@ -64,7 +64,7 @@ func (r *rolling) does(what string, try func() (says string, ok bool)) {
 // load has clients encrypt, decrypt and rotate all the time, and returns how to end that. Each request goes to one node after the other
 // until one does it, as clients do that know several addresses, and fails when none has for a minute. They rest between their
 // rounds, because the processors are for the nodes.
-func (r *rolling) load(what string) (end func()) {
+func (r *rollingChange) load(what string) (end func()) {
 	ctx, stop := context.WithCancel(r.Context())
 	var clients sync.WaitGroup
 	var served atomic.Int64
@@ -72,10 +72,10 @@ func (r *rolling) load(what string) (end func()) {
 		clients.Go(func() {
 			for n := i; ctx.Err() == nil; n++ {
 				var made Ciphertext
-				r.persists(ctx, n, func(at *Node) (a Answer) { made, a = r.Encrypt(ctx, at, r.right); return a })
-				r.persists(ctx, n+1, func(at *Node) Answer { return r.Decrypt(ctx, at, r.right, made) })
+				r.retryAcrossNodes(ctx, n, func(at *Node) (a Result) { made, a = r.Encrypt(ctx, at, r.right); return a })
+				r.retryAcrossNodes(ctx, n+1, func(at *Node) Result { return r.Decrypt(ctx, at, r.right, made) })
 				if i == 0 {
-					r.persists(ctx, n, func(at *Node) Answer { return r.Rotate(ctx, at, r.key) })
+					r.retryAcrossNodes(ctx, n, func(at *Node) Result { return r.Rotate(ctx, at, r.key) })
 				}
 				served.Add(1)
 				_ = sleep(ctx, 20*time.Millisecond) // the loop looks at ctx
@@ -90,7 +90,7 @@ func (r *rolling) load(what string) (end func()) {
 	})
 }
 
-func (r *rolling) persists(ctx context.Context, first int, send func(*Node) Answer) {
+func (r *rollingChange) retryAcrossNodes(ctx context.Context, first int, send func(*Node) Result) {
 	late := time.Now().Add(time.Minute)
 	for i := first; ctx.Err() == nil; i++ {
 		a := send(r.nodes[i%len(r.nodes)])

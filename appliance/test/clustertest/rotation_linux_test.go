@@ -19,13 +19,13 @@ func TestMasterKeyRotatesUnderLoad(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	c := prepareCluster(t, 3)
-	c.first(t)
+	c.bootstrap(t)
 	c.join(t, 1)
 	c.join(t, 2)
-	if err := c.settled(t.Context(), 3); err != nil {
+	if err := c.awaitHealthy(t.Context(), 3); err != nil {
 		t.Fatal(err)
 	}
-	r := &rolling{T: t, realCluster: c, right: "rotated"}
+	r := &rollingChange{T: t, realCluster: c, right: "rotated"}
 	var err error
 	if r.key, err = c.NewKey(t.Context(), c.nodes[0]); err != nil {
 		t.Fatal(err)
@@ -33,25 +33,25 @@ func TestMasterKeyRotatesUnderLoad(t *testing.T) {
 	if a := c.Create(t.Context(), c.nodes[0], r.right); a.Outcome != OK {
 		t.Fatalf("%+v", a)
 	}
-	r.serves()
+	r.requireServing()
 	end := r.load("the master key of three nodes replaced")
 	defer end()
 	for next, tenant := range []string{"", "default"} { // the cluster's, then one of the tenant's own
 		r.rotateMasterKey(uint32(next+2), tenant)
-		r.serves()
+		r.requireServing()
 	}
 	end()
-	if err := converged(t.Context(), c); err != nil {
+	if err := awaitConvergence(t.Context(), c); err != nil {
 		t.Error(err)
 	}
 }
 
 // rotateMasterKey has the nodes make the next master key, and returns when nothing protects under the one before.
-func (r *rolling) rotateMasterKey(next uint32, tenant string) {
+func (r *rollingChange) rotateMasterKey(next uint32, tenant string) {
 	r.Helper()
 	const path = "/api/v1/cluster/master-keys"
 	in := wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: tenant}
-	r.does("rotate the master key", func() (string, bool) {
+	r.retry("rotate the master key", func() (string, bool) {
 		reply := r.send(r.Context(), r.nodes[1], http.MethodPost, path, r.Admin, in)
 		if reply.Status != http.StatusOK && !bytes.Contains(reply.Body, []byte("stale-replica")) { // anything else may have been done
 			r.Fatalf("rotate: %d %s %v", reply.Status, reply.Body, reply.Err)

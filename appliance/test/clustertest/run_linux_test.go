@@ -82,7 +82,7 @@ func Run(ctx context.Context, c Cluster, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Log("chaos: seed %d, %v on %s", o.Seed, o.Duration, names(c.Nodes()))
+	o.Log("chaos: seed %d, %v on %s", o.Seed, o.Duration, nodeNames(c.Nodes()))
 	report := &Report{Seed: o.Seed, Duration: o.Duration, Nodes: len(c.Nodes()), possible: o.Faults}
 	w := newWorkload(c, o)
 	if err := w.prepare(ctx); err != nil {
@@ -92,7 +92,7 @@ func Run(ctx context.Context, c Cluster, o Options) (*Report, error) {
 	w.start(ctx)
 	report.Injected, err = injectAll(ctx, c, o, w.history)
 	// The cluster must serve again while the clients go on.
-	err = errors.Join(err, restore(ctx, c.Nodes()))
+	err = errors.Join(err, healAll(ctx, c.Nodes()))
 	if err == nil {
 		err = errors.Join(sleep(ctx, min(o.Lease, time.Second)), c.Settle(ctx), w.await(ctx, o.LeastCalls))
 	}
@@ -105,7 +105,7 @@ func Run(ctx context.Context, c Cluster, o Options) (*Report, error) {
 			report.Exits += n
 		}
 	}
-	report.judge(ctx, c, w)
+	report.verify(ctx, c, w)
 	if report.Err() != nil {
 		return report, o.save(w.history)
 	}
@@ -166,7 +166,7 @@ func injectAll(ctx context.Context, c Cluster, o Options, h *History) ([]Injecte
 }
 
 func inject(ctx context.Context, f Fault, at injection, hold time.Duration, h *History) (Injected, error) {
-	one := Injected{Fault: f, Nodes: names(at.nodes), From: h.Now()}
+	one := Injected{Fault: f, Nodes: nodeNames(at.nodes), From: h.Now()}
 	err := at.inject()
 	if err == nil {
 		err = sleep(ctx, hold)

@@ -132,7 +132,7 @@ func (p *Process) Start(ctx context.Context) error {
 
 // launch is called with the lock held.
 func (p *Process) launch() error {
-	p.note("start %s %s", p.spec.Path, strings.Join(p.spec.Args, " "))
+	p.logEvent("start %s %s", p.spec.Path, strings.Join(p.spec.Args, " "))
 	r := &run{ready: make(chan struct{}), ended: make(chan struct{})}
 	r.cmd = exec.Command(p.spec.Path, p.spec.Args...) // #nosec G204 -- of the test
 	r.cmd.Env = append(os.Environ(), p.spec.Env...)
@@ -153,7 +153,7 @@ func (p *Process) launch() error {
 				return err
 			}
 			r.read(out)
-			p.bury(r)
+			p.reap(r)
 			return r.cmd.Wait() // Pdeathsig comes when this thread ends, so it outlives the program
 		})
 		p.end(r, err)
@@ -196,8 +196,8 @@ func (r *run) read(out io.Reader) {
 	_, _ = io.Copy(io.Discard, out)
 }
 
-// bury waits until the program has ended, and only then lets its id be given to others.
-func (p *Process) bury(r *run) {
+// reap waits until the program has ended, and only then lets its id be given to others.
+func (p *Process) reap(r *run) {
 	for {
 		err := unix.Waitid(unix.P_PID, r.cmd.Process.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
 		if !errors.Is(err, unix.EINTR) {
@@ -219,7 +219,7 @@ func (p *Process) end(r *run, err error) {
 		return // it never started
 	}
 	p.run, p.paused = nil, false
-	p.note("ended: %v", err)
+	p.logEvent("ended: %v", err)
 	if p.held {
 		return
 	}
@@ -233,7 +233,7 @@ func (p *Process) end(r *run, err error) {
 			err = errors.New("exit status 0")
 		}
 		p.err = fmt.Errorf("%s ended by itself, %d times within %v: %w", p.spec.Name, len(p.restarts)+1, window, err)
-		p.note("not started again")
+		p.logEvent("not started again")
 		return
 	}
 	p.restarts = append(p.restarts, now)
@@ -416,8 +416,8 @@ func (p *Process) LogTail(most int64) string {
 	return string(raw)
 }
 
-// note writes a line of the harness into the log.
-func (p *Process) note(format string, args ...any) {
+// logEvent writes a line of the harness into the log.
+func (p *Process) logEvent(format string, args ...any) {
 	// The log is for people who look for the cause of a failure: a line less fails nothing.
 	_, _ = fmt.Fprintf(p.logs, "---- %s %s\n", time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }

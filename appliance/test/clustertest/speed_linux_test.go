@@ -24,8 +24,8 @@ func report(b *testing.B, name string, times []time.Duration) {
 	b.ReportMetric(times[len(times)-1].Seconds()*1000, name+"-worst-ms")
 }
 
-// rightsOf makes rights to take away.
-func rightsOf(b *testing.B, c *realCluster, n int) []string {
+// createGrants creates grants to revoke.
+func createGrants(b *testing.B, c *realCluster, n int) []string {
 	b.Helper()
 	var names []string
 	for i := range n {
@@ -43,7 +43,7 @@ func rightsOf(b *testing.B, c *realCluster, n int) []string {
 func BenchmarkFailover(b *testing.B) {
 	c := startCluster(b, 3)
 	ctx := context.Background()
-	right := rightsOf(b, c, 3)[0] // by application
+	right := createGrants(b, c, 3)[0] // by application
 	key, err := c.NewKey(ctx, c.nodes[0])
 	if err != nil {
 		b.Fatal(err)
@@ -124,10 +124,10 @@ func BenchmarkRevoke(b *testing.B) {
 		}
 		*times = append(*times, time.Since(began))
 	}
-	for _, name := range rightsOf(b, c, 30) {
+	for _, name := range createGrants(b, c, 30) {
 		take(name, &healthy)
 	}
-	names := rightsOf(b, c, 5)
+	names := createGrants(b, c, 5)
 	var follower *Node
 	leader, err := c.Leader(ctx)
 	if err != nil {
@@ -188,7 +188,7 @@ func BenchmarkWrites(b *testing.B) {
 func BenchmarkFollowerCost(b *testing.B) {
 	c := startCluster(b, 3)
 	ctx := context.Background()
-	right := rightsOf(b, c, 1)[0]
+	right := createGrants(b, c, 1)[0]
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		b.Fatal(err)

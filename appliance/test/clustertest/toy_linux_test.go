@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	if len(os.Args) > 2 && os.Args[1] == "behind" {
-		fmt.Fprintln(os.Stderr, "behind:", runBehind(os.Args[2]))
+		fmt.Fprintln(os.Stderr, "behind:", runLeakCheckChild(os.Args[2]))
 		os.Exit(1)
 	}
 	testenv.SelectFlag("chaos", TestChaosOnARealCluster)
@@ -65,8 +65,8 @@ type toy struct {
 
 	mu    sync.Mutex
 	state toyState
-	until time.Time           // a follower's lease
-	seen  map[string]toySight // of each follower, on the leader
+	until time.Time                 // a follower's lease
+	seen  map[string]followerStatus // of each follower, on the leader
 }
 
 // The deliberate bugs. A stale lease never ends, as one that is fed from heartbeats. A lazy leader answers before the disk has the change.
@@ -86,7 +86,7 @@ type toyState struct {
 	Keys   map[string]uint64
 }
 
-type toySight struct {
+type followerStatus struct {
 	At    time.Time
 	Index uint64
 }
@@ -97,7 +97,7 @@ type toyRequest struct {
 	Index      uint64
 }
 
-type toyAnswer struct {
+type toyResponse struct {
 	Value uint64
 	Data  []byte
 	State *toyState
@@ -105,7 +105,7 @@ type toyAnswer struct {
 
 func runToy(args []string) error {
 	f := flag.NewFlagSet("toy", flag.ContinueOnError)
-	t := &toy{client: &http.Client{Timeout: 300 * time.Millisecond}, seen: map[string]toySight{}}
+	t := &toy{client: &http.Client{Timeout: 300 * time.Millisecond}, seen: map[string]followerStatus{}}
 	var listen, followers string
 	f.StringVar(&t.name, "name", "", "")
 	f.StringVar(&t.dir, "dir", "", "")
@@ -124,7 +124,7 @@ func runToy(args []string) error {
 			return err
 		}
 		for _, name := range list {
-			t.seen[name] = toySight{At: time.Now()}
+			t.seen[name] = followerStatus{At: time.Now()}
 		}
 		if raw, err := os.ReadFile(t.file()); err == nil {
 			if err := json.Unmarshal(raw, &t.state); err != nil {
@@ -198,7 +198,7 @@ func (t *toy) follow() {
 }
 
 // ask asks the leader. Status 0 is no answer.
-func (t *toy) ask(q toyRequest) (a toyAnswer, status int) {
+func (t *toy) ask(q toyRequest) (a toyResponse, status int) {
 	raw, _ := json.Marshal(q)
 	r, err := t.client.Post(t.leader, "application/json", bytes.NewReader(raw))
 	if err != nil {
@@ -222,7 +222,7 @@ func (t *toy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(a)
 }
 
-func (t *toy) handle(q toyRequest) (toyAnswer, int) {
+func (t *toy) handle(q toyRequest) (toyResponse, int) {
 	switch q.Op {
 	case "encrypt", "decrypt":
 		return t.use(q)
@@ -231,9 +231,9 @@ func (t *toy) handle(q toyRequest) (toyAnswer, int) {
 	case "poll":
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.seen[q.Object] = toySight{At: time.Now(), Index: q.Index}
+		t.seen[q.Object] = followerStatus{At: time.Now(), Index: q.Index}
 		state := toyState{t.state.Index, maps.Clone(t.state.Rights), maps.Clone(t.state.Keys)}
-		return toyAnswer{State: &state}, http.StatusOK
+		return toyResponse{State: &state}, http.StatusOK
 	}
 	if t.leader != "" {
 		a, status := t.ask(q)
@@ -269,7 +269,7 @@ func (t *toy) allowedByLeader(right string) int {
 	}
 }
 
-func (t *toy) use(q toyRequest) (a toyAnswer, status int) {
+func (t *toy) use(q toyRequest) (a toyResponse, status int) {
 	if status = t.allowed(q.Object); status == http.StatusForbidden && t.leader != "" && t.bug != bugFalseNo {
 		status = t.allowedByLeader(q.Object)
 	}
@@ -288,7 +288,7 @@ func (t *toy) use(q toyRequest) (a toyAnswer, status int) {
 	return a, t.allowed(q.Object)
 }
 
-func (t *toy) look(q toyRequest) (a toyAnswer, status int) {
+func (t *toy) look(q toyRequest) (a toyResponse, status int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if q.Op == "open" {
@@ -299,10 +299,10 @@ func (t *toy) look(q toyRequest) (a toyAnswer, status int) {
 		return a, http.StatusOK
 	}
 	raw, _ := json.Marshal(t.state)
-	return toyAnswer{Value: t.state.Index, Data: fmt.Appendf(nil, "%x", sha256.Sum256(raw))}, http.StatusOK
+	return toyResponse{Value: t.state.Index, Data: fmt.Appendf(nil, "%x", sha256.Sum256(raw))}, http.StatusOK
 }
 
-func (t *toy) change(q toyRequest) (a toyAnswer, status int) {
+func (t *toy) change(q toyRequest) (a toyResponse, status int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := toyState{t.state.Index, maps.Clone(t.state.Rights), maps.Clone(t.state.Keys)}
@@ -314,7 +314,7 @@ func (t *toy) change(q toyRequest) (a toyAnswer, status int) {
 		}
 		return a, http.StatusOK
 	case "read version":
-		return toyAnswer{Value: t.state.Keys[q.Object]}, http.StatusOK
+		return toyResponse{Value: t.state.Keys[q.Object]}, http.StatusOK
 	case "create":
 		t.state.Rights[q.Object] = true
 	case "key":
@@ -400,7 +400,7 @@ func startToys(t *testing.T, bug string) *toyCluster {
 			args = append(args, "--followers", `["n2","n3"]`)
 		}
 		n := &Node{Name: h.Name, Network: network, Host: h, Disk: &Disk{}, Small: small, TokenDir: token}
-		n.Process = NewProcess(t, Spec{Name: h.Name, Path: self(t), Args: args, Host: h, Disk: n.Disk, Logs: logs, Restarts: 3})
+		n.Process = NewProcess(t, Spec{Name: h.Name, Path: testBinary(t), Args: args, Host: h, Disk: n.Disk, Logs: logs, Restarts: 3})
 		c.nodes = append(c.nodes, n)
 		if err := n.Process.Start(t.Context()); err != nil {
 			t.Fatal(err)
@@ -415,7 +415,7 @@ func requireNetwork(t testing.TB) {
 	testenv.Require(t, errors.Join(Available(), testenv.CanMount()))
 }
 
-func self(t *testing.T) string {
+func testBinary(t *testing.T) string {
 	t.Helper()
 	path, err := os.Executable()
 	if err != nil {
@@ -424,14 +424,14 @@ func self(t *testing.T) string {
 	return path
 }
 
-func (c *toyCluster) do(ctx context.Context, n *Node, q toyRequest) (toyAnswer, Answer) {
+func (c *toyCluster) do(ctx context.Context, n *Node, q toyRequest) (toyResponse, Result) {
 	url := n.URL()
 	if url == "" {
-		return toyAnswer{}, Answer{Outcome: Refused, Detail: "down"}
+		return toyResponse{}, Result{Outcome: Refused, Detail: "down"}
 	}
 	reply := c.caller.Do(ctx, http.MethodPost, url, "", q)
-	known := reply.Answer()
-	a, err := Read[toyAnswer](reply)
+	known := reply.Result()
+	a, err := Read[toyResponse](reply)
 	if err == nil {
 		known.Value = a.Value
 	}
@@ -474,37 +474,37 @@ func (c *toyCluster) Digests(ctx context.Context) (list []Digest, err error) {
 	return list, nil
 }
 
-func (c *toyCluster) object(ctx context.Context, n *Node, op, object string) Answer {
+func (c *toyCluster) object(ctx context.Context, n *Node, op, object string) Result {
 	_, a := c.do(ctx, n, toyRequest{Op: op, Object: object})
 	return a
 }
 
-func (c *toyCluster) Create(ctx context.Context, n *Node, name string) Answer {
+func (c *toyCluster) Create(ctx context.Context, n *Node, name string) Result {
 	return c.object(ctx, n, "create", name)
 }
-func (c *toyCluster) Revoke(ctx context.Context, n *Node, right string) Answer {
+func (c *toyCluster) Revoke(ctx context.Context, n *Node, right string) Result {
 	return c.object(ctx, n, "revoke", right)
 }
-func (c *toyCluster) Grant(ctx context.Context, n *Node, right string) Answer {
+func (c *toyCluster) Grant(ctx context.Context, n *Node, right string) Result {
 	return c.object(ctx, n, "re-grant", right)
 }
-func (c *toyCluster) Rotate(ctx context.Context, n *Node, key string) Answer {
+func (c *toyCluster) Rotate(ctx context.Context, n *Node, key string) Result {
 	return c.object(ctx, n, "rotate", key)
 }
-func (c *toyCluster) ReadRight(ctx context.Context, n *Node, right string) Answer {
+func (c *toyCluster) ReadGrant(ctx context.Context, n *Node, right string) Result {
 	return c.object(ctx, n, "read right", right)
 }
-func (c *toyCluster) ReadVersion(ctx context.Context, n *Node, key string) Answer {
+func (c *toyCluster) ReadVersion(ctx context.Context, n *Node, key string) Result {
 	return c.object(ctx, n, "read version", key)
 }
 
-func (c *toyCluster) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Answer) {
+func (c *toyCluster) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Result) {
 	plain := []byte("plaintext of " + n.Name)
 	out, a := c.do(ctx, n, toyRequest{Op: "encrypt", Object: right, Data: plain})
 	return Ciphertext{Right: right, Plaintext: plain, Frame: out.Data}, a
 }
 
-func (c *toyCluster) Decrypt(ctx context.Context, n *Node, right string, sealed Ciphertext) Answer {
+func (c *toyCluster) Decrypt(ctx context.Context, n *Node, right string, sealed Ciphertext) Result {
 	out, a := c.do(ctx, n, toyRequest{Op: "decrypt", Object: right, Data: sealed.Frame})
 	if a.Outcome == OK && !bytes.Equal(out.Data, sealed.Plaintext) {
 		a.Detail = WrongPlaintext

@@ -34,13 +34,13 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	for _, n := range c.nodes {
 		n.Process.SetPath(released)
 	}
-	c.first(t)
+	c.bootstrap(t)
 	c.join(t, 1)
 	c.join(t, 2)
-	if err := c.settled(t.Context(), 3); err != nil {
+	if err := c.awaitHealthy(t.Context(), 3); err != nil {
 		t.Fatal(err)
 	}
-	r := &rolling{T: t, realCluster: c, right: "upgraded"}
+	r := &rollingChange{T: t, realCluster: c, right: "upgraded"}
 	var err error
 	if r.key, err = c.NewKey(t.Context(), c.nodes[0]); err != nil {
 		t.Fatal(err)
@@ -48,26 +48,26 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	if a := c.Create(t.Context(), c.nodes[0], r.right); a.Outcome != OK {
 		t.Fatalf("%+v", a)
 	}
-	r.serves()
-	r.known(before, before, before)
+	r.requireServing()
+	r.awaitProtocolVersions(before, before, before)
 
 	end := r.load(fmt.Sprintf("rolling upgrade from v%d", before))
 	defer end()
-	r.run(c.nodes[0], c.binary)
-	r.run(c.nodes[1], c.binary)
-	r.known(newest, newest, before)
+	r.restartWith(c.nodes[0], c.binary)
+	r.restartWith(c.nodes[1], c.binary)
+	r.awaitProtocolVersions(newest, newest, before)
 	r.mixedWrites(c.nodes[0])
-	r.refused(r.finalise(newest), fmt.Sprintf("n3 knows commands up to version %d", before))
-	r.run(c.nodes[1], released) // the way back
-	r.known(newest, before, before)
-	r.run(c.nodes[1], c.binary)
-	r.run(c.nodes[2], c.binary)
-	r.known(newest, newest, newest)
+	r.requireRejected(r.finalize(newest), fmt.Sprintf("n3 knows commands up to version %d", before))
+	r.restartWith(c.nodes[1], released) // the way back
+	r.awaitProtocolVersions(newest, before, before)
+	r.restartWith(c.nodes[1], c.binary)
+	r.restartWith(c.nodes[2], c.binary)
+	r.awaitProtocolVersions(newest, newest, newest)
 	if s, err := c.status(t.Context(), c.nodes[0]); err != nil || !strings.Contains(s.Upgrade, fmt.Sprintf("finalise %d", newest)) {
 		t.Errorf("the status does not say what is left to do: %q %v", s.Upgrade, err)
 	}
 
-	if reply := r.finalise(newest); reply.Status != http.StatusOK {
+	if reply := r.finalize(newest); reply.Status != http.StatusOK {
 		t.Fatalf("finalise: %d %s %v", reply.Status, reply.Body, reply.Err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -79,7 +79,7 @@ func rollingUpgrade(t *testing.T, before uint32) {
 			}
 		}
 	}
-	r.serves()
+	r.requireServing()
 	end()
 	// There is no way back now: the released program stops, says why, and has done no harm.
 	last := c.nodes[2]
@@ -101,14 +101,14 @@ func rollingUpgrade(t *testing.T, before uint32) {
 		!strings.Contains(tail, "not a line of this log, or not the line that was written; the log was changed") {
 		t.Errorf("the released program does not say what to do: %s", tail)
 	}
-	r.run(last, c.binary)
-	if err := converged(t.Context(), c); err != nil {
+	r.restartWith(last, c.binary)
+	if err := awaitConvergence(t.Context(), c); err != nil {
 		t.Error(err)
 	}
 }
 
-// run has a node go on with a program, and wants the cluster to serve and to change things then.
-func (r *rolling) run(n *Node, program string) {
+// restartWith restarts a node with another binary and requires the cluster to serve reads and writes.
+func (r *rollingChange) restartWith(n *Node, program string) {
 	r.Helper()
 	ctx := r.Context()
 	if err := n.Process.Stop(ctx); err != nil {
@@ -118,14 +118,14 @@ func (r *rolling) run(n *Node, program string) {
 	if err := n.Process.Start(ctx); err != nil {
 		r.Fatal(err)
 	}
-	if err := r.settled(ctx, len(r.nodes)); err != nil {
+	if err := r.awaitHealthy(ctx, len(r.nodes)); err != nil {
 		r.Fatal(err)
 	}
-	r.serves()
+	r.requireServing()
 }
 
-// known waits until each node has said which commands its program knows.
-func (r *rolling) known(versions ...uint32) {
+// awaitProtocolVersions waits until each node has reported its cluster protocol version.
+func (r *rollingChange) awaitProtocolVersions(versions ...uint32) {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
 	defer cancel()
@@ -146,11 +146,11 @@ func (r *rolling) known(versions ...uint32) {
 	}
 }
 
-func (r *rolling) finalise(version uint32) Reply {
+func (r *rollingChange) finalize(version uint32) Response {
 	return r.send(r.Context(), r.nodes[2], http.MethodPost, "/api/v1/cluster/finalise", r.Admin, wire.FinaliseRequest{Version: version})
 }
 
-func (r *rolling) refused(reply Reply, text string) {
+func (r *rollingChange) requireRejected(reply Response, text string) {
 	r.Helper()
 	if reply.Status != http.StatusConflict || !strings.Contains(string(reply.Body), text) {
 		r.Fatalf("%d %s %v; want a conflict that says %q", reply.Status, reply.Body, reply.Err, text)
@@ -159,7 +159,7 @@ func (r *rolling) refused(reply Reply, text string) {
 
 // mixedWrites sends writes whose rules or stored fields differ between protocol versions through an upgraded node.
 // Released nodes must reach the same state digest, whether a write is applied or rejected.
-func (r *rolling) mixedWrites(upgraded *Node) {
+func (r *rollingChange) mixedWrites(upgraded *Node) {
 	r.Helper()
 	ctx := r.Context()
 	for _, w := range []struct {
@@ -180,20 +180,20 @@ func (r *rolling) mixedWrites(upgraded *Node) {
 		{http.MethodPost, "backups", map[string]any{"target": "local"}},
 		{http.MethodPost, "cluster/master-keys", map[string]any{"rotate_keys": true}},
 	} {
-		r.does(w.method+" "+w.path, func() (string, bool) {
+		r.retry(w.method+" "+w.path, func() (string, bool) {
 			reply := r.send(ctx, upgraded, w.method, "/api/v1/"+w.path, r.Admin, w.body)
 			decided := reply.Status < http.StatusMultipleChoices || reply.Status == http.StatusConflict
 			return reply.detail(), reply.Err == nil && decided
 		})
 	}
-	r.does("finish the master key rotation", func() (string, bool) {
+	r.retry("finish the master key rotation", func() (string, bool) {
 		reply := r.send(ctx, upgraded, http.MethodGet, "/api/v1/cluster/master-keys", r.Admin, nil)
 		list, err := Read[wire.MasterKeys](reply)
 		pending := slices.ContainsFunc(list.Generations, func(g wire.MasterKey) bool { return g.ActiveAt == "" })
 		return string(reply.Body), err == nil && !pending
 	})
-	r.serves()
-	if err := converged(ctx, r.realCluster); err != nil {
+	r.requireServing()
+	if err := awaitConvergence(ctx, r.realCluster); err != nil {
 		r.Fatal(err)
 	}
 }

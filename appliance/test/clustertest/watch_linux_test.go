@@ -45,63 +45,63 @@ func TestInvariant01JoinShowsNoMasterKey(t *testing.T) {
 	for i := range planted {
 		planted[i] |= 1 // an environment has no zero bytes
 	}
-	w := &watch{planted: forms(planted)}
+	w := &keyScanner{planted: keyEncodings(planted)}
 	var env []string
 	for i, f := range w.planted {
 		env = append(env, fmt.Sprintf("CLUSTERTEST_PLANTED_%d=%s", i, f.text))
 	}
 	c := prepareCluster(t, 3, env...)
 	w.cluster = c
-	keys := makeKnownToken(t, c.dirs[0])
+	keys := createKnownHSM(t, c.dirs[0])
 	for _, key := range keys {
-		w.keys = append(w.keys, forms(key)...)
+		w.keys = append(w.keys, keyEncodings(key)...)
 	}
 	capture := NewCapture(t, c.nodes[0].Network)
 
-	c.first(t, "--adopt-token")
+	c.bootstrap(t, "--adopt-token")
 	if node, err := os.ReadFile(filepath.Join(c.dirs[0], "node.json")); err != nil ||
 		!strings.Contains(string(node), hex.EncodeToString(masterKCV(keys[0]))) {
 		t.Fatalf("the node does not use the known master key: %v\n%s", err, node)
 	}
-	w.idle(t, "alone", 1)
+	w.scanIdle(t, "alone", 1)
 	for i := 1; i < len(c.nodes); i++ {
-		w.during(t, func() { c.join(t, i) })
-		w.idle(t, "joined", i+1)
+		w.scanDuring(t, func() { c.join(t, i) })
+		w.scanIdle(t, "joined", i+1)
 	}
-	if err := c.settled(t.Context(), len(c.nodes)); err != nil {
+	if err := c.awaitHealthy(t.Context(), len(c.nodes)); err != nil {
 		t.Fatal(err)
 	}
 	useEveryNode(t, c)
-	w.idle(t, "used", len(c.nodes))
-	w.files(t, planted)
+	w.scanIdle(t, "used", len(c.nodes))
+	w.scanFiles(t, planted)
 
 	// In two pieces, so that it is found only by whoever puts streams together.
 	sendInPieces(t, c.nodes[0].Host.Addr.String()+":8444", planted)
 	if err := capture.Close(); err != nil {
 		t.Fatal(err)
 	}
-	w.wire(t, capture)
+	w.scanTraffic(t, capture)
 	t.Log(w)
 }
 
-// watch looks for keys.
-type watch struct {
+// keyScanner looks for keys.
+type keyScanner struct {
 	cluster *realCluster
-	keys    []form
-	planted []form // in the environment of every daemon
+	keys    []keyEncoding
+	planted []keyEncoding // in the environment of every daemon
 
 	memories, working, officers, scanned, inLibrary int
 	text                                            []string
 }
 
-func (w *watch) String() string {
+func (w *keyScanner) String() string {
 	return fmt.Sprintf("%d memories looked at, %d of them during a join, %d of the security officer's child, %d MiB in all; "+
 		"%d copies in the token's library while it computed. %s",
 		w.memories, w.working, w.officers, w.scanned>>20, w.inLibrary, strings.Join(w.text, "; "))
 }
 
-// look judges a memory. What the token's library holds for the moment of a computation is returned.
-func (w *watch) look(t *testing.T, when string, m *memory) (library []place) {
+// scanMemory searches a memory dump for keys. What the token's library holds for the moment of a computation is returned.
+func (w *keyScanner) scanMemory(t *testing.T, when string, m *memory) (library []memoryLocation) {
 	t.Helper()
 	w.memories++
 	w.scanned += m.size
@@ -117,9 +117,9 @@ func (w *watch) look(t *testing.T, when string, m *memory) (library []place) {
 	return library
 }
 
-// idle looks at each daemon while it has nothing to do. Each asks its token now and then whether it is well, so a copy counts when it is
+// scanIdle looks at each daemon while it has nothing to do. Each asks its token now and then whether it is well, so a copy counts when it is
 // there three times.
-func (w *watch) idle(t *testing.T, when string, nodes int) {
+func (w *keyScanner) scanIdle(t *testing.T, when string, nodes int) {
 	t.Helper()
 	time.Sleep(200 * time.Millisecond) // the answers to the last requests are through
 	for _, n := range w.cluster.nodes[:nodes] {
@@ -128,10 +128,10 @@ func (w *watch) idle(t *testing.T, when string, nodes int) {
 			if err != nil || m == nil {
 				t.Fatalf("%s: the memory of %s: %v", when, n.Name, err)
 			}
-			library := w.look(t, when+", idle", m)
+			library := w.scanMemory(t, when+", idle", m)
 			planted := m.find(w.planted)
 			for _, f := range w.planted {
-				if !slices.ContainsFunc(planted, func(p place) bool { return p.form == f.name }) {
+				if !slices.ContainsFunc(planted, func(p memoryLocation) bool { return p.form == f.name }) {
 					t.Errorf("the search does not find what was planted in %s as %s", n.Name, f.name)
 				}
 			}
@@ -162,8 +162,8 @@ func pausedMemory(n *Node) (*memory, error) {
 	return m, errors.Join(err, n.Process.Resume())
 }
 
-// during looks at the daemons in turn while something happens, and at each process that they start.
-func (w *watch) during(t *testing.T, f func()) {
+// scanDuring looks at the daemons in turn while something happens, and at each process that they start.
+func (w *keyScanner) scanDuring(t *testing.T, f func()) {
 	t.Helper()
 	stop := make(chan struct{})
 	var working, officers []*memory
@@ -206,11 +206,11 @@ func (w *watch) during(t *testing.T, f func()) {
 			t.Errorf("the memory of a daemon: %v", failed)
 		}
 		for _, m := range working {
-			w.inLibrary += len(w.look(t, "during the join", m))
+			w.inLibrary += len(w.scanMemory(t, "during the join", m))
 		}
 		control := len(officers) == 0 // it lives for a moment, and a busy machine may miss it
 		for _, m := range officers {
-			if library := w.look(t, "the security officer's child", m); len(library) > 0 {
+			if library := w.scanMemory(t, "the security officer's child", m); len(library) > 0 {
 				t.Errorf("the security officer's child holds a key: %v", library)
 			}
 			control = control || len(m.find(w.planted)) > 0
@@ -242,8 +242,8 @@ func stoppedMemory(pid int) *memory {
 	return m
 }
 
-// files looks at every file of the nodes, with their logs.
-func (w *watch) files(t *testing.T, planted []byte) {
+// scanFiles looks at every file of the nodes, with their logs.
+func (w *keyScanner) scanFiles(t *testing.T, planted []byte) {
 	t.Helper()
 	control := filepath.Join(w.cluster.dirs[2], "planted")
 	if err := os.WriteFile(control, slices.Concat([]byte("before"), planted, []byte("after")), 0o600); err != nil {
@@ -279,8 +279,8 @@ func (w *watch) files(t *testing.T, planted []byte) {
 	w.text = append(w.text, fmt.Sprintf("%d files", count))
 }
 
-// wire looks at what was captured: nothing but hellos was in clear, and no key is in it.
-func (w *watch) wire(t *testing.T, c *Capture) {
+// scanTraffic looks at what was captured: nothing but hellos was in clear, and no key is in it.
+func (w *keyScanner) scanTraffic(t *testing.T, c *Capture) {
 	t.Helper()
 	var shown []byte
 	total, sealed, controls := 0, 0, 0
@@ -293,7 +293,7 @@ func (w *watch) wire(t *testing.T, c *Capture) {
 			controls++
 			continue
 		}
-		clearText, n, err := inClear(s.data)
+		clearText, n, err := unencryptedRecords(s.data)
 		if err != nil {
 			t.Errorf("something crossed the network without TLS: %v", err)
 		}
@@ -355,9 +355,9 @@ func useEveryNode(t *testing.T, c *realCluster) {
 	}
 }
 
-// makeKnownToken makes the provisioned token of a dev directory whose master key and wrapping keys, in this order, the caller knows: it
+// createKnownHSM makes the provisioned token of a dev directory whose master key and wrapping keys, in this order, the caller knows: it
 // receives them as a token that joins does.
-func makeKnownToken(t *testing.T, dir string) [3][]byte {
+func createKnownHSM(t *testing.T, dir string) [3][]byte {
 	t.Helper()
 	library, err := softhsm.Library()
 	if err != nil {
@@ -437,8 +437,8 @@ func wrappingKCV(t *testing.T, key []byte) []byte {
 	return sum[:8]
 }
 
-// TestFormsAreFound puts a key into longer texts at every place.
-func TestFormsAreFound(t *testing.T) {
+// TestKeyEncodingsAreFound puts a key into longer texts at every place.
+func TestKeyEncodingsAreFound(t *testing.T) {
 	key := []byte("\xfb\xff\xfe0123456789abcdef0123456789\xfb\xff\xfe")
 	for before := range 7 {
 		text := slices.Concat(bytes.Repeat([]byte{0xa5}, before), key, []byte("after"))
@@ -446,13 +446,13 @@ func TestFormsAreFound(t *testing.T) {
 			"raw": text, "hex": []byte(hex.EncodeToString(text)), "base64": []byte(base64.StdEncoding.EncodeToString(text)),
 			"base64url": []byte(base64.URLEncoding.EncodeToString(text)),
 		} {
-			found := find(b, forms(key))
+			found := find(b, keyEncodings(key))
 			if len(found) != 1 || !strings.HasPrefix(found[0].form, name) {
 				t.Errorf("after %d bytes, %s: %v", before, name, found)
 			}
 		}
 	}
-	if found := find(bytes.Repeat([]byte("0123456789abcdef"), 100), forms(key)); len(found) > 0 {
+	if found := find(bytes.Repeat([]byte("0123456789abcdef"), 100), keyEncodings(key)); len(found) > 0 {
 		t.Errorf("found in another text: %v", found)
 	}
 }

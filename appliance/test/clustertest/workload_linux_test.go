@@ -34,8 +34,8 @@ type slot struct {
 	made  []Ciphertext // with this right, some of the newest
 }
 
-// keptPerRight is how many ciphertexts of a right are at hand for its decryptions.
-const keptPerRight = 64
+// samplesPerGrant is the number of ciphertexts that each grant retains for decryption.
+const samplesPerGrant = 64
 
 func newWorkload(c Cluster, o Options) *workload {
 	return &workload{cluster: c, options: o, history: NewHistory(), end: make(chan struct{})}
@@ -69,8 +69,8 @@ func (w *workload) name(what string, client, number int) string {
 	return fmt.Sprintf("%s-%d-%d-%d", what, w.options.Seed, client, number)
 }
 
-func (w *workload) create(ctx context.Context, client int, n *Node, name string) Answer {
-	a := w.history.Do(client, n.Name, Create, name, func() Answer { return w.cluster.Create(ctx, n, name) })
+func (w *workload) create(ctx context.Context, client int, n *Node, name string) Result {
+	a := w.history.Do(client, n.Name, Create, name, func() Result { return w.cluster.Create(ctx, n, name) })
 	if a.Outcome == OK {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -99,7 +99,7 @@ func (w *workload) start(ctx context.Context) {
 		}
 	}
 	for _, s := range w.active {
-		begin(func(ctx context.Context, c *client) { c.takeAndGive(ctx, s) })
+		begin(func(ctx context.Context, c *client) { c.revokeAndGrant(ctx, s) })
 	}
 	for place := range w.keys {
 		begin(func(ctx context.Context, c *client) { c.rotate(ctx, place) })
@@ -162,10 +162,10 @@ func (c *client) use(ctx context.Context, n *Node) {
 		s.mu.Lock()
 		right, made := s.right, s.made
 		s.mu.Unlock()
-		var a Answer
+		var a Result
 		if len(made) == 0 || c.rng.IntN(2) == 0 {
 			var sealed Ciphertext
-			a = c.history.Do(c.id, n.Name, Encrypt, right, func() (a Answer) {
+			a = c.history.Do(c.id, n.Name, Encrypt, right, func() (a Result) {
 				sealed, a = c.cluster.Encrypt(ctx, n, right)
 				return a
 			})
@@ -174,7 +174,7 @@ func (c *client) use(ctx context.Context, n *Node) {
 			}
 		} else {
 			sealed := made[c.rng.IntN(len(made))]
-			a = c.history.Do(c.id, n.Name, Decrypt, right, func() Answer { return c.cluster.Decrypt(ctx, n, right, sealed) })
+			a = c.history.Do(c.id, n.Name, Decrypt, right, func() Result { return c.cluster.Decrypt(ctx, n, right, sealed) })
 			if a.Outcome == OK && a.Detail == WrongPlaintext {
 				c.noteWrong("wrong plaintext with %s at %s", right, n.Name)
 			}
@@ -196,7 +196,7 @@ func (c *client) keep(s *slot, sealed Ciphertext) {
 	defer s.mu.Unlock()
 	if s.right == sealed.Right {
 		// A new list: users read the old one without the lock.
-		s.made = append(slices.Clone(s.made[max(0, len(s.made)-keptPerRight+1):]), sealed)
+		s.made = append(slices.Clone(s.made[max(0, len(s.made)-samplesPerGrant+1):]), sealed)
 	}
 }
 
@@ -206,9 +206,9 @@ func (w *workload) noteWrong(format string, args ...any) {
 	w.wrong = append(w.wrong, fmt.Sprintf(format, args...))
 }
 
-// takeAndGive takes a right away and gives it back, again and again, and puts another in its place after a while. It does that at once
+// revokeAndGrant takes a right away and gives it back, again and again, and puts another in its place after a while. It does that at once
 // when nobody knows whether a right was given back: a use of it would prove nothing.
-func (c *client) takeAndGive(ctx context.Context, s *slot) {
+func (c *client) revokeAndGrant(ctx context.Context, s *slot) {
 	for number := 1; ; number++ {
 		for from := time.Now(); time.Since(from) < rightLife; {
 			if !c.pause(ctx, 20*time.Millisecond, 300*time.Millisecond) {
@@ -251,7 +251,7 @@ func (c *client) change(ctx context.Context, kind Kind, right string, again ...O
 	}
 	for tries, unknown := 1, 0; ; tries++ {
 		n := c.anyNode()
-		a := c.history.Do(c.id, n.Name, kind, right, func() Answer { return call(ctx, n, right) })
+		a := c.history.Do(c.id, n.Name, kind, right, func() Result { return call(ctx, n, right) })
 		wait := 10 * time.Millisecond
 		if a.Outcome == Unknown {
 			wait = 100 * time.Millisecond
@@ -268,10 +268,10 @@ func (c *client) rotate(ctx context.Context, place int) {
 	unknown := 0
 	for c.pause(ctx, 50*time.Millisecond, 200*time.Millisecond) {
 		n, key := c.anyNode(), c.key(place)
-		a := c.history.Do(c.id, n.Name, Rotate, key, func() Answer { return c.cluster.Rotate(ctx, n, key) })
+		a := c.history.Do(c.id, n.Name, Rotate, key, func() Result { return c.cluster.Rotate(ctx, n, key) })
 		switch a.Outcome {
 		case OK:
-			c.openElsewhere(ctx, n, key, a.Value)
+			c.decryptOnOtherNode(ctx, n, key, a.Value)
 		case Unknown:
 			unknown++
 		case Refused:
@@ -288,14 +288,14 @@ func (c *client) rotate(ctx context.Context, place int) {
 	}
 }
 
-// openElsewhere has another node open at once what the newest version of a key has encrypted.
-func (c *client) openElsewhere(ctx context.Context, maker *Node, key string, version uint64) {
+// decryptOnOtherNode has another node open at once what the newest version of a key has encrypted.
+func (c *client) decryptOnOtherNode(ctx context.Context, maker *Node, key string, version uint64) {
 	sealed, a := c.cluster.Encrypt(ctx, maker, key)
 	if a.Outcome != OK {
 		return
 	}
 	n := c.anyNode()
-	a = c.history.Do(c.id, n.Name, Open, key, func() Answer {
+	a = c.history.Do(c.id, n.Name, Open, key, func() Result {
 		a := c.cluster.Decrypt(ctx, n, key, sealed)
 		a.Value = version
 		return a
@@ -322,13 +322,13 @@ func reads(ctx context.Context, c *client) {
 		n := c.anyNode()
 		if c.rng.IntN(2) == 0 {
 			key := c.key(c.rng.IntN(c.options.Keys))
-			c.history.Do(c.id, n.Name, ReadVersion, key, func() Answer { return c.cluster.ReadVersion(ctx, n, key) })
+			c.history.Do(c.id, n.Name, ReadVersion, key, func() Result { return c.cluster.ReadVersion(ctx, n, key) })
 			continue
 		}
 		s := c.active[c.rng.IntN(len(c.active))]
 		s.mu.Lock()
 		right := s.right
 		s.mu.Unlock()
-		c.history.Do(c.id, n.Name, ReadRight, right, func() Answer { return c.cluster.ReadRight(ctx, n, right) })
+		c.history.Do(c.id, n.Name, ReadGrant, right, func() Result { return c.cluster.ReadGrant(ctx, n, right) })
 	}
 }

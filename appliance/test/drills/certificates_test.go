@@ -20,32 +20,32 @@ import (
 
 // certificates brings back a site that was off when the certificate of its CA ended, the one that everybody trusts.
 func certificates(s *site) *outcome {
-	trusted := filepath.Join(s.machines[0].dir, "ca.pem")
-	for _, m := range s.machines {
+	trusted := filepath.Join(s.hosts[0].dir, "ca.pem")
+	for _, m := range s.hosts {
 		s.stop(m)
 	}
-	s.endAuthority(trusted)
+	s.expireCA(trusted)
 	o := &outcome{began: time.Now()}
-	for _, m := range s.machines[1:] {
+	for _, m := range s.hosts[1:] {
 		s.launch(m, "serve", "--config", m.config())
 	}
-	s.at = s.machines[1]
+	s.target = s.hosts[1]
 	s.until(func() bool {
-		return s.tries("cryptoserve status") != nil && strings.Contains(s.said, "cryptoserved cluster ca")
+		return s.tryRun("cryptoserve status") != nil && strings.Contains(s.output, "cryptoserved cluster ca")
 	})
-	o.saw = regexp.MustCompile("certificate has expired or is not yet valid").FindString(s.said)
-	s.filled["CA"] = trusted
-	s.follow("certificates", s.machines[0])
-	s.whole()
-	o.back = time.Since(o.began)
+	o.symptom = regexp.MustCompile("certificate has expired or is not yet valid").FindString(s.output)
+	s.placeholders["CA"] = trusted
+	s.followRunbook("certificates", s.hosts[0])
+	s.awaitHealthy()
+	o.recoveryTime = time.Since(o.began)
 	return o
 }
 
-// endAuthority has the nodes, which are stopped, and their users go on with a certificate of the cluster CA that ended an hour ago.
-func (s *site) endAuthority(trusted string) {
+// expireCA has the nodes, which are stopped, and their users go on with a certificate of the cluster CA that ended an hour ago.
+func (s *site) expireCA(trusted string) {
 	s.t.Helper()
 	var ended []byte
-	for _, m := range s.machines {
+	for _, m := range s.hosts {
 		raw, err := os.ReadFile(filepath.Join(m.dir, "node.json"))
 		s.must(err)
 		var node struct {
@@ -54,7 +54,7 @@ func (s *site) endAuthority(trusted string) {
 		}
 		s.must(json.Unmarshal(raw, &node))
 		if ended == nil {
-			ended = s.endedCertificate(m, node.Certificate, node.Key)
+			ended = s.expiredCertificate(m, node.Certificate, node.Key)
 		}
 		before, err := json.Marshal(node.Certificate)
 		s.must(err)
@@ -65,8 +65,8 @@ func (s *site) endAuthority(trusted string) {
 	s.must(os.WriteFile(trusted, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ended}), 0o600))
 }
 
-// endedCertificate has the token of a machine sign the certificate of the CA as it did the first one, ten years ago.
-func (s *site) endedCertificate(m *machine, certificate, wrapped []byte) []byte {
+// expiredCertificate has the token of a machine sign the certificate of the CA as it did the first one, ten years ago.
+func (s *site) expiredCertificate(m *host, certificate, wrapped []byte) []byte {
 	s.t.Helper()
 	store, err := softhsm.Open(filepath.Join(m.dir, "token"))
 	s.must(err)

@@ -12,100 +12,100 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestDrillsCutOff cuts the power at the steps of each long command that the pages have typed, and types the same again: one disaster in the
+// TestInterruptedRunbooks cuts the power at the steps of each long command that the pages have typed, and types the same again: one disaster in the
 // middle of another.
-func TestDrillsCutOff(t *testing.T) {
+func TestInterruptedRunbooks(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	s := newSite(t, 1, "")
-	first := s.machines[0]
-	s.seal("before")
-	s.rotateCutOff(first)
-	s.opens()
+	first := s.hosts[0]
+	s.encryptSamples("before")
+	s.interruptRotation(first)
+	s.decryptSamples()
 
-	second := s.newMachine()
+	second := s.newHost()
 	s.prepare(second)
-	s.joinCutOff(second)
-	s.whole()
-	s.seal("with two nodes")
-	s.opens()
+	s.interruptJoin(second)
+	s.awaitHealthy()
+	s.encryptSamples("with two nodes")
+	s.decryptSamples()
 
-	spare := s.newMachine()
-	s.copyTo(spare)
-	s.whole()
-	s.removeCutOff(first, spare)
+	spare := s.newHost()
+	s.joinWithHSMCopy(spare)
+	s.awaitHealthy()
+	s.interruptRemoval(first, spare)
 
 	s.addRescuer()
-	s.goBackCutOff(first)
-	s.opens()
+	s.interruptLiveRestore(first)
+	s.decryptSamples()
 
-	s.recoverCutOff(second)
-	s.whole()
-	s.types("cryptoserve incident recovery dave --yes") // nobody knows of it any more
-	s.sees("dave in default, disabled")
+	s.interruptAccessRecovery(second)
+	s.awaitHealthy()
+	s.mustRun("cryptoserve incident recovery dave --yes") // nobody knows of it any more
+	s.awaitStatus("dave in default, disabled")
 
-	s.cut(second)
-	s.forceNewCutOff(first)
-	s.whole()
-	s.opens()
+	s.kill(second)
+	s.interruptForceNew(first)
+	s.awaitHealthy()
+	s.decryptSamples()
 
-	s.types(fmt.Sprintf("cryptoserve backup create && cp $(ls -t %s/backups/* | head -1) %s/b.csbackup", first.dir, s.dir))
-	s.cut(first)
-	third := s.newMachine()
+	s.mustRun(fmt.Sprintf("cryptoserve backup create && cp $(ls -t %s/backups/* | head -1) %s/b.csbackup", first.dir, s.dir))
+	s.kill(first)
+	third := s.newHost()
 	s.prepare(third)
-	s.types(fmt.Sprintf("rm -r %[2]s/token && cp -r %[1]s/token* %[2]s", first.dir, third.dir))
-	s.restoreCutOff(third, filepath.Join(s.dir, "b.csbackup"))
-	s.at = third
+	s.mustRun(fmt.Sprintf("rm -r %[2]s/token && cp -r %[1]s/token* %[2]s", first.dir, third.dir))
+	s.interruptRestore(third, filepath.Join(s.dir, "b.csbackup"))
+	s.target = third
 	s.signInAgain("rescuer")
-	s.whole()
-	s.opens()
+	s.awaitHealthy()
+	s.decryptSamples()
 }
 
-// rotateCutOff gives a context new keys, and encrypts with them.
-func (s *site) rotateCutOff(m *machine) {
+// interruptRotation interrupts key rotations and encrypts with the new keys.
+func (s *site) interruptRotation(m *host) {
 	s.t.Helper()
 	for _, wait := range []string{"0.02", "0.04", "0.08"} {
-		s.types(fmt.Sprintf("timeout 1 cryptoserve context rotate user-pii & sleep %s; kill -9 %d; wait", wait, m.running.Process.Pid))
-		s.cut(m)
+		s.mustRun(fmt.Sprintf("timeout 1 cryptoserve context rotate user-pii & sleep %s; kill -9 %d; wait", wait, m.running.Process.Pid))
+		s.kill(m)
 		s.launch(m, "serve", "--config", m.config())
-		s.ready(m)
-		s.seal("after a rotation that was cut off") // which rotates again
+		s.awaitReady(m)
+		s.encryptSamples("after a rotation that was cut off") // which rotates again
 	}
 }
 
-// joinCutOff has a machine join.
-func (s *site) joinCutOff(m *machine) {
+// interruptJoin interrupts the join of a host.
+func (s *site) interruptJoin(m *host) {
 	s.t.Helper()
-	s.types("cryptoserve cluster invite")
-	join := []string{"join", "--config", m.config(), s.filled["CODE"]}
+	s.mustRun("cryptoserve cluster invite")
+	join := []string{"join", "--config", m.config(), s.placeholders["CODE"]}
 	progress, node := filepath.Join(m.dir, "data", "join.json"), filepath.Join(m.dir, "data", "node.json")
 	for _, step := range []string{`"code"`, `"asked"`, `"request"`} {
-		s.cutWhen(m, func() bool { return has(progress, step) }, join...)
+		s.killWhen(m, func() bool { return fileContains(progress, step) }, join...)
 	}
 	s.launch(m, join...)
 	s.approve(m)
-	shown := s.filled["FINGERPRINT"]
-	s.cut(m)
+	shown := s.placeholders["FINGERPRINT"]
+	s.kill(m)
 	s.launch(m, join...)
-	if again := s.line(m, "fingerprint "); again != shown {
+	if again := s.awaitLine(m, "fingerprint "); again != shown {
 		s.t.Errorf("the fingerprint was %s and is %s", shown, again)
 	}
-	s.cut(m)
-	s.cutWhen(m, func() bool { return has(progress, `"complete"`) }, join...)
+	s.kill(m)
+	s.killWhen(m, func() bool { return fileContains(progress, `"complete"`) }, join...)
 	left, err := os.ReadFile(progress)
 	s.must(err)
-	s.cutWhen(m, func() bool { return has(node, "{") }, join...)
+	s.killWhen(m, func() bool { return fileContains(node, "{") }, join...)
 	s.must(os.WriteFile(progress, left, 0o600)) // as if it had been cut before its last step
 	s.launch(m, join...)
-	s.line(m, "joined")
-	s.ended(m)
+	s.awaitLine(m, "joined")
+	s.awaitExit(m)
 	s.launch(m, "serve", "--config", m.config())
-	s.ready(m)
+	s.awaitReady(m)
 }
 
-// recoverCutOff lets a new operator in on the machine of a node.
-func (s *site) recoverCutOff(m *machine) {
+// interruptAccessRecovery interrupts the recovery of operator access.
+func (s *site) interruptAccessRecovery(m *host) {
 	s.t.Helper()
 	s.stop(m)
 	for wait := 200 * time.Millisecond; ; wait *= 2 {
@@ -115,22 +115,22 @@ func (s *site) recoverCutOff(m *machine) {
 			if !ok {
 				s.t.Fatalf("no access was recovered:\n%s", &m.log)
 			}
-			s.ended(m)
+			s.awaitExit(m)
 			s.must(os.WriteFile(filepath.Join(s.dir, "code"), []byte(code), 0o600))
 			s.launch(m, "serve", "--config", m.config())
-			s.ready(m)
-			s.types(fmt.Sprintf("cryptoserve invitation accept dave --code-file %s/code --password-file <(printf '%s')", s.dir, password))
+			s.awaitReady(m)
+			s.mustRun(fmt.Sprintf("cryptoserve invitation accept dave --code-file %s/code --password-file <(printf '%s')", s.dir, password))
 			return
 		case <-time.After(wait):
-			s.cut(m)
+			s.kill(m)
 		}
 	}
 }
 
-// forceNewCutOff has a node go on alone.
-func (s *site) forceNewCutOff(m *machine) {
+// interruptForceNew interrupts forcing a new cluster.
+func (s *site) interruptForceNew(m *host) {
 	s.t.Helper()
-	s.cut(m)
+	s.kill(m)
 	force := []string{"cluster", "force-new", "--config", m.config(), "--credential", filepath.Join(m.dir, "force-new.credential")}
 	snapshots := func() int {
 		list, err := filepath.Glob(filepath.Join(m.dir, "raft", "snapshots", "*"))
@@ -140,53 +140,53 @@ func (s *site) forceNewCutOff(m *machine) {
 	before := snapshots()
 	for wait := 50 * time.Millisecond; wait < time.Second; wait *= 2 {
 		end := time.Now().Add(wait)
-		s.cutWhen(m, func() bool { return snapshots() > before || time.Now().After(end) }, force...)
+		s.killWhen(m, func() bool { return snapshots() > before || time.Now().After(end) }, force...)
 	}
-	err := s.tries("cryptoserved " + strings.Join(force, " "))
-	if err != nil && !strings.Contains(s.said, "start this node as usual") { // which it says when it had ended
-		s.t.Fatalf("%v: %s", err, s.said)
+	err := s.tryRun("cryptoserved " + strings.Join(force, " "))
+	if err != nil && !strings.Contains(s.output, "start this node as usual") { // which it says when it had ended
+		s.t.Fatalf("%v: %s", err, s.output)
 	}
 	s.launch(m, "serve", "--config", m.config())
-	s.ready(m)
+	s.awaitReady(m)
 }
 
-// restoreCutOff makes a new site on a machine with the token of an old one.
-func (s *site) restoreCutOff(m *machine, backup string) {
+// interruptRestore interrupts a restore on a host with the HSM of the old site.
+func (s *site) interruptRestore(m *host, backup string) {
 	s.t.Helper()
 	data := filepath.Join(m.dir, "data")
 	unfinished := filepath.Join(data, "node.json.unfinished")
 	restore := []string{"restore", "--config", m.config(), backup}
 	for _, step := range []string{unfinished, filepath.Join(data, "raft", "raft.db"), filepath.Join(data, "force-new.credential")} {
-		s.cutWhen(m, func() bool { return has(step, "") }, restore...)
+		s.killWhen(m, func() bool { return fileContains(step, "") }, restore...)
 	}
 	s.launch(m, restore...)
-	s.line(m, "restored")
-	s.ended(m)
+	s.awaitLine(m, "restored")
+	s.awaitExit(m)
 	made, err := os.ReadFile(filepath.Join(data, "node.json"))
 	s.must(err)
 	s.must(os.WriteFile(unfinished, made, 0o600)) // as if it had been cut before its last step
-	s.types("cryptoserved " + strings.Join(restore, " "))
-	if !strings.Contains(s.said, "start the node") || has(unfinished, "") {
-		s.t.Errorf("after a restore that had ended it says %q", s.said)
+	s.mustRun("cryptoserved " + strings.Join(restore, " "))
+	if !strings.Contains(s.output, "start the node") || fileContains(unfinished, "") {
+		s.t.Errorf("after a restore that had ended it says %q", s.output)
 	}
 	s.launch(m, "serve", "--config", m.config())
-	s.ready(m)
+	s.awaitReady(m)
 }
 
-// cutWhen starts a program and cuts it as soon as it has come to a step, or has ended.
-func (s *site) cutWhen(m *machine, there func() bool, args ...string) {
+// killWhen starts a process and kills it when it reaches a step.
+func (s *site) killWhen(m *host, there func() bool, args ...string) {
 	s.t.Helper()
 	s.launch(m, args...)
-	for end := time.Now().Add(patience); !there(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(stepTimeout); !there(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			s.t.Fatalf("%v does not come so far:\n%s", args, &m.log)
 		}
 	}
-	s.cut(m)
+	s.kill(m)
 }
 
-// has reports whether there is a file with a text in it.
-func has(path, text string) bool {
+// fileContains reports whether there is a file with a text in it.
+func fileContains(path, text string) bool {
 	raw, err := os.ReadFile(path)
 	return err == nil && bytes.Contains(raw, []byte(text))
 }

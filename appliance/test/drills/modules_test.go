@@ -14,8 +14,8 @@ import (
 	"cryptoserve/hsm/hsmtest"
 )
 
-// madeElsewhere is the profile of the first node: it takes the master key that is there, as the others do.
-const madeElsewhere = `name: preloaded
+// preloadedProfile is the profile of the first node: it takes the master key that is there, as the others do.
+const preloadedProfile = `name: preloaded
 keys: derive-only
 made: [cs-master-1]
 `
@@ -23,9 +23,9 @@ made: [cs-master-1]
 // TestThreeModules makes a cluster of three nodes, each with the token of another module, which hsm/hsmtest/testdata/tokens/run.sh sets up. The
 // tokens are derive-only, so they got the same master key before, as from a vendor's tool. Each node dies once while the others serve.
 func TestThreeModules(t *testing.T) {
-	s := &site{t: t, dir: t.TempDir(), filled: map[string]string{}}
+	s := &site{t: t, dir: t.TempDir(), placeholders: map[string]string{}}
 	for i, kind := range []string{"softhsm", "nss", "p11kit"} {
-		m := s.newMachine()
+		m := s.newHost()
 		if err := os.Mkdir(m.dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -36,10 +36,10 @@ func TestThreeModules(t *testing.T) {
 		profile := ""
 		if i == 0 {
 			var err error
-			if c.Profile, err = hsm.ParseProfile([]byte(madeElsewhere)); err != nil {
+			if c.Profile, err = hsm.ParseProfile([]byte(preloadedProfile)); err != nil {
 				t.Fatal(err)
 			}
-			s.write(m, "profile.yaml", madeElsewhere)
+			s.write(m, "profile.yaml", preloadedProfile)
 			profile = filepath.Join(m.dir, "profile.yaml")
 		}
 		hsmtest.Preload(t, c, bytes.Repeat([]byte{7}, 32))
@@ -49,30 +49,30 @@ func TestThreeModules(t *testing.T) {
 			c.TokenLabel, filepath.Join(m.dir, "token.pin")))
 		if i == 0 {
 			s.launch(m, "dev", "--dir", filepath.Join(m.dir, "data"), "--config", m.config())
-			s.ready(m)
-			s.types(fmt.Sprintf("cp %[1]s/data/*.token %[1]s/data/ca.pem %[1]s", m.dir))
-			s.at, s.session = m, filepath.Join(m.dir, "owner.token")
+			s.awaitReady(m)
+			s.mustRun(fmt.Sprintf("cp %[1]s/data/*.token %[1]s/data/ca.pem %[1]s", m.dir))
+			s.target, s.session = m, filepath.Join(m.dir, "owner.token")
 			continue
 		}
-		s.types("cryptoserve cluster invite")
-		s.launch(m, "join", "--config", m.config(), "--method", "preloaded", s.filled["CODE"])
+		s.mustRun("cryptoserve cluster invite")
+		s.launch(m, "join", "--config", m.config(), "--method", "preloaded", s.placeholders["CODE"])
 		s.approve(m)
-		s.line(m, "joined")
-		s.ended(m)
+		s.awaitLine(m, "joined")
+		s.awaitExit(m)
 		s.launch(m, "serve", "--config", m.config())
-		s.ready(m)
+		s.awaitReady(m)
 	}
-	s.whole()
-	s.seal("with three modules")
-	for i, m := range s.machines {
-		s.at = s.machines[(i+1)%len(s.machines)]
-		s.cut(m)
-		s.until(func() bool { return s.tries("cryptoserve context rotate general") == nil })
-		s.seal("without " + m.name)
-		s.opens()
+	s.awaitHealthy()
+	s.encryptSamples("with three modules")
+	for i, m := range s.hosts {
+		s.target = s.hosts[(i+1)%len(s.hosts)]
+		s.kill(m)
+		s.until(func() bool { return s.tryRun("cryptoserve context rotate general") == nil })
+		s.encryptSamples("without " + m.name)
+		s.decryptSamples()
 		s.launch(m, "serve", "--config", m.config())
-		s.ready(m)
-		s.whole()
+		s.awaitReady(m)
+		s.awaitHealthy()
 	}
-	s.opens()
+	s.decryptSamples()
 }

@@ -9,24 +9,24 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestMovedWhileTheOtherWasOff: of two nodes that are left one starts under a new address, then the other, which knows the old one.
-func TestMovedWhileTheOtherWasOff(t *testing.T) {
+// TestAddressChangeWhilePeerIsDown: of two nodes that are left one starts under a new address, then the other, which knows the old one.
+func TestAddressChangeWhilePeerIsDown(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
 	s := newSite(t, 2, "")
-	s.seal("before")
-	moved, other := s.machines[0], s.machines[1]
-	for _, m := range s.machines {
+	s.encryptSamples("before")
+	moved, other := s.hosts[0], s.hosts[1]
+	for _, m := range s.hosts {
 		s.stop(m)
 	}
 	port := programs.FreeAddress(t)
-	s.types(fmt.Sprintf("sed -i 's/%s/%s/' %s", moved.port, port, moved.config()))
+	s.mustRun(fmt.Sprintf("sed -i 's/%s/%s/' %s", moved.port, port, moved.config()))
 	s.launch(moved, "serve", "--config", moved.config())
-	s.until(func() bool { return s.tries("cryptoserve status") != nil && strings.Contains(s.said, other.name) })
+	s.until(func() bool { return s.tryRun("cryptoserve status") != nil && strings.Contains(s.output, other.name) })
 	s.launch(other, "serve", "--config", other.config())
-	s.ready(moved)
-	s.ready(other)
-	s.whole()
-	s.opens()
+	s.awaitReady(moved)
+	s.awaitReady(other)
+	s.awaitHealthy()
+	s.decryptSamples()
 }

@@ -12,8 +12,8 @@ import (
 var unpackaged = strings.NewReplacer("runuser -u cryptoserve -- ", "", "/etc/cryptoserve/config.yaml", "FILE",
 	"systemctl enable --now cryptoserve", "cryptoserved serve --config FILE")
 
-// commands returns the lines of the block that a page of docs/bad-days begins with, without comments.
-func commands(t *testing.T, page string) []string {
+// runbookCommands returns the lines of the block that a page of docs/bad-days begins with, without comments.
+func runbookCommands(t *testing.T, page string) []string {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join("../../docs/bad-days", page+".md"))
 	if err != nil {
@@ -38,8 +38,8 @@ func commands(t *testing.T, page string) []string {
 	return list
 }
 
-// blank is a word of a command that the reader fills in, such as NODE.
-var blank = regexp.MustCompile(`\b[A-Z][A-Z]+\b`)
+// placeholder is a word of a command that the reader fills in, such as NODE.
+var placeholder = regexp.MustCompile(`\b[A-Z][A-Z]+\b`)
 
 // TestEveryPageHasADrill keeps pages and drills together.
 func TestEveryPageHasADrill(t *testing.T) {
@@ -52,7 +52,7 @@ func TestEveryPageHasADrill(t *testing.T) {
 		if _, ok := drills[page]; !ok {
 			t.Errorf("nobody tries %s.md", page)
 		}
-		commands(t, page)
+		runbookCommands(t, page)
 	}
 	if len(pages) != len(drills) {
 		t.Errorf("%d drills for %d pages", len(drills), len(pages))

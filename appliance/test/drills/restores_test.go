@@ -13,95 +13,95 @@ import (
 // password is that of the person who signs in after a restore.
 const password = "a long enough password"
 
-// siteGone brings a site back from a backup and a copy of a token.
-func siteGone(s *site) *outcome {
-	first, safe := s.machines[0], filepath.Join(s.dir, "safe")
+// siteLoss brings a site back from a backup and a copy of a token.
+func siteLoss(s *site) *outcome {
+	first, safe := s.hosts[0], filepath.Join(s.dir, "safe")
 	s.addRescuer()
-	s.types(fmt.Sprintf("cryptoserve backup create && mkdir %[2]s && cp -r %[1]s/token %[1]s/token.pin %[1]s/token.so-pin %[1]s/ca.pem %[2]s && "+
+	s.mustRun(fmt.Sprintf("cryptoserve backup create && mkdir %[2]s && cp -r %[1]s/token %[1]s/token.pin %[1]s/token.so-pin %[1]s/ca.pem %[2]s && "+
 		"cp %[1]s/backups/* %[2]s/b.csbackup", first.dir, safe))
 	o := &outcome{began: time.Now()}
-	for _, m := range s.machines {
-		s.cut(m)
+	for _, m := range s.hosts {
+		s.kill(m)
 	}
-	o.saw = s.refusal()
-	for _, m := range s.machines {
+	o.symptom = s.awaitRejection()
+	for _, m := range s.hosts {
 		if err := os.RemoveAll(m.dir); err != nil {
 			s.t.Fatal(err)
 		}
 	}
-	fresh := s.newMachine()
+	fresh := s.newHost()
 	s.prepare(fresh)
-	s.types(fmt.Sprintf("rm -r %[2]s/token && cp -r %[1]s/token* %[2]s && mkdir %[3]s && cp %[1]s/ca.pem %[3]s", safe, fresh.dir, first.dir))
-	s.filled["BACKUP"] = filepath.Join(safe, "b.csbackup")
-	s.at = fresh
-	s.follow("site-gone", fresh)
+	s.mustRun(fmt.Sprintf("rm -r %[2]s/token && cp -r %[1]s/token* %[2]s && mkdir %[3]s && cp %[1]s/ca.pem %[3]s", safe, fresh.dir, first.dir))
+	s.placeholders["BACKUP"] = filepath.Join(safe, "b.csbackup")
+	s.target = fresh
+	s.followRunbook("site-gone", fresh)
 	s.signInAgain("rescuer")
-	s.whole()
-	o.back = time.Since(o.began)
+	s.awaitHealthy()
+	o.recoveryTime = time.Since(o.began)
 	return o
 }
 
 // madeBefore finds the backup in the row below a restore.
 var madeBefore = regexp.MustCompile(`(?m)^\S+ +restore +done .*\n\S+ +backup +done .* (backup_\w+) `)
 
-// restoreUndone goes back to the state before somebody restored an older backup. It takes two operators.
-func restoreUndone(s *site) *outcome {
+// undoRestore goes back to the state before somebody restored an older backup. It takes two operators.
+func undoRestore(s *site) *outcome {
 	for _, name := range []string{"alice", "bob"} {
-		s.types(fmt.Sprintf("cryptoserve invitation create --role owner --role operator -o %[1]s/%[2]s.code && "+
+		s.mustRun(fmt.Sprintf("cryptoserve invitation create --role owner --role operator -o %[1]s/%[2]s.code && "+
 			"cryptoserve invitation accept %[2]s --code-file %[1]s/%[2]s.code --password-file <(printf '%[3]s')", s.dir, name, password))
 	}
-	s.types("cryptoserve backup create --output json")
-	older := field(s.t, s.said, "backup")
-	s.types("cryptoserve user create newcomer --role viewer --password-file <(printf 'one more long password')")
-	s.seal("after the backup")
+	s.mustRun("cryptoserve backup create --output json")
+	older := field(s.t, s.output, "backup")
+	s.mustRun("cryptoserve user create newcomer --role viewer --password-file <(printf 'one more long password')")
+	s.encryptSamples("after the backup")
 	o := &outcome{began: time.Now(), served: true}
-	s.types(fmt.Sprintf("cryptoserve backup restore %[1]s --confirm %[1]s --force --reason 'a slip'", older))
+	s.mustRun(fmt.Sprintf("cryptoserve backup restore %[1]s --confirm %[1]s --force --reason 'a slip'", older))
 	s.signInAgain("alice")
-	s.types("cryptoserve user list")
-	if strings.Contains(s.said, "newcomer") {
+	s.mustRun("cryptoserve user list")
+	if strings.Contains(s.output, "newcomer") {
 		s.t.Fatal("the restore changed nothing")
 	}
-	o.saw = "a user is missing"
-	s.seal("after the mistake")
-	s.types("cryptoserve backup list --runs")
-	made := madeBefore.FindStringSubmatch(s.said)
+	o.symptom = "a user is missing"
+	s.encryptSamples("after the mistake")
+	s.mustRun("cryptoserve backup list --runs")
+	made := madeBefore.FindStringSubmatch(s.output)
 	if made == nil {
-		s.t.Fatalf("nobody could tell which backup was made before the restore:\n%s", s.said)
+		s.t.Fatalf("nobody could tell which backup was made before the restore:\n%s", s.output)
 	}
-	s.filled["BACKUP"] = made[1]
-	if err := s.tries(commands(s.t, "restore-undone")[1]); err == nil || !strings.Contains(s.said, "another operator runs the same command") {
-		s.t.Fatalf("the first operator is told %q, %v", s.said, err)
+	s.placeholders["BACKUP"] = made[1]
+	if err := s.tryRun(runbookCommands(s.t, "restore-undone")[1]); err == nil || !strings.Contains(s.output, "another operator runs the same command") {
+		s.t.Fatalf("the first operator is told %q, %v", s.output, err)
 	}
 	s.signInAgain("bob")
-	s.follow("restore-undone", s.at)
+	s.followRunbook("restore-undone", s.target)
 	s.signInAgain("bob")
-	s.types("cryptoserve user list")
-	if !strings.Contains(s.said, "newcomer") {
-		s.t.Errorf("who came after the backup is still missing:\n%s", s.said)
+	s.mustRun("cryptoserve user list")
+	if !strings.Contains(s.output, "newcomer") {
+		s.t.Errorf("who came after the backup is still missing:\n%s", s.output)
 	}
-	s.whole()
-	o.back = time.Since(o.began)
+	s.awaitHealthy()
+	o.recoveryTime = time.Since(o.began)
 	return o
 }
 
 // addRescuer makes a person who can sign in with a password.
 func (s *site) addRescuer() {
 	s.t.Helper()
-	s.types(fmt.Sprintf("cryptoserve user create rescuer --role owner --role operator --password-file <(printf '%s')", password))
+	s.mustRun(fmt.Sprintf("cryptoserve user create rescuer --role owner --role operator --password-file <(printf '%s')", password))
 }
 
 // signInAgain gives the operator a session and the application tokens: a restore ends all that there were.
 func (s *site) signInAgain(name string) {
 	s.t.Helper()
-	first := s.machines[0]
-	s.types(fmt.Sprintf("cryptoserve login --user %s --password-stdin < <(printf '%s')", name, password))
+	first := s.hosts[0]
+	s.mustRun(fmt.Sprintf("cryptoserve login --user %s --password-stdin < <(printf '%s')", name, password))
 	credentials, err := os.ReadFile(filepath.Join(s.dir, "credentials.json"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	s.write(first, "owner.token", field(s.t, string(credentials), "token"))
-	s.types("cryptoserve app rotate demo --output json")
-	s.write(first, "app.token", field(s.t, s.said, "access_token"))
+	s.mustRun("cryptoserve app rotate demo --output json")
+	s.write(first, "app.token", field(s.t, s.output, "access_token"))
 }
 
 // field returns a text in an object of JSON.

@@ -59,11 +59,11 @@ var buildPrograms = sync.OnceValue(func() error {
 	return nil
 })
 
-// patience ends a drill that hangs. It is far above what any step takes.
-const patience = 2 * time.Minute
+// stepTimeout ends a drill that hangs. It is far above what any step takes.
+const stepTimeout = 2 * time.Minute
 
-// machine is a node with its data, or an empty machine that is to become one.
-type machine struct {
+// host is a node with its data, or an empty host that will become one.
+type host struct {
 	name      string
 	dir       string
 	api, port string // addresses
@@ -73,85 +73,85 @@ type machine struct {
 	log       bytes.Buffer
 }
 
-func (m *machine) config() string { return filepath.Join(m.dir, "config.yaml") }
+func (m *host) config() string { return filepath.Join(m.dir, "config.yaml") }
 
 // site is a cluster with an operator who reads the manual.
 type site struct {
-	t        *testing.T
-	dir      string
-	machines []*machine
-	at       *machine // whose API the operator's commands go to
-	session  string   // the file with the operator's session; empty is the one that they signed in with
-	filled   map[string]string
-	said     string        // what the last command printed
-	typing   func() string // what the people type into commands of cryptoserved; nil is nothing
-	sealed   []sealed
+	t            *testing.T
+	dir          string
+	hosts        []*host
+	target       *host  // whose API the operator's commands go to
+	session      string // the file with the operator's session; empty is the one that they signed in with
+	placeholders map[string]string
+	output       string        // what the last command printed
+	stdin        func() string // what the people type into commands of cryptoserved; nil is nothing
+	samples      []sample
 }
 
-// sealed is a message that has to open in the end.
-type sealed struct{ context, text, file string }
+// sample is a message that must still decrypt at the end of a drill.
+type sample struct{ context, text, file string }
 
 // newSite starts a cluster of so many nodes with a program; empty is today's.
 func newSite(t *testing.T, nodes int, program string) *site {
 	t.Helper()
-	s := &site{t: t, dir: t.TempDir(), filled: map[string]string{}}
+	s := &site{t: t, dir: t.TempDir(), placeholders: map[string]string{}}
 	for i := range nodes {
-		m := s.newMachine()
+		m := s.newHost()
 		m.program = program
 		if i > 0 && program == "" {
-			s.copyTo(m)
+			s.joinWithHSMCopy(m)
 			continue
 		}
 		args := []string{"dev", "--dir", m.dir, "--listen", m.api, "--cluster", m.port, "--name", m.name}
-		if s.at != nil {
-			s.types("cryptoserve cluster invite")
-			args = append(args, "--join", s.filled["CODE"])
+		if s.target != nil {
+			s.mustRun("cryptoserve cluster invite")
+			args = append(args, "--join", s.placeholders["CODE"])
 		}
 		s.launch(m, args...)
-		if s.at != nil {
+		if s.target != nil {
 			s.approve(m)
 		}
-		s.ready(m)
-		if s.at == nil {
-			s.at, s.session = m, filepath.Join(m.dir, "owner.token")
+		s.awaitReady(m)
+		if s.target == nil {
+			s.target, s.session = m, filepath.Join(m.dir, "owner.token")
 		}
 	}
-	s.whole()
+	s.awaitHealthy()
 	return s
 }
 
-// copyTo has a machine join with a copy of the first one's token. That spares it the RSA key for which the cluster wraps its own, which
+// joinWithHSMCopy has a machine join with a copy of the first one's token. That spares it the RSA key for which the cluster wraps its own, which
 // takes a token seconds; the pages let nodes join with one.
-func (s *site) copyTo(m *machine) {
+func (s *site) joinWithHSMCopy(m *host) {
 	s.t.Helper()
-	first := s.machines[0]
+	first := s.hosts[0]
 	s.must(os.Mkdir(m.dir, 0o700))
-	s.types(fmt.Sprintf("cp -r %[1]s/token %[1]s/token.pin %[1]s/token.so-pin %[2]s", first.dir, m.dir))
+	s.mustRun(fmt.Sprintf("cp -r %[1]s/token %[1]s/token.pin %[1]s/token.so-pin %[2]s", first.dir, m.dir))
 	config, err := os.ReadFile(first.config())
 	s.must(err)
 	s.write(m, "config.yaml", strings.NewReplacer(first.dir, m.dir, first.api, m.api, first.port, m.port, "name: "+first.name, "name: "+m.name).
 		Replace(string(config)))
-	s.types("cryptoserve cluster invite")
-	s.launch(m, "join", "--config", m.config(), "--method", "preloaded", s.filled["CODE"])
+	s.mustRun("cryptoserve cluster invite")
+	s.launch(m, "join", "--config", m.config(), "--method", "preloaded", s.placeholders["CODE"])
 	s.approve(m)
-	s.line(m, "joined")
-	s.ended(m)
+	s.awaitLine(m, "joined")
+	s.awaitExit(m)
 	s.launch(m, "serve", "--config", m.config())
-	s.ready(m)
+	s.awaitReady(m)
 }
 
-// newMachine returns an empty machine with free addresses.
-func (s *site) newMachine() *machine {
+// newHost returns an empty host with free addresses.
+func (s *site) newHost() *host {
 	s.t.Helper()
 	s.must(buildPrograms())
-	m := &machine{name: fmt.Sprintf("node-%d", len(s.machines)+1), api: programs.FreeAddress(s.t), port: programs.FreeAddress(s.t)}
+	m := &host{name: fmt.Sprintf("node-%d", len(s.hosts)+1), api: programs.FreeAddress(s.t), port: programs.FreeAddress(s.t)}
 	m.dir = filepath.Join(s.dir, m.name)
-	s.machines = append(s.machines, m)
+	s.hosts = append(s.hosts, m)
 	return m
 }
 
 // launch starts a program on a machine.
-func (s *site) launch(m *machine, args ...string) {
+func (s *site) launch(m *host, args ...string) {
 	s.t.Helper()
 	m.running, m.out = exec.Command(cmp.Or(m.program, filepath.Join(bin, "cryptoserved")), args...), make(chan string, 64)
 	m.running.Stderr = &m.log
@@ -168,13 +168,13 @@ func (s *site) launch(m *machine, args ...string) {
 			lines <- scan.Text()
 		}
 	}(m.out)
-	s.t.Cleanup(func() { s.cut(m) })
+	s.t.Cleanup(func() { s.kill(m) })
 }
 
-// line waits for a line of a machine's program that begins so, and returns the rest of it.
-func (s *site) line(m *machine, begin string) string {
+// awaitLine waits for a line of a machine's program that begins so, and returns the rest of it.
+func (s *site) awaitLine(m *host, begin string) string {
 	s.t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(stepTimeout)
 	for {
 		select {
 		case text, ok := <-m.out:
@@ -192,17 +192,17 @@ func (s *site) line(m *machine, begin string) string {
 	}
 }
 
-func (s *site) ready(m *machine) { s.line(m, "ready ") }
+func (s *site) awaitReady(m *host) { s.awaitLine(m, "ready ") }
 
 // approve lets a machine in that asks to join.
-func (s *site) approve(m *machine) {
+func (s *site) approve(m *host) {
 	s.t.Helper()
-	s.filled["JOIN"], s.filled["FINGERPRINT"] = s.line(m, "join "), s.line(m, "fingerprint ")
-	s.types("cryptoserve cluster approve JOIN FINGERPRINT")
+	s.placeholders["JOIN"], s.placeholders["FINGERPRINT"] = s.awaitLine(m, "join "), s.awaitLine(m, "fingerprint ")
+	s.mustRun("cryptoserve cluster approve JOIN FINGERPRINT")
 }
 
-// cut is a power cut.
-func (s *site) cut(m *machine) {
+// kill ends a node as a power failure would.
+func (s *site) kill(m *host) {
 	if m.running == nil {
 		return
 	}
@@ -214,16 +214,16 @@ func (s *site) cut(m *machine) {
 }
 
 // stop ends a node as a service manager does.
-func (s *site) stop(m *machine) {
+func (s *site) stop(m *host) {
 	s.t.Helper()
 	if err := m.running.Process.Signal(syscall.SIGTERM); err != nil {
 		s.t.Fatal(err)
 	}
-	s.ended(m)
+	s.awaitExit(m)
 }
 
-// ended waits until a program has ended well.
-func (s *site) ended(m *machine) {
+// awaitExit waits until a process has exited successfully.
+func (s *site) awaitExit(m *host) {
 	s.t.Helper()
 	if err := m.running.Wait(); err != nil {
 		s.t.Fatalf("%s ended with %v:\n%s", m.name, err, &m.log)
@@ -231,41 +231,41 @@ func (s *site) ended(m *machine) {
 	m.running = nil
 }
 
-// follow types the commands of a page. Those of cryptoserved are typed at the machine.
-func (s *site) follow(page string, m *machine) {
+// followRunbook runs the commands of a runbook. Those of cryptoserved are typed at the machine.
+func (s *site) followRunbook(page string, m *host) {
 	s.t.Helper()
 	joining := false
-	for _, c := range commands(s.t, page) {
+	for _, c := range runbookCommands(s.t, page) {
 		program, _, _ := strings.Cut(c, " ")
 		if program != "cryptoserved" {
-			s.types(c)
+			s.mustRun(c)
 			continue
 		}
-		s.filled["FILE"] = m.config()
-		args := strings.Fields(s.fill(c))[1:]
+		s.placeholders["FILE"] = m.config()
+		args := strings.Fields(s.expand(c))[1:]
 		switch args[0] {
 		case "serve":
 			if joining {
-				s.line(m, "joined")
-				s.ended(m)
+				s.awaitLine(m, "joined")
+				s.awaitExit(m)
 			}
 			s.launch(m, args...)
-			s.ready(m)
+			s.awaitReady(m)
 		case "join":
 			s.launch(m, args...)
 			joining = true
-			s.filled["JOIN"], s.filled["FINGERPRINT"] = s.line(m, "join "), s.line(m, "fingerprint ")
+			s.placeholders["JOIN"], s.placeholders["FINGERPRINT"] = s.awaitLine(m, "join "), s.awaitLine(m, "fingerprint ")
 		default:
-			s.types(c)
+			s.mustRun(c)
 		}
 	}
 }
 
-// fill puts in what the reader of a command knows.
-func (s *site) fill(c string) string {
+// expand replaces the placeholders of a runbook command.
+func (s *site) expand(c string) string {
 	s.t.Helper()
-	return blank.ReplaceAllStringFunc(c, func(word string) string {
-		value, ok := s.filled[word]
+	return placeholder.ReplaceAllStringFunc(c, func(word string) string {
+		value, ok := s.placeholders[word]
 		if !ok {
 			s.t.Fatalf("%q: nobody could know %s", c, word)
 		}
@@ -273,53 +273,53 @@ func (s *site) fill(c string) string {
 	})
 }
 
-// types runs a command of the operator, which has to succeed.
-func (s *site) types(c string) {
+// mustRun runs a command of the operator, which has to succeed.
+func (s *site) mustRun(c string) {
 	s.t.Helper()
-	if err := s.tries(c); err != nil {
-		s.t.Fatalf("%s: %v\n%s", c, err, s.said)
+	if err := s.tryRun(c); err != nil {
+		s.t.Fatalf("%s: %v\n%s", c, err, s.output)
 	}
 }
 
-// tries runs a command of the operator. Where it is for the node that leads, and a busy machine has had another one lead since, the
+// tryRun runs a command of the operator. Where it is for the node that leads, and a busy machine has had another one lead since, the
 // operator gives the lead back first: the backups are where they were made.
-func (s *site) tries(c string) error {
+func (s *site) tryRun(c string) error {
 	s.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(stepTimeout); ; time.Sleep(100 * time.Millisecond) {
 		err := s.once(c)
-		if err == nil || !strings.Contains(s.said, "only the node that leads") || time.Now().After(end) {
+		if err == nil || !strings.Contains(s.output, "only the node that leads") || time.Now().After(end) {
 			return err
 		}
-		_ = s.once("cryptoserve cluster transfer " + s.at.name) // the next try tells
+		_ = s.once("cryptoserve cluster transfer " + s.target.name) // the next try tells
 	}
 }
 
 func (s *site) once(c string) error {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), stepTimeout)
 	defer cancel()
-	run := exec.CommandContext(ctx, "bash", "-c", s.fill(c))
+	run := exec.CommandContext(ctx, "bash", "-c", s.expand(c))
 	run.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "CRYPTOSERVE_HOME="+s.dir)
-	if s.at != nil {
-		run.Env = append(run.Env, "CRYPTOSERVE_SERVER=https://"+s.at.api, "CRYPTOSERVE_CA="+filepath.Join(s.machines[0].dir, "ca.pem"),
+	if s.target != nil {
+		run.Env = append(run.Env, "CRYPTOSERVE_SERVER=https://"+s.target.api, "CRYPTOSERVE_CA="+filepath.Join(s.hosts[0].dir, "ca.pem"),
 			"CRYPTOSERVE_TOKEN_FILE="+s.session)
 	}
-	if s.typing != nil {
-		run.Stdin = strings.NewReader(s.typing())
+	if s.stdin != nil {
+		run.Stdin = strings.NewReader(s.stdin())
 	}
 	var hints bytes.Buffer
 	run.Stderr = &hints
 	out, err := run.Output()
-	if s.said = string(out); err != nil {
-		s.said += hints.String()
+	if s.output = string(out); err != nil {
+		s.output += hints.String()
 	}
 	switch {
 	case err != nil:
 	case strings.Contains(c, "cluster invite"):
-		s.filled["CODE"] = invitation.FindString(s.said)
+		s.placeholders["CODE"] = invitation.FindString(s.output)
 	case strings.Contains(c, "recover-access"):
-		s.filled["CODE"] = filepath.Join(s.dir, "code")
-		return os.WriteFile(s.filled["CODE"], out, 0o600)
+		s.placeholders["CODE"] = filepath.Join(s.dir, "code")
+		return os.WriteFile(s.placeholders["CODE"], out, 0o600)
 	}
 	return err
 }

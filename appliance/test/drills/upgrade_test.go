@@ -10,8 +10,8 @@ import (
 	"cryptoserve/tools/compat"
 )
 
-// released builds the program of the last release.
-func released(t *testing.T) string {
+// buildPreviousRelease builds the program of the last release.
+func buildPreviousRelease(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "cryptoserved")
 	if err := compat.Daemon(t.Context(), fmt.Sprint("v", command.Newest()-1), path); err != nil {
@@ -20,28 +20,28 @@ func released(t *testing.T) string {
 	return path
 }
 
-// upgradeUndone goes back to the released program after all nodes had today's, one after the other.
-func upgradeUndone(s *site) *outcome {
-	s.filled["FORMER"] = s.machines[0].program
-	for _, m := range s.machines {
+// rollBackUpgrade goes back to the released program after all nodes had today's, one after the other.
+func rollBackUpgrade(s *site) *outcome {
+	s.placeholders["FORMER"] = s.hosts[0].program
+	for _, m := range s.hosts {
 		s.stop(m)
 		m.program = filepath.Join(m.dir, "cryptoserved")
-		s.types(fmt.Sprintf("install -m 755 %s %s", filepath.Join(bin, "cryptoserved"), m.program))
+		s.mustRun(fmt.Sprintf("install -m 755 %s %s", filepath.Join(bin, "cryptoserved"), m.program))
 		s.launch(m, "serve", "--config", m.config())
-		s.ready(m)
-		s.whole()
+		s.awaitReady(m)
+		s.awaitHealthy()
 	}
-	s.seal("with the new program")
-	o := &outcome{began: time.Now(), served: true, saw: "upgrade-not-finalised"}
-	s.until(func() bool { return s.tries("cryptoserve status | grep "+o.saw) == nil })
-	for i, m := range s.machines {
-		s.at = s.machines[(i+1)%len(s.machines)]
+	s.encryptSamples("with the new program")
+	o := &outcome{began: time.Now(), served: true, symptom: "upgrade-not-finalised"}
+	s.until(func() bool { return s.tryRun("cryptoserve status | grep "+o.symptom) == nil })
+	for i, m := range s.hosts {
+		s.target = s.hosts[(i+1)%len(s.hosts)]
 		s.stop(m)
-		s.filled["PROGRAM"] = m.program
-		s.follow("upgrade-undone", m)
-		s.whole()
-		s.seal("on the way back")
+		s.placeholders["PROGRAM"] = m.program
+		s.followRunbook("upgrade-undone", m)
+		s.awaitHealthy()
+		s.encryptSamples("on the way back")
 	}
-	o.back = time.Since(o.began)
+	o.recoveryTime = time.Since(o.began)
 	return o
 }

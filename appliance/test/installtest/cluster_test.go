@@ -19,7 +19,7 @@ import (
 // cluster is machines with a node each.
 type cluster struct {
 	*lab
-	nodes []*machine
+	nodes []*host
 }
 
 // TestCluster installs three machines, has one die, and updates all of them while clients encrypt. In the end every ciphertext opens.
@@ -35,7 +35,7 @@ func TestCluster(t *testing.T) {
 			for _, other := range c.nodes {
 				m.run(fmt.Sprintf("grep -q %[1]s /etc/hosts || echo %[2]s %[1]s >>/etc/hosts", other.name, other.address))
 			}
-			m.run(quietly + manual(t, "From the repository"))
+			m.run(noninteractive + manual(t, "From the repository"))
 		})
 	}
 	installing.Wait()
@@ -51,35 +51,35 @@ until grep -so 'cryptoserve cluster approve .*' /root/join; do kill -0 $joining 
 		m.run("until grep 'is operational\\|is degraded' /root/join; do sleep 0.1; done")
 		code = invitation.FindString(first.run(as("alice") + "cryptoserve cluster invite"))
 	}
-	c.whole()
+	c.awaitHealthy()
 	l := c.newLoad(first.run("cat /root/record.txt"), first.run("cat /root/app.token"))
 
-	l.during("a machine that dies", func() {
+	l.underLoad("a machine that dies", func() {
 		c.boot("kill", "node-3")
 		first.run(as("bob") + `timeout 60 sh -c 'until cryptoserve cluster status | grep "2 of 3 nodes are healthy"; do sleep 0.2; done'`)
 		c.boot("start", c.root, "node-3", c.nodes[2].address)
-		c.whole()
+		c.awaitHealthy()
 	})
 
-	c.upgrades(l, c.newer())
+	c.upgradeAndRollBack(l, c.buildNewerPackage())
 
 	for _, m := range c.nodes {
-		m.run(quietly + `cp /etc/cryptoserve/config.yaml /root/config.yaml
+		m.run(noninteractive + `cp /etc/cryptoserve/config.yaml /root/config.yaml
 apt-get purge --yes cryptoserve
 apt-get install --yes cryptoserve
 cp /root/config.yaml /etc/cryptoserve/config.yaml
 systemctl start cryptoserve`)
-		c.whole()
+		c.awaitHealthy()
 	}
-	l.opens()
+	l.decryptAll()
 }
 
-// upgrades has the nodes go to a newer package and back while clients encrypt.
-func (c *cluster) upgrades(l *load, newer string) {
+// upgradeAndRollBack has the nodes go to a newer package and back while clients encrypt.
+func (c *cluster) upgradeAndRollBack(l *load, newer string) {
 	c.t.Helper()
 	first := c.nodes[0]
-	c.installs(newer, "cryptoserve upgrade")
-	l.during("an upgrade that a power cut stops, and that is called again", func() {
+	c.installPackage(newer, "cryptoserve upgrade")
+	l.underLoad("an upgrade that a power cut stops, and that is called again", func() {
 		out := first.run(as("alice") + `cryptoserve upgrade --all >/root/upgrade 2>&1 & upgrade=$!
 until grep 'goes from' /root/upgrade; do kill -0 $upgrade || { cat /root/upgrade; exit 1; }; sleep 0.1; done
 kill -9 $upgrade`)
@@ -90,24 +90,24 @@ kill -9 $upgrade`)
 			}
 		}
 		first.run(as("alice") + "cryptoserve upgrade --all")
-		c.runs(newerVersion)
+		c.requireVersions(newerVersion)
 	})
-	c.installs("--allow-downgrades cryptoserve="+first.run("apt-cache madison cryptoserve | awk '{ print $3 }'"), "cryptoserve upgrade")
-	l.during("the way back, begun on all machines at once", func() {
+	c.installPackage("--allow-downgrades cryptoserve="+first.run("apt-cache madison cryptoserve | awk '{ print $3 }'"), "cryptoserve upgrade")
+	l.underLoad("the way back, begun on all machines at once", func() {
 		var back sync.WaitGroup
 		for _, m := range c.nodes {
 			back.Go(func() { m.run("cryptoserve upgrade --wait 4m") })
 		}
 		back.Wait()
-		c.runs("")
+		c.requireVersions("")
 	})
 }
 
 // newerVersion sorts behind that of every build.
 const newerVersion = "99"
 
-// newer makes a package of the same program that says that it is newer, and returns where it is on each machine.
-func (c *cluster) newer() (path string) {
+// buildNewerPackage makes a package of the same program that says that it is newer, and returns where it is on each machine.
+func (c *cluster) buildNewerPackage() (path string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
 	if _, err := programs.Build(dir, programs.Daemon, "-ldflags", "-s -w -X cryptoserve/appliance.Version="+newerVersion); err != nil {
@@ -135,18 +135,18 @@ dpkg-deb --build -Zgzip -z1 tree newer.deb`, "sh", built(c.t, "amd64.deb")[0], n
 	return "/srv/newer.deb"
 }
 
-// installs installs a package on every machine, which restarts nothing and says what to do.
-func (c *cluster) installs(what, says string) {
+// installPackage installs a package on every machine, which restarts nothing and says what to do.
+func (c *cluster) installPackage(what, says string) {
 	c.t.Helper()
 	for _, m := range c.nodes {
-		m.says(quietly+"apt-get install --yes "+strings.TrimSpace(what), says)
+		m.requireOutput(noninteractive+"apt-get install --yes "+strings.TrimSpace(what), says)
 	}
 }
 
-// runs wants every node to run a version of the program, and what is installed.
-func (c *cluster) runs(version string) {
+// requireVersions wants every node to run a version of the program, and what is installed.
+func (c *cluster) requireVersions(version string) {
 	c.t.Helper()
-	c.whole()
+	c.awaitHealthy()
 	var status struct {
 		Members []struct{ Program, Installed string }
 	}
@@ -160,14 +160,14 @@ func (c *cluster) runs(version string) {
 	}
 }
 
-// whole waits until one of three nodes can fail.
-func (c *cluster) whole() {
+// awaitHealthy waits until one of three nodes can fail.
+func (c *cluster) awaitHealthy() {
 	c.t.Helper()
 	c.nodes[0].run(as("bob") + `timeout 120 sh -c 'until cryptoserve cluster status >/tmp/status 2>&1 && grep "1 of 3" /tmp/status; do sleep 0.2; done' || { cat /tmp/status; exit 1; }`)
 }
 
-// during has clients encrypt while something happens, and wants each of them to be served by the second try at the latest.
-func (l *load) during(what string, act func()) {
+// underLoad has clients encrypt while something happens, and wants each of them to be served by the second try at the latest.
+func (l *load) underLoad(what string, act func()) {
 	l.t.Helper()
 	ctx, end := context.WithCancel(l.t.Context())
 	done := make(chan struct{})

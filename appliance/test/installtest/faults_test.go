@@ -22,7 +22,7 @@ chmod +x /usr/local/sbin/ending`
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("f1", "10.78.1.1")
-	m.run(quietly + manual(t, "From the repository"))
+	m.run(noninteractive + manual(t, "From the repository"))
 	m.run(begin + firstRun)
 	m.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed; cp /etc/cryptoserve/config.yaml /root/config.yaml")
 
@@ -43,33 +43,33 @@ func TestFaults(t *testing.T) {
 		{"remove", "postrm", "systemctl"},
 		{"install", "postinst", "systemctl"},
 	} {
-		again := quietly + "apt-get " + end.act + " --yes cryptoserve"
+		again := noninteractive + "apt-get " + end.act + " --yes cryptoserve"
 		ends(again, end.script, end.at)
 		m.run(again)
 	}
 	m.run("cp /root/config.yaml /etc/cryptoserve/config.yaml; systemctl start cryptoserve")
 	opens := func() {
 		t.Helper()
-		m.says(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
+		m.requireOutput(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
 	}
 	opens()
 
 	// An older package over the new one, while the node runs.
 	const process = "systemctl show --property MainPID cryptoserve"
 	before := m.run(process)
-	const older = quietly + "apt-get install --yes --allow-downgrades /tmp/older.deb"
+	const older = noninteractive + "apt-get install --yes --allow-downgrades /tmp/older.deb"
 	m.run(`dpkg-deb --raw-extract /srv/cryptoserve/cryptoserve_*_amd64.deb /tmp/older
 sed -i 's/^Version: .*/Version: 0~1-1/' /tmp/older/DEBIAN/control
 dpkg-deb --build -Znone /tmp/older /tmp/older.deb`)
 	ends(older, "postinst", "systemd-tmpfiles")
-	m.says(older, "goes on with the former program")
+	m.requireOutput(older, "goes on with the former program")
 	if after := m.run(process); after != before {
 		t.Errorf("an installation restarted the node: %s, then %s", before, after)
 	}
 	opens()
 	m.run("systemctl restart cryptoserve")
 	opens()
-	m.says("apt-get install --yes cryptoserve", "goes on with the former program")
+	m.requireOutput("apt-get install --yes cryptoserve", "goes on with the former program")
 
 	for name, f := range map[string]struct{ breaks, says, mends string }{
 		"a file of another user": {

@@ -13,7 +13,7 @@ import (
 
 // TestImage unpacks the OCI image, runs the job of the manual's pipeline in it, and then what the image runs by itself.
 func TestImage(t *testing.T) {
-	needPackages(t)
+	requirePackages(t)
 	archive := filepath.Join(*packages, "cryptoserve-image.tar")
 	dir := t.TempDir()
 	command := func(name string, args ...string) string {

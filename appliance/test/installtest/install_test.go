@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// needPackages fails the test if no package directory was given.
-func needPackages(t *testing.T) {
+// requirePackages fails the test if no package directory was given.
+func requirePackages(t *testing.T) {
 	t.Helper()
 	if *packages == "" {
 		t.Fatal("-packages is missing: run this test with 'make e2e-install'")
@@ -40,13 +40,13 @@ func built(t *testing.T, suffix string) []string {
 	return files
 }
 
-// quietly keeps the tools of Debian from asking questions.
-const quietly = "export DEBIAN_FRONTEND=noninteractive\n"
+// noninteractive keeps the tools of Debian from asking questions.
+const noninteractive = "export DEBIAN_FRONTEND=noninteractive\n"
 
 // TestLintian holds the packages against Debian's rules. Each exception is in tools/package/files/lintian-overrides, with its reason.
 func TestLintian(t *testing.T) {
 	t.Parallel()
-	needPackages(t)
+	requirePackages(t)
 	files := built(t, ".deb")
 	// initial-upload-closes-no-bugs is about uploads to Debian.
 	args := []string{"--allow-root", "--fail-on", "error,warning", "--suppress-tags", "initial-upload-closes-no-bugs"}
@@ -58,7 +58,7 @@ func TestLintian(t *testing.T) {
 // TestReproducible builds the packages again, elsewhere and under other settings, and wants the same bytes.
 // The output directory already holds other files, which must be neither changed nor indexed.
 func TestReproducible(t *testing.T) {
-	needPackages(t)
+	requirePackages(t)
 	again := t.TempDir()
 	existing := []string{"index.html", "stage/usr/notes", "keyring/notes", "cryptoserve_0~1-1_amd64.deb", "other_1_all.deb"}
 	for _, name := range existing {
@@ -100,13 +100,13 @@ TZ=Asia/Tokyo LANG=C tools/package/build.sh "$VERSION" dist`, again)
 func TestPackage(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("n1", "10.78.0.1")
-	m.says(quietly+manual(t, "From the repository"), "nothing was started")
+	m.requireOutput(noninteractive+manual(t, "From the repository"), "nothing was started")
 	m.run("test -s /usr/share/doc/cryptoserve/manual/bad-days/dead-node.md; test -s /usr/share/man/man8/cryptoserved.8.gz")
 	if state, _ := m.try("systemctl is-active cryptoserve || systemctl is-enabled cryptoserve"); strings.TrimSpace(state) != "inactive\ndisabled" {
 		t.Errorf("the installation started or enabled the service: %s", state)
 	}
 
-	m.says("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+manual(t, "A node for tests")+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
+	m.requireOutput("useradd --create-home ci; cat >/home/ci/job <<'EOF'\nset -e\n"+manual(t, "A node for tests")+`echo hello from CI | cryptoserve encrypt --context user-pii | cryptoserve decrypt --context user-pii
 kill $!; wait
 EOF
 runuser -u ci -- bash /home/ci/job`, "hello from CI")
@@ -121,7 +121,7 @@ runuser -u ci -- bash /home/ci/job`, "hello from CI")
 		if out, err := m.try("pgrep cryptoserved"); err == nil {
 			t.Errorf("the node runs after apt-get %s: %s", act, out)
 		}
-		m.run(quietly + "apt-get install --yes cryptoserve; cp /root/config.yaml /etc/cryptoserve/config.yaml; systemctl start cryptoserve; grep 4711 /etc/cryptoserve/token.pin")
-		m.says(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
+		m.run(noninteractive + "apt-get install --yes cryptoserve; cp /root/config.yaml /etc/cryptoserve/config.yaml; systemctl start cryptoserve; grep 4711 /etc/cryptoserve/token.pin")
+		m.requireOutput(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
 	}
 }

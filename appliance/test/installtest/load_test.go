@@ -51,7 +51,7 @@ func (c *cluster) newLoad(ca, token string) *load {
 }
 
 // call sends a request to a node and reads the field of that name from its answer.
-func (l *load) call(m *machine, operation, field string, in map[string]string) (string, error) {
+func (l *load) call(m *host, operation, field string, in map[string]string) (string, error) {
 	body, err := json.Marshal(in)
 	if err != nil {
 		return "", err
@@ -77,8 +77,8 @@ func (l *load) call(m *machine, operation, field string, in map[string]string) (
 	return value, nil
 }
 
-// mostTries is how often a client tries, once a second: far above what is needed, because the machine may have much else to do.
-const mostTries = 60
+// maxAttempts is how often a client tries, once a second: far above what is needed, because the machine may have much else to do.
+const maxAttempts = 60
 
 // run encrypts until ctx ends, a hundred times a second at most.
 func (l *load) run(ctx context.Context) {
@@ -90,7 +90,7 @@ func (l *load) run(ctx context.Context) {
 			l.retried++
 			tries := 0
 			var again error
-			for ; tries < mostTries; tries++ {
+			for ; tries < maxAttempts; tries++ {
 				time.Sleep(time.Second)
 				if sealed, again = l.call(l.nodes[(number+1+tries)%3], "encrypt", "ciphertext", in); again == nil {
 					break
@@ -107,8 +107,8 @@ func (l *load) run(ctx context.Context) {
 	}
 }
 
-// opens decrypts all that was encrypted, each at another node than it came from.
-func (l *load) opens() {
+// decryptAll decrypts all that was encrypted, each at another node than it came from.
+func (l *load) decryptAll() {
 	l.t.Helper()
 	for number, sealed := range l.sealed {
 		text, err := l.call(l.nodes[(number+2)%3], "decrypt", "plaintext", map[string]string{"ciphertext": sealed, "context": "user-pii"})

@@ -18,11 +18,11 @@ import (
 
 var packages = flag.String("packages", "", "the folder of the packages and their apt repository, from make deb")
 
-// needs are the packages of Debian that the machines have from the start; later is what apt can install there without a network.
+// basePackages are the packages of Debian that the machines have from the start; later is what apt can install there without a network.
 const (
-	needs = "procps iproute2 curl ca-certificates"
-	later = "softhsm2 rpm gpg"
-	tree  = "bookworm-4" // has another number when these change
+	basePackages   = "procps iproute2 curl ca-certificates"
+	cachedPackages = "softhsm2 rpm gpg"
+	tree           = "bookworm-4" // has another number when these change
 )
 
 // lab has the machines of a test.
@@ -35,7 +35,7 @@ type lab struct {
 // newLab makes the Debian tree, once for all runs, and ends the machines with the test.
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	needPackages(t)
+	requirePackages(t)
 	testenv.Require(t, errors.Join(testenv.CanMount(), testenv.CanManageNetworks()))
 	cache, err := filepath.Abs("../../../.cache/installtest")
 	if err != nil {
@@ -54,19 +54,19 @@ func newLab(t *testing.T) *lab {
 			t.Errorf("umount: %v: %s", err, out)
 		}
 	})
-	making.Lock()
-	defer making.Unlock()
-	l.boot(append([]string{"make", l.root}, strings.Fields(needs)...)...)
+	rootfsMutex.Lock()
+	defer rootfsMutex.Unlock()
+	l.boot(append([]string{"make", l.root}, strings.Fields(basePackages)...)...)
 	return l
 }
 
-// making keeps tests that run beside each other from making the same tree.
-var making sync.Mutex
+// rootfsMutex keeps parallel tests from building the same root file system.
+var rootfsMutex sync.Mutex
 
 // command returns a call of boot.sh, which says itself what each of its commands does.
 func (l *lab) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "testdata/boot.sh", args...)
-	cmd.Env = append(os.Environ(), "BOOT_STATE="+l.state, "LATER="+later)
+	cmd.Env = append(os.Environ(), "BOOT_STATE="+l.state, "LATER="+cachedPackages)
 	return cmd
 }
 
@@ -77,17 +77,17 @@ func (l *lab) boot(args ...string) {
 	}
 }
 
-// machine is a Debian with a systemd.
-type machine struct {
+// host is a Debian container with systemd.
+type host struct {
 	*lab
 	name, address string
 	output        bytes.Buffer // everything that its scripts printed
 }
 
 // start boots a fresh machine with the packages in /srv/cryptoserve.
-func (l *lab) start(name, address string) *machine {
+func (l *lab) start(name, address string) *host {
 	l.t.Helper()
-	m := &machine{lab: l, name: name, address: address}
+	m := &host{lab: l, name: name, address: address}
 	if out, err := l.command(context.Background(), "start", l.root, name, address).CombinedOutput(); err != nil {
 		console, _ := os.ReadFile(filepath.Join(l.state, "nodes", name, "console.log"))
 		l.t.Fatalf("boot %s (testdata/boot.sh lists the requirements): %v: %s\n%s", name, err, out, console)
@@ -103,7 +103,7 @@ func (l *lab) start(name, address string) *machine {
 	return m
 }
 
-func (m *machine) copyPackages() {
+func (m *host) copyPackages() {
 	m.t.Helper()
 	archive := []string{"-c", "-C", *packages, "Packages", "Packages.gz", "Release", "InRelease"}
 	archive = append(archive, "cryptoserve-archive-keyring.gpg")
@@ -121,20 +121,20 @@ func (m *machine) copyPackages() {
 	}
 }
 
-// patience ends a script that hangs. It is far above what any of them takes.
-const patience = 5 * time.Minute
+// scriptTimeout ends a script that hangs. It is far above what any of them takes.
+const scriptTimeout = 5 * time.Minute
 
 // try runs a script as root on the machine and returns what it printed.
-func (m *machine) try(script string) (string, error) {
+func (m *host) try(script string) (string, error) {
 	m.t.Helper()
 	return m.tryWithInput(script, "")
 }
 
 // tryWithInput is try with text on standard input.
-func (m *machine) tryWithInput(script, input string) (string, error) {
+func (m *host) tryWithInput(script, input string) (string, error) {
 	m.t.Helper()
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), scriptTimeout)
 	defer cancel()
 	cmd := m.command(ctx, "exec", m.name, "sh", "-ec", script)
 	cmd.WaitDelay = time.Second // what the script started may go on, and hold its output open
@@ -152,7 +152,7 @@ func (m *machine) tryWithInput(script, input string) (string, error) {
 }
 
 // run wants the script to succeed.
-func (m *machine) run(script string) string {
+func (m *host) run(script string) string {
 	m.t.Helper()
 	out, err := m.try(script)
 	if err != nil {
@@ -161,8 +161,8 @@ func (m *machine) run(script string) string {
 	return out
 }
 
-// says wants what a script prints to contain each of the words.
-func (m *machine) says(script string, words ...string) string {
+// requireOutput requires each of the words in the output of a script.
+func (m *host) requireOutput(script string, words ...string) string {
 	m.t.Helper()
 	out := m.run(script)
 	for _, word := range words {

@@ -6,14 +6,14 @@ import "testing"
 func TestRPM(t *testing.T) {
 	t.Parallel()
 	m := newLab(t).start("r1", "10.78.3.1")
-	m.run(quietly + "apt-get install --yes rpm; cp /srv/cryptoserve/cryptoserve-*.rpm /root/new.rpm")
+	m.run(noninteractive + "apt-get install --yes rpm; cp /srv/cryptoserve/cryptoserve-*.rpm /root/new.rpm")
 	m.run(`dpkg-deb --fsys-tarfile /srv/cryptoserve/cryptoserve_*.deb | tar -t | sed -n 's|^\./||; /[^/]$/p' | grep -v lintian >/root/deb
 rpm --query --package --list /root/new.rpm | sed 's|^/||' >/root/rpm
 if grep -vxFf /root/rpm /root/deb; then echo are only in the deb; exit 1; fi`)
 	const act = "rpm --force-debian --nodeps "
 	m.run(act + "--install /root/new.rpm")
 	m.run("systemctl start cryptoserve; systemctl status cryptoserve | grep unprovisioned")
-	m.says(act+"--upgrade --force /root/new.rpm", "cryptoserve upgrade")
+	m.requireOutput(act+"--upgrade --force /root/new.rpm", "cryptoserve upgrade")
 	m.run("systemctl is-active cryptoserve")
 	m.run(act + "--erase cryptoserve; test -d /var/lib/cryptoserve")
 	if out, err := m.try("pgrep cryptoserved"); err == nil {

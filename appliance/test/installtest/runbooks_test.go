@@ -32,7 +32,7 @@ func TestRunbooks(t *testing.T) {
 	s := &site{lab: newLab(t), secrets: secrets{}, shares: map[int]string{}}
 	hosts := s.install(1, "node-1", "node-2", "node-3", "desk")
 	s.nodes, s.desk = hosts[:3:3], hosts[3]
-	s.desk.says(quietly+manual(t, "Verify the signing key"), s.signingKey())
+	s.desk.requireOutput(noninteractive+manual(t, "Verify the signing key"), s.signingKey())
 
 	s.setUp()
 	s.alice("cryptoserve app create till --grant user-pii --out-dir apps")
@@ -49,7 +49,7 @@ func TestRunbooks(t *testing.T) {
 
 	config := s.nodes[0].read(configFile)
 	s.nodes[1].run("tar -c -C " + dataDir + " token token.pin token.so-pin >/media/share/hsm-copy.tar")
-	s.parallel(s.nodes, func(m *machine) {
+	s.parallel(s.nodes, func(m *host) {
 		m.collectDiagnostics()
 		m.powerOff()
 	})
@@ -68,12 +68,12 @@ func TestRunbooks(t *testing.T) {
 // setUp follows "From nothing to three nodes".
 func (s *site) setUp() {
 	first := s.nodes[0]
-	s.parallel(append(s.nodes, s.desk), func(m *machine) {
+	s.parallel(append(s.nodes, s.desk), func(m *host) {
 		for _, node := range s.nodes {
 			m.resolve(node.fqdn(), node)
 		}
 	})
-	s.parallel(s.nodes, func(m *machine) {
+	s.parallel(s.nodes, func(m *host) {
 		m.mountShare()
 		m.run(s.block(operations, "ReadWritePaths="))
 		m.verifyUnit()
@@ -110,12 +110,12 @@ dpkg-deb --fsys-tarfile /srv/cryptoserve/cryptoserve_*.deb | tar -xO ./usr/bin/c
 }
 
 // verifyUnit requires systemd to understand every line of the unit and its drop-ins.
-func (m *machine) verifyUnit() {
+func (m *host) verifyUnit() {
 	m.t.Helper()
 	m.run("! systemd-analyze verify --man=no cryptoserve.service 2>&1 | grep cryptoserve")
 }
 
-func (s *site) join(m *machine) {
+func (s *site) join(m *host) {
 	code := s.match(`(csj1_\S+)`, s.alice(s.block(operations, "cluster invite")))
 	join := s.line(operations, "cryptoserve join CODE", "CODE", code)
 	m.run("(set +e; " + join + "; echo exit status $?) >/root/join.log 2>&1 &")
@@ -125,7 +125,7 @@ func (s *site) join(m *machine) {
 		"FINGERPRINT", s.match(`cluster approve \S+ '?([^'\n]+)`, printed))
 	s.desk.run(asUser("bob", approve))
 	m.await("grep '^exit status' /root/join.log")
-	m.says("cat /root/join.log", "exit status 0")
+	m.requireOutput("cat /root/join.log", "exit status 0")
 }
 
 // reload adds a DNS name to each node, which must serve it without a restart.
@@ -137,7 +137,7 @@ func (s *site) reload() {
 		m.run("sed -i 's/^names:.*/" + names + "/' " + configFile + "\n" + s.block(tlsPage, "systemctl reload"))
 		s.desk.resolve("keys.example.com", m)
 		s.awaitReady("keys.example.com")
-		m.says(pid, before)
+		m.requireOutput(pid, before)
 	}
 }
 
@@ -188,7 +188,7 @@ func (s *site) restoreInPlace() {
 }
 
 // resume takes the steps that follow any restore, and decrypts the messages.
-func (s *site) resume(node *machine, messages []string) {
+func (s *site) resume(node *host, messages []string) {
 	s.awaitReady(node.fqdn())
 	s.login(node)
 	s.alice("cryptoserve app rotate till --out-dir apps")
@@ -213,15 +213,15 @@ func (s *site) rotateMasterKey() {
 func (s *site) plannedShutdown() {
 	leader := s.leader()
 	s.alice(s.block(shutdown, "cluster shutdown"))
-	s.parallel(s.nodes, func(m *machine) {
+	s.parallel(s.nodes, func(m *host) {
 		m.await(`test "$(systemctl is-active cryptoserve)" = inactive`)
 		m.powerOff()
 	})
-	start := func(m *machine) {
+	start := func(m *host) {
 		m.powerOn()
 		m.run(s.block(shutdown, "systemctl start"))
 	}
-	followers := slices.DeleteFunc(slices.Clone(s.nodes), func(m *machine) bool { return m == leader })
+	followers := slices.DeleteFunc(slices.Clone(s.nodes), func(m *host) bool { return m == leader })
 	s.parallel(followers, start)
 	for _, m := range followers {
 		s.awaitReady(m.fqdn())
@@ -237,7 +237,7 @@ func (s *site) plannedShutdown() {
 }
 
 // collectDiagnostics prints what an operator would send to support. Findings make doctor exit with an error.
-func (m *machine) collectDiagnostics() {
+func (m *host) collectDiagnostics() {
 	m.t.Helper()
 	m.await("cryptoserve status")
 	m.run("systemctl status --no-pager cryptoserve; cryptoserve doctor --config " + configFile + " || true")
@@ -247,7 +247,7 @@ func (m *machine) collectDiagnostics() {
 const restoredBackup = dataDir + "/site.csbackup"
 
 // prepare follows "Prepare the host" and gives the host the DNS name of the first node.
-func (s *site) prepare(m *machine, config string, from backup) {
+func (s *site) prepare(m *host, config string, from backup) {
 	if _, err := m.tryWithInput("cat >"+configFile, config); err != nil {
 		s.t.Fatal(err)
 	}
@@ -257,7 +257,7 @@ func (s *site) prepare(m *machine, config string, from backup) {
 }
 
 // finishRecovery follows "After the restore" and requires the data of the backup to decrypt.
-func (s *site) finishRecovery(m *machine, from backup) {
+func (s *site) finishRecovery(m *host, from backup) {
 	s.resume(s.nodes[0], from.messages)
 	s.alice("cryptoserve support bundle --out bundle-" + m.name + ".json")
 	m.collectDiagnostics()
@@ -266,7 +266,7 @@ func (s *site) finishRecovery(m *machine, from backup) {
 }
 
 // recoverWithShares rebuilds the site on a fresh host from a backup and the shares of three custodians.
-func (s *site) recoverWithShares(m *machine, config string, from backup, a, b, c int) {
+func (s *site) recoverWithShares(m *host, config string, from backup, a, b, c int) {
 	s.prepare(m, config, from)
 	recoverKeys := s.line(tokensGone, "cryptoserved recover", "BACKUP", restoredBackup)
 	if out, err := m.tryWithInput(recoverKeys, s.shares[a]+s.shares[b]); err == nil {
@@ -283,7 +283,7 @@ func (s *site) recoverWithShares(m *machine, config string, from backup, a, b, c
 }
 
 // restoreWithHSMCopy rebuilds the site on a fresh host from a backup and a copy of a joined node's HSM.
-func (s *site) restoreWithHSMCopy(m *machine, config string, from backup) {
+func (s *site) restoreWithHSMCopy(m *host, config string, from backup) {
 	s.prepare(m, config, from)
 	m.run("mkdir /root/copy; tar -x --no-same-owner -C /root/copy -f /media/share/hsm-copy.tar")
 	m.run(s.block(siteGone, "COPY/", "COPY", "/root/copy") + "rm -r /root/copy /media/share/hsm-copy.tar")
@@ -293,7 +293,7 @@ func (s *site) restoreWithHSMCopy(m *machine, config string, from backup) {
 
 // allowShare starts with a node that has a mounted share but no drop-in. Backups must fail and name the fix, work with
 // the documented drop-in, and fail again when the share is not mounted.
-func (s *site) allowShare(m *machine) {
+func (s *site) allowShare(m *host) {
 	create := asUser("alice", s.line(operations, "backup create --target share"))
 	if out, err := s.desk.try(create); err == nil || !strings.Contains(out, "ReadWritePaths=") {
 		s.t.Errorf("want an error that names the drop-in, got %v:\n%s", err, out)

@@ -1,7 +1,7 @@
 package installtest
 
 // sandbox has systemd judge the unit, also with each drop-in for an HSM, and looks at what runs.
-func (m *machine) sandbox() {
+func (m *host) sandbox() {
 	m.t.Helper()
 	m.run("systemd-analyze security --offline=true --threshold=20 /usr/lib/systemd/system/cryptoserve.service")
 	m.run(`pid=$(systemctl show --property MainPID --value cryptoserve)

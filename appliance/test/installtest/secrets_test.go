@@ -23,10 +23,10 @@ import (
 type secrets map[string][]string
 
 // diskPath returns where a file that was written on the host is stored, relative to lab.state.
-func (m *machine) diskPath(path string) string { return filepath.Join("nodes", m.name, "upper", path) }
+func (m *host) diskPath(path string) string { return filepath.Join("nodes", m.name, "upper", path) }
 
 // read returns a file from the host's disk without running a command, so that it does not appear in the output.
-func (m *machine) read(path string) string {
+func (m *host) read(path string) string {
 	m.t.Helper()
 	content, err := os.ReadFile(filepath.Join(m.state, m.diskPath(path)))
 	if err != nil {
@@ -36,7 +36,7 @@ func (m *machine) read(path string) string {
 }
 
 // add registers a file that holds one secret, and returns its content.
-func (s secrets) add(m *machine, path string) string {
+func (s secrets) add(m *host, path string) string {
 	m.t.Helper()
 	content := m.read(path)
 	value := strings.TrimSpace(content)
@@ -48,7 +48,7 @@ func (s secrets) add(m *machine, path string) string {
 }
 
 // addPINs registers the PIN files of a node's SoftHSM token.
-func (s secrets) addPINs(m *machine) {
+func (s secrets) addPINs(m *host) {
 	m.t.Helper()
 	s.add(m, dataDir+"/token.pin")
 	s.add(m, dataDir+"/token.so-pin")
@@ -80,7 +80,7 @@ func encodings(value string) [][]byte {
 
 // powerOff stops the host without a shutdown. First it saves what its disk would not show to a search: the journal
 // (which compresses long messages), the file systems in memory, and the output of all commands.
-func (m *machine) powerOff() {
+func (m *host) powerOff() {
 	m.t.Helper()
 	m.run(`journalctl --sync
 journalctl --all --output export >>/var/log/journal.export
@@ -92,14 +92,14 @@ tar -c --one-file-system --ignore-failed-read --warning=none -C / run tmp dev/sh
 }
 
 // powerOn boots the host again from its disk.
-func (m *machine) powerOn() {
+func (m *host) powerOn() {
 	m.t.Helper()
 	m.boot("start", m.root, m.name, m.address)
 }
 
 // plantCanary writes a random value to each kind of place that a secret could leak to. It returns the value and
 // the files in which the search must find it.
-func (m *machine) plantCanary() (canary string, leaks []string) {
+func (m *host) plantCanary() (canary string, leaks []string) {
 	m.t.Helper()
 	canary = rand.Text()
 	_, err := m.tryWithInput(`mkdir /root/canary; cd /root/canary; tee value
@@ -167,7 +167,7 @@ func decompress(content []byte) []byte {
 }
 
 // checkNoLeaks powers off the hosts that are still running and requires each secret to be in its own files only.
-func (l *lab) checkNoLeaks(intended secrets, running []*machine) {
+func (l *lab) checkNoLeaks(intended secrets, running []*host) {
 	l.t.Helper()
 	canary, planted := running[0].plantCanary()
 	for _, m := range running {

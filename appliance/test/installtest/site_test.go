@@ -17,8 +17,8 @@ import (
 // site is the deployment that the manual describes: three nodes, a backup share and the owners' workstation.
 type site struct {
 	*lab
-	nodes    []*machine
-	desk     *machine // the workstation, which also runs the application
+	nodes    []*host
+	desk     *host // the workstation, which also runs the application
 	secrets  secrets
 	shares   map[int]string // what the custodians have on paper
 	messages []string       // plaintexts; each is encrypted in the file MESSAGE.enc on the workstation
@@ -27,10 +27,10 @@ type site struct {
 var owners = []string{"alice", "bob"}
 
 // fqdn returns the host's name in DNS.
-func (m *machine) fqdn() string { return m.name + ".example.com" }
+func (m *host) fqdn() string { return m.name + ".example.com" }
 
 // parallel calls f for all hosts concurrently and ends the test if a call failed.
-func (l *lab) parallel(hosts []*machine, f func(*machine)) {
+func (l *lab) parallel(hosts []*host, f func(*host)) {
 	l.t.Helper()
 	var calls sync.WaitGroup
 	for _, m := range hosts {
@@ -43,33 +43,33 @@ func (l *lab) parallel(hosts []*machine, f func(*machine)) {
 }
 
 // install boots a fresh host for each name, with consecutive addresses from first, and follows install.md on it.
-func (l *lab) install(first int, names ...string) []*machine {
+func (l *lab) install(first int, names ...string) []*host {
 	l.t.Helper()
-	var hosts []*machine
+	var hosts []*host
 	for i, name := range names {
 		hosts = append(hosts, l.start(name, fmt.Sprintf("10.78.4.%d", first+i)))
 	}
-	l.parallel(hosts, func(m *machine) {
-		m.run(quietly + manual(l.t, "From the repository"))
+	l.parallel(hosts, func(m *host) {
+		m.run(noninteractive + manual(l.t, "From the repository"))
 	})
 	return hosts
 }
 
 // resolve makes a DNS name point to target on this host.
-func (m *machine) resolve(name string, target *machine) {
+func (m *host) resolve(name string, target *host) {
 	m.t.Helper()
 	m.run(fmt.Sprintf("sed -i '/ %[1]s$/d' /etc/hosts; echo %[2]s %[1]s >>/etc/hosts", name, target.address))
 }
 
 // mountShare mounts the lab's share where the manual expects it, now and at each boot.
-func (m *machine) mountShare() {
+func (m *host) mountShare() {
 	m.t.Helper()
 	m.run(`echo '/media/share /mnt/backups none bind 0 0' >>/etc/fstab
 mkdir /mnt/backups; systemctl daemon-reload; mount /mnt/backups`)
 }
 
 // write creates a file that only user can read. The content appears in no command line and no output.
-func (m *machine) write(user, path, content string) {
+func (m *host) write(user, path, content string) {
 	m.t.Helper()
 	script := fmt.Sprintf("umask 077; cat >%[1]s; chown %[2]s: %[1]s", path, user)
 	if out, err := m.tryWithInput(script, content); err != nil {
@@ -98,9 +98,9 @@ func query[T any](s *site, command string) (result T) {
 }
 
 // await repeats a script until it succeeds.
-func (m *machine) await(script string) string {
+func (m *host) await(script string) string {
 	m.t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(scriptTimeout)
 	for {
 		out, err := m.try(script)
 		if err == nil {
@@ -129,19 +129,19 @@ func (s *site) awaitHealthy() {
 }
 
 // leader returns the current leader.
-func (s *site) leader() *machine {
+func (s *site) leader() *host {
 	s.t.Helper()
 	s.awaitHealthy()
 	for _, member := range query[wire.Cluster](s, "cryptoserve cluster status").Members {
 		if member.Now != nil && member.Now.Leader {
-			return s.nodes[slices.IndexFunc(s.nodes, func(m *machine) bool { return m.name == member.Name })]
+			return s.nodes[slices.IndexFunc(s.nodes, func(m *host) bool { return m.name == member.Name })]
 		}
 	}
 	return s.leader() // an election is in progress
 }
 
 // login logs both owners in at a node.
-func (s *site) login(node *machine) {
+func (s *site) login(node *host) {
 	s.t.Helper()
 	for _, user := range owners {
 		s.desk.run(asUser(user, s.block(operations, "login --user "+user,
@@ -150,20 +150,20 @@ func (s *site) login(node *machine) {
 }
 
 // asApplication returns a cryptoserve command that uses the application's credential file.
-func asApplication(node *machine, command string) string {
+func asApplication(node *host, command string) string {
 	return "cryptoserve " + command + " --context user-pii --server https://" + node.fqdn() + ":8443" +
 		" --ca ca.pem --token-file apps/app_*.json"
 }
 
 // encrypt has the application encrypt a new message, which is a single word.
-func (s *site) encrypt(node *machine, message string) {
+func (s *site) encrypt(node *host, message string) {
 	s.t.Helper()
 	s.alice(fmt.Sprintf("echo %[1]s | %[2]s >%[1]s.enc", message, asApplication(node, "encrypt")))
 	s.messages = append(s.messages, message)
 }
 
 // decrypt requires the application to get each message back from a node.
-func (s *site) decrypt(node *machine, messages []string) {
+func (s *site) decrypt(node *host, messages []string) {
 	s.t.Helper()
 	s.alice(fmt.Sprintf(`for message in %s; do test "$(%s <$message.enc)" = $message; done`,
 		strings.Join(messages, " "), asApplication(node, "decrypt")))

@@ -30,7 +30,7 @@ func keyNameOf(algorithm, protection string) string {
 func newKey(owner *caller, algorithm, protection string) string {
 	owner.d.t.Helper()
 	name := keyNameOf(algorithm, protection)
-	created[wire.Key](owner, keysPath, wire.CreateKeyRequest{Name: name, Context: "general", Algorithm: algorithm, Protection: protection})
+	postCreated[wire.Key](owner, keysPath, wire.CreateKeyRequest{Name: name, Context: "general", Algorithm: algorithm, Protection: protection})
 	return name
 }
 
@@ -48,11 +48,11 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 
 	for _, context := range []string{"default", "quantum-ready"} {
 		sealed := app.encrypt(context, "plaintext")
-		later(func(app *caller) { app.opens(context, sealed.Ciphertext, "plaintext") })
+		later(func(app *caller) { app.requireDecrypts(context, sealed.Ciphertext, "plaintext") })
 	}
 	for _, algorithm := range []string{"AES-128-GCM", "AES-192-GCM", "AES-256-CBC", "AES-256-CTR", "AES-256-CCM", "AES-256-GCM-SIV", "ChaCha20-Poly1305"} {
-		sealed := ask[wire.EncryptResponse](app, http.MethodPost, encryptPath, wire.EncryptRequest{Context: "default", Plaintext: message, Algorithm: algorithm})
-		later(func(app *caller) { app.opens("default", sealed.Ciphertext, "message") })
+		sealed := requestOK[wire.EncryptResponse](app, http.MethodPost, encryptPath, wire.EncryptRequest{Context: "default", Plaintext: message, Algorithm: algorithm})
+		later(func(app *caller) { app.requireDecrypts("default", sealed.Ciphertext, "message") })
 	}
 	big := bytes.Repeat([]byte("0123456789"), 50_000)
 	_, streamed := app.stream(encryptPath+"?context=default", big)
@@ -66,30 +66,30 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 		{"ML-DSA-65", "host"}, {"SLH-DSA-SHA2-128f", "host"}, {"Ed25519+ML-DSA-65", "host"},
 	} {
 		name := newKey(owner, k.algorithm, k.protection)
-		signed := ask[wire.SignResponse](app, http.MethodPost, cryptoPath+"sign", wire.SignRequest{Key: name, Message: message})
+		signed := requestOK[wire.SignResponse](app, http.MethodPost, cryptoPath+"sign", wire.SignRequest{Key: name, Message: message})
 		later(func(app *caller) {
 			verify := wire.VerifyRequest{SignRequest: wire.SignRequest{Key: name, Message: message}, Signature: signed.Signature}
-			if got := ask[wire.VerifyResponse](app, http.MethodPost, cryptoPath+"verify", verify); !got.Valid {
+			if got := requestOK[wire.VerifyResponse](app, http.MethodPost, cryptoPath+"verify", verify); !got.Valid {
 				t.Errorf("the signature of %s is not valid", name)
 			}
-			ask[wire.SignResponse](app, http.MethodPost, cryptoPath+"sign", wire.SignRequest{Key: name, Message: message})
+			requestOK[wire.SignResponse](app, http.MethodPost, cryptoPath+"sign", wire.SignRequest{Key: name, Message: message})
 		})
 	}
 	for _, k := range []struct{ algorithm, protection string }{{"HMAC-SHA256", "host"}, {"HMAC-SHA512", "hsm"}, {"KMAC256", "host"}} {
 		name := newKey(owner, k.algorithm, k.protection)
-		made := ask[wire.MACResponse](app, http.MethodPost, cryptoPath+"mac", wire.MACRequest{Key: name, Message: message})
+		made := requestOK[wire.MACResponse](app, http.MethodPost, cryptoPath+"mac", wire.MACRequest{Key: name, Message: message})
 		later(func(app *caller) {
 			verify := wire.MACVerifyRequest{MACRequest: wire.MACRequest{Key: name, Message: message}, MAC: made.MAC}
-			if got := ask[wire.VerifyResponse](app, http.MethodPost, cryptoPath+"mac/verify", verify); !got.Valid {
+			if got := requestOK[wire.VerifyResponse](app, http.MethodPost, cryptoPath+"mac/verify", verify); !got.Valid {
 				t.Errorf("the code of %s is not valid", name)
 			}
 		})
 	}
 	for _, algorithm := range []string{"ML-KEM-512", "ML-KEM-768", "X-Wing"} {
 		name := newKey(owner, algorithm, "host")
-		sent := ask[wire.EncapsulateResponse](app, http.MethodPost, cryptoPath+"kem/encapsulate", wire.EncapsulateRequest{Key: name})
+		sent := requestOK[wire.EncapsulateResponse](app, http.MethodPost, cryptoPath+"kem/encapsulate", wire.EncapsulateRequest{Key: name})
 		later(func(app *caller) {
-			got := ask[wire.DecapsulateResponse](app, http.MethodPost, cryptoPath+"kem/decapsulate", wire.DecapsulateRequest{Key: name, Ciphertext: sent.Ciphertext})
+			got := requestOK[wire.DecapsulateResponse](app, http.MethodPost, cryptoPath+"kem/decapsulate", wire.DecapsulateRequest{Key: name, Ciphertext: sent.Ciphertext})
 			if !bytes.Equal(got.SharedSecret, sent.SharedSecret) {
 				t.Errorf("%s gives another secret", name)
 			}
@@ -100,9 +100,9 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 		{"RSA-OAEP-2048", "host"}, {"AES-256-GCM", "hsm"},
 	} {
 		name := newKey(owner, k.algorithm, k.protection)
-		sealed := ask[wire.KeyEncryptResponse](app, http.MethodPost, cryptoPath+"key/encrypt", wire.KeyEncryptRequest{Key: name, Plaintext: message})
+		sealed := requestOK[wire.KeyEncryptResponse](app, http.MethodPost, cryptoPath+"key/encrypt", wire.KeyEncryptRequest{Key: name, Plaintext: message})
 		later(func(app *caller) {
-			got := ask[wire.KeyDecryptResponse](app, http.MethodPost, cryptoPath+"key/decrypt", wire.KeyDecryptRequest{Key: name, Ciphertext: sealed.Ciphertext})
+			got := requestOK[wire.KeyDecryptResponse](app, http.MethodPost, cryptoPath+"key/decrypt", wire.KeyDecryptRequest{Key: name, Ciphertext: sealed.Ciphertext})
 			if !bytes.Equal(got.Plaintext, message) {
 				t.Errorf("%s decrypts to something else", name)
 			}
@@ -114,23 +114,23 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 	for _, k := range []struct{ algorithm, protection string }{{"X25519", "host"}, {"ECDH-P256", "hsm"}} {
 		// The key agrees with itself: after the start it must give the same.
 		name := newKey(owner, k.algorithm, k.protection)
-		public := ask[wire.PublicKeyResponse](app, http.MethodGet, keysPath+"/"+name+"/public", nil).PublicKey
+		public := requestOK[wire.PublicKeyResponse](app, http.MethodGet, keysPath+"/"+name+"/public", nil).PublicKey
 		agree := wire.AgreeRequest{Key: name, PeerPublicKey: public}
-		agreed := ask[wire.AgreeResponse](app, http.MethodPost, cryptoPath+"agree", agree)
+		agreed := requestOK[wire.AgreeResponse](app, http.MethodPost, cryptoPath+"agree", agree)
 		later(func(app *caller) {
-			if got := ask[wire.AgreeResponse](app, http.MethodPost, cryptoPath+"agree", agree); !bytes.Equal(got.DerivedKey, agreed.DerivedKey) {
+			if got := requestOK[wire.AgreeResponse](app, http.MethodPost, cryptoPath+"agree", agree); !bytes.Equal(got.DerivedKey, agreed.DerivedKey) {
 				t.Errorf("%s agrees on another key", name)
 			}
 		})
 	}
-	data := ask[wire.DataKeyResponse](app, http.MethodPost, cryptoPath+"datakey", wire.DataKeyRequest{Context: "general"})
-	later(func(app *caller) { app.opens("general", data.Ciphertext, string(data.Plaintext)) })
+	data := requestOK[wire.DataKeyResponse](app, http.MethodPost, cryptoPath+"datakey", wire.DataKeyRequest{Context: "general"})
+	later(func(app *caller) { app.requireDecrypts("general", data.Ciphertext, string(data.Plaintext)) })
 	// What older versions made, of a context and of a key, too.
 	for _, context := range []string{"default", "quantum-ready"} {
-		ask[wire.RotateResponse](owner, http.MethodPost, contextsPath+"/"+context+"/rotate", nil)
+		requestOK[wire.RotateResponse](owner, http.MethodPost, contextsPath+"/"+context+"/rotate", nil)
 	}
 	for _, name := range []string{keyNameOf("Ed25519", "host"), keyNameOf("HMAC-SHA512", "hsm")} {
-		ask[wire.Key](owner, http.MethodPost, keysPath+"/"+name+"/rotate", nil)
+		requestOK[wire.Key](owner, http.MethodPost, keysPath+"/"+name+"/rotate", nil)
 	}
 	d.kill()
 	d = dev(t, dir)
@@ -162,12 +162,12 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	app, owner := d.as("app.token"), d.as("owner.token")
 	frames := map[string][]byte{}
 	for _, algorithm := range []string{"AES-256-GCM-SIV", "ChaCha20-Poly1305"} {
-		frames["default/"+algorithm] = ask[wire.EncryptResponse](app, http.MethodPost, encryptPath,
+		frames["default/"+algorithm] = requestOK[wire.EncryptResponse](app, http.MethodPost, encryptPath,
 			wire.EncryptRequest{Context: "default", Plaintext: []byte("p"), Algorithm: algorithm}).Ciphertext
 	}
 	frames["quantum-ready/"] = app.encrypt("quantum-ready", "p").Ciphertext
 	keys := map[string]string{} // name -> purpose
-	for _, row := range ask[wire.AlgorithmsResponse](app, http.MethodGet, algorithmsPath, nil).Algorithms {
+	for _, row := range requestOK[wire.AlgorithmsResponse](app, http.MethodGet, algorithmsPath, nil).Algorithms {
 		purpose := map[string]string{"signature": "sign", "mac": "mac", "kem": "kem", "agreement": "agree", "public-encryption": "encrypt"}[row.Class]
 		if purpose != "" && row.ApprovedAlgorithm != "yes" {
 			keys[newKey(owner, row.Name, "host")] = purpose
@@ -178,11 +178,11 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	t.Setenv("FIPS_MODE", "enabled")
 	d = dev(t, dir)
 	app, owner = d.as("app.token"), d.as("owner.token")
-	status := ask[wire.FIPSResponse](app, http.MethodGet, fipsPath, nil)
+	status := requestOK[wire.FIPSResponse](app, http.MethodGet, fipsPath, nil)
 	if status.Mode != "enabled" || !status.ModuleEnabled || !status.ValidatedModule || status.Module != "v1.0.0" {
 		t.Fatalf("%+v", status)
 	}
-	rows := ask[wire.AlgorithmsResponse](app, http.MethodGet, algorithmsPath, nil).Algorithms
+	rows := requestOK[wire.AlgorithmsResponse](app, http.MethodGet, algorithmsPath, nil).Algorithms
 	if len(rows) < 80 {
 		t.Fatalf("only %d algorithms", len(rows))
 	}
@@ -256,7 +256,7 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	refused := func(path string, body any) {
 		t.Helper()
 		walked++
-		app.fails(http.StatusForbidden, "algorithm-not-approved", http.MethodPost, cryptoPath+path, body)
+		app.requireProblem(http.StatusForbidden, "algorithm-not-approved", http.MethodPost, cryptoPath+path, body)
 	}
 	for at, frame := range frames {
 		context, _, _ := strings.Cut(at, "/")
@@ -267,7 +267,7 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 			t.Errorf("a stream of %s: %d %s", at, status, raw)
 		}
 		for _, path := range []string{"batch/decrypt", "batch/rewrap"} {
-			got := ask[wire.BatchDecryptResponse](app, http.MethodPost, cryptoPath+path, wire.BatchDecryptRequest{
+			got := requestOK[wire.BatchDecryptResponse](app, http.MethodPost, cryptoPath+path, wire.BatchDecryptRequest{
 				Context: context, Items: []wire.BatchDecryptItem{{Ciphertext: frame}},
 			})
 			if walked++; got.Failed != 1 || got.Results[0].Error.Code != "algorithm-not-approved" {
@@ -292,10 +292,10 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 			t.Errorf("no route is walked for %s of purpose %s", key, purpose)
 		}
 		walked++
-		owner.fails(http.StatusForbidden, "algorithm-not-approved", http.MethodPost, keysPath+"/"+key+"/rotate", nil)
+		owner.requireProblem(http.StatusForbidden, "algorithm-not-approved", http.MethodPost, keysPath+"/"+key+"/rotate", nil)
 	}
 	walked++
-	owner.fails(http.StatusForbidden, "algorithm-not-approved", http.MethodPost, contextsPath+"/quantum-ready/rotate", nil)
+	owner.requireProblem(http.StatusForbidden, "algorithm-not-approved", http.MethodPost, contextsPath+"/quantum-ready/rotate", nil)
 	t.Logf("%d combinations of route and algorithm", walked)
 }
 
@@ -324,16 +324,16 @@ func TestFIPSEnabledRefusesToStart(t *testing.T) {
 	t.Setenv("FIPS_MODE", "enabled")
 	t.Run("module switched off", func(t *testing.T) {
 		t.Setenv("GODEBUG", "fips140=off")
-		refuses(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "fips.mode is enabled", "not in its FIPS mode", "GODEBUG")
+		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "fips.mode is enabled", "not in its FIPS mode", "GODEBUG")
 	})
 	t.Run("the variable and the file differ", func(t *testing.T) {
 		edit(t, filepath.Join(dir, "config.yaml"), `mode: ""`, `mode: preferred`)
-		refuses(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "fips.mode", "FIPS_MODE", "make them agree")
+		requireStartFails(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "fips.mode", "FIPS_MODE", "make them agree")
 		edit(t, filepath.Join(dir, "config.yaml"), `mode: preferred`, `mode: ""`)
 	})
 	t.Run("an unknown mode", func(t *testing.T) {
 		t.Setenv("FIPS_MODE", "yes")
-		refuses(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "FIPS_MODE", "disabled, preferred, enabled")
+		requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "FIPS_MODE", "disabled, preferred, enabled")
 	})
 	dev(t, dir).stop()
 }

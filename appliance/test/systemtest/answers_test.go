@@ -10,12 +10,12 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestWrongAnswers gives each answer of a first run wrongly, in turn. Each refusal names the answer and what to do, and leaves nothing behind:
+// TestInvalidSetupInput gives each answer of a first run wrongly, in turn. Each refusal names the answer and what to do, and leaves nothing behind:
 // the same command with the right answers then makes the node.
-func TestWrongAnswers(t *testing.T) {
+func TestInvalidSetupInput(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f := newFresh(t)
+	f := newFreshHost(t)
 	d, lines := f.serve("unprovisioned")
 	raw, err := os.ReadFile(f.answers)
 	if err != nil {
@@ -85,7 +85,7 @@ func TestWrongAnswers(t *testing.T) {
 	}
 	f.write(f.answers, good)
 	record := f.init()
-	f.awaits(d, lines, "ready")
-	f.signsIn(&record, 0)
+	f.awaitState(d, lines, "ready")
+	f.requireSignIn(&record, 0)
 	d.stop()
 }

@@ -20,7 +20,7 @@ func TestAuditSearch(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	owner := d.as("owner.token")
-	blue := d.with(invited(t, d, created[wire.InvitedTenant](owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"}).InvitationCode, "blue-owner"))
+	blue := d.with(acceptInvitation(t, d, postCreated[wire.InvitedTenant](owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"}).InvitationCode, "blue-owner"))
 	status, header, _ := d.as("app.token").do(http.MethodPost, "/api/v1/crypto/encrypt", wire.EncryptRequest{Plaintext: []byte("x"), Context: "user-pii"})
 	receipt := header.Get("Audit-Receipt")
 	if status != http.StatusOK || receipt == "" {
@@ -28,7 +28,7 @@ func TestAuditSearch(t *testing.T) {
 	}
 	find := func(c *caller, query url.Values) wire.AuditResponse {
 		t.Helper()
-		return ask[wire.AuditResponse](c, http.MethodGet, "/api/v1/audit?"+query.Encode(), nil)
+		return requestOK[wire.AuditResponse](c, http.MethodGet, "/api/v1/audit?"+query.Encode(), nil)
 	}
 	one := url.Values{"receipt": {receipt}}
 	found := find(owner, one)
@@ -46,7 +46,7 @@ func TestAuditSearch(t *testing.T) {
 	if found := find(blue, url.Values{"limit": {"1000"}}); len(found.Records) == 0 {
 		t.Error("a tenant does not see its own records")
 	} else {
-		mine := ask[wire.WhoAmIResponse](blue, http.MethodGet, "/api/v1/session", nil).TenantID
+		mine := requestOK[wire.WhoAmIResponse](blue, http.MethodGet, "/api/v1/session", nil).TenantID
 		for _, r := range found.Records {
 			if r.Tenant != mine {
 				t.Errorf("another tenant sees %+v", r)
@@ -66,12 +66,12 @@ func TestAuditSearch(t *testing.T) {
 		who  *caller
 		rows int
 	}{{owner, 1}, {blue, 0}} {
-		used := ask[wire.AuditUsageResponse](c.who, http.MethodGet, "/api/v1/audit/usage", nil)
+		used := requestOK[wire.AuditUsageResponse](c.who, http.MethodGet, "/api/v1/audit/usage", nil)
 		if len(used.Usage) != c.rows || used.Since == "" || len(used.Missing) > 0 || c.rows > 0 && (used.Usage[0].Calls != 1 || used.Usage[0].Name == "") {
 			t.Errorf("want %d rows of usage, got %+v", c.rows, used)
 		}
 	}
-	whole := ask[wire.AuditUsageResponse](owner, http.MethodGet, "/api/v1/audit/usage?tenants=true", nil)
+	whole := requestOK[wire.AuditUsageResponse](owner, http.MethodGet, "/api/v1/audit/usage?tenants=true", nil)
 	if len(whole.Usage) != 1 || whole.Usage[0].Calls != 1 || whole.Usage[0].Subject != "" || whole.Usage[0].TenantName == "" {
 		t.Errorf("operators see of the tenants %+v", whole)
 	}
@@ -89,8 +89,8 @@ func TestAuditLines(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	owner := d.as("owner.token")
-	blue := d.with(invited(t, d, created[wire.InvitedTenant](owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"}).InvitationCode, "blue-owner"))
-	logs := ask[wire.AuditLogsResponse](owner, http.MethodGet, "/api/v1/audit/logs", nil).Logs
+	blue := d.with(acceptInvitation(t, d, postCreated[wire.InvitedTenant](owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"}).InvitationCode, "blue-owner"))
+	logs := requestOK[wire.AuditLogsResponse](owner, http.MethodGet, "/api/v1/audit/logs", nil).Logs
 	if len(logs) != 1 || logs[0].First != 1 || logs[0].Last < 10 {
 		t.Fatalf("logs %+v", logs)
 	}

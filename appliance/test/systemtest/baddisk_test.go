@@ -21,7 +21,7 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	testenv.Require(t, errors.Join(testenv.CanMount(), testenv.CanSwitchUser()))
-	f := newFresh(t)
+	f := newFreshHost(t)
 	mountSmall(t, f.dir, 300<<20)
 	data := filepath.Join(f.dir, "data")
 	if err := os.Mkdir(data, 0o700); err != nil {
@@ -39,7 +39,7 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 	}
 	d, lines := launchAs(t, &syscall.Credential{Uid: nobody, Gid: nobody}, "serve", "--config", f.config)
 	d.dir = data
-	f.awaits(d, lines, "unprovisioned")
+	f.awaitState(d, lines, "unprovisioned")
 	refused := func(says string) {
 		t.Helper()
 		out, code := f.run("", "init", "--file", f.answers, "--setup", data+"/setup.json")
@@ -48,7 +48,7 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 		}
 	}
 
-	free := fill(t, f.dir)
+	free := fillDisk(t, f.dir)
 	refused("free space on the disk")
 	free()
 
@@ -76,8 +76,8 @@ func TestFirstRunOnABadDisk(t *testing.T) {
 	}
 
 	record := f.init()
-	f.awaits(d, lines, "ready")
-	f.signsIn(&record, 0)
+	f.awaitState(d, lines, "ready")
+	f.requireSignIn(&record, 0)
 	out, _ := run(t, "doctor", "--config", f.config)
 	if told := slices.ContainsFunc(record.Notes, func(n wire.AnswerNote) bool { return n.Answer == "clock" }); told != strings.Contains(out, "nothing synchronises") {
 		t.Errorf("the first run told of a wrong clock: %v; the doctor says\n%s", told, out)

@@ -89,7 +89,7 @@ func TestForgedTokens(t *testing.T) {
 	}
 	for name, token := range cases {
 		t.Run(name, func(t *testing.T) {
-			d.with(token).fails(http.StatusUnauthorized, "unauthenticated", http.MethodPost, encryptPath,
+			d.with(token).requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, encryptPath,
 				wire.EncryptRequest{Context: "default", Plaintext: []byte("x")})
 		})
 	}
@@ -137,13 +137,13 @@ func TestBadRequests(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			p := app.fails(c.status, c.code, http.MethodPost, c.path, c.body)
+			p := app.requireProblem(c.status, c.code, http.MethodPost, c.path, c.body)
 			if c.field != "" && (len(p.Errors) != 1 || p.Errors[0].Field != c.field) {
 				t.Errorf("fields %+v, want %s", p.Errors, c.field)
 			}
 		})
 	}
-	app.opens("user-pii", app.encrypt("user-pii", "still here").Ciphertext, "still here")
+	app.requireDecrypts("user-pii", app.encrypt("user-pii", "still here").Ciphertext, "still here")
 	d.stop()
 	verifyAudit(t, d.dir)
 	records := auditText(t, d.dir)
@@ -196,10 +196,10 @@ func TestInvariant07NothingSecretIsWritten(t *testing.T) {
 	app := d.as("app.token")
 	const plaintext, aad = "the quick brown fox 4711", "jumps over the lazy dog"
 	in := wire.EncryptRequest{Context: "default", Plaintext: []byte(plaintext), AssociatedData: []byte(aad)}
-	out := ask[wire.EncryptResponse](app, http.MethodPost, encryptPath, in)
-	app.fails(400, "decrypt-failed", http.MethodPost, decryptPath, wire.DecryptRequest{Context: "default", Ciphertext: out.Ciphertext})
-	app.fails(400, "malformed-request", http.MethodPost, encryptPath, `{"plaintext":"`+plaintext+`","context":"default"}`)
-	refreshed := ask[wire.RefreshResponse](d.as(""), http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: d.file("app.refresh")})
+	out := requestOK[wire.EncryptResponse](app, http.MethodPost, encryptPath, in)
+	app.requireProblem(400, "decrypt-failed", http.MethodPost, decryptPath, wire.DecryptRequest{Context: "default", Ciphertext: out.Ciphertext})
+	app.requireProblem(400, "malformed-request", http.MethodPost, encryptPath, `{"plaintext":"`+plaintext+`","context":"default"}`)
+	refreshed := requestOK[wire.RefreshResponse](d.as(""), http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: d.file("app.refresh")})
 	secrets := map[string]string{
 		"the plaintext": plaintext, "the plaintext in base64": base64.StdEncoding.EncodeToString([]byte(plaintext)),
 		"the associated data": aad, "the associated data in base64": base64.StdEncoding.EncodeToString([]byte(aad)),

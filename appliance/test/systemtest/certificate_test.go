@@ -19,18 +19,18 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// smallCA is the CA of a company: a root, and an intermediate that issues.
-type smallCA struct {
+// testCA is the CA of a company: a root, and an intermediate that issues.
+type testCA struct {
 	t            *testing.T
 	key          *ecdsa.PrivateKey
 	root, issuer *x509.Certificate
 }
 
-func newSmallCA(t *testing.T) *smallCA {
+func newTestCA(t *testing.T) *testCA {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	ca := &smallCA{t: t, key: key}
-	ca.fine(err)
+	ca := &testCA{t: t, key: key}
+	ca.must(err)
 	of := func(name string) *x509.Certificate {
 		return &x509.Certificate{
 			Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, NotAfter: time.Now().Add(365 * 24 * time.Hour),
@@ -43,40 +43,40 @@ func newSmallCA(t *testing.T) *smallCA {
 	return ca
 }
 
-func (ca *smallCA) fine(err error) {
+func (ca *testCA) must(err error) {
 	ca.t.Helper()
 	if err != nil {
 		ca.t.Fatal(err)
 	}
 }
 
-func (ca *smallCA) sign(c, by *x509.Certificate, key any) *x509.Certificate {
+func (ca *testCA) sign(c, by *x509.Certificate, key any) *x509.Certificate {
 	ca.t.Helper()
 	c.SerialNumber, c.NotBefore = big.NewInt(time.Now().UnixNano()), time.Now().Add(-time.Hour)
 	der, err := x509.CreateCertificate(rand.Reader, c, by, key, ca.key)
-	ca.fine(err)
+	ca.must(err)
 	signed, err := x509.ParseCertificate(der)
-	ca.fine(err)
+	ca.must(err)
 	return signed
 }
 
 // issue answers a request, for its names of DNS only, with the intermediate behind the certificate.
-func (ca *smallCA) issue(request []byte, life time.Duration) []byte {
+func (ca *testCA) issue(request []byte, life time.Duration) []byte {
 	ca.t.Helper()
 	block, _ := pem.Decode(request)
 	if block == nil {
 		ca.t.Fatalf("no request:\n%s", request)
 	}
 	r, err := x509.ParseCertificateRequest(block.Bytes)
-	ca.fine(err)
-	ca.fine(r.CheckSignature())
+	ca.must(err)
+	ca.must(r.CheckSignature())
 	leaf := ca.sign(&x509.Certificate{
 		Subject: r.Subject, DNSNames: r.DNSNames, NotAfter: time.Now().Add(life), KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}, ca.issuer, r.PublicKey)
-	return append(inPEM(leaf), inPEM(ca.issuer)...)
+	return append(encodePEM(leaf), encodePEM(ca.issuer)...)
 }
 
-func inPEM(c *x509.Certificate) []byte {
+func encodePEM(c *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }
 
@@ -89,11 +89,11 @@ func TestCompanyCertificate(t *testing.T) {
 	if len(blocks) != 6 {
 		t.Fatalf("%d blocks", len(blocks))
 	}
-	f, ca := newFresh(t), newSmallCA(t)
+	f, ca := newFreshHost(t), newTestCA(t)
 	d, lines := f.serve("unprovisioned")
 	record := f.init()
-	f.awaits(d, lines, "ready")
-	f.signsIn(&record, 0)
+	f.awaitState(d, lines, "ready")
+	f.requireSignIn(&record, 0)
 	port := record.Server[strings.LastIndex(record.Server, ":"):]
 	here := strings.NewReplacer("/etc/cryptoserve/config.yaml", f.config, "node-1.example.com:8443", "localhost"+port,
 		"[node-1.example.com, keys.example.com]", "[localhost, 127.0.0.1]",
@@ -116,20 +116,20 @@ func TestCompanyCertificate(t *testing.T) {
 	file := func(name string) string { return filepath.Join(f.dir, name) }
 
 	config, err := os.ReadFile(f.config)
-	ca.fine(err)
+	ca.must(err)
 	f.write(f.config, string(config)+here.Replace(blocks[0][0])+"\n")
 	if blocks[1][0] != "systemctl reload cryptoserve" {
 		t.Fatal(blocks[1])
 	}
-	ca.fine(d.cmd.Process.Signal(syscall.SIGHUP))
+	ca.must(d.cmd.Process.Signal(syscall.SIGHUP))
 	waitFor(t, "the request", func() bool {
 		_, err := types(blocks[2][0])
 		return err == nil
 	})
 	request, err := os.ReadFile(file("node-1.csr"))
-	ca.fine(err)
+	ca.must(err)
 	f.write(file("node-1.pem"), string(ca.issue(request, 20*24*time.Hour)))
-	f.write(file("company-ca.pem"), string(inPEM(ca.root)))
+	f.write(file("company-ca.pem"), string(encodePEM(ca.root)))
 	follow(blocks[3])
 	install, status := blocks[4][1], blocks[5][0]
 	if out, err := types(install); err != nil || !strings.Contains(out, "Company Issuer") || !strings.Contains(out, "lacks 127.0.0.1") {
@@ -156,8 +156,8 @@ func TestCompanyCertificate(t *testing.T) {
 		out, _ := types(status)
 		return strings.Contains(out, "certificate-ends")
 	})
-	other := newSmallCA(t)
-	f.write(file("node-1.pem"), string(inPEM(other.issuer)))
+	other := newTestCA(t)
+	f.write(file("node-1.pem"), string(encodePEM(other.issuer)))
 	if out, err := types(install); err == nil || !strings.Contains(out, "for other keys") {
 		t.Errorf("a certificate of another key: %v\n%s", err, out)
 	}

@@ -20,19 +20,19 @@ func TestThreeNodeCluster(t *testing.T) {
 	owner := first.retrying(ownerToken)
 	nodes := []*daemon{first, joinNode(t, owner, "node-2"), joinNode(t, owner, "node-3")}
 	waitFor(t, "three healthy voters", func() bool {
-		c := ask[wire.Cluster](owner, http.MethodGet, "/api/v1/cluster", nil)
+		c := requestOK[wire.Cluster](owner, http.MethodGet, "/api/v1/cluster", nil)
 		return c.Voters == len(nodes) && c.Healthy == len(nodes)
 	})
 
 	for _, writer := range nodes {
 		const rotatePath = "/api/v1/contexts/user-pii/rotate"
-		rotated := ask[wire.RotateResponse](writer.retrying(ownerToken), http.MethodPost, rotatePath, nil)
+		rotated := requestOK[wire.RotateResponse](writer.retrying(ownerToken), http.MethodPost, rotatePath, nil)
 		encrypted := writer.retrying(appToken).encrypt("user-pii", "hello")
 		if encrypted.KeyID != rotated.KeyID {
 			t.Errorf("%s encrypts with %s after the rotation to %s", writer.url, encrypted.KeyID, rotated.KeyID)
 		}
 		for _, reader := range nodes {
-			reader.retrying(appToken).opens("user-pii", encrypted.Ciphertext, "hello")
+			reader.retrying(appToken).requireDecrypts("user-pii", encrypted.Ciphertext, "hello")
 		}
 	}
 	for _, n := range nodes {
@@ -43,14 +43,14 @@ func TestThreeNodeCluster(t *testing.T) {
 // joinNode starts a node with an invitation, approves its fingerprint, and waits until it is ready.
 func joinNode(t *testing.T, owner *caller, name string) *daemon {
 	t.Helper()
-	invited := created[wire.InvitedMember](owner, "/api/v1/cluster/invitations", wire.InviteMemberRequest{})
+	invited := postCreated[wire.InvitedMember](owner, "/api/v1/cluster/invitations", wire.InviteMemberRequest{})
 	dir := filepath.Join(t.TempDir(), name)
 	d, lines := launch(t, "dev", "--dir", dir, "--listen", programs.FreeAddress(t), "--cluster", programs.FreeAddress(t),
 		"--name", name, "--join", invited.Code)
 	d.dir = dir
 	request, fingerprint := awaitLine(t, lines, "join "), awaitLine(t, lines, "fingerprint ")
 	approval := wire.ApproveJoinRequest{Fingerprint: fingerprint}
-	created[wire.Join](owner, "/api/v1/cluster/joins/"+request+"/approve", approval)
+	postCreated[wire.Join](owner, "/api/v1/cluster/joins/"+request+"/approve", approval)
 	d.url = awaitLine(t, lines, "ready ")
 	return d
 }

@@ -117,5 +117,5 @@ func TestAuditVerifyFindsAChangedByte(t *testing.T) {
 	if code != 1 || !strings.Contains(out, filepath.Base(segments[0])) {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
-	refuses(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "audit verify")
+	requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "audit verify")
 }

@@ -105,7 +105,7 @@ func TestConsoleLifeActs(t *testing.T) {
 	port := freePorts(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed", "--listen", fmt.Sprint("127.0.0.1:", port), "--cluster", fmt.Sprint("127.0.0.1:", port+1))
 	b := browse(t, d, d.file("owner.token"))
-	id := ask[wire.Cluster](d.as("owner.token"), http.MethodGet, "/api/v1/cluster", nil).Members[0].ID
+	id := requestOK[wire.Cluster](d.as("owner.token"), http.MethodGet, "/api/v1/cluster", nil).Members[0].ID
 	if _, text := b.open("/console/do/remove-node/"+id, nil); !strings.Contains(text, "cryptoserve cluster remove "+id) {
 		t.Errorf("the displayed command does not identify the node by its ID: %s", text)
 	}
@@ -145,16 +145,16 @@ func TestConsoleEveryPage(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
 	owner := d.as("owner.token")
-	created[wire.Context](owner, "/api/v1/contexts", wire.CreateContextRequest{Name: "hostile", Description: hostile})
-	created[wire.IssuedApplication](owner, "/api/v1/applications", wire.CreateApplicationRequest{Name: "hostile", Team: "red", Description: hostile})
-	created[wire.Policy](owner, "/api/v1/policies", wire.CreatePolicyRequest{Name: "hostile", PolicySpec: wire.PolicySpec{
+	postCreated[wire.Context](owner, "/api/v1/contexts", wire.CreateContextRequest{Name: "hostile", Description: hostile})
+	postCreated[wire.IssuedApplication](owner, "/api/v1/applications", wire.CreateApplicationRequest{Name: "hostile", Team: "red", Description: hostile})
+	postCreated[wire.Policy](owner, "/api/v1/policies", wire.CreatePolicyRequest{Name: "hostile", PolicySpec: wire.PolicySpec{
 		Description: hostile, Expression: "true", Enforcement: "none", Message: hostile,
 	}})
 	shown := false
 	for i, roles := range [][]string{{"owner", "operator", "auditor"}, {"viewer"}, {"developer"}, {"admin"}, {"operator"}, {"auditor"}, {"backup"}} {
 		token := d.file("owner.token")
 		if i > 0 {
-			token = invited(t, d, created[wire.InvitationResponse](owner, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: roles}).Code, "browses-"+roles[0])
+			token = acceptInvitation(t, d, postCreated[wire.InvitationResponse](owner, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: roles}).Code, "browses-"+roles[0])
 		}
 		b := browse(t, d, token)
 		queue, seen := []string{"/console/", "/console/search?q=h", "/device"}, map[string]bool{}
@@ -210,7 +210,7 @@ func TestConsoleActs(t *testing.T) {
 		t.Errorf("the same name again: %s, want the form with what was typed: %s", resp.Status, text)
 	}
 	versions := func() int {
-		return len(ask[wire.ContextDetail](d.as("owner.token"), http.MethodGet, "/api/v1/contexts/invoices", nil).Versions)
+		return len(requestOK[wire.ContextDetail](d.as("owner.token"), http.MethodGet, "/api/v1/contexts/invoices", nil).Versions)
 	}
 
 	rotate := b.plan("/console/do/rotate-context/invoices")
@@ -221,7 +221,7 @@ func TestConsoleActs(t *testing.T) {
 		t.Errorf("rotate: %s, %d versions", resp.Status, versions())
 	}
 	// What the page said is no longer so when the button is pressed.
-	created[wire.IssuedApplication](d.as("owner.token"), "/api/v1/applications", wire.CreateApplicationRequest{
+	postCreated[wire.IssuedApplication](d.as("owner.token"), "/api/v1/applications", wire.CreateApplicationRequest{
 		Name: "till", Grants: []wire.Grant{{Context: "invoices", Encrypt: true}},
 	})
 	if _, text := b.open("/console/do/rotate-context/invoices", rotate); !strings.Contains(text, "Nothing was done") || versions() != 2 {
@@ -261,7 +261,7 @@ func TestConsoleSignIn(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
-	invited(t, d, created[wire.InvitationResponse](d.as("owner.token"), "/api/v1/invitations", wire.CreateInvitationRequest{Roles: []string{"viewer"}}).Code, "ann")
+	acceptInvitation(t, d, postCreated[wire.InvitationResponse](d.as("owner.token"), "/api/v1/invitations", wire.CreateInvitationRequest{Roles: []string{"viewer"}}).Code, "ann")
 	b := browse(t, d, "")
 	resp, _ := b.open("/console/keys?find=a", nil)
 	if to := resp.Header.Get("Location"); resp.StatusCode != http.StatusSeeOther || to != "/console/sign-in?next=%2Fconsole%2Fkeys%3Ffind%3Da" {

@@ -67,11 +67,11 @@ func BenchmarkConsole(b *testing.B) {
 
 	// What a page takes of a processor does not depend on what else the machine does.
 	processor := func(path string, times int) float64 {
-		before := processorTime(b, d.cmd.Process.Pid)
+		before := cpuTime(b, d.cmd.Process.Pid)
 		for range times {
 			open(path)
 		}
-		return (processorTime(b, d.cmd.Process.Pid) - before).Seconds() * 1e3 / float64(times)
+		return (cpuTime(b, d.cmd.Process.Pid) - before).Seconds() * 1e3 / float64(times)
 	}
 	slices.SortFunc(pages, func(x, y shownPage) int { return cmp.Compare(y.took, x.took) })
 	slowest := 0.0

@@ -222,13 +222,13 @@ func serve(t *testing.T, dir string, edits ...string) *daemon {
 	return start(t, dir, "serve", "--config", file)
 }
 
-// refuses starts the daemon and wants it to end by itself with an error that contains each text.
-func refuses(t *testing.T, args []string, texts ...string) {
+// requireStartFails starts the daemon and wants it to end by itself with an error that contains each text.
+func requireStartFails(t *testing.T, args []string, texts ...string) {
 	t.Helper()
-	refusesWith(t, 1, args, texts...)
+	requireStartFailsWith(t, 1, args, texts...)
 }
 
-func refusesWith(t *testing.T, code int, args []string, texts ...string) {
+func requireStartFailsWith(t *testing.T, code int, args []string, texts ...string) {
 	t.Helper()
 	d, lines := launch(t, args...)
 	select {
@@ -383,8 +383,8 @@ func (c *caller) tryAs(mediaType, method, path string, body any) (int, http.Head
 	return answer.StatusCode, answer.Header, text, err
 }
 
-// ask makes a request that must answer 200 and reads the answer into out.
-func ask[T any](c *caller, method, path string, body any) T {
+// requestOK sends a request that must return 200 and decodes the response.
+func requestOK[T any](c *caller, method, path string, body any) T {
 	c.d.t.Helper()
 	var out T
 	status, _, raw := c.do(method, path, body)
@@ -397,8 +397,8 @@ func ask[T any](c *caller, method, path string, body any) T {
 	return out
 }
 
-// created is ask for a request that makes something: 201.
-func created[T any](c *caller, path string, body any) T {
+// postCreated is requestOK for a POST that must return 201.
+func postCreated[T any](c *caller, path string, body any) T {
 	c.d.t.Helper()
 	var out T
 	status, _, raw := c.do(http.MethodPost, path, body)
@@ -421,8 +421,8 @@ func (c *caller) stream(path string, data []byte) (int, []byte) {
 	return status, answer
 }
 
-// fails makes a request that must answer with a problem of this status and code, and returns the problem.
-func (c *caller) fails(status int, code, method, path string, body any) wire.Problem {
+// requireProblem makes a request that must answer with a problem of this status and code, and returns the problem.
+func (c *caller) requireProblem(status int, code, method, path string, body any) wire.Problem {
 	c.d.t.Helper()
 	got, header, raw := c.do(method, path, body)
 	var p wire.Problem
@@ -443,12 +443,12 @@ const (
 
 func (c *caller) encrypt(context, plaintext string) wire.EncryptResponse {
 	c.d.t.Helper()
-	return ask[wire.EncryptResponse](c, http.MethodPost, encryptPath, wire.EncryptRequest{Context: context, Plaintext: []byte(plaintext)})
+	return requestOK[wire.EncryptResponse](c, http.MethodPost, encryptPath, wire.EncryptRequest{Context: context, Plaintext: []byte(plaintext)})
 }
 
-func (c *caller) opens(context string, ciphertext []byte, want string) {
+func (c *caller) requireDecrypts(context string, ciphertext []byte, want string) {
 	c.d.t.Helper()
-	got := ask[wire.DecryptResponse](c, http.MethodPost, decryptPath, wire.DecryptRequest{Context: context, Ciphertext: ciphertext})
+	got := requestOK[wire.DecryptResponse](c, http.MethodPost, decryptPath, wire.DecryptRequest{Context: context, Ciphertext: ciphertext})
 	if string(got.Plaintext) != want {
 		c.d.t.Errorf("decrypted %q, want %q", got.Plaintext, want)
 	}

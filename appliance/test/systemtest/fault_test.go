@@ -21,8 +21,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// TestTokenAway takes the token directory away while the daemon runs, and gives it back.
-func TestTokenAway(t *testing.T) {
+// TestHSMUnavailable takes the token directory away while the daemon runs, and gives it back.
+func TestHSMUnavailable(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	faults := map[string]struct {
@@ -56,14 +56,14 @@ func TestTokenAway(t *testing.T) {
 				return s.State == "failed" && s.Reasons[0].Code == "hsm-unavailable"
 			})
 			in := wire.EncryptRequest{Context: "default", Plaintext: []byte("x")}
-			p := app.fails(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, encryptPath, in)
+			p := app.requireProblem(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, encryptPath, in)
 			if !p.Retryable {
 				t.Error("the problem does not say that it is retryable")
 			}
-			app.fails(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, decryptPath,
+			app.requireProblem(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, decryptPath,
 				wire.DecryptRequest{Context: "default", Ciphertext: frame.Ciphertext})
 			// A caller that connects now gets its answer over TLS, too, although the node's key is away.
-			d.as("app.token").fails(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, encryptPath, in)
+			d.as("app.token").requireProblem(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, encryptPath, in)
 			if status, _, _ := d.as("").do(http.MethodGet, "/health/ready", nil); status != http.StatusServiceUnavailable {
 				t.Errorf("ready answers %d", status)
 			}
@@ -72,7 +72,7 @@ func TestTokenAway(t *testing.T) {
 			waitFor(t, "the node to recover", func() bool {
 				return stateOf(d).State == "operational"
 			})
-			app.opens("default", frame.Ciphertext, "before")
+			app.requireDecrypts("default", frame.Ciphertext, "before")
 			app.encrypt("default", "after")
 			d.stop()
 			verifyAudit(t, dir)
@@ -111,9 +111,9 @@ func TestGraceServesCachedKeys(t *testing.T) {
 	waitFor(t, "the node to notice", func() bool {
 		return stateOf(d).State == "degraded"
 	})
-	app.opens("default", frame.Ciphertext, "before")
-	app.fails(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, encryptPath, wire.EncryptRequest{Context: "general", Plaintext: []byte("x")})
-	d.as("owner.token").fails(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, "/api/v1/contexts/default/rotate", nil)
+	app.requireDecrypts("default", frame.Ciphertext, "before")
+	app.requireProblem(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, encryptPath, wire.EncryptRequest{Context: "general", Plaintext: []byte("x")})
+	d.as("owner.token").requireProblem(http.StatusServiceUnavailable, "hsm-unavailable", http.MethodPost, "/api/v1/contexts/default/rotate", nil)
 	rename(t, token+".away", token)
 	waitFor(t, "the node to recover", func() bool {
 		return stateOf(d).State == "operational"
@@ -122,8 +122,8 @@ func TestGraceServesCachedKeys(t *testing.T) {
 	d.stop()
 }
 
-// TestKeysServeWhileTheModuleDies kills the process of the PKCS#11 module again and again while applications encrypt.
-func TestKeysServeWhileTheModuleDies(t *testing.T) {
+// TestCachedKeysServeAcrossHelperCrashes kills the process of the PKCS#11 module again and again while applications encrypt.
+func TestCachedKeysServeAcrossHelperCrashes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
@@ -198,9 +198,9 @@ func chmod(t *testing.T, path string, mode os.FileMode) {
 	}
 }
 
-// TestRefusedPINNeedsAPerson puts a token with another PIN in the place of the one that the daemon uses. The node says what is the
+// TestRejectedPINRequiresOperatorAction puts a token with another PIN in the place of the one that the daemon uses. The node says what is the
 // matter and what to do; started again with the right token it serves.
-func TestRefusedPINNeedsAPerson(t *testing.T) {
+func TestRejectedPINRequiresOperatorAction(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
@@ -221,7 +221,7 @@ func TestRefusedPINNeedsAPerson(t *testing.T) {
 	rename(t, tokens+".away", tokens)
 	d.stop()
 	d = dev(t, dir)
-	d.as("app.token").opens("default", frame.Ciphertext, "before")
+	d.as("app.token").requireDecrypts("default", frame.Ciphertext, "before")
 	d.stop()
 }
 
@@ -253,8 +253,8 @@ func TestSecondDaemonIsRefused(t *testing.T) {
 	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
-	refuses(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "another cryptoserved works in "+dir)
-	refuses(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "another cryptoserved works in "+dir)
+	requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "another cryptoserved works in "+dir)
+	requireStartFails(t, []string{"serve", "--config", filepath.Join(dir, "config.yaml")}, "another cryptoserved works in "+dir)
 	d.as("app.token").encrypt("default", "x")
 	d.stop()
 }
@@ -274,19 +274,19 @@ func TestWrongPIN(t *testing.T) {
 	if err := os.WriteFile(pinFile, []byte("00000000000000000000000000000000"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refusesWith(t, 3, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "PIN", "tried once")
+	requireStartFailsWith(t, 3, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "PIN", "tried once")
 	if err := os.WriteFile(pinFile, pin, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Chmod(pinFile, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "open to others", "chmod 600")
+	requireStartFails(t, []string{"dev", "--dir", dir, "--listen", "127.0.0.1:0"}, "open to others", "chmod 600")
 	if err := os.Chmod(pinFile, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	d = dev(t, dir)
-	d.as("app.token").opens("default", frame.Ciphertext, "x")
+	d.as("app.token").requireDecrypts("default", frame.Ciphertext, "x")
 	d.stop()
 }
 
@@ -299,7 +299,7 @@ func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 	d := dev(t, dir)
 	app := d.as("app.token")
 	const plaintext = "the quick brown fox 4711"
-	app.opens("user-pii", app.encrypt("user-pii", plaintext).Ciphertext, plaintext)
+	app.requireDecrypts("user-pii", app.encrypt("user-pii", plaintext).Ciphertext, plaintext)
 	tokens := []string{d.file("app.token"), d.file("app.refresh"), d.file("owner.token")}
 	d.stop()
 
@@ -339,7 +339,7 @@ func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(without, "token")); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "token", "without its token this node cannot start")
+	requireStartFails(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "token", "without its token this node cannot start")
 
 	other := filepath.Join(t.TempDir(), "other")
 	dev(t, other).stop()
@@ -349,7 +349,7 @@ func TestInvariant02NothingReadableWithoutTheToken(t *testing.T) {
 		}
 		rename(t, filepath.Join(other, name), filepath.Join(without, name))
 	}
-	refuses(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "another master key")
+	requireStartFails(t, []string{"dev", "--dir", without, "--listen", "127.0.0.1:0"}, "another master key")
 }
 
 // TestInvariant02FlippedBytesAreNamed flips single bytes all over the Raft files of a stopped node. Whatever the byte, the node must
@@ -362,7 +362,7 @@ func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "D")
 	d := dev(t, dir)
 	frame := d.as("app.token").encrypt("user-pii", "hello")
-	ask[wire.RotateResponse](d.as("owner.token"), http.MethodPost, "/api/v1/contexts/user-pii/rotate", nil)
+	requestOK[wire.RotateResponse](d.as("owner.token"), http.MethodPost, "/api/v1/contexts/user-pii/rotate", nil)
 	d.stop()
 	log := filepath.Join("raft", "raft.db")
 	raw, err := os.ReadFile(filepath.Join(dir, log))
@@ -387,13 +387,13 @@ func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
 			if !ready {
 				<-d.done
 				refused++
-				if d.err == nil || !namesDamage.MatchString(d.stderr.String()) || strings.Contains(d.stderr.String(), "goroutine ") {
+				if d.err == nil || !corruptionPattern.MatchString(d.stderr.String()) || strings.Contains(d.stderr.String(), "goroutine ") {
 					t.Errorf("the refusal does not say what is damaged, or is a panic:\n%s", d.stderr)
 				}
 				return
 			}
 			d.url = strings.TrimPrefix(line, "ready ")
-			got := ask[wire.DecryptResponse](d.as("app.token"), http.MethodPost, decryptPath, wire.DecryptRequest{Context: "user-pii", Ciphertext: frame.Ciphertext})
+			got := requestOK[wire.DecryptResponse](d.as("app.token"), http.MethodPost, decryptPath, wire.DecryptRequest{Context: "user-pii", Ciphertext: frame.Ciphertext})
 			if string(got.Plaintext) != "hello" || !got.Rewrap {
 				t.Errorf("the node started with other data: %+v", got)
 			}
@@ -405,8 +405,8 @@ func TestInvariant02FlippedBytesAreNamed(t *testing.T) {
 	}
 }
 
-// namesDamage finds the name of what is damaged in a refusal: a log entry, a page or the whole of the database, a record.
-var namesDamage = regexp.MustCompile(`raft: (log entry \d+|page \d+ of raft\.db|raft\.db|the record \S+ of the Raft log|the Raft log) is damaged: `)
+// corruptionPattern matches the damaged item in an error: a log entry, a database page, the database or a record.
+var corruptionPattern = regexp.MustCompile(`raft: (log entry \d+|page \d+ of raft\.db|raft\.db|the record \S+ of the Raft log|the Raft log) is damaged: `)
 
 // usedBytes returns the places of bytes that are not zero: free pages of the log are mostly zeros.
 func usedBytes(raw []byte) []int {
@@ -441,8 +441,8 @@ func mountSmall(t *testing.T, path string, bytes int) {
 	}
 }
 
-// fill takes all space that is left in a folder's file system and returns how to give it back.
-func fill(t *testing.T, path string) (free func()) {
+// fillDisk takes all space that is left in a folder's file system and returns how to give it back.
+func fillDisk(t *testing.T, path string) (free func()) {
 	t.Helper()
 	name := filepath.Join(path, "filler")
 	f, err := os.Create(name)
@@ -477,7 +477,7 @@ func TestAuditDiskFull(t *testing.T) {
 	d := serve(t, dir, "segment_bytes: 16777216", "segment_bytes: 4194304")
 	app := d.as("app.token")
 	frame := app.encrypt("default", "before")
-	free := fill(t, filepath.Join(dir, "audit"))
+	free := fillDisk(t, filepath.Join(dir, "audit"))
 
 	transport := d.transport()
 	defer transport.CloseIdleConnections()
@@ -507,7 +507,7 @@ func TestAuditDiskFull(t *testing.T) {
 	if batches < 10 || answered == 0 {
 		t.Errorf("there was room for %d batches and %d messages", batches, answered)
 	}
-	app.fails(http.StatusServiceUnavailable, "audit-unavailable", http.MethodPost, encryptPath, wire.EncryptRequest{Context: "default", Plaintext: []byte("x")})
+	app.requireProblem(http.StatusServiceUnavailable, "audit-unavailable", http.MethodPost, encryptPath, wire.EncryptRequest{Context: "default", Plaintext: []byte("x")})
 	if s := stateOf(d); s.State != "failed" || s.Reasons[0].Code != "audit-unavailable" {
 		t.Errorf("state while the disk is full: %+v", s)
 	}
@@ -519,7 +519,7 @@ func TestAuditDiskFull(t *testing.T) {
 		_, err := encryptOnce(client, d.url, token, "x", nil)
 		return err == nil
 	})
-	app.opens("default", frame.Ciphertext, "before")
+	app.requireDecrypts("default", frame.Ciphertext, "before")
 	d.stop()
 	verifyAudit(t, dir)
 	if n := strings.Count(auditText(t, dir), `"action":"crypto.encrypt"`); n < answered {
@@ -538,7 +538,7 @@ func TestRaftDiskFull(t *testing.T) {
 	d := serve(t, dir)
 	app, owner := d.as("app.token"), d.as("owner.token")
 	frame := app.encrypt("default", "before")
-	free := fill(t, filepath.Join(dir, "raft"))
+	free := fillDisk(t, filepath.Join(dir, "raft"))
 	refused := false
 	var acknowledged uint32
 	for range 5_000 {
@@ -555,7 +555,7 @@ func TestRaftDiskFull(t *testing.T) {
 	if !refused {
 		t.Fatal("the log takes more entries than the disk has room for")
 	}
-	app.opens("default", frame.Ciphertext, "before")
+	app.requireDecrypts("default", frame.Ciphertext, "before")
 	app.encrypt("default", "meanwhile")
 	free()
 	waitFor(t, "changes to work again", func() bool {
@@ -564,11 +564,11 @@ func TestRaftDiskFull(t *testing.T) {
 	})
 	d.stop()
 	d = serve(t, dir)
-	for _, c := range ask[wire.ContextsResponse](d.as("app.token"), http.MethodGet, "/api/v1/contexts", nil).Contexts {
+	for _, c := range requestOK[wire.ContextsResponse](d.as("app.token"), http.MethodGet, "/api/v1/contexts", nil).Contexts {
 		if c.Name == "default" && c.Version < acknowledged+2 {
 			t.Errorf("version %d after %d acknowledged rotations", c.Version, acknowledged+1)
 		}
 	}
-	d.as("app.token").opens("default", frame.Ciphertext, "before")
+	d.as("app.token").requireDecrypts("default", frame.Ciphertext, "before")
 	d.stop()
 }

@@ -29,10 +29,10 @@ func TestDev(t *testing.T) {
 	if first.Algorithm != "AES-256-GCM" || first.Format != 4 || !strings.HasPrefix(first.KeyID, "key_user-pii_") {
 		t.Errorf("got %+v", first)
 	}
-	app.opens("user-pii", first.Ciphertext, "hello")
-	app.opens("user-pii", app.encrypt("user-pii", "").Ciphertext, "")
+	app.requireDecrypts("user-pii", first.Ciphertext, "hello")
+	app.requireDecrypts("user-pii", app.encrypt("user-pii", "").Ciphertext, "")
 
-	list := ask[wire.ContextsResponse](app, http.MethodGet, "/api/v1/contexts", nil)
+	list := requestOK[wire.ContextsResponse](app, http.MethodGet, "/api/v1/contexts", nil)
 	var names []string
 	for _, c := range list.Contexts {
 		names = append(names, c.Name)
@@ -41,26 +41,26 @@ func TestDev(t *testing.T) {
 		t.Errorf("contexts: %s", got)
 	}
 
-	app.fails(http.StatusForbidden, "forbidden", http.MethodPost, "/api/v1/contexts/user-pii/rotate", nil)
-	rotated := ask[wire.RotateResponse](owner, http.MethodPost, "/api/v1/contexts/user-pii/rotate", nil)
+	app.requireProblem(http.StatusForbidden, "forbidden", http.MethodPost, "/api/v1/contexts/user-pii/rotate", nil)
+	rotated := requestOK[wire.RotateResponse](owner, http.MethodPost, "/api/v1/contexts/user-pii/rotate", nil)
 	if rotated.Previous != first.KeyID || rotated.KeyID == first.KeyID || rotated.Version != 2 {
 		t.Errorf("rotated %+v", rotated)
 	}
-	old := ask[wire.DecryptResponse](app, http.MethodPost, decryptPath, wire.DecryptRequest{Context: "user-pii", Ciphertext: first.Ciphertext})
+	old := requestOK[wire.DecryptResponse](app, http.MethodPost, decryptPath, wire.DecryptRequest{Context: "user-pii", Ciphertext: first.Ciphertext})
 	if !old.Rewrap || string(old.Plaintext) != "hello" {
 		t.Errorf("after the rotation: %+v", old)
 	}
 	if now := app.encrypt("user-pii", "x"); now.KeyID != rotated.KeyID {
 		t.Errorf("encrypts with %s after the rotation to %s", now.KeyID, rotated.KeyID)
 	}
-	if s := ask[wire.State](d.as(""), http.MethodGet, "/health/state", nil); s.State != "operational" {
+	if s := requestOK[wire.State](d.as(""), http.MethodGet, "/health/state", nil); s.State != "operational" {
 		t.Errorf("state: %+v", s)
 	}
 	d.stop()
 	verifyAudit(t, dir)
 
 	d = dev(t, dir)
-	d.as("app.token").opens("user-pii", first.Ciphertext, "hello")
+	d.as("app.token").requireDecrypts("user-pii", first.Ciphertext, "hello")
 	d.stop()
 	token, err := os.ReadFile(filepath.Join(dir, "app.token"))
 	if err != nil {
@@ -71,7 +71,7 @@ func TestDev(t *testing.T) {
 	if err != nil || string(again) != string(token) {
 		t.Error("serve wrote app.token")
 	}
-	d.as("app.token").opens("user-pii", first.Ciphertext, "hello")
+	d.as("app.token").requireDecrypts("user-pii", first.Ciphertext, "hello")
 	d.stop()
 	verifyAudit(t, dir)
 }
@@ -102,7 +102,7 @@ func TestDevKeepsTheConfig(t *testing.T) {
 
 	moved := filepath.Join(t.TempDir(), "moved")
 	rename(t, dir, moved)
-	refuses(t, []string{"dev", "--dir", moved, "--listen", "127.0.0.1:0"}, "another directory", dir, "correct the paths")
+	requireStartFails(t, []string{"dev", "--dir", moved, "--listen", "127.0.0.1:0"}, "another directory", dir, "correct the paths")
 	edit(t, filepath.Join(moved, "config.yaml"), dir, moved)
 	dev(t, moved).stop()
 
@@ -111,7 +111,7 @@ func TestDevKeepsTheConfig(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(lost, "config.yaml"), written, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, []string{"dev", "--dir", lost, "--listen", "127.0.0.1:0"}, "config.yaml is there but", "node.json")
+	requireStartFails(t, []string{"dev", "--dir", lost, "--listen", "127.0.0.1:0"}, "config.yaml is there but", "node.json")
 }
 
 func TestRefreshRotatesAndNoticesReuse(t *testing.T) {
@@ -120,13 +120,13 @@ func TestRefreshRotatesAndNoticesReuse(t *testing.T) {
 	d := dev(t, filepath.Join(t.TempDir(), "D"))
 	anyone := d.as("")
 	first := d.file("app.refresh")
-	next := ask[wire.RefreshResponse](anyone, http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: first})
+	next := requestOK[wire.RefreshResponse](anyone, http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: first})
 	frame := d.with(next.AccessToken).encrypt("default", "x")
-	third := ask[wire.RefreshResponse](anyone, http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: next.RefreshToken})
-	anyone.fails(http.StatusUnauthorized, "unauthenticated", http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: first})
+	third := requestOK[wire.RefreshResponse](anyone, http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: next.RefreshToken})
+	anyone.requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: first})
 	// The family is in two hands, so the newest token of it is worth nothing either.
-	anyone.fails(http.StatusUnauthorized, "unauthenticated", http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: third.RefreshToken})
-	d.with(third.AccessToken).fails(http.StatusUnauthorized, "unauthenticated", http.MethodPost, decryptPath,
+	anyone.requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, refreshPath, wire.RefreshRequest{RefreshToken: third.RefreshToken})
+	d.with(third.AccessToken).requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, decryptPath,
 		wire.DecryptRequest{Context: "default", Ciphertext: frame.Ciphertext})
 	d.stop()
 	if records := auditText(t, d.dir); !strings.Contains(records, `"cause":"refresh-reuse"`) || !strings.Contains(records, `"cause":"refresh-revoked"`) {
@@ -134,8 +134,8 @@ func TestRefreshRotatesAndNoticesReuse(t *testing.T) {
 	}
 }
 
-// TestFirstRunCutOff ends the first run at whatever moment it has reached and wants the next start to finish it.
-func TestFirstRunCutOff(t *testing.T) {
+// TestInterruptedInitialSetup ends the first run at whatever moment it has reached and wants the next start to finish it.
+func TestInterruptedInitialSetup(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "D")

@@ -29,7 +29,7 @@ type localCluster struct {
 
 func newLocalCluster(t *testing.T) *localCluster {
 	t.Helper()
-	c := &localCluster{t: t, dir: filepath.Join(t.TempDir(), "nodes"), home: t.TempDir(), cli: commandLine(t)}
+	c := &localCluster{t: t, dir: filepath.Join(t.TempDir(), "nodes"), home: t.TempDir(), cli: cliPath(t)}
 	port := freePorts(t)
 	run := exec.Command("../../../tools/cluster.sh", c.dir)
 	run.Env = append(os.Environ(), "CRYPTOSERVE_BIN="+filepath.Dir(binary), fmt.Sprintf("CLUSTER_PORT=%d", port))
@@ -71,7 +71,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-func (c *localCluster) types(args ...string) {
+func (c *localCluster) runCLI(args ...string) {
 	c.t.Helper()
 	if out, err := exec.Command(c.cli, args...).CombinedOutput(); err != nil {
 		c.t.Fatalf("%v: %v\n%s", args, err, out)
@@ -115,8 +115,8 @@ func TestGoPrograms(t *testing.T) {
 		t.Fatalf("the page has %d programs", len(blocks))
 	}
 	c := newLocalCluster(t)
-	c.types("context", "change", "user-pii", "--client-key-seconds", "300")
-	c.types("key", "create", "invoices", "--context", "user-pii", "--algorithm", "ECDSA-P256")
+	c.runCLI("context", "change", "user-pii", "--client-key-seconds", "300")
+	c.runCLI("key", "create", "invoices", "--context", "user-pii", "--algorithm", "ECDSA-P256")
 
 	ctx, cancel := context.WithTimeout(t.Context(), tourTimeout)
 	defer cancel()

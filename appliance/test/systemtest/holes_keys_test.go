@@ -25,8 +25,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// opensWith reports whether a key opens a frame without any node.
-func opensWith(t *testing.T, frame, key []byte) bool {
+// decryptsWith reports whether a key opens a frame without any node.
+func decryptsWith(t *testing.T, frame, key []byte) bool {
 	t.Helper()
 	f, err := envelope.Parse(frame)
 	if err != nil {
@@ -36,8 +36,8 @@ func opensWith(t *testing.T, frame, key []byte) bool {
 	return err == nil
 }
 
-// sealedWith makes a frame without any node.
-func sealedWith(t *testing.T, format int, key []byte) []byte {
+// encryptWith makes a frame without any node.
+func encryptWith(t *testing.T, format int, key []byte) []byte {
 	t.Helper()
 	p := envelope.Params{Format: format, Context: "general", KeyID: "key_general_0000000000000000", Algorithm: algs.AES256GCM}
 	frame, err := envelope.Seal(nil, p, key, []byte("x"), nil)
@@ -86,28 +86,28 @@ func keysWithoutSecret(t *testing.T) {
 	apps := map[*daemon]*caller{}
 	for _, d := range []*daemon{first, second} {
 		owner := d.as("owner.token")
-		created[wire.Context](owner, contextsPath, wire.CreateContextRequest{Name: "same", Format: 3, Derivation: "deterministic"})
-		_, apps[d] = granted(owner, "same", "same")
+		postCreated[wire.Context](owner, contextsPath, wire.CreateContextRequest{Name: "same", Format: 3, Derivation: "deterministic"})
+		_, apps[d] = createApplication(owner, "same", "same")
 		frames[d] = apps[d].encrypt("same", "text of "+d.dir)
-		apps[d].opens("same", frames[d].Ciphertext, "text of "+d.dir)
+		apps[d].requireDecrypts("same", frames[d].Ciphertext, "text of "+d.dir)
 		// An edited header alone is not why such a frame does not open.
-		apps[d].opens("same", rewritten(t, frames[d].Ciphertext, `,"aad":false}`, `}`), "text of "+d.dir)
+		apps[d].requireDecrypts("same", rewritten(t, frames[d].Ciphertext, `,"aad":false}`, `}`), "text of "+d.dir)
 
-		me := ask[wire.WhoAmIResponse](owner, http.MethodGet, "/api/v1/session", nil)
+		me := requestOK[wire.WhoAmIResponse](owner, http.MethodGet, "/api/v1/session", nil)
 		keys := publicKeys(t, "same", me.TenantID, frames[d].KeyID, stateOf(d).Cluster)
 		for i, key := range keys {
-			if opensWith(t, frames[d].Ciphertext, key) {
+			if decryptsWith(t, frames[d].Ciphertext, key) {
 				t.Errorf("the key of %s version 1 of tenant %s can be computed: way %d", "same", me.TenantID, i)
 			}
-			if !opensWith(t, sealedWith(t, 3, key), key) {
+			if !decryptsWith(t, encryptWith(t, 3, key), key) {
 				t.Fatalf("the attempt would not have noticed way %d", i)
 			}
 		}
 	}
 	a, b := frames[first], frames[second]
-	closedTo(apps[second], "same", a.Ciphertext)
-	closedTo(apps[second], "same", rewritten(t, a.Ciphertext, keyField(a.KeyID), keyField(b.KeyID)))
-	closedTo(apps[first], "same", rewritten(t, b.Ciphertext, keyField(b.KeyID), keyField(a.KeyID)))
+	requireUndecryptable(apps[second], "same", a.Ciphertext)
+	requireUndecryptable(apps[second], "same", rewritten(t, a.Ciphertext, keyField(a.KeyID), keyField(b.KeyID)))
+	requireUndecryptable(apps[first], "same", rewritten(t, b.Ciphertext, keyField(b.KeyID), keyField(a.KeyID)))
 
 	// The same names, ids and versions once more: with their own secret they serve, with another they do not.
 	text := "text of " + first.dir
@@ -115,7 +115,7 @@ func keysWithoutSecret(t *testing.T) {
 	second.stop()
 	copied := copyTree(t, first.dir)
 	d := dev(t, copied)
-	d.with(apps[first].token).opens("same", a.Ciphertext, text)
+	d.with(apps[first].token).requireDecrypts("same", a.Ciphertext, text)
 	d.stop()
 	for _, name := range []string{"token", "token.pin"} {
 		if err := os.RemoveAll(filepath.Join(copied, name)); err != nil {
@@ -123,7 +123,7 @@ func keysWithoutSecret(t *testing.T) {
 		}
 		rename(t, filepath.Join(second.dir, name), filepath.Join(copied, name))
 	}
-	refuses(t, []string{"dev", "--dir", copied, "--listen", "127.0.0.1:0"}, "another master key")
+	requireStartFails(t, []string{"dev", "--dir", copied, "--listen", "127.0.0.1:0"}, "another master key")
 }
 
 // keyIn reports whether some part of an answer is the key of a frame: any text in its JSON, as it is, of base64 or of hex.
@@ -136,7 +136,7 @@ func keyIn(t *testing.T, answer, frame []byte) bool {
 	found := false
 	try := func(b []byte) {
 		for i := 0; !found && len(b) <= 4096 && i+envelope.KeyBytes <= len(b); i++ {
-			found = opensWith(t, frame, b[i:i+envelope.KeyBytes])
+			found = decryptsWith(t, frame, b[i:i+envelope.KeyBytes])
 		}
 	}
 	var visit func(any)
@@ -166,60 +166,60 @@ func keyIn(t *testing.T, answer, frame []byte) bool {
 }
 
 // keyBundle: a route handed out the key of a context, which outlived what its holder was allowed.
-func (h *holes) keyBundle(t *testing.T) {
-	created[wire.Context](h.owner, contextsPath, wire.CreateContextRequest{Name: "bundle", ClientKeySeconds: 60})
-	issued, app := granted(h.owner, "holes-bundle", "bundle")
+func (h *vulnerabilityFixture) keyBundle(t *testing.T) {
+	postCreated[wire.Context](h.owner, contextsPath, wire.CreateContextRequest{Name: "bundle", ClientKeySeconds: 60})
+	issued, app := createApplication(h.owner, "holes-bundle", "bundle")
 	frame := app.encrypt("bundle", "secret").Ciphertext
-	app.opens("bundle", frame, "secret")
+	app.requireDecrypts("bundle", frame, "secret")
 
-	key := ask[wire.DataKeyResponse](app, http.MethodPost, cryptoPath+"datakey", wire.DataKeyRequest{Context: "bundle"})
-	next := ask[wire.DataKeyResponse](app, http.MethodPost, cryptoPath+"datakey", wire.DataKeyRequest{Context: "bundle"})
-	app.opens("bundle", key.Ciphertext, string(key.Plaintext))
-	if bytes.Equal(key.Plaintext, next.Plaintext) || opensWith(t, frame, key.Plaintext) || opensWith(t, key.Ciphertext, key.Plaintext) {
+	key := requestOK[wire.DataKeyResponse](app, http.MethodPost, cryptoPath+"datakey", wire.DataKeyRequest{Context: "bundle"})
+	next := requestOK[wire.DataKeyResponse](app, http.MethodPost, cryptoPath+"datakey", wire.DataKeyRequest{Context: "bundle"})
+	app.requireDecrypts("bundle", key.Ciphertext, string(key.Plaintext))
+	if bytes.Equal(key.Plaintext, next.Plaintext) || decryptsWith(t, frame, key.Plaintext) || decryptsWith(t, key.Ciphertext, key.Plaintext) {
 		t.Error("datakey gives a key that is not new and random")
 	}
 	answer, err := json.Marshal(key)
-	if err != nil || !keyIn(t, answer, sealedWith(t, 4, key.Plaintext)) {
+	if err != nil || !keyIn(t, answer, encryptWith(t, 4, key.Plaintext)) {
 		t.Fatalf("a key in an answer would not have been noticed: %v", err)
 	}
 
 	for _, c := range []*caller{app, h.owner, h.user(directory.Admin)} {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
-			c.fails(http.StatusNotFound, "not-found", method, cryptoPath+"key-bundle", map[string]string{"context": "bundle"})
+			c.requireProblem(http.StatusNotFound, "not-found", method, cryptoPath+"key-bundle", map[string]string{"context": "bundle"})
 		}
 	}
-	h.noKeyInAnyAnswer(t, app, issued.Application.ID, frame)
+	h.requireNoKeyInResponses(t, app, issued.Application.ID, frame)
 
-	ask[wire.Application](h.owner, http.MethodPost, applicationsPath+"/"+issued.Application.ID+"/disable", nil)
+	requestOK[wire.Application](h.owner, http.MethodPost, applicationsPath+"/"+issued.Application.ID+"/disable", nil)
 	for path, in := range map[string]any{
 		encryptPath:            wire.EncryptRequest{Context: "bundle", Plaintext: []byte("x")},
-		decryptPath:            opening("bundle", key.Ciphertext),
-		cryptoPath + "rewrap":  opening("bundle", frame),
+		decryptPath:            decryptRequest("bundle", key.Ciphertext),
+		cryptoPath + "rewrap":  decryptRequest("bundle", frame),
 		cryptoPath + "datakey": wire.DataKeyRequest{Context: "bundle"},
 		cryptoPath + "random":  wire.RandomRequest{Bytes: 16},
 	} {
-		app.fails(http.StatusUnauthorized, "unauthenticated", http.MethodPost, path, in)
+		app.requireProblem(http.StatusUnauthorized, "unauthenticated", http.MethodPost, path, in)
 	}
 	h.with("").cannotRefresh(issued.RefreshToken)
 }
 
-// noKeyInAnyAnswer asks all that an application and an owner can ask about a context, and looks in the answers for its key.
-func (h *holes) noKeyInAnyAnswer(t *testing.T, app *caller, id string, frame []byte) {
+// requireNoKeyInResponses asks all that an application and an owner can ask about a context, and looks in the answers for its key.
+func (h *vulnerabilityFixture) requireNoKeyInResponses(t *testing.T, app *caller, id string, frame []byte) {
 	t.Helper()
 	document, err := apitest.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
-	signing := created[wire.Key](h.owner, keysPath, wire.CreateKeyRequest{Name: "bundle", Context: "bundle", Algorithm: "Ed25519"})
+	signing := postCreated[wire.Key](h.owner, keysPath, wire.CreateKeyRequest{Name: "bundle", Context: "bundle", Algorithm: "Ed25519"})
 	with := map[string]string{
 		"context": "bundle", "key": signing.Name, "application": id,
-		"version": ask[wire.ContextDetail](h.owner, http.MethodGet, contextsPath+"/bundle", nil).KeyID,
+		"version": requestOK[wire.ContextDetail](h.owner, http.MethodGet, contextsPath+"/bundle", nil).KeyID,
 	}
 	item := []wire.BatchDecryptItem{{Ciphertext: frame}}
 	bodies := map[string]any{
 		"encrypt":        wire.EncryptRequest{Context: "bundle", Plaintext: []byte("x")},
-		"decrypt":        opening("bundle", frame),
-		"rewrap":         opening("bundle", frame),
+		"decrypt":        decryptRequest("bundle", frame),
+		"rewrap":         decryptRequest("bundle", frame),
 		"encryptBatch":   wire.BatchEncryptRequest{Context: "bundle", Items: []wire.BatchEncryptItem{{Plaintext: []byte("x")}}},
 		"decryptBatch":   wire.BatchDecryptRequest{Context: "bundle", Items: item},
 		"rewrapBatch":    wire.BatchDecryptRequest{Context: "bundle", Items: item},

@@ -18,8 +18,8 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// made is what a caller was told: the plaintext, its ciphertext, the key and the request id of the answer.
-type made struct {
+// acknowledged is a successful encryption: its plaintext, ciphertext and request ID.
+type acknowledged struct {
 	plaintext  string
 	ciphertext []byte
 	requestID  string
@@ -27,27 +27,27 @@ type made struct {
 
 // load encrypts from several connections until stop is closed or the daemon goes away.
 type load struct {
-	mu   sync.Mutex
-	made []made
-	all  sync.WaitGroup
-	n    atomic.Int64
+	mu           sync.Mutex
+	acknowledged []acknowledged
+	all          sync.WaitGroup
+	n            atomic.Int64
 }
 
-func (l *load) add(m made) {
+func (l *load) add(m acknowledged) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.made = append(l.made, m)
+	l.acknowledged = append(l.acknowledged, m)
 	l.n.Add(1)
 }
 
-func encryptOnce(client *http.Client, url, token, plaintext string, trace *httptrace.ClientTrace) (made, error) {
+func encryptOnce(client *http.Client, url, token, plaintext string, trace *httptrace.ClientTrace) (acknowledged, error) {
 	body, err := json.Marshal(wire.EncryptRequest{Context: "default", Plaintext: []byte(plaintext)})
 	if err != nil {
-		return made{}, err
+		return acknowledged{}, err
 	}
 	r, err := http.NewRequest(http.MethodPost, url+encryptPath, strings.NewReader(string(body)))
 	if err != nil {
-		return made{}, err
+		return acknowledged{}, err
 	}
 	if trace != nil {
 		r = r.WithContext(httptrace.WithClientTrace(r.Context(), trace))
@@ -56,17 +56,17 @@ func encryptOnce(client *http.Client, url, token, plaintext string, trace *httpt
 	r.Header.Set("Authorization", "Bearer "+token)
 	answer, err := client.Do(r)
 	if err != nil {
-		return made{}, err
+		return acknowledged{}, err
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return made{}, fmt.Errorf("status %d", answer.StatusCode)
+		return acknowledged{}, fmt.Errorf("status %d", answer.StatusCode)
 	}
 	var out wire.EncryptResponse
 	if err := json.NewDecoder(answer.Body).Decode(&out); err != nil {
-		return made{}, err
+		return acknowledged{}, err
 	}
-	return made{plaintext, out.Ciphertext, answer.Header.Get("X-Request-ID")}, nil
+	return acknowledged{plaintext, out.Ciphertext, answer.Header.Get("X-Request-ID")}, nil
 }
 
 // TestInvariant03And06KillUnderLoad kills the daemon with SIGKILL while eight connections encrypt and the owner rotates, starts
@@ -110,11 +110,11 @@ func TestInvariant03And06KillUnderLoad(t *testing.T) {
 
 	d = dev(t, dir)
 	app := d.as("app.token")
-	for _, m := range l.made {
-		app.opens("default", m.ciphertext, m.plaintext)
+	for _, m := range l.acknowledged {
+		app.requireDecrypts("default", m.ciphertext, m.plaintext)
 	}
 	var version uint32
-	for _, c := range ask[wire.ContextsResponse](app, http.MethodGet, "/api/v1/contexts", nil).Contexts {
+	for _, c := range requestOK[wire.ContextsResponse](app, http.MethodGet, "/api/v1/contexts", nil).Contexts {
 		if c.Name == "default" {
 			version = c.Version
 		}
@@ -125,12 +125,12 @@ func TestInvariant03And06KillUnderLoad(t *testing.T) {
 	d.stop()
 	verifyAudit(t, dir)
 	recorded := auditText(t, dir)
-	for _, m := range l.made {
+	for _, m := range l.acknowledged {
 		if !strings.Contains(recorded, `"request_id":"`+m.requestID+`"`) {
 			t.Fatalf("request %s was answered and is not in the audit log", m.requestID)
 		}
 	}
-	t.Logf("%d ciphertexts and %d rotations were acknowledged before the kill", len(l.made), versions.Load()-1)
+	t.Logf("%d ciphertexts and %d rotations were acknowledged before the kill", len(l.acknowledged), versions.Load()-1)
 }
 
 func auditText(t *testing.T, dir string) string {

@@ -57,9 +57,9 @@ func TestNodeOutlivesItsAuditDisk(t *testing.T) {
 	took := time.Since(begun)
 
 	app = d.with(l.token.Load().(string))
-	app.opens("default", frame.Ciphertext, "before")
-	app.opens("default", app.encrypt("default", "after").Ciphertext, "after")
-	key := ask[wire.Cluster](d.as("owner.token"), http.MethodGet, "/api/v1/cluster", nil).Members[0].KeyFingerprint
+	app.requireDecrypts("default", frame.Ciphertext, "before")
+	app.requireDecrypts("default", app.encrypt("default", "after").Ciphertext, "after")
+	key := requestOK[wire.Cluster](d.as("owner.token"), http.MethodGet, "/api/v1/cluster", nil).Members[0].KeyFingerprint
 	report, err := exec.Command(binary, "audit", "verify", folder, "--key", key).CombinedOutput()
 	removed := regexp.MustCompile(`removed:  records 1 to (\d+), .* by the rule "audit.keep: ` + keep.String() + `"`).FindSubmatch(report)
 	if err != nil || removed == nil {

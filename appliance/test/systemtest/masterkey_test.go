@@ -32,9 +32,9 @@ func poll(t *testing.T, what string, done func() bool) {
 // rotateMasterKey rotates a master key and returns the new generation once it is active.
 func rotateMasterKey(t *testing.T, c *caller, req wire.RotateMasterKeyRequest) (newest wire.MasterKey) {
 	t.Helper()
-	ask[wire.MasterKeys](c, "POST", masterKeysPath, req)
+	requestOK[wire.MasterKeys](c, "POST", masterKeysPath, req)
 	poll(t, "the new master key", func() bool {
-		list := ask[wire.MasterKeys](c, "GET", masterKeysPath, nil).Generations
+		list := requestOK[wire.MasterKeys](c, "GET", masterKeysPath, nil).Generations
 		newest = list[len(list)-1]
 		return newest.Protects
 	})
@@ -53,15 +53,15 @@ func TestStandaloneNodeRotatesMasterKeys(t *testing.T) {
 	if m := rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{Tenant: "default"}); m.Generation != 3 {
 		t.Errorf("the tenant's master key is %+v", m)
 	}
-	cluster := ask[wire.Cluster](owner, "GET", "/api/v1/cluster", nil)
+	cluster := requestOK[wire.Cluster](owner, "GET", "/api/v1/cluster", nil)
 	if len(cluster.Members) != 1 || cluster.Members[0].Address != "" {
 		t.Errorf("members: %+v", cluster.Members)
 	}
-	owner.fails(409, "conflict", "POST", "/api/v1/cluster/invitations", struct{}{}) // there is still no cluster port
+	owner.requireProblem(409, "conflict", "POST", "/api/v1/cluster/invitations", struct{}{}) // there is still no cluster port
 	d.stop()
 
 	d = dev(t, dir)
-	d.as("app.token").opens("user-pii", before.Ciphertext, "before")
+	d.as("app.token").requireDecrypts("user-pii", before.Ciphertext, "before")
 	d.stop()
 }
 
@@ -95,13 +95,13 @@ func TestLostMasterKeyIsReportedAndAbandoned(t *testing.T) {
 	d := dev(t, dir)
 	owner := d.as("owner.token")
 	missing := func() bool {
-		reasons := ask[wire.State](owner, "GET", "/health/state", nil).Reasons
+		reasons := requestOK[wire.State](owner, "GET", "/health/state", nil).Reasons
 		return slices.ContainsFunc(reasons, func(r wire.Reason) bool { return r.Code == "master-key-missing" })
 	}
 	before := hsmObjects(t, dir)
 	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{Tenant: "default", RotateKeys: true})
 	poll(t, "the application's key to be rewrapped", func() bool {
-		needs := ask[wire.MasterKeys](owner, "GET", masterKeysPath, nil).Generations[1].NeededBy
+		needs := requestOK[wire.MasterKeys](owner, "GET", masterKeysPath, nil).Generations[1].NeededBy
 		return slices.ContainsFunc(needs, func(n wire.MasterKeyNeed) bool { return n.What == "sealed-key" })
 	})
 	for _, file := range hsmObjects(t, dir) {
@@ -117,7 +117,7 @@ func TestLostMasterKeyIsReportedAndAbandoned(t *testing.T) {
 		t.Errorf("ready: %d %s", status, body)
 	}
 	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{Tenant: "default", RotateKeys: true})
-	list := ask[wire.MasterKeys](owner, "DELETE", masterKeysPath+"/2", wire.RetireMasterKeyRequest{Abandon: true})
+	list := requestOK[wire.MasterKeys](owner, "DELETE", masterKeysPath+"/2", wire.RetireMasterKeyRequest{Abandon: true})
 	if !list.Generations[1].Abandoned || missing() {
 		t.Errorf("after abandoning: %+v", list)
 	}
@@ -133,11 +133,11 @@ func TestRestoredClusterSharesAnHSM(t *testing.T) {
 	d := dev(t, dir)
 	owner := d.as("owner.token")
 	const password = "a long enough password"
-	created[wire.User](owner, "/api/v1/users", wire.CreateUserRequest{
+	postCreated[wire.User](owner, "/api/v1/users", wire.CreateUserRequest{
 		Name: "second", Roles: []string{"owner", "operator"}, Password: password,
 	})
 	rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{})
-	created[map[string]any](owner, "/api/v1/backups", struct{}{})
+	postCreated[map[string]any](owner, "/api/v1/backups", struct{}{})
 	theirs := rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{})
 	d.stop()
 
@@ -150,15 +150,15 @@ func TestRestoredClusterSharesAnHSM(t *testing.T) {
 	}
 	d = start(t, dir, "serve", "--config", config)
 	login := map[string]string{"username": "second", "password": password}
-	token, _ := ask[map[string]any](d.with(""), "POST", "/api/v1/auth/login", login)["token"].(string)
+	token, _ := requestOK[map[string]any](d.with(""), "POST", "/api/v1/auth/login", login)["token"].(string)
 	owner = d.with(token)
 	if own := rotateMasterKey(t, owner, wire.RotateMasterKeyRequest{}); own.Generation != 4 || own.KCV == theirs.KCV {
 		t.Errorf("the new master key is %+v; the original cluster has %+v", own, theirs)
 	}
 	poll(t, "the inherited key to be unused", func() bool {
-		return len(ask[wire.MasterKeys](owner, "GET", masterKeysPath, nil).Generations[1].NeededBy) == 0
+		return len(requestOK[wire.MasterKeys](owner, "GET", masterKeysPath, nil).Generations[1].NeededBy) == 0
 	})
-	problem := owner.fails(409, "conflict", "DELETE", masterKeysPath+"/2", wire.RetireMasterKeyRequest{LoseBackups: true})
+	problem := owner.requireProblem(409, "conflict", "DELETE", masterKeysPath+"/2", wire.RetireMasterKeyRequest{LoseBackups: true})
 	if !strings.Contains(problem.Detail, "--delete-inherited") {
 		t.Errorf("retire: %s", problem.Detail)
 	}

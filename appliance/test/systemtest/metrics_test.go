@@ -42,11 +42,11 @@ func TestMetrics(t *testing.T) {
 		"audit:\n", "audit:\n  sinks: [{name: agent, kind: file, path: "+file+".records}]\n")
 	app := d.as("app.token")
 	sealed := app.encrypt("user-pii", "hello")
-	app.opens("user-pii", sealed.Ciphertext, "hello")
+	app.requireDecrypts("user-pii", sealed.Ciphertext, "hello")
 	broken := bytes.Clone(sealed.Ciphertext)
 	broken[len(broken)-1] ^= 1
-	app.fails(http.StatusBadRequest, "decrypt-failed", "POST", "/api/v1/crypto/decrypt", wire.DecryptRequest{Context: "user-pii", Ciphertext: broken})
-	app.fails(http.StatusUnauthorized, "unauthenticated", "POST", "/api/v1/auth/login", wire.LoginRequest{Username: "mallory", Password: "a guess of hers"})
+	app.requireProblem(http.StatusBadRequest, "decrypt-failed", "POST", "/api/v1/crypto/decrypt", wire.DecryptRequest{Context: "user-pii", Ciphertext: broken})
+	app.requireProblem(http.StatusUnauthorized, "unauthenticated", "POST", "/api/v1/auth/login", wire.LoginRequest{Username: "mallory", Password: "a guess of hers"})
 
 	url := d.metricsURL()
 	transport := d.transport()

@@ -35,17 +35,17 @@ func codeBlocks(t *testing.T, page, section string) (blocks [][]string) {
 	return blocks
 }
 
-// threeMachines runs the blocks of operations.md in a shell. All three hosts are directories and ports on this one.
-type threeMachines struct {
+// threeHosts runs the blocks of operations.md in a shell. All three hosts are directories and ports on this one.
+type threeHosts struct {
 	t      *testing.T
-	nodes  []*fresh
+	nodes  []*freshHost
 	port   int
 	share  string
 	blanks []string // pairs of a placeholder and what the reader fills in
 }
 
 // shell returns a block as a user runs it on a host. Owners work in the directory that init wrote.
-func (m *threeMachines) shell(node int, user string, block ...string) *exec.Cmd {
+func (m *threeHosts) shell(node int, user string, block ...string) *exec.Cmd {
 	f, first := m.nodes[node], m.nodes[0]
 	api, peer := fmt.Sprintf("127.0.0.1:%d", m.port+2*node), fmt.Sprintf("127.0.0.1:%d", m.port+2*node+1)
 	script := strings.NewReplacer(append([]string{
@@ -63,7 +63,7 @@ func (m *threeMachines) shell(node int, user string, block ...string) *exec.Cmd 
 	return c
 }
 
-func (m *threeMachines) run(node int, user string, block ...string) string {
+func (m *threeHosts) run(node int, user string, block ...string) string {
 	m.t.Helper()
 	out, err := m.shell(node, user, block...).CombinedOutput()
 	if err != nil {
@@ -73,7 +73,7 @@ func (m *threeMachines) run(node int, user string, block ...string) string {
 }
 
 // join runs the three blocks that invite, join and approve a node.
-func (m *threeMachines) join(node int, invite, join, approve []string) {
+func (m *threeHosts) join(node int, invite, join, approve []string) {
 	m.t.Helper()
 	m.blanks = []string{"CODE", regexp.MustCompile(`csj1_\S+`).FindString(m.run(0, "alice", invite...))}
 	joining, printed := m.shell(node, "root", join...), new(lockedBuffer)
@@ -118,13 +118,13 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 	if len(blocks) != blockCount {
 		t.Fatalf("%d blocks", len(blocks))
 	}
-	m := &threeMachines{t: t, port: freePorts(t), share: t.TempDir()}
-	cli := commandLine(t)
+	m := &threeHosts{t: t, port: freePorts(t), share: t.TempDir()}
+	cli := cliPath(t)
 	var daemons []*daemon
 	var lines []<-chan string
 	for i := range 3 {
 		dir := t.TempDir()
-		f := &fresh{t: t, cli: cli, dir: dir, config: filepath.Join(dir, "config.yaml"), home: filepath.Join(dir, "home")}
+		f := &freshHost{t: t, cli: cli, dir: dir, config: filepath.Join(dir, "config.yaml"), home: filepath.Join(dir, "home")}
 		m.nodes = append(m.nodes, f)
 		m.run(i, "root", blocks[configure]...)
 		m.run(i, "root", "cryptoserved config check /etc/cryptoserve/config.yaml")
@@ -148,12 +148,12 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 		t.Errorf("the setup directory still holds\n%s", left)
 	}
 	for i, d := range daemons {
-		m.nodes[i].awaits(d, lines[i], "ready")
+		m.nodes[i].awaitState(d, lines[i], "ready")
 	}
 
 	m.run(0, "alice", "cryptoserve seal --all --yes")
 	for i, d := range daemons {
-		m.nodes[i].awaits(d, lines[i], "sealed")
+		m.nodes[i].awaitState(d, lines[i], "sealed")
 	}
 	for i := range daemons {
 		c := exec.Command(cli, "unseal", "--setup", m.nodes[i].dir+"/data/setup.json", "--timeout", "1s") // the first waits for a second one
@@ -162,7 +162,7 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 		}
 	}
 	for i, d := range daemons {
-		m.nodes[i].awaits(d, lines[i], "ready")
+		m.nodes[i].awaitState(d, lines[i], "ready")
 	}
 	for _, d := range daemons {
 		d.stop()

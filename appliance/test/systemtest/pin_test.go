@@ -13,10 +13,10 @@ import (
 func TestChangePIN(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f := newFresh(t)
+	f := newFreshHost(t)
 	d, lines := f.serve("unprovisioned")
 	record := f.init()
-	f.awaits(d, lines, "ready")
+	f.awaitState(d, lines, "ready")
 	file, next, journal := d.dir+"/token.pin", filepath.Join(f.dir, "next"), d.dir+"/pin-change.json"
 	change := func() (string, int) { return run(t, "hsm", "change-pin", "--config", f.config, next) }
 	holds := func(pin string) {
@@ -61,7 +61,7 @@ func TestChangePIN(t *testing.T) {
 	f.write(journal, `{"file": "`+file+`"}`)
 	d, _ = f.serve("ready")
 	holds("first-new-pin")
-	f.signsIn(&record, 0)
+	f.requireSignIn(&record, 0)
 	d.stop()
 
 	// Cut off before the token had taken it: somebody repeats the command.

@@ -28,7 +28,7 @@ func TestReload(t *testing.T) {
 		}
 	}
 	taken := func() bool {
-		s := ask[wire.State](d.as(""), http.MethodGet, "/health/state", nil)
+		s := requestOK[wire.State](d.as(""), http.MethodGet, "/health/state", nil)
 		return !slices.ContainsFunc(s.Reasons, func(r wire.Reason) bool { return r.Code == "configuration-not-taken" })
 	}
 	names := func() []string {

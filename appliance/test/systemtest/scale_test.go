@@ -89,7 +89,7 @@ func BenchmarkStart(b *testing.B) {
 		begun := time.Now()
 		d := start(b, dir, "serve", "--config", filepath.Join(dir, "config.yaml"))
 		took = append(took, time.Since(begun).Seconds())
-		worked = append(worked, processorTime(b, d.cmd.Process.Pid).Seconds())
+		worked = append(worked, cpuTime(b, d.cmd.Process.Pid).Seconds())
 		d.stop()
 	}
 	b.ReportMetric(slices.Min(worked), "processor-s")
@@ -120,15 +120,15 @@ func BenchmarkScrape(b *testing.B) {
 		}
 	}
 	scrape() // counts the keys, which the next minute does not
-	before := processorTime(b, d.cmd.Process.Pid)
+	before := cpuTime(b, d.cmd.Process.Pid)
 	for b.Loop() {
 		scrape()
 	}
-	b.ReportMetric((processorTime(b, d.cmd.Process.Pid)-before).Seconds()*1e3/float64(b.N), "processor-ms")
+	b.ReportMetric((cpuTime(b, d.cmd.Process.Pid)-before).Seconds()*1e3/float64(b.N), "processor-ms")
 }
 
-// processorTime is what a process and those that it has started have used.
-func processorTime(b *testing.B, pid int) time.Duration {
+// cpuTime returns the CPU time of a process and its children.
+func cpuTime(b *testing.B, pid int) time.Duration {
 	b.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	must(b, err)
@@ -147,7 +147,7 @@ func processorTime(b *testing.B, pid int) time.Duration {
 		for _, child := range strings.Fields(string(text)) {
 			n, err := strconv.Atoi(child)
 			must(b, err)
-			used += processorTime(b, n)
+			used += cpuTime(b, n)
 		}
 	}
 	return used

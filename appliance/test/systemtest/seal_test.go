@@ -13,11 +13,11 @@ import (
 func TestSeal(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f := newFresh(t)
+	f := newFreshHost(t)
 	d, lines := f.serve("unprovisioned")
 	record := f.init()
-	f.awaits(d, lines, "ready")
-	f.signsIn(&record, 0)
+	f.awaitState(d, lines, "ready")
+	f.requireSignIn(&record, 0)
 	unseal := func(args ...string) (string, int) {
 		return f.run("", append([]string{"unseal", "--setup", d.dir + "/setup.json"}, args...)...)
 	}
@@ -27,7 +27,7 @@ func TestSeal(t *testing.T) {
 	if out, code := f.run("", "seal", "--yes"); code != 0 || !strings.Contains(out, "sealed") {
 		t.Fatalf("seal ended with %d:\n%s", code, out)
 	}
-	f.awaits(d, lines, "sealed")
+	f.awaitState(d, lines, "sealed")
 	if out, code := f.run("", "init", "--file", f.answers, "--setup", d.dir+"/setup.json"); code != 4 || !strings.Contains(out, "unseal") {
 		t.Errorf("init of a sealed node ended with %d:\n%s", code, out)
 	}
@@ -45,8 +45,8 @@ func TestSeal(t *testing.T) {
 	if out, code := unseal(); code != 0 || !strings.Contains(out, "is operational") {
 		t.Fatalf("unseal ended with %d:\n%s", code, out)
 	}
-	f.awaits(d, lines, "ready")
-	f.signsIn(&record, 0)
+	f.awaitState(d, lines, "ready")
+	f.requireSignIn(&record, 0)
 	d.stop()
 
 	// Without the file it waits for the PIN at every start.
@@ -60,7 +60,7 @@ func TestSeal(t *testing.T) {
 	if out, code := unseal("--pin-file", pin); code != 0 {
 		t.Fatalf("unseal with the PIN ended with %d:\n%s", code, out)
 	}
-	f.awaits(d, lines, "ready")
+	f.awaitState(d, lines, "ready")
 	d.stop()
 
 	// systemd can hand it over.

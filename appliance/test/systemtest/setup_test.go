@@ -19,35 +19,35 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-// buildCommandLine puts the command line beside the daemon.
-var buildCommandLine = sync.OnceValues(func() (string, error) {
+// buildCLI builds the CLI next to the daemon.
+var buildCLI = sync.OnceValues(func() (string, error) {
 	return programs.Build(filepath.Dir(binary), programs.CommandLine)
 })
 
-// commandLine returns the path of the command line.
-func commandLine(t *testing.T) string {
+// cliPath returns the path of the CLI.
+func cliPath(t *testing.T) string {
 	t.Helper()
-	path, err := buildCommandLine()
+	path, err := buildCLI()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
-// fresh is a machine whose node has not been set up.
-type fresh struct {
+// freshHost is a host whose node has not been set up.
+type freshHost struct {
 	t                    *testing.T
 	cli, dir             string // dir holds everything, dir/data the node
 	config, answers, out string
 	home                 string
 }
 
-// newFresh writes a configuration file and answers for a node with a cluster port and a SoftHSM2 token.
-func newFresh(t *testing.T) *fresh {
+// newFreshHost writes a configuration file and answers for a node with a cluster port and a SoftHSM2 token.
+func newFreshHost(t *testing.T) *freshHost {
 	t.Helper()
 	dir, port := t.TempDir(), freePorts(t)
-	f := &fresh{
-		t: t, cli: commandLine(t), dir: dir, config: filepath.Join(dir, "config.yaml"), answers: filepath.Join(dir, "first-run.yaml"),
+	f := &freshHost{
+		t: t, cli: cliPath(t), dir: dir, config: filepath.Join(dir, "config.yaml"), answers: filepath.Join(dir, "first-run.yaml"),
 		out: filepath.Join(dir, "record.json"), home: filepath.Join(dir, "home"),
 	}
 	f.write(f.config, fmt.Sprintf("version: 1\ndata_dir: %s/data\nlisten: 127.0.0.1:%d\n", dir, port))
@@ -61,7 +61,7 @@ custodians: none, I accept the loss
 	return f
 }
 
-func (f *fresh) write(path, text string) {
+func (f *freshHost) write(path, text string) {
 	f.t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		f.t.Fatal(err)
@@ -69,16 +69,16 @@ func (f *fresh) write(path, text string) {
 }
 
 // serve starts the node and waits for its first line, which begins with state.
-func (f *fresh) serve(state string) (*daemon, <-chan string) {
+func (f *freshHost) serve(state string) (*daemon, <-chan string) {
 	f.t.Helper()
 	d, lines := launch(f.t, "serve", "--config", f.config)
 	d.dir = filepath.Join(f.dir, "data")
-	f.awaits(d, lines, state)
+	f.awaitState(d, lines, state)
 	return d, lines
 }
 
-// awaits reads lines until one begins with state, and takes the address from it.
-func (f *fresh) awaits(d *daemon, lines <-chan string, state string) {
+// awaitState reads lines until one begins with state, and takes the address from it.
+func (f *freshHost) awaitState(d *daemon, lines <-chan string, state string) {
 	f.t.Helper()
 	for line := range lines {
 		is, url, _ := strings.Cut(line, " ")
@@ -95,7 +95,7 @@ func (f *fresh) awaits(d *daemon, lines <-chan string, state string) {
 }
 
 // run runs the command line and returns what it printed and its exit code.
-func (f *fresh) run(stdin string, args ...string) (output string, code int) {
+func (f *freshHost) run(stdin string, args ...string) (output string, code int) {
 	f.t.Helper()
 	c := exec.Command(f.cli, args...)
 	c.Env = append(os.Environ(), "CRYPTOSERVE_HOME="+f.home)
@@ -108,7 +108,7 @@ func (f *fresh) run(stdin string, args ...string) (output string, code int) {
 }
 
 // init sets the node up and returns the record.
-func (f *fresh) init() (r wire.FirstRunRecord) {
+func (f *freshHost) init() (r wire.FirstRunRecord) {
 	f.t.Helper()
 	out, code := f.run("", "init", "--file", f.answers, "--setup", f.dir+"/data/setup.json", "--output", "json", "-o", f.out)
 	if code != 0 || !strings.Contains(out, "is operational") {
@@ -125,7 +125,7 @@ func (f *fresh) init() (r wire.FirstRunRecord) {
 }
 
 // access reads what the node shows on its machine.
-func (f *fresh) access() (a struct{ Server, Certificate, Code string }) {
+func (f *freshHost) access() (a struct{ Server, Certificate, Code string }) {
 	f.t.Helper()
 	raw, err := os.ReadFile(filepath.Join(f.dir, "data", "setup.json"))
 	if err == nil {
@@ -137,8 +137,8 @@ func (f *fresh) access() (a struct{ Server, Certificate, Code string }) {
 	return a
 }
 
-// signsIn has an owner sign in with their first password, which shows that the node is whole.
-func (f *fresh) signsIn(r *wire.FirstRunRecord, owner int) {
+// requireSignIn has an owner sign in with their first password, which shows that the node is whole.
+func (f *freshHost) requireSignIn(r *wire.FirstRunRecord, owner int) {
 	f.t.Helper()
 	ca := filepath.Join(f.dir, "ca.pem")
 	f.write(ca, r.CA)
@@ -152,7 +152,7 @@ func (f *fresh) signsIn(r *wire.FirstRunRecord, owner int) {
 func TestFirstRun(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f := newFresh(t)
+	f := newFreshHost(t)
 	d, _ := f.serve("unprovisioned")
 	access := f.access()
 	c, err := client.New(client.Config{Server: access.Server, CA: []byte(access.Certificate), Token: client.StaticToken("guess")})
@@ -184,7 +184,7 @@ func TestFirstRun(t *testing.T) {
 		t.Errorf("%+v", record)
 	}
 	for owner := range record.Owners {
-		f.signsIn(&record, owner)
+		f.requireSignIn(&record, owner)
 	}
 	if f.access().Code != "" {
 		t.Error("the setup code is still there")
@@ -200,7 +200,7 @@ func TestFirstRun(t *testing.T) {
 	}
 	d.stop()
 	d, _ = f.serve("ready")
-	f.signsIn(&record, 0)
+	f.requireSignIn(&record, 0)
 	d.stop()
 	verifyAudit(t, d.dir)
 	for _, secret := range []string{access.Code, record.Owners[0].Password, record.Invitation} {
@@ -214,7 +214,7 @@ func TestFirstRun(t *testing.T) {
 func TestFirstRunAfterPowerCut(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f := newFresh(t)
+	f := newFreshHost(t)
 	for _, step := range []string{"audit log", "token", "cluster CA", "cluster port", "replicated state", "cluster", "contents", "certificates"} {
 		d, _ := f.serve("unprovisioned")
 		access, ended := f.access(), make(chan struct{})
@@ -257,7 +257,7 @@ func TestFirstRunAfterPowerCut(t *testing.T) {
 
 	d, _ = f.serve("unprovisioned")
 	record := f.init()
-	f.signsIn(&record, 1)
+	f.requireSignIn(&record, 1)
 	if _, err := os.Stat(f.dir + "/data/other"); err == nil {
 		t.Error("the token of a first run that was given up is still there")
 	}

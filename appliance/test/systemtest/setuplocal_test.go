@@ -18,7 +18,7 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-func (f *fresh) read(path string) string {
+func (f *freshHost) read(path string) string {
 	f.t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -28,7 +28,7 @@ func (f *fresh) read(path string) string {
 }
 
 // expect runs the command line and requires an exit code and a text in its output.
-func (f *fresh) expect(code int, text, stdin string, args ...string) string {
+func (f *freshHost) expect(code int, text, stdin string, args ...string) string {
 	f.t.Helper()
 	out, got := f.run(stdin, args...)
 	if got != code || !strings.Contains(out, text) {
@@ -42,7 +42,7 @@ func (f *fresh) expect(code int, text, stdin string, args ...string) string {
 func TestSetupOnCorporateHost(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f, ca := newFresh(t), newSmallCA(t)
+	f, ca := newFreshHost(t), newTestCA(t)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)
 	}))
@@ -51,13 +51,13 @@ func TestSetupOnCorporateHost(t *testing.T) {
 	t.Setenv("NO_PROXY", "example.com")
 	t.Setenv("CRYPTOSERVE_SETUP", f.dir+"/data/setup.json")
 	for _, volume := range []string{"token", "raft", "audit", "backups", "../out"} {
-		ca.fine(os.MkdirAll(filepath.Join(f.dir, "data", volume, "lost+found"), 0o700))
+		ca.must(os.MkdirAll(filepath.Join(f.dir, "data", volume, "lost+found"), 0o700))
 	}
 	const name = "keys.invalid"
 	key, err := x509.MarshalPKCS8PrivateKey(ca.key)
-	ca.fine(err)
+	ca.must(err)
 	leaf := ca.sign(&x509.Certificate{DNSNames: []string{name}, NotAfter: time.Now().AddDate(1, 0, 0)}, ca.issuer, ca.key.Public())
-	f.write(f.dir+"/tls.pem", string(inPEM(leaf))+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	f.write(f.dir+"/tls.pem", string(encodePEM(leaf))+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
 	f.write(f.dir+"/secret", "client-secret\n")
 	f.write(f.config, f.read(f.config)+fmt.Sprintf(`names: [%[1]s]
 tls: {certificate_file: %[2]s/tls.pem, key_file: %[2]s/tls.pem}
@@ -73,14 +73,14 @@ sign_in:
 
 	out := f.dir + "/out"
 	printed := f.expect(0, "share-3.txt", "", "init", "--file", f.answers, "--out-dir", out)
-	f.awaits(d, lines, "ready")
+	f.awaitState(d, lines, "ready")
 	record, password := f.read(out+"/record.txt"), strings.TrimSpace(f.read(out+"/password-bob.txt"))
 	if !strings.Contains(record, "800 days") || !strings.Contains(record, "force-new.credential") ||
 		strings.Contains(record+printed, password) || strings.Contains(f.read(out+"/ca.pem"), "PRIVATE") {
 		t.Errorf("init printed\n%s\nand recorded\n%s", printed, record)
 	}
 	c, err := client.New(client.Config{Server: listen, CA: []byte(f.read(out + "/ca.pem"))})
-	ca.fine(err)
+	ca.must(err)
 	if got, err := c.Providers(t.Context()); err != nil || len(got) != 1 {
 		t.Errorf("sign-in before the first restart: %+v, %v", got, err)
 	}
@@ -88,14 +88,14 @@ sign_in:
 
 	f.expect(0, "signed in", password, "login", "--user", "bob", "--password-stdin")
 	f.expect(0, "sealed", "", "seal", "--yes")
-	f.awaits(d, lines, "sealed")
+	f.awaitState(d, lines, "sealed")
 	f.expect(4, "sealed", "", "status")
 	f.expect(4, "sealed", "", "doctor")
 	if report, _ := run(t, "doctor", "--config", f.config); !strings.Contains(report, "runs, version") {
 		t.Errorf("doctor does not reach the sealed node:\n%s", report)
 	}
 	f.expect(0, "", "", "unseal")
-	f.awaits(d, lines, "ready")
+	f.awaitState(d, lines, "ready")
 	f.expect(0, "bob", "", "whoami")
 	d.stop()
 }
@@ -104,10 +104,10 @@ sign_in:
 func TestSetupRecordStaysOutOfCredentials(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f := newFresh(t)
+	f := newFreshHost(t)
 	d, lines := f.serve("unprovisioned")
 	f.expect(0, "", "", "init", "--file", f.answers, "--setup", d.dir+"/setup.json", "-o", f.out)
-	f.awaits(d, lines, "ready")
+	f.awaitState(d, lines, "ready")
 	record := f.read(f.out)
 	_, password, _ := strings.Cut(record, "first password ")
 	password, _, _ = strings.Cut(password, "\n")

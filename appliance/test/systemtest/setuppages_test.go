@@ -97,7 +97,7 @@ func (in *installer) openFrom(site, path string, form url.Values, status int, sa
 }
 
 // shown reads how the machine of a node shows to reach it.
-func (f *fresh) shown() *wire.SetupAccess {
+func (f *freshHost) shown() *wire.SetupAccess {
 	f.t.Helper()
 	raw, err := os.ReadFile(filepath.Join(f.dir, "data", "setup.json"))
 	access := new(wire.SetupAccess)
@@ -111,9 +111,9 @@ func (f *fresh) shown() *wire.SetupAccess {
 }
 
 // freshForBrowser is a machine whose configuration file has the cluster port, so nobody is asked for it.
-func freshForBrowser(t *testing.T, name string) (*fresh, *daemon) {
+func freshForBrowser(t *testing.T, name string) (*freshHost, *daemon) {
 	t.Helper()
-	f, port := newFresh(t), freePorts(t)
+	f, port := newFreshHost(t), freePorts(t)
 	f.write(f.config, fmt.Sprintf("version: 1\ndata_dir: %s/data\nlisten: 127.0.0.1:%d\ncluster: {listen: \"127.0.0.1:%d\", name: %s}\n", f.dir, port, port+1, name))
 	d, _ := f.serve("unprovisioned")
 	return f, d
@@ -233,7 +233,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 }
 
 // joinInBrowser has a second node join the first, where bob approves it. It returns the setup code.
-func joinInBrowser(second, first *fresh, ca, invitation, bob string) []string {
+func joinInBrowser(second, first *freshHost, ca, invitation, bob string) []string {
 	t := second.t
 	t.Helper()
 	access := second.shown()

@@ -34,8 +34,8 @@ func writeTokenConfig(t *testing.T, c hsm.Config) string {
 	return file
 }
 
-// TestDevOnOtherTokens makes a node with a token of somebody's own: one that can wrap keys, and one that cannot.
-func TestDevOnOtherTokens(t *testing.T) {
+// TestDevOnOtherHSMs makes a node with a token of somebody's own: one that can wrap keys, and one that cannot.
+func TestDevOnOtherHSMs(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	for _, v := range hsmtest.Vendors() {
@@ -48,22 +48,22 @@ func TestDevOnOtherTokens(t *testing.T) {
 			sealed := d.as("app.token").encrypt("user-pii", "hello")
 			owner := d.as("owner.token")
 			inHost := newKey(owner, "ECDSA-P256", "host")
-			ask[wire.Key](owner, http.MethodGet, keysPath+"/"+inHost, nil)
+			requestOK[wire.Key](owner, http.MethodGet, keysPath+"/"+inHost, nil)
 			inToken := wire.CreateKeyRequest{Name: "in-token", Context: "general", Algorithm: "ECDSA-P256", Protection: "hsm"}
 			if v.Profile(t).Wraps() {
-				created[wire.Key](owner, keysPath, inToken)
-			} else if p := owner.fails(http.StatusForbidden, "algorithm-disallowed", http.MethodPost, keysPath, inToken); !strings.Contains(p.Detail, "protection host") {
+				postCreated[wire.Key](owner, keysPath, inToken)
+			} else if p := owner.requireProblem(http.StatusForbidden, "algorithm-disallowed", http.MethodPost, keysPath, inToken); !strings.Contains(p.Detail, "protection host") {
 				t.Errorf("a key in the token: %+v", p)
 			}
 			d.stop()
 
 			d = dev(t, dir, "--config", config)
-			d.as("app.token").opens("user-pii", sealed.Ciphertext, "hello")
+			d.as("app.token").requireDecrypts("user-pii", sealed.Ciphertext, "hello")
 			d.stop()
 			d = serve(t, dir)
-			d.as("app.token").opens("user-pii", sealed.Ciphertext, "hello")
+			d.as("app.token").requireDecrypts("user-pii", sealed.Ciphertext, "hello")
 			d.stop()
-			refuses(t, []string{"dev", "--dir", filepath.Join(t.TempDir(), "E"), "--listen", "127.0.0.1:0", "--config", config}, "already has cs-master-1")
+			requireStartFails(t, []string{"dev", "--dir", filepath.Join(t.TempDir(), "E"), "--listen", "127.0.0.1:0", "--config", config}, "already has cs-master-1")
 		})
 	}
 }

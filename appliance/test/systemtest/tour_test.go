@@ -33,7 +33,7 @@ func freePorts(t *testing.T) int {
 func TestClusterTour(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	bin := filepath.Dir(commandLine(t))
+	bin := filepath.Dir(cliPath(t))
 	ctx, cancel := context.WithTimeout(t.Context(), tourTimeout)
 	defer cancel()
 	dir := filepath.Join(t.TempDir(), "nodes")

@@ -15,7 +15,7 @@ import (
 func TestUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	f := newFresh(t)
+	f := newFreshHost(t)
 	program := filepath.Join(f.dir, "cryptoserved")
 	raw, err := os.ReadFile(binary)
 	if err == nil {
@@ -27,9 +27,9 @@ func TestUpgrade(t *testing.T) {
 	t.Setenv("RUNTIME_DIRECTORY", f.dir)
 	d, lines := launchProgram(t, program, nil, "serve", "--config", f.config)
 	d.dir = filepath.Join(f.dir, "data")
-	f.awaits(d, lines, "unprovisioned")
+	f.awaitState(d, lines, "unprovisioned")
 	record := f.init()
-	f.awaits(d, lines, "ready")
+	f.awaitState(d, lines, "ready")
 
 	upgrade := func(code int, says string, more ...string) {
 		t.Helper()
@@ -64,8 +64,8 @@ esac
 		upgrade(5, installed.says)
 	}
 	upgrade(0, "goes from development to 9.9", "--interrupt")
-	f.awaits(d, lines, "ready")
-	f.signsIn(&record, 0)
+	f.awaitState(d, lines, "ready")
+	f.requireSignIn(&record, 0)
 	if out, code := f.run("", "upgrade", "--all"); code != 0 || !strings.Contains(out, "nothing to do") {
 		t.Errorf("an operator's upgrade of a node that is up to date ended with %d:\n%s", code, out)
 	}
@@ -81,7 +81,7 @@ func TestUpgradeClosedNode(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	for _, state := range []string{"unprovisioned", "sealed"} {
-		f := newFresh(t)
+		f := newFreshHost(t)
 		program := filepath.Join(f.dir, "cryptoserved")
 		install := func(content string) {
 			f.write(program+".new", content)
@@ -103,7 +103,7 @@ func TestUpgradeClosedNode(t *testing.T) {
 			f.write(d.dir+"/sealed.json", "{}")
 		}
 		d, lines := launchProgram(t, program, nil, "serve", "--config", f.config)
-		f.awaits(d, lines, state)
+		f.awaitState(d, lines, state)
 		upgrade := []string{"upgrade", "--socket", filepath.Join(f.dir, "node.sock")}
 		if state == "sealed" {
 			install(newer(1))
@@ -111,7 +111,7 @@ func TestUpgradeClosedNode(t *testing.T) {
 		}
 		install(newer(99))
 		f.expect(0, "to 9.9", "", upgrade...)
-		f.awaits(d, lines, state)
+		f.awaitState(d, lines, state)
 		d.stop()
 	}
 }

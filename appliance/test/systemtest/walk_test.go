@@ -63,7 +63,7 @@ func TestInvariant08RoutesTimesRolesTimesTenants(t *testing.T) {
 	transport := d.transport()
 	t.Cleanup(transport.CloseIdleConnections)
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	walkers := population(t, d)
+	walkers := createUsers(t, d)
 	combinations, compared := 0, 0
 	for _, op := range document.Operations() {
 		if op.Anonymous {
@@ -239,16 +239,16 @@ func sample(t *testing.T, name string, s *jsonschema.Schema) any {
 	}
 }
 
-// population makes users with every role and every pair of roles in the first tenant, and with the roles of a tenant in a
+// createUsers makes users with every role and every pair of roles in the first tenant, and with the roles of a tenant in a
 // second one, an application in each, and nobody.
-func population(t *testing.T, d *daemon) []walker {
+func createUsers(t *testing.T, d *daemon) []walker {
 	t.Helper()
 	owner := d.as("owner.token")
-	blue := d.with(invited(t, d, created[wire.InvitedTenant](owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"}).InvitationCode, "blue-owner"))
+	blue := d.with(acceptInvitation(t, d, postCreated[wire.InvitedTenant](owner, "/api/v1/tenants", wire.CreateTenantRequest{Name: "blue"}).InvitationCode, "blue-owner"))
 	for _, c := range []*caller{owner, blue} {
-		created[wire.Context](c, "/api/v1/contexts", wire.CreateContextRequest{Name: "walk-" + tenantOf(c)})
+		postCreated[wire.Context](c, "/api/v1/contexts", wire.CreateContextRequest{Name: "walk-" + tenantOf(c)})
 	}
-	mine, theirs := belongings(t, owner), belongings(t, blue)
+	mine, theirs := createResources(t, owner), createResources(t, blue)
 	walkers := []walker{
 		{name: "nobody"},
 		{name: "application", token: d.file("app.token"), roles: []string{"application"}, tenant: "default", foreign: theirs},
@@ -258,8 +258,8 @@ func population(t *testing.T, d *daemon) []walker {
 		for _, r := range roles {
 			w.roles = append(w.roles, string(r))
 		}
-		code := created[wire.InvitationResponse](c, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: w.roles}).Code
-		w.token = invited(t, d, code, "walk-"+strings.Join(w.roles, "-"))
+		code := postCreated[wire.InvitationResponse](c, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: w.roles}).Code
+		w.token = acceptInvitation(t, d, code, "walk-"+strings.Join(w.roles, "-"))
 		walkers = append(walkers, w)
 	}
 	for i, r := range directory.Roles {
@@ -274,8 +274,8 @@ func population(t *testing.T, d *daemon) []walker {
 	return walkers
 }
 
-// invited accepts an invitation and returns the session's token. Of strangers, an address may only so many a second.
-func invited(t *testing.T, d *daemon, code, name string) string {
+// acceptInvitation accepts an invitation and returns the session's token. Of strangers, an address may only so many a second.
+func acceptInvitation(t *testing.T, d *daemon, code, name string) string {
 	t.Helper()
 	body := wire.AcceptInvitationRequest{Code: code, Name: name, Password: "correct horse battery"}
 	for {
@@ -293,23 +293,23 @@ func invited(t *testing.T, d *daemon, code, name string) string {
 }
 
 func tenantOf(c *caller) string {
-	return ask[wire.WhoAmIResponse](c, http.MethodGet, "/api/v1/session", nil).Tenant
+	return requestOK[wire.WhoAmIResponse](c, http.MethodGet, "/api/v1/session", nil).Tenant
 }
 
-// belongings makes one of everything in a tenant, and returns the path parameters that name it.
-func belongings(t *testing.T, c *caller) map[string]string {
+// createResources makes one of everything in a tenant, and returns the path parameters that name it.
+func createResources(t *testing.T, c *caller) map[string]string {
 	t.Helper()
 	name := "walk-" + tenantOf(c)
-	created[wire.Key](c, "/api/v1/keys", wire.CreateKeyRequest{Name: name, Context: name, Algorithm: "Ed25519"})
-	created[wire.Policy](c, "/api/v1/policies", wire.CreatePolicyRequest{Name: name, PolicySpec: wire.PolicySpec{Expression: "true", Enforcement: "none"}})
-	app := created[wire.IssuedApplication](c, "/api/v1/applications", wire.CreateApplicationRequest{Name: name})
-	user := created[wire.User](c, "/api/v1/users", wire.CreateUserRequest{Name: name, Roles: []string{"viewer"}})
-	invitation := created[wire.InvitationResponse](c, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: []string{"viewer"}})
-	pair := created[wire.ImportResponse](c, "/api/v1/key-imports", wire.CreateImportRequest{Protection: "host"})
-	sessions := ask[wire.SessionsResponse](c, http.MethodGet, "/api/v1/sessions", nil)
+	postCreated[wire.Key](c, "/api/v1/keys", wire.CreateKeyRequest{Name: name, Context: name, Algorithm: "Ed25519"})
+	postCreated[wire.Policy](c, "/api/v1/policies", wire.CreatePolicyRequest{Name: name, PolicySpec: wire.PolicySpec{Expression: "true", Enforcement: "none"}})
+	app := postCreated[wire.IssuedApplication](c, "/api/v1/applications", wire.CreateApplicationRequest{Name: name})
+	user := postCreated[wire.User](c, "/api/v1/users", wire.CreateUserRequest{Name: name, Roles: []string{"viewer"}})
+	invitation := postCreated[wire.InvitationResponse](c, "/api/v1/invitations", wire.CreateInvitationRequest{Roles: []string{"viewer"}})
+	pair := postCreated[wire.ImportResponse](c, "/api/v1/key-imports", wire.CreateImportRequest{Protection: "host"})
+	sessions := requestOK[wire.SessionsResponse](c, http.MethodGet, "/api/v1/sessions", nil)
 	return map[string]string{
 		"context": name, "key": name, "policy": name, "application": app.Application.ID, "user": user.ID, "import": pair.ImportID,
-		"version":    ask[wire.ContextDetail](c, http.MethodGet, "/api/v1/contexts/"+name, nil).Versions[0].KeyID,
+		"version":    requestOK[wire.ContextDetail](c, http.MethodGet, "/api/v1/contexts/"+name, nil).Versions[0].KeyID,
 		"invitation": invitation.ID, "session": sessions.Sessions[0].ID,
 	}
 }

@@ -203,7 +203,7 @@ func tests(ctx context.Context) (lines []compat.Line, failures []string, err err
 		test := e.Package + " " + e.Test
 		switch e.Action {
 		case "output":
-			if _, text, ok := strings.Cut(e.Output, compat.Mark); ok {
+			if _, text, ok := strings.Cut(e.Output, compat.ReportPrefix); ok {
 				var l compat.Line
 				if err := json.Unmarshal([]byte(text), &l); err != nil {
 					return nil, nil, fmt.Errorf("%s: %w", test, err)
