@@ -131,7 +131,7 @@ e2e: deps ## Go through the console with a browser, and leave pictures of all pa
 sinks: ## Send audit records to a real rsyslog that restarts meanwhile; installs it
 	@tools/package/deps.sh rsyslogd:rsyslog "/usr/lib/$$(gcc -print-multiarch)/rsyslog/imrelp.so:rsyslog-relp" \
 		"/usr/lib/$$(gcc -print-multiarch)/rsyslog/lmnsd_gtls.so:rsyslog-gnutls"
-	$(TEST) -count=1 -v -tags rsyslog ./engine/audit/sink -args -rsyslog
+	$(TEST) -count=1 -v -tags rsyslog ./engine/audit/sink
 
 lint: ## Run the pinned linters
 	$(LINT) run --timeout 15m
