@@ -12,7 +12,7 @@ import (
 
 // TestAfterLogin counts the hook at opening and at recovery, and makes it fail.
 func TestAfterLogin(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	var calls atomic.Int64
 	r.cfg.AfterLogin = func() error { calls.Add(1); return r.store.Sync() }
 	r.open(t)
@@ -35,7 +35,7 @@ func TestAfterLogin(t *testing.T) {
 }
 
 func TestAfterLoginFails(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.cfg.AfterLogin = func() error { return os.ErrPermission }
 	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, fault.HSMUnavailable) || !errors.Is(err, os.ErrPermission) {
 		t.Fatalf("got %v", err)

@@ -13,7 +13,7 @@ import (
 
 // TestChangePIN changes the PIN of a token, and says for certain where nothing was changed.
 func TestChangePIN(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	next, ready := pin("another-pin"), func() error { return nil }
 	unready := errors.New("not ready")
 	for name, c := range map[string]struct {

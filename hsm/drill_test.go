@@ -10,7 +10,7 @@ import (
 )
 
 func TestDrill(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	r.cfg.Wait = 200 * time.Millisecond // so that a hang is noticed soon
 	r.load(t)
 	r.run(t)
@@ -31,7 +31,7 @@ func TestDrill(t *testing.T) {
 }
 
 func TestDrillSparesAModuleOfThisProcess(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.loadInProcess(t)
 	if _, err := r.open(t).Drill(t.Context()); !errors.Is(err, fault.Conflict) {
 		t.Errorf("got %v", err)

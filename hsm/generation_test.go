@@ -18,7 +18,7 @@ import (
 )
 
 // expandWith returns 32 bytes derived from the master key of a generation.
-func (r *rig) expandWith(tb testing.TB, generation uint32) []byte {
+func (r *fixture) expandWith(tb testing.TB, generation uint32) []byte {
 	tb.Helper()
 	out, err := r.ExpandWith(tb.Context(), generation, []byte("info"), 32)
 	if err != nil {
@@ -31,7 +31,7 @@ func (r *rig) expandWith(tb testing.TB, generation uint32) []byte {
 func TestGenerationMovesBetweenTokens(t *testing.T) {
 	giver, joiner := newPair(t)
 	active := uint32(1)
-	for _, r := range []*rig{giver, joiner} {
+	for _, r := range []*fixture{giver, joiner} {
 		r.cfg.Generation = func(tenant string) uint32 {
 			if tenant == "acme" {
 				return active
@@ -142,14 +142,14 @@ func must2(b []byte, err error) []byte {
 // What cannot be made whole leaves the keys in use alone, and the next try makes it.
 func TestGenerationIsCutOff(t *testing.T) {
 	full := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)
-	for name, cut := range map[string]func(*rig){
-		"the second key": func(r *rig) { r.faults.Set("C_GenerateKey", p11test.Fault{Err: full, After: 1, Times: 1}) },
-		"a crash after the first key": func(r *rig) {
+	for name, cut := range map[string]func(*fixture){
+		"the second key": func(r *fixture) { r.faults.Set("C_GenerateKey", p11test.Fault{Err: full, After: 1, Times: 1}) },
+		"a crash after the first key": func(r *fixture) {
 			r.faults.Set("C_GenerateKey", p11test.Fault{Err: full, After: 1, Times: 1, Hook: func() {
 				r.faults.Set("C_DestroyObject", p11test.Fault{Err: full})
 			}})
 		},
-		"the token does not come back": func(r *rig) {
+		"the token does not come back": func(r *fixture) {
 			r.faults.Set("C_Initialize", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR), Times: 1})
 		},
 	} {
@@ -230,7 +230,7 @@ func TestDroppedGeneration(t *testing.T) {
 
 // Operations wait for a token that is opened anew, however long that takes a busy machine.
 func TestOperationsWaitForANewGeneration(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.cfg.Wait = time.Millisecond
 	if err := r.open(t).Provision(t.Context()); err != nil {
 		t.Fatal(err)

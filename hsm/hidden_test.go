@@ -23,11 +23,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// masked is a key that this process knows without holding it: the bytes are the exclusive or of the two.
-type masked struct{ one, two [keyBytes]byte }
+// maskedKey is a key that this process knows without holding it: the bytes are the exclusive or of the two.
+type maskedKey struct{ one, two [keyBytes]byte }
 
 // at returns byte i. Nobody may put them side by side.
-func (m *masked) at(i int) byte { return m.one[i] ^ m.two[i] }
+func (m *maskedKey) at(i int) byte { return m.one[i] ^ m.two[i] }
 
 // form is a way to write the key: its length, and each byte of it by itself.
 type form struct {
@@ -36,7 +36,7 @@ type form struct {
 	at     func(i int) byte
 }
 
-func (m *masked) forms() []form {
+func (m *maskedKey) forms() []form {
 	sixBits := func(i int) byte {
 		first, shift := i*6/8, 10-i*6%8
 		pair := uint16(m.at(first)) << 8
@@ -84,7 +84,7 @@ func (f *form) find(b []byte) (found []int) {
 
 // scan looks for every form of the key in all memory of this process that it may write, and names the mapping of each. The window
 // through which it looks is no part of that.
-func (m *masked) scan(tb testing.TB) (found []string, scanned int) {
+func (m *maskedKey) scan(tb testing.TB) (found []string, scanned int) {
 	tb.Helper()
 	window, err := unix.Mmap(-1, 0, 1<<20, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
@@ -143,7 +143,7 @@ func (m *masked) scan(tb testing.TB) (found []string, scanned int) {
 }
 
 // makeKnownMaster makes a provisioned token whose master key is known: a token that made it itself would not tell.
-func makeKnownMaster(o order) error {
+func makeKnownMaster(o childRequest) error {
 	ctx := context.Background()
 	t, err := Open(ctx, o.config())
 	if err != nil {
@@ -177,10 +177,10 @@ func replacedAll(rows []attribute, value []byte) []attribute {
 	return rows
 }
 
-// newKnownGiver returns a closed token whose master key is known, beside the token that waits for the keys of a cluster.
-func newKnownGiver(tb testing.TB) (*rig, *masked) {
+// newKnownDonor returns a closed token whose master key is known, beside the token that waits for the keys of a cluster.
+func newKnownDonor(tb testing.TB) (*fixture, *maskedKey) {
 	tb.Helper()
-	var key masked
+	var key maskedKey
 	for _, half := range [][]byte{key.one[:], key.two[:]} {
 		if _, err := rand.Read(half); err != nil {
 			tb.Fatal(err)
@@ -190,19 +190,19 @@ func newKnownGiver(tb testing.TB) (*rig, *masked) {
 	if err := joiner.initToken("known", testSOPIN, testPIN); err != nil {
 		tb.Fatal(err)
 	}
-	if err := child(tb.Context(), "known master", order{Module: joiner.cfg.Module, Env: joiner.cfg.Env, Token: "known",
+	if err := child(tb.Context(), "known master", childRequest{Module: joiner.cfg.Module, Env: joiner.cfg.Env, Token: "known",
 		PIN: []byte(testPIN), Masked: key.one[:], Mask: key.two[:]}); err != nil {
 		tb.Fatal(err)
 	}
-	return pairRig(tb, joiner.cfg.Module, joiner.store, "known"), &key
+	return durableFixture(tb, joiner.cfg.Module, joiner.store, "known"), &key
 }
 
 // The master key of the token is known to this test, and to nothing else in this process, which does the work of both sides:
 // between calls neither the memory of the process, the module's included, nor what goes over the wire, nor the files of the tokens
 // hold it. What the module has during a call shows TestMasterKeyIsInTheModuleOnly.
 func TestTransferHidesTheMasterKey(t *testing.T) {
-	giver, key := newKnownGiver(t)
-	joiner := pairRig(t, giver.cfg.Module, giver.store, joinerLabel)
+	giver, key := newKnownDonor(t)
+	joiner := durableFixture(t, giver.cfg.Module, giver.store, joinerLabel)
 	giver.loadInProcess(t)
 	joiner.loadInProcess(t)
 	look := func(when string) {
@@ -220,10 +220,10 @@ func TestTransferHidesTheMasterKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	look("loaded")
-	transfer, err := giver.TransferKeys(t.Context(), prepared.join.Join, prepared.join.OAEPHash,
+	transfer, err := giver.TransferKeys(t.Context(), transferTemplate.join.Join, transferTemplate.join.OAEPHash,
 		func(ctx context.Context, label string) error {
 			defer look("while the officer works")
-			return giver.officer(prepared.join.Join)(ctx, label)
+			return giver.officer(transferTemplate.join.Join)(ctx, label)
 		})
 	if err != nil {
 		t.Fatal(err)
@@ -305,7 +305,7 @@ func TestMasterKeyIsInTheModuleOnly(t *testing.T) {
 }
 
 func masterKeyIsInTheModuleOnly(t *testing.T, inProcess bool) {
-	giver, key := newKnownGiver(t)
+	giver, key := newKnownDonor(t)
 	if inProcess {
 		giver.loadInProcess(t)
 	}
@@ -324,7 +324,7 @@ func masterKeyIsInTheModuleOnly(t *testing.T, inProcess bool) {
 	}
 	heap := uint64(uintptr(unsafe.Pointer(new([64 << 10]byte))))
 	for range 4 {
-		if _, err := giver.TransferKeys(t.Context(), prepared.join.Join, SHA1, giver.officer(prepared.join.Join)); err != nil {
+		if _, err := giver.TransferKeys(t.Context(), transferTemplate.join.Join, SHA1, giver.officer(transferTemplate.join.Join)); err != nil {
 			t.Error(err)
 		}
 		found, _ := key.scan(t)

@@ -224,7 +224,7 @@ func TestImportRefuses(t *testing.T) {
 }
 
 // objects counts what the token holds.
-func (r *rig) objects(t *testing.T) (n int) {
+func (r *fixture) objects(t *testing.T) (n int) {
 	t.Helper()
 	err := r.do(t.Context(), "test", func(s *session) error {
 		found, err := r.module.Find(s.handle, nil)
@@ -300,7 +300,7 @@ func TestImportDuringAnOutage(t *testing.T) {
 
 // Without a way to learn the exact length the padded form must do.
 func TestImportLengthWithoutKeyWrap(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	inject := r.cfg.wrapModule
 	r.cfg.wrapModule = func(m p11.Module) p11.Module { return without{inject(m), []uint{pkcs11.CKM_AES_KEY_WRAP}} }
 	r.load(t)
@@ -314,7 +314,7 @@ func TestImportLengthWithoutKeyWrap(t *testing.T) {
 }
 
 func TestLegacy(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	var kept atomic.Int64
 	r.cfg.AfterLogin = func() error { kept.Add(1); return r.store.Sync() }
 	r.load(t)
@@ -414,7 +414,7 @@ func TestLegacy(t *testing.T) {
 	}
 }
 
-func (r *rig) countLabel(t *testing.T, label string) (n int) {
+func (r *fixture) countLabel(t *testing.T, label string) (n int) {
 	t.Helper()
 	err := r.do(t.Context(), "test", func(s *session) error {
 		found, err := r.findLabel(s, label)
@@ -428,7 +428,7 @@ func (r *rig) countLabel(t *testing.T, label string) (n int) {
 }
 
 // legacyIsRestricted tries on the object what a logged-in program could.
-func (r *rig) legacyIsRestricted(t *testing.T, n uint32) {
+func (r *fixture) legacyIsRestricted(t *testing.T, n uint32) {
 	t.Helper()
 	err := r.do(t.Context(), "test", func(s *session) error {
 		found, err := r.findLabel(s, LabelLegacy(n))
@@ -468,7 +468,7 @@ func (r *rig) legacyIsRestricted(t *testing.T, n uint32) {
 
 // A new object that cannot be made durable is taken back.
 func TestLegacyThatCannotBeKept(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	var broken atomic.Bool
 	r.cfg.AfterLogin = func() error {
 		if broken.Load() {

@@ -21,14 +21,14 @@ import (
 )
 
 // ringToken is a provisioned token whose keyring holds a few keys only.
-func ringToken(tb testing.TB, limit int) *rig {
+func ringToken(tb testing.TB, limit int) *fixture {
 	tb.Helper()
-	r := readyRig(tb)
+	r := provisionedFixture(tb)
 	r.cfg.UnwrappedKeys, r.cfg.Wait = limit, 30*time.Second // the machine may be busy with other tests
 	return r.load(tb)
 }
 
-func (r *rig) mustSign(t *testing.T, k tokenKey) {
+func (r *fixture) mustSign(t *testing.T, k tokenKey) {
 	t.Helper()
 	if err := r.sign(t.Context(), k); err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func (r *rig) mustSign(t *testing.T, k tokenKey) {
 }
 
 // settled checks that no user is counted any more.
-func (r *rig) settled(t *testing.T) {
+func (r *fixture) settled(t *testing.T) {
 	t.Helper()
 	r.ring.mu.Lock()
 	defer r.ring.mu.Unlock()
@@ -256,7 +256,7 @@ func TestKeeperIsReplacedAtUnwrap(t *testing.T) {
 
 // A new key never takes the place of a lost one that somebody is about to use: the token could give it the same handle.
 func TestUnwrapWaitsForUsersOfLostKeys(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	r.cfg.Wait = 100 * time.Millisecond
 	r.load(t)
 	a, b := r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.ECDSAP256)
@@ -409,7 +409,7 @@ func TestKeysUnderLoad(t *testing.T) {
 	}
 }
 
-func load(t *testing.T, r *rig, p receiver, trouble bool) {
+func load(t *testing.T, r *fixture, p receiver, trouble bool) {
 	var signers []tokenKey
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.ECDSAP384, algs.RSAPSS2048, algs.RSAPKCS12048} {
 		signers = append(signers, r.newKey(t, name), r.newKey(t, name))
@@ -522,7 +522,7 @@ func load(t *testing.T, r *rig, p receiver, trouble bool) {
 }
 
 // disturb makes two calls of one sort fail in one way.
-func disturb(r *rig, i int) {
+func disturb(r *fixture, i int) {
 	calls := []string{"C_SignInit", "C_UnwrapKey", "C_Sign", "C_EncryptInit", "C_Decrypt", "C_DestroyObject"}
 	codes := []pkcs11.Error{
 		pkcs11.CKR_SESSION_HANDLE_INVALID, pkcs11.CKR_KEY_HANDLE_INVALID, pkcs11.CKR_OBJECT_HANDLE_INVALID, pkcs11.CKR_DEVICE_ERROR,

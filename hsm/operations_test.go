@@ -14,7 +14,7 @@ import (
 )
 
 // operations is every call to the token that a caller can make, for tests that hold for all of them.
-func operations(r *rig, node, wrapped crypto.Signer) map[string]func(context.Context) error {
+func operations(r *fixture, node, wrapped crypto.Signer) map[string]func(context.Context) error {
 	digest := sha256.Sum256([]byte("message"))
 	ops := map[string]func(context.Context) error{
 		"Expand":          func(ctx context.Context) error { _, err := r.Expand(ctx, nil, 64); return err },
@@ -39,7 +39,7 @@ func operations(r *rig, node, wrapped crypto.Signer) map[string]func(context.Con
 }
 
 // tokenFiles returns the files of the objects in the store's only token, and those of the token itself.
-func tokenFiles(tb testing.TB, r *rig) (objects, tokens []string) {
+func tokenFiles(tb testing.TB, r *fixture) (objects, tokens []string) {
 	tb.Helper()
 	all, err := filepath.Glob(filepath.Join(r.store.Tokens(), "*", "*.object"))
 	if err != nil || len(all) == 0 {
@@ -56,7 +56,7 @@ func tokenFiles(tb testing.TB, r *rig) (objects, tokens []string) {
 }
 
 // relabel gives the token with the old label that of the test's token, by writing its file, as a cloned disk would.
-func relabel(tb testing.TB, r *rig, old string) {
+func relabel(tb testing.TB, r *fixture, old string) {
 	tb.Helper()
 	_, tokens := tokenFiles(tb, r)
 	pad := func(s string) string { return s + strings.Repeat(" ", maxTokenLabelBytes-len(s)) }

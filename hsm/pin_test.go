@@ -14,7 +14,7 @@ import (
 
 func TestWrongPINIsTriedOnce(t *testing.T) {
 	const wrong = "27182818"
-	r := newRig(t)
+	r := newFixture(t)
 	right := r.cfg
 	r.cfg.PIN = pin(wrong)
 	_, err := Open(t.Context(), r.cfg)
@@ -46,13 +46,13 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 // Two stores can hold tokens with the same label. A PIN that one of them rejects may be right for the other.
 func TestRejectedPINIsTrackedPerStore(t *testing.T) {
 	const otherPIN = "27182818"
-	first := newRig(t)
+	first := newFixture(t)
 	first.cfg.PIN = pin(otherPIN)
 	if _, err := Open(t.Context(), first.cfg); !errors.Is(err, ErrPIN) {
 		t.Fatalf("wrong PIN: %v", err)
 	}
 	module, store := softhsmtest.New(t)
-	second := rigFor(t, module, store, testLabel)
+	second := fixtureFor(t, module, store, testLabel)
 	if err := second.initToken(testLabel, testSOPIN, otherPIN); err != nil {
 		t.Fatal(err)
 	}
@@ -112,8 +112,8 @@ func TestRecoveryStopsAtARefusedPIN(t *testing.T) {
 	}
 }
 
-// forgetPIN discards what the process knows about the rig's PIN, as a restart would.
-func (r *rig) forgetPIN() {
+// forgetPIN discards what the process knows about the fixture's PIN, as a restart would.
+func (r *fixture) forgetPIN() {
 	triedPINs.Lock()
 	defer triedPINs.Unlock()
 	delete(triedPINs.pins, r.cfg.pinDigest())

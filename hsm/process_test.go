@@ -29,7 +29,7 @@ import (
 var lostModule = &subprocess.LostError{Cause: errors.New("killed by the test")}
 
 // signal sends a signal to the process of the module.
-func (r *rig) signal(tb testing.TB, s syscall.Signal) {
+func (r *fixture) signal(tb testing.TB, s syscall.Signal) {
 	tb.Helper()
 	if err := syscall.Kill(r.client.PID(), s); err != nil {
 		tb.Fatal(err)
@@ -86,7 +86,7 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 }
 
 func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	r.cfg.Limit, r.cfg.Wait = 3*time.Second, time.Minute // so that nothing else ends the call
 	r.load(t)
 	want, before := r.mustExpand(t), r.client.PID()
@@ -103,7 +103,7 @@ func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
 
 // A health check that gets no answer ends the process long before the limit of a call.
 func TestFrozenModuleIsReplaced(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	r.cfg.Limit, r.cfg.Wait = time.Hour, 200*time.Millisecond
 	r.load(t)
 	r.run(t)
@@ -118,7 +118,7 @@ func TestFrozenModuleIsReplaced(t *testing.T) {
 
 // A module that works on one call at a time answers no health check while it makes a key pair.
 func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.cfg.Limit, r.cfg.Wait = time.Hour, 50*time.Millisecond
 	r.open(t)
 	before := r.client.PID()
@@ -149,7 +149,7 @@ func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 
 // Nobody knows whether a PIN was right when the module ends while it is tried.
 func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	crash := p11test.Fault{Err: lostModule, Times: 1}
 	wrap := r.cfg.wrapModule
 	r.cfg.wrapModule = func(m p11.Module) p11.Module {
@@ -231,7 +231,7 @@ func TestModuleInheritsNothing(t *testing.T) {
 }
 
 // openAndWait is a child of the test that opens a token, says which process has the module, and waits to be killed.
-func openAndWait(o order) error {
+func openAndWait(o childRequest) error {
 	var client *subprocess.Client
 	c := o.config()
 	c.wrapModule = func(m p11.Module) p11.Module {
@@ -247,8 +247,8 @@ func openAndWait(o order) error {
 }
 
 func TestModuleDiesWithItsParent(t *testing.T) {
-	r := newRig(t)
-	line, err := json.Marshal(order{Module: r.cfg.Module, Env: r.cfg.Env, Token: testLabel, PIN: []byte(testPIN)})
+	r := newFixture(t)
+	line, err := json.Marshal(childRequest{Module: r.cfg.Module, Env: r.cfg.Env, Token: testLabel, PIN: []byte(testPIN)})
 	if err != nil {
 		t.Fatal(err)
 	}

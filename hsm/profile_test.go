@@ -81,7 +81,7 @@ func minimal(tb testing.TB) *Profile {
 }
 
 func TestDeriveOnlyComesBack(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.cfg.Profile = minimal(t)
 	r.open(t)
 	if err := r.Provision(t.Context()); err != nil {

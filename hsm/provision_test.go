@@ -63,7 +63,7 @@ func TestProvisionFailsHalfWay(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRig(t).open(t)
+			r := newFixture(t).open(t)
 			r.faults.Set(c.call, c.fault)
 			if err := r.Provision(t.Context()); err == nil {
 				t.Fatal("no error")
@@ -83,7 +83,7 @@ func TestProvisionFailsHalfWay(t *testing.T) {
 }
 
 func TestProvisionSaysWhatIsLeft(t *testing.T) {
-	r := newRig(t).open(t)
+	r := newFixture(t).open(t)
 	r.faults.Set("C_GenerateKeyPair", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
 	r.faults.Set("C_DestroyObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
 	err := r.Provision(t.Context())
@@ -99,7 +99,7 @@ func TestProvisionSaysWhatIsLeft(t *testing.T) {
 // SoftHSM2 on a full disk answers CKR_OK and leaves an empty file. The object in its memory works until the next start.
 func TestProvisionFindsEmptyObjectFiles(t *testing.T) {
 	for which := range 5 { // each of the five objects
-		r := newRig(t).open(t)
+		r := newFixture(t).open(t)
 		r.faults.Set("C_Finalize", p11test.Fault{Times: 1, Hook: func() {
 			objects, _ := tokenFiles(t, r)
 			if len(objects) != 5 {
@@ -136,7 +136,7 @@ func TestLoadRefusesTwoObjectsOfOneLabel(t *testing.T) {
 
 // Each attribute of each object in turn is made wrong, and Load has to name it.
 func TestLoadNamesTheWrongAttribute(t *testing.T) {
-	r := newRig(t).open(t)
+	r := newFixture(t).open(t)
 	if err := r.Provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -222,14 +222,14 @@ func replaced(rows []attribute, typ uint, want any) []attribute {
 	return rows
 }
 
-func withSession(tb testing.TB, r *rig, f func(*session)) {
+func withSession(tb testing.TB, r *fixture, f func(*session)) {
 	tb.Helper()
 	if err := r.do(tb.Context(), "test", func(s *session) error { f(s); return nil }); err != nil {
 		tb.Fatal(err)
 	}
 }
 
-func destroyLabel(tb testing.TB, r *rig, label string) {
+func destroyLabel(tb testing.TB, r *fixture, label string) {
 	tb.Helper()
 	withSession(tb, r, func(s *session) {
 		found, err := findLabel(r.module, s, label)

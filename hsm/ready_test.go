@@ -13,9 +13,9 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-// ready is a token with the keys of a first run, made once: most tests begin with a copy of it. RSA pairs, which take the token a second or
+// provisionedTemplate is a token with the keys of a first run, made once: most tests begin with a copy of it. RSA pairs, which take the token a second or
 // more, open in each copy, so that each is made once too.
-var ready struct {
+var provisionedTemplate struct {
 	once     sync.Once
 	dir      string
 	err      error
@@ -25,7 +25,7 @@ var ready struct {
 	pairs map[algs.Name][]tokenKey
 }
 
-func makeReady(r *rig) error {
+func provisionTemplate(r *fixture) error {
 	ctx := context.Background() // the first test that asks makes it for all
 	token, err := Open(ctx, r.cfg)
 	if err != nil {
@@ -35,31 +35,31 @@ func makeReady(r *rig) error {
 	if err := r.Provision(ctx); err != nil {
 		return err
 	}
-	ready.pairs = map[algs.Name][]tokenKey{}
+	provisionedTemplate.pairs = map[algs.Name][]tokenKey{}
 	if err := r.Close(ctx); err != nil {
 		return err
 	}
-	if ready.dir, err = os.MkdirTemp("", "cryptoserve-ready-"); err != nil {
+	if provisionedTemplate.dir, err = os.MkdirTemp("", "cryptoserve-ready-"); err != nil {
 		return err
 	}
-	return os.CopyFS(filepath.Join(ready.dir, "tokens"), os.DirFS(r.store.Tokens()))
+	return os.CopyFS(filepath.Join(provisionedTemplate.dir, "tokens"), os.DirFS(r.store.Tokens()))
 }
 
-// readyRig returns a rig for a copy of the token with keys, and opens nothing yet.
-func readyRig(tb testing.TB) *rig {
+// provisionedFixture returns an unopened fixture for a copy of the provisioned HSM.
+func provisionedFixture(tb testing.TB) *fixture {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
-	ready.once.Do(func() {
-		r := rigFor(tb, module, store, testLabel)
-		if ready.err = r.initToken(testLabel, testSOPIN, testPIN); ready.err == nil {
-			ready.err = makeReady(r)
+	provisionedTemplate.once.Do(func() {
+		r := fixtureFor(tb, module, store, testLabel)
+		if provisionedTemplate.err = r.initToken(testLabel, testSOPIN, testPIN); provisionedTemplate.err == nil {
+			provisionedTemplate.err = provisionTemplate(r)
 		}
 	})
-	if ready.err != nil {
-		tb.Fatal(ready.err)
+	if provisionedTemplate.err != nil {
+		tb.Fatal(provisionedTemplate.err)
 	}
-	fill(tb, store, ready.dir)
-	r := rigFor(tb, module, store, testLabel)
+	fill(tb, store, provisionedTemplate.dir)
+	r := fixtureFor(tb, module, store, testLabel)
 	r.taken = map[algs.Name]int{}
 	return r
 }
@@ -76,7 +76,7 @@ func fill(tb testing.TB, store *softhsm.Store, template string) {
 }
 
 // load loads the keys of a copy.
-func (r *rig) load(tb testing.TB) *rig {
+func (r *fixture) load(tb testing.TB) *fixture {
 	tb.Helper()
 	if err := r.open(tb).Load(tb.Context()); err != nil {
 		tb.Fatal(err)
@@ -85,30 +85,30 @@ func (r *rig) load(tb testing.TB) *rig {
 }
 
 // newToken returns a token with the keys of a first run.
-func newToken(tb testing.TB) *rig {
+func newToken(tb testing.TB) *fixture {
 	tb.Helper()
-	return readyRig(tb).load(tb)
+	return provisionedFixture(tb).load(tb)
 }
 
 // newKey returns a key of the token. An RSA pair may have been made for another test, but for no other call of this one.
-func (r *rig) newKey(tb testing.TB, name algs.Name) tokenKey {
+func (r *fixture) newKey(tb testing.TB, name algs.Name) tokenKey {
 	tb.Helper()
 	shared := r.taken != nil && strings.HasPrefix(string(name), "RSA")
 	if n := r.taken[name]; shared {
-		ready.mu.Lock()
-		defer ready.mu.Unlock()
-		if r.taken[name]++; n < len(ready.pairs[name]) {
-			return ready.pairs[name][n]
+		provisionedTemplate.mu.Lock()
+		defer provisionedTemplate.mu.Unlock()
+		if r.taken[name]++; n < len(provisionedTemplate.pairs[name]) {
+			return provisionedTemplate.pairs[name][n]
 		}
 	}
 	k := r.makeKey(tb, name)
 	if shared {
-		ready.pairs[name] = append(ready.pairs[name], k)
+		provisionedTemplate.pairs[name] = append(provisionedTemplate.pairs[name], k)
 	}
 	return k
 }
 
-func (r *rig) makeKey(tb testing.TB, name algs.Name) tokenKey {
+func (r *fixture) makeKey(tb testing.TB, name algs.Name) tokenKey {
 	tb.Helper()
 	public, blob, err := r.GenerateKey(tb.Context(), "", name)
 	if err != nil {
@@ -118,14 +118,14 @@ func (r *rig) makeKey(tb testing.TB, name algs.Name) tokenKey {
 }
 
 // newReceiver returns a pair that receives keys.
-func (r *rig) newReceiver(tb testing.TB) receiver {
+func (r *fixture) newReceiver(tb testing.TB) receiver {
 	tb.Helper()
 	if r.taken == nil {
 		return r.makeReceiver(tb)
 	}
-	smallPairs(tb)
-	if ready.receiver.pub == nil {
-		ready.receiver = newToken(tb).makeReceiver(tb)
+	useSmallImportKeys(tb)
+	if provisionedTemplate.receiver.pub == nil {
+		provisionedTemplate.receiver = newToken(tb).makeReceiver(tb)
 	}
-	return ready.receiver
+	return provisionedTemplate.receiver
 }

@@ -16,14 +16,14 @@ import (
 )
 
 // openJoiner opens the token that waits for the keys of a cluster.
-func openJoiner(tb testing.TB) *rig {
+func openJoiner(tb testing.TB) *fixture {
 	tb.Helper()
 	_, joiner := newPair(tb)
 	return joiner.open(tb)
 }
 
 // mustHaveNothing fails unless the token holds no key of a cluster, uses none, and waits for them as before.
-func (r *rig) mustHaveNothing(tb testing.TB) {
+func (r *fixture) mustHaveNothing(tb testing.TB) {
 	tb.Helper()
 	for _, label := range sharedLabels() {
 		if left := r.has(tb, label); len(left) > 0 {
@@ -42,12 +42,12 @@ func (r *rig) mustHaveNothing(tb testing.TB) {
 }
 
 // mustReceive shows that the transfer can still be received.
-func (r *rig) mustReceive(tb testing.TB) {
+func (r *fixture) mustReceive(tb testing.TB) {
 	tb.Helper()
-	if err := r.ReceiveKeys(tb.Context(), prepared.transfer); err != nil {
+	if err := r.ReceiveKeys(tb.Context(), transferTemplate.transfer); err != nil {
 		tb.Fatalf("the right transfer afterwards: %v", err)
 	}
-	if label, differs := prepared.transfer.KeyCheckValues.differs(r.KeyCheckValues()); differs {
+	if label, differs := transferTemplate.transfer.KeyCheckValues.differs(r.KeyCheckValues()); differs {
 		tb.Errorf("another %s", label)
 	}
 	if left := r.has(tb, LabelJoin); len(left) > 0 {
@@ -74,7 +74,7 @@ func TestReceiveRefusesWrongTransfers(t *testing.T) {
 		{"no blob", func(tr *Transfer) { tr.Master = nil }, fault.Malformed, LabelMaster + " has 0 bytes"},
 		{"damaged master", func(tr *Transfer) { tr.Master = damaged(tr.Master) }, fault.Malformed, LabelMaster + " of the transfer"},
 		{"damaged third", func(tr *Transfer) { tr.WrapSecret = damaged(tr.WrapSecret) }, fault.Malformed, LabelWrapSecret + " of the transfer"},
-		{"for another token", func(tr *Transfer) { tr.Master = prepared.other }, fault.Malformed, "not wrapped for"},
+		{"for another token", func(tr *Transfer) { tr.Master = transferTemplate.other }, fault.Malformed, "not wrapped for"},
 		{"wrapping keys swapped", func(tr *Transfer) {
 			tr.WrapPrivate, tr.WrapSecret = tr.WrapSecret, tr.WrapPrivate
 		}, fault.Conflict, LabelWrapPrivate},
@@ -91,7 +91,7 @@ func TestReceiveRefusesWrongTransfers(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			transfer := prepared.transfer
+			transfer := transferTemplate.transfer
 			c.edit(&transfer)
 			err := r.ReceiveKeys(t.Context(), transfer)
 			if fault.Of(err) != c.kind || !strings.Contains(err.Error(), c.says) {
@@ -124,7 +124,7 @@ func TestReceiveFailsHalfWay(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := openJoiner(t)
 			r.faults.Set(c.call, c.fault)
-			if err := r.ReceiveKeys(t.Context(), prepared.transfer); err == nil {
+			if err := r.ReceiveKeys(t.Context(), transferTemplate.transfer); err == nil {
 				t.Fatal("no error")
 			}
 			r.faults.Clear()
@@ -139,16 +139,16 @@ func TestReceiveFailsHalfWay(t *testing.T) {
 func TestReceiveIsCutOff(t *testing.T) {
 	cases := []struct {
 		name string
-		cut  func(*rig)
+		cut  func(*fixture)
 	}{
-		{"the token goes after the second key", func(r *rig) {
+		{"the token goes after the second key", func(r *fixture) {
 			gone := pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)
 			r.faults.Set("C_UnwrapKey", p11test.Fault{Err: gone, After: 2, Hook: func() { r.faults.Set("C_FindObjects", p11test.Fault{Err: gone}) }})
 		}},
-		{"the token does not come back", func(r *rig) {
+		{"the token does not come back", func(r *fixture) {
 			r.faults.Set("C_Initialize", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_GENERAL_ERROR)})
 		}},
-		{"the process ends before cs-join is deleted", func(r *rig) {
+		{"the process ends before cs-join is deleted", func(r *fixture) {
 			// The two proofs delete three objects of the session each; the next would be the first half of cs-join.
 			r.faults.Set("C_DestroyObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), After: 6})
 		}},
@@ -157,7 +157,7 @@ func TestReceiveIsCutOff(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := openJoiner(t)
 			c.cut(r)
-			err := r.ReceiveKeys(t.Context(), prepared.transfer)
+			err := r.ReceiveKeys(t.Context(), transferTemplate.transfer)
 			if !errors.Is(err, fault.HSMUnavailable) {
 				t.Fatalf("got %v", err)
 			}
@@ -176,7 +176,7 @@ func TestReceiveIsCutOff(t *testing.T) {
 			if err := r.Load(t.Context()); !errors.Is(err, ErrNotProvisioned) || !strings.Contains(err.Error(), LabelJoin) {
 				t.Errorf("Load: %v", err)
 			}
-			if err := r.AdoptKeys(t.Context(), prepared.transfer.KeyCheckValues); !errors.Is(err, fault.Conflict) {
+			if err := r.AdoptKeys(t.Context(), transferTemplate.transfer.KeyCheckValues); !errors.Is(err, fault.Conflict) {
 				t.Errorf("AdoptKeys: %v", err)
 			}
 			r.mustReceive(t)
@@ -198,7 +198,7 @@ func TestReceiveFindsEmptyObjectFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}})
-		if err := r.ReceiveKeys(t.Context(), prepared.transfer); err == nil {
+		if err := r.ReceiveKeys(t.Context(), transferTemplate.transfer); err == nil {
 			t.Errorf("object %d: no error", which)
 		}
 		r.mustHaveNothing(t)
@@ -208,7 +208,7 @@ func TestReceiveFindsEmptyObjectFiles(t *testing.T) {
 }
 
 // objectFiles returns the files of objects of every token in the store.
-func objectFiles(tb testing.TB, r *rig) []string {
+func objectFiles(tb testing.TB, r *fixture) []string {
 	tb.Helper()
 	files, err := filepath.Glob(filepath.Join(r.store.Tokens(), "*", "*.object"))
 	if err != nil {
@@ -218,7 +218,7 @@ func objectFiles(tb testing.TB, r *rig) []string {
 }
 
 func TestReceiveNeedsCSJoin(t *testing.T) {
-	r := newRig(t).open(t)
+	r := newFixture(t).open(t)
 	if err := r.ReceiveKeys(t.Context(), Transfer{}); !errors.Is(err, ErrNotProvisioned) || !strings.Contains(err.Error(), LabelJoin) {
 		t.Errorf("an empty token: %v", err)
 	}
@@ -236,7 +236,7 @@ func TestPrepareJoin(t *testing.T) {
 	r.open(t)
 	// What an earlier try received half: it goes, and so does that cs-join.
 	withSession(t, r, func(s *session) {
-		if err := r.unwrapKeys("test", s, &prepared.transfer, &joinSpec, r.generationSpecs(1)); err != nil {
+		if err := r.unwrapKeys("test", s, &transferTemplate.transfer, &joinSpec, r.generationSpecs(1)); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -244,10 +244,10 @@ func TestPrepareJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(again.Node, prepared.join.Node) {
+	if !bytes.Equal(again.Node, transferTemplate.join.Node) {
 		t.Error("another node key")
 	}
-	if bytes.Equal(again.Join, prepared.join.Join) {
+	if bytes.Equal(again.Join, transferTemplate.join.Join) {
 		t.Error("the same join key")
 	}
 	if again.OAEPHash != SHA1 {
@@ -260,7 +260,7 @@ func TestPrepareJoin(t *testing.T) {
 		t.Errorf("the token has %v", got)
 	}
 	r.mustHaveNothing(t)
-	if err := r.ReceiveKeys(t.Context(), prepared.transfer); !errors.Is(err, fault.Malformed) {
+	if err := r.ReceiveKeys(t.Context(), transferTemplate.transfer); !errors.Is(err, fault.Malformed) {
 		t.Errorf("a transfer for the pair of an earlier try: %v", err)
 	}
 
@@ -291,7 +291,7 @@ func TestPrepareJoinSparesKeysInUse(t *testing.T) {
 				}
 			})
 			_, err := r.PrepareJoin(t.Context())
-			return errors.Join(err, mustFail(t, r.ReceiveKeys(t.Context(), prepared.transfer)))
+			return errors.Join(err, mustFail(t, r.ReceiveKeys(t.Context(), transferTemplate.transfer)))
 		},
 	} {
 		if err := f(); !errors.Is(err, fault.Conflict) {
@@ -331,7 +331,7 @@ func TestAdoptKeys(t *testing.T) {
 	want, kcvs, node := first.mustExpand(t), first.KeyCheckValues(), spki(first.NodeSigner().Public())
 	first.closeNow(t)
 
-	r := rigFor(t, first.cfg.Module, first.store, testLabel)
+	r := fixtureFor(t, first.cfg.Module, first.store, testLabel)
 	r.cfg.NodeLabel = "cs-node-b"
 	r.open(t)
 	provisioned, err := r.Provisioned(t.Context())

@@ -277,7 +277,7 @@ func TestRunFindsAnOutageByItself(t *testing.T) {
 }
 
 func TestBlockedCallDoesNotBlockOthersForEver(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	r.cfg.Sessions, r.cfg.Wait = 2, 50*time.Millisecond
 	r.load(t)
 	release, blocked := make(chan struct{}), make(chan struct{})
@@ -301,7 +301,7 @@ func TestBlockedCallDoesNotBlockOthersForEver(t *testing.T) {
 }
 
 func TestSilentTokenIsDownAndComesBack(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	r.cfg.Wait = 50 * time.Millisecond
 	r.load(t)
 	release := make(chan struct{})

@@ -57,7 +57,7 @@ func TestProbe(t *testing.T) {
 }
 
 func TestProbeWithoutPIN(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.cfg.PIN = secret.Bytes{}
 	report, err := Probe(t.Context(), r.cfg)
 	if err != nil || report.LoggedIn || report.Objects != nil {
@@ -73,7 +73,7 @@ func TestProbeWithoutPIN(t *testing.T) {
 }
 
 func TestProbeTellsWhatIsMissing(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	inject := r.cfg.wrapModule
 	r.cfg.wrapModule = func(m p11.Module) p11.Module {
 		return without{inject(m), []uint{pkcs11.CKM_AES_CMAC, pkcs11.CKM_AES_KEY_WRAP_PAD}}

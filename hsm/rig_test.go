@@ -28,8 +28,8 @@ const (
 
 func pin(s string) secret.Bytes { return secret.New([]byte(s)) }
 
-// rig is a SoftHSM2 token of its own for one test, behind a fault injector.
-type rig struct {
+// fixture is a private SoftHSM2 token behind a fault injector.
+type fixture struct {
 	*Token
 	faults *p11test.Injector
 	client *subprocess.Client // nil for a module of this process
@@ -57,33 +57,33 @@ func (l *lockedBuffer) count(s string) int {
 	return strings.Count(l.b.String(), s)
 }
 
-// newRig makes a token and the configuration to open it, and opens nothing yet.
-func newRig(tb testing.TB) *rig {
+// newFixture creates a PKCS#11 token and its configuration, without opening it.
+func newFixture(tb testing.TB) *fixture {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
-	r := rigFor(tb, module, store, testLabel)
+	r := fixtureFor(tb, module, store, testLabel)
 	if err := r.initToken(testLabel, testSOPIN, testPIN); err != nil {
 		tb.Fatal(err)
 	}
 	return r
 }
 
-// initToken creates a PKCS#11 token in the rig's store.
-func (r *rig) initToken(label, soPIN, userPIN string) error {
+// initToken creates a PKCS#11 token in the fixture's store.
+func (r *fixture) initToken(label, soPIN, userPIN string) error {
 	return InitTokenWith(Config{Module: r.cfg.Module, Env: r.cfg.Env, TokenLabel: label, PIN: pin(userPIN)}, pin(soPIN))
 }
 
-// loadInProcess makes the rig load the module into the test process. The test cannot be parallel.
-func (r *rig) loadInProcess(tb testing.TB) {
+// loadInProcess makes the fixture load the module into the test process. The test cannot be parallel.
+func (r *fixture) loadInProcess(tb testing.TB) {
 	tb.Helper()
 	softhsmtest.Setenv(tb, r.cfg.Env)
 	r.cfg.InProcess = true
 }
 
-// rigFor makes the configuration to open a token that is there.
-func rigFor(tb testing.TB, module string, store *softhsm.Store, label string) *rig {
+// fixtureFor returns an unopened fixture for an existing PKCS#11 token.
+func fixtureFor(tb testing.TB, module string, store *softhsm.Store, label string) *fixture {
 	tb.Helper()
-	r := &rig{store: store, log: &lockedBuffer{}}
+	r := &fixture{store: store, log: &lockedBuffer{}}
 	r.cfg = Config{
 		Module: module, Env: store.Env(), TokenLabel: label, PIN: pin(testPIN), Sessions: 4,
 		ProbeInterval: 10 * time.Millisecond, noKeyCheck: true,
@@ -104,7 +104,7 @@ func rigFor(tb testing.TB, module string, store *softhsm.Store, label string) *r
 }
 
 // open opens the token, and closes it when the test ends.
-func (r *rig) open(tb testing.TB) *rig {
+func (r *fixture) open(tb testing.TB) *fixture {
 	tb.Helper()
 	token, err := Open(tb.Context(), r.cfg)
 	if err != nil {
@@ -120,7 +120,7 @@ func (r *rig) open(tb testing.TB) *rig {
 }
 
 // run runs Run until the test ends.
-func (r *rig) run(tb testing.TB) {
+func (r *fixture) run(tb testing.TB) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -136,7 +136,7 @@ func (r *rig) run(tb testing.TB) {
 }
 
 // waitFor waits until the health is as wanted. It looks at each change of it.
-func (r *rig) waitFor(tb testing.TB, what string, want func(h *health) bool) {
+func (r *fixture) waitFor(tb testing.TB, what string, want func(h *health) bool) {
 	tb.Helper()
 	limit := time.NewTimer(2 * time.Minute)
 	defer limit.Stop()
@@ -153,18 +153,18 @@ func (r *rig) waitFor(tb testing.TB, what string, want func(h *health) bool) {
 	}
 }
 
-func (r *rig) waitUp(tb testing.TB) {
+func (r *fixture) waitUp(tb testing.TB) {
 	tb.Helper()
 	r.waitFor(tb, "up", func(h *health) bool { return !h.down() })
 }
 
-func (r *rig) waitDown(tb testing.TB) {
+func (r *fixture) waitDown(tb testing.TB) {
 	tb.Helper()
 	r.waitFor(tb, "down", (*health).down)
 }
 
 // waitServes waits until the token derives. With the short waits of some tests it may look silent again on a busy machine.
-func (r *rig) waitServes(tb testing.TB) {
+func (r *fixture) waitServes(tb testing.TB) {
 	tb.Helper()
 	for {
 		r.waitUp(tb)
@@ -179,7 +179,7 @@ func (r *rig) waitServes(tb testing.TB) {
 }
 
 // mustExpand returns 32 bytes derived with a fixed info.
-func (r *rig) mustExpand(tb testing.TB) []byte {
+func (r *fixture) mustExpand(tb testing.TB) []byte {
 	tb.Helper()
 	out, err := r.Expand(tb.Context(), []byte("info"), 32)
 	if err != nil {
@@ -189,7 +189,7 @@ func (r *rig) mustExpand(tb testing.TB) []byte {
 }
 
 // ImportLegacy brings in a key of an imported deployment and keeps it.
-func (r *rig) ImportLegacy(ctx context.Context, n uint32, pair, wrapped []byte) (blob, kcv []byte, err error) {
+func (r *fixture) ImportLegacy(ctx context.Context, n uint32, pair, wrapped []byte) (blob, kcv []byte, err error) {
 	if blob, kcv, err = r.UnwrapLegacy(ctx, "", pair, wrapped); err != nil {
 		return nil, nil, err
 	}

@@ -14,9 +14,9 @@ import (
 )
 
 // newTokenWith returns a provisioned HSM that uses a built-in profile.
-func newTokenWith(t *testing.T, profile string) *rig {
+func newTokenWith(t *testing.T, profile string) *fixture {
 	t.Helper()
-	r := newRig(t)
+	r := newFixture(t)
 	var err error
 	if r.cfg.Profile, err = ProfileNamed(profile); err != nil {
 		t.Fatal(err)
@@ -69,9 +69,9 @@ func TestVendorKeyIsRequiredForEveryGeneration(t *testing.T) {
 }
 
 // as makes the HSM act for a cluster from now on.
-func (r *rig) as(cluster Cluster) { r.Token.cfg.Cluster = func() Cluster { return cluster } }
+func (r *fixture) as(cluster Cluster) { r.Token.cfg.Cluster = func() Cluster { return cluster } }
 
-func (r *rig) mustMake(t *testing.T, generation uint32) KCVs {
+func (r *fixture) mustMake(t *testing.T, generation uint32) KCVs {
 	t.Helper()
 	kcvs, err := r.MakeGeneration(t.Context(), generation)
 	if err != nil {
@@ -80,7 +80,7 @@ func (r *rig) mustMake(t *testing.T, generation uint32) KCVs {
 	return kcvs
 }
 
-func (r *rig) mustDelete(t *testing.T, label string) {
+func (r *fixture) mustDelete(t *testing.T, label string) {
 	t.Helper()
 	withSession(t, r, func(s *session) {
 		if err := r.deleteLabel(s, label); err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestProvisionThenLoad(t *testing.T) {
-	r := newRig(t).open(t)
+	r := newFixture(t).open(t)
 	if ok, err := r.Provisioned(t.Context()); ok || err != nil {
 		t.Fatalf("an empty token: %v, %v", ok, err)
 	}
@@ -71,7 +71,7 @@ func TestEnvOverridesInheritedStore(t *testing.T) {
 	if err := InitToken(module, "inherited", pin(testSOPIN), pin(testPIN)); err != nil {
 		t.Fatal(err)
 	}
-	r := newRig(t)
+	r := newFixture(t)
 	r.cfg.TokenLabel = "inherited"
 	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, ErrNoToken) {
 		t.Errorf("with Env: got %v, want ErrNoToken", err)
@@ -81,7 +81,7 @@ func TestEnvOverridesInheritedStore(t *testing.T) {
 }
 
 func TestInitTokenRefusesBadInput(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	cases := []struct {
 		name, label, soPIN, pin string
 	}{
@@ -102,7 +102,7 @@ func TestInitTokenRefusesBadInput(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	cases := []struct {
 		name string
 		edit func(*Config)
@@ -131,7 +131,7 @@ func TestOpenRefuses(t *testing.T) {
 }
 
 func TestOpenRefusesTwoTokensWithOneLabel(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	if err := r.initToken("twin", testSOPIN, testPIN); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestEndedContextIsSeenBeforeTheToken(t *testing.T) {
 }
 
 func TestOperationsBeforeLoad(t *testing.T) {
-	r := newRig(t).open(t)
+	r := newFixture(t).open(t)
 	needsNone := map[string]bool{"Random": true, "Reader": true, "Provisioned": true}
 	for name, f := range operations(r, r.NodeSigner(), nil) {
 		err := f(t.Context())

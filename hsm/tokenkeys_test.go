@@ -46,13 +46,13 @@ func (k tokenKey) parsed(tb testing.TB) crypto.PublicKey {
 
 var testDigest = sha256.Sum256([]byte("message"))
 
-func (r *rig) sign(ctx context.Context, k tokenKey) error {
+func (r *fixture) sign(ctx context.Context, k tokenKey) error {
 	_, err := r.SignDigest(ctx, k.name, k.blob, k.public, algs.SHA256, testDigest[:])
 	return err
 }
 
 // held returns the handles of the keys that are unwrapped now.
-func (r *rig) held() (handles []pkcs11.ObjectHandle) {
+func (r *fixture) held() (handles []pkcs11.ObjectHandle) {
 	r.ring.mu.Lock()
 	defer r.ring.mu.Unlock()
 	for _, k := range r.ring.keys {
@@ -61,9 +61,9 @@ func (r *rig) held() (handles []pkcs11.ObjectHandle) {
 	return handles
 }
 
-// smallPairs makes the pairs that receive keys small until the test ends. hsmtest makes real ones.
+// useSmallImportKeys makes the pairs that receive keys small until the test ends. hsmtest makes real ones.
 // It changes a package variable, so the test cannot be parallel.
-func smallPairs(tb testing.TB) {
+func useSmallImportKeys(tb testing.TB) {
 	bits := importPairKind.bits
 	importPairKind.bits = 2048
 	tb.Cleanup(func() { importPairKind.bits = bits })
@@ -76,9 +76,9 @@ type receiver struct {
 	hash algs.Name
 }
 
-func (r *rig) makeReceiver(tb testing.TB) receiver {
+func (r *fixture) makeReceiver(tb testing.TB) receiver {
 	tb.Helper()
-	smallPairs(tb)
+	useSmallImportKeys(tb)
 	public, blob, hash, err := r.ImportPair(tb.Context(), "")
 	if err != nil {
 		tb.Fatal(err)
@@ -96,7 +96,7 @@ func (p receiver) wrap(tb testing.TB, key []byte) []byte {
 }
 
 // inToken brings a known key into the token.
-func (r *rig) inToken(tb testing.TB, p receiver, name algs.Name, key []byte) tokenKey {
+func (r *fixture) inToken(tb testing.TB, p receiver, name algs.Name, key []byte) tokenKey {
 	tb.Helper()
 	public, blob, err := r.ImportWrapped(tb.Context(), "", p.blob, name, p.wrap(tb, key), nil)
 	if err != nil {
@@ -265,7 +265,7 @@ func TestUnwrappedKeysAreRestricted(t *testing.T) {
 }
 
 // checkHeld reads the attributes of the one key that is unwrapped, and forgets it.
-func (r *rig) checkHeld(t *testing.T, k *keyKind) {
+func (r *fixture) checkHeld(t *testing.T, k *keyKind) {
 	t.Helper()
 	handles := r.held()
 	if len(handles) != 1 {
@@ -399,10 +399,10 @@ func TestSignDigestRefuses(t *testing.T) {
 
 // A signature that was changed on its way out of the token does not leave.
 func TestFaultySignatureStaysInside(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	var spoil func([]byte)
 	inject := r.cfg.wrapModule
-	r.cfg.wrapModule = func(m p11.Module) p11.Module { return &spoiler{inject(m), &spoil} }
+	r.cfg.wrapModule = func(m p11.Module) p11.Module { return &signatureCorrupter{inject(m), &spoil} }
 	r.load(t)
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.RSAPSS2048, algs.RSAPKCS12048} {
 		k := r.newKey(t, name)
@@ -417,13 +417,13 @@ func TestFaultySignatureStaysInside(t *testing.T) {
 	}
 }
 
-// spoiler changes what the token signs, if it is told to.
-type spoiler struct {
+// signatureCorrupter changes what the token signs, if it is told to.
+type signatureCorrupter struct {
 	p11.Module
 	f *func([]byte)
 }
 
-func (s *spoiler) Sign(h pkcs11.SessionHandle, m p11.Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
+func (s *signatureCorrupter) Sign(h pkcs11.SessionHandle, m p11.Mechanism, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
 	b, err := s.Module.Sign(h, m, key, data)
 	if err == nil && *s.f != nil {
 		(*s.f)(b)
@@ -666,7 +666,7 @@ func TestMAC(t *testing.T) {
 
 // A token without a mechanism refuses what needs it, by its name, and nothing else.
 func TestMissingMechanism(t *testing.T) {
-	r := readyRig(t)
+	r := provisionedFixture(t)
 	inject := r.cfg.wrapModule
 	r.cfg.wrapModule = func(m p11.Module) p11.Module {
 		return without{inject(m), []uint{pkcs11.CKM_AES_CMAC, pkcs11.CKM_RSA_PKCS_OAEP, pkcs11.CKM_ECDH1_DERIVE}}

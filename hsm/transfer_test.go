@@ -36,8 +36,8 @@ import (
 // childVariable makes this binary the program of a child process: the name of one of the functions in children.
 const childVariable = "CRYPTOSERVE_TEST_CHILD"
 
-// order is what a child reads from its standard input.
-type order struct {
+// childRequest is what a child reads from its standard input.
+type childRequest struct {
 	Module, Token, Label string
 	Env                  []string
 	PIN                  []byte
@@ -45,12 +45,12 @@ type order struct {
 	Masked, Mask         []byte
 }
 
-func (o order) config() Config {
+func (o childRequest) config() Config {
 	return Config{Module: o.Module, Env: o.Env, TokenLabel: o.Token, PIN: pin(string(o.PIN))}
 }
 
-var children = map[string]func(order) error{
-	"trust": func(o order) error {
+var children = map[string]func(childRequest) error{
+	"trust": func(o childRequest) error {
 		return Trust(o.config(), o.Label, [sha256.Size]byte(o.Fingerprint))
 	},
 	"known master":  makeKnownMaster,
@@ -59,7 +59,7 @@ var children = map[string]func(order) error{
 
 func TestMain(m *testing.M) {
 	if name := os.Getenv(childVariable); name != "" {
-		var o order
+		var o childRequest
 		err := json.NewDecoder(os.Stdin).Decode(&o)
 		if err == nil {
 			err = children[name](o)
@@ -79,7 +79,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	code := m.Run()
-	for _, dir := range []string{prepared.dir, ready.dir, pairs} {
+	for _, dir := range []string{transferTemplate.dir, provisionedTemplate.dir, pairs} {
 		if dir != "" {
 			_ = os.RemoveAll(dir)
 		}
@@ -88,7 +88,7 @@ func TestMain(m *testing.M) {
 }
 
 // child runs one of children in a process of its own, and returns what it says when it fails.
-func child(ctx context.Context, name string, o order) error {
+func child(ctx context.Context, name string, o childRequest) error {
 	line, err := json.Marshal(o)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func child(ctx context.Context, name string, o order) error {
 
 // The labels of the two tokens in one store.
 const (
-	giverLabel  = "giver"
+	donorLabel  = "giver"
 	joinerLabel = "joiner"
 )
 
@@ -118,20 +118,20 @@ type template struct {
 	err      error
 }
 
-var prepared template
+var transferTemplate template
 
 func (p *template) make(tb testing.TB, module string, store *softhsm.Store) {
 	p.err = func() (err error) {
 		if p.dir, err = os.MkdirTemp("", "cryptoserve-transfer-"); err != nil {
 			return err
 		}
-		for _, label := range []string{giverLabel, joinerLabel} {
-			if err := rigFor(tb, module, store, label).initToken(label, testSOPIN, testPIN); err != nil {
+		for _, label := range []string{donorLabel, joinerLabel} {
+			if err := fixtureFor(tb, module, store, label).initToken(label, testSOPIN, testPIN); err != nil {
 				return err
 			}
 		}
 		ctx := context.Background()
-		joiner := rigFor(tb, module, store, joinerLabel)
+		joiner := fixtureFor(tb, module, store, joinerLabel)
 		if joiner.Token, err = Open(ctx, joiner.cfg); err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ func (p *template) make(tb testing.TB, module string, store *softhsm.Store) {
 		if err := joiner.Close(ctx); err != nil {
 			return err
 		}
-		giver := rigFor(tb, module, store, giverLabel)
+		giver := fixtureFor(tb, module, store, donorLabel)
 		if giver.Token, err = Open(ctx, giver.cfg); err != nil {
 			return err
 		}
@@ -180,27 +180,27 @@ func spki(pub any) []byte {
 }
 
 // newPair returns a token that has the keys of a cluster and one that waits for them, in a store of their own. Both are closed.
-func newPair(tb testing.TB) (giver, joiner *rig) {
+func newPair(tb testing.TB) (giver, joiner *fixture) {
 	tb.Helper()
 	module, store := softhsmtest.New(tb)
-	prepared.once.Do(func() { prepared.make(tb, module, store) })
-	if prepared.err != nil {
-		tb.Fatal(prepared.err)
+	transferTemplate.once.Do(func() { transferTemplate.make(tb, module, store) })
+	if transferTemplate.err != nil {
+		tb.Fatal(transferTemplate.err)
 	}
-	fill(tb, store, prepared.dir)
-	return pairRig(tb, module, store, giverLabel), pairRig(tb, module, store, joinerLabel)
+	fill(tb, store, transferTemplate.dir)
+	return durableFixture(tb, module, store, donorLabel), durableFixture(tb, module, store, joinerLabel)
 }
 
-// pairRig is rigFor with the files of the token kept durable, as the appliance does it.
-func pairRig(tb testing.TB, module string, store *softhsm.Store, label string) *rig {
+// durableFixture is fixtureFor with the files of the token kept durable, as the appliance does it.
+func durableFixture(tb testing.TB, module string, store *softhsm.Store, label string) *fixture {
 	tb.Helper()
-	r := rigFor(tb, module, store, label)
+	r := fixtureFor(tb, module, store, label)
 	r.cfg.AfterLogin = store.Sync
 	return r
 }
 
 // withOwnSession runs f with a session that is none of the Token's, which may all be in use.
-func (r *rig) withOwnSession(tb testing.TB, f func(*session)) {
+func (r *fixture) withOwnSession(tb testing.TB, f func(*session)) {
 	tb.Helper()
 	h, err := r.module.OpenSession(r.slot, sessionFlags)
 	if err != nil {
@@ -214,8 +214,8 @@ func (r *rig) withOwnSession(tb testing.TB, f func(*session)) {
 	f(&session{handle: h})
 }
 
-// openGiver opens the token with the keys of the cluster.
-func openGiver(tb testing.TB) *rig {
+// openDonor opens the HSM that holds the keys of the cluster.
+func openDonor(tb testing.TB) *fixture {
 	tb.Helper()
 	giver, _ := newPair(tb)
 	if err := giver.open(tb).Load(tb.Context()); err != nil {
@@ -225,15 +225,15 @@ func openGiver(tb testing.TB) *rig {
 }
 
 // officer marks a join key by Trust in a child process.
-func (r *rig) officer(join []byte) func(context.Context, string) error {
+func (r *fixture) officer(join []byte) func(context.Context, string) error {
 	fingerprint := JoinFingerprint(join)
 	return func(ctx context.Context, label string) error {
-		return child(ctx, "trust", order{Module: r.cfg.Module, Env: r.cfg.Env, Token: r.cfg.TokenLabel,
+		return child(ctx, "trust", childRequest{Module: r.cfg.Module, Env: r.cfg.Env, Token: r.cfg.TokenLabel,
 			PIN: []byte(testSOPIN), Label: label, Fingerprint: fingerprint[:]})
 	}
 }
 
-func (r *rig) closeNow(tb testing.TB) {
+func (r *fixture) closeNow(tb testing.TB) {
 	tb.Helper()
 	if err := r.Close(tb.Context()); err != nil {
 		tb.Fatal(err)
@@ -241,7 +241,7 @@ func (r *rig) closeNow(tb testing.TB) {
 }
 
 // has returns the labels of all objects of the token that begin with the prefix.
-func (r *rig) has(tb testing.TB, prefix string) (labels []string) {
+func (r *fixture) has(tb testing.TB, prefix string) (labels []string) {
 	tb.Helper()
 	withSession(tb, r, func(s *session) {
 		all, err := r.module.Find(s.handle, nil)
@@ -287,7 +287,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 		}
 	}()
 	start := time.Now()
-	transfer, err := giver.TransferKeys(t.Context(), prepared.join.Join, prepared.join.OAEPHash, giver.officer(prepared.join.Join))
+	transfer, err := giver.TransferKeys(t.Context(), transferTemplate.join.Join, transferTemplate.join.OAEPHash, giver.officer(transferTemplate.join.Join))
 	t.Logf("transfer: %v", time.Since(start))
 	close(stop)
 	if err := <-stopped; err != nil {
@@ -339,7 +339,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 		t.Errorf("the giver's pair: %v", err)
 	}
 	node := spki(joiner.NodeSigner().Public())
-	if !bytes.Equal(node, prepared.join.Node) {
+	if !bytes.Equal(node, transferTemplate.join.Node) {
 		t.Error("the node key is not the announced one")
 	}
 	joinerBlob, joinerMAC := wrappedMAC(t, joiner)
@@ -374,7 +374,7 @@ func TestTransferBetweenTokens(t *testing.T) {
 }
 
 // wrappedMAC makes a key for HMAC and returns it with the MAC of "m".
-func wrappedMAC(tb testing.TB, r *rig) (blob, mac []byte) {
+func wrappedMAC(tb testing.TB, r *fixture) (blob, mac []byte) {
 	tb.Helper()
 	_, blob, err := r.GenerateKey(tb.Context(), "", algs.HMACSHA256)
 	if err != nil {
@@ -388,7 +388,7 @@ func wrappedMAC(tb testing.TB, r *rig) (blob, mac []byte) {
 
 // Only the security officer makes a key trusted, and no other key gets the keys of a cluster out.
 func TestOnlyATrustedKeyWraps(t *testing.T) {
-	r := openGiver(t)
+	r := openDonor(t)
 	pub, err := parseJoinKey("test", hostJoinKey())
 	if err != nil {
 		t.Fatal(err)
@@ -424,7 +424,7 @@ func TestOnlyATrustedKeyWraps(t *testing.T) {
 }
 
 func TestTransferRefusesJoinKeys(t *testing.T) {
-	r := openGiver(t)
+	r := openDonor(t)
 	good, err := parseJoinKey("test", hostJoinKey())
 	if err != nil {
 		t.Fatal(err)
@@ -471,8 +471,8 @@ func TestTransferRefusesJoinKeys(t *testing.T) {
 
 // The stronger hash is used where the token has it: SoftHSM2 has not.
 func TestTransferTakesTheHashOfTheToken(t *testing.T) {
-	r := openGiver(t)
-	transfer, err := r.TransferKeys(t.Context(), prepared.join.Join, algs.SHA256, r.officer(prepared.join.Join))
+	r := openDonor(t)
+	transfer, err := r.TransferKeys(t.Context(), transferTemplate.join.Join, algs.SHA256, r.officer(transferTemplate.join.Join))
 	if err != nil || transfer.OAEPHash != SHA1 {
 		t.Errorf("got %s, %v", transfer.OAEPHash, err)
 	}
@@ -482,7 +482,7 @@ func TestTransferTakesTheHashOfTheToken(t *testing.T) {
 func TestTransferFailsHalfWay(t *testing.T) {
 	full, gone := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)
 	nobody := func(context.Context, string) error { return nil }
-	r := openGiver(t)
+	r := openDonor(t)
 	r.run(t)
 	officer := r.officer(hostJoinKey())
 	cases := []struct {
@@ -531,7 +531,7 @@ func TestTransferFailsHalfWay(t *testing.T) {
 					t.Error("the error says that a join key may be left, and none is")
 				}
 				// The next transfer deletes it.
-				if _, err := r.TransferKeys(t.Context(), prepared.join.Join, SHA1, r.officer(prepared.join.Join)); err != nil {
+				if _, err := r.TransferKeys(t.Context(), transferTemplate.join.Join, SHA1, r.officer(transferTemplate.join.Join)); err != nil {
 					t.Errorf("the next transfer: %v", err)
 				}
 			}
@@ -544,9 +544,9 @@ func TestTransferFailsHalfWay(t *testing.T) {
 }
 
 // swapJoinKey puts another key in the place of the join key.
-func swapJoinKey(tb testing.TB, r *rig, label string) {
+func swapJoinKey(tb testing.TB, r *fixture, label string) {
 	tb.Helper()
-	pub, err := parseJoinKey("test", prepared.join.Join)
+	pub, err := parseJoinKey("test", transferTemplate.join.Join)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -561,16 +561,16 @@ func swapJoinKey(tb testing.TB, r *rig, label string) {
 	})
 }
 
-// heedless is a token that does not keep to CKA_WRAP_WITH_TRUSTED.
-type heedless struct{ p11.Module }
+// ignoresTrust is a module that ignores CKA_WRAP_WITH_TRUSTED.
+type ignoresTrust struct{ p11.Module }
 
-func (heedless) WrapKey(pkcs11.SessionHandle, p11.Mechanism, pkcs11.ObjectHandle, pkcs11.ObjectHandle) ([]byte, error) {
+func (ignoresTrust) WrapKey(pkcs11.SessionHandle, p11.Mechanism, pkcs11.ObjectHandle, pkcs11.ObjectHandle) ([]byte, error) {
 	return make([]byte, joinKeyBits/8), nil
 }
 
 func TestTransferRefusesATokenThatWrapsForAnyKey(t *testing.T) {
-	r := openGiver(t)
-	r.module.Module = heedless{r.module.Module}
+	r := openDonor(t)
+	r.module.Module = ignoresTrust{r.module.Module}
 	transfer, err := r.TransferKeys(t.Context(), hostJoinKey(), SHA1, func(context.Context, string) error {
 		t.Error("trust was asked for")
 		return nil

@@ -12,10 +12,10 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// bring makes the host's join key an object of the giver's token and closes the token.
-func bring(tb testing.TB, edit func(rows []attribute) []attribute) (r *rig, label string, fingerprint [32]byte) {
+// importJoinKey makes the host's join key an object of the giver's token and closes the token.
+func importJoinKey(tb testing.TB, edit func(rows []attribute) []attribute) (r *fixture, label string, fingerprint [32]byte) {
 	tb.Helper()
-	r = openGiver(tb)
+	r = openDonor(tb)
 	fingerprint = JoinFingerprint(hostJoinKey())
 	label = JoinLabel(fingerprint)
 	pub, err := parseJoinKey("test", hostJoinKey())
@@ -35,14 +35,14 @@ func bring(tb testing.TB, edit func(rows []attribute) []attribute) (r *rig, labe
 	return r, label, fingerprint
 }
 
-func (r *rig) officerConfig(soPIN string) Config {
+func (r *fixture) officerConfig(soPIN string) Config {
 	c := r.cfg
 	c.PIN = pin(soPIN)
 	return c
 }
 
 func TestTrust(t *testing.T) {
-	r, label, fingerprint := bring(t, nil)
+	r, label, fingerprint := importJoinKey(t, nil)
 	if err := Trust(r.officerConfig(testSOPIN), label, fingerprint); err != nil {
 		t.Fatal(err)
 	}
@@ -73,8 +73,8 @@ func TestTrustRefusesOtherObjects(t *testing.T) {
 	add := func(a attribute) func([]attribute) []attribute {
 		return func(rows []attribute) []attribute { return replaced(rows, a.typ, a.want) }
 	}
-	openGiver(t).closeNow(t)
-	other, err := parseJoinKey("test", prepared.join.Join)
+	openDonor(t).closeNow(t)
+	other, err := parseJoinKey("test", transferTemplate.join.Join)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestTrustRefusesOtherObjects(t *testing.T) {
 			if edit == nil {
 				edit = add(attribute{typ: pkcs11.CKA_TOKEN, want: false})
 			}
-			r, label, fingerprint := bring(t, edit)
+			r, label, fingerprint := importJoinKey(t, edit)
 			logins := r.faults.Calls("C_Login")
 			err := Trust(r.officerConfig(testSOPIN), label, fingerprint)
 			if err == nil || !strings.Contains(err.Error(), c.says) {
@@ -115,7 +115,7 @@ func TestTrustRefusesOtherObjects(t *testing.T) {
 }
 
 func TestTrustRefusesLabels(t *testing.T) {
-	r, _, fingerprint := bring(t, nil)
+	r, _, fingerprint := importJoinKey(t, nil)
 	for _, label := range []string{"", LabelMaster, LabelJoin, "cs-join-00000000"} {
 		if err := Trust(r.officerConfig(testSOPIN), label, fingerprint); !errors.Is(err, fault.Malformed) {
 			t.Errorf("%q: %v", label, err)
@@ -125,7 +125,7 @@ func TestTrustRefusesLabels(t *testing.T) {
 
 func TestTrustTriesAWrongPINOnce(t *testing.T) {
 	const wrong = "27182818"
-	r, label, fingerprint := bring(t, nil)
+	r, label, fingerprint := importJoinKey(t, nil)
 	err := Trust(r.officerConfig(wrong), label, fingerprint)
 	if !errors.Is(err, ErrPIN) || !strings.Contains(err.Error(), "CKR_PIN_INCORRECT") || strings.Contains(err.Error(), wrong) {
 		t.Errorf("got %v", err)
@@ -152,7 +152,7 @@ func TestTrustTriesAWrongPINOnce(t *testing.T) {
 
 // Beside sessions of the user the officer cannot log in, in one process: that is why Trust has one of its own.
 func TestOfficerNeedsAnotherProcess(t *testing.T) {
-	r := openGiver(t)
+	r := openDonor(t)
 	withSession(t, r, func(s *session) {
 		err := r.module.Login(s.handle, pkcs11.CKU_SO, []byte(testSOPIN))
 		if !errors.Is(err, pkcs11.Error(pkcs11.CKR_USER_ANOTHER_ALREADY_LOGGED_IN)) {

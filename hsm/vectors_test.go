@@ -12,7 +12,7 @@ import (
 
 // vectorToken brings each key of a vector file into the token once, and keeps its blob.
 type vectorToken struct {
-	*rig
+	*fixture
 	receiver
 	blobs map[string][]byte
 }

@@ -39,7 +39,7 @@ var wantMechanism = map[string]uint{
 }
 
 // attributes reads what Provision made.
-func attributes(t *testing.T, r *raw) {
+func attributes(t *testing.T, r *rawSession) {
 	for _, label := range hsm.Labels() {
 		h := r.key(label)
 		for typ, name := range boolAttributes {

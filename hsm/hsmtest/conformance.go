@@ -25,15 +25,15 @@ func Conformance(t *testing.T, fresh func(t *testing.T) hsm.Config) {
 	t.Run("Restrictions", func(t *testing.T) { restrictions(t, provisioned(t, fresh(t))) })
 	t.Run("WrappedKeys", func(t *testing.T) { wrappedKeys(t, fresh(t)) })
 	t.Run("Blobs", func(t *testing.T) { blobs(t, fresh(t)) })
-	Works(t, hsm.KeysFull, fresh)
+	Operations(t, hsm.KeysFull, fresh)
 }
 
-// Works tests everything that package hsm does with a token of a module, whatever its profile, for the keys that it has.
-func Works(t *testing.T, level hsm.Level, fresh func(t *testing.T) hsm.Config) {
-	works(t, level, allKeys, fresh)
+// Operations tests everything that package hsm does with a token of a module, whatever its profile, for the keys that it has.
+func Operations(t *testing.T, level hsm.Level, fresh func(t *testing.T) hsm.Config) {
+	runOperations(t, level, allKeys, fresh)
 }
 
-func works(t *testing.T, level hsm.Level, keys extent, fresh func(t *testing.T) hsm.Config) {
+func runOperations(t *testing.T, level hsm.Level, keys keySelection, fresh func(t *testing.T) hsm.Config) {
 	if level == hsm.KeysDeriveOnly {
 		t.Run("DeriveOnly", func(t *testing.T) { deriveOnly(t, fresh(t)) })
 	} else {
@@ -64,7 +64,7 @@ func open(tb testing.TB, c hsm.Config) (token *hsm.Token, closeToken func()) {
 }
 
 // provisioned makes the keys and returns a login below hsm on the same token.
-func provisioned(tb testing.TB, c hsm.Config) *raw {
+func provisioned(tb testing.TB, c hsm.Config) *rawSession {
 	tb.Helper()
 	_, closeToken := open(tb, c)
 	closeToken()
@@ -72,7 +72,7 @@ func provisioned(tb testing.TB, c hsm.Config) *raw {
 }
 
 // restrictions tries to get at the keys by everything that PKCS#11 offers a logged-in user.
-func restrictions(t *testing.T, r *raw) {
+func restrictions(t *testing.T, r *rawSession) {
 	secrets := []string{hsm.LabelMaster, hsm.LabelWrapPrivate, hsm.LabelWrapSecret}
 	known := aesKey(t, r)
 	if _, err := r.m.WrapKey(r.s, mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD), known, r.hmacKey(make([]byte, 32), true)); err != nil {
@@ -80,49 +80,49 @@ func restrictions(t *testing.T, r *raw) {
 	}
 	for _, label := range hsm.Labels() {
 		h := r.key(label)
-		refused(t, label+" is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
-		refused(t, label+" is made readable", func() error {
+		requireRejected(t, label+" is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
+		requireRejected(t, label+" is made readable", func() error {
 			return r.m.SetAttributeValue(r.s, h, []*pkcs11.Attribute{attr(pkcs11.CKA_SENSITIVE, false)})
 		})
-		refused(t, label+" gets another label", func() error {
+		requireRejected(t, label+" gets another label", func() error {
 			return r.m.SetAttributeValue(r.s, h, []*pkcs11.Attribute{attr(pkcs11.CKA_LABEL, "x")})
 		})
-		refused(t, label+" is copied", func() error {
+		requireRejected(t, label+" is copied", func() error {
 			_, err := r.m.CopyObject(r.s, h, []*pkcs11.Attribute{attr(pkcs11.CKA_TOKEN, false)})
 			return err
 		})
-		refused(t, label+" is copied to a readable session object", func() error {
+		requireRejected(t, label+" is copied to a readable session object", func() error {
 			_, err := r.m.CopyObject(r.s, h, []*pkcs11.Attribute{attr(pkcs11.CKA_TOKEN, false), attr(pkcs11.CKA_SENSITIVE, false)})
 			return err
 		})
 		for _, wrapping := range secrets[1:] {
-			refused(t, label+" is wrapped by "+wrapping, func() error {
+			requireRejected(t, label+" is wrapped by "+wrapping, func() error {
 				_, err := r.m.WrapKey(r.s, mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD), r.key(wrapping), h)
 				return err
 			})
 		}
-		refused(t, label+" is wrapped by a key that is known", func() error {
+		requireRejected(t, label+" is wrapped by a key that is known", func() error {
 			_, err := r.m.WrapKey(r.s, mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD), known, h)
 			return err
 		})
 	}
-	refused(t, "a user marks a key as trusted", func() error {
+	requireRejected(t, "a user marks a key as trusted", func() error {
 		_, err := r.m.CreateObject(r.s, aesTemplate(true))
 		return err
 	})
 	for _, m := range []uint{pkcs11.CKM_SHA_1_HMAC, pkcs11.CKM_SHA384_HMAC, pkcs11.CKM_SHA512_HMAC} {
-		refused(t, "the master key signs with another mechanism", func() error {
+		requireRejected(t, "the master key signs with another mechanism", func() error {
 			_, err := r.m.Sign(r.s, mechanism(m), r.key(hsm.LabelMaster), []byte("x"))
 			return err
 		})
 	}
 	for _, label := range secrets[1:] {
-		refused(t, label+" makes a MAC", func() error {
+		requireRejected(t, label+" makes a MAC", func() error {
 			_, err := r.m.Sign(r.s, mechanism(pkcs11.CKM_AES_CMAC), r.key(label), []byte("x"))
 			return err
 		})
 	}
-	refused(t, "the master key wraps", func() error {
+	requireRejected(t, "the master key wraps", func() error {
 		_, err := r.m.WrapKey(r.s, mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD), r.key(hsm.LabelMaster), known)
 		return err
 	})
@@ -135,8 +135,8 @@ var failures = []pkcs11.Error{
 	pkcs11.CKR_KEY_HANDLE_INVALID, pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED, pkcs11.CKR_USER_NOT_LOGGED_IN, pkcs11.CKR_ARGUMENTS_BAD,
 }
 
-// refused fails the test unless the token refuses what f does.
-func refused(t *testing.T, what string, f func() error) {
+// requireRejected fails the test unless the HSM rejects the call that f makes.
+func requireRejected(t *testing.T, what string, f func() error) {
 	t.Helper()
 	err := f()
 	var code pkcs11.Error
@@ -157,7 +157,7 @@ func aesTemplate(trusted bool) []*pkcs11.Attribute {
 }
 
 // aesKey imports an AES key whose value is known.
-func aesKey(tb testing.TB, r *raw) pkcs11.ObjectHandle {
+func aesKey(tb testing.TB, r *rawSession) pkcs11.ObjectHandle {
 	tb.Helper()
 	h, err := r.m.CreateObject(r.s, aesTemplate(false))
 	if err != nil {
@@ -218,8 +218,8 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 	if h, err := r.m.UnwrapKey(r.s, kwp, private, blob, ecTemplate(pkcs11.CKO_PRIVATE_KEY, false, true, false)); err != nil {
 		t.Errorf("the right template: %v", err)
 	} else {
-		refused(t, "an unwrapped key is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
-		refused(t, "an unwrapped key is wrapped again", func() error {
+		requireRejected(t, "an unwrapped key is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
+		requireRejected(t, "an unwrapped key is wrapped again", func() error {
 			_, err := r.m.WrapKey(r.s, kwp, aesKey(t, r), h)
 			return err
 		})
@@ -232,7 +232,7 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 		"readable secret":  secretTemplate(false, false, true),
 		"permanent secret": secretTemplate(true, true, false),
 	} {
-		refused(t, "a wrapped private key comes back "+name, func() error {
+		requireRejected(t, "a wrapped private key comes back "+name, func() error {
 			_, err := r.m.UnwrapKey(r.s, kwp, private, blob, template)
 			return err
 		})
@@ -250,7 +250,7 @@ func wrappedKeys(t *testing.T, c hsm.Config) {
 		"permanent":    secretTemplate(true, true, false),
 		"as a private": ecTemplate(pkcs11.CKO_PRIVATE_KEY, false, true, false),
 	} {
-		refused(t, "a wrapped secret comes back "+name, func() error {
+		requireRejected(t, "a wrapped secret comes back "+name, func() error {
 			_, err := r.m.UnwrapKey(r.s, kwp, secret, wrapped, template)
 			return err
 		})
@@ -323,7 +323,7 @@ func operations(t *testing.T, c hsm.Config) {
 }
 
 // byTheMasterKey computes what hsm gave out once more, step by step with HMACs by the master key itself.
-func byTheMasterKey(t *testing.T, r *raw, out, kcv []byte) {
+func byTheMasterKey(t *testing.T, r *rawSession, out, kcv []byte) {
 	mac := func(message ...[]byte) []byte {
 		t.Helper()
 		b, err := r.mac(r.key(hsm.LabelMaster))(slices.Concat(message...))
@@ -378,11 +378,11 @@ func expands(t *testing.T, token *hsm.Token) {
 // concurrency uses every operation from many goroutines at once, more than there are sessions.
 func concurrency(t *testing.T, c hsm.Config) {
 	token, _ := open(t, c)
-	together(t, token, 20)
+	runConcurrently(t, token, 20)
 }
 
-// together uses every operation that the token has, each so many times in 32 goroutines.
-func together(t *testing.T, token *hsm.Token, times int) {
+// runConcurrently uses every operation that the token has, each so many times in 32 goroutines.
+func runConcurrently(t *testing.T, token *hsm.Token, times int) {
 	wraps := token.Profile().Wraps()
 	var pub *ecdsa.PublicKey
 	var blob []byte

@@ -43,7 +43,7 @@ func Derive(t *testing.T, target Target) {
 	deriveVectors(t, r, target.PIN != "")
 }
 
-func deriveVectors(t *testing.T, r *raw, private bool) {
+func deriveVectors(t *testing.T, r *rawSession, private bool) {
 	for _, c := range rfc5869 {
 		t.Run("RFC 5869 "+c.name, func(t *testing.T) {
 			prk, info, okm := unhex(t, c.prk), unhex(t, c.info), unhex(t, c.okm)

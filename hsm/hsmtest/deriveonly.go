@@ -32,8 +32,8 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 			}
 		}
 	})
-	t.Run("Refuses", func(t *testing.T) { refusesOtherKeys(t, token) })
-	t.Run("Concurrency", func(t *testing.T) { together(t, token, 4) })
+	t.Run("Refuses", func(t *testing.T) { requireUnsupportedKeysRejected(t, token) })
+	t.Run("Concurrency", func(t *testing.T) { runConcurrently(t, token, 4) })
 	if since, down := token.DownSince(); down {
 		t.Fatalf("the token has been down since %v", since)
 	}
@@ -75,8 +75,8 @@ func deriveOnly(t *testing.T, c hsm.Config) {
 	})
 }
 
-// refusesOtherKeys wants each use of a key that the token cannot have refused by name, with the way that works.
-func refusesOtherKeys(t *testing.T, token *hsm.Token) {
+// requireUnsupportedKeysRejected wants each use of a key that the token cannot have refused by name, with the way that works.
+func requireUnsupportedKeysRejected(t *testing.T, token *hsm.Token) {
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.HMACSHA256, algs.AES256GCM} {
 		_, _, err := token.GenerateKey(t.Context(), "", name)
 		if !errors.Is(err, fault.AlgorithmDisallowed) || !strings.Contains(err.Error(), "protection host") {

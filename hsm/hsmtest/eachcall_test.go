@@ -22,8 +22,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// failing is a token of its own whose module fails at one call after the other.
-type failing struct {
+// faultyHSM is an HSM whose module fails at each call in turn.
+type faultyHSM struct {
 	dir    string
 	module string // behind the shim
 	config hsm.Config
@@ -32,10 +32,10 @@ type failing struct {
 	shims  int
 }
 
-// newFailing makes a token with its keys.
-func newFailing(t *testing.T, soft hsm.Config, number int) *failing {
+// newFaultyHSM makes a token with its keys.
+func newFaultyHSM(t *testing.T, soft hsm.Config, number int) *faultyHSM {
 	t.Helper()
-	f := &failing{dir: t.TempDir(), module: soft.Module, config: soft}
+	f := &faultyHSM{dir: t.TempDir(), module: soft.Module, config: soft}
 	f.config.TokenLabel = fmt.Sprintf("token-%d", number)
 	var err error
 	if f.config.Profile, err = hsm.ProfileNamed("minimal"); err != nil { // fewer objects, fewer calls
@@ -57,10 +57,10 @@ func newFailing(t *testing.T, soft hsm.Config, number int) *failing {
 }
 
 // try starts, derives a key and signs while one call gets an answer. What fails must be tried again, and then works with the same keys.
-func (f *failing) try(ctx context.Context, answer, turn uint) (met bool, err error) {
+func (f *faultyHSM) try(ctx context.Context, answer, turn uint) (met bool, err error) {
 	once := filepath.Join(f.dir, fmt.Sprintf("%x-%d", answer, turn))
 	for {
-		token, err := f.start(ctx, AnswersOnce(once, answer, turn))
+		token, err := f.start(ctx, ReturnsOnce(once, answer, turn))
 		if err == nil {
 			err = errors.Join(f.use(ctx, token), token.Close(context.WithoutCancel(ctx)))
 		}
@@ -78,7 +78,7 @@ func (f *failing) try(ctx context.Context, answer, turn uint) (met bool, err err
 	return true, err
 }
 
-func (f *failing) start(ctx context.Context, rule Rule) (*hsm.Token, error) {
+func (f *faultyHSM) start(ctx context.Context, rule Rule) (*hsm.Token, error) {
 	f.shims++ // a PIN whose login was cut off is never tried again with the same library
 	c := f.config
 	c.Module = filepath.Join(f.dir, fmt.Sprintf("%d.so", f.shims))
@@ -96,7 +96,7 @@ func (f *failing) start(ctx context.Context, rule Rule) (*hsm.Token, error) {
 }
 
 // use works with a token until it has come back from what happens meanwhile.
-func (f *failing) use(ctx context.Context, token *hsm.Token) error {
+func (f *faultyHSM) use(ctx context.Context, token *hsm.Token) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var recovery sync.WaitGroup
 	defer recovery.Wait()
@@ -135,9 +135,9 @@ func TestModuleFailsAtEachCall(t *testing.T) {
 	soft := SoftHSM(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	var tokens []*failing
+	var tokens []*faultyHSM
 	for i := range 6 {
-		tokens = append(tokens, newFailing(t, soft, i))
+		tokens = append(tokens, newFaultyHSM(t, soft, i))
 	}
 	for name, answer := range map[string]uint{"abort": Abort, "hang": Hang} {
 		var next atomic.Int64

@@ -27,25 +27,25 @@ import (
 	"cryptoserve/hsm"
 )
 
-// extent says how far a suite goes with the keys of a token.
-type extent struct {
+// keySelection selects the algorithms that a suite tests.
+type keySelection struct {
 	longRSA bool // pairs of more than 2048 bits, which take a token seconds
 	secrets int  // to agree on with each curve; one of 256 begins with a zero byte
 }
 
 var (
-	allKeys = extent{longRSA: true, secrets: 600}
+	allKeys = keySelection{longRSA: true, secrets: 600}
 	// fewKeys is for a module that only passes on what another one makes, which allKeys is for.
-	fewKeys = extent{secrets: 20}
+	fewKeys = keySelection{secrets: 20}
 )
 
-func (e extent) leavesOut(name algs.Name) bool {
+func (e keySelection) skips(name algs.Name) bool {
 	return !e.longRSA && strings.HasPrefix(string(name), "RSA") && !strings.HasSuffix(string(name), "2048")
 }
 
 // tokenKeys makes and imports keys of every algorithm that the token supports and lets the standard library judge what they do.
 // What the token does not support it has to refuse, and the log tells.
-func tokenKeys(t *testing.T, c hsm.Config, keys extent) {
+func tokenKeys(t *testing.T, c hsm.Config, keys keySelection) {
 	token, _ := open(t, c)
 	t.Run("Generate", func(t *testing.T) {
 		for _, row := range algs.Rows() {
@@ -55,7 +55,7 @@ func tokenKeys(t *testing.T, c hsm.Config, keys extent) {
 				}
 				continue
 			}
-			if keys.leavesOut(row.Name) {
+			if keys.skips(row.Name) {
 				continue
 			}
 			t.Run(string(row.Name), func(t *testing.T) {
@@ -63,7 +63,7 @@ func tokenKeys(t *testing.T, c hsm.Config, keys extent) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				does(t, token, row, public, blob, keys)
+				useKey(t, token, row, public, blob, keys)
 			})
 		}
 		for _, name := range []algs.Name{algs.RSAOAEP2048, algs.AES128CMAC, algs.ECDHP384} {
@@ -95,8 +95,8 @@ func blobs(t *testing.T, c hsm.Config) {
 	onlyWrapped(t, openRaw(t, c), append(all, i.pair))
 }
 
-// does uses a key for what its algorithm is for.
-func does(t *testing.T, token *hsm.Token, row algs.Row, public, blob []byte, keys extent) {
+// useKey uses a key for what its algorithm is for.
+func useKey(t *testing.T, token *hsm.Token, row algs.Row, public, blob []byte, keys keySelection) {
 	t.Helper()
 	var pub crypto.PublicKey
 	if public != nil {
@@ -140,7 +140,7 @@ func does(t *testing.T, token *hsm.Token, row algs.Row, public, blob []byte, key
 			}
 		}
 	default:
-		agrees(t, token, row.Name, pub.(*ecdsa.PublicKey), blob, keys.secrets)
+		checkAgreement(t, token, row.Name, pub.(*ecdsa.PublicKey), blob, keys.secrets)
 	}
 }
 
@@ -170,8 +170,8 @@ func signsWith(t *testing.T, token *hsm.Token, name algs.Name, pub crypto.Public
 	}
 }
 
-// agrees shares secrets: among many, some begin with a zero byte.
-func agrees(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.PublicKey, blob []byte, secrets int) {
+// checkAgreement shares secrets: among many, some begin with a zero byte.
+func checkAgreement(t *testing.T, token *hsm.Token, name algs.Name, pub *ecdsa.PublicKey, blob []byte, secrets int) {
 	t.Helper()
 	ours, err := pub.ECDH()
 	if err != nil {
@@ -229,7 +229,7 @@ func (i importer) wrap(t *testing.T, key []byte) []byte {
 }
 
 // imports brings in known keys.
-func (i importer) imports(t *testing.T, keys extent) {
+func (i importer) imports(t *testing.T, keys keySelection) {
 	token := i.token
 	bring := func(t *testing.T, name algs.Name, key []byte) (spki, blob []byte) {
 		t.Helper()
@@ -259,7 +259,7 @@ func (i importer) imports(t *testing.T, keys extent) {
 			}
 			continue
 		}
-		if keys.leavesOut(name) {
+		if keys.skips(name) {
 			continue
 		}
 		t.Run(string(name), func(t *testing.T) {
@@ -280,7 +280,7 @@ func (i importer) imports(t *testing.T, keys extent) {
 				t.Fatal("another public key")
 			}
 			row, _ := algs.Lookup(name)
-			does(t, token, row, spki, blob, keys)
+			useKey(t, token, row, spki, blob, keys)
 		})
 	}
 	t.Run("secrets", func(t *testing.T) {
@@ -356,7 +356,7 @@ func (i importer) legacy(t *testing.T) {
 }
 
 // onlyWrapped tries to unwrap the blobs into something that can be had out.
-func onlyWrapped(t *testing.T, r *raw, blobs [][]byte) {
+func onlyWrapped(t *testing.T, r *rawSession, blobs [][]byte) {
 	kwp := mechanism(pkcs11.CKM_AES_KEY_WRAP_PAD)
 	for _, blob := range blobs {
 		for _, wrapping := range []string{hsm.LabelWrapPrivate, hsm.LabelWrapSecret} {
@@ -378,9 +378,9 @@ func onlyWrapped(t *testing.T, r *raw, blobs [][]byte) {
 		}
 	}
 	h := r.key(hsm.LabelLegacy(1))
-	refused(t, "an imported master key is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
-	refused(t, "an imported master key is wrapped", func() error { _, err := r.m.WrapKey(r.s, kwp, aesKey(t, r), h); return err })
-	refused(t, "an imported master key makes another MAC", func() error {
+	requireRejected(t, "an imported master key is read", func() error { _, err := r.value(h, pkcs11.CKA_VALUE); return err })
+	requireRejected(t, "an imported master key is wrapped", func() error { _, err := r.m.WrapKey(r.s, kwp, aesKey(t, r), h); return err })
+	requireRejected(t, "an imported master key makes another MAC", func() error {
 		_, err := r.m.Sign(r.s, mechanism(pkcs11.CKM_SHA512_HMAC), h, []byte("x"))
 		return err
 	})

@@ -18,7 +18,7 @@ func TestNSS(t *testing.T) {
 		"/usr/lib/*-linux-*/libsoftokn3.so", "/usr/lib/*-linux-*/nss/libsoftokn3.so", "/usr/lib64/libsoftokn3.so",
 		"/usr/lib/libsoftokn3.so")
 	var ran []string
-	defer func() { tell(t, "NSS", libraries, ran) }()
+	defer func() { logModules(t, "NSS", libraries, ran) }()
 	for _, library := range libraries {
 		ran = append(ran, library)
 		t.Run(library, func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestOpencryptoki(t *testing.T) {
 	libraries := installed(t, "/usr/lib/*-linux-*/opencryptoki/libopencryptoki.so",
 		"/usr/lib/*/opencryptoki/PKCS11_API.so", "/usr/lib64/opencryptoki/libopencryptoki.so")
 	var ran []string
-	defer func() { tell(t, "opencryptoki", libraries, ran) }()
+	defer func() { logModules(t, "opencryptoki", libraries, ran) }()
 	for _, library := range libraries {
 		if label == "" {
 			t.Logf("%s has no token for this test: name one in CRYPTOSERVE_TEST_OPENCRYPTOKI_LABEL", library)
@@ -49,8 +49,8 @@ func TestOpencryptoki(t *testing.T) {
 	}
 }
 
-// tell logs which libraries of a module were found and which of them the test ran on.
-func tell(tb testing.TB, module string, found, ran []string) {
+// logModules logs which libraries of a module were found and which of them the test ran on.
+func logModules(tb testing.TB, module string, found, ran []string) {
 	tb.Helper()
 	if len(ran) == 0 {
 		tb.Logf("%s: NOTHING RAN; libraries found: %q", module, found)

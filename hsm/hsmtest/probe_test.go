@@ -24,8 +24,8 @@ func probe(t *testing.T, c hsm.Config) (report hsm.Report, text string) {
 	return report, b.String()
 }
 
-// tellVerdict logs the verdict on a token, which testdata/tokens/run.sh prints as a table.
-func tellVerdict(t *testing.T, name string, r hsm.Report) {
+// logVerdict logs the verdict on a token, which testdata/tokens/run.sh prints as a table.
+func logVerdict(t *testing.T, name string, r hsm.Report) {
 	t.Helper()
 	t.Logf("verdict on %-16s %s, profile %s", name, r.Verdict.Keys, r.Verdict.Profile.Name)
 }
@@ -117,7 +117,7 @@ func TestRefusedAttributesAreNamed(t *testing.T) {
 func TestProbeSaysWhyATokenIsNotUsable(t *testing.T) {
 	for what, rule := range map[string]Rule{
 		"cs-master-1": Renumbers(pkcs11.CKM_SHA256_HMAC, Any),
-		"cs-node":     Answers("C_GenerateKeyPair", unsupported, 0, 0),
+		"cs-node":     Returns("C_GenerateKeyPair", unsupported, 0, 0),
 	} {
 		t.Run(what, func(t *testing.T) {
 			c := SoftHSM(t)

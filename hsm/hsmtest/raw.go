@@ -12,8 +12,8 @@ import (
 	"cryptoserve/hsm/internal/subprocess"
 )
 
-// raw is a login on a token below package hsm, with which a test tries what hsm never would.
-type raw struct {
+// rawSession is a login on a token below package hsm, with which a test tries what hsm never would.
+type rawSession struct {
 	testing.TB
 	m    p11.Module
 	s    pkcs11.SessionHandle
@@ -21,7 +21,7 @@ type raw struct {
 }
 
 // openRaw initialises the module and logs in, until the test ends. No hsm.Token may be open.
-func openRaw(tb testing.TB, c hsm.Config) *raw {
+func openRaw(tb testing.TB, c hsm.Config) *rawSession {
 	tb.Helper()
 	m := subprocess.New(subprocess.Config{
 		Module: c.Module, Parameters: c.Parameters, Env: c.Env, Timeout: time.Minute, Log: slog.Default(),
@@ -30,7 +30,7 @@ func openRaw(tb testing.TB, c hsm.Config) *raw {
 }
 
 // openModule is openRaw for a loaded module. Without a PIN it does not log in.
-func openModule(tb testing.TB, m p11.Module, label, pin string) *raw {
+func openModule(tb testing.TB, m p11.Module, label, pin string) *rawSession {
 	tb.Helper()
 	if err := m.Initialize(); err != nil {
 		tb.Fatal(err)
@@ -52,7 +52,7 @@ func openModule(tb testing.TB, m p11.Module, label, pin string) *raw {
 		if info.Label != label {
 			continue
 		}
-		r := &raw{TB: tb, m: m, slot: slot}
+		r := &rawSession{TB: tb, m: m, slot: slot}
 		if r.s, err = m.OpenSession(slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION); err != nil {
 			tb.Fatal(err)
 		}
@@ -68,7 +68,7 @@ func openModule(tb testing.TB, m p11.Module, label, pin string) *raw {
 }
 
 // key returns the secret or private key with the label.
-func (r *raw) key(label string) pkcs11.ObjectHandle {
+func (r *rawSession) key(label string) pkcs11.ObjectHandle {
 	r.Helper()
 	for _, class := range []uint{pkcs11.CKO_SECRET_KEY, pkcs11.CKO_PRIVATE_KEY} {
 		found, err := r.m.Find(r.s, []*pkcs11.Attribute{attr(pkcs11.CKA_LABEL, label), attr(pkcs11.CKA_CLASS, class)})
@@ -83,7 +83,7 @@ func (r *raw) key(label string) pkcs11.ObjectHandle {
 	return 0
 }
 
-func (r *raw) value(h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
+func (r *rawSession) value(h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
 	got, err := r.m.GetAttributeValue(r.s, h, []*pkcs11.Attribute{attr(typ, nil)})
 	if err != nil {
 		return nil, err
@@ -92,14 +92,14 @@ func (r *raw) value(h pkcs11.ObjectHandle, typ uint) ([]byte, error) {
 }
 
 // mac is an HMAC-SHA256 by the token.
-func (r *raw) mac(key pkcs11.ObjectHandle) func([]byte) ([]byte, error) {
+func (r *rawSession) mac(key pkcs11.ObjectHandle) func([]byte) ([]byte, error) {
 	return func(message []byte) ([]byte, error) {
 		return r.m.Sign(r.s, mechanism(pkcs11.CKM_SHA256_HMAC), key, message)
 	}
 }
 
 // hmacKey imports a known key for HMAC as a session object.
-func (r *raw) hmacKey(value []byte, private bool) pkcs11.ObjectHandle {
+func (r *rawSession) hmacKey(value []byte, private bool) pkcs11.ObjectHandle {
 	r.Helper()
 	h, err := r.m.CreateObject(r.s, []*pkcs11.Attribute{
 		attr(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY), attr(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_GENERIC_SECRET),

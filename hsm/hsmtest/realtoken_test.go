@@ -31,18 +31,18 @@ func TestRealToken(t *testing.T) {
 		}
 	}
 	report, _ := probe(t, c)
-	tellVerdict(t, os.Getenv("PKCS11_NAME"), report)
+	logVerdict(t, os.Getenv("PKCS11_NAME"), report)
 	if !report.Verdict.Known && c.Profile == nil || len(report.Refused) > 0 {
 		t.Fatalf("the profile %s is not right: refused %v", report.Verdict.Profile.Name, report.Refused)
 	}
-	Works(t, report.Verdict.Keys, func(t *testing.T) hsm.Config {
+	Operations(t, report.Verdict.Keys, func(t *testing.T) hsm.Config {
 		t.Run("Empty", func(t *testing.T) { openRaw(t, c).empty(report.Verdict.Profile.Made) })
 		return c
 	})
 }
 
 // empty deletes the appliance's keys but those with a label that is kept.
-func (r *raw) empty(kept []string) {
+func (r *rawSession) empty(kept []string) {
 	r.Helper()
 	for _, label := range []string{hsm.LabelMaster, hsm.LabelNode, hsm.LabelWrapPrivate, hsm.LabelWrapSecret} {
 		if slices.Contains(kept, label) {

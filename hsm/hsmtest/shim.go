@@ -30,17 +30,17 @@ const (
 // Rule is something that a Shim does otherwise than the module behind it: a line of the file that testdata/shim.c reads.
 type Rule string
 
-// MadeBy gives library and token another maker.
-func MadeBy(maker string) Rule { return Rule("m " + maker) }
+// Manufacturer sets the manufacturer ID of the library and the token.
+func Manufacturer(maker string) Rule { return Rule("m " + maker) }
 
-// Answers has a function return a code instead of being called: on the calls first to last, counted from 1, or on all when both are 0.
-func Answers(function string, code, first, last uint) Rule {
+// Returns has a function return a code instead of being called: on the calls first to last, counted from 1, or on all when both are 0.
+func Returns(function string, code, first, last uint) Rule {
 	return Rule(fmt.Sprintf("f %s %x %x %x", function, code, first, last))
 }
 
-// AnswersOnce has one call return a code instead of being made: the call with this number in the life of a process, counted from 1 whatever
+// ReturnsOnce has one call return a code instead of being made: the call with this number in the life of a process, counted from 1 whatever
 // the function. The file, which it makes, keeps it from doing so again.
-func AnswersOnce(file string, code, turn uint) Rule {
+func ReturnsOnce(file string, code, turn uint) Rule {
 	return Rule(fmt.Sprintf("o %s %x %x", file, code, turn))
 }
 
@@ -48,8 +48,8 @@ func AnswersOnce(file string, code, turn uint) Rule {
 // file with its name, such as C_GenerateKey. The file holds the CKR code in hexadecimal.
 func FaultsIn(dir string) Rule { return Rule("d " + dir) }
 
-// Refuses has templates refused that hold an attribute, of the objects of a class and key type, with a value; each may be Any.
-func Refuses(attribute, class, keyType, value, code uint) Rule {
+// RejectsAttribute has templates refused that hold an attribute, of the objects of a class and key type, with a value; each may be Any.
+func RejectsAttribute(attribute, class, keyType, value, code uint) Rule {
 	return Rule(fmt.Sprintf("a %x %x %x %x %x", attribute, class, keyType, value, code))
 }
 
@@ -61,16 +61,16 @@ func Retypes(theirs uint) Rule {
 	return Rule(fmt.Sprintf("t %x %x", theirs, uint(pkcs11.CKK_GENERIC_SECRET)))
 }
 
-// Takes limits the bytes that a function takes or gives.
-func Takes(function string, least, most, code uint) Rule {
+// LimitsLength limits the bytes that a function takes or gives.
+func LimitsLength(function string, least, most, code uint) Rule {
 	return Rule(fmt.Sprintf("l %s %x %x %x", function, least, most, code))
 }
 
-// RefusesReadOnly refuses sessions that are not for writing.
-func RefusesReadOnly(code uint) Rule { return Rule(fmt.Sprintf("r %x", code)) }
+// RejectsReadOnlySessions rejects read-only sessions.
+func RejectsReadOnlySessions(code uint) Rule { return Rule(fmt.Sprintf("r %x", code)) }
 
-// MakesNonces has the module make the nonces of AES-GCM: it wants zeros, and writes its own in their place.
-func MakesNonces() Rule { return "g" }
+// GeneratesNonces has the module make the nonces of AES-GCM: it wants zeros, and writes its own in their place.
+func GeneratesNonces() Rule { return "g" }
 
 // ListedBy has the functions of the module behind listed by another function than C_GetFunctionList, as NSS lists those of its FIPS mode.
 func ListedBy(symbol string) Rule { return Rule("s " + symbol) }

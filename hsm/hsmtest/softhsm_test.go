@@ -10,7 +10,7 @@ func TestSoftHSM(t *testing.T) { Conformance(t, freshSoftHSM) }
 
 // The module of this process does the same. What keys it makes, and what they refuse, is read below hsm in either case.
 func TestSoftHSMInProcess(t *testing.T) {
-	works(t, hsm.KeysFull, fewKeys, func(t *testing.T) hsm.Config {
+	runOperations(t, hsm.KeysFull, fewKeys, func(t *testing.T) hsm.Config {
 		return InProcess(t, SoftHSM(t))
 	})
 }
@@ -28,8 +28,8 @@ func TestVendors(t *testing.T) {
 	for _, v := range Vendors() {
 		t.Run(v.Name, func(t *testing.T) {
 			report, _ := probe(t, v.Token(t))
-			tellVerdict(t, v.Name, report)
-			works(t, report.Verdict.Keys, fewKeys, func(t *testing.T) hsm.Config { return v.Token(t) })
+			logVerdict(t, v.Name, report)
+			runOperations(t, report.Verdict.Keys, fewKeys, func(t *testing.T) hsm.Config { return v.Token(t) })
 		})
 	}
 }

@@ -51,7 +51,7 @@ func servesTLS(t *testing.T, c hsm.Config) {
 	}
 	served := make(chan error, 1)
 	go func() { served <- echoOnce(listener) }()
-	answer, state, err := ask(listener.Addr().String(), config)
+	answer, state, err := echoOverTLS(listener.Addr().String(), config)
 	if cerr := listener.Close(); cerr != nil {
 		t.Error(cerr)
 	}
@@ -82,7 +82,7 @@ func echoOnce(listener net.Listener) error {
 	return conn.Close()
 }
 
-func ask(address string, config *tls.Config) (string, tls.ConnectionState, error) {
+func echoOverTLS(address string, config *tls.Config) (string, tls.ConnectionState, error) {
 	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: tlsTimeout}, "tcp", address, config)
 	if err != nil {
 		return "", tls.ConnectionState{}, err

@@ -85,54 +85,54 @@ const (
 )
 
 // lacks refuses an attribute whatever it is of.
-func lacks(attribute, code uint) Rule { return Refuses(attribute, Any, Any, Any, code) }
+func lacks(attribute, code uint) Rule { return RejectsAttribute(attribute, Any, Any, Any, code) }
 
 // Vendors returns the HSMs that can be imitated.
 func Vendors() []Vendor {
 	return []Vendor{
 		{Name: "cloudhsm", Rules: []Rule{
-			MadeBy("CloudHSM"),
+			Manufacturer("CloudHSM"),
 			lacks(pkcs11.CKA_COPYABLE, inconsistent), lacks(pkcs11.CKA_ALLOWED_MECHANISMS, inconsistent),
 			lacks(pkcs11.CKA_SIGN_RECOVER, inconsistent), lacks(pkcs11.CKA_VERIFY_RECOVER, inconsistent),
-			Refuses(pkcs11.CKA_ENCRYPT, secretKey, generic, Any, inconsistent), Refuses(pkcs11.CKA_DECRYPT, secretKey, generic, Any, inconsistent),
-			Refuses(pkcs11.CKA_WRAP, secretKey, generic, Any, inconsistent), Refuses(pkcs11.CKA_UNWRAP, secretKey, generic, Any, inconsistent),
-			Refuses(pkcs11.CKA_PRIVATE, Any, Any, 0, inconsistent), Refuses(pkcs11.CKA_SENSITIVE, Any, Any, 0, inconsistent),
+			RejectsAttribute(pkcs11.CKA_ENCRYPT, secretKey, generic, Any, inconsistent), RejectsAttribute(pkcs11.CKA_DECRYPT, secretKey, generic, Any, inconsistent),
+			RejectsAttribute(pkcs11.CKA_WRAP, secretKey, generic, Any, inconsistent), RejectsAttribute(pkcs11.CKA_UNWRAP, secretKey, generic, Any, inconsistent),
+			RejectsAttribute(pkcs11.CKA_PRIVATE, Any, Any, 0, inconsistent), RejectsAttribute(pkcs11.CKA_SENSITIVE, Any, Any, 0, inconsistent),
 			Renumbers(rfc5649, 0x8000216F), Renumbers(pkcs11.CKM_AES_KEY_WRAP, Any),
-			Takes("C_Sign", 0, 16288, lengthRange), Takes("C_Encrypt", 0, 16224, lengthRange),
-			MakesNonces(), RefusesReadOnly(pkcs11.CKR_FUNCTION_FAILED), Answers("C_SetAttributeValue", unsupported, 0, 0),
+			LimitsLength("C_Sign", 0, 16288, lengthRange), LimitsLength("C_Encrypt", 0, 16224, lengthRange),
+			GeneratesNonces(), RejectsReadOnlySessions(pkcs11.CKR_FUNCTION_FAILED), Returns("C_SetAttributeValue", unsupported, 0, 0),
 		}},
 		{Name: "luna", Rules: []Rule{
-			MadeBy("SafeNet, Inc."),
+			Manufacturer("SafeNet, Inc."),
 			lacks(pkcs11.CKA_ALLOWED_MECHANISMS, typeInvalid), lacks(pkcs11.CKA_TRUSTED, typeInvalid), lacks(pkcs11.CKA_WRAP_WITH_TRUSTED, typeInvalid),
-			Refuses(pkcs11.CKA_UNWRAP_TEMPLATE, secretKey, Any, Any, typeInvalid), Renumbers(rfc5649, 0x80000171),
+			RejectsAttribute(pkcs11.CKA_UNWRAP_TEMPLATE, secretKey, Any, Any, typeInvalid), Renumbers(rfc5649, 0x80000171),
 		}},
 		{Name: "nshield", Rules: []Rule{
-			MadeBy("nCipher Corp. Ltd"),
-			lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid), Refuses(pkcs11.CKA_VALUE, secretKey, Any, Any, prohibited),
-			Refuses(pkcs11.CKA_EXTRACTABLE, secretKey, Any, 1, prohibited), Renumbers(rfc5649, kwp),
+			Manufacturer("nCipher Corp. Ltd"),
+			lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid), RejectsAttribute(pkcs11.CKA_VALUE, secretKey, Any, Any, prohibited),
+			RejectsAttribute(pkcs11.CKA_EXTRACTABLE, secretKey, Any, 1, prohibited), Renumbers(rfc5649, kwp),
 		}},
 		{Name: "utimaco", Rules: []Rule{
-			MadeBy("Utimaco IS GmbH"), lacks(pkcs11.CKA_ALLOWED_MECHANISMS, typeInvalid), lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid),
+			Manufacturer("Utimaco IS GmbH"), lacks(pkcs11.CKA_ALLOWED_MECHANISMS, typeInvalid), lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid),
 		}},
 		{Name: "kryoptic", Rules: []Rule{
-			MadeBy("Kryoptic"), lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid), Renumbers(rfc5649, kwp),
+			Manufacturer("Kryoptic"), lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid), Renumbers(rfc5649, kwp),
 		}},
 		{Name: "yubihsm2", Rules: []Rule{
-			MadeBy("Yubico (www.yubico.com)"), Retypes(sha256Key),
-			Refuses(pkcs11.CKA_KEY_TYPE, secretKey, Any, generic, valueInvalid), Refuses(pkcs11.CKA_VALUE_LEN, secretKey, sha256Key, Any, typeInvalid),
+			Manufacturer("Yubico (www.yubico.com)"), Retypes(sha256Key),
+			RejectsAttribute(pkcs11.CKA_KEY_TYPE, secretKey, Any, generic, valueInvalid), RejectsAttribute(pkcs11.CKA_VALUE_LEN, secretKey, sha256Key, Any, typeInvalid),
 			lacks(pkcs11.CKA_WRAP_WITH_TRUSTED, typeInvalid), lacks(pkcs11.CKA_ALLOWED_MECHANISMS, typeInvalid),
 			lacks(pkcs11.CKA_UNWRAP_TEMPLATE, typeInvalid),
-			Refuses(pkcs11.CKA_TOKEN, secretKey, Any, 0, valueInvalid), Refuses(pkcs11.CKA_TOKEN, pkcs11.CKO_PRIVATE_KEY, Any, 0, valueInvalid),
-			Refuses(pkcs11.CKA_MODIFIABLE, Any, Any, 1, valueInvalid), Refuses(pkcs11.CKA_COPYABLE, Any, Any, 1, valueInvalid),
-			Renumbers(pkcs11.CKM_AES_KEY_WRAP, Any), Renumbers(rfc5649, Any), Takes("C_Sign", 0, 3136, lengthRange),
+			RejectsAttribute(pkcs11.CKA_TOKEN, secretKey, Any, 0, valueInvalid), RejectsAttribute(pkcs11.CKA_TOKEN, pkcs11.CKO_PRIVATE_KEY, Any, 0, valueInvalid),
+			RejectsAttribute(pkcs11.CKA_MODIFIABLE, Any, Any, 1, valueInvalid), RejectsAttribute(pkcs11.CKA_COPYABLE, Any, Any, 1, valueInvalid),
+			Renumbers(pkcs11.CKM_AES_KEY_WRAP, Any), Renumbers(rfc5649, Any), LimitsLength("C_Sign", 0, 3136, lengthRange),
 		}},
 		{Name: "kmsp11", Made: true, Rules: []Rule{
-			MadeBy("Google"),
-			Answers("C_InitToken", unsupported, 0, 0), Answers("C_InitPIN", unsupported, 0, 0), Answers("C_CreateObject", unsupported, 0, 0),
-			Answers("C_CopyObject", unsupported, 0, 0), Answers("C_SetAttributeValue", unsupported, 0, 0), Answers("C_WrapKey", unsupported, 0, 0),
-			Answers("C_UnwrapKey", unsupported, 0, 0), Answers("C_DeriveKey", unsupported, 0, 0),
-			Answers("C_GenerateKey", inconsistent, 0, 0), Answers("C_GenerateKeyPair", inconsistent, 0, 0),
-			Takes("C_GenerateRandom", 8, 1024, uint(pkcs11.CKR_ARGUMENTS_BAD)),
+			Manufacturer("Google"),
+			Returns("C_InitToken", unsupported, 0, 0), Returns("C_InitPIN", unsupported, 0, 0), Returns("C_CreateObject", unsupported, 0, 0),
+			Returns("C_CopyObject", unsupported, 0, 0), Returns("C_SetAttributeValue", unsupported, 0, 0), Returns("C_WrapKey", unsupported, 0, 0),
+			Returns("C_UnwrapKey", unsupported, 0, 0), Returns("C_DeriveKey", unsupported, 0, 0),
+			Returns("C_GenerateKey", inconsistent, 0, 0), Returns("C_GenerateKeyPair", inconsistent, 0, 0),
+			LimitsLength("C_GenerateRandom", 8, 1024, uint(pkcs11.CKR_ARGUMENTS_BAD)),
 		}},
 	}
 }
