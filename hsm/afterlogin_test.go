@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // TestAfterLogin counts the hook at opening and at recovery, and makes it fail.
 func TestAfterLogin(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newFixture(t)
 	var calls atomic.Int64
 	r.cfg.AfterLogin = func() error { calls.Add(1); return r.store.Sync() }
@@ -35,6 +38,7 @@ func TestAfterLogin(t *testing.T) {
 }
 
 func TestAfterLoginFails(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t)
 	r.cfg.AfterLogin = func() error { return os.ErrPermission }
 	if _, err := Open(t.Context(), r.cfg); !errors.Is(err, fault.HSMUnavailable) || !errors.Is(err, os.ErrPermission) {

@@ -9,10 +9,13 @@ import (
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/hsm/internal/subprocess"
+	"cryptoserve/tools/testenv"
 )
 
 // TestChangePIN changes the PIN of a token, and says for certain where nothing was changed.
 func TestChangePIN(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newFixture(t)
 	next, ready := pin("another-pin"), func() error { return nil }
 	unready := errors.New("not ready")

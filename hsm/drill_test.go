@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func TestDrill(t *testing.T) {
+	testenv.Slow(t)
 	r := provisionedFixture(t)
 	r.cfg.Wait = 200 * time.Millisecond // so that a hang is noticed soon
 	r.load(t)

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 // expandWith returns 32 bytes derived from the master key of a generation.
@@ -29,6 +30,8 @@ func (r *fixture) expandWith(tb testing.TB, generation uint32) []byte {
 
 // A later generation reaches another token by a transfer, while both serve, and what was made under each generation is of use everywhere.
 func TestGenerationMovesBetweenTokens(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	giver, joiner := newPair(t)
 	active := uint32(1)
 	for _, r := range []*fixture{giver, joiner} {
@@ -141,6 +144,7 @@ func must2(b []byte, err error) []byte {
 
 // What cannot be made whole leaves the keys in use alone, and the next try makes it.
 func TestGenerationIsCutOff(t *testing.T) {
+	t.Parallel()
 	full := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)
 	for name, cut := range map[string]func(*fixture){
 		"the second key": func(r *fixture) { r.faults.Set("C_GenerateKey", p11test.Fault{Err: full, After: 1, Times: 1}) },
@@ -183,6 +187,8 @@ func TestGenerationIsCutOff(t *testing.T) {
 
 // A generation that was retired leaves the token, and those around it stay; a token that lacks it from then on is the same one.
 func TestDroppedGeneration(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newToken(t)
 	active := uint32(1)
 	r.cfg.Generation = func(string) uint32 { return active }

@@ -28,9 +28,11 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 func TestImportPair(t *testing.T) {
+	testenv.Sequential(t)
 	r := newToken(t)
 	p, other := r.newReceiver(t), r.makeReceiver(t)
 	if p.pub.N.Cmp(other.pub.N) == 0 || bytes.Equal(p.blob, other.blob) {
@@ -89,6 +91,8 @@ func newRSA(tb testing.TB, bits int) *rsa.PrivateKey {
 }
 
 func TestImportPairsOfKeys(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
 	for _, k := range keyKindTable {
@@ -145,6 +149,8 @@ func TestImportPairsOfKeys(t *testing.T) {
 
 // Whatever is wrong with a wrapped key, the answer is the same, the token stays up and nothing is left in it.
 func TestImportRefuses(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
 	ec, rsaKey := pkcs8(t, newEC(t, elliptic.P256())), pkcs8(t, newRSA(t, 2048))
@@ -239,6 +245,8 @@ func (r *fixture) objects(t *testing.T) (n int) {
 
 // Keys with bytes changed at random are wrapped well, so that the token parses them: it must not fall over.
 func TestImportOfDamagedKeys(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
 	random := mrand.New(mrand.NewPCG(1, 2))
@@ -273,6 +281,7 @@ func TestImportOfDamagedKeys(t *testing.T) {
 
 // A failure of the token while a key comes in is the token's, not the key's.
 func TestImportDuringAnOutage(t *testing.T) {
+	testenv.Slow(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
 	wrapped := p.wrap(t, pkcs8(t, newEC(t, elliptic.P256())))
@@ -551,6 +560,7 @@ func TestLegacyObjectIsProved(t *testing.T) {
 
 // No form of an imported key is in a blob, an error or the log, whatever fails on the way.
 func TestInvariant07ImportedKeysAreNotSeen(t *testing.T) {
+	testenv.Slow(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
 	key := make([]byte, 32)

@@ -11,11 +11,14 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 // Each call of the seam fails in each class of ways, while every operation runs; then neither the log nor an error may
 // hold the PIN or a derived key.
 func TestInvariant07NoSecretInErrorsOrLog(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newToken(t)
 	pub, blob, err := r.GenerateWrapped(t.Context())
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 // ringToken is a provisioned token whose keyring holds a few keys only.
@@ -51,6 +52,7 @@ func (r *fixture) settled(t *testing.T) {
 }
 
 func TestKeysAreUnwrappedOnce(t *testing.T) {
+	t.Parallel()
 	r := ringToken(t, 2)
 	a, b, c := r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.ECDSAP256)
 	r.ring.reset()
@@ -69,6 +71,7 @@ func TestKeysAreUnwrappedOnce(t *testing.T) {
 
 // Keys that had to go are deleted in the token.
 func TestEvictedKeysAreDeleted(t *testing.T) {
+	t.Parallel()
 	r := ringToken(t, 3)
 	var all []tokenKey
 	for range 10 {
@@ -87,6 +90,7 @@ func TestEvictedKeysAreDeleted(t *testing.T) {
 
 // A key that has to go while it is in use is deleted by its last user, not before.
 func TestEvictionWaitsForUsers(t *testing.T) {
+	t.Parallel()
 	r := ringToken(t, 1)
 	a, b := r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.ECDSAP256)
 	r.mustSign(t, a)
@@ -112,6 +116,7 @@ func TestEvictionWaitsForUsers(t *testing.T) {
 
 // The same blob for two algorithms is two objects, each with its own usages.
 func TestOneBlobTwoUses(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	k := r.newKey(t, algs.ECDSAP256)
 	r.mustSign(t, k)
@@ -131,6 +136,7 @@ func TestOneBlobTwoUses(t *testing.T) {
 
 // Many callers who miss the same key unwrap it once.
 func TestConcurrentMisses(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	k := r.newKey(t, algs.ECDSAP256)
 	r.ring.reset()
@@ -150,6 +156,7 @@ func TestConcurrentMisses(t *testing.T) {
 }
 
 func TestLostKeyIsUnwrappedAnew(t *testing.T) {
+	t.Parallel()
 	for _, code := range []pkcs11.Error{pkcs11.CKR_KEY_HANDLE_INVALID, pkcs11.CKR_OBJECT_HANDLE_INVALID} {
 		t.Run(ckrTable[code].name, func(t *testing.T) { lostKey(t, code) })
 	}
@@ -179,6 +186,7 @@ func lostKey(t *testing.T, code pkcs11.Error) {
 
 // The token itself deletes the object, not only the injector.
 func TestDeletedKeyIsUnwrappedAnew(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	sig, gcm := r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.AES256GCM)
 	for range 3 {
@@ -200,6 +208,7 @@ func TestDeletedKeyIsUnwrappedAnew(t *testing.T) {
 
 // The keeper's session ends in the token, and all its keys with it.
 func TestLostKeeper(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	var all []tokenKey
 	for range 5 {
@@ -233,6 +242,7 @@ func TestLostKeeper(t *testing.T) {
 
 // The keeper's session is found lost by an unwrap.
 func TestKeeperIsReplacedAtUnwrap(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	a, b := r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.ECDSAP256)
 	r.ring.reset()
@@ -297,6 +307,8 @@ func TestUnwrapWaitsForUsersOfLostKeys(t *testing.T) {
 
 // The token is gone between the unwrap and the use.
 func TestTokenLostBetweenUnwrapAndUse(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newToken(t)
 	keys := []tokenKey{r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.RSAPSS2048)}
 	gcm, mac := r.newKey(t, algs.AES256GCM), r.newKey(t, algs.HMACSHA256)
@@ -333,6 +345,8 @@ func TestTokenLostBetweenUnwrapAndUse(t *testing.T) {
 
 // Recovery forgets every handle: after it they would name other objects.
 func TestRecoveryForgetsHandles(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newToken(t)
 	k := r.newKey(t, algs.ECDSAP256)
 	r.run(t)
@@ -352,6 +366,7 @@ func TestRecoveryForgetsHandles(t *testing.T) {
 }
 
 func TestKeysAcrossAnOutage(t *testing.T) {
+	testenv.Slow(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
 	ec, gcm := r.newKey(t, algs.ECDSAP384), r.newKey(t, algs.AES256GCM)
@@ -400,6 +415,7 @@ func TestKeysAcrossAnOutage(t *testing.T) {
 // Every operation at once, from more callers than there are sessions and with more keys than the keyring holds, while sessions,
 // keys and the token get lost.
 func TestKeysUnderLoad(t *testing.T) {
+	testenv.Slow(t)
 	for _, trouble := range []bool{false, true} {
 		t.Run(fmt.Sprintf("trouble %v", trouble), func(t *testing.T) {
 			r := ringToken(t, 4)
@@ -533,6 +549,7 @@ func disturb(r *fixture, i int) {
 
 // Who wants every session takes the keeper last: an operation that has a session may still need it.
 func TestKeeperIsTakenLast(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	k := r.newKey(t, algs.ECDSAP256)
 	blocked, release := make(chan struct{}), make(chan struct{})

@@ -19,6 +19,8 @@ import (
 	"time"
 	"unsafe"
 
+	"cryptoserve/tools/testenv"
+
 	"github.com/miekg/pkcs11"
 	"golang.org/x/sys/unix"
 )
@@ -201,6 +203,7 @@ func newKnownDonor(tb testing.TB) (*fixture, *maskedKey) {
 // between calls neither the memory of the process, the module's included, nor what goes over the wire, nor the files of the tokens
 // hold it. What the module has during a call shows TestMasterKeyIsInTheModuleOnly.
 func TestTransferHidesTheMasterKey(t *testing.T) {
+	testenv.Slow(t)
 	giver, key := newKnownDonor(t)
 	joiner := durableFixture(t, giver.cfg.Module, giver.store, joinerLabel)
 	giver.loadInProcess(t)
@@ -299,6 +302,8 @@ func TestTransferHidesTheMasterKey(t *testing.T) {
 // three copies in malloc arenas and on its stacks during C_Sign and C_WrapKey, none between calls). The Go heap never does, and a
 // process that does not load the module has nothing of it.
 func TestMasterKeyIsInTheModuleOnly(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t) // it would also have to scan the shadow memory of the race detector
 	for _, in := range []bool{true, false} {
 		t.Run(fmt.Sprintf("in process %v", in), func(t *testing.T) { masterKeyIsInTheModuleOnly(t, in) })
 	}

@@ -13,6 +13,7 @@ import (
 )
 
 func TestWrongPINIsTriedOnce(t *testing.T) {
+	t.Parallel()
 	const wrong = "27182818"
 	r := newFixture(t)
 	right := r.cfg
@@ -45,6 +46,7 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 
 // Two stores can hold tokens with the same label. A PIN that one of them rejects may be right for the other.
 func TestRejectedPINIsTrackedPerStore(t *testing.T) {
+	t.Parallel()
 	const otherPIN = "27182818"
 	first := newFixture(t)
 	first.cfg.PIN = pin(otherPIN)
@@ -84,6 +86,7 @@ func TestLoginIsNotTriedOnALockedToken(t *testing.T) {
 }
 
 func TestRecoveryStopsAtARefusedPIN(t *testing.T) {
+	t.Parallel()
 	for _, code := range []pkcs11.Error{pkcs11.CKR_PIN_INCORRECT, pkcs11.CKR_PIN_LOCKED, pkcs11.CKR_PIN_EXPIRED} {
 		t.Run(ckrTable[code].name, func(t *testing.T) {
 			r := newToken(t)

@@ -42,6 +42,7 @@ func (r *fixture) signal(tb testing.TB, s syscall.Signal) {
 // The token comes back after each death of its module, with the same keys, and nobody who asks meanwhile gets anything but an error
 // that can be tried again.
 func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
+	testenv.Slow(t)
 	r := newToken(t)
 	r.run(t)
 	want := r.mustExpand(t)
@@ -86,6 +87,7 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 }
 
 func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
+	testenv.Slow(t)
 	r := provisionedFixture(t)
 	r.cfg.Limit, r.cfg.Wait = 3*time.Second, time.Minute // so that nothing else ends the call
 	r.load(t)
@@ -149,6 +151,8 @@ func TestModuleThatMakesAPairIsLeftAlone(t *testing.T) {
 
 // Nobody knows whether a PIN was right when the module ends while it is tried.
 func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newFixture(t)
 	crash := p11test.Fault{Err: lostModule, Times: 1}
 	wrap := r.cfg.wrapModule
@@ -188,6 +192,7 @@ func TestPINIsNotTriedAgainWhenNobodyKnowsWhetherItWasRight(t *testing.T) {
 
 // The child has the descriptors of its own work and no others, and its PIN is nowhere to be read.
 func TestModuleInheritsNothing(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Require(t, testenv.CanInspectProcesses())
 	leak, err := syscall.Open("/dev/null", syscall.O_RDONLY, 0) // as a parent that forgot O_CLOEXEC passes it on
 	if err != nil {
@@ -247,6 +252,8 @@ func openAndWait(o childRequest) error {
 }
 
 func TestModuleDiesWithItsParent(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newFixture(t)
 	line, err := json.Marshal(childRequest{Module: r.cfg.Module, Env: r.cfg.Env, Token: testLabel, PIN: []byte(testPIN)})
 	if err != nil {

@@ -14,10 +14,14 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 // Clusters store the check values of wrapping keys, so they must stay what they were, whatever way the token lets the zeros in.
 func TestCheckValueOfAWrappingKey(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newToken(t)
 	key := bytes.Repeat([]byte{7}, keyBytes)
 	wrapped := keyWrapOfZeros(t, key)
@@ -60,6 +64,9 @@ func keyWrapOfZeros(t *testing.T, key []byte) []byte {
 
 // A token that takes no secret key in clear is as good as another one.
 func TestProofWithoutImport(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newToken(t)
 	before := r.KeyCheckValues()
 	r.faults.Set("C_CreateObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_ATTRIBUTE_VALUE_INVALID)})
@@ -81,6 +88,8 @@ func minimal(tb testing.TB) *Profile {
 }
 
 func TestDeriveOnlyComesBack(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newFixture(t)
 	r.cfg.Profile = minimal(t)
 	r.open(t)
@@ -100,6 +109,8 @@ func TestDeriveOnlyComesBack(t *testing.T) {
 }
 
 func TestFullTokenIsNotDeriveOnly(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newToken(t)
 	r.closeNow(t)
 	r.cfg.Profile = minimal(t)

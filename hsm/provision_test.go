@@ -11,9 +11,11 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 func TestProvisionRefusesExistingLabels(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	kcv := r.MasterKCV()
 	err := r.Provision(t.Context())
@@ -34,6 +36,7 @@ func TestProvisionRefusesExistingLabels(t *testing.T) {
 }
 
 func TestIncompleteTokenIsNamed(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	destroyLabel(t, r, LabelWrapSecret)
 	_, err := r.Provisioned(t.Context())
@@ -49,6 +52,9 @@ func TestIncompleteTokenIsNamed(t *testing.T) {
 }
 
 func TestProvisionFailsHalfWay(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	full := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)
 	cases := []struct {
 		name  string
@@ -83,6 +89,7 @@ func TestProvisionFailsHalfWay(t *testing.T) {
 }
 
 func TestProvisionSaysWhatIsLeft(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t).open(t)
 	r.faults.Set("C_GenerateKeyPair", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
 	r.faults.Set("C_DestroyObject", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)})
@@ -98,6 +105,8 @@ func TestProvisionSaysWhatIsLeft(t *testing.T) {
 
 // SoftHSM2 on a full disk answers CKR_OK and leaves an empty file. The object in its memory works until the next start.
 func TestProvisionFindsEmptyObjectFiles(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	for which := range 5 { // each of the five objects
 		r := newFixture(t).open(t)
 		r.faults.Set("C_Finalize", p11test.Fault{Times: 1, Hook: func() {
@@ -123,6 +132,7 @@ func TestProvisionFindsEmptyObjectFiles(t *testing.T) {
 }
 
 func TestLoadRefusesTwoObjectsOfOneLabel(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	withSession(t, r, func(s *session) {
 		if _, err := r.generate(s, &keySpecs[0]); err != nil {
@@ -136,6 +146,9 @@ func TestLoadRefusesTwoObjectsOfOneLabel(t *testing.T) {
 
 // Each attribute of each object in turn is made wrong, and Load has to name it.
 func TestLoadNamesTheWrongAttribute(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newFixture(t).open(t)
 	if err := r.Provision(t.Context()); err != nil {
 		t.Fatal(err)
@@ -178,6 +191,7 @@ func TestLoadNamesTheWrongAttribute(t *testing.T) {
 }
 
 func TestLoadRefusesOtherTemplatesAndMechanisms(t *testing.T) {
+	t.Parallel()
 	cases := []struct {
 		name string
 		edit func(*keySpec)

@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 // openJoiner opens the token that waits for the keys of a cluster.
@@ -56,6 +57,9 @@ func (r *fixture) mustReceive(tb testing.TB) {
 }
 
 func TestReceiveRefusesWrongTransfers(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := openJoiner(t)
 	damaged := func(b []byte) []byte {
 		b = bytes.Clone(b)
@@ -107,6 +111,9 @@ func TestReceiveRefusesWrongTransfers(t *testing.T) {
 }
 
 func TestReceiveFailsHalfWay(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	full := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)
 	cases := []struct {
 		name  string
@@ -137,6 +144,8 @@ func TestReceiveFailsHalfWay(t *testing.T) {
 
 // What cannot be deleted because the token is gone is not used, and goes with the next try.
 func TestReceiveIsCutOff(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	cases := []struct {
 		name string
 		cut  func(*fixture)
@@ -186,6 +195,8 @@ func TestReceiveIsCutOff(t *testing.T) {
 
 // A full disk: SoftHSM2 answers CKR_OK and leaves an empty file, here for each of the three keys.
 func TestReceiveFindsEmptyObjectFiles(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	for which := range 3 {
 		r := openJoiner(t)
 		before := objectFiles(t, r)
@@ -218,6 +229,7 @@ func objectFiles(tb testing.TB, r *fixture) []string {
 }
 
 func TestReceiveNeedsCSJoin(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t).open(t)
 	if err := r.ReceiveKeys(t.Context(), Transfer{}); !errors.Is(err, ErrNotProvisioned) || !strings.Contains(err.Error(), LabelJoin) {
 		t.Errorf("an empty token: %v", err)
@@ -232,6 +244,7 @@ func TestReceiveNeedsCSJoin(t *testing.T) {
 }
 
 func TestPrepareJoin(t *testing.T) {
+	t.Parallel()
 	_, r := newPair(t)
 	r.open(t)
 	// What an earlier try received half: it goes, and so does that cs-join.
@@ -278,6 +291,7 @@ func TestPrepareJoin(t *testing.T) {
 }
 
 func TestPrepareJoinSparesKeysInUse(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	for name, f := range map[string]func() error{
 		"alone": func() error { _, err := r.PrepareJoin(t.Context()); return err },
@@ -327,6 +341,7 @@ func TestNodeLabels(t *testing.T) {
 
 // Two nodes with one token: each finds its own node key and both have the same keys.
 func TestAdoptKeys(t *testing.T) {
+	t.Parallel()
 	first := newToken(t)
 	want, kcvs, node := first.mustExpand(t), first.KeyCheckValues(), spki(first.NodeSigner().Public())
 	first.closeNow(t)

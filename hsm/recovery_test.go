@@ -17,9 +17,11 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 func TestInvariant05TokenDirectoryGoesAndComesBack(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	pub, blob, err := r.GenerateWrapped(t.Context())
 	if err != nil {
@@ -69,6 +71,7 @@ func TestInvariant05TokenDirectoryGoesAndComesBack(t *testing.T) {
 
 // Without Run an operation notices by itself. Random is not in the list: SoftHSM2 gives random bytes without a token.
 func TestOperationNoticesTheLoss(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"Expand", "GenerateWrapped", "Provisioned", "Load", "NodeSigner"} {
 		t.Run(name, func(t *testing.T) {
 			r := newToken(t)
@@ -84,6 +87,8 @@ func TestOperationNoticesTheLoss(t *testing.T) {
 }
 
 func TestAnotherMasterKeyIsRefused(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newToken(t)
 	kcv := r.MasterKCV()
 	away, mine := filepath.Join(r.store.Dir(), "other"), filepath.Join(r.store.Dir(), "mine")
@@ -141,6 +146,8 @@ func rename(tb testing.TB, from, to string) {
 }
 
 func TestLostSessionIsReplaced(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	for _, code := range []pkcs11.Error{pkcs11.CKR_SESSION_HANDLE_INVALID, pkcs11.CKR_SESSION_CLOSED, pkcs11.CKR_OPERATION_ACTIVE} {
 		for _, call := range []string{"C_SignInit", "C_Sign"} {
 			t.Run(ckrTable[code].name+" at "+call, func(t *testing.T) {
@@ -172,6 +179,7 @@ func TestLostSessionIsReplaced(t *testing.T) {
 
 // The token really closes the sessions, not only the injector: all but one, because the end of the last is a logout.
 func TestClosedSessionIsReplaced(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	want := r.mustExpand(t)
 	err := r.exclusively(t.Context(), "test", func(all []*session) error {
@@ -200,6 +208,8 @@ func TestClosedSessionIsReplaced(t *testing.T) {
 }
 
 func TestErrorsThatMeanAnOutage(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	cases := []struct {
 		name  string
 		set   func(*p11test.Injector)
@@ -262,6 +272,7 @@ func TestErrorsThatMeanAnOutage(t *testing.T) {
 }
 
 func TestRunFindsAnOutageByItself(t *testing.T) {
+	t.Parallel()
 	cases := []struct{ name, call string }{{"by the token's information", "C_GetTokenInfo"}, {"by the key check value", "C_SignInit"}}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -326,6 +337,7 @@ func TestSilentTokenIsDownAndComesBack(t *testing.T) {
 }
 
 func TestCloseNeverFinalizesUnderACall(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	release, blocked := make(chan struct{}), make(chan struct{})
 	r.faults.Set("C_GenerateRandom", p11test.Fault{Times: 1, Hook: func() { close(blocked); <-release }})
@@ -351,6 +363,7 @@ func TestCloseNeverFinalizesUnderACall(t *testing.T) {
 }
 
 func TestNodeKeySurvivesRecovery(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	before := r.NodeSigner().Public().(*ecdsa.PublicKey)
 	r.faults.Set("C_Sign", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})

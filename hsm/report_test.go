@@ -13,6 +13,7 @@ import (
 )
 
 func TestProbe(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	if err := r.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -57,6 +58,7 @@ func TestProbe(t *testing.T) {
 }
 
 func TestProbeWithoutPIN(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t)
 	r.cfg.PIN = secret.Bytes{}
 	report, err := Probe(t.Context(), r.cfg)
@@ -73,6 +75,7 @@ func TestProbeWithoutPIN(t *testing.T) {
 }
 
 func TestProbeTellsWhatIsMissing(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t)
 	inject := r.cfg.wrapModule
 	r.cfg.wrapModule = func(m p11.Module) p11.Module {

@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // TestRewrap takes the keys of a transfer from one RSA key to another, and from one hash to another.
 func TestRewrap(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	from, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 // newTokenWith returns a provisioned HSM that uses a built-in profile.
@@ -36,6 +37,9 @@ func detailOf(err error) string {
 }
 
 func TestFailedKeyGenerationNamesItsCause(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newTokenWith(t, "luna")
 	for code, row := range ckrTable {
 		if row.class == classUnavailable { // starts recovery, which TestGenerationIsCutOff covers
@@ -54,6 +58,8 @@ func TestFailedKeyGenerationNamesItsCause(t *testing.T) {
 }
 
 func TestVendorKeyIsRequiredForEveryGeneration(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newTokenWith(t, "luna")
 	profile := *r.module.profile
 	profile.Made, profile.Mend = []string{LabelMaster}, "addkey --label=cs-master-1"
@@ -90,6 +96,8 @@ func (r *fixture) mustDelete(t *testing.T, label string) {
 }
 
 func TestNewObjectsCarryTheClusterID(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newTokenWith(t, "softhsm2")
 	r.mustMake(t, 2)
 	r.as(Cluster{ID: "cluster_1", Untagged: true})
@@ -113,6 +121,9 @@ func TestNewObjectsCarryTheClusterID(t *testing.T) {
 }
 
 func TestAnotherClustersKeysAreLeftAlone(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newTokenWith(t, "softhsm2")
 	theirs := r.mustMake(t, 2)
 	r.mustMake(t, 3)
@@ -146,6 +157,7 @@ func TestAnotherClustersKeysAreLeftAlone(t *testing.T) {
 }
 
 func TestVendorKeysAreNeverDeleted(t *testing.T) {
+	t.Parallel()
 	r := newTokenWith(t, "luna")
 	provision := func(generation uint32, verify bool) {
 		r.as(Cluster{})
@@ -180,6 +192,8 @@ func TestVendorKeysAreNeverDeleted(t *testing.T) {
 }
 
 func TestHealthCheckCoversEveryGeneration(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newTokenWith(t, "softhsm2")
 	for generation := uint32(2); generation <= 4; generation++ {
 		r.mustMake(t, generation)

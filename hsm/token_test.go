@@ -9,9 +9,11 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 func TestProvisionThenLoad(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t).open(t)
 	if ok, err := r.Provisioned(t.Context()); ok || err != nil {
 		t.Fatalf("an empty token: %v, %v", ok, err)
@@ -43,6 +45,9 @@ func TestProvisionThenLoad(t *testing.T) {
 }
 
 func TestInitTokenNeverTouchesAToken(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newToken(t)
 	kcv := r.MasterKCV()
 	if err := r.Close(t.Context()); err != nil {
@@ -81,6 +86,7 @@ func TestEnvOverridesInheritedStore(t *testing.T) {
 }
 
 func TestInitTokenRefusesBadInput(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t)
 	cases := []struct {
 		name, label, soPIN, pin string
@@ -102,6 +108,7 @@ func TestInitTokenRefusesBadInput(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t)
 	cases := []struct {
 		name string
@@ -131,6 +138,7 @@ func TestOpenRefuses(t *testing.T) {
 }
 
 func TestOpenRefusesTwoTokensWithOneLabel(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t)
 	if err := r.initToken("twin", testSOPIN, testPIN); err != nil {
 		t.Fatal(err)
@@ -145,6 +153,7 @@ func TestOpenRefusesTwoTokensWithOneLabel(t *testing.T) {
 }
 
 func TestClosedTokenRefuses(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	pub, blob, err := r.GenerateWrapped(t.Context())
 	if err != nil {
@@ -167,6 +176,7 @@ func TestClosedTokenRefuses(t *testing.T) {
 }
 
 func TestEndedContextIsSeenBeforeTheToken(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -186,6 +196,7 @@ func TestEndedContextIsSeenBeforeTheToken(t *testing.T) {
 }
 
 func TestOperationsBeforeLoad(t *testing.T) {
+	t.Parallel()
 	r := newFixture(t).open(t)
 	needsNone := map[string]bool{"Random": true, "Reader": true, "Provisioned": true}
 	for name, f := range operations(r, r.NodeSigner(), nil) {

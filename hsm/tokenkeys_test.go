@@ -26,6 +26,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm/internal/p11"
 	"cryptoserve/hsm/internal/p11/p11test"
+	"cryptoserve/tools/testenv"
 )
 
 // tokenKey is a key of GenerateKey.
@@ -107,6 +108,7 @@ func (r *fixture) inToken(tb testing.TB, p receiver, name algs.Name, key []byte)
 
 // Algorithms that no token wraps, and names that are none, are refused without a call.
 func TestUnsupportedAlgorithms(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	calls := r.faults.Calls("C_GenerateKeyPair") + r.faults.Calls("C_GenerateKey")
 	for _, row := range algs.Rows() {
@@ -138,6 +140,7 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 
 // SoftHSM2 has RSA-OAEP with SHA-1 only, and ignores labels. Both are found out, once.
 func TestOAEPIsTriedOnce(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	made := r.faults.Calls("C_GenerateKeyPair")
 	if lacks := r.Lacks(); slices.Contains(lacks, algs.RSAOAEP2048) {
@@ -167,6 +170,8 @@ func TestOAEPIsTriedOnce(t *testing.T) {
 
 // A trial that an outage cut short says nothing about the token.
 func TestOAEPTrialIsRepeatedAfterAnOutage(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newToken(t)
 	r.faults.Set("C_DecryptInit", p11test.Fault{Err: pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED), Times: 1})
 	if err := r.Supports(algs.RSAOAEP2048); !errors.Is(err, fault.HSMUnavailable) {
@@ -187,6 +192,9 @@ func oaepSHA1(labels bool) *keyKind {
 }
 
 func TestDecryptOAEP(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newToken(t)
 	if _, _, err := r.generateKind(t.Context(), "test", "", oaepSHA1(true)); err == nil || !strings.Contains(err.Error(), "ignores the label") &&
 		!errors.Is(err, errKeyMismatch) && classOf(err) != classUnspecific {
@@ -244,6 +252,8 @@ func TestDecryptOAEP(t *testing.T) {
 
 // The unwrapped objects are as restricted as the table says, read back from the token.
 func TestUnwrappedKeysAreRestricted(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	r := newToken(t)
 	p := r.newReceiver(t)
 	r.ring.reset()
@@ -305,6 +315,7 @@ func (r *fixture) checkHeld(t *testing.T, k *keyKind) {
 }
 
 func TestSignDigestWithEveryHash(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	for _, name := range []algs.Name{algs.ECDSAP256, algs.ECDSAP384, algs.ECDSAP521, algs.RSAPSS2048, algs.RSAPKCS12048} {
 		k := r.newKey(t, name)
@@ -351,6 +362,7 @@ func verifies(t *testing.T, k *keyKind, pub crypto.PublicKey, h crypto.Hash, dig
 }
 
 func TestSignDigestRefuses(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	k, other := r.newKey(t, algs.ECDSAP256), r.newKey(t, algs.ECDSAP256)
 	agrees, mac := r.newKey(t, algs.ECDHP256), r.newKey(t, algs.HMACSHA256)
@@ -399,6 +411,7 @@ func TestSignDigestRefuses(t *testing.T) {
 
 // A signature that was changed on its way out of the token does not leave.
 func TestFaultySignatureStaysInside(t *testing.T) {
+	t.Parallel()
 	r := provisionedFixture(t)
 	var spoil func([]byte)
 	inject := r.cfg.wrapModule
@@ -432,6 +445,8 @@ func (s *signatureCorrupter) Sign(h pkcs11.SessionHandle, m p11.Mechanism, key p
 }
 
 func TestAgree(t *testing.T) {
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newToken(t)
 	for _, name := range []algs.Name{algs.ECDHP256, algs.ECDHP384, algs.ECIESP256, algs.ECIESP384} {
 		k := r.newKey(t, name)
@@ -502,6 +517,9 @@ func peerOf(t *testing.T, curve ecdh.Curve, ours *ecdh.PublicKey, zero bool) (pe
 
 // The derived object is gone after every outcome: nothing readable stays in the token.
 func TestAgreeLeavesNothing(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := newToken(t)
 	k := r.newKey(t, algs.ECDHP256)
 	ours, err := k.parsed(t).(*ecdsa.PublicKey).ECDH()
@@ -578,6 +596,7 @@ func TestGCM(t *testing.T) {
 }
 
 func TestGCMRefuses(t *testing.T) {
+	t.Parallel()
 	r := newToken(t)
 	k, other := r.newKey(t, algs.AES256GCM), r.newKey(t, algs.AES256GCM)
 	sealed, err := r.EncryptGCM(t.Context(), k.blob, []byte("plaintext"), []byte("aad"))
@@ -666,6 +685,7 @@ func TestMAC(t *testing.T) {
 
 // A token without a mechanism refuses what needs it, by its name, and nothing else.
 func TestMissingMechanism(t *testing.T) {
+	t.Parallel()
 	r := provisionedFixture(t)
 	inject := r.cfg.wrapModule
 	r.cfg.wrapModule = func(m p11.Module) p11.Module {

@@ -31,6 +31,7 @@ import (
 	"cryptoserve/hsm/internal/p11/p11test"
 	"cryptoserve/softhsm"
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 // childVariable makes this binary the program of a child process: the name of one of the functions in children.
@@ -263,6 +264,7 @@ func (r *fixture) has(tb testing.TB, prefix string) (labels []string) {
 }
 
 func TestTransferBetweenTokens(t *testing.T) {
+	t.Parallel()
 	giver, joiner := newPair(t)
 	if err := giver.open(t).Load(t.Context()); err != nil {
 		t.Fatal(err)
@@ -388,6 +390,7 @@ func wrappedMAC(tb testing.TB, r *fixture) (blob, mac []byte) {
 
 // Only the security officer makes a key trusted, and no other key gets the keys of a cluster out.
 func TestOnlyATrustedKeyWraps(t *testing.T) {
+	t.Parallel()
 	r := openDonor(t)
 	pub, err := parseJoinKey("test", hostJoinKey())
 	if err != nil {
@@ -424,6 +427,9 @@ func TestOnlyATrustedKeyWraps(t *testing.T) {
 }
 
 func TestTransferRefusesJoinKeys(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := openDonor(t)
 	good, err := parseJoinKey("test", hostJoinKey())
 	if err != nil {
@@ -471,6 +477,9 @@ func TestTransferRefusesJoinKeys(t *testing.T) {
 
 // The stronger hash is used where the token has it: SoftHSM2 has not.
 func TestTransferTakesTheHashOfTheToken(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	r := openDonor(t)
 	transfer, err := r.TransferKeys(t.Context(), transferTemplate.join.Join, algs.SHA256, r.officer(transferTemplate.join.Join))
 	if err != nil || transfer.OAEPHash != SHA1 {
@@ -480,6 +489,8 @@ func TestTransferTakesTheHashOfTheToken(t *testing.T) {
 
 // Whatever fails, no key leaves the token and no join key stays in it.
 func TestTransferFailsHalfWay(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	full, gone := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY), pkcs11.Error(pkcs11.CKR_DEVICE_REMOVED)
 	nobody := func(context.Context, string) error { return nil }
 	r := openDonor(t)
@@ -569,6 +580,7 @@ func (ignoresTrust) WrapKey(pkcs11.SessionHandle, p11.Mechanism, pkcs11.ObjectHa
 }
 
 func TestTransferRefusesATokenThatWrapsForAnyKey(t *testing.T) {
+	t.Parallel()
 	r := openDonor(t)
 	r.module.Module = ignoresTrust{r.module.Module}
 	transfer, err := r.TransferKeys(t.Context(), hostJoinKey(), SHA1, func(context.Context, string) error {

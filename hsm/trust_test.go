@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // importJoinKey makes the host's join key an object of the giver's token and closes the token.
@@ -42,6 +43,7 @@ func (r *fixture) officerConfig(soPIN string) Config {
 }
 
 func TestTrust(t *testing.T) {
+	t.Parallel()
 	r, label, fingerprint := importJoinKey(t, nil)
 	if err := Trust(r.officerConfig(testSOPIN), label, fingerprint); err != nil {
 		t.Fatal(err)
@@ -70,6 +72,9 @@ func TestTrust(t *testing.T) {
 
 // The officer's PIN is not even used when the object is not the key that was to be trusted.
 func TestTrustRefusesOtherObjects(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	add := func(a attribute) func([]attribute) []attribute {
 		return func(rows []attribute) []attribute { return replaced(rows, a.typ, a.want) }
 	}
@@ -115,6 +120,7 @@ func TestTrustRefusesOtherObjects(t *testing.T) {
 }
 
 func TestTrustRefusesLabels(t *testing.T) {
+	t.Parallel()
 	r, _, fingerprint := importJoinKey(t, nil)
 	for _, label := range []string{"", LabelMaster, LabelJoin, "cs-join-00000000"} {
 		if err := Trust(r.officerConfig(testSOPIN), label, fingerprint); !errors.Is(err, fault.Malformed) {
@@ -124,6 +130,8 @@ func TestTrustRefusesLabels(t *testing.T) {
 }
 
 func TestTrustTriesAWrongPINOnce(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	const wrong = "27182818"
 	r, label, fingerprint := importJoinKey(t, nil)
 	err := Trust(r.officerConfig(wrong), label, fingerprint)
@@ -152,6 +160,7 @@ func TestTrustTriesAWrongPINOnce(t *testing.T) {
 
 // Beside sessions of the user the officer cannot log in, in one process: that is why Trust has one of its own.
 func TestOfficerNeedsAnotherProcess(t *testing.T) {
+	t.Parallel()
 	r := openDonor(t)
 	withSession(t, r, func(s *session) {
 		err := r.module.Login(s.handle, pkcs11.CKU_SO, []byte(testSOPIN))

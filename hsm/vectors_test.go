@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/vectortest"
+	"cryptoserve/tools/testenv"
 )
 
 // vectorToken brings each key of a vector file into the token once, and keeps its blob.
@@ -32,6 +33,8 @@ func (v *vectorToken) blob(t *testing.T, name algs.Name, key []byte) []byte {
 }
 
 func TestVectorsTokenGCM(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	file := vectortest.Wycheproof[struct {
 		TestGroups []struct {
 			KeySize, IvSize, TagSize int // in bits
@@ -61,6 +64,8 @@ func TestVectorsTokenGCM(t *testing.T) {
 }
 
 func TestVectorsTokenMAC(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	v := newVectorToken(t)
 	for _, f := range []struct {
 		algorithm, file string
@@ -103,6 +108,8 @@ func TestVectorsTokenMAC(t *testing.T) {
 }
 
 func TestVectorsTokenECDH(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	v := newVectorToken(t)
 	for name, f := range map[algs.Name]string{
 		algs.ECDHP256: "ecdh_secp256r1_ecpoint_test.json", algs.ECDHP384: "ecdh_secp384r1_ecpoint_test.json",

@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
+	"cryptoserve/tools/testenv"
 )
 
 // faultyHSM is an HSM whose module fails at each call in turn.
@@ -132,6 +133,8 @@ func (f *faultyHSM) use(ctx context.Context, token *hsm.Token) error {
 
 // TestModuleFailsAtEachCall has the module's process abort, and hang, at each call of a start, a derivation and a signature.
 func TestModuleFailsAtEachCall(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t) // with the race detector, healthy calls would exceed the short call limit
 	soft := SoftHSM(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm"
+	"cryptoserve/tools/testenv"
 )
 
 func probe(t *testing.T, c hsm.Config) (report hsm.Report, text string) {
@@ -43,6 +44,9 @@ func standard(t *testing.T, c hsm.Config) hsm.Config {
 
 // TestProbeOfVendors wants the verdict on each HSM to be what its profile says, and a profile found for those that nobody knows.
 func TestProbeOfVendors(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	for _, v := range Vendors() {
 		t.Run(v.Name, func(t *testing.T) {
 			c := v.Token(t)
@@ -78,6 +82,9 @@ func TestProbeOfVendors(t *testing.T) {
 
 // TestRefusedAttributesAreNamed refuses one attribute at a time: the probe names it, and so does a start that fails for it.
 func TestRefusedAttributesAreNamed(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	for name, typ := range map[string]uint{
 		"CKA_COPYABLE": pkcs11.CKA_COPYABLE, "CKA_ALLOWED_MECHANISMS": pkcs11.CKA_ALLOWED_MECHANISMS, "CKA_SIGN_RECOVER": pkcs11.CKA_SIGN_RECOVER,
 	} {
@@ -115,6 +122,7 @@ func TestRefusedAttributesAreNamed(t *testing.T) {
 
 // TestProbeSaysWhyATokenIsNotUsable has tokens that lack what nothing can replace.
 func TestProbeSaysWhyATokenIsNotUsable(t *testing.T) {
+	t.Parallel()
 	for what, rule := range map[string]Rule{
 		"cs-master-1": Renumbers(pkcs11.CKM_SHA256_HMAC, Any),
 		"cs-node":     Returns("C_GenerateKeyPair", unsupported, 0, 0),

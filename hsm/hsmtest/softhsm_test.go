@@ -4,12 +4,28 @@ import (
 	"testing"
 
 	"cryptoserve/hsm"
+	"cryptoserve/tools/testenv"
 )
 
-func TestSoftHSM(t *testing.T) { Conformance(t, freshSoftHSM) }
+func TestSoftHSM(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t) // TestConcurrentOperations covers the concurrent part
+	t.Parallel()
+	Conformance(t, freshSoftHSM)
+}
+
+// TestConcurrentOperations runs the concurrent part of the conformance suite under the race detector, both through the
+// PKCS#11 helper process and in process.
+func TestConcurrentOperations(t *testing.T) {
+	testenv.Slow(t)
+	t.Run("helper process", func(t *testing.T) { concurrency(t, SoftHSM(t)) })
+	t.Run("in process", func(t *testing.T) { concurrency(t, InProcess(t, SoftHSM(t))) })
+}
 
 // The module of this process does the same. What keys it makes, and what they refuse, is read below hsm in either case.
 func TestSoftHSMInProcess(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	runOperations(t, hsm.KeysFull, fewKeys, func(t *testing.T) hsm.Config {
 		return InProcess(t, SoftHSM(t))
 	})
@@ -19,12 +35,17 @@ func freshSoftHSM(t *testing.T) hsm.Config { return SoftHSM(t) }
 
 // Everything that PKCS#11 offers a program with the user PIN is tried on the keys, and on the keys they wrap.
 func TestInvariant01MasterKeyNeverLeavesToken(t *testing.T) {
+	testenv.Sequential(t)
+	t.Parallel()
 	t.Run("Restrictions", func(t *testing.T) { restrictions(t, provisioned(t, freshSoftHSM(t))) })
 	t.Run("WrappedKeys", func(t *testing.T) { wrappedKeys(t, freshSoftHSM(t)) })
 }
 
 // TestVendors has each HSM that is not here do what the probe says that it can.
 func TestVendors(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	for _, v := range Vendors() {
 		t.Run(v.Name, func(t *testing.T) {
 			report, _ := probe(t, v.Token(t))
