@@ -144,6 +144,7 @@ func must2(b []byte, err error) []byte {
 
 // What cannot be made whole leaves the keys in use alone, and the next try makes it.
 func TestGenerationIsCutOff(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	full := pkcs11.Error(pkcs11.CKR_DEVICE_MEMORY)
 	for name, cut := range map[string]func(*fixture){

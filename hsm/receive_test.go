@@ -244,6 +244,7 @@ func TestReceiveNeedsCSJoin(t *testing.T) {
 }
 
 func TestPrepareJoin(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	_, r := newPair(t)
 	r.open(t)

@@ -140,6 +140,7 @@ func TestUnsupportedAlgorithms(t *testing.T) {
 
 // SoftHSM2 has RSA-OAEP with SHA-1 only, and ignores labels. Both are found out, once.
 func TestOAEPIsTriedOnce(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newToken(t)
 	made := r.faults.Calls("C_GenerateKeyPair")

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // runSelf runs this binary as `make bench` does, in a folder for its temporary files that must be empty afterwards.
@@ -33,6 +35,7 @@ func runSelf(t *testing.T, args ...string) (output string, err error) {
 
 // TestBareRun measures the bare server for a moment.
 func TestBareRun(t *testing.T) {
+	testenv.Slow(t)
 	file := filepath.Join(t.TempDir(), "results")
 	out, err := runSelf(t, "--bare-only", "--rounds", "2", "--slice", "20ms", "--connections", "2", "--sizes", "32,3000",
 		"--stream-bytes", "300001", "--out", file)

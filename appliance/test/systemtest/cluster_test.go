@@ -15,7 +15,8 @@ import (
 // and no privileges. A key rotation through any node takes effect on all, and each decrypts what the others encrypted.
 func TestThreeNodeCluster(t *testing.T) {
 	t.Parallel()
-	first := dev(t, filepath.Join(t.TempDir(), "node-1"), "--cluster", programs.FreeAddress(t), "--name", "node-1")
+	dir := filepath.Join(t.TempDir(), "node-1")
+	first := start(t, dir, memberArgs(t, dir)...)
 	ownerToken, appToken := first.file("owner.token"), first.file("app.token")
 	owner := first.retrying(ownerToken)
 	nodes := []*daemon{first, joinNode(t, owner, "node-2"), joinNode(t, owner, "node-3")}
@@ -40,13 +41,21 @@ func TestThreeNodeCluster(t *testing.T) {
 	}
 }
 
+// memberArgs returns the arguments for a cluster member that is named after its directory.
+func memberArgs(t *testing.T, dir string) []string {
+	t.Helper()
+	return []string{
+		"dev", "--dir", dir, "--name", filepath.Base(dir),
+		"--listen", programs.FreeAddress(t), "--cluster", programs.FreeAddress(t),
+	}
+}
+
 // joinNode starts a node with an invitation, approves its fingerprint, and waits until it is ready.
 func joinNode(t *testing.T, owner *caller, name string) *daemon {
 	t.Helper()
 	invited := postCreated[wire.InvitedMember](owner, "/api/v1/cluster/invitations", wire.InviteMemberRequest{})
 	dir := filepath.Join(t.TempDir(), name)
-	d, lines := launch(t, "dev", "--dir", dir, "--listen", programs.FreeAddress(t), "--cluster", programs.FreeAddress(t),
-		"--name", name, "--join", invited.Code)
+	d, lines := launch(t, append(memberArgs(t, dir), "--join", invited.Code)...)
 	d.dir = dir
 	request, fingerprint := awaitLine(t, lines, "join "), awaitLine(t, lines, "fingerprint ")
 	approval := wire.ApproveJoinRequest{Fingerprint: fingerprint}

@@ -17,6 +17,7 @@ import (
 
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm/internal/p11"
+	"cryptoserve/tools/testenv"
 )
 
 // talk returns a client whose process is a function in this one, and a channel that gets the error when it is lost.
@@ -203,6 +204,7 @@ func TestLinesOfTheModule(t *testing.T) {
 
 // A program that the module started can keep its output open. Nobody reads that after Finalize: the PIN is overwritten then.
 func TestNobodyReadsLinesAfterTheEnd(t *testing.T) {
+	testenv.Slow(t)
 	c, _ := talk(t, time.Minute, serveEcho())
 	output, say, err := os.Pipe()
 	if err != nil {
