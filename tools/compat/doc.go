@@ -15,6 +15,8 @@
 // The programs in clients are applications written against the released SDKs. They run with released and current SDKs,
 // on credential files that either version wrote.
 //
+// Tests that build or start released programs need the build tag compat, which `make compat` sets.
+//
 // breaks.txt lists the deliberate incompatibilities with their reasons; `make compat` prints it. To add a release, run
 // tools/release-data.sh. Existing directories never change.
 package compat

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package installtest
 
 // What makes a node, as the manual has it: begin on each machine, then firstRun on the first one.

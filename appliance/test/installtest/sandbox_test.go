@@ -1,3 +1,5 @@
+//go:build e2e
+
 package installtest
 
 // sandbox has systemd judge the unit, also with each drop-in for an HSM, and looks at what runs.
