@@ -97,12 +97,13 @@ type retryTransport struct {
 }
 
 func (rt retryTransport) RoundTrip(r *http.Request) (response *http.Response, err error) {
+	deadline := time.Now().Add(time.Minute) // outlasts several elections
 	waitFor(rt.t, "a response other than 503", func() bool {
 		attempt := r.Clone(r.Context())
 		if attempt.Body, err = r.GetBody(); err == nil {
 			response, err = rt.next.RoundTrip(attempt)
 		}
-		if err != nil || response.StatusCode != http.StatusServiceUnavailable {
+		if err != nil || response.StatusCode != http.StatusServiceUnavailable || time.Now().After(deadline) {
 			return true
 		}
 		response.Body.Close()
