@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/hsm"
+	"cryptoserve/softhsm"
 )
 
 // TrustKey has the security officer of the token mark a join key as trusted (hsm.Trust). A PIN that the token refused is never tried
@@ -17,8 +18,12 @@ func TrustKey(c HSMConfig, label string, fingerprint [sha256.Size]byte) error {
 		return err
 	}
 	defer pin.Destroy()
-	c.SoftHSMDir = "" // the open token has pointed the library to it
+	store := c.SoftHSMDir
+	c.SoftHSMDir = "" // opening the store repairs its files, which is not safe while the token is in use
 	token, _, err := c.ClientConfig()
+	if err == nil && store != "" {
+		token.Env, err = softhsm.Env(store)
+	}
 	if err != nil {
 		return fault.Wrap(fault.HSMUnavailable, op, "the token's configuration cannot be used", err)
 	}

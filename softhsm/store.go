@@ -80,6 +80,15 @@ func Open(dir string) (*Store, error) {
 	return s, nil
 }
 
+// Env is like [Store.Env] for the store at dir. Unlike Open it does not touch the store, so its tokens may be in use.
+func Env(dir string) ([]string, error) {
+	s, err := newStore(dir)
+	if err != nil {
+		return nil, err
+	}
+	return s.Env(), nil
+}
+
 // HasObjects reports whether any token in the store at dir holds an object, such as a key.
 func HasObjects(dir string) (bool, error) {
 	found, err := fs.Glob(os.DirFS(dir), tokensName+"/*/*.object")
