@@ -35,16 +35,16 @@ func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (er
 	defer signal.Stop(n.hangups)
 	err = n.prepare()
 	if errors.Is(err, datadir.ErrUnprovisioned) {
-		made, err := n.awaitFirstRun(ctx, out)
-		if made == nil {
+		provisioned, err := n.awaitSetup(ctx, out)
+		if provisioned == nil {
 			return err
 		}
-		n.onClose(made)
-		made.hangups = n.hangups
+		n.onClose(provisioned)
+		provisioned.hangups = n.hangups
 		if err != nil {
 			return err
 		}
-		return made.serve(ctx, func(address string) error { return announce(out, address) })
+		return provisioned.serve(ctx, func(address string) error { return printReady(out, address) })
 	}
 	if err != nil {
 		return err
@@ -52,86 +52,10 @@ func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (er
 	if open, err := n.openUnsealed(ctx, out); err != nil || !open {
 		return err
 	}
-	return n.serve(ctx, func(address string) error { return announce(out, address) })
+	return n.serve(ctx, func(address string) error { return printReady(out, address) })
 }
 
-// prepare does what comes before the parts of a node are opened. It returns datadir.ErrUnprovisioned when there is no node.
-func (n *node) prepare() error {
-	if err := n.cfg.Validate(); err != nil {
-		return err
-	}
-	host.TuneGC()
-	if err := host.ForbidCoreDumps(); err != nil {
-		return err
-	}
-	if err := n.lock(); err != nil {
-		return err
-	}
-	if err := n.selfTest(); err != nil {
-		return err
-	}
-	var err error
-	if n.identity, err = n.cfg.Dir().ReadIdentity(); err != nil {
-		return err
-	}
-	return n.cfg.Dir().RemoveUnfinished() // a power cut may have come before it
-}
-
-// start opens a node that exists.
-func (n *node) start(ctx context.Context) error {
-	if err := n.prepare(); errors.Is(err, datadir.ErrUnprovisioned) {
-		return fmt.Errorf("%s: %w; make one with 'cryptoserved serve' and 'cryptoserve init'", n.cfg.DataDir, err)
-	} else if err != nil {
-		return err
-	}
-	return n.open(ctx)
-}
-
-// open opens the parts of a node that has been provisioned.
-func (n *node) open(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	if err := n.openAudit(); err != nil {
-		return err
-	}
-	if err := n.openKeys(ctx); err != nil {
-		return err
-	}
-	return n.openRest(ctx)
-}
-
-// openKeys opens the token and finds the keys of this node in it.
-func (n *node) openKeys(ctx context.Context) error {
-	if err := n.openToken(ctx); err != nil {
-		return err
-	}
-	if err := n.hsm.Load(ctx); err != nil {
-		return fmt.Errorf("token: %w", err)
-	}
-	return n.identity.CheckMasterKey(n.hsm.MasterKCV())
-}
-
-// openRest opens what needs the keys.
-func (n *node) openRest(ctx context.Context) error {
-	if err := n.openAuthority(); err != nil {
-		return err
-	}
-	if err := n.openNetwork(); err != nil {
-		return err
-	}
-	if err := n.openCluster(ctx); err != nil {
-		return err
-	}
-	if err := n.openEngine(); err != nil {
-		return err
-	}
-	if err := n.openCertificates(); err != nil {
-		return err
-	}
-	return n.openSignIn(ctx)
-}
-
-func announce(out io.Writer, address string) error {
+func printReady(out io.Writer, address string) error {
 	_, err := fmt.Fprintf(out, "ready https://%s\n", address)
 	return err
 }

@@ -2,9 +2,9 @@ package appliance
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fleet"
@@ -13,7 +13,7 @@ import (
 const (
 	// clockFile holds the state of the clock guard in the data directory.
 	clockFile = "clock.json"
-	// clockInterval is how often the guard is checked. It is saved every dutyInterval.
+	// clockInterval is how often the guard is checked. It is saved every periodicInterval.
 	clockInterval = 5 * time.Second
 )
 
@@ -33,7 +33,7 @@ func (n *node) openClock() {
 		err = n.clock.Confirm(n.clock.Read())
 	}
 	n.logClockFile(err)
-	n.onClose(closer(func() error {
+	n.onClose(closerFunc(func() error {
 		n.logClockFile(n.clock.Save())
 		return nil
 	}))
@@ -41,35 +41,31 @@ func (n *node) openClock() {
 
 // logClockFile logs a failure to read or save the guard's state. It is not fatal: stale state only delays deletions.
 func (n *node) logClockFile(err error) {
-	if n.begins("clock file", err) {
+	if n.isNewFailure("clock file", err) {
 		n.log.Warn("the state of the clock guard could not be read or saved", "error", err)
 	}
 }
 
 // syncClock compares the guard with the other nodes if it has a gap or one of their clocks is ahead.
 func (n *node) syncClock(ctx context.Context) {
-	if n.network == nil {
+	if n.peers.Standalone() {
 		return
 	}
-	needed := n.clock.Read().Gap().Abs() > clock.MaxSkew
-	for _, m := range n.members.all() {
-		needed = needed || !m.Removed && n.network.Skew(m.ID) > clock.MaxSkew
-	}
-	if needed {
+	if n.clock.Read().Gap().Abs() > clock.MaxSkew || n.peers.ClockAhead(clock.MaxSkew) {
 		n.engine.SyncClock(ctx)
 	}
 }
 
-// keepClock saves the guard, synchronizes it and logs when the clock loses or regains trust, until ctx is canceled.
-func (n *node) keepClock(ctx context.Context) {
+// watchClock saves the guard, synchronizes it and logs when the clock loses or regains trust, until ctx is canceled.
+func (n *node) watchClock(ctx context.Context) {
 	tick := time.NewTicker(clockInterval)
 	defer tick.Stop()
 	for trusted, saved := true, time.Now(); ; {
-		due := time.Since(saved) >= dutyInterval
+		due := time.Since(saved) >= periodicInterval
 		if due || !trusted {
 			n.syncClock(ctx)
 		}
-		problem := n.clockTrouble()
+		problem := n.clockFinding()
 		changed := trusted != (problem == nil)
 		switch trusted = problem == nil; {
 		case changed && trusted:
@@ -89,19 +85,12 @@ func (n *node) keepClock(ctx context.Context) {
 	}
 }
 
-// clockTrouble returns the finding for an untrusted clock, or nil.
-func (n *node) clockTrouble() *fleet.Trouble {
+// clockFinding returns the finding for an untrusted clock, or nil.
+func (n *node) clockFinding() *fleet.Trouble {
 	r := n.clock.Read()
 	// A member that was down, or has just joined, first asks the others whether the time has really passed.
 	if r.Trusted() || n.identity.Joined && !n.clockSynced.Load() {
 		return nil
 	}
-	return &fleet.Trouble{
-		Code: "clock-untrusted",
-		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node can only verify %s. Until this is "+
-			"resolved, keys, tenants and audit records are deleted by running time only, and no backups are pruned.",
-			minute(r.Wall), minute(r.Reference)),
-		NextStep: "Correct the host's clock. If it is already correct, for example after a long outage or a restore, " +
-			"run 'cryptoserve cluster confirm-clock'.",
-	}
+	return health.UntrustedClock(r)
 }

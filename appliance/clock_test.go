@@ -12,7 +12,7 @@ import (
 
 // A wrong clock shows in the status on every start, including the first one without guard state, until it is corrected.
 func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
-	n := firstRunNode(t, func(*Config) {})
+	n := newDevNode(t, func(*Config) {})
 	cfg := n.cfg
 	reported := func(n *node) bool {
 		return slices.ContainsFunc(n.health().Reasons, func(r wire.Reason) bool { return r.Code == "clock-untrusted" })
@@ -36,9 +36,9 @@ func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
 		if got := reported(next); got != (offset != 0) {
 			t.Errorf("start %d with an offset of %v: reported %v", i, offset, got)
 		}
-		record := onMachine()
+		record := localRecord()
 		record.Time = host.Now() // must not become the reference of the next start
-		if err := next.note("test.clock", record, nil); err != nil {
+		if err := next.recordOperation("test.clock", record, nil); err != nil {
 			t.Error(err)
 		}
 		if err := next.Close(); err != nil {

@@ -84,7 +84,7 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 	if d.AdoptToken && d.Join != "" {
 		return errors.New("a node that joins gets the keys of its cluster: give an invitation or adopt a token, not both")
 	}
-	n := &node{cfg: cfg, log: log, adopt: d.AdoptToken, dev: true}
+	n := &node{cfg: cfg, log: log, adoptHSM: d.AdoptToken, dev: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
 		return err
@@ -95,11 +95,9 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 	n.identity, err = cfg.Dir().ReadIdentity()
 	switch {
 	case errors.Is(err, datadir.ErrUnprovisioned) && d.Join != "":
-		if err = n.join(ctx, directory.JoinWrap, d.Join, out); err == nil {
-			err = n.reopen(ctx)
-		}
+		err = n.joinDev(ctx, d.Join, out)
 	case errors.Is(err, datadir.ErrUnprovisioned):
-		err = n.firstRun(ctx)
+		err = n.provisionDev(ctx)
 	case err == nil:
 		if err = n.cfg.Dir().RemoveUnfinished(); err != nil {
 			break
@@ -115,10 +113,10 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 		return err
 	}
 	return n.serve(ctx, func(address string) error {
-		if err := n.handOver(ctx); err != nil {
+		if err := n.writeDevCredentials(ctx); err != nil {
 			return err
 		}
-		return announce(out, address)
+		return printReady(out, address)
 	})
 }
 
@@ -149,21 +147,6 @@ func (d DevConfig) load(fresh Config) (Config, error) {
 		c.Cluster.Listen = d.Cluster
 	}
 	return c, c.Validate()
-}
-
-// reopen opens the node that was just joined: its parts were opened for joining only.
-func (n *node) reopen(ctx context.Context) error {
-	err := n.Close()
-	if err != nil {
-		return err
-	}
-	if err := n.lock(); err != nil {
-		return err
-	}
-	if n.identity, err = n.cfg.Dir().ReadIdentity(); err != nil {
-		return err
-	}
-	return n.open(ctx)
 }
 
 // initialConfig returns what a first run writes into the config file.
@@ -204,10 +187,10 @@ func (d DevConfig) initialConfig() (Config, error) {
 	return c, c.Validate()
 }
 
-// firstRun makes token, keys, cluster, contexts, application and owner. Until the last step the directory holds
+// provisionDev makes token, keys, cluster, contexts, application and owner. Until the last step the directory holds
 // node.json.unfinished in place of node.json: a first run that was cut off has protected nothing yet, so the next one
 // starts over.
-func (n *node) firstRun(ctx context.Context) error {
+func (n *node) provisionDev(ctx context.Context) error {
 	n.dev = true
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
@@ -218,18 +201,18 @@ func (n *node) firstRun(ctx context.Context) error {
 		return err
 	case id == nil:
 		created := []string{dir.Path(datadir.ConfigFile)}
-		if !n.adopt {
+		if !n.adoptHSM {
 			created = append(n.cfg.HSM.CreatedFiles(), created...)
 		}
 		if err := n.checkEmpty(created...); err != nil {
 			return err
 		}
 		id = datadir.NewIdentity()
-		id.TokenAdopted = n.adopt
+		id.TokenAdopted = n.adoptHSM
 		if err := dir.WriteUnfinished(id); err != nil {
 			return err
 		}
-	case n.adopt && !id.TokenAdopted:
+	case n.adoptHSM && !id.TokenAdopted:
 		return fmt.Errorf("%s is of a first run that made a token of its own: adopt the token in an empty directory",
 			dir.Path(datadir.UnfinishedFile))
 	default:
@@ -242,7 +225,7 @@ func (n *node) firstRun(ctx context.Context) error {
 		}
 	}
 	n.identity = id
-	if err := n.makeNode(ctx, n.populate); err != nil {
+	if err := n.provision(ctx, n.populateDev); err != nil {
 		return err
 	}
 	if err := n.openSignIn(ctx); err != nil {
@@ -257,10 +240,10 @@ func (n *node) firstRun(ctx context.Context) error {
 	return n.cfg.Dir().RemoveUnfinished()
 }
 
-// populate makes what a dev cluster has in it.
-func (n *node) populate(ctx context.Context) error {
+// populateDev makes what a dev cluster has in it.
+func (n *node) populateDev(ctx context.Context) error {
 	contexts := devContexts()
-	call, err := n.makeFirstTenant(ctx, contexts)
+	call, err := n.createInitialTenant(ctx, contexts)
 	if err != nil {
 		return err
 	}
@@ -272,17 +255,17 @@ func (n *node) populate(ctx context.Context) error {
 	if _, err := n.engine.CreateApplication(ctx, call(), app); err != nil {
 		return err
 	}
-	_, err = n.engine.CreateUser(ctx, call(), people.UserSpec{Name: devUser, Roles: firstRoles()})
+	_, err = n.engine.CreateUser(ctx, call(), people.UserSpec{Name: devUser, Roles: initialRoles()})
 	return err
 }
 
-// handOver writes the files that a developer works with: the CA, tokens of the application, a session of the owner.
-func (n *node) handOver(ctx context.Context) error {
+// writeDevCredentials writes the files that a developer works with: the CA, tokens of the application, a session of the owner.
+func (n *node) writeDevCredentials(ctx context.Context) error {
 	view := n.cluster.View()
 	tenants := view.Tenants()
-	i := slices.IndexFunc(tenants, func(t *directory.Tenant) bool { return t.Name == firstTenant })
+	i := slices.IndexFunc(tenants, func(t *directory.Tenant) bool { return t.Name == initialTenant })
 	if i < 0 {
-		return errors.New("there is no tenant named " + firstTenant)
+		return errors.New("there is no tenant named " + initialTenant)
 	}
 	tenant := view.Tenant(tenants[i].ID)
 	a := slices.IndexFunc(tenant.Applications(), func(a *directory.Application) bool { return a.Name == devApplication })

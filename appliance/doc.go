@@ -1,5 +1,5 @@
-// Package appliance is the whole product: it reads the configuration, opens the parts in order, joins them, serves, and
-// closes them in the opposite order.
+// Package appliance implements the lifecycle of a node: it opens the parts in order, wires them together, serves, and
+// closes them in reverse order.
 //
 // The path of an encryption:
 //
@@ -9,24 +9,44 @@
 //	        Base.Finish      confirm the lease, write the audit record
 //	api     exchange.send    the answer
 //
-// The order of opening, each step needing the one before:
+// Each step of opening a node depends on the previous ones:
 //
-//	lock       one process a data directory
-//	identity   which node of which cluster this directory belongs to
-//	audit      no operation without its record, so the log comes first
-//	token      the PKCS#11 token with the master key; its check value must be the identity's
-//	authority  the cluster CA, whose key the token unwraps
-//	network    the cluster port, where cluster.listen names one
-//	cluster    the Raft log and snapshots, sealed under a key that the token derives
+//	lock       one process per data directory
+//	identity   which node of which cluster the directory belongs to
+//	audit      first, because no operation may run without its record
+//	HSM        holds the master key, whose check value must match the identity
+//	authority  the cluster CA, whose key the HSM protects
+//	network    the cluster port, if cluster.listen is set
+//	cluster    the Raft log and snapshots, encrypted under a key that the HSM derives
 //	engine     the use cases
-//	api        the listener, with a certificate for the token's own key
+//	api        the listener, with a certificate for the node key in the HSM
 //
-// What a node must know before it has the state of its cluster lies beside its log: who it is and the CA (node.json), and who the
-// others are (members.json). The state decides as soon as it is there.
+// What a node needs before it has the replicated state is stored next to the Raft log: its identity and the CA
+// (node.json), and the other members (members.json). The replicated state takes precedence once it is available.
 //
-// Serve runs a node. One that does not exist yet waits until somebody makes it or has it join, one that is sealed until somebody unseals it; it
-// ends when the node is sealed, or restarts into another program. Dev makes one on its first start, with a SoftHSM2 token, an owner and an application, and
-// serves it from then on. Join makes the node of an empty directory a member of a cluster, ForceNew a cluster of one out of the
-// directory of a stopped node. Restore makes the first node of a new cluster from a backup. RecoverAccess invites an operator or owner
-// from the machine of a stopped node. Serve and Dev end when their context does, after the requests that run have been answered.
+// # Entry points
+//
+// [Serve] runs a node. An unprovisioned node waits for initial setup or a join, and a sealed one for its PIN. Serve
+// returns when ctx is canceled, after draining requests, or when the node is sealed or restarts into another version.
+// [Dev] does the same for a development node, which it provisions with SoftHSM2 on the first start.
+//
+// [Join], [Restore], [ForceNew], [RecoverAccess], [SetCustodians] and [ChangePIN] open some parts of a stopped node.
+// Commands that need none of them are in package offline; exports.go forwards to them and to package config.
+//
+// # Packages
+//
+// These packages own their state and do not know the node. Each may import only those listed before it:
+//
+//	internal/host      the process, clock, systemd, log, sockets and operator-provided files
+//	internal/datadir   the data directory, its lock and the node identity
+//	internal/pki       the CAs and the server and peer certificates
+//	config             the boot configuration
+//	internal/ceremony  printing and entering custodian shares
+//	internal/peers     the member list and peer RPCs
+//	internal/hsmops    opening, provisioning and recovering the HSM; PINs; master keys
+//	internal/auditing  signing, retention and sinks of the audit log
+//	internal/health    the node state and findings
+//	internal/joiner    the joining node's side of a join
+//	internal/setup     validation of setup input
+//	offline            doctor, HSM probe and drill, certificate and custodian commands
 package appliance

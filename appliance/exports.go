@@ -1,11 +1,14 @@
 package appliance
 
 import (
+	"context"
+	"crypto/sha256"
 	"io"
 	"log/slog"
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/hsmops"
 	"cryptoserve/appliance/offline"
 )
 
@@ -59,4 +62,40 @@ func WriteRequest(cfg Config, out, notes io.Writer) error {
 // InstallCertificate calls [offline.InstallCertificate].
 func InstallCertificate(cfg Config, from string, out io.Writer) error {
 	return offline.InstallCertificate(cfg, from, out)
+}
+
+// Examine calls [offline.Examine].
+func Examine(ctx context.Context, path string, out io.Writer) error {
+	return offline.Examine(ctx, path, Version, out)
+}
+
+// ProbeToken calls [offline.ProbeToken].
+func ProbeToken(ctx context.Context, cfg Config, out io.Writer) error {
+	return offline.ProbeToken(ctx, cfg, out)
+}
+
+// DrillToken calls [offline.DrillToken].
+func DrillToken(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) error {
+	return offline.DrillToken(ctx, cfg, out, log)
+}
+
+// NewCustodians calls [offline.NewCustodians].
+func NewCustodians(needed, shares int, dir string, out io.Writer) error {
+	return offline.NewCustodians(needed, shares, dir, out)
+}
+
+// CheckShare calls [offline.CheckShare].
+func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) error {
+	return offline.CheckShare(ctx, file, in, out)
+}
+
+// Recover calls [offline.Recover].
+func Recover(ctx context.Context, cfg Config, from string, in io.Reader, out io.Writer, log *slog.Logger) error {
+	return offline.Recover(ctx, cfg, from, in, out, log)
+}
+
+// TrustKey has the security officer of the HSM mark a join key as trusted. The HSM must be open in this process. A
+// rejected PIN is never retried, and the error then wraps ErrPIN.
+func TrustKey(c HSMConfig, label string, fingerprint [sha256.Size]byte) error {
+	return hsmops.TrustKey(c, label, fingerprint)
 }

@@ -31,7 +31,7 @@ func TestInvariant03ForceNew(t *testing.T) {
 			if n.audit, err = audit.Open(audit.Config{Dir: dir, Node: "node_a"}); err != nil {
 				t.Fatal(err)
 			}
-			_, err = n.recorded(func(begin func() error) (*cluster.Recovered, error) {
+			_, err = n.auditForceNew(func(begin func() error) (*cluster.Recovered, error) {
 				if !c.allowed {
 					return nil, c.fails
 				}
@@ -44,7 +44,7 @@ func TestInvariant03ForceNew(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []string
-			for line := range strings.Lines(folder(t, dir)) {
+			for line := range strings.Lines(readAllFiles(t, dir)) {
 				if !strings.Contains(line, `"cluster.force-new"`) {
 					continue
 				}
@@ -67,7 +67,7 @@ func TestInvariant03ForceNew(t *testing.T) {
 	if err := n.audit.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, err = n.recorded(func(begin func() error) (*cluster.Recovered, error) {
+	_, err = n.auditForceNew(func(begin func() error) (*cluster.Recovered, error) {
 		if err := begin(); err != nil {
 			return nil, err
 		}
@@ -79,8 +79,8 @@ func TestInvariant03ForceNew(t *testing.T) {
 	}
 }
 
-// folder returns the text of all files in a directory.
-func folder(t *testing.T, dir string) string {
+// readAllFiles returns the text of all files in a directory.
+func readAllFiles(t *testing.T, dir string) string {
 	t.Helper()
 	var text strings.Builder
 	files, err := filepath.Glob(filepath.Join(dir, "*"))

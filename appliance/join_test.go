@@ -1,92 +1,81 @@
 package appliance
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"cryptoserve/api/join"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/directory"
 )
 
-// TestJoinKeepsRecordsWithoutAnIdentity: a data directory with records may be the only copy that somebody has.
-func TestJoinKeepsRecordsWithoutAnIdentity(t *testing.T) {
-	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
-	j := &joining{node: n, out: io.Discard}
-	if err := os.MkdirAll(filepath.Join(n.cfg.Dir().RaftDir(), "snapshots"), 0o700); err != nil {
+// TestJoinedButDidNotOpen: a node has joined, and then did not open. The same command opens it, and joins no second time.
+func TestJoinedButDidNotOpen(t *testing.T) {
+	made := newDevNode(t)
+	cfg := made.cfg
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	path := cfg.Dir().Path(datadir.ConfigFile)
+	if err := errors.Join(made.Close(), cfg.Write(path)); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.begin("code"); err == nil || !strings.Contains(err.Error(), "put node.json back from a backup") {
-		t.Errorf("a directory with records: %v", err)
-	}
-	if err := os.RemoveAll(n.cfg.Dir().RaftDir()); err != nil {
+	cfg, err := Load(path)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(n.cfg.Dir().Path(datadir.ConfigFile), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := j.begin("code"); err != nil {
-		t.Errorf("a directory with a configuration: %v", err)
-	}
-}
-
-// TestJoinWithAWrongClock: a node whose clock is an hour off is told so before anybody approves it, and the same command goes on when it is set.
-func TestJoinWithAWrongClock(t *testing.T) {
-	off := time.Duration(0)
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Date", time.Now().Add(off).UTC().Format(http.TimeFormat))
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = io.WriteString(w, `{"id":"join_1","fingerprint":"f"}`)
-	}))
-	defer server.Close()
-	var out bytes.Buffer
-	j := &joining{
-		node: &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}, out: &out,
-		client: &join.Client{HTTP: server.Client(), Addresses: []string{server.Listener.Addr().String()}},
-	}
-	j.progress.Asked = &join.Request{Node: "node_2"}
-	for _, c := range []struct {
-		off  time.Duration
-		want string
-	}{{time.Hour, "behind that of the cluster: set it"}, {-time.Hour, "ahead of that of the cluster: set it"}} {
-		off = c.off
-		if err := j.request(t.Context()); err == nil || !strings.Contains(err.Error(), c.want) || j.progress.Asked == nil || out.Len() > 0 {
-			t.Errorf("the cluster is %v ahead: %v; printed %q", c.off, err, &out)
+	code := func(cluster string) string {
+		text, err := (&join.Code{Addresses: []string{"127.0.0.1:1"}, ClusterID: cluster, Secret: join.Secret{1}}).Encode()
+		if err != nil {
+			t.Fatal(err)
 		}
+		return text
 	}
-	off = 0
-	if err := j.request(t.Context()); err != nil || !strings.Contains(out.String(), "waiting for an operator") {
-		t.Errorf("with the right clock: %v; printed %q", err, &out)
+	s := &setupServer{cfg: cfg, ctx: t.Context(), node: &node{cfg: cfg, log: slog.New(slog.DiscardHandler)}, done: make(chan struct{})}
+	try := func(cluster string) error {
+		in := &wire.JoinCluster{Version: 1, Code: code(cluster)}
+		run, err := s.findOrStartJoin(t.Context(), in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.joins.Wait()
+		if next, err := s.findOrStartJoin(t.Context(), in); next != run {
+			t.Errorf("a join begins anew before anybody knows why it failed: %v", err)
+		}
+		_, _, err = run.status()
+		return err
+	}
+	if err := try("cluster_other"); err == nil || !strings.Contains(err.Error(), "restart it") {
+		t.Errorf("an invitation of another cluster: %v", err)
+	}
+
+	token, away := cfg.HSM.SoftHSMDir, filepath.Join(t.TempDir(), "away")
+	if err := os.Rename(token, away); err != nil {
+		t.Fatal(err)
+	}
+	if err := try(made.identity.ClusterID); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), "restart the node") {
+		t.Errorf("without its token: %v", err)
+	}
+	if err := os.Rename(away, token); err != nil {
+		t.Fatal(err)
+	}
+	if err := try(made.identity.ClusterID); err != nil {
+		t.Fatal(err)
+	}
+	if s.provisioned == nil || !s.confirmed || s.provisioned.identity.NodeID != made.identity.NodeID {
+		t.Errorf("the node is not open: %+v", s.provisioned)
+	} else if err := s.provisioned.Close(); err != nil {
+		t.Error(err)
 	}
 }
 
-// TestNoNodeByAnEmptyBattery: a clock of 1970 makes neither a cluster nor a member of one.
-func TestNoNodeByAnEmptyBattery(t *testing.T) {
-	before := host.Now
-	host.Now = func() time.Time { return time.Unix(0, 0) }
-	t.Cleanup(func() { host.Now = before })
-	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
-	n.cfg.Cluster.Listen = "127.0.0.1:0"
-	if err := n.join(t.Context(), directory.JoinWrap, "", io.Discard); err == nil || !strings.Contains(err.Error(), "says 1970-01-01T00:00:00Z") {
-		t.Errorf("a join: %v", err)
-	}
-	s := &setup{cfg: n.cfg, node: n}
-	_, _, _, err := s.try(t.Context(), &wire.FirstRun{Version: firstRunVersion})
-	e, ok := errors.AsType[*fault.Error](err)
-	if !ok || !slices.ContainsFunc(e.Fields, func(f fault.Field) bool { return f.Name == "clock" && strings.Contains(f.Detail, "set it") }) {
-		t.Errorf("a first run: %v", err)
+// TestNoFirstRunWhileJoining: both would make the node of one directory.
+func TestNoFirstRunWhileJoining(t *testing.T) {
+	s := &setupServer{join: &joinRun{}}
+	if _, err := s.FirstRun(t.Context(), &wire.FirstRun{}); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), "joins a cluster") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -144,17 +144,62 @@ var layers = []layer{
 	{path: "appliance/console", only: []string{
 		"appliance/console/openapi", "api/client", "api/interview", "api/wire", "engine/access/danger", "engine/access/rights", "engine/record/directory", "engine/record/classify",
 	}},
-	{path: "appliance/internal/host", only: []string{"engine/redact", "engine/secret", "engine/sys/..."}},
-	{path: "appliance/internal/datadir", only: []string{"appliance/internal/host", "api/wire", "engine/sys/..."}},
-	{path: "appliance/internal/pki", only: append([]string{
-		"appliance/internal/datadir", "appliance/internal/host", "cluster/transport", "engine/derive", "engine/fleet", "engine/sys/...", "hsm",
-	}, values...)},
-	{path: "appliance/config", only: append([]string{
-		"appliance/internal/datadir", "appliance/internal/host", "appliance/internal/pki", "api", "api/passkey", "api/signin",
-		"engine/audit/...", "engine/backup", "engine/fleet", "engine/people", "engine/sys/...", "hsm", "softhsm",
-	}, values...)},
+	{path: "appliance/internal/host", only: []string{
+		"engine/crypto/algs", "engine/redact", "engine/secret", "engine/sys/atomicfile", "engine/sys/userfile",
+	}},
+	{path: "appliance/internal/datadir", only: []string{
+		"api/wire", "appliance/internal/host", "engine/sys/atomicfile", "engine/sys/filelock",
+	}},
+	{path: "appliance/internal/pki", only: []string{
+		"appliance/internal/datadir", "appliance/internal/host", "cluster/transport", "engine/derive",
+		"engine/fleet", "engine/format/seal", "engine/record/directory", "engine/record/keys",
+		"engine/sys/atomicfile", "hsm",
+	}},
+	{path: "appliance/config", only: []string{
+		"api", "api/passkey", "api/signin", "appliance/internal/datadir", "appliance/internal/host",
+		"appliance/internal/pki", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
+		"engine/audit/sink", "engine/audit/witness", "engine/backup", "engine/crypto/algs", "engine/fault",
+		"engine/fleet", "engine/people", "engine/record/directory", "engine/secret", "engine/sys/atomicfile",
+		"engine/sys/userfile", "hsm", "softhsm",
+	}},
+	{path: "appliance/internal/ceremony", only: []string{
+		"api/wire", "appliance/internal/host", "engine/backup", "engine/custodian", "engine/fleet",
+		"engine/record/directory", "engine/sys/userfile",
+	}},
+	{path: "appliance/internal/peers", only: []string{
+		"api/join", "appliance/internal/datadir", "appliance/internal/pki", "cluster", "cluster/transport", "engine",
+		"engine/audit", "engine/auditquery", "engine/backup", "engine/clock", "engine/fault", "engine/fleet",
+		"engine/record/directory", "engine/sys/atomicfile", "engine/usecase",
+	}},
+	{path: "appliance/internal/hsmops", only: []string{
+		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "cluster", "engine/crypto/algs",
+		"engine/derive", "engine/fault", "engine/record/directory", "engine/record/keys", "engine/secret",
+		"engine/sys/atomicfile", "hsm", "softhsm",
+	}},
+	{path: "appliance/internal/auditing", only: []string{
+		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "appliance/internal/peers",
+		"cluster", "cluster/transport", "engine", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
+		"engine/audit/sink", "engine/auditquery", "engine/clock", "engine/derive", "engine/fault", "engine/fleet",
+		"engine/record/command", "engine/record/directory", "engine/sys/atomicfile", "hsm",
+	}},
+	{path: "appliance/internal/health", only: []string{
+		"api", "api/wire", "appliance/finding", "cluster", "engine/audit", "engine/audit/sink", "engine/clock",
+		"engine/fault", "engine/fleet", "engine/record/directory", "hsm",
+	}},
+	{path: "appliance/internal/joiner", only: []string{
+		"api/join", "appliance/config", "appliance/internal/datadir", "appliance/internal/host",
+		"appliance/internal/hsmops", "appliance/internal/peers", "cluster/transport", "engine/fault",
+		"engine/record/command", "engine/record/directory", "engine/sys/atomicfile", "hsm",
+	}},
+	{path: "appliance/internal/setup", only: []string{
+		"api/wire", "appliance/config", "appliance/internal/ceremony", "appliance/internal/host", "engine/backup",
+		"engine/fault", "engine/people", "engine/sys/userfile", "hsm", "softhsm",
+	}},
 	{path: "appliance/offline", only: []string{
-		"appliance/config", "appliance/internal/datadir", "appliance/internal/host", "appliance/internal/pki", "engine/sys/...",
+		"api/localnode", "api/wire", "appliance/config", "appliance/finding", "appliance/internal/ceremony",
+		"appliance/internal/datadir", "appliance/internal/host", "appliance/internal/hsmops",
+		"appliance/internal/pki", "engine/audit", "engine/custodian", "engine/record/directory", "engine/secret",
+		"engine/sys/atomicfile", "hsm",
 	}},
 	{path: "appliance", never: []string{"api/client"}},
 	{path: "appliance/cmd/cryptoserved", only: []string{"appliance", "engine/sys/atomicfile", "appliance/cmd/cmdutil", "engine/audit", "engine/fault"}},

@@ -1,31 +1,28 @@
 package appliance
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
-	"os"
 	"time"
 
-	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/auditing"
+	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 )
 
-const (
-	// announceRetry is the time between two tries of a node to say where it is.
-	announceRetry = time.Second
-)
+// announceRetry is the time between two tries of a node to say where it is.
+const announceRetry = time.Second
 
-// self is this node's record.
-func (n *node) self() directory.Member {
+// memberRecord is this node's record.
+func (n *node) memberRecord() directory.Member {
 	m := directory.Member{
-		ID: n.identity.NodeID, Name: n.nodeName(), API: n.cfg.Listen, CommandVersion: command.Newest(), Program: Version,
+		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID), API: n.cfg.Listen, CommandVersion: command.Newest(), Program: Version,
 	}
-	if n.network != nil {
-		m.Address = n.cfg.Cluster.AdvertisedAddress(n.network.Addr())
+	if !n.peers.Standalone() {
+		m.Address = n.cfg.Cluster.AdvertisedAddress(n.peers.Addr())
 	} else {
 		m.Address, m.API = directory.StandaloneAddress, "" // clients have no other node to fail over to
 	}
@@ -37,35 +34,20 @@ func (n *node) self() directory.Member {
 
 // standalone returns engine.Config.Standalone.
 func (n *node) standalone() func() directory.Member {
-	if n.network != nil {
+	if !n.peers.Standalone() {
 		return nil
 	}
-	return n.self
+	return n.memberRecord
 }
 
-func (n *node) nodeName() string {
-	if n.cfg.Cluster.Name != "" {
-		return n.cfg.Cluster.Name
-	}
-	return cmp.Or(hostName(), n.identity.NodeID)
-}
-
-// hostName is what the machine is called, empty when nobody could call a node so.
-func hostName() string {
-	if host, err := os.Hostname(); err == nil && len(host) <= config.MaxNodeName {
-		return host
-	}
-	return ""
-}
-
-// announce brings this node's record up to date, and tries until that succeeds.
-func (n *node) announce(ctx context.Context) {
-	if n.network == nil && len(n.cluster.View().ActiveMembers()) != 1 {
+// announceMember brings this node's record up to date, and tries until that succeeds.
+func (n *node) announceMember(ctx context.Context) {
+	if n.peers.Standalone() && len(n.cluster.View().ActiveMembers()) != 1 {
 		return // a standalone node registers on demand
 	}
-	n.awaitOthers(ctx)
+	n.awaitQuorum(ctx)
 	for ctx.Err() == nil {
-		err := n.engine.AnnounceMember(ctx, n.engine.ApplianceCall("start", ""), n.self())
+		err := n.engine.AnnounceMember(ctx, n.engine.ApplianceCall("start", ""), n.memberRecord())
 		if err == nil || fault.Of(err) == fault.Forbidden {
 			if err != nil {
 				n.log.Error("the cluster does not know this node", "error", err)
@@ -80,12 +62,45 @@ func (n *node) announce(ctx context.Context) {
 	}
 }
 
-// keepMembers writes down who the members are, for the next start.
-func (n *node) keepMembers() {
-	if n.network == nil {
-		return
+// newPeers returns a standalone peer service.
+func (n *node) newPeers() *peers.Service {
+	return peers.New(peers.Config{
+		ClusterID: n.identity.ClusterID, NodeID: n.identity.NodeID, Dir: n.cfg.Dir(), PKI: n.pki,
+		Cluster: n.openedCluster.Load, Log: n.log,
+	})
+}
+
+// openNetwork reads the member list and opens the cluster port, if one is configured.
+func (n *node) openNetwork() error {
+	n.peers = n.newPeers()
+	if err := n.peers.Members().Load(); err != nil || n.cfg.Cluster.Listen == "" {
+		return err
 	}
-	if err := n.members.save(); err != nil {
-		n.log.Warn("the list of members could not be written; the next start uses the one before", "error", err)
+	if err := n.peers.Listen(n.cfg.Cluster.Listen, n.cfg.Cluster.Advertise); err != nil {
+		return err
 	}
+	n.onClose(n.peers)
+	return nil
+}
+
+// servePeers registers what other members may call. Calls arrive as soon as the replicated state is open.
+func (n *node) servePeers() {
+	n.peers.ServeBackups(n.backupTargets)
+	n.allFacts = n.peers.ServeFacts(n.facts)
+	n.auditLogs = n.peers.ServeAuditLog(n.audit)
+	n.signer = auditing.NewSigner(auditing.SignerConfig{
+		Identity: n.identity, Dir: n.cfg.Dir(), Audit: n.audit, HSM: n.hsm, Cluster: n.openedCluster.Load,
+		Peers: n.peers, Witnesses: n.cfg.Audit.Witnesses, Log: n.log,
+	})
+	peers.MethodSeal.Handle(n.peers, n.handleSeal)
+	peers.MethodShutdown.Handle(n.peers, n.handleShutdown)
+	peers.MethodUpgrade.Handle(n.peers, n.handleUpgrade)
+}
+
+// clusterRecord returns the cluster record, or nil until the replicated state has one.
+func (n *node) clusterRecord() *directory.Cluster {
+	if c := n.openedCluster.Load(); c != nil {
+		return c.View().Cluster()
+	}
+	return nil
 }

@@ -14,7 +14,7 @@ import (
 
 // TestWriteAuthority: the machine of a node gives the certificate to those who cannot ask it any more, and never one that has ended.
 func TestWriteAuthority(t *testing.T) {
-	n := firstRunNode(t)
+	n := newDevNode(t)
 	var out bytes.Buffer
 	if err := WriteAuthority(n.cfg, &out); err != nil || !bytes.Equal(out.Bytes(), n.pki.Server().CAPEM()) {
 		t.Errorf("%v: it prints %q", err, &out)

@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
-	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/engine/backup"
+	"cryptoserve/engine/custodian"
 	"cryptoserve/softhsm"
 )
 
@@ -36,15 +38,15 @@ func writeTestFile(t *testing.T, path, text string) {
 
 // TestCustodianRecovery follows tokens-gone.md with a minimal configuration and a PIN file left from the old node.
 func TestCustodianRecovery(t *testing.T) {
-	ceremonyDir, shares := papers(t, 2, 2)
-	ceremony, err := readCeremony(filepath.Join(ceremonyDir, ceremonyFile))
+	held, secrets, err := custodian.New(2, 2, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := firstRunNode(t)
-	if _, err := old.setCustodians(t.Context(), ceremony); err != nil {
+	old := newDevNode(t)
+	if _, err := old.setCustodians(t.Context(), held); err != nil {
 		t.Fatal(err)
 	}
+	shares := ceremony.Papers(held, secrets)
 	file := backUpAndClose(t, old)
 
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
@@ -92,30 +94,5 @@ func TestCustodianRecovery(t *testing.T) {
 	}
 	if err := n.Close(); err != nil {
 		t.Error(err)
-	}
-}
-
-// TestRestoreWithoutNodeKey restores with an HSM whose node key has another label, as on a node that joined with
-// preloaded keys.
-func TestRestoreWithoutNodeKey(t *testing.T) {
-	for name, profile := range map[string]string{"full": "", "derive-only": "luna"} {
-		t.Run(name, func(t *testing.T) {
-			cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
-			if err != nil {
-				t.Fatal(err)
-			}
-			cfg.HSM.Profile = profile
-			old := &node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: datadir.NewIdentity()}
-			t.Cleanup(func() { _ = old.Close() })
-			old.identity.NodeLabel = "cs-node-other"
-			if err := old.makeNode(t.Context(), old.populate); err != nil {
-				t.Fatal(err)
-			}
-			file := backUpAndClose(t, old)
-			cfg.DataDir = t.TempDir()
-			if err := Restore(t.Context(), cfg, file, io.Discard, old.log); err != nil {
-				t.Fatal(err)
-			}
-		})
 	}
 }

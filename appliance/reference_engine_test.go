@@ -24,18 +24,18 @@ import (
 	"cryptoserve/softhsm/softhsmtest"
 )
 
-// ledger joins a cluster node to an engine.
-type ledger struct{ *cluster.Node }
+// clusterAdapter joins a cluster node to an engine.
+type clusterAdapter struct{ *cluster.Node }
 
-func (l ledger) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (l clusterAdapter) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	return l.Node.Propose(ctx, c)
 }
 
-func (l ledger) View() usecase.View { return view{l.Node.View()} }
+func (l clusterAdapter) View() usecase.View { return viewAdapter{l.Node.View()} }
 
-type view struct{ *cluster.View }
+type viewAdapter struct{ *cluster.View }
 
-func (v view) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
+func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
 
 // TestReferenceDerivations reads what an engine with a real token wrote, from the text of docs/formats.md and docs/keys.md: a frame of
 // format 4 from its data key's info on, and a stored key from the info of its seal on.
@@ -119,7 +119,7 @@ func referenceEngine(t *testing.T) (*hsm.Token, *engine.Engine, *cluster.Node) {
 	closing(node.Close)
 	log := must(audit.Open(audit.Config{Dir: filepath.Join(dir, "audit"), Node: "node_1", SegmentBytes: 4 << 20}))
 	closing(log.Close)
-	e := must(engine.New(engine.Config{Vault: token, Ledger: ledger{node}, Audit: log}))
+	e := must(engine.New(engine.Config{Vault: token, Ledger: clusterAdapter{node}, Audit: log}))
 	t.Cleanup(e.Close)
 	must(0, e.CreateCluster(ctx, e.ApplianceCall("r", ""), directory.Cluster{ID: "cluster_1", MasterKCV: token.MasterKCV()}))
 	return token, e, node

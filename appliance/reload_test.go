@@ -1,17 +1,21 @@
 package appliance
 
 import (
+	"sync"
 	"testing"
-
-	"cryptoserve/engine/audit"
 )
 
 func TestReloadAppliesSettings(t *testing.T) {
-	n := firstRunNode(t)
-	n.keepers = make(chan *audit.Keeper, 1)
+	n := newDevNode(t)
+	if err := n.openRetention(); err != nil {
+		t.Fatal(err)
+	}
+	var retention sync.WaitGroup
+	retention.Go(func() { n.retention.Run(t.Context()) })
+	t.Cleanup(retention.Wait)
 	next := n.cfg
 	next.Log.Level, next.Names = "debug", []string{"keys.example.org"}
-	if err := n.take(&next); err != nil {
+	if err := n.applyConfig(&next); err != nil {
 		t.Error(err)
 	}
 }

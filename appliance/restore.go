@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,11 +13,13 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 )
 
@@ -27,9 +30,10 @@ const restoreTimeout = 30 * time.Minute
 // file, the id of a backup in the targets of the configuration, or empty for the newest one there. The data directory must hold no node.
 // Cut off, it starts over. The new cluster keeps the CA of the old one, so that programs go on trusting it.
 func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *slog.Logger) (err error) {
-	n := &node{cfg: cfg, log: log, adopt: true}
+	n := &node{cfg: cfg, log: log, adoptHSM: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
-	if err := n.prepareRecovery(); err != nil {
+	settings, err := n.cfg.PrepareRecovery()
+	if err != nil {
 		return err
 	}
 	n.cfg.Cluster = ClusterConfig{} // nobody joins before the node is served
@@ -40,18 +44,18 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	if err := n.lock(); err != nil {
 		return err
 	}
-	if ended, err := n.endedSite(); err != nil || ended {
+	if ended, err := n.restoreFinished(); err != nil || ended {
 		if ended {
 			_, err = fmt.Fprintln(out, "the restore had ended when it was cut off; start the node: cryptoserved serve --config FILE")
 		}
 		return err
 	}
-	if err := n.beginSite(); err != nil {
+	if err := n.beginRestore(settings); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
-	if err := n.openSite(ctx); err != nil {
+	if err := n.openForRestore(ctx); err != nil {
 		return err
 	}
 	s, err := n.engine.ReadSiteBackup(ctx, id, file)
@@ -92,21 +96,21 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	return err
 }
 
-// endedSite reports whether a restore that was cut off had made the node, and removes the mark that it left.
-func (n *node) endedSite() (bool, error) {
-	made, err := n.cfg.Dir().ReadIdentity()
+// restoreFinished reports whether a restore that was cut off had made the node, and removes the mark that it left.
+func (n *node) restoreFinished() (bool, error) {
+	finished, err := n.cfg.Dir().ReadIdentity()
 	if err != nil {
-		return false, nil //nolint:nilerr // beginSite looks at it, too
+		return false, nil //nolint:nilerr // beginRestore looks at it, too
 	}
 	begun, err := n.cfg.Dir().ReadUnfinished()
-	if err != nil || begun.NodeID != made.NodeID {
+	if err != nil || begun.NodeID != finished.NodeID {
 		return false, nil //nolint:nilerr // there was another node before
 	}
 	return true, n.cfg.Dir().RemoveUnfinished()
 }
 
-// beginSite makes the identity of the new node, or takes that of a try that was cut off.
-func (n *node) beginSite() error {
+// beginRestore makes the identity of the new node, or takes that of a try that was cut off.
+func (n *node) beginRestore(settings json.RawMessage) error {
 	dir := n.cfg.Dir()
 	_, err := dir.ReadIdentity()
 	if err == nil {
@@ -136,16 +140,16 @@ func (n *node) beginSite() error {
 			return err
 		}
 	}
-	id.Settings, n.identity = n.settings, id
+	id.Settings, n.identity = settings, id
 	return dir.WriteUnfinished(id)
 }
 
-// openSite opens the parts of a node whose cluster is not there yet.
-func (n *node) openSite(ctx context.Context) error {
+// openForRestore opens the parts of a node whose cluster is not there yet.
+func (n *node) openForRestore(ctx context.Context) error {
 	if err := n.openAudit(); err != nil {
 		return err
 	}
-	if err := n.openToken(ctx); err != nil {
+	if err := n.openHSM(ctx, secret.Bytes{}); err != nil {
 		return err
 	}
 	err := n.hsm.Load(ctx)
@@ -157,10 +161,11 @@ func (n *node) openSite(ctx context.Context) error {
 		return fmt.Errorf("the token does not have the keys of a cluster: connect an HSM of the lost cluster "+
 			"or a copy of one, or first run 'cryptoserved recover' with the custodians: %w", err)
 	}
+	n.peers = n.newPeers()
 	if err := n.openCluster(ctx); err != nil {
 		return err
 	}
-	n.awaitOthers(ctx)
+	n.awaitQuorum(ctx)
 	return n.openEngine()
 }
 
@@ -170,7 +175,7 @@ func backupSource(from string) (id string, file *fleet.BackupTarget, err error) 
 	if from == "" || backup.ValidID(from) {
 		return from, nil, nil
 	}
-	m, err := readManifest(from)
+	m, err := ceremony.ReadManifest(from)
 	if err != nil {
 		return "", nil, fmt.Errorf("%w; name a backup file that this user can read, or the ID of a backup in "+
 			"backup.targets", err)
@@ -216,4 +221,14 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 		return err
 	}
 	return n.cfg.Dir().RemoveUnfinished()
+}
+
+// warnSharedPartition tells the operator what a restored cluster shares with the original. No HSM interface shows
+// whether another cluster uses a partition, so the warning is unconditional.
+func (n *node) warnSharedPartition(out io.Writer, original string) error {
+	_, err := fmt.Fprintf(out, "warning: this cluster uses the master keys of %s in the HSM partition %q\n"+
+		"  If that cluster still uses this partition, a shared key that it retires is lost here too.\n"+
+		"  This cluster deletes them only with 'retire-master-key --delete-inherited'. For tests, use a separate copy.\n",
+		original, n.cfg.HSM.TokenLabel)
+	return err
 }

@@ -2,17 +2,19 @@ package appliance
 
 import (
 	"bytes"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"testing"
 
+	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fleet"
 )
 
 // TestSiteComesBack: a backup and a copy of a token make a new cluster with the old CA, schedule and data; a second try, another token and
 // a directory with a node are refused with what to do.
 func TestSiteComesBack(t *testing.T) {
-	old := firstRunNode(t)
+	old := newDevNode(t)
 	run, err := old.engine.CreateBackup(t.Context(), old.engine.ApplianceCall("test", ""), "")
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +54,7 @@ func TestSiteComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := n.cluster.View().Cluster()
-	if now.ID == record.ID || !bytes.Equal(now.CACertificate, record.CACertificate) || n.cluster.View().TenantNamed(firstTenant) == nil {
+	if now.ID == record.ID || !bytes.Equal(now.CACertificate, record.CACertificate) || n.cluster.View().TenantNamed(initialTenant) == nil {
 		t.Errorf("%+v came back as %+v, from %s", record, now, dir)
 	}
 }
@@ -68,5 +70,30 @@ func TestRestoreWritesProblems(t *testing.T) {
 		if err := writeProblems(&out, &report); err != nil || out.String() != want {
 			t.Errorf("%q, %v, want %q", &out, err, want)
 		}
+	}
+}
+
+// TestRestoreWithoutNodeKey restores with an HSM whose node key has another label, as on a node that joined with
+// preloaded keys.
+func TestRestoreWithoutNodeKey(t *testing.T) {
+	for name, profile := range map[string]string{"full": "", "derive-only": "luna"} {
+		t.Run(name, func(t *testing.T) {
+			cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
+			if err != nil {
+				t.Fatal(err)
+			}
+			cfg.HSM.Profile = profile
+			old := &node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: datadir.NewIdentity()}
+			t.Cleanup(func() { _ = old.Close() })
+			old.identity.NodeLabel = "cs-node-other"
+			if err := old.provision(t.Context(), old.populateDev); err != nil {
+				t.Fatal(err)
+			}
+			file := backUpAndClose(t, old)
+			cfg.DataDir = t.TempDir()
+			if err := Restore(t.Context(), cfg, file, io.Discard, old.log); err != nil {
+				t.Fatal(err)
+			}
+		})
 	}
 }

@@ -2,6 +2,8 @@ package appliance
 
 import (
 	"bytes"
+	"crypto"
+	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
@@ -24,9 +26,9 @@ import (
 // file it left, in binary, hex and base64; and for the names, which only the audit log may hold, and the tokens, which only the
 // files of the hand-over may.
 func TestInvariant02NoFileHoldsAKey(t *testing.T) {
-	n := firstRunNode(t)
+	n := newDevNode(t)
 	cfg, dir := n.cfg, n.cfg.DataDir
-	if err := n.handOver(t.Context()); err != nil {
+	if err := n.writeDevCredentials(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	tenant := n.cluster.View().Tenants()[0].ID
@@ -132,4 +134,14 @@ func openSealed(t *testing.T, n *node, v *keys.Version) []byte {
 		t.Fatal(err)
 	}
 	return private
+}
+
+// seedOf returns the private half of an application's signer.
+func seedOf(t *testing.T, s crypto.Signer) []byte {
+	t.Helper()
+	key, ok := s.(ed25519.PrivateKey)
+	if !ok {
+		t.Fatalf("the signer is a %T", s)
+	}
+	return key.Seed()
 }

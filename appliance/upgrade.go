@@ -2,44 +2,31 @@ package appliance
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"fmt"
+	"os"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 )
 
 // ErrUpgrade ends a node that is to go on with the program that is installed, perhaps an older one.
 var ErrUpgrade = errors.New("the node goes on with the program that is installed")
 
-// methodUpgrade is the node call that has a member restart: upgradeOrder as JSON, answered by upgradeAnswer. Older programs do not answer it.
-const methodUpgrade = "upgrade"
-
-// upgradeOrder says which user wants it, by their id; empty is somebody on the machine.
-type upgradeOrder struct {
-	By        string `json:"by"`
-	Interrupt bool   `json:"interrupt,omitempty"`
-}
-
-// upgradeAnswer has the versions from and to which the node changes, or why it does not.
-type upgradeAnswer struct {
-	From    string `json:"from,omitempty"`
-	To      string `json:"to,omitempty"`
-	Refused string `json:"refused,omitempty"`
-	Later   bool   `json:"later,omitempty"` // it may do it when it is asked again
-}
-
-// upgrades restart this node once. Its zero value is ready.
-type upgrades struct {
-	installed host.InstalledProgram
-	known     atomic.Pointer[string] // its version a moment ago
-	mu        sync.Mutex
-	leaving   atomic.Bool // others must not restart now
-	ended     endOnce
+// upgradeState coordinates the single restart of this node into the installed version. Its zero value is ready.
+type upgradeState struct {
+	installed        host.InstalledProgram
+	installedVersion atomic.Pointer[string] // its version a moment ago
+	mu               sync.Mutex
+	leaving          atomic.Bool // others must not restart now
+	restart          stopSignal
 }
 
 // upgradeNode has a node restart into the program that is installed on its machine.
@@ -47,57 +34,31 @@ func (n *node) upgradeNode(ctx context.Context, id, by string, interrupt bool) (
 	if id == n.identity.NodeID {
 		return n.upgradeSelf(ctx, interrupt, func() error { return nil }) // the use case has recorded it
 	}
-	const op = "appliance.upgrade"
-	m, ok := n.members.find(id)
-	if !ok || n.network == nil {
-		return "", "", fault.New(fault.Unavailable, op, "this node does not know where the other one is")
-	}
-	request, err := json.Marshal(upgradeOrder{By: by, Interrupt: interrupt})
-	if err != nil {
-		return "", "", err
-	}
-	raw, err := n.request(ctx, m, methodUpgrade, request)
-	if err != nil {
-		return "", "", fault.Wrap(fault.Unavailable, op, "the node does not answer, or has an older program: run 'cryptoserve upgrade' on its machine", err)
-	}
-	var answer upgradeAnswer
-	if err := json.Unmarshal(raw, &answer); err != nil {
-		return "", "", err
-	}
-	switch {
-	case answer.Later:
-		return "", "", fault.New(fault.Unavailable, op, answer.Refused)
-	case answer.Refused != "":
-		return "", "", fault.New(fault.Conflict, op, answer.Refused)
-	}
-	return answer.From, answer.To, nil
+	return n.peers.Upgrade(ctx, id, peers.UpgradeRequest{By: by, Interrupt: interrupt})
 }
 
-// handleUpgrade restarts this node because another member says so, which is believed about who wanted it.
-func (n *node) handleUpgrade(ctx context.Context, from string, request []byte) ([]byte, error) {
-	var order upgradeOrder
-	if err := json.Unmarshal(request, &order); err != nil {
-		return nil, err
-	}
-	member, _ := n.members.find(from)
-	answer, err := n.noteUpgrade(ctx, order, audit.Record{Subject: order.By, Kind: rights.KindUser.String(), Source: member.Address})
+// handleUpgrade restarts this node at the request of another member.
+func (n *node) handleUpgrade(
+	ctx context.Context, from string, request peers.UpgradeRequest,
+) (peers.UpgradeResponse, error) {
+	response, err := n.auditedUpgrade(ctx, request, n.peerRecord(from, request.By))
 	if err != nil {
-		answer = upgradeAnswer{Refused: faultText(err), Later: fault.Of(err).Retryable()}
+		response = peers.UpgradeResponse{Refused: publicDetail(err), Later: fault.Of(err).Retryable()}
 	}
-	return json.Marshal(answer)
+	return response, nil
 }
 
-// noteUpgrade restarts this node and writes an audit record of it; who says whose.
-func (n *node) noteUpgrade(ctx context.Context, order upgradeOrder, who audit.Record) (answer upgradeAnswer, err error) {
-	answer.From, answer.To, err = n.upgradeSelf(ctx, order.Interrupt, func() error { return n.note(rights.UpgradeNode, who, nil) })
+// auditedUpgrade restarts this node and writes an audit record of it; who says whose.
+func (n *node) auditedUpgrade(ctx context.Context, request peers.UpgradeRequest, who audit.Record) (response peers.UpgradeResponse, err error) {
+	response.From, response.To, err = n.upgradeSelf(ctx, request.Interrupt, func() error { return n.recordOperation(rights.UpgradeNode, who, nil) })
 	if err != nil {
-		err = errors.Join(err, n.note(rights.UpgradeNode, who, err))
+		err = errors.Join(err, n.recordOperation(rights.UpgradeNode, who, err))
 	}
-	return answer, err
+	return response, err
 }
 
-// faultText returns what others may read of an error.
-func faultText(err error) string {
+// publicDetail returns what others may read of an error.
+func publicDetail(err error) string {
 	if e, ok := errors.AsType[*fault.Error](err); ok {
 		return e.Detail
 	}
@@ -119,15 +80,15 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 	case u.leaving.Load(), to == Version: // the answer was lost, or there is nothing to do
 		return Version, to, nil
 	}
-	if err := n.mayTakeOver(ctx, to); err != nil {
+	if err := n.checkInstalled(ctx, to); err != nil {
 		return "", "", err
 	}
-	counted := n.unfit() == "" && n.cluster.Status().Healthy
+	counted := n.unfitReason() == "" && n.cluster.Status().Healthy
 	u.leaving.Store(true)
 	if !interrupt && counted {
 		err = n.engine.MayRestart(ctx)
 	}
-	if err == nil && n.network != nil && n.cluster.Leads() {
+	if err == nil && !n.peers.Standalone() && n.cluster.Leads() {
 		if err = n.cluster.TransferLeadership(ctx, ""); interrupt {
 			err = nil // the others elect one
 		}
@@ -140,6 +101,65 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 		return "", "", err
 	}
 	n.log.Info("the node restarts into the program that is installed", "from", Version, "to", to)
-	u.ended.end()
+	u.restart.fire()
 	return Version, to, nil
+}
+
+// upgradeBootstrap makes a closed node restart into the installed version, unless that one is running. It returns it.
+func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
+	to, err = n.upgrades.installed.Version(ctx, Version)
+	if err != nil {
+		return "", fault.Wrap(fault.Conflict, "appliance.upgrade", "the installed version does not run: reinstall it", err)
+	}
+	if to == Version {
+		return to, nil
+	}
+	err = n.checkInstalled(ctx, to)
+	if n.audit != nil { // an unprovisioned node has no audit log
+		err = errors.Join(err, n.recordOperation(rights.UpgradeNode, localRecord(), err))
+	}
+	if err == nil {
+		n.upgrades.restart.fire()
+	}
+	return to, err
+}
+
+// unreportedProtocolVersion is the newest version of commands that programs know which cannot be asked for it.
+const unreportedProtocolVersion = 2
+
+// NewestCommand returns the newest version of commands that this program knows.
+func NewestCommand() uint32 { return command.Newest() }
+
+// checkInstalled reports whether the installed program, of that version, can go on with the data and the configuration of this node.
+func (n *node) checkInstalled(ctx context.Context, version string) error {
+	const op = "appliance.upgrade"
+	path, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	known, err := host.RunProgram(ctx, path, "version", "--commands")
+	newest, wrong := strconv.ParseUint(known, 10, 32)
+	switch {
+	case err != nil:
+		newest = unreportedProtocolVersion
+	case wrong != nil:
+		return fault.Wrap(fault.Conflict, op, "the installed program does not say which commands it knows", wrong)
+	}
+	if n.cluster == nil { // the node is closed
+		if n.identity != nil && newest < uint64(command.Newest()) {
+			return fault.New(fault.Conflict, op, fmt.Sprintf("version %s supports an older cluster protocol, and a sealed "+
+				"node cannot check whether the cluster still uses it: run 'cryptoserve unseal' first", version))
+		}
+	} else if record := n.cluster.View().Cluster(); record != nil && uint64(record.Commands()) > newest {
+		return fault.New(fault.Conflict, op, fmt.Sprintf("the installed program, %s, knows commands up to version %d, and the cluster writes "+
+			"version %d since an upgrade was finalised: install the version that runs, or a newer one", version, newest, record.Commands()))
+	}
+	if n.cfg.File() == "" {
+		return nil
+	}
+	if _, err := host.RunProgram(ctx, path, "config", "check", n.cfg.File()); err != nil {
+		return fault.Wrap(fault.Conflict, op, fmt.Sprintf("the installed program, %s, does not take the configuration: run 'cryptoserved config "+
+			"check %s' on the machine of the node as its user", version, n.cfg.File()), err)
+	}
+	return nil
 }

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
+	"os"
 )
 
 // ClusterConfig is how a node works with the other nodes of its cluster.
@@ -51,3 +53,14 @@ func (c *ClusterConfig) AdvertisedAddress(bound string) string {
 	}
 	return bound
 }
+
+// HostName is what the machine is called, empty when nobody could call a node so.
+func HostName() string {
+	if host, err := os.Hostname(); err == nil && len(host) <= MaxNodeName {
+		return host
+	}
+	return ""
+}
+
+// NodeName returns the configured name, or else the hostname, or else the node's ID.
+func (c *ClusterConfig) NodeName(nodeID string) string { return cmp.Or(c.Name, HostName(), nodeID) }

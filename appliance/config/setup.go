@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -195,3 +196,19 @@ func (c *Config) FileSettings() (map[string]any, error) {
 
 // SettingNames returns the sorted, dotted names of the settings in a document, such as hsm.module.
 func SettingNames(document map[string]any) []string { return settingNames("", document) }
+
+// PrepareRecovery readies the configuration and the process for a recovery or a restore. It returns the defaults that
+// it has applied, as ApplySetupDefaults does, and writes nothing.
+func (c *Config) PrepareRecovery() (settings json.RawMessage, err error) {
+	if err := c.Validate(); err != nil {
+		return nil, err
+	}
+	if owner := host.OwnerOf(c.DataDir); owner != 0 && os.Geteuid() == 0 {
+		return nil, fmt.Errorf("the service account could not read files that root creates in %s: "+
+			"run this command as that account, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", c.DataDir, owner)
+	}
+	if err := host.ForbidCoreDumps(); err != nil {
+		return nil, err
+	}
+	return c.ApplySetupDefaults("")
+}

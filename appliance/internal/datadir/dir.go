@@ -59,3 +59,7 @@ func (d Dir) Lock() (io.Closer, error) {
 	}
 	return lock, nil
 }
+
+// JoinFile holds a join that is not finished, so that a restart goes on with it. It has the invitation's secret: it is
+// readable by the owner only, and removed at the end.
+const JoinFile = "join.json"

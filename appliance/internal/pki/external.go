@@ -43,11 +43,9 @@ func (f Files) Check() error {
 	return err
 }
 
-const (
-	// externalExpiryNotice is how long before its end the node's state tells of a certificate that it cannot renew itself, or a quarter of its
-	// life if that is less.
-	externalExpiryNotice = 30 * 24 * time.Hour
-)
+// externalExpiryNotice is how long before its end the node's state tells of a certificate that it cannot renew itself, or a quarter of its
+// life if that is less.
+const externalExpiryNotice = 30 * 24 * time.Hour
 
 // externalCertificate is a certificate that the company's own CA has issued for the API. Clients see it under the names that it is good for,
 // and one of the cluster's CA under all others, and when it has ended.

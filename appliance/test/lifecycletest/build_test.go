@@ -25,14 +25,14 @@ func constant(pkg, name, value string) patch {
 
 // patches shorten intervals and waiting periods. They must not change any logic.
 var patches = []patch{
-	constant("appliance", "dutyInterval", "100 * time.Millisecond"),
-	constant("appliance", "joinPoll", "100 * time.Millisecond"),
-	constant("appliance", "coverRetry", "200 * time.Millisecond"),
+	constant("appliance", "periodicInterval", "100 * time.Millisecond"),
+	constant("appliance/internal/joiner", "pollInterval", "100 * time.Millisecond"),
+	constant("appliance", "rekeyRetry", "200 * time.Millisecond"),
 	constant("engine", "taskRetryDelay", "200 * time.Millisecond"),
 	constant("engine/fleet", "masterKeyRetryDelay", "200 * time.Millisecond"),
 	constant("cluster/state", "masterKeyDrainMillis", "500"),
-	{"appliance", `(?s)(func \(n \*node\) keepMasterKeys\(.*?NewTicker\()time\.Second`, "${1}100 * time.Millisecond"},
-	{"appliance", `func \(n \*node\) round\(.*\{`, `${0} defer println("` + roundMarker + `");`},
+	{"appliance", `(?s)(func \(n \*node\) runMasterKeyRotation\(.*?NewTicker\()time\.Second`, "${1}100 * time.Millisecond"},
+	{"appliance", `func \(n \*node\) runPeriodicRound\(.*\{`, `${0} defer println("` + roundMarker + `");`},
 }
 
 // buildDaemon builds cryptoserved with the patches and an adjustable clock. Both are applied as a build overlay, so the

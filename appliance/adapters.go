@@ -1,0 +1,129 @@
+package appliance
+
+import (
+	"context"
+	"io"
+
+	"cryptoserve/api"
+	"cryptoserve/api/auth"
+	"cryptoserve/api/signin"
+	"cryptoserve/cluster"
+	"cryptoserve/cluster/state"
+	"cryptoserve/engine"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+	"cryptoserve/hsm"
+)
+
+// What the parts ask of each other, checked where they are joined.
+var (
+	_ engine.Vault       = (*hsm.Token)(nil)
+	_ usecase.Ledger     = clusterAdapter{}
+	_ fleet.Nodes        = (*cluster.Node)(nil)
+	_ usecase.View       = viewAdapter{}
+	_ usecase.TenantView = (*cluster.TenantView)(nil)
+	_ usecase.AuditLog   = (*audit.Log)(nil)
+	_ api.Engine         = (*engine.Engine)(nil)
+	_ api.Authenticator  = (*auth.Verifier)(nil)
+	_ api.TokenIssuer    = (*auth.Issuer)(nil)
+	_ api.SignIn         = (*signin.SignIn)(nil)
+	_ auth.Authority     = (*engine.Engine)(nil)
+	_ auth.Directory     = (*engine.Engine)(nil)
+)
+
+// clusterAdapter shows a cluster node as the engine's Ledger: the same calls, with its concrete views as interfaces.
+type clusterAdapter struct{ cluster *cluster.Node }
+
+func (a clusterAdapter) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+	return a.cluster.Propose(ctx, c)
+}
+
+func (a clusterAdapter) View() usecase.View { return viewAdapter{a.cluster.View()} }
+
+func (a clusterAdapter) Epoch() uint64 { return a.cluster.Epoch() }
+
+func (a clusterAdapter) Leads() bool { return a.cluster.Leads() }
+
+func (a clusterAdapter) Compact(ctx context.Context) error {
+	return a.cluster.Compact(ctx)
+}
+
+func (a clusterAdapter) Lease() int64 { return a.cluster.Lease() }
+
+func (a clusterAdapter) Expired(lease int64) bool { return a.cluster.Expired(lease) }
+
+func (a clusterAdapter) Barrier(ctx context.Context) error { return a.cluster.Barrier(ctx) }
+
+type viewAdapter struct{ *cluster.View }
+
+func (v viewAdapter) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
+
+// backupAdapter is the replicated state as engine.Archive has it.
+type backupAdapter struct{ cluster *cluster.Node }
+
+// Take returns the newest state of this node.
+func (a backupAdapter) Take() (*fleet.StateBackup, error) {
+	b, err := a.cluster.Backup()
+	if err != nil {
+		return nil, err
+	}
+	return &fleet.StateBackup{
+		Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records, Write: b.Write,
+		KeyInventory: b.View().KeyInventory,
+	}, nil
+}
+
+// Read reads a state.
+func (a backupAdapter) Read(r io.Reader) (fleet.BackedState, error) {
+	s, err := a.cluster.ReadBackup(r)
+	if err != nil {
+		return nil, err
+	}
+	return backupState{a.cluster, s}, nil
+}
+
+type backupState struct {
+	cluster *cluster.Node
+	state   *state.Backup
+}
+
+func (b backupState) Report() fleet.StateReport {
+	found := b.state.Report()
+	report := fleet.StateReport{
+		Cluster: found.Cluster, Index: found.Index, Term: found.Term, Digest: found.Digest, Records: found.Records,
+		Problems: found.Problems, Found: found.Found,
+	}
+	report.Kept, report.KeptFound = b.state.Keeps(b.cluster.View())
+	for _, t := range found.Tables {
+		report.Tables = append(report.Tables, fleet.TableCount(t))
+	}
+	return report
+}
+
+func (b backupState) Losses() (names []string, count int) { return b.state.Losses(b.cluster.View()) }
+
+func (b backupState) Cluster() *directory.Cluster { return b.state.View().Cluster() }
+
+func (b backupState) MasterKeys() []*directory.MasterKey { return b.state.View().MasterKeys() }
+
+func (b backupState) KeyInventory() keys.Inventory { return b.state.View().KeyInventory() }
+
+func (b backupState) Dependents(m *directory.MasterKey) (tenant string, names []string) {
+	tenant = m.Tenant
+	if t := b.state.View().Tenant(m.Tenant).Record(); t != nil {
+		tenant = t.Name
+	}
+	return tenant, b.state.View().KeysUnder(m.Generation)
+}
+
+func (b backupState) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
+	return b.state.View().MasterNeeds(at)
+}
+
+func (b backupState) Restore(ctx context.Context, at int64) error {
+	return b.cluster.Restore(ctx, b.state, at)
+}

@@ -1,0 +1,76 @@
+package appliance
+
+import (
+	"fmt"
+
+	"cryptoserve/appliance/internal/auditing"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+)
+
+func (n *node) openAudit() error {
+	durability, err := n.cfg.Audit.ParseDurability()
+	if err != nil {
+		return err
+	}
+	n.audit, err = audit.Open(audit.Config{
+		Dir: n.cfg.AuditDir(), Node: n.identity.NodeID, SegmentBytes: n.cfg.Audit.SegmentBytes,
+		Durability: durability, StatementCopy: n.cfg.Dir().Path("audit-statement"), Log: n.log.With("part", "audit"),
+	})
+	if err != nil {
+		return fmt.Errorf("audit log: %w", err)
+	}
+	n.onClose(n.audit)
+	n.openClock()
+	return nil
+}
+
+// recordOperation writes the audit record of an operation on this node. record identifies the caller.
+func (n *node) recordOperation(action rights.Action, record audit.Record, outcome error) error {
+	record.Action, record.Resource, record.Result, record.Administrative = string(action), n.identity.NodeID, audit.Success, true
+	if outcome != nil {
+		record.Result, record.Code = audit.Denied, fault.Of(outcome).Code()
+	}
+	if _, err := n.audit.Append(&record); err != nil {
+		return fmt.Errorf("the audit record cannot be written, so the operation is refused: %w", err)
+	}
+	return nil
+}
+
+// localRecord is the start of a record of what somebody does on this machine.
+func localRecord() audit.Record {
+	return audit.Record{Kind: rights.KindAppliance.String(), Source: "local"}
+}
+
+// peerRecord starts the audit record of an operation that another member requests. The member is trusted to name the
+// user that it has authorized.
+func (n *node) peerRecord(from, user string) audit.Record {
+	member, _ := n.peers.Members().Find(from)
+	return audit.Record{Subject: user, Kind: rights.KindUser.String(), Source: member.Address}
+}
+
+// startSinks delivers the audit log to its sinks until the node closes, even while it is sealed. It is idempotent.
+func (n *node) startSinks() error {
+	if len(n.cfg.Audit.Sinks) == 0 || n.sinks != nil {
+		return nil
+	}
+	sinks, stop, err := auditing.StartSinks(&n.cfg, n.audit, n.identity.NodeID, n.log)
+	if err != nil {
+		return err
+	}
+	n.sinks = sinks
+	n.onClose(closerFunc(func() error {
+		stop()
+		return nil
+	}))
+	return nil
+}
+
+// openRetention prepares the retention of the audit log. It must follow startSinks.
+func (n *node) openRetention() (err error) {
+	n.retention, err = auditing.NewRetention(auditing.RetentionConfig{
+		Audit: n.audit, Key: n.hsm.NodeSigner(), Clock: n.clock, Engine: n.engine, Sinks: n.sinks, Log: n.log,
+	}, &n.cfg.Audit)
+	return err
+}

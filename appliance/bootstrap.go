@@ -1,0 +1,141 @@
+package appliance
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"cryptoserve/api"
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/console"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+)
+
+// setupCodeLifetime is how long a setup code is valid.
+const setupCodeLifetime = 24 * time.Hour
+
+// bootstrapState describes a node that is unprovisioned or sealed, and how that ends.
+type bootstrapState struct {
+	state     wire.State
+	setup     api.Setup
+	unseal    func(context.Context, *wire.UnsealRequest) error
+	done      <-chan struct{}
+	accepting *sync.WaitGroup // is done when whoever connects waits for the next server; nil if nobody asks
+	next      string          // the command to run
+}
+
+// serveBootstrap serves the API of a node that has no keys, until mode.done is closed or ctx is canceled.
+func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrapState) (err error) {
+	certificate, err := pki.TemporaryCertificate(n.cfg.CertificateNames())
+	if err != nil {
+		return err
+	}
+	code := new(api.SetupCode)
+	server, err := api.NewClosed(api.ClosedConfig{
+		State: mode.state, Code: code, Setup: mode.setup, Unseal: mode.unseal, Log: n.log.With("part", "setup"), Pages: mode.pages(certificate.Leaf, n.log),
+		TLS: api.TLSConfig(false, false, func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return certificate, nil }),
+	})
+	if err != nil {
+		return err
+	}
+	listener, err := n.openListener(ctx)
+	if err != nil {
+		return fmt.Errorf("the API cannot listen: %w", err)
+	}
+	n.onClose(listener)
+	ended := make(chan error, len(listener.listeners)+1)
+	var serving sync.WaitGroup
+	accepting := cmp.Or(mode.accepting, new(sync.WaitGroup))
+	for _, l := range listener.lend() {
+		accepting.Go(func() { ended <- server.Serve(l) })
+	}
+	showing, stop := context.WithCancel(ctx)
+	serving.Go(func() { ended <- n.publishSetupCodes(showing, code, listener.access(), certificate.Leaf, out, mode) })
+	defer n.serveBootstrapSocket(mode.state)()
+	n.systemd().Ready(mode.state.State + ": run '" + mode.next + "'")
+	serving.Go(func() { n.systemd().RunWatchdog(showing, func() {}) })
+	select {
+	case <-ctx.Done():
+		n.systemd().Stopping()
+	case err = <-ended:
+	case <-n.upgrades.restart.done():
+		err = ErrUpgrade
+	case <-mode.done:
+	}
+	stop()
+	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	defer cancel()
+	err = errors.Join(err, server.Shutdown(drain))
+	accepting.Wait()
+	serving.Wait()
+	n.listener = listener
+	return errors.Join(err, listener.reclaim())
+}
+
+// pages returns what makes the pages of a node that somebody may set up, nil for another one.
+func (s *bootstrapState) pages(certificate *x509.Certificate, log *slog.Logger) func(http.Handler) (http.Handler, error) {
+	if s.setup == nil {
+		return nil
+	}
+	return func(api http.Handler) (http.Handler, error) {
+		return console.NewSetup(api, directory.FormatFingerprint(sha256.Sum256(certificate.Raw)), log.With("part", "console"))
+	}
+}
+
+// publishSetupCodes makes setup codes until ctx ends, a new one each day.
+func (n *node) publishSetupCodes(
+	ctx context.Context, codes *api.SetupCode, access wire.SetupAccess, certificate *x509.Certificate, out io.Writer,
+	mode bootstrapState,
+) error {
+	access.Certificate = pki.EncodePEM(certificate)
+	access.Fingerprint = directory.FormatFingerprint(sha256.Sum256(certificate.Raw))
+	access.State, access.PIN = mode.state.State, mode.unseal != nil && n.cfg.HSM.PINPath() != ""
+	for {
+		access.Code = codes.Renew()
+		if err := n.cfg.Dir().WriteAccess(&access); err != nil {
+			return err
+		}
+		shown := ""
+		if mode.setup != nil && host.IsTerminal(out) { // many read a log
+			shown = "setup code " + access.Code + "\n"
+		}
+		_, err := fmt.Fprintf(out, "%s %s\n%scertificate fingerprint %s\n"+
+			"next: %s (on this machine, as root or the user of the node: the setup code is in %s)\n",
+			mode.state.State, access.Server, shown, access.Fingerprint, mode.next, n.cfg.Dir().Path(datadir.AccessFile))
+		if err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(setupCodeLifetime):
+		}
+	}
+}
+
+// publishAccess records in datadir.AccessFile how local commands reach the open node.
+func (n *node) publishAccess(access wire.SetupAccess) error {
+	access.Certificate = string(n.pki.Server().TrustPEM())
+	return n.cfg.Dir().WriteAccess(&access)
+}
+
+// exposeError makes an internal error visible to a caller with the setup code, who has access to this host anyway.
+func exposeError(err error, dir string) error {
+	if fault.Of(err) != fault.Internal {
+		return err
+	}
+	return fault.Wrap(fault.Conflict, "setup", host.WithAdvice(err, dir).Error(), err)
+}

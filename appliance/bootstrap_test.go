@@ -1,0 +1,54 @@
+package appliance
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cryptoserve/api"
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/health"
+	"cryptoserve/appliance/internal/pki"
+)
+
+// TestSetupCodeInNoLog: what a node prints goes to the journal, which many may read. It says where the setup code is, and not the code.
+func TestSetupCodeInNoLog(t *testing.T) {
+	n := &node{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	certificate, err := pki.TemporaryCertificate(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	stop() // after the first code
+	place := n.cfg.Dir().Path(datadir.AccessFile)
+	journal, err := os.Create(filepath.Join(t.TempDir(), "journal"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mode := bootstrapState{state: health.Unprovisioned, setup: &setupServer{}, next: "cryptoserve init"}
+	if err := n.publishSetupCodes(ctx, new(api.SetupCode), wire.SetupAccess{Server: "https://node"}, certificate.Leaf, journal, mode); err != nil {
+		t.Fatal(err)
+	}
+	said, err := os.ReadFile(journal.Name())
+	if err = errors.Join(err, journal.Close()); err != nil {
+		t.Fatal(err)
+	}
+	var access wire.SetupAccess
+	raw, err := os.ReadFile(place)
+	if err == nil {
+		err = json.Unmarshal(raw, &access)
+	}
+	if err != nil || access.Code == "" {
+		t.Fatalf("%s has no code: %v", datadir.AccessFile, err)
+	}
+	if bytes.Contains(said, []byte(access.Code)) || !strings.Contains(string(said), place) {
+		t.Errorf("it printed\n%s", said)
+	}
+}

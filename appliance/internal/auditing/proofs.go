@@ -1,0 +1,106 @@
+package auditing
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/cluster/transport"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+)
+
+// File implements auditquery.SignedLogs.
+func (s *Signer) File(ctx context.Context, id, path string) ([]byte, error) {
+	return s.fetch(ctx, id, peers.MethodTile, path, func() ([]byte, error) { return s.localTile(path) })
+}
+
+// proveRetry is the time between two questions for the proof of a record that is in no checkpoint yet.
+const proveRetry = 200 * time.Millisecond
+
+// Prove implements auditquery.SignedLogs. It waits here, and not in a call to the node: there is room for few calls, and the cluster lives by them.
+func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
+	for {
+		proof, err := s.fetch(ctx, of.Node, peers.MethodProve, of.String(), func() ([]byte, error) { return s.localProof(ctx, of.String()) })
+		if !errors.Is(err, errNotYet) {
+			return proof, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(proveRetry):
+		}
+	}
+}
+
+// fetch asks the node whose log it is, which may be this one.
+func (s *Signer) fetch(ctx context.Context, id string, method peers.Method[string, []byte], request string, local func() ([]byte, error)) ([]byte, error) {
+	member, known := s.peers.Node(id)
+	switch {
+	case !known:
+		return nil, errNotFound
+	case id == s.nodeID:
+		return local()
+	}
+	response, err := method.Call(ctx, s.peers, member, request)
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && remote.Code == codeNotFound {
+		return nil, errNotFound
+	} else if ok && remote.Code == codeNotYet {
+		return nil, errNotYet
+	}
+	if err != nil {
+		s.fetchErrors.Do(func() { s.log.Warn("the signed audit log of a node could not be read", "node", id, "error", err) })
+		return nil, errLogUnavailable
+	}
+	return response, nil
+}
+
+// localProof answers another node that was asked for the proof of a record of this one.
+func (s *Signer) localProof(ctx context.Context, receipt string) ([]byte, error) {
+	of, err := audit.ParseReceipt(receipt)
+	opened := s.notary.Load()
+	if err != nil || opened == nil {
+		return nil, errors.Join(err, errNotSigned)
+	}
+	return opened.Prove(ctx, of)
+}
+
+func (s *Signer) localTile(path string) ([]byte, error) {
+	opened := s.notary.Load()
+	if opened == nil {
+		return nil, errNotSigned
+	}
+	return opened.File(path)
+}
+
+// handleProve answers another node that was asked for the proof of a record of this one, at once.
+func (s *Signer) handleProve(ctx context.Context, _, receipt string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Millisecond)
+	defer cancel()
+	return toRemoteError(s.localProof(ctx, receipt))
+}
+
+// What a node answers that has no such record or file, or has not signed it yet.
+const (
+	codeNotFound = "not-found"
+	codeNotYet   = "not-yet"
+)
+
+// toRemoteError is the answer to another node that asked for something of the signed log.
+func toRemoteError(response []byte, err error) ([]byte, error) {
+	switch fault.Of(err) {
+	case fault.NotFound:
+		return nil, &transport.RemoteError{Code: codeNotFound}
+	case fault.Unavailable:
+		return nil, &transport.RemoteError{Code: codeNotYet}
+	default:
+		return response, err
+	}
+}
+
+var (
+	errNotFound       = fault.New(fault.NotFound, "audit.notary", "no audit log of the cluster has this, or its node was removed")
+	errNotYet         = fault.New(fault.Unavailable, "audit.notary", "the node has not signed this yet: try again in some seconds")
+	errLogUnavailable = fault.New(fault.Unavailable, "audit.notary", "the node of this audit log does not answer, or does not sign its log yet")
+)

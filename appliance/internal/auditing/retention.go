@@ -1,0 +1,96 @@
+package auditing
+
+import (
+	"context"
+	"crypto"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/clock"
+)
+
+// RetentionConfig is what a Retention works with.
+type RetentionConfig struct {
+	Audit  *audit.Log
+	Key    crypto.Signer // signs retention statements
+	Clock  *clock.Guard
+	Engine *engine.Engine // knows the legal holds
+	Sinks  sink.Group
+	Log    *slog.Logger
+}
+
+// Retention compresses and deletes old segments of the audit log, except those that a legal hold or a sink needs.
+type Retention struct {
+	cfg     RetentionConfig
+	initial *audit.Keeper
+	next    chan *audit.Keeper // replaces the running worker
+	holdID  atomic.Value       // of the hold that was logged last
+}
+
+// NewRetention returns a Retention for the periods in settings.
+func NewRetention(c RetentionConfig, settings *config.AuditConfig) (r *Retention, err error) {
+	r = &Retention{cfg: c, next: make(chan *audit.Keeper)}
+	if r.initial, err = r.newWorker(settings); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (r *Retention) newWorker(settings *config.AuditConfig) (*audit.Keeper, error) {
+	return audit.NewKeeper(audit.KeeperConfig{
+		Log: r.cfg.Audit, Key: r.cfg.Key, Searchable: settings.Searchable, Keep: settings.Keep, Needed: r.needed,
+		Now: host.Now, Clock: r.cfg.Clock.Read,
+	})
+}
+
+// Prepare validates new periods. commit applies them; it blocks until Run has accepted them.
+func (r *Retention) Prepare(settings *config.AuditConfig) (commit func(), err error) {
+	worker, err := r.newWorker(settings)
+	if err != nil {
+		return nil, err
+	}
+	return func() { r.next <- worker }, nil
+}
+
+// Run applies the retention periods until ctx is canceled.
+func (r *Retention) Run(ctx context.Context) {
+	for worker := r.initial; ctx.Err() == nil; {
+		running, stop := context.WithCancel(ctx)
+		var stopped sync.WaitGroup
+		current := worker
+		stopped.Go(func() { current.Run(running) })
+		select {
+		case <-ctx.Done():
+		case worker = <-r.next:
+		}
+		stop()
+		stopped.Wait()
+	}
+}
+
+// needed reports whether an expired segment must be kept for a legal hold or a sink.
+func (r *Retention) needed(s audit.Span, nearlyFull bool) bool {
+	return r.held(&s) || r.cfg.Sinks.Needed(s, nearlyFull)
+}
+
+// held reports whether a hold keeps a segment, or this node cannot know. Its log says once which hold it is.
+func (r *Retention) held(s *audit.Span) bool {
+	hold, err := r.cfg.Engine.HoldOn(s)
+	if err != nil {
+		return true
+	}
+	id := ""
+	if hold != nil {
+		id = hold.ID
+	}
+	if before, _ := r.holdID.Swap(id).(string); hold != nil && before != id {
+		r.cfg.Log.Info("an audit hold keeps records past their time", "hold", id, "name", hold.Name, "tenant", hold.Tenant, "from", s.From)
+	}
+	return hold != nil
+}

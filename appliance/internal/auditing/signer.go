@@ -1,0 +1,243 @@
+package auditing
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/cluster"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/audit/notary"
+	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/hsm"
+)
+
+// SignerConfig is what a Signer works with.
+type SignerConfig struct {
+	Identity *datadir.Identity
+	Dir      datadir.Dir
+	Audit    *audit.Log
+	HSM      *hsm.Token
+	// Cluster returns the replicated state. It must be open before Run or Watch is called.
+	Cluster   func() *cluster.Node
+	Peers     *peers.Service
+	Witnesses []config.WitnessConfig // external ones; the other members are always witnesses
+	Log       *slog.Logger
+}
+
+// Signer signs the local audit log, cosigns those of the other members, and provides proofs from all of them.
+type Signer struct {
+	clusterID, nodeID string
+	dir               datadir.Dir
+	audit             *audit.Log
+	hsm               *hsm.Token
+	cluster           func() *cluster.Node
+	peers             *peers.Service
+	external          []config.WitnessConfig
+	log               *slog.Logger
+
+	notary      atomic.Pointer[notary.Notary] // nil until the log is signed
+	unsigned    atomic.Pointer[fleet.Trouble] // the latest result of Watch
+	fetchErrors rate.Sometimes                // limits log lines about unreadable logs of other members
+}
+
+// NewSigner returns a Signer and registers its peer RPCs.
+func NewSigner(c SignerConfig) *Signer {
+	s := &Signer{
+		clusterID: c.Identity.ClusterID, nodeID: c.Identity.NodeID, dir: c.Dir, audit: c.Audit, hsm: c.HSM,
+		cluster: c.Cluster, peers: c.Peers, external: c.Witnesses, log: c.Log,
+		fetchErrors: rate.Sometimes{First: 1, Interval: time.Minute},
+	}
+	peers.MethodCosign.Handle(c.Peers, s.handleCosign)
+	peers.MethodProve.Handle(c.Peers, s.handleProve)
+	peers.MethodTile.Handle(c.Peers, func(_ context.Context, _, path string) ([]byte, error) {
+		return toRemoteError(s.localTile(path))
+	})
+	return s
+}
+
+const (
+	notaryDir = "notary"
+	// notaryKeysFile has the seeds of the two Ed25519 keys with which the node signs its audit log and cosigns those of others, sealed under a key
+	// of the token.
+	notaryKeysFile = "keys"
+	// notaryRetry is the time between two tries to open the notary, as while the token is away.
+	notaryRetry = 5 * time.Second
+	// recordTimeout bounds how long a checkpoint waits for the cluster.
+	recordTimeout = 5 * time.Second
+)
+
+// notaryKeys reads the node's keys for checkpoints, or makes them.
+func (s *Signer) notaryKeys(ctx context.Context) (memory, cosigner ed25519.PrivateKey, err error) {
+	path := filepath.Join(s.dir.Path(notaryDir), notaryKeysFile)
+	of := derive.Owner{KeyID: s.nodeID, Algorithm: "Ed25519"}
+	sealed, err := os.ReadFile(path) // #nosec G304 -- in the data directory
+	if errors.Is(err, fs.ErrNotExist) {
+		seeds := make([]byte, 2*ed25519.SeedSize)
+		rand.Read(seeds)
+		defer clear(seeds)
+		if sealed, err = derive.Seal(ctx, s.hsm, of, seeds); err == nil {
+			err = atomicfile.Replace(path, sealed)
+		}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	seeds, err := derive.Unseal(ctx, s.hsm, of, sealed)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s does not open; without it the node makes new keys, which witnesses elsewhere have to be told: %w", path, err)
+	}
+	defer seeds.Destroy()
+	b := seeds.Reveal()
+	if len(b) != 2*ed25519.SeedSize {
+		return nil, nil, fmt.Errorf("%s has no two keys", path)
+	}
+	return ed25519.NewKeyFromSeed(b[:ed25519.SeedSize]), ed25519.NewKeyFromSeed(b[ed25519.SeedSize:]), nil
+}
+
+// Run has the audit log signed and cosigned until ctx ends.
+func (s *Signer) Run(ctx context.Context) {
+	logged := ""
+	for ctx.Err() == nil {
+		err := s.runNotary(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil && err.Error() != logged {
+			logged = err.Error()
+			s.log.Error("the audit log is not signed yet; it is tried again", "error", err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(notaryRetry):
+		}
+	}
+}
+
+func (s *Signer) runNotary(ctx context.Context) error {
+	dir := s.dir.Path(notaryDir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	memory, cosigner, err := s.notaryKeys(ctx)
+	if err != nil {
+		return err
+	}
+	outside := make([]notary.Witness, len(s.external))
+	for i := range outside {
+		outside[i] = s.external[i].Open()
+	}
+	opened, err := notary.Open(notary.Config{
+		Log: s.audit, Dir: dir, Cluster: s.clusterID, Node: s.nodeID, Token: s.hsm.NodeSigner(), Memory: memory, Cosigner: cosigner,
+		Keys: s.auditKeys, Record: s.recordCheckpoint, Out: s.log.With("part", "notary"),
+		Witnesses: func() []notary.Witness { return append(s.witnesses(), outside...) },
+	})
+	if err != nil {
+		return err
+	}
+	s.notary.Store(opened)
+	opened.Run(ctx)
+	s.notary.Store(nil)
+	return opened.Close()
+}
+
+// TamperFinding says that an audit log was changed behind its node's back, as far as this node knows.
+func (s *Signer) TamperFinding() *fleet.Trouble {
+	opened := s.notary.Load()
+	if opened == nil {
+		return nil
+	}
+	t := &fleet.Trouble{Code: "audit-log-changed", NextStep: "The node's log names it and the evidence. Follow 'When a log was changed' in the manual's page 'Audit log'."}
+	switch {
+	case opened.Broken():
+		t.Detail = "The audit log of this node does not go on from what others know of it: it was put back to an older copy, cut, or written anew."
+	case len(opened.Contradicted()) > 0:
+		t.Detail = "The audit log of another node does not go on from what this node knew of it: it was put back to an older copy, or written anew."
+	default:
+		return nil
+	}
+	return t
+}
+
+// auditKeys returns the keys that sign for the audit log with an origin.
+func (s *Signer) auditKeys(origin string) []string {
+	if l := s.cluster().View().AuditLog(origin); l != nil {
+		return l.Keys
+	}
+	return nil
+}
+
+// witnesses are the other nodes.
+func (s *Signer) witnesses() (list []notary.Witness) {
+
+	logs := auditquery.ActiveLogs(s.cluster().View().AuditLogs())
+	for _, m := range s.peers.Others() {
+		l := logs[m.ID]
+		if l == nil {
+			continue
+		}
+		list = append(list, notary.Witness{Key: l.Witness, Post: func(ctx context.Context, body []byte) (int, []byte, error) {
+			current, ok := s.peers.Members().Find(m.ID) // it may have moved
+			if !ok {
+				return 0, nil, errors.New("it is no member any more")
+			}
+			response, err := peers.MethodCosign.Call(ctx, s.peers, current, body)
+			if err != nil {
+				return 0, nil, err
+			}
+			if len(response) < 2 {
+				return 0, nil, errors.New("an answer without a status")
+			}
+			return int(binary.BigEndian.Uint16(response)), response[2:], nil
+		}})
+	}
+	return list
+}
+
+var errNotSigned = fault.New(fault.Unavailable, "audit.notary", "the node does not sign its audit log yet: try again in some seconds")
+
+// handleCosign answers another node that wants its checkpoint cosigned.
+func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byte, error) {
+	opened := s.notary.Load()
+	if opened == nil {
+		return nil, errNotSigned
+	}
+	status, response, err := opened.Answer(ctx, body)
+	if err != nil && ctx.Err() == nil {
+		s.log.Error("the checkpoint of another node's audit log could not be cosigned", "error", err)
+	}
+	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), response...), nil // #nosec G115 -- of HTTP
+}
+
+// recordCheckpoint tells the cluster how far the audit log has come.
+func (s *Signer) recordCheckpoint(ctx context.Context, signed *notary.Signed) error {
+	if c := s.cluster().View().Cluster(); c == nil || !c.Since3() {
+		return nil // nodes with an older program do not know the command
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	_, err := s.cluster().Propose(ctx, command.RecordCheckpoint{Log: directory.AuditLog{
+		Node: s.nodeID, Origin: signed.Origin, Keys: signed.Keys, Witness: signed.Witness, Size: signed.N, Root: signed.Hash, Checkpoint: signed.Text, At: signed.At.UnixMilli(),
+	}})
+	return err
+}

@@ -1,0 +1,119 @@
+package auditing
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/auditquery"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+)
+
+const (
+	// compareInterval is the time between two comparisons of the audit logs with what is signed of them.
+	compareInterval = time.Minute
+	// maxUnsigned is how long a log may differ from its newest checkpoint, and maxNeverSigned that of a node that has signed nothing yet: it may have to
+	// read a long log first.
+	maxUnsigned    = 5 * time.Minute
+	maxNeverSigned = time.Hour
+)
+
+// progress is how far the audit log of a node has come, and how far it is signed, as the numbers of records.
+type progress struct{ last, signed uint64 }
+
+// stallTracker remembers which logs do not go on being signed, by node.
+type stallTracker map[string]stall
+
+type stall struct {
+	signed uint64
+	since  time.Time
+}
+
+// observe takes how the logs are now and returns the nodes whose logs have differed for too long from what is signed of them. A log that is signed,
+// however late, is well, and so is one that does not grow. A node that did not answer is as it was.
+func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []string) {
+	for id, l := range logs {
+		before, known := u[id]
+		switch {
+		case l.last == l.signed:
+			delete(u, id)
+		case !known || before.signed != l.signed:
+			u[id] = stall{l.signed, now}
+		case now.Sub(before.since) >= maxUnsigned && (l.signed > 0 || now.Sub(before.since) >= maxNeverSigned):
+			nodes = append(nodes, id)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// signedUpTo returns the last record that a log's newest checkpoint has.
+func signedUpTo(l *directory.AuditLog) uint64 {
+	_, _, first, err := checkpoint.ParseOrigin(l.Origin)
+	if err != nil {
+		return 0 // the cluster takes no such origin
+	}
+	return first - 1 + uint64(l.Size) // #nosec G115 -- Valid has it above 0
+}
+
+// Watch checks that the logs of all members keep being signed, until ctx is canceled. Every node checks for itself,
+// because a compromised one would report nothing. current reports whether the replicated state is up to date.
+func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func() bool) {
+	tick := time.NewTicker(compareInterval)
+	defer tick.Stop()
+	seen := stallTracker{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		// Without a majority nothing is recorded, which is told already, and before version 3 nothing is signed.
+		if c := s.cluster().View().Cluster(); c == nil || !c.Since3() || !s.cluster().Status().Healthy || !current() {
+			clear(seen)
+			s.unsigned.Store(nil)
+			continue
+		}
+		s.unsigned.Store(s.describeUnsigned(seen.observe(time.Now(), s.signingProgress(logs.LastRecords(ctx)))))
+	}
+}
+
+// signingProgress pairs the last record of each log with the last signed one.
+func (s *Signer) signingProgress(lastRecords map[string]uint64) map[string]progress {
+	logs := auditquery.ActiveLogs(s.cluster().View().AuditLogs())
+	found := map[string]progress{}
+	for id, last := range lastRecords {
+		p := progress{last: last}
+		if l := logs[id]; l != nil {
+			p.signed = signedUpTo(l)
+		}
+		found[id] = p
+	}
+	return found
+}
+
+// UnsignedFinding returns the finding for a log that is no longer signed, or nil.
+func (s *Signer) UnsignedFinding() *fleet.Trouble { return s.unsigned.Load() }
+
+func (s *Signer) describeUnsigned(nodes []string) *fleet.Trouble {
+	t := &fleet.Trouble{
+		Code:     "audit-log-unsigned",
+		NextStep: "Look at the log of that node for lines about its audit log. If there are none, somebody may have kept it from signing: see 'When a log is not signed' in the manual's page 'Audit log'.",
+	}
+	opened := s.notary.Load()
+	switch {
+	case slices.Contains(nodes, s.nodeID):
+		t.Detail = "The audit log of this node has not been signed for some minutes: nobody would notice if it was changed."
+	case len(nodes) > 0:
+		t.Detail = "The audit log of another node has not been signed for some minutes, or is shorter than what was signed: " + strings.Join(nodes, ", ") + "."
+	case opened != nil && opened.Uncosigned() >= maxUnsigned:
+		t.Detail = "The audit log of this node has had too few cosignatures of other nodes for some minutes: its proofs do not hold for others."
+	default:
+		return nil
+	}
+	return t
+}

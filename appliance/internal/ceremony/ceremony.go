@@ -1,0 +1,88 @@
+package ceremony
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/userfile"
+)
+
+// Paper is what a custodian keeps. Every line but those of the digits begins with a letter. Before a token has wrapped its keys, the master
+// key is not known.
+func Paper(c *directory.Custodians, s *custodian.Share) string {
+	master := "Master key, as 'custodians set' said it: ________________"
+	if c.Wrapped(1) != nil {
+		master = "Master key " + MasterCheckValue(c)
+	}
+	return fmt.Sprintf("CryptoServe recovery share %d of %d\nCeremony %s of %s; any %d shares of it bring the keys back\nRecovery key %s\n\n%s\n"+
+		"%s\nCustodian: ________________\n",
+		s.Number, c.Shares, c.ID, time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly), c.Needed, RecoveryFingerprint(c), s.Digits(), master)
+}
+
+// Papers returns what each custodian of a ceremony keeps, with the check value of the master key.
+func Papers(c *directory.Custodians, shares []custodian.Share) []string {
+	var list []string
+	for i := range shares {
+		list = append(list, Paper(c, &shares[i]))
+	}
+	return list
+}
+
+// MasterCheckValue is the check value of the first master key, as people compare it.
+func MasterCheckValue(c *directory.Custodians) string {
+	if t := c.Wrapped(1); t != nil {
+		return hex.EncodeToString(t.Check.Master)
+	}
+	return "unknown"
+}
+
+// RecoveryFingerprint is the fingerprint of the recovery key, as people compare it: whoever could put another key into a ceremony could read the backups.
+func RecoveryFingerprint(c *directory.Custodians) string {
+	return directory.FormatFingerprint(sha256.Sum256(c.PublicKey))
+}
+
+// Read reads the description of a ceremony from its file, or from a backup.
+func Read(path string) (*directory.Custodians, error) {
+	m, err := ReadManifest(path)
+	if errors.Is(err, backup.ErrNotBackup) {
+		text, err := host.ReadText(path, userfile.Config)
+		if err != nil {
+			return nil, err
+		}
+		return custodian.Decode(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return FromManifest(&m)
+}
+
+// ReadManifest reads the manifest of a backup file.
+func ReadManifest(path string) (m backup.Manifest, err error) {
+	f, err := os.Open(path) // #nosec G304 -- the operator's own file
+	if err != nil {
+		return m, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	return backup.ReadManifest(f)
+}
+
+// FromManifest returns what a backup has for custodians.
+func FromManifest(m *backup.Manifest) (*directory.Custodians, error) {
+	i := slices.IndexFunc(m.Recovery, func(b backup.Blob) bool { return b.Name == fleet.RecoveryBlob })
+	if i < 0 {
+		return nil, fmt.Errorf("%s, of cluster %s, has no keys for custodians: it was made before 'cryptoserved custodians set'; use a later backup, "+
+			"or a copy of a token", m.ID, m.Cluster)
+	}
+	return custodian.Parse(m.Recovery[i].Data)
+}

@@ -1,0 +1,56 @@
+package ceremony
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secret"
+)
+
+// TestCustodiansOfBackups reads what backups have for custodians, or say that they have nothing.
+func TestCustodiansOfBackups(t *testing.T) {
+	c, _, err := custodian.New(2, 2, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Keys = []directory.CustodianKeys{{Generation: 1, Transfer: directory.KeyTransfer{Check: directory.KeyCheckValues{Master: []byte{1, 2, 3, 4, 5, 6, 7, 8}}}}}
+	data, err := command.Marshal(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := func(blobs ...backup.Blob) string {
+		var b bytes.Buffer
+		m := backup.Manifest{
+			ID: "backup_20251009t080000z_0123456789abcdef", Cluster: "cluster_1", Node: "node_1", CreatedAt: time.UnixMilli(1760000000000).UTC(), Index: 1,
+			Term: 1, StateDigest: make([]byte, 32), Records: 1, MasterKCV: make([]byte, 8), Program: "devel", Commands: 3, Recovery: blobs,
+		}
+		if _, err := backup.Write(&b, secret.New(make([]byte, 32)), m, func(io.Writer) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+		path := filepath.Join(t.TempDir(), "b.csbackup")
+		if err := os.WriteFile(path, b.Bytes(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	got, err := Read(file(backup.Blob{Name: fleet.RecoveryBlob, Data: data}))
+	if err != nil || got.ID != c.ID || MasterCheckValue(got) != "0102030405060708" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if _, err := Read(file()); err == nil || !strings.Contains(err.Error(), "cluster_1, has no keys for custodians") {
+		t.Errorf("an older backup: %v", err)
+	}
+	if _, err := Read(file(backup.Blob{Name: fleet.RecoveryBlob, Data: data[:len(data)-1]})); err == nil {
+		t.Error("a description that was cut was read")
+	}
+}

@@ -1,0 +1,201 @@
+package health
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/cluster"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/hsm"
+)
+
+// Unprovisioned is what a node says before its first run: nothing about its machine.
+var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.Reason{{
+	Code: wire.StateUnprovisioned, Detail: "This node has not been set up.",
+	NextStep: "Run 'cryptoserve init' on its machine, or let it join a cluster with 'cryptoserve join CODE'.",
+}}}
+
+// auditRecordRoom is more than the audit record of one operation needs, in bytes. With less left and no next segment the
+// node refuses operations, so it must not be sent any. Batches have longer records and are refused earlier.
+const auditRecordRoom = 8192
+
+// diskWarningDays is how many days before the disk of the audit log is full its operator is told.
+const diskWarningDays = 21
+
+// NoQuorum describes a node that has lost contact with the quorum.
+const NoQuorum = "The node has no contact with a majority of the cluster, so it cannot know whether rights were taken away. " +
+	"It serves contexts with consistency strict only, and those only when the majority answers."
+
+// Report is what the states of the parts mean for the node. Its reasons are in the order of the parts.
+type Report struct {
+	State   string
+	Reasons []wire.Reason
+}
+
+// Conditions is how this node stands with the rest of the cluster.
+type Conditions struct {
+	Current    bool   // it may answer from its records
+	RejectedBy int    // how many nodes do not accept it as a member
+	Socket     string // path of the local socket; empty for none
+	Upgrade    *fleet.Upgrade
+	Notices    []fleet.Notice
+	Backups    *fleet.Trouble
+
+	SplitBrain   *fleet.Trouble
+	Certificates *fleet.Trouble
+	Clock        *fleet.Trouble
+	MasterKey    *fleet.Trouble
+	Rotation     *fleet.Trouble
+	Reload       *fleet.Trouble // the configuration that was read again
+	AuditLog     *fleet.Trouble // a signed log that was changed
+	Unsigned     *fleet.Trouble // a log that is not signed any more
+	Sinks        []*fleet.Trouble
+	PreviousCA   string // that the former certificate of the cluster CA ends
+}
+
+// Evaluate says what the node is, why, and what to do. Anybody may ask, so no text of the system, such as a path, is in it.
+// The exception is the local socket of a blocked node, which the operator must pass to a command.
+func Evaluate(token hsm.Status, grace time.Duration, records audit.Status, raft cluster.Status, c Conditions, now time.Time) Report {
+	r := Report{State: wire.StateOperational, Reasons: []wire.Reason{}}
+	r.addHSM(token, grace, now)
+	r.addAudit(records)
+	switch {
+	case !c.Current && c.RejectedBy > 0:
+		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum+" Other nodes do not accept it as a member.", "Look at 'cryptoserve cluster members' on "+
+			"another node. If this one was removed, stop it; to use the machine again clear its data directory and token and join as a new node.")
+	case !c.Current && raft.Voteless != "":
+		r.add(wire.StateFailed, fault.StaleReplica, "The node does not serve yet: "+raft.Voteless+".",
+			nonVoterNextStep(raft, c.Socket))
+	case !c.Current:
+		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum, "Look at the network between the nodes, at the other nodes and at the disk of this "+
+			"one; the node resumes automatically when it reaches a majority.")
+	case !raft.Healthy:
+		r.add(wire.StateDegraded, fault.LedgerUnavailable, "Changes cannot be recorded. Encrypt and decrypt go on.",
+			"Look at the disk of the data directory: space, health and speed. The node's log says why.")
+	}
+	if raft.PutBack && raft.Voteless == "" {
+		outcome := "Other nodes gave it what was missing."
+		if raft.Resumed {
+			outcome = "An operator resumed the cluster without all nodes, so writes may be lost."
+		}
+		r.Reasons = append(r.Reasons, wire.Reason{
+			Code:     "records-put-back",
+			Detail:   "When this node started, its records were those of an older copy. " + outcome,
+			NextStep: "Find out who put back its disk, folder or virtual machine: two nodes at a time lose changes. A restart ends this notice.",
+		})
+	}
+	r.addFinding(c.SplitBrain)
+	r.addFinding(c.Backups)
+	r.addFinding(c.Certificates)
+	r.addFinding(c.MasterKey)
+	r.addFinding(c.Rotation)
+	r.addFinding(c.Reload)
+	r.addFinding(c.AuditLog)
+	r.addFinding(c.Unsigned)
+	for _, t := range c.Sinks {
+		r.addFinding(t)
+	}
+	if t := c.Clock; t != nil { // the node serves normally, so its state stays
+		r.Reasons = append(r.Reasons, wire.Reason{Code: t.Code, Detail: t.Detail, NextStep: t.NextStep})
+	}
+	if c.PreviousCA != "" { // nothing is wrong with the node either
+		r.Reasons = append(r.Reasons, wire.Reason{
+			Code: "certificate-ends", Detail: c.PreviousCA, NextStep: "Give them the certificate that 'cryptoserve cluster ca' prints.",
+		})
+	}
+	if u := c.Upgrade; u != nil { // nothing is wrong with the node, so its state stays
+		r.Reasons = append(r.Reasons, wire.Reason{Code: "upgrade-not-finalised", Detail: u.Detail, NextStep: u.NextStep})
+	}
+	for _, notice := range c.Notices {
+		r.Reasons = append(r.Reasons, wire.Reason{Code: notice.Code, Detail: notice.Detail, NextStep: notice.NextStep})
+	}
+	return r
+}
+
+func (r *Report) add(state string, kind fault.Kind, detail, next string) {
+	r.addCode(state, kind.Code(), detail, next)
+}
+
+func (r *Report) addCode(state, code, detail, next string) {
+	if r.State != wire.StateFailed {
+		r.State = state
+	}
+	r.Reasons = append(r.Reasons, wire.Reason{Code: code, Detail: detail, NextStep: next})
+}
+
+// addFinding adds what does not keep the node from serving.
+func (r *Report) addFinding(t *fleet.Trouble) {
+	if t != nil {
+		r.addCode(wire.StateDegraded, t.Code, t.Detail, t.NextStep)
+	}
+}
+
+func (r *Report) addHSM(token hsm.Status, grace time.Duration, now time.Time) {
+	if !token.Down {
+		return
+	}
+	what, next := "The token does not answer", "Reconnect the token, or look at its own log; the node reconnects automatically."
+	if token.PINRefused {
+		what, next = "The token refused the PIN", "Correct the PIN file, or connect the right token, and restart the node: it does not try a refused PIN again."
+	}
+	if left := grace - now.Sub(token.Since); left > 0 {
+		r.add(wire.StateDegraded, fault.HSMUnavailable, what+"; cached keys serve for "+left.Round(time.Second).String()+" more.", next)
+	} else {
+		r.add(wire.StateFailed, fault.HSMUnavailable, what+"; it has not served since "+token.Since.UTC().Format(time.RFC3339)+".", next)
+	}
+}
+
+func (r *Report) addAudit(records audit.Status) {
+	switch {
+	case records.Latched:
+		r.add(wire.StateFailed, fault.AuditUnavailable, "Audit records cannot be written; the node's log says why.",
+			"Mend the disk of the audit folder, run 'cryptoserved audit verify DIR' on it, then restart the node.")
+	case auditFull(records):
+		r.add(wire.StateFailed, fault.AuditUnavailable, "There is no room for another audit record.",
+			"Free space on the disk of the audit folder; the node then resumes automatically.")
+	case records.SpareMissing:
+		r.add(wire.StateDegraded, fault.AuditUnavailable, "There is no room for the next audit segment.",
+			"Free space on the disk of the audit folder; when the current segment is full, operations are refused.")
+	case records.DaysLeft > 0 && records.DaysLeft <= diskWarningDays:
+		r.addCode(wire.StateDegraded, "audit-disk-filling", fmt.Sprintf("The disk of the audit log is full in about %d days if the log goes on "+
+			"growing as it does. Then operations are refused.", records.DaysLeft),
+			"Give the disk of the audit folder more space, or set a shorter audit.keep in the node's configuration file.")
+	}
+}
+
+// shellSafe matches a word that needs no quoting.
+var shellSafe = regexp.MustCompile(`^[\w/.+-]+$`)
+
+// nonVoterNextStep tells the operator what to do about a node that has no vote yet. socket is the path of its local
+// socket, empty if it has none.
+func nonVoterNextStep(status cluster.Status, socket string) string {
+	switch {
+	case status.Blocked != nil && socket != "":
+		command, risk := "cryptoserve cluster resume", " Nothing is lost unless a node was restored from an older copy."
+		if socket != wire.NodeSocket {
+			if !shellSafe.MatchString(socket) {
+				socket = strconv.Quote(socket)
+			}
+			command += " --socket " + socket
+		}
+		if status.Blocked.RolledBack {
+			command, risk = command+" --accept-data-loss", " Writes that only the stopped nodes have are then lost."
+		}
+		return "Start the stopped nodes. If that is not possible, run '" + command + "' on this node's host, " +
+			"as root or the service account." + risk
+	case status.Waits:
+		return "Start the stopped nodes. If a quorum cannot be restored, follow bad-days/most-nodes-gone.md."
+	default:
+		return "Wait for the node to catch up. If this persists, run 'cryptoserve status' on the other nodes."
+	}
+}
+
+// AuditWritable reports whether the audit log can take another record.
+func AuditWritable(s audit.Status) bool { return !s.Latched && !auditFull(s) }
+
+func auditFull(s audit.Status) bool { return s.SpareMissing && s.BytesLeft < auditRecordRoom }

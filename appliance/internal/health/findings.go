@@ -1,0 +1,140 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"cryptoserve/appliance/finding"
+	"cryptoserve/engine/audit/sink"
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+)
+
+const (
+	// maxSinkOutage is how long a collector may take nothing, and maxSinkLag how old a record may be that it lacks, until a person is told.
+	maxSinkOutage = 2 * time.Minute
+	maxSinkLag    = 15 * time.Minute
+)
+
+// SinkFindings says which collectors are behind, and which will never have some records.
+func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Trouble) {
+	for i := range sinks {
+		s := &sinks[i]
+		silent := !s.Failing.IsZero() && now.Sub(s.Failing) > maxSinkOutage
+		if silent || !s.Oldest.IsZero() && now.Sub(s.Oldest) > maxSinkLag {
+			t := &fleet.Trouble{
+				Code: "audit-sink-behind", Detail: fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
+				NextStep: "Look at the collector and the way to it; the node's log says what went wrong. The records wait in the audit log.",
+			}
+			if !s.Oldest.IsZero() {
+				t.Detail += ", the oldest of " + formatMinute(s.Oldest)
+			}
+			if silent {
+				t.Detail += "; its collector has taken nothing since " + formatMinute(s.Failing)
+			}
+			t.Detail += "."
+			list = append(list, t)
+		}
+		if s.Lost.Records > 0 {
+			list = append(list, &fleet.Trouble{
+				Code: "audit-sink-gap", Detail: fmt.Sprintf("%d audit records, from %d to %d, were removed before the sink %s had sent them.",
+					s.Lost.Records, s.Lost.First, s.Lost.Last, s.Name),
+				NextStep: "If the collector must have them, send them from a copy of the audit log. A restart of the node ends this notice.",
+			})
+		}
+		if s.Refused.Records > 0 {
+			list = append(list, &fleet.Trouble{
+				Code: "audit-sink-gap", Detail: fmt.Sprintf("The collector of the sink %s refused %d audit records, from %d to %d, and has only their numbers and hashes.",
+					s.Name, s.Refused.Records, s.Refused.First, s.Refused.Last),
+				NextStep: "The node's log says what it answered: often it must take larger records, up to 300 KB. 'cryptoserved audit print' shows the records. " +
+					"A restart of the node ends this notice.",
+			})
+		}
+	}
+	return list
+}
+
+// BackupFindings returns what the operator should know about backups, apart from what degrades the node. A development
+// node reports nothing until backups are used on it.
+func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
+	if dev && !s.Scheduled && !s.Expected {
+		return nil
+	}
+	for _, t := range s.Warnings {
+		list = append(list, finding.Finding{Code: t.Code, Detail: t.Detail, NextStep: t.NextStep})
+	}
+	switch {
+	case dev:
+	case !s.Scheduled:
+		list = append(list, finding.Finding{
+			Code: "backup-unscheduled", Detail: "No backups are scheduled, so new keys are not backed up automatically.",
+			NextStep: "Configure backup.targets, then run 'cryptoserve backup schedule --every 1h --target NAME'.",
+		})
+	case s.OnHost:
+		list = append(list, finding.Finding{
+			Code: "backup-on-host", Detail: "Scheduled backups are stored on the node's own disk and would be lost with it.",
+			NextStep: "If the target should be a share, mount it. Otherwise add a share or bucket to backup.targets and " +
+				"run 'cryptoserve backup schedule --target NAME'.",
+		})
+	}
+	return list
+}
+
+// BackupTimes returns when the latest retrievable backup was created and when a rehearsal last succeeded; zero is never.
+// Until the target has been checked, it relies on the recorded runs.
+func BackupTimes(s fleet.BackupStatus, runs []*directory.BackupRun) (made, rehearsed time.Time) {
+	if made, rehearsed = lastBackups(runs); s.Checked {
+		made = s.Latest
+	}
+	return made, rehearsed
+}
+
+// lastBackups returns when the last good backup was made, and one last rehearsed with success; zero is never.
+func lastBackups(runs []*directory.BackupRun) (made, rehearsed time.Time) {
+	for _, run := range runs {
+		switch {
+		case !run.Good() || run.Restore:
+		case run.Rehearse:
+			rehearsed = time.UnixMilli(run.At)
+		default:
+			made = time.UnixMilli(run.At)
+		}
+	}
+	return made, rehearsed
+}
+
+// Describe summarizes a healthy node. members is nil while the status of the cluster is unknown.
+func Describe(members *fleet.ClusterStatus, backups fleet.BackupStatus, runs []*directory.BackupRun) string {
+	text := "This node serves, and there is no other."
+	if members != nil && members.Quorum.Voters > 1 {
+		text = fmt.Sprintf("%d nodes serve, %d may fail.", members.Quorum.Healthy, max(members.Quorum.Spare(), 0))
+	}
+
+	if !backups.Checked {
+		return text + " This node has not checked the latest backup."
+	}
+	made, rehearsed := BackupTimes(backups, runs)
+	if made.IsZero() {
+		return text + " There is no backup."
+	}
+	text += " Last backup " + formatMinute(made)
+	if rehearsed.IsZero() {
+		return text + ", none rehearsed."
+	}
+	return text + ", rehearsed " + formatMinute(rehearsed) + "."
+}
+
+func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+
+// UntrustedClock returns the finding for a reading of the clock guard that is not trusted.
+func UntrustedClock(r clock.Reading) *fleet.Trouble {
+	return &fleet.Trouble{
+		Code: "clock-untrusted",
+		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node can only verify %s. Until this is "+
+			"resolved, keys, tenants and audit records are deleted by running time only, and no backups are pruned.",
+			formatMinute(r.Wall), formatMinute(r.Reference)),
+		NextStep: "Correct the host's clock. If it is already correct, for example after a long outage or a restore, " +
+			"run 'cryptoserve cluster confirm-clock'.",
+	}
+}

@@ -1,0 +1,24 @@
+package host
+
+import (
+	"crypto/fips140"
+	"errors"
+
+	"cryptoserve/engine/crypto/algs"
+)
+
+// CheckFIPS refuses to start a node with fips.mode enabled whose program does not have a frozen Go Cryptographic Module in
+// its FIPS mode. The module has run its integrity and self-tests by then: it ends the program when one fails.
+func CheckFIPS(mode algs.Mode) error {
+	if mode != algs.Enabled {
+		return nil
+	}
+	switch {
+	case !fips140.Enabled():
+		return errors.New("fips.mode is enabled, and the Go Cryptographic Module is not in its FIPS mode: remove fips140=off from GODEBUG")
+	case !algs.FrozenModule(fips140.Version()):
+		return errors.New("fips.mode is enabled, and this program was built without a frozen Go Cryptographic Module: " +
+			"install the release build, or build with `make build`, which sets GOFIPS140=v1.0.0")
+	}
+	return nil
+}

@@ -1,0 +1,32 @@
+package host
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"cryptoserve/engine/crypto/algs"
+)
+
+// TestFIPSNeedsAFrozenModule: the test program has the module of the toolchain's source, in its FIPS mode or not.
+func TestFIPSNeedsAFrozenModule(t *testing.T) {
+	const variable = "CRYPTOSERVE_TEST_FIPS"
+	if os.Getenv(variable) != "" {
+		t.Log(CheckFIPS(algs.Enabled))
+		return
+	}
+	for _, mode := range []algs.Mode{algs.Disabled, algs.Preferred} {
+		if err := CheckFIPS(mode); err != nil {
+			t.Errorf("%s: %v", mode, err)
+		}
+	}
+	for debug, want := range map[string]string{"fips140=off": "not in its FIPS mode", "fips140=on": "without a frozen"} {
+		cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
+		cmd.Env = append(os.Environ(), variable+"=1", "GODEBUG="+debug)
+		out, err := cmd.CombinedOutput()
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: %v\n%s", debug, err, out)
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package hsmops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/cluster"
+	"cryptoserve/engine/secret"
+	"cryptoserve/hsm"
+	"cryptoserve/softhsm"
+)
+
+// closeTimeout bounds how long Close waits for the HSM.
+const closeTimeout = 30 * time.Second
+
+// Config is what a Manager works with.
+type Config struct {
+	HSM config.HSMConfig
+	Dir datadir.Dir
+	// Identity may be empty if there is no node. Provision records its progress in it.
+	Identity *datadir.Identity
+	// Cluster returns the replicated state, or nil until it is open. A nil function means that it never is.
+	Cluster func() *cluster.Node
+	// InvitedSince4 is set if the node joins a cluster that has finalized protocol version 4.
+	InvitedSince4 bool
+	Log           *slog.Logger
+}
+
+// Manager owns the connection to a node's HSM. Open, OpenOrCreate or Provision establishes it. Close must be called
+// even if they fail.
+type Manager struct {
+	cfg           config.HSMConfig
+	dir           datadir.Dir
+	identity      *datadir.Identity
+	cluster       func() *cluster.Node
+	invitedSince4 bool
+	log           *slog.Logger
+
+	token *hsm.Token // nil until it is open
+}
+
+// New returns a Manager that is not connected yet.
+func New(c Config) *Manager {
+	if c.Cluster == nil {
+		c.Cluster = func() *cluster.Node { return nil }
+	}
+	return &Manager{
+		cfg: c.HSM, dir: c.Dir, identity: c.Identity, cluster: c.Cluster, invitedSince4: c.InvitedSince4, log: c.Log,
+	}
+}
+
+// Token returns the open HSM, or nil.
+func (m *Manager) Token() *hsm.Token { return m.token }
+
+// Open opens the HSM and logs in, once: a wrong PIN is never retried. It zeroizes pin; if that is empty it uses the
+// configured one.
+func (m *Manager) Open(ctx context.Context, pin secret.Bytes) error {
+	c, store, err := m.cfg.ClientConfig()
+	if err != nil {
+		return err
+	}
+	if c.PIN = pin; c.PIN.Len() == 0 {
+		if c.PIN, err = m.currentPIN(); err != nil {
+			return err
+		}
+	}
+	defer c.PIN.Destroy() // the token keeps a copy of its own
+	c.Generation, c.CheckValue, c.Cluster = m.Generation, m.masterCheckValue, m.hsmCluster
+	c.NodeLabel, c.Log, c.AfterLogin = m.identity.NodeLabel, m.log.With("part", "hsm"), m.afterLogin(c.Module, store)
+	if m.token, err = hsm.Open(ctx, c); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	return nil
+}
+
+// Close closes the HSM if it is open.
+func (m *Manager) Close() error {
+	if m.token == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	return m.token.Close(ctx)
+}
+
+// afterLogin returns what makes a SoftHSM2 token durable after each login and each change of its keys, or nil for any other token. A copy that a
+// full disk has no room for fails nothing: what cannot be kept a second time is still there once.
+func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
+	if store == nil {
+		if softhsm.IsModule(module) {
+			return softhsm.SyncShared
+		}
+		return nil
+	}
+	for _, path := range store.Mended() {
+		m.log.Warn("a power cut had left a file of the token empty; its copy was put back", "file", path)
+	}
+	return func() error {
+		err := store.Sync()
+		if errors.Is(err, softhsm.ErrCopy) {
+			m.log.Error("no copy of the token's files could be kept", "error", err)
+			return nil
+		}
+		return err
+	}
+}
+
+// hsmCluster returns hsm.Config.Cluster.
+func (m *Manager) hsmCluster() hsm.Cluster {
+	id := m.identity
+	// Until the cluster record is known, only a new cluster or the invitation code rules out an older release.
+	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, Untagged: id.Joined && !m.invitedSince4}
+	if c := m.cluster(); c != nil {
+		if record := c.View().Cluster(); record != nil {
+			owner.Untagged = !record.Since4()
+			owner.Inherited = owner.Inherited || record.InheritedKeys
+		}
+	}
+	return owner
+}
+
+// masterCheckValue returns hsm.Config.CheckValue.
+func (m *Manager) masterCheckValue(generation uint32) []byte {
+	if c := m.cluster(); c != nil {
+		for _, key := range c.View().MasterKeys() {
+			if key.Generation == generation {
+				return key.Check.Master
+			}
+		}
+	}
+	return nil
+}
+
+// Generation returns the generation of the master key under which new keys of a tenant are made, or of the cluster if that is empty.
+func (m *Manager) Generation(tenant string) uint32 {
+	if c := m.cluster(); c != nil {
+		return c.View().Generation(tenant)
+	}
+	return 1
+}

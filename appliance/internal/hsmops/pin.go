@@ -1,0 +1,176 @@
+package hsmops
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/hsm"
+)
+
+const (
+	// pinChangeFile is there while nobody knows which of two PINs the token has. It is below DataDir.
+	pinChangeFile = "pin-change.json"
+	// newPINSuffix is what the file with the new PIN is called until it takes the place of the former one.
+	newPINSuffix = ".new"
+)
+
+// pinJournal says what is known of a change that was cut off. It names files, and has no PIN.
+type pinJournal struct {
+	File    string   `json:"file"`    // with the former PIN; the new one is beside it
+	Tried   []string `json:"tried"`   // files whose PIN was tried, or was about to be
+	Refused []string `json:"refused"` // and that the token refused
+}
+
+// ChangePIN changes the user PIN from before to after, and stores the new one in file. The HSM must not be open.
+func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
+	if err := writeNewPIN(file, after); err != nil {
+		return fmt.Errorf("nothing was changed, for the new PIN could not be stored: %w", host.WithAdvice(err, filepath.Dir(file)))
+	}
+	c, store, err := m.cfg.ClientConfig()
+	if err != nil {
+		return err
+	}
+	c.PIN, c.Log, c.AfterLogin = before, m.log.With("part", "hsm"), m.afterLogin(c.Module, store)
+	change := &pinJournal{File: file}
+	err = hsm.ChangePIN(c, after, func() error { return m.writePINJournal(change) })
+	if errors.Is(err, hsm.ErrPINKept) {
+		return errors.Join(err, m.commitPIN(change, file))
+	}
+	if err != nil {
+		return fmt.Errorf("it is not known whether the token has the new PIN: run the same command again: %w", err)
+	}
+	_, err = m.FinishPINChange()
+	return err
+}
+
+// writeNewPIN writes a PIN into a file beside another one, for the same user.
+func writeNewPIN(file string, pin secret.Bytes) error {
+	path := file + newPINSuffix
+	if err := atomicfile.Replace(path, append(slices.Clone(pin.Reveal()), '\n')); err != nil {
+		return err
+	}
+	if owner := host.OwnerOf(file); owner != os.Geteuid() {
+		return os.Chown(path, owner, -1)
+	}
+	return nil
+}
+
+// currentPIN reads the PIN that the node has, also after a change that was cut off.
+func (m *Manager) currentPIN() (secret.Bytes, error) {
+	file, err := m.FinishPINChange()
+	switch {
+	case file == "" && err != nil:
+		return secret.Bytes{}, err
+	case file == "":
+		return m.cfg.ReadPIN()
+	case err != nil: // the right PIN is there, in another place
+		m.log.Error("a change of the PIN was cut off and is not finished", "error", err)
+	}
+	return host.ReadPIN(file)
+}
+
+// FinishPINChange ends a change that was cut off: it finds out which PIN the token has, tries each at most once unless it must be the right one,
+// and keeps that. It returns the file that has it, empty if no change was begun.
+func (m *Manager) FinishPINChange() (file string, err error) {
+	raw, err := os.ReadFile(m.dir.Path(pinChangeFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	change := new(pinJournal)
+	if err := json.Unmarshal(raw, change); err != nil {
+		return "", fmt.Errorf("%s is damaged: %w", pinChangeFile, err)
+	}
+	next := change.File + newPINSuffix
+	if there, err := host.Exists(next); err != nil {
+		return "", err
+	} else if !there { // it has taken its place
+		return change.File, m.commitPIN(change, change.File)
+	}
+	for _, try := range [][2]string{{next, change.File}, {change.File, next}, {next, change.File}} {
+		file, other := try[0], try[1]
+		if slices.Contains(change.Refused, file) || slices.Contains(change.Tried, file) && !slices.Contains(change.Refused, other) {
+			continue
+		}
+		err := m.tryPIN(change, file)
+		if err == nil {
+			if err := m.commitPIN(change, file); err != nil {
+				return file, err
+			}
+			return change.File, nil
+		}
+		if !errors.Is(err, hsm.ErrPIN) {
+			return "", err
+		}
+	}
+	return "", fmt.Errorf("%w: a change of the PIN was cut off, and the token takes neither the PIN in %s nor the one in %s: find the right one with the vendor's tool, "+
+		"write it into the first, and remove the second and %s", hsm.ErrPIN, change.File, next, m.dir.Path(pinChangeFile))
+}
+
+// tryPIN logs in with the PIN of a file. That it is tried is written down before, and that it was refused after.
+func (m *Manager) tryPIN(change *pinJournal, file string) error {
+	c, store, err := m.cfg.ClientConfig()
+	if err != nil {
+		return err
+	}
+	if c.PIN, err = host.ReadPIN(file); err != nil {
+		return err
+	}
+	defer c.PIN.Destroy()
+	c.Log, c.AfterLogin = m.log.With("part", "hsm"), m.afterLogin(c.Module, store)
+	before := change.Tried
+	change.Tried = append(slices.Clip(before), file)
+	if err := m.writePINJournal(change); err != nil {
+		return err
+	}
+	err = hsm.CheckPIN(c)
+	switch {
+	case errors.Is(err, hsm.ErrPIN):
+		change.Refused = append(change.Refused, file)
+	case err != nil:
+		change.Tried = before // the token did not answer
+	default:
+		return nil
+	}
+	return errors.Join(err, m.writePINJournal(change))
+}
+
+func (m *Manager) writePINJournal(change *pinJournal) error {
+	raw, err := json.Marshal(change)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(m.dir.Path(pinChangeFile), raw)
+}
+
+// commitPIN has the former file hold the PIN of one of the two, and ends the change.
+func (m *Manager) commitPIN(change *pinJournal, valid string) error {
+	var err error
+	if valid == change.File {
+		if err = os.Remove(change.File + newPINSuffix); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+	} else {
+		err = os.Rename(valid, change.File)
+	}
+	if err == nil {
+		err = atomicfile.SyncDir(filepath.Dir(change.File))
+	}
+	if err != nil {
+		return fmt.Errorf("the PIN of the token could not be stored: %w", host.WithAdvice(err, filepath.Dir(change.File)))
+	}
+	if err := os.Remove(m.dir.Path(pinChangeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return atomicfile.SyncDir(string(m.dir))
+}

@@ -1,0 +1,191 @@
+package hsmops
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/secret"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/hsm"
+	"cryptoserve/softhsm"
+)
+
+// Provision opens the HSM during initial setup and gives it its keys: new ones, or those it has if the identity adopts
+// it.
+func (m *Manager) Provision(ctx context.Context) error {
+	if m.identity.TokenAdopted {
+		if err := m.Open(ctx, secret.Bytes{}); err != nil {
+			return err
+		}
+		if err := m.token.Load(ctx); err != nil {
+			return fmt.Errorf("the token cannot be adopted as it is; nothing in it was changed: %w", err)
+		}
+		return nil
+	}
+	if m.cfg.External() {
+		return m.provisionExternal(ctx)
+	}
+	if err := m.createSoftHSM(); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	if err := m.Open(ctx, secret.Bytes{}); err != nil {
+		return err
+	}
+	if err := m.token.Provision(ctx); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	return m.syncSoftHSM()
+}
+
+// provisionExternal makes the keys in a token that somebody has made ready. Those that a first run had made before it was cut off are used:
+// they have protected nothing yet.
+func (m *Manager) provisionExternal(ctx context.Context) error {
+	if err := m.Open(ctx, secret.Bytes{}); err != nil {
+		return err
+	}
+	there, err := m.token.Provisioned(ctx)
+	if err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	serial, err := m.token.Serial(ctx)
+	if err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	if there && m.identity.TokenEmpty && (m.identity.EmptyToken == "" || m.identity.EmptyToken == serial) {
+		creator, err := m.token.Creator(ctx, 1)
+		if err != nil {
+			return fmt.Errorf("token: %w", err)
+		}
+		if creator != keys.OtherCluster { // otherwise Provision rejects the HSM
+			return m.token.Load(ctx)
+		}
+	}
+	if there && m.identity.KeysOf != "" {
+		own, err := m.token.ProvisionedBy(ctx, m.identity.KeysOf)
+		if err != nil {
+			return fmt.Errorf("token: %w", err)
+		}
+		if own {
+			return m.token.Load(ctx)
+		}
+	}
+	if !there {
+		m.identity.TokenEmpty, m.identity.EmptyToken = true, serial
+		if err := m.dir.WriteUnfinished(m.identity); err != nil {
+			return err
+		}
+	}
+	if err := m.token.Provision(ctx); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	return nil
+}
+
+// createSoftHSM creates a SoftHSM2 token. It uses the PIN files that exist and writes random PINs to those that don't.
+func (m *Manager) createSoftHSM() error {
+	c := m.cfg
+	if err := c.CheckNewToken(); err != nil {
+		return err
+	}
+	store, err := softhsm.Create(c.SoftHSMDir)
+	if err != nil {
+		return err
+	}
+	pin, err := readOrCreatePIN(c.PINPath())
+	if err != nil {
+		return err
+	}
+	defer pin.Destroy()
+	soPIN, err := readOrCreatePIN(c.NewSOPINPath())
+	if err != nil {
+		return err
+	}
+	defer soPIN.Destroy()
+	module, _, err := c.Library()
+	if err != nil {
+		return err
+	}
+	return hsm.InitTokenWith(hsm.Config{Module: module, Env: store.Env(), TokenLabel: c.TokenLabel, PIN: pin}, soPIN)
+}
+
+// readOrCreatePIN returns the PIN in path, after generating one if the file does not exist.
+func readOrCreatePIN(path string) (secret.Bytes, error) {
+	there, err := host.Exists(path)
+	if err == nil && !there {
+		pin := newPIN()
+		defer pin.Destroy()
+		if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
+			err = atomicfile.Create(path, pin.Reveal())
+		}
+	}
+	if err != nil {
+		return secret.Bytes{}, err
+	}
+	return host.ReadPIN(path)
+}
+
+// OpenOrCreate opens the HSM, creating a SoftHSM2 token first if NeedsNewToken says so. setCreating persists whether a
+// token is being created; its last value is passed as interrupted.
+func (m *Manager) OpenOrCreate(ctx context.Context, interrupted bool, setCreating func(bool) error) error {
+	create, err := m.cfg.NeedsNewToken(interrupted)
+	if err != nil {
+		return err
+	}
+	if !create {
+		if interrupted {
+			if err := setCreating(false); err != nil {
+				return err
+			}
+		}
+		return m.Open(ctx, secret.Bytes{})
+	}
+	if err := softhsm.Remove(m.cfg.SoftHSMDir); err != nil {
+		return err
+	}
+	if err := setCreating(true); err != nil {
+		return err
+	}
+	if err := m.createSoftHSM(); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	if err := m.Open(ctx, secret.Bytes{}); err != nil {
+		return err
+	}
+	if err := m.syncSoftHSM(); err != nil {
+		return err
+	}
+	return setCreating(false)
+}
+
+// Sync makes a SoftHSM2 token durable.
+func (m *Manager) Sync() error {
+	if !m.cfg.External() {
+		return m.syncSoftHSM()
+	}
+	if module, _, err := m.cfg.Library(); err != nil || !softhsm.IsModule(module) {
+		return err
+	}
+	return softhsm.SyncShared()
+}
+
+// syncSoftHSM makes the new token durable, before anything says that it is there.
+func (m *Manager) syncSoftHSM() error {
+	store, err := softhsm.Open(m.cfg.SoftHSMDir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(store.Sync(), atomicfile.SyncDir(string(m.dir)))
+}
+
+func newPIN() secret.Bytes {
+	var b [16]byte
+	rand.Read(b[:])
+	return secret.New([]byte(hex.EncodeToString(b[:])))
+}

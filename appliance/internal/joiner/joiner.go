@@ -1,0 +1,336 @@
+package joiner
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"cryptoserve/api/join"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/hsmops"
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/cluster/transport"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
+	"cryptoserve/hsm"
+)
+
+const (
+	// pollInterval is how often the joining node asks whether it was approved.
+	pollInterval = time.Second
+	// stepTimeout bounds each step but the wait for the operator: the token makes an RSA-4096 pair in one of them.
+	stepTimeout = 2 * time.Minute
+	// maxSkew is how far the clock of a node that joins may be off. With more than five minutes the nodes refuse each other's certificates.
+	maxSkew = time.Minute
+)
+
+// journal is what datadir.JoinFile holds.
+type journal struct {
+	Code   string `json:"code"`
+	NodeID string `json:"node_id"`
+	// MakesToken says that the token's files are being made: those of a try that was cut off there are no token.
+	MakesToken bool `json:"makes_token,omitempty"`
+	// Asked is the request as it was sent. The same again has the same answer, while another one would need a new code.
+	Asked   *join.Request `json:"asked,omitempty"`
+	Request string        `json:"request,omitempty"` // its id, once it was accepted
+	// Adopted says that this node made its own key beside keys that were there.
+	Adopted bool `json:"adopted,omitempty"`
+	// Complete says that the token has the keys: only the cluster does not know yet.
+	Complete bool `json:"complete,omitempty"`
+}
+
+// Finish removes what the join of a node has left, and says that it joined. It refuses a node that was there before.
+func Finish(dir datadir.Dir, id *datadir.Identity, code string, out io.Writer) error {
+	path := dir.Path(datadir.JoinFile)
+	raw, err := os.ReadFile(path)
+	var p journal
+	if err != nil || json.Unmarshal(raw, &p) != nil || p.Code != code || p.NodeID != id.NodeID {
+		return fmt.Errorf("%s holds a node already: choose an empty data directory", dir)
+	}
+	if err := os.Remove(path); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "joined %s as %s\n", id.ClusterID, id.NodeID)
+	return err
+}
+
+// Config describes a join.
+type Config struct {
+	// Node is the configuration of the joining node. The caller holds the lock of its data directory.
+	Node config.Config
+	// Settings are stored in the identity; empty for none.
+	Settings json.RawMessage
+	Method   directory.JoinMethod
+	Code     string // the invitation code
+	Program  string // version of this program
+	// Out receives the progress and the fingerprint for the operator.
+	Out io.Writer
+	// OnRequest is called with what the operator must approve. It may be nil.
+	OnRequest func(id, fingerprint string)
+	Log       *slog.Logger
+}
+
+// attempt is a running join.
+type attempt struct {
+	Config
+	code     join.Code
+	journal  journal
+	identity *datadir.Identity
+	device   *hsmops.Manager
+	client   *join.Client
+}
+
+// Run joins the cluster of an invitation. It returns, with the HSM closed, when the node can be started.
+func Run(ctx context.Context, c Config) (err error) {
+	if c.Node.Cluster.Listen == "" {
+		return errors.New("cluster.listen is not set: the other nodes could not reach this one")
+	}
+	if err := host.CheckClock(host.Now()); err != nil {
+		return err
+	}
+	switch c.Method {
+	case directory.JoinWrap, directory.JoinShared, directory.JoinPreloaded:
+	default:
+		return fmt.Errorf("there is no method %q: choose wrap, shared or preloaded", c.Method)
+	}
+	code, err := join.ParseCode(c.Code)
+	if err != nil {
+		return fmt.Errorf("the invitation code: %w", err)
+	}
+	j := &attempt{Config: c, code: code}
+	if err := j.begin(); err != nil {
+		return err
+	}
+	j.identity = &datadir.Identity{
+		Format: datadir.IdentityFormat, ClusterID: code.ClusterID, NodeID: j.journal.NodeID, Joined: true,
+		CreatedAt: time.Now().UTC().Format(time.RFC3339), Settings: c.Settings,
+	}
+	if c.Method != directory.JoinWrap { // cs-node may be another node's
+		j.identity.NodeLabel = hsm.LabelNode + "-" + strings.TrimPrefix(j.journal.NodeID, "node_")
+	}
+	j.device = hsmops.New(hsmops.Config{
+		HSM: c.Node.HSM, Dir: c.Node.Dir(), Identity: j.identity, InvitedSince4: code.Since4, Log: c.Log,
+	})
+	defer func() { err = errors.Join(err, j.device.Close()) }()
+	err = j.device.OpenOrCreate(ctx, j.journal.MakesToken, func(creating bool) error {
+		j.journal.MakesToken = creating
+		return j.save()
+	})
+	if err != nil {
+		return err
+	}
+	j.client = &join.Client{HTTP: transport.JoinClient(code.Fingerprint, code.ClusterID), Addresses: code.Addresses}
+	if j.journal.Request == "" || j.journal.Asked != nil { // again, so that the fingerprint is shown again
+		if err := j.request(ctx); err != nil {
+			return err
+		}
+	}
+	approved, err := j.awaitApproval(ctx)
+	if err != nil {
+		return err
+	}
+	if err := j.receive(ctx, approved); err != nil {
+		return err
+	}
+	return j.finish(ctx, approved)
+}
+
+// begin reads the progress of an earlier try with the same code, or starts a new one.
+func (j *attempt) begin() error {
+	path := j.Node.Dir().Path(datadir.JoinFile)
+	raw, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		// Configuration and token may be there already. Records without an identity may be somebody's only ones.
+		if err := j.Node.Dir().CheckNoRaftLog(); err != nil {
+			return err
+		}
+	case err != nil:
+		return err
+	default:
+		if err := json.Unmarshal(raw, &j.journal); err != nil {
+			return fmt.Errorf("%s is damaged: %w; remove it and begin again with a new code", path, err)
+		}
+		if j.journal.Code == j.Code {
+			_, _ = fmt.Fprintln(j.Out, "going on with the join that was cut off")
+			return nil
+		}
+		j.Log.Warn("another invitation code was given, so the join that was cut off is given up")
+	}
+	var id [8]byte
+	rand.Read(id[:])
+	j.journal = journal{Code: j.Code, NodeID: "node_" + hex.EncodeToString(id[:])}
+	return j.save()
+}
+
+func (j *attempt) save() error {
+	raw, err := json.Marshal(j.journal)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(j.Node.Dir().Path(datadir.JoinFile), raw)
+}
+
+// request makes the node's keys and asks to join.
+func (j *attempt) request(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if j.journal.Asked == nil {
+		if err := j.prepare(ctx); err != nil {
+			return err
+		}
+	}
+	request := *j.journal.Asked
+	request.Secret = j.code.Secret
+	accepted, err := j.client.Request(ctx, request)
+	if err != nil {
+		if !retryable(err) { // the next try may say something else
+			j.journal.Asked = nil
+			err = errors.Join(err, j.save())
+		}
+		return fmt.Errorf("ask to join: %w", err)
+	}
+	j.journal.Request = accepted.ID
+	if err := j.save(); err != nil {
+		return err
+	}
+	if accepted.Ahead.Abs() > maxSkew { // the same request has the same answer once it is set
+		return skewError(accepted.Ahead)
+	}
+	fingerprint := directory.FormatFingerprint(directory.JoinFingerprint(request.Node, request.NodeKey, request.JoinKey))
+	if j.OnRequest != nil {
+		j.OnRequest(accepted.ID, fingerprint)
+	}
+	_, err = fmt.Fprintf(j.Out, "join %s\nfingerprint %s\nwaiting for an operator: cryptoserve cluster approve %s '%s'\n",
+		accepted.ID, fingerprint, accepted.ID, fingerprint)
+	return err
+}
+
+func skewError(ahead time.Duration) error {
+	where := "ahead of"
+	if ahead < 0 {
+		where = "behind"
+	}
+	return fmt.Errorf("the clock of this machine is %v %s that of the cluster: set it, then run the same command again. %s",
+		ahead.Abs().Round(time.Second), where, host.TimeSyncAdvice)
+}
+
+// prepare makes the node's keys and its request.
+func (j *attempt) prepare(ctx context.Context) error {
+	request := join.Request{
+		Secret: j.code.Secret, Node: j.journal.NodeID, Name: j.Node.Cluster.NodeName(j.journal.NodeID), API: j.Node.Listen, Method: j.Method,
+		Address: j.Node.Cluster.AdvertisedAddress(j.Node.Cluster.Listen), CommandVersion: command.Newest(), Program: j.Program,
+	}
+	if err := j.createKeys(ctx, &request); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	if err := j.device.Sync(); err != nil {
+		return err
+	}
+	if err := request.Sign(nodeSigner{ctx, j.device.Token()}); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	request.Secret = join.Secret{} // it stands in the code
+	j.journal.Asked = &request
+	return j.save()
+}
+
+// awaitApproval waits until an operator has decided.
+func (j *attempt) awaitApproval(ctx context.Context) (*join.Approved, error) {
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		status, err := j.client.Status(ctx, j.journal.Request, j.code.Secret)
+		switch {
+		case err != nil && ctx.Err() == nil && retryable(err):
+			j.Log.Warn("the cluster does not answer; it is asked again", "error", err)
+		case err != nil:
+			return nil, fmt.Errorf("ask whether the join was approved: %w", err)
+		case status.State == directory.JoinDenied:
+			return nil, errors.New("an operator denied the join: ask for a new invitation")
+		case status.Approved != nil:
+			return status.Approved, nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-tick.C:
+		}
+	}
+}
+
+func retryable(err error) bool {
+	switch fault.Of(err) {
+	case fault.Forbidden, fault.Unauthenticated, fault.NotFound, fault.Malformed, fault.Conflict:
+		return false
+	default:
+		return true
+	}
+}
+
+// finish tells the cluster, makes an empty Raft log, and writes what the node starts with. node.json comes last.
+func (j *attempt) finish(ctx context.Context, a *join.Approved) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	dir := j.Node.Dir()
+	j.identity.MasterKCV = hex.EncodeToString(j.device.Token().MasterKCV())
+	j.identity.CACertificate, j.identity.CAKey = a.CACertificate, a.CAKey
+	members, err := peers.OpenMemberList(dir)
+	if err != nil {
+		return err
+	}
+	var known []peers.Member
+	for _, m := range a.Members {
+		known = append(known, peers.Member{ID: m.ID, Address: m.Address, Key: m.Key[:]})
+	}
+	members.Learn(known)
+	if err := members.Save(); err != nil {
+		return err
+	}
+	check := hsmops.CheckValues(j.device.Token().KeyCheckValues())
+	if err := j.client.Complete(ctx, j.journal.Request, j.code.Secret, check, nodeSigner{ctx, j.device.Token()}); err != nil {
+		return fmt.Errorf("tell the cluster that the keys are here: %w", err)
+	}
+	path := dir.Path(datadir.ConfigFile)
+	if there, _ := host.Exists(path); !there { // an existing file may be the operator's
+		if err := j.Node.Write(path); err != nil {
+			return err
+		}
+	}
+	if err := dir.WriteIdentity(j.identity); err != nil {
+		return err
+	}
+	return Finish(dir, j.identity, j.journal.Code, j.Out)
+}
+
+// RunOnce joins, unless an earlier try has joined and the node only did not open then.
+func RunOnce(ctx context.Context, c Config) error {
+	id, err := c.Node.Dir().ReadIdentity()
+	if errors.Is(err, datadir.ErrUnprovisioned) {
+		return Run(ctx, c)
+	}
+	if err != nil {
+		return err
+	}
+	if invitation, err := join.ParseCode(c.Code); err != nil || invitation.ClusterID != id.ClusterID {
+		return fmt.Errorf("this node has joined %s already: restart it, and it opens", id.ClusterID)
+	}
+	err = os.Remove(c.Node.Dir().Path(datadir.JoinFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

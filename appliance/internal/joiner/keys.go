@@ -1,0 +1,86 @@
+package joiner
+
+import (
+	"context"
+	"crypto"
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+
+	"cryptoserve/api/join"
+	"cryptoserve/appliance/internal/hsmops"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/hsm"
+)
+
+// createKeys makes the keys of this node's own in its token, and says which they are.
+func (j *attempt) createKeys(ctx context.Context, in *join.Request) error {
+	if j.Method == directory.JoinWrap {
+		keys, err := j.device.Token().PrepareJoin(ctx)
+		in.NodeKey, in.JoinKey, in.OAEP = keys.Node, keys.Join, string(keys.OAEPHash)
+		return err
+	}
+	if j.journal.Adopted {
+		if err := j.device.Token().Load(ctx); err != nil {
+			return err
+		}
+	} else if err := j.device.Token().AdoptKeys(ctx, hsm.KCVs{}); err != nil {
+		return err
+	}
+	j.journal.Adopted = true
+	if err := j.save(); err != nil {
+		return err
+	}
+	in.Check = hsmops.CheckValues(j.device.Token().KeyCheckValues())
+	public, err := x509.MarshalPKIXPublicKey(j.device.Token().NodeSigner().Public())
+	in.NodeKey = public
+	return err
+}
+
+// receive brings the cluster's keys into this node's token and compares their check values with those of the cluster.
+func (j *attempt) receive(ctx context.Context, a *join.Approved) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if got := sha256.Sum256(a.CACertificate); got != j.code.Fingerprint {
+		return errors.New("the cluster answered with another CA than the one that the invitation names, or the CA was renewed since: ask for a new invitation")
+	}
+	if j.Method == directory.JoinWrap && !j.journal.Complete {
+		if a.Transfer == nil {
+			return errors.New("the approval has no keys in it: ask for a new invitation")
+		}
+		transfer := hsmops.ToTransfer(a.Transfer)
+		transfer.KeyCheckValues = hsm.KCVs(a.Check)
+		if err := j.device.Token().ReceiveKeys(ctx, transfer); err != nil {
+			return fmt.Errorf("token: %w", err)
+		}
+		if err := j.device.Sync(); err != nil {
+			return err
+		}
+	} else if err := j.device.Token().Load(ctx); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	if got := hsmops.CheckValues(j.device.Token().KeyCheckValues()); !got.Equal(&a.Check) {
+		return errors.New("the token holds other keys than the cluster: their check values differ")
+	}
+	j.journal.Complete = true
+	return j.save()
+}
+
+// nodeSigner signs with the node key, which is there before the keys of the cluster are.
+type nodeSigner struct {
+	ctx   context.Context //nolint:containedctx // a crypto.Signer takes none
+	token *hsm.Token
+}
+
+// Public returns nil: nobody asks.
+func (nodeSigner) Public() crypto.PublicKey { return nil }
+
+// Sign signs a SHA-256 digest.
+func (s nodeSigner) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]byte, error) {
+	if len(digest) != sha256.Size {
+		return nil, errors.New("the node key signs SHA-256 digests only")
+	}
+	return s.token.SignAsNode(s.ctx, [sha256.Size]byte(digest))
+}

@@ -1,0 +1,141 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+)
+
+const (
+	partBytes = 256 << 10
+	// partTimeout bounds the wait for one part.
+	partTimeout = 10 * time.Second
+)
+
+// backupListing is a target in a directory of a node, with what is in it.
+type backupListing struct {
+	Target string        `json:"target"`
+	Items  []backup.Item `json:"items"`
+	// Problem is why the directory cannot be read; empty when it can.
+	Problem string `json:"problem,omitempty"`
+}
+
+type backupPartRequest struct {
+	Target string `json:"target"`
+	Name   string `json:"name"`
+	Offset int64  `json:"offset"`
+}
+
+// ServeBackups lets other members list and read the backups in the local directories among targets. Buckets are the
+// same for all nodes.
+func (s *Service) ServeBackups(targets []fleet.BackupTarget) {
+	methodBackups.Handle(s, func(ctx context.Context, _ string, _ None) ([]backupListing, error) {
+		return listBackups(ctx, targets), nil
+	})
+	methodBackupPart.Handle(s, func(_ context.Context, _ string, p backupPartRequest) ([]byte, error) {
+		for _, t := range targets {
+			if d, ok := t.Place.(*backup.Directory); ok && t.Name == p.Target {
+				return d.Part(p.Name, p.Offset, partBytes)
+			}
+		}
+		return nil, errors.New("there is no such directory")
+	})
+}
+
+func listBackups(ctx context.Context, targets []fleet.BackupTarget) (list []backupListing) {
+	for _, t := range targets {
+		if d, ok := t.Place.(*backup.Directory); ok {
+			listing := backupListing{Target: t.Name}
+			var err error
+			if listing.Items, err = d.List(ctx); err != nil {
+				listing.Problem = "its backup target " + t.Name + " cannot be read"
+			}
+			list = append(list, listing)
+		}
+	}
+	return list
+}
+
+// RemoteBackups returns the backup directories of the other members. A member that does not respond is listed with a
+// problem.
+func (s *Service) RemoteBackups(ctx context.Context) []fleet.BackupTarget {
+	return slices.Concat(fanOut(s.Others(), func(m Member) []fleet.BackupTarget {
+		listings, err := query(ctx, s, methodBackups, m)
+		return s.remoteTargets(m, listings, err)
+	})...)
+}
+
+// remoteTargets converts the outcome of methodBackups.
+func (s *Service) remoteTargets(m Member, listings []backupListing, err error) (targets []fleet.BackupTarget) {
+	if err != nil {
+		return []fleet.BackupTarget{{Node: m.ID, Problem: "it does not answer"}}
+	}
+	for _, l := range listings {
+		place := &remoteDirectory{s, m, l}
+		targets = append(targets, fleet.BackupTarget{Name: l.Target, Node: m.ID, Place: place, Problem: l.Problem})
+	}
+	return targets
+}
+
+// remoteDirectory is a directory of another node, to read from.
+type remoteDirectory struct {
+	peers   *Service
+	member  Member
+	listing backupListing
+}
+
+var errRemoteDirectory = fault.New(fault.Conflict, "appliance.backups", "the directory is another node's: only that node writes into it")
+
+// String names the place for people.
+func (d *remoteDirectory) String() string { return "a directory of " + d.member.ID }
+
+// List returns what was in the directory when the node was asked.
+func (d *remoteDirectory) List(context.Context) ([]backup.Item, error) { return d.listing.Items, nil }
+
+// Put refuses.
+func (*remoteDirectory) Put(context.Context, string, io.Reader) error { return errRemoteDirectory }
+
+// Delete refuses.
+func (*remoteDirectory) Delete(context.Context, string) error { return errRemoteDirectory }
+
+// Get returns a reader that fetches one part after the other.
+func (d *remoteDirectory) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	return io.NopCloser(&remoteFile{ctx: ctx, from: d, name: name}), nil
+}
+
+type remoteFile struct {
+	ctx    context.Context //nolint:containedctx // lives as long as the reader
+	from   *remoteDirectory
+	name   string
+	offset int64
+	part   []byte
+}
+
+// Read implements io.Reader.
+func (f *remoteFile) Read(p []byte) (int, error) {
+	if len(f.part) == 0 {
+		request := backupPartRequest{f.from.listing.Target, f.name, f.offset}
+		var err error
+		ctx, cancel := context.WithTimeout(f.ctx, partTimeout)
+		f.part, err = methodBackupPart.Call(ctx, f.from.peers, f.from.member, request)
+		cancel()
+		if err != nil {
+			return 0, fault.Wrap(fault.Unavailable, "appliance.backups", fmt.Sprintf("the node %s, which has the backup, does not answer: start it, or "+
+				"copy the file into a target of this node", f.from.member.ID), err)
+		}
+		if len(f.part) == 0 {
+			return 0, io.EOF
+		}
+		f.offset += int64(len(f.part))
+	}
+	n := copy(p, f.part)
+	f.part = f.part[n:]
+	return n, nil
+}

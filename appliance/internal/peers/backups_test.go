@@ -1,0 +1,37 @@
+package peers
+
+import (
+	"errors"
+	"os"
+	"testing"
+
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/fleet"
+)
+
+// A node that does not answer, or cannot read its directory, is named: it may have backups that count.
+func TestUnreadableRemoteBackupsAreReported(t *testing.T) {
+	path := t.TempDir()
+	place, err := backup.NewDirectory(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	targets := []fleet.BackupTarget{{Name: "local", Place: place}}
+	problem := func(callErr error) string {
+		t.Helper()
+		places := New(Config{}).remoteTargets(Member{ID: "node_2"}, listBackups(t.Context(), targets), callErr)
+		if len(places) != 1 || places[0].Node != "node_2" {
+			t.Fatalf("%+v", places)
+		}
+		return places[0].Problem
+	}
+	if p := problem(nil); p != "" {
+		t.Errorf("a directory that can be read: %s", p)
+	}
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	if problem(nil) == "" || problem(errors.New("it is off")) == "" {
+		t.Error("nobody hears of it")
+	}
+}

@@ -1,0 +1,61 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/usecase"
+)
+
+const (
+	// budgetBatchDelay is how long a node collects before it tells: so long others do not know what it lets pass.
+	budgetBatchDelay = 100 * time.Millisecond
+	// budgetBatchSize is how many budgets one message has.
+	budgetBatchSize = 1000
+)
+
+// ShareBudgets reports the local use of decryption budgets to the other members, until ctx is canceled. It must follow
+// SetEngine. A report to an unreachable member is not repeated: that member has stopped serving by then.
+func (s *Service) ShareBudgets(ctx context.Context) {
+	if s.Standalone() {
+		return
+	}
+	e := s.engine.Load()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-e.SpentNews():
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(budgetBatchDelay):
+		}
+		for batch := range slices.Chunk(e.TakeSpent(), budgetBatchSize) {
+			for _, m := range s.Others() {
+				go s.reportSpent(ctx, m, batch) // an unreachable member must not delay the others
+			}
+		}
+	}
+}
+
+func (s *Service) reportSpent(ctx context.Context, to Member, batch []usecase.Spent) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	if _, err := methodSpent.Call(ctx, s, to, batch); err != nil {
+		s.log.Debug("a node was not told what counts for budgets", "member", to.ID, "error", err)
+	}
+}
+
+// handleSpent counts another member's use of budgets.
+func (s *Service) handleSpent(_ context.Context, _ string, batch []usecase.Spent) (None, error) {
+	e := s.engine.Load()
+	if e == nil {
+		return None{}, errors.New("this node is starting")
+	}
+	e.AddSpent(batch)
+	return None{}, nil
+}

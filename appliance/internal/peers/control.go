@@ -1,0 +1,101 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"cryptoserve/engine/fault"
+)
+
+// StopRequest asks a node to seal itself or to shut down. The calling member has authorized the user.
+type StopRequest struct {
+	By string `json:"by"` // ID of the user
+}
+
+// Seal seals the nodes in ids and returns the error of each. If this node is among them, it calls self last: the
+// others must still trust its certificate.
+func (s *Service) Seal(ctx context.Context, ids []string, by string, self func() error) []error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	return s.stop(ctx, ids, MethodSeal, StopRequest{By: by}, self)
+}
+
+// Shutdown is like Seal, but stops the nodes.
+func (s *Service) Shutdown(ctx context.Context, ids []string, by string, self func() error) []error {
+	// A client that disconnects must not leave the cluster half stopped.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	defer cancel()
+	return s.stop(ctx, ids, MethodShutdown, StopRequest{By: by}, self)
+}
+
+func (s *Service) stop(
+	ctx context.Context, ids []string, method Method[StopRequest, None], request StopRequest, self func() error,
+) []error {
+	errs := make([]error, len(ids))
+	var others sync.WaitGroup
+	for i, id := range ids {
+		if id == s.nodeID {
+			continue
+		}
+		others.Go(func() {
+			m, ok := s.members.Find(id)
+			if !ok || s.Standalone() {
+				errs[i] = errors.New("this node does not know where it is")
+				return
+			}
+			if _, err := method.Call(ctx, s, m, request); err != nil {
+				errs[i] = fmt.Errorf("it does not answer, or has an older program: stop it on its machine: %w", err)
+			}
+		})
+	}
+	others.Wait()
+	for _, id := range ids {
+		if id == s.nodeID {
+			errs[slices.Index(ids, id)] = self()
+		}
+	}
+	return errs
+}
+
+// shutdownTimeout bounds the wait for a member to acknowledge a shutdown.
+const shutdownTimeout = 5 * time.Second
+
+// UpgradeRequest says which user wants it, by their id; empty is somebody on the machine.
+type UpgradeRequest struct {
+	By        string `json:"by"`
+	Interrupt bool   `json:"interrupt,omitempty"`
+}
+
+// UpgradeResponse has the versions from and to which the node changes, or why it does not.
+type UpgradeResponse struct {
+	From    string `json:"from,omitempty"`
+	To      string `json:"to,omitempty"`
+	Refused string `json:"refused,omitempty"`
+	Later   bool   `json:"later,omitempty"` // it may do it when it is asked again
+}
+
+// Upgrade restarts another member into the version that is installed on its host, and returns both versions.
+func (s *Service) Upgrade(ctx context.Context, id string, request UpgradeRequest) (from, to string, err error) {
+	const op = "appliance.upgrade"
+	m, ok := s.members.Find(id)
+	if !ok || s.Standalone() {
+		return "", "", fault.New(fault.Unavailable, op, "this node does not know where the other one is")
+	}
+	response, err := MethodUpgrade.Call(ctx, s, m, request)
+	switch malformed, ok := errors.AsType[decodeError](err); {
+	case ok:
+		return "", "", malformed.error
+	case err != nil:
+		return "", "", fault.Wrap(fault.Unavailable, op,
+			"the node does not answer, or has an older program: run 'cryptoserve upgrade' on its machine", err)
+	case response.Later:
+		return "", "", fault.New(fault.Unavailable, op, response.Refused)
+	case response.Refused != "":
+		return "", "", fault.New(fault.Conflict, op, response.Refused)
+	}
+	return response.From, response.To, nil
+}

@@ -1,0 +1,57 @@
+package peers
+
+import (
+	"context"
+	"slices"
+
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+)
+
+// Facts is what a node reports about itself beyond the replicated state. Later versions may add fields.
+type Facts struct {
+	Token        string                   `json:"token"` // SHA-256 of what tells it from others
+	Check        directory.KeyCheckValues `json:"check"`
+	Certificates []pki.Validity           `json:"certificates"`
+	// MasterTrouble is why a new master key does not come on.
+	MasterTrouble string `json:"master_trouble,omitempty"`
+	// Installed is the version of the program on its machine.
+	Installed string            `json:"installed,omitempty"`
+	State     *fleet.TokenState `json:"state,omitempty"`
+	// Activity is that of fleet.NodeFacts.
+	Activity []fleet.Minute `json:"activity,omitempty"`
+	// Clock is that of fleet.NodeFacts.
+	Clock *clock.Reading `json:"clock,omitempty"`
+	// Generations is that of fleet.NodeFacts.
+	Generations []uint32 `json:"generations,omitempty"`
+}
+
+func (f Facts) toFleet(id string) fleet.NodeFacts {
+	facts := fleet.NodeFacts{ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterTrouble, Installed: f.Installed, State: f.State, Activity: f.Activity}
+	facts.Clock, facts.Generations = f.Clock, f.Generations
+	for _, c := range f.Certificates {
+		facts.Certificates = append(facts.Certificates, fleet.Certificate(c))
+	}
+	return facts
+}
+
+// ServeFacts lets other members fetch the result of local. It returns a function that collects the facts of all active
+// members, this node first, and omits those that do not respond in time.
+func (s *Service) ServeFacts(local func(context.Context) Facts) func(context.Context) []fleet.NodeFacts {
+	methodFacts.Handle(s, func(ctx context.Context, _ string, _ None) (Facts, error) { return local(ctx), nil })
+	return func(ctx context.Context) []fleet.NodeFacts {
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		defer cancel()
+		own := []fleet.NodeFacts{local(ctx).toFleet(s.nodeID)}
+		others := fanOut(s.Others(), func(m Member) []fleet.NodeFacts {
+			facts, err := methodFacts.Call(ctx, s, m, None{})
+			if err != nil {
+				return nil
+			}
+			return []fleet.NodeFacts{facts.toFleet(m.ID)}
+		})
+		return append(own, slices.Concat(others...)...)
+	}
+}

@@ -1,0 +1,98 @@
+package peers
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/cluster"
+	"cryptoserve/engine/record/directory"
+)
+
+func noView() *cluster.View { return nil }
+
+func memberAt(id, address string, key byte) Member {
+	return Member{ID: id, Address: address, Key: bytes.Repeat([]byte{key}, 32)}
+}
+
+// TestMemberListOutlivesTheProcess: a node that starts finds the others before it has replayed its log.
+func TestMemberListOutlivesTheProcess(t *testing.T) {
+	dir := t.TempDir()
+	l, err := OpenMemberList(datadir.Dir(dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Learn([]Member{memberAt("node_a", "a:8444", 1), memberAt("node_b", "b:8444", 2)})
+	if err := l.Save(); err != nil {
+		t.Fatal(err)
+	}
+	if l, err = OpenMemberList(datadir.Dir(dir)); err != nil {
+		t.Fatal(err)
+	}
+	key, ok := l.Key("node_b")
+	if !ok || key != [32]byte(bytes.Repeat([]byte{2}, 32)) {
+		t.Errorf("node_b is %x, %t", key, ok)
+	}
+	if seeds := l.Seeds(); len(seeds) != 2 || seeds[0].Address != "a:8444" {
+		t.Errorf("seeds are %+v", seeds)
+	}
+	if _, ok := l.Key("node_c"); ok {
+		t.Error("a stranger is a member")
+	}
+}
+
+// TestRemovedMembersStayRemoved: what an old member says cannot bring back one that was removed.
+func TestRemovedMembersStayRemoved(t *testing.T) {
+	l, err := OpenMemberList(datadir.Dir(t.TempDir()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	gone := memberAt("node_a", "a:8444", 1)
+	gone.Removed = true
+	l.Learn([]Member{gone})
+	l.Learn([]Member{memberAt("node_a", "a:8444", 1)})
+	if _, ok := l.Key("node_a"); ok {
+		t.Error("a removed node is a member again")
+	}
+	if len(l.Seeds()) != 0 {
+		t.Error("a removed node is a seed")
+	}
+}
+
+// TestInvariant04StrangersOfABadMember: a member tells of a node that the cluster never let in, and is removed. The node is no
+// member for anyone whose state is the newest.
+func TestInvariant04StrangersOfABadMember(t *testing.T) {
+	l, err := OpenMemberList(datadir.Dir(t.TempDir()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.LearnRecords([]directory.Member{{ID: "node_x", Address: "x:8444", Key: [32]byte{1}, Status: directory.MemberActive}})
+	if _, ok := l.Key("node_x"); !ok {
+		t.Fatal("a node that is behind does not listen to the others")
+	}
+	current := true
+	l.current = func() bool { return current }
+	if _, ok := l.Key("node_x"); ok {
+		t.Error("a stranger is a member")
+	}
+	if _, ok := l.Find("node_x"); ok {
+		t.Error("a stranger has an address")
+	}
+}
+
+func TestDamagedMemberList(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, membersFile), []byte("[{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := OpenMemberList(datadir.Dir(dir)); err == nil || !strings.Contains(err.Error(), "remove it") {
+		t.Errorf("got %v", err)
+	}
+	l := &MemberList{view: noView, known: map[string]Member{"node_a": {ID: "node_a", Key: []byte{1}}}}
+	if _, ok := l.Key("node_a"); ok {
+		t.Error("a member with half a key is accepted")
+	}
+}

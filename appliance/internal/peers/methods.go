@@ -1,0 +1,51 @@
+package peers
+
+import (
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/usecase"
+)
+
+// The peer RPCs. Names and messages are released protocol: add fields and methods, but change none. During an upgrade
+// a member may not know a method yet, so every caller must tolerate a failure.
+var (
+	// methodMembers returns the members that a node knows.
+	methodMembers = newMethod("members", empty, asJSON[[]Member]())
+	// methodAuthority returns the certificate of the cluster CA, in DER.
+	methodAuthority = newMethod("authority", empty, asBytes)
+	// methodFacts returns what a node reports about itself.
+	methodFacts = newMethod("facts", empty, asJSON[Facts]())
+	// methodSpent reports the decryptions that the caller has counted against budgets.
+	methodSpent = newMethod("spent", asJSON[[]usecase.Spent](), empty)
+	// methodSplitBrain alerts the previous cluster that the caller left it with force-new and is running.
+	methodSplitBrain = newMethod("split-brain", empty, empty)
+
+	// methodBackups lists the backups in a node's directories.
+	methodBackups = newMethod("backups", empty, asJSON[[]backupListing]())
+	// methodBackupPart returns a part of a backup, or nothing at its end. Backups are encrypted, and every member's HSM
+	// has the key.
+	methodBackupPart = newMethod("backup-part", asJSON[backupPartRequest](), asBytes)
+
+	// methodAudit searches a node's audit log.
+	methodAudit = newMethod("audit", asJSON[audit.Query](), asUnescapedJSON[audit.Found]())
+	// methodWork aggregates a node's audit log.
+	methodWork = newMethod("audit-work", asJSON[audit.WorkQuery](), asUnescapedJSON[audit.Worked]())
+	// methodExtent returns the range of audit records within a time span.
+	methodExtent = newMethod("audit-extent", asJSON[timeSpan](), asUnescapedJSON[audit.Extent]())
+	// methodLines returns lines of a node's audit log as they are stored.
+	methodLines = newMethod("audit-lines", asJSON[audit.LinesQuery](), asBytes)
+
+	// MethodCosign takes the body of an add-checkpoint request (c2sp.org/tlog-witness). It returns the HTTP status as
+	// 2 bytes, big endian, followed by the response body.
+	MethodCosign = newMethod("audit-cosign", asBytes, asBytes)
+	// MethodProve takes an audit.Receipt and returns its proof.
+	MethodProve = newMethod("audit-prove", asText, asBytes)
+	// MethodTile takes the path of a file of the signed log and returns its content.
+	MethodTile = newMethod("audit-tile", asText, asBytes)
+
+	// MethodSeal seals a node.
+	MethodSeal = newMethod("seal", asJSON[StopRequest](), empty)
+	// MethodShutdown stops a node as part of a cluster shutdown.
+	MethodShutdown = newMethod("shutdown", asJSON[StopRequest](), empty)
+	// MethodUpgrade restarts a node into the installed version.
+	MethodUpgrade = newMethod("upgrade", asJSON[UpgradeRequest](), asJSON[UpgradeResponse]())
+)

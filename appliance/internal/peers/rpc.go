@@ -1,0 +1,139 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"cryptoserve/cluster/transport"
+)
+
+// Method is a peer RPC. Its name and its encodings are part of the cluster protocol.
+type Method[Request, Response any] struct {
+	name     string
+	request  codec[Request]
+	response codec[Response]
+}
+
+// None is the request or response of a method that has none.
+type None struct{}
+
+// handler serves one method on encoded messages. from is the ID of the authenticated member.
+type handler func(ctx context.Context, from string, request []byte) ([]byte, error)
+
+func newMethod[Request, Response any](
+	name string, request codec[Request], response codec[Response],
+) Method[Request, Response] {
+	return Method[Request, Response]{name, request, response}
+}
+
+// Handle registers the handler of the method. from is the ID of the calling member. All handlers must be registered
+// before the result of [Service.Network] is used.
+func (m Method[Request, Response]) Handle(
+	s *Service, handle func(ctx context.Context, from string, request Request) (Response, error),
+) {
+	s.handlers[m.name] = func(ctx context.Context, from string, raw []byte) ([]byte, error) {
+		request, err := m.request.decode(raw)
+		if err != nil {
+			return nil, err
+		}
+		response, err := handle(ctx, from, request)
+		if err != nil {
+			return nil, err
+		}
+		return m.response.encode(response)
+	}
+}
+
+// Call calls the method on another member. The service must not be standalone.
+func (m Method[Request, Response]) Call(ctx context.Context, s *Service, to Member, request Request) (Response, error) {
+	return m.callOver(ctx, s.port, to, request)
+}
+
+func (m Method[Request, Response]) callOver(
+	ctx context.Context, port *transport.Transport, to Member, request Request,
+) (response Response, err error) {
+	raw, err := m.request.encode(request)
+	if err != nil {
+		return response, err
+	}
+	if raw, err = port.Call(ctx, transport.Peer{ID: to.ID, Address: to.Address}, m.name, raw); err != nil {
+		return response, err
+	}
+	if response, err = m.response.decode(raw); err != nil {
+		return response, decodeError{err}
+	}
+	return response, nil
+}
+
+// decodeError means that a member responded, but the response is malformed.
+type decodeError struct{ error }
+
+// queryTimeout bounds a call that a member can serve immediately.
+const queryTimeout = 2 * time.Second
+
+// query calls a method that has no request, within queryTimeout.
+func query[Response any](ctx context.Context, s *Service, m Method[None, Response], to Member) (Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	return m.Call(ctx, s, to, None{})
+}
+
+// fanOut calls ask for all members concurrently and returns the results in their order.
+func fanOut[Result any](members []Member, ask func(Member) Result) []Result {
+	results := make([]Result, len(members))
+	var calls sync.WaitGroup
+	for i, m := range members {
+		calls.Go(func() { results[i] = ask(m) })
+	}
+	calls.Wait()
+	return results
+}
+
+// codec converts between a message and its bytes.
+type codec[T any] struct {
+	encode func(T) ([]byte, error)
+	decode func([]byte) (T, error)
+}
+
+var (
+	// empty ignores what it receives, so that a later version can add a message.
+	empty = codec[None]{
+		encode: func(None) ([]byte, error) { return nil, nil },
+		decode: func([]byte) (None, error) { return None{}, nil },
+	}
+	asBytes = verbatim[[]byte]()
+	asText  = verbatim[string]()
+)
+
+func verbatim[T string | []byte]() codec[T] {
+	return codec[T]{
+		encode: func(message T) ([]byte, error) { return []byte(message), nil },
+		decode: func(raw []byte) (T, error) { return T(raw), nil },
+	}
+}
+
+func asJSON[T any]() codec[T] {
+	return codec[T]{
+		encode: func(message T) ([]byte, error) { return json.Marshal(message) },
+		decode: func(raw []byte) (message T, err error) {
+			err = json.Unmarshal(raw, &message)
+			return message, err
+		},
+	}
+}
+
+// asUnescapedJSON is for responses close to the size limit: HTML escaping turns one byte into as many as six.
+func asUnescapedJSON[T any]() codec[T] {
+	c := asJSON[T]()
+	c.encode = func(message T) ([]byte, error) {
+		var raw bytes.Buffer
+		encoder := json.NewEncoder(&raw)
+		encoder.SetEscapeHTML(false)
+		err := encoder.Encode(message)
+		return raw.Bytes(), err
+	}
+	return c
+}

@@ -1,0 +1,239 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/api/join"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/cluster"
+	"cryptoserve/cluster/transport"
+	"cryptoserve/engine"
+)
+
+// Config is what a Service works with.
+type Config struct {
+	ClusterID, NodeID string
+	Dir               datadir.Dir
+	PKI               *pki.Manager
+	// Cluster returns the replicated state, or nil until it is open.
+	Cluster func() *cluster.Node
+	Log     *slog.Logger
+}
+
+// Service is a node's connection to the other members. It is standalone until Listen succeeds: it then knows no other
+// member and makes no calls.
+type Service struct {
+	clusterID, nodeID string
+	dir               datadir.Dir
+	pki               *pki.Manager
+	cluster           func() *cluster.Node
+	log               *slog.Logger
+
+	members  *MemberList
+	port     *transport.Transport // nil if standalone
+	handlers map[string]handler   // by method name; read-only once calls arrive
+	joins    joinGate
+
+	engine     atomic.Pointer[engine.Engine]         // nil until SetEngine
+	splitBrain atomic.Pointer[splitBrainObservation] // the latest; nil for none
+	delayClose atomic.Bool
+}
+
+// New returns a standalone Service with an empty member list.
+func New(c Config) *Service {
+	s := &Service{
+		clusterID: c.ClusterID, nodeID: c.NodeID, dir: c.Dir, pki: c.PKI, cluster: c.Cluster, log: c.Log,
+		handlers: map[string]handler{},
+	}
+	s.members = newMemberList(c.Dir, s.view)
+	methodMembers.Handle(s, func(context.Context, string, None) ([]Member, error) { return s.members.All(), nil })
+	methodAuthority.Handle(s, func(context.Context, string, None) ([]byte, error) { return s.pki.CABytes(), nil })
+	methodSpent.Handle(s, s.handleSpent)
+	methodSplitBrain.Handle(s, s.handleSplitBrain)
+	return s
+}
+
+func (s *Service) view() *cluster.View {
+	if c := s.cluster(); c != nil {
+		return c.View()
+	}
+	return nil
+}
+
+// Listen opens the cluster port. advertise is the address that other nodes dial; empty means the bound one.
+func (s *Service) Listen(address, advertise string) (err error) {
+	s.members.current = func() bool {
+		c := s.cluster()
+		return c != nil && c.Current()
+	}
+	log := s.log.With("part", "network")
+	s.port, err = transport.Listen(transport.Config{
+		ClusterID: s.clusterID, NodeID: s.nodeID, Listen: address, Advertise: advertise,
+		Certificate: s.pki.OpenPeer(log).Get, Authority: s.pki.CACertificate,
+		Member: s.members.Key, Unknown: s.discover, Join: &s.joins, Log: log,
+	})
+	if err != nil {
+		return fmt.Errorf("the cluster port: %w", err)
+	}
+	return nil
+}
+
+// closeDelay is how long a node that was told to seal or shut down keeps its cluster port open.
+const closeDelay = 500 * time.Millisecond
+
+// DelayClose makes Close wait, so that the response to a request to stop is delivered. An idle node stops within
+// milliseconds, and without the response the requesting member would report a failure.
+func (s *Service) DelayClose() { s.delayClose.Store(true) }
+
+// Close closes the cluster port that Listen opened.
+func (s *Service) Close() error {
+	if s.delayClose.Swap(false) {
+		time.Sleep(closeDelay)
+	}
+	return s.port.Close()
+}
+
+// SetEngine enables what needs the engine: join requests and budget reports. Until then both are rejected.
+func (s *Service) SetEngine(e *engine.Engine) {
+	s.engine.Store(e)
+	s.joins.open(join.Handler(e, s.log.With("part", "join")))
+}
+
+// Standalone reports whether the node has no cluster port.
+func (s *Service) Standalone() bool { return s.port == nil }
+
+// Addr returns the address of the cluster port, which must be open.
+func (s *Service) Addr() string { return s.port.Addr() }
+
+// Members returns the member list.
+func (s *Service) Members() *MemberList { return s.members }
+
+// RejectedBy returns how many nodes do not accept this one as a member.
+func (s *Service) RejectedBy() int {
+	if s.Standalone() {
+		return 0
+	}
+	return s.port.RefusedBy()
+}
+
+// ClockAhead reports whether the clock of any member is more than limit ahead of the local one.
+func (s *Service) ClockAhead(limit time.Duration) bool {
+	return slices.ContainsFunc(s.active(), func(m Member) bool { return s.port.Skew(m.ID) > limit })
+}
+
+// active returns the members that have not been removed, in order of ID; none if standalone.
+func (s *Service) active() []Member {
+	if s.Standalone() {
+		return nil
+	}
+	return slices.DeleteFunc(s.members.All(), func(m Member) bool { return m.Removed })
+}
+
+// Others returns the active members except this node.
+func (s *Service) Others() []Member {
+	return slices.DeleteFunc(s.active(), func(m Member) bool { return m.ID == s.nodeID })
+}
+
+// nodes returns the active members. It includes this node even if it is not a known member.
+func (s *Service) nodes() []Member {
+	list := s.active()
+	if !slices.ContainsFunc(list, func(m Member) bool { return m.ID == s.nodeID }) {
+		list = append(list, Member{ID: s.nodeID})
+	}
+	return list
+}
+
+// Node returns the active member with an ID, which may be this node.
+func (s *Service) Node(id string) (Member, bool) {
+	for _, m := range s.nodes() {
+		if m.ID == id {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// Network returns the open cluster port for package cluster. Registered methods take precedence over its handler.
+func (s *Service) Network() cluster.Network { return network{cluster.Over(s.port), s.handlers} }
+
+type network struct {
+	cluster.Network
+	handlers map[string]handler
+}
+
+// Handle sets the handler of all methods that are not registered. nil stops serving altogether.
+func (n network) Handle(fallback func(ctx context.Context, from, method string, request []byte) ([]byte, error)) {
+	if fallback == nil {
+		n.Network.Handle(nil)
+		return
+	}
+	n.Network.Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error) {
+		if handle, ok := n.handlers[method]; ok {
+			return handle(ctx, from, request)
+		}
+		return fallback(ctx, from, method, request)
+	})
+}
+
+// discover asks the known members for theirs, because an unknown node has connected. It does not run concurrently.
+func (s *Service) discover(ctx context.Context, unknown string) {
+	for _, m := range s.Others() {
+		if m.ID == unknown {
+			continue
+		}
+		members, err := query(ctx, s, methodMembers, m)
+		if malformed, ok := errors.AsType[decodeError](err); ok {
+			s.log.Warn("a member answered with a list of members that cannot be read",
+				"member", m.ID, "error", malformed.error)
+		}
+		if err != nil {
+			continue
+		}
+		s.members.Learn(members)
+		if _, known := s.members.Key(unknown); known {
+			return
+		}
+	}
+}
+
+// FetchCAs returns the CA certificates of the other members, in DER.
+func (s *Service) FetchCAs(ctx context.Context) (certificates [][]byte) {
+	for _, m := range s.Others() {
+		if der, err := query(ctx, s, methodAuthority, m); err == nil { // else unavailable, or an older version
+			certificates = append(certificates, der)
+		}
+	}
+	return certificates
+}
+
+// SaveMembers writes the member list for the next start. A failure is only logged.
+func (s *Service) SaveMembers() {
+	if s.Standalone() {
+		return
+	}
+	if err := s.members.Save(); err != nil {
+		s.log.Warn("the list of members could not be written; the next start uses the one before", "error", err)
+	}
+}
+
+// joinGate answers those who want to join once the engine is there.
+type joinGate struct{ handler atomic.Pointer[http.Handler] }
+
+func (d *joinGate) open(h http.Handler) { d.handler.Store(&h) }
+
+// ServeHTTP hands the request on, or says that it is too early.
+func (d *joinGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if h := d.handler.Load(); h != nil {
+		(*h).ServeHTTP(w, r)
+		return
+	}
+	http.Error(w, "this node is starting; try again", http.StatusServiceUnavailable)
+}

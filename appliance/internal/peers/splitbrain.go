@@ -1,0 +1,166 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/cluster"
+	"cryptoserve/cluster/transport"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/directory"
+)
+
+const (
+	// probeInterval is the time between two probes of the previous cluster, and bounds each.
+	probeInterval = 5 * time.Second
+	// splitBrainHold is how long the finding outlasts the latest observation, so that a lost probe does not clear it.
+	splitBrainHold = 6 * probeInterval
+)
+
+// splitBrainObservation is an observation that two clusters with the same identity are active.
+type splitBrainObservation struct {
+	detail string
+	at     time.Time
+}
+
+// finding returns the finding, or nil if there is no recent observation.
+func (o *splitBrainObservation) finding(now time.Time) *fleet.Trouble {
+	if o == nil || now.Sub(o.at) > splitBrainHold {
+		return nil
+	}
+	return &fleet.Trouble{
+		Code: "split-brain", Detail: "Split brain: " + o.detail + ". Keys and revocations diverge between the two.",
+		NextStep: "Direct all clients to one cluster and stop every node of the other. Keep its data directories: " +
+			"they may hold key versions that exist nowhere else. See CryptoServeSplitBrain in alerts.md.",
+	}
+}
+
+// SavePreviousCluster adds the members that force-new is about to remove to datadir.PreviousClusterFile.
+func (s *Service) SavePreviousCluster(view *cluster.View) error {
+	ids, _ := s.dir.PreviousMembers() // a damaged file is replaced; it must not prevent recovery
+	for _, m := range view.ActiveMembers() {
+		if m.ID != s.nodeID && !slices.Contains(ids, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return s.dir.WritePreviousMembers(ids)
+}
+
+// WatchPreviousCluster probes the members that force-new removed, until ctx is canceled.
+func (s *Service) WatchPreviousCluster(ctx context.Context) {
+	certificate := s.pki.NewPeerCertificate(s.log)
+	for {
+		ids, err := s.dir.PreviousMembers()
+		if err != nil {
+			s.log.Error("split brain detection is off", "file", datadir.PreviousClusterFile, "error", err)
+		}
+		if len(ids) == 0 {
+			return
+		}
+		view := s.cluster().View()
+		var probes sync.WaitGroup
+		for _, id := range ids {
+			m := view.Member(id)
+			reused := func(other *directory.Member) bool { return other.Address == m.Address }
+			if m == nil || m.Status != directory.MemberRemoved || slices.ContainsFunc(view.ActiveMembers(), reused) {
+				continue
+			}
+			probes.Go(func() {
+				if s.probePrevious(ctx, certificate, m) {
+					s.splitBrain.Store(&splitBrainObservation{
+						"this cluster was created with force-new, but the previous cluster is still active on " + m.Name,
+						time.Now(),
+					})
+				}
+			})
+		}
+		probes.Wait()
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(probeInterval):
+		}
+	}
+}
+
+// probePrevious reports whether a removed member belongs to an active cluster, and alerts it if so. A member that is
+// running without a quorum does not count.
+func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertificate, m *directory.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeInterval)
+	defer cancel()
+	only := func(id string) ([32]byte, bool) { return m.Key, id == m.ID }
+	port, err := s.temporaryPort(certificate, only, slog.New(slog.DiscardHandler))
+	if err != nil {
+		s.log.Warn("the previous cluster cannot be probed for split brain", "error", err)
+		return false
+	}
+	defer func() { _ = port.Close() }() // it holds no data
+	active, err := cluster.HasLease(ctx, cluster.Over(port), m)
+	if err != nil {
+		// To reject this node, the other side must have removed it after the split, with a quorum or with force-new.
+		return port.RefusedBy() > 0
+	}
+	if active { // best effort: a previous version does not know the RPC
+		_, _ = methodSplitBrain.callOver(ctx, port, memberFromRecord(m), None{})
+	}
+	return active
+}
+
+// handleSplitBrain records that a member has left this cluster with force-new and is running.
+func (s *Service) handleSplitBrain(_ context.Context, from string, _ None) (None, error) {
+	member, _ := s.members.Find(from)
+	s.splitBrain.Store(&splitBrainObservation{member.Name + " left this cluster with force-new and runs a separate one", time.Now()})
+	return None{}, nil
+}
+
+// SplitBrainFinding returns the finding for a recent observation of a split brain, or nil.
+func (s *Service) SplitBrainFinding(now time.Time) *fleet.Trouble {
+	return s.splitBrain.Load().finding(now)
+}
+
+// reachTimeout bounds how long one other node is asked whether it is alive.
+const reachTimeout = 2 * time.Second
+
+// CountReachable counts the active members, and those of them that answer, this one too: it would when it is started.
+func (s *Service) CountReachable(ctx context.Context, view *cluster.View) (alive, members int) {
+	known := newMemberList(s.dir, func() *cluster.View { return view })
+	certificate := s.pki.NewPeerCertificate(s.log)
+	for _, m := range view.Members() {
+		if m.Status != directory.MemberActive {
+			continue
+		}
+		members++
+		if m.ID == s.nodeID || s.ping(ctx, certificate, known, m) == nil {
+			alive++
+		}
+	}
+	return alive, members
+}
+
+// ping asks whether a node is alive: its cluster port must show its certificate.
+func (s *Service) ping(ctx context.Context, certificate *pki.PeerCertificate, members *MemberList, m *directory.Member) error {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	port, err := s.temporaryPort(certificate, members.Key, s.log)
+	if err != nil {
+		return err
+	}
+	_, err = port.Call(ctx, transport.Peer{ID: m.ID, Address: m.Address}, methodMembers.name, nil)
+	return errors.Join(err, port.Close())
+}
+
+// temporaryPort opens a transport for outgoing calls to the nodes that member accepts.
+func (s *Service) temporaryPort(
+	certificate *pki.PeerCertificate, member func(id string) ([32]byte, bool), log *slog.Logger,
+) (*transport.Transport, error) {
+	return transport.Listen(transport.Config{
+		ClusterID: s.clusterID, NodeID: s.nodeID, Listen: "127.0.0.1:0",
+		Certificate: certificate.Get, Authority: s.pki.CACertificate, Member: member, Log: log,
+	})
+}

@@ -1,0 +1,53 @@
+package setup
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/goccy/go-yaml"
+
+	"cryptoserve/appliance/config"
+)
+
+const oneDay = 24 * time.Hour
+
+func TestSetupHonorsRetention(t *testing.T) {
+	for _, c := range []struct {
+		file, answers    string
+		keep, searchable time.Duration
+		rejected, noted  bool
+	}{
+		{keep: config.DefaultKeep, searchable: config.DefaultSearchable},
+		{answers: "audit: {keep: 0s}"},
+		{answers: "audit: {keep: 0, searchable: 0}"},
+		{file: "audit: {keep: 0s}"},
+		{answers: "audit: {keep: 30d}", keep: 30 * oneDay},
+		{answers: "audit: {keep: 13m}", keep: 13 * time.Minute, rejected: true},
+		{file: "audit: {keep: 13m}", keep: 13 * time.Minute, noted: true},
+		{answers: "keys: {destroy_minimum: 1m}", keep: config.DefaultKeep, searchable: config.DefaultSearchable, noted: true},
+	} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, "config.yaml")
+		if err := os.WriteFile(path, []byte("version: 1\ndata_dir: "+dir+"\n"+c.file+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		base, err := config.Parse(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var answers map[string]any
+		if err := yaml.Unmarshal([]byte(c.answers), &answers); err != nil {
+			t.Fatal(err)
+		}
+		cfg, _, err := base.MergeSettings(answers)
+		var tried checks
+		tried.retention(&cfg, answers)
+		if err != nil || cfg.Audit.Keep != c.keep || cfg.Audit.Searchable != c.searchable ||
+			(tried.err() != nil) != c.rejected || (len(tried.notes) > 0) != c.noted {
+			t.Errorf("%+v: got %+v, %+v, %v", c, cfg.Audit, tried, err)
+		}
+
+	}
+}

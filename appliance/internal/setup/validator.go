@@ -1,0 +1,174 @@
+package setup
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/backup"
+)
+
+// Validator checks setup input for an unprovisioned node.
+type Validator struct {
+	// Base is the configuration that the node was started with. Its API address is in use by the setup server.
+	Base *config.Config
+	// OpenClusterPort is the cluster.listen of a provisioned node that awaits confirmation; empty for none.
+	OpenClusterPort string
+	Log             *slog.Logger
+}
+
+// Result is validated input.
+type Result struct {
+	// Config combines the input with the configuration file.
+	Config config.Config
+	// Settings are the input with the defaults of a new node, as the identity stores them.
+	Settings json.RawMessage
+	// Notes are what the operator should know.
+	Notes []wire.AnswerNote
+}
+
+// Version is the version of first-run.yaml that this program reads.
+const Version = 1
+
+// CheckFirstRun checks the input of initial setup. An error lists all problems as its fields.
+func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Result, error) {
+	found := &checks{notes: []wire.AnswerNote{}}
+	if in.Version != Version {
+		found.problem("version", fmt.Sprintf("is %d, this program reads version %d", in.Version, Version))
+	}
+	custodians, err := ceremony.ParsePlan(in)
+	if err != nil {
+		found.problem("custodians", fmt.Sprintf("must be '3 of 5' or other such numbers, the text of a ceremony.pem, which 'cryptoserved custodians new' "+
+			"makes, or %q: without custodians, whoever loses all tokens loses all data", wire.NoCustodians))
+	}
+	found.owners(in.Owners)
+	if err := host.CheckClock(host.Now()); err != nil {
+		found.problem("clock", err.Error())
+	} else if synchronized, known := host.ClockSynchronized(); known && !synchronized {
+		found.note("clock", "Nothing synchronises the clock of this machine, which says %s. %s", host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
+	}
+	c, settings, err := v.Base.MergeSettings(in.Config)
+	if err != nil {
+		found.problem("config", err.Error())
+		return Result{}, found.err()
+	}
+	v.checkSettings(ctx, found, &c, in.Config)
+	if len(found.problems) == 0 { // each trial of a token takes a login
+		found.hsm(ctx, &c, custodians.Wanted())
+	}
+	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
+}
+
+// CheckJoin checks the input of a join. An error lists all problems as its fields.
+func (v *Validator) CheckJoin(ctx context.Context, in *wire.JoinCluster) (Result, error) {
+	found := &checks{}
+	if in.Version != Version {
+		found.problem("version", "must be 1")
+	}
+	c, settings, err := v.Base.MergeSettings(in.Config)
+	if err != nil {
+		found.problem("config", err.Error())
+		return Result{}, found.err()
+	}
+	v.checkSettings(ctx, found, &c, in.Config)
+	if c.Cluster.Listen == "" {
+		found.problem("config.cluster.listen", "is needed: the other nodes could not reach this one")
+	}
+	return Result{Config: c, Settings: settings, Notes: found.notes}, found.err()
+}
+
+// checkSettings runs the checks that init and join share. Anything that a restart or a reload would reject fails here,
+// before the node saves a setting or spends an invitation.
+func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.Config, answers map[string]any) {
+	if found.settingProblems(c.Validate()); len(found.problems) > 0 { // the rest would fail for the same reasons
+		return
+	}
+	if c.DataDir != v.Base.DataDir {
+		found.problem("config.data_dir", "has changed since the node started: restart the node first")
+		return
+	}
+	found.retention(c, answers)
+	found.settingProblems(c.CheckNewNode())
+	v.checkAddresses(ctx, found, c)
+	if err := checkFIPS(c); err != nil {
+		found.settingProblems(fmt.Errorf("fips.mode: %w", err))
+	}
+	v.checkBackups(ctx, found, c)
+}
+
+// checkAddresses opens all ports together, so that two settings with the same port fail as they would on a start.
+func (v *Validator) checkAddresses(ctx context.Context, found *checks, c *config.Config) {
+	var open []net.Listener
+	defer func() {
+		for _, l := range open {
+			_ = l.Close() // nobody has connected
+		}
+	}()
+	try := func(setting, address string) {
+		l, err := host.ListenTCP(ctx, address)
+		if err != nil {
+			found.problem(setting, host.WithAdvice(err, c.DataDir).Error())
+			return
+		}
+		open = append(open, l)
+	}
+	if c.Listen != v.Base.Listen { // otherwise the setup server has it open
+		var err error
+		if open, err = host.Listen(ctx, c.Listen); err != nil {
+			found.settingProblems(fmt.Errorf("listen: %w", host.WithAdvice(err, c.DataDir)))
+		}
+	}
+	if c.Cluster.Listen != "" && c.Cluster.Listen != v.OpenClusterPort {
+		try("config.cluster.listen", c.Cluster.Listen)
+	}
+	if c.Metrics.Listen != "" {
+		try("config.metrics.listen", c.Metrics.Listen)
+	}
+	if c.Cluster.Listen == "" {
+		found.note("config.cluster", "There is no cluster port, so no other node can join. "+
+			"Add cluster.listen to the configuration file when you want one.")
+		return
+	}
+	name, _, err := net.SplitHostPort(c.Cluster.AdvertisedAddress(c.Cluster.Listen))
+	if err != nil {
+		return // Validate has reported it
+	}
+	if _, err := net.DefaultResolver.LookupHost(ctx, name); err != nil {
+		found.note("config.cluster", "Other nodes will connect to %s, which this host cannot resolve: %v.", name, err)
+	}
+}
+
+// checkBackups writes a file to each place for backups and removes it.
+func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.Config) {
+	targets, err := c.Backup.Open(c.DataDir, v.Log)
+	if err != nil {
+		found.problem("config.backup", host.WithAdvice(err, c.DataDir).Error())
+		return
+	}
+	for i, target := range targets {
+		name := fmt.Sprintf("config.backup.targets[%d]", i)
+		var random [8]byte
+		rand.Read(random[:])
+		file := backup.FileName(backup.NewID(time.Unix(0, 0), random)) // never taken for the latest backup
+		err := target.Place.Put(ctx, file, strings.NewReader("a trial of the first run\n"))
+		if err == nil {
+			err = target.Place.Delete(ctx, file)
+		}
+		if err != nil {
+			found.problem(name, host.WithAdvice(err, c.Backup.Targets[i].Directory).Error())
+		}
+		if below, err := filepath.Rel(c.DataDir, c.Backup.Targets[i].Directory); err == nil && filepath.IsLocal(below) && c.Backup.Targets[i].S3 == nil {
+			found.note(name, "Backups lie on the disk that they are to save. Name another place in backup.targets of the configuration file.")
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"cryptoserve/api/localnode"
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/host"
+)
+
+// apiListener holds the sockets of the API. They stay open while the bootstrap server hands over to the API server, so
+// that a client that connects in between waits instead of being refused.
+type apiListener struct {
+	configured string // the listen setting
+	listeners  []net.Listener
+	address    string // host:port for local clients
+}
+
+// openListener opens the address of the API, or returns it when it is open already.
+func (n *node) openListener(ctx context.Context) (*apiListener, error) {
+	if a := n.listener; a != nil {
+		n.listener = nil
+		if a.configured == n.cfg.Listen {
+			a.address = n.cfg.BoundAddress(a.listeners)
+			return a, nil
+		}
+		if err := a.Close(); err != nil { // another address was chosen
+			return nil, err
+		}
+	}
+	listeners, err := host.Listen(ctx, n.cfg.Listen)
+	if err != nil {
+		return nil, err
+	}
+	return &apiListener{configured: n.cfg.Listen, listeners: listeners, address: n.cfg.BoundAddress(listeners)}, nil
+}
+
+// access returns the addresses of the API for datadir.AccessFile.
+func (a *apiListener) access() wire.SetupAccess {
+	return wire.SetupAccess{Server: "https://" + a.address, Address: localnode.Address(a.listeners[0].Addr().String())}
+}
+
+// Close closes what the next server did not close.
+func (a *apiListener) Close() error {
+	var errs []error
+	for _, l := range a.listeners {
+		if err := l.Close(); !errors.Is(err, net.ErrClosed) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// borrowedListener is a listener for a server after which another one goes on: its Close ends Accept alone.
+type borrowedListener struct{ *net.TCPListener }
+
+func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
+
+// lend returns the listeners for a server after which another one goes on.
+func (a *apiListener) lend() []net.Listener {
+	var list []net.Listener
+	for _, l := range a.listeners {
+		list = append(list, borrowedListener{l.(*net.TCPListener)}) // host.ListenTCP makes them
+	}
+	return list
+}
+
+// reclaim makes the listeners usable again, after the server that had them.
+func (a *apiListener) reclaim() error {
+	var errs []error
+	for _, l := range a.listeners {
+		errs = append(errs, l.(*net.TCPListener).SetDeadline(time.Time{}))
+	}
+	return errors.Join(errs...)
+}

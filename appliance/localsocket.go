@@ -1,0 +1,196 @@
+package appliance
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"cryptoserve/api"
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+)
+
+const (
+	// socketName is where a node answers root and its own user on its machine, in the runtime directory that systemd gives it.
+	socketName       = "node.sock"
+	socketTimeout    = 10 * time.Second
+	maxSocketRequest = 4 << 10
+)
+
+// serveLocal lets root and the service account upgrade or resume the node without a session. Only they can reach the
+// socket.
+func (n *node) serveLocal() (stop func()) {
+	if dir := os.Getenv("RUNTIME_DIRECTORY"); dir != "" {
+		return n.serveLocalIn(dir)
+	}
+	return n.serveLocalIfBlocked()
+}
+
+func (n *node) serveLocalIn(dir string) (stop func()) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /resume", n.serveResume)
+	mux.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, n.state()) })
+	mux.HandleFunc("POST /upgrade", func(w http.ResponseWriter, r *http.Request) {
+		var in wire.UpgradeNodeRequest
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSocketRequest)).Decode(&in)
+		var done peers.UpgradeResponse
+		if err == nil {
+			done, err = n.auditedUpgrade(r.Context(), peers.UpgradeRequest{Interrupt: in.Interrupt}, localRecord())
+		}
+		switch {
+		case err == nil:
+			writeJSON(w, http.StatusOK, wire.UpgradedNode{ID: n.identity.NodeID, From: done.From, To: done.To})
+		case fault.Of(err).Retryable():
+			writeJSON(w, http.StatusServiceUnavailable, wire.Problem{Code: fault.Of(err).Code(), Detail: publicDetail(err)})
+		default:
+			n.log.Warn("the node does not restart into the installed program", "error", err)
+			writeJSON(w, http.StatusConflict, wire.Problem{Code: fault.Of(err).Code(), Detail: publicDetail(err)})
+		}
+	})
+	return n.serveSocket(dir, mux)
+}
+
+// serveSocket serves mux on socketName in dir.
+func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
+	path := filepath.Join(dir, socketName)
+	_ = os.Remove(path) // of a node that was killed
+	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", path)
+	if err == nil {
+		err = os.Chmod(path, 0o600)
+	}
+	if err != nil {
+		n.log.Warn("no local socket for 'cryptoserve upgrade' and 'cryptoserve cluster resume'", "error", err)
+		return func() {}
+	}
+	n.socket.Store(&path)
+	server := &http.Server{Handler: mux, ReadTimeout: socketTimeout, IdleTimeout: socketTimeout, ErrorLog: api.ServerLog(n.log)}
+	go func() {
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			n.log.Warn("'cryptoserve upgrade' does not work on this machine any more", "error", err)
+		}
+	}()
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		defer cancel()
+		if server.Shutdown(ctx) != nil {
+			_ = server.Close()
+		}
+	}
+}
+
+func writeJSON(w http.ResponseWriter, status int, body any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // whoever asked may have gone
+}
+
+// serveLocalIfBlocked gives a node without a runtime directory a local socket as soon as its quorum is blocked. The
+// socket is in a private temporary directory, so its path is short and can be shown in the public status.
+func (n *node) serveLocalIfBlocked() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for status := n.cluster.Status(); status.Blocked == nil; status = n.cluster.Status() {
+			if status.Voteless == "" { // the guard only runs at startup
+				return
+			}
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(blockedPoll):
+			}
+		}
+		dir, err := os.MkdirTemp("", "cryptoserve-")
+		if err != nil { // such as a read-only container
+			dir, err = os.MkdirTemp(n.cfg.DataDir, "run-")
+		}
+		if err != nil {
+			n.log.Error("'cryptoserve cluster resume' is unavailable: set RUNTIME_DIRECTORY and restart", "error", err)
+			return
+		}
+		defer func() { _ = os.Remove(dir) }() // an empty directory does no harm
+		defer n.serveLocalIn(dir)()
+		<-ctx.Done()
+	})
+	return func() {
+		cancel()
+		serving.Wait()
+	}
+}
+
+// blockedPoll is how often a starting node without a runtime directory checks whether its quorum is blocked.
+const blockedPoll = 100 * time.Millisecond
+
+// serveBootstrapSocket is serveLocal for an unprovisioned or sealed node. Such a node serves nobody, so an upgrade does
+// not wait for the other nodes.
+func (n *node) serveBootstrapSocket(state wire.State) (stop func()) {
+	dir := os.Getenv("RUNTIME_DIRECTORY")
+	if dir == "" {
+		return func() {}
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, http.StatusServiceUnavailable, wire.Problem{
+			Code: fault.Unavailable.Code(), Detail: "the node is " + state.State,
+		})
+	})
+	mux.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, state) })
+	mux.HandleFunc("POST /upgrade", func(w http.ResponseWriter, r *http.Request) {
+		to, err := n.upgradeBootstrap(r.Context())
+		if err != nil {
+			n.log.Warn("the node does not restart into the installed version", "error", err)
+			writeJSON(w, http.StatusConflict, wire.Problem{Code: fault.Of(err).Code(), Detail: publicDetail(err)})
+			return
+		}
+		writeJSON(w, http.StatusOK, wire.UpgradedNode{ID: state.Node, From: Version, To: to})
+	})
+	return n.serveSocket(dir, mux)
+}
+
+// serveResume handles 'cryptoserve cluster resume'. Access to the local socket authenticates the caller: without a
+// quorum the node cannot tell whether a session has been revoked.
+func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
+	var in wire.ResumeRequest
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSocketRequest)).Decode(&in); err != nil {
+		writeJSON(w, http.StatusBadRequest, wire.Problem{Code: fault.Malformed.Code(), Detail: "invalid request"})
+		return
+	}
+	resumed, err := n.cluster.Resume(r.Context(), in.AcceptDataLoss, func() error {
+		return n.recordResume(localRecord(), in.AcceptDataLoss)
+	})
+	if err == nil {
+		writeJSON(w, http.StatusOK, wire.ResumeResponse{Nodes: resumed})
+		return
+	}
+	n.log.Warn("the cluster was not resumed", "error", errors.Join(err, n.recordOperation(rights.ResumeCluster, localRecord(), err)))
+	status, detail := http.StatusConflict, err.Error() // the caller may read the node's log anyway
+	if f, ok := errors.AsType[*fault.Error](err); ok {
+		detail = f.Detail
+	}
+	if fault.Of(err).Retryable() {
+		status = http.StatusServiceUnavailable
+	}
+	writeJSON(w, status, wire.Problem{Code: fault.Of(err).Code(), Detail: detail})
+}
+
+// resumedBy audits that another member is resuming this node.
+func (n *node) resumedBy(from string, acceptLoss bool) error {
+	member, _ := n.peers.Members().Find(from)
+	return n.recordResume(audit.Record{Kind: rights.KindAppliance.String(), Source: member.Address}, acceptLoss)
+}
+
+func (n *node) recordResume(record audit.Record, acceptLoss bool) error {
+	if acceptLoss {
+		record.Cause = "forced"
+	}
+	return n.recordOperation(rights.ResumeCluster, record, nil)
+}

@@ -1,0 +1,138 @@
+package appliance
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"time"
+
+	"cryptoserve/api/auth"
+	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/directory"
+)
+
+// ChangePIN gives the token of a node, which must be stopped, the PIN in a file, and puts it in the place of the former one, which is in
+// another file. Cut off anywhere, the same call goes on, and so does a start of the node. No wrong PIN is tried twice.
+func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
+	if former != "" {
+		cfg.HSM.PINFile = former
+	}
+	n := &node{cfg: cfg, log: log}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {
+		return fmt.Errorf("%s: %w", cfg.DataDir, err)
+	}
+	if err := n.lock(); err != nil {
+		return err
+	}
+	device := n.newHSMManager()
+	if _, err := device.FinishPINChange(); err != nil {
+		return err
+	}
+	before, err := cfg.HSM.ReadPIN()
+	if err != nil {
+		return err
+	}
+	defer before.Destroy()
+	after, err := host.ReadSecret(next, "new PIN")
+	if err != nil {
+		return err
+	}
+	defer after.Destroy()
+	file := cfg.HSM.PINPath()
+	if !bytes.Equal(before.Reveal(), after.Reveal()) {
+		if err := n.openAudit(); err != nil {
+			return err
+		}
+		err := device.ChangePIN(file, before, after)
+		if err = errors.Join(err, n.recordOperation(rights.ChangePIN, localRecord(), err)); err != nil {
+			return err
+		}
+	}
+	_, err = fmt.Fprintf(out, "the token has the new PIN, and %s holds it: remove %s, and start the node\n", file, next)
+	return err
+}
+
+// custodiansTimeout bounds how long the keys may take to be wrapped and to reach the other nodes.
+const custodiansTimeout = 5 * time.Minute
+
+// SetCustodians has the token of a node, which must be stopped, wrap the keys of the cluster for the recovery key of a ceremony, in place of the
+// one before. The change goes through the log of the cluster like any other.
+func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, log *slog.Logger) (err error) {
+	c, err := ceremony.Read(file)
+	if err != nil {
+		return err
+	}
+	n := &node{cfg: cfg, log: log}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := n.start(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, custodiansTimeout)
+	defer cancel()
+	if n.awaitQuorum(ctx); ctx.Err() != nil {
+		return errors.New("most nodes of the cluster do not answer, so nothing can be changed: start them first")
+	}
+	if c, err = n.setCustodians(ctx, c); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "the keys of %s are wrapped for ceremony %s: %d of its %d shares bring them back\n"+
+		"recovery key %s: it must be that on the shares\nmaster key %s: write it on every share\nbackups hold them from now on: start the node, then make one\n",
+		n.identity.ClusterID, c.ID, c.Needed, c.Shares, ceremony.RecoveryFingerprint(c), ceremony.MasterCheckValue(c))
+	return err
+}
+
+// setCustodians is the step of SetCustodians and of a first run.
+func (n *node) setCustodians(ctx context.Context, c *directory.Custodians) (*directory.Custodians, error) {
+	call := n.engine.ApplianceCall("custodians", "")
+	call.Source = "local"
+	return n.engine.SetCustodians(ctx, call, c)
+}
+
+// recoverTimeout bounds how long a recovery of access waits for the other nodes.
+const recoverTimeout = 30 * time.Second
+
+// RecoverAccess makes an invitation for a new operator or owner on the machine of a node, which must be stopped: whoever has its data, its
+// token and the PIN needs nobody else. The change goes through the log of the cluster like any other. The code goes to out.
+func RecoverAccess(
+	ctx context.Context, cfg Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
+) (err error) {
+	given := make([]directory.Role, len(roles))
+	for i, role := range roles {
+		if given[i] = directory.Role(role); !slices.Contains(people.RecoveryRoles, given[i]) {
+			return fmt.Errorf("--role %s: only operator and owner are given back; they invite all others", role)
+		}
+	}
+	n := &node{cfg: cfg, log: log}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	if err := n.start(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
+	defer cancel()
+	if n.awaitQuorum(ctx); ctx.Err() != nil {
+		return errors.New("most nodes of the cluster do not answer, so nothing can be changed: start them first, or see " +
+			"'cryptoserved cluster force-new --help'")
+	}
+	code, hash := auth.NewInviteCode()
+	call := n.engine.ApplianceCall("recover-access", "")
+	call.Source = "local"
+	invitation, err := n.engine.RecoverAccess(ctx, call, tenant, given, hash)
+	if err != nil {
+		return err
+	}
+	log.Warn("access was recovered on this machine", "invitation", invitation.ID, "tenant", invitation.Tenant, "roles", roles)
+	if _, err := fmt.Fprintln(out, code); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(notes, "This code is good once, until %s. Start the node again, then run 'cryptoserve invitation accept NAME'.\n",
+		time.UnixMilli(invitation.ExpiresAt).UTC().Format(time.RFC3339))
+	return err
+}

@@ -1,0 +1,91 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"cryptoserve/api"
+	"cryptoserve/appliance/internal/health"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/metrics"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/directory"
+)
+
+// metricsConnections is how many connections there may be; for a further one the longest idle one ends.
+const metricsConnections = 64
+
+// serveMetrics answers Prometheus until stop is called. It does nothing without an address.
+func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(), err error) {
+	if n.cfg.Metrics.Listen == "" {
+		return func() {}, nil
+	}
+	l, err := host.ListenTCP(ctx, n.cfg.Metrics.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("metrics.listen: %w", err)
+	}
+	c := metrics.Config{Log: n.log.With("part", "metrics"), Read: func() *metrics.Reading { return n.readMetrics(server) }}
+	if n.cfg.Metrics.TokenFile != "" {
+		c.Token = n.cfg.Metrics.ReadToken
+	}
+	s := &http.Server{
+		Handler: metrics.Handler(c), TLSConfig: api.TLSConfig(n.cfg.TLS.Allow12, false, n.pki.Server().GetCertificate), ErrorLog: api.ServerLog(c.Log),
+		ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
+	}
+	c.Log.Info("metrics are served", "address", l.Addr().String())
+	var ended sync.WaitGroup
+	ended.Go(func() {
+		if err := s.ServeTLS(api.Bounded(l, metricsConnections), "", ""); !errors.Is(err, http.ErrServerClosed) {
+			c.Log.Error("metrics are not served any more", "error", err)
+		}
+	})
+	return func() {
+		_ = s.Close() // whoever reads tries again
+		ended.Wait()
+	}, nil
+}
+
+// readMetrics returns how the node is now.
+func (n *node) readMetrics(server *api.Server) *metrics.Reading {
+	now, state := host.Now(), n.state()
+	r := &metrics.Reading{
+		Version: Version, State: state.State, Findings: n.findings(&state), Token: n.hsm.Status(), Work: n.hsm.Work(), Audit: n.audit.Status(), Sinks: n.sinks.Status(), Raft: n.cluster.Status(),
+		Lease: n.cluster.LeaseLeft(), Traffic: server.Traffic(), SignIns: server.SignIns(), Held: server.Held(), Cluster: metrics.Cluster{CanFail: -1},
+	}
+	mode, err := n.cfg.FIPS.EffectiveMode()
+	r.FIPS = err == nil && mode == algs.Enabled
+	if status := n.clusterStatus.Load(); status != nil {
+		r.Cluster = metrics.Cluster{Voters: status.Quorum.Voters, CanFail: max(status.Quorum.Spare(), -1), Skew: map[string]int64{}}
+		for i := range status.Members {
+			if m := status.Members[i].Now; m != nil && m.Reachable && m.ID != n.identity.NodeID {
+				r.Cluster.Skew[m.ID] = m.Skew
+			}
+		}
+	}
+	for _, c := range n.pki.Validities() {
+		r.Certificates = append(r.Certificates, metrics.Certificate{Purpose: c.Use, Ends: c.NotAfter})
+	}
+	for name, dir := range map[string]string{"data": n.cfg.DataDir, "audit": n.cfg.AuditDir()} {
+		if free, size, err := audit.Space(dir); err == nil {
+			r.Disks = append(r.Disks, metrics.Disk{Name: name, Free: uint64(max(free, 0)), Size: uint64(max(size, 0))})
+		}
+	}
+	view := n.cluster.View()
+	r.Records = n.recordCounts.Read(func() metrics.Records {
+		counted := metrics.CountRecords(view, now)
+		counted.DecryptUsed = n.engine.BudgetUsed()
+		return counted
+	})
+	r.Backups.Made, r.Backups.Rehearsed = health.BackupTimes(n.engine.BackupStatus(), view.BackupRuns())
+	for _, j := range view.Joins() {
+		if j.State == directory.JoinWaiting && j.ExpiresAt > now.UnixMilli() {
+			r.JoinsWaiting++
+		}
+	}
+	return r
+}

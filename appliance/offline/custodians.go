@@ -1,0 +1,87 @@
+package offline
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/custodian"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/sys/atomicfile"
+)
+
+// ceremonyFile is what NewCustodians writes beside the shares.
+const ceremonyFile = "ceremony.pem"
+
+// NewCustodians makes a recovery key and writes its shares into a new directory, a file for each custodian to print, with the description of the
+// ceremony for SetCustodians. It needs no node.
+func NewCustodians(needed, shares int, dir string, out io.Writer) error {
+	if err := host.ForbidCoreDumps(); err != nil {
+		return err
+	}
+	if err := custodian.CheckNumbers(needed, shares); err != nil {
+		return err
+	}
+	used, err := host.HasContent(dir)
+	switch {
+	case used:
+		return fmt.Errorf("%s is not empty: the shares get a new directory, or an empty one", dir)
+	case err == nil:
+		err = os.MkdirAll(dir, 0o700)
+	}
+	if err != nil {
+		return fmt.Errorf("the shares get a new directory: %w", err)
+	}
+	c, list, err := custodian.New(needed, shares, host.Now())
+	if err != nil {
+		return err
+	}
+	for i := range list {
+		if err := atomicfile.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)), []byte(ceremony.Paper(c, &list[i]))); err != nil {
+			return err
+		}
+	}
+	text, err := custodian.Encode(c)
+	if err != nil {
+		return err
+	}
+	if err := atomicfile.Replace(filepath.Join(dir, ceremonyFile), text); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "ceremony %s: %d shares in %s, any %d of which bring the keys back\n"+
+		"print each for one custodian, then give %s to a node: cryptoserved custodians set --config FILE %[5]s\n",
+		c.ID, c.Shares, dir, c.Needed, filepath.Join(dir, ceremonyFile))
+	return err
+}
+
+// CheckShare reads one share from in and says whether it is right. File is the description of the ceremony or a backup; without it only the
+// digits are checked.
+func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) error {
+	if err := host.ForbidCoreDumps(); err != nil {
+		return err
+	}
+	var c *directory.Custodians
+	if file != "" {
+		var err error
+		if c, err = ceremony.Read(file); err != nil {
+			return err
+		}
+	}
+	s, err := ceremony.ReadShare(ctx, in, out)
+	if err != nil {
+		return err
+	}
+	said := "no digit is wrong; name the ceremony's file or a backup to see whether it opens that"
+	if c != nil {
+		if err := custodian.Verify(c, s); err != nil {
+			return err
+		}
+		said = "it is right; its recovery key, which must be that on the paper, is " + ceremony.RecoveryFingerprint(c)
+	}
+	_, err = fmt.Fprintf(out, "share %d of ceremony %s, which needs %d: %s\n", s.Number, s.Ceremony, s.Needed, said)
+	return err
+}

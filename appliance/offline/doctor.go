@@ -1,0 +1,163 @@
+package offline
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"cryptoserve/api/localnode"
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/finding"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/engine/audit"
+)
+
+// doctorTimeout bounds the question to the node.
+const doctorTimeout = 10 * time.Second
+
+// diagnosis writes what it looks at, and counts what is wrong.
+type diagnosis struct {
+	out      io.Writer
+	version  string // of this program
+	failures int
+	err      error // of out
+}
+
+func (d *diagnosis) printf(format string, args ...any) {
+	if d.err == nil {
+		_, d.err = fmt.Fprintf(d.out, format+"\n", args...)
+	}
+}
+
+func (d *diagnosis) pass(what, found string) { d.printf("ok     %s: %s", what, found) }
+
+func (d *diagnosis) fail(what, found, next string) {
+	d.failures++
+	d.printf("WRONG  %s: %s", what, found)
+	d.printf("       next: %s", next)
+}
+
+// Examine looks at the machine of a node and at the node, whether it runs or not, and writes what is wrong with what to do. It changes
+// nothing and does not log in to the token. The error tells that something is wrong. version is that of this program.
+func Examine(ctx context.Context, path, version string, out io.Writer) error {
+	d := &diagnosis{out: out, version: version}
+	if err := config.Check(path); err != nil {
+		d.fail("configuration", strings.ReplaceAll(err.Error(), "\n", "; "), "Correct the file, then run 'cryptoserved config check "+path+"'.")
+	} else {
+		d.pass("configuration", path)
+	}
+	d.clock()
+	if cfg, err := config.Parse(path); err == nil {
+		d.disks(&cfg)
+		d.node(ctx, &cfg)
+	}
+	if d.err == nil && d.failures > 0 {
+		return fmt.Errorf("%d of these need you", d.failures)
+	}
+	return d.err
+}
+
+func (d *diagnosis) clock() {
+	switch synchronized, known := host.ClockSynchronized(); {
+	case !known:
+	case synchronized:
+		d.pass("clock", "synchronised, "+host.Now().UTC().Format(time.RFC3339))
+	default:
+		d.fail("clock", "nothing synchronises it; it says "+host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
+	}
+}
+
+func (d *diagnosis) disks(c *config.Config) {
+	for _, disk := range []struct{ what, dir string }{{"disk of the data directory", c.DataDir}, {"disk of the audit log", c.AuditDir()}} {
+		free, size, err := audit.Space(disk.dir)
+		switch {
+		case err != nil:
+			d.fail(disk.what, err.Error(), "Check that "+disk.dir+" is there and its disk mounted.")
+		case len(finding.OfDisk(uint64(max(free, 0)))) > 0:
+			d.fail(disk.what, fmt.Sprintf("%d MiB free", free>>20), "Free space on it, or give it more.")
+		default:
+			d.pass(disk.what, fmt.Sprintf("%d of %d GiB free", free>>30, size>>30))
+		}
+	}
+}
+
+// node says whether there is a node and whether it runs, and has one that runs tell how it is.
+func (d *diagnosis) node(ctx context.Context, c *config.Config) {
+	id, err := c.Dir().ReadIdentity()
+	if errors.Is(err, datadir.ErrUnprovisioned) {
+		d.fail("node", err.Error(), "Start it, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
+		return
+	} else if err != nil {
+		d.fail("node", err.Error(), "Look at the file and who may read it.")
+		return
+	}
+	ca, err := x509.ParseCertificate(id.CACertificate)
+	if err != nil {
+		d.fail("certificate of the cluster CA", "this node has not kept it", "Start the node once; it keeps it then.")
+		return
+	}
+	if ends := ca.NotAfter.UTC().Format(time.DateOnly); host.Now().After(ca.NotAfter) {
+		d.fail("certificate of the cluster CA", "it ended on "+ends, "Check the clock; if it is right, start the node, which renews the certificate.")
+	} else {
+		d.pass("certificate of the cluster CA", "good until "+ends)
+	}
+	lock, err := c.Dir().Lock()
+	if err == nil {
+		_ = lock.Close()
+		d.fail("node", id.NodeID+" does not run", "Start it, and read its log if it ends again. 'cryptoserved hsm probe' tries its token.")
+		return
+	}
+	state, err := fetchState(ctx, c, id, ca)
+	if err != nil {
+		d.fail("node", "it runs and does not answer: "+err.Error(), "Read its log. A node that starts waits for its token and for the other nodes.")
+		return
+	}
+	d.pass("node", id.NodeID+" runs, version "+state.Version)
+	if state.Version != d.version {
+		d.fail("version", "this program is "+d.version, "Restart the node when the cluster can do without it, so that it runs what is installed.")
+	}
+	for _, r := range state.Reasons {
+		if r.Urgency == string(finding.Notice) {
+			d.printf("notice %s: %s", r.Code, r.Detail)
+			d.printf("       next: %s", r.NextStep)
+			continue
+		}
+		d.fail(r.Code, r.Detail, r.NextStep)
+	}
+	d.printf("\n%s", state.Summary)
+}
+
+// fetchState asks the node of this machine how it is.
+func fetchState(ctx context.Context, c *config.Config, id *datadir.Identity, ca *x509.Certificate) (s wire.State, err error) {
+	// The running node has written the file. It knows the address and the CA in use, which the configuration may not.
+	access := c.Dir().ReadAccess()
+	access.Address = cmp.Or(access.Address, localnode.Address(c.Listen))
+	access.Certificate += pki.EncodePEM(ca)
+	for _, der := range id.APITrusted {
+		if other, err := x509.ParseCertificate(der); err == nil {
+			access.Certificate += pki.EncodePEM(other)
+		}
+	}
+	client := &http.Client{Timeout: doctorTimeout, Transport: localnode.Transport(&access)}
+	defer client.CloseIdleConnections()
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://localhost/health/state", http.NoBody)
+	if err != nil {
+		return s, err
+	}
+	answer, err := client.Do(q)
+	if err != nil {
+		return s, err
+	}
+	defer func() { _ = answer.Body.Close() }() // only read from
+	return s, json.NewDecoder(io.LimitReader(answer.Body, 1<<20)).Decode(&s)
+}

@@ -1,0 +1,82 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/hsmops"
+	"cryptoserve/engine/secret"
+	"cryptoserve/hsm"
+)
+
+// ProbeToken writes what the token of a config can do to out, as text. It logs in once, and makes, uses and deletes trial keys. It fails
+// when the token cannot be used.
+func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
+	if err := host.ForbidCoreDumps(); err != nil {
+		return err
+	}
+	c, store, err := cfg.HSM.ClientConfig()
+	if err != nil {
+		return err
+	}
+	if c.PIN, err = cfg.HSM.ReadPIN(); err != nil {
+		return err
+	}
+	defer c.PIN.Destroy()
+	if store != nil {
+		c.AfterLogin = store.Sync
+	}
+	report, err := hsm.Probe(ctx, c)
+	if err != nil {
+		return err
+	}
+	if _, err = report.WriteTo(out); err == nil && report.Verdict.Keys == "" {
+		err = errors.New("the token cannot be used: " + report.Verdict.Why)
+	}
+	return err
+}
+
+// drillTimeout bounds a drill. A token that hangs takes seconds to be noticed.
+const drillTimeout = 5 * time.Minute
+
+// DrillToken opens the token of a config, causes the faults that can be caused from here, and writes to out how long the token was away
+// each time.
+func DrillToken(ctx context.Context, cfg config.Config, out io.Writer, log *slog.Logger) (err error) {
+	if err := host.ForbidCoreDumps(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, drillTimeout)
+	defer cancel()
+	id, err := cfg.Dir().ReadIdentity()
+	if errors.Is(err, datadir.ErrUnprovisioned) {
+		id = &datadir.Identity{} // a token for tests needs no node
+	} else if err != nil {
+		return err
+	}
+	device := hsmops.New(hsmops.Config{HSM: cfg.HSM, Dir: cfg.Dir(), Identity: id, Log: log})
+	if err := device.Open(ctx, secret.Bytes{}); err != nil {
+		return err
+	}
+	token := device.Token()
+	running := make(chan error, 1)
+	defer func() {
+		err = errors.Join(err, device.Close(), <-running) // Run ends with the token
+	}()
+	go func() { running <- token.Run(ctx) }()
+	provisioned, err := token.Provisioned(ctx)
+	if err == nil && provisioned {
+		err = token.Load(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	outages, err := token.Drill(ctx)
+	return errors.Join(err, hsm.WriteOutages(out, outages))
+}

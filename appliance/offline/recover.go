@@ -1,0 +1,74 @@
+package offline
+
+import (
+	"context"
+	"crypto/rsa"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/hsmops"
+	"cryptoserve/engine/custodian"
+)
+
+// Recover gives a new token the keys of a cluster that a backup has for its custodians, who type their shares into in. The recovery key and the
+// keys are in the memory of this process meanwhile, so the machine must be off line and hold no node. Restore then brings the site back. It may
+// be repeated.
+func Recover(ctx context.Context, cfg config.Config, from string, in io.Reader, out io.Writer, log *slog.Logger) (err error) {
+	if _, err := cfg.PrepareRecovery(); err != nil {
+		return err
+	}
+	m, err := ceremony.ReadManifest(from)
+	if err != nil {
+		return fmt.Errorf("%w; name the file of a backup", err)
+	}
+	id := &datadir.Identity{}
+	if m.Commands >= 4 { // tag the recovered keys; earlier releases reject tagged objects
+		id.ClusterID = m.Cluster
+	}
+	c, err := ceremony.FromManifest(&m)
+	if err != nil {
+		return err
+	}
+	if c.Wrapped(1) == nil {
+		return errors.New("the backup has no keys for the custodians: use another one")
+	}
+	if err := cfg.Dir().Create(); err != nil {
+		return err
+	}
+	lock, err := cfg.Dir().Lock()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	if _, err := cfg.Dir().ReadIdentity(); !errors.Is(err, datadir.ErrUnprovisioned) {
+		return errors.Join(err, fmt.Errorf("%s holds a node, which must never see the recovery key: use another machine", cfg.DataDir))
+	}
+	_, err = fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\ncompare all three with the shares before you type one\n",
+		m.ID, m.Cluster, c.ID, ceremony.MasterCheckValue(c), ceremony.RecoveryFingerprint(c))
+	if err != nil {
+		return err
+	}
+	recoveryKey := sync.OnceValues(func() (*rsa.PrivateKey, error) { // only needed if the HSM lacks a key
+		shares, err := ceremony.ReadShares(ctx, c, in, out)
+		if err != nil {
+			return nil, err
+		}
+		return custodian.Open(c, shares)
+	})
+	device := hsmops.New(hsmops.Config{HSM: cfg.HSM, Dir: cfg.Dir(), Identity: id, Log: log})
+	defer func() { err = errors.Join(err, device.Close()) }()
+	if err := device.OpenForRecovery(ctx, recoveryKey); err != nil {
+		return err
+	}
+	if err := device.RecoverKeys(ctx, c, recoveryKey); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "the token has the keys of %s\nbring the site back: cryptoserved restore --config FILE %s\n", m.Cluster, from)
+	return err
+}

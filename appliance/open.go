@@ -1,0 +1,333 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"cryptoserve/api/auth"
+	"cryptoserve/api/passkey"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/hsmops"
+	"cryptoserve/appliance/internal/pki"
+	"cryptoserve/cluster"
+	"cryptoserve/engine"
+	"cryptoserve/engine/crypto/selftest"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/secret"
+)
+
+// prepare does what comes before the parts of a node are opened. It returns datadir.ErrUnprovisioned when there is no node.
+func (n *node) prepare() error {
+	if err := n.cfg.Validate(); err != nil {
+		return err
+	}
+	host.TuneGC()
+	if err := host.ForbidCoreDumps(); err != nil {
+		return err
+	}
+	if err := n.lock(); err != nil {
+		return err
+	}
+	if err := n.selfTest(); err != nil {
+		return err
+	}
+	var err error
+	if n.identity, err = n.cfg.Dir().ReadIdentity(); err != nil {
+		return err
+	}
+	return n.cfg.Dir().RemoveUnfinished() // a power cut may have come before it
+}
+
+// runKnownAnswerTests is a variable for the test that makes it fail.
+var runKnownAnswerTests = selftest.Run
+
+// selfTest checks the FIPS mode and runs known answers through every algorithm, before the token is touched and long before
+// the listener opens.
+func (n *node) selfTest() error {
+	mode, err := n.cfg.FIPS.EffectiveMode()
+	if err != nil {
+		return err
+	}
+	if err := host.CheckFIPS(mode); err != nil {
+		return err
+	}
+	if err := runKnownAnswerTests(); err != nil {
+		return fmt.Errorf("self-test: %w; this program or this machine computes wrongly and must not serve", err)
+	}
+	return nil
+}
+
+// lock creates the data directory if need be and takes it for this process.
+func (n *node) lock() error {
+	if err := n.cfg.Dir().Create(); err != nil {
+		return err
+	}
+	lock, err := n.cfg.Dir().Lock()
+	if err != nil {
+		return err
+	}
+	n.onClose(lock)
+	return nil
+}
+
+// start opens a node that exists.
+func (n *node) start(ctx context.Context) error {
+	if err := n.prepare(); errors.Is(err, datadir.ErrUnprovisioned) {
+		return fmt.Errorf("%s: %w; make one with 'cryptoserved serve' and 'cryptoserve init'", n.cfg.DataDir, err)
+	} else if err != nil {
+		return err
+	}
+	return n.open(ctx)
+}
+
+// openTimeout bounds the whole opening of a node or its first run. It ends one that hangs, so it is far above what both take on a machine
+// that is busy with other things.
+const openTimeout = 3 * time.Minute
+
+// open opens the parts of a node that has been provisioned.
+func (n *node) open(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	if err := n.openAudit(); err != nil {
+		return err
+	}
+	if err := n.openKeys(ctx, secret.Bytes{}); err != nil {
+		return err
+	}
+	return n.openServices(ctx)
+}
+
+// openKeys opens the HSM and loads the keys of this node. An empty pin means the configured one.
+func (n *node) openKeys(ctx context.Context, pin secret.Bytes) error {
+	if err := n.openHSM(ctx, pin); err != nil {
+		return err
+	}
+	if err := n.hsm.Load(ctx); err != nil {
+		return fmt.Errorf("token: %w", err)
+	}
+	return n.identity.CheckMasterKey(n.hsm.MasterKCV())
+}
+
+// openServices opens what needs the keys.
+func (n *node) openServices(ctx context.Context) error {
+	if err := n.openAuthority(); err != nil {
+		return err
+	}
+	if err := n.openNetwork(); err != nil {
+		return err
+	}
+	if err := n.openCluster(ctx); err != nil {
+		return err
+	}
+	if err := n.openEngine(); err != nil {
+		return err
+	}
+	if err := n.openCertificates(); err != nil {
+		return err
+	}
+	return n.openSignIn(ctx)
+}
+
+func (n *node) newHSMManager() *hsmops.Manager {
+	return hsmops.New(hsmops.Config{
+		HSM: n.cfg.HSM, Dir: n.cfg.Dir(), Identity: n.identity, Cluster: n.openedCluster.Load,
+		InvitedSince4: n.invitedSince4, Log: n.log,
+	})
+}
+
+// openHSM opens the HSM with pin, or with the configured PIN if that is empty.
+func (n *node) openHSM(ctx context.Context, pin secret.Bytes) error {
+	return n.attachHSM(func(m *hsmops.Manager) error { return m.Open(ctx, pin) })
+}
+
+// provisionHSM opens the HSM of a new cluster and creates or adopts its keys.
+func (n *node) provisionHSM(ctx context.Context) error {
+	return n.attachHSM(func(m *hsmops.Manager) error { return m.Provision(ctx) })
+}
+
+// attachHSM connects the HSM with open, and creates the certificate manager that signs with it.
+func (n *node) attachHSM(open func(*hsmops.Manager) error) error {
+	n.hsmOps = n.newHSMManager()
+	n.onClose(n.hsmOps)
+	if err := open(n.hsmOps); err != nil {
+		return err
+	}
+	n.hsm = n.hsmOps.Token()
+	n.pki = pki.NewManager(pki.Config{
+		Dir: n.cfg.Dir(), Identity: n.identity, HSM: n.hsm, Cluster: n.clusterRecord, Log: n.log,
+	})
+	return nil
+}
+
+// openAuthority takes the cluster CA from the node's identity.
+func (n *node) openAuthority() error {
+	if len(n.identity.CACertificate) == 0 {
+		if n.cfg.Cluster.Listen == "" {
+			return nil // an older node: the state has it
+		}
+		return errors.New("this node was made by an older program: start it once without cluster.listen, then with it")
+	}
+	return n.pki.LoadCA()
+}
+
+// standaloneElectionTimeout is how long a node that nobody can join waits for a leader before it leads.
+const standaloneElectionTimeout = 50 * time.Millisecond
+
+func (n *node) openCluster(ctx context.Context) error {
+	if n.identity.LogMade {
+		if there, err := host.HasContent(n.cfg.Dir().RaftDir()); err != nil || !there {
+			return errors.Join(err, fmt.Errorf("%s is missing: this node joined a cluster, which must not meet it with an empty log: remove "+
+				"this node from the cluster and join again as a new one", n.cfg.Dir().RaftDir()))
+		}
+	}
+	key, err := n.storageKey(ctx, 1)
+	if err == nil {
+		err = n.deriveStorageKeys(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if n.backupTargets, err = n.cfg.Backup.Open(n.cfg.DataDir, n.log); err != nil {
+		return err
+	}
+	n.servePeers()
+	cfg := cluster.Config{
+		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key, Covers: maps.Clone(n.storageKeys), Log: n.log.With("part", "cluster"),
+		Program: Version, Outside: n.cfg.DataDir, Unfit: n.unfitReason, Resuming: n.resumedBy,
+	}
+	if n.peers.Standalone() {
+		cfg.ElectionTimeout = standaloneElectionTimeout
+	} else {
+		cfg.Network, cfg.Seeds = n.peers.Network(), n.peers.Members().Seeds()
+		cfg.Learn, cfg.Address = n.peers.Members().LearnRecords, n.cfg.Cluster.AdvertisedAddress(n.peers.Addr())
+		cfg.Join = n.identity.Joined && !n.identity.LogMade
+	}
+	n.cluster, err = cluster.Open(ctx, cfg)
+	if err != nil {
+		key.Destroy()
+		return fmt.Errorf("replicated state: %w", err)
+	}
+	if cfg.Join {
+		n.identity.LogMade = true
+		if err := n.cfg.Dir().WriteIdentity(n.identity); err != nil {
+			return errors.Join(err, n.cluster.Close())
+		}
+	}
+	n.openedCluster.Store(n.cluster)
+	n.onClose(closerFunc(func() error {
+		// When Raft did not stop, what it still seals must not be sealed under zeros.
+		if err := n.cluster.Close(); err != nil {
+			return err
+		}
+		key.Destroy()
+		for _, cover := range n.storageKeys {
+			cover.Destroy()
+		}
+		return nil
+	}))
+	return nil
+}
+
+func (n *node) openEngine() error {
+	mode, err := n.cfg.FIPS.EffectiveMode()
+	if err != nil {
+		return err
+	}
+
+	n.engine, err = engine.New(engine.Config{
+		NodeID: n.identity.NodeID, Program: Version, FIPS: mode, Now: host.Now, Clock: n.clock,
+		Log: n.log.With("part", "engine"), RelyingParty: n.cfg.SignIn.RelyingPartyID(),
+
+		Vault: n.hsm, Keys: n.hsmOps.MasterKeys(), Masters: n.hsmOps.MasterKeys(),
+		TokenCalls: max(1, n.hsm.Sessions()*3/4), Grace: n.cfg.HSM.GracePeriod(),
+		CachedKeys: n.cfg.Keys.Cached, CacheIdle: n.cfg.Keys.Idle,
+		DestroyMinimum: engineDestroyMinimum(n.cfg.Keys.MinimumDestroyWait()),
+
+		Ledger: clusterAdapter{n.cluster}, Nodes: n.cluster, Standalone: n.standalone(), Facts: n.allFacts,
+		Seal: n.sealNodes, Shutdown: n.shutdownNodes, Upgrade: n.upgradeNode,
+		Authority: n.pki.CABytes, NewAuthority: n.pki.NewAPICA,
+
+		Archive: backupAdapter{n.cluster}, Targets: n.backupTargets, Elsewhere: n.peers.RemoteBackups,
+
+		Audit: n.audit, Signed: n.signer, Witnesses: n.cfg.Audit.WitnessKeys(),
+		Trails: n.auditLogs.Search, Work: n.auditLogs.Usage, Extents: n.auditLogs.Extents, Lines: n.auditLogs.Lines,
+	})
+	if err != nil {
+		return err
+	}
+	n.onClose(closerFunc(func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+		defer cancel()
+		n.flushUsage(ctx)
+		n.engine.Close()
+		return nil
+	}))
+
+	n.issuer, err = auth.NewIssuer(n.engine, host.Now)
+	if err != nil {
+		return err
+	}
+	n.verifier, err = auth.NewVerifier(auth.VerifierConfig{Directory: n.engine, Now: host.Now})
+	if err != nil {
+		return err
+	}
+	n.peers.SetEngine(n.engine)
+	return nil
+}
+
+// engineDestroyMinimum is a waiting period as engine.Config has it: there, 0 is the default and none is negative.
+func engineDestroyMinimum(configured time.Duration) time.Duration {
+	if configured == 0 {
+		return -1
+	}
+	return configured
+}
+
+// openCertificates issues the certificates of the API.
+func (n *node) openCertificates() error { return n.pki.OpenServer(n.cfg.ServerConfig()) }
+
+// openSignIn makes the identity providers and the relying party of passkeys. What browsers keep for them is sealed under a key that all nodes
+// of the cluster derive alike.
+func (n *node) openSignIn(ctx context.Context) error {
+	if n.cfg.SignIn.BaseURL == "" {
+		return nil
+	}
+	key, err := derive.Key(ctx, n.hsm, 1, derive.Session, n.identity.ClusterID)
+	if err != nil {
+		return err
+	}
+	n.onClose(closerFunc(func() error { key.Destroy(); return nil }))
+	if n.cfg.SignIn.RelyingPartyID() != "" {
+		if n.passkeys, err = passkey.New(n.cfg.SignIn.BaseURL, key, nil); err != nil {
+			return err
+		}
+	}
+	if len(n.cfg.SignIn.Providers) == 0 {
+		return nil
+	}
+	if n.signIn, err = n.cfg.SignIn.Open(key); err != nil {
+		return fmt.Errorf("identity providers: %w", err)
+	}
+	return nil
+}
+
+// quorumNoticeDelay is after how long a starting node says that it waits for others.
+const quorumNoticeDelay = 5 * time.Second
+
+// awaitQuorum waits until this node can serve: at once in a cluster of one, else when it has all that was committed before, and a lease.
+func (n *node) awaitQuorum(ctx context.Context) {
+	notice := time.AfterFunc(quorumNoticeDelay, func() {
+		n.log.Info("waiting for the other nodes: this one serves when it has contact with a majority of the cluster", "state", n.cluster.Status().Reason)
+	})
+	defer notice.Stop()
+	for n.cluster.Ready(ctx) != nil && ctx.Err() == nil {
+		select {
+		case <-ctx.Done(): // a node that has stopped says so by itself
+		case <-time.After(quorumNoticeDelay):
+		}
+	}
+}

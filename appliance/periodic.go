@@ -1,0 +1,63 @@
+package appliance
+
+import (
+	"context"
+	"time"
+
+	"cryptoserve/appliance/internal/host"
+)
+
+const (
+	// periodicInterval is the time between two rounds of what happens by itself, and periodicTimeout bounds one.
+	periodicInterval = time.Minute
+	periodicTimeout  = 50 * time.Second
+	// flushTimeout bounds how long a stop waits until the use of keys is committed: without a leader it never is.
+	flushTimeout = 5 * time.Second
+)
+
+// runPeriodicTasks tells the cluster how keys were used and does what is due, at each tick: see engine.Engine.RunDuties. What fails is done
+// again by a later round.
+func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			n.activity.Sample(host.Now())
+			n.runPeriodicRound(ctx)
+		}
+	}
+}
+
+func (n *node) runPeriodicRound(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, periodicTimeout)
+	defer cancel()
+	n.flushUsage(ctx)
+	peerCAs := func() [][]byte { return n.peers.FetchCAs(ctx) }
+	if err := n.pki.RenewCA(n.cluster.Leads, peerCAs); n.isNewFailure("authority", err) {
+		n.log.Error("the certificate of the cluster CA is not renewed yet; it is tried again", "error", err)
+	}
+	if err := n.pki.SaveTrusted(); n.isNewFailure("trusted", err) {
+		n.log.Error("the file of the node's identity could not be written", "error", err)
+	}
+	if err := n.engine.RunDuties(ctx); n.isNewFailure("duties", err) {
+		n.log.Warn("a duty failed; it is tried again", "error", err)
+	}
+}
+
+func (n *node) flushUsage(ctx context.Context) {
+	if err := n.engine.FlushUsage(ctx); n.isNewFailure("usage", err) {
+		n.log.Warn("the use counts of keys could not be committed; they are retried later, or lost when the node stops", "error", err)
+	}
+}
+
+// isNewFailure reports whether a periodic task has failed after succeeding last time, so that a lasting failure is
+// logged once.
+func (n *node) isNewFailure(task string, err error) bool {
+	if err == nil {
+		n.failing.Delete(task)
+		return false
+	}
+	_, before := n.failing.LoadOrStore(task, true)
+	return !before
+}

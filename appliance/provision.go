@@ -1,0 +1,286 @@
+package appliance
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"cryptoserve/api"
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine"
+	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// provision makes token, keys and cluster of the first node, whose identity is new, and has populate make what is in the cluster. What it leaves
+// when it is cut off has protected nothing yet: see clearUnfinished.
+func (n *node) provision(ctx context.Context, populate func(context.Context) error) error {
+	for _, step := range []struct {
+		name string
+		do   func(context.Context) error
+	}{
+		{"audit log", func(context.Context) error { return n.openAudit() }},
+		{"token", n.provisionHSM},
+		{"cluster CA", func(ctx context.Context) error { return n.pki.CreateCA(ctx) }},
+		{"cluster port", func(context.Context) error { return n.openNetwork() }},
+		{"replicated state", n.openCluster},
+		{"cluster", n.createCluster},
+		{"contents", populate},
+		{"certificates", func(context.Context) error { return n.openCertificates() }},
+	} {
+		n.log.Info("first run", "step", step.name)
+		if err := step.do(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createCluster opens the engine and makes the record of the cluster.
+func (n *node) createCluster(ctx context.Context) error {
+	n.identity.MasterKCV = hex.EncodeToString(n.hsm.MasterKCV())
+	n.awaitQuorum(ctx)
+	if err := n.openEngine(); err != nil {
+		return err
+	}
+	credential, err := n.cfg.Dir().NewForceNewCredential()
+	if err != nil {
+		return err
+	}
+	cluster := directory.Cluster{
+		ID: n.identity.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: n.identity.CACertificate, CAKey: n.identity.CAKey,
+		CommandVersion: command.Newest(), Credential: credential, TwoPeople: true, InheritedKeys: n.identity.TokenAdopted,
+	}
+	if !n.dev {
+		cluster.Backups = n.cfg.DefaultBackupSchedule()
+	}
+	if err := n.engine.CreateCluster(ctx, n.engine.ApplianceCall("first-run", ""), cluster); err != nil {
+		return err
+	}
+	if n.peers.Standalone() {
+		return nil
+	}
+	return n.engine.AnnounceMember(ctx, n.engine.ApplianceCall("first-run", ""), n.memberRecord())
+}
+
+// clearUnfinished removes what a first run that was cut off had made: its records and the files of its token.
+func (n *node) clearUnfinished(made []string) error {
+	n.log.Warn("what was begun here was cut off; it starts over")
+	for _, path := range append([]string{n.cfg.Dir().RaftDir()}, made...) {
+		if err := host.RemoveCreated(path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEmpty refuses a directory that holds parts of a node but not its identity: they may be somebody's only keys. A token that is to
+// be adopted must be there, with its PIN file. More are further parts.
+func (n *node) checkEmpty(more ...string) error {
+	token := []string{n.cfg.HSM.SoftHSMDir, n.cfg.HSM.PINFile}
+	if n.cfg.HSM.External() {
+		token = nil
+	}
+	parts := append([]string{n.cfg.Dir().RaftDir(), n.cfg.AuditDir()}, more...)
+	if !n.adoptHSM {
+		parts = append(token, parts...)
+		token = nil
+	}
+	for _, p := range token {
+		there, err := host.Exists(p)
+		if err != nil {
+			return err
+		}
+		if !there {
+			return fmt.Errorf("there is no token to adopt: %s is missing. Put the folder of the token and the file with its PIN there", p)
+		}
+	}
+	for _, p := range parts {
+		there, err := host.HasContent(p)
+		if err != nil {
+			return err
+		}
+		if there {
+			return n.cfg.Dir().OrphanError(p)
+		}
+	}
+	return nil
+}
+
+// initialTenant is the name of the tenant that a new cluster has.
+const initialTenant = "default"
+
+// initialRoles are those of the first users, who manage the appliance.
+func initialRoles() []directory.Role {
+	return []directory.Role{directory.Owner, directory.Operator, directory.Auditor}
+}
+
+// createInitialTenant makes the first tenant with its contexts. It returns what begins a call for it.
+func (n *node) createInitialTenant(ctx context.Context, contexts []engine.ContextSpec) (func() *usecase.Call, error) {
+	tenant, err := n.engine.CreateInitialTenant(ctx, n.engine.ApplianceCall("first-run", ""), initialTenant)
+	if err != nil {
+		return nil, err
+	}
+	call := func() *usecase.Call { return n.engine.ApplianceCall("first-run", tenant.ID) }
+	for _, spec := range contexts {
+		if _, err := n.engine.CreateContext(ctx, call(), spec); err != nil {
+			return nil, err
+		}
+	}
+	return call, nil
+}
+
+// provisionFirstNode makes the first node of a cluster. Until its identity is written in place of the unfinished one it protects nothing.
+func (n *node) provisionFirstNode(ctx context.Context, in *wire.FirstRun, settings json.RawMessage) (wire.FirstRunRecord, error) {
+	var record wire.FirstRunRecord
+	if err := n.beginSetup(settings); err != nil {
+		return record, err
+	}
+	plan, err := ceremony.ParsePlan(in)
+	if err != nil {
+		return record, err
+	}
+	custodians, shares, err := plan.Hold()
+	if err != nil {
+		return record, err
+	}
+	var first string
+	err = n.provision(ctx, func(ctx context.Context) (err error) {
+		if record.Owners, first, err = n.createOwners(ctx, in); err != nil || custodians == nil {
+			return err
+		}
+		custodians, err = n.setCustodians(ctx, custodians)
+		return err
+	})
+	if err != nil {
+		return record, err
+	}
+	record.Node, record.Name, record.Cluster, record.MadeAt = n.identity.NodeID, n.cfg.Cluster.NodeName(n.identity.NodeID), n.identity.ClusterID, n.identity.CreatedAt
+	record.Server, record.CA, record.MasterKCV = "https://"+n.cfg.ClientAddress(), string(n.pki.Server().TrustPEM()), n.identity.MasterKCV
+	record.FIPS, record.Custodians = cmp.Or(n.cfg.FIPS.Mode, "disabled"), wire.NoCustodians
+	if custodians != nil {
+		record.Custodians = fmt.Sprintf("ceremony %s: %d of its %d shares bring the keys back; ", custodians.ID, custodians.Needed, custodians.Shares)
+		if record.Shares = ceremony.Papers(custodians, shares); shares == nil {
+			record.Custodians += "write the master key's check value on each, and compare its "
+		}
+		record.Custodians += "recovery key " + ceremony.RecoveryFingerprint(custodians)
+	}
+	record.Retention, record.Notes, record.Backups = n.cfg.DescribeRetention(), n.setupNotes(), []string{}
+	for _, t := range n.backupTargets {
+		line := t.Name + ": " + t.Place.String()
+		if t.Name == n.cfg.DefaultBackupSchedule().Target {
+			line += " (hourly; see 'cryptoserve backup schedule')"
+		}
+		record.Backups = append(record.Backups, line)
+	}
+	if n.peers.Standalone() {
+		return record, nil
+	}
+	invitation, code, err := n.engine.InviteFirst(ctx, n.engine.ApplianceCall("first-run", ""), first)
+	if err != nil {
+		return record, err
+	}
+	record.InvitationEnds = time.UnixMilli(invitation.ExpiresAt).UTC().Format(time.RFC3339)
+	record.Invitation, err = code.Encode()
+	return record, err
+}
+
+// setupNotes returns what the operator must know about files of the new node.
+func (n *node) setupNotes() []wire.AnswerNote {
+	notes := []wire.AnswerNote{{Answer: datadir.ForceNewFile, Detail: "Move " + n.cfg.Dir().Path(datadir.ForceNewFile) +
+		" off this host and store it offline, like a password. After a permanent quorum loss it lets one surviving " +
+		"node force a new cluster ('cryptoserved cluster force-new'); without it you must restore a backup."}}
+	if external := n.pki.Server().External(); external != nil {
+		notes = append(notes, wire.AnswerNote{Answer: "config.tls", Detail: "The API presents a certificate issued by " +
+			external.Issuer.String() + ". Clients must trust that CA to keep working after the certificate is renewed."})
+	}
+	return notes
+}
+
+// beginSetup makes the identity of a first run. What one that was cut off has made is removed, by its own settings.
+func (n *node) beginSetup(settings json.RawMessage) error {
+	dir := n.cfg.Dir()
+	if there, err := host.Exists(dir.Path(datadir.IdentityFile)); err != nil || there {
+		return errors.Join(err, fmt.Errorf("%s holds a node already, which has not opened: restart it", dir))
+	}
+	if there, err := host.Exists(dir.Path(datadir.JoinFile)); err != nil || there {
+		return errors.Join(err, fmt.Errorf("a join was begun here and not finished: run the same 'cryptoserve join' again, or remove %s", dir.Path(datadir.JoinFile)))
+	}
+	id, err := n.cfg.Dir().InterruptedSetup()
+	fresh := id == nil
+	switch {
+	case err != nil:
+		return err
+	case fresh:
+		id = datadir.NewIdentity()
+	case id.TokenAdopted:
+		return fmt.Errorf("%s is of a restore: finish it with 'cryptoserved restore', or choose an empty data directory", dir.Path(datadir.UnfinishedFile))
+	default:
+		if err := n.clearUnfinished(id.Made); err != nil {
+			return err
+		}
+		earlier := id
+		id = datadir.NewIdentity()
+		id.NodeID, id.KeysOf = earlier.NodeID, earlier.KeysOf // the audit log and an existing HSM stay
+		if earlier.TokenEmpty {
+			id.KeysOf = earlier.ClusterID
+		}
+	}
+	id.Made = n.cfg.HSM.CreatedFiles()
+	for _, path := range id.Made {
+		if there, err := host.HasContent(path); err != nil || there {
+			return errors.Join(err, fmt.Errorf("%s is there already: name other places for the new token and its PIN", path))
+		}
+	}
+	if fresh {
+		if err := n.checkEmpty(); err != nil {
+			return err
+		}
+	}
+	id.Settings, n.identity = settings, id
+	return dir.WriteUnfinished(id)
+}
+
+// createOwners makes the first tenant with its contexts and owners. It returns the id of the first one, too.
+func (n *node) createOwners(ctx context.Context, in *wire.FirstRun) (owners []wire.FirstOwner, first string, err error) {
+	call, err := n.createInitialTenant(ctx, engine.DefaultContexts())
+	if err != nil {
+		return nil, "", err
+	}
+	for _, name := range in.Owners {
+		owner := wire.FirstOwner{Name: name, Password: api.Readable()}
+		user, err := n.engine.CreateUser(ctx, call(), people.UserSpec{Name: name, Roles: initialRoles(), Password: []byte(owner.Password)})
+		if err != nil {
+			return nil, "", err
+		}
+		owners, first = append(owners, owner), cmp.Or(first, user.ID)
+	}
+	return owners, first, nil
+}
+
+// firstBackupTimeout bounds how long initial setup waits for the first backup.
+const firstBackupTimeout = 8 * time.Second
+
+// firstBackup runs the schedule of a new node once, so that its first keys are safe when setup returns. A failure
+// shows in status. A copy inside the data directory would not make them safe, so setup does not wait for one.
+func (n *node) firstBackup(ctx context.Context) {
+	outside := func(t BackupTargetConfig) bool { return !t.Inside(n.cfg.DataDir) }
+	if !slices.ContainsFunc(n.cfg.Backup.Targets, outside) {
+		return
+	}
+	select {
+	case <-n.engine.BackupDuties(host.Now(), true):
+	case <-time.After(firstBackupTimeout):
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,217 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"cryptoserve/api"
+	"cryptoserve/appliance/config"
+	"cryptoserve/appliance/console"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/appliance/internal/peers"
+	"cryptoserve/engine/access/rights"
+)
+
+// certificateCheckInterval is how often the files of the API's certificate are read, for one that somebody has replaced.
+const certificateCheckInterval = 2 * time.Second
+
+// stopTimeout bounds how long a stop waits for the background tasks once requests have been answered.
+const stopTimeout = 10 * time.Second
+
+// serve answers requests on a listener until ctx ends or something fails, then drains. ready is called once the node can
+// answer. When it returns, nothing that it started uses the parts any more.
+func (n *node) serve(ctx context.Context, ready func(address string) error) error {
+	server, err := n.newAPIServer()
+	if err != nil {
+		return err
+	}
+	n.activity.Watch(server, n.hsm)
+	if err := n.startSinks(); err != nil {
+		return err
+	}
+	if err := n.openRetention(); err != nil {
+		return err
+	}
+	listener, err := n.openListener(ctx)
+	if err != nil {
+		return fmt.Errorf("the API cannot listen: %w", err)
+	}
+	listeners, address := listener.listeners, listener.address
+
+	stopMetrics, err := n.serveMetrics(ctx, server)
+	if err != nil {
+		return err
+	}
+	defer stopMetrics()
+
+	// This runs before the first connection, so that local commands can verify it.
+	n.pki.Server().OnChange(func() {
+		if err := n.publishAccess(listener.access()); err != nil {
+			n.log.Warn("how the node is reached could not be written down", "error", err)
+		}
+	})
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	var loops sync.WaitGroup
+	loops.Go(func() { _ = n.hsm.Run(background) }) // it returns nil
+	loops.Go(func() { n.pki.Server().Run(background, certificateCheckInterval) })
+	loops.Go(func() { n.watchState(background) })
+	loops.Go(func() { n.watchClock(background) })
+	periodic := time.NewTicker(periodicInterval)
+	defer periodic.Stop()
+	loops.Go(func() { n.runPeriodicTasks(background, periodic.C) })
+	loops.Go(func() { n.announceMember(background) })
+	loops.Go(func() { n.runMasterKeyRotation(background) })
+	loops.Go(func() { n.retention.Run(background) })
+	loops.Go(func() { n.signer.Run(background) })
+	loops.Go(func() { n.watchCluster(background) })
+	loops.Go(func() { n.peers.WatchPreviousCluster(background) })
+	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.Current) })
+	loops.Go(func() { n.peers.ShareBudgets(background) })
+	served := make(chan error, len(listeners))
+	var serving sync.WaitGroup
+	for _, l := range listeners {
+		serving.Go(func() { served <- server.Serve(l) })
+	}
+
+	stopLocal := n.serveLocal()
+	defer stopLocal()
+	n.systemd().Ready("serving https://" + address)
+	loops.Go(func() { n.systemd().RunWatchdog(background, func() { n.state() }) })
+	failure := n.awaitStop(ctx, served, func() error { return ready(address) })
+	if !errors.Is(failure, ErrSealed) && !errors.Is(failure, ErrUpgrade) { // then the program goes on, or another one in its place
+		n.systemd().Stopping()
+	}
+
+	timeout := n.cfg.ShutdownTimeout
+	if timeout == 0 {
+		timeout = config.DefaultShutdownTimeout
+	}
+	if errors.Is(failure, ErrSealed) {
+		timeout = sealDrain
+	}
+	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	err = server.Shutdown(drain)
+	serving.Wait()
+	close(served)
+	for late := range served {
+		if !errors.Is(late, http.ErrServerClosed) {
+			err = errors.Join(err, late)
+		}
+	}
+	stop()
+	return errors.Join(failure, err, waitFor(&loops, stopTimeout))
+}
+
+// awaitStop calls ready, then waits for a reason to stop: an error, or nil when ctx has ended.
+func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() error) error {
+	leased := make(chan struct{})
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		defer close(leased)
+		n.awaitQuorum(waiting)
+		n.syncClock(waiting)
+		n.clockSynced.Store(true)
+		n.awaitMasterKeys(waiting)
+	}()
+	for {
+		select {
+		case <-ctx.Done():
+			n.log.Info("stopping: requests that run are answered first")
+			return nil
+		case <-n.seal.done():
+			n.log.Warn("the node is sealed: it logs out of the token and forgets its keys")
+			return ErrSealed
+		case <-n.shutdown.done():
+			n.log.Info("cluster shutdown: stopping after the running requests")
+			n.cluster.PlanShutdown()
+			return nil
+		case <-n.upgrades.restart.done():
+			n.log.Info("restarting: requests that run are answered first")
+			return ErrUpgrade
+		case <-n.hangups:
+			n.reload()
+		case err := <-n.cluster.Failed():
+			n.log.Error("replicated state failed, so this node stops", "error", err)
+			return err
+		case err := <-served:
+			return fmt.Errorf("API listener: %w", err)
+		case <-leased:
+			if ctx.Err() != nil {
+				continue
+			}
+			if err := ready(); err != nil {
+				return err
+			}
+			leased = nil
+		}
+	}
+}
+
+// waitFor waits for goroutines, but not forever: one that calls a token which never answers must not keep the node from
+// stopping.
+func waitFor(goroutines *sync.WaitGroup, timeout time.Duration) error {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		goroutines.Wait()
+	}()
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case <-ended:
+		return nil
+	case <-timer.C:
+		return errors.New("a background task still waits for the token or the disk")
+	}
+}
+
+// newAPIServer returns the API server of the open node.
+func (n *node) newAPIServer() (*api.Server, error) {
+	proxies, err := n.cfg.ProxyNetworks()
+	if err != nil {
+		return nil, err
+	}
+	cfg := api.Config{
+		Proxies: proxies,
+		Now:     host.Now,
+		Engine:  n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state, Health: n.health, Ready: n.ready, Log: n.log.With("part", "api"),
+		TLS:   api.TLSConfig(n.cfg.TLS.Allow12, n.cfg.TLS.ClientCertificates == config.ClientCertificatesRequest, n.pki.Server().GetCertificate),
+		Rules: n.cfg.SignIn.Rules(), BaseURL: n.cfg.SignIn.BaseURL, Passkeys: n.passkeys, SpoolDir: n.cfg.Dir().Path("spool"),
+		Limits: api.Limits{
+			Connections: n.cfg.Limits.Connections, Streams: n.cfg.Limits.Streams, RequestMemory: n.cfg.Limits.RequestMemoryBytes,
+		},
+	}
+	if n.signIn != nil {
+		cfg.SignIn = n.signIn
+	}
+	if n.cfg.Audit.Public {
+		cfg.LogFiles = n.signer.File
+	}
+	cfg.Pages = func(api http.Handler) (http.Handler, error) { return console.New(api, n.log.With("part", "console")) }
+	return api.New(cfg)
+}
+
+// shutdownNodes stops the given nodes, this one last, and returns an error for each that did not acknowledge.
+func (n *node) shutdownNodes(ctx context.Context, ids []string, by string) []error {
+	return n.peers.Shutdown(ctx, ids, by, func() error {
+		n.shutdown.fire()
+		return nil
+	})
+}
+
+// handleShutdown stops this node at the request of another member.
+func (n *node) handleShutdown(_ context.Context, from string, request peers.StopRequest) (peers.None, error) {
+	if err := n.recordOperation(rights.ShutdownCluster, n.peerRecord(from, request.By), nil); err != nil {
+		return peers.None{}, err
+	}
+	n.peers.DelayClose()
+	n.shutdown.fire()
+	return peers.None{}, nil
+}

@@ -1,0 +1,86 @@
+package appliance
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"cryptoserve/appliance/finding"
+	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/record/command"
+)
+
+// TestEveryReasonIsAKindOfFinding looks for the codes of reasons, troubles and notices in the code: what the table of findings lacks has no
+// metric and no alert.
+func TestEveryReasonIsAKindOfFinding(t *testing.T) {
+	found := map[string]bool{}
+	for _, pattern := range []string{"*.go", "internal/*/*.go", "../engine/fleet/*.go"} {
+		files, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range files {
+			if strings.HasSuffix(name, "_test.go") {
+				continue
+			}
+			source, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range regexp.MustCompile(`(?:\bCode: +|addCode\(\w+, )"([a-z-]+)"`).FindAllStringSubmatch(string(source), -1) {
+				found[m[1]] = true
+			}
+		}
+	}
+	if len(found) < 8 {
+		t.Fatalf("found %v: the search is broken", found)
+	}
+	for code := range found {
+		if !slices.ContainsFunc(finding.Kinds, func(k finding.Kind) bool { return k.Code == code }) {
+			t.Errorf("%s is not in finding.Kinds: add it there, with an alert if it is no notice", code)
+		}
+	}
+}
+
+func TestBackupFindingsOfANode(t *testing.T) {
+	share := t.TempDir()
+	n := newDevNode(t, func(c *Config) {
+		c.Backup.Targets = append(c.Backup.Targets, BackupTargetConfig{Name: "share", Directory: share})
+	})
+	want := func(state string, codes ...string) {
+		t.Helper()
+		var got []string
+		health := n.health()
+		for _, r := range health.Reasons {
+			if strings.Contains(r.Code, "back") {
+				got = append(got, r.Code)
+			}
+		}
+		if health.State != state || !slices.Equal(got, codes) || n.ready() != nil {
+			t.Fatalf("%s with %v, want %s with %v; readiness: %v", health.State, got, state, codes, n.ready())
+		}
+	}
+	want("operational") // a development node that does not use backups
+	n.dev = false
+	want("operational", "keys-not-backed-up", "backup-unscheduled")
+
+	schedule := n.cfg.DefaultBackupSchedule()
+	if _, err := n.cluster.Propose(t.Context(), command.SetBackupSchedule{Schedule: *schedule}); err != nil || schedule.Target != "share" {
+		t.Fatalf("%+v, %v", schedule, err)
+	}
+	<-n.engine.BackupDuties(host.Now(), true)
+	want("operational", "backup-on-host")
+
+	if err := errors.Join(os.RemoveAll(share), os.Mkdir(share, 0o700)); err != nil { // as if it were unmounted
+		t.Fatal(err)
+	}
+	<-n.engine.BackupDuties(host.Now(), true)
+	want("degraded", "backup-failed", "keys-not-backed-up")
+	if left, err := os.ReadDir(share); err != nil || len(left) != 0 {
+		t.Errorf("the mount point holds %v: %v", left, err)
+	}
+}
