@@ -16,8 +16,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestHoldOutlivesKeep has a node keep its audit log when all of it is long past its time: what a case needs stays until it is released.
-func TestHoldOutlivesKeep(t *testing.T) {
+// TestLegalHoldOutlastsRetention has a node keep its audit log when all of it is long past its time: what a case needs stays until it is released.
+func TestLegalHoldOutlastsRetention(t *testing.T) {
 	n := newDevNode(t, func(c *Config) {
 		c.Audit = AuditConfig{Durability: "relaxed", SegmentBytes: 640 << 10, Keep: 24 * time.Hour}
 	})

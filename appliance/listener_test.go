@@ -13,9 +13,9 @@ import (
 	"cryptoserve/appliance/internal/health"
 )
 
-// TestDoorAfterFirstRun: who connects once a first run is confirmed, as a browser does on its way to the sign-in, waits for the node that opens.
+// TestListenerIsHandedOverAfterSetup: who connects once a first run is confirmed, as a browser does on its way to the sign-in, waits for the node that opens.
 // The closed one would cut them off, or ask for its setup code.
-func TestDoorAfterFirstRun(t *testing.T) {
+func TestListenerIsHandedOverAfterSetup(t *testing.T) {
 	cfg, log := Config{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler)
 	n, made := &node{cfg: cfg, log: log}, &node{cfg: cfg, log: log, identity: datadir.NewIdentity()}
 	s := &setupServer{cfg: cfg, ctx: t.Context(), node: n, provisioned: made, done: make(chan struct{})}

@@ -40,9 +40,9 @@ func TestSelfTestComesFirst(t *testing.T) {
 	}
 }
 
-// TestFirstRunEndsLate: a power cut came after the node was made and before the mark of its first run was removed. With that mark, a node that
+// TestStartRemovesUnfinishedMarker: a power cut came after the node was made and before the mark of its first run was removed. With that mark, a node that
 // loses its identity some day would count as one that never was.
-func TestFirstRunEndsLate(t *testing.T) {
+func TestStartRemovesUnfinishedMarker(t *testing.T) {
 	cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()
 	if err != nil {
 		t.Fatal(err)

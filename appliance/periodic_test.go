@@ -14,9 +14,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// TestDutiesOfANode: with each tick the use of keys is told and what is due is destroyed, at once in development; what was used
+// TestPeriodicTasks: with each tick the use of keys is told and what is due is destroyed, at once in development; what was used
 // after the last one is told when the node closes.
-func TestDutiesOfANode(t *testing.T) {
+func TestPeriodicTasks(t *testing.T) {
 	n := newDevNode(t)
 	tenants := n.cluster.View().Tenants()
 	tenant := n.cluster.View().Tenant(tenants[0].ID)
@@ -73,8 +73,8 @@ func TestDutiesOfANode(t *testing.T) {
 	}
 }
 
-// TestLeastWaitOfDestructions is seven days, and none only in development.
-func TestLeastWaitOfDestructions(t *testing.T) {
+// TestMinimumDestroyWait is seven days, and none only in development.
+func TestMinimumDestroyWait(t *testing.T) {
 	none, hour, week := time.Duration(0), time.Hour, 14*24*time.Hour
 	for name, c := range map[string]struct {
 		configured *time.Duration

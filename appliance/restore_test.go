@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// TestSiteComesBack: a backup and a copy of a token make a new cluster with the old CA, schedule and data; a second try, another token and
+// TestRestoreCreatesNewCluster: a backup and a copy of a token make a new cluster with the old CA, schedule and data; a second try, another token and
 // a directory with a node are refused with what to do.
-func TestSiteComesBack(t *testing.T) {
+func TestRestoreCreatesNewCluster(t *testing.T) {
 	old := newDevNode(t)
 	run, err := old.engine.CreateBackup(t.Context(), old.engine.ApplianceCall("test", ""), "")
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestNoNodeByAnEmptyBattery: a clock of 1970 makes neither a cluster nor a member of one.
-func TestNoNodeByAnEmptyBattery(t *testing.T) {
+// TestSetupAndJoinRejectImpossibleClock: a clock of 1970 makes neither a cluster nor a member of one.
+func TestSetupAndJoinRejectImpossibleClock(t *testing.T) {
 	before := host.Now
 	host.Now = func() time.Time { return time.Unix(0, 0) }
 	t.Cleanup(func() { host.Now = before })

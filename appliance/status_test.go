@@ -14,9 +14,9 @@ import (
 	"cryptoserve/engine/record/command"
 )
 
-// TestEveryReasonIsAKindOfFinding looks for the codes of reasons, troubles and notices in the code: what the table of findings lacks has no
+// TestEveryReasonCodeIsRegistered looks for the codes of reasons, troubles and notices in the code: what the table of findings lacks has no
 // metric and no alert.
-func TestEveryReasonIsAKindOfFinding(t *testing.T) {
+func TestEveryReasonCodeIsRegistered(t *testing.T) {
 	found := map[string]bool{}
 	for _, pattern := range []string{"*.go", "internal/*/*.go", "../engine/fleet/*.go"} {
 		files, err := filepath.Glob(pattern)

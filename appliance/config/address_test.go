@@ -9,7 +9,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 )
 
-func TestListensOnWhatItPrints(t *testing.T) {
+func TestBoundAddress(t *testing.T) {
 	for listen, want := range map[string]string{
 		"localhost:0": "localhost", "127.0.0.1:0": "127.0.0.1",
 	} {

@@ -33,7 +33,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadRejects(t *testing.T) {
 	cases := map[string]struct{ text, want string }{
 		"unknown key":                 {"version: 1\nhsm:\n  pin_file: /p\n  pni: 1\n", "4"},
 		"duplicate key":               {"version: 1\nversion: 1\nhsm: {pin_file: /p}\n", "2"},

@@ -34,8 +34,8 @@ func newPapers(t *testing.T, needed, shares int) (dir string, text []string) {
 	return dir, text
 }
 
-// TestSharesAreTyped has people make their mistakes.
-func TestSharesAreTyped(t *testing.T) {
+// TestShareEntryMistakes has people make their mistakes.
+func TestShareEntryMistakes(t *testing.T) {
 	dir, text := newPapers(t, 3, 4)
 	_, others := newPapers(t, 2, 2)
 	c, err := ceremony.Read(filepath.Join(dir, ceremonyFile))

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/hsm"
 )
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	now := time.Date(2026, 5, 4, 12, 0, 0, 0, time.UTC)
 	down := func(ago time.Duration) hsm.Status { return hsm.Status{Down: true, Since: now.Add(-ago)} }
 	refused := func(ago time.Duration) hsm.Status {
@@ -83,8 +83,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestReplica: a node that lost the others is failed, whatever else there is, and does not blame its disk alone.
-func TestReplica(t *testing.T) {
+// TestStaleReplicaIsFailed: a node that lost the others is failed, whatever else there is, and does not blame its disk alone.
+func TestStaleReplicaIsFailed(t *testing.T) {
 	well := hsm.Status{}
 	full := audit.Status{BytesLeft: 1 << 30}
 	for _, ledger := range []cluster.Status{{Healthy: true}, {Reason: "no leader"}} {
@@ -99,8 +99,8 @@ func TestReplica(t *testing.T) {
 	}
 }
 
-// TestWhatWaitsIsToldAndNoFault: a node whose upgrade or people wait for somebody is well, and says what is left to do.
-func TestWhatWaitsIsToldAndNoFault(t *testing.T) {
+// TestNoticesDoNotDegrade: a node whose upgrade or people wait for somebody is well, and says what is left to do.
+func TestNoticesDoNotDegrade(t *testing.T) {
 	left := &fleet.Upgrade{Version: 3, Detail: "not finished", NextStep: "cryptoserve cluster finalise 3"}
 	alone := fleet.Notice{Code: "one-operator", Detail: "one", NextStep: "cryptoserve invitation create", Names: []string{"ann"}}
 	j := Evaluate(hsm.Status{}, time.Minute, audit.Status{BytesLeft: 1 << 20}, cluster.Status{Healthy: true},
@@ -111,8 +111,8 @@ func TestWhatWaitsIsToldAndNoFault(t *testing.T) {
 	}
 }
 
-// TestTroubleDegrades: a node whose backups fail serves, and says what a person has to do.
-func TestTroubleDegrades(t *testing.T) {
+// TestFindingDegrades: a node whose backups fail serves, and says what a person has to do.
+func TestFindingDegrades(t *testing.T) {
 	failed := &fleet.Trouble{Code: "backup-failed", Detail: "it failed", NextStep: "look", Reason: "/secret/path"}
 	o := Conditions{Current: true, Backups: failed}
 	j := Evaluate(hsm.Status{}, time.Minute, audit.Status{BytesLeft: 1 << 20}, cluster.Status{Healthy: true}, o, time.Now())

@@ -7,7 +7,7 @@ import (
 	"cryptoserve/engine/audit/sink"
 )
 
-func TestSinkTroubles(t *testing.T) {
+func TestSinkFindings(t *testing.T) {
 	at := time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
 	for _, tt := range []struct {
 		name   string

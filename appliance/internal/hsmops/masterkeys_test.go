@@ -86,7 +86,7 @@ func TestTrustKeyBesideAnOpenToken(t *testing.T) {
 	}
 }
 
-func TestTrustKeyWantsTheOfficersPIN(t *testing.T) {
+func TestTrustKeyRequiresSOPIN(t *testing.T) {
 	for file, says := range map[string]string{"": "0600", "/nowhere": "/nowhere"} {
 		err := TrustKey(config.HSMConfig{TokenLabel: "t", SOPINFile: file}, "cs-join-01020304", [32]byte{})
 		if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "hsm.so_pin_file") || !strings.Contains(err.Error(), says) {

@@ -90,8 +90,8 @@ func TestAuthorityRenewsItself(t *testing.T) {
 	}
 }
 
-// TestAuthorityThatHasEnded: a site that was off when its CA ended comes back.
-func TestAuthorityThatHasEnded(t *testing.T) {
+// TestExpiredAuthorityIsRenewed: a site that was off when its CA ended comes back.
+func TestExpiredAuthorityIsRenewed(t *testing.T) {
 	m := newTestManager(t)
 	shiftClock(t, caLifetime+24*time.Hour)
 	if err := m.LoadCA(); err != nil {

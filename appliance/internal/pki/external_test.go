@@ -53,8 +53,8 @@ func hello(name string) *tls.ClientHelloInfo {
 	}
 }
 
-// TestCertificateOfAnotherCA changes the files of a certificate under a node that runs: they are taken whole, or not at all.
-func TestCertificateOfAnotherCA(t *testing.T) {
+// TestExternalCertificateReload changes the files of a certificate under a node that runs: they are taken whole, or not at all.
+func TestExternalCertificateReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, dir := newCertificates(t), t.TempDir()
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -134,7 +134,7 @@ func TestCertificateOfAnotherCA(t *testing.T) {
 	})
 }
 
-func TestCertificatesThatNobodyWouldTrust(t *testing.T) {
+func TestInvalidExternalCertificates(t *testing.T) {
 	key := newSigner(t)
 	for says, change := range map[string]func(*x509.Certificate){
 		"":                        nil,
