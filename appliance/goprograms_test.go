@@ -24,7 +24,9 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 	}
 	dir := t.TempDir()
 	checkout := filepath.Join(dir, "cryptoserve")
-	for _, part := range []string{"api/client", "api/wire", "api/sdk", "engine/crypto/algs"} {
+	for _, part := range []string{
+		"api/client", "api/credentials", "api/wire", "api/sdk", "engine/crypto/algs", "engine/sys/atomicfile", "engine/sys/filelock",
+	} {
 		if err := os.CopyFS(filepath.Join(checkout, part), os.DirFS("../"+part)); err != nil {
 			t.Fatal(err)
 		}

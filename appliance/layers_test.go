@@ -132,9 +132,10 @@ var layers = []layer{
 	{path: "api/bootstrap", only: []string{"api/internal/...", "api/wire", "engine/access/quota", "engine/fault"}},
 	{path: "api", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/join", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
-	{path: "api/client", std: true, only: []string{"api/wire"}},
+	{path: "api/credentials", std: true, only: []string{"engine/sys/atomicfile", "engine/sys/filelock"}},
+	{path: "api/client", std: true, only: []string{"api/credentials", "api/wire", "engine/sys/filelock"}},
 	{path: "api/interview", std: true, only: []string{"api/wire"}},
-	{path: "api/sdk", std: true, only: []string{"api/client", "api/wire", "engine/crypto/algs"}},
+	{path: "api/sdk", std: true, only: []string{"api/client", "api/credentials", "api/wire", "engine/crypto/algs"}},
 	{path: "api/evidence", only: []string{"engine/sys/atomicfile", "api/client", "api/wire", "engine/access/rights", "engine/audit", "engine/audit/checkpoint"}},
 
 	// The product: the one place that knows all parts, and its programs.
@@ -206,7 +207,7 @@ var layers = []layer{
 
 	// Programs around it, which know only the API.
 	{path: "tools/cryptoserve", only: []string{
-		"engine/sys/atomicfile", "api/client", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "engine/sys/userfile", "appliance/cmd/cmdutil",
+		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "engine/sys/userfile", "appliance/cmd/cmdutil",
 	}},
 	{path: "tools/bench", only: []string{"api/client", "api/wire"}},
 	{path: "tools/abuse", std: true},

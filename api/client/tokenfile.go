@@ -1,19 +1,15 @@
 package client
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
-	"cryptoserve/api/wire"
+	"cryptoserve/api/credentials"
 )
 
 // tokenFileBytes is the longest file that a TokenFile reads.
@@ -84,25 +80,22 @@ func (f *TokenFile) renew(ctx context.Context) error {
 			f.Warn(warning)
 		}
 	}
-	if fresh, err := f.read(nil); fresh || err != nil {
+	if _, fresh, err := f.read(); fresh || err != nil {
 		return err
 	}
-	// The lock is a file of its own, since the one with the tokens is replaced. It is the same for all links to that one.
 	path, err := filepath.EvalSymlinks(f.path)
 	if err != nil {
 		return fmt.Errorf("client: the file of tokens: %w", err)
 	}
-	unlock, err := LockFile(ctx, path+".lock")
-	if err != nil {
-		unlock = func() {} // a folder that cannot be written: the server copes with two who refresh at once
-	}
-	defer unlock()
-	var members map[string]json.RawMessage
-	if fresh, err := f.read(&members); fresh || err != nil {
+	// The lock is unavailable in a read-only directory. The server tolerates concurrent refreshes.
+	lock, _ := credentials.Lock(ctx, path)
+	defer func() { _ = lock.Close() }()
+	doc, fresh, err := f.read()
+	if fresh || err != nil {
 		return err
 	}
-	var refresh string
-	if err := json.Unmarshal(members["refresh_token"], &refresh); err != nil || refresh == "" {
+	refresh := doc.RefreshToken()
+	if refresh == "" {
 		return fmt.Errorf("client: the access token has ended, and its file holds no refresh token: %w", ErrNoToken)
 	}
 	answer, err := f.client.Refresh(ctx, refresh)
@@ -110,29 +103,22 @@ func (f *TokenFile) renew(ctx context.Context) error {
 		return fmt.Errorf("client: get a new access token: %w", err)
 	}
 	f.access, f.ends = answer.AccessToken, tokenEnd(answer.AccessToken)
-	_ = f.write(members, answer) // see TokenFile
+	doc.SetTokens(answer.AccessToken, answer.RefreshToken)
+	if path, err := filepath.EvalSymlinks(f.path); err == nil {
+		_ = credentials.Save(path, doc) // see TokenFile
+	}
 	return nil
 }
 
-// read takes the access token of the file, and reports whether it holds for some time yet.
-func (f *TokenFile) read(members *map[string]json.RawMessage) (fresh bool, err error) {
-	file, err := os.Open(f.path)
-	if err != nil {
-		return false, fmt.Errorf("client: the file of tokens: %w", err)
+// read takes the access token of the file, and reports whether it remains valid for some time.
+func (f *TokenFile) read() (doc credentials.Document, fresh bool, err error) {
+	doc, err = credentials.LoadDocument(f.path, tokenFileBytes)
+	if _, malformed := errors.AsType[*credentials.FormatError](err); err != nil && !malformed {
+		return nil, false, fmt.Errorf("client: the file of tokens: %w", err)
 	}
-	defer func() { _ = file.Close() }() // only read
-	text, err := io.ReadAll(io.LimitReader(file, tokenFileBytes))
-	if err != nil {
-		return false, fmt.Errorf("client: the file of tokens: %w", err)
-	}
-	defer clear(text)
-	var all map[string]json.RawMessage
-	var access string
-	if json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &all) != nil || json.Unmarshal(all["access_token"], &access) != nil {
-		return false, fmt.Errorf("client: the file is none that 'cryptoserve app create --save' writes: %w", ErrNoToken)
-	}
-	if members != nil {
-		*members = all
+	access, ok := doc.AccessToken()
+	if !ok {
+		return nil, false, fmt.Errorf("client: the file is none that 'cryptoserve app create --save' writes: %w", ErrNoToken)
 	}
 	ends := tokenEnd(access)
 	if access == f.rejected {
@@ -141,22 +127,5 @@ func (f *TokenFile) read(members *map[string]json.RawMessage) (fresh bool, err e
 	if f.access == "" || ends.After(f.ends) { // a file that cannot be written has an older one
 		f.access, f.ends = access, ends
 	}
-	return f.now().Before(f.ends.Add(-refreshBefore)), nil
-}
-
-// write replaces the tokens in the file and leaves the other members in it.
-func (f *TokenFile) write(members map[string]json.RawMessage, answer wire.RefreshResponse) error {
-	for name, token := range map[string]string{"access_token": answer.AccessToken, "refresh_token": answer.RefreshToken} {
-		text, err := json.Marshal(token)
-		if err != nil {
-			return err
-		}
-		members[name] = text
-	}
-	keepCertificates(members)
-	path, err := filepath.EvalSymlinks(f.path)
-	if err != nil {
-		return err
-	}
-	return replaceJSON(path, members, func(string) error { return nil })
+	return doc, f.now().Before(f.ends.Add(-refreshBefore)), nil
 }

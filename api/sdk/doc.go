@@ -9,7 +9,7 @@
 //
 // # Errors
 //
-// An error says what to do. Test for its kind with errors.Is and the kinds of package client, such as client.ErrForbidden.
+// An error says what to do. Test for its kind with errors.Is, as in errors.Is(err, sdk.ErrForbidden).
 //
 // # Without a call
 //

@@ -8,6 +8,56 @@ import (
 	"cryptoserve/api/client"
 )
 
+// The error types of package client, for errors.As.
+type (
+	// Error is a request that the server rejected or could not serve.
+	Error = client.Error
+	// ConnectError is a server that could not be reached, or a connection that broke.
+	ConnectError = client.ConnectError
+	// SourceError is the source of a stream that could not be read to its end.
+	SourceError = client.SourceError
+	// Kind is a kind of Error.
+	Kind = client.Kind
+)
+
+// The kinds of Error, for errors.Is. They are the same values as in package client.
+var (
+	ErrMalformed            = client.ErrMalformed
+	ErrUnauthenticated      = client.ErrUnauthenticated
+	ErrForbidden            = client.ErrForbidden
+	ErrNotFound             = client.ErrNotFound
+	ErrConflict             = client.ErrConflict
+	ErrKeyState             = client.ErrKeyState
+	ErrAlgorithmDisallowed  = client.ErrAlgorithmDisallowed
+	ErrAlgorithmNotApproved = client.ErrAlgorithmNotApproved
+	ErrDecryptFailed        = client.ErrDecryptFailed
+	ErrContextMismatch      = client.ErrContextMismatch
+	ErrTooLarge             = client.ErrTooLarge
+	ErrRateLimited          = client.ErrRateLimited
+	ErrNotLeader            = client.ErrNotLeader
+	ErrHSMUnavailable       = client.ErrHSMUnavailable
+	ErrAuditUnavailable     = client.ErrAuditUnavailable
+	ErrLedgerUnavailable    = client.ErrLedgerUnavailable
+	ErrUnavailable          = client.ErrUnavailable
+	ErrStaleReplica         = client.ErrStaleReplica
+	ErrInternal             = client.ErrInternal
+	ErrMethodNotAllowed     = client.ErrMethodNotAllowed
+	ErrUnsupportedMedia     = client.ErrUnsupportedMedia
+	ErrLengthRequired       = client.ErrLengthRequired
+	ErrHeadersTooLarge      = client.ErrHeadersTooLarge
+	ErrRangeNotSatisfiable  = client.ErrRangeNotSatisfiable
+)
+
+// The errors of package client that do not come from the server, for errors.Is.
+var (
+	// ErrAnswer marks a response that is not what the API promises.
+	ErrAnswer = client.ErrAnswer
+	// ErrCut marks a stream that ended before the server reported it complete.
+	ErrCut = client.ErrCut
+	// ErrNoToken means that there is no usable access token.
+	ErrNoToken = client.ErrNoToken
+)
+
 // advised is an error with what to do about it.
 type advised struct {
 	error

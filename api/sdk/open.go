@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
 )
 
@@ -61,7 +61,7 @@ func (c *Config) findTokens(ctx context.Context) error {
 	if c.Name == "" && cmp.Or(c.TokenFile, os.Getenv("CRYPTOSERVE_TOKEN_FILE")) == "" {
 		return errors.New("a program needs a Name or a TokenFile")
 	}
-	dir := home()
+	store := defaultStore()
 	c.Client.Server = cmp.Or(c.Client.Server, os.Getenv("CRYPTOSERVE_SERVER"))
 	if path := os.Getenv("CRYPTOSERVE_CA"); path != "" && c.Client.CA == nil && c.Client.Roots == nil {
 		pem, err := os.ReadFile(path)
@@ -73,14 +73,14 @@ func (c *Config) findTokens(ctx context.Context) error {
 	path, ca := cmp.Or(c.TokenFile, os.Getenv("CRYPTOSERVE_TOKEN_FILE")), c.Client.CA
 	named := path != ""
 	if !named {
-		path = findTokens(dir, c.Client.Server, c)
+		path = c.findTokenFile(store)
 	}
-	if dir != "" {
-		if warning := client.ScrubCredentials(ctx, filepath.Join(dir, sessionFile)); warning != "" {
+	if store.Dir != "" {
+		if warning := credentials.Scrub(ctx, store.SessionPath()); warning != "" {
 			slog.Warn("a credential file held setup secrets", "detail", warning)
 		}
 	}
-	login, err := readSession(dir)
+	login, err := loadSession(store)
 	if err != nil && path == "" {
 		return err
 	}
@@ -92,14 +92,14 @@ func (c *Config) findTokens(ctx context.Context) error {
 		// The saved tokens have ended: the program is registered anew.
 		c.Client.CA = ca
 	}
-	return c.register(ctx, dir, login)
+	return c.register(ctx, store, login)
 }
 
 // use takes the tokens of a file, and makes sure that they are good for some time yet.
-func (c *Config) use(ctx context.Context, path string, login *session) error {
-	var s saved
-	if err := readJSON(path, &s); err != nil {
-		return fmt.Errorf("the file of tokens: %w", err)
+func (c *Config) use(ctx context.Context, path string, login *credentials.Session) error {
+	s, err := credentials.LoadApp(path)
+	if err != nil {
+		return fmt.Errorf("the file of tokens: %w", explainFile(err))
 	}
 	if login != nil && login.CA != s.CA && sameCluster(cmp.Or(c.Client.Server, s.Server), login.Server) {
 		s.CA += "\n" + login.CA // the appliance may have been set up anew since
@@ -137,24 +137,24 @@ func (c *Config) reach(server, ca string) {
 }
 
 // register finds or makes the application with the developer's session, unless another process has just done so.
-func (c *Config) register(ctx context.Context, dir string, login *session) error {
+func (c *Config) register(ctx context.Context, store credentials.Store, login *credentials.Session) error {
 	switch {
 	case login == nil:
 		return errors.New("there are no tokens for it on this machine: run 'cryptoserve login' once, or 'cryptoserve app create " + c.Name +
 			" --save' for a program in production")
-	case login.ended(time.Now()):
+	case login.Expired(time.Now()):
 		return errors.New("it has no tokens, and your session has ended: run 'cryptoserve login'")
 	}
 	c.reach(login.Server, login.CA)
 	if !sameCluster(c.Client.Server, login.Server) {
 		return errors.New("it has no tokens, and your session is one of another server: run 'cryptoserve login --server " + c.Client.Server + "'")
 	}
-	done, err := registering(ctx, dir)
+	lock, err := store.LockRegistration(ctx)
 	if err != nil {
 		return fmt.Errorf("make a place for its tokens: %w", err)
 	}
-	defer done()
-	if path := findTokens(dir, c.Client.Server, c); path != "" {
+	defer func() { _ = lock.Close() }()
+	if path := c.findTokenFile(store); path != "" {
 		if err := c.use(ctx, path, login); !errors.Is(err, client.ErrUnauthenticated) {
 			return err
 		}
@@ -171,11 +171,11 @@ func (c *Config) register(ctx context.Context, dir string, login *session) error
 	if err != nil {
 		return err
 	}
-	s := saved{
+	s := credentials.App{
 		AppID: made.AppID, AppName: c.Name, Environment: c.Environment, AccessToken: made.AccessToken, RefreshToken: made.RefreshToken,
 		Server: withNodes(c.Client.Server, made.Servers), CA: string(client.Certificates(c.Client.CA)),
 	}
-	path, err := s.save(dir)
+	path, err := saveTokens(store, &s)
 	if err != nil {
 		return fmt.Errorf("save its tokens: %w", err)
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
 )
 
@@ -53,16 +54,16 @@ func (n *node) ca() string {
 }
 
 // login leaves what 'cryptoserve login' does.
-func (n *node) login(edit func(*session)) {
+func (n *node) login(edit func(*credentials.Session)) {
 	n.t.Helper()
-	s := session{Server: n.server.URL, CA: n.ca(), Token: "session", ExpiresAt: time.Now().Add(time.Hour).Format(time.RFC3339)}
+	s := credentials.Session{Server: n.server.URL, CA: n.ca(), Token: "session", ExpiresAt: time.Now().Add(time.Hour).Format(time.RFC3339)}
 	if edit != nil {
 		edit(&s)
 	}
 	text, err := json.Marshal(s)
 	if err == nil {
-		err = errors.Join(os.MkdirAll(home(), 0o700), os.WriteFile(filepath.Join(home(), sessionFile), text, 0o600),
-			os.Chmod(filepath.Join(home(), sessionFile), 0o600))
+		err = errors.Join(os.MkdirAll(defaultStore().Dir, 0o700), os.WriteFile(defaultStore().SessionPath(), text, 0o600),
+			os.Chmod(defaultStore().SessionPath(), 0o600))
 	}
 	if err != nil {
 		n.t.Fatal(err)
@@ -156,7 +157,7 @@ func TestOpenRegistersOnce(t *testing.T) {
 	if n.registered != 1 || n.refreshed != 0 {
 		t.Errorf("%d registrations, %d refreshes", n.registered, n.refreshed)
 	}
-	if err := os.Remove(filepath.Join(home(), sessionFile)); err != nil {
+	if err := os.Remove(defaultStore().SessionPath()); err != nil {
 		t.Fatal(err)
 	}
 	if err := encrypts(t, shop); err != nil {
@@ -167,7 +168,7 @@ func TestOpenRegistersOnce(t *testing.T) {
 	if err := encrypts(t, other); err == nil || !strings.Contains(err.Error(), "cryptoserve login") {
 		t.Errorf("the same program elsewhere, without a session: %v", err)
 	}
-	path := findTokens(home(), "", &Config{Name: "shop", Environment: "development"})
+	path := (&Config{Name: "shop", Environment: "development"}).findTokenFile(defaultStore())
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%s: %v, %v", path, info, err)
 	}
@@ -187,9 +188,9 @@ func TestOpenAfterTheEnd(t *testing.T) {
 		t.Errorf("%d registrations, %d refreshes", n.registered, n.refreshed)
 	}
 	n.life, n.ended = -time.Minute, true
-	path := findTokens(home(), "", &Config{Name: "shop", Environment: "development"})
-	ended := saved{AppID: "app_shop_0123456789abcdef", AppName: "shop", Environment: "development", AccessToken: n.access(1), RefreshToken: "r", Server: n.server.URL}
-	if _, err := ended.save(home()); err != nil {
+	path := (&Config{Name: "shop", Environment: "development"}).findTokenFile(defaultStore())
+	ended := credentials.App{AppID: "app_shop_0123456789abcdef", AppName: "shop", Environment: "development", AccessToken: n.access(1), RefreshToken: "r", Server: n.server.URL}
+	if _, err := saveTokens(defaultStore(), &ended); err != nil {
 		t.Fatal(err)
 	}
 	n.life = time.Hour
@@ -201,13 +202,13 @@ func TestOpenAfterTheEnd(t *testing.T) {
 	if err := encrypts(t, shop); err != nil || n.registered != 2 {
 		t.Errorf("%v, and %d registrations", err, n.registered)
 	}
-	if _, err := ended.save(home()); err != nil {
+	if _, err := saveTokens(defaultStore(), &ended); err != nil {
 		t.Fatal(err)
 	}
 	n.ended = true
 	n.refused = func() { // another process is faster
 		ended.AccessToken = n.access(1)
-		if _, err := ended.save(home()); err != nil {
+		if _, err := saveTokens(defaultStore(), &ended); err != nil {
 			t.Error(err)
 		}
 	}
@@ -223,13 +224,13 @@ func TestOpenAfterANewLogin(t *testing.T) {
 	if err := encrypts(t, shop); err != nil {
 		t.Fatal(err)
 	}
-	path := findTokens(home(), "", &Config{Name: "shop", Environment: "development"})
-	var s saved
-	if err := readJSON(path, &s); err != nil {
+	path := (&Config{Name: "shop", Environment: "development"}).findTokenFile(defaultStore())
+	s, err := credentials.LoadApp(path)
+	if err != nil {
 		t.Fatal(err)
 	}
 	s.CA = otherCA(t)
-	if _, err := s.save(home()); err != nil {
+	if _, err := saveTokens(defaultStore(), s); err != nil {
 		t.Fatal(err)
 	}
 	if err := encrypts(t, shop); err != nil {
@@ -254,17 +255,17 @@ func otherCA(t *testing.T) string {
 // TestNoHome: without a home folder, files of the working folder are nobody's tokens.
 func TestNoHome(t *testing.T) {
 	newNode(t)
-	s := saved{AppID: "app_1", AppName: "shop"}
-	if err := os.MkdirAll(filepath.Join(home(), appsFolder), 0o700); err != nil {
+	s := &credentials.App{AppID: "app_1", AppName: "shop"}
+	if err := os.MkdirAll(defaultStore().AppsDir(), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.save(home()); err != nil {
+	if _, err := saveTokens(defaultStore(), s); err != nil {
 		t.Fatal(err)
 	}
-	t.Chdir(home())
+	t.Chdir(defaultStore().Dir)
 	t.Setenv("CRYPTOSERVE_HOME", "")
 	t.Setenv("HOME", "")
-	if path := findTokens(home(), "", &Config{Name: "shop"}); path != "" {
+	if path := (&Config{Name: "shop"}).findTokenFile(defaultStore()); path != "" {
 		t.Error(path)
 	}
 }
@@ -279,13 +280,13 @@ func TestOpenErrors(t *testing.T) {
 		t.Errorf("no session: %v", err)
 	}
 	for name, c := range map[string]struct {
-		edit func(*session)
+		edit func(*credentials.Session)
 		want string
 	}{
-		"a session that has ended":    {func(s *session) { s.ExpiresAt = "2020-01-01T00:00:00Z" }, "your session has ended"},
-		"a session that was revoked":  {func(s *session) { s.Token = "other" }, "cryptoserve login"},
-		"another CA":                  {func(s *session) { s.CA = "" }, "CRYPTOSERVE_CA"},
-		"a session of a foreign file": {func(s *session) { s.Server = "" }, "run 'cryptoserve login' once"},
+		"a session that has ended":    {func(s *credentials.Session) { s.ExpiresAt = "2020-01-01T00:00:00Z" }, "your session has ended"},
+		"a session that was revoked":  {func(s *credentials.Session) { s.Token = "other" }, "cryptoserve login"},
+		"another CA":                  {func(s *credentials.Session) { s.CA = "" }, "CRYPTOSERVE_CA"},
+		"a session of a foreign file": {func(s *credentials.Session) { s.Server = "" }, "run 'cryptoserve login' once"},
 	} {
 		n.login(c.edit)
 		cfg := shop
@@ -295,7 +296,7 @@ func TestOpenErrors(t *testing.T) {
 		}
 	}
 	n.login(nil)
-	if err := os.Chmod(filepath.Join(home(), sessionFile), 0o644); err != nil { // that is the mistake
+	if err := os.Chmod(defaultStore().SessionPath(), 0o644); err != nil { // that is the mistake
 		t.Fatal(err)
 	}
 	if err := encrypts(t, shop); err == nil || !strings.Contains(err.Error(), "chmod 600") {
@@ -307,7 +308,7 @@ func TestOpenErrors(t *testing.T) {
 	} else if _, err := app.Encrypt(t.Context(), "user-pi", nil); err == nil || !strings.Contains(err.Error(), "check the name of the context") {
 		t.Errorf("a context of a wrong name: %v", err)
 	}
-	place := filepath.Join(home(), appsFolder)
+	place := defaultStore().AppsDir()
 	if err := errors.Join(os.RemoveAll(place), os.WriteFile(place, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}

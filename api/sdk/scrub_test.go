@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cryptoserve/api/credentials"
 )
 
 // TestSetupRecordIsNeverStored opens an application whose session and CRYPTOSERVE_CA both hold a setup record.
@@ -16,7 +18,7 @@ func TestSetupRecordIsNeverStored(t *testing.T) {
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
 	n := newNode(t)
 	record := "owner  alice  first password SECRET\n\n" + n.ca()
-	n.login(func(s *session) { s.CA = record })
+	n.login(func(s *credentials.Session) { s.CA = record })
 	file := filepath.Join(t.TempDir(), "record.txt")
 	if err := os.WriteFile(file, []byte(record), 0o600); err != nil {
 		t.Fatal(err)
@@ -25,8 +27,8 @@ func TestSetupRecordIsNeverStored(t *testing.T) {
 	if _, err := Open(t.Context(), Config{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
-	apps, _ := filepath.Glob(filepath.Join(home(), appsFolder, "*.json"))
-	for _, path := range append(apps, filepath.Join(home(), sessionFile)) {
+	apps, _ := filepath.Glob(filepath.Join(defaultStore().AppsDir(), "*.json"))
+	for _, path := range append(apps, defaultStore().SessionPath()) {
 		if text, err := os.ReadFile(path); err != nil || bytes.Contains(text, []byte("SECRET")) || len(apps) != 1 {
 			t.Errorf("%s of %v: %v\n%s", path, apps, err, text)
 		}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
 )
 
@@ -105,7 +106,7 @@ func TestDeviceLoginWaits(t *testing.T) {
 		strings.Contains(out, "cs_device_") || strings.Contains(out, goodToken) {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
-	var kept credentials
+	var kept credentials.Session
 	data, err := os.ReadFile(filepath.Join(home, "credentials.json"))
 	if err != nil || json.Unmarshal(data, &kept) != nil || kept.Token != goodToken || kept.Server != server.URL || !strings.Contains(kept.CA, "CERTIFICATE") {
 		t.Errorf("kept %d bytes, %v", len(data), err)
@@ -127,7 +128,7 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 	home := t.TempDir()
 	env := map[string]string{"CRYPTOSERVE_HOME": home}
 	a := &app{getenv: func(name string) string { return env[name] }}
-	if err := a.keep(connection{server: "https://node-1:8443", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
+	if err := a.saveSession(connection{server: "https://node-1:8443", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
 		t.Fatal(err)
 	}
 	for server, want := range map[string]bool{
@@ -158,7 +159,7 @@ func TestCredentialsOfTheOriginal(t *testing.T) {
 	home := t.TempDir()
 	name := filepath.Join(home, "credentials.json")
 	a := &app{getenv: func(name string) string { return map[string]string{"CRYPTOSERVE_HOME": home}[name] }}
-	if err := a.keep(connection{server: "https://node-1:8443/", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
+	if err := a.saveSession(connection{server: "https://node-1:8443/", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
 		t.Fatal(err)
 	}
 	file := map[string]any{}

@@ -16,24 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/userfile"
 )
-
-// appCredentials is the file of an application's tokens, in the form that the SDK of the public original reads.
-type appCredentials struct {
-	AppID        string `json:"app_id"`
-	AppName      string `json:"app_name"`
-	Environment  string `json:"environment"`
-	AccessToken  string `json:"access_token"`
-	RefreshToken string `json:"refresh_token"`
-	// Where the application finds the appliance: package sdk reads it.
-	Server string `json:"server,omitempty"`
-	CA     string `json:"ca,omitempty"`
-	// Only in the file for the SDK of the public original: see keepForSDK.
-	Contexts  []string `json:"contexts,omitempty"`
-	ServerURL string   `json:"server_url,omitempty"`
-}
 
 // credentialsOption says where tokens of an application go. They are printed if nothing is said.
 type credentialsOption struct {
@@ -56,10 +42,10 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 	case o.dir == "" && !o.save:
 		return nil, nil
 	case o.save:
-		if a.home() == "" {
+		if a.store().Dir == "" {
 			return nil, errNoHome
 		}
-		dir = filepath.Join(a.home(), "apps")
+		dir = a.store().AppsDir()
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the folder %s: %w", dir, withoutPath(err))
@@ -78,8 +64,8 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 // The form of an application's id, which becomes the name of a file.
 var applicationForm = regexp.MustCompile(`^app_[a-z0-9-]*_[0-9a-f]{16}$`)
 
-// keepApp writes the tokens to the file, and shows the answer without them.
-func (a *app) keepApp(ctx context.Context, to *fileSink, c appCredentials, forSDK bool) error {
+// saveApp writes the tokens to the file, and shows the answer without them.
+func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forSDK bool) error {
 	if !applicationForm.MatchString(c.AppID) {
 		return fmt.Errorf("%w: it names no application", client.ErrAnswer)
 	}
@@ -88,8 +74,8 @@ func (a *app) keepApp(ctx context.Context, to *fileSink, c appCredentials, forSD
 		return err
 	}
 	c.Server, c.CA = from.server, string(from.ca)
-	to.SetName(c.AppID + ".json")
-	if err := writeJSON(to, c); err != nil {
+	to.SetName(c.FileName())
+	if err := credentials.Encode(to, c); err != nil {
 		return fmt.Errorf("write %s: %w", to.Path(), withoutPath(err))
 	}
 	if err := to.Commit(); err != nil {
@@ -97,7 +83,7 @@ func (a *app) keepApp(ctx context.Context, to *fileSink, c appCredentials, forSD
 	}
 	a.note("the tokens are in %s", to.Path())
 	if forSDK {
-		if err := a.keepForSDK(ctx, filepath.Dir(to.Path()), c); err != nil {
+		if err := a.saveForUpstreamSDK(ctx, filepath.Dir(to.Path()), c); err != nil {
 			a.note("the SDK of the public original has no file of its own there: %v", err)
 		}
 	}
@@ -108,7 +94,7 @@ func (a *app) keepApp(ctx context.Context, to *fileSink, c appCredentials, forSD
 // in the answer.
 func issue[T any](
 	cmd *cobra.Command, a *app, o *credentialsOption, forSDK bool, request func(*client.Client, context.Context) (T, error),
-	tokens func(answer *T) (of appCredentials, access, refresh *string), view func(T) table,
+	tokens func(answer *T) (of credentials.App, access, refresh *string), view func(T) table,
 ) error {
 	to, err := o.open(a, cmd)
 	if err != nil {
@@ -127,7 +113,7 @@ func issue[T any](
 		a.note("there are no tokens: the application is disabled, or keeps its key itself")
 	case to != nil:
 		of.AccessToken, of.RefreshToken = *access, *refresh
-		if err := a.keepApp(cmd.Context(), to, of, forSDK); err != nil {
+		if err := a.saveApp(cmd.Context(), to, of, forSDK); err != nil {
 			return err
 		}
 		*access, *refresh = "", ""
@@ -135,9 +121,9 @@ func issue[T any](
 	return a.print(answer, view(answer).given("access token", *access).given("refresh token", *refresh))
 }
 
-func issuedTokens(answer *wire.IssuedApplication) (appCredentials, *string, *string) {
+func issuedTokens(answer *wire.IssuedApplication) (credentials.App, *string, *string) {
 	p := answer.Application
-	return appCredentials{AppID: p.ID, AppName: p.Name, Environment: p.Environment}, &answer.AccessToken, &answer.RefreshToken
+	return credentials.App{AppID: p.ID, AppName: p.Name, Environment: p.Environment}, &answer.AccessToken, &answer.RefreshToken
 }
 
 func issuedView(answer wire.IssuedApplication) table { return applicationView(answer.Application) }
@@ -229,9 +215,9 @@ contexts.`,
 		Example: `  cryptoserve app register my-service --context user-pii --save`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.AppName = args[0]
-			return issue(cmd, a, &o, o.save, with((*client.Client).Register, req), func(p *wire.RegisterResponse) (appCredentials, *string, *string) {
+			return issue(cmd, a, &o, o.save, with((*client.Client).Register, req), func(p *wire.RegisterResponse) (credentials.App, *string, *string) {
 				a.note("%s", printable(p.Message))
-				return appCredentials{AppID: p.AppID, AppName: p.AppName, Environment: p.Environment}, &p.AccessToken, &p.RefreshToken
+				return credentials.App{AppID: p.AppID, AppName: p.AppName, Environment: p.Environment}, &p.AccessToken, &p.RefreshToken
 			}, func(p wire.RegisterResponse) table {
 				return table{{"id", p.AppID}, {"name", p.AppName}, {"environment", p.Environment}, {"new", p.IsNew}}.each("context", p.Contexts)
 			})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/userfile"
@@ -41,17 +42,17 @@ func (a *app) connection(withToken bool) (connection, error) {
 	if a.setup != "" {
 		c.server, caFile = "", ""
 	}
-	var saved *credentials
+	var saved *credentials.Session
 	if c.server == "" || caFile == "" || withToken && !a.namesToken() {
 		var err error
-		if saved, err = a.saved(); err != nil {
+		if saved, err = a.loadSession(); err != nil {
 			return c, err
 		}
 	}
 	if c.server == "" && (a.setup != "" || saved == nil || saved.Local) {
 		local, err := a.localConnection()
 		switch {
-		case err == nil && (a.setup != "" || saved == nil || sameServer(saved.Server, local.server)):
+		case err == nil && (a.setup != "" || saved == nil || credentials.SameCluster(saved.Server, local.server)):
 			c = local
 		case a.setup != "":
 			return c, err
@@ -62,7 +63,7 @@ func (a *app) connection(withToken bool) (connection, error) {
 	if c.server == "" {
 		c.server = saved.Server
 	}
-	if saved != nil && !sameServer(saved.Server, c.server) {
+	if saved != nil && !credentials.SameCluster(saved.Server, c.server) {
 		saved = nil
 	}
 	switch {
@@ -144,7 +145,7 @@ func (a *app) token() (token client.TokenSource, tokens string, err error) {
 
 // holdsTokens reports whether a file is one that --save and --out-dir write.
 func holdsTokens(text []byte) bool {
-	var c appCredentials
+	var c credentials.App
 	text, err := userfile.Text(text)
 	return err == nil && json.Unmarshal(text, &c) == nil && c.AccessToken != "" && c.RefreshToken != ""
 }

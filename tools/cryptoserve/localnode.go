@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/credentials"
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/userfile"
@@ -76,7 +77,7 @@ func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) 
 	}
 	state, err := limited(ctx, a, c, (*client.Client).State)
 	if _, unreachable := errors.AsType[*client.ConnectError](err); unreachable && to.local == nil {
-		if local, err := a.localConnection(); err == nil && local.local.Code != "" && sameServer(local.server, to.server) {
+		if local, err := a.localConnection(); err == nil && local.local.Code != "" && credentials.SameCluster(local.server, to.server) {
 			return a.nodeState(ctx, local)
 		}
 	}

@@ -61,7 +61,7 @@ only you can read. CRYPTOSERVE_HOME names another folder.`,
 
 // signIn makes a session and keeps it. That there is a place for it is seen before it is made.
 func (a *app) signIn(ctx context.Context, request func(*client.Client, context.Context) (wire.SessionResponse, error)) error {
-	if a.home() == "" {
+	if a.store().Dir == "" {
 		return errNoHome
 	}
 	to, err := a.connection(false)
@@ -76,7 +76,7 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 	if err != nil {
 		return err
 	}
-	if err := a.keep(to, s); err != nil {
+	if err := a.saveSession(to, s); err != nil {
 		return err
 	}
 	if s.PasskeyNeeded != "" {
@@ -151,7 +151,7 @@ has ended already is forgotten too.`,
 				return err
 			}
 			if to.saved {
-				if err := a.forget(); err != nil {
+				if err := withoutPath(a.store().RemoveSession()); err != nil {
 					return fmt.Errorf("remove the credentials: %w", err)
 				}
 			}

@@ -8,7 +8,7 @@ import ssl
 from contextlib import suppress
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
-# The title, a password, a share or an invitation. api/client/scrub.go uses the same pattern.
+# The title, a password, a share or an invitation. api/credentials/scrub.go uses the same pattern.
 _SETUP_RECORD = re.compile(r"RECORD OF A FIRST RUN|first password|recovery share|(\d{7} ){3}\d{7}|csj1_")
 
 

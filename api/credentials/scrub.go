@@ -1,10 +1,8 @@
-package client
+package credentials
 
 import (
-	"bytes"
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -13,21 +11,19 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"cryptoserve/engine/sys/atomicfile"
 )
 
-const (
-	// credentialFileBytes bounds a credential file: a CA bundle and tokens.
-	credentialFileBytes = 2 << 20
-	// scrubLockWait bounds the wait for a process that is refreshing the same file.
-	scrubLockWait = 30 * time.Second
-)
+// scrubLockWait bounds the wait for a process that is refreshing the same file.
+const scrubLockWait = 30 * time.Second
 
 // setupRecordText matches the secrets of a setup record: its title, a password, a share or an invitation.
 var setupRecordText = regexp.MustCompile(`RECORD OF A FIRST RUN|first password|recovery share|(\d{7} ){3}\d{7}|csj1_`)
 
 // Certificates returns the X.509 certificates in a PEM text and nothing else of it. Use it before storing or
 // forwarding a CA file, which may also hold a private key or a setup record. The result is never nil, so a text
-// without certificates does not select the system roots when it is used as Config.CA.
+// without certificates does not select the system roots when it is used as a CA.
 func Certificates(text []byte) []byte {
 	certificates := []byte{}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -41,15 +37,15 @@ func Certificates(text []byte) []byte {
 	return certificates
 }
 
-// ScrubCredentials removes everything but certificates from the "ca" member of a credential file: credentials.json or
+// Scrub removes everything but certificates from the "ca" member of a credential file: credentials.json or
 // the token file of an application. If that member held secrets, it returns a warning for the user that says what to
 // rotate, even if the file cannot be rewritten. It ignores a path that is not a readable credential file.
-func ScrubCredentials(ctx context.Context, path string) (warning string) {
-	_, ca := withExtraText(path)
+func Scrub(ctx context.Context, path string) (warning string) {
+	_, ca := loadStripped(path)
 	if ca == "" {
 		return ""
 	}
-	err := scrub(ctx, path)
+	err := rewrite(ctx, path)
 	var leaked, rotate []string
 	if setupRecordText.MatchString(ca) {
 		leaked = append(leaked, "the setup record, with the custodian shares and the owners' initial passwords")
@@ -71,37 +67,33 @@ func ScrubCredentials(ctx context.Context, path string) (warning string) {
 		path, strings.Join(leaked, " and "), outcome, strings.Join(rotate, "; "))
 }
 
-// withExtraText returns the members of a credential file and its CA text, if that text holds more than certificates.
-func withExtraText(path string) (members map[string]json.RawMessage, ca string) {
+// loadStripped returns a credential file after stripCA, and the result of that.
+func loadStripped(path string) (doc Document, formerCA string) {
 	// Reading a pipe would consume it.
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > credentialFileBytes {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxFileBytes {
 		return nil, ""
 	}
-	text, err := os.ReadFile(path)
-	defer clear(text)
-	if err != nil || json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &members) != nil {
+	doc, err := LoadDocument(path, maxFileBytes)
+	if err != nil {
 		return nil, ""
 	}
-	return members, keepCertificates(members)
+	return doc, doc.stripCA()
 }
 
-// keepCertificates reduces the "ca" member to its certificates. It returns the former text if that held more.
-func keepCertificates(members map[string]json.RawMessage) (former string) {
-	var ca string
-	if json.Unmarshal(members["ca"], &ca) != nil {
-		return ""
-	}
+// stripCA reduces the "ca" member to its certificates. It returns the former text if that held more.
+func (d Document) stripCA() (former string) {
+	ca, _ := d.text("ca")
 	clean := string(Certificates([]byte(ca)))
 	// An empty member would select the system roots.
 	if clean == "" || strings.Join(strings.Fields(ca), "") == strings.Join(strings.Fields(clean), "") {
 		return ""
 	}
-	members["ca"], _ = json.Marshal(clean) // a string always encodes
+	d.setText("ca", clean)
 	return ca
 }
 
-// scrub rewrites a credential file under the lock that TokenFile uses, keeping its owner and mode.
-func scrub(ctx context.Context, path string) error {
+// rewrite strips the CA of a credential file under its lock, keeping its owner and mode.
+func rewrite(ctx context.Context, path string) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
@@ -115,37 +107,17 @@ func scrub(ctx context.Context, path string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, scrubLockWait)
 	defer cancel()
-	unlock, err := LockFile(ctx, path+".lock")
+	lock, err := Lock(ctx, path)
 	if err != nil {
 		return err
 	}
-	defer unlock()
-	_ = copyOwner(path+".lock", info) // so that the owner can still lock it; the rewrite reports a failure
-	members, ca := withExtraText(path)
+	defer func() { _ = lock.Close() }()
+	if uid, gid, ok := atomicfile.Owner(info); ok {
+		_ = os.Lchown(path+lockSuffix, uid, gid) // so that the owner can still lock it; save reports a failure
+	}
+	doc, ca := loadStripped(path)
 	if ca == "" {
 		return nil // another process was faster
 	}
-	return replaceJSON(path, members, func(next string) error {
-		return errors.Join(copyOwner(next, info), os.Chmod(next, info.Mode().Perm()))
-	})
-}
-
-// replaceJSON replaces a file atomically with one of mode 0600. prepare may adjust the new file before the rename.
-func replaceJSON(path string, members map[string]json.RawMessage, prepare func(next string) error) error {
-	text, err := json.MarshalIndent(members, "", "  ")
-	if err != nil {
-		return err
-	}
-	next, err := os.CreateTemp(filepath.Dir(path), ".tokens-")
-	if err != nil {
-		return err
-	}
-	_, err = next.Write(append(text, '\n'))
-	if err = errors.Join(err, prepare(next.Name()), next.Sync(), next.Close()); err == nil {
-		err = os.Rename(next.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(next.Name())
-	}
-	return err
+	return save(path, doc, info)
 }

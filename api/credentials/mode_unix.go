@@ -1,10 +1,10 @@
 //go:build unix
 
-package sdk
+package credentials
 
 import "io/fs"
 
-func isOpenToOthers(info fs.FileInfo) bool {
+func accessibleToOthers(info fs.FileInfo) bool {
 	const others = 0o077
 	return info.Mode().Perm()&others != 0
 }

@@ -1,4 +1,4 @@
-package client
+package credentials
 
 import (
 	"encoding/json"
@@ -30,8 +30,8 @@ func TestCertificatesDropsEverythingElse(t *testing.T) {
 	if got := Certificates([]byte(recordHead + ca + privateKey + disguised + ca + recordTail)); string(got) != ca+ca {
 		t.Errorf("got\n%s", got)
 	}
-	if _, err := New(Config{Server: "https://node", CA: Certificates([]byte(recordHead))}); err == nil {
-		t.Error("a text without certificates selected the system roots")
+	if Certificates([]byte(recordHead)) == nil {
+		t.Error("a text without certificates yields nil, which selects the system roots")
 	}
 }
 
@@ -61,7 +61,7 @@ func TestScrubCredentials(t *testing.T) {
 			if err := os.Symlink(path, link); err != nil {
 				t.Fatal(err)
 			}
-			warning := ScrubCredentials(t.Context(), link)
+			warning := Scrub(t.Context(), link)
 			if (warning == "") != (c.warns == "") || !strings.Contains(warning, c.warns) || strings.Contains(warning, "SECRET") {
 				t.Errorf("warning %q, want one with %q", warning, c.warns)
 			}

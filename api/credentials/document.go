@@ -1,0 +1,57 @@
+package credentials
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"cryptoserve/engine/sys/filelock"
+)
+
+// lockSuffix names the lock of a credential file. The file itself cannot be locked, because an update replaces it.
+const lockSuffix = ".lock"
+
+// Lock waits for the lock under which the file at path is updated. The caller resolves symbolic links first, so that
+// all links to a file share its lock.
+func Lock(ctx context.Context, path string) (*filelock.Lock, error) {
+	return filelock.Wait(ctx, path+lockSuffix)
+}
+
+// Document is a credential file by its JSON members, so that an update preserves those that other writers added.
+type Document map[string]json.RawMessage
+
+// LoadDocument reads a credential file of at most limit bytes. Besides the errors of the file system it returns a
+// *FormatError.
+func LoadDocument(path string, limit int64) (Document, error) {
+	var doc Document
+	err := load(path, func(path string) ([]byte, error) {
+		text, err := readPrefix(path, limit)
+		return bytes.TrimPrefix(text, []byte("\ufeff")), err
+	}, &doc)
+	return doc, err
+}
+
+// AccessToken returns the access token, and whether the document has that member.
+func (d Document) AccessToken() (token string, ok bool) { return d.text("access_token") }
+
+// RefreshToken returns the refresh token, or "".
+func (d Document) RefreshToken() string {
+	token, _ := d.text("refresh_token")
+	return token
+}
+
+// SetTokens replaces the tokens. It also reduces the CA to its certificates, so that no update writes secrets back.
+func (d Document) SetTokens(access, refresh string) {
+	d.setText("access_token", access)
+	d.setText("refresh_token", refresh)
+	d.stripCA()
+}
+
+func (d Document) text(name string) (value string, ok bool) {
+	ok = json.Unmarshal(d[name], &value) == nil
+	return value, ok
+}
+
+func (d Document) setText(name, value string) {
+	d[name], _ = json.Marshal(value) // a string always encodes
+}

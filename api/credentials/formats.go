@@ -1,0 +1,165 @@
+package credentials
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/sys/atomicfile"
+)
+
+// maxFileBytes bounds a credential file: a CA bundle and tokens.
+const maxFileBytes = 2 << 20
+
+// Session is what a login leaves for later commands and for the SDKs.
+type Session struct {
+	Server    string `json:"server"`
+	CA        string `json:"ca,omitempty"` // PEM; empty means the system roots
+	Token     string `json:"token"`
+	User      string `json:"user"`
+	ExpiresAt string `json:"expires_at"`
+	// Local is set by a login that defaulted to the node on this host. Later commands then reach it the same way.
+	Local bool `json:"local,omitempty"`
+	// ServerURL and SessionCookie are upstream CryptoServe's names for Server and Token.
+	ServerURL     string `json:"server_url,omitempty"`
+	SessionCookie string `json:"session_cookie,omitempty"`
+}
+
+// applyUpstreamLogin prefers the upstream fields where they differ. They are newer then, because the CLI writes both
+// sets alike and an upstream login changes only its own.
+func (s *Session) applyUpstreamLogin() {
+	if s.ServerURL != "" && !SameCluster(s.ServerURL, s.Server) {
+		s.Server, s.CA = s.ServerURL, ""
+	}
+	if s.SessionCookie != "" {
+		s.Token = s.SessionCookie
+	}
+}
+
+// Complete reports whether the session has a server and a token.
+func (s *Session) Complete() bool { return s.Server != "" && s.Token != "" }
+
+// Expired reports whether the session is known to have expired.
+func (s *Session) Expired(now time.Time) bool {
+	expiry, err := time.Parse(time.RFC3339, s.ExpiresAt)
+	return err == nil && !now.Before(expiry)
+}
+
+// App is the token file of an application.
+type App struct {
+	AppID        string `json:"app_id"`
+	AppName      string `json:"app_name"`
+	Environment  string `json:"environment"`
+	AccessToken  string `json:"access_token"`
+	RefreshToken string `json:"refresh_token"`
+	// Server and CA tell the application how to reach the appliance.
+	Server string `json:"server,omitempty"`
+	CA     string `json:"ca,omitempty"`
+	// Contexts and ServerURL are only in the file for the upstream SDK.
+	Contexts  []string `json:"contexts,omitempty"`
+	ServerURL string   `json:"server_url,omitempty"`
+}
+
+// FileName returns the name of the application's file, or "" if its ID cannot be a file name.
+func (a *App) FileName() string {
+	if a.AppID == "" || strings.ContainsAny(a.AppID, `/\`) {
+		return ""
+	}
+	return a.AppID + ".json"
+}
+
+// UpstreamFileName returns the name under which the upstream SDK looks for the tokens, or "" if there can be none.
+func (a *App) UpstreamFileName() string {
+	if a.AppName == "" || a.Environment == "" || strings.ContainsAny(a.Environment, `/\`) {
+		return ""
+	}
+	return strings.NewReplacer("/", "_", `\`, "_", ":", "_").Replace(a.AppName) + "_" + a.Environment + ".json"
+}
+
+// LoadApp reads a token file. Besides the errors of the file system it returns a *FormatError.
+func LoadApp(path string) (*App, error) {
+	var app App
+	if err := load(path, ReadFile, &app); err != nil {
+		return nil, err
+	}
+	return &app, nil
+}
+
+// ModeError reports a session file that other users can access.
+type ModeError struct {
+	Path string
+	Mode fs.FileMode
+}
+
+func (e *ModeError) Error() string {
+	return fmt.Sprintf("%s is open to others (mode %04o)", e.Path, e.Mode)
+}
+
+// FormatError reports a file that is not a credential file. It omits the JSON error, which could quote a token.
+type FormatError struct{ Path string }
+
+func (e *FormatError) Error() string { return e.Path + " is not as CryptoServe writes it" }
+
+// ReadFile reads at most as many bytes as a credential file can have.
+func ReadFile(path string) ([]byte, error) { return readPrefix(path, maxFileBytes) }
+
+func readPrefix(path string, limit int64) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }() // only read
+	return io.ReadAll(io.LimitReader(file, limit))
+}
+
+func load(path string, read func(string) ([]byte, error), into any) error {
+	text, err := read(path)
+	if err != nil {
+		return err
+	}
+	defer clear(text)
+	err = json.Unmarshal(text, into)
+	// Other writers may use these names differently, and authentication does not depend on them.
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && slices.Contains([]string{"user", "contexts"}, e.Field) {
+		return nil
+	}
+	if err != nil {
+		return &FormatError{path}
+	}
+	return nil
+}
+
+// Encode writes a Session, an App or a Document in the format of the files.
+func Encode(w io.Writer, content any) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(content)
+}
+
+// Save atomically replaces path with a Session, an App or a Document. The file has mode 0600.
+func Save(path string, content any) error { return save(path, content, nil) }
+
+// save is Save with the owner and mode of like, unless that is nil.
+func save(path string, content any, like fs.FileInfo) error {
+	file, err := atomicfile.New(path, atomicfile.Options{})
+	if err != nil {
+		return err
+	}
+	defer file.Discard()
+	if err := Encode(file, content); err != nil {
+		return err
+	}
+	if like != nil {
+		if err := file.CopyOwnerAndMode(like); err != nil {
+			return err
+		}
+	}
+	return file.Commit()
+}

@@ -1,0 +1,27 @@
+package sdk
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"cryptoserve/api/client"
+)
+
+// TestEveryKindHasAnAlias fails when package client gains an error kind that SDK users could not name.
+func TestEveryKindHasAnAlias(t *testing.T) {
+	source, err := os.ReadFile("error.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const notKinds = 3 // ErrAnswer, ErrCut and ErrNoToken
+	aliases := regexp.MustCompile(`(?m)^\t(Err[A-Z]\w+) += client\.(\w+)$`).FindAllStringSubmatch(string(source), -1)
+	for _, alias := range aliases {
+		if alias[1] != alias[2] {
+			t.Errorf("%s is an alias of client.%s", alias[1], alias[2])
+		}
+	}
+	if got, want := len(aliases), len(client.Kinds())+notKinds; got != want {
+		t.Errorf("%d aliases, want %d", got, want)
+	}
+}
