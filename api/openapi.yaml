@@ -63,7 +63,7 @@ paths:
     post:
       operationId: encrypt
       summary: Encrypts a plaintext in a context
-      description: Of a stream, with AES-256-GCM in segments (format 4), which the context's policy must allow.
+      description: A stream is encrypted with AES-256-GCM in segments (format 4), which the context's policy must allow.
       tags: [crypto]
       x-roles: [application]
       x-states: [operational, degraded]
@@ -5987,7 +5987,7 @@ components:
       additionalProperties: false
       required: [plaintext, context]
       properties:
-        plaintext: { $ref: "#/components/schemas/Binary" }
+        plaintext: { $ref: "#/components/schemas/Binary", description: "May be empty, but must be present." }
         context: { $ref: "#/components/schemas/ContextName" }
         associated_data:
           $ref: "#/components/schemas/Binary"
@@ -6041,7 +6041,7 @@ components:
       properties:
         access_token: { type: string }
         token_type: { const: bearer }
-        expires_at: { type: string, format: date-time }
+        expires_at: { type: string, format: date-time, description: When the access token expires. }
         refresh_token: { type: string }
         refresh_expires_at: { type: string, format: date-time }
     Context:
@@ -6123,10 +6123,13 @@ components:
           description: >-
             If absent what the layers resolve to; without layers AES-256-GCM, or a hybrid of a classical and a post-quantum algorithm
             where quantum safety is required.
-        format: { type: integer, enum: [0, 3, 4] }
-        derivation: { type: string, enum: ["", salted, deterministic] }
+        format: { type: integer, enum: [0, 3, 4], description: 0 or absent means 4. }
+        derivation: { type: string, enum: ["", salted, deterministic], description: The default is salted. }
         algorithm_policy: { $ref: "#/components/schemas/AlgorithmPolicy" }
-        layers: { $ref: "#/components/schemas/Layers" }
+        layers:
+          $ref: "#/components/schemas/Layers"
+          description: >-
+            Classifies the data. Other members of the request take precedence over what the layers resolve to.
         rotation_days: { $ref: "#/components/schemas/RotationDays" }
         rotate_after: { $ref: "#/components/schemas/RotateAfter" }
         self_service: { $ref: "#/components/schemas/SelfService" }
@@ -6152,6 +6155,7 @@ components:
         previous_key_id: { $ref: "#/components/schemas/KeyID" }
     BatchEncryptRequest:
       type: object
+      description: At most 1,000 items and 16 MiB.
       additionalProperties: false
       required: [context, items]
       properties:
@@ -6177,6 +6181,7 @@ components:
       description: The caller's own name of an item, which comes back with its result.
     BatchEncryptResponse:
       type: object
+      description: Results are in the order of the items. All were encrypted under one key version.
       additionalProperties: false
       required: [results, succeeded, failed, warnings]
       properties:
@@ -6184,6 +6189,7 @@ components:
           type: array
           items:
             type: object
+            description: The result of one item, either a ciphertext frame or an error.
             additionalProperties: false
             oneOf:
               - required: [ciphertext, algorithm, key_id, format]
@@ -6228,6 +6234,7 @@ components:
               associated_data: { $ref: "#/components/schemas/Binary" }
     BatchDecryptResponse:
       type: object
+      description: Results are in the order of the items.
       additionalProperties: false
       required: [results, succeeded, failed]
       properties:
@@ -6235,6 +6242,7 @@ components:
           type: array
           items:
             type: object
+            description: The result of one item, either a plaintext, which may be empty, or an error.
             additionalProperties: false
             oneOf:
               - required: [plaintext, key_id]
@@ -6302,6 +6310,9 @@ components:
         messages: { $ref: "#/components/schemas/KeyMessages" }
     MessageKeyResponse:
       type: object
+      description: >-
+        A key for a limited number of messages and seconds. A frame consists of the head, a random 12-byte nonce and the
+        AES-GCM output. The associated data is the length and the header from the head, followed by the caller's.
       additionalProperties: false
       required: [key, algorithm, key_id, messages, seconds, warnings]
       properties:
@@ -6423,6 +6434,7 @@ components:
         ciphertext: { $ref: "#/components/schemas/Binary" }
     DecapsulateResponse:
       type: object
+      description: A ciphertext that was not created for the key yields a random secret (implicit rejection).
       additionalProperties: false
       required: [shared_secret, key_id, algorithm, warnings]
       properties:
@@ -6452,7 +6464,7 @@ components:
       additionalProperties: false
       required: [derived_key, key_id, algorithm, warnings]
       properties:
-        derived_key: { $ref: "#/components/schemas/Binary" }
+        derived_key: { $ref: "#/components/schemas/Binary", description: HKDF-SHA256 over the shared secret of the curve. }
         key_id: { $ref: "#/components/schemas/KeyID" }
         algorithm: { type: string }
         warnings: { $ref: "#/components/schemas/Warnings" }
@@ -6495,6 +6507,7 @@ components:
         warnings: { $ref: "#/components/schemas/Warnings" }
     HashRequest:
       type: object
+      description: The default algorithm is SHA-256. The output length applies to SHAKE.
       additionalProperties: false
       required: [data]
       properties:
@@ -6512,6 +6525,9 @@ components:
         warnings: { $ref: "#/components/schemas/Warnings" }
     KDFRequest:
       type: object
+      description: >-
+        HKDF takes secret, salt and info; KBKDF takes secret, label and context; PBKDF2, Argon2id and scrypt take secret
+        (the password), salt and cost, whose members must be given all or none.
       additionalProperties: false
       required: [algorithm, secret, output_bytes]
       properties:
@@ -6547,7 +6563,7 @@ components:
       additionalProperties: false
       required: [bytes]
       properties:
-        bytes: { type: integer, minimum: 1, maximum: 65536 }
+        bytes: { type: integer, minimum: 1, maximum: 65536, description: "1 to 65,536." }
     RandomResponse:
       type: object
       additionalProperties: false
@@ -6600,7 +6616,10 @@ components:
         name: { $ref: "#/components/schemas/KeyName" }
         context: { $ref: "#/components/schemas/ContextName" }
         algorithm: { type: string, maxLength: 64 }
-        purpose: { type: string, enum: ["", sign, mac, kem, agree, encrypt] }
+        purpose:
+          type: string
+          enum: ["", sign, mac, kem, agree, encrypt]
+          description: The default is the purpose of the algorithm.
         protection: { $ref: "#/components/schemas/ProtectionChoice" }
         description: { type: string, maxLength: 256 }
     ProtectionChoice:
@@ -6611,6 +6630,7 @@ components:
         uses it in the node's memory.
     Key:
       type: object
+      description: A named key with its versions, newest first.
       additionalProperties: false
       required:
         [name, context, description, purpose, algorithm, protection, status, key_id, created_at, fips, versions]
@@ -6626,6 +6646,7 @@ components:
         created_at: { type: string, format: date-time }
         fips:
           type: object
+          description: Distinguishes whether the algorithm is approved from what computes it.
           additionalProperties: false
           required: [approved_algorithm, runs_in, validated_module]
           properties:
@@ -6647,7 +6668,9 @@ components:
                 enum: [pre-activation, active, suspended, deactivated, compromised, destroyed]
               imported: { type: boolean }
               created_at: { type: string, format: date-time }
-              public_key: { $ref: "#/components/schemas/Binary" }
+              public_key:
+                $ref: "#/components/schemas/Binary"
+                description: In the algorithm's own encoding; absent for secret keys.
     KeysResponse:
       type: object
       additionalProperties: false
@@ -6659,6 +6682,7 @@ components:
         next: { $ref: "#/components/schemas/Next" }
     PublicKeyResponse:
       type: object
+      description: The PEM and JWK forms are absent where no standard defines them.
       additionalProperties: false
       required: [key_id, version, algorithm, public_key]
       properties:
@@ -6675,6 +6699,9 @@ components:
         protection: { $ref: "#/components/schemas/ProtectionChoice" }
     ImportResponse:
       type: object
+      description: >-
+        Wrap the key under an ephemeral AES-256 key with AES-KWP (RFC 5649), encrypt that key with RSA-OAEP, and
+        concatenate the two, RSA first (CKM_RSA_AES_KEY_WRAP in PKCS#11 v3.0).
       additionalProperties: false
       required: [import_id, protection, public_key, oaep_hash, expires_at]
       properties:
@@ -6685,6 +6712,7 @@ components:
         expires_at: { type: string, format: date-time }
     Import:
       type: object
+      description: A key pair that is waiting for a wrapped key.
       additionalProperties: false
       required: [import_id, protection, created_by, created_at, expires_at]
       properties:
@@ -6702,6 +6730,8 @@ components:
         next: { $ref: "#/components/schemas/Next" }
     ImportKeyRequest:
       type: object
+      description: >-
+        The wrapped key is a PKCS#8 private key or the bytes of a secret key. An existing named key gets a new version.
       additionalProperties: false
       required: [name, context, algorithm, wrapped_key]
       properties:
@@ -6722,6 +6752,8 @@ components:
             function (RFC 4055).
     LegacyImportRequest:
       type: object
+      description: >-
+        The master key is HMAC-SHA256(salt, master string), wrapped as ImportResponse describes, for protection hsm.
       additionalProperties: false
       properties:
         import_id: { type: string, maxLength: 64, description: "Of a key import of protection hsm, for wrapped_master." }
@@ -6733,6 +6765,7 @@ components:
           type: array
           items:
             type: object
+            description: A row of the key table of upstream CryptoServe.
             additionalProperties: false
             required: [key_id, context, tenant, version]
             properties:
@@ -6744,6 +6777,7 @@ components:
           type: array
           items:
             type: object
+            description: A row of the post-quantum key table of upstream CryptoServe.
             additionalProperties: false
             required: [key_id, context, algorithm, nonce, encrypted_private_key]
             properties:
@@ -6762,6 +6796,7 @@ components:
           type: array
           items:
             type: object
+            description: The master key of an imported deployment, with its keys by context.
             additionalProperties: false
             required: [master, created_at, contexts]
             properties:
@@ -6772,6 +6807,9 @@ components:
                 type: array
                 items:
                   type: object
+                  description: >-
+                    The usage of the imported keys of one context. A key that is still in use decrypts data that has not
+                    been rewrapped.
                   additionalProperties: false
                   required: [context, keys, hybrid_keys, opened]
                   properties:
@@ -6789,6 +6827,7 @@ components:
         keys: { type: integer, minimum: 0 }
     Algorithm:
       type: object
+      description: A row of the node's algorithm table.
       additionalProperties: false
       required:
         - name
@@ -6886,6 +6925,7 @@ components:
             Absent for the first moments after a start.
     Reason:
       type: object
+      description: A reason why a node is not simply operational, with the next step for its operator.
       additionalProperties: false
       required: [code, detail, next_step]
       properties:
@@ -6902,7 +6942,7 @@ components:
       required: [summary, state, reasons, waiting]
       properties:
         summary: { type: string, description: "A sentence or two about how things are: the worst, or that all is well." }
-        state: { $ref: "#/components/schemas/NodeState" }
+        state: { $ref: "#/components/schemas/NodeState", description: The state of the responding node. }
         reasons:
           type: array
           description: What needs a person, the worst first.
@@ -6918,6 +6958,7 @@ components:
       properties:
         records:
           type: array
+          description: Newest first.
           items: { $ref: "#/components/schemas/AuditRecord" }
         searched_to: { type: string, format: date-time, description: "From this time on everything was searched; absent when the search ended otherwise." }
         missing:
@@ -6925,6 +6966,7 @@ components:
           description: Nodes whose logs were not searched.
           items:
             type: object
+            description: A node whose log was not searched.
             additionalProperties: false
             required: [node, reason]
             properties:
@@ -6967,6 +7009,7 @@ components:
         next: { type: string, description: What after must be to go on. }
     AuditUsageResponse:
       type: object
+      description: Rows are ordered by month, tenant, subject and operation.
       additionalProperties: false
       required: [usage, missing]
       properties:
@@ -6994,7 +7037,7 @@ components:
         month: { type: string, description: "Such as 2026-12, in UTC." }
         tenant: { type: string }
         tenant_name: { type: string, description: As it is called now; absent when it is gone. }
-        subject: { type: string }
+        subject: { type: string, description: Empty for the tenant as a whole. }
         name: { type: string, description: What the subject is called now; absent when it is gone. }
         action: { type: string }
         calls: { type: integer, description: Calls that succeeded; a batch is one. }
@@ -7053,7 +7096,7 @@ components:
         format: { type: integer }
         in: { type: integer }
         out: { type: integer }
-        items: { type: array, items: { type: array } }
+        items: { type: array, items: { type: array }, description: The items of a batch. }
         result: { type: string }
         code: { type: string }
         cause: { type: string }
@@ -7062,6 +7105,7 @@ components:
         hash: { type: string }
     Waiting:
       type: object
+      description: A decision that is waiting for the caller.
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
@@ -7075,6 +7119,7 @@ components:
       enum: [unprovisioned, sealed, operational, degraded, failed]
     Problem:
       type: object
+      description: An error in the application/problem+json format of RFC 9457.
       additionalProperties: false
       required: [type, title, status, code, request_id, state, retryable]
       properties:
@@ -7114,8 +7159,10 @@ components:
             - slow-down
             - expired
             - access-denied
-        plan: { $ref: "#/components/schemas/IncidentPlan" }
-        act_plan: { $ref: "#/components/schemas/ActPlan" }
+        plan: { $ref: "#/components/schemas/IncidentPlan", description: "The new plan, if the plan of an incident has changed." }
+        act_plan:
+          $ref: "#/components/schemas/ActPlan"
+          description: The new plan, if the plan of another operation has changed.
         request_id: { $ref: "#/components/schemas/RequestID" }
         state: { $ref: "#/components/schemas/NodeState" }
         retryable: { type: boolean }
@@ -7123,6 +7170,7 @@ components:
           type: array
           items:
             type: object
+            description: An invalid field of a request.
             additionalProperties: false
             required: [field, detail]
             properties:
@@ -7130,6 +7178,7 @@ components:
               detail: { type: string }
     ActRequest:
       type: object
+      description: The target is an ID or name, as the operation's own route takes it. Some operations have none.
       additionalProperties: false
       required: [act]
       properties:
@@ -7240,6 +7289,7 @@ components:
         owner_email: { $ref: "#/components/schemas/OwnerEmail" }
     InvitedTenant:
       type: object
+      description: A tenant with the invitation of its first owner. The code is shown only once.
       additionalProperties: false
       required: [tenant, invitation_id, invitation_code, invitation_expires_at]
       properties:
@@ -7289,6 +7339,7 @@ components:
           description: Access tokens that were issued up to then are refused.
     Grant:
       type: object
+      description: A permission for an application to use one context.
       additionalProperties: false
       required: [context]
       properties:
@@ -7296,7 +7347,7 @@ components:
         encrypt: { type: boolean }
         decrypt: { type: boolean }
         compromised: { type: boolean, description: To decrypt with key versions that are marked as compromised. }
-        budget: { $ref: "#/components/schemas/GrantBudget" }
+        budget: { $ref: "#/components/schemas/GrantBudget", description: The default is the budget in the tenant's settings. }
     ApplicationIncident:
       type: object
       additionalProperties: false
@@ -7351,6 +7402,7 @@ components:
         to_do: { type: array, items: { $ref: "#/components/schemas/IncidentItem" } }
     IncidentItem:
       type: object
+      description: One kind of object in a plan, with the first 100 of them.
       additionalProperties: false
       required: [what]
       properties:
@@ -7420,6 +7472,7 @@ components:
         proof: { $ref: "#/components/schemas/KeyProof" }
     ChangeApplicationRequest:
       type: object
+      description: If the previous grants are given, the request is rejected when the grants have changed since.
       additionalProperties: false
       required: [team, description, grants]
       properties:
@@ -7429,6 +7482,9 @@ components:
         previous_grants: { type: array, items: { $ref: "#/components/schemas/Grant" } }
     IssuedApplication:
       type: object
+      description: >-
+        An application with its tokens, which are shown only once. There are none if the application holds its own key
+        or is disabled.
       additionalProperties: false
       required: [application]
       properties:
@@ -7480,7 +7536,10 @@ components:
         environment: { type: string }
         access_token: { type: string }
         refresh_token: { type: string }
-        contexts: { type: array, items: { $ref: "#/components/schemas/ContextName" } }
+        contexts:
+          type: array
+          items: { $ref: "#/components/schemas/ContextName" }
+          description: The contexts that the application may use.
         is_new: { type: boolean }
         message: { type: string }
         servers:
@@ -7495,6 +7554,7 @@ components:
         access_token: { type: string, maxLength: 8192 }
     TokenVerifyResponse:
       type: object
+      description: Names the application only if the access token is valid.
       additionalProperties: false
       required: [valid]
       properties:
@@ -7518,7 +7578,7 @@ components:
       additionalProperties: false
       required: [username, password]
       properties:
-        tenant: { type: string, maxLength: 64 }
+        tenant: { type: string, maxLength: 64, description: The name of the tenant; default if absent. }
         username: { type: string, maxLength: 64 }
         password: { type: string, maxLength: 1024 }
     SessionResponse:
@@ -7549,7 +7609,7 @@ components:
         status: { type: string, enum: [active, disabled] }
         has_password: { type: boolean }
         passkeys: { type: integer, minimum: 1, description: How many they have. Absent is none. }
-        issuer: { type: string }
+        issuer: { type: string, description: The issuer of the user's identity provider; empty for local users. }
         created_at: { type: string, format: date-time }
     UsersResponse:
       type: object
@@ -7560,6 +7620,7 @@ components:
         next: { $ref: "#/components/schemas/Next" }
     CreateUserRequest:
       type: object
+      description: A user without a password cannot sign in until one is set.
       additionalProperties: false
       required: [name, roles]
       properties:
@@ -7598,9 +7659,15 @@ components:
       additionalProperties: false
       required: [roles]
       properties:
-        roles: { type: array, items: { $ref: "#/components/schemas/Role" } }
+        roles:
+          type: array
+          items: { $ref: "#/components/schemas/Role" }
+          description: Tenant roles first, from the weakest to the strongest.
     BeginPasskeySignInRequest:
       type: object
+      description: >-
+        With confirm, the sign-in is for the user of the request's session, whose tenant requires a passkey after
+        another sign-in method. Otherwise it is for any user.
       additionalProperties: false
       properties:
         confirm:
@@ -7608,6 +7675,10 @@ components:
           description: The user of the request's session shows their passkey, as their tenant asks for after another way of signing in.
     PasskeyCeremony:
       type: object
+      description: >-
+        The input for a page that talks to an authenticator. The options are JSON text for
+        PublicKeyCredential.parseCreationOptionsFromJSON or parseRequestOptionsFromJSON. The state must be sent back
+        within five minutes.
       additionalProperties: false
       required: [options, state]
       properties:
@@ -7624,6 +7695,8 @@ components:
         answer: { type: string, maxLength: 16384, description: "JSON text of the credential that the browser returned, by its method toJSON." }
     BeginPasskeyRequest:
       type: object
+      description: >-
+        The password may be omitted by a user who has none, or who signed in with a passkey in the last ten minutes.
       additionalProperties: false
       properties:
         password: { type: string, maxLength: 1024 }
@@ -7654,16 +7727,17 @@ components:
         next: { $ref: "#/components/schemas/Next" }
     Session:
       type: object
+      description: A user's session. Its ID grants no access.
       additionalProperties: false
       required: [id, provider, source, created_at, last_seen_at, expires_at, current]
       properties:
         id: { type: string, pattern: '^[0-9a-f]{16}$' }
-        provider: { type: string }
+        provider: { type: string, description: "password, passkey, device, invitation or the name of an identity provider." }
         source: { type: string }
         created_at: { type: string, format: date-time }
-        last_seen_at: { type: string, format: date-time }
+        last_seen_at: { type: string, format: date-time, description: Accurate to 15 minutes. }
         expires_at: { type: string, format: date-time }
-        current: { type: boolean }
+        current: { type: boolean, description: The request was made with this session. }
         passkey: { type: string, description: Id of the passkey that was shown for it. }
     SessionsResponse:
       type: object
@@ -7678,7 +7752,7 @@ components:
       required: [user, tenant, tenant_id, session, actions]
       properties:
         user: { $ref: "#/components/schemas/User" }
-        tenant: { type: string }
+        tenant: { type: string, description: The name of the tenant. }
         tenant_id: { type: string }
         session: { $ref: "#/components/schemas/Session" }
         actions: { type: array, items: { type: string } }
@@ -7693,6 +7767,7 @@ components:
         roles: { type: array, items: { type: string, maxLength: 64 } }
     Invitation:
       type: object
+      description: An invitation that can still be accepted.
       additionalProperties: false
       required: [id, email, roles, created_by, created_at, expires_at]
       properties:
@@ -7731,13 +7806,14 @@ components:
         password: { type: string, maxLength: 1024 }
     Provider:
       type: object
+      description: An identity provider.
       additionalProperties: false
       required: [name, preset, display_name, login_path]
       properties:
         name: { type: string }
         preset: { type: string }
         display_name: { type: string }
-        login_path: { type: string, pattern: ^/auth/login/ }
+        login_path: { type: string, pattern: ^/auth/login/, description: Where a browser starts the sign-in. }
     ProvidersResponse:
       type: object
       additionalProperties: false
@@ -7749,7 +7825,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        client: { type: string, maxLength: 64 }
+        client: { type: string, maxLength: 64, description: The name that the client gives itself. }
     DeviceResponse:
       type: object
       additionalProperties: false
@@ -7758,8 +7834,8 @@ components:
         device_code: { type: string, pattern: ^cs_device_ }
         user_code: { type: string, pattern: '^[B-Z]{4}-[B-Z]{4}$' }
         verification_uri: { type: string, format: uri }
-        expires_in: { type: integer }
-        interval: { type: integer }
+        expires_in: { type: integer, description: In seconds. }
+        interval: { type: integer, description: Seconds between two polls. }
     DeviceTokenRequest:
       type: object
       additionalProperties: false
@@ -7780,7 +7856,7 @@ components:
       properties:
         user_code: { type: string }
         client: { type: string }
-        source: { type: string }
+        source: { type: string, description: The address that requested the login. }
         state: { type: string, enum: [pending, approved, denied] }
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
@@ -7824,6 +7900,7 @@ components:
                 prohibited_regions: { type: array, items: { type: string, maxLength: 64 } }
             retention:
               type: object
+              description: How long the data is kept; 0 means no limit.
               additionalProperties: false
               properties:
                 minimum_days: { $ref: "#/components/schemas/Days" }
@@ -7839,7 +7916,7 @@ components:
               items: { type: string, maxLength: 64 }
               description: opportunistic_attacker, organized_crime, nation_state, insider_threat, quantum_computer.
             attack_vectors: { type: array, items: { type: string, maxLength: 64 } }
-            protection_lifetime_days: { $ref: "#/components/schemas/Days" }
+            protection_lifetime_days: { $ref: "#/components/schemas/Days", description: A year counts as 365 days. }
         access_patterns:
           type: object
           additionalProperties: false
@@ -7891,6 +7968,7 @@ components:
               type: array
               items:
                 type: object
+                description: One input of the layers and its consequence.
                 additionalProperties: false
                 required: [input, consequence]
                 properties:
@@ -7901,6 +7979,7 @@ components:
               type: array
               items:
                 type: object
+                description: An algorithm that was not chosen.
                 additionalProperties: false
                 required: [algorithm, why_not]
                 properties:
@@ -7928,7 +8007,7 @@ components:
         - versions
       properties:
         <<: *contextProperties
-        derived: { $ref: "#/components/schemas/Derived" }
+        derived: { $ref: "#/components/schemas/Derived", description: What the layers resolve to. }
         versions:
           type: array
           description: Newest first.
@@ -7948,6 +8027,7 @@ components:
           description: How many applications may use the context. Applications are not told.
     ChangeContextRequest:
       type: object
+      description: An omitted algorithm or format stays unchanged; every other omitted member is cleared.
       additionalProperties: false
       required: [revision]
       properties:
@@ -8019,7 +8099,7 @@ components:
           type: array
           items: { type: string, maxLength: 64 }
           description: Such as crypto.encrypt, or protect or process for all of that class. If absent or empty all.
-        enabled: { type: boolean, default: true }
+        enabled: { type: boolean, default: true, description: The default is true. }
     CreatePolicyRequest:
       type: object
       additionalProperties: false
@@ -8034,9 +8114,9 @@ components:
       properties:
         name: { $ref: "#/components/schemas/PolicyName" }
         <<: *policySpec
-        created_at: { type: string, format: date-time }
+        created_at: { type: string, format: date-time, description: Absent from the default policies. }
         updated_at: { type: string, format: date-time }
-        warnings: { type: array, items: { type: string } }
+        warnings: { type: array, items: { type: string }, description: About the change that was just made. }
     PoliciesResponse:
       type: object
       additionalProperties: false
@@ -8069,6 +8149,7 @@ components:
           description: "Those of them that do not meet it; what occurs most comes first."
           items:
             type: object
+            description: A group of calls that succeeded and do not meet the policy.
             additionalProperties: false
             required: [subject, action, context, calls, first, last]
             properties:
@@ -8087,6 +8168,7 @@ components:
           description: What the policy reads of these calls and nothing has any more. A call can lack several.
           items:
             type: object
+            description: An input that the policy reads and that is no longer available.
             additionalProperties: false
             required: [input, calls]
             properties:
@@ -8222,6 +8304,7 @@ components:
           description: Replaces the waiting period of the tenant's settings, down to that of the node's configuration.
     MinimumVersion:
       type: object
+      description: Disables the versions with lower numbers; 0 disables none.
       additionalProperties: false
       required: [version]
       properties:
@@ -8254,6 +8337,7 @@ components:
         decided_at: { type: string, format: date-time }
     Decision:
       type: object
+      description: The decision of one user.
       additionalProperties: false
       required: [user, at, approve, reason]
       properties:
@@ -8297,6 +8381,7 @@ components:
           type: array
           items:
             type: object
+            description: The validity period of a certificate.
             additionalProperties: false
             required: [node, use, not_before, not_after]
             properties:
@@ -8309,6 +8394,7 @@ components:
           type: array
           items:
             type: object
+            description: The data operations of one minute.
             additionalProperties: false
             required: [at, answered, refused, within_us, token_within_us]
             properties:
@@ -8333,8 +8419,8 @@ components:
         command_version: { type: integer, minimum: 0, maximum: 4294967295, description: The newest that its program knows. }
         program: { type: string }
         installed: { type: string, description: "The version on its machine, which runs after a restart; absent while it is not known." }
-        token: { $ref: "#/components/schemas/MemberToken" }
-        now: { $ref: "#/components/schemas/MemberState" }
+        token: { $ref: "#/components/schemas/MemberToken", description: Absent if the node is unreachable. }
+        now: { $ref: "#/components/schemas/MemberState", description: Absent for a removed node. }
         still_knows: { type: string, description: "What a removed node can do with what it has, and what to do about it." }
     MemberToken:
       description: How the PKCS#11 token of a node is. It is absent when the node does not answer.
@@ -8356,9 +8442,9 @@ components:
       required: [targets, backups, runs]
       properties:
         targets: { type: array, items: { $ref: "#/components/schemas/BackupTarget" } }
-        backups: { type: array, items: { $ref: "#/components/schemas/Backup" } }
-        runs: { type: array, items: { $ref: "#/components/schemas/BackupRun" } }
-        schedule: { $ref: "#/components/schemas/BackupSchedule" }
+        backups: { type: array, items: { $ref: "#/components/schemas/Backup" }, description: Newest first. }
+        runs: { type: array, items: { $ref: "#/components/schemas/BackupRun" }, description: Oldest first. }
+        schedule: { $ref: "#/components/schemas/BackupSchedule", description: Absent if no backups are scheduled. }
         problem: { type: string, description: "What is wrong with the scheduled backups, and what to do; absent is nothing." }
     BackupTarget:
       type: object
@@ -8447,13 +8533,14 @@ components:
           type: array
           items:
             type: object
+            description: The number of records of one kind.
             additionalProperties: false
             required: [name, records]
             properties:
               name: { type: string }
               records: { type: integer, minimum: 0 }
         problems_found: { type: integer, minimum: 0 }
-        problems: { type: array, items: { type: string } }
+        problems: { type: array, items: { type: string }, description: The first 100. }
         took_ms: { type: integer, minimum: 0 }
         before: { type: string, description: The backup that was made of the state that was there. }
         replaced: { type: integer, minimum: 0, description: How many records of that state were changed or dropped. }
@@ -8492,8 +8579,8 @@ components:
         reason: { type: string, description: Why it is not. }
         leader: { type: boolean }
         voter: { type: boolean, description: One without a vote is catching up. }
-        applied: { type: integer, minimum: 0 }
-        last_index: { type: integer, minimum: 0 }
+        applied: { type: integer, minimum: 0, description: The index of the last entry in the node's state. }
+        last_index: { type: integer, minimum: 0, description: The index of the last entry in the node's log. }
         term: { type: integer, minimum: 0 }
         lease_ms: { type: integer, minimum: -1, description: "How long it may still serve from its state; -1 is without end, for a cluster of one." }
         skew_ms: { type: integer, description: Of its clock. }
@@ -8548,6 +8635,9 @@ components:
         interrupt: { type: boolean, description: "Restart even if nothing can be changed, or nobody is served, meanwhile." }
     UpgradedNode:
       type: object
+      description: >-
+        A node that restarts, with the version that it runs and the one that it will run. If they are equal it does not
+        restart.
       additionalProperties: false
       required: [id, from, to]
       properties:
@@ -8572,6 +8662,7 @@ components:
         code: { type: string, pattern: "^csj1_[A-Za-z0-9_-]+$", description: "For the new node: cryptoserved join --config FILE CODE." }
     JoinInvitation:
       type: object
+      description: A single-use invitation for one node to request to join.
       additionalProperties: false
       required: [id, created_by, created_at, expires_at]
       properties: *joininvitation
@@ -8597,7 +8688,11 @@ components:
         address: { type: string }
         api: { type: string }
         method: { enum: [wrap, shared, preloaded] }
-        command_version: { type: integer, minimum: 0, maximum: 4294967295 }
+        command_version:
+          type: integer
+          minimum: 0
+          maximum: 4294967295
+          description: The newest cluster protocol version that the node supports.
         program: { type: string }
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
@@ -8618,7 +8713,10 @@ components:
       additionalProperties: false
       required: [fingerprint]
       properties:
-        fingerprint: { type: string, maxLength: 128 }
+        fingerprint:
+          type: string
+          maxLength: 128
+          description: The fingerprint that the node shows, or at least its first 16 hexadecimal digits.
     RemoveMemberRequest:
       type: object
       additionalProperties: false
@@ -8643,6 +8741,7 @@ components:
           items: { $ref: "#/components/schemas/NodeDigest" }
     NodeDigest:
       type: object
+      description: The digest of a node's state at an index.
       additionalProperties: false
       required: [id, applied]
       properties:
@@ -8723,12 +8822,14 @@ components:
           description: The generation under which new keys are made, but for tenants with a master key of their own.
         generations:
           type: array
+          description: Oldest first.
           items: { $ref: "#/components/schemas/MasterKey" }
         next_step:
           type: string
           description: What waits for a person, or for which node.
     MasterKey:
       type: object
+      description: One generation of the master key and the wrapping keys.
       additionalProperties: false
       required: [generation, began_at, key_versions, nodes]
       properties:
@@ -8771,6 +8872,7 @@ components:
           description: Nodes that were removed from the cluster and whose tokens may still have it.
     MasterKeyNeed:
       type: object
+      description: The number of records of one kind that need a master key.
       additionalProperties: false
       required: [what, count, ends]
       properties:
@@ -8788,6 +8890,7 @@ components:
           description: What has to happen until these records do not need the master key any more.
     MasterKeyNode:
       type: object
+      description: Whether a node's HSM holds the keys.
       additionalProperties: false
       required: [id, name, holds]
       properties:
@@ -8802,10 +8905,12 @@ components:
       additionalProperties: false
       required: [address_rate, subject_rate, context_rate, approvals, destroy_wait_days, revision]
       properties: &settings
-        address_rate: { $ref: "#/components/schemas/Rate" }
-        subject_rate: { $ref: "#/components/schemas/Rate" }
+        address_rate: { $ref: "#/components/schemas/Rate", description: Per network address. }
+        subject_rate: { $ref: "#/components/schemas/Rate", description: Per application and user. }
         context_rate: { $ref: "#/components/schemas/Rate" }
-        decrypt_budget: { $ref: "#/components/schemas/Budget" }
+        decrypt_budget:
+          $ref: "#/components/schemas/Budget"
+          description: Limits what each application decrypts in each context; absent means no limit.
         approvals:
           type: array
           items: { $ref: "#/components/schemas/ApprovalRule" }
@@ -8814,16 +8919,17 @@ components:
           type: array
           items: { type: string, maxLength: 64 }
           description: Roles whose people need a passkey. In a change, absent leaves them as they are.
-        revision: { type: integer, minimum: 0, maximum: 4294967295 }
+        revision: { type: integer, minimum: 0, maximum: 4294967295, description: The revision that a change is based on. }
     ChangeSettingsRequest:
       type: object
       additionalProperties: false
       required: [address_rate, subject_rate, context_rate, approvals, destroy_wait_days, revision]
       properties:
         <<: *settings
-        reason: { type: string, maxLength: 512 }
+        reason: { type: string, maxLength: 512, description: Shown to the approvers. }
     Rate:
       type: object
+      description: An average number of requests per second and a burst size. A rate of 0 means no limit.
       additionalProperties: false
       required: [per_second, burst]
       properties:
@@ -8839,6 +8945,7 @@ components:
         seconds: { type: integer, minimum: 0, maximum: 4294967295 }
     ApprovalRule:
       type: object
+      description: The number of approvals that an operation requires.
       additionalProperties: false
       required: [act, approvers]
       properties:

@@ -209,6 +209,7 @@ var layers = []layer{
 	{path: "tools/cryptoserve", only: []string{
 		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "engine/sys/userfile", "appliance/cmd/cmdutil",
 	}},
+	{path: "tools/apigen", alone: true},
 	{path: "tools/bench", only: []string{"api/client", "api/wire"}},
 	{path: "tools/abuse", std: true},
 	{path: "tools/vectors", std: true},

@@ -128,6 +128,7 @@ components:
   schemas:
     FirstRun:
       type: object
+      description: The answers to 'cryptoserve init', in the form of first-run.yaml.
       additionalProperties: false
       required: [version, owners, custodians]
       properties:
@@ -148,6 +149,7 @@ components:
             "none, I accept the loss".
     SetupPlace:
       type: object
+      description: The facts about the host that the setup questions depend on.
       additionalProperties: false
       required: [host, data_dir, said]
       properties:
@@ -162,10 +164,11 @@ components:
       description: What a person should know about their answers.
       items:
         type: object
+        description: A remark about one of the setup answers.
         additionalProperties: false
         required: [answer, detail]
         properties:
-          answer: { type: string }
+          answer: { type: string, description: "The name of the answer, such as config.hsm." }
           detail: { type: string }
     FirstRunCheck:
       type: object
@@ -175,6 +178,7 @@ components:
         notes: { $ref: "#/components/schemas/AnswerNotes" }
     FirstRunRecord:
       type: object
+      description: The setup record, to be printed and kept. It is shown only once.
       additionalProperties: false
       required: [node, name, cluster, made_at, server, ca, master_kcv, fips, backups, custodians, owners, notes]
       properties:
@@ -188,6 +192,7 @@ components:
         fips: { type: string, enum: [disabled, preferred, enabled] }
         backups:
           type: array
+          description: The backup targets.
           items: { type: string }
         custodians: { type: string }
         retention:
@@ -202,6 +207,7 @@ components:
           type: array
           items:
             type: object
+            description: An initial owner, with a password to change at the first sign-in.
             additionalProperties: false
             required: [name, password]
             properties:
@@ -234,7 +240,7 @@ components:
       required: [state]
       properties:
         state: { type: string, enum: [asking, waiting, joined] }
-        join: { type: string }
+        join: { type: string, description: "The join that an operator approves, together with the fingerprint." }
         fingerprint: { type: string }
     UnsealRequest:
       type: object

@@ -100,9 +100,9 @@ func TestAccountRoutes(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			var away atomic.Bool
-			var tries atomic.Int32
+			var attempts atomic.Int32
 			c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				tries.Add(1)
+				attempts.Add(1)
 				body, err := io.ReadAll(r.Body)
 				if err != nil {
 					t.Error(err)
@@ -124,13 +124,13 @@ func TestAccountRoutes(t *testing.T) {
 				t.Error(err)
 			}
 			away.Store(true)
-			tries.Store(0)
+			attempts.Store(0)
 			var problem *Error
 			if err := tt.call(t.Context(), c); !errors.As(err, &problem) || problem.Code != "ledger-unavailable" {
 				t.Errorf("got %v", err)
 			}
-			if want := map[bool]int32{false: 1, true: 4}[tt.repeatable]; tries.Load() != want {
-				t.Errorf("%d tries, want %d", tries.Load(), want)
+			if want := map[bool]int32{false: 1, true: 4}[tt.repeatable]; attempts.Load() != want {
+				t.Errorf("%d tries, want %d", attempts.Load(), want)
 			}
 		})
 	}

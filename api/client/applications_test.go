@@ -74,9 +74,9 @@ func TestAccessRoutes(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			tries, away := 0, false
+			attempts, away := 0, false
 			c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				tries++
+				attempts++
 				body, err := io.ReadAll(r.Body)
 				if err != nil {
 					t.Error(err)
@@ -97,13 +97,13 @@ func TestAccessRoutes(t *testing.T) {
 			if err := tt.call(t.Context(), c); err != nil {
 				t.Error(err)
 			}
-			tries, away = 0, true
+			attempts, away = 0, true
 			want := 1
 			if tt.repeatable {
 				want = 4
 			}
-			if err := tt.call(t.Context(), c); err == nil || tries != want {
-				t.Errorf("away: %v after %d tries, want %d", err, tries, want)
+			if err := tt.call(t.Context(), c); err == nil || attempts != want {
+				t.Errorf("away: %v after %d tries, want %d", err, attempts, want)
 			}
 		})
 	}

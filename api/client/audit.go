@@ -1,12 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -31,7 +33,7 @@ func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.Audit
 	if q.Limit != 0 {
 		values.Set("limit", strconv.Itoa(q.Limit))
 	}
-	from := at("audit")
+	from := apiPath("audit")
 	if len(values) > 0 {
 		from.path += "?" + values.Encode()
 	}
@@ -43,12 +45,12 @@ func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.Audit
 func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.AuditUsageResponse, error) {
 	whole := wire.AuditUsageResponse{Usage: []wire.AuditUsage{}, Missing: []wire.AuditMissing{}, More: wire.More{Next: q.After}}
 	for {
-		size := pageItems
+		size := pageSize
 		if q.Limit > 0 {
 			size = min(size, q.Limit-len(whole.Usage))
 		}
 		p := Page{After: whole.Next}
-		from := at("audit/usage")
+		from := apiPath("audit/usage")
 		from.path += p.query(size)
 		if q.Month != "" {
 			from.path += "&month=" + url.QueryEscape(q.Month)
@@ -81,7 +83,7 @@ func (c *Client) AuditLogs(ctx context.Context, from, to time.Time) (wire.AuditL
 			values.Set(name, limit.UTC().Format(time.RFC3339Nano))
 		}
 	}
-	logs := at("audit/logs")
+	logs := apiPath("audit/logs")
 	if len(values) > 0 {
 		logs.path += "?" + values.Encode()
 	}
@@ -97,9 +99,9 @@ func (c *Client) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte
 			values.Set(name, strconv.FormatUint(n, 10))
 		}
 	}
-	lines := at("audit/lines")
+	lines := apiPath("audit/lines")
 	lines.path += "?" + values.Encode()
-	return call[[]byte](ctx, c, operation{method: http.MethodGet, place: lines, authenticated: true, repeatable: true, media: "application/x-ndjson"})
+	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: lines, authenticated: true, repeatable: true, mediaType: "application/x-ndjson"})
 }
 
 // WriteAuditUsage writes rows as CSV with a line of names before them.
@@ -115,4 +117,26 @@ func WriteAuditUsage(w io.Writer, usage []wire.AuditUsage) error {
 		to.Write(row...)
 	}
 	return to.Flush()
+}
+
+// ProveRecord returns the proof that the record of a receipt, as the header Audit-Receipt has it, is in the audit log: a file of
+// c2sp.org/tlog-proof. It can be checked without the appliance.
+func (c *Client) ProveRecord(ctx context.Context, receipt string) ([]byte, error) {
+	node, rest, _ := strings.Cut(receipt, "/")
+	sequence, hash, _ := strings.Cut(rest, "/")
+	// What is missing gets a place of its own, so that the appliance says what a receipt is.
+	to := apiPath("audit/proofs", node, cmp.Or(url.PathEscape(sequence), "-"), cmp.Or(url.PathEscape(hash), "-"))
+	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: to, authenticated: true, repeatable: true, mediaType: "text/plain"})
+}
+
+// AuditPolicy returns the file that says whose signatures count for the audit logs (c2sp.org/tlog-policy). Proofs are checked with it.
+func (c *Client) AuditPolicy(ctx context.Context) ([]byte, error) {
+	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: apiPath("audit/policy"), authenticated: true, repeatable: true, mediaType: "text/plain"})
+}
+
+// AuditFile returns a file of a node's signed audit log as c2sp.org/tlog-tiles has it: checkpoint, or a tile such as tile/0/000.
+func (c *Client) AuditFile(ctx context.Context, node, path string) ([]byte, error) {
+	file := apiPath("audit/files")
+	file.path += "?" + url.Values{"node": {node}, "path": {path}}.Encode()
+	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: file, authenticated: true, repeatable: true, mediaType: streamType})
 }

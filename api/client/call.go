@@ -46,10 +46,10 @@ func (r Retry) withDefaults() (Retry, error) {
 	return r, nil
 }
 
-// pause returns how long to wait after the given number of failed tries.
-func (r Retry) pause(tries int) time.Duration {
+// backoff returns how long to wait after the given number of failed tries.
+func (r Retry) backoff(attempts int) time.Duration {
 	wait := r.MinWait
-	for range tries - 1 {
+	for range attempts - 1 {
 		if wait >= r.MaxWait/2 {
 			wait = r.MaxWait
 			break
@@ -63,81 +63,65 @@ func (r Retry) pause(tries int) time.Duration {
 // operation is one row of what the API can be asked.
 type operation struct {
 	method string
-	place
+	endpoint
 	body any // nil: no body
 	// authenticated operations carry the access token; the others must not, so that it goes nowhere without need.
 	authenticated bool
 	// repeatable operations do no harm when carried out twice.
 	repeatable bool
-	// evenUnavailable operations answer with their usual body under status 503 too.
-	evenUnavailable bool
-	// media is the type of an answer that is no JSON: it goes into a *[]byte as it is. Empty is JSON.
-	media string
-	// waiting, if set, takes the answer of an act that waits for approval: status 202.
-	waiting *wire.Approval
+	// acceptUnavailable operations answer with their usual body under status 503 too.
+	acceptUnavailable bool
+	// mediaType is the type of an answer that is no JSON: it goes into a *[]byte as it is. Empty is JSON.
+	mediaType string
+	// approval, if set, takes the answer of an act that waits for approval: status 202.
+	approval *wire.Approval
 }
 
-// place is a path of the API, or why there is none.
-type place struct {
+// endpoint is a path of the API, or why there is none.
+type endpoint struct {
 	path string // escaped
 	err  error
 }
 
-// unnamed says what is missing when one of a kind is not named.
-var unnamed = map[string]string{
+// missingNameErrors says what is missing when one of a kind is not named.
+var missingNameErrors = map[string]string{
 	"approvals": "the request for approval has no id", "contexts": "the name of a context is required",
 	"device-requests": "an id is required", "invitations": "an id is required", "key-imports": "the id of an import is required",
 	"key-versions": "the id of a key version is required", "keys": "the name of a key is required",
 	"policies": "the name of a policy is required", "sessions": "an id is required", "users": "an id is required",
 }
 
-// at returns the place of a kind of things, or with a name or id that of one of them, or of a part of it.
-func at(kind string, one ...string) place {
+// apiPath returns the place of a kind of things, or with a name or id that of one of them, or of a part of it.
+func apiPath(kind string, one ...string) endpoint {
 	path := "/api/v1/" + kind
 	for i, part := range one {
 		if i == 0 {
 			if part == "" || part == "." || part == ".." {
-				return place{err: errors.New("client: " + orDefault(unnamed[kind], "one of the "+kind+" must be named"))}
+				return endpoint{err: errors.New("client: " + orDefault(missingNameErrors[kind], "one of the "+kind+" must be named"))}
 			}
 			part = url.PathEscape(part)
 		}
 		path += "/" + part
 	}
-	return place{path: path}
+	return endpoint{path: path}
 }
 
-// get asks for something that does not change.
-func get[T any](ctx context.Context, c *Client, from place) (T, error) {
-	return again[T](ctx, c, http.MethodGet, from, nil)
+// get makes an authenticated GET request.
+func get[T any](ctx context.Context, c *Client, from endpoint) (T, error) {
+	return call[T](ctx, c, operation{method: http.MethodGet, endpoint: from, authenticated: true, repeatable: true})
 }
 
-// again asks for what does no harm when it is done twice.
-func again[T any](ctx context.Context, c *Client, method string, to place, body any) (T, error) {
-	return call[T](ctx, c, operation{method: method, place: to, body: body, authenticated: true, repeatable: true})
+// compute calls an operation under /api/v1/crypto, all of which are repeatable.
+func compute[T any](ctx context.Context, c *Client, name string, body any) (T, error) {
+	return call[T](ctx, c, operation{
+		method: http.MethodPost, endpoint: apiPath("crypto/" + name), body: body, authenticated: true, repeatable: true,
+	})
 }
 
-// compute asks for something to be computed.
-func compute[T any](ctx context.Context, c *Client, what string, body any) (T, error) {
-	return again[T](ctx, c, http.MethodPost, at("crypto/"+what), body)
+// post returns an authenticated POST that is not repeatable.
+func post(to endpoint, body any) operation {
+	return operation{method: http.MethodPost, endpoint: to, body: body, authenticated: true}
 }
-
-// once asks for a change that must not be made twice.
-func once[T any](ctx context.Context, c *Client, method string, to place, body any) (T, error) {
-	return call[T](ctx, c, operation{method: method, place: to, body: body, authenticated: true})
-}
-
-// change is once with the usual method.
-func change[T any](ctx context.Context, c *Client, to place, body any) (T, error) {
-	return once[T](ctx, c, http.MethodPost, to, body)
-}
-
-// open asks for something that needs no token and must not be done twice.
-func open[T any](ctx context.Context, c *Client, what string, body any) (T, error) {
-	return call[T](ctx, c, operation{method: http.MethodPost, place: at("auth/" + what), body: body})
-}
-
-// done leaves out an empty answer.
-func done(_ struct{}, err error) error { return err }
 
 // call carries out an operation with retries and decodes its answer.
 func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
@@ -153,45 +137,45 @@ func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 		}
 	}
 	renewed := false
-	for tries := 1; ; tries++ {
-		on, node := c.nearest(ctx)
-		err := on.try(ctx, op, body, &answer)
+	for attempts := 1; ; attempts++ {
+		on, node := c.pickNode(ctx)
+		err := on.attempt(ctx, op, body, &answer)
 		if err == nil {
 			return answer, nil
 		}
 		if ctx.Err() != nil {
 			return none, fmt.Errorf("client: %w", context.Cause(ctx))
 		}
-		if !renewed && op.authenticated && c.reject(err) {
+		if !renewed && op.authenticated && c.invalidateToken(err) {
 			renewed = true
 			continue
 		}
-		if err := c.beforeNext(ctx, err, tries, op.repeatable, c.leave(node, err)); err != nil {
+		if err := c.waitForRetry(ctx, err, attempts, op.repeatable, c.failOver(node, err)); err != nil {
 			return none, err
 		}
 	}
 }
 
-// reject tells the source of tokens that the server did not take one, and reports whether there may be another. The server did nothing then, so
+// invalidateToken tells the source of tokens that the server did not take one, and reports whether there may be another. The server did nothing then, so
 // every call may be repeated.
-func (c *Client) reject(failed error) bool {
-	refused, ok := errors.AsType[*Error](failed)
+func (c *Client) invalidateToken(failed error) bool {
+	apiErr, ok := errors.AsType[*Error](failed)
 	source, can := c.token.(interface {
-		reject(credential [32]byte) bool
+		invalidate(credential [32]byte) bool
 	})
-	return ok && can && refused.Status == http.StatusUnauthorized && source.reject(refused.credential)
+	return ok && can && apiErr.Status == http.StatusUnauthorized && source.invalidate(apiErr.credential)
 }
 
-// beforeNext waits until the next try after one that failed, or says why there is none. If another node is well there is no need to wait.
-func (c *Client) beforeNext(ctx context.Context, failed error, tries int, repeatable, elsewhere bool) error {
-	again, after := mayRepeat(failed, repeatable)
-	if elsewhere && tries < c.retry.Attempts && (again || neverSent(failed)) {
+// waitForRetry waits until the next try after one that failed, or says why there is none. If another node is well there is no need to wait.
+func (c *Client) waitForRetry(ctx context.Context, failed error, attempts int, repeatable, canFailOver bool) error {
+	again, after := shouldRetry(failed, repeatable)
+	if canFailOver && attempts < c.retry.Attempts && (again || neverSent(failed)) {
 		return nil
 	}
-	if !again || tries >= c.retry.Attempts || after > c.retry.MaxWait {
+	if !again || attempts >= c.retry.Attempts || after > c.retry.MaxWait {
 		return failed
 	}
-	timer := time.NewTimer(max(after, c.retry.pause(tries)))
+	timer := time.NewTimer(max(after, c.retry.backoff(attempts)))
 	select {
 	case <-timer.C:
 		return nil
@@ -207,15 +191,15 @@ func neverSent(err error) bool {
 	return ok && !connect.Sent
 }
 
-// mayRepeat decides from a failed try whether another one is allowed, and after which pause at least.
-func mayRepeat(err error, repeatable bool) (again bool, after time.Duration) {
-	var refused *Error
-	if errors.As(err, &refused) {
+// shouldRetry decides from a failed try whether another one is allowed, and after which pause at least.
+func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
+	var apiErr *Error
+	if errors.As(err, &apiErr) {
 		// A request over the limit was turned away before anything was done. After any other retryable problem the act may
 		// still be carried out, or already be: a ledger that did not answer in time is an example.
 		// A node that has lost the others refuses without doing anything, since its state may be out of date.
-		untouched := refused.Status == http.StatusTooManyRequests || refused.Code == staleReplica
-		return refused.Retryable && (repeatable || untouched), refused.RetryAfter
+		untouched := apiErr.Status == http.StatusTooManyRequests || apiErr.Code == codeStaleReplica
+		return apiErr.Retryable && (repeatable || untouched), apiErr.RetryAfter
 	}
 	var connect *ConnectError
 	if errors.As(err, &connect) {
@@ -228,8 +212,8 @@ func mayRepeat(err error, repeatable bool) (again bool, after time.Duration) {
 	return false, 0
 }
 
-// try sends the request once and decodes the answer into out.
-func (c *Client) try(ctx context.Context, op operation, body []byte, out any) error {
+// attempt sends the request once and decodes the answer into out.
+func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 
@@ -238,7 +222,7 @@ func (c *Client) try(ctx context.Context, op operation, body []byte, out any) er
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
 	})
-	req, err := c.request(ctx, op, bytes.NewReader(body))
+	req, err := c.newRequest(ctx, op, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -251,30 +235,30 @@ func (c *Client) try(ctx context.Context, op operation, body []byte, out any) er
 	}
 	defer func() { _ = resp.Body.Close() }() // read to its end below, or not worth keeping
 
-	answer, err := c.readAnswer(resp)
+	answer, err := c.readBody(resp)
 	if err != nil {
 		return err
 	}
 	media := mediaType(resp)
-	if op.waiting != nil && resp.StatusCode == http.StatusAccepted {
-		out = op.waiting
+	if op.approval != nil && resp.StatusCode == http.StatusAccepted {
+		out = op.approval
 	}
-	useful := resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusCreated ||
-		resp.StatusCode == http.StatusAccepted && op.waiting != nil ||
-		op.evenUnavailable && resp.StatusCode == http.StatusServiceUnavailable && media == jsonType
-	if !useful {
-		return refusedFor(problem(resp.StatusCode, resp.Header, answer, c.now()), req)
+	succeeded := resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusCreated ||
+		resp.StatusCode == http.StatusAccepted && op.approval != nil ||
+		op.acceptUnavailable && resp.StatusCode == http.StatusServiceUnavailable && media == jsonType
+	if !succeeded {
+		return withRejectedCredential(parseProblem(resp.StatusCode, resp.Header, answer, c.now()), req)
 	}
-	if media != cmp.Or(op.media, jsonType) {
-		return fmt.Errorf("client: %w: its media type is %q; check the server's address", ErrAnswer, clip(media))
+	if media != cmp.Or(op.mediaType, jsonType) {
+		return fmt.Errorf("client: %w: its media type is %q; check the server's address", ErrAnswer, sanitize(media))
 	}
-	noteFence(ctx, resp.Header)
-	if raw, ok := out.(*[]byte); ok && op.media != "" {
+	recordFence(ctx, resp.Header)
+	if raw, ok := out.(*[]byte); ok && op.mediaType != "" {
 		*raw = answer
 		return nil
 	}
 	if err := json.Unmarshal(answer, out); err != nil {
-		return fmt.Errorf("client: %w: %s", ErrAnswer, jsonFault(err))
+		return fmt.Errorf("client: %w: %s", ErrAnswer, describeJSONError(err))
 	}
 	return nil
 }
@@ -288,14 +272,14 @@ func withoutURL(err error) error {
 	return err
 }
 
-// readAnswer reads an answer that has to fit into memory.
-func (c *Client) readAnswer(resp *http.Response) ([]byte, error) {
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, c.maxAnswer+1))
+// readBody reads an answer that has to fit into memory.
+func (c *Client) readBody(resp *http.Response) ([]byte, error) {
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, c.maxResponseBytes+1))
 	if err != nil {
 		return nil, &ConnectError{Server: c.server, Sent: true, Err: err}
 	}
-	if int64(len(answer)) > c.maxAnswer {
-		return nil, fmt.Errorf("client: %w: more than %d bytes", ErrAnswer, c.maxAnswer)
+	if int64(len(answer)) > c.maxResponseBytes {
+		return nil, fmt.Errorf("client: %w: more than %d bytes", ErrAnswer, c.maxResponseBytes)
 	}
 	return answer, nil
 }
@@ -309,8 +293,8 @@ func mediaType(resp *http.Response) string {
 	return media
 }
 
-// request makes a request with everything but the type of its body.
-func (c *Client) request(ctx context.Context, op operation, body io.Reader) (*http.Request, error) {
+// newRequest makes a request with everything but the type of its body.
+func (c *Client) newRequest(ctx context.Context, op operation, body io.Reader) (*http.Request, error) {
 	req, err := http.NewRequestWithContext(ctx, op.method, c.server+op.path, body)
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -327,7 +311,7 @@ func (c *Client) request(ctx context.Context, op operation, body io.Reader) (*ht
 	if err != nil {
 		return nil, err
 	}
-	if !usableToken(token) {
+	if !isValidBearerToken(token) {
 		return nil, ErrNoToken
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
@@ -337,8 +321,8 @@ func (c *Client) request(ctx context.Context, op operation, body io.Reader) (*ht
 	return req, nil
 }
 
-// jsonFault describes a decoding error without the text that caused it, which may be a plaintext.
-func jsonFault(err error) string {
+// describeJSONError describes a decoding error without the text that caused it, which may be a plaintext.
+func describeJSONError(err error) string {
 	var wrongType *json.UnmarshalTypeError
 	if errors.As(err, &wrongType) {
 		return fmt.Sprintf("field %q has the wrong type", wrongType.Field)

@@ -144,9 +144,9 @@ func TestRoutes(t *testing.T) {
 	for _, tt := range slices.Concat(tests, lifecycleRoutes, clusterRoutes, backupRoutes) {
 		t.Run(tt.name, func(t *testing.T) {
 			var away atomic.Bool
-			var tries atomic.Int32
+			var attempts atomic.Int32
 			c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				tries.Add(1)
+				attempts.Add(1)
 				body, err := io.ReadAll(r.Body)
 				if err != nil {
 					t.Error(err)
@@ -175,7 +175,7 @@ func TestRoutes(t *testing.T) {
 				t.Errorf("got %v, %v", got, err)
 			}
 			away.Store(true)
-			tries.Store(0)
+			attempts.Store(0)
 			_, err := tt.call(t.Context(), c)
 			var problem *Error
 			if !errors.As(err, &problem) || problem.Code != "hsm-unavailable" {
@@ -185,8 +185,8 @@ func TestRoutes(t *testing.T) {
 			if tt.repeatable {
 				want = 4
 			}
-			if tries.Load() != want {
-				t.Errorf("%d tries, want %d", tries.Load(), want)
+			if attempts.Load() != want {
+				t.Errorf("%d tries, want %d", attempts.Load(), want)
 			}
 		})
 	}

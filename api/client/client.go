@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	defaultTimeout     = 30 * time.Second
-	defaultAnswerBytes = 32 << 20
-	requestIDHeader    = "X-Request-Id"
+	defaultTimeout          = 30 * time.Second
+	defaultMaxResponseBytes = 32 << 20
+	requestIDHeader         = "X-Request-Id"
 )
 
 // Config says how to reach a server. Server is required, everything else has a default.
@@ -45,24 +45,24 @@ type Config struct {
 
 // Client calls the API of one server, or of the nodes of a cluster, over pooled HTTP/1.1 connections, TLS 1.2 or newer. Goroutines may share it.
 type Client struct {
-	server    string // scheme and host, without a slash at the end
-	nodes     *nodes // nil when there is only one server
-	http      *http.Client
-	token     TokenSource
-	retry     Retry
-	timeout   time.Duration
-	maxAnswer int64
-	userAgent string
-	now       func() time.Time
+	server           string    // scheme and host, without a slash at the end
+	nodes            *nodePool // nil when there is only one server
+	http             *http.Client
+	token            TokenSource
+	retry            Retry
+	timeout          time.Duration
+	maxResponseBytes int64
+	userAgent        string
+	now              func() time.Time
 }
 
 // New checks the configuration and returns a Client. It does not connect.
 func New(cfg Config) (*Client, error) {
-	server, several, err := newNodes(cfg.Server)
+	server, several, err := newNodePool(cfg.Server)
 	if err != nil {
 		return nil, err
 	}
-	roots, err := trusted(cfg)
+	roots, err := rootPool(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -74,18 +74,18 @@ func New(cfg Config) (*Client, error) {
 		return nil, errors.New("client: Timeout and MaxAnswerBytes must not be negative")
 	}
 	c := &Client{
-		server:    server,
-		nodes:     several,
-		token:     cfg.Token,
-		retry:     retry,
-		timeout:   orDefault(cfg.Timeout, defaultTimeout),
-		maxAnswer: orDefault(cfg.MaxAnswerBytes, int64(defaultAnswerBytes)),
-		userAgent: orDefault(cfg.UserAgent, "cryptoserve-go"),
-		now:       time.Now,
+		server:           server,
+		nodes:            several,
+		token:            cfg.Token,
+		retry:            retry,
+		timeout:          orDefault(cfg.Timeout, defaultTimeout),
+		maxResponseBytes: orDefault(cfg.MaxAnswerBytes, int64(defaultMaxResponseBytes)),
+		userAgent:        orDefault(cfg.UserAgent, "cryptoserve-go"),
+		now:              time.Now,
 	}
-	carrier := cfg.Transport
-	if carrier == nil {
-		carrier = &http.Transport{
+	transport := cfg.Transport
+	if transport == nil {
+		transport = &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
 			DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
@@ -98,7 +98,7 @@ func New(cfg Config) (*Client, error) {
 		}
 	}
 	c.http = &http.Client{
-		Transport: carrier,
+		Transport: transport,
 		// A redirect could carry a plaintext and a token to somebody else. The API has none.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -137,7 +137,7 @@ func baseURL(server string) (string, error) {
 	return "https://" + u.Host, nil
 }
 
-func trusted(cfg Config) (*x509.CertPool, error) {
+func rootPool(cfg Config) (*x509.CertPool, error) {
 	if cfg.CA == nil {
 		return cfg.Roots, nil
 	}

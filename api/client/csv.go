@@ -24,7 +24,7 @@ func NewCSV(w io.Writer) *CSV {
 func (c *CSV) Write(cells ...string) {
 	c.row = c.row[:0]
 	for _, text := range cells {
-		c.row = append(c.row, harmless(text))
+		c.row = append(c.row, neutralizeCell(text))
 	}
 	_ = c.to.Write(c.row)
 }
@@ -35,10 +35,10 @@ func (c *CSV) Flush() error {
 	return c.to.Error()
 }
 
-// harmless puts an apostrophe before what begins a formula, also where a spreadsheet may take a character of the text for the end of a cell,
+// neutralizeCell puts an apostrophe before what begins a formula, also where a spreadsheet may take a character of the text for the end of a cell,
 // and spaces in the place of what is not seen, such as line ends and characters that change the direction of text.
-func harmless(text string) string {
-	if isWord(text) {
+func neutralizeCell(text string) string {
+	if isPlainCell(text) {
 		return text
 	}
 	var b strings.Builder
@@ -63,8 +63,8 @@ func harmless(text string) string {
 	return b.String()
 }
 
-// isWord reports whether a text has only what never needs a change, as most cells do.
-func isWord(text string) bool {
+// isPlainCell reports whether a text has only what never needs a change, as most cells do.
+func isPlainCell(text string) bool {
 	for i := range len(text) {
 		c := text[i]
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '.' && c != '_' && c != ':' && c != '/' {

@@ -18,13 +18,13 @@ import (
 // ProblemType is the media type of an error answer, RFC 9457 section 3.
 const ProblemType = "application/problem+json"
 
-// detailBytes bounds what an Error keeps of a text that the server chose.
-const detailBytes = 1024
+// maxDetailBytes bounds what an Error keeps of a text that the server chose.
+const maxDetailBytes = 1024
 
 // ErrAnswer marks an answer that is not what the API promises: a wrong media type, bad JSON, or more bytes than allowed.
 var ErrAnswer = errors.New("the answer is not one of the CryptoServe API")
 
-var errResults = fmt.Errorf("client: %w: it has not one result for each item", ErrAnswer)
+var errBatchLength = fmt.Errorf("client: %w: it has not one result for each item", ErrAnswer)
 
 // Error is a request that the server refused or could not serve.
 type Error struct {
@@ -47,15 +47,15 @@ type Error struct {
 	credential [sha256.Size]byte
 }
 
-// refusedFor notes in an error which credential was refused.
-func refusedFor(err error, req *http.Request) error {
-	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusUnauthorized {
-		refused.credential = credentialOf(req.Header.Get("Authorization"))
+// withRejectedCredential notes in an error which credential was refused.
+func withRejectedCredential(err error, req *http.Request) error {
+	if apiErr, ok := errors.AsType[*Error](err); ok && apiErr.Status == http.StatusUnauthorized {
+		apiErr.credential = credentialDigest(req.Header.Get("Authorization"))
 	}
 	return err
 }
 
-func credentialOf(authorization string) [sha256.Size]byte {
+func credentialDigest(authorization string) [sha256.Size]byte {
 	return sha256.Sum256([]byte(authorization))
 }
 
@@ -106,12 +106,12 @@ func (e *ConnectError) Error() string {
 
 func (e *ConnectError) Unwrap() error { return e.Err }
 
-// problem turns an error answer into an Error. An answer that is no problem document, say from a proxy in between,
+// parseProblem turns an error answer into an Error. An answer that is no problem document, say from a proxy in between,
 // gives an Error with its status alone, which is retryable for 502, 503 and 504.
-func problem(status int, header http.Header, body []byte, now time.Time) *Error {
+func parseProblem(status int, header http.Header, body []byte, now time.Time) *Error {
 	e := &Error{
 		Status:     status,
-		RequestID:  clip(header.Get(requestIDHeader)),
+		RequestID:  sanitize(header.Get(requestIDHeader)),
 		RetryAfter: retryAfter(header.Get("Retry-After"), now),
 	}
 	var p wire.Problem
@@ -122,21 +122,21 @@ func problem(status int, header http.Header, body []byte, now time.Time) *Error 
 		}
 		return e
 	}
-	e.Code, e.Title, e.Detail, e.State = clip(p.Code), clip(p.Title), clip(p.Detail), clip(p.State)
+	e.Code, e.Title, e.Detail, e.State = sanitize(p.Code), sanitize(p.Title), sanitize(p.Detail), sanitize(p.State)
 	e.Retryable, e.Plan, e.ActPlan = p.Retryable, p.Plan, p.ActPlan
 	if p.RequestID != "" {
-		e.RequestID = clip(p.RequestID)
+		e.RequestID = sanitize(p.RequestID)
 	}
 	for _, f := range p.Errors {
-		e.Fields = append(e.Fields, wire.ProblemField{Field: clip(f.Field), Detail: clip(f.Detail)})
+		e.Fields = append(e.Fields, wire.ProblemField{Field: sanitize(f.Field), Detail: sanitize(f.Detail)})
 	}
 	return e
 }
 
-// clip bounds a text of the server's and drops what could steer a terminal.
-func clip(s string) string {
-	if len(s) > detailBytes {
-		s = s[:detailBytes]
+// sanitize bounds a text of the server's and drops what could steer a terminal.
+func sanitize(s string) string {
+	if len(s) > maxDetailBytes {
+		s = s[:maxDetailBytes]
 	}
 	return strings.Map(func(r rune) rune {
 		if r == unicode.ReplacementChar || !unicode.IsPrint(r) {

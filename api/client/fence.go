@@ -9,8 +9,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// staleReplica is the code of a problem of a node that has lost the others: it did nothing.
-const staleReplica = "stale-replica"
+// codeStaleReplica is the code of a problem of a node that has lost the others: it did nothing.
+const codeStaleReplica = "stale-replica"
 
 type fenceKey struct{}
 
@@ -21,8 +21,8 @@ func WithFence(ctx context.Context, took *time.Duration) context.Context {
 	return context.WithValue(ctx, fenceKey{}, took)
 }
 
-// noteFence reads what an answer says of its fence. What is no number says nothing.
-func noteFence(ctx context.Context, h http.Header) {
+// recordFence reads what an answer says of its fence. What is no number says nothing.
+func recordFence(ctx context.Context, h http.Header) {
 	took, _ := ctx.Value(fenceKey{}).(*time.Duration)
 	if took == nil {
 		return

@@ -45,9 +45,9 @@ func TestFence(t *testing.T) {
 
 // TestStaleReplicaIsRepeated: a node that has lost the others did nothing, so even a change may be tried again.
 func TestStaleReplicaIsRepeated(t *testing.T) {
-	tries := 0
+	attempts := 0
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-		if tries++; tries == 1 {
+		if attempts++; attempts == 1 {
 			refuse(t, w, 503, "stale-replica", true)
 			return
 		}
@@ -55,7 +55,7 @@ func TestStaleReplicaIsRepeated(t *testing.T) {
 		_, _ = io.WriteString(w, "{}")
 	})
 	var problem *Error
-	if _, err := c.SuspendVersion(t.Context(), "v", ""); err != nil || tries != 2 || errors.As(err, &problem) {
-		t.Errorf("%d tries: %v", tries, err)
+	if _, err := c.SuspendVersion(t.Context(), "v", ""); err != nil || attempts != 2 || errors.As(err, &problem) {
+		t.Errorf("%d tries: %v", attempts, err)
 	}
 }

@@ -34,9 +34,9 @@ func cluster(t *testing.T, first, second http.HandlerFunc) (_ *Client, asked *[2
 		t.Fatal(err)
 	}
 	t.Cleanup(c.CloseIdleConnections)
-	c.nodes.first.Do(func() {}) // as if all had been asked
-	c.nodes.found()
-	c.nodes.probed.Store(time.Now().UnixNano())
+	c.nodes.initialProbe.Do(func() {}) // as if all had been asked
+	c.nodes.markReady()
+	c.nodes.lastProbe.Store(time.Now().UnixNano())
 	c.nodes.all[0].latency.Store(1)
 	c.nodes.all[1].latency.Store(2)
 	return c, asked, servers
@@ -88,7 +88,7 @@ func TestNodeDiesInEachPhase(t *testing.T) {
 			if err := rotate(t.Context(), c); (err == nil) != phase.again || !phase.again && asked[1].Load() != 0 {
 				t.Errorf("a rotation: %v, and the other node was asked %d times", err, asked[1].Load())
 			}
-			c.nodes.all[0].rests.Store(0)
+			c.nodes.all[0].cooldownUntil.Store(0)
 			if err := encrypt(t.Context(), c); err != nil {
 				t.Errorf("an encryption: %v", err)
 			}
@@ -119,7 +119,7 @@ func TestNearestNode(t *testing.T) {
 		refuse(t, w, http.StatusServiceUnavailable, "unavailable", true)
 	}, well)
 	var err error
-	if _, c.nodes, err = newNodes(servers[0].URL + "," + servers[1].URL); err != nil {
+	if _, c.nodes, err = newNodePool(servers[0].URL + "," + servers[1].URL); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 {

@@ -65,20 +65,20 @@ func TestRetryOfProblems(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			var tries atomic.Int32
+			var attempts atomic.Int32
 			c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-				if tries.Add(1) == 1 {
+				if attempts.Add(1) == 1 {
 					refuse(t, w, tt.status, tt.code, tt.retryable)
 					return
 				}
 				answer(t, w, 200, "application/json", struct{}{})
 			})
 			err := tt.call(t.Context(), c)
-			if tries.Load() != tt.wantTries {
-				t.Errorf("%d tries, want %d", tries.Load(), tt.wantTries)
+			if attempts.Load() != tt.wantTries {
+				t.Errorf("%d tries, want %d", attempts.Load(), tt.wantTries)
 			}
 			var problem *Error
-			if refused := errors.As(err, &problem); refused != (tt.wantTries == 1) || refused && problem.Code != tt.code {
+			if apiErr := errors.As(err, &problem); apiErr != (tt.wantTries == 1) || apiErr && problem.Code != tt.code {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -99,17 +99,17 @@ func TestRetryOfBrokenConnections(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			var tries atomic.Int32
+			var attempts atomic.Int32
 			c, server := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-				if tries.Add(1) == 1 {
+				if attempts.Add(1) == 1 {
 					panic(http.ErrAbortHandler)
 				}
 				answer(t, w, 200, "application/json", struct{}{})
 			})
 			server.Config.ErrorLog = discard()
 			err := tt.call(t.Context(), c)
-			if tries.Load() != tt.wantTries {
-				t.Errorf("%d tries, want %d", tries.Load(), tt.wantTries)
+			if attempts.Load() != tt.wantTries {
+				t.Errorf("%d tries, want %d", attempts.Load(), tt.wantTries)
 			}
 			var connect *ConnectError
 			if broken := errors.As(err, &connect); broken != (tt.wantTries == 1) || broken && !connect.Sent {
@@ -153,11 +153,11 @@ func TestRetryOfFailedDial(t *testing.T) {
 type answers struct {
 	status     int
 	retryAfter string
-	tries      []time.Time
+	attempts   []time.Time
 }
 
 func (a *answers) RoundTrip(r *http.Request) (*http.Response, error) {
-	a.tries = append(a.tries, time.Now())
+	a.attempts = append(a.attempts, time.Now())
 	header := http.Header{"Content-Type": {ProblemType}}
 	if a.retryAfter != "" {
 		header.Set("Retry-After", a.retryAfter)
@@ -238,11 +238,11 @@ func TestPauses(t *testing.T) {
 				if err := encrypt(t.Context(), c); !errors.As(err, &problem) {
 					t.Fatalf("got %v", err)
 				}
-				if len(server.tries) != len(tt.want)+1 {
-					t.Fatalf("%d tries, want %d", len(server.tries), len(tt.want)+1)
+				if len(server.attempts) != len(tt.want)+1 {
+					t.Fatalf("%d tries, want %d", len(server.attempts), len(tt.want)+1)
 				}
 				for i, want := range tt.want {
-					if got := server.tries[i+1].Sub(server.tries[i]); got < want[0] || got > want[1] {
+					if got := server.attempts[i+1].Sub(server.attempts[i]); got < want[0] || got > want[1] {
 						t.Errorf("pause %d is %v, want %v to %v", i+1, got, want[0], want[1])
 					}
 				}
@@ -273,10 +273,10 @@ func TestContextEndsThePause(t *testing.T) {
 }
 
 // hang is an http.RoundTripper that never answers.
-type hang struct{ tries int }
+type hang struct{ attempts int }
 
 func (h *hang) RoundTrip(r *http.Request) (*http.Response, error) {
-	h.tries++
+	h.attempts++
 	<-r.Context().Done()
 	return nil, r.Context().Err()
 }
@@ -298,8 +298,8 @@ func TestTimeoutBoundsEachTry(t *testing.T) {
 		if !errors.As(err, &connect) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v", err)
 		}
-		if took := time.Since(start).Round(time.Second); server.tries != 3 || took != 21*time.Second {
-			t.Errorf("%d tries in %v, want 3 in 21s", server.tries, took)
+		if took := time.Since(start).Round(time.Second); server.attempts != 3 || took != 21*time.Second {
+			t.Errorf("%d tries in %v, want 3 in 21s", server.attempts, took)
 		}
 	})
 }

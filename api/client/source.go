@@ -15,12 +15,12 @@ type source struct {
 	start  int64
 	length int64 // bytes to send; -1 when it is not known before the end
 
-	began atomic.Bool // somebody has begun to read
+	started atomic.Bool // somebody has begun to read
 
-	mu    sync.Mutex // held while r is read
-	sent  int64
-	ended bool
-	err   error // of r, or its early end
+	mu   sync.Mutex // held while r is read
+	sent int64
+	eof  bool
+	err  error // of r, or its early end
 }
 
 // newSource finds out whether r can go back to where it stands now, and how much follows.
@@ -52,7 +52,7 @@ func newSource(r io.Reader) (*source, error) {
 // rewind prepares for another try, if that is possible. No upload of an earlier try may be open.
 func (s *source) rewind() bool {
 	if s.seeker == nil {
-		return !s.began.Load()
+		return !s.started.Load()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,7 @@ func (s *source) rewind() bool {
 		s.err = &SourceError{Err: err}
 		return false
 	}
-	s.sent, s.ended = 0, false
+	s.sent, s.eof = 0, false
 	return true
 }
 
@@ -76,13 +76,13 @@ func (s *source) failure() error {
 	return s.err
 }
 
-// whole reports whether all of the source was sent.
-func (s *source) whole() bool {
+// fullySent reports whether all of the source was sent.
+func (s *source) fullySent() bool {
 	if !s.mu.TryLock() {
 		return false
 	}
 	defer s.mu.Unlock()
-	return s.ended || s.sent == s.length
+	return s.eof || s.sent == s.length
 }
 
 // SourceError is a source that could not be read to its end.
@@ -94,8 +94,8 @@ func (e *SourceError) Unwrap() error { return e.Err }
 // upload is the source as the body of one try.
 type upload struct {
 	*source
-	watch  *watch
-	closed atomic.Bool
+	watchdog *watchdog
+	closed   atomic.Bool
 }
 
 var errUploadClosed = errors.New("the request has ended")
@@ -106,7 +106,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	if u.closed.Load() {
 		return 0, errUploadClosed
 	}
-	u.began.Store(true)
+	u.started.Store(true)
 	if u.err != nil {
 		return 0, u.err
 	}
@@ -116,9 +116,9 @@ func (u *upload) Read(p []byte) (int, error) {
 			return 0, io.EOF
 		}
 	}
-	u.watch.reading(true)
+	u.watchdog.setReadingSource(true)
 	n, err := u.r.Read(p)
-	u.watch.reading(false)
+	u.watchdog.setReadingSource(false)
 	u.sent += int64(n)
 	switch {
 	case err == nil:
@@ -127,7 +127,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	case u.length >= 0 && u.sent < u.length:
 		u.err = &SourceError{Err: fmt.Errorf("it ended after %d of %d bytes", u.sent, u.length)}
 	default:
-		u.ended = true
+		u.eof = true
 		return n, io.EOF
 	}
 	return n, u.err

@@ -42,14 +42,14 @@ type StreamInfo struct {
 type Stream struct {
 	StreamInfo
 
-	answer *http.Response
-	up     *upload
-	watch  *watch
-	cancel context.CancelCauseFunc
-	ctx    context.Context //nolint:containedctx // tells why the stream ended early
-	ranged bool
-	read   int64
-	err    error // of all further reads
+	resp      *http.Response
+	upload    *upload
+	watchdog  *watchdog
+	cancel    context.CancelCauseFunc
+	ctx       context.Context //nolint:containedctx // tells why the stream ended early
+	ranged    bool
+	bytesRead int64
+	err       error // of all further reads
 }
 
 // EncryptStream encrypts what src gives, of any size, in constant memory. What is read from the Stream is a ciphertext that
@@ -130,7 +130,7 @@ func (c *Client) stream(
 	if err != nil {
 		return nil, err
 	}
-	op := operation{method: http.MethodPost, place: at("crypto/" + act + "?context=" + url.QueryEscape(contextName)), authenticated: true}
+	op := operation{method: http.MethodPost, endpoint: apiPath("crypto/" + act + "?context=" + url.QueryEscape(contextName)), authenticated: true}
 	// The request is not announced with Expect: 100-continue. A server of net/http that refuses such a request in its middle
 	// closes the connection at once, and the answer may be lost. Otherwise it leaves time to read it.
 	header := http.Header{"Content-Type": {streamType}, "Accept": {streamType + ", " + ProblemType}}
@@ -144,9 +144,9 @@ func (c *Client) stream(
 		return nil, errors.New("client: a range needs a source of known length: an io.Seeker, or one with Len() int")
 	}
 	renewed := false
-	for tries := 1; ; tries++ {
-		on, node := c.nearest(ctx)
-		s, err := on.tryStream(ctx, op, header, from)
+	for attempts := 1; ; attempts++ {
+		on, node := c.pickNode(ctx)
+		s, err := on.attemptStream(ctx, op, header, from)
 		if err == nil {
 			return s, nil
 		}
@@ -159,30 +159,30 @@ func (c *Client) stream(
 		if !from.rewind() {
 			return nil, err
 		}
-		if !renewed && c.reject(err) {
+		if !renewed && c.invalidateToken(err) {
 			renewed = true
 			continue
 		}
-		if err := c.beforeNext(ctx, err, tries, true, c.leave(node, err)); err != nil {
+		if err := c.waitForRetry(ctx, err, attempts, true, c.failOver(node, err)); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// tryStream sends the request once and returns as soon as the server's answer begins.
-func (c *Client) tryStream(parent context.Context, op operation, header http.Header, from *source) (_ *Stream, err error) {
+// attemptStream sends the request once and returns as soon as the server's answer begins.
+func (c *Client) attemptStream(parent context.Context, op operation, header http.Header, from *source) (_ *Stream, err error) {
 	ctx, cancel := context.WithCancelCause(parent)
-	w := newWatch(c.timeout, func() { cancel(errStalled) })
-	up := &upload{source: from, watch: w}
+	w := newWatchdog(c.timeout, func() { cancel(errStalled) })
+	up := &upload{source: from, watchdog: w}
 	defer func() {
 		if err != nil {
 			_ = up.Close()
 			cancel(nil)
-			w.waiting(false)
+			w.setAwaitingServer(false)
 		}
 	}()
 	var sent atomic.Bool
-	req, err := c.request(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	req, err := c.newRequest(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
 	}), op, up)
 	if err != nil {
@@ -202,14 +202,14 @@ func (c *Client) tryStream(parent context.Context, op operation, header http.Hea
 		return nil, &ConnectError{Server: c.server, Sent: sent.Load(), Err: withoutURL(err)}
 	}
 	s := &Stream{
-		StreamInfo: streamInfo(resp), answer: resp, up: up, watch: w, cancel: cancel, ctx: ctx,
+		StreamInfo: parseStreamInfo(resp), resp: resp, upload: up, watchdog: w, cancel: cancel, ctx: ctx,
 		ranged: header.Get("Range") != "",
 	}
 	if err := c.checkStream(s, resp); err != nil {
 		_ = resp.Body.Close() // what it says is known
-		return nil, refusedFor(err, req)
+		return nil, withRejectedCredential(err, req)
 	}
-	w.waiting(false)
+	w.setAwaitingServer(false)
 	return s, nil
 }
 
@@ -221,37 +221,37 @@ func (c *Client) checkStream(s *Stream, resp *http.Response) error {
 	}
 	switch media := mediaType(resp); {
 	case resp.StatusCode >= http.StatusMultipleChoices:
-		answer, err := c.readAnswer(resp)
+		answer, err := c.readBody(resp)
 		if err != nil {
 			return err
 		}
-		return problem(resp.StatusCode, resp.Header, answer, c.now())
+		return parseProblem(resp.StatusCode, resp.Header, answer, c.now())
 	case media != streamType:
-		return fmt.Errorf("client: %w: its media type is %q; check the server's address", ErrAnswer, clip(media))
+		return fmt.Errorf("client: %w: its media type is %q; check the server's address", ErrAnswer, sanitize(media))
 	case resp.StatusCode != want:
 		return fmt.Errorf("client: %w: its status is %d and not %d", ErrAnswer, resp.StatusCode, want)
 	}
 	return nil
 }
 
-func streamInfo(resp *http.Response) StreamInfo {
+func parseStreamInfo(resp *http.Response) StreamInfo {
 	h := resp.Header
 	info := StreamInfo{
-		KeyID: clip(h.Get("X-Key-Id")), Algorithm: clip(h.Get("X-Algorithm")), RequestID: clip(h.Get(requestIDHeader)),
+		KeyID: sanitize(h.Get("X-Key-Id")), Algorithm: sanitize(h.Get("X-Algorithm")), RequestID: sanitize(h.Get(requestIDHeader)),
 		Rewrap: h.Get("X-Rewrap") == "true", Length: resp.ContentLength, Total: -1,
 	}
 	info.Format, _ = strconv.Atoi(h.Get("X-Format")) // 0 when it is not told
 	for _, warning := range h.Values("X-Warning") {
-		info.Warnings = append(info.Warnings, clip(warning))
+		info.Warnings = append(info.Warnings, sanitize(warning))
 	}
-	if first, last, total, ok := contentRange(h.Get("Content-Range")); ok {
+	if first, last, total, ok := parseContentRange(h.Get("Content-Range")); ok {
 		info.First, info.Length, info.Total = first, last-first+1, total
 	}
 	return info
 }
 
-// contentRange reads RFC 9110 section 14.4; total is -1 for "*".
-func contentRange(value string) (first, last, total int64, ok bool) {
+// parseContentRange reads RFC 9110 section 14.4; total is -1 for "*".
+func parseContentRange(value string) (first, last, total int64, ok bool) {
 	spec, found := strings.CutPrefix(value, "bytes ")
 	part, whole, slash := strings.Cut(spec, "/")
 	from, to, dash := strings.Cut(part, "-")
@@ -279,18 +279,18 @@ func (s *Stream) Read(p []byte) (int, error) {
 	if s.err != nil || len(p) == 0 {
 		return 0, s.err
 	}
-	s.watch.waiting(true)
-	n, err := s.answer.Body.Read(p)
-	s.watch.waiting(false)
-	s.read += int64(n)
+	s.watchdog.setAwaitingServer(true)
+	n, err := s.resp.Body.Read(p)
+	s.watchdog.setAwaitingServer(false)
+	s.bytesRead += int64(n)
 	if err == nil {
 		return n, nil
 	}
 	if errors.Is(err, io.EOF) {
-		err = s.ending()
+		err = s.checkComplete()
 	}
 	if err != nil {
-		s.err = s.cut(err)
+		s.err = s.truncationError(err)
 	} else {
 		s.err = io.EOF
 	}
@@ -298,27 +298,27 @@ func (s *Stream) Read(p []byte) (int, error) {
 	return n, s.err
 }
 
-// ending says what is missing at the end of the body; nil if nothing is.
-func (s *Stream) ending() error {
-	status := s.answer.Trailer.Get("X-Stream-Status")
+// checkComplete says what is missing at the end of the body; nil if nothing is.
+func (s *Stream) checkComplete() error {
+	status := s.resp.Trailer.Get("X-Stream-Status")
 	switch {
-	case s.Length >= 0 && s.read != s.Length:
-		return fmt.Errorf("%d of %d bytes came", s.read, s.Length)
+	case s.Length >= 0 && s.bytesRead != s.Length:
+		return fmt.Errorf("%d of %d bytes came", s.bytesRead, s.Length)
 	case status == "complete":
 	case status != "":
-		return fmt.Errorf("the server says %q", clip(status))
+		return fmt.Errorf("the server says %q", sanitize(status))
 	case !s.ranged || s.Length < 0:
 		return errors.New("the server did not say that it is complete")
 	}
-	if !s.ranged && !s.up.whole() {
+	if !s.ranged && !s.upload.fullySent() {
 		return errors.New("the server ended it before it had all of the source")
 	}
 	return nil
 }
 
-// cut says why a stream is not complete.
-func (s *Stream) cut(err error) error {
-	if failed := s.up.failure(); failed != nil {
+// truncationError says why a stream is not complete.
+func (s *Stream) truncationError(err error) error {
+	if failed := s.upload.failure(); failed != nil {
 		return fmt.Errorf("client: %w", failed)
 	}
 	if cause := context.Cause(s.ctx); cause != nil {
@@ -335,10 +335,10 @@ func (s *Stream) cut(err error) error {
 
 // Receipt is the place of the operation's record in the node's audit log. It is known after io.EOF.
 func (s *Stream) Receipt() string {
-	if receipt := s.answer.Trailer.Get("Audit-Receipt"); receipt != "" {
-		return clip(receipt)
+	if receipt := s.resp.Trailer.Get("Audit-Receipt"); receipt != "" {
+		return sanitize(receipt)
 	}
-	return clip(s.answer.Header.Get("Audit-Receipt"))
+	return sanitize(s.resp.Header.Get("Audit-Receipt"))
 }
 
 // Close ends the stream; before io.EOF it tells the server to stop.
@@ -351,8 +351,8 @@ func (s *Stream) Close() error {
 }
 
 func (s *Stream) release() {
-	_ = s.up.Close()
-	_ = s.answer.Body.Close() // its end has been judged, or nobody wants it
+	_ = s.upload.Close()
+	_ = s.resp.Body.Close() // its end has been judged, or nobody wants it
 	s.cancel(nil)
-	s.watch.waiting(false)
+	s.watchdog.setAwaitingServer(false)
 }

@@ -121,9 +121,9 @@ func TestCutStreams(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			var tries atomic.Int32
+			var attempts atomic.Int32
 			c, server := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				tries.Add(1)
+				attempts.Add(1)
 				echo(w, r, tt.finish)
 			})
 			server.Config.ErrorLog = discard()
@@ -134,8 +134,8 @@ func TestCutStreams(t *testing.T) {
 				!strings.Contains(err.Error(), "request req-1") {
 				t.Errorf("got %v", err)
 			}
-			if n != int64(got.Len()) || n == 0 || info.KeyID != "key_x_1" || tries.Load() != 1 {
-				t.Errorf("%d bytes of %d, %+v after %d tries", n, got.Len(), info, tries.Load())
+			if n != int64(got.Len()) || n == 0 || info.KeyID != "key_x_1" || attempts.Load() != 1 {
+				t.Errorf("%d bytes of %d, %+v after %d tries", n, got.Len(), info, attempts.Load())
 			}
 		})
 	}
@@ -269,9 +269,9 @@ func TestStreamRetries(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			var tries atomic.Int32
+			var attempts atomic.Int32
 			c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				if !tt.away && tries.Add(1) == 1 {
+				if !tt.away && attempts.Add(1) == 1 {
 					_, _ = io.Copy(io.Discard, r.Body)
 					refuse(t, w, 503, "hsm-unavailable", true)
 					return
@@ -283,15 +283,15 @@ func TestStreamRetries(t *testing.T) {
 				t.Fatal("not an *http.Transport")
 			}
 			transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-				if tt.away && tries.Add(1) == 1 {
+				if tt.away && attempts.Add(1) == 1 {
 					return nil, errors.New("connection refused")
 				}
 				return new(net.Dialer).DialContext(ctx, network, address)
 			}
 			var got bytes.Buffer
 			_, _, err := c.EncryptTo(t.Context(), &got, "x", nil, tt.src())
-			if tries.Load() != tt.wantTries || (err == nil) != (tt.wantTries == 2) || err == nil && got.String() != text {
-				t.Errorf("%d tries, got %q, %v", tries.Load(), got.String(), err)
+			if attempts.Load() != tt.wantTries || (err == nil) != (tt.wantTries == 2) || err == nil && got.String() != text {
+				t.Errorf("%d tries, got %q, %v", attempts.Load(), got.String(), err)
 			}
 		})
 	}
@@ -469,7 +469,7 @@ func FuzzContentRange(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {
-		first, last, total, ok := contentRange(value)
+		first, last, total, ok := parseContentRange(value)
 		if ok && (first < 0 || last < first || total < -1 || last-first+1 <= 0) {
 			t.Errorf("%q: %d-%d/%d", value, first, last, total)
 		}

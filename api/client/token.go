@@ -18,11 +18,11 @@ import (
 // ErrNoToken is returned by an authenticated call when there is no access token, or one with bytes that no token has.
 var ErrNoToken = errors.New("client: no usable access token")
 
-// refreshBefore is how long before the end of an access token a new one is fetched.
-const refreshBefore = 5 * time.Minute
+// refreshMargin is how long before the end of an access token a new one is fetched.
+const refreshMargin = 5 * time.Minute
 
-// refreshPause is how long a failed refresh is not tried again while the old access token still holds.
-const refreshPause = 10 * time.Second
+// refreshBackoff is how long a failed refresh is not tried again while the old access token still holds.
+const refreshBackoff = 10 * time.Second
 
 // TokenSource supplies the access token of each authenticated try. Token must be safe for concurrent use.
 type TokenSource interface {
@@ -43,8 +43,8 @@ func (t StaticToken) GoString() string { return t.String() }
 // LogValue keeps the token out of structured logs.
 func (t StaticToken) LogValue() slog.Value { return slog.StringValue(t.String()) }
 
-// usableToken reports whether the token fits into an Authorization header: the b64token of RFC 6750 section 2.1.
-func usableToken(token string) bool {
+// isValidBearerToken reports whether the token fits into an Authorization header: the b64token of RFC 6750 section 2.1.
+func isValidBearerToken(token string) bool {
 	for i := range len(token) {
 		b := token[i]
 		if (b|0x20 < 'a' || b|0x20 > 'z') && (b < '0' || b > '9') && strings.IndexByte("-._~+/=", b) < 0 {
@@ -60,7 +60,9 @@ func (c *Client) Refresh(ctx context.Context, refreshToken string) (wire.Refresh
 	if refreshToken == "" {
 		return wire.RefreshResponse{}, errors.New("client: refresh needs a refresh token")
 	}
-	return open[wire.RefreshResponse](ctx, c, "refresh", wire.RefreshRequest{RefreshToken: refreshToken})
+	return call[wire.RefreshResponse](ctx, c, operation{
+		method: http.MethodPost, endpoint: apiPath("auth/refresh"), body: wire.RefreshRequest{RefreshToken: refreshToken},
+	})
 }
 
 // RefresherConfig says from which tokens a Refresher starts.
@@ -83,14 +85,14 @@ type Refresher struct {
 	rotated func(wire.RefreshResponse)
 	now     func() time.Time
 
-	mu       sync.Mutex
-	access   string
-	ends     time.Time
-	refresh  string
-	notAgain time.Time     // no refresh before this moment while the access token holds
-	lastErr  error         // of the last refresh
-	revoked  bool          // the server knows the refresh token no more: asking again is in vain
-	underway chan struct{} // closed when the refresh under way is done; nil if there is none
+	mu          sync.Mutex
+	access      string
+	expiry      time.Time
+	refresh     string
+	nextRefresh time.Time     // no refresh before this moment while the access token holds
+	lastErr     error         // of the last refresh
+	revoked     bool          // the server knows the refresh token no more: asking again is in vain
+	inFlight    chan struct{} // closed when the refresh under way is done; nil if there is none
 }
 
 // NewRefresher returns a Refresher. It does not connect.
@@ -100,7 +102,7 @@ func NewRefresher(cfg RefresherConfig) (*Refresher, error) {
 	}
 	r := &Refresher{
 		client: cfg.Client, rotated: cfg.Rotated, now: time.Now,
-		access: cfg.AccessToken, ends: tokenEnd(cfg.AccessToken), refresh: cfg.RefreshToken,
+		access: cfg.AccessToken, expiry: tokenExpiry(cfg.AccessToken), refresh: cfg.RefreshToken,
 	}
 	return r, nil
 }
@@ -111,21 +113,21 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.now()
-	if now.Before(r.ends.Add(-refreshBefore)) || now.Before(r.ends) && now.Before(r.notAgain) {
+	if now.Before(r.expiry.Add(-refreshMargin)) || now.Before(r.expiry) && now.Before(r.nextRefresh) {
 		return r.access, nil
 	}
 	if r.revoked {
-		if now.Before(r.ends) {
+		if now.Before(r.expiry) {
 			return r.access, nil
 		}
 		return "", r.failure()
 	}
-	if r.underway == nil {
-		r.underway = make(chan struct{})
+	if r.inFlight == nil {
+		r.inFlight = make(chan struct{})
 		// The refresh outlives the call that began it: its answer holds the only refresh token that works from then on.
-		go r.renew(context.WithoutCancel(ctx), r.refresh, r.underway)
+		go r.renew(context.WithoutCancel(ctx), r.refresh, r.inFlight)
 	}
-	done := r.underway
+	done := r.inFlight
 	r.mu.Unlock()
 	select {
 	case <-done:
@@ -133,7 +135,7 @@ func (r *Refresher) Token(ctx context.Context) (string, error) {
 	}
 	r.mu.Lock()
 	switch {
-	case r.now().Before(r.ends):
+	case r.now().Before(r.expiry):
 		return r.access, nil
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("client: waiting for a new access token: %w", context.Cause(ctx))
@@ -158,7 +160,7 @@ func (r *Refresher) renew(ctx context.Context, refresh string, done chan struct{
 	}
 	ends, timeErr := time.Parse(time.RFC3339, answer.ExpiresAt)
 	if timeErr != nil {
-		ends = tokenEnd(answer.AccessToken)
+		ends = tokenExpiry(answer.AccessToken)
 	}
 	if err == nil && r.rotated != nil {
 		r.rotated(answer)
@@ -166,19 +168,19 @@ func (r *Refresher) renew(ctx context.Context, refresh string, done chan struct{
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.lastErr = err; err == nil {
-		r.access, r.ends, r.refresh = answer.AccessToken, ends, answer.RefreshToken
+		r.access, r.expiry, r.refresh = answer.AccessToken, ends, answer.RefreshToken
 	}
-	// Also after a success: a token whose whole life is shorter than refreshBefore must not be renewed at every call.
-	r.notAgain = r.now().Add(refreshPause)
-	var refused *Error
-	r.revoked = errors.As(err, &refused) && refused.Status == http.StatusUnauthorized
-	r.underway = nil
+	// Also after a success: a token whose whole life is shorter than refreshMargin must not be renewed at every call.
+	r.nextRefresh = r.now().Add(refreshBackoff)
+	var apiErr *Error
+	r.revoked = errors.As(err, &apiErr) && apiErr.Status == http.StatusUnauthorized
+	r.inFlight = nil
 	close(done)
 }
 
-// tokenEnd reads the exp claim of a JWT (RFC 7519 section 4.1.4) without checking the signature, which is the server's
+// tokenExpiry reads the exp claim of a JWT (RFC 7519 section 4.1.4) without checking the signature, which is the server's
 // affair. A token that cannot be read counts as ended.
-func tokenEnd(token string) time.Time {
+func tokenExpiry(token string) time.Time {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
 		return time.Time{}

@@ -181,7 +181,7 @@ func TestRefresherRidesOutFailures(t *testing.T) {
 		if server.count() != 1 {
 			t.Errorf("%d refreshes at once after a failure, want 1", server.count())
 		}
-		time.Sleep(refreshPause)
+		time.Sleep(refreshBackoff)
 		wantToken(t, r, first)
 		if server.count() != 2 {
 			t.Errorf("%d refreshes after the pause, want 2", server.count())
@@ -239,7 +239,7 @@ func TestTokenEnd(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got := tokenEnd(tt.token)
+			got := tokenExpiry(tt.token)
 			if tt.want == 0 && !got.IsZero() || tt.want != 0 && got.Unix() != tt.want {
 				t.Errorf("got %v, want %d", got, tt.want)
 			}

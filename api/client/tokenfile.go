@@ -12,8 +12,8 @@ import (
 	"cryptoserve/api/credentials"
 )
 
-// tokenFileBytes is the longest file that a TokenFile reads.
-const tokenFileBytes = 64 << 10
+// maxTokenFileBytes is the longest file that a TokenFile reads.
+const maxTokenFileBytes = 64 << 10
 
 // TokenFile is a TokenSource over the file that `cryptoserve app create --save` writes. It keeps the tokens in it fresh, and any number of
 // programs on a machine may share the file: one of them fetches new tokens, and the others read them. Goroutines may share it too.
@@ -29,12 +29,12 @@ type TokenFile struct {
 	path   string
 	now    func() time.Time
 
-	mu       sync.Mutex
-	scrubbed bool
-	access   string
-	ends     time.Time
-	notAgain time.Time // no refresh before this moment while the access token holds
-	rejected string    // an access token that the server did not take, although it should still hold
+	mu          sync.Mutex
+	scrubbed    bool
+	access      string
+	expiry      time.Time
+	nextRefresh time.Time // no refresh before this moment while the access token holds
+	rejected    string    // an access token that the server did not take, although it should still hold
 }
 
 // NewTokenFile returns a TokenSource over a file. The client carries the refresh calls; its own TokenSource is not used. It reads nothing yet.
@@ -51,23 +51,23 @@ func (f *TokenFile) Token(ctx context.Context) (string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now()
-	if now.Before(f.ends.Add(-refreshBefore)) || now.Before(f.ends) && now.Before(f.notAgain) {
+	if now.Before(f.expiry.Add(-refreshMargin)) || now.Before(f.expiry) && now.Before(f.nextRefresh) {
 		return f.access, nil
 	}
 	err := f.renew(ctx)
-	f.notAgain = f.now().Add(refreshPause)
-	if err != nil && !f.now().Before(f.ends) {
+	f.nextRefresh = f.now().Add(refreshBackoff)
+	if err != nil && !f.now().Before(f.expiry) {
 		return "", err
 	}
 	return f.access, nil
 }
 
-// reject has Token not return a token again that the server refused, and reports whether there may be another one.
-func (f *TokenFile) reject(credential [32]byte) bool {
+// invalidate has Token not return a token again that the server refused, and reports whether there may be another one.
+func (f *TokenFile) invalidate(credential [32]byte) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if credentialOf("Bearer "+f.access) == credential {
-		f.rejected, f.access, f.ends = f.access, "", time.Time{}
+	if credentialDigest("Bearer "+f.access) == credential {
+		f.rejected, f.access, f.expiry = f.access, "", time.Time{}
 	}
 	return true
 }
@@ -102,7 +102,7 @@ func (f *TokenFile) renew(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("client: get a new access token: %w", err)
 	}
-	f.access, f.ends = answer.AccessToken, tokenEnd(answer.AccessToken)
+	f.access, f.expiry = answer.AccessToken, tokenExpiry(answer.AccessToken)
 	doc.SetTokens(answer.AccessToken, answer.RefreshToken)
 	if path, err := filepath.EvalSymlinks(f.path); err == nil {
 		_ = credentials.Save(path, doc) // see TokenFile
@@ -112,7 +112,7 @@ func (f *TokenFile) renew(ctx context.Context) error {
 
 // read takes the access token of the file, and reports whether it remains valid for some time.
 func (f *TokenFile) read() (doc credentials.Document, fresh bool, err error) {
-	doc, err = credentials.LoadDocument(f.path, tokenFileBytes)
+	doc, err = credentials.LoadDocument(f.path, maxTokenFileBytes)
 	if _, malformed := errors.AsType[*credentials.FormatError](err); err != nil && !malformed {
 		return nil, false, fmt.Errorf("client: the file of tokens: %w", err)
 	}
@@ -120,12 +120,12 @@ func (f *TokenFile) read() (doc credentials.Document, fresh bool, err error) {
 	if !ok {
 		return nil, false, fmt.Errorf("client: the file is none that 'cryptoserve app create --save' writes: %w", ErrNoToken)
 	}
-	ends := tokenEnd(access)
+	ends := tokenExpiry(access)
 	if access == f.rejected {
 		ends = time.Time{}
 	}
-	if f.access == "" || ends.After(f.ends) { // a file that cannot be written has an older one
-		f.access, f.ends = access, ends
+	if f.access == "" || ends.After(f.expiry) { // a file that cannot be written has an older one
+		f.access, f.expiry = access, ends
 	}
-	return doc, f.now().Before(f.ends.Add(-refreshBefore)), nil
+	return doc, f.now().Before(f.expiry.Add(-refreshMargin)), nil
 }

@@ -85,7 +85,7 @@ func TestTokenFileShared(t *testing.T) {
 		f := tokenFile(t, path, s) // as another process would
 		wait.Go(func() {
 			for range 3 {
-				if token, err := f.Token(t.Context()); err != nil || !tokenEnd(token).After(time.Now()) {
+				if token, err := f.Token(t.Context()); err != nil || !tokenExpiry(token).After(time.Now()) {
 					t.Errorf("%v", err)
 				}
 			}

@@ -1,0 +1,76 @@
+# Where the methods in methods_gen.go depart from the defaults of tools/apigen. Keys are operation IDs.
+#
+# By default an operation becomes one method, named after its ID without a leading "list" or "read". It takes the path
+# parameter and the request body, and returns the response: only an error if that is empty, and a Changed if status 202
+# returns an approval. A paged list returns its items, and gets an All method too.
+
+# Operations without a generated method.
+skip: [
+  # Handwritten.
+  rewrap, encryptBatch, decryptBatch, rewrapBatch, refresh, planAct, searchAudit, auditUsage, proveRecord, auditPolicy,
+  auditFile, auditLogs, auditLines, publicKey, keyUsage, cancelLegacyDestruction, destroyLegacyImport,
+  beginPasskeySignIn, approve, reject, readBackup, state,
+  # For browsers and probes.
+  beginSignIn, finishSignIn, live, ready, openapi,
+]
+
+# Operations that are safe to retry after an unknown outcome, besides every GET and everything under /api/v1/crypto.
+repeatable: [
+  verifyToken, revokeToken, setUserRoles, disableUser, enableUser, resetPassword, endUserSessions, explainContext,
+  replayPolicy, testPolicy, changePolicy, setContextMinimum, setKeyMinimum, setKeyRotation, joinCluster,
+]
+
+# The Go names of path parameters, which otherwise keep their own.
+pathArguments: {
+  context: name, key: name, policy: name, version: keyID, import: importID, hold: ref, application: id, approval: id,
+  backup: id, invitation: id, join: id, member: id, passkey: id, session: id, user: id,
+}
+
+# name       the name of the method
+# arguments  properties of the request body that the method takes instead of the body
+# result     the property of the response that the method returns instead of the response
+# pagedOnly  generate only the All method
+# nullBytes  send a required byte string that is nil as null rather than as ""
+# note       a paragraph for the doc comment that applies to Go only
+methods:
+  encrypt: {note: "For more than a few megabytes use EncryptStream."}
+  dataKeyWrapped: {name: WrappedDataKey}
+  verify: {note: "A nil error does not mean that the signature is valid: check Valid."}
+  verifyMAC: {note: "A nil error does not mean that the MAC is valid: check Valid."}
+  verifyPassword: {note: "A nil error does not mean that the password is correct: check Valid."}
+  encapsulate: {arguments: [key]}
+  keyEncrypt: {name: EncryptWithKey}
+  keyDecrypt: {name: DecryptWithKey}
+  random: {arguments: [bytes], result: random}
+  rotateContext: {name: Rotate}
+  algorithms: {result: algorithms}
+  listAuditHolds: {pagedOnly: true}
+  listImports: {pagedOnly: true}
+  importKey: {nullBytes: true}
+  listLegacyImports: {result: imports}
+  createTenant: {note: "After an unknown outcome check Tenants, then call InviteOwner."}
+  createApplication: {note: "After an unknown outcome check Applications, then call RotateTokens."}
+  registerApplication: {name: Register}
+  verifyToken: {arguments: [access_token]}
+  revokeToken: {arguments: [token]}
+  providers: {name: SignInWays}
+  redeemDevice: {note: "Until the login is approved, the error has CodeDevicePending or a related code."}
+  listRoles: {result: roles}
+  explainContext: {arguments: [layers]}
+  replayPolicy: {note: "To continue, pass Next as After, and merge the responses with Add."}
+  policyDefaults: {result: policies}
+  suspendVersion: {arguments: [reason]}
+  resumeVersion: {arguments: [reason]}
+  deactivateVersion: {arguments: [reason]}
+  compromiseVersion: {arguments: [reason]}
+  cancelDestruction: {arguments: [reason]}
+  setContextMinimum: {arguments: [version]}
+  setKeyMinimum: {arguments: [version]}
+  setKeyRotation: {arguments: [days]}
+  approveJoin: {arguments: [fingerprint]}
+  transferLeadership: {arguments: [to]}
+  seal: {result: nodes}
+  shutdownCluster: {result: nodes}
+  finaliseVersion: {arguments: [version], result: command_version}
+  createBackup: {note: "Its duration grows with the state: Config.Timeout must allow for that."}
+  confirmFirstRun: {arguments: [node]}

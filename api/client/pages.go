@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// pageSize is how many items the All functions ask for at a time.
+const pageSize = 500
+
+// Page is the part of a list that an All function reads; nil and the zero Page are the whole list.
+type Page struct {
+	// After is where to begin: empty, or what it was when another Page had been read. Reading moves it to where the list goes on,
+	// and empties it at the end. It stays good when things are added or removed in between.
+	After string
+	// Limit is the highest number of items; 0 means all.
+	Limit int
+	// Prefix begins the names of what is wanted. Lists of what has no name refuse it.
+	Prefix string
+}
+
+// paginate asks for one page after the other while the caller takes items. An error ends the list.
+func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, open func(*R) ([]T, string)) iter.Seq2[T, error] {
+	if p == nil {
+		p = new(Page)
+	}
+	return func(yield func(T, error) bool) {
+		for left := p.Limit; ; {
+			size := pageSize
+			if p.Limit > 0 {
+				size = min(size, left)
+			}
+			answer, err := get[R](ctx, c, endpoint{from.path + p.query(size), from.err})
+			if p.After == "" && p.Prefix == "" && p.Limit == 0 && pagingUnsupported(err) {
+				answer, err = get[R](ctx, c, from)
+			}
+			if err != nil {
+				var none T
+				yield(none, err)
+				return
+			}
+			items, next := open(&answer)
+			for _, item := range items {
+				if !yield(item, nil) {
+					return
+				}
+			}
+			p.After = next
+			left -= len(items)
+			if next == "" || p.Limit > 0 && left <= 0 {
+				return
+			}
+		}
+	}
+}
+
+// query asks for a page of a size.
+func (p *Page) query(size int) string {
+	values := url.Values{"limit": {strconv.Itoa(size)}}
+	if p.After != "" {
+		values.Set("after", p.After)
+	}
+	if p.Prefix != "" {
+		values.Set("prefix", p.Prefix)
+	}
+	return "?" + values.Encode()
+}
+
+// pagingUnsupported reports whether a node refused the query of a page. Nodes of the release before lists had pages do.
+func pagingUnsupported(err error) bool {
+	var apiErr *Error
+	return errors.As(err, &apiErr) && apiErr.Status == http.StatusBadRequest
+}

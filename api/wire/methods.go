@@ -1,0 +1,63 @@
+package wire
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+)
+
+// masterKeyNeedLabels has the display text of each MasterKeyNeed.What.
+var masterKeyNeedLabels = map[string]string{
+	"data-key": "data keys", "token-key": "keys in tokens", "sealed-key": "stored keys", "import": "imports", "ca-key": "CA of the API",
+	"node-ca-key": "CA of the nodes", "refresh-token": "refresh tokens", "log": "logs of nodes", "disk": "disks of nodes",
+}
+
+// Words says what needs the master key, for people.
+func (n *MasterKeyNeed) Words() string { return cmp.Or(masterKeyNeedLabels[n.What], n.What) }
+
+// Receipt is the record's place in the log, as the header Audit-Receipt of the answer had it.
+func (r *AuditRecord) Receipt() string {
+	return r.Node + "/" + strconv.FormatUint(r.Sequence, 10) + "/" + r.Hash
+}
+
+// About is what the record's action was about: its context, key version or resource.
+func (r *AuditRecord) About() string {
+	switch {
+	case r.Resource != "":
+		return r.Resource
+	case r.Context != "":
+		return r.Context
+	default:
+		return r.KeyID
+	}
+}
+
+// Add adds the answer that goes on where this one ended.
+func (r *PolicyReplayResponse) Add(more *PolicyReplayResponse) {
+	r.Judged, r.RefusedAlready, r.Unjudged = r.Judged+more.Judged, r.RefusedAlready+more.RefusedAlready, r.Unjudged+more.Unjudged
+	r.SearchedTo, r.Next, r.Missing = more.SearchedTo, more.Next, append(r.Missing, more.Missing...)
+	kind := func(u *UnmetCalls) [3]string { return [3]string{u.Subject, u.Action, u.Context} }
+	known := make(map[[3]string]int, len(r.Unmet))
+	for i := range r.Unmet {
+		known[kind(&r.Unmet[i])] = i
+	}
+	for _, u := range more.Unmet {
+		i, ok := known[kind(&u)]
+		if !ok {
+			r.Unmet = append(r.Unmet, u)
+			continue
+		}
+		one := &r.Unmet[i]
+		one.Calls, one.Error = one.Calls+u.Calls, cmp.Or(one.Error, u.Error)
+		one.First, one.Last = min(one.First, u.First), max(one.Last, u.Last) // RFC 3339 in UTC without fractions, which sorts as text
+	}
+	slices.SortStableFunc(r.Unmet, func(a, b UnmetCalls) int { return cmp.Compare(b.Calls, a.Calls) })
+	for _, l := range more.Lacking {
+		i := slices.IndexFunc(r.Lacking, func(o MissingInput) bool { return o.Input == l.Input })
+		if i < 0 {
+			r.Lacking = append(r.Lacking, l)
+			continue
+		}
+		r.Lacking[i].Calls += l.Calls
+	}
+}

@@ -1,0 +1,177 @@
+# Where the types in types_gen.go depart from the defaults of tools/apigen. The released Go API predates the generator
+# and must not change; a new schema normally needs no entry.
+#
+# By default a schema with properties becomes a struct of the same name, with its fields in document order. An optional
+# property is omitempty, and a pointer if it is a struct. An integer is an int, unless its format is int32, int64,
+# uint32 or uint64. A "next" property that refers to the schema Next becomes an embedded More.
+
+# The Go names of schemas. An inline schema is keyed Type.property and named TypeProperty by default. Schemas with the
+# same name share the struct of the first.
+names:
+  VersionRecord: Version
+  Decision: ApprovalDecision
+  WrappedDataKeyResponse: DataKeyResponse
+  AnswerNotes: AnswerNote
+  BatchEncryptRequest.items: BatchEncryptItem
+  BatchEncryptResponse.results: BatchEncryptResult
+  BatchDecryptRequest.items: BatchDecryptItem
+  BatchDecryptResponse.results: BatchDecryptResult
+  KDFRequest.cost: KDFCost
+  Key.versions: KeyVersion
+  LegacyImportRequest.keys: LegacyVersion
+  LegacyImportRequest.hybrid_keys: LegacyPair
+  LegacyImportsResponse.imports: LegacyImport
+  LegacyImport.contexts: LegacyContext
+  AuditResponse.missing: AuditMissing
+  AuditUsageResponse.missing: AuditMissing
+  AuditLogsResponse.missing: AuditMissing
+  PolicyReplayResponse.missing: AuditMissing
+  Problem.errors: ProblemField
+  TokensResponse.refresh_families: TokensFamily
+  Layers.data_identity: DataIdentity
+  Layers.regulatory: Regulatory
+  Layers.threat_model: ThreatModel
+  Layers.access_patterns: AccessPatterns
+  Regulatory.data_residency: DataResidency
+  Regulatory.retention: Retention
+  DerivedDetail.factors: DerivedFactor
+  DerivedDetail.alternatives: DerivedAlternative
+  ContextDetail.versions: ContextVersion
+  PolicyReplayResponse.unmet: UnmetCalls
+  PolicyReplayResponse.lacking: MissingInput
+  PolicyTestResponse.decisions: PolicyDecision
+  Cluster.certificates: NodeCertificate
+  Cluster.activity: Minute
+  BackupReport.tables: BackupTable
+  SealResponse.nodes: SealedNode
+  ShutdownResponse.nodes: StoppedNode
+  FirstRunRecord.owners: FirstOwner
+
+# Handwritten types that a layout may embed, and the properties that they hold.
+handwritten:
+  More: [next]
+  IssuedTokens: [access_token, token_type, expires_at, refresh_token, refresh_expires_at]
+
+# The leading fields of a struct, as properties and as schemas to embed. The other properties follow in document order.
+layouts:
+  Context: [
+    name, description, algorithm, format, derivation, status, key_id, version, created_at, algorithm_policy, layers,
+    rotation_days, rotate_after, self_service, consistency, minimum_version,
+  ]
+  VerifyRequest: [SignRequest, signature, jws, key_id]
+  MACVerifyRequest: [MACRequest]
+  ImportKeyRequest: [CreateKeyRequest]
+  LegacyImport: [master, created_at, contexts]
+  State: [state, summary, reasons, version, node, cluster, audit_days_left]
+  Problem: [type, title, status, detail, instance, code, request_id, state, retryable, errors]
+  CreateApplicationRequest: [name, team, environment, description, grants, ApplicationKey]
+  IssuedApplication: [application, IssuedTokens]
+  AddPasskeyRequest: [name]
+  InvitationResponse: [Invitation]
+  ContextDetail: [Context]
+  CreatePolicyRequest: [name, PolicySpec]
+  Policy: [name]
+  DestroyResponse: [VersionRecord]
+  ClusterMember: [
+    id, name, status, address, api, key_fingerprint, joined_at, removed_at, command_version, program, installed, now,
+    still_knows,
+  ]
+  InvitedMember: [JoinInvitation]
+  ChangeSettingsRequest: [Settings]
+  AuditResponse: [records, searched_to, missing, since, absent, More]
+  AuditHoldsResponse: [holds, More]
+  AuditUsageResponse: [usage, since, missing, More]
+  PolicyReplayResponse: [judged, unmet, refused_already, unjudged, lacking, searched_to, missing, More]
+
+# Words that replace the defaults of a field: a type, "omitempty", "omitzero" or "always", and name=GoName.
+fields:
+  Context: {
+    version: uint32, rotate_after: uint64, minimum_version: uint32 omitzero, client_key_seconds: omitzero,
+    revision: uint32,
+  }
+  AlgorithmPolicy: {
+    enforcement: always, allowed_algorithms: always, minimum_bits: always, require_quantum_safe: always,
+  }
+  Layers: {
+    data_identity: DataIdentity omitzero, regulatory: Regulatory omitzero, threat_model: ThreatModel omitzero,
+    access_patterns: AccessPatterns omitzero,
+  }
+  DataIdentity: {pii: omitzero, phi: omitzero, pci: omitzero, notification_required: omitzero}
+  Regulatory: {data_residency: DataResidency omitzero, retention: Retention omitzero, cross_border_allowed: omitzero}
+  Retention: {minimum_days: uint32 omitzero, maximum_days: uint32 omitzero}
+  ThreatModel: {protection_lifetime_days: uint32 omitzero}
+  AccessPatterns: {
+    operations_per_second: uint32 omitzero, latency_requirement_ms: uint32 omitzero, batch_operations: omitzero,
+    search_required: omitzero,
+  }
+  CreateContextRequest: {rotation_days: "*int", rotate_after: uint32, client_key_seconds: omitzero}
+  RotateResponse: {version: uint32, previous_key_id: name=Previous}
+  BatchEncryptResult: {format: omitzero}
+  BatchDecryptResult: {rewrap: omitzero}
+  DataKeyResponse: {plaintext: omitempty}
+  MessageKeyRequest: {messages: omitzero}
+  OpenMessageKeyRequest: {messages: omitzero}
+  MessageKeyResponse: {rewrap: omitzero}
+  SignResponse: {version: uint32}
+  MACResponse: {version: uint32}
+  KDFCost: {memory_kib: name=MemoryKiB}
+  KeyVersion: {version: uint32}
+  PublicKeyResponse: {version: uint32}
+  LegacyImportRequest: {master: uint32}
+  LegacyVersion: {version: uint32}
+  LegacyImport: {master: uint32}
+  LegacyContext: {opened: uint64}
+  LegacyImportResponse: {master: uint32}
+  Algorithm: {max_plaintext: uint64 omitzero}
+  FIPSResponse: {approved_outside_module: name=OutsideModule}
+  State: {audit_days_left: omitzero, can_fail: "*int"}
+  AuditRecord: {
+    v: name=Version, seq: uint64 name=Sequence, synced: uint64, prev: name=Previous, in: int64, out: int64,
+    latency_us: int64,
+  }
+  AuditUsage: {calls: uint64, items: uint64, refused: uint64}
+  AuditLog: {first: uint64, last: uint64}
+  DeleteTenantRequest: {wait_days: "*uint32"}
+  Application: {certificate_key_sha256: name=CertificateKey}
+  GrantBudget: {records: uint64, bytes: uint64, seconds: uint32 always}
+  ChangeApplicationRequest: {previous_grants: "*[]Grant"}
+  User: {passkeys: omitzero}
+  BeginPasskeySignInRequest: {confirm: omitzero}
+  Derived: {rotation_days: uint32}
+  ContextDetail: {grants: "*int omitzero"}
+  ContextVersion: {version: uint32}
+  ChangeContextRequest: {
+    revision: uint32, format: omitzero, rotation_days: "*int omitzero", rotate_after: uint32 omitzero,
+    self_service: omitzero, consistency: omitzero, client_key_seconds: omitzero,
+  }
+  PolicySpec: {enabled: "*bool omitzero"}
+  PolicyTestRequest: {bytes: omitzero}
+  Version: {version: uint32, protected: uint64, processed: uint64}
+  DestroyRequest: {wait_days: "*int"}
+  MinimumVersion: {version: uint32}
+  Cluster: {command_version: uint32}
+  ClusterMember: {command_version: uint32}
+  MemberState: {
+    applied: uint64, last_index: uint64, term: uint64, lease_ms: int64, skew_ms: int64, log_write_us: int64,
+  }
+  MemberToken: {median_us: int64, within_us: int64}
+  Minute: {answered: uint64, refused: uint64, within_us: int64, token_within_us: int64}
+  Backup: {bytes: int64}
+  BackupManifest: {index: uint64, term: uint64, records: uint64, command_version: uint32}
+  BackupRun: {took_ms: int64, bytes: int64, index: uint64}
+  BackupSchedule: {
+    every_minutes: uint32, keep: uint32, days: uint32, weeks: uint32, months: uint32, rehearse_minutes: uint32,
+    revision: uint32,
+  }
+  BackupReport: {records: uint64, took_ms: int64}
+  BackupTable: {records: uint64}
+  Join: {command_version: uint32}
+  NodeDigest: {applied: uint64}
+  FinaliseRequest: {version: uint32}
+  FinaliseResponse: {command_version: uint32}
+  RotateMasterKeyRequest: {generation: uint32}
+  MasterKeys: {active: uint32}
+  MasterKey: {generation: uint32}
+  Settings: {passkey_roles: omitzero, revision: uint32}
+  Rate: {per_second: uint32, burst: uint32}
+  Budget: {records: uint32, bytes: uint32, seconds: uint32}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"go/token"
+	"slices"
+	"strings"
+)
+
+const commentWidth = 116
+
+// initialisms are the words that Go names spell in capitals.
+var initialisms = strings.Fields("api ca fips id jwk jws kcv kdf mac ms oaep pci pem phi pii pin uri url us")
+
+// exportedName converts snake_case or camelCase: key_id becomes KeyID.
+func exportedName(name string) string {
+	var b strings.Builder
+	for _, word := range strings.FieldsFunc(name, func(r rune) bool { return r == '_' || r == '-' }) {
+		if slices.Contains(initialisms, word) {
+			word = strings.ToUpper(word)
+		}
+		b.WriteString(strings.ToUpper(word[:1]) + word[1:])
+	}
+	return b.String()
+}
+
+// argumentName converts snake_case: key_id becomes keyID.
+func argumentName(name string) string {
+	first, rest, _ := strings.Cut(name, "_")
+	name = first + exportedName(rest)
+	if token.IsKeyword(name) || slices.Contains([]string{"c", "context", "ctx", "http", "req", "wire"}, name) {
+		return name + "Name"
+	}
+	return name
+}
+
+// sentence ends text with a period, unless it is empty.
+func sentence(text string) string {
+	if text = strings.TrimSpace(text); text == "" || strings.HasSuffix(text, ".") {
+		return text
+	}
+	return text + "."
+}
+
+// comment formats the paragraphs that are not empty as a Go comment.
+func comment(paragraphs ...string) string {
+	var lines []string
+	for _, paragraph := range paragraphs {
+		words := strings.Fields(strings.ReplaceAll(paragraph, "`", ""))
+		if len(words) == 0 {
+			continue
+		}
+		if lines != nil {
+			lines = append(lines, "//\n")
+		}
+		line := "//"
+		for _, word := range words {
+			if len(line)+1+len(word) > commentWidth && line != "//" {
+				lines, line = append(lines, line+"\n"), "//"
+			}
+			line += " " + word
+		}
+		lines = append(lines, line+"\n")
+	}
+	return strings.Join(lines, "")
+}
