@@ -114,7 +114,7 @@ func TestAccountRoutes(t *testing.T) {
 					t.Error("with a token where none is wanted, or without one")
 				}
 				if away.Load() {
-					refuse(t, w, 503, "ledger-unavailable", true)
+					writeProblem(t, w, 503, "ledger-unavailable", true)
 					return
 				}
 				w.Header().Set("Content-Type", "application/json")
@@ -136,8 +136,8 @@ func TestAccountRoutes(t *testing.T) {
 	}
 }
 
-// TestAccountsNeedANameToAskAbout sends nothing for an empty id, whose path would be that of the list.
-func TestAccountsNeedANameToAskAbout(t *testing.T) {
+// TestAccountCallsRequireAName sends nothing for an empty id, whose path would be that of the list.
+func TestAccountCallsRequireAName(t *testing.T) {
 	c, _ := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("something was asked for") })
 	if c.DeleteUser(t.Context(), "") == nil || c.EndUserSessions(t.Context(), "") == nil {
 		t.Error("no error")

@@ -88,7 +88,7 @@ func TestAccessRoutes(t *testing.T) {
 					t.Errorf("with a token: %v", !tt.anonymous)
 				}
 				if away {
-					refuse(t, w, 503, "ledger-unavailable", true)
+					writeProblem(t, w, 503, "ledger-unavailable", true)
 					return
 				}
 				w.Header().Set("Content-Type", "application/json")

@@ -9,8 +9,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// TestFilesComeAsTheyAre asks for what is no JSON.
-func TestFilesComeAsTheyAre(t *testing.T) {
+// TestAuditFilesAreReturnedVerbatim asks for what is no JSON.
+func TestAuditFilesAreReturnedVerbatim(t *testing.T) {
 	for _, tt := range []struct {
 		request, media string
 		call           func(context.Context, *Client) ([]byte, error)

@@ -46,7 +46,7 @@ func (r Retry) withDefaults() (Retry, error) {
 	return r, nil
 }
 
-// backoff returns how long to wait after the given number of failed tries.
+// backoff returns how long to wait after the given number of failed attempts.
 func (r Retry) backoff(attempts int) time.Duration {
 	wait := r.MinWait
 	for range attempts - 1 {
@@ -77,13 +77,13 @@ type operation struct {
 	approval *wire.Approval
 }
 
-// endpoint is a path of the API, or why there is none.
+// endpoint is a path of the API, or the error that prevented building it.
 type endpoint struct {
 	path string // escaped
 	err  error
 }
 
-// missingNameErrors says what is missing when one of a kind is not named.
+// missingNameErrors has the message for a missing name or ID, by collection.
 var missingNameErrors = map[string]string{
 	"approvals": "the request for approval has no id", "contexts": "the name of a context is required",
 	"device-requests": "an id is required", "invitations": "an id is required", "key-imports": "the id of an import is required",
@@ -91,13 +91,15 @@ var missingNameErrors = map[string]string{
 	"policies": "the name of a policy is required", "sessions": "an id is required", "users": "an id is required",
 }
 
-// apiPath returns the place of a kind of things, or with a name or id that of one of them, or of a part of it.
-func apiPath(kind string, one ...string) endpoint {
-	path := "/api/v1/" + kind
-	for i, part := range one {
+// apiPath returns the endpoint of a collection, of one of its items, or of a part of that item. Only the item's name
+// or ID is escaped.
+func apiPath(collection string, parts ...string) endpoint {
+	path := "/api/v1/" + collection
+	for i, part := range parts {
 		if i == 0 {
 			if part == "" || part == "." || part == ".." {
-				return endpoint{err: errors.New("client: " + orDefault(missingNameErrors[kind], "one of the "+kind+" must be named"))}
+				problem := orDefault(missingNameErrors[collection], "one of the "+collection+" must be named")
+				return endpoint{err: errors.New("client: " + problem)}
 			}
 			part = url.PathEscape(part)
 		}
@@ -156,8 +158,8 @@ func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
 	}
 }
 
-// invalidateToken tells the source of tokens that the server did not take one, and reports whether there may be another. The server did nothing then, so
-// every call may be repeated.
+// invalidateToken reports a rejected token to the TokenSource, and returns whether it may have another. The server did
+// nothing then, so every call may be retried.
 func (c *Client) invalidateToken(failed error) bool {
 	apiErr, ok := errors.AsType[*Error](failed)
 	source, can := c.token.(interface {
@@ -166,7 +168,8 @@ func (c *Client) invalidateToken(failed error) bool {
 	return ok && can && apiErr.Status == http.StatusUnauthorized && source.invalidate(apiErr.credential)
 }
 
-// waitForRetry waits until the next try after one that failed, or says why there is none. If another node is well there is no need to wait.
+// waitForRetry waits until the next attempt, or returns why there is none. It does not wait if another node is
+// healthy.
 func (c *Client) waitForRetry(ctx context.Context, failed error, attempts int, repeatable, canFailOver bool) error {
 	again, after := shouldRetry(failed, repeatable)
 	if canFailOver && attempts < c.retry.Attempts && (again || neverSent(failed)) {
@@ -191,7 +194,7 @@ func neverSent(err error) bool {
 	return ok && !connect.Sent
 }
 
-// shouldRetry decides from a failed try whether another one is allowed, and after which pause at least.
+// shouldRetry reports whether a failed attempt may be retried, and the minimum delay.
 func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 	var apiErr *Error
 	if errors.As(err, &apiErr) {
@@ -212,7 +215,7 @@ func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
 	return false, 0
 }
 
-// attempt sends the request once and decodes the answer into out.
+// attempt sends the request once and decodes the response into out.
 func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -272,7 +275,7 @@ func withoutURL(err error) error {
 	return err
 }
 
-// readBody reads an answer that has to fit into memory.
+// readBody reads a response that must fit into memory.
 func (c *Client) readBody(resp *http.Response) ([]byte, error) {
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, c.maxResponseBytes+1))
 	if err != nil {
@@ -293,7 +296,7 @@ func mediaType(resp *http.Response) string {
 	return media
 }
 
-// newRequest makes a request with everything but the type of its body.
+// newRequest builds a request, except for its Content-Type.
 func (c *Client) newRequest(ctx context.Context, op operation, body io.Reader) (*http.Request, error) {
 	req, err := http.NewRequestWithContext(ctx, op.method, c.server+op.path, body)
 	if err != nil {

@@ -162,7 +162,7 @@ func TestRoutes(t *testing.T) {
 					t.Error("without the token")
 				}
 				if away.Load() {
-					refuse(t, w, 503, "hsm-unavailable", true)
+					writeProblem(t, w, 503, "hsm-unavailable", true)
 					return
 				}
 				w.Header().Set("Content-Type", "application/json")

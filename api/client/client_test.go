@@ -44,7 +44,7 @@ func certificate(server *httptest.Server) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 }
 
-func answer(t *testing.T, w http.ResponseWriter, status int, media string, body any) {
+func writeJSON(t *testing.T, w http.ResponseWriter, status int, media string, body any) {
 	t.Helper()
 	w.Header().Set("Content-Type", media)
 	w.WriteHeader(status)
@@ -53,9 +53,9 @@ func answer(t *testing.T, w http.ResponseWriter, status int, media string, body 
 	}
 }
 
-func refuse(t *testing.T, w http.ResponseWriter, status int, code string, retryable bool) {
+func writeProblem(t *testing.T, w http.ResponseWriter, status int, code string, retryable bool) {
 	t.Helper()
-	answer(t, w, status, ProblemType, wire.Problem{
+	writeJSON(t, w, status, ProblemType, wire.Problem{
 		Status: status, Code: code, Title: "Title of " + code, Detail: "detail of " + code,
 		RequestID: "req-1", State: "operational", Retryable: retryable,
 	})
@@ -199,7 +199,7 @@ func TestConfigRefused(t *testing.T) {
 
 func TestProblem(t *testing.T) {
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(t, w, http.StatusForbidden, ProblemType, wire.Problem{
+		writeJSON(t, w, http.StatusForbidden, ProblemType, wire.Problem{
 			Status: 403, Code: "forbidden", Title: "Forbidden", Detail: "not \x1b[31mgranted\n", RequestID: "req-7", State: "operational",
 			Errors: []wire.ProblemField{{Field: "context", Detail: "is not granted"}},
 		})
@@ -301,7 +301,7 @@ func TestUntrustedServer(t *testing.T) {
 
 func TestStateOfUnavailableNode(t *testing.T) {
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-		answer(t, w, http.StatusServiceUnavailable, "application/json", wire.State{
+		writeJSON(t, w, http.StatusServiceUnavailable, "application/json", wire.State{
 			State: "failed", Reasons: []wire.Reason{{Code: "hsm-unavailable", NextStep: "plug it in"}},
 		})
 	})

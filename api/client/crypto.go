@@ -49,7 +49,7 @@ func nonNilFrames(items []wire.BatchDecryptItem) []wire.BatchDecryptItem {
 	return out
 }
 
-// checkBatch refuses an answer that has not a result for each item.
+// checkBatch rejects a response that does not have one result per item.
 func checkBatch(err error, items, results int) error {
 	if err == nil && items != results {
 		return errBatchLength

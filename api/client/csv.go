@@ -63,7 +63,7 @@ func neutralizeCell(text string) string {
 	return b.String()
 }
 
-// isPlainCell reports whether a text has only what never needs a change, as most cells do.
+// isPlainCell reports whether a text has only characters that are never changed, as most cells do.
 func isPlainCell(text string) bool {
 	for i := range len(text) {
 		c := text[i]

@@ -106,8 +106,8 @@ func (e *ConnectError) Error() string {
 
 func (e *ConnectError) Unwrap() error { return e.Err }
 
-// parseProblem turns an error answer into an Error. An answer that is no problem document, say from a proxy in between,
-// gives an Error with its status alone, which is retryable for 502, 503 and 504.
+// parseProblem converts an error response to an Error. One that is not a problem document, such as that of a proxy,
+// yields an Error with only its status, which is retryable for 502, 503 and 504.
 func parseProblem(status int, header http.Header, body []byte, now time.Time) *Error {
 	e := &Error{
 		Status:     status,
@@ -133,7 +133,7 @@ func parseProblem(status int, header http.Header, body []byte, now time.Time) *E
 	return e
 }
 
-// sanitize bounds a text of the server's and drops what could steer a terminal.
+// sanitize truncates a text from the server and removes control characters.
 func sanitize(s string) string {
 	if len(s) > maxDetailBytes {
 		s = s[:maxDetailBytes]

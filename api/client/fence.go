@@ -21,7 +21,7 @@ func WithFence(ctx context.Context, took *time.Duration) context.Context {
 	return context.WithValue(ctx, fenceKey{}, took)
 }
 
-// recordFence reads what an answer says of its fence. What is no number says nothing.
+// recordFence adds the fence duration of a response to the total of WithFence. It ignores an invalid value.
 func recordFence(ctx context.Context, h http.Header) {
 	took, _ := ctx.Value(fenceKey{}).(*time.Duration)
 	if took == nil {

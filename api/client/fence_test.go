@@ -48,7 +48,7 @@ func TestStaleReplicaIsRepeated(t *testing.T) {
 	attempts := 0
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		if attempts++; attempts == 1 {
-			refuse(t, w, 503, "stale-replica", true)
+			writeProblem(t, w, 503, "stale-replica", true)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")

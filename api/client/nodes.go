@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// nodeCooldown is how long a node is left alone after it did not serve, unless no other one does.
+	// nodeCooldown is how long a node is avoided after a failure, unless no other one is available.
 	nodeCooldown = 5 * time.Second
-	// probeTimeout bounds the question whether a node is well, and probeInterval is how often all are asked.
+	// probeTimeout bounds a readiness probe, and probeInterval is how often all nodes are probed.
 	probeTimeout  = 3 * time.Second
 	probeInterval = time.Minute
 )
 
-// nodePool are the servers of one cluster. The nearest that is well is asked first.
+// nodePool holds the nodes of one cluster. The nearest healthy one is preferred.
 type nodePool struct {
 	all []*clusterNode
 
@@ -33,7 +33,7 @@ type clusterNode struct {
 	cooldownUntil atomic.Int64 // until when it is left alone, in Unix nanoseconds
 }
 
-// newNodePool takes base URLs, separated by commas. It returns nil for a single one.
+// newNodePool parses comma-separated base URLs. The pool is nil for a single one.
 func newNodePool(servers string) (first string, _ *nodePool, err error) {
 	n := &nodePool{ready: make(chan struct{})}
 	for server := range strings.SplitSeq(servers, ",") {
@@ -49,7 +49,7 @@ func newNodePool(servers string) (first string, _ *nodePool, err error) {
 	return n.all[0].server, n, nil
 }
 
-// pickNode returns the client for the next try, and the node that it asks; nil when there is only one.
+// pickNode returns the client for the next attempt and its node, which is nil when there is only one.
 func (c *Client) pickNode(ctx context.Context) (*Client, *clusterNode) {
 	n := c.nodes
 	if n == nil {
@@ -139,7 +139,7 @@ func (n *clusterNode) probe(ctx context.Context, c *Client) bool {
 	return true
 }
 
-// failOver has a node rest whose failure was its own, and reports whether another one can be asked at once.
+// failOver puts a node on cooldown if the failure was its own, and reports whether another can be tried immediately.
 func (c *Client) failOver(node *clusterNode, failed error) bool {
 	if node == nil || !isNodeFailure(failed) {
 		return false
@@ -149,7 +149,8 @@ func (c *Client) failOver(node *clusterNode, failed error) bool {
 	return c.nodes.best(now).cooldownUntil.Load() <= now.UnixNano()
 }
 
-// isNodeFailure reports whether an error says that a node does not serve. One that has too much to do is not left: its limits hold for all nodes.
+// isNodeFailure reports whether an error means that a node is not serving. A rate limit does not count: it applies to
+// all nodes.
 func isNodeFailure(err error) bool {
 	if connect, ok := errors.AsType[*ConnectError](err); ok {
 		return !errors.Is(connect.Err, context.Canceled)

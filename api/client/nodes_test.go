@@ -64,7 +64,7 @@ func TestNodeDiesInEachPhase(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}
 	refuses := func(status int, code string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { refuse(t, w, status, code, true) }
+		return func(w http.ResponseWriter, _ *http.Request) { writeProblem(t, w, status, code, true) }
 	}
 	for name, phase := range map[string]struct {
 		node  http.HandlerFunc
@@ -80,7 +80,7 @@ func TestNodeDiesInEachPhase(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, asked, servers := cluster(t, phase.node, func(w http.ResponseWriter, _ *http.Request) {
-				answer(t, w, http.StatusOK, "application/json", struct{}{})
+				writeJSON(t, w, http.StatusOK, "application/json", struct{}{})
 			})
 			if phase.gone {
 				refuseConnections(c, servers[0])
@@ -103,7 +103,7 @@ func TestNodeDiesInEachPhase(t *testing.T) {
 // TestLimitsHoldForAllNodes: a client that is over its limit does not turn to the next node.
 func TestLimitsHoldForAllNodes(t *testing.T) {
 	c, asked, _ := cluster(t, func(w http.ResponseWriter, _ *http.Request) {
-		refuse(t, w, http.StatusTooManyRequests, "rate-limited", true)
+		writeProblem(t, w, http.StatusTooManyRequests, "rate-limited", true)
 	}, nil)
 	if err := encrypt(t.Context(), c); !errors.Is(err, ErrRateLimited) || asked[0].Load() != 4 || asked[1].Load() != 0 {
 		t.Errorf("%v after %d and %d requests", err, asked[0].Load(), asked[1].Load())
@@ -113,10 +113,10 @@ func TestLimitsHoldForAllNodes(t *testing.T) {
 // TestNearestNode: the first use asks all nodes whether they are well, and takes one that is.
 func TestNearestNode(t *testing.T) {
 	well := func(w http.ResponseWriter, _ *http.Request) {
-		answer(t, w, http.StatusOK, "application/json", struct{}{})
+		writeJSON(t, w, http.StatusOK, "application/json", struct{}{})
 	}
 	c, asked, servers := cluster(t, func(w http.ResponseWriter, _ *http.Request) {
-		refuse(t, w, http.StatusServiceUnavailable, "unavailable", true)
+		writeProblem(t, w, http.StatusServiceUnavailable, "unavailable", true)
 	}, well)
 	var err error
 	if _, c.nodes, err = newNodePool(servers[0].URL + "," + servers[1].URL); err != nil {
@@ -132,7 +132,7 @@ func TestNearestNode(t *testing.T) {
 	}
 }
 
-func TestBadLists(t *testing.T) {
+func TestInvalidServerLists(t *testing.T) {
 	for _, servers := range []string{"https://a,", "https://a,http://b", ",https://a", "https://a;https://b"} {
 		if _, err := New(Config{Server: servers}); err == nil {
 			t.Errorf("%q is taken", servers)
@@ -157,10 +157,10 @@ func TestRejectedToken(t *testing.T) {
 	}
 	c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") == "Bearer "+revoked {
-			refuse(t, w, http.StatusUnauthorized, "unauthenticated", false)
+			writeProblem(t, w, http.StatusUnauthorized, "unauthenticated", false)
 			return
 		}
-		answer(t, w, http.StatusOK, "application/json", struct{}{})
+		writeJSON(t, w, http.StatusOK, "application/json", struct{}{})
 	})
 	var wait sync.WaitGroup
 	for range 10 {
@@ -175,7 +175,7 @@ func TestRejectedToken(t *testing.T) {
 		t.Errorf("%d refreshes", s.calls)
 	}
 	c, _ = serve(t, func(w http.ResponseWriter, _ *http.Request) {
-		refuse(t, w, http.StatusUnauthorized, "unauthenticated", false)
+		writeProblem(t, w, http.StatusUnauthorized, "unauthenticated", false)
 	})
 	if err := rotate(t.Context(), c.WithToken(f)); !errors.Is(err, ErrUnauthenticated) {
 		t.Errorf("who is refused for good: %v", err)

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// pageSize is how many items the All functions ask for at a time.
+// pageSize is how many items the All methods request at a time.
 const pageSize = 500
 
 // Page is the part of a list that an All function reads; nil and the zero Page are the whole list.
@@ -23,7 +23,7 @@ type Page struct {
 	Prefix string
 }
 
-// paginate asks for one page after the other while the caller takes items. An error ends the list.
+// paginate fetches page after page while the caller consumes items. An error ends the sequence.
 func paginate[R, T any](ctx context.Context, c *Client, from endpoint, p *Page, open func(*R) ([]T, string)) iter.Seq2[T, error] {
 	if p == nil {
 		p = new(Page)
@@ -70,7 +70,7 @@ func (p *Page) query(size int) string {
 	return "?" + values.Encode()
 }
 
-// pagingUnsupported reports whether a node refused the query of a page. Nodes of the release before lists had pages do.
+// pagingUnsupported reports whether a node rejected the paging parameters, as releases without paging do.
 func pagingUnsupported(err error) bool {
 	var apiErr *Error
 	return errors.As(err, &apiErr) && apiErr.Status == http.StatusBadRequest

@@ -68,10 +68,10 @@ func TestRetryOfProblems(t *testing.T) {
 			var attempts atomic.Int32
 			c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 				if attempts.Add(1) == 1 {
-					refuse(t, w, tt.status, tt.code, tt.retryable)
+					writeProblem(t, w, tt.status, tt.code, tt.retryable)
 					return
 				}
-				answer(t, w, 200, "application/json", struct{}{})
+				writeJSON(t, w, 200, "application/json", struct{}{})
 			})
 			err := tt.call(t.Context(), c)
 			if attempts.Load() != tt.wantTries {
@@ -104,7 +104,7 @@ func TestRetryOfBrokenConnections(t *testing.T) {
 				if attempts.Add(1) == 1 {
 					panic(http.ErrAbortHandler)
 				}
-				answer(t, w, 200, "application/json", struct{}{})
+				writeJSON(t, w, 200, "application/json", struct{}{})
 			})
 			server.Config.ErrorLog = discard()
 			err := tt.call(t.Context(), c)
@@ -126,7 +126,7 @@ func TestRetryOfFailedDial(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-				answer(t, w, 200, "application/json", struct{}{})
+				writeJSON(t, w, 200, "application/json", struct{}{})
 			})
 			transport, ok := c.http.Transport.(*http.Transport)
 			if !ok {
@@ -149,14 +149,14 @@ func TestRetryOfFailedDial(t *testing.T) {
 	}
 }
 
-// answers is an http.RoundTripper that gives the same answer each time, for tests with a clock of their own.
-type answers struct {
+// scriptedTransport is an http.RoundTripper that gives the same answer each time, for tests with a clock of their own.
+type scriptedTransport struct {
 	status     int
 	retryAfter string
 	attempts   []time.Time
 }
 
-func (a *answers) RoundTrip(r *http.Request) (*http.Response, error) {
+func (a *scriptedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	a.attempts = append(a.attempts, time.Now())
 	header := http.Header{"Content-Type": {ProblemType}}
 	if a.retryAfter != "" {
@@ -168,7 +168,7 @@ func (a *answers) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-func TestPauses(t *testing.T) {
+func TestRetryBackoff(t *testing.T) {
 	tests := []struct {
 		name       string
 		retry      Retry
@@ -229,7 +229,7 @@ func TestPauses(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				server := &answers{status: 429}
+				server := &scriptedTransport{status: 429}
 				if tt.retryAfter != nil {
 					server.retryAfter = tt.retryAfter(time.Now())
 				}
@@ -251,13 +251,13 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-func TestContextEndsThePause(t *testing.T) {
+func TestCancellationEndsBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New(Config{Server: "https://node", Token: StaticToken("t")})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.http.Transport = &answers{status: 429, retryAfter: "5"}
+		c.http.Transport = &scriptedTransport{status: 429, retryAfter: "5"}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start := time.Now()
@@ -272,10 +272,10 @@ func TestContextEndsThePause(t *testing.T) {
 	})
 }
 
-// hang is an http.RoundTripper that never answers.
-type hang struct{ attempts int }
+// hangingTransport is an http.RoundTripper that never answers.
+type hangingTransport struct{ attempts int }
 
-func (h *hang) RoundTrip(r *http.Request) (*http.Response, error) {
+func (h *hangingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	h.attempts++
 	<-r.Context().Done()
 	return nil, r.Context().Err()
@@ -290,7 +290,7 @@ func TestTimeoutBoundsEachTry(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		server := &hang{}
+		server := &hangingTransport{}
 		c.http.Transport = server
 		start := time.Now()
 		err = encrypt(t.Context(), c)

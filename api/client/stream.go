@@ -298,7 +298,7 @@ func (s *Stream) Read(p []byte) (int, error) {
 	return n, s.err
 }
 
-// checkComplete says what is missing at the end of the body; nil if nothing is.
+// checkComplete returns what is missing at the end of the body, or nil.
 func (s *Stream) checkComplete() error {
 	status := s.resp.Trailer.Get("X-Stream-Status")
 	switch {
@@ -316,7 +316,7 @@ func (s *Stream) checkComplete() error {
 	return nil
 }
 
-// truncationError says why a stream is not complete.
+// truncationError returns the error of an incomplete stream.
 func (s *Stream) truncationError(err error) error {
 	if failed := s.upload.failure(); failed != nil {
 		return fmt.Errorf("client: %w", failed)

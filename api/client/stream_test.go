@@ -65,7 +65,7 @@ func TestStream(t *testing.T) {
 			return r
 		}, strconv.Itoa(len(data) - 5), data[5:]},
 		{"with a length", func() io.Reader { return bytes.NewBuffer(data) }, strconv.Itoa(len(data)), data},
-		{"grown since it was measured", func() io.Reader { return liar{bytes.NewReader(data)} }, "10", data[:10]},
+		{"grown since it was measured", func() io.Reader { return wrongLengthReader{bytes.NewReader(data)} }, "10", data[:10]},
 		{"pipe", func() io.Reader { return pipe{bytes.NewReader(data)} }, "-1", data},
 		{"byte by byte", func() io.Reader { return iotest.OneByteReader(bytes.NewReader(data[:1000])) }, "-1", data[:1000]},
 		{"data with the end", func() io.Reader { return iotest.DataErrReader(pipe{bytes.NewReader(data)}) }, "-1", data},
@@ -141,10 +141,10 @@ func TestCutStreams(t *testing.T) {
 	}
 }
 
-// hasty is an http.RoundTripper that reads only the beginning of a request and calls its answer complete.
-type hasty struct{}
+// earlyEndTransport is an http.RoundTripper that reads only the beginning of a request and calls its answer complete.
+type earlyEndTransport struct{}
 
-func (hasty) RoundTrip(r *http.Request) (*http.Response, error) {
+func (earlyEndTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if _, err := io.CopyN(io.Discard, r.Body, 10); err != nil {
 		return nil, err
 	}
@@ -159,9 +159,9 @@ func TestServerEndsEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.http.Transport = hasty{}
+	c.http.Transport = earlyEndTransport{}
 	for name, src := range map[string]io.Reader{
-		"pipe": pipe{endless{}}, "seeker": strings.NewReader("0123456789a"), "seeker, sent": strings.NewReader("0123456789"),
+		"pipe": pipe{endlessReader{}}, "seeker": strings.NewReader("0123456789a"), "seeker, sent": strings.NewReader("0123456789"),
 	} {
 		_, _, err := c.EncryptTo(t.Context(), io.Discard, "x", nil, src)
 		if want := name != "seeker, sent"; errors.Is(err, ErrCut) != want {
@@ -170,9 +170,9 @@ func TestServerEndsEarly(t *testing.T) {
 	}
 }
 
-type endless struct{}
+type endlessReader struct{}
 
-func (endless) Read(p []byte) (int, error) { return len(p), nil }
+func (endlessReader) Read(p []byte) (int, error) { return len(p), nil }
 
 func TestRange(t *testing.T) {
 	const text = "0123456789"
@@ -230,9 +230,9 @@ func TestRefusedStreams(t *testing.T) {
 	for _, reads := range []int64{0, 100_000} {
 		c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.CopyN(io.Discard, r.Body, reads)
-			refuse(t, w, 403, "algorithm-disallowed", false)
+			writeProblem(t, w, 403, "algorithm-disallowed", false)
 		})
-		_, err := c.EncryptStream(t.Context(), "x", nil, endless{})
+		_, err := c.EncryptStream(t.Context(), "x", nil, endlessReader{})
 		var problem *Error
 		if !errors.As(err, &problem) || problem.Code != "algorithm-disallowed" {
 			t.Errorf("after %d bytes: got %v", reads, err)
@@ -273,7 +273,7 @@ func TestStreamRetries(t *testing.T) {
 			c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
 				if !tt.away && attempts.Add(1) == 1 {
 					_, _ = io.Copy(io.Discard, r.Body)
-					refuse(t, w, 503, "hsm-unavailable", true)
+					writeProblem(t, w, 503, "hsm-unavailable", true)
 					return
 				}
 				echo(w, r, complete)
@@ -306,7 +306,7 @@ func TestBadSource(t *testing.T) {
 	}{
 		{"fails at once", pipe{iotest.ErrReader(broken)}, "bad sector"},
 		{"fails in its middle", pipe{io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<20)), iotest.ErrReader(broken))}, "bad sector"},
-		{"shorter than it says", liar{strings.NewReader("abc")}, "it ended after 3 of 10 bytes"},
+		{"shorter than it says", wrongLengthReader{strings.NewReader("abc")}, "it ended after 3 of 10 bytes"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -328,9 +328,9 @@ func TestBadSource(t *testing.T) {
 	}
 }
 
-type liar struct{ io.Reader }
+type wrongLengthReader struct{ io.Reader }
 
-func (liar) Len() int { return 10 }
+func (wrongLengthReader) Len() int { return 10 }
 
 // TestCloseEndsTheStream checks that nothing is left running when a caller has seen enough.
 func TestCloseEndsTheStream(t *testing.T) {
@@ -339,7 +339,7 @@ func TestCloseEndsTheStream(t *testing.T) {
 		defer close(ended)
 		echo(w, r, complete)
 	})
-	s, err := c.EncryptStream(t.Context(), "x", nil, pipe{endless{}})
+	s, err := c.EncryptStream(t.Context(), "x", nil, pipe{endlessReader{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -358,7 +358,7 @@ func TestCloseEndsTheStream(t *testing.T) {
 func TestContextEndsTheStream(t *testing.T) {
 	c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) { echo(w, r, complete) })
 	ctx, cancel := context.WithCancelCause(t.Context())
-	s, err := c.EncryptStream(ctx, "x", nil, pipe{endless{}})
+	s, err := c.EncryptStream(ctx, "x", nil, pipe{endlessReader{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -369,10 +369,10 @@ func TestContextEndsTheStream(t *testing.T) {
 	}
 }
 
-// slow is an http.RoundTripper whose answers come with pauses.
-type slow struct{ first, each time.Duration }
+// slowTransport is an http.RoundTripper whose answers come with pauses.
+type slowTransport struct{ first, each time.Duration }
 
-func (s slow) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s slowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if _, err := io.Copy(io.Discard, r.Body); err != nil {
 		return nil, err
 	}
@@ -381,17 +381,17 @@ func (s slow) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	return &http.Response{
 		StatusCode: 200, Header: http.Header{"Content-Type": {streamType}}, Trailer: http.Header{"X-Stream-Status": {"complete"}},
-		Body: io.NopCloser(&pauses{ctx: r.Context(), each: s.each, left: 10}), ContentLength: -1, Request: r,
+		Body: io.NopCloser(&pausingReader{ctx: r.Context(), each: s.each, left: 10}), ContentLength: -1, Request: r,
 	}, nil
 }
 
-type pauses struct {
+type pausingReader struct {
 	ctx  context.Context
 	each time.Duration
 	left int
 }
 
-func (p *pauses) Read(b []byte) (int, error) {
+func (p *pausingReader) Read(b []byte) (int, error) {
 	if p.left == 0 {
 		return 0, io.EOF
 	}
@@ -411,17 +411,17 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// lazy is a source, and lazyWriter a destination, that take their time.
-type lazy struct{ r io.Reader }
+// slowReader is a source, and slowWriter a destination, that take their time.
+type slowReader struct{ r io.Reader }
 
-func (l lazy) Read(p []byte) (int, error) {
+func (l slowReader) Read(p []byte) (int, error) {
 	time.Sleep(time.Minute)
 	return l.r.Read(p)
 }
 
-type lazyWriter struct{}
+type slowWriter struct{}
 
-func (lazyWriter) Write(p []byte) (int, error) {
+func (slowWriter) Write(p []byte) (int, error) {
 	time.Sleep(time.Minute)
 	return len(p), nil
 }
@@ -430,17 +430,17 @@ func (lazyWriter) Write(p []byte) (int, error) {
 func TestSlowStreams(t *testing.T) {
 	tests := []struct {
 		name    string
-		server  slow
+		server  slowTransport
 		src     io.Reader
 		dst     io.Writer
 		stalled bool
 		took    time.Duration
 	}{
-		{"moving", slow{first: 25 * time.Second, each: 25 * time.Second}, strings.NewReader("x"), io.Discard, false, 275 * time.Second},
-		{"the source is slow", slow{}, lazy{strings.NewReader("x")}, io.Discard, false, 2 * time.Minute},
-		{"the destination is slow", slow{}, strings.NewReader("x"), lazyWriter{}, false, 10 * time.Minute},
-		{"stalls in its middle", slow{each: 31 * time.Second}, strings.NewReader("x"), io.Discard, true, 30 * time.Second},
-		{"stalls at once", slow{first: 31 * time.Second}, strings.NewReader("x"), io.Discard, true, 30 * time.Second},
+		{"moving", slowTransport{first: 25 * time.Second, each: 25 * time.Second}, strings.NewReader("x"), io.Discard, false, 275 * time.Second},
+		{"the source is slow", slowTransport{}, slowReader{strings.NewReader("x")}, io.Discard, false, 2 * time.Minute},
+		{"the destination is slow", slowTransport{}, strings.NewReader("x"), slowWriter{}, false, 10 * time.Minute},
+		{"stalls in its middle", slowTransport{each: 31 * time.Second}, strings.NewReader("x"), io.Discard, true, 30 * time.Second},
+		{"stalls at once", slowTransport{first: 31 * time.Second}, strings.NewReader("x"), io.Discard, true, 30 * time.Second},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

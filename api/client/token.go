@@ -18,10 +18,10 @@ import (
 // ErrNoToken is returned by an authenticated call when there is no access token, or one with bytes that no token has.
 var ErrNoToken = errors.New("client: no usable access token")
 
-// refreshMargin is how long before the end of an access token a new one is fetched.
+// refreshMargin is how long before its expiry an access token is refreshed.
 const refreshMargin = 5 * time.Minute
 
-// refreshBackoff is how long a failed refresh is not tried again while the old access token still holds.
+// refreshBackoff delays the next refresh while the current access token is still valid.
 const refreshBackoff = 10 * time.Second
 
 // TokenSource supplies the access token of each authenticated try. Token must be safe for concurrent use.
@@ -178,8 +178,8 @@ func (r *Refresher) renew(ctx context.Context, refresh string, done chan struct{
 	close(done)
 }
 
-// tokenExpiry reads the exp claim of a JWT (RFC 7519 section 4.1.4) without checking the signature, which is the server's
-// affair. A token that cannot be read counts as ended.
+// tokenExpiry reads the exp claim of a JWT (RFC 7519 section 4.1.4) without verifying the signature, which is the
+// server's job. A token that cannot be parsed counts as expired.
 func tokenExpiry(token string) time.Time {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {

@@ -170,7 +170,7 @@ func TestRefreshSurvivesItsCaller(t *testing.T) {
 	})
 }
 
-func TestRefresherRidesOutFailures(t *testing.T) {
+func TestRefresherToleratesFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &tokenServer{life: time.Hour, failing: http.StatusServiceUnavailable}
 		first := jwtUntil(time.Now().Add(4 * time.Minute))
@@ -221,7 +221,7 @@ func TestRefresherRefusesDeadTokens(t *testing.T) {
 	})
 }
 
-func TestTokenEnd(t *testing.T) {
+func TestTokenExpiry(t *testing.T) {
 	encode := base64.RawURLEncoding.EncodeToString
 	tests := []struct {
 		name, token string

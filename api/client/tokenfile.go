@@ -62,7 +62,7 @@ func (f *TokenFile) Token(ctx context.Context) (string, error) {
 	return f.access, nil
 }
 
-// invalidate has Token not return a token again that the server refused, and reports whether there may be another one.
+// invalidate stops Token from returning a token that the server rejected, and reports whether there may be another.
 func (f *TokenFile) invalidate(credential [32]byte) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -20,14 +20,14 @@ type watchdog struct {
 	readingSource  bool // the source is being read
 }
 
-// newWatchdog returns a watch that calls expired at most once. It begins with waiting.
+// newWatchdog returns a watchdog that calls expired at most once. It starts out waiting for the server.
 func newWatchdog(timeout time.Duration, expired func()) *watchdog {
 	w := &watchdog{timeout: timeout, awaitingServer: true}
 	w.timer = time.AfterFunc(timeout, expired)
 	return w
 }
 
-// setAwaitingServer says whether somebody waits for the server.
+// setAwaitingServer records whether the caller is waiting for the server.
 func (w *watchdog) setAwaitingServer(yes bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -35,7 +35,7 @@ func (w *watchdog) setAwaitingServer(yes bool) {
 	w.update()
 }
 
-// setReadingSource says whether the source is being read.
+// setReadingSource records whether the source is being read.
 func (w *watchdog) setReadingSource(yes bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

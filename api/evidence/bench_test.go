@@ -15,7 +15,7 @@ var (
 func BenchmarkVerify(b *testing.B) {
 	dir := cmp.Or(*benchDir, filepath.Join(b.TempDir(), "export"))
 	if _, err := Verify(dir, Check{}); err != nil {
-		a := newAppliance(b, map[string]int{"node-1": *benchRecords})
+		a := newFakeAppliance(b, map[string]int{"node-1": *benchRecords})
 		a.sign(b)
 		_, err := Write(b.Context(), a, dir, Export{})
 		check(b, err)

@@ -15,25 +15,25 @@ const sheetRows = 1_000_000
 
 // csvTable is a table in CSV, in as many files as it takes for a spreadsheet to show all rows.
 type csvTable struct {
-	folder  folder
+	dir     exportDir
 	name    string
 	columns []string
-	most    int // rows of a file
+	maxRows int // rows of a file
 
-	files []string
-	rows  int // of the last one
-	total int // rows of all, without their names
-	file  *os.File
-	to    *client.CSV
+	files  []string
+	rows   int // of the last one
+	total  int // rows of all, without their names
+	file   *os.File
+	writer *client.CSV
 }
 
 // createCSV begins a table, in the place of one of the same name that was interrupted.
 func (x *exporter) createCSV(name string, columns ...string) (*csvTable, error) {
-	t := &csvTable{folder: x.folder, name: name, columns: columns, most: cmp.Or(x.sheetRows, sheetRows)}
+	t := &csvTable{dir: x.dir, name: name, columns: columns, maxRows: cmp.Or(x.sheetRows, sheetRows)}
 	if err := t.remove(); err != nil {
 		return t, err
 	}
-	return t, t.next()
+	return t, t.nextFile()
 }
 
 // fileName returns the name of the file with a number from 1 on.
@@ -47,7 +47,7 @@ func (t *csvTable) fileName(number int) string {
 // remove removes all files of the table.
 func (t *csvTable) remove() error {
 	for number := 1; ; number++ {
-		if err := t.folder.Remove(t.fileName(number)); errors.Is(err, fs.ErrNotExist) {
+		if err := t.dir.Remove(t.fileName(number)); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
 			return err
@@ -56,29 +56,29 @@ func (t *csvTable) remove() error {
 }
 
 func (t *csvTable) write(cells ...string) error {
-	if t.rows == t.most {
-		if err := t.next(); err != nil {
+	if t.rows == t.maxRows {
+		if err := t.nextFile(); err != nil {
 			return err
 		}
 	}
 	t.rows++
 	t.total++
-	t.to.Write(cells...)
+	t.writer.Write(cells...)
 	return nil
 }
 
-func (t *csvTable) next() error {
+func (t *csvTable) nextFile() error {
 	if err := t.close(); err != nil {
 		return err
 	}
 	name := t.fileName(len(t.files) + 1)
 	t.files = append(t.files, name)
 	var err error
-	if t.file, err = t.folder.create(name); err != nil {
+	if t.file, err = t.dir.create(name); err != nil {
 		return err
 	}
-	t.to, t.rows = client.NewCSV(t.file), 1
-	t.to.Write(t.columns...)
+	t.writer, t.rows = client.NewCSV(t.file), 1
+	t.writer.Write(t.columns...)
 	return nil
 }
 
@@ -86,7 +86,7 @@ func (t *csvTable) close() error {
 	if t.file == nil {
 		return nil
 	}
-	err := errors.Join(t.to.Flush(), t.file.Close())
+	err := errors.Join(t.writer.Flush(), t.file.Close())
 	t.file = nil
 	return err
 }

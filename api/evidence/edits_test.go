@@ -60,8 +60,8 @@ func sequence(t *testing.T, line string) uint64 {
 	return n
 }
 
-// anew returns a line with a change, another line before it, and its right hash.
-func anew(line, before string, change bool) string {
+// rewriteLine returns a line with a change, another line before it, and its right hash.
+func rewriteLine(line, before string, change bool) string {
 	if change {
 		line = strings.Replace(line, `"in":`, `"in":1`, 1)
 	}
@@ -126,7 +126,7 @@ func (e *exported) edit() (what string, files map[string][]byte) {
 		files[other] = text
 		return fmt.Sprintf("%s also put at %s", name, other), files
 	case 8:
-		lines[i] = anew(lines[i], "", true)
+		lines[i] = rewriteLine(lines[i], "", true)
 		text = []byte(strings.Join(lines, ""))
 		what = fmt.Sprintf("line %d of %s written anew", i+1, name)
 	default: // the whole log from a line on, in all parts
@@ -141,7 +141,7 @@ func (e *exported) edit() (what string, files map[string][]byte) {
 					continue
 				}
 				if strings.Contains(lines[n], `"prev":`) {
-					lines[n] = anew(lines[n], before, before == "")
+					lines[n] = rewriteLine(lines[n], before, before == "")
 				}
 				before = hashOf(lines[n])
 			}
@@ -161,10 +161,10 @@ func TestEachEditIsFound(t *testing.T) {
 		seed = uint64(time.Now().UnixNano())
 	}
 	t.Logf("-edit-seed=%d", seed)
-	a := newAppliance(t, map[string]int{"node-1": 1100, "node-2": 300})
+	a := newFakeAppliance(t, map[string]int{"node-1": 1100, "node-2": 300})
 	a.sign(t)
 	e := exported{t: t, dir: a.export(t, Export{From: minute(20), To: minute(900), partBytes: 100 << 10}), files: map[string][]byte{}, rand: rand.New(rand.NewPCG(seed, 0))}
-	f, err := openFolder(e.dir)
+	f, err := openExportDir(e.dir)
 	check(t, err)
 	defer func() { check(t, f.Close()) }()
 	e.names, err = f.files()
@@ -179,7 +179,7 @@ func TestEachEditIsFound(t *testing.T) {
 	for range *edits {
 		what, files := e.edit()
 		e.apply(files)
-		e.judge(what, files)
+		e.expectFinding(what, files)
 		e.undo(files)
 		if t.Failed() {
 			return
@@ -214,8 +214,8 @@ func (e *exported) undo(files map[string][]byte) {
 	}
 }
 
-// judge compares what Verify finds with what was changed.
-func (e *exported) judge(what string, files map[string][]byte) {
+// expectFinding compares what Verify finds with what was changed.
+func (e *exported) expectFinding(what string, files map[string][]byte) {
 	e.t.Helper()
 	r, err := Verify(e.dir, Check{})
 	if !bytes.Equal(files[manifestName], e.files[manifestName]) {

@@ -43,9 +43,9 @@ type Export struct {
 }
 
 const (
-	// signedWithin bounds the wait for a checkpoint that has the last record; there is one a second.
-	signedWithin = 10 * time.Second
-	signedAgain  = 300 * time.Millisecond
+	// checkpointTimeout bounds the wait for a checkpoint that has the last record; there is one a second.
+	checkpointTimeout = 10 * time.Second
+	checkpointPoll    = 300 * time.Millisecond
 )
 
 // ErrFolder is a folder that has something else than the export that is to go on in it. A second try does not help.
@@ -57,12 +57,12 @@ func Write(ctx context.Context, from Source, dir string, e Export) (*Manifest, e
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	f, err := openFolder(dir)
+	f, err := openExportDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	e.partBytes = cmp.Or(e.partBytes, partBytes)
-	x := exporter{Source: from, folder: f, Export: e}
+	x := exporter{Source: from, dir: f, Export: e}
 	m, err := x.write(ctx)
 	return m, errors.Join(err, f.Close())
 }
@@ -70,59 +70,59 @@ func Write(ctx context.Context, from Source, dir string, e Export) (*Manifest, e
 type exporter struct {
 	Source
 	Export
-	folder folder
-	m      *Manifest
+	dir      exportDir
+	manifest *Manifest
 }
 
 func (x *exporter) write(ctx context.Context) (*Manifest, error) {
-	if err := x.begin(); err != nil {
+	if err := x.loadManifest(); err != nil {
 		return nil, err
 	}
-	x.m.Kept = x.m.Complete && len(x.m.Missing) == 0
+	x.manifest.Kept = x.manifest.Complete && len(x.manifest.Missing) == 0
 	var failed []error
-	if !x.m.Kept {
+	if !x.manifest.Kept {
 		var err error
-		if failed, err = x.logs(ctx); err != nil {
+		if failed, err = x.fetchLogs(ctx); err != nil {
 			return nil, err
 		}
 	}
 	for _, form := range x.Tables {
-		if _, there := x.m.Files[tableName+"."+string(form)]; len(failed) == 0 && !there {
-			x.m.Kept = false
-			if err := x.table(form); err != nil {
+		if _, there := x.manifest.Files[tableName+"."+string(form)]; len(failed) == 0 && !there {
+			x.manifest.Kept = false
+			if err := x.writeTable(form); err != nil {
 				failed = append(failed, fmt.Errorf("the table %s: %w", form, err))
 			}
 		}
 	}
-	if x.m.Kept {
-		return x.m, nil
+	if x.manifest.Kept {
+		return x.manifest, nil
 	}
-	names, err := x.folder.files()
-	sums, wrong := x.folder.sums(slices.DeleteFunc(names, func(name string) bool { return !x.m.exports(name) }))
-	if x.m.Files == nil {
-		x.m.Files = map[string]string{}
+	names, err := x.dir.files()
+	sums, wrong := x.dir.sums(slices.DeleteFunc(names, func(name string) bool { return !x.manifest.exports(name) }))
+	if x.manifest.Files == nil {
+		x.manifest.Files = map[string]string{}
 	}
-	maps.Copy(x.m.Files, sums)
+	maps.Copy(x.manifest.Files, sums)
 	err = errors.Join(err, wrong)
-	x.m.Complete = len(failed) == 0 && err == nil
-	return x.m, errors.Join(append(failed, err, x.folder.save(x.m))...)
+	x.manifest.Complete = len(failed) == 0 && err == nil
+	return x.manifest, errors.Join(append(failed, err, x.dir.writeManifest(x.manifest))...)
 }
 
-// logs brings the keys and the logs, and says which logs it could not bring.
-func (x *exporter) logs(ctx context.Context) (failed []error, err error) {
-	if err := x.ask(ctx); err != nil {
+// fetchLogs downloads the policy and the logs, and returns an error for each log that failed.
+func (x *exporter) fetchLogs(ctx context.Context) (failed []error, err error) {
+	if err := x.fetchRanges(ctx); err != nil {
 		return nil, err
 	}
 	policy, err := x.AuditPolicy(ctx)
 	if err == nil {
-		err = x.folder.write(policyName, policy)
+		err = x.dir.write(policyName, policy)
 	}
-	if err != nil && !refusedAs(err, http.StatusServiceUnavailable, http.StatusNotFound) { // no node signs its log
+	if err != nil && !hasStatus(err, http.StatusServiceUnavailable, http.StatusNotFound) { // no node signs its log
 		return nil, err
 	}
-	for i := range x.m.Logs {
-		if l := &x.m.Logs[i]; !l.Complete {
-			if err := x.log(ctx, l, policy != nil); err != nil {
+	for i := range x.manifest.Logs {
+		if l := &x.manifest.Logs[i]; !l.Complete {
+			if err := x.fetchLog(ctx, l, policy != nil); err != nil {
 				failed = append(failed, fmt.Errorf("the log of %s: %w", l.Node, err))
 			}
 		}
@@ -130,34 +130,34 @@ func (x *exporter) logs(ctx context.Context) (failed []error, err error) {
 	return failed, nil
 }
 
-// refusedAs reports whether the appliance answered with one of some statuses.
-func refusedAs(err error, statuses ...int) bool {
-	refused, ok := errors.AsType[*client.Error](err)
-	return ok && slices.Contains(statuses, refused.Status)
+// hasStatus reports whether err is a response with one of the statuses.
+func hasStatus(err error, statuses ...int) bool {
+	apiErr, ok := errors.AsType[*client.Error](err)
+	return ok && slices.Contains(statuses, apiErr.Status)
 }
 
-// begin reads what the folder has already.
-func (x *exporter) begin() (err error) {
-	x.m, err = x.folder.manifest()
+// loadManifest reads the manifest of an earlier export into the directory, if there is one.
+func (x *exporter) loadManifest() (err error) {
+	x.manifest, err = x.dir.readManifest()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		files, err := x.folder.files()
+		files, err := x.dir.files()
 		if err == nil && len(files) > 0 {
 			err = fmt.Errorf("%w: it has other files; name an empty one, or one that is not there", ErrFolder)
 		}
-		x.m = &Manifest{From: x.From, To: x.To}
+		x.manifest = &Manifest{From: x.From, To: x.To}
 		return err
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrFolder, err)
-	case !x.m.From.Equal(x.From) || !x.m.To.Equal(x.To):
+	case !x.manifest.From.Equal(x.From) || !x.manifest.To.Equal(x.To):
 		return fmt.Errorf("%w: it has an export of another time; name another folder, or the same time to go on", ErrFolder)
 	}
 	return nil
 }
 
-// ask finds out which records are wanted of the nodes that are not known yet.
-func (x *exporter) ask(ctx context.Context) error {
-	if len(x.m.Logs) > 0 && len(x.m.Missing) == 0 {
+// fetchRanges determines the records to export from the nodes that the manifest does not list yet.
+func (x *exporter) fetchRanges(ctx context.Context) error {
+	if len(x.manifest.Logs) > 0 && len(x.manifest.Missing) == 0 {
 		return nil
 	}
 	logs, err := x.AuditLogs(ctx, x.From, x.To)
@@ -165,59 +165,59 @@ func (x *exporter) ask(ctx context.Context) error {
 		return err
 	}
 	for _, l := range logs.Logs {
-		if !plainName(l.Node) {
+		if !isValidDirName(l.Node) {
 			return fmt.Errorf("the appliance has a node %q, which cannot be the name of a folder", l.Node)
 		}
-		if !slices.ContainsFunc(x.m.Logs, func(had Part) bool { return had.Node == l.Node }) {
-			x.m.Logs = append(x.m.Logs, Part{Node: l.Node, First: l.First, Last: l.Last, Complete: l.First == 0})
+		if !slices.ContainsFunc(x.manifest.Logs, func(had Part) bool { return had.Node == l.Node }) {
+			x.manifest.Logs = append(x.manifest.Logs, Part{Node: l.Node, First: l.First, Last: l.Last, Complete: l.First == 0})
 		}
 	}
-	x.m.Missing, x.m.Complete, x.m.Files = logs.Missing, false, nil // the tables lack what comes now
-	return x.folder.save(x.m)
+	x.manifest.Missing, x.manifest.Complete, x.manifest.Files = logs.Missing, false, nil // the tables lack what comes now
+	return x.dir.writeManifest(x.manifest)
 }
 
-// log brings the log of one node. What is there already stays.
-func (x *exporter) log(ctx context.Context, l *Part, signed bool) error {
+// fetchLog downloads the log of one node, keeping what is already there.
+func (x *exporter) fetchLog(ctx context.Context, l *Part, signed bool) error {
 	var tree *signedTree
 	end := l.Last // of what the log can give
-	from := &tiles{folder: x.folder, node: l.Node, fetch: func(path string) ([]byte, error) { return x.AuditFile(ctx, l.Node, path) }}
+	from := &tileStore{dir: x.dir, node: l.Node, fetch: func(path string) ([]byte, error) { return x.AuditFile(ctx, l.Node, path) }}
 	if signed {
-		head, err := x.checkpoint(ctx, l)
+		head, err := x.fetchCheckpoint(ctx, l)
 		if err != nil {
 			return err
 		}
 		if tree, err = openTree(head, l.Node, from); err != nil {
 			return err
 		}
-		end = max(l.Last, tree.end())
+		end = max(l.Last, tree.lastSequence())
 	}
 	if x.To.IsZero() { // all that the checkpoint has
 		l.Last = end
 	}
-	first, have, err := x.bring(ctx, l, min(l.Last+1, end))
-	if err == nil && have < end && !x.endsBehind(l.Node) { // the log has grown since it said where the time ends
-		_, have, err = x.bring(ctx, l, end)
+	first, have, err := x.fetchLines(ctx, l, min(l.Last+1, end))
+	if err == nil && have < end && !x.reachedEndTime(l.Node) { // the log has grown since it said where the time ends
+		_, have, err = x.fetchLines(ctx, l, end)
 	}
 	if err == nil && have < l.Last {
 		err = fmt.Errorf("it gave no lines behind record %d, and has some up to %d", have, l.Last)
 	}
 	if err == nil && tree != nil {
-		err = errors.Join(x.prove(ctx, l.Node, tree, first, have), from.err)
+		err = errors.Join(x.fetchTiles(ctx, l.Node, tree, first, have), from.err)
 	}
 	if err != nil {
 		return err
 	}
 	l.First, l.Last, l.Complete = first, have, true
-	return x.folder.save(x.m)
+	return x.dir.writeManifest(x.manifest)
 }
 
-// checkpoint returns a signed head that has the last record that is wanted, if there is one in time.
-func (x *exporter) checkpoint(ctx context.Context, l *Part) ([]byte, error) {
+// fetchCheckpoint returns a signed head that has the last record that is wanted, if there is one in time.
+func (x *exporter) fetchCheckpoint(ctx context.Context, l *Part) ([]byte, error) {
 	name := l.file(checkpointName)
-	if signed, err := x.folder.read(name); err == nil { // of the interrupted export
+	if signed, err := x.dir.read(name); err == nil { // of the interrupted export
 		return signed, nil
 	}
-	for until := time.Now().Add(signedWithin); ; {
+	for until := time.Now().Add(checkpointTimeout); ; {
 		signed, err := x.AuditFile(ctx, l.Node, checkpointName)
 		if err != nil {
 			return nil, err
@@ -226,19 +226,20 @@ func (x *exporter) checkpoint(ctx context.Context, l *Part) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if tree.end() >= l.Last || time.Now().After(until) {
-			return signed, x.folder.write(name, signed)
+		if tree.lastSequence() >= l.Last || time.Now().After(until) {
+			return signed, x.dir.write(name, signed)
 		}
 		select {
-		case <-time.After(signedAgain):
+		case <-time.After(checkpointPoll):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// bring writes the lines up to a record, and from one before the first one that is wanted on: the one beyond the time that shows that none is missing.
-func (x *exporter) bring(ctx context.Context, l *Part, last uint64) (first, have uint64, err error) {
+// fetchLines downloads the lines up to a record. It starts one record before the period, which shows that none is
+// missing.
+func (x *exporter) fetchLines(ctx context.Context, l *Part, last uint64) (first, have uint64, err error) {
 	w, err := x.resume(l.Node)
 	if err != nil {
 		return 0, 0, err
@@ -265,13 +266,13 @@ func (x *exporter) bring(ctx context.Context, l *Part, last uint64) (first, have
 	return w.first, w.last, nil
 }
 
-// endsBehind reports whether the last line is one of a later time than the export.
-func (x *exporter) endsBehind(node string) bool {
-	parts, err := x.folder.parts(node)
+// reachedEndTime reports whether the last line is later than the exported period.
+func (x *exporter) reachedEndTime(node string) bool {
+	parts, err := x.dir.parts(node)
 	if err != nil || len(parts) == 0 {
 		return false
 	}
-	r := lineReader{folder: x.folder, parts: parts[len(parts)-1:]}
+	r := lineReader{dir: x.dir, parts: parts[len(parts)-1:]}
 	defer func() { _ = r.close() }()
 	behind := false
 	for {
@@ -280,13 +281,13 @@ func (x *exporter) endsBehind(node string) bool {
 			return behind
 		}
 		line, err := new(audit.Chain).Next(text)
-		behind = err == nil && (line.Withheld || isAt(&line, func(at time.Time) bool { return !at.Before(x.To) }))
+		behind = err == nil && (line.Withheld || timeMatches(&line, func(at time.Time) bool { return !at.Before(x.To) }))
 	}
 }
 
-// prove brings the parts of the tree that lead from the lines to the checkpoint.
-func (x *exporter) prove(ctx context.Context, node string, tree *signedTree, first, last uint64) error {
-	first, last = max(first, tree.first), min(last, tree.end())
+// fetchTiles downloads the parts of the tree that connect the lines to the checkpoint.
+func (x *exporter) fetchTiles(ctx context.Context, node string, tree *signedTree, first, last uint64) error {
+	first, last = max(first, tree.first), min(last, tree.lastSequence())
 	if first > last {
 		return nil
 	}
@@ -299,20 +300,20 @@ func (x *exporter) prove(ctx context.Context, node string, tree *signedTree, fir
 		} else {
 			_, err = tree.leaves(at, end)
 		}
-		if at == from && refusedAs(err, http.StatusNotFound) {
-			err = x.proveFirst(ctx, node)
+		if at == from && hasStatus(err, http.StatusNotFound) {
+			err = x.fetchFirstProof(ctx, node)
 		}
 		if err != nil {
 			return err
 		}
 		at = end
 	}
-	return x.folder.keepHashes(node)
+	return x.dir.writeHashes(node)
 }
 
-// proveFirst brings the proof of the first line, in whose tile records before it were removed.
-func (x *exporter) proveFirst(ctx context.Context, node string) (err error) {
-	r, err := x.folder.lines(node)
+// fetchFirstProof downloads the proof of the first line, because earlier records of its tile were removed.
+func (x *exporter) fetchFirstProof(ctx context.Context, node string) (err error) {
+	r, err := x.dir.lines(node)
 	if err != nil {
 		return err
 	}
@@ -323,7 +324,7 @@ func (x *exporter) proveFirst(ctx context.Context, node string) (err error) {
 	}
 	line, err := new(audit.Chain).Next(text)
 	if err != nil {
-		return fmt.Errorf("%s: %w", r.at, err)
+		return fmt.Errorf("%s: %w", r.position, err)
 	}
 	proof, err := x.ProveRecord(ctx, audit.Receipt{Node: node, Sequence: line.Sequence, Hash: line.Hash}.String())
 	if err != nil {
@@ -332,12 +333,12 @@ func (x *exporter) proveFirst(ctx context.Context, node string) (err error) {
 	if _, err := checkpoint.ParseProof(proof); err != nil {
 		return err
 	}
-	return x.folder.write(node+"/"+proofName, proof)
+	return x.dir.write(node+"/"+proofName, proof)
 }
 
 // lineWriter writes lines into parts.
 type lineWriter struct {
-	folder      folder
+	dir         exportDir
 	partBytes   int64
 	node        string
 	file        *os.File
@@ -347,17 +348,17 @@ type lineWriter struct {
 
 // resume goes on behind the last whole line that is there.
 func (x *exporter) resume(node string) (*lineWriter, error) {
-	w := &lineWriter{folder: x.folder, partBytes: x.partBytes, node: node}
-	parts, err := x.folder.parts(node)
+	w := &lineWriter{dir: x.dir, partBytes: x.partBytes, node: node}
+	parts, err := x.dir.parts(node)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(parts) == 0 {
-		return w, x.folder.MkdirAll(node, 0o700)
+		return w, x.dir.MkdirAll(node, 0o700)
 	}
 	if err != nil {
 		return nil, err
 	}
-	w.first = firstOf(parts[0])
+	w.first = firstSequence(parts[0])
 	newest := parts[len(parts)-1]
-	r := lineReader{folder: x.folder, parts: []string{newest}}
+	r := lineReader{dir: x.dir, parts: []string{newest}}
 	defer func() { _ = r.close() }()
 	var chain audit.Chain
 	for {
@@ -372,15 +373,15 @@ func (x *exporter) resume(node string) (*lineWriter, error) {
 		if err != nil {
 			break // what was written when it was interrupted
 		}
-		w.last, w.size = line.Sequence, r.at.end
+		w.last, w.size = line.Sequence, r.position.end
 	}
 	if w.last == 0 { // nothing in it is whole
-		if err := x.folder.Remove(newest); err != nil {
+		if err := x.dir.Remove(newest); err != nil {
 			return nil, err
 		}
 		return x.resume(node)
 	}
-	if w.file, err = x.folder.OpenFile(newest, os.O_WRONLY, 0o600); err != nil {
+	if w.file, err = x.dir.OpenFile(newest, os.O_WRONLY, 0o600); err != nil {
 		return nil, err
 	}
 	if err = w.file.Truncate(w.size); err == nil {
@@ -396,7 +397,7 @@ func (w *lineWriter) write(lines []byte) error {
 			return err
 		}
 		var err error
-		if w.file, err = w.folder.create(partName(w.node, first)); err != nil {
+		if w.file, err = w.dir.create(partName(w.node, first)); err != nil {
 			return err
 		}
 		w.size = 0

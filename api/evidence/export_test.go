@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-func (a *appliance) export(t testing.TB, e Export) string {
+func (a *fakeAppliance) export(t testing.TB, e Export) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "export")
 	_, err := Write(t.Context(), a, dir, e)
@@ -27,10 +27,10 @@ func verified(t testing.TB, dir string) *Report {
 	return r
 }
 
-func minute(n int) time.Time { return begun.Add(time.Duration(n) * time.Minute) }
+func minute(n int) time.Time { return startTime.Add(time.Duration(n) * time.Minute) }
 
 func TestExportVerifies(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 1500, "node-2": 300, "node-3": 1})
+	a := newFakeAppliance(t, map[string]int{"node-1": 1500, "node-2": 300, "node-3": 1})
 	a.sign(t)
 	for name, test := range map[string]struct {
 		Export
@@ -55,9 +55,9 @@ func TestExportVerifies(t *testing.T) {
 	}
 }
 
-// TestInterruptedExportGoesOn ends an export at each of its calls, and leaves half a line behind. What it brings in the end is the same.
-func TestInterruptedExportGoesOn(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 5000, "node-2": 300})
+// TestInterruptedExportResumes ends an export at each of its calls, and leaves half a line behind. What it brings in the end is the same.
+func TestInterruptedExportResumes(t *testing.T) {
+	a := newFakeAppliance(t, map[string]int{"node-1": 5000, "node-2": 300})
 	a.sign(t)
 	e := Export{To: minute(4800), partBytes: 1 << 20, Tables: []Table{CSV, JSON}}
 	a.calls = 0
@@ -68,7 +68,7 @@ func TestInterruptedExportGoesOn(t *testing.T) {
 		a.calls = 0
 		if _, err := Write(t.Context(), a, dir, e); err == nil {
 			break
-		} else if !errors.Is(err, errAway) {
+		} else if !errors.Is(err, errUnreachable) {
 			t.Fatal(err)
 		}
 		if r, err := Verify(dir, Check{}); err == nil && r.OK() {
@@ -108,7 +108,7 @@ func TestInterruptedExportGoesOn(t *testing.T) {
 
 func filesOf(t *testing.T, dir string) []string {
 	t.Helper()
-	f, err := openFolder(dir)
+	f, err := openExportDir(dir)
 	check(t, err)
 	names, err := f.files()
 	check(t, errors.Join(err, f.Close()))
@@ -118,7 +118,7 @@ func filesOf(t *testing.T, dir string) []string {
 
 // TestExportOfOneTenant: the others' records are proven by their hashes alone.
 func TestExportOfOneTenant(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 900})
+	a := newFakeAppliance(t, map[string]int{"node-1": 900})
 	a.sign(t)
 	a.tenant = "tenant-1"
 	dir := a.export(t, Export{Tables: []Table{CSV}})
@@ -136,16 +136,16 @@ func TestExportOfOneTenant(t *testing.T) {
 	}
 }
 
-// TestExportBehindWhatWasRemoved: tiles cannot prove the first records when those before them are gone, and a proof of the first one does.
-func TestExportBehindWhatWasRemoved(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 9000})
+// TestExportAfterRetention: tiles cannot prove the first records when those before them are gone, and a proof of the first one does.
+func TestExportAfterRetention(t *testing.T) {
+	a := newFakeAppliance(t, map[string]int{"node-1": 9000})
 	a.sign(t)
 	n := a.nodes["node-1"]
 	now := minute(9000)
 	k, err := audit.NewKeeper(audit.KeeperConfig{Log: n.log, Key: n.token, Keep: 3000 * time.Minute, Now: func() time.Time { return now }})
 	check(t, err)
 	for removed := n.log.Removed(); removed == nil; removed = n.log.Removed() {
-		keep(t, k)
+		runRetention(t, k)
 	}
 	n.size = int(n.log.Status().Sequence) + 1
 	a.sign(t)
@@ -177,7 +177,7 @@ func TestExportBehindWhatWasRemoved(t *testing.T) {
 	lines := slices.Collect(strings.Lines(string(text)))
 	before := ""
 	for i := 1; i < len(lines); i++ {
-		lines[i] = anew(lines[i], before, i == 1)
+		lines[i] = rewriteLine(lines[i], before, i == 1)
 		before = hashOf(lines[i])
 	}
 	check(t, os.WriteFile(part, []byte(strings.Join(lines, "")), 0o600))
@@ -188,7 +188,7 @@ func TestExportBehindWhatWasRemoved(t *testing.T) {
 
 // TestExportWithoutANode brings the others, and the missing one the next time.
 func TestExportWithoutANode(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 10, "node-2": 20})
+	a := newFakeAppliance(t, map[string]int{"node-1": 10, "node-2": 20})
 	a.sign(t)
 	a.away = "node-2"
 	dir := a.export(t, Export{})
@@ -203,9 +203,9 @@ func TestExportWithoutANode(t *testing.T) {
 	}
 }
 
-// TestFilesThatSomebodyPutThere: none goes unnoticed because of its name.
-func TestFilesThatSomebodyPutThere(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 10})
+// TestForeignFilesAreReported: none goes unnoticed because of its name.
+func TestForeignFilesAreReported(t *testing.T) {
+	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := a.export(t, Export{})
 	lines, err := os.ReadFile(filepath.Join(dir, partName("node-1", 1)))
@@ -226,7 +226,7 @@ func TestFilesThatSomebodyPutThere(t *testing.T) {
 
 // TestExportUnsigned: a cluster that does not sign its logs yet can be exported, and the report says what that means.
 func TestExportUnsigned(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 500})
+	a := newFakeAppliance(t, map[string]int{"node-1": 500})
 	dir := a.export(t, Export{From: minute(10), To: minute(90)})
 	if r := verified(t, dir); !r.OK() || r.Logs[0].Signed > 0 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "did not sign") {
 		t.Error(r)
@@ -235,13 +235,13 @@ func TestExportUnsigned(t *testing.T) {
 
 // TestVerifyWithOtherKeys: an export that somebody made anew, with keys of their own, does not satisfy the policy that an auditor has kept.
 func TestVerifyWithOtherKeys(t *testing.T) {
-	a, b := newAppliance(t, map[string]int{"node-1": 50}), newAppliance(t, map[string]int{"node-1": 50})
+	a, b := newFakeAppliance(t, map[string]int{"node-1": 50}), newFakeAppliance(t, map[string]int{"node-1": 50})
 	a.sign(t)
 	b.sign(t)
 	kept, err := a.AuditPolicy(t.Context())
 	check(t, err)
 	for _, test := range []struct {
-		*appliance
+		*fakeAppliance
 		good bool
 	}{{a, true}, {b, false}} {
 		r, err := Verify(test.export(t, Export{}), Check{Policy: kept})

@@ -25,13 +25,13 @@ const (
 	checkpointName = "checkpoint"
 	proofName      = "first.tlog-proof"
 	linesSuffix    = ".ndjson"
-	newSuffix      = ".new" // of a file that is being written
+	tempSuffix     = ".new" // of a file that is being written
 
 	manifestFormat = "cryptoserve-audit"
 	// hashMember stands before the hash of all that is before it in the manifest.
 	hashMember = ",\n  \"hash\": \""
-	// mostSmall bounds what is read at once of a file that has no lines.
-	mostSmall = 64 << 20
+	// maxFileBytes bounds what is read at once of a file that has no lines.
+	maxFileBytes = 64 << 20
 )
 
 // Manifest says what an export has.
@@ -77,74 +77,74 @@ type Part struct {
 // file returns the name of a file of the log.
 func (p Part) file(name string) string { return p.Node + "/" + name }
 
-// folder is an export on the disk. Nothing outside of it is read, whatever an export that came from elsewhere has in it.
-type folder struct{ *os.Root }
+// exportDir is an export on the disk. Nothing outside of it is read, whatever an export that came from elsewhere has in it.
+type exportDir struct{ *os.Root }
 
-func openFolder(dir string) (folder, error) {
+func openExportDir(dir string) (exportDir, error) {
 	root, err := os.OpenRoot(dir)
-	return folder{root}, err
+	return exportDir{root}, err
 }
 
 // Open opens a file for reading. A pipe, which a folder from elsewhere can have, would wait for its other end.
-func (f folder) Open(name string) (*os.File, error) {
+func (f exportDir) Open(name string) (*os.File, error) {
 	if is, err := f.Stat(name); err == nil && !is.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is no regular file", name)
 	}
 	return f.Root.Open(name)
 }
 
-var errNoExport = errors.New("this is no export of audit logs, or it was changed: " + manifestName + " does not match its hash")
+var errInvalidManifest = errors.New("this is no export of audit logs, or it was changed: " + manifestName + " does not match its hash")
 
-// manifest reads what the folder has; fs.ErrNotExist when it is no export.
-func (f folder) manifest() (*Manifest, error) {
+// readManifest returns the manifest, or fs.ErrNotExist if the directory is not an export.
+func (f exportDir) readManifest() (*Manifest, error) {
 	text, err := f.read(manifestName)
 	if err != nil {
 		return nil, err
 	}
 	at := bytes.LastIndex(text, []byte(hashMember))
-	if at < 0 || string(text[at:]) != hashEnd(text[:at]) {
-		return nil, errNoExport
+	if at < 0 || string(text[at:]) != hashTrailer(text[:at]) {
+		return nil, errInvalidManifest
 	}
 	m := new(Manifest)
 	if err := json.Unmarshal(text, m); err != nil || m.Format != manifestFormat {
-		return nil, errNoExport
+		return nil, errInvalidManifest
 	}
 	if m.Version != 1 {
 		return nil, fmt.Errorf("a newer program made this export, in version %d: verify it with that", m.Version)
 	}
 	for _, l := range m.Logs {
-		if !plainName(l.Node) {
-			return nil, errNoExport
+		if !isValidDirName(l.Node) {
+			return nil, errInvalidManifest
 		}
 	}
 	return m, nil
 }
 
-func hashEnd(text []byte) string {
+func hashTrailer(text []byte) string {
 	return fmt.Sprintf("%s%x\"\n}\n", hashMember, sha256.Sum256(text))
 }
 
-func (f folder) save(m *Manifest) error {
+func (f exportDir) writeManifest(m *Manifest) error {
 	m.Version, m.Format = 1, manifestFormat
 	text, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return err
 	}
 	text = bytes.TrimSuffix(text, []byte("\n}"))
-	return f.write(manifestName, append(text, hashEnd(text)...))
+	return f.write(manifestName, append(text, hashTrailer(text)...))
 }
 
-func (f folder) read(name string) ([]byte, error) {
+func (f exportDir) read(name string) ([]byte, error) {
 	file, err := f.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(file, mostSmall))
+	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes))
 	return text, errors.Join(err, file.Close())
 }
 
 // write puts a file in its place as a whole.
-func (f folder) write(name string, text []byte) error {
+func (f exportDir) write(name string, text []byte) error {
 	if err := f.MkdirAll(path.Dir(name), 0o700); err != nil {
 		return err
 	}
@@ -153,17 +153,17 @@ func (f folder) write(name string, text []byte) error {
 
 // replaceOptions skips the syncs, which would slow down the many small files of an export, and uses a fixed temporary
 // name, which a resumed export reuses.
-func (f folder) replaceOptions(name string) atomicfile.Options {
-	return atomicfile.Options{Root: f.Root, TempPath: name + newSuffix, NoSync: true}
+func (f exportDir) replaceOptions(name string) atomicfile.Options {
+	return atomicfile.Options{Root: f.Root, TempPath: name + tempSuffix, NoSync: true}
 }
 
 // create makes a file, empty and for its owner only, as a folder that was there before may be open to others.
-func (f folder) create(name string) (*os.File, error) {
+func (f exportDir) create(name string) (*os.File, error) {
 	return f.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 }
 
 // files returns the names of all files, with slashes.
-func (f folder) files() (list []string, err error) {
+func (f exportDir) files() (list []string, err error) {
 	return list, fs.WalkDir(f.FS(), ".", func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			list = append(list, name)
@@ -173,7 +173,7 @@ func (f folder) files() (list []string, err error) {
 }
 
 // sums returns the SHA-256 of those of some files that a manifest lists.
-func (f folder) sums(names []string) (all map[string]string, err error) {
+func (f exportDir) sums(names []string) (all map[string]string, err error) {
 	all = map[string]string{}
 	for _, name := range names {
 		if name != manifestName && !isPart(name) {
@@ -185,7 +185,7 @@ func (f folder) sums(names []string) (all map[string]string, err error) {
 	return all, nil
 }
 
-func (f folder) sum(name string) (string, error) {
+func (f exportDir) sum(name string) (string, error) {
 	file, err := f.Open(name)
 	if err != nil {
 		return "", err
@@ -195,7 +195,7 @@ func (f folder) sum(name string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), errors.Join(err, file.Close())
 }
 
-// plainName reports whether a node's name can be that of a folder.
-func plainName(name string) bool {
+// isValidDirName reports whether a node's name can be a directory name.
+func isValidDirName(name string) bool {
 	return fs.ValidPath(name) && name != "." && path.Base(name) == name && !strings.ContainsRune(name, '\\')
 }

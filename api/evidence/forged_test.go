@@ -22,7 +22,7 @@ func forge(t *testing.T, dir, node string, from int) {
 		var out strings.Builder
 		for line := range strings.Lines(string(text)) {
 			if from--; from <= 0 {
-				line = anew(line, before, before == "")
+				line = rewriteLine(line, before, before == "")
 				before = hashOf(line)
 			}
 			out.WriteString(line)
@@ -31,25 +31,25 @@ func forge(t *testing.T, dir, node string, from int) {
 	}
 }
 
-// TestRemovedProofsAreNoExcuse: whoever writes a log anew also removes what shows it, and makes the manifest again.
-func TestRemovedProofsAreNoExcuse(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 200})
+// TestForgeryWithRemovedProofsIsFound: whoever writes a log anew also removes what shows it, and makes the manifest again.
+func TestForgeryWithRemovedProofsIsFound(t *testing.T) {
+	a := newFakeAppliance(t, map[string]int{"node-1": 200})
 	a.sign(t)
 	kept, err := a.AuditPolicy(t.Context())
 	check(t, err)
 	for _, removed := range [][]string{{"tile", hashesName}, {"tile", hashesName, checkpointName}, {"tile", hashesName, checkpointName, "../" + policyName}} {
 		dir := a.export(t, Export{})
 		forge(t, dir, "node-1", 100)
-		f, err := openFolder(dir)
+		f, err := openExportDir(dir)
 		check(t, err)
-		m, err := f.manifest()
+		m, err := f.readManifest()
 		check(t, err)
 		for _, name := range removed {
 			name = path.Join("node-1", name)
 			check(t, f.RemoveAll(name))
 			maps.DeleteFunc(m.Files, func(file, _ string) bool { return strings.HasPrefix(file, name) })
 		}
-		check(t, errors.Join(f.save(m), f.Close()))
+		check(t, errors.Join(f.writeManifest(m), f.Close()))
 		if r, err := Verify(dir, Check{Policy: kept}); err != nil || r.OK() {
 			t.Errorf("without %v: %v\n%s", removed, err, r)
 		}

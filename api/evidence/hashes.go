@@ -15,8 +15,8 @@ import (
 // anew, and these tell which.
 const hashesName = "hashes"
 
-// keepHashes writes the hashes of the lines that are there.
-func (f folder) keepHashes(node string) (err error) {
+// writeHashes writes the hashes of the lines that are there.
+func (f exportDir) writeHashes(node string) (err error) {
 	r, err := f.lines(node)
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func (f folder) keepHashes(node string) (err error) {
 		return err
 	}
 	defer file.Discard()
-	w := bufio.NewWriterSize(file, readBytes)
+	w := bufio.NewWriterSize(file, lineBufferBytes)
 	for {
 		var hash [audit.HashBytes]byte
 		line, err := r.next()
@@ -49,8 +49,8 @@ func (f folder) keepHashes(node string) (err error) {
 	return file.Commit()
 }
 
-// keptLeaves returns some leaves as they were when the export was made. Nobody vouches for them but the tree. The first of all is that of the first line.
-func (f folder) keptLeaves(node string, first, count int64) (leaves []tlog.Hash, err error) {
+// readLeaves returns some leaves as they were when the export was made. Nobody vouches for them but the tree. The first of all is that of the first line.
+func (f exportDir) readLeaves(node string, first, count int64) (leaves []tlog.Hash, err error) {
 	file, err := f.Open(node + "/" + hashesName)
 	if err != nil {
 		return nil, err

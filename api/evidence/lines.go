@@ -16,24 +16,24 @@ import (
 const (
 	// partBytes is the size from which on lines go into another file: a size that every file system and editor takes.
 	partBytes = 128 << 20
-	// readBytes is more than any line has.
-	readBytes = 1 << 20
+	// lineBufferBytes is more than any line has.
+	lineBufferBytes = 1 << 20
 )
 
 func partName(node string, first uint64) string {
 	return fmt.Sprintf("%s/%020d%s", node, first, linesSuffix)
 }
 
-// firstOf returns the number of the record that a part begins with, by its name.
-func firstOf(part string) uint64 {
+// firstSequence returns the number of the record that a part begins with, by its name.
+func firstSequence(part string) uint64 {
 	n, _ := strconv.ParseUint(strings.TrimSuffix(path.Base(part), linesSuffix), 10, 62) // 0 is none
 	return n
 }
 
-func isPart(name string) bool { return partName(path.Dir(name), firstOf(name)) == name }
+func isPart(name string) bool { return partName(path.Dir(name), firstSequence(name)) == name }
 
 // parts returns the files with the lines of a node, in order.
-func (f folder) parts(node string) ([]string, error) {
+func (f exportDir) parts(node string) ([]string, error) {
 	entries, err := fs.ReadDir(f.FS(), node)
 	var list []string
 	for _, e := range entries { // sorted by name
@@ -44,27 +44,29 @@ func (f folder) parts(node string) ([]string, error) {
 	return list, err
 }
 
-// place is where a line stands.
-type place struct {
+// linePosition is the location of a line.
+type linePosition struct {
 	file string
 	line int // from 1 on
 	end  int64
 }
 
-func (p place) String() string { return fmt.Sprintf("%s, line %d", filepath.FromSlash(p.file), p.line) }
+func (p linePosition) String() string {
+	return fmt.Sprintf("%s, line %d", filepath.FromSlash(p.file), p.line)
+}
 
 // lineReader reads the lines of some parts one after the other.
 type lineReader struct {
-	folder folder
-	parts  []string // that follow
-	file   *os.File
-	buffer *bufio.Reader
-	at     place // of the line that was read last
+	dir      exportDir
+	parts    []string // that follow
+	file     *os.File
+	buffer   *bufio.Reader
+	position linePosition // of the line that was read last
 }
 
-func (f folder) lines(node string) (*lineReader, error) {
+func (f exportDir) lines(node string) (*lineReader, error) {
 	parts, err := f.parts(node)
-	return &lineReader{folder: f, parts: parts}, err
+	return &lineReader{dir: f, parts: parts}, err
 }
 
 // next returns the next line with its newline, valid until the next call; io.EOF behind the last one.
@@ -75,19 +77,19 @@ func (r *lineReader) next() ([]byte, error) {
 				return nil, io.EOF
 			}
 			var err error
-			if r.file, err = r.folder.Open(r.parts[0]); err != nil {
+			if r.file, err = r.dir.Open(r.parts[0]); err != nil {
 				return nil, err
 			}
-			r.at, r.parts = place{file: r.parts[0]}, r.parts[1:]
+			r.position, r.parts = linePosition{file: r.parts[0]}, r.parts[1:]
 			if r.buffer == nil {
-				r.buffer = bufio.NewReaderSize(nil, readBytes)
+				r.buffer = bufio.NewReaderSize(nil, lineBufferBytes)
 			}
 			r.buffer.Reset(r.file)
 		}
 		line, err := r.buffer.ReadSlice('\n')
 		if len(line) > 0 {
-			r.at.line++
-			r.at.end += int64(len(line))
+			r.position.line++
+			r.position.end += int64(len(line))
 			if errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) { // it is no whole line, which the chain says
 				err = nil
 			}

@@ -47,11 +47,11 @@ func Pack(ctx context.Context, from Records, dir string, e Export) (*Manifest, e
 	if !verified.OK() {
 		return nil, ErrChanged
 	}
-	f, err := openFolder(dir)
+	f, err := openExportDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	p := packer{Records: from, exporter: exporter{Source: from, Export: e, folder: f, m: m}, names: map[string]string{}}
+	p := packer{Records: from, exporter: exporter{Source: from, Export: e, dir: f, manifest: m}, names: map[string]string{}}
 	return m, errors.Join(p.pack(ctx, verified), f.Close())
 }
 
@@ -76,15 +76,15 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 	if err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{p.people, p.applications, p.keys, p.approvals} {
+	for _, step := range []func(context.Context) error{p.writeUsers, p.writeApplications, p.writeKeys, p.writeApprovals} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
-	if err := p.events(); err != nil {
+	if err := p.writeEvents(); err != nil {
 		return err
 	}
-	if err := p.page(verified, &who); err != nil {
+	if err := p.writePage(verified, &who); err != nil {
 		return err
 	}
 	files := []string{pageName}
@@ -92,30 +92,30 @@ func (p *packer) pack(ctx context.Context, verified *Report) error {
 		files = append(files, s.Files...)
 	}
 	for _, name := range files {
-		if p.m.Files[name], err = p.folder.sum(name); err != nil {
+		if p.manifest.Files[name], err = p.dir.sum(name); err != nil {
 			return err
 		}
 	}
-	return p.folder.save(p.m)
+	return p.dir.writeManifest(p.manifest)
 }
 
-// state writes a table of what there is now. A role that may not see it leaves it out.
-func (p *packer) state(of sheet, columns []string, rows func(write func(...string) error) error) error {
+// writeInventory writes a table of current objects. The table is omitted if the caller may not read them.
+func (p *packer) writeInventory(of sheet, columns []string, rows func(write func(...string) error) error) error {
 	to, err := p.createCSV(of.Name, columns...)
 	if err != nil {
 		return err
 	}
 	err = errors.Join(rows(to.write), to.close())
 	of.Files, of.Rows = to.files, to.total
-	if refusedAs(err, http.StatusForbidden) {
+	if hasStatus(err, http.StatusForbidden) {
 		of.Files, err = nil, to.remove()
 	}
 	p.tables = append(p.tables, of)
 	return err
 }
 
-// each calls a function with each item of a list.
-func each[T any](list iter.Seq2[T, error], do func(*T) error) error {
+// forEach calls a function with each item of a list.
+func forEach[T any](list iter.Seq2[T, error], do func(*T) error) error {
 	for item, err := range list {
 		if err == nil {
 			err = do(&item)
@@ -127,11 +127,11 @@ func each[T any](list iter.Seq2[T, error], do func(*T) error) error {
 	return nil
 }
 
-func (p *packer) people(ctx context.Context) error {
-	return p.state(sheet{Name: "people", Title: "People and their roles", What: "with their state, and how they sign in"},
+func (p *packer) writeUsers(ctx context.Context) error {
+	return p.writeInventory(sheet{Name: "people", Title: "People and their roles", What: "with their state, and how they sign in"},
 		[]string{"id", "name", "display_name", "email", "roles", "status", "identity_provider", "password", "passkeys", "created_at"},
 		func(write func(...string) error) error {
-			return each(p.AllUsers(ctx, nil), func(u *wire.User) error {
+			return forEach(p.AllUsers(ctx, nil), func(u *wire.User) error {
 				p.names[u.ID] = u.Name
 				return write(u.ID, u.Name, u.DisplayName, u.Email, strings.Join(u.Roles, " "), u.Status, u.Issuer, yesNo(u.HasPassword),
 					strconv.Itoa(u.Passkeys), u.CreatedAt)
@@ -146,16 +146,16 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-func (p *packer) applications(ctx context.Context) error {
-	return p.state(sheet{Name: "applications", Title: "Applications and their grants", What: "a row for each context that one may use"},
+func (p *packer) writeApplications(ctx context.Context) error {
+	return p.writeInventory(sheet{Name: "applications", Title: "Applications and their grants", What: "a row for each context that one may use"},
 		[]string{
 			"id", "name", "team", "environment", "status", "context", "encrypt", "decrypt", "decrypt_with_compromised_keys", "created_by", "created_at",
 			"tokens_revoked_at",
 		},
 		func(write func(...string) error) error {
-			return each(p.AllApplications(ctx, nil), func(a *wire.Application) error {
+			return forEach(p.AllApplications(ctx, nil), func(a *wire.Application) error {
 				p.names[a.ID] = a.Name
-				for _, g := range orOne(a.Grants) {
+				for _, g := range atLeastOne(a.Grants) {
 					if err := write(a.ID, a.Name, a.Team, a.Environment, a.Status, g.Context, yesNo(g.Encrypt), yesNo(g.Decrypt), yesNo(g.Compromised),
 						a.CreatedBy, a.CreatedAt, a.TokensRevokedAt); err != nil {
 						return err
@@ -166,50 +166,50 @@ func (p *packer) applications(ctx context.Context) error {
 		})
 }
 
-// orOne returns a list, or an empty item when there is none, so that there is a row.
-func orOne[T any](list []T) []T {
+// atLeastOne returns a list, or an empty item when there is none, so that there is a row.
+func atLeastOne[T any](list []T) []T {
 	if len(list) == 0 {
 		return make([]T, 1)
 	}
 	return list
 }
 
-func (p *packer) keys(ctx context.Context) error {
-	return p.state(sheet{Name: "keys", Title: "Key versions", What: "with their states and dates"},
+func (p *packer) writeKeys(ctx context.Context) error {
+	return p.writeInventory(sheet{Name: "keys", Title: "Key versions", What: "with their states and dates"},
 		[]string{
 			"context", "key", "version", "key_id", "algorithm", "imported", "state", "in_use", "created_at", "deactivated_at", "destroy_at", "destroyed_at",
 			"reason",
 		},
 		func(write func(...string) error) error {
 			versions := func(list iter.Seq2[wire.Version, error]) error {
-				err := each(list, func(v *wire.Version) error {
+				err := forEach(list, func(v *wire.Version) error {
 					return write(v.Context, v.Key, strconv.FormatUint(uint64(v.Version), 10), v.KeyID, v.Algorithm, yesNo(v.Imported), v.State, yesNo(v.Active),
 						v.CreatedAt, v.DeactivatedAt, v.DestroyAt, v.DestroyedAt, v.Reason)
 				})
-				if refusedAs(err, http.StatusNotFound) { // deleted since it was listed
+				if hasStatus(err, http.StatusNotFound) { // deleted since it was listed
 					return nil
 				}
 				return err
 			}
-			err := each(p.AllContexts(ctx, nil), func(c *wire.Context) error { return versions(p.AllContextVersions(ctx, c.Name, nil)) })
+			err := forEach(p.AllContexts(ctx, nil), func(c *wire.Context) error { return versions(p.AllContextVersions(ctx, c.Name, nil)) })
 			if err != nil {
 				return err
 			}
-			return each(p.AllKeys(ctx, nil), func(k *wire.Key) error { return versions(p.AllKeyVersions(ctx, k.Name, nil)) })
+			return forEach(p.AllKeys(ctx, nil), func(k *wire.Key) error { return versions(p.AllKeyVersions(ctx, k.Name, nil)) })
 		})
 }
 
-func (p *packer) approvals(ctx context.Context) error {
-	return p.state(sheet{Name: "approvals", Title: "Approvals", What: "a row for each person who decided; what ended more than 90 days ago can be gone, and is under Decisions"},
+func (p *packer) writeApprovals(ctx context.Context) error {
+	return p.writeInventory(sheet{Name: "approvals", Title: "Approvals", What: "a row for each person who decided; what ended more than 90 days ago can be gone, and is under Decisions"},
 		[]string{
 			"id", "act", "on", "state", "needs", "requester", "requester_id", "reason", "created_at", "decided_at", "person", "person_id", "decision", "at",
 			"their_reason",
 		},
 		func(write func(...string) error) error {
-			return each(p.AllApprovals(ctx, nil), func(a *wire.Approval) error {
-				for _, d := range orOne(a.Decisions) {
-					if err := write(a.ID, a.Act, a.Resource, a.State, strconv.Itoa(a.Required), p.name(a.Requester), a.Requester, a.Reason, a.CreatedAt,
-						a.DecidedAt, p.name(d.User), d.User, decisionOf(&d), d.At, d.Reason); err != nil {
+			return forEach(p.AllApprovals(ctx, nil), func(a *wire.Approval) error {
+				for _, d := range atLeastOne(a.Decisions) {
+					if err := write(a.ID, a.Act, a.Resource, a.State, strconv.Itoa(a.Required), p.displayName(a.Requester), a.Requester, a.Reason, a.CreatedAt,
+						a.DecidedAt, p.displayName(d.User), d.User, decisionOf(&d), d.At, d.Reason); err != nil {
 						return err
 					}
 				}
@@ -229,5 +229,5 @@ func decisionOf(d *wire.ApprovalDecision) string {
 	}
 }
 
-// name returns what somebody is called now, or their id.
-func (p *packer) name(id string) string { return cmp.Or(p.names[id], id) }
+// displayName returns the current name of a user or application, or its ID.
+func (p *packer) displayName(id string) string { return cmp.Or(p.names[id], id) }

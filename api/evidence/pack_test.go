@@ -20,7 +20,7 @@ import (
 
 // tenant is what an appliance says of its people, programs and keys.
 type tenant struct {
-	*appliance
+	*fakeAppliance
 	forbidden bool // people are not for whoever asks
 	away      bool // the approvals do not come
 }
@@ -74,7 +74,7 @@ func (t *tenant) AllKeyVersions(_ context.Context, name string, _ *client.Page) 
 
 func (t *tenant) AllApprovals(context.Context, *client.Page) iter.Seq2[wire.Approval, error] {
 	if t.away {
-		return listOf[wire.Approval](errAway)
+		return listOf[wire.Approval](errUnreachable)
 	}
 	return listOf(nil, wire.Approval{ID: "approval_1", Requester: "user_1", Decisions: []wire.ApprovalDecision{{User: "user_1", Approve: true}}}, wire.Approval{ID: "approval_2"})
 }
@@ -89,7 +89,7 @@ func readSheet(t *testing.T, dir, name string) [][]string {
 }
 
 func TestPack(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 40, "node-2": 1})
+	a := newFakeAppliance(t, map[string]int{"node-1": 40, "node-2": 1})
 	records := []audit.Record{
 		{Action: "user.roles", Subject: "user_1", Resource: "user_2", Result: audit.Started},
 		{Action: "user.roles", Subject: "user_1", Resource: "user_2", Result: audit.Success},
@@ -117,11 +117,11 @@ func TestPack(t *testing.T) {
 	a.nodes["node-1"].size = 40 + len(records)
 	a.sign(t)
 	dir := filepath.Join(t.TempDir(), "pack")
-	if _, err := Pack(t.Context(), &tenant{appliance: a, away: true}, dir, Export{}); !errors.Is(err, errAway) {
+	if _, err := Pack(t.Context(), &tenant{fakeAppliance: a, away: true}, dir, Export{}); !errors.Is(err, errUnreachable) {
 		t.Fatalf("without the approvals: %v", err)
 	}
 	for i := range 2 {
-		m, err := Pack(t.Context(), &tenant{appliance: a, away: i == 1}, dir, Export{})
+		m, err := Pack(t.Context(), &tenant{fakeAppliance: a, away: i == 1}, dir, Export{})
 		if check(t, err); m.Kept != (i == 1) {
 			t.Errorf("run %d: kept %v", i, m.Kept)
 		}
@@ -134,12 +134,12 @@ func TestPack(t *testing.T) {
 			t.Errorf("%s: %d rows, want %d: %v", name, len(got)-1, rows, got)
 		}
 	}
-	refused := ""
+	apiErr := ""
 	for _, row := range readSheet(t, dir, "refused")[1:] {
-		refused += strings.Join(append([]string{row[1]}, row[4:9]...), " ") + "\n"
+		apiErr += strings.Join(append([]string{row[1]}, row[4:9]...), " ") + "\n"
 	}
-	if refused != "shop crypto.decrypt cards denied forbidden \nshop crypto.decrypt-batch cards success decrypt-failed 2 of 3 items\n'=ann context.delete cards started  \n" {
-		t.Errorf("refused:\n%s", refused)
+	if apiErr != "shop crypto.decrypt cards denied forbidden \nshop crypto.decrypt-batch cards success decrypt-failed 2 of 3 items\n'=ann context.delete cards started  \n" {
+		t.Errorf("refused:\n%s", apiErr)
 	}
 	if row := readSheet(t, dir, "people")[1]; row[1] != "'=ann" {
 		t.Errorf("a name is a formula: %v", row)
@@ -167,12 +167,12 @@ func TestPack(t *testing.T) {
 	}
 }
 
-// TestPackOfSomebodyWithFewerRights leaves out what they may not see, and says so.
-func TestPackOfSomebodyWithFewerRights(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 10})
+// TestPackWithLimitedPermissions leaves out what they may not see, and says so.
+func TestPackWithLimitedPermissions(t *testing.T) {
+	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := filepath.Join(t.TempDir(), "pack")
-	_, err := Pack(t.Context(), &tenant{appliance: a, forbidden: true}, dir, Export{})
+	_, err := Pack(t.Context(), &tenant{fakeAppliance: a, forbidden: true}, dir, Export{})
 	check(t, err)
 	text, err := os.ReadFile(filepath.Join(dir, pageName))
 	check(t, err)
@@ -186,7 +186,7 @@ func TestPackOfSomebodyWithFewerRights(t *testing.T) {
 
 // TestNoPackOfLogsThatWereChanged: whoever asks for one is told, and the tables do not lend such logs a good look.
 func TestNoPackOfLogsThatWereChanged(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 10})
+	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := a.export(t, Export{})
 	parts, err := filepath.Glob(filepath.Join(dir, "node-1", "*"+linesSuffix))
@@ -194,7 +194,7 @@ func TestNoPackOfLogsThatWereChanged(t *testing.T) {
 	text, err := os.ReadFile(parts[0])
 	check(t, err)
 	check(t, os.WriteFile(parts[0], []byte(strings.Replace(string(text), "user-pii", "user-pij", 1)), 0o600))
-	if _, err := Pack(t.Context(), &tenant{appliance: a}, dir, Export{}); !errors.Is(err, ErrChanged) {
+	if _, err := Pack(t.Context(), &tenant{fakeAppliance: a}, dir, Export{}); !errors.Is(err, ErrChanged) {
 		t.Errorf("a pack of logs that were changed: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, pageName)); err == nil {
@@ -204,10 +204,10 @@ func TestNoPackOfLogsThatWereChanged(t *testing.T) {
 
 // TestPackOfManyRows has tables of several files, which the page all names.
 func TestPackOfManyRows(t *testing.T) {
-	a := newAppliance(t, map[string]int{"node-1": 10})
+	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := filepath.Join(t.TempDir(), "pack")
-	_, err := Pack(t.Context(), &tenant{appliance: a}, dir, Export{sheetRows: 5})
+	_, err := Pack(t.Context(), &tenant{fakeAppliance: a}, dir, Export{sheetRows: 5})
 	check(t, err)
 	text, err := os.ReadFile(filepath.Join(dir, pageName))
 	check(t, err)
@@ -220,8 +220,8 @@ func TestPackOfManyRows(t *testing.T) {
 
 // TestEveryChangeHasATable: an auditor who counts changes has to find all.
 func TestEveryChangeHasATable(t *testing.T) {
-	for act := range changes {
-		if !slices.ContainsFunc(kinds, func(k kind) bool { return k.has(act) }) {
+	for act := range mutatingActions {
+		if !slices.ContainsFunc(eventTables, func(k eventTable) bool { return k.includes(act) }) {
 			t.Errorf("no table has %s", act)
 		}
 	}

@@ -25,15 +25,15 @@ const (
 
 const tableName = "records"
 
-// record is a line of one node, and the lines that follow it.
-type record struct {
+// recordCursor is the current line of one node, with a reader for the following ones.
+type recordCursor struct {
 	lines *lineReader
 	text  []byte
 	at    time.Time
 }
 
 // next goes on to the next line that is not withheld; io.EOF behind the last one.
-func (r *record) next() error {
+func (r *recordCursor) next() error {
 	for {
 		text, err := r.lines.next()
 		if err != nil {
@@ -41,7 +41,7 @@ func (r *record) next() error {
 		}
 		line, err := new(audit.Chain).Next(text)
 		if err != nil {
-			return fmt.Errorf("%s: %w", r.lines.at, err)
+			return fmt.Errorf("%s: %w", r.lines.position, err)
 		}
 		if !line.Withheld {
 			r.text = text
@@ -51,23 +51,23 @@ func (r *record) next() error {
 	}
 }
 
-// inOrder calls a function with the records of all nodes that are of the time that is wanted, in the order of their times.
-func (x *exporter) inOrder(do func(line []byte) error) (err error) {
-	var all []*record
+// mergeRecords calls a function with the records of all nodes in the exported period, in time order.
+func (x *exporter) mergeRecords(do func(line []byte) error) (err error) {
+	var all []*recordCursor
 	defer func() {
 		for _, r := range all {
 			err = errors.Join(err, r.lines.close())
 		}
 	}()
-	for _, l := range x.m.Logs {
+	for _, l := range x.manifest.Logs {
 		if l.First == 0 {
 			continue
 		}
-		lines, err := x.folder.lines(l.Node)
+		lines, err := x.dir.lines(l.Node)
 		if err != nil {
 			return err
 		}
-		r := &record{lines: lines}
+		r := &recordCursor{lines: lines}
 		if err := r.next(); errors.Is(err, io.EOF) {
 			continue
 		} else if err != nil {
@@ -97,22 +97,22 @@ func (x *exporter) inOrder(do func(line []byte) error) (err error) {
 	return nil
 }
 
-// table writes the records once more, in another form.
-func (x *exporter) table(form Table) error {
+// writeTable writes the records once more, in another form.
+func (x *exporter) writeTable(form Table) error {
 	if form == JSON {
-		return x.asJSON()
+		return x.writeJSONTable()
 	}
-	return x.asCSV()
+	return x.writeCSVTable()
 }
 
-func (x *exporter) asJSON() error {
-	file, err := x.folder.create(tableName + ".json")
+func (x *exporter) writeJSONTable() error {
+	file, err := x.dir.create(tableName + ".json")
 	if err != nil {
 		return err
 	}
 	w := bufio.NewWriter(file)
 	between := "[\n"
-	err = x.inOrder(func(line []byte) error {
+	err = x.mergeRecords(func(line []byte) error {
 		_, err := fmt.Fprintf(w, "%s%s", between, bytes.TrimSuffix(line, []byte("\n")))
 		between = ",\n"
 		return err
@@ -129,22 +129,22 @@ var columns = []string{
 	"in", "out", "batch_items", "result", "code", "cause", "policies", "latency_us", "request_id", "hash",
 }
 
-func (x *exporter) asCSV() error {
+func (x *exporter) writeCSVTable() error {
 	s, err := x.createCSV(tableName, columns...)
 	if err != nil {
 		return err
 	}
-	err = x.inOrder(func(line []byte) error {
+	err = x.mergeRecords(func(line []byte) error {
 		var r wire.AuditRecord
 		if err := json.Unmarshal(line, &r); err != nil {
 			return err
 		}
-		return s.write(cells(&r)...)
+		return s.write(recordCells(&r)...)
 	})
 	return errors.Join(err, s.close())
 }
 
-func cells(r *wire.AuditRecord) []string {
+func recordCells(r *wire.AuditRecord) []string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return []string{
 		r.Time, r.Node, strconv.FormatUint(r.Sequence, 10), r.Tenant, r.Subject, r.Kind, r.Source, r.UserAgent, r.Action, r.Resource, r.Context, r.KeyID,

@@ -15,31 +15,31 @@ const (
 	tileWidth  = checkpoint.TileWidth
 )
 
-// tiles are the parts of one log's tree in a folder. They get there by fetch, which is nil off line.
-type tiles struct {
-	folder folder
-	node   string
-	fetch  func(path string) ([]byte, error)
-	err    error // of the last write
+// tileStore holds the tiles of one log's tree in an export. Missing ones come from fetch, which is nil offline.
+type tileStore struct {
+	dir   exportDir
+	node  string
+	fetch func(path string) ([]byte, error)
+	err   error // of the last write
 }
 
-func (t *tiles) Height() int { return tileHeight }
+func (t *tileStore) Height() int { return tileHeight }
 
-func (t *tiles) name(tile tlog.Tile) string {
-	return t.node + "/" + pathOf(tile)
+func (t *tileStore) name(tile tlog.Tile) string {
+	return t.node + "/" + tilePath(tile)
 }
 
-// pathOf returns the path that C2SP has for a tile: that of the module without the height.
-func pathOf(tile tlog.Tile) string {
+// tilePath returns the path that C2SP has for a tile: that of the module without the height.
+func tilePath(tile tlog.Tile) string {
 	return strings.Replace(tile.Path(), fmt.Sprintf("tile/%d/", tileHeight), "tile/", 1)
 }
 
-func (t *tiles) ReadTiles(list []tlog.Tile) ([][]byte, error) {
+func (t *tileStore) ReadTiles(list []tlog.Tile) ([][]byte, error) {
 	data := make([][]byte, len(list))
 	for i, tile := range list {
 		var err error
-		if data[i], err = t.folder.read(t.name(tile)); err != nil && t.fetch != nil {
-			data[i], err = t.fetch(pathOf(tile))
+		if data[i], err = t.dir.read(t.name(tile)); err != nil && t.fetch != nil {
+			data[i], err = t.fetch(tilePath(tile))
 		}
 		if err != nil {
 			return nil, err
@@ -49,13 +49,13 @@ func (t *tiles) ReadTiles(list []tlog.Tile) ([][]byte, error) {
 }
 
 // SaveTiles gets what was found to be right.
-func (t *tiles) SaveTiles(list []tlog.Tile, data [][]byte) {
+func (t *tileStore) SaveTiles(list []tlog.Tile, data [][]byte) {
 	if t.fetch == nil {
 		return
 	}
 	for i, tile := range list {
-		if _, err := t.folder.Stat(t.name(tile)); err != nil {
-			t.err = errors.Join(t.err, t.folder.write(t.name(tile), data[i]))
+		if _, err := t.dir.Stat(t.name(tile)); err != nil {
+			t.err = errors.Join(t.err, t.dir.write(t.name(tile), data[i]))
 		}
 	}
 }
@@ -63,14 +63,14 @@ func (t *tiles) SaveTiles(list []tlog.Tile, data [][]byte) {
 // signedTree is the tree over a log as a checkpoint signs it.
 type signedTree struct {
 	checkpoint.Checkpoint
-	first  uint64 // the record of the first leaf
-	hashes tlog.HashReader
-	ahead  []tlog.Hash // of whole tiles, from the index at on
-	at     int64
+	first      uint64 // the record of the first leaf
+	hashes     tlog.HashReader
+	cached     []tlog.Hash // of whole tiles, from the index at on
+	cachedFrom int64
 }
 
 // openTree returns the tree of a checkpoint, whose signatures are for the caller to check.
-func openTree(signed []byte, node string, from *tiles) (*signedTree, error) {
+func openTree(signed []byte, node string, from *tileStore) (*signedTree, error) {
 	c, err := checkpoint.Parse(signed)
 	if err != nil {
 		return nil, err
@@ -82,12 +82,12 @@ func openTree(signed []byte, node string, from *tiles) (*signedTree, error) {
 	return &signedTree{Checkpoint: c, first: first, hashes: tlog.TileHashReader(c.Tree, from)}, nil
 }
 
-// end returns the number of the last record in the tree.
-func (t *signedTree) end() uint64 { return t.first + uint64(t.N) - 1 } // #nosec G115 -- a size
+// lastSequence returns the number of the last record in the tree.
+func (t *signedTree) lastSequence() uint64 { return t.first + uint64(t.N) - 1 } // #nosec G115 -- a size
 
 // tile returns the hash over all leaves of a whole tile.
 func (t *signedTree) tile(n int64) (tlog.Hash, error) {
-	if n < t.at || n >= t.at+int64(len(t.ahead)) {
+	if n < t.cachedFrom || n >= t.cachedFrom+int64(len(t.cached)) {
 		// All that share the tile above are read at once.
 		from := n &^ (tileWidth - 1)
 		to := min(from+tileWidth, t.N>>tileHeight)
@@ -99,9 +99,9 @@ func (t *signedTree) tile(n int64) (tlog.Hash, error) {
 		if err != nil {
 			return tlog.Hash{}, err
 		}
-		t.ahead, t.at = hashes, n
+		t.cached, t.cachedFrom = hashes, n
 	}
-	return t.ahead[n-t.at], nil
+	return t.cached[n-t.cachedFrom], nil
 }
 
 // leaves returns the hashes of leaves of one tile.
@@ -113,11 +113,11 @@ func (t *signedTree) leaves(from, to int64) ([]tlog.Hash, error) {
 	return t.hashes.ReadHashes(indexes)
 }
 
-// rootOf returns the hash over the leaves of a whole subtree.
-func rootOf(leaves []tlog.Hash) tlog.Hash {
+// subtreeHash returns the hash over the leaves of a whole subtree.
+func subtreeHash(leaves []tlog.Hash) tlog.Hash {
 	if len(leaves) == 1 {
 		return leaves[0]
 	}
 	half := len(leaves) / 2
-	return tlog.NodeHash(rootOf(leaves[:half]), rootOf(leaves[half:]))
+	return tlog.NodeHash(subtreeHash(leaves[:half]), subtreeHash(leaves[half:]))
 }

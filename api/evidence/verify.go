@@ -61,7 +61,7 @@ type Report struct {
 	// Unproven says in words what cannot be shown by what is here.
 	Unproven []string `json:"unproven"`
 
-	seen bool // the record of the receipt
+	receiptFound bool // the record of the receipt
 }
 
 // Log is what an export has of one node.
@@ -92,12 +92,12 @@ func Verify(dir string, want Check) (*Report, error) {
 			return nil, errReceipt
 		}
 	}
-	f, err := openFolder(dir)
+	f, err := openExportDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // nothing was written
-	m, err := f.manifest()
+	m, err := f.readManifest()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s is no export of audit logs: it has no %s", dir, manifestName)
 	}
@@ -113,56 +113,56 @@ func Verify(dir string, want Check) (*Report, error) {
 		return nil, err
 	}
 	if !m.Complete {
-		r.found(Finding{File: manifestName, Problem: "the export did not come to its end: run the command that makes it again"})
+		r.addFinding(Finding{File: manifestName, Problem: "the export did not come to its end: run the command that makes it again"})
 	}
 	for _, gone := range m.Missing {
-		r.unproven("%s: its log is not here: %s", gone.Node, gone.Reason)
+		r.addUnproven("%s: its log is not here: %s", gone.Node, gone.Reason)
 	}
 	for _, l := range m.Logs {
 		if l.First == 0 {
-			r.unproven("%s: its log had no record of this time, as the appliance said", l.Node)
+			r.addUnproven("%s: its log had no record of this time, as the appliance said", l.Node)
 			continue
 		}
-		c := logCheck{folder: f, report: r, log: l, own: Log{Node: l.Node}}
+		c := logVerifier{dir: f, report: r, declared: l, actual: Log{Node: l.Node}}
 		if l.Node == receipt.Node {
-			c.wanted = receipt
+			c.receipt = receipt
 		}
 		if err := c.run(trusted); err != nil {
 			return nil, fmt.Errorf("log of %s: %w", l.Node, err)
 		}
-		r.Logs = append(r.Logs, c.own)
-		if c.wanted.Sequence > 0 {
-			r.compare(&c)
+		r.Logs = append(r.Logs, c.actual)
+		if c.receipt.Sequence > 0 {
+			r.checkReceipt(&c)
 		}
 	}
-	if want.Receipt != "" && !r.seen {
-		r.found(Finding{Node: receipt.Node, Record: receipt.Sequence, Problem: "the export does not have the log or the time of the receipt"})
+	if want.Receipt != "" && !r.receiptFound {
+		r.addFinding(Finding{Node: receipt.Node, Record: receipt.Sequence, Problem: "the export does not have the log or the time of the receipt"})
 	}
 	return r, nil
 }
 
 var errReceipt = errors.New("a receipt has the form NODE/NUMBER/HASH")
 
-// compare compares a receipt with the record that has its number.
-func (r *Report) compare(c *logCheck) {
-	switch at := c.wanted; {
+// checkReceipt compares a receipt with the record that has its number.
+func (r *Report) checkReceipt(c *logVerifier) {
+	switch at := c.receipt; {
 	case c.hash == audit.Receipt{}.Hash:
 		return
 	case c.hash != at.Hash:
-		r.found(Finding{Node: at.Node, Record: at.Sequence, Problem: "the receipt is that of another record than the one that stands here: one of the two is not what the appliance gave out"})
+		r.addFinding(Finding{Node: at.Node, Record: at.Sequence, Problem: "the receipt is that of another record than the one that stands here: one of the two is not what the appliance gave out"})
 	default:
 		r.Record = c.text
 	}
-	r.seen = true
+	r.receiptFound = true
 }
 
 // OK reports whether nothing was found.
 func (r *Report) OK() bool { return len(r.Findings) == 0 }
 
-func (r *Report) found(f Finding) { r.Findings = append(r.Findings, f) }
+func (r *Report) addFinding(f Finding) { r.Findings = append(r.Findings, f) }
 
 // checkFiles compares the files that have no lines with the manifest.
-func (r *Report) checkFiles(f folder, unfinished bool) error {
+func (r *Report) checkFiles(f exportDir, unfinished bool) error {
 	names, err := f.files()
 	if err != nil {
 		return err
@@ -174,26 +174,26 @@ func (r *Report) checkFiles(f folder, unfinished bool) error {
 	for _, name := range slices.Sorted(maps.Keys(r.Manifest.Files)) {
 		switch sum, there := sums[name]; {
 		case !there:
-			r.found(Finding{File: name, Problem: "the file is missing"})
+			r.addFinding(Finding{File: name, Problem: "the file is missing"})
 		case sum != r.Manifest.Files[name]:
-			r.found(Finding{File: name, Problem: "the file was changed"})
+			r.addFinding(Finding{File: name, Problem: "the file was changed"})
 		}
 	}
 	for _, name := range names {
 		_, listed := r.Manifest.Files[name]
 		if !listed && name != manifestName && !r.Manifest.hasLines(name) && r.Manifest.Complete && !unfinished {
-			r.unproven("%s: the export does not have this file: somebody put it there", name)
+			r.addUnproven("%s: the export does not have this file: somebody put it there", name)
 		}
 	}
 	return nil
 }
 
 // readPolicy returns who signs. It is nil when nobody does.
-func (r *Report) readPolicy(f folder, text []byte) (*checkpoint.Policy, error) {
+func (r *Report) readPolicy(f exportDir, text []byte) (*checkpoint.Policy, error) {
 	if text == nil {
 		var err error
 		if text, err = f.read(policyName); errors.Is(err, fs.ErrNotExist) {
-			r.unproven("the nodes did not sign their logs when the export was made, so somebody who could write a node's files can have written its log " +
+			r.addUnproven("the nodes did not sign their logs when the export was made, so somebody who could write a node's files can have written its log " +
 				"anew from some record on")
 			return nil, nil
 		} else if err != nil {
@@ -203,16 +203,16 @@ func (r *Report) readPolicy(f folder, text []byte) (*checkpoint.Policy, error) {
 	}
 	policy, err := checkpoint.ParsePolicy(text)
 	if err != nil && r.Own {
-		r.found(Finding{File: policyName, Problem: err.Error()})
+		r.addFinding(Finding{File: policyName, Problem: err.Error()})
 		return nil, nil
 	}
 	r.PolicySum = fmt.Sprintf("%x", sha256.Sum256(text))
-	r.lacks(text)
+	r.checkPolicyNodes(text)
 	return policy, err
 }
 
-// lacks names the nodes that a policy knows and the export does not.
-func (r *Report) lacks(policy []byte) {
+// checkPolicyNodes reports the nodes that are in the policy but not in the export.
+func (r *Report) checkPolicyNodes(policy []byte) {
 	known := map[string]bool{}
 	for _, l := range r.Manifest.Logs {
 		known[l.Node] = true
@@ -225,12 +225,12 @@ func (r *Report) lacks(policy []byte) {
 		origin, _, _ := strings.Cut(key, "+")
 		if parts := strings.Split(origin, "/"); isLog && len(parts) > 2 && !known[parts[2]] {
 			known[parts[2]] = true
-			r.unproven("%s: its log is not here, and the policy has its keys: the node was removed from the cluster, or its log from the export", parts[2])
+			r.addUnproven("%s: its log is not here, and the policy has its keys: the node was removed from the cluster, or its log from the export", parts[2])
 		}
 	}
 }
 
-func (r *Report) unproven(format string, args ...any) {
+func (r *Report) addUnproven(format string, args ...any) {
 	r.Unproven = append(r.Unproven, fmt.Sprintf(format, args...))
 }
 
@@ -267,7 +267,7 @@ func (r *Report) String() string {
 	switch {
 	case r.Record != nil:
 		fmt.Fprintf(&b, "record of the receipt: %s\n", r.Record)
-	case r.seen && r.OK():
+	case r.receiptFound && r.OK():
 		b.WriteString("record of the receipt: it is here, and only its hash is shown\n")
 	}
 	if r.OK() {

@@ -25,8 +25,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// begun is the time of the first record of each log. One follows each minute.
-var begun = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+// startTime is the time of the first record of each log. One follows each minute.
+var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func check(t testing.TB, err error) {
 	t.Helper()
@@ -35,8 +35,8 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// appliance is some nodes with real logs that their notaries sign, without the network between.
-type appliance struct {
+// fakeAppliance is some nodes with real logs that their notaries sign, without the network between.
+type fakeAppliance struct {
 	nodes  map[string]*node
 	tenant string // who asks; empty sees all
 	away   string // a node that does not answer
@@ -54,10 +54,10 @@ type node struct {
 	notary *notary.Notary
 }
 
-// newAppliance makes nodes whose logs have so many records each.
-func newAppliance(t testing.TB, sizes map[string]int) *appliance {
+// newFakeAppliance makes nodes whose logs have so many records each.
+func newFakeAppliance(t testing.TB, sizes map[string]int) *fakeAppliance {
 	t.Helper()
-	a := &appliance{nodes: map[string]*node{}}
+	a := &fakeAppliance{nodes: map[string]*node{}}
 	for name, size := range sizes {
 		n := &node{size: size}
 		a.nodes[name] = n
@@ -92,7 +92,7 @@ func newAppliance(t testing.TB, sizes map[string]int) *appliance {
 }
 
 // witnesses are the other nodes.
-func (a *appliance) witnesses(t testing.TB, n *node) (list []notary.Witness) {
+func (a *fakeAppliance) witnesses(t testing.TB, n *node) (list []notary.Witness) {
 	for name, other := range a.nodes {
 		if other != n {
 			cosigner, err := checkpoint.NewCosigner(checkpoint.Origin("bank", name)+"/witness", other.config.Cosigner)
@@ -108,7 +108,7 @@ func (n *node) append(t testing.TB, count int) {
 	for range count {
 		i := n.log.Status().Sequence
 		_, err := n.log.Append(&audit.Record{
-			Time: begun.Add(time.Duration(i) * time.Minute), Tenant: fmt.Sprint("tenant-", i%3), Subject: "app_1", Action: "crypto.encrypt",
+			Time: startTime.Add(time.Duration(i) * time.Minute), Tenant: fmt.Sprint("tenant-", i%3), Subject: "app_1", Action: "crypto.encrypt",
 			Context: "user-pii", In: int(i), Result: audit.Success,
 		})
 		check(t, err)
@@ -116,7 +116,7 @@ func (n *node) append(t testing.TB, count int) {
 }
 
 // sign has the notaries sign all that is in the logs, and each other.
-func (a *appliance) sign(t testing.TB) {
+func (a *fakeAppliance) sign(t testing.TB) {
 	t.Helper()
 	for _, n := range a.nodes {
 		if n.notary == nil {
@@ -143,16 +143,16 @@ func (a *appliance) sign(t testing.TB) {
 	}
 }
 
-var errAway = errors.New("the connection is gone")
+var errUnreachable = errors.New("the connection is gone")
 
-func (a *appliance) asked() error {
+func (a *fakeAppliance) asked() error {
 	if a.calls++; a.calls == a.failAt {
-		return errAway
+		return errUnreachable
 	}
 	return nil
 }
 
-func (a *appliance) AuditLogs(ctx context.Context, from, to time.Time) (answer wire.AuditLogsResponse, err error) {
+func (a *fakeAppliance) AuditLogs(ctx context.Context, from, to time.Time) (answer wire.AuditLogsResponse, err error) {
 	for _, name := range slices.Sorted(maps.Keys(a.nodes)) {
 		if name == a.away {
 			answer.Missing = append(answer.Missing, wire.AuditMissing{Node: name, Reason: "it does not answer"})
@@ -167,7 +167,7 @@ func (a *appliance) AuditLogs(ctx context.Context, from, to time.Time) (answer w
 	return answer, a.asked()
 }
 
-func (a *appliance) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte, error) {
+func (a *fakeAppliance) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte, error) {
 	lines, err := a.nodes[q.Node].log.Lines(ctx, audit.LinesQuery{After: q.After, Last: q.Last, Tenant: a.tenant})
 	return lines, cmp.Or(a.asked(), err)
 }
@@ -180,14 +180,14 @@ func answerOf(file []byte, err error) ([]byte, error) {
 	return file, err
 }
 
-func (a *appliance) AuditFile(_ context.Context, name, path string) ([]byte, error) {
+func (a *fakeAppliance) AuditFile(_ context.Context, name, path string) ([]byte, error) {
 	if err := a.asked(); err != nil {
 		return nil, err
 	}
 	return answerOf(a.nodes[name].notary.File(path))
 }
 
-func (a *appliance) ProveRecord(ctx context.Context, receipt string) ([]byte, error) {
+func (a *fakeAppliance) ProveRecord(ctx context.Context, receipt string) ([]byte, error) {
 	of, err := audit.ParseReceipt(receipt)
 	if err != nil {
 		return nil, err
@@ -195,7 +195,7 @@ func (a *appliance) ProveRecord(ctx context.Context, receipt string) ([]byte, er
 	return answerOf(a.nodes[of.Node].notary.Prove(ctx, of))
 }
 
-func (a *appliance) AuditPolicy(context.Context) ([]byte, error) {
+func (a *fakeAppliance) AuditPolicy(context.Context) ([]byte, error) {
 	var nodes []checkpoint.Node
 	for _, name := range slices.Sorted(maps.Keys(a.nodes)) {
 		if a.nodes[name].notary == nil {
@@ -207,8 +207,8 @@ func (a *appliance) AuditPolicy(context.Context) ([]byte, error) {
 	return checkpoint.ClusterPolicy(nodes, nil)
 }
 
-// keep has a keeper do one round.
-func keep(t testing.TB, k *audit.Keeper) {
+// runRetention has a keeper do one round.
+func runRetention(t testing.TB, k *audit.Keeper) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer stop()

@@ -16,9 +16,9 @@ type Question struct {
 	Consequence string // of the choice
 	Default     string // what no answer means; empty for a question that needs one
 	// Choices are all answers that there are, or the usual ones; nil for any text.
-	Choices []string
-	settled []string // settings of the configuration file with which nobody needs to ask
-	set     func(in *wire.FirstRun, text string)
+	Choices    []string
+	configKeys []string // settings of the configuration file with which nobody needs to ask
+	set        func(in *wire.FirstRun, text string)
 }
 
 // Custodians is the question whose answer can also be the text of a ceremony.pem.
@@ -50,28 +50,28 @@ func Settings(p wire.SetupPlace) []Question {
 	return slices.DeleteFunc([]Question{
 		{
 			Answer: "config.cluster.name", Name: "Name of this node", Consequence: "People see it in lists.", Default: p.Host,
-			settled: []string{"cluster.name"}, set: setting("cluster.name"),
+			configKeys: []string{"cluster.name"}, set: configSetter("cluster.name"),
 		},
 		{
 			Answer: "config.cluster", Name: "Address for other nodes",
 			Consequence: "They reach this one there, and can join. 'none' keeps it alone.",
-			Default:     p.Host + ":8444", settled: []string{"cluster.listen", "cluster.advertise"},
+			Default:     p.Host + ":8444", configKeys: []string{"cluster.listen", "cluster.advertise"},
 			set: func(in *wire.FirstRun, text string) {
 				if text == "none" {
 					text = ""
 				}
-				setting("cluster.advertise")(in, text)
+				configSetter("cluster.advertise")(in, text)
 				if text != "" {
 					text = "0.0.0.0:" + text[strings.LastIndex(text, ":")+1:]
 				}
-				setting("cluster.listen")(in, text)
+				configSetter("cluster.listen")(in, text)
 			},
 		},
 		{
 			Answer: "config.hsm", Name: "Token",
 			Consequence: "The PKCS#11 module of your HSM, which holds the keys; the node finds its PIN in /etc/credstore or in the file that hsm.pin_file of its " +
 				"configuration names. 'softhsm' makes a token in software: whoever copies the disk has the keys.",
-			Default: "softhsm", settled: []string{"hsm.module", "hsm.softhsm_dir"},
+			Default: "softhsm", configKeys: []string{"hsm.module", "hsm.softhsm_dir"},
 			set: func(in *wire.FirstRun, text string) {
 				if in.Config["hsm"] = map[string]any{"softhsm_dir": filepath.Join(p.DataDir, "token")}; text != "softhsm" {
 					in.Config["hsm"] = map[string]any{"module": text, "token_label": "cryptoserve"}
@@ -81,17 +81,17 @@ func Settings(p wire.SetupPlace) []Question {
 		{
 			Answer: "config.fips", Name: "FIPS mode",
 			Consequence: "disabled, preferred (approved algorithms wherever the appliance chooses) or enabled (no others at all).",
-			Default:     "disabled", Choices: []string{"disabled", "preferred", "enabled"}, settled: []string{"fips.mode"}, set: setting("fips.mode"),
+			Default:     "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
 		},
 		{
 			Answer: "config.backup", Name: "Directory for backups", Consequence: "One on this machine is lost with it.",
-			Default: filepath.Join(p.DataDir, "backups"), settled: []string{"backup.targets"},
+			Default: filepath.Join(p.DataDir, "backups"), configKeys: []string{"backup.targets"},
 			set: func(in *wire.FirstRun, text string) {
 				in.Config["backup"] = map[string]any{"targets": []any{map[string]any{"name": "first", "directory": text}}}
 			},
 		},
 	}, func(q Question) bool {
-		return slices.ContainsFunc(q.settled, func(name string) bool { return slices.Contains(p.Said, name) })
+		return slices.ContainsFunc(q.configKeys, func(name string) bool { return slices.Contains(p.Said, name) })
 	})
 }
 
@@ -101,8 +101,8 @@ func New() wire.FirstRun { return wire.FirstRun{Version: 1, Config: map[string]a
 // Take puts an answer into in.
 func (q *Question) Take(in *wire.FirstRun, text string) { q.set(in, text) }
 
-// setting returns what keeps an answer as a setting of the node, such as "hsm.pin_file". An empty one is left out.
-func setting(name string) func(*wire.FirstRun, string) {
+// configSetter returns what keeps an answer as a setting of the node, such as "hsm.pin_file". An empty one is left out.
+func configSetter(name string) func(*wire.FirstRun, string) {
 	return func(in *wire.FirstRun, text string) {
 		place, path := in.Config, strings.Split(name, ".")
 		for _, part := range path[:len(path)-1] {

@@ -16,13 +16,13 @@ import (
 type Option func(*options)
 
 type options struct {
-	bound            []byte
+	associatedData   []byte
 	usage, algorithm string
 }
 
 // Bind ties a ciphertext to data that is stored elsewhere, such as the id of its row: it opens only with the same. Cryptographers call it associated
 // data. It is not secret.
-func Bind(data []byte) Option { return func(o *options) { o.bound = data } }
+func Bind(data []byte) Option { return func(o *options) { o.associatedData = data } }
 
 // Usage has the appliance choose the algorithm: "at_rest", "in_transit", "in_use" or "streaming". It is for encrypting.
 func Usage(usage string) Option { return func(o *options) { o.usage = usage } }
@@ -30,7 +30,7 @@ func Usage(usage string) Option { return func(o *options) { o.usage = usage } }
 // Algorithm names one that the context allows besides its own. It is for encrypting.
 func Algorithm(name string) Option { return func(o *options) { o.algorithm = name } }
 
-func optionsOf(with []Option) options {
+func applyOptions(with []Option) options {
 	var o options
 	for _, option := range with {
 		option(&o)
@@ -40,24 +40,24 @@ func optionsOf(with []Option) options {
 
 // Encrypt returns the ciphertext of bytes, which holds all that Decrypt needs besides the context.
 func (a *App) Encrypt(ctx context.Context, contextName string, plaintext []byte, with ...Option) ([]byte, error) {
-	return a.encrypt(ctx, contextName, plaintext, optionsOf(with))
+	return a.encrypt(ctx, contextName, plaintext, applyOptions(with))
 }
 
 func (a *App) encrypt(ctx context.Context, contextName string, plaintext []byte, o options) ([]byte, error) {
-	answer, err := a.client.Encrypt(ctx, wire.EncryptRequest{
-		Context: contextName, Plaintext: plaintext, AssociatedData: o.bound, Usage: o.usage, Algorithm: o.algorithm,
+	resp, err := a.client.Encrypt(ctx, wire.EncryptRequest{
+		Context: contextName, Plaintext: plaintext, AssociatedData: o.associatedData, Usage: o.usage, Algorithm: o.algorithm,
 	})
-	return answer.Ciphertext, explain(err)
+	return resp.Ciphertext, withHint(err)
 }
 
 // Decrypt opens what Encrypt, Seal, the command line or another SDK made.
 func (a *App) Decrypt(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
-	return a.decrypt(ctx, contextName, ciphertext, optionsOf(with))
+	return a.decrypt(ctx, contextName, ciphertext, applyOptions(with))
 }
 
 func (a *App) decrypt(ctx context.Context, contextName string, ciphertext []byte, o options) ([]byte, error) {
-	answer, err := a.client.Decrypt(ctx, wire.DecryptRequest{Context: contextName, Ciphertext: ciphertext, AssociatedData: o.bound})
-	return answer.Plaintext, explain(err)
+	resp, err := a.client.Decrypt(ctx, wire.DecryptRequest{Context: contextName, Ciphertext: ciphertext, AssociatedData: o.associatedData})
+	return resp.Plaintext, withHint(err)
 }
 
 // EncryptText returns the ciphertext of a text in base64, for a column or a file of text.
@@ -66,13 +66,13 @@ func (a *App) EncryptText(ctx context.Context, contextName, text string, with ..
 	return base64.StdEncoding.EncodeToString(sealed), err
 }
 
-var errNotText = errors.New("sdk: the ciphertext is not base64: EncryptText makes such texts, and Decrypt takes bytes")
+var errNotBase64 = errors.New("sdk: the ciphertext is not base64: EncryptText makes such texts, and Decrypt takes bytes")
 
 // DecryptText opens what EncryptText made.
 func (a *App) DecryptText(ctx context.Context, contextName, ciphertext string, with ...Option) (string, error) {
 	frame, err := base64.StdEncoding.DecodeString(ciphertext)
 	if err != nil {
-		return "", errNotText
+		return "", errNotBase64
 	}
 	text, err := a.Decrypt(ctx, contextName, frame, with...)
 	return string(text), err
@@ -106,19 +106,19 @@ func (a *App) DecryptJSON(ctx context.Context, contextName string, ciphertext []
 
 // EncryptStream encrypts data of any size from src to dst in constant memory.
 func (a *App) EncryptStream(ctx context.Context, contextName string, dst io.Writer, src io.Reader, with ...Option) error {
-	_, _, err := a.client.EncryptTo(ctx, dst, contextName, optionsOf(with).bound, src)
-	return explainStream(err)
+	_, _, err := a.client.EncryptTo(ctx, dst, contextName, applyOptions(with).associatedData, src)
+	return withStreamHint(err)
 }
 
 // DecryptStream opens what EncryptStream made. When it fails, dst may have got the beginning of the plaintext: throw it away.
 func (a *App) DecryptStream(ctx context.Context, contextName string, dst io.Writer, src io.Reader, with ...Option) error {
-	_, _, err := a.client.DecryptTo(ctx, dst, contextName, optionsOf(with).bound, src)
-	return explainStream(err)
+	_, _, err := a.client.DecryptTo(ctx, dst, contextName, applyOptions(with).associatedData, src)
+	return withStreamHint(err)
 }
 
-func explainStream(err error) error {
+func withStreamHint(err error) error {
 	if errors.Is(err, client.ErrCut) {
-		return &advised{err, "throw away what was written, and begin again"}
+		return &hintError{err, "throw away what was written, and begin again"}
 	}
-	return explain(err)
+	return withHint(err)
 }

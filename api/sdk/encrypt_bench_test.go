@@ -13,11 +13,11 @@ import (
 // BenchmarkEncrypt measures what this package adds to a request: "sdk" less "raw", which sends the same bytes and reads the answer. There is no
 // network in either.
 func BenchmarkEncrypt(b *testing.B) {
-	const answer = `{"ciphertext":"AAECAwQFBgcICQ==","algorithm":"AES-256-GCM","key_id":"key_user-pii_0123456789abcdef","format":4,"warnings":[]}`
+	const resp = `{"ciphertext":"AAECAwQFBgcICQ==","algorithm":"AES-256-GCM","key_id":"key_user-pii_0123456789abcdef","format":4,"warnings":[]}`
 	node := roundTrip(func(r *http.Request) (*http.Response, error) {
 		_, err := io.Copy(io.Discard, r.Body)
 		return &http.Response{
-			StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(answer)), Request: r,
+			StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(resp)), Request: r,
 		}, err
 	})
 	message := make([]byte, 32)

@@ -25,8 +25,9 @@ var hashes = map[algs.Name]func() hash.Hash{
 	algs.SHA3_512:   func() hash.Hash { return sha3.New512() },
 }
 
-// linked are not in the standard library. They are there if the program imports golang.org/x/crypto/blake2b, so that the SDK needs no other module.
-var linked = map[algs.Name]crypto.Hash{algs.BLAKE2b256: crypto.BLAKE2b_256, algs.BLAKE2b512: crypto.BLAKE2b_512}
+// linkedHashes are not in the standard library. They are available if the program imports golang.org/x/crypto/blake2b,
+// so that the SDK needs no other module.
+var linkedHashes = map[algs.Name]crypto.Hash{algs.BLAKE2b256: crypto.BLAKE2b_256, algs.BLAKE2b512: crypto.BLAKE2b_512}
 
 var errNotLinked = errors.New(`sdk: Go's standard library has no BLAKE2b: add import _ "golang.org/x/crypto/blake2b" to the program`)
 
@@ -42,7 +43,7 @@ func NewHash(algorithm string) (hash.Hash, error) {
 	if make := hashes[name]; make != nil {
 		return make(), nil
 	}
-	if h, known := linked[name]; known {
+	if h, known := linkedHashes[name]; known {
 		if !h.Available() {
 			return nil, errNotLinked
 		}

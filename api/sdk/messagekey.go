@@ -16,27 +16,27 @@ import (
 //	head  = header length (2) || header (JSON) || KEM ciphertext, if the header has "kem_ct_len"
 //	frame = head || nonce (12) || ciphertext || tag (16)
 const (
-	lengthBytes = 2
-	nonceBytes  = 12
-	tagBytes    = 16
-	maxHeader   = 4096
+	lengthBytes    = 2
+	nonceBytes     = 12
+	tagBytes       = 16
+	maxHeaderBytes = 4096
 )
 
-var errFrame = errors.New("sdk: the bytes are no ciphertext of CryptoServe")
+var errInvalidFrame = errors.New("sdk: the bytes are no ciphertext of CryptoServe")
 
 // messageKey seals and opens the messages whose frames begin with its head. Goroutines may share it.
 type messageKey struct {
-	head    []byte
-	prefix  int // bytes of the head that are authenticated: length and header
-	aead    cipher.AEAD
-	expires time.Time
-	left    atomic.Int64 // messages
+	head      []byte
+	prefixLen int // bytes of the head that are authenticated: length and header
+	aead      cipher.AEAD
+	expires   time.Time
+	remaining atomic.Int64 // messages
 }
 
 func newMessageKey(head, key []byte, messages int, expires time.Time) (*messageKey, error) {
-	prefix, ok := prefixOf(head)
+	prefix, ok := framePrefixLen(head)
 	if !ok {
-		return nil, errFrame
+		return nil, errInvalidFrame
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -46,46 +46,46 @@ func newMessageKey(head, key []byte, messages int, expires time.Time) (*messageK
 	if err != nil {
 		return nil, fmt.Errorf("sdk: the message key: %w", err)
 	}
-	k := &messageKey{head: head, prefix: prefix, aead: aead, expires: expires}
-	k.left.Store(int64(messages))
+	k := &messageKey{head: head, prefixLen: prefix, aead: aead, expires: expires}
+	k.remaining.Store(int64(messages))
 	return k, nil
 }
 
-// take uses up one of the key's messages, unless there is none left or its time is over.
-func (k *messageKey) take(now time.Time) bool {
-	return k != nil && now.Before(k.expires) && k.left.Add(-1) >= 0
+// tryUse consumes one of the key's messages, unless none is left or the key has expired.
+func (k *messageKey) tryUse(now time.Time) bool {
+	return k != nil && now.Before(k.expires) && k.remaining.Add(-1) >= 0
 }
 
 func (k *messageKey) seal(plaintext, associated []byte) []byte {
 	frame := make([]byte, len(k.head), len(k.head)+nonceBytes+len(plaintext)+tagBytes)
 	copy(frame, k.head)
-	return k.aead.Seal(frame, nil, plaintext, k.authenticated(associated)) //nolint:gosec // nil has the cipher draw a random nonce
+	return k.aead.Seal(frame, nil, plaintext, k.additionalData(associated)) //nolint:gosec // nil has the cipher draw a random nonce
 }
 
 // open takes what follows the head.
 func (k *messageKey) open(body, associated []byte) ([]byte, error) {
-	return k.aead.Open(nil, nil, body, k.authenticated(associated))
+	return k.aead.Open(nil, nil, body, k.additionalData(associated))
 }
 
-func (k *messageKey) authenticated(associated []byte) []byte {
-	prefix := k.head[:k.prefix:k.prefix]
+func (k *messageKey) additionalData(associated []byte) []byte {
+	prefix := k.head[:k.prefixLen:k.prefixLen]
 	if len(associated) == 0 {
 		return prefix
 	}
 	return append(prefix, associated...)
 }
 
-func prefixOf(frame []byte) (int, bool) {
+func framePrefixLen(frame []byte) (int, bool) {
 	if len(frame) < lengthBytes {
 		return 0, false
 	}
 	n := lengthBytes + int(binary.BigEndian.Uint16(frame))
-	return n, n <= lengthBytes+maxHeader && n <= len(frame)
+	return n, n <= lengthBytes+maxHeaderBytes && n <= len(frame)
 }
 
-// split returns the head of a frame and what follows it. It reports false for frames that have no message key: streams, and formats before 4.
-func split(frame []byte) (head, body []byte, ok bool) {
-	n, ok := prefixOf(frame)
+// splitFrame returns the head of a frame and what follows it. It reports false for frames that have no message key: streams, and formats before 4.
+func splitFrame(frame []byte) (head, body []byte, ok bool) {
+	n, ok := framePrefixLen(frame)
 	if !ok {
 		return nil, nil, false
 	}

@@ -34,7 +34,7 @@ type Config struct {
 // App is a program with its tokens. Goroutines may share it.
 type App struct {
 	client *client.Client
-	lent   lentKeys
+	keys   keyCache
 	now    func() time.Time
 }
 
@@ -42,22 +42,22 @@ type App struct {
 func Open(ctx context.Context, cfg Config) (*App, error) {
 	cfg.Environment = cmp.Or(cfg.Environment, "development")
 	if cfg.Client.Token == nil {
-		if err := cfg.findTokens(ctx); err != nil {
-			return nil, fmt.Errorf("sdk: open %s: %w", cmp.Or(cfg.Name, "the program"), explain(err))
+		if err := cfg.resolveCredentials(ctx); err != nil {
+			return nil, fmt.Errorf("sdk: open %s: %w", cmp.Or(cfg.Name, "the program"), withHint(err))
 		}
 	}
 	c, err := client.New(cfg.Client)
 	if err != nil {
 		return nil, err
 	}
-	return &App{client: c, now: time.Now, lent: lentKeys{seal: map[string]*lessor{}, open: map[string]*lessor{}}}, nil
+	return &App{client: c, now: time.Now, keys: keyCache{seal: map[string]*keySlot{}, open: map[string]*keySlot{}}}, nil
 }
 
 // Client has every call of the API, with the tokens of the program.
 func (a *App) Client() *client.Client { return a.client }
 
-// findTokens fills in the client's server, CA and tokens.
-func (c *Config) findTokens(ctx context.Context) error {
+// resolveCredentials fills in the client's server, CA and tokens.
+func (c *Config) resolveCredentials(ctx context.Context) error {
 	if c.Name == "" && cmp.Or(c.TokenFile, os.Getenv("CRYPTOSERVE_TOKEN_FILE")) == "" {
 		return errors.New("a program needs a Name or a TokenFile")
 	}
@@ -85,7 +85,7 @@ func (c *Config) findTokens(ctx context.Context) error {
 		return err
 	}
 	if path != "" {
-		err := c.use(ctx, path, login)
+		err := c.useTokenFile(ctx, path, login)
 		if named || login == nil || !errors.Is(err, client.ErrUnauthenticated) {
 			return err
 		}
@@ -95,27 +95,27 @@ func (c *Config) findTokens(ctx context.Context) error {
 	return c.register(ctx, store, login)
 }
 
-// use takes the tokens of a file, and makes sure that they are good for some time yet.
-func (c *Config) use(ctx context.Context, path string, login *credentials.Session) error {
+// useTokenFile takes the tokens from a file, and refreshes them if they are about to expire.
+func (c *Config) useTokenFile(ctx context.Context, path string, login *credentials.Session) error {
 	s, err := credentials.LoadApp(path)
 	if err != nil {
-		return fmt.Errorf("the file of tokens: %w", explainFile(err))
+		return fmt.Errorf("the file of tokens: %w", withFileHint(err))
 	}
 	if login != nil && login.CA != s.CA && sameCluster(cmp.Or(c.Client.Server, s.Server), login.Server) {
 		s.CA += "\n" + login.CA // the appliance may have been set up anew since
 	}
-	c.reach(s.Server, strings.TrimSpace(s.CA))
+	c.applySavedServer(s.Server, strings.TrimSpace(s.CA))
 	if login != nil {
-		c.reach(login.Server, login.CA)
+		c.applySavedServer(login.Server, login.CA)
 	}
 	if c.Client.Server == "" {
 		return errors.New("no server is named: set CRYPTOSERVE_SERVER to https://HOST:8443")
 	}
-	renewing, err := client.New(c.Client)
+	refreshClient, err := client.New(c.Client)
 	if err != nil {
 		return err
 	}
-	source, err := client.NewTokenFile(renewing, path)
+	source, err := client.NewTokenFile(refreshClient, path)
 	if err != nil {
 		return err
 	}
@@ -126,8 +126,8 @@ func (c *Config) use(ctx context.Context, path string, login *credentials.Sessio
 	return nil
 }
 
-// reach takes a saved server unless one is named, and its CA if it is the one.
-func (c *Config) reach(server, ca string) {
+// applySavedServer uses a saved server unless one is configured, and its CA if it is the same cluster.
+func (c *Config) applySavedServer(server, ca string) {
 	if c.Client.Server == "" {
 		c.Client.Server = server
 	}
@@ -145,7 +145,7 @@ func (c *Config) register(ctx context.Context, store credentials.Store, login *c
 	case login.Expired(time.Now()):
 		return errors.New("it has no tokens, and your session has ended: run 'cryptoserve login'")
 	}
-	c.reach(login.Server, login.CA)
+	c.applySavedServer(login.Server, login.CA)
 	if !sameCluster(c.Client.Server, login.Server) {
 		return errors.New("it has no tokens, and your session is one of another server: run 'cryptoserve login --server " + c.Client.Server + "'")
 	}
@@ -155,32 +155,32 @@ func (c *Config) register(ctx context.Context, store credentials.Store, login *c
 	}
 	defer func() { _ = lock.Close() }()
 	if path := c.findTokenFile(store); path != "" {
-		if err := c.use(ctx, path, login); !errors.Is(err, client.ErrUnauthenticated) {
+		if err := c.useTokenFile(ctx, path, login); !errors.Is(err, client.ErrUnauthenticated) {
 			return err
 		}
 	}
 	own := c.Client
 	own.Token = client.StaticToken(login.Token)
-	asked, err := client.New(own)
+	sessionClient, err := client.New(own)
 	if err != nil {
 		return err
 	}
-	made, err := asked.Register(ctx, wire.RegisterRequest{
+	registered, err := sessionClient.Register(ctx, wire.RegisterRequest{
 		AppName: c.Name, Team: c.Team, Environment: c.Environment, Contexts: c.Contexts, Description: c.Description,
 	})
 	if err != nil {
 		return err
 	}
 	s := credentials.App{
-		AppID: made.AppID, AppName: c.Name, Environment: c.Environment, AccessToken: made.AccessToken, RefreshToken: made.RefreshToken,
-		Server: withNodes(c.Client.Server, made.Servers), CA: string(client.Certificates(c.Client.CA)),
+		AppID: registered.AppID, AppName: c.Name, Environment: c.Environment, AccessToken: registered.AccessToken, RefreshToken: registered.RefreshToken,
+		Server: withNodes(c.Client.Server, registered.Servers), CA: string(client.Certificates(c.Client.CA)),
 	}
 	path, err := saveTokens(store, &s)
 	if err != nil {
 		return fmt.Errorf("save its tokens: %w", err)
 	}
 	c.Client.Server = s.Server
-	return c.use(ctx, path, login)
+	return c.useTokenFile(ctx, path, login)
 }
 
 // withNodes adds the nodes that are not in a list of servers yet.

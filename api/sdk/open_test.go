@@ -23,8 +23,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// node registers programs and refreshes their tokens as a node does, and encrypts to what it is given.
-type node struct {
+// fakeNode registers programs and refreshes their tokens as a node does, and encrypts to what it is given.
+type fakeNode struct {
 	t      *testing.T
 	server *httptest.Server
 
@@ -33,13 +33,13 @@ type node struct {
 	refreshed  int
 	life       time.Duration // of access tokens
 	ended      bool          // refresh tokens before the last registration count no more
-	refused    func()        // before an ended refresh token is refused
+	apiErr     func()        // before an ended refresh token is refused
 	nodes      []string
 }
 
-func newNode(t *testing.T) *node {
+func newFakeNode(t *testing.T) *fakeNode {
 	t.Helper()
-	n := &node{t: t, life: time.Hour}
+	n := &fakeNode{t: t, life: time.Hour}
 	n.server = httptest.NewTLSServer(n)
 	t.Cleanup(n.server.Close)
 	t.Setenv("CRYPTOSERVE_HOME", filepath.Join(t.TempDir(), "home"))
@@ -49,12 +49,12 @@ func newNode(t *testing.T) *node {
 	return n
 }
 
-func (n *node) ca() string {
+func (n *fakeNode) ca() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: n.server.Certificate().Raw}))
 }
 
 // login leaves what 'cryptoserve login' does.
-func (n *node) login(edit func(*credentials.Session)) {
+func (n *fakeNode) login(edit func(*credentials.Session)) {
 	n.t.Helper()
 	s := credentials.Session{Server: n.server.URL, CA: n.ca(), Token: "session", ExpiresAt: time.Now().Add(time.Hour).Format(time.RFC3339)}
 	if edit != nil {
@@ -70,56 +70,56 @@ func (n *node) login(edit func(*credentials.Session)) {
 	}
 }
 
-func (n *node) access(number int) string {
+func (n *fakeNode) access(number int) string {
 	claims := fmt.Sprintf(`{"jti":"%d","exp":%d}`, number, time.Now().Add(n.life).Unix())
 	return "e30." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + ".e30"
 }
 
-func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch r.URL.Path {
 	case "/api/v1/applications/sdk/register":
 		var in wire.RegisterRequest
 		if json.NewDecoder(r.Body).Decode(&in) != nil || r.Header.Get("Authorization") != "Bearer session" {
-			refuse(w, http.StatusUnauthorized, "unauthenticated")
+			writeProblem(w, http.StatusUnauthorized, "unauthenticated")
 			return
 		}
 		n.registered++
 		n.ended = false
-		reply(w, wire.RegisterResponse{
+		writeJSON(w, wire.RegisterResponse{
 			AppID: "app_shop_0123456789abcdef", AppName: in.AppName, Environment: in.Environment, AccessToken: n.access(n.registered),
 			RefreshToken: fmt.Sprintf("refresh-%d", n.registered), Servers: n.nodes,
 		})
 	case "/api/v1/auth/refresh":
 		if n.ended {
-			if n.refused != nil {
-				n.refused()
+			if n.apiErr != nil {
+				n.apiErr()
 			}
-			refuse(w, http.StatusUnauthorized, "unauthenticated")
+			writeProblem(w, http.StatusUnauthorized, "unauthenticated")
 			return
 		}
 		n.refreshed++
-		reply(w, wire.RefreshResponse{AccessToken: n.access(1000 + n.refreshed), RefreshToken: fmt.Sprintf("next-%d", n.refreshed)})
+		writeJSON(w, wire.RefreshResponse{AccessToken: n.access(1000 + n.refreshed), RefreshToken: fmt.Sprintf("next-%d", n.refreshed)})
 	case "/api/v1/crypto/encrypt":
 		var in wire.EncryptRequest
 		_ = json.NewDecoder(r.Body).Decode(&in) // of this package
 		if in.Context != "user-pii" {
-			refuse(w, http.StatusForbidden, "forbidden")
+			writeProblem(w, http.StatusForbidden, "forbidden")
 			return
 		}
-		reply(w, wire.EncryptResponse{Ciphertext: in.Plaintext})
+		writeJSON(w, wire.EncryptResponse{Ciphertext: in.Plaintext})
 	default:
-		refuse(w, http.StatusNotFound, "not-found")
+		writeProblem(w, http.StatusNotFound, "not-found")
 	}
 }
 
-func reply(w http.ResponseWriter, body any) {
+func writeJSON(w http.ResponseWriter, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(body) // the client notices
 }
 
-func refuse(w http.ResponseWriter, status int, code string) {
+func writeProblem(w http.ResponseWriter, status int, code string) {
 	w.Header().Set("Content-Type", client.ProblemType)
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(wire.Problem{Status: status, Code: code, Title: code}) // likewise
@@ -142,7 +142,7 @@ func encrypts(t *testing.T, cfg Config) error {
 
 // TestOpenRegistersOnce: ten processes of a new program register it once, and find its tokens from then on, without the session.
 func TestOpenRegistersOnce(t *testing.T) {
-	n := newNode(t)
+	n := newFakeNode(t)
 	n.nodes = []string{n.server.URL}
 	n.login(nil)
 	var wait sync.WaitGroup
@@ -174,9 +174,9 @@ func TestOpenRegistersOnce(t *testing.T) {
 	}
 }
 
-// TestOpenAfterTheEnd: tokens whose life is over are renewed; a program whose tokens were revoked is registered again, if somebody is signed in.
-func TestOpenAfterTheEnd(t *testing.T) {
-	n := newNode(t)
+// TestOpenAfterTokensExpire: tokens whose life is over are renewed; a program whose tokens were revoked is registered again, if somebody is signed in.
+func TestOpenAfterTokensExpire(t *testing.T) {
+	n := newFakeNode(t)
 	n.login(nil)
 	n.life = time.Minute // less than is left when tokens are renewed
 	for range 2 {
@@ -206,7 +206,7 @@ func TestOpenAfterTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.ended = true
-	n.refused = func() { // another process is faster
+	n.apiErr = func() { // another process is faster
 		ended.AccessToken = n.access(1)
 		if _, err := saveTokens(defaultStore(), &ended); err != nil {
 			t.Error(err)
@@ -219,7 +219,7 @@ func TestOpenAfterTheEnd(t *testing.T) {
 
 // TestOpenAfterANewLogin: a saved CA of the appliance that stood there before is in nobody's way.
 func TestOpenAfterANewLogin(t *testing.T) {
-	n := newNode(t)
+	n := newFakeNode(t)
 	n.login(nil)
 	if err := encrypts(t, shop); err != nil {
 		t.Fatal(err)
@@ -254,7 +254,7 @@ func otherCA(t *testing.T) string {
 
 // TestNoHome: without a home folder, files of the working folder are nobody's tokens.
 func TestNoHome(t *testing.T) {
-	newNode(t)
+	newFakeNode(t)
 	s := &credentials.App{AppID: "app_1", AppName: "shop"}
 	if err := os.MkdirAll(defaultStore().AppsDir(), 0o700); err != nil {
 		t.Fatal(err)
@@ -272,7 +272,7 @@ func TestNoHome(t *testing.T) {
 
 // TestOpenErrors: each says what to do.
 func TestOpenErrors(t *testing.T) {
-	n := newNode(t)
+	n := newFakeNode(t)
 	if err := encrypts(t, Config{}); err == nil || !strings.Contains(err.Error(), "needs a Name") {
 		t.Error(err)
 	}
@@ -319,7 +319,7 @@ func TestOpenErrors(t *testing.T) {
 
 // TestOpenWithoutServer: what does not answer is to be looked at.
 func TestOpenWithoutServer(t *testing.T) {
-	newNode(t).login(nil)
+	newFakeNode(t).login(nil)
 	cfg := shop
 	cfg.Client.Retry.Attempts = 1
 	cfg.Client.Transport = roundTrip(func(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") })
@@ -330,7 +330,7 @@ func TestOpenWithoutServer(t *testing.T) {
 
 // TestOpenBehindAProxy: a proxy that lets nobody through is named as the cause, whether it refuses the connection or answers itself.
 func TestOpenBehindAProxy(t *testing.T) {
-	n := newNode(t)
+	n := newFakeNode(t)
 	n.login(nil)
 	cfg := shop
 	cfg.Client.Retry.Attempts = 1

@@ -16,7 +16,7 @@ func TestSetupRecordIsNeverStored(t *testing.T) {
 	var log bytes.Buffer
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
-	n := newNode(t)
+	n := newFakeNode(t)
 	record := "owner  alice  first password SECRET\n\n" + n.ca()
 	n.login(func(s *credentials.Session) { s.CA = record })
 	file := filepath.Join(t.TempDir(), "record.txt")

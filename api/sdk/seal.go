@@ -13,63 +13,64 @@ import (
 )
 
 const (
-	// firstMessages are asked for with the first message key, and twice as many each time they did not suffice.
-	firstMessages = 1000
-	mostMessages  = 1 << 20
-	// notLentFor is how long a node is not asked again after it gave out no key.
-	notLentFor = time.Minute
-	// mostLessors bounds the keys that are kept.
-	mostLessors = 1000
+	// initialMessages is the quota requested for the first message key. It doubles whenever a key is used up.
+	initialMessages = 1000
+	maxMessages     = 1 << 20
+	// deniedBackoff is how long no key is requested after a node denied one.
+	deniedBackoff = time.Minute
+	// maxCachedKeys bounds the keys that are kept.
+	maxCachedKeys = 1000
 )
 
-// lentKeys are the message keys that nodes gave out.
-type lentKeys struct {
+// keyCache holds the message keys that nodes issued.
+type keyCache struct {
 	mu   sync.RWMutex
-	seal map[string]*lessor // by context
-	open map[string]*lessor // by context and the beginning of the frames
+	seal map[string]*keySlot // by context
+	open map[string]*keySlot // by context and the beginning of the frames
 }
 
-// lessor has the present key for one use.
-type lessor struct {
+// keySlot holds the current key for one use.
+type keySlot struct {
 	key atomic.Pointer[messageKey]
 
-	mu     sync.Mutex // held while a node is asked
-	ask    int        // for how many messages
-	refuse time.Time  // until when there is none
+	mu          sync.Mutex // held while a node is asked
+	messages    int        // for how many messages
+	deniedUntil time.Time  // until when there is none
 }
 
-// take returns the key for one message more, which ask gets from a node if need be; nil if nodes give out none.
-func (l *lessor) take(clock func() time.Time, ask func(messages int) (wire.MessageKeyResponse, error)) (*messageKey, error) {
-	if key := l.key.Load(); key.take(clock()) {
+// acquire returns the key for one more message, and calls ask for a new one if necessary. It returns nil if nodes
+// issue none.
+func (l *keySlot) acquire(clock func() time.Time, ask func(messages int) (wire.MessageKeyResponse, error)) (*messageKey, error) {
+	if key := l.key.Load(); key.tryUse(clock()) {
 		return key, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before, now := l.key.Load(), clock()
 	switch {
-	case before.take(now): // another goroutine has asked
+	case before.tryUse(now): // another goroutine has asked
 		return before, nil
-	case now.Before(l.refuse):
+	case now.Before(l.deniedUntil):
 		return nil, nil // the node does the work
 	case before != nil && now.Before(before.expires):
-		l.ask = min(2*l.ask, mostMessages)
+		l.messages = min(2*l.messages, maxMessages)
 	}
-	answer, err := ask(l.ask)
+	resp, err := ask(l.messages)
 	if errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrAlgorithmDisallowed) || errors.Is(err, client.ErrNotFound) {
 		// If it is the right that is missing, the node says so when it is asked to do the work.
-		l.refuse = now.Add(notLentFor)
+		l.deniedUntil = now.Add(deniedBackoff)
 		return nil, nil // likewise
 	}
 	if err != nil {
-		return nil, explain(err)
+		return nil, withHint(err)
 	}
-	defer clear(answer.Key)
-	life := time.Duration(answer.Seconds) * time.Second
-	key, err := newMessageKey(answer.Head, answer.Key, answer.Messages, now.Add(life))
+	defer clear(resp.Key)
+	life := time.Duration(resp.Seconds) * time.Second
+	key, err := newMessageKey(resp.Head, resp.Key, resp.Messages, now.Add(life))
 	if err != nil {
 		return nil, err
 	}
-	if !key.take(clock()) {
+	if !key.tryUse(clock()) {
 		return nil, nil // it came too late
 	}
 	l.key.Store(key)
@@ -80,12 +81,12 @@ func (l *lessor) take(clock func() time.Time, ask func(messages int) (wire.Messa
 // Seal is Encrypt for many small messages. Where the context allows it, they are sealed here, with a key that a node gives out for some
 // minutes; else the node encrypts each. Everybody opens them as always.
 func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, with ...Option) ([]byte, error) {
-	o := optionsOf(with)
+	o := applyOptions(with)
 	if o.usage != "" || o.algorithm != "" {
 		return a.encrypt(ctx, contextName, plaintext, o)
 	}
-	l, _ := a.lent.lessor(a.lent.seal, contextName)
-	key, err := l.take(a.now, func(messages int) (wire.MessageKeyResponse, error) {
+	l, _ := a.keys.slot(a.keys.seal, contextName)
+	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
 		return a.client.MessageKey(ctx, wire.MessageKeyRequest{Context: contextName, Messages: messages})
 	})
 	switch {
@@ -94,30 +95,30 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 	case key == nil:
 		return a.encrypt(ctx, contextName, plaintext, o)
 	default:
-		return key.seal(plaintext, o.bound), nil
+		return key.seal(plaintext, o.associatedData), nil
 	}
 }
 
 // Open is Decrypt for many small messages that Seal made. Where the context allows it, they are opened here. The first with a key is decrypted by the node,
 // since most keys that nodes encrypt with are for one message.
 func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, with ...Option) ([]byte, error) {
-	o := optionsOf(with)
-	prefix, ok := prefixOf(ciphertext)
+	o := applyOptions(with)
+	prefix, ok := framePrefixLen(ciphertext)
 	if !ok {
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
-	l, known := a.lent.lessor(a.lent.open, contextName+string(ciphertext[:prefix]))
+	l, known := a.keys.slot(a.keys.open, contextName+string(ciphertext[:prefix]))
 	if !known {
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
-	key, err := l.take(a.now, func(messages int) (wire.MessageKeyResponse, error) {
-		head, _, ok := split(ciphertext)
+	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
+		head, _, ok := splitFrame(ciphertext)
 		if !ok {
 			return wire.MessageKeyResponse{}, client.ErrForbidden // no message key opens it
 		}
-		answer, err := a.client.OpenMessageKey(ctx, wire.OpenMessageKeyRequest{Context: contextName, Head: head, Messages: messages})
-		answer.Head = bytes.Clone(head)
-		return answer, err
+		resp, err := a.client.OpenMessageKey(ctx, wire.OpenMessageKeyRequest{Context: contextName, Head: head, Messages: messages})
+		resp.Head = bytes.Clone(head)
+		return resp, err
 	})
 	switch {
 	case err != nil:
@@ -125,17 +126,17 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	case key == nil || !bytes.HasPrefix(ciphertext, key.head): // the head of a hybrid is longer than its prefix
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
-	plaintext, err := key.open(ciphertext[len(key.head):], o.bound)
+	plaintext, err := key.open(ciphertext[len(key.head):], o.associatedData)
 	if err != nil {
-		return nil, &advised{errOpen, client.ErrDecryptFailed.Advice()}
+		return nil, &hintError{errDecryptFailed, client.ErrDecryptFailed.Advice()}
 	}
 	return plaintext, nil
 }
 
-var errOpen = &client.Error{Status: 400, Code: client.ErrDecryptFailed.Code(), Title: "Decryption failed", Detail: "decryption failed"}
+var errDecryptFailed = &client.Error{Status: 400, Code: client.ErrDecryptFailed.Code(), Title: "Decryption failed", Detail: "decryption failed"}
 
-// lessor returns the one of a name, and whether there was one.
-func (k *lentKeys) lessor(in map[string]*lessor, name string) (_ *lessor, known bool) {
+// slot returns the slot with a name, creating it if necessary, and whether it existed.
+func (k *keyCache) slot(in map[string]*keySlot, name string) (_ *keySlot, known bool) {
 	k.mu.RLock()
 	l := in[name]
 	k.mu.RUnlock()
@@ -147,10 +148,10 @@ func (k *lentKeys) lessor(in map[string]*lessor, name string) (_ *lessor, known 
 	if l = in[name]; l != nil {
 		return l, true
 	}
-	if len(in) >= mostLessors {
+	if len(in) >= maxCachedKeys {
 		clear(in)
 	}
-	l = &lessor{ask: firstMessages}
+	l = &keySlot{messages: initialMessages}
 	in[name] = l
 	return l, false
 }

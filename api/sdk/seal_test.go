@@ -16,19 +16,19 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// lender gives out the message key of the first vector.
-type lender struct {
+// keyServer gives out the message key of the first vector.
+type keyServer struct {
 	t   *testing.T
 	key keyVector
 
-	mu     sync.Mutex
-	asked  []int  // for how many messages keys were asked for
-	worked int    // messages that it encrypted or decrypted itself
-	refuse string // code
-	delay  func() // before a key is given out
+	mu            sync.Mutex
+	sessionClient []int  // for how many messages keys were asked for
+	worked        int    // messages that it encrypted or decrypted itself
+	refuse        string // code
+	delay         func() // before a key is given out
 }
 
-func (l *lender) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *keyServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w := httptest.NewRecorder()
@@ -40,36 +40,36 @@ func (l *lender) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, err
 	}
-	answer := wire.MessageKeyResponse{Key: l.key.Key, Messages: in.Messages, Seconds: 60}
+	resp := wire.MessageKeyResponse{Key: l.key.Key, Messages: in.Messages, Seconds: 60}
 	switch {
 	case strings.Contains(r.URL.Path, "message-key") && l.refuse != "":
-		refuse(w, http.StatusForbidden, l.refuse)
+		writeProblem(w, http.StatusForbidden, l.refuse)
 	case strings.HasSuffix(r.URL.Path, "/message-key"):
-		l.asked = append(l.asked, in.Messages)
+		l.sessionClient = append(l.sessionClient, in.Messages)
 		if l.delay != nil {
 			l.delay()
 		}
-		answer.Head = l.key.Head
-		reply(w, answer)
+		resp.Head = l.key.Head
+		writeJSON(w, resp)
 	case strings.HasSuffix(r.URL.Path, "/message-key/open"):
-		l.asked = append(l.asked, in.Messages)
+		l.sessionClient = append(l.sessionClient, in.Messages)
 		if !bytes.Equal(in.Head, l.key.Head) {
 			l.t.Errorf("asked for the key of %q", in.Head)
 		}
-		reply(w, answer)
+		writeJSON(w, resp)
 	case strings.HasSuffix(r.URL.Path, "/encrypt"):
 		l.worked++
-		reply(w, wire.EncryptResponse{Ciphertext: []byte("by the node")})
+		writeJSON(w, wire.EncryptResponse{Ciphertext: []byte("by the node")})
 	default:
 		l.worked++
-		reply(w, wire.DecryptResponse{Plaintext: []byte("by the node")})
+		writeJSON(w, wire.DecryptResponse{Plaintext: []byte("by the node")})
 	}
 	return w.Result(), nil
 }
 
-func borrower(t *testing.T) (*App, *lender, *time.Time) {
+func newKeyApp(t *testing.T) (*App, *keyServer, *time.Time) {
 	t.Helper()
-	l := &lender{t: t, key: readVectors(t).MessageKeys[0]}
+	l := &keyServer{t: t, key: readVectors(t).MessageKeys[0]}
 	app, err := Open(t.Context(), Config{Client: client.Config{
 		Server: "https://node.example", Token: client.StaticToken("a"), Transport: l, Retry: client.Retry{Attempts: 1},
 	}})
@@ -83,7 +83,7 @@ func borrower(t *testing.T) (*App, *lender, *time.Time) {
 
 // TestSealUsesAKeyAsAllowed: for no more messages, and no longer, than the node has said.
 func TestSealUsesAKeyAsAllowed(t *testing.T) {
-	app, l, now := borrower(t)
+	app, l, now := newKeyApp(t)
 	seal := func(n int) {
 		t.Helper()
 		for range n {
@@ -92,12 +92,12 @@ func TestSealUsesAKeyAsAllowed(t *testing.T) {
 			}
 		}
 	}
-	seal(firstMessages)
+	seal(initialMessages)
 	seal(1) // more than it was for
 	*now = now.Add(time.Minute)
 	seal(1) // too late
-	if len(l.asked) != 3 || l.asked[0] != 1000 || l.asked[1] != 2000 || l.asked[2] != 2000 || l.worked != 0 {
-		t.Errorf("keys for %v messages; the node encrypted %d", l.asked, l.worked)
+	if len(l.sessionClient) != 3 || l.sessionClient[0] != 1000 || l.sessionClient[1] != 2000 || l.sessionClient[2] != 2000 || l.worked != 0 {
+		t.Errorf("keys for %v messages; the node encrypted %d", l.sessionClient, l.worked)
 	}
 	if _, err := app.Seal(t.Context(), "user-pii", nil, Algorithm("AES-256-GCM-SIV")); err != nil || l.worked != 1 {
 		t.Errorf("with an algorithm of its own: %v", err)
@@ -106,32 +106,32 @@ func TestSealUsesAKeyAsAllowed(t *testing.T) {
 
 // TestSealWithALateKey: the life of a key began when it was asked for.
 func TestSealWithALateKey(t *testing.T) {
-	app, l, now := borrower(t)
+	app, l, now := newKeyApp(t)
 	l.delay = func() { *now = now.Add(time.Minute) }
 	if frame, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil || string(frame) != "by the node" {
 		t.Errorf("%q, %v", frame, err)
 	}
 }
 
-// TestKeyIsForgotten: it does not stay in the memory of a program that seals no more.
-func TestKeyIsForgotten(t *testing.T) {
+// TestExpiredKeyIsDropped: it does not stay in the memory of a program that seals no more.
+func TestExpiredKeyIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		app, _, _ := borrower(t)
+		app, _, _ := newKeyApp(t)
 		if _, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if app.lent.seal["user-pii"].key.Load() != nil {
+		if app.keys.seal["user-pii"].key.Load() != nil {
 			t.Error("the key is there after its end")
 		}
 	})
 }
 
-// TestSealWhereNoKeysAreLent: the node does the work, and is not asked for a key each time.
-func TestSealWhereNoKeysAreLent(t *testing.T) {
+// TestSealFallsBackWithoutMessageKeys: the node does the work, and is not asked for a key each time.
+func TestSealFallsBackWithoutMessageKeys(t *testing.T) {
 	for _, code := range []string{"forbidden", "algorithm-disallowed", "not-found"} {
-		app, l, now := borrower(t)
+		app, l, now := newKeyApp(t)
 		l.refuse = code
 		for range 3 {
 			if frame, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil || string(frame) != "by the node" {
@@ -139,24 +139,24 @@ func TestSealWhereNoKeysAreLent(t *testing.T) {
 			}
 		}
 		l.refuse = ""
-		*now = now.Add(notLentFor)
-		if _, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil || l.worked != 3 || len(l.asked) != 1 {
-			t.Errorf("%s: %v; the node encrypted %d and gave out %d keys", code, err, l.worked, len(l.asked))
+		*now = now.Add(deniedBackoff)
+		if _, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil || l.worked != 3 || len(l.sessionClient) != 1 {
+			t.Errorf("%s: %v; the node encrypted %d and gave out %d keys", code, err, l.worked, len(l.sessionClient))
 		}
 	}
 }
 
-// TestOpenHere: the first message of a head goes to the node, and the others are opened here.
-func TestOpenHere(t *testing.T) {
-	app, l, _ := borrower(t)
+// TestOpenDecryptsLocally: the first message of a head goes to the node, and the others are opened here.
+func TestOpenDecryptsLocally(t *testing.T) {
+	app, l, _ := newKeyApp(t)
 	for i, m := range l.key.Messages {
 		got, err := app.Open(t.Context(), "user-pii", m.Ciphertext, Bind(m.AssociatedData))
 		if want := string(m.Plaintext); err != nil || i > 0 && string(got) != want || i == 0 && string(got) != "by the node" {
 			t.Errorf("message %d: %q, %v", i, got, err)
 		}
 	}
-	if len(l.asked) != 1 || l.worked != 1 {
-		t.Errorf("%d keys, and %d messages by the node", len(l.asked), l.worked)
+	if len(l.sessionClient) != 1 || l.worked != 1 {
+		t.Errorf("%d keys, and %d messages by the node", len(l.sessionClient), l.worked)
 	}
 	frame := l.key.Messages[1].Ciphertext
 	if got, err := app.Open(t.Context(), "user-pii", frame, Bind([]byte("other"))); !errors.Is(err, client.ErrDecryptFailed) || got != nil {
@@ -169,13 +169,13 @@ func TestOpenHere(t *testing.T) {
 	}
 }
 
-// TestSealTogether: goroutines share a key, and count together.
-func TestSealTogether(t *testing.T) {
-	app, l, _ := borrower(t)
+// TestSealConcurrently: goroutines share a key, and count together.
+func TestSealConcurrently(t *testing.T) {
+	app, l, _ := newKeyApp(t)
 	var wait sync.WaitGroup
 	for range 10 {
 		wait.Go(func() {
-			for range firstMessages / 10 {
+			for range initialMessages / 10 {
 				if _, err := app.Seal(t.Context(), "user-pii", []byte("p")); err != nil {
 					t.Error(err)
 				}
@@ -183,23 +183,23 @@ func TestSealTogether(t *testing.T) {
 		})
 	}
 	wait.Wait()
-	if len(l.asked) != 1 {
-		t.Errorf("%d keys", len(l.asked))
+	if len(l.sessionClient) != 1 {
+		t.Errorf("%d keys", len(l.sessionClient))
 	}
 }
 
 func BenchmarkSeal(b *testing.B) {
 	k := readVectors(b).MessageKeys[0]
-	key, err := newMessageKey(k.Head, k.Key, mostMessages, time.Now().Add(time.Hour))
+	key, err := newMessageKey(k.Head, k.Key, maxMessages, time.Now().Add(time.Hour))
 	if err != nil {
 		b.Fatal(err)
 	}
-	app := &App{now: time.Now, lent: lentKeys{seal: map[string]*lessor{"user-pii": {ask: 1}}, open: map[string]*lessor{}}}
-	app.lent.seal["user-pii"].key.Store(key)
+	app := &App{now: time.Now, keys: keyCache{seal: map[string]*keySlot{"user-pii": {messages: 1}}, open: map[string]*keySlot{}}}
+	app.keys.seal["user-pii"].key.Store(key)
 	message := make([]byte, 32)
 	b.ReportAllocs()
 	for b.Loop() {
-		key.left.Store(1)
+		key.remaining.Store(1)
 		if _, err := app.Seal(b.Context(), "user-pii", message); err != nil {
 			b.Fatal(err)
 		}

@@ -15,26 +15,26 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// keyCall bounds a signature or decryption, since the interfaces of package crypto have no context.
-const keyCall = 30 * time.Second
+// keyCallTimeout bounds a signature or decryption, since the interfaces of package crypto have no context.
+const keyCallTimeout = 30 * time.Second
 
 // errRotated is about a key whose certificates and peers know an older version.
 var errRotated = errors.New("sdk: the key was rotated since: make another Signer, and tell those who have its public key")
 
-// keyObject is a key of the appliance with the public half of one version.
-type keyObject struct {
-	app    *App
-	name   string
-	known  wire.PublicKeyResponse
-	public crypto.PublicKey
+// namedKey is a key of the appliance with the public key of one version.
+type namedKey struct {
+	app     *App
+	name    string
+	version wire.PublicKeyResponse
+	public  crypto.PublicKey
 }
 
-func (k *keyObject) Public() crypto.PublicKey { return k.public }
+func (k *namedKey) Public() crypto.PublicKey { return k.public }
 
-func (a *App) keyObject(ctx context.Context, name string) (*keyObject, error) {
+func (a *App) loadKey(ctx context.Context, name string) (*namedKey, error) {
 	known, err := a.client.PublicKey(ctx, name, 0)
 	if err != nil {
-		return nil, explain(err)
+		return nil, withHint(err)
 	}
 	block, _ := pem.Decode([]byte(known.PEM))
 	if block == nil {
@@ -44,15 +44,15 @@ func (a *App) keyObject(ctx context.Context, name string) (*keyObject, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sdk: package crypto has no form for keys of %s: use Client()", known.Algorithm)
 	}
-	return &keyObject{app: a, name: name, known: known, public: public}, nil
+	return &namedKey{app: a, name: name, version: known, public: public}, nil
 }
 
-type signer struct{ *keyObject }
+type signer struct{ *namedKey }
 
 // Signer returns a key of purpose sign as package crypto has keys, for x509, tls and JWT libraries: Ed25519, ECDSA or RSA. The private half stays in the
 // appliance. Its algorithm decides the padding of RSA.
 func (a *App) Signer(ctx context.Context, key string) (crypto.Signer, error) {
-	k, err := a.keyObject(ctx, key)
+	k, err := a.loadKey(ctx, key)
 	if err != nil {
 		return nil, err
 	}
@@ -72,29 +72,29 @@ func (s signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte
 		}
 	}
 	if _, rsaKey := s.public.(*rsa.PublicKey); rsaKey {
-		if _, pss := opts.(*rsa.PSSOptions); pss != strings.Contains(s.known.Algorithm, "PSS") {
-			return nil, fmt.Errorf("sdk: the key is one of %s, which is not the padding that was asked for", s.known.Algorithm)
+		if _, pss := opts.(*rsa.PSSOptions); pss != strings.Contains(s.version.Algorithm, "PSS") {
+			return nil, fmt.Errorf("sdk: the key is one of %s, which is not the padding that was asked for", s.version.Algorithm)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), keyCall)
+	ctx, cancel := context.WithTimeout(context.Background(), keyCallTimeout)
 	defer cancel()
-	answer, err := s.app.client.Sign(ctx, req)
-	if err == nil && answer.KeyID != s.known.KeyID {
+	resp, err := s.app.client.Sign(ctx, req)
+	if err == nil && resp.KeyID != s.version.KeyID {
 		return nil, errRotated
 	}
-	return answer.Signature, explain(err)
+	return resp.Signature, withHint(err)
 }
 
-type decrypter struct{ *keyObject }
+type decrypter struct{ *namedKey }
 
 // Decrypter returns a key of purpose encrypt as package crypto has keys: RSA-OAEP with SHA-256. The private half stays in the appliance.
 func (a *App) Decrypter(ctx context.Context, key string) (crypto.Decrypter, error) {
-	k, err := a.keyObject(ctx, key)
+	k, err := a.loadKey(ctx, key)
 	if err != nil {
 		return nil, err
 	}
 	if _, ok := k.public.(*rsa.PublicKey); !ok {
-		return nil, fmt.Errorf("sdk: package crypto has no form for decryption with %s: use Client().DecryptWithKey", k.known.Algorithm)
+		return nil, fmt.Errorf("sdk: package crypto has no form for decryption with %s: use Client().DecryptWithKey", k.version.Algorithm)
 	}
 	return decrypter{k}, nil
 }
@@ -104,8 +104,8 @@ func (d decrypter) Decrypt(_ io.Reader, ciphertext []byte, opts crypto.Decrypter
 	if o, ok := opts.(*rsa.OAEPOptions); opts != nil && (!ok || o.Hash != crypto.SHA256 || o.MGFHash != 0 && o.MGFHash != crypto.SHA256 || len(o.Label) > 0) {
 		return nil, errors.New("sdk: the key opens RSA-OAEP with SHA-256 and no label only")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), keyCall)
+	ctx, cancel := context.WithTimeout(context.Background(), keyCallTimeout)
 	defer cancel()
-	answer, err := d.app.client.DecryptWithKey(ctx, wire.KeyDecryptRequest{Key: d.name, Ciphertext: ciphertext})
-	return answer.Plaintext, explain(err)
+	resp, err := d.app.client.DecryptWithKey(ctx, wire.KeyDecryptRequest{Key: d.name, Ciphertext: ciphertext})
+	return resp.Plaintext, withHint(err)
 }

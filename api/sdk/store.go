@@ -20,13 +20,13 @@ func defaultStore() credentials.Store {
 func loadSession(store credentials.Store) (*credentials.Session, error) {
 	session, err := store.LoadSession(credentials.ReadFile)
 	if session == nil || !session.Complete() {
-		return nil, explainFile(err)
+		return nil, withFileHint(err)
 	}
 	return session, nil
 }
 
-// explainFile adds the fix to an error about a credential file.
-func explainFile(err error) error {
+// withFileHint adds the fix to an error about a credential file.
+func withFileHint(err error) error {
 	if _, ok := errors.AsType[*credentials.ModeError](err); ok {
 		return fmt.Errorf("%w: run 'chmod 600' on it", err)
 	}

@@ -75,21 +75,21 @@ func TestVectors(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range k.Messages {
-			head, body, ok := split(m.Ciphertext)
+			head, body, ok := splitFrame(m.Ciphertext)
 			if !ok || !bytes.Equal(head, k.Head) {
 				t.Fatalf("%s: another head", k.Algorithm)
 			}
 			if got, err := key.open(body, m.AssociatedData); err != nil || !bytes.Equal(got, m.Plaintext) {
 				t.Errorf("%s: opens to %q, %v", k.Algorithm, got, err)
 			}
-			head, body, ok = split(key.seal(m.Plaintext, m.AssociatedData))
+			head, body, ok = splitFrame(key.seal(m.Plaintext, m.AssociatedData))
 			if got, err := key.open(body, m.AssociatedData); !ok || !bytes.Equal(head, k.Head) || err != nil || !bytes.Equal(got, m.Plaintext) {
 				t.Errorf("%s: what is sealed here opens to %q, %v", k.Algorithm, got, err)
 			}
 		}
 	}
 	for _, r := range v.Refused {
-		head, body, ok := split(r.Ciphertext)
+		head, body, ok := splitFrame(r.Ciphertext)
 		if !ok {
 			continue // no key is asked for
 		}

@@ -14,10 +14,10 @@ import (
 func Base64(data []byte, fields ...string) ([]byte, error) {
 	text, err := Text(data)
 	if err != nil {
-		return nil, notBase64(0, 0)
+		return nil, base64Error(0, 0)
 	}
 	if trimmed := bytes.TrimSpace(text); len(fields) > 0 && bytes.HasPrefix(trimmed, []byte("{")) {
-		if text, err = member(trimmed, fields); err != nil {
+		if text, err = firstField(trimmed, fields); err != nil {
 			return nil, err
 		}
 	}
@@ -27,11 +27,11 @@ func Base64(data []byte, fields ...string) ([]byte, error) {
 		switch {
 		case r == '\n':
 			line, start = line+1, i+1
-		case blank(r), r == '=', r == '"':
+		case isBlank(r), r == '=', r == '"':
 		case r < 0x80 && alphabet[r] != 0:
 			packed = append(packed, alphabet[r])
 		default:
-			return nil, notBase64(line, i-start+1)
+			return nil, base64Error(line, i-start+1)
 		}
 	}
 	if len(packed) == 0 {
@@ -44,14 +44,14 @@ func Base64(data []byte, fields ...string) ([]byte, error) {
 	return packed[:n], nil
 }
 
-func notBase64(line, at int) error {
+func base64Error(line, at int) error {
 	return &Error{Line: line, Byte: at, Problem: "the input is not base64", Next: "add --raw if it is binary, and check that it is complete"}
 }
 
-// member returns the text of the first of some fields that a JSON object has.
-func member(object []byte, fields []string) ([]byte, error) {
+// firstField returns the text of the first of some fields that a JSON object has.
+func firstField(object []byte, fields []string) ([]byte, error) {
 	var values map[string]jsontext.Value
-	if err := json.Unmarshal(jsonSpaces(object), &values); err != nil {
+	if err := json.Unmarshal(normalizeJSONSpaces(object), &values); err != nil {
 		return nil, &Error{Problem: "it begins like JSON but is not", Next: "check that it is complete"}
 	}
 	for _, name := range fields {
@@ -80,13 +80,13 @@ func Base64Reader(r io.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return base64.NewDecoder(base64.RawStdEncoding, &packing{text}), nil
+	return base64.NewDecoder(base64.RawStdEncoding, &base64Filter{text}), nil
 }
 
-// packing leaves out blanks and padding, and gives the standard alphabet.
-type packing struct{ r io.Reader }
+// base64Filter leaves out blanks and padding, and gives the standard alphabet.
+type base64Filter struct{ r io.Reader }
 
-func (p *packing) Read(to []byte) (int, error) {
+func (p *base64Filter) Read(to []byte) (int, error) {
 	for {
 		n, err := p.r.Read(to)
 		kept := 0

@@ -13,9 +13,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// strict refuses what would be dropped or guessed at: unknown and repeated names, and null for anything but a pointer. Letter
+// strictJSON refuses what would be dropped or guessed at: unknown and repeated names, and null for anything but a pointer. Letter
 // case, hyphens and underscores of names do not matter.
-var strict = json.JoinOptions(
+var strictJSON = json.JoinOptions(
 	json.RejectUnknownMembers(true),
 	json.MatchCaseInsensitiveNames(true),
 	json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.Decoder, to any) error {
@@ -45,11 +45,11 @@ func JSONLine(text []byte, number int, into any) error {
 	if err := checkUTF8(text, number); err != nil {
 		return err
 	}
-	text = jsonSpaces(text)
+	text = normalizeJSONSpaces(text)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return &Error{Problem: "there is nothing in it", Next: "check that it is the right file"}
 	}
-	err := json.Unmarshal(text, into, strict)
+	err := json.Unmarshal(text, into, strictJSON)
 	if err == nil {
 		return nil
 	}
@@ -107,16 +107,16 @@ func fieldProblem(e *json.SemanticError) string {
 	case name == "" && errors.Is(e.Err, errNull):
 		return "it is null, which is nothing"
 	case name == "":
-		return "it must be " + called(e.GoType)
+		return "it must be " + jsonTypeName(e.GoType)
 	case errors.Is(e.Err, errNull):
 		return fmt.Sprintf("%q: %v", name, errNull)
 	default:
-		return fmt.Sprintf("%q must be %s", name, called(e.GoType))
+		return fmt.Sprintf("%q must be %s", name, jsonTypeName(e.GoType))
 	}
 }
 
-// called names a type in the words of JSON.
-func called(t reflect.Type) string {
+// jsonTypeName names a type in the words of JSON.
+func jsonTypeName(t reflect.Type) string {
 	if t == nil {
 		return "another value"
 	}
@@ -142,16 +142,16 @@ func called(t reflect.Type) string {
 	}
 }
 
-// jsonSpaces puts spaces in the place of no-break and other spaces outside of strings, where JSON does not know them.
-func jsonSpaces(text []byte) []byte {
-	if !bytes.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII && blank(r) }) {
+// normalizeJSONSpaces puts spaces in the place of no-break and other spaces outside of strings, where JSON does not know them.
+func normalizeJSONSpaces(text []byte) []byte {
+	if !bytes.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII && isBlank(r) }) {
 		return text
 	}
 	out := make([]byte, 0, len(text))
 	quoted, escaped := false, false
 	for _, r := range string(text) {
 		switch {
-		case !quoted && r > unicode.MaxASCII && blank(r):
+		case !quoted && r > unicode.MaxASCII && isBlank(r):
 			// As many bytes as before keep the places of errors.
 			out = append(out, "   "[:utf8.RuneLen(r)]...)
 			continue
@@ -170,7 +170,7 @@ func jsonSpaces(text []byte) []byte {
 // byteOrderMark is seen as such only at the beginning; elsewhere, after texts were joined, it is a space of no width.
 const byteOrderMark = '\uFEFF'
 
-// blank reports whether a character is a space to people.
-func blank(r rune) bool {
+// isBlank reports whether a character is a space to people.
+func isBlank(r rune) bool {
 	return unicode.IsSpace(r) || unicode.Is(unicode.Zs, r) || r == byteOrderMark || r == '\u200B'
 }

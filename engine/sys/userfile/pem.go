@@ -11,7 +11,7 @@ func PEM(data []byte) []byte {
 	}
 	lines := bytes.Split(text, []byte("\n"))
 	for i, line := range lines {
-		lines[i] = bytes.TrimFunc(line, blank)
+		lines[i] = bytes.TrimFunc(line, isBlank)
 	}
 	return bytes.Join(lines, []byte("\n"))
 }

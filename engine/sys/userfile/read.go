@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// pipeWait is how long a named pipe may have nobody who writes into it.
-const pipeWait = 10 * time.Second
+// pipeOpenTimeout is how long a named pipe may have nobody who writes into it.
+const pipeOpenTimeout = 10 * time.Second
 
 // Open opens a file for reading. Its errors do not hold the name: a secret may have been put in its place.
 func Open(ctx context.Context, name string) (*os.File, error) {
 	info, err := os.Stat(name)
 	if err != nil {
-		return nil, plain(err)
+		return nil, sanitizeError(err)
 	}
 	switch {
 	case info.IsDir():
@@ -28,7 +28,7 @@ func Open(ctx context.Context, name string) (*os.File, error) {
 		return openPipe(ctx, name)
 	}
 	f, err := os.Open(name) // #nosec G304 -- the user names it
-	return f, plain(err)
+	return f, sanitizeError(err)
 }
 
 // openPipe waits for somebody who writes into a named pipe.
@@ -42,11 +42,11 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 		f, err := os.Open(name) // #nosec G304 -- the user names it
 		done <- result{f, err}
 	}()
-	timer := time.NewTimer(pipeWait)
+	timer := time.NewTimer(pipeOpenTimeout)
 	defer timer.Stop()
 	select {
 	case r := <-done:
-		return r.f, plain(r.err)
+		return r.f, sanitizeError(r.err)
 	case <-timer.C:
 		return nil, &Error{Problem: "it is a pipe, and nothing writes into it", Next: "start what writes into it first, or name a file"}
 	case <-ctx.Done():
@@ -103,7 +103,7 @@ func readAll(r io.Reader, limit int) ([]byte, error) {
 			return data, nil
 		case err != nil:
 			clear(data)
-			return nil, plain(err)
+			return nil, sanitizeError(err)
 		}
 	}
 }
@@ -113,8 +113,8 @@ func TooLarge(limit int) error {
 	return &Error{Problem: fmt.Sprintf("there are more than the %d bytes allowed", limit), Next: "check that it is the right file"}
 }
 
-// plain leaves the name of the file out of an error, and says how to mend a missing permission.
-func plain(err error) error {
+// sanitizeError leaves the name of the file out of an error, and says how to mend a missing permission.
+func sanitizeError(err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		err = path.Err

@@ -27,12 +27,12 @@ func Edges(secret []byte) error {
 	first, _ := utf8.DecodeRune(secret)
 	last, n := utf8.DecodeLastRune(secret)
 	switch {
-	case blank(first):
-		return &Error{Line: 1, Byte: 1, Problem: "there is " + nameOf(first) + " before the secret", Next: "take it out"}
-	case blank(last):
+	case isBlank(first):
+		return &Error{Line: 1, Byte: 1, Problem: "there is " + describeRune(first) + " before the secret", Next: "take it out"}
+	case isBlank(last):
 		return &Error{
 			Line: 1 + bytes.Count(secret, []byte("\n")), Byte: len(secret) - n - bytes.LastIndexByte(secret, '\n'),
-			Problem: "there is " + nameOf(last) + " after the secret", Next: "take it out",
+			Problem: "there is " + describeRune(last) + " after the secret", Next: "take it out",
 		}
 	}
 	return nil
@@ -53,7 +53,7 @@ func PIN(data []byte) ([]byte, error) {
 			return nil, &Error{Line: 2, Problem: "there is more than one line", Next: "leave the secret alone in the file"}
 		}
 		if r != ' ' && !unicode.IsPrint(r) || r == utf8.RuneError {
-			return nil, &Error{Line: 1, Byte: i + 1, Problem: "there is " + nameOf(r) + " in the secret", Next: "type it again"}
+			return nil, &Error{Line: 1, Byte: i + 1, Problem: "there is " + describeRune(r) + " in the secret", Next: "type it again"}
 		}
 	}
 	if quote := line[0]; len(line) > 1 && (quote == '"' || quote == '\'') && line[len(line)-1] == quote {
@@ -68,9 +68,9 @@ func Token(data []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	word := strings.TrimFunc(string(text), aroundToken)
+	word := strings.TrimFunc(string(text), isTokenPadding)
 	if kind, rest, found := strings.Cut(word, " "); found && strings.EqualFold(kind, "Bearer") {
-		word = strings.TrimFunc(rest, aroundToken)
+		word = strings.TrimFunc(rest, isTokenPadding)
 	}
 	if word == "" {
 		return "", errEmpty
@@ -81,10 +81,10 @@ func Token(data []byte) (string, error) {
 	return word, nil
 }
 
-func aroundToken(r rune) bool { return blank(r) || r == '"' || r == '\'' }
+func isTokenPadding(r rune) bool { return isBlank(r) || r == '"' || r == '\'' }
 
-// nameOf names a character that cannot be seen.
-func nameOf(r rune) string {
+// describeRune names a character that cannot be seen.
+func describeRune(r rune) string {
 	switch r {
 	case ' ':
 		return "a space"

@@ -30,12 +30,12 @@ var (
 	utf16BE = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 )
 
-// headBytes is how much of a text tells its encoding.
-const headBytes = 4
+// sniffBytes is how much of a text tells its encoding.
+const sniffBytes = 4
 
-// encodingOf returns the encoding of a text by its beginning, nil for UTF-8, and the length of its mark. Without a mark UTF-16 is
+// detectEncoding returns the encoding of a text by its beginning, nil for UTF-8, and the length of its mark. Without a mark UTF-16 is
 // seen by the zero byte of a first character below U+0100, as RFC 4627 section 3 does.
-func encodingOf(head []byte) (of encoding.Encoding, mark int) {
+func detectEncoding(head []byte) (of encoding.Encoding, mark int) {
 	for _, e := range encodings {
 		if bytes.HasPrefix(head, []byte(e.mark)) {
 			return e.of, len(e.mark)
@@ -54,10 +54,10 @@ func encodingOf(head []byte) (of encoding.Encoding, mark int) {
 
 // Text returns a text in UTF-8 without a byte-order mark, whose lines end with LF.
 func Text(data []byte) ([]byte, error) {
-	of, mark := encodingOf(data)
+	of, mark := detectEncoding(data)
 	data = data[mark:]
 	if of != nil {
-		if (of == utf16LE || of == utf16BE) && !wholeUTF16(data, of) {
+		if (of == utf16LE || of == utf16BE) && !validUTF16(data, of) {
 			return nil, &Error{Problem: "the text is UTF-16 with a part missing or damaged", Next: "save it again, as UTF-8"}
 		}
 		var err error
@@ -68,11 +68,11 @@ func Text(data []byte) ([]byte, error) {
 	if err := checkUTF8(data, 1); err != nil {
 		return nil, err
 	}
-	return unixLines(data), nil
+	return normalizeNewlines(data), nil
 }
 
-// wholeUTF16 reports whether all surrogates have their other half, which the decoder would replace silently.
-func wholeUTF16(data []byte, of encoding.Encoding) bool {
+// validUTF16 reports whether all surrogates have their other half, which the decoder would replace silently.
+func validUTF16(data []byte, of encoding.Encoding) bool {
 	var order binary.ByteOrder = binary.LittleEndian
 	if of == utf16BE {
 		order = binary.BigEndian
@@ -114,7 +114,7 @@ func checkUTF8(data []byte, line int) error {
 	return nil
 }
 
-func unixLines(data []byte) []byte {
+func normalizeNewlines(data []byte) []byte {
 	if bytes.IndexByte(data, '\r') < 0 {
 		return data
 	}
@@ -132,12 +132,12 @@ func unixLines(data []byte) []byte {
 
 // Reader gives a text of any size in UTF-8 without a byte-order mark. What is no UTF-8 comes as it is: CheckLine finds it.
 func Reader(r io.Reader) (io.Reader, error) {
-	head := make([]byte, headBytes)
+	head := make([]byte, sniffBytes)
 	n, err := io.ReadFull(r, head)
 	if err != nil && n == 0 && err != io.EOF {
-		return nil, plain(err)
+		return nil, sanitizeError(err)
 	}
-	of, mark := encodingOf(head[:n])
+	of, mark := detectEncoding(head[:n])
 	all := io.MultiReader(bytes.NewReader(head[mark:n]), r)
 	if of == nil {
 		return all, nil
@@ -170,7 +170,7 @@ func SplitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
 // Doubt names a property of the data's form that the user may not have intended, such as a line break at the end, and that makes
 // the same text other bytes. It is empty if there is none.
 func Doubt(data []byte) string {
-	of, mark := encodingOf(data)
+	of, mark := detectEncoding(data)
 	switch {
 	case of != nil:
 		return "is in UTF-16"

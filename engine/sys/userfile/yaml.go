@@ -14,7 +14,7 @@ func Config(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	odd := func(r rune) bool { return r > unicode.MaxASCII && blank(r) }
+	odd := func(r rune) bool { return r > unicode.MaxASCII && isBlank(r) }
 	if !bytes.ContainsFunc(text, odd) {
 		return text, nil
 	}
@@ -24,7 +24,7 @@ func Config(data []byte) ([]byte, error) {
 	last := rune('\n') // the last character that is no blank
 	for rest != "" {
 		r, n := utf8.DecodeRuneInString(rest)
-		if quote != 0 || !blank(r) || r == '\n' {
+		if quote != 0 || !isBlank(r) || r == '\n' {
 			switch {
 			case quote == '"' && r == '\\' && len(rest) > 1:
 				_, more := utf8.DecodeRuneInString(rest[1:])
@@ -38,7 +38,7 @@ func Config(data []byte) ([]byte, error) {
 			last, rest = r, rest[n:]
 			continue
 		}
-		after := strings.TrimLeftFunc(rest, func(r rune) bool { return blank(r) && r != '\n' })
+		after := strings.TrimLeftFunc(rest, func(r rune) bool { return isBlank(r) && r != '\n' })
 		run := rest[:len(rest)-len(after)]
 		next, _ := utf8.DecodeRuneInString(after)
 		if after == "" || strings.ContainsRune(beforeValue, last) || strings.ContainsRune(afterValue, next) {
