@@ -51,7 +51,7 @@ var requirements = []requirement{
 		"Network traffic, use of resources, physical access, files on the machines, your reviews and the reference clock are not here."},
 }
 
-//go:embed page.html
+//go:embed report.html
 var pageText string
 
 var pageTemplate = template.Must(template.New(pageName).Funcs(template.FuncMap{
