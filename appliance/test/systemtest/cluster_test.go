@@ -59,7 +59,7 @@ func joinNode(t *testing.T, owner *caller, name string) *daemon {
 	d.dir = dir
 	request, fingerprint := awaitLine(t, lines, "join "), awaitLine(t, lines, "fingerprint ")
 	approval := wire.ApproveJoinRequest{Fingerprint: fingerprint}
-	postCreated[wire.Join](owner, "/api/v1/cluster/joins/"+request+"/approve", approval)
+	requestOK[wire.Join](owner, http.MethodPost, "/api/v1/cluster/joins/"+request+"/approve", approval)
 	d.url = awaitLine(t, lines, "ready ")
 	return d
 }
