@@ -13,10 +13,12 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // TestUserManagementPermissions walks roles against roles: nobody touches somebody who has a role that he may not give.
 func TestUserManagementPermissions(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	callers := map[directory.Role]*usecase.Call{}
 	for _, role := range directory.Roles {
@@ -75,6 +77,7 @@ func TestUserManagementPermissions(t *testing.T) {
 
 // TestNoPrivilegeEscalation tries each way to a role that one does not have, and the removal of the last owner.
 func TestNoPrivilegeEscalation(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	boss := w.account(w.tenant, "boss", directory.Owner)
 	owner := w.signedIn(boss)
@@ -155,6 +158,7 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 }
 
 func TestUsersAreListed(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	owner := w.callAs(directory.Owner)
 	w.account(w.newTenant("second"), "stranger", directory.Viewer)
@@ -199,6 +203,9 @@ func (w *fixture) accept(hash [32]byte, name string) (people.SessionInfo, error)
 }
 
 func TestInvitation(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	owner := w.callAs(directory.Owner)
 	hash := randomHash()
@@ -240,6 +247,7 @@ func TestInvitation(t *testing.T) {
 
 // TestInvitationEnds by time, by hand, and with the rights of whoever wrote it.
 func TestInvitationEnds(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	boss := w.callAs(directory.Owner)
 	for name, end := range map[string]func(i *directory.Invitation, by *directory.User) error{
@@ -283,6 +291,7 @@ func TestInvitationEnds(t *testing.T) {
 
 // TestAdminCannotDropOwnersInvitation: what he may not give he may not take away.
 func TestAdminCannotDropOwnersInvitation(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	i, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: randomHash()})
 	if err != nil {
@@ -310,6 +319,7 @@ func (w *fixture) newDevice() (*directory.Device, [32]byte) {
 }
 
 func TestDevice(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	c := w.signedIn(u)
@@ -345,6 +355,9 @@ func TestDevice(t *testing.T) {
 }
 
 func TestDeviceRefused(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	boss := w.callAs(directory.Owner)
 	u := w.account(w.tenant, "alice", directory.Viewer)
@@ -410,6 +423,7 @@ func TestUserCodesCannotBeGuessed(t *testing.T) {
 
 // TestAccountsNeedTheSession: without the session no use case of accounts gives anything.
 func TestAccountsNeedTheSession(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	c := w.callAs(directory.Owner)
 	id := c.Subject.ID

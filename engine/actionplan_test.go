@@ -106,6 +106,7 @@ func TestActionPlans(t *testing.T) {
 
 // TestStalePlanIsRejected: more use changes no plan, another application does, and so does a rule that asks others.
 func TestStalePlanIsRejected(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	ctx := t.Context()
 	plan := func() *danger.Plan {
@@ -145,6 +146,7 @@ func TestStalePlanIsRejected(t *testing.T) {
 
 // TestPlansOfOwnApplications: developers may disable the applications that they made, and are told nothing of what others would do to theirs.
 func TestPlansOfOwnApplications(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	others := a.create(a.admin, people.ApplicationSpec{Name: "other", Grants: fullGrants("open")})
 	plan := func(act, target string) error {

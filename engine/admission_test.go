@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // admitted counts how many of n calls are admitted, and checks how the others are refused.
@@ -128,6 +129,8 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 
 // TestLimitOfAContext: every use of a key in a context counts, and items of batches one by one.
 func TestLimitOfAContext(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := newFixture(t)
 	useCases := w.useCases(t, subject(w.app))
 	w.setSettings(func(s *directory.Settings) { s.ContextRate = directory.Rate{PerSecond: 1, Burst: 10} })
@@ -158,6 +161,8 @@ func TestLimitOfAContext(t *testing.T) {
 
 // TestDecryptBudget: whoever has stolen a token decrypts no more than the budget, by no route; and encrypts as before.
 func TestDecryptBudget(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", strings.Repeat("p", 100), "").Ciphertext
 	useCases := w.useCases(t, subject(w.app))

@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // contextName makes a context name of an algorithm's.
@@ -40,6 +41,9 @@ func writable() []algs.Row {
 
 // TestEveryContextAlgorithm encrypts and decrypts in a context of each algorithm and format, before and after a rotation.
 func TestEveryContextAlgorithm(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	var names []string
 	for _, row := range writable() {
@@ -92,6 +96,7 @@ func TestEveryContextAlgorithm(t *testing.T) {
 
 // TestAlgorithmOfARequest: a request may name another algorithm as far as the context's policy goes.
 func TestAlgorithmOfARequest(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "free", Enforcement: directory.EnforceNone})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "warned", Enforcement: directory.EnforceWarn, Allowed: []algs.Name{algs.AES256CCM}})
@@ -160,6 +165,7 @@ func TestAlgorithmOfARequest(t *testing.T) {
 
 // TestTooLongForTheAlgorithm: CCM takes 64 KiB.
 func TestTooLongForTheAlgorithm(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "ccm", Algorithm: algs.AES256CCM})
 	w.app = w.newApplication(w.tenant, "all", "ccm")
@@ -170,6 +176,7 @@ func TestTooLongForTheAlgorithm(t *testing.T) {
 }
 
 func TestInvalidContextsAreRejected(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for name, c := range map[string]struct {
 		spec engine.ContextSpec

@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // newUserSubject makes a user with roles in a tenant, with a session, and returns the subject that the session stands for.
@@ -108,6 +109,7 @@ func (a *appFixture) create(s *rights.Subject, spec people.ApplicationSpec) *dir
 
 // TestApplicationPermissions tries each use case as each kind of subject, and looks at the audit records.
 func TestApplicationPermissions(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	ctx := t.Context()
 	const ok, forbidden, missing = fault.Unknown, fault.Forbidden, fault.NotFound
@@ -192,6 +194,7 @@ func TestApplicationPermissions(t *testing.T) {
 
 // TestGrantPermissions makes and changes applications with grants of each kind.
 func TestGrantPermissions(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	budget := &directory.Budget{Records: 1, Seconds: 60}
 	grant := func(edit func(*directory.Grant)) []directory.Grant {
@@ -267,6 +270,7 @@ func TestGrantPermissions(t *testing.T) {
 }
 
 func TestBadApplications(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	for name, spec := range map[string]people.ApplicationSpec{
 		"no name":                {},
@@ -317,6 +321,7 @@ func TestBadApplications(t *testing.T) {
 // TestInvariant04TokensEnd takes the tokens of an application away in each way. The subject that an old token proves, whether
 // it was verified before or is now, has no right any more; a new one has.
 func TestInvariant04TokensEnd(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(*appFixture) error{
 		"rotate": func(a *appFixture) error {
 			_, err := a.engine.RotateTokens(a.t.Context(), callOf(a.developer), a.mine.ID, people.ApplicationKey{})
@@ -388,6 +393,7 @@ func TestInvariant04TokensEnd(t *testing.T) {
 
 // TestRevocationWorksWithoutHSM: it works when the HSM does not.
 func TestRevocationWorksWithoutHSM(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	now := time.Now()
 	a.hsm.down.Store(&now)
@@ -401,6 +407,7 @@ func TestRevocationWorksWithoutHSM(t *testing.T) {
 
 // TestVerifyTokenOfTheTenant tells about the tokens of the caller's tenant that give a right now.
 func TestVerifyTokenOfTheTenant(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	good := subject(a.mine)
 	good.IssuedAt = time.Now().Unix()
@@ -432,6 +439,7 @@ func TestVerifyTokenOfTheTenant(t *testing.T) {
 
 // TestRevokeToken ends a family and a session for whoever has the token, and nothing for whoever has none.
 func TestRevokeToken(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	if err := a.engine.StartRefresh(t.Context(), a.appliance(a.tenant), a.family(a.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
@@ -466,6 +474,9 @@ func TestRevokeToken(t *testing.T) {
 }
 
 func TestTooManyFamilies(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	a := newAppFixture(t)
 	for i := range 1000 {
 		_, err := a.store.Propose(t.Context(), command.CreateRefresh{Family: a.family(a.mine, fmt.Sprintf("fam_%d", i), [32]byte{1})})
@@ -487,6 +498,7 @@ func TestTooManyFamilies(t *testing.T) {
 
 // TestKeyProofOfPossession: with several tenants nobody registers a key that is not theirs, and a proof is for one application of one tenant.
 func TestKeyProofOfPossession(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	public, _, err := ed25519.GenerateKey(nil)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // settings returns the present settings of the world's tenant, changed.
@@ -41,6 +42,7 @@ func requireApprovers(act directory.Act, approvers uint8) func(*directory.Settin
 
 // TestApprovals: m of n others, each once, and only then the act.
 func TestApprovals(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	first, second := w.userNamed("ann", directory.Admin), w.userNamed("bob", directory.Owner)
@@ -90,6 +92,7 @@ func TestApprovals(t *testing.T) {
 
 // TestClosedApprovalsHaveNoEffect: rejected, withdrawn and expired requests carry nothing out, nor does one whose requester lost his rights.
 func TestClosedApprovalsHaveNoEffect(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	admin := w.userNamed("ann", directory.Admin)
@@ -151,6 +154,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 
 // TestApprovalsMustBePossible: settings cannot ask for more approvers than there are.
 func TestApprovalsMustBePossible(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.owner()
 	w.userNamed("ann", directory.Admin)
@@ -168,6 +172,7 @@ func TestApprovalsMustBePossible(t *testing.T) {
 
 // TestApproversAreOthers: no user whom the requester made up, or can be, approves.
 func TestApproversAreOthers(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	w.owner()
@@ -193,6 +198,7 @@ func TestApproversAreOthers(t *testing.T) {
 
 // TestSettingsOfAnotherRevision: two owners who change the settings at once do not undo each other.
 func TestSettingsOfAnotherRevision(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	stale := w.settings(func(s *directory.Settings) { s.DestroyWait = 1 })
 	w.setSettings(func(s *directory.Settings) { s.DestroyWait = 2 })
@@ -222,6 +228,8 @@ func TestSettingsOfAnotherRevision(t *testing.T) {
 // TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile: between the look at an administrator's rights and the entry of
 // his command in the log, each way of losing them refuses it.
 func TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	for name, lose := range map[string]func(*fixture, *usecase.Call){
 		"role":    func(w *fixture, c *usecase.Call) { w.propose(setRoles(c, directory.Viewer)) },
 		"user":    func(w *fixture, c *usecase.Call) { w.propose(disableUser(c)) },

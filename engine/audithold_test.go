@@ -30,6 +30,7 @@ func (w *fixture) holdOn(from, to int) string {
 }
 
 func TestHoldCoversOnlyItsPeriod(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	auditor, ctx := w.userNamed("ann", directory.Auditor), t.Context()
 	for _, spec := range []auditquery.HoldSpec{
@@ -63,6 +64,7 @@ func TestHoldCoversOnlyItsPeriod(t *testing.T) {
 
 // TestNodeThatMayNotKnowHoldsRemovesNothing: a hold may have been set while the node was cut off.
 func TestNodeThatMayNotKnowHoldsRemovesNothing(t *testing.T) {
+	t.Parallel()
 	l := &fencedStore{cut: never, caughtUp: never}
 	w := newFixture(t, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
 	if got := w.holdOn(1, 2); got != "" {
@@ -82,6 +84,7 @@ func TestNodeThatMayNotKnowHoldsRemovesNothing(t *testing.T) {
 }
 
 func TestHoldsOfOtherTenants(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	auditor, operator, owner := w.userNamed("ann", directory.Auditor), w.userNamed("ben", directory.Operator), w.userNamed("cat", directory.Owner)
@@ -120,6 +123,7 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 }
 
 func TestHoldsRefuse(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	auditor := w.userNamed("ann", directory.Auditor)
 	for says, spec := range map[string]auditquery.HoldSpec{

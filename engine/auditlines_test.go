@@ -18,6 +18,7 @@ import (
 
 // TestReadingALogLeavesOneRecord: who reads a log in a thousand calls leaves one record, which names all that was read.
 func TestReadingALogLeavesOneRecord(t *testing.T) {
+	t.Parallel()
 	var w *fixture
 	w = newFixture(t, func(c *engine.Config) {
 		c.Lines = func(ctx context.Context, node string, q audit.LinesQuery) ([]byte, bool, error) {
@@ -84,6 +85,7 @@ func TestReadingALogLeavesOneRecord(t *testing.T) {
 
 // TestInvariant04LinesLongerThanALease: who loses the right to see the appliance while a log is read gets nothing of it.
 func TestInvariant04LinesLongerThanALease(t *testing.T) {
+	t.Parallel()
 	var during func()
 	w := newFixture(t, func(c *engine.Config) {
 		c.Lines = func(context.Context, string, audit.LinesQuery) ([]byte, bool, error) {

@@ -35,6 +35,7 @@ func (signedLogs) File(_ context.Context, node, path string) ([]byte, error) {
 
 // TestAuditProofPermissions: everybody who has a receipt, programs first of all. How many records there are is for those who may search them.
 func TestAuditProofPermissions(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	receipt := "node_1/1/" + strings.Repeat("0", 64)
 	callers := map[string]*usecase.Call{"application": w.call()}
@@ -100,6 +101,7 @@ func (w *fixture) check(err error) {
 
 // TestAuditPolicy: the newest log of each node counts, and each active node for the cosignatures. Logs that do not grow any more can still be checked.
 func TestAuditPolicy(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	c.addMember(2)
 	c.addMember(3)
@@ -139,6 +141,7 @@ func TestAuditPolicy(t *testing.T) {
 
 // TestAuditPolicyOfASingleNode: nobody but the witnesses that are configured could contradict it.
 func TestAuditPolicyOfASingleNode(t *testing.T) {
+	t.Parallel()
 	const key = "outside.example/w+1907b39e+BMYgxzcS+PLjvWpPGBGekivcVVlf/DuJ94s6kmvu6QP3"
 	for _, c := range []struct {
 		witnesses []string

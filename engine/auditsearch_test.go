@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // fakeAuditLogs stands for the audit logs of the nodes: it runs whatever a test sets.
@@ -31,6 +32,7 @@ func (s *fakeAuditLogs) use(c *engine.Config) {
 
 // TestInvariant04SearchLongerThanALease: a search of long logs outlives the lease it began with. It answers by the rights of its end.
 func TestInvariant04SearchLongerThanALease(t *testing.T) {
+	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
 	w := newFixture(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
 	auditor := w.userNamed("ann", directory.Auditor, directory.Admin)
@@ -61,6 +63,7 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 // TestInvariant04PlanLongerThanALease: what a plan is counted from can take longer than the lease that it began with. It is told by the rights
 // of its end.
 func TestInvariant04PlanLongerThanALease(t *testing.T) {
+	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
 	w := newFixture(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
 	admin := w.userNamed("ann", directory.Admin)
@@ -152,6 +155,7 @@ func TestSearchesAreBounded(t *testing.T) {
 
 // TestReceiptOfAnotherRecord: a log that was written anew has a record under the number of a receipt. It is not that of the receipt.
 func TestReceiptOfAnotherRecord(t *testing.T) {
+	t.Parallel()
 	s := &fakeAuditLogs{}
 	w := newFixture(t, s.use)
 	down := false
@@ -194,6 +198,8 @@ func TestReceiptOfAnotherRecord(t *testing.T) {
 // TestChangesSinceLastSession: people see what others changed since the session began that they had before this one: not their own changes, no use of keys,
 // nothing from before, and nothing in their first session.
 func TestChangesSinceLastSession(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	s := &fakeAuditLogs{}
 	w := newFixture(t, s.use)
 	s.search = func(ctx context.Context, q *audit.Query) []auditquery.NodeResult {

@@ -123,6 +123,7 @@ func (o *operations) signerOnce(t *testing.T) error {
 // TestInvariant04EveryRightLost takes each right away, before each use case looks at the records and between its early look
 // and the one after its work. A use case that the right is not for must still be allowed.
 func TestInvariant04EveryRightLost(t *testing.T) {
+	t.Parallel()
 	w, l := newEditedFixture(t)
 	o := newOperations(w)
 	const gone, forbidden = fault.Unauthenticated, fault.Forbidden
@@ -238,6 +239,7 @@ func TestInvariant04EveryRightLost(t *testing.T) {
 
 // TestInvariant05KeyStates puts the key version into each state, before an operation and during its work.
 func TestInvariant05KeyStates(t *testing.T) {
+	t.Parallel()
 	w, l := newEditedFixture(t)
 	o := newOperations(w)
 	tests := []struct {

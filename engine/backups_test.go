@@ -181,6 +181,7 @@ func (k *backupFixture) wantRejected(err error, kind fault.Kind, says string) {
 }
 
 func TestBackupCreateListRehearse(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	for _, name := range []string{"local", "bucket"} {
@@ -230,6 +231,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 
 // TestBackupFailureIsRecorded: a backup that fails leaves nothing in the target and a run that tells why.
 func TestBackupFailureIsRecorded(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	if err := os.RemoveAll(path); err != nil {
@@ -249,6 +251,7 @@ func TestBackupFailureIsRecorded(t *testing.T) {
 
 // TestRestoreSameCluster: what came after the backup is gone, which must be forced, and the state before is backed up.
 func TestRestoreSameCluster(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	sealed := k.mustEncrypt("user-pii", "hello", "")
@@ -282,6 +285,7 @@ func TestRestoreSameCluster(t *testing.T) {
 
 // TestRestoreNewCluster: the data directory is lost, and a new cluster with the same master key reads what the old one wrote.
 func TestRestoreNewCluster(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	old := newBackupFixture(t, targets, path)
 	sealed := old.mustEncrypt("user-pii", "hello", "aad")
@@ -348,6 +352,7 @@ func newEmptyCluster(t *testing.T, id string, key secret.Bytes, targets []fleet.
 
 // TestRestoreRefusals: another master key, an edited, a cut and a foreign file, and commands that the cluster does not write yet.
 func TestRestoreRefusals(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	run := k.create("local")
@@ -422,6 +427,7 @@ func TestRestoreRefusals(t *testing.T) {
 
 // TestRestoreInUse: a new cluster that is in use already is not overwritten without force.
 func TestRestoreInUse(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	old := newBackupFixture(t, targets, path)
 	run := old.create("local")
@@ -438,6 +444,7 @@ func TestRestoreInUse(t *testing.T) {
 
 // TestSiteBackupWithProblems: a backup whose records do not fit together is taken for a new site only by who names it, and tells of them.
 func TestSiteBackupWithProblems(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	id := k.create("local").Backup
@@ -456,6 +463,7 @@ func TestSiteBackupWithProblems(t *testing.T) {
 
 // TestScheduledBackups: backups are made, rehearsed and pruned by themselves; a failure is tried again, not at once.
 func TestScheduledBackups(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	_, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{
@@ -519,6 +527,7 @@ const backupRetryDelay = 5 * time.Minute
 // TestAnotherNodeTakesOverScheduledBackup: a scheduled run that the leading node leaves undone is taken over by another one that has the target; when
 // nobody has it, it is a failed run and trouble that every node tells, until there is a good one.
 func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	schedule := func(target string, revision uint32) {
@@ -584,6 +593,7 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 
 // TestFailedBackupsBackOff: a target that is away for days does not push the good runs out of the list.
 func TestFailedBackupsBackOff(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	if _, err := k.engine.SetBackupSchedule(t.Context(), k.operatorCall(), directory.BackupSchedule{EveryMinutes: 120, Target: "local", Keep: 2}); err != nil {

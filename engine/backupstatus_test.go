@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // runBackupDuties moves the clock and runs one round.
@@ -66,6 +67,7 @@ func (k *backupFixture) wantStored(regular, triggered int) {
 }
 
 func TestStatusReportsKeysInNoBackup(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	k.wantFindings("keys-not-backed-up")
@@ -84,6 +86,7 @@ func TestStatusReportsKeysInNoBackup(t *testing.T) {
 }
 
 func TestStatusReportsLostBackup(t *testing.T) {
+	t.Parallel()
 	for name, lose := range map[string]func(file string) error{
 		"deleted":   os.Remove,
 		"truncated": func(file string) error { return os.Truncate(file, 1000) },
@@ -118,6 +121,7 @@ func TestStatusReportsLostBackup(t *testing.T) {
 }
 
 func TestHiddenBackupIsNotTheLatest(t *testing.T) {
+	t.Parallel()
 	store := s3mem.New()
 	err := errors.Join(store.CreateBucket("backups"),
 		store.SetVersioningConfiguration("backups", gofakes3.VersioningConfiguration{Status: gofakes3.VersioningEnabled}))
@@ -146,6 +150,8 @@ func TestHiddenBackupIsNotTheLatest(t *testing.T) {
 }
 
 func TestNewKeysTriggerBackups(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(120)
@@ -171,6 +177,7 @@ func TestNewKeysTriggerBackups(t *testing.T) {
 }
 
 func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(120)
@@ -209,6 +216,7 @@ func (v version3View) Cluster() *directory.Cluster {
 }
 
 func TestFutureDatedBackup(t *testing.T) {
+	t.Parallel()
 	const month = 30 * 24 * time.Hour
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
@@ -235,6 +243,7 @@ func TestFutureDatedBackup(t *testing.T) {
 }
 
 func TestInterruptedBackupDoesNotBlockItsNode(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	k.scheduleEvery(60)
@@ -247,6 +256,7 @@ func TestInterruptedBackupDoesNotBlockItsNode(t *testing.T) {
 }
 
 func TestTruncatedBackupEvictsNoGoodOne(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	k := newBackupFixture(t, targets, path)
 	k.create("local")

@@ -27,6 +27,7 @@ func items(list ...string) []engine.BatchItem {
 
 // TestBatchSharesAMessageKey: the messages of one request do, and those of different requests never.
 func TestBatchSharesAMessageKey(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	salts, bodies := map[[envelope.SaltBytes]byte]int{}, map[string]bool{}
 	for range 3 {
@@ -56,6 +57,7 @@ func TestBatchSharesAMessageKey(t *testing.T) {
 
 // TestBatch encrypts many, damages one, decrypts and rewraps: each item has its own result and its entry in one record.
 func TestBatch(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, context := range []string{"user-pii", "legacy"} {
 		t.Run(context, func(t *testing.T) {
@@ -107,6 +109,7 @@ func TestBatch(t *testing.T) {
 }
 
 func TestBatchBounds(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	limited := w.newApplication(w.tenant, "limited", "payment-data")
 	for name, c := range map[string]struct {
@@ -137,6 +140,7 @@ func TestBatchBounds(t *testing.T) {
 
 // TestBatchItemFailsAlone: what is wrong with one item is that item's, what is wrong with the node is the batch's.
 func TestBatchItemFailsAlone(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "ccm", Algorithm: algs.AES256CCM})
 	w.app = w.newApplication(w.tenant, "all", "ccm", "user-pii")
@@ -167,6 +171,7 @@ func TestBatchItemFailsAlone(t *testing.T) {
 
 // TestRewrap needs both rights, keeps the plaintext and names the version of before.
 func TestRewrap(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	before := w.mustEncrypt("user-pii", "plaintext", "aad")
 	rotated := w.rotate("user-pii")
@@ -197,6 +202,7 @@ func TestRewrap(t *testing.T) {
 }
 
 func TestDataKeys(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, n := range []int{0, 16, 24, 32, 64} {
 		out, err := w.engine.DataKey(t.Context(), w.call(), &engine.DataKeyRequest{Context: "user-pii", Bytes: n}, true)
@@ -226,6 +232,7 @@ func TestDataKeys(t *testing.T) {
 }
 
 func TestRandom(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, n := range []int{1, 32, engine.MaxRandomBytes} {
 		if out, err := w.engine.Random(t.Context(), w.call(), n); err != nil || len(out) != n {

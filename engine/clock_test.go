@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 const year = 365 * day
@@ -98,6 +99,7 @@ func unfinalized(c *engine.Config) { c.Ledger = unfinalizedStore{c.Ledger} }
 
 // Whatever the clock does, a 30-day waiting period lasts 30 days.
 func TestWaitingPeriodsSurviveClockErrors(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		before, after time.Duration // jumps before and after the deletions are scheduled
 		confirm       bool
@@ -127,6 +129,7 @@ func TestWaitingPeriodsSurviveClockErrors(t *testing.T) {
 }
 
 func TestZeroWaitWorksWithAnUntrustedClock(t *testing.T) {
+	t.Parallel()
 	for _, jump := range []time.Duration{year, -year} {
 		g := newClockFixture(t)
 		g.jump(jump)
@@ -135,6 +138,7 @@ func TestZeroWaitWorksWithAnUntrustedClock(t *testing.T) {
 }
 
 func TestConfirmClock(t *testing.T) {
+	t.Parallel()
 	g := newClockFixture(t)
 	g.jump(year)
 	if err := g.engine.ConfirmClock(t.Context(), g.owner()); !errors.Is(err, fault.Forbidden) {
@@ -159,6 +163,7 @@ func TestConfirmClock(t *testing.T) {
 }
 
 func TestClockGuardBeforeFinalization(t *testing.T) {
+	t.Parallel()
 	g := newClockFixture(t, unfinalized)
 	expect := g.schedule(30)
 	g.jump(year)
@@ -174,6 +179,7 @@ func TestClockGuardBeforeFinalization(t *testing.T) {
 }
 
 func TestFutureVersionDoesNotStopRotation(t *testing.T) {
+	t.Parallel()
 	g := newClockFixture(t)
 	g.editContext("user-pii", func(c *directory.Context) { c.RotationDays = 30 })
 	for i, step := range []struct {
@@ -189,6 +195,7 @@ func TestFutureVersionDoesNotStopRotation(t *testing.T) {
 }
 
 func TestUntrustedClockPrunesNoBackups(t *testing.T) {
+	t.Parallel()
 	targets, path := newTargets(t)
 	g := newClockFixture(t, func(c *engine.Config) {
 		c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, targets, "1.0"
@@ -216,6 +223,7 @@ func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 }
 
 func TestTenantDeletionHonorsTheTenantsWaitingPeriod(t *testing.T) {
+	t.Parallel()
 	g := newClockFixture(t)
 	other := g.newTenant("other")
 	settings := directory.Settings{DestroyWait: (90 * day).Milliseconds(), Revision: 1}
@@ -253,6 +261,8 @@ func (w *fixture) importDeployment(t *testing.T) (master uint32, decrypt func() 
 }
 
 func TestLegacyDestructionWaits(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	g, ctx := newClockFixture(t), t.Context()
 	master, decrypt := g.importDeployment(t)
 	destroy := func() error { return errorOf(g.engine.DestroyLegacy(ctx, g.owner(), master, "test")) }
@@ -297,6 +307,7 @@ func TestLegacyDestructionNeedsFinalization(t *testing.T) {
 
 // TestSlowClockDoesNotUseUpRefreshToken: the replacement would be expired once the clock is corrected.
 func TestSlowClockDoesNotUseUpRefreshToken(t *testing.T) {
+	t.Parallel()
 	g := newClockFixture(t)
 	if err := g.engine.StartRefresh(t.Context(), g.appliance(g.tenant), g.family(g.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)

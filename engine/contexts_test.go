@@ -27,6 +27,7 @@ func layersOf(name string) *classify.Layers {
 }
 
 func TestLayersSelectAlgorithm(t *testing.T) {
+	t.Parallel()
 	days := func(n uint16) *uint16 { return &n }
 	for _, mode := range []algs.Mode{algs.Disabled, algs.Enabled} {
 		w := newFixture(t, func(c *engine.Config) { c.FIPS = mode })
@@ -72,6 +73,7 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 
 // TestDefaultContexts: each can be made, and a call in it works.
 func TestDefaultContexts(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	tenant := w.newTenant("fresh")
 	var names []string
@@ -94,6 +96,7 @@ func TestDefaultContexts(t *testing.T) {
 }
 
 func TestContextsAreChecked(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	bad := *layersOf("general")
 	bad.DataIdentity.Sensitivity = "secret"
@@ -122,6 +125,7 @@ func TestContextsAreChecked(t *testing.T) {
 }
 
 func TestChangeContext(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	admin := func() *usecase.Call { return w.userCall(w.tenant, directory.Admin) }
@@ -175,6 +179,7 @@ func TestChangeContext(t *testing.T) {
 }
 
 func TestDisableAndDeleteContext(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	admin := func() *usecase.Call { return w.userCall(w.tenant, directory.Admin) }
@@ -212,6 +217,7 @@ func TestDisableAndDeleteContext(t *testing.T) {
 
 // TestContextIsShown to those who may use it.
 func TestContextIsShown(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for name, c := range map[string]struct {
 		call    *usecase.Call

@@ -13,6 +13,7 @@ import (
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 // deriveOnly is a token that wraps nothing.
@@ -24,6 +25,9 @@ func (deriveOnly) TransferKeys(context.Context, []byte, algs.Name) (directory.Ke
 
 // TestSetCustodians: the keys are wrapped for the newest ceremony, only the appliance can ask for it, and a token that cannot says what to do.
 func TestSetCustodians(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	c := newClusterFixture(t)
 	first, _, err := custodian.New(2, 3, time.Now())
 	if err != nil {

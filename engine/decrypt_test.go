@@ -30,6 +30,7 @@ func reheader(t *testing.T, frame []byte, old, replacement string) []byte {
 
 // TestInvariant08KeyComesFromTheRecord plays an application with good rights that edits headers to reach other keys.
 func TestInvariant08KeyComesFromTheRecord(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	otherTenant := w.newTenant("second")
 	w.newContext(otherTenant, engine.ContextSpec{Name: "user-pii"})
@@ -70,6 +71,7 @@ func TestInvariant08KeyComesFromTheRecord(t *testing.T) {
 // TestInvariant09OneAnswerForEveryFailure makes every kind of bad ciphertext and wants one public answer, with the cause in
 // the audit record alone.
 func TestInvariant09OneAnswerForEveryFailure(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newApplication(w.tenant, "limited", "payment-data")
 	pii := w.mustEncrypt("user-pii", "secret", "aad")
@@ -141,6 +143,7 @@ func fieldOf(frame []byte, name string) string {
 }
 
 func TestContextMismatchNamesBothContexts(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	_, err := w.decrypt("payment-data", frame, "")
@@ -152,6 +155,7 @@ func TestContextMismatchNamesBothContexts(t *testing.T) {
 
 // TestInvariant03NoPlaintextStaysWithoutRecord looks into the caller's buffer after the audit log failed.
 func TestInvariant03NoPlaintextStaysWithoutRecord(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	dst := make([]byte, 64)

@@ -21,6 +21,7 @@ func (w *fixture) approveDevice(s *directory.Session) [32]byte {
 
 // A chain of device logins expires with the login at the identity provider.
 func TestDeviceLoginExpiresWithItsApprover(t *testing.T) {
+	t.Parallel()
 	for name, options := range map[string][]option{"finalized": nil, "not finalized": {unfinalized}} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t, options...)
@@ -50,6 +51,7 @@ func TestDeviceLoginExpiresWithItsApprover(t *testing.T) {
 }
 
 func TestDeviceLoginIgnoresNewerSessions(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	first, err := w.signIn(withRoles(directory.Admin))
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 )
 
 func TestEncryptDecrypt(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for context, format := range map[string]int{"user-pii": 4, "legacy": 3} {
 		for _, aad := range []string{"", "record 17"} {
@@ -38,6 +39,7 @@ func TestEncryptDecrypt(t *testing.T) {
 }
 
 func TestEncryptRefuses(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	stranger := subject(w.app)
 	stranger.Credential = "appkey_0000000000000000"
@@ -80,6 +82,7 @@ func TestEncryptRefuses(t *testing.T) {
 
 // TestInvariant03NoAnswerWithoutRecord breaks the audit log and wants every use case refused.
 func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "hello", "").Ciphertext
 	before := w.store.View().Tenant(w.tenant).Context("user-pii").Versions
@@ -111,6 +114,7 @@ func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 
 // TestInvariant05LostToken takes the token away and moves the clock past the grace.
 func TestInvariant05LostToken(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "hello", "").Ciphertext
 	now := time.Now()
@@ -141,6 +145,7 @@ func TestInvariant05LostToken(t *testing.T) {
 }
 
 func TestZeroGraceRejectsImmediately(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.Grace = 0 })
 	frame := w.mustEncrypt("user-pii", "hello", "").Ciphertext
 	now := time.Now()
@@ -238,6 +243,7 @@ func TestInvariant04RotatedVersionNeverProtects(t *testing.T) {
 }
 
 func TestConcurrentRotationsConflict(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	// The first proposal waits until the second call has made its record from the same state.
 	entered := make(chan struct{}, 2)
@@ -301,6 +307,7 @@ func TestConcurrentUserRotations(t *testing.T) {
 
 // TestWarmPathStaysLocal wants no token call and no Raft write from an operation with warm caches.
 func TestWarmPathStaysLocal(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frames := map[string][]byte{}
 	for _, c := range []string{"user-pii", "legacy"} {
@@ -325,6 +332,7 @@ func TestWarmPathStaysLocal(t *testing.T) {
 
 // TestFormat3Budget draws a version's budget down and wants it rotated by itself before it is used up, and never passed.
 func TestFormat3Budget(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	first := w.store.View().Tenant(w.tenant).Context("legacy").ActiveKey
 	draw := func(n uint64) {
@@ -348,6 +356,7 @@ func TestFormat3Budget(t *testing.T) {
 }
 
 func TestFormat3BudgetIsNeverPassed(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.store.onPropose = func(c command.Command) error {
 		if _, ok := c.(command.RotateContext); ok {
@@ -371,6 +380,7 @@ func TestFormat3BudgetIsNeverPassed(t *testing.T) {
 }
 
 func TestDeterministicContextHasNoSalt(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "same-again", Derivation: directory.Deterministic})
 	tenant := w.store.View().Tenant(w.tenant)
@@ -383,6 +393,7 @@ func TestDeterministicContextHasNoSalt(t *testing.T) {
 }
 
 func TestAuditRecordsHaveSizesButNoPayload(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	out := w.mustEncrypt("user-pii", strings.Repeat("s3cret", 10), "private-aad")
 	r := w.audit.last.Load()
@@ -396,6 +407,7 @@ func TestAuditRecordsHaveSizesButNoPayload(t *testing.T) {
 }
 
 func TestDstIsUsed(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	buf := make([]byte, 0, 1024)
 	out, err := w.engine.Encrypt(t.Context(), w.call(), &engine.EncryptRequest{Context: "user-pii", Plaintext: []byte("hello"), Dst: buf})

@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 const corp = "https://id.example.org"
@@ -29,6 +30,8 @@ func managed(roles ...directory.Role) func(*people.Identity) {
 }
 
 func TestSignInIsNeverLinkedByName(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	w := newFixture(t)
 	local := w.account(w.tenant, "alice@example.org", directory.Owner)
 	if _, err := w.signIn(nil); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "unknown-user" {
@@ -68,6 +71,7 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 }
 
 func TestSignInWithInvitation(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	hash := randomHash()
 	_, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Admin}, Hash: hash})
@@ -95,6 +99,7 @@ func TestSignInWithInvitation(t *testing.T) {
 }
 
 func TestMappedRoles(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.account(w.tenant, "boss", directory.Owner)
 	info, err := w.signIn(managed(directory.Admin, directory.Developer, directory.Operator))
@@ -131,6 +136,7 @@ func TestMappedRoles(t *testing.T) {
 // TestRoleMappingKeepsLastOwner: with fewer roles the last owner or operator keeps that one, since nobody else could put things right. Whom the
 // provider gives no role at all does not get in, whoever they are.
 func TestRoleMappingKeepsLastOwner(t *testing.T) {
+	t.Parallel()
 	for _, role := range []directory.Role{directory.Owner, directory.Operator} {
 		t.Run(string(role), func(t *testing.T) {
 			w := newFixture(t)

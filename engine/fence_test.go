@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // fencedStore is the real ledger as a node of several sees it: with leases that run out, and a state that may be behind the
@@ -150,6 +151,9 @@ func (l *fencedStore) Propose(ctx context.Context, c command.Command) (command.O
 // TestInvariant04NoAnswerWhenTheLeaseRunsOut lets the lease of a node run out at each check of its clock: the one before the work, and
 // those after it. A use case that checks only once would answer by what it knew before its work.
 func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	for method, run := range w.localUseCases(t) {
 		t.Run(method, func(t *testing.T) {
@@ -184,6 +188,9 @@ func TestInvariant04NoAnswerWhenTheLeaseRunsOut(t *testing.T) {
 // and lets it come back with the new state and a new lease at each step after that. It must not answer by what it read before:
 // who reads the lease after the records would.
 func TestInvariant04LeaseComesBeforeTheRecords(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	gone := &edits{
 		tenant: func(r *directory.Tenant) { r.Status = directory.Disabled },
@@ -246,6 +253,7 @@ var applianceOnly = []string{"ApplianceCall", "CreateCluster", "CreateTenant", "
 // TestInvariant05NothingWithoutALease calls every use case of the engine on a node that has lost the others: none does any work, nor
 // tells anything but that.
 func TestInvariant05NothingWithoutALease(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	owner := w.userNamed("ann", directory.Owner, directory.Operator)
 	special := map[string][]any{
@@ -312,6 +320,7 @@ func takesCall(m reflect.Method) bool {
 // TestEveryUseCaseIsFenced: a method that answers by what the node knows must be among those whose lease the tests let run out. The
 // others change something, and have their place in the log.
 func TestEveryUseCaseIsFenced(t *testing.T) {
+	testenv.Slow(t)
 	w, _ := newFencedFixture(t)
 	answers := w.localUseCases(t)
 	changes := []string{
@@ -346,6 +355,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 
 // TestChangesNeedNoLeaseAtTheirEnd: a change may wait for the fence for longer than a lease lasts. It was made all the same.
 func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	owner := w.userNamed("ann", directory.Owner)
 	w.store.afterPropose = func(context.Context, command.Command) {
@@ -370,6 +380,7 @@ func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 
 // TestUnknownCredentialOnPartitionedNode: a node that has lost the others cannot tell a wrong credential from a new one.
 func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	unknown := fault.New(fault.Unauthenticated, "test", "who?")
 	refuse := func() error { return w.engine.Refuse(t.Context(), callOf(nil), rights.Encrypt, "", unknown) }
@@ -387,6 +398,7 @@ func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
 
 // TestRevokingASessionOfAnotherNode: a session that began on another node a moment ago ends all the same.
 func TestRevokingASessionOfAnotherNode(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	session := w.userNamed("ann", directory.Owner).Subject.Session
 	lagging := &laggingStore{fencedStore: l}
@@ -415,6 +427,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 
 // TestRevokingAFamilyAgain: the second answer comes by the log and its wait, as the first one.
 func TestRevokingAFamilyAgain(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	family := command.CreateRefresh{Family: directory.RefreshFamily{
 		ID: "fam_1", Tenant: w.app.Tenant, Application: w.app.ID, Hash: [32]byte{1}, ExpiresAt: math.MaxInt64,
@@ -462,6 +475,9 @@ func (withoutSessions) Session([32]byte) *directory.Session { return nil }
 
 // TestOneNodeReadsNoClock: a cluster of one has a lease without end and never reads its clock.
 func TestOneNodeReadsNoClock(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	l := &singleNodeStore{t: t}
 	w := newFixture(t, func(c *engine.Config) {
 		withCluster(t, c)

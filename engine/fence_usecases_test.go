@@ -53,6 +53,10 @@ func (w *fixture) localUseCases(t *testing.T) map[string]func() (any, error) {
 		out, err := e.Decrypt(ctx, callOf(app), &engine.DecryptRequest{Context: "user-pii", Ciphertext: frame})
 		return orNil(out.Plaintext == nil, out), err
 	}
+	weakHash, err := password.Hash(ctx, algs.PBKDF2SHA256, []byte("correct horse"), &kdf.Cost{Iterations: 1000})
+	if err != nil {
+		t.Fatal(err)
+	}
 	all["VerifyPassword"] = func() (any, error) {
 		out, err := e.VerifyPassword(ctx, callOf(app), weakHash, []byte("correct horse"))
 		return orNil(!out.Valid, out), err
@@ -153,9 +157,6 @@ func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (an
 	})
 }
 
-// weakHash is a stored string of "correct horse".
-var weakHash string
-
 // addReadUseCases adds what people read.
 func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, error)) {
 	t.Helper()
@@ -179,8 +180,6 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	_, err = e.CreatePolicy(ctx, call(), engine.PolicySpec{Name: "small", Expression: "data.size < 1000000", Contexts: []string{"closed"}})
 	must(err)
 	_, err = e.RegisterApplication(ctx, call(), people.RegisterSpec{Name: "mine", Contexts: []string{"user-pii"}})
-	must(err)
-	weakHash, err = password.Hash(ctx, algs.PBKDF2SHA256, []byte("correct horse"), &kdf.Cost{Iterations: 1000})
 	must(err)
 	list := func(method string, run func() (int, error)) {
 		all[method] = func() (any, error) {

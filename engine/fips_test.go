@@ -13,11 +13,15 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // TestInvariant05FIPSGatesEveryUseCase walks use cases x algorithms in mode enabled. Keys and contexts of algorithms that are
 // not approved were made before, in mode disabled.
 func TestInvariant05FIPSGatesEveryUseCase(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	contexts := []string{"user-pii"}
@@ -170,6 +174,7 @@ func derivation(row algs.Row) *kdf.Params {
 
 // TestPreferredWarnsAndChooses: mode preferred refuses nothing, takes approved algorithms where it chooses, and says so.
 func TestPreferredWarnsAndChooses(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Preferred })
 	ctx := t.Context()
 	w.newContext(w.tenant, engine.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305, Allowed: []algs.Name{algs.AES256GCMSIV}})
@@ -205,6 +210,7 @@ func TestPreferredWarnsAndChooses(t *testing.T) {
 }
 
 func TestAlgorithmsAndFIPSStatus(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	list, err := w.engine.Algorithms(t.Context(), w.call())
 	if err != nil || len(list) != len(algs.Rows()) {
@@ -229,6 +235,8 @@ func TestAlgorithmsAndFIPSStatus(t *testing.T) {
 
 // TestKeylessOperations: what uses no key of the appliance is for every application, and only for them.
 func TestKeylessOperations(t *testing.T) {
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	if out, err := w.engine.Hash(ctx, w.call(), "", []byte("abc"), 0); err != nil || out.Algorithm != "SHA-256" || out.Value[0] != 0xba {

@@ -11,6 +11,7 @@ import (
 
 // TestInvariant05WarmKey: the key in front of the caches ends with the grace, too.
 func TestInvariant05WarmKey(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	call := w.call() // one subject for all calls, as a credential has: the plan is found again
 	encrypt := func() error {
@@ -33,6 +34,7 @@ func TestInvariant05WarmKey(t *testing.T) {
 
 // TestHotPlansAreReleased: they would keep old records alive, and hide from the caches which keys are in use.
 func TestHotPlansAreReleased(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	call := w.call()
 	for range 3 {

@@ -19,6 +19,7 @@ import (
 
 // TestCredentialsStayInTheTenant has the appliance, in one tenant, start credentials for another.
 func TestCredentialsStayInTheTenant(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	owner := w.user(directory.Owner)
 	second := w.newTenant("second")
@@ -41,6 +42,7 @@ func TestCredentialsStayInTheTenant(t *testing.T) {
 
 // TestContextListIsFiltered lists as applications with fewer grants than the tenant has contexts.
 func TestContextListIsFiltered(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	narrowed := subject(w.app)
 	narrowed.Narrowed = []string{"payment-data", "closed"}
@@ -84,6 +86,7 @@ func TestContextListIsFiltered(t *testing.T) {
 // TestReserveIsForAdministrators looks at which records may use what is left of a full disk: those of changes that a user or
 // the appliance was allowed to make, and no others.
 func TestReserveIsForAdministrators(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	owner, viewer := w.user(directory.Owner), w.user(directory.Viewer)
 	if err := w.engine.StartRefresh(t.Context(), w.appliance(w.tenant), w.family(w.app, "fam_1", [32]byte{1})); err != nil {
@@ -142,6 +145,7 @@ func TestReserveIsForAdministrators(t *testing.T) {
 
 // TestKeySealIsDestroyed keeps a reference to each key that seals private keys and wants it overwritten after its use.
 func TestKeySealIsDestroyed(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	var (
 		mu   sync.Mutex
@@ -170,6 +174,7 @@ func TestKeySealIsDestroyed(t *testing.T) {
 
 // TestRefreshIsTimedByTheEngine moves the engine's clock past the end of a family.
 func TestRefreshIsTimedByTheEngine(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	if err := w.engine.StartRefresh(t.Context(), w.appliance(w.tenant), w.family(w.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)

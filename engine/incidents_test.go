@@ -28,6 +28,7 @@ func listed(items []incident.Item, word string) []string {
 
 // TestPersonIncident looks at the plan, is refused when the world has changed since, and carries out the new one.
 func TestPersonIncident(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	contain := func(by *rights.Subject, in people.PersonIncident, seen string) (*incident.Plan, error) {
 		return a.engine.ContainPerson(t.Context(), callOf(by), a.developer.ID, in, seen)
@@ -77,6 +78,7 @@ func TestPersonIncident(t *testing.T) {
 
 // TestApplicationIncident ends the tokens, and with disable everything; only an administrator enables it again then.
 func TestApplicationIncident(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	used := subject(a.mine)
 	used.IssuedAt = a.now().Unix()
@@ -114,6 +116,7 @@ func TestApplicationIncident(t *testing.T) {
 
 // TestInvariant04RevokedAccessToken: an access token that was revoked, alone or with its family, gives no right any more; others do.
 func TestInvariant04RevokedAccessToken(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	token := func(b byte, family string) *rights.Subject {
 		s := subject(a.mine)

@@ -146,6 +146,7 @@ func (j *joiner) approve(id string) {
 
 // TestJoin is the whole way of a node into the cluster, with what the audit log says of it.
 func TestJoin(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	j := c.newJoiner(7)
 	made := j.mustRequest()
@@ -307,6 +308,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 
 // TestApproveJoinRefuses: an approval is for the key that the operator saw, once, and needs the token.
 func TestApproveJoinRefuses(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	j := c.newJoiner(2)
 	id := j.mustRequest().ID
@@ -356,6 +358,7 @@ func TestApproveJoinRefuses(t *testing.T) {
 
 // TestDenyJoin: a node that was denied is told, and gets nothing.
 func TestDenyJoin(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	j := c.newJoiner(2)
 	id := j.mustRequest().ID
@@ -371,6 +374,7 @@ func TestDenyJoin(t *testing.T) {
 
 // TestJoinWithTheSameKeys: where the token has the keys already, none are sent, and they must be the cluster's.
 func TestJoinWithTheSameKeys(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	for n, method := range []directory.JoinMethod{directory.JoinShared, directory.JoinPreloaded} {
 		j := c.newJoiner(n + 2)
@@ -399,6 +403,7 @@ func TestJoinWithTheSameKeys(t *testing.T) {
 
 // TestCompleteJoinRefuses: only the node that was approved becomes a member, and only with the keys of the cluster.
 func TestCompleteJoinRefuses(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	j, other := c.newJoiner(2), c.newJoiner(3)
 	id, otherID := j.mustRequest().ID, other.mustRequest().ID
@@ -458,6 +463,7 @@ func TestJoinPollsAreBounded(t *testing.T) {
 
 // TestJoinNeedsTheAuditLog: nothing is answered that was not recorded.
 func TestJoinNeedsTheAuditLog(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	j := c.newJoiner(2)
 	id := j.mustRequest().ID

@@ -19,6 +19,7 @@ import (
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testenv"
 )
 
 // importKey imports a key as a caller would, and returns the error.
@@ -34,6 +35,9 @@ func (w *fixture) importKey(spec engine.KeySpec, key []byte, public string) erro
 
 // TestForeignKeyID: whoever signs elsewhere gives the key a name of his own, or none. The request says which key it is.
 func TestForeignKeyID(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	der, _ := newP256(t)
 	spec := engine.KeySpec{Name: "elsewhere", Context: "user-pii", Algorithm: string(algs.ECDSAP256), Protection: keys.Host}
@@ -66,6 +70,8 @@ func TestForeignKeyID(t *testing.T) {
 
 // TestImportMACKeys: other programs make HMAC keys as long as they like, often as a block of the hash.
 func TestImportMACKeys(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := newFixture(t)
 	for _, p := range []keys.Protection{keys.Host, keys.Token} {
 		for n, taken := range map[int]bool{31: false, 32: true, 50: true, 64: true, 128: true, 513: false} {
@@ -124,6 +130,9 @@ func restrictedKey(t *testing.T) (private []byte, public string) {
 
 // TestRestrictedKey: a key that was made for one hash function signs with that one, also inside the token.
 func TestRestrictedKey(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	private, public := restrictedKey(t)
 	for _, p := range []keys.Protection{keys.Host, keys.Token} {

@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // frozenStore is the real ledger as a node sees it that is behind: with a lease, and with the state of when it was held until it asks
@@ -310,6 +311,9 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 // TestLaggingNodeDoesNotDenyFalsely asks a node that is behind about what another node has just answered. It waits for the log once, answers as the other
 // one would, and leaves the records of one operation.
 func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w, e, l := newLaggingNode(t)
 	for _, questions := range []map[string]staleCase{w.staleDataCases(t), w.staleRecordCases(t)} {
 		for name, q := range questions {
@@ -343,6 +347,7 @@ func TestLaggingNodeDoesNotDenyFalsely(t *testing.T) {
 
 // TestEveryFailedDecryptionWaitsAlike: neither the wait nor the work tells why a decryption failed, and a success waits for nothing.
 func TestEveryFailedDecryptionWaitsAlike(t *testing.T) {
+	t.Parallel()
 	w, e, l := newLaggingNode(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	other := w.mustEncrypt("payment-data", "secret", "").Ciphertext

@@ -25,6 +25,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // upstreamSample is what a deployment of the public original has: testdata/original.json.
@@ -212,6 +213,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 }
 
 func TestLegacyImportRefuses(t *testing.T) {
+	testenv.Sequential(t)
 	w := newFixture(t)
 	ctx := t.Context()
 	o := readUpstreamSample(t)
@@ -303,6 +305,7 @@ func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 }
 
 func TestLegacyDerivation(t *testing.T) {
+	t.Parallel()
 	o := readUpstreamSample(t)
 	text, err := os.ReadFile("testdata/original.json")
 	if err != nil {
@@ -416,6 +419,7 @@ func (v unreadableView) Unreadable() error {
 
 // TestUnreadableKeyIsNotReportedMissing: a key that cannot be read is not told as one that does not exist, which would be final.
 func TestUnreadableKeyIsNotReportedMissing(t *testing.T) {
+	t.Parallel()
 	l := &unreadableStore{}
 	w := newFixture(t, func(c *engine.Config) { l.Ledger = c.Ledger; c.Ledger = l })
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})

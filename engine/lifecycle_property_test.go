@@ -16,12 +16,16 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // TestInvariant06WhatWasEncryptedStaysReadable does acts of a key's life by chance. After each, every frame that was ever
 // written opens exactly when its version may process: nothing but destruction, and what administrators can take back, closes one.
 // A destroyed version leaves nothing that its key could be made with.
 func TestInvariant06WhatWasEncryptedStaysReadable(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t, noWait)
 	w.owner()
 	number := 0

@@ -59,6 +59,7 @@ func (w *fixture) versionOperations(c func() *usecase.Call) map[string]func(id s
 
 // TestVersionStateTransitions does each act to a version in each state, and looks at what became of it and at the records.
 func TestVersionStateTransitions(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, noWait)
 	w.owner() // whose own records are not looked at
 	acts := w.versionOperations(w.owner)
@@ -139,6 +140,7 @@ func TestVersionStateTransitions(t *testing.T) {
 // TestVersionLifecyclePermissions: no other role, no application, and nobody of another tenant, who is told what somebody is
 // told that asks for nothing.
 func TestVersionLifecyclePermissions(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, noWait)
 	other := w.newTenant("other")
 	key := w.newKey(algs.Ed25519, keys.Host)
@@ -218,6 +220,7 @@ func TestVersionLifecyclePermissions(t *testing.T) {
 
 // TestVersionLifecycleValidation: each bad input has its own answer, and changes nothing.
 func TestVersionLifecycleValidation(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: directory.Deterministic})
 	key := w.newKey(algs.Ed25519, keys.Host)
@@ -298,6 +301,7 @@ func TestVersionLifecycleValidation(t *testing.T) {
 
 // TestWaitingPeriod: that of the settings, a longer one of the request, and a shorter one only as the configuration lets.
 func TestWaitingPeriod(t *testing.T) {
+	t.Parallel()
 	const day = int64(24 * time.Hour / time.Millisecond)
 	days := func(n int) *int { return &n }
 	for name, c := range map[string]struct {
@@ -345,6 +349,7 @@ func TestWaitingPeriod(t *testing.T) {
 
 // TestDestroySaysWhetherItShreds for each kind of key.
 func TestDestroySaysWhetherItShreds(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, noWait)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "fixed", Derivation: directory.Deterministic})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "hybrid", QuantumSafe: true})
@@ -387,6 +392,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 
 // TestDestroyAsksForApproval where the tenant's settings want it: the waiting period begins when the last one approves.
 func TestDestroyAsksForApproval(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, noWait)
 	rule := []directory.ApprovalRule{{Act: directory.ActDestroyKey, Approvers: 1}}
 	w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: directory.Settings{Approvals: rule, Revision: 1}})
@@ -421,6 +427,7 @@ func TestDestroyAsksForApproval(t *testing.T) {
 
 // TestScheduledVersionIsNotUsed from the moment of the decision on, and again after it was taken back.
 func TestScheduledVersionIsNotUsed(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	id := w.activeKey("user-pii")
@@ -441,6 +448,7 @@ func TestScheduledVersionIsNotUsed(t *testing.T) {
 
 // TestKeysLeaveTheCaches at once on the node where that was decided, and with its next second on every other.
 func TestKeysLeaveTheCaches(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, noWait)
 	signer := w.newKey(algs.Ed25519, keys.Host)
 	pair := w.newKey(algs.MLKEM768, keys.Host)
@@ -515,6 +523,7 @@ func TestKeysLeaveTheCaches(t *testing.T) {
 
 // TestKeyBelowTheMinimumLeavesTheCaches, and serves again when the minimum is lowered.
 func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	old := w.activeKey("user-pii")
@@ -533,6 +542,7 @@ func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
 
 // TestCompromisedKeyIsNotKept: whoever may still process with it does, and it does not stay in memory.
 func TestCompromisedKeyIsNotKept(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	old := w.activeKey("user-pii")

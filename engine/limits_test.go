@@ -18,6 +18,7 @@ import (
 
 // TestDynamicPoliciesAreLimited: what is computed anew in each call is bounded, what is not costs nothing.
 func TestDynamicPoliciesAreLimited(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	make := func(name, expression string) error {
 		_, err := w.engine.CreatePolicy(t.Context(), w.owner(), engine.PolicySpec{Name: name, Expression: expression})
@@ -41,6 +42,7 @@ func TestDynamicPoliciesAreLimited(t *testing.T) {
 
 // TestSecretsTypedAsIDs: a code or token that somebody sends where an id belongs is not in the audit log.
 func TestSecretsTypedAsIDs(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for name, act := range map[string]func() error{
 		"invitation": func() error { return w.engine.DropInvitation(t.Context(), w.owner(), "cs_invite_secret") },
@@ -106,6 +108,7 @@ func TestBudgetOfShortStreams(t *testing.T) {
 
 // TestBudgetsAreKept: a developer cannot be rid of a budget by giving up a grant and taking it again.
 func TestBudgetsAreKept(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	developer := w.userNamed("dev", directory.Developer)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "open", SelfService: true})

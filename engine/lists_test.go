@@ -60,6 +60,7 @@ func followCursors[T any](t *testing.T, list func(usecase.Part) (usecase.List[T]
 
 // TestCursorsOfLists: whoever follows the cursors sees what the whole list has, in its order.
 func TestCursorsOfLists(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	owner := w.userNamed("ann", directory.Owner)

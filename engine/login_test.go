@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 const goodPassword = "correct horse battery"
@@ -100,6 +101,7 @@ func (w *fixture) currentUser(id string) *directory.User {
 }
 
 func TestLogin(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Developer)
 	records := w.watchAudit()
@@ -129,6 +131,9 @@ func TestLogin(t *testing.T) {
 // TestPasswordTypedOnAnotherSystem: e and an accent are one character on one keyboard and two on another. A password that was
 // stored as it was typed goes on working, and after its next use for both.
 func TestPasswordTypedOnAnotherSystem(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	const composed, decomposed = "caf\u00e9 au lait, s\u00fcss", "cafe\u0301 au lait, su\u0308ss"
 	w := newFixture(t)
 	encoded, err := password.Hash(t.Context(), algs.Argon2id, []byte(decomposed), nil)
@@ -149,6 +154,9 @@ func TestPasswordTypedOnAnotherSystem(t *testing.T) {
 
 // TestLoginFailuresAreIndistinguishable compares everything that somebody without the password sees: the error and the work.
 func TestLoginFailuresAreIndistinguishable(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	w.account(w.tenant, "alice", directory.Owner)
 	disabled := w.account(w.tenant, "disabled", directory.Viewer)
@@ -210,6 +218,8 @@ func TestLoginFailuresAreIndistinguishable(t *testing.T) {
 
 // TestDecoyCostsTheSame: a user who is not there is compared with a string of the algorithm and cost of today's users.
 func TestDecoyCostsTheSame(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for _, name := range []algs.Name{algs.Argon2id, algs.PBKDF2SHA256, algs.PBKDF2SHA512, algs.Scrypt} {
 		decoy := password.Decoy(name)
 		real, err := password.Hash(t.Context(), name, []byte("x"), nil)
@@ -230,6 +240,7 @@ func TestDecoyCostsTheSame(t *testing.T) {
 
 // TestLoginFlood tries 10,000 times in ten seconds of the engine's clock.
 func TestLoginFlood(t *testing.T) {
+	testenv.Slow(t)
 	w := newFixture(t)
 	w.account(w.tenant, "alice", directory.Owner)
 	n := w.countPasswords()
@@ -348,6 +359,8 @@ func TestLoginLimits(t *testing.T) {
 
 // TestLoginRehashes replaces a string of lower cost and leaves sessions alone; a password that was changed meanwhile stays.
 func TestLoginRehashes(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Owner)
 	cheap, err := password.Hash(t.Context(), algs.Argon2id, []byte(goodPassword), &kdf.Cost{MemoryKiB: 32 << 10, Time: 3, Parallelism: 4})
@@ -379,6 +392,9 @@ func TestLoginRehashes(t *testing.T) {
 
 // TestLoginInFIPSMode: a password that is stored with an algorithm that is not approved is compared with a decoy.
 func TestLoginInFIPSMode(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
 	w.account(w.tenant, "alice", directory.Owner)
 	if _, err := w.login(callFrom("192.0.2.1"), "first", "alice", goodPassword); fault.Of(err) != fault.Unauthenticated || w.audit.last.Load().Cause != "algorithm" {
@@ -398,6 +414,7 @@ func TestLoginInFIPSMode(t *testing.T) {
 
 // TestLoginRechecksUser changes what the login rests on while its session is made.
 func TestLoginRechecksUser(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]func(u *directory.User) command.Command{
 		"password changed": func(u *directory.User) command.Command {
 			return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: password.Decoy(algs.Argon2id)}
@@ -453,6 +470,8 @@ func TestSessionsAreBounded(t *testing.T) {
 }
 
 func TestStolenSession(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	w := newFixture(t)
 	boss := w.callAs(directory.Owner)
 	for name, end := range map[string]func(u *directory.User, c *usecase.Call) error{
@@ -501,6 +520,7 @@ func errorOf[T any](_ T, err error) error { return err }
 
 // TestRoleChangeAppliesImmediately for sessions that are there, and for a change that was authorized before.
 func TestRoleChangeAppliesImmediately(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	boss := w.callAs(directory.Owner)
 	admin := w.account(w.tenant, "admin", directory.Admin)
@@ -522,6 +542,7 @@ func TestRoleChangeAppliesImmediately(t *testing.T) {
 }
 
 func TestTouch(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	c := w.signedIn(u)
@@ -576,6 +597,8 @@ func TestTouch(t *testing.T) {
 }
 
 func TestChangePassword(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := newFixture(t)
 	u := w.account(w.tenant, "alice", directory.Viewer)
 	c, other := w.signedIn(u), w.signedIn(u)

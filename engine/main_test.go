@@ -30,7 +30,8 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// sharedHSM is a SoftHSM2 token that the tests of this package share.
+// sharedHSM is a SoftHSM2 token that the tests of this package share. A test must not call t.Parallel if it changes
+// the token's objects (master key rotation, legacy import), or if it depends on elapsed time or allocation counts.
 var sharedHSM *hsm.Token
 
 func TestMain(m *testing.M) {
@@ -266,7 +267,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 		t.Fatal(err)
 	}
 	w.store.Node, err = cluster.Open(ctx, cluster.Config{Dir: filepath.Join(w.dir, "raft"), NodeID: "node_1", ClusterID: "cluster_1", StorageKey: key,
-		ElectionTimeout: 20 * time.Millisecond,
+		ElectionTimeout: 5 * time.Millisecond, // the least that Raft accepts
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -278,6 +279,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 	})
 	log := audit.Config{Dir: filepath.Join(w.dir, "audit"), Node: "node_1", SegmentBytes: 4 << 20}
 	if _, measured := t.(*testing.B); !measured {
+		log.SegmentBytes = 640 << 10   // preallocating segments is most of the cost of a fixture
 		log.Durability = audit.Relaxed // no power is cut here, and most of the time would go into waiting for the disk
 	}
 	w.audit.Log, err = audit.Open(log)

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testenv"
 )
 
 // fakeHSM is a fleet.MasterKeeper that holds check values only.
@@ -157,6 +158,7 @@ func (r *rotationFixture) must(err error) {
 }
 
 func TestStalledRotationIsReportedAndCanceled(t *testing.T) {
+	t.Parallel()
 	r := newRotationFixture(t)
 	_, err := r.engine.CancelRotation(t.Context(), r.operator)
 	wantError(t, err, fault.Conflict, "no master key rotation")
@@ -189,6 +191,8 @@ func TestStalledRotationIsReportedAndCanceled(t *testing.T) {
 }
 
 func TestRotationNamesTheMissingSOPIN(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	r := newRotationFixture(t)
 	ceremony, _, err := custodian.New(2, 3, time.Now())
 	r.must(err)
@@ -207,6 +211,7 @@ func TestRotationNamesTheMissingSOPIN(t *testing.T) {
 }
 
 func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
+	t.Parallel()
 	r := newRotationFixture(t)
 	r.hsm.put(2, keys.OtherCluster)
 	wantError(t, r.begin(fleet.RotationSpec{Generation: 2}), fault.Conflict, "already created")
@@ -237,6 +242,7 @@ func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
 }
 
 func TestLostGenerationBlocksNothing(t *testing.T) {
+	t.Parallel()
 	r := newRotationFixture(t)
 	r.rotate(fleet.RotationSpec{}, 2)
 	r.hsm.remove(2)
@@ -274,6 +280,7 @@ func TestLostGenerationBlocksNothing(t *testing.T) {
 }
 
 func TestRotationSkipsGenerationsInOtherHSMs(t *testing.T) {
+	t.Parallel()
 	r := newRotationFixture(t)
 	r.facts = []fleet.NodeFacts{{ID: "node_2", Generations: []uint32{1, 2, 3}}}
 	if err := r.begin(fleet.RotationSpec{Generation: 3}); fault.Of(err) != fault.Conflict {

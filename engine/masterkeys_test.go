@@ -27,6 +27,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // hsmMasterKeys is the real token as a fleet.MasterKeeper. What moves keys from token to token is pretended.
@@ -98,6 +99,7 @@ func (w *fixture) rotatesMasterKeys() {
 
 // A new master key goes to a node that its node key speaks for, becomes active when all have it, and every key gets a new version under it.
 func TestMasterKeyIsReplaced(t *testing.T) {
+	testenv.Slow(t)
 	k := &hsmMasterKeys{}
 	c := newClusterFixture(t, func(cfg *engine.Config) { cfg.Masters = k })
 	c.rotatesMasterKeys()
@@ -394,6 +396,7 @@ func (v retiredView) MasterKeys() []*directory.MasterKey {
 
 // Stored keys that do not open keep no other from being sealed under the new master key, however many they are.
 func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
+	testenv.Slow(t)
 	shown := &retiredKeyStore{}
 	c := newClusterFixture(t, func(cfg *engine.Config) {
 		shown.Ledger = cfg.Ledger
@@ -452,6 +455,7 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 
 // A former master key of a tenant stays while a backup has keys that are stored under it, or may have some.
 func TestRetirementChecksBackups(t *testing.T) {
+	testenv.Slow(t)
 	targets, path := newTargets(t)
 	a := &archive{}
 	var elsewhere []fleet.BackupTarget
@@ -530,6 +534,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 
 // A backup whose master keys are others than those here is not restored, forced or not.
 func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
+	t.Parallel()
 	targets, _ := newTargets(t)
 	a := &archive{}
 	c := newClusterFixture(t, func(cfg *engine.Config) {
@@ -562,6 +567,7 @@ func TestRestoreRefusesOtherMasterKeys(t *testing.T) {
 
 // Nodes use a new CA only when they are told that programs trust it.
 func TestCAIsReplacedInTwoSteps(t *testing.T) {
+	t.Parallel()
 	made := 0
 	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.NewAuthority = func(context.Context) (directory.Authority, error) {
@@ -583,6 +589,7 @@ func TestCAIsReplacedInTwoSteps(t *testing.T) {
 
 // A generation that was activated with a fast clock looks newer than the backups that need it.
 func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
+	testenv.Slow(t)
 	targets, _ := newTargets(t)
 	a := &archive{}
 	c := newClusterFixture(t, func(cfg *engine.Config) {

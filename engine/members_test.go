@@ -121,6 +121,7 @@ func wantError(t *testing.T, err error, kind fault.Kind, says string) {
 
 // TestFaultToleranceInWords: what the status says is true, and says what to do.
 func TestFaultToleranceInWords(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	c.addMember(2)
 	c.addMember(3)
@@ -163,6 +164,7 @@ func TestFaultToleranceInWords(t *testing.T) {
 
 // TestClusterWithoutAPort: a node that nobody can join says so.
 func TestClusterWithoutAPort(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	operator := w.userNamed("operator", directory.Operator)
 	_, err := w.engine.ClusterStatus(t.Context(), operator)
@@ -174,6 +176,7 @@ func TestClusterWithoutAPort(t *testing.T) {
 }
 
 func TestInviteMember(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	for n := 2; n <= 4; n++ {
 		c.addMember(n)
@@ -220,6 +223,7 @@ func TestInviteMember(t *testing.T) {
 
 // TestRemoveMember: what is left must be able to write, unless somebody insists, and somebody must be left.
 func TestRemoveMember(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	remove := func(id string, force bool) error {
 		_, err := c.engine.RemoveMember(t.Context(), c.operator, id, fleet.RemovalSpec{Force: force, Reason: "because"})
@@ -281,6 +285,7 @@ func TestRemoveMember(t *testing.T) {
 }
 
 func TestTransferLeadership(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	transfer := func(to string) error { return c.engine.TransferLeadership(t.Context(), c.operator, to) }
 	wantError(t, transfer(""), fault.Conflict, "no other node")
@@ -309,6 +314,7 @@ func TestTransferLeadership(t *testing.T) {
 
 // TestDigests: equal ones are equal, and one that differs is told however many are equal.
 func TestDigests(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	at := func(id string, index uint64, digest byte) directory.NodeDigest {
 		return directory.NodeDigest{ID: id, Applied: index, Digest: [32]byte{digest}}
@@ -335,6 +341,7 @@ func TestDigests(t *testing.T) {
 }
 
 func TestFinaliseVersion(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	c.addMember(2)
 	finalise := func(version uint32) error {
@@ -351,6 +358,7 @@ func TestFinaliseVersion(t *testing.T) {
 
 // TestClusterPermissions: operators do, auditors look, and nobody else.
 func TestClusterPermissions(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	ctx := t.Context()
 	reads := map[string]func(*usecase.Call) error{

@@ -28,6 +28,7 @@ func (w *fixture) drawBudget(keyID string, n uint64) {
 
 // TestConcurrentCallsShareOneBudgetBlock holds the first draw until every other call has seen that nothing is left.
 func TestConcurrentCallsShareOneBudgetBlock(t *testing.T) {
+	t.Parallel()
 	const callers = 8
 	w := newFixture(t)
 	id, _ := w.legacy()
@@ -60,6 +61,7 @@ func TestConcurrentCallsShareOneBudgetBlock(t *testing.T) {
 
 // TestRotationByCountSkipsRotatedKey rotates by hand after the draw that passes the mark and before the rotation that follows it.
 func TestRotationByCountSkipsRotatedKey(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	id, _ := w.legacy()
 	w.drawBudget(id, keys.RotateAt-1)
@@ -77,6 +79,7 @@ func TestRotationByCountSkipsRotatedKey(t *testing.T) {
 
 // TestRotationByCountOutlivesItsCaller cancels the call that drew the lease.
 func TestRotationByCountOutlivesItsCaller(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	id, _ := w.legacy()
 	w.drawBudget(id, keys.RotateAt-1)
@@ -102,6 +105,7 @@ func TestRotationByCountOutlivesItsCaller(t *testing.T) {
 // TestLeaseOfASupersededVersion rotates between the choice of the version and the draw: the call starts over and does not
 // tell its caller that the budget is used up.
 func TestLeaseOfASupersededVersion(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	var once sync.Once
 	w.store.onPropose = func(c command.Command) error {
@@ -120,6 +124,7 @@ func TestLeaseOfASupersededVersion(t *testing.T) {
 }
 
 func TestBudgetsOfOldVersionsAreDropped(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "closed-3", Format: 3})
 	w.app = w.newApplication(w.tenant, "other", "legacy", "closed-3")

@@ -65,6 +65,7 @@ func (c clientCipher) open(frame []byte, associated string) string {
 
 // TestMessageKeys: what a client seals with a message key opens on the node, and what the node seals opens with its message key.
 func TestMessageKeys(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", Algorithm: algs.X25519MLKEM768AES256GCM, ClientKeySeconds: 60})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "small", Algorithm: algs.AES128GCM, ClientKeySeconds: 60})
@@ -107,6 +108,7 @@ func TestMessageKeys(t *testing.T) {
 
 // TestMessageKeysRefused: where something must see each message, or a right is missing, there are no keys.
 func TestMessageKeysRefused(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx, e := t.Context(), w.engine
 	w.newContext(w.tenant, engine.ContextSpec{Name: "off"})
@@ -167,6 +169,7 @@ func TestMessageKeysRefused(t *testing.T) {
 
 // TestOpenMessageKeyFailures: a head that does not fit gets the answer of a failed decryption, whatever is wrong with it.
 func TestOpenMessageKeyFailures(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx, e := t.Context(), w.engine
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
@@ -197,6 +200,7 @@ func TestOpenMessageKeyFailures(t *testing.T) {
 
 // TestMessageKeysEndWithTheRight: what ends a right, or the use of a version, ends new keys at once. Those who have one keep it until it runs out.
 func TestMessageKeysEndWithTheRight(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx, e := t.Context(), w.engine
 	frame := w.mustEncrypt("user-pii", "secret", "")

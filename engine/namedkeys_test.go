@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 func keyName(name algs.Name, p keys.Protection) string {
@@ -45,6 +46,8 @@ func slowToGenerate(name algs.Name) bool {
 
 // TestEveryKeyAlgorithm makes a key of each algorithm and protection, uses it, rotates it and uses the old version.
 func TestEveryKeyAlgorithm(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := newFixture(t)
 	for _, row := range algs.Rows() {
 		if keys.PurposeOf(row) == keys.PurposeUnknown || slowToGenerate(row.Name) {
@@ -197,6 +200,7 @@ func (w *fixture) agreeWith(t *testing.T, row algs.Row, name string) {
 
 // TestNamedKeyPermissions: the grants in the key's context decide, by the key's own record.
 func TestNamedKeyPermissions(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	name := w.newKey(algs.Ed25519, keys.Host)
 	other := w.newTenant("second")
@@ -242,6 +246,7 @@ func TestNamedKeyPermissions(t *testing.T) {
 
 // TestInvariant04DisabledKeyServesNothing: once disabling has answered, the key neither protects nor processes.
 func TestInvariant04DisabledKeyServesNothing(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	name := w.newKey(algs.Ed25519, keys.Host)
 	sign := engine.SignRequest{Key: name, Message: []byte("m")}
@@ -273,6 +278,7 @@ func TestInvariant04DisabledKeyServesNothing(t *testing.T) {
 
 // TestKeyForAnotherPurpose: a key serves its own purpose only.
 func TestKeyForAnotherPurpose(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	signing, mac := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host)
 	if _, err := w.engine.MAC(t.Context(), w.call(), &engine.MACRequest{Key: signing}); !errors.Is(err, fault.Conflict) {
@@ -308,6 +314,7 @@ func TestKeyForAnotherPurpose(t *testing.T) {
 
 // TestJWS: a detached JWS names the version as kid and verifies after a rotation; one that does not is refused.
 func TestJWS(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, name := range []string{w.newKey(algs.ECDSAP256, keys.Host), w.newKey(algs.ECDSAP256, keys.Token)} {
 		request := engine.SignRequest{Key: name, Message: []byte(`{"a":1}`), Format: "jws"}
@@ -350,6 +357,8 @@ func wrapFor(t testing.TB, i *keys.Import, key []byte) []byte {
 
 // TestImport brings keys of other programs, to the host and into the token; each pair serves once and not for ever.
 func TestImport(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	w := newFixture(t)
 	ctx := t.Context()
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)

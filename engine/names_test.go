@@ -12,6 +12,7 @@ import (
 
 // No new record can be named like an ID, which a command would resolve to a different record.
 func TestNamesCannotLookLikeIDs(t *testing.T) {
+	t.Parallel()
 	w, ctx := newFixture(t), t.Context()
 	owner := w.owner().Subject.ID
 	user := people.UserSpec{Name: owner, Roles: []directory.Role{directory.Viewer}}

@@ -86,6 +86,7 @@ func (w *fixture) deviceLoginCall(by *usecase.Call) *usecase.Call {
 
 // TestBeginPasskey: a stolen session is not enough to make one.
 func TestBeginPasskey(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, withPasskeys)
 	u := w.account(w.tenant, "alice", directory.Developer)
 	c := w.signedIn(u)
@@ -127,6 +128,7 @@ func TestBeginPasskey(t *testing.T) {
 
 // TestAddPasskeyRefuses what no passkey can be.
 func TestAddPasskeyRefuses(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, withPasskeys, func(c *engine.Config) { c.FIPS = algs.Enabled })
 	c := w.callAs(directory.Developer)
 	w.addPasskey(c, "first")
@@ -173,6 +175,7 @@ func TestAddPasskeyRefuses(t *testing.T) {
 
 // TestShowPasskey: whatever does not hold, the person gets one answer, and the auditor the cause.
 func TestShowPasskey(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, withPasskeys)
 	alice, bob := w.account(w.tenant, "alice", directory.Developer), w.account(w.tenant, "bob", directory.Developer)
 	w.addPasskey(w.signedIn(alice), "hers")
@@ -223,6 +226,7 @@ func TestShowPasskey(t *testing.T) {
 
 // TestPasskeyIsRequired goes the way of a tenant that begins to require them, and of everybody who is asked.
 func TestPasskeyIsRequired(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, withPasskeys)
 	ctx := t.Context()
 	boss, alice := w.account(w.tenant, "boss", directory.Owner), w.account(w.tenant, "alice", directory.Admin)
@@ -375,6 +379,7 @@ func TestConfirmPasskey(t *testing.T) {
 
 // TestPasskeyAfterAProvider: a passkey does not stand in for the identity provider, where somebody may have been removed.
 func TestPasskeyAfterAProvider(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, withPasskeys)
 	u := directory.User{
 		ID: "user_00000000000000aa", Tenant: w.tenant, Name: "alice", Roles: []directory.Role{directory.Admin}, Status: directory.Enabled, CreatedAt: 1,
@@ -400,6 +405,7 @@ func TestPasskeyAfterAProvider(t *testing.T) {
 
 // TestSessionsWithoutAPasskey lists the actions that such a session has: each of them must lead nowhere but to a passkey, or out.
 func TestSessionsWithoutAPasskey(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, withPasskeys)
 	boss := w.account(w.tenant, "boss", directory.Owner)
 	first := w.signedIn(boss)

@@ -42,6 +42,7 @@ func (w *fixture) mustRunTasks() {
 
 // TestRotationByAge rotates what is old enough and nothing else.
 func TestRotationByAge(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "disabled"})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "suspended"})
@@ -97,6 +98,7 @@ func TestRotationByAge(t *testing.T) {
 
 // TestRotationByCount counts what this node has not told yet, and what others have.
 func TestRotationByCount(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.editContext("user-pii", func(r *directory.Context) { r.RotateAfter = 10 })
 	w.propose(command.MergeUsage{Usage: []keys.Usage{{Key: w.activeKey("user-pii"), Tenant: w.tenant, Protected: 6, Processed: 100}}})
@@ -132,6 +134,7 @@ func (w *fixture) secondEngine() *engine.Engine {
 
 // TestTwoLeaders both want the same acts before either is applied: each is done once.
 func TestTwoLeaders(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, noWait)
 	other := w.secondEngine()
 	w.editContext("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
@@ -192,6 +195,7 @@ func TestTwoLeaders(t *testing.T) {
 
 // TestRotationOfAnotherVersion: what somebody rotates after a round has looked at it is not rotated again.
 func TestRotationOfAnotherVersion(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, c := range []string{"payment-data", "user-pii"} {
 		w.editContext(c, func(r *directory.Context) { r.RotationDays = 1 })
@@ -214,6 +218,7 @@ func TestRotationOfAnotherVersion(t *testing.T) {
 
 // TestOnlyLeaderRunsTasks: no other node does them.
 func TestOnlyLeaderRunsTasks(t *testing.T) {
+	t.Parallel()
 	follower := &followerStore{}
 	w := newFixture(t, func(c *engine.Config) {
 		follower.Ledger = c.Ledger
@@ -243,6 +248,7 @@ func (f *followerStore) Compact(ctx context.Context) error {
 
 // TestFailedTaskBacksOff and does not stop the others; it is tried again later.
 func TestFailedTaskBacksOff(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, c := range []string{"user-pii", "payment-data"} {
 		w.editContext(c, func(r *directory.Context) { r.RotationDays = 1 })
@@ -275,6 +281,7 @@ func TestFailedTaskBacksOff(t *testing.T) {
 
 // TestRoundsAreBounded: what one round leaves is done by the next.
 func TestRoundsAreBounded(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, noWait)
 	const versions = 120
 	now := 0
@@ -303,6 +310,7 @@ func TestRoundsAreBounded(t *testing.T) {
 
 // TestDestructionIsRecordedAndTakesTheSalt from the state and the disk, at its time and not before.
 func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "secret", "").Ciphertext
 	id := w.activeKey("user-pii")
@@ -331,6 +339,7 @@ func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 
 // TestPurge deletes the tenants that are due, even one whose versions wait.
 func TestPurge(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	other := w.newTenant("other")
 	w.newContext(other, engine.ContextSpec{Name: "theirs"})

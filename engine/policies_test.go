@@ -69,6 +69,7 @@ const failingRule = "context.frameworks[7] == 'HIPAA'"
 
 // TestPoliciesDecideEveryUseOfAKey meets each use of a key with a policy of each kind, in force before it and since its work.
 func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
+	t.Parallel()
 	w, l := newEditedFixture(t)
 	uses := w.keyUses()
 	if len(uses) < 18 {
@@ -118,6 +119,7 @@ func TestPoliciesDecideEveryUseOfAKey(t *testing.T) {
 
 // TestPolicyWarnings: what a policy warns of stands in the answer.
 func TestPolicyWarnings(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.putPolicy(engine.PolicySpec{Name: "fixed", Expression: "false", Message: "one", Enforcement: directory.EnforceWarn})
 	w.putPolicy(engine.PolicySpec{Name: "sized", Expression: "data.size > 5", Enforcement: directory.EnforceWarn})
@@ -136,6 +138,7 @@ func TestPolicyWarnings(t *testing.T) {
 
 // TestPolicyAppliesImmediately: a policy counts from the call after it was saved, in its own tenant only, until it is deleted.
 func TestPolicyAppliesImmediately(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	other := w.newTenant("second")
 	w.newContext(other, engine.ContextSpec{Name: "user-pii"})
@@ -172,6 +175,7 @@ func TestPolicyAppliesImmediately(t *testing.T) {
 
 // TestGrantsBetweenCalls: with policies in force a context that is granted and taken counts for the next call.
 func TestGrantsBetweenCalls(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.putPolicy(engine.PolicySpec{Expression: "identity.team == 'blue' || context.name != 'closed'"})
 	set := func(team string, contexts ...string) {
@@ -205,6 +209,7 @@ func TestGrantsBetweenCalls(t *testing.T) {
 
 // TestPoliciesSeeSizes: each item of a batch and each stream is as large as it is, not as it was announced.
 func TestPoliciesSeeSizes(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	long := pattern(200_000)
 	frame := w.encryptStream("user-pii", long, "")
@@ -272,6 +277,7 @@ func TestPoliciesSeeSizes(t *testing.T) {
 
 // TestPoliciesSeeTheAlgorithmInUse, whatever the context's own is, and a rewrap processes the old and protects with the new.
 func TestPoliciesSeeTheAlgorithmInUse(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "mixed", Ciphers: []string{"aes"}})
 	app := w.newApplication(w.tenant, "mixed", "mixed")
@@ -310,6 +316,7 @@ func TestPoliciesSeeTheAlgorithmInUse(t *testing.T) {
 
 // TestPolicyDenialRevealsNoKeys: a refusal is the same whether the key of a frame is there or not.
 func TestPolicyDenialRevealsNoKeys(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	pii := w.mustEncrypt("user-pii", "secret", "")
 	unknown := reheader(t, pii.Ciphertext, pii.KeyID, "key_user-pii_0000000000000000")
@@ -333,6 +340,7 @@ func TestPolicyDenialRevealsNoKeys(t *testing.T) {
 
 // TestPoliciesAreChecked sends policies that cannot be.
 func TestPoliciesAreChecked(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	bomb := strings.Repeat("[1,2,3,4,5,6,7,8,9].all(x, ", 9) + "true" + strings.Repeat(")", 9)
 	for name, c := range map[string]struct {
@@ -374,6 +382,7 @@ func TestPoliciesAreChecked(t *testing.T) {
 
 // TestPolicyRights: who may do what with policies, and that those of other tenants do not exist.
 func TestPolicyRights(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	other := w.newTenant("second")
@@ -430,6 +439,7 @@ func TestPolicyRights(t *testing.T) {
 
 // TestPolicyTrial compares what a trial says with what becomes of the operation.
 func TestPolicyTrial(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.putPolicy(engine.PolicySpec{Name: "small", Expression: "data.size <= 10", Message: "too large"})
 	w.putPolicy(engine.PolicySpec{Name: "soft", Expression: failingRule, Enforcement: directory.EnforceWarn})
@@ -489,6 +499,7 @@ func TestPolicyTrial(t *testing.T) {
 
 // TestDefaultPolicies: all of them can be saved, and none stands in the way of a plain context.
 func TestDefaultPolicies(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	list, err := w.engine.DefaultPolicies(t.Context(), w.userCall(w.tenant, directory.Viewer))
 	if err != nil || len(list) != 7 {
@@ -515,6 +526,7 @@ func TestDefaultPolicies(t *testing.T) {
 
 // TestRulesSeeRows: rules and algorithm policies name ciphers and modes alike.
 func TestRulesSeeRows(t *testing.T) {
+	t.Parallel()
 	for _, row := range algs.Rows() {
 		if a := rules.AlgorithmOf(row); a.Cipher != row.Cipher() || a.Mode != row.Mode() {
 			t.Errorf("%s: rules see %s, %s", row.Name, a.Cipher, a.Mode)

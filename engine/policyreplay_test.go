@@ -61,6 +61,7 @@ func newFixtureWithHistory(t *testing.T) *fixture {
 }
 
 func TestReplayPolicy(t *testing.T) {
+	t.Parallel()
 	w := newFixtureWithHistory(t)
 	auditor := w.userNamed("ann", directory.Auditor)
 	const calls = 7
@@ -110,6 +111,7 @@ func TestReplayPolicy(t *testing.T) {
 
 // TestReplayMatchesEnforcement tries rules on each use of a key that the log has, then saves them and does the same again.
 func TestReplayMatchesEnforcement(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, searchOwnLog)
 	auditor := w.userNamed("ann", directory.Auditor)
 	uses := w.keyUses()
@@ -162,6 +164,7 @@ func TestReplayMatchesEnforcement(t *testing.T) {
 
 // TestReplayBesideSavedPolicies: what those refuse by now is no news, but for the one that would be replaced.
 func TestReplayBesideSavedPolicies(t *testing.T) {
+	t.Parallel()
 	w := newFixtureWithHistory(t)
 	auditor := w.userNamed("ann", directory.Auditor)
 	w.putPolicy(engine.PolicySpec{Name: "no-decrypt", Expression: "operation != 'decrypt'"})
@@ -191,6 +194,7 @@ func TestReplayBesideSavedPolicies(t *testing.T) {
 
 // TestReplaySeesItsTenantAlone: the calls of others are in the same log.
 func TestReplaySeesItsTenantAlone(t *testing.T) {
+	t.Parallel()
 	w := newFixtureWithHistory(t)
 	other := w.newTenant("second")
 	w.newContext(other, engine.ContextSpec{Name: "user-pii"})
@@ -208,6 +212,7 @@ func TestReplaySeesItsTenantAlone(t *testing.T) {
 
 // TestReplayWithoutANode: what the others have is judged, and the one that does not answer is named once.
 func TestReplayWithoutANode(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, searchOwnLog, func(c *engine.Config) {
 		own := c.Trails
 		c.Trails = func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult {
@@ -237,6 +242,7 @@ func TestReplayWithoutANode(t *testing.T) {
 
 // TestReplayOfDeletedApplication: the team of an application that was deleted is not known, its calls are.
 func TestReplayOfDeletedApplication(t *testing.T) {
+	t.Parallel()
 	w := newFixtureWithHistory(t)
 	auditor := w.userNamed("ann", directory.Auditor)
 	if _, err := w.store.Propose(t.Context(), command.DeleteApplication{Tenant: w.tenant, Application: w.app.ID}); err != nil {
@@ -253,6 +259,7 @@ func TestReplayOfDeletedApplication(t *testing.T) {
 }
 
 func TestReplayRefuses(t *testing.T) {
+	t.Parallel()
 	w := newFixtureWithHistory(t)
 	for _, role := range []directory.Role{directory.Viewer, directory.Developer, directory.Operator, directory.Backup} {
 		if _, err := w.engine.ReplayPolicy(t.Context(), w.userNamed("one-"+string(role), role), &engine.PolicyReplay{Expression: "true"}); !errors.Is(err, fault.Forbidden) {
@@ -271,6 +278,7 @@ func TestReplayRefuses(t *testing.T) {
 
 // TestReplayPaginates reads more calls than a search gives at once.
 func TestReplayPaginates(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, searchOwnLog)
 	const calls = 2*auditquery.MaxLimit + 10
 	for range calls {

@@ -11,6 +11,7 @@ import (
 
 // A policy on an operation denies every use case that performs it, and no other.
 func TestPolicyCoversEveryPathOfAnOperation(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	uses := w.keyUses()
 	rewraps := []string{"rewrap", "rewrap a batch"}

@@ -16,6 +16,7 @@ import (
 
 // TestRestoreListsMissingMasterKeys uses an HSM that lacks the master key of a tenant, as an older copy does.
 func TestRestoreListsMissingMasterKeys(t *testing.T) {
+	t.Parallel()
 	targets, _ := newTargets(t)
 	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Archive, cfg.Targets, cfg.Program = &archive{ledger: cfg.Ledger.(*spyStore)}, targets, "1.0.0"
@@ -60,6 +61,7 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 }
 
 func TestCorrectedClockEndsLockout(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	a.skipAhead(2 * time.Hour)
 	early := a.newUserSubject(a.tenant, "early", directory.Owner)

@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // noticeOf returns the notice with a code, now.
@@ -32,6 +33,7 @@ const noticeAge = time.Minute
 
 // TestRecoverAccess: only the appliance lets somebody in without an administrator, as operator and owner, and everybody is told.
 func TestRecoverAccess(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	owner := w.account(w.tenant, "ann", directory.Owner, directory.Operator)
 	both := []directory.Role{directory.Operator, directory.Owner}
@@ -82,6 +84,7 @@ func TestRecoverAccess(t *testing.T) {
 
 // TestNoticesForSoleOperatorAndOwner: the product asks for a second operator, and for a second owner of each tenant.
 func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.account(w.tenant, "ann", directory.Owner, directory.Operator)
 	ben := w.account(w.tenant, "ben", directory.Operator)
@@ -113,6 +116,8 @@ func (l *version2Store) Propose(ctx context.Context, c command.Command) (command
 
 // TestRecoverAccessAfterAnUpgrade: the new user is marked although nobody finalised the upgrade, which only an operator could.
 func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
 	w.account(w.tenant, "ann", directory.Owner, directory.Operator)
 	propose := func(c command.Command) {
@@ -166,6 +171,9 @@ func (w *fixture) recoverAccess(tenant, name string) *usecase.Call {
 // TestIntruderByRecovery: any operator ends whoever came in by a recovery that nobody knows of, in whatever tenant, even if they are its
 // last owner by now, and nobody else.
 func TestIntruderByRecovery(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t)
 	second := w.newTenant("second")
 	dan := w.account(second, "dan", directory.Owner)

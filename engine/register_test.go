@@ -17,6 +17,7 @@ import (
 )
 
 func TestRegister(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	register := func(spec people.RegisterSpec) (people.Registration, error) {
 		return a.engine.RegisterApplication(t.Context(), callOf(a.developer), spec)
@@ -59,6 +60,7 @@ func TestRegister(t *testing.T) {
 }
 
 func TestRegisterRefuses(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	type spec = people.RegisterSpec
 	for name, c := range map[string]struct {
@@ -120,6 +122,7 @@ func TestRegisterIsBounded(t *testing.T) {
 
 // TestConcurrentRegistration: copies of a program that start at the same time are one application.
 func TestConcurrentRegistration(t *testing.T) {
+	t.Parallel()
 	a := newAppFixture(t)
 	const copies = 5
 	var arrived sync.WaitGroup
@@ -156,6 +159,7 @@ func TestConcurrentRegistration(t *testing.T) {
 // TestRegisterReturnsNodeAddresses: a program learns where the other nodes are, so that it can go on when one dies. One that listens on every address is reached as the
 // cluster reaches it.
 func TestRegisterReturnsNodeAddresses(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	owner := c.userNamed("owner", directory.Owner)
 	register := func() []string {

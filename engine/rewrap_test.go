@@ -13,6 +13,7 @@ import (
 
 // TestRewrapBatchRechecksItems: what changes while a batch is worked on counts for each of its items.
 func TestRewrapBatchRechecksItems(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	old := string(w.mustEncrypt("user-pii", "secret", "").Ciphertext)
 	rewrap := func() (engine.BatchResult, error) {

@@ -10,10 +10,13 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/tools/testenv"
 )
 
 // Replacing the master key together with the keys replaces, exactly once, the stored keys that are out of use then.
 func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	for name, c := range map[string]struct {
 		created   time.Duration // the clock's error when the keys are created
 		finalized bool

@@ -12,6 +12,7 @@ import (
 )
 
 func TestShutdownCluster(t *testing.T) {
+	t.Parallel()
 	var stopped []string
 	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Shutdown = func(_ context.Context, ids []string, _ string) []error {

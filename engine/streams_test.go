@@ -54,6 +54,7 @@ func (w *fixture) decryptStream(in *engine.StreamRequest, frame []byte) ([]byte,
 }
 
 func TestStreams(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, n := range []int{0, 1, 65_536 - 56, 65_536 - 55, 200_000, 1 << 20} {
 		plaintext := pattern(n)
@@ -82,6 +83,7 @@ func TestStreams(t *testing.T) {
 
 // TestStreamRefusals: before the first byte of the output every refusal is an ordinary error.
 func TestStreamRefusals(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "quantum", QuantumSafe: true})
 	w.newContext(w.tenant, engine.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305})
@@ -125,6 +127,7 @@ func TestStreamRefusals(t *testing.T) {
 }
 
 func TestStreamRanges(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	plaintext := pattern(300_000)
 	frame := w.encryptStream("user-pii", plaintext, "")
@@ -142,6 +145,7 @@ func TestStreamRanges(t *testing.T) {
 
 // TestWholeFramesThroughTheStream: what is no stream opens where streams do.
 func TestWholeFramesThroughTheStream(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, context := range []string{"user-pii", "legacy"} {
 		frame := w.mustEncrypt(context, "plaintext", "aad").Ciphertext
@@ -154,6 +158,7 @@ func TestWholeFramesThroughTheStream(t *testing.T) {
 
 // TestWholeFramesAreBounded: a frame that has to be in memory has a longest length.
 func TestWholeFramesAreBounded(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frame := w.mustEncrypt("user-pii", "plaintext", "").Ciphertext
 	source := io.MultiReader(bytes.NewReader(frame), &chunkedReader{data: make([]byte, 18<<20), part: 1 << 20})
@@ -189,6 +194,7 @@ func (r *chunkedReader) Read(p []byte) (int, error) {
 // TestInvariant04StreamEndsWithItsRight: a right that is lost in the middle ends the stream before its end, so that it is
 // never whole.
 func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
+	t.Parallel()
 	w, l := newEditedFixture(t)
 	plaintext := pattern(1 << 20)
 	frame := w.encryptStream("user-pii", plaintext, "")
@@ -227,6 +233,7 @@ func TestInvariant04StreamEndsWithItsRight(t *testing.T) {
 
 // TestStreamOutlivesARotation: a rotation takes no right away.
 func TestStreamOutlivesARotation(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	var out bytes.Buffer
 	var info engine.StreamInfo
@@ -244,6 +251,7 @@ func TestStreamOutlivesARotation(t *testing.T) {
 
 // TestInvariant03StreamEndsOnlyWithItsRecord: when the record of the end cannot be written, the stream stays without its end.
 func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	plaintext := pattern(300_000)
 	frame := w.encryptStream("user-pii", plaintext, "")
@@ -277,6 +285,7 @@ func TestInvariant03StreamEndsOnlyWithItsRecord(t *testing.T) {
 
 // TestStreamSourceError: a source that breaks gives no whole stream, and an error that is not the node's.
 func TestStreamSourceError(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	var out bytes.Buffer
 	var info engine.StreamInfo

@@ -95,6 +95,7 @@ func (w *fixture) strictUses(t *testing.T) []strictUse {
 
 // TestStrictContexts: in a strict context the log is asked after the work and before the records are looked at, and no clock.
 func TestStrictContexts(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	uses := w.strictUses(t)
 	w.frozen.Store(time.Now().UnixNano()) // streams ask by time too
@@ -131,6 +132,7 @@ func TestStrictContexts(t *testing.T) {
 
 // TestConsistencyOfAContext: it is set when the context is made, changed with it, and nothing else is taken for one.
 func TestConsistencyOfAContext(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	owner := w.owner()
 	record, err := w.engine.CreateContext(t.Context(), owner, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
@@ -151,6 +153,7 @@ func TestConsistencyOfAContext(t *testing.T) {
 
 // TestStrictRefusalWithoutALease: whoever asks the log needs no lease, also to be told that a ciphertext does not open.
 func TestStrictRefusalWithoutALease(t *testing.T) {
+	t.Parallel()
 	w, l := newFencedFixture(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "exact", Consistency: directory.Strict})
 	s := subject(w.newApplication(w.tenant, "exact", "exact"))

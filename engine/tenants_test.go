@@ -19,6 +19,7 @@ import (
 const testDay = 24 * time.Hour
 
 func TestTenantPermissions(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	acme := w.newTenant("acme")
@@ -92,6 +93,7 @@ func TestTenantPermissions(t *testing.T) {
 
 // TestFirstOwner comes in by the invitation that the operator gave him.
 func TestFirstOwner(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	operator := callOf(w.newUserSubject(w.tenant, "op", directory.Operator))
 	tenant, invitation, err := w.engine.CreateTenant(t.Context(), operator, "acme", people.OwnerInvitation{Hash: [32]byte{1}})
@@ -129,6 +131,7 @@ func TestFirstOwner(t *testing.T) {
 }
 
 func TestOwnTenantIsSafe(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	operator := callOf(w.newUserSubject(w.tenant, "op", directory.Operator))
 	if _, err := w.engine.SetTenantStatus(t.Context(), operator, w.tenant, directory.Disabled); !errors.Is(err, fault.Conflict) {
@@ -147,6 +150,7 @@ func TestOwnTenantIsSafe(t *testing.T) {
 
 // TestDisabledTenant has no rights, and gets them back.
 func TestDisabledTenant(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", directory.Operator))
 	owner := w.newUserSubject(w.tenant, "ow", directory.Owner)
@@ -168,6 +172,7 @@ func TestDisabledTenant(t *testing.T) {
 
 // TestDeletionOfATenant waits, can be taken back, and in the end leaves nothing, in memory neither.
 func TestDeletionOfATenant(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.DestroyMinimum = 7 * testDay })
 	operators := w.newTenant("operators")
 	operator := func() *usecase.Call {
@@ -247,6 +252,7 @@ func TestDeletionOfATenant(t *testing.T) {
 
 // TestDeletionWithApproval: the tenant's own users decide, where its settings say so.
 func TestDeletionWithApproval(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", directory.Operator))
 	settings := directory.Settings{Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActDeleteTenant, Approvers: 1}}}

@@ -15,6 +15,7 @@ import (
 
 // TestStoredTextReadsAsItIs puts the same texts into everything that a caller can describe.
 func TestStoredTextReadsAsItIs(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	ctx := t.Context()
 	places := map[string]func(text string) error{
@@ -55,6 +56,7 @@ func TestStoredTextReadsAsItIs(t *testing.T) {
 
 // TestTextThatIsStoredStays changes something else about a context whose description would be refused today.
 func TestTextThatIsStoredStays(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	const old = "two\nlines "
 	now := *w.store.Node.View().Tenant(w.tenant).Context("user-pii")

@@ -11,6 +11,7 @@ import (
 
 // TestMayRestart: a node that says that it is leaving may go when the others have a majority without it.
 func TestMayRestart(t *testing.T) {
+	t.Parallel()
 	c := newClusterFixture(t)
 	c.addMember(2)
 	c.addMember(3)
@@ -42,6 +43,7 @@ func TestMayRestart(t *testing.T) {
 
 // TestUpgradeNode: an operator names a member, or nobody for the node that they ask.
 func TestUpgradeNode(t *testing.T) {
+	t.Parallel()
 	var asked []string
 	c := newClusterFixture(t, func(cfg *engine.Config) {
 		cfg.Upgrade = func(_ context.Context, id, by string, interrupt bool) (string, string, error) {

@@ -18,6 +18,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // committedUsage returns what the ledger knows of a version's use, without what identifies it.
@@ -109,6 +110,7 @@ func TestUsageCounts(t *testing.T) {
 
 // TestUsageIsFlushedOnce, nor anything when there is nothing, nor lost when the ledger does not take it.
 func TestUsageIsFlushedOnce(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	id := w.activeKey("user-pii")
 	before, records := w.store.writes.Load(), w.audit.all.Load()
@@ -138,6 +140,9 @@ func TestUsageIsFlushedOnce(t *testing.T) {
 
 // TestUsageOfManyVersions: no command grows without bound, and what is gone is not counted any more.
 func TestUsageOfManyVersions(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w := newFixture(t, noWait)
 	const versions = 501
 	for range versions {
@@ -175,6 +180,7 @@ func TestUsageOfManyVersions(t *testing.T) {
 
 // TestConcurrentUsageCounts counts from many goroutines while the ledger is told: no use is lost and none told twice.
 func TestConcurrentUsageCounts(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	v := w.version(w.activeKey("user-pii"))
 	count := w.engine.CountUse(v)
@@ -199,6 +205,7 @@ func TestConcurrentUsageCounts(t *testing.T) {
 
 // TestOldVersionsInUse names what processed something after it was replaced, and only that.
 func TestOldVersionsInUse(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	frames := map[string][]byte{}
 	for _, c := range []string{"user-pii", "payment-data", "legacy"} {

@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // useCase is something that an application does with a key, or without one.
@@ -195,6 +196,8 @@ func (w *fixture) useCases(t testing.TB, s *rights.Subject) []useCase {
 
 // TestInvariant03NoUseCaseAnswersWithoutItsRecord breaks the audit log for every use case.
 func TestInvariant03NoUseCaseAnswersWithoutItsRecord(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	w := newFixture(t)
 	for _, u := range w.useCases(t, subject(w.app)) {
 		if out, err := u.run(); err != nil || out == nil {
@@ -212,6 +215,9 @@ func TestInvariant03NoUseCaseAnswersWithoutItsRecord(t *testing.T) {
 // TestInvariant04EveryUseCaseLosesItsRight takes each right of an application away, before a use case looks at the records and
 // between its early look and the one after its work.
 func TestInvariant04EveryUseCaseLosesItsRight(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	w, l := newEditedFixture(t)
 	grants := func(g ...directory.Grant) edits {
 		return edits{application: func(a *directory.Application) { a.Grants = g }}
@@ -321,6 +327,7 @@ func versionConditions() []versionCondition {
 
 // TestInvariant05KeyObjectStates puts the version of key objects into each condition, before a use and during its work.
 func TestInvariant05KeyObjectStates(t *testing.T) {
+	t.Parallel()
 	w, l := newEditedFixture(t)
 	useCases := w.useCases(t, subject(w.app))
 	for _, c := range versionConditions() {
@@ -355,6 +362,7 @@ func TestInvariant05KeyObjectStates(t *testing.T) {
 
 // TestInvariant05ContextConditions does the same for every use of a context's own key, streams, batches and rewrap included.
 func TestInvariant05ContextConditions(t *testing.T) {
+	t.Parallel()
 	w, l := newEditedFixture(t)
 	useCases := w.useCases(t, subject(w.app))
 	for _, c := range versionConditions() {
@@ -397,6 +405,7 @@ func TestInvariant05ContextConditions(t *testing.T) {
 
 // TestShortMACsOnlyWhenAskedFor: whoever verifies says how long the code has to be, not the code itself.
 func TestShortMACsOnlyWhenAskedFor(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	for _, p := range []keys.Protection{keys.Host, keys.Token} {
 		name := w.newKey(algs.HMACSHA256, p)

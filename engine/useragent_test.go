@@ -22,6 +22,7 @@ func (w *fixture) recordedAgent(agent string) string {
 }
 
 func TestUserAgentIsRecorded(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t)
 	const (
 		browser = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36 Edg/131.0.0.0"
@@ -54,6 +55,7 @@ func TestUserAgentIsRecorded(t *testing.T) {
 // TestUserAgentNeedsVersion3: the program before does not open a log that has the field, and until an upgrade is finalised each node
 // can go back to it.
 func TestUserAgentNeedsVersion3(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, func(c *engine.Config) { c.Ledger = &version2Store{c.Ledger} })
 	if got := w.recordedAgent("curl"); got != "" {
 		t.Errorf("before version 3 is finalised the record has %q", got)

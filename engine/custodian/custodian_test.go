@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/tools/testenv"
 )
 
 type ceremony struct {
@@ -76,6 +77,7 @@ func TestEnoughSharesOpenTheKey(t *testing.T) {
 }
 
 func TestSharesThatDoNotOpenTheKey(t *testing.T) {
+	testenv.Slow(t)
 	c, other := threeOfFive(), twoOfTwo()
 	changed := c.shares[2]
 	changed.value[0] ^= 1

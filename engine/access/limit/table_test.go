@@ -14,6 +14,10 @@ const (
 
 // TestFlood makes up a million keys while one is held back: it stays held back, and memory stays bounded.
 func TestFlood(t *testing.T) {
+	keys := flood
+	if testing.Short() {
+		keys = 10 * places
+	}
 	rate := Rate{PerSecond: 0.001, Burst: 2}
 	day := Allowance{Records: 2, Window: 24 * time.Hour}
 	buckets, failures, budget := NewBuckets[string](places), NewFailures[string](places), NewBudget[string](places)
@@ -38,7 +42,7 @@ func TestFlood(t *testing.T) {
 			for tt.call("victim", start) { // until it is held back
 			}
 			passed := 0
-			for i := range flood {
+			for i := range keys {
 				if tt.call(strconv.Itoa(i), start) {
 					passed++
 				}

@@ -215,7 +215,11 @@ func TestConcurrentHolds(t *testing.T) {
 // TestAccountsAreBounded has a million networks come and go.
 func TestAccountsAreBounded(t *testing.T) {
 	p := NewPool(Resource{Name: "places", Sum: 10})
-	for i := range 1_000_000 {
+	networks := 1_000_000
+	if testing.Short() {
+		networks = 10 * maxUnusedAccounts
+	}
+	for i := range networks {
 		take(t, p, &Caller{Network: strconv.Itoa(i)}, 1).Give()
 	}
 	if len(p.accounts) > maxUnusedAccounts+1 {

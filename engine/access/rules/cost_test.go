@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // bombs are rules that would take more time or memory than any rule should, each refused when it is compiled.
@@ -87,6 +88,8 @@ func TestBombReasons(t *testing.T) {
 
 // TestCostAtRunTime evaluates rules that are cheap with inputs of the sizes that Compile estimates with, and not with these.
 func TestCostAtRunTime(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	many := &Input{Context: Context{Name: strings.Repeat("a", 1<<20), Frameworks: make([]string, 100_000)}}
 	for i := range many.Context.Frameworks {
 		many.Context.Frameworks[i] = "x"

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 func TestEvalWithout(t *testing.T) {
@@ -55,6 +57,8 @@ func TestEvalWithout(t *testing.T) {
 // TestAnswersWithoutAnInputHoldForEachValue evaluates random rules without some of what they read. An answer must be that of the whole
 // evaluation whatever the rest is.
 func TestAnswersWithoutAnInputHoldForEachValue(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
 	seed := rand.Uint64()
 	g := ruleGenerator{rand.New(rand.NewPCG(seed, 0))}
 	names := []string{"context.pii", "algorithm.approved", "data.size", "algorithm.key_bits", "identity.team", "context.frameworks", "now"}
