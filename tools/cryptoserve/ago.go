@@ -8,10 +8,10 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// timeAgo is the value of an option for how long ago something begins: 7d, or as Go writes it, 48h.
-type timeAgo time.Duration
+// lookback is the value of an option for how long ago something begins: 7d, or as Go writes it, 48h.
+type lookback time.Duration
 
-func (p *timeAgo) String() string {
+func (p *lookback) String() string {
 	const day = 24 * time.Hour
 	switch d := time.Duration(*p); {
 	case d == 0:
@@ -24,10 +24,10 @@ func (p *timeAgo) String() string {
 }
 
 // Type is what the help calls it.
-func (*timeAgo) Type() string { return "duration" }
+func (*lookback) Type() string { return "duration" }
 
 // Set reads it.
-func (p *timeAgo) Set(text string) error {
+func (p *lookback) Set(text string) error {
 	d, err := userfile.Duration(text)
 	if err != nil {
 		return err
@@ -35,9 +35,11 @@ func (p *timeAgo) Set(text string) error {
 	if d < 0 {
 		return errors.New("the duration must not be negative")
 	}
-	*p = timeAgo(d)
+	*p = lookback(d)
 	return nil
 }
 
-// ago returns the time that lies so long back, as the API reads it.
-func (p *timeAgo) ago() string { return time.Now().Add(-time.Duration(*p)).UTC().Format(time.RFC3339) }
+// since returns the time that lies so long back, as the API reads it.
+func (p *lookback) since() string {
+	return time.Now().Add(-time.Duration(*p)).UTC().Format(time.RFC3339)
+}

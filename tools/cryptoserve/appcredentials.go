@@ -38,7 +38,7 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 	dir := o.dir
 	switch {
 	case o.dir != "" && o.save:
-		return nil, wrongUse(cmd, "--out-dir and --save cannot be used together")
+		return nil, commandUsageError(cmd, "--out-dir and --save cannot be used together")
 	case o.dir == "" && !o.save:
 		return nil, nil
 	case o.save:
@@ -62,11 +62,11 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 }
 
 // The form of an application's id, which becomes the name of a file.
-var applicationForm = regexp.MustCompile(`^app_[a-z0-9-]*_[0-9a-f]{16}$`)
+var applicationIDPattern = regexp.MustCompile(`^app_[a-z0-9-]*_[0-9a-f]{16}$`)
 
 // saveApp writes the tokens to the file, and shows the answer without them.
 func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forSDK bool) error {
-	if !applicationForm.MatchString(c.AppID) {
+	if !applicationIDPattern.MatchString(c.AppID) {
 		return fmt.Errorf("%w: it names no application", client.ErrAnswer)
 	}
 	from, err := a.connection(false)
@@ -90,9 +90,9 @@ func (a *app) saveApp(ctx context.Context, to *fileSink, c credentials.App, forS
 	return nil
 }
 
-// issue asks for tokens of an application, and prints them or writes them to their file. tokens says whose they are, and where they stand
+// issueTokens asks for tokens of an application, and prints them or writes them to their file. tokens says whose they are, and where they stand
 // in the answer.
-func issue[T any](
+func issueTokens[T any](
 	cmd *cobra.Command, a *app, o *credentialsOption, forSDK bool, request func(*client.Client, context.Context) (T, error),
 	tokens func(answer *T) (of credentials.App, access, refresh *string), view func(T) table,
 ) error {
@@ -103,7 +103,7 @@ func issue[T any](
 	if to != nil {
 		defer to.Discard()
 	}
-	answer, err := ask(cmd.Context(), a, request)
+	answer, err := call(cmd.Context(), a, request)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func issue[T any](
 		}
 		*access, *refresh = "", ""
 	}
-	return a.print(answer, view(answer).given("access token", *access).given("refresh token", *refresh))
+	return a.print(answer, view(answer).addIfSet("access token", *access).addIfSet("refresh token", *refresh))
 }
 
 func issuedTokens(answer *wire.IssuedApplication) (credentials.App, *string, *string) {
@@ -131,7 +131,7 @@ func issuedView(answer wire.IssuedApplication) table { return applicationView(an
 func (a *app) appCreateCommand() *cobra.Command {
 	var req wire.CreateApplicationRequest
 	var to credentialsOption
-	var key ownKeyOption
+	var key clientKeyOption
 	var grants, encrypts, decrypts []string
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Make an application",
@@ -156,7 +156,7 @@ shows that the key is yours, or --proof.`,
 			if err != nil {
 				return err
 			}
-			return issue(cmd, a, &to, to.save, func(c *client.Client, ctx context.Context) (answer wire.IssuedApplication, err error) {
+			return issueTokens(cmd, a, &to, to.save, func(c *client.Client, ctx context.Context) (answer wire.IssuedApplication, err error) {
 				if req.ApplicationKey, err = own.prove(ctx, c, req.Name); err != nil {
 					return answer, err
 				}
@@ -178,7 +178,7 @@ shows that the key is yours, or --proof.`,
 
 func (a *app) appRotateCommand() *cobra.Command {
 	var to credentialsOption
-	var key ownKeyOption
+	var key clientKeyOption
 	cmd := &cobra.Command{
 		Use: "rotate APPLICATION", Short: "Give an application another key and new tokens",
 		Long: `Give an application another key, so that all tokens that it has end at once, and print new
@@ -196,12 +196,12 @@ ones. An application that keeps its key itself needs --public-key or --certifica
 				}
 				return c.RotateTokens(ctx, id, next)
 			}
-			return issue(cmd, a, &to, false, with(byID(applicationID, rotate), args[0]), issuedTokens, issuedView)
+			return issueTokens(cmd, a, &to, false, withArg(byID(applicationID, rotate), args[0]), issuedTokens, issuedView)
 		},
 	}
 	key.register(cmd)
 	to.register(cmd)
-	return a.careful("token.rotate", false, foundBy(applicationID), cmd)
+	return a.requireConfirmation("token.rotate", false, targetByLookup(applicationID), cmd)
 }
 
 func (a *app) appRegisterCommand() *cobra.Command {
@@ -215,11 +215,11 @@ contexts.`,
 		Example: `  cryptoserve app register my-service --context user-pii --save`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.AppName = args[0]
-			return issue(cmd, a, &o, o.save, with((*client.Client).Register, req), func(p *wire.RegisterResponse) (credentials.App, *string, *string) {
-				a.note("%s", printable(p.Message))
+			return issueTokens(cmd, a, &o, o.save, withArg((*client.Client).Register, req), func(p *wire.RegisterResponse) (credentials.App, *string, *string) {
+				a.note("%s", stripControlChars(p.Message))
 				return credentials.App{AppID: p.AppID, AppName: p.AppName, Environment: p.Environment}, &p.AccessToken, &p.RefreshToken
 			}, func(p wire.RegisterResponse) table {
-				return table{{"id", p.AppID}, {"name", p.AppName}, {"environment", p.Environment}, {"new", p.IsNew}}.each("context", p.Contexts)
+				return table{{"id", p.AppID}, {"name", p.AppName}, {"environment", p.Environment}, {"new", p.IsNew}}.addAll("context", p.Contexts)
 			})
 		},
 	}
@@ -232,23 +232,23 @@ contexts.`,
 	return cmd
 }
 
-// ownKeyOption is what an application authenticates with that keeps its key itself.
-type ownKeyOption struct{ public, certificate, private, proof string }
+// clientKeyOption is what an application authenticates with that keeps its key itself.
+type clientKeyOption struct{ public, certificate, private, proof string }
 
-func (o *ownKeyOption) register(cmd *cobra.Command) {
+func (o *clientKeyOption) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.public, "public-key", "", "`file` with the Ed25519 key that verifies the tokens it signs itself (PEM)")
 	cmd.Flags().StringVar(&o.certificate, "certificate", "", "`file` with the client certificate it authenticates with (PEM)")
 	cmd.Flags().StringVar(&o.private, "private-key", "", "`file` with the private key (PEM): it shows that the key is yours, and is not sent")
 	cmd.Flags().StringVar(&o.proof, "proof", "", "`file` with a certificate request that shows it, made where the private key is")
 }
 
-// ownKey is what the files hold.
-type ownKey struct {
+// clientKey is what the files hold.
+type clientKey struct {
 	wire.ApplicationKey
 	signer crypto.Signer // nil if the private key was not given
 }
 
-func (o *ownKeyOption) read() (key ownKey, err error) {
+func (o *clientKeyOption) read() (key clientKey, err error) {
 	for _, f := range []struct {
 		name, what, label string
 		to                *string
@@ -339,7 +339,7 @@ func parseSigner(text []byte) (crypto.Signer, error) {
 }
 
 // prove adds the proof for an application, by its name or id.
-func (k *ownKey) prove(ctx context.Context, c *client.Client, application string) (wire.ApplicationKey, error) {
+func (k *clientKey) prove(ctx context.Context, c *client.Client, application string) (wire.ApplicationKey, error) {
 	if k.signer == nil {
 		return k.ApplicationKey, nil
 	}

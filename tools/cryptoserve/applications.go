@@ -13,8 +13,8 @@ import (
 )
 
 func (a *app) applicationCommand() *cobra.Command {
-	return group("app", "Make applications, say what they may do, and manage their tokens", []*cobra.Command{
-		lists(a, &cobra.Command{
+	return groupCommand("app", "Make applications, say what they may do, and manage their tokens", []*cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List the applications of the tenant", Long: ", in order of id.", Example: "  cryptoserve app list --output json",
 		}, true, (*client.Client).AllApplications, []any{"ID", "NAME", "TEAM", "ENVIRONMENT", "STATUS", "CONTEXTS"}, func(p wire.Application) []any {
 			var contexts []string
@@ -29,50 +29,50 @@ func (a *app) applicationCommand() *cobra.Command {
 			Use: "show APPLICATION", Short: "Show an application and what it may do",
 			Long:    ".\nWith what it authenticates, and up to when its tokens were revoked.",
 			Example: "  cryptoserve app show app_shop_0123456789abcdef",
-			RunE:    showsOne(a, byID(applicationID, (*client.Client).Application), applicationView),
+			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).Application), applicationView),
 		},
 		a.appGrantCommand(),
-		a.careful("application.revoke-grant", false, grantTarget, &cobra.Command{
+		a.requireConfirmation("application.revoke-grant", false, grantTarget, &cobra.Command{
 			Use: "revoke-grant APPLICATION CONTEXT", Short: "Take a context away from an application", Long: ", at once and on every node.",
 			Example: "  cryptoserve app revoke-grant app_shop_0123456789abcdef user-pii",
 			RunE:    a.revokeGrant,
 		}),
-		a.careful("application.disable", false, foundBy(applicationID), &cobra.Command{
+		a.requireConfirmation("application.disable", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "disable APPLICATION", Short: "Take every right of an application",
 			Long:    ".\nNothing is lost: 'cryptoserve app enable' gives them back.",
 			Example: "  cryptoserve app disable app_shop_0123456789abcdef",
-			RunE:    showsOne(a, byID(applicationID, (*client.Client).DisableApplication), applicationView),
+			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).DisableApplication), applicationView),
 		}),
 		{
 			Use: "enable APPLICATION", Short: "Give a disabled application its rights back", Long: ".\nIts tokens are as they were before.",
 			Example: "  cryptoserve app enable app_shop_0123456789abcdef",
-			RunE:    showsOne(a, byID(applicationID, (*client.Client).EnableApplication), applicationView),
+			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).EnableApplication), applicationView),
 		},
-		a.careful("application.delete", false, foundBy(applicationID), &cobra.Command{
+		a.requireConfirmation("application.delete", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "delete APPLICATION", Short: "Delete an application and its tokens",
 			Long:    ".\nWhat it has encrypted stays readable for others that are granted the context.",
 			Example: "  cryptoserve app delete app_shop_0123456789abcdef",
-			RunE:    showsOne(a, applicationEnd("deleted", (*client.Client).DeleteApplication), applicationEndView),
+			RunE:    printResultOfArg(a, applicationStatusChange("deleted", (*client.Client).DeleteApplication), applicationStatusView),
 		}),
 		{
 			Use: "tokens APPLICATION", Short: "Tell of the tokens of an application what is not secret",
 			Long:    ": how long they live, and which\nrefresh tokens can be used.",
 			Example: "  cryptoserve app tokens app_shop_0123456789abcdef",
-			RunE:    showsOne(a, byID(applicationID, (*client.Client).ApplicationTokens), tokensView),
+			RunE:    printResultOfArg(a, byID(applicationID, (*client.Client).ApplicationTokens), tokensView),
 		},
 		a.appRotateCommand(),
-		a.careful("token.revoke-all", false, foundBy(applicationID), &cobra.Command{
+		a.requireConfirmation("token.revoke-all", false, targetByLookup(applicationID), &cobra.Command{
 			Use: "revoke APPLICATION", Short: "End all tokens of an application",
 			Long:    ".\nIts key and its certificate stay. 'cryptoserve app rotate' gives it another key and new\ntokens.",
 			Example: "  cryptoserve app revoke app_shop_0123456789abcdef",
-			RunE:    showsOne(a, applicationEnd("without tokens", (*client.Client).RevokeTokens), applicationEndView),
+			RunE:    printResultOfArg(a, applicationStatusChange("without tokens", (*client.Client).RevokeTokens), applicationStatusView),
 		}),
 	})
 }
 
 // applicationID returns the id of an application that is named by it, by its name, or by NAME/ENVIRONMENT where several have the name.
 func applicationID(c *client.Client, ctx context.Context, named string) (string, error) {
-	if applicationForm.MatchString(named) {
+	if applicationIDPattern.MatchString(named) {
 		return named, nil
 	}
 	name, environment, both := strings.Cut(named, "/")
@@ -83,28 +83,28 @@ func applicationID(c *client.Client, ctx context.Context, named string) (string,
 	var ids, places []string
 	for _, p := range list {
 		if p.Name == named || both && p.Name == name && p.Environment == environment {
-			ids, places = append(ids, p.ID), append(places, p.ID+" ("+printable(p.Environment)+")")
+			ids, places = append(ids, p.ID), append(places, p.ID+" ("+stripControlChars(p.Environment)+")")
 		}
 	}
-	return onlyOne("application", named, ids, places, "see 'cryptoserve app list'")
+	return uniqueID("application", named, ids, places, "see 'cryptoserve app list'")
 }
 
-// onlyOne returns the id of what is named if nothing else has the name. places say which is which.
-func onlyOne(what, named string, ids, places []string, hint string) (string, error) {
+// uniqueID returns the id of what is named if nothing else has the name. places say which is which.
+func uniqueID(what, named string, ids, places []string, hint string) (string, error) {
 	switch len(ids) {
 	case 0:
-		return "", &hintError{err: fmt.Errorf("there is no %s %q", what, printable(named)), hint: hint}
+		return "", &hintError{err: fmt.Errorf("there is no %s %q", what, stripControlChars(named)), hint: hint}
 	case 1:
 		return ids[0], nil
 	default:
 		return "", &hintError{
-			err: fmt.Errorf("%d %ss are named %q", len(ids), what, printable(named)), hint: "give the id of one: " + strings.Join(places, ", "),
+			err: fmt.Errorf("%d %ss are named %q", len(ids), what, stripControlChars(named)), hint: "give the id of one: " + strings.Join(places, ", "),
 		}
 	}
 }
 
-// applicationEnd is a request that has nothing to tell but the new status of an application.
-func applicationEnd(
+// applicationStatusChange is a request that has nothing to tell but the new status of an application.
+func applicationStatusChange(
 	status string, end func(*client.Client, context.Context, string) error,
 ) func(*client.Client, context.Context, string) (map[string]string, error) {
 	return byID(applicationID, func(c *client.Client, ctx context.Context, id string) (map[string]string, error) {
@@ -112,22 +112,22 @@ func applicationEnd(
 	})
 }
 
-func applicationEndView(p map[string]string) table {
+func applicationStatusView(p map[string]string) table {
 	return table{{"id", p["id"]}, {"status", p["status"]}}
 }
 
 func applicationView(p wire.Application) table {
 	view := table{
 		{"id", p.ID}, {"name", p.Name}, {"team", p.Team}, {"environment", p.Environment}, {"description", p.Description},
-		{"status", p.Status}, {"key id", p.KeyID}, {"authenticates with", authenticates(p)}, {"created", p.CreatedAt}, {"created by", p.CreatedBy},
-	}.given("tokens revoked", p.TokensRevokedAt)
+		{"status", p.Status}, {"key id", p.KeyID}, {"authenticates with", authMethodText(p)}, {"created", p.CreatedAt}, {"created by", p.CreatedBy},
+	}.addIfSet("tokens revoked", p.TokensRevokedAt)
 	for _, g := range p.Grants {
 		view = append(view, []any{"grant", grantText(g)})
 	}
 	return view
 }
 
-func authenticates(p wire.Application) []string {
+func authMethodText(p wire.Application) []string {
 	var list []string
 	switch {
 	case p.KeptHere:
@@ -161,7 +161,7 @@ func tokensView(t wire.TokensResponse) table {
 	view := table{
 		{"algorithm", t.Algorithm}, {"key id", t.KeyID}, {"key kept here", t.KeptHere},
 		{"access tokens live", fmt.Sprintf("%d s", t.AccessSeconds)}, {"refresh tokens live", fmt.Sprintf("%d s", t.RefreshSeconds)},
-	}.given("tokens revoked", t.TokensRevokedAt)
+	}.addIfSet("tokens revoked", t.TokensRevokedAt)
 	for _, f := range t.RefreshFamilies {
 		view = append(view, []any{"refresh token", fmt.Sprintf("since %s, until %s, refreshed %d times", f.CreatedAt, f.ExpiresAt, f.Refreshed)})
 	}
@@ -184,7 +184,7 @@ func (a *app) changeGrants(cmd *cobra.Command, named string, edit func([]wire.Gr
 			Team: p.Team, Description: p.Description, Grants: append([]wire.Grant{}, grants...), PreviousGrants: &p.Grants,
 		})
 	}
-	return inquire(cmd.Context(), a, with(byID(applicationID, change), named), applicationView)
+	return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, change), named), applicationView)
 }
 
 func (a *app) appGrantCommand() *cobra.Command {
@@ -199,7 +199,7 @@ func (a *app) appGrantCommand() *cobra.Command {
   cryptoserve app grant app_shop_0123456789abcdef cards --budget-records 1000 --budget-seconds 3600`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (budget.Records != 0 || budget.Bytes != 0) != (budget.Seconds != 0) {
-				return wrongUse(cmd, "a budget needs --budget-seconds, and --budget-records or --budget-bytes")
+				return commandUsageError(cmd, "a budget needs --budget-seconds, and --budget-records or --budget-bytes")
 			}
 			if budget.Seconds != 0 {
 				g.Budget = &budget

@@ -16,15 +16,15 @@ import (
 // Requests have the form of the SDK's method expressions, such as (*client.Client).FIPS. The functions below give them their arguments,
 // send them and show what comes back.
 
-// with gives a request its argument.
-func with[A, T any](
+// withArg gives a request its argument.
+func withArg[A, T any](
 	request func(*client.Client, context.Context, A) (T, error), argument A,
 ) func(*client.Client, context.Context) (T, error) {
 	return func(c *client.Client, ctx context.Context) (T, error) { return request(c, ctx, argument) }
 }
 
-// withBoth gives a request its two arguments.
-func withBoth[A, B, T any](
+// withArgs gives a request its two arguments.
+func withArgs[A, B, T any](
 	request func(*client.Client, context.Context, A, B) (T, error), first A, second B,
 ) func(*client.Client, context.Context) (T, error) {
 	return func(c *client.Client, ctx context.Context) (T, error) { return request(c, ctx, first, second) }
@@ -45,78 +45,80 @@ func byID[T any](
 	}
 }
 
-// act gives a request that only succeeds or fails an empty answer.
-func act[A any](request func(*client.Client, context.Context, A) error) func(*client.Client, context.Context, A) (struct{}, error) {
+// withoutResult gives a request that only succeeds or fails an empty answer.
+func withoutResult[A any](request func(*client.Client, context.Context, A) error) func(*client.Client, context.Context, A) (struct{}, error) {
 	return func(c *client.Client, ctx context.Context, argument A) (struct{}, error) {
 		return struct{}{}, request(c, ctx, argument)
 	}
 }
 
-// done shows an empty answer.
-func done(words string) func(struct{}) table { return func(struct{}) table { return table{{words}} } }
+// printDone shows an empty answer.
+func printDone(words string) func(struct{}) table {
+	return func(struct{}) table { return table{{words}} }
+}
 
-// limited has a request answered within --timeout.
-func limited[T any](ctx context.Context, a *app, c *client.Client, request func(*client.Client, context.Context) (T, error)) (T, error) {
+// callWithTimeout has a request answered within --timeout.
+func callWithTimeout[T any](ctx context.Context, a *app, c *client.Client, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	return request(c, ctx)
 }
 
-// ask connects and has one request answered.
-func ask[T any](ctx context.Context, a *app, request func(*client.Client, context.Context) (T, error)) (T, error) {
+// call connects and has one request answered.
+func call[T any](ctx context.Context, a *app, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	c, err := a.client()
 	if err != nil {
 		var none T
 		return none, err
 	}
 	var fenced time.Duration
-	answer, err := limited(client.WithFence(ctx, &fenced), a, c, request)
+	answer, err := callWithTimeout(client.WithFence(ctx, &fenced), a, c, request)
 	if fenced > 0 {
-		a.note("no node honours it any more (took %s)", inMilliseconds(fenced))
+		a.note("no node honours it any more (took %s)", formatMilliseconds(fenced))
 	}
 	return answer, err
 }
 
-// inMilliseconds writes a short time as people read it.
-func inMilliseconds(d time.Duration) string {
+// formatMilliseconds writes a short time as people read it.
+func formatMilliseconds(d time.Duration) string {
 	if d < 10*time.Millisecond {
 		return strconv.FormatFloat(float64(d.Microseconds())/1000, 'f', 1, 64) + " ms"
 	}
 	return strconv.FormatInt(d.Milliseconds(), 10) + " ms"
 }
 
-// inquire asks for something and shows the answer.
-func inquire[T any](
+// callAndPrint asks for something and shows the answer.
+func callAndPrint[T any](
 	ctx context.Context, a *app, request func(*client.Client, context.Context) (T, error), view func(T) table,
 ) error {
-	answer, err := ask(ctx, a, request)
+	answer, err := call(ctx, a, request)
 	if err != nil {
 		return err
 	}
 	return a.print(answer, view(answer))
 }
 
-// shows is the RunE of a command without arguments that asks for something and shows the answer.
-func shows[T any](
+// printResult is the RunE of a command without arguments that asks for something and shows the answer.
+func printResult[T any](
 	a *app, request func(*client.Client, context.Context) (T, error), view func(T) table,
 ) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, _ []string) error { return inquire(cmd.Context(), a, request, view) }
+	return func(cmd *cobra.Command, _ []string) error { return callAndPrint(cmd.Context(), a, request, view) }
 }
 
-// showsOne is the same with a request about what the first argument names.
-func showsOne[T any](
+// printResultOfArg is the same with a request about what the first argument names.
+func printResultOfArg[T any](
 	a *app, request func(*client.Client, context.Context, string) (T, error), view func(T) table,
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		return inquire(cmd.Context(), a, with(request, args[0]), view)
+		return callAndPrint(cmd.Context(), a, withArg(request, args[0]), view)
 	}
 }
 
-// inquireChange asks for an act that may need approval and shows its result, or the approval that it waits for.
-func inquireChange[T any](
+// callWithApproval asks for an act that may need approval and shows its result, or the approval that it waits for.
+func callWithApproval[T any](
 	ctx context.Context, a *app, request func(*client.Client, context.Context) (client.Changed[T], error), view func(T) table,
 ) error {
-	answer, err := ask(ctx, a, request)
+	answer, err := call(ctx, a, request)
 	if err != nil {
 		return err
 	}
@@ -127,8 +129,8 @@ func inquireChange[T any](
 	return a.print(answer.Result, view(answer.Result))
 }
 
-// produce asks for bytes and writes them. The output is prepared before the server is asked.
-func produce[T any](
+// callAndWrite asks for bytes and writes them. The output is prepared before the server is asked.
+func callAndWrite[T any](
 	ctx context.Context, a *app, o *resultOption, request func(*client.Client, context.Context) (T, error),
 	result func(T) (value []byte, warnings []string),
 ) error {
@@ -137,7 +139,7 @@ func produce[T any](
 		return err
 	}
 	defer out.Discard()
-	answer, err := ask(ctx, a, request)
+	answer, err := call(ctx, a, request)
 	if err != nil {
 		return err
 	}
@@ -150,12 +152,12 @@ func produce[T any](
 	})
 }
 
-// tableLines is how many lines of a long table are lined up and written at once.
-const tableLines = 5000
+// tableChunkLines is how many lines of a long table are lined up and written at once.
+const tableChunkLines = 5000
 
-// lists makes a command show a list, as it arrives. It can be limited and continued; one of named things can also be narrowed to names
+// configureList makes a command show a list, as it arrives. It can be limited and continued; one of named things can also be narrowed to names
 // with a prefix.
-func lists[T any](
+func configureList[T any](
 	a *app, cmd *cobra.Command, named bool, all func(*client.Client, context.Context, *client.Page) iter.Seq2[T, error],
 	head []any, line func(T) []any,
 ) *cobra.Command {
@@ -166,7 +168,7 @@ func lists[T any](
 		cmd.Flags().StringVar(&page.Prefix, "prefix", "", "only those whose names begin with a `text`")
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := notNegative(cmd, "limit", page.Limit); err != nil {
+		if err := requireMinimum(cmd, "limit", page.Limit); err != nil {
 			return err
 		}
 		c, err := a.client()
@@ -174,7 +176,7 @@ func lists[T any](
 			return err
 		}
 		out, items, lines := &streamSink{out: a.stdout}, []T{}, table{head}
-		for item, err := range inTime(cmd.Context(), a, func(ctx context.Context) iter.Seq2[T, error] { return all(c, ctx, &page) }) {
+		for item, err := range withIdleTimeout(cmd.Context(), a, func(ctx context.Context) iter.Seq2[T, error] { return all(c, ctx, &page) }) {
 			if err != nil {
 				return err
 			}
@@ -182,7 +184,7 @@ func lists[T any](
 				items = append(items, item)
 				continue
 			}
-			if lines = append(lines, line(item)); len(lines) > tableLines {
+			if lines = append(lines, line(item)); len(lines) > tableChunkLines {
 				if err := lines.write(out); err != nil {
 					return fmt.Errorf("write the result: %w", withoutPath(err))
 				}
@@ -193,15 +195,15 @@ func lists[T any](
 			return err
 		}
 		if page.After != "" {
-			a.note("there are more: add --after '%s' to go on", printable(page.After))
+			a.note("there are more: add --after '%s' to go on", stripControlChars(page.After))
 		}
 		return nil
 	}
 	return cmd
 }
 
-// inTime iterates over a list, and ends it when nothing has arrived for as long as --timeout says.
-func inTime[T any](ctx context.Context, a *app, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
+// withIdleTimeout iterates over a list, and ends it when nothing has arrived for as long as --timeout says.
+func withIdleTimeout[T any](ctx context.Context, a *app, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)

@@ -12,7 +12,7 @@ import (
 
 // auditCommand reads the audit logs of the nodes. 'cryptoserved audit' works with the files of one node.
 func (a *app) auditCommand() *cobra.Command {
-	return group("audit", "Read the audit log, keep records of it, and watch it", []*cobra.Command{
+	return groupCommand("audit", "Read the audit log, keep records of it, and watch it", []*cobra.Command{
 		a.auditSearchCommand(), a.auditExportCommand(), a.auditReportCommand(), a.auditVerifyCommand(), a.auditProofCommand(), a.auditPolicyCommand(), a.auditUsageCommand(),
 		a.auditHoldCommand(), a.auditWatchCommand(),
 	})
@@ -21,7 +21,7 @@ func (a *app) auditCommand() *cobra.Command {
 func (a *app) auditSearchCommand() *cobra.Command {
 	var q wire.AuditQuery
 	var p period
-	var since timeAgo
+	var since lookback
 	cmd := &cobra.Command{
 		Use: "search", Short: "Find out who did what, on all nodes",
 		Long: ", the newest records first. You see the records of your\ntenant; operators and auditors also see those about the appliance. Each search is\nin the log.",
@@ -31,14 +31,14 @@ func (a *app) auditSearchCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if since > 0 && p.from != "" {
-				return wrongUse(cmd, "--since goes without --from")
+				return commandUsageError(cmd, "--since goes without --from")
 			}
 			var err error
 			if q.From, q.To, err = p.readText(cmd); err != nil {
 				return err
 			}
 			if since > 0 {
-				q.From = since.ago()
+				q.From = since.since()
 			}
 			c, err := a.client()
 			if err != nil {
@@ -82,28 +82,28 @@ func (a *app) printAudit(found *wire.AuditResponse) error {
 	if err := a.print(found, view); err != nil {
 		return err
 	}
-	a.noteMissing(found.Missing)
+	a.warnMissingNodes(found.Missing)
 	if found.Since != "" {
-		a.note("your last session began at %s", printable(found.Since))
+		a.note("your last session began at %s", stripControlChars(found.Since))
 	}
 	if found.SearchedTo != "" {
-		a.note("searched back to %s; there was no time or room for more", printable(found.SearchedTo))
+		a.note("searched back to %s; there was no time or room for more", stripControlChars(found.SearchedTo))
 	}
 	if found.Next != "" {
-		a.note("there is more: --after %s", printable(found.Next))
+		a.note("there is more: --after %s", stripControlChars(found.Next))
 	}
 	if found.Absent != "" {
 		return &hintError{
-			err:  fmt.Errorf("there is no such record: %s", printable(found.Absent)),
+			err:  fmt.Errorf("there is no such record: %s", stripControlChars(found.Absent)),
 			hint: "if the receipt is that of an answer, have 'cryptoserved audit verify' look through the log of its node",
 		}
 	}
 	return nil
 }
 
-func (a *app) noteMissing(missing []wire.AuditMissing) {
+func (a *app) warnMissingNodes(missing []wire.AuditMissing) {
 	for _, m := range missing {
-		a.note("the log of %s was not searched: %s", printable(m.Node), printable(m.Reason))
+		a.note("the log of %s was not searched: %s", stripControlChars(m.Node), stripControlChars(m.Reason))
 	}
 }
 
@@ -120,7 +120,7 @@ with data of your tenant, counted from the audit logs of all nodes. Operators se
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if asCSV && a.output == outputJSON {
-				return wrongUse(cmd, "--csv and --output json exclude each other")
+				return commandUsageError(cmd, "--csv and --output json exclude each other")
 			}
 			c, err := a.client()
 			if err != nil {
@@ -146,9 +146,9 @@ with data of your tenant, counted from the audit logs of all nodes. Operators se
 			if err := a.show(&streamSink{out: a.stdout}, found, write); err != nil {
 				return err
 			}
-			a.noteMissing(found.Missing)
+			a.warnMissingNodes(found.Missing)
 			if found.Since != "" {
-				a.note("counted from %s on", printable(found.Since))
+				a.note("counted from %s on", stripControlChars(found.Since))
 			}
 			return nil
 		},

@@ -23,7 +23,7 @@ type exportOptions struct {
 func (o *exportOptions) flags(cmd *cobra.Command) {
 	o.period.flags(cmd)
 	cmd.Flags().StringVarP(&o.out, "out", "o", "", "`folder` to write to; it is made if it is not there")
-	required(cmd, "out")
+	markRequired(cmd, "out")
 }
 
 func (a *app) auditExportCommand() *cobra.Command {
@@ -46,7 +46,7 @@ order of their times.`,
 			if form := evidence.Table(format); slices.Contains([]evidence.Table{evidence.CSV, evidence.JSON}, form) {
 				e.Tables = []evidence.Table{form}
 			} else if format != "native" {
-				return wrongUse(cmd, "--format is native, csv or json")
+				return commandUsageError(cmd, "--format is native, csv or json")
 			}
 			return a.exportAudit(cmd, &o, e, func(ctx context.Context, from evidence.Records, dir string, e evidence.Export) (*evidence.Manifest, error) {
 				return evidence.Write(ctx, from, dir, e)
@@ -71,28 +71,28 @@ func (a *app) exportAudit(
 	if err != nil {
 		return err
 	}
-	shown, node, before := &meter{}, "", uint64(0)
+	shown, node, before := &progressBar{}, "", uint64(0)
 	e.Progress = func(of string, have, all uint64) {
 		if of != node {
-			shown.end()
-			shown, node, before = a.newCounter("records of "+printable(of), int64(all)), of, 0 // #nosec G115 -- sequence numbers
+			shown.finish()
+			shown, node, before = a.newProgressCounter("records of "+stripControlChars(of), int64(all)), of, 0 // #nosec G115 -- sequence numbers
 		}
 		shown.add(int64(have - before)) // #nosec G115 -- likewise
 		before = have
 	}
 	m, err := write(cmd.Context(), c, o.out, e)
-	shown.end()
+	shown.finish()
 	if err != nil && !errors.Is(err, evidence.ErrChanged) { // whose place the verification tells
-		return nextOfExport(err)
+		return withExportHint(err)
 	}
 	if err == nil && m.Kept {
-		a.note("%s had all of this already, and stays as it was: name another folder for what is new", printable(o.out))
+		a.note("%s had all of this already, and stays as it was: name another folder for what is new", stripControlChars(o.out))
 	}
 	return cmp.Or(a.verifyExport(o.out, evidence.Check{}), err)
 }
 
-// nextOfExport adds the next step to the error of an export.
-func nextOfExport(err error) error {
+// withExportHint adds the next step to the error of an export.
+func withExportHint(err error) error {
 	refused, answered := errors.AsType[*client.Error](err)
 	switch {
 	case errors.Is(err, evidence.ErrFolder):

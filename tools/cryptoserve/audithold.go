@@ -8,26 +8,26 @@ import (
 )
 
 func (a *app) auditHoldCommand() *cobra.Command {
-	return group("hold", "Keep audit records for a case, past the time that they are kept otherwise", []*cobra.Command{
+	return groupCommand("hold", "Keep audit records for a case, past the time that they are kept otherwise", []*cobra.Command{
 		a.auditHoldSetCommand(),
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List the holds on audit records",
 			Long:    ". Operators and auditors see those of all\ntenants, since each takes room on the disks of all nodes.",
 			Example: "  cryptoserve audit hold list",
 		}, false, (*client.Client).AllAuditHolds, []any{"NAME", "FROM", "TO", "REASON", "SET BY", "SET AT", "TENANT", "ID"}, func(h wire.AuditHold) []any {
-			return []any{h.Name, h.From, orOpen(h.To), h.Reason, h.SetBy, h.SetAt, h.Tenant, h.ID}
+			return []any{h.Name, h.From, orUnbounded(h.To), h.Reason, h.SetBy, h.SetAt, h.Tenant, h.ID}
 		}),
-		a.careful("audit.hold-release", false, asNamed, &cobra.Command{
+		a.requireConfirmation("audit.hold-release", false, targetFromArg, &cobra.Command{
 			Use: "release NAME", Short: "End a hold",
 			Long: `. Within a minute each node removes what no other hold keeps and
 is past audit.keep. An auditor releases the holds of other tenants by their ids.`,
 			Example: "  cryptoserve audit hold release case-17",
-			RunE:    showsOne(a, act((*client.Client).ReleaseAuditHold), done("released")),
+			RunE:    printResultOfArg(a, withoutResult((*client.Client).ReleaseAuditHold), printDone("released")),
 		}),
 	})
 }
 
-func orOpen(to string) string {
+func orUnbounded(to string) string {
 	if to == "" {
 		return "open"
 	}
@@ -37,7 +37,7 @@ func orOpen(to string) string {
 func (a *app) auditHoldSetCommand() *cobra.Command {
 	var req wire.SetAuditHoldRequest
 	var p period
-	var since timeAgo
+	var since lookback
 	cmd := &cobra.Command{
 		Use: "set NAME --reason TEXT", Short: "Keep audit records for a case",
 		Long: ` until the hold is released. It is for all
@@ -47,7 +47,7 @@ records of a time, on all nodes. Without --to it goes on with those that are yet
   cryptoserve audit hold set odd-logins --since 48h --reason 'we look into them'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (since > 0) == (p.from != "") {
-				return wrongUse(cmd, "either --from or --since is required: a time such as 2026-12-24T18:00:00Z, or 48h for the last two days")
+				return commandUsageError(cmd, "either --from or --since is required: a time such as 2026-12-24T18:00:00Z, or 48h for the last two days")
 			}
 			var err error
 			if req.From, req.To, err = p.readText(cmd); err != nil {
@@ -55,18 +55,18 @@ records of a time, on all nodes. Without --to it goes on with those that are yet
 			}
 			req.Name = args[0]
 			if since > 0 {
-				req.From = since.ago()
+				req.From = since.since()
 			}
 			c, err := a.client()
 			if err != nil {
 				return err
 			}
-			hold, err := limited(cmd.Context(), a, c, with((*client.Client).SetAuditHold, req))
+			hold, err := callWithTimeout(cmd.Context(), a, c, withArg((*client.Client).SetAuditHold, req))
 			if err != nil {
 				return err
 			}
 			return a.print(hold, table{
-				{"hold", hold.Name}, {"from", hold.From}, {"to", orOpen(hold.To)}, {"reason", hold.Reason}, {"id", hold.ID},
+				{"hold", hold.Name}, {"from", hold.From}, {"to", orUnbounded(hold.To)}, {"reason", hold.Reason}, {"id", hold.ID},
 			})
 		},
 	}
@@ -74,6 +74,6 @@ records of a time, on all nodes. Without --to it goes on with those that are yet
 	f := cmd.Flags()
 	f.StringVar(&req.Reason, "reason", "", "why, as `text` for those who look back (required)")
 	f.Var(&since, "since", "keep the records of the last so many days, hours or minutes, such as 48h")
-	required(cmd, "reason")
+	markRequired(cmd, "reason")
 	return cmd
 }

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// errNotAsWritten ends a verification that found something.
-var errNotAsWritten = errors.New("not everything is as it was written")
+// errVerificationFailed ends a verification that found something.
+var errVerificationFailed = errors.New("not everything is as it was written")
 
 func (a *app) auditVerifyCommand() *cobra.Command {
 	var policy string
@@ -51,9 +51,9 @@ came with an export are taken, which somebody who made another export can have c
 				return a.verifyExport(args[0], want)
 			}
 			if policy != "" || want.Receipt != "" {
-				return wrongUse(cmd, "a node's audit folder is verified without --policy and --receipt")
+				return commandUsageError(cmd, "a node's audit folder is verified without --policy and --receipt")
 			}
-			return a.verifyCopy(args[0])
+			return a.verifyAuditDir(args[0])
 		},
 	}
 	cmd.Flags().StringVar(&policy, "policy", "", "`file` with the keys that count")
@@ -67,12 +67,12 @@ func (a *app) verifyExport(dir string, want evidence.Check) error {
 	if err != nil {
 		return err
 	}
-	return a.showVerified(report, report.String(), report.OK())
+	return a.printVerification(report, report.String(), report.OK())
 }
 
 func (a *app) verifyProof(cmd *cobra.Command, name string, want evidence.Check) error {
 	if want.Policy == nil {
-		return wrongUse(cmd, "a proof needs --policy FILE: 'cryptoserve audit policy' gets it")
+		return commandUsageError(cmd, "a proof needs --policy FILE: 'cryptoserve audit policy' gets it")
 	}
 	file, err := os.ReadFile(name) // #nosec G304 -- the user names it
 	if err != nil {
@@ -82,29 +82,29 @@ func (a *app) verifyProof(cmd *cobra.Command, name string, want evidence.Check) 
 	if err != nil {
 		return err
 	}
-	return a.showVerified(proven, proven.String(), true)
+	return a.printVerification(proven, proven.String(), true)
 }
 
-// verifyCopy verifies the audit folder of a node.
-func (a *app) verifyCopy(dir string) error {
+// verifyAuditDir verifies the audit folder of a node.
+func (a *app) verifyAuditDir(dir string) error {
 	report, err := audit.Verify(dir)
 	if err != nil {
 		return err
 	}
-	return a.showVerified(report, report.String(), report.OK())
+	return a.printVerification(report, report.String(), report.OK())
 }
 
-func (a *app) showVerified(report any, text string, good bool) error {
+func (a *app) printVerification(report any, text string, good bool) error {
 	err := a.show(&streamSink{out: a.stdout}, report, func(w io.Writer) error {
 		for line := range strings.Lines(text) {
-			if _, err := fmt.Fprintln(w, printable(line)); err != nil {
+			if _, err := fmt.Fprintln(w, stripControlChars(line)); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	if err == nil && !good {
-		err = errNotAsWritten
+		err = errVerificationFailed
 	}
 	return err
 }

@@ -52,11 +52,11 @@ protocol is c2sp.org/tlog-witness, so it can watch other logs, too.`,
     --log cryptoserve/bank/node-1+8c2e1f5a+AW... --log cryptoserve/bank/node-2+07d1b2c4+AX...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if (w.certFile == "") != (w.keyFile == "") {
-				return wrongUse(cmd, "--tls-cert and --tls-key go together")
+				return commandUsageError(cmd, "--tls-cert and --tls-key go together")
 			}
 			keys, err := w.keys()
 			if err != nil {
-				return wrongUse(cmd, "--log: %v", err)
+				return commandUsageError(cmd, "--log: %v", err)
 			}
 			return a.watchAudit(cmd.Context(), &w, keys)
 		},
@@ -68,7 +68,7 @@ protocol is c2sp.org/tlog-witness, so it can watch other logs, too.`,
 	f.StringVar(&w.name, "name", "", "`name` of the witness in its signatures, chosen at the first start (default: that of the machine)")
 	f.StringVar(&w.certFile, "tls-cert", "", "PEM `file` with a certificate, for HTTPS; a new one is taken without a restart")
 	f.StringVar(&w.keyFile, "tls-key", "", "PEM `file` with its private key")
-	required(cmd, "dir", "listen", "log")
+	markRequired(cmd, "dir", "listen", "log")
 	return cmd
 }
 
@@ -154,7 +154,7 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 			faults.Do(func() {
 				printing.Lock()
 				defer printing.Unlock()
-				a.note("%s", printable(err.Error()))
+				a.note("%s", stripControlChars(err.Error()))
 			})
 		}),
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute,
@@ -208,7 +208,7 @@ audit:
 // printEvent prints what happened to a log, in one line.
 func (a *app) printEvent(kind, text string) {
 	at := time.Now().UTC().Format(time.RFC3339)
-	text = printable(text)
+	text = stripControlChars(text)
 	line := map[string]string{"time": at, strings.ToLower(kind): text}
 	err := a.show(&streamSink{out: a.stdout}, line, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "%s %s: %s\n", at, kind, text)

@@ -19,14 +19,14 @@ import (
 const backupTimeout = 30 * time.Minute
 
 func (a *app) backupCommand() *cobra.Command {
-	return group("backup", "Make backups of the appliance's state, look at them, and restore them", []*cobra.Command{
+	return groupCommand("backup", "Make backups of the appliance's state, look at them, and restore them", []*cobra.Command{
 		a.backupCreateCommand(), a.backupListCommand(), a.backupRehearseCommand(), a.backupDownloadCommand(), a.backupScheduleCommand(),
 		a.backupRestoreCommand(),
 	})
 }
 
-// patiently asks with a bound that leaves room for a large state, and tells people that it takes a while.
-func patiently[T any](cmd *cobra.Command, a *app, doing string, request func(*client.Client, context.Context) (T, error)) (T, error) {
+// callLongRunning asks with a bound that leaves room for a large state, and tells people that it takes a while.
+func callLongRunning[T any](cmd *cobra.Command, a *app, doing string, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	if !cmd.Flags().Changed("timeout") {
 		a.timeout = backupTimeout
 	}
@@ -45,7 +45,7 @@ func patiently[T any](cmd *cobra.Command, a *app, doing string, request func(*cl
 			}
 		}
 	}()
-	return ask(cmd.Context(), a, request)
+	return call(cmd.Context(), a, request)
 }
 
 func (a *app) backupCreateCommand() *cobra.Command {
@@ -55,7 +55,7 @@ func (a *app) backupCreateCommand() *cobra.Command {
 		Long:    "Make a backup of the whole replicated state now, and tell its id. The roles operator\nand backup may do it. Audit logs are in no backup.",
 		Example: "  cryptoserve backup create --target offsite",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			run, err := patiently(cmd, a, "the backup is being written", with((*client.Client).CreateBackup, req))
+			run, err := callLongRunning(cmd, a, "the backup is being written", withArg((*client.Client).CreateBackup, req))
 			if err != nil {
 				return err
 			}
@@ -81,17 +81,17 @@ list the newest backups, rehearsals and restores that were made or tried, and wh
 failed.`,
 		Example: "  cryptoserve backup list\n  cryptoserve backup list --runs",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := patiently(cmd, a, "the targets are being read", (*client.Client).Backups)
+			list, err := callLongRunning(cmd, a, "the targets are being read", (*client.Client).Backups)
 			if err != nil {
 				return err
 			}
 			for _, t := range list.Targets {
 				if t.Problem != "" {
-					a.note("target %s: %s", printable(t.Name), printable(t.Problem))
+					a.note("target %s: %s", stripControlChars(t.Name), stripControlChars(t.Problem))
 				}
 			}
 			if list.Problem != "" {
-				a.note("%s", printable(list.Problem))
+				a.note("%s", stripControlChars(list.Problem))
 			}
 			if runs {
 				return a.print(list, backupRunsView(list.Runs))
@@ -146,7 +146,7 @@ The exit code is 1 if records are inconsistent or the node's HSM lacks a master 
 the backup needs.`,
 		Example: "  cryptoserve backup rehearse backup_20260304t050607z_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			report, err := patiently(cmd, a, "the backup is being read", withBoth((*client.Client).RehearseBackup, args[0], req))
+			report, err := callLongRunning(cmd, a, "the backup is being read", withArgs((*client.Client).RehearseBackup, args[0], req))
 			if err != nil {
 				return err
 			}
@@ -172,17 +172,17 @@ func backupReportView(r wire.BackupReport) table {
 			view = append(view, []any{"  " + t.Name, t.Records})
 		}
 	}
-	view = append(view, []any{"problems", r.ProblemsFound}).each("", r.Problems)
+	view = append(view, []any{"problems", r.ProblemsFound}).addAll("", r.Problems)
 	if r.ChangedFound > 0 {
-		view = append(view, []any{"a restore changes", fmt.Sprintf("%d records of today", r.ChangedFound)}).each("", r.Changed)
+		view = append(view, []any{"a restore changes", fmt.Sprintf("%d records of today", r.ChangedFound)}).addAll("", r.Changed)
 	}
 	if r.KeptFound > 0 {
-		view = append(view, []any{"a restore keeps", fmt.Sprintf("%d safeguards and keys of today that the backup lacks", r.KeptFound)}).each("", r.Kept)
+		view = append(view, []any{"a restore keeps", fmt.Sprintf("%d safeguards and keys of today that the backup lacks", r.KeptFound)}).addAll("", r.Kept)
 	}
 	if r.Before != "" {
 		view = append(view, []any{"state before", "is in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
 	}
-	view = view.given("opened by", r.Tokens)
+	view = view.addIfSet("opened by", r.Tokens)
 	return append(view, []any{"took", fmt.Sprintf("%d ms", r.TookMS)})
 }
 
@@ -195,7 +195,7 @@ key opens it. The file appears when all of it has come.`,
 		Example: "  cryptoserve backup download backup_20260304t050607z_0123456789abcdef --out /mnt/safe/b.csbackup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if out == "" {
-				return wrongUse(cmd, "--out is required")
+				return commandUsageError(cmd, "--out is required")
 			}
 			c, err := a.client()
 			if err != nil {
@@ -236,9 +236,9 @@ and what cannot be read, or is of another cluster, is never deleted.`,
 		Example: "  cryptoserve backup schedule --every 1h --target offsite --keep 24 --days 7 --months 12 --rehearse 24h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every%time.Minute != 0 || rehearse%time.Minute != 0 || every < 0 || rehearse < 0 {
-				return wrongUse(cmd, "--every and --rehearse must be whole minutes, such as 90m")
+				return commandUsageError(cmd, "--every and --rehearse must be whole minutes, such as 90m")
 			}
-			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.BackupSchedule, error) {
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.BackupSchedule, error) {
 				now, err := c.BackupSchedule(ctx)
 				if now.Revision == 0 {
 					now.Keep = 7
@@ -247,7 +247,7 @@ and what cannot be read, or is of another cluster, is never deleted.`,
 				if err != nil || !slices.ContainsFunc(options, cmd.Flags().Changed) {
 					return now, err
 				}
-				refill(cmd, func() {
+				resetUnsetFlags(cmd, func() {
 					s = now
 					every, rehearse = time.Duration(now.EveryMinutes)*time.Minute, time.Duration(now.RehearseMinutes)*time.Minute
 				})
@@ -280,7 +280,7 @@ func scheduleView(s wire.BackupSchedule) table {
 	}
 }
 
-var errRestoreNeeds = errors.New("a restore replaces everything: repeat the command with --confirm and the same backup's id")
+var errRestoreArguments = errors.New("a restore replaces everything: repeat the command with --confirm and the same backup's id")
 
 func (a *app) backupRestoreCommand() *cobra.Command {
 	var req wire.RestoreBackupRequest
@@ -298,15 +298,15 @@ When every node is lost, use 'cryptoserved restore'.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case req.Reason == "":
-				return wrongUse(cmd, "--reason is required")
-			case confirm == "" && terminal(a.stdin):
-				if err := a.heed(cmd, "backup.restore", true, asNamed, args); err != nil {
+				return commandUsageError(cmd, "--reason is required")
+			case confirm == "" && isTerminal(a.stdin):
+				if err := a.confirmOperation(cmd, "backup.restore", true, targetFromArg, args); err != nil {
 					return err
 				}
 			case confirm != args[0]:
-				return wrongUse(cmd, "%w", errRestoreNeeds)
+				return commandUsageError(cmd, "%w", errRestoreArguments)
 			}
-			report, err := patiently(cmd, a, "the backup is being restored", withBoth((*client.Client).RestoreBackup, args[0], req))
+			report, err := callLongRunning(cmd, a, "the backup is being restored", withArgs((*client.Client).RestoreBackup, args[0], req))
 			if err != nil {
 				return err
 			}

@@ -36,13 +36,13 @@ func (o *batchOptions) register(cmd *cobra.Command) {
 	flags.StringVar(&o.context, "context", "", "`name` of the context (required)")
 	flags.StringVarP(&o.out, "out", "o", "", "write the results to a `file` (replaced in one step; mode 0600 if it is new) instead of standard output")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "show no progress")
-	required(cmd, "context")
+	markRequired(cmd, "context")
 }
 
-// lines goes through the lines of an input in groups that fit into one request. handle gets the number of the group's first
+// forEachBatch goes through the lines of an input in groups that fit into one request. handle gets the number of the group's first
 // line, counted from 1. bar shows how far it is.
-func (a *app) lines(ctx context.Context, args []string, bar *meter, handle func(first int, group [][]byte) error) error {
-	defer bar.end()
+func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar, handle func(first int, group [][]byte) error) error {
+	defer bar.finish()
 	in, name := a.stdin, "standard input"
 	if len(args) > 0 && args[0] != "-" {
 		f, err := userfile.Open(ctx, args[0])
@@ -52,7 +52,7 @@ func (a *app) lines(ctx context.Context, args []string, bar *meter, handle func(
 		defer func() { _ = f.Close() }() // only read
 		in, name = f, args[0]
 	}
-	text, err := userfile.Reader(&stopping{ctx: ctx, r: io.TeeReader(in, bar)})
+	text, err := userfile.Reader(&contextReader{ctx: ctx, r: io.TeeReader(in, bar)})
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
 	}
@@ -84,11 +84,11 @@ func (a *app) lines(ctx context.Context, args []string, bar *meter, handle func(
 	return handle(first, group)
 }
 
-// tally counts what became of the items of all groups.
-type tally struct{ succeeded, failed int }
+// batchCounts counts what became of the items of all groups.
+type batchCounts struct{ succeeded, failed int }
 
-// end says that some items failed. Their results are written all the same.
-func (t *tally) end() error {
+// err says that some items failed. Their results are written all the same.
+func (t *batchCounts) err() error {
 	if t.failed == 0 {
 		return nil
 	}
@@ -103,7 +103,7 @@ const batchHelp = `The input has a JSON object on each line, and the output one 
 `
 
 func (a *app) batchCommand() *cobra.Command {
-	return group("batch", "Encrypt and decrypt many items", []*cobra.Command{a.batchEncryptCommand(), a.batchDecryptCommand()})
+	return groupCommand("batch", "Encrypt and decrypt many items", []*cobra.Command{a.batchEncryptCommand(), a.batchDecryptCommand()})
 }
 
 func (a *app) batchEncryptCommand() *cobra.Command {
@@ -155,7 +155,7 @@ others are written all the same.`,
 				for i, r := range answer.Results {
 					results[i] = r
 					if r.Error == nil {
-						results[i] = decrypted{Reference: r.Reference, Plaintext: append([]byte{}, r.Plaintext...), KeyID: r.KeyID, Rewrap: r.Rewrap}
+						results[i] = batchDecryptResult{Reference: r.Reference, Plaintext: append([]byte{}, r.Plaintext...), KeyID: r.KeyID, Rewrap: r.Rewrap}
 					}
 				}
 				return results, answer.Failed, err
@@ -166,8 +166,8 @@ others are written all the same.`,
 	return cmd
 }
 
-// decrypted is a wire.BatchDecryptResult whose plaintext is there also when it is empty.
-type decrypted struct {
+// batchDecryptResult is a wire.BatchDecryptResult whose plaintext is there also when it is empty.
+type batchDecryptResult struct {
 	Reference string `json:"reference,omitempty"`
 	Plaintext []byte `json:"plaintext"`
 	KeyID     string `json:"key_id,omitempty"`
@@ -188,10 +188,10 @@ func runBatch[T, R any](
 		return err
 	}
 	defer out.Discard()
-	var count tally
+	var count batchCounts
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
-	err = a.lines(cmd.Context(), args, a.newMeter(o.quiet, "batch", -1), func(first int, group [][]byte) error {
+	err = a.forEachBatch(cmd.Context(), args, a.newProgressBar(o.quiet, "batch", -1), func(first int, group [][]byte) error {
 		items, err := parseItems(first, group, parse)
 		if err != nil || len(items) == 0 {
 			return err
@@ -217,7 +217,7 @@ func runBatch[T, R any](
 	if err := out.Commit(); err != nil {
 		return err
 	}
-	return count.end()
+	return count.err()
 }
 
 // parseItems reads an item from each line and leaves out empty lines.
@@ -254,8 +254,8 @@ func (r *reference) UnmarshalJSON(text []byte) error {
 	}
 }
 
-// line is what every item may have. The results of one command can be the items of another, so their fields may be there too.
-type line struct {
+// batchLine is what every item may have. The results of one command can be the items of another, so their fields may be there too.
+type batchLine struct {
 	Reference      *reference `json:"reference"`
 	ID             *reference `json:"id"` // another name for the reference
 	AssociatedData *[]byte    `json:"associated_data"`
@@ -267,7 +267,7 @@ type line struct {
 	Error     any `json:"error"`
 }
 
-func (l *line) reference() string {
+func (l *batchLine) reference() string {
 	for _, r := range []*reference{l.Reference, l.ID} {
 		if r != nil {
 			return string(*r)
@@ -276,7 +276,7 @@ func (l *line) reference() string {
 	return ""
 }
 
-func (l *line) associatedData() []byte {
+func (l *batchLine) associatedData() []byte {
 	if l.AssociatedData == nil {
 		return nil
 	}
@@ -288,7 +288,7 @@ const batchHint = "see 'cryptoserve batch encrypt --help' for the form of a line
 // encryptItem reads an item from the line with this number. One without a plaintext is refused: something of another name is meant.
 func encryptItem(text []byte, number int) (wire.BatchEncryptItem, error) {
 	var l struct {
-		line
+		batchLine
 		Plaintext *[]byte `json:"plaintext"`
 	}
 	err := userfile.JSONLine(text, number, &l)
@@ -304,7 +304,7 @@ func encryptItem(text []byte, number int) (wire.BatchEncryptItem, error) {
 // decryptItem reads an item from the line with this number. One that failed to be encrypted has no ciphertext and fails again.
 func decryptItem(text []byte, number int) (wire.BatchDecryptItem, error) {
 	var l struct {
-		line
+		batchLine
 		Ciphertext *[]byte `json:"ciphertext"`
 	}
 	err := userfile.JSONLine(text, number, &l)

@@ -9,7 +9,7 @@ import (
 )
 
 func (a *app) confirmClockCommand() *cobra.Command {
-	return a.careful("cluster.confirm-clock", false, noTarget, &cobra.Command{
+	return a.requireConfirmation("cluster.confirm-clock", false, noTarget, &cobra.Command{
 		Use: "confirm-clock", Short: "Confirm that the clock is correct after a jump or a long outage",
 		Long: `.
 Run it when 'cryptoserve status' reports that the clock is not trusted and you have
@@ -17,8 +17,8 @@ checked the time. It applies to every node whose clock agrees. Audit records and
 that are past retention by this clock are then deleted. Scheduled key and tenant
 deletions keep their remaining waiting time.`,
 		Example: "  cryptoserve cluster confirm-clock",
-		RunE: shows(a, func(c *client.Client, ctx context.Context) (struct{}, error) {
+		RunE: printResult(a, func(c *client.Client, ctx context.Context) (struct{}, error) {
 			return struct{}{}, c.ConfirmClock(ctx)
-		}, done("the clock is trusted")),
+		}, printDone("the clock is trusted")),
 	})
 }

@@ -17,20 +17,20 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	return group("cluster", "Show the nodes of the cluster, let nodes join, and remove them, as an operator", []*cobra.Command{
+	return groupCommand("cluster", "Show the nodes of the cluster, let nodes join, and remove them, as an operator", []*cobra.Command{
 		a.clusterStatusCommand(),
 		{
 			Use: "members", Short: "List the nodes of the cluster, and those that were removed",
 			Long:    "List the nodes of the cluster with their leases, and those that were removed.",
 			Example: "  cryptoserve cluster members --output json",
-			RunE:    shows(a, (*client.Client).Cluster, func(s wire.Cluster) table { return membersView(s, true) }),
+			RunE:    printResult(a, (*client.Client).Cluster, func(s wire.Cluster) table { return membersView(s, true) }),
 		},
 		{
 			Use: "ca", Short: "Print the certificate of the cluster CA, which programs trust",
 			Long:    ", in PEM. Give it to\nprograms before the one that they have ends: 'cryptoserve status' tells in time.",
 			Example: "  cryptoserve cluster ca > ca.pem",
 			RunE: func(cmd *cobra.Command, _ []string) error {
-				s, err := ask(cmd.Context(), a, (*client.Client).Cluster)
+				s, err := call(cmd.Context(), a, (*client.Client).Cluster)
 				if err != nil {
 					return err
 				}
@@ -44,7 +44,7 @@ func (a *app) clusterCommand() *cobra.Command {
 			},
 		},
 		a.clusterInviteCommand(),
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "invitations", Short: "List the invitations to join that can still be used", Long: ". Their codes are not shown again.",
 			Example: "  cryptoserve cluster invitations",
 		}, false, (*client.Client).AllJoinInvitations, []any{"ID", "MADE BY", "MADE", "EXPIRES"}, func(i wire.JoinInvitation) []any {
@@ -54,11 +54,11 @@ func (a *app) clusterCommand() *cobra.Command {
 			Use: "uninvite INVITATION", Short: "Take an invitation to join back", Long: ". It is named by its id, not by its code.",
 			Example: "  cryptoserve cluster uninvite joincode_0123456789abcdef",
 			RunE: func(cmd *cobra.Command, args []string) error {
-				_, err := ask(cmd.Context(), a, with(act((*client.Client).DropJoinInvitation), args[0]))
+				_, err := call(cmd.Context(), a, withArg(withoutResult((*client.Client).DropJoinInvitation), args[0]))
 				return err
 			},
 		},
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "joins", Short: "List the nodes that asked to join",
 			Long: `, with their fingerprints. Approve one only when the
 fingerprint is the one that the new node itself shows. It gets the keys of the cluster:
@@ -81,7 +81,7 @@ Where there are two operators, one invites the node and the other one approves i
 			Example: "  cryptoserve cluster approve join_0123456789abcdef 0123 4567 89ab cdef",
 			Args:    cobra.MinimumNArgs(2), // blanks in a fingerprint make several of it
 			RunE: func(cmd *cobra.Command, args []string) error {
-				join, err := ask(cmd.Context(), a, withBoth((*client.Client).ApproveJoin, args[0], strings.Join(args[1:], " ")))
+				join, err := call(cmd.Context(), a, withArgs((*client.Client).ApproveJoin, args[0], strings.Join(args[1:], " ")))
 				if err != nil {
 					return err
 				}
@@ -91,7 +91,7 @@ Where there are two operators, one invites the node and the other one approves i
 		},
 		{
 			Use: "deny JOIN", Short: "Refuse a node that asked to join", Long: ". It gets no keys; to ask again it needs a new code.",
-			Example: "  cryptoserve cluster deny join_0123456789abcdef", RunE: showsOne(a, (*client.Client).DenyJoin, joinView),
+			Example: "  cryptoserve cluster deny join_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).DenyJoin, joinView),
 		},
 		a.clusterRemoveCommand(),
 		{
@@ -100,7 +100,7 @@ Where there are two operators, one invites the node and the other one approves i
 date. Do it before work on the node that leads; a clean stop does it by itself.`,
 			Example: "  cryptoserve cluster transfer node_0123456789abcdef",
 			RunE: func(cmd *cobra.Command, args []string) error {
-				_, err := ask(cmd.Context(), a, with(byID(memberID, act((*client.Client).TransferLeadership)), strings.Join(args, "")))
+				_, err := call(cmd.Context(), a, withArg(byID(memberID, withoutResult((*client.Client).TransferLeadership)), strings.Join(args, "")))
 				return err
 			},
 		},
@@ -108,7 +108,7 @@ date. Do it before work on the node that leads; a clean stop does it by itself.`
 		a.clusterResumeCommand(),
 		a.confirmClockCommand(),
 		a.clusterDigestCommand(),
-		a.careful("cluster.finalise", false, noTarget, &cobra.Command{
+		a.requireConfirmation("cluster.finalise", false, noTarget, &cobra.Command{
 			Use: "finalise VERSION", Short: "Let the cluster write commands of a new version after an upgrade",
 			Long: `Let the cluster write commands of a new version, which the programs of all nodes must know:
 'cryptoserve cluster status' shows what they know. Until then every node can go back to
@@ -117,9 +117,9 @@ the program before; afterwards none can.`,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				version, err := strconv.ParseUint(args[0], 10, 32)
 				if err != nil {
-					return wrongUse(cmd, "VERSION must be a number such as 3")
+					return commandUsageError(cmd, "VERSION must be a number such as 3")
 				}
-				now, err := ask(cmd.Context(), a, with((*client.Client).FinaliseVersion, uint32(version)))
+				now, err := call(cmd.Context(), a, withArg((*client.Client).FinaliseVersion, uint32(version)))
 				if err != nil {
 					return err
 				}
@@ -131,7 +131,7 @@ the program before; afterwards none can.`,
 			Long: `Show the master keys of the cluster, and what needs those before the active one, under
 which new keys are made. Each generation stays in the tokens until nothing needs it and
 'cryptoserve cluster retire-master-key' deletes it.`,
-			Example: "  cryptoserve cluster master-key", RunE: shows(a, (*client.Client).MasterKeys, masterKeysView),
+			Example: "  cryptoserve cluster master-key", RunE: printResult(a, (*client.Client).MasterKeys, masterKeysView),
 		},
 		a.rotateMasterKeyCommand(),
 		a.cancelRotationCommand(),
@@ -149,7 +149,7 @@ them is, how long its lease still lasts, and how many may fail.
 The exit code is 4 when so many nodes are away that nothing can be written.`,
 		Example: "  cryptoserve cluster status",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := ask(cmd.Context(), a, (*client.Client).Cluster)
+			s, err := call(cmd.Context(), a, (*client.Client).Cluster)
 			if err != nil {
 				return err
 			}
@@ -157,8 +157,8 @@ The exit code is 4 when so many nodes are away that nothing can be written.`,
 				{"fault tolerance", s.FaultTolerance}, {"cluster", s.ID}, {"leader", cmp.Or(s.Leader, "none now")}, {"asked", s.Node},
 				{"commands", fmt.Sprintf("version %d", s.CommandVersion)}, {"master key", "check value " + s.MasterKCV},
 				{"cluster CA", "SHA-256 " + s.CAFingerprint},
-			}.given("backups", s.Backups).given("tokens", s.Tokens).given("upgrade", s.Upgrade).reasons("notice", s.Notices)
-			err = a.print(s, slices.Concat(view, table{nil}, membersView(s, false), table{nil}, certificatesView(s), nodeTokensView(s)))
+			}.addIfSet("backups", s.Backups).addIfSet("tokens", s.Tokens).addIfSet("upgrade", s.Upgrade).addReasons("notice", s.Notices)
+			err = a.print(s, slices.Concat(view, table{nil}, membersView(s, false), table{nil}, certificatesView(s), nodeHSMsView(s)))
 			if err == nil && s.CanFail < 0 {
 				err = &hintError{err: fmt.Errorf("%w: too few nodes are healthy", errNotReady), hint: "start or mend the others"}
 			}
@@ -184,8 +184,8 @@ func certificatesView(s wire.Cluster) table {
 	return view
 }
 
-// nodeTokensView says how the token of each node is.
-func nodeTokensView(s wire.Cluster) table {
+// nodeHSMsView says how the token of each node is.
+func nodeHSMsView(s wire.Cluster) table {
 	view := table{nil, {"ID", "TOKEN", "ANSWERS", "KEYS", "SESSIONS BUSY", "HALF OF CALLS", "99 OF 100", "KEEPS NO KEYS OF"}}
 	for i := range s.Members {
 		t := s.Members[i].Token
@@ -214,7 +214,7 @@ func membersView(s wire.Cluster, all bool) table {
 	for _, m := range s.Members {
 		switch n := m.Now; {
 		case n != nil:
-			view = append(view, []any{m.ID, m.Name, memberState(n), m.Address, leaseText(n.LeaseMS), n.Applied, m.CommandVersion, programText(&m), n.Reason})
+			view = append(view, []any{m.ID, m.Name, memberState(n), m.Address, leaseText(n.LeaseMS), n.Applied, m.CommandVersion, versionText(&m), n.Reason})
 		case all:
 			view = append(view, []any{m.ID, m.Name, m.Status, m.Address, "", "", "", "", "removed at " + m.RemovedAt})
 			if m.StillKnows != "" {
@@ -225,8 +225,8 @@ func membersView(s wire.Cluster, all bool) table {
 	return append(view, removed...)
 }
 
-// programText shows the version that a node runs, and the one on its machine when that is another.
-func programText(m *wire.ClusterMember) string {
+// versionText shows the version that a node runs, and the one on its machine when that is another.
+func versionText(m *wire.ClusterMember) string {
 	if m.Installed == "" || m.Installed == m.Program {
 		return m.Program
 	}
@@ -270,16 +270,16 @@ approve'.`,
 		Example: "  cryptoserve cluster invite --expires-minutes 15",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("expires-minutes") && req.ExpiresMinutes < 1 {
-				return wrongUse(cmd, "--expires-minutes must be 1 to 1440")
+				return commandUsageError(cmd, "--expires-minutes must be 1 to 1440")
 			}
-			i, err := ask(cmd.Context(), a, with((*client.Client).InviteMember, req))
+			i, err := call(cmd.Context(), a, withArg((*client.Client).InviteMember, req))
 			if err != nil {
 				return err
 			}
 			// The code stands alone on its line: people copy lines.
 			err = a.print(i, table{{i.Code}})
 			if err == nil && a.output != outputJSON {
-				a.note("invitation %s, good until %s; on the new node: cryptoserve join CODE", printable(i.ID), printable(i.ExpiresAt))
+				a.note("invitation %s, good until %s; on the new node: cryptoserve join CODE", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
 			}
 			return err
 		},
@@ -296,7 +296,7 @@ func joinView(j wire.Join) table {
 	if j.DecidedBy != "" {
 		view = append(view, []any{"decided by", j.DecidedBy + " at " + j.DecidedAt})
 	}
-	return view.each("warning", j.Warnings)
+	return view.addAll("warning", j.Warnings)
 }
 
 // memberID returns the id of a node that is named by it or by its name; nothing stays nothing.
@@ -321,7 +321,7 @@ func memberID(c *client.Client, ctx context.Context, named string) (string, erro
 	if len(ids) == 0 && len(removed) > 0 {
 		return removed[0], nil // the answer says so, as to somebody who was cut off while they removed it
 	}
-	return onlyOne("node", named, ids, ids, "see 'cryptoserve cluster status'")
+	return uniqueID("node", named, ids, ids, "see 'cryptoserve cluster status'")
 }
 
 func (a *app) clusterRemoveCommand() *cobra.Command {
@@ -339,17 +339,17 @@ the last node is refused: use it when the others never come back.`,
 			remove := func(c *client.Client, ctx context.Context, id string) (wire.ClusterMember, error) {
 				return c.RemoveMember(ctx, id, req)
 			}
-			return inquire(cmd.Context(), a, with(byID(memberID, remove), args[0]), func(m wire.ClusterMember) table {
-				return table{{"id", m.ID}, {"name", m.Name}, {"status", m.Status}, {"removed", m.RemovedAt}}.given("warning", m.StillKnows)
+			return callAndPrint(cmd.Context(), a, withArg(byID(memberID, remove), args[0]), func(m wire.ClusterMember) table {
+				return table{{"id", m.ID}, {"name", m.Name}, {"status", m.Status}, {"removed", m.RemovedAt}}.addIfSet("warning", m.StillKnows)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&req.Force, "force", false, "even if the rest cannot write then")
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "why, as `text`, for the log of the node")
-	return a.careful("cluster.remove", true, foundBy(memberID), cmd)
+	return a.requireConfirmation("cluster.remove", true, targetByLookup(memberID), cmd)
 }
 
-var errDifferent = errors.New("nodes have different states at one index")
+var errDigestMismatch = errors.New("nodes have different states at one index")
 
 func (a *app) clusterDigestCommand() *cobra.Command {
 	return &cobra.Command{
@@ -359,7 +359,7 @@ then the exit code is 1, and the node that differs may have keys that no other h
 Unknown means that not all nodes told theirs at one index.`,
 		Example: "  cryptoserve cluster digest",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			answer, err := ask(cmd.Context(), a, (*client.Client).ClusterDigest)
+			answer, err := call(cmd.Context(), a, (*client.Client).ClusterDigest)
 			if err != nil {
 				return err
 			}
@@ -372,7 +372,7 @@ Unknown means that not all nodes told theirs at one index.`,
 			})
 			if err == nil && answer.Agreement == "different" {
 				err = &hintError{
-					err: errDifferent, hint: "first decrypt, through the node that differs, what only it can open; then remove it, and let it join again",
+					err: errDigestMismatch, hint: "first decrypt, through the node that differs, what only it can open; then remove it, and let it join again",
 				}
 			}
 			return err

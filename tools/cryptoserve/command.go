@@ -9,26 +9,26 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// group is a command that only holds others.
-func group(name, short string, commands []*cobra.Command) *cobra.Command {
+// groupCommand is a command that only holds others.
+func groupCommand(name, short string, commands []*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: name, Short: short, Example: commands[0].Example}
 	for _, sub := range commands {
-		complete(sub)
+		completeCommand(sub)
 		cmd.AddCommand(sub)
 	}
 	return cmd
 }
 
-// complete fills in what follows from the rest of a command: the arguments that it takes are those that Use names, and a Long that
+// completeCommand fills in what follows from the rest of a command: the arguments that it takes are those that Use names, and a Long that
 // does not begin with a capital letter continues Short.
-func complete(cmd *cobra.Command) {
+func completeCommand(cmd *cobra.Command) {
 	check := cmd.Args
 	if cmd.RunE == nil {
-		check = noSuchCommand
+		check = unknownCommand
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	}
 	if check == nil {
-		check = arguments(cmd.Use)
+		check = argsValidator(cmd.Use)
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {
@@ -47,9 +47,9 @@ func complete(cmd *cobra.Command) {
 	acceptDays(cmd.PersistentFlags())
 }
 
-// arguments returns the check of the arguments that a Use names: [FILE] can be left out, ROLE... can be repeated, and a word after an
+// argsValidator returns the check of the arguments that a Use names: [FILE] can be left out, ROLE... can be repeated, and a word after an
 // option is its value.
-func arguments(use string) cobra.PositionalArgs {
+func argsValidator(use string) cobra.PositionalArgs {
 	least, most, repeated := 0, 0, false
 	words := strings.Fields(use)
 	for i, word := range words[1:] {
@@ -76,7 +76,7 @@ func arguments(use string) cobra.PositionalArgs {
 	}
 }
 
-func noSuchCommand(cmd *cobra.Command, args []string) error {
+func unknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -87,22 +87,22 @@ func noSuchCommand(cmd *cobra.Command, args []string) error {
 	return errors.New(message)
 }
 
-// wrongUse is a command line that cannot be carried out; the next step is the command's help.
-func wrongUse(cmd *cobra.Command, format string, args ...any) error {
+// commandUsageError is a command line that cannot be carried out; the next step is the command's help.
+func commandUsageError(cmd *cobra.Command, format string, args ...any) error {
 	return &usageError{err: fmt.Errorf(format, args...), command: cmd.CommandPath()}
 }
 
-// required marks options that a command needs.
-func required(cmd *cobra.Command, options ...string) {
+// markRequired marks options that a command needs.
+func markRequired(cmd *cobra.Command, options ...string) {
 	for _, name := range options {
 		_ = cmd.MarkFlagRequired(name) // fails for an option that there is not
 	}
 }
 
-// notNegative refuses a number that is too small for an option.
-func notNegative(cmd *cobra.Command, option string, value int) error {
+// requireMinimum refuses a number that is too small for an option.
+func requireMinimum(cmd *cobra.Command, option string, value int) error {
 	if value < 0 {
-		return wrongUse(cmd, "--%s must not be negative", option)
+		return commandUsageError(cmd, "--%s must not be negative", option)
 	}
 	return nil
 }
@@ -114,16 +114,16 @@ func checkOptions(cmd *cobra.Command) (err error) {
 		case err != nil:
 		case f.Annotations[cobra.BashCompOneRequiredFlag] != nil && (!f.Changed || f.Value.String() == ""):
 			value, _ := pflag.UnquoteUsage(f)
-			err = wrongUse(cmd, "--%s %s is required", f.Name, strings.ToUpper(value))
+			err = commandUsageError(cmd, "--%s %s is required", f.Name, strings.ToUpper(value))
 		case file != nil && f.Changed && file.Changed:
-			err = wrongUse(cmd, "--%s and --%s cannot be used together", f.Name, file.Name)
+			err = commandUsageError(cmd, "--%s and --%s cannot be used together", f.Name, file.Name)
 		}
 	})
 	return err
 }
 
-// refill puts other values into the variables of a command's options, but keeps what the command line gives.
-func refill(cmd *cobra.Command, fill func()) {
+// resetUnsetFlags puts other values into the variables of a command's options, but keeps what the command line gives.
+func resetUnsetFlags(cmd *cobra.Command, fill func()) {
 	var given []func()
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if list, ok := f.Value.(pflag.SliceValue); ok {

@@ -21,14 +21,16 @@ func (a *app) hashCommand() *cobra.Command {
 		Long:    "Compute the digest of FILE, or of standard input. It is shown in hex, as sha256sum does.",
 		Example: "  cryptoserve hash letter.txt\n  cryptoserve hash --algorithm SHAKE256 --bytes 64 letter.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmp.Or(o.check(a, cmd), notNegative(cmd, "bytes", req.OutputBytes)); err != nil {
+			if err := cmp.Or(o.check(a, cmd), requireMinimum(cmd, "bytes", req.OutputBytes)); err != nil {
 				return err
 			}
-			if err := a.fill(cmd.Context(), args, &req.Data); err != nil {
+			if err := a.readRequestInput(cmd.Context(), args, &req.Data); err != nil {
 				return err
 			}
-			o.text = func(digest []byte) []byte { return fmt.Appendf(nil, "%x  %s\n", digest, printable(argument(args, 0))) }
-			return produce(cmd.Context(), a, &o, with((*client.Client).Hash, req), func(r wire.HashResponse) ([]byte, []string) {
+			o.text = func(digest []byte) []byte {
+				return fmt.Appendf(nil, "%x  %s\n", digest, stripControlChars(argument(args, 0)))
+			}
+			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).Hash, req), func(r wire.HashResponse) ([]byte, []string) {
 				return r.Digest, r.Warnings
 			})
 		},
@@ -39,8 +41,8 @@ func (a *app) hashCommand() *cobra.Command {
 	return cmd
 }
 
-// mostRandom is the most random bytes of one request.
-const mostRandom = 65536
+// maxRandomBytes is the most random bytes of one request.
+const maxRandomBytes = 65536
 
 func (a *app) randomCommand() *cobra.Command {
 	var o resultOption
@@ -51,19 +53,19 @@ func (a *app) randomCommand() *cobra.Command {
 		Example: "  cryptoserve random 32 --raw -o key.bin",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := strconv.Atoi(args[0])
-			if err != nil || n < 1 || n > mostRandom {
-				return wrongUse(cmd, "N must be a number from 1 to %d", mostRandom)
+			if err != nil || n < 1 || n > maxRandomBytes {
+				return commandUsageError(cmd, "N must be a number from 1 to %d", maxRandomBytes)
 			}
 			if err := o.check(a, cmd); err != nil {
 				return err
 			}
 			if asHex {
 				if o.raw || a.output == outputJSON {
-					return wrongUse(cmd, "--hex cannot be used together with --raw or --output json")
+					return commandUsageError(cmd, "--hex cannot be used together with --raw or --output json")
 				}
 				o.text = func(value []byte) []byte { return append(hex.AppendEncode(nil, value), '\n') }
 			}
-			return produce(cmd.Context(), a, &o, func(c *client.Client, ctx context.Context) (wire.RandomResponse, error) {
+			return callAndWrite(cmd.Context(), a, &o, func(c *client.Client, ctx context.Context) (wire.RandomResponse, error) {
 				value, err := c.Random(ctx, n)
 				return wire.RandomResponse{Random: value}, err
 			}, func(r wire.RandomResponse) ([]byte, []string) { return r.Random, nil })
@@ -94,19 +96,19 @@ Of a cost give all options or none.`,
 		Example: `  cryptoserve kdf --algorithm HKDF-SHA256 --bytes 32 --secret-file shared.bin --info session -o key.b64`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if req.OutputBytes < 1 {
-				return wrongUse(cmd, "--bytes N is required, at least 1")
+				return commandUsageError(cmd, "--bytes N is required, at least 1")
 			}
 			if err := o.check(a, cmd); err != nil {
 				return err
 			}
-			if err := a.fill(cmd.Context(), []string{secretFile}, &req.Secret, &salt, &info, &label, &kdfContext); err != nil {
+			if err := a.readRequestInput(cmd.Context(), []string{secretFile}, &req.Secret, &salt, &info, &label, &kdfContext); err != nil {
 				return err
 			}
 			defer clear(req.Secret)
 			if cost != (wire.KDFCost{}) {
 				req.Cost = &cost
 			}
-			return produce(cmd.Context(), a, &o, with((*client.Client).DeriveKey, req), func(r wire.KDFResponse) ([]byte, []string) {
+			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).DeriveKey, req), func(r wire.KDFResponse) ([]byte, []string) {
 				return r.Key, r.Warnings
 			})
 		},
@@ -127,6 +129,6 @@ Of a cost give all options or none.`,
 	flags.IntVar(&cost.N, "scrypt-n", 0, "`N` of scrypt")
 	flags.IntVar(&cost.R, "scrypt-r", 0, "`r` of scrypt")
 	flags.IntVar(&cost.P, "scrypt-p", 0, "`p` of scrypt")
-	required(cmd, "algorithm", "secret-file")
+	markRequired(cmd, "algorithm", "secret-file")
 	return cmd
 }

@@ -43,7 +43,7 @@ func (a *app) connection(withToken bool) (connection, error) {
 		c.server, caFile = "", ""
 	}
 	var saved *credentials.Session
-	if c.server == "" || caFile == "" || withToken && !a.namesToken() {
+	if c.server == "" || caFile == "" || withToken && !a.hasExplicitToken() {
 		var err error
 		if saved, err = a.loadSession(); err != nil {
 			return c, err
@@ -57,7 +57,7 @@ func (a *app) connection(withToken bool) (connection, error) {
 		case a.setup != "":
 			return c, err
 		case saved == nil:
-			return c, noServer(err)
+			return c, noServerError(err)
 		}
 	}
 	if c.server == "" {
@@ -79,7 +79,7 @@ func (a *app) connection(withToken bool) (connection, error) {
 	if !withToken {
 		return c, nil
 	}
-	if saved != nil && !a.namesToken() {
+	if saved != nil && !a.hasExplicitToken() {
 		c.token, c.saved = client.StaticToken(saved.Token), true
 		return c, nil
 	}
@@ -132,7 +132,7 @@ func (a *app) token() (token client.TokenSource, tokens string, err error) {
 	}
 	text, err := userfile.Read(context.Background(), name, tokenFileBytes)
 	if err == nil {
-		if holdsTokens(text) {
+		if isTokenFile(text) {
 			return nil, name, nil
 		}
 		var one string
@@ -143,8 +143,8 @@ func (a *app) token() (token client.TokenSource, tokens string, err error) {
 	return nil, "", fmt.Errorf("read the file that %s names: %w", from, err)
 }
 
-// holdsTokens reports whether a file is one that --save and --out-dir write.
-func holdsTokens(text []byte) bool {
+// isTokenFile reports whether a file is one that --save and --out-dir write.
+func isTokenFile(text []byte) bool {
 	var c credentials.App
 	text, err := userfile.Text(text)
 	return err == nil && json.Unmarshal(text, &c) == nil && c.AccessToken != "" && c.RefreshToken != ""

@@ -13,9 +13,9 @@ import (
 )
 
 func (a *app) contextCommand() *cobra.Command {
-	return group("context", "Make, list, change and rotate contexts", []*cobra.Command{
+	return groupCommand("context", "Make, list, change and rotate contexts", []*cobra.Command{
 		a.contextCreateCommand(),
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List the contexts that the token may use", Long: ", in order of name.",
 			Example: "  cryptoserve context list --output json",
 		}, true, (*client.Client).AllContexts, []any{"NAME", "ALGORITHM", "FORMAT", "STATUS", "VERSION", "KEY ID", "DESCRIPTION"}, func(c wire.Context) []any {
@@ -25,26 +25,26 @@ func (a *app) contextCommand() *cobra.Command {
 			Use: "rotate NAME", Short: "Make a new key version protect in a context",
 			Long:    ". What was encrypted before stays readable;\n'cryptoserve rewrap' moves it to the new version.",
 			Example: "  cryptoserve context rotate user-pii",
-			RunE: showsOne(a, (*client.Client).Rotate, func(r wire.RotateResponse) table {
+			RunE: printResultOfArg(a, (*client.Client).Rotate, func(r wire.RotateResponse) table {
 				return table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}
 			}),
 		},
 		{
 			Use: "show NAME", Short: "Show a context, and what follows from its layers",
 			Long:    "Show a context, its versions, newest first, and what follows from its layers and why.",
-			Example: "  cryptoserve context show user-pii", RunE: showsOne(a, (*client.Client).Context, contextView),
+			Example: "  cryptoserve context show user-pii", RunE: printResultOfArg(a, (*client.Client).Context, contextView),
 		},
 		a.contextChangeCommand(),
-		a.careful("context.disable", false, asNamed, &cobra.Command{
+		a.requireConfirmation("context.disable", false, targetFromArg, &cobra.Command{
 			Use: "disable NAME", Short: "Make a context serve nothing until it is enabled",
 			Long:    ".\nNothing is encrypted or decrypted in it then. Nothing is lost.",
-			Example: "  cryptoserve context disable invoices", RunE: showsOne(a, (*client.Client).DisableContext, contextView),
+			Example: "  cryptoserve context disable invoices", RunE: printResultOfArg(a, (*client.Client).DisableContext, contextView),
 		}),
 		{
 			Use: "enable NAME", Short: "Make a disabled context serve again", Long: ".\nIts key versions are as they were before it was disabled.",
-			Example: "  cryptoserve context enable invoices", RunE: showsOne(a, (*client.Client).EnableContext, contextView),
+			Example: "  cryptoserve context enable invoices", RunE: printResultOfArg(a, (*client.Client).EnableContext, contextView),
 		},
-		a.minimumCommand("context", (*client.Client).SetContextMinimum),
+		a.minVersionCommand("context", (*client.Client).SetContextMinimum),
 		a.deleteCommand("context", "Delete a context that is empty", `.
 Empty means that every version of its key is destroyed, that it has no key and that no
 application may use it.`, (*client.Client).DeleteContext),
@@ -62,7 +62,7 @@ application may use it.`, (*client.Client).DeleteContext),
 				if err != nil {
 					return err
 				}
-				return inquire(cmd.Context(), a, with((*client.Client).ExplainContext, *layers), func(r wire.ExplainResponse) table {
+				return callAndPrint(cmd.Context(), a, withArg((*client.Client).ExplainContext, *layers), func(r wire.ExplainResponse) table {
 					return append(table{{"algorithm", r.Algorithm}}, derivedView(&r.Derived)...)
 				})
 			},
@@ -93,7 +93,7 @@ func derivedView(d *wire.Derived) table {
 		{"layers ask for", d.Algorithm}, {"bits", d.MinimumSecurityBits}, {"quantum-resistant", d.QuantumResistant},
 		{"new keys every", fmt.Sprintf("%d days", d.RotationDays)}, {"audit level", d.AuditLevel},
 		{"other keys", []string{d.Suite.Signing, d.Suite.MAC, d.Suite.KDF, d.Suite.Hash}},
-	}.each("because", d.Rationale)
+	}.addAll("because", d.Rationale)
 }
 
 // contextOptions are what a context can be made with and changed to.
@@ -124,8 +124,8 @@ func (o *contextOptions) register(cmd *cobra.Command) {
 	flags.IntVar(&o.ClientKeySeconds, "client-key-seconds", 0, "how many `seconds` applications may use a message key by themselves; 0 never")
 }
 
-// policyFlags are the flags that make an algorithm policy.
-var policyFlags = []string{"enforcement", "allow", "allow-cipher", "allow-mode", "minimum-bits", "require-quantum-safe"}
+// algorithmPolicyFlags are the flags that make an algorithm policy.
+var algorithmPolicyFlags = []string{"enforcement", "allow", "allow-cipher", "allow-mode", "minimum-bits", "require-quantum-safe"}
 
 // layersFileBytes bounds a file of layers.
 const layersFileBytes = 64 << 10
@@ -164,7 +164,7 @@ when a request names an algorithm other than --allow, --allow-cipher, --allow-mo
 				Name: args[0], Description: o.Description, Algorithm: o.Algorithm, Format: o.Format, Derivation: derivation,
 				RotateAfter: o.RotateAfter, SelfService: o.SelfService, ClientKeySeconds: o.ClientKeySeconds,
 			}
-			if slices.ContainsFunc(policyFlags, cmd.Flags().Changed) {
+			if slices.ContainsFunc(algorithmPolicyFlags, cmd.Flags().Changed) {
 				o.policy.AllowedAlgorithms = append([]string{}, o.policy.AllowedAlgorithms...) // never null
 				req.AlgorithmPolicy = &o.policy
 			}
@@ -179,7 +179,7 @@ when a request names an algorithm other than --allow, --allow-cipher, --allow-mo
 					return err
 				}
 			}
-			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Context, error) {
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Context, error) {
 				made, err := c.CreateContext(ctx, req)
 				a.warn(made.Warnings)
 				return made, err
@@ -214,12 +214,12 @@ readable.`,
 					return err
 				}
 			}
-			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.ContextDetail, error) {
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.ContextDetail, error) {
 				now, err := c.Context(ctx, args[0])
 				if err != nil {
 					return now, err
 				}
-				refill(cmd, func() {
+				resetUnsetFlags(cmd, func() {
 					o.Revision, o.Description, o.SelfService, o.Consistency = now.Revision, now.Description, now.SelfService, now.Consistency
 					o.ClientKeySeconds = now.ClientKeySeconds
 					o.policy, o.rotationDays, o.RotateAfter = now.AlgorithmPolicy, now.RotationDays, uint32(min(now.RotateAfter, 1<<32-1))
@@ -240,10 +240,10 @@ readable.`,
 
 // deleteCommand deletes something by its name.
 func (a *app) deleteCommand(what, short, long string, drop func(*client.Client, context.Context, string) error) *cobra.Command {
-	return a.careful(what+".delete", true, asNamed, &cobra.Command{
+	return a.requireConfirmation(what+".delete", true, targetFromArg, &cobra.Command{
 		Use: "delete NAME --yes", Short: short, Long: long, Example: "  cryptoserve " + what + " delete invoices --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return inquire(cmd.Context(), a, with(act(drop), args[0]), func(struct{}) table { return table{{"deleted", args[0]}} })
+			return callAndPrint(cmd.Context(), a, withArg(withoutResult(drop), args[0]), func(struct{}) table { return table{{"deleted", args[0]}} })
 		},
 	})
 }

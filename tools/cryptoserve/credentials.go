@@ -92,8 +92,8 @@ func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 	return out.Commit()
 }
 
-// namesToken reports whether the command line or the environment name a token.
-func (a *app) namesToken() bool {
+// hasExplicitToken reports whether the command line or the environment name a token.
+func (a *app) hasExplicitToken() bool {
 	return cmp.Or(a.tokenFile, strings.TrimSpace(a.getenv("CRYPTOSERVE_TOKEN")), a.getenv("CRYPTOSERVE_TOKEN_FILE")) != ""
 }
 
@@ -108,7 +108,7 @@ func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials
 	if err != nil {
 		return err
 	}
-	answer, err := ask(ctx, a, with((*client.Client).Register, wire.RegisterRequest{AppName: of.AppName, Environment: of.Environment}))
+	answer, err := call(ctx, a, withArg((*client.Client).Register, wire.RegisterRequest{AppName: of.AppName, Environment: of.Environment}))
 	if err != nil {
 		return fmt.Errorf("get tokens for the SDK's own file: %w", err)
 	}

@@ -48,9 +48,9 @@ A- all from A. It says nothing about what follows the range.`,
 			}
 			part, err := parseRange(span)
 			if err != nil {
-				return wrongUse(cmd, "%w", err)
+				return commandUsageError(cmd, "%w", err)
 			}
-			j, err := a.newJob(cmd.Context(), &o, args, inputBytes)
+			j, err := a.newCryptoJob(cmd.Context(), &o, args, inputBytes)
 			if err != nil {
 				return err
 			}
@@ -88,29 +88,31 @@ func parseRange(s string) (*byteRange, error) {
 	}
 }
 
-// binary reports whether an input is a ciphertext frame or stream itself: the length of its header in two bytes, and a header
+// isBinaryCiphertext reports whether an input is a ciphertext frame or stream itself: the length of its header in two bytes, and a header
 // of JSON that begins with the version.
-func binary(head []byte) bool { return len(head) > 2 && bytes.HasPrefix(head[2:], []byte(`{"v":`)) }
+func isBinaryCiphertext(head []byte) bool {
+	return len(head) > 2 && bytes.HasPrefix(head[2:], []byte(`{"v":`))
+}
 
 // isStream reports whether a ciphertext is a stream: its header tells the size of its segments.
 func isStream(ciphertext []byte) bool {
-	if !binary(ciphertext) {
+	if !isBinaryCiphertext(ciphertext) {
 		return false
 	}
 	header := ciphertext[2:]
 	return bytes.Contains(header[:min(int(ciphertext[0])<<8+int(ciphertext[1]), len(header))], []byte(`,"seg":`))
 }
 
-// convertedStream reports whether an input has the header of a binary ciphertext as text of another encoding.
-func convertedStream(head []byte) bool {
+// isTranscodedStream reports whether an input has the header of a binary ciphertext as text of another encoding.
+func isTranscodedStream(head []byte) bool {
 	const around = 16 // a mark, and the length of the header as it was taken for characters
 	text := bytes.ReplaceAll(head[:min(len(head), 4*around)], []byte{0}, nil)
 	at := bytes.Index(text, []byte(`{"v":`))
 	return at > 0 && at <= around && bytes.ContainsFunc(text[:at], func(r rune) bool { return r > unicode.MaxASCII })
 }
 
-func (a *app) decrypt(ctx context.Context, j *job, o *cryptoOptions, part *byteRange) error {
-	if o.raw || binary(j.input.head) {
+func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part *byteRange) error {
+	if o.raw || isBinaryCiphertext(j.input.head) {
 		if part != nil && j.input.size < 0 {
 			return &hintError{
 				err:  errors.New("a range of a large ciphertext cannot be taken from a pipe, for where it ends is not known"),
@@ -123,7 +125,7 @@ func (a *app) decrypt(ctx context.Context, j *job, o *cryptoOptions, part *byteR
 		}
 		return a.decryptStream(ctx, j, o, src, part)
 	}
-	if convertedStream(j.input.head) {
+	if isTranscodedStream(j.input.head) {
 		return &hintError{
 			err:  errors.New("the input was a binary stream until something took it for text, as '>' does in PowerShell; it cannot be restored"),
 			hint: "encrypt again, and write the result with --out",
@@ -151,7 +153,7 @@ func (a *app) decrypt(ctx context.Context, j *job, o *cryptoOptions, part *byteR
 	if part != nil || isStream(ciphertext) {
 		return a.decryptStream(ctx, j, o, bytes.NewReader(ciphertext), part)
 	}
-	answer, err := limited(ctx, a, j.client, with((*client.Client).Decrypt, wire.DecryptRequest{
+	answer, err := callWithTimeout(ctx, a, j.client, withArg((*client.Client).Decrypt, wire.DecryptRequest{
 		Ciphertext: ciphertext, Context: o.context, AssociatedData: o.associated,
 	}))
 	if err != nil {
@@ -160,7 +162,7 @@ func (a *app) decrypt(ctx context.Context, j *job, o *cryptoOptions, part *byteR
 	return a.showPlaintext(j, answer)
 }
 
-func (a *app) decryptStream(ctx context.Context, j *job, o *cryptoOptions, src io.Reader, part *byteRange) error {
+func (a *app) decryptStream(ctx context.Context, j *cryptoJob, o *cryptoOptions, src io.Reader, part *byteRange) error {
 	var s *client.Stream
 	var err error
 	if part == nil {
@@ -183,9 +185,9 @@ func (a *app) decryptStream(ctx context.Context, j *job, o *cryptoOptions, src i
 	return a.showPlaintext(j, wire.DecryptResponse{Plaintext: plaintext, KeyID: s.KeyID, Rewrap: s.Rewrap})
 }
 
-func (a *app) showPlaintext(j *job, answer wire.DecryptResponse) error {
+func (a *app) showPlaintext(j *cryptoJob, answer wire.DecryptResponse) error {
 	a.noteRewrap(answer.Rewrap)
-	return a.show(j.out, answer, writing(answer.Plaintext))
+	return a.show(j.out, answer, bytesWriter(answer.Plaintext))
 }
 
 func (a *app) noteRewrap(older bool) {

@@ -21,7 +21,7 @@ const daemonConfig = "/etc/cryptoserve/config.yaml"
 // urgencyNotice marks what has time.
 const urgencyNotice = "notice"
 
-var errWrong = errors.New("something is wrong")
+var errDoctorFailed = errors.New("something is wrong")
 
 func (a *app) doctorCommand() *cobra.Command {
 	var config string
@@ -38,7 +38,7 @@ not serve or cannot be reached.`,
   cryptoserve doctor --config ` + daemonConfig,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if config != "" {
-				return a.examineMachine(cmd.Context(), config)
+				return a.examineHost(cmd.Context(), config)
 			}
 			to, err := a.connection(false)
 			if err != nil {
@@ -48,14 +48,14 @@ not serve or cannot be reached.`,
 			if err != nil {
 				return &hintError{err: err, hint: "on the machine of the node, run 'cryptoserve doctor --config " + daemonConfig + "'"}
 			}
-			if err := a.print(state, table{{"summary", cmp.Or(state.Summary, "The node is "+state.State+".")}}.reasons("found", state.Reasons)); err != nil {
+			if err := a.print(state, table{{"summary", cmp.Or(state.Summary, "The node is "+state.State+".")}}.addReasons("found", state.Reasons)); err != nil {
 				return err
 			}
 			switch {
 			case state.State != wire.StateOperational && state.State != wire.StateDegraded:
-				return &hintError{err: fmt.Errorf("%w: its state is %s", errNotReady, printable(state.State)), hint: "follow the next steps above"}
+				return &hintError{err: fmt.Errorf("%w: its state is %s", errNotReady, stripControlChars(state.State)), hint: "follow the next steps above"}
 			case slices.ContainsFunc(state.Reasons, func(r wire.Reason) bool { return r.Urgency != urgencyNotice }):
-				return &hintError{err: errWrong, hint: "follow the next steps above"}
+				return &hintError{err: errDoctorFailed, hint: "follow the next steps above"}
 			}
 			return nil
 		},
@@ -64,12 +64,12 @@ not serve or cannot be reached.`,
 	return a.localFlag(cmd)
 }
 
-// examineMachine has the daemon's program look, which can read what a node has on its machine.
-func (a *app) examineMachine(ctx context.Context, config string) error {
+// examineHost has the daemon's program look, which can read what a node has on its machine.
+func (a *app) examineHost(ctx context.Context, config string) error {
 	const name = "cryptoserved"
 	program := name
 	if self, err := os.Executable(); err == nil {
-		if beside := filepath.Join(filepath.Dir(self), name); isProgram(beside) {
+		if beside := filepath.Join(filepath.Dir(self), name); isExecutable(beside) {
 			program = beside
 		}
 	}
@@ -80,12 +80,12 @@ func (a *app) examineMachine(ctx context.Context, config string) error {
 		return &hintError{err: errors.New("the program cryptoserved is not on this machine"), hint: "run this on the machine of the node"}
 	}
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
-		return &hintError{err: errWrong, hint: "follow the next steps above"}
+		return &hintError{err: errDoctorFailed, hint: "follow the next steps above"}
 	}
 	return err
 }
 
-func isProgram(path string) bool {
+func isExecutable(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
 }

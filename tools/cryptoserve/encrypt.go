@@ -44,20 +44,20 @@ func (o *cryptoOptions) register(cmd *cobra.Command, rawUsage string) {
 // check finds what is wrong with the options before anything is read or sent.
 func (o *cryptoOptions) check(cmd *cobra.Command) error {
 	if o.context == "" {
-		return wrongUse(cmd, "no context is named: add --context NAME")
+		return commandUsageError(cmd, "no context is named: add --context NAME")
 	}
 	return nil
 }
 
-// job is what encrypt and decrypt have ready before they ask the server.
-type job struct {
+// cryptoJob is what encrypt and decrypt have ready before they ask the server.
+type cryptoJob struct {
 	client *client.Client
 	out    sink
-	input  *material
+	input  *inputSource
 }
 
-func (a *app) newJob(ctx context.Context, o *cryptoOptions, args []string, limit int64) (_ *job, err error) {
-	var j job
+func (a *app) newCryptoJob(ctx context.Context, o *cryptoOptions, args []string, limit int64) (_ *cryptoJob, err error) {
+	var j cryptoJob
 	if j.client, err = a.client(); err != nil {
 		return nil, err
 	}
@@ -74,24 +74,24 @@ func (a *app) newJob(ctx context.Context, o *cryptoOptions, args []string, limit
 	return &j, nil
 }
 
-func (j *job) close() {
+func (j *cryptoJob) close() {
 	j.out.Discard()
 	j.input.close()
 }
 
 // copyStream writes a stream to the output, commits it when it is whole, and shows how far it is.
-func (a *app) copyStream(j *job, s *client.Stream, what string, quiet bool) error {
+func (a *app) copyStream(j *cryptoJob, s *client.Stream, what string, quiet bool) error {
 	size := s.Length
 	if size < 0 {
 		size = j.input.size
 	}
-	bar := a.newMeter(quiet, what, size)
+	bar := a.newProgressBar(quiet, what, size)
 	_, err := io.Copy(io.MultiWriter(j.out, bar), s)
-	bar.end()
+	bar.finish()
 	if err == nil {
 		return j.out.Commit()
 	}
-	if held, ok := j.out.(*streamSink); ok && held.began {
+	if held, ok := j.out.(*streamSink); ok && held.started {
 		return fmt.Errorf("what was written is not the whole: %w", withoutPath(err))
 	}
 	return fmt.Errorf("nothing was written: %w", withoutPath(err))
@@ -123,12 +123,12 @@ one frame instead, unless --stream asks for a stream.`,
 				return err
 			}
 			if stream && a.output == outputJSON {
-				return wrongUse(cmd, "--stream and --output json cannot be used together")
+				return commandUsageError(cmd, "--stream and --output json cannot be used together")
 			}
 			if stream && (o.algorithm != "" || o.usage != "") {
-				return wrongUse(cmd, "a stream is always AES-256-GCM: leave --algorithm and --usage away")
+				return commandUsageError(cmd, "a stream is always AES-256-GCM: leave --algorithm and --usage away")
 			}
-			j, err := a.newJob(cmd.Context(), &o, args, requestBytes)
+			j, err := a.newCryptoJob(cmd.Context(), &o, args, requestBytes)
 			if err != nil {
 				return err
 			}
@@ -146,33 +146,33 @@ one frame instead, unless --stream asks for a stream.`,
 	return cmd
 }
 
-func (a *app) encryptFrame(ctx context.Context, j *job, o *cryptoOptions) error {
-	answer, err := limited(ctx, a, j.client, with((*client.Client).Encrypt, wire.EncryptRequest{
+func (a *app) encryptFrame(ctx context.Context, j *cryptoJob, o *cryptoOptions) error {
+	answer, err := callWithTimeout(ctx, a, j.client, withArg((*client.Client).Encrypt, wire.EncryptRequest{
 		Plaintext: j.input.head, Context: o.context, AssociatedData: o.associated, Algorithm: o.algorithm, Usage: o.usage,
 	}))
 	if err != nil {
 		return err
 	}
 	a.warn(answer.Warnings)
-	return a.show(j.out, answer, writing(o.encode(answer.Ciphertext)))
+	return a.show(j.out, answer, bytesWriter(o.encode(answer.Ciphertext)))
 }
 
-func (a *app) encryptStream(cmd *cobra.Command, j *job, o *cryptoOptions, asked bool) error {
+func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, asked bool) error {
 	if a.output == outputJSON {
-		return wrongUse(cmd, "an input of more than 8 MiB becomes a stream, which has no JSON form: leave --output json away")
+		return commandUsageError(cmd, "an input of more than 8 MiB becomes a stream, which has no JSON form: leave --output json away")
 	}
 	if o.algorithm != "" || o.usage != "" {
-		return wrongUse(cmd, "an input of more than 8 MiB becomes a stream, which is always AES-256-GCM: leave --algorithm and --usage away")
+		return commandUsageError(cmd, "an input of more than 8 MiB becomes a stream, which is always AES-256-GCM: leave --algorithm and --usage away")
 	}
-	if o.out == "" && terminal(a.stdout) {
-		return wrongUse(cmd, "the result is a binary stream, which is not for a terminal: add --out FILE")
+	if o.out == "" && isTerminal(a.stdout) {
+		return commandUsageError(cmd, "the result is a binary stream, which is not for a terminal: add --out FILE")
 	}
 	src, err := j.input.reader()
 	if err != nil {
 		return fmt.Errorf("read the input: %w", err)
 	}
 	s, err := j.client.EncryptStream(cmd.Context(), o.context, o.associated, src)
-	if code(err) == "algorithm-disallowed" {
+	if problemCode(err) == "algorithm-disallowed" {
 		if !asked && j.input.whole {
 			return a.encryptFrame(cmd.Context(), j, o)
 		}
@@ -190,8 +190,8 @@ func (a *app) encryptStream(cmd *cobra.Command, j *job, o *cryptoOptions, asked 
 	return a.copyStream(j, s, "encrypting", o.quiet)
 }
 
-// code returns the code of a problem that the server sent, empty for any other error.
-func code(err error) string {
+// problemCode returns the code of a problem that the server sent, empty for any other error.
+func problemCode(err error) string {
 	var problem *client.Error
 	if errors.As(err, &problem) {
 		return problem.Code

@@ -72,11 +72,11 @@ func exitCode(err error) int {
 		return exitError
 	case errors.As(err, &certificate):
 		return exitError // the node is there; waiting will not help
-	case errors.As(err, &connect), errors.Is(err, errNotReady), errors.Is(err, errNotWell), errors.Is(err, context.DeadlineExceeded):
+	case errors.As(err, &connect), errors.Is(err, errNotReady), errors.Is(err, errUnhealthy), errors.Is(err, context.DeadlineExceeded):
 		return exitNotReady
 	case errors.Is(err, client.ErrNoToken):
 		return exitUsage
-	case errors.Is(err, errDenied), errors.Is(err, errUnmet):
+	case errors.Is(err, errDenied), errors.Is(err, errReplayDenied):
 		return exitDenied
 	default:
 		return exitError
@@ -155,14 +155,14 @@ func hintFor(err error) string {
 	}
 }
 
-// report writes an error and the next step. It is the only place that does.
-func report(w io.Writer, err error) {
-	if errors.Is(err, errNobodyReads) {
+// printError writes an error and the next step. It is the only place that does.
+func printError(w io.Writer, err error) {
+	if errors.Is(err, errBrokenPipe) {
 		return // as of any program that writes to head
 	}
 	_, _ = fmt.Fprintf(w, "cryptoserve: %v\n", err) // nobody is left to tell
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.ActPlan != nil {
-		actText(w, refused.ActPlan)
+		operationPlanText(w, refused.ActPlan)
 	}
 	if hint := hintFor(err); hint != "" {
 		_, _ = fmt.Fprintf(w, "  next: %s\n", hint)

@@ -44,13 +44,13 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 func TestMeter(t *testing.T) {
 	for name, size := range map[string]int64{"known": 100, "unknown": -1, "empty": 0} {
 		var screen bytes.Buffer
-		m := meterOn(&screen, "encrypting", size)
+		m := progressBarOn(&screen, "encrypting", size)
 		for range 10 {
 			if n, err := m.Write(make([]byte, 25)); n != 25 || err != nil {
 				t.Errorf("%s: %d, %v", name, n, err)
 			}
 		}
-		m.end()
+		m.finish()
 		shown := screen.Len()
 		if size < 0 { // nothing draws any more, which the race detector watches too
 			time.Sleep(250 * time.Millisecond)
@@ -62,12 +62,12 @@ func TestMeter(t *testing.T) {
 			t.Errorf("%s: nothing was shown: %q", name, screen.String())
 		}
 	}
-	var none meter
+	var none progressBar
 	if n, err := none.Write(make([]byte, 3)); n != 3 || err != nil {
 		t.Errorf("without a bar: %d, %v", n, err)
 	}
-	none.end()
-	if terminal(&bytes.Buffer{}) {
+	none.finish()
+	if isTerminal(&bytes.Buffer{}) {
 		t.Error("a buffer is no terminal")
 	}
 }
@@ -80,7 +80,7 @@ func TestActsAreAnnounced(t *testing.T) {
 	}
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
-		for _, act := range strings.Fields(cmd.Annotations[takes]) {
+		for _, act := range strings.Fields(cmd.Annotations[operationAnnotation]) {
 			if row := danger.Find(act); row == nil || !row.Planned() || announced[act] {
 				t.Errorf("%s takes %s away, which is no act of the table, or twice", cmd.CommandPath(), act)
 			}

@@ -14,8 +14,8 @@ import (
 )
 
 func (a *app) incidentCommand() *cobra.Command {
-	cmd := group("incident", "End what a stolen token, a lost device, a person who left or a foreign hand on a node calls for",
-		[]*cobra.Command{a.incidentApplicationCommand(), a.incidentPersonCommand(), a.incidentNodeCommand(), a.incidentRecoveryCommand()})
+	cmd := groupCommand("incident", "End what a stolen token, a lost device, a person who left or a foreign hand on a node calls for",
+		[]*cobra.Command{a.incidentApplicationCommand(), a.incidentUserCommand(), a.incidentNodeCommand(), a.incidentRecoveryCommand()})
 	cmd.Long = `One act for each incident. Each first shows what it will end, what stays, and what is left
 for you to do, and asks before it does anything. It works on all nodes at once.
 
@@ -27,7 +27,7 @@ for you to do, and asks before it does anything. It works on all nodes at once.
 	return cmd
 }
 
-const aboutPlans = `
+const planHelp = `
 
 It shows its plan first and asks. --dry-run stops there. --plan carries out exactly the
 plan that was shown, and is refused with the new plan if anything has changed since.`
@@ -44,13 +44,13 @@ func (o *planOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.plan, "plan", "", "carry out the plan with this `digest`, which --dry-run has shown, without asking")
 }
 
-// contain shows the plan of an act about an incident and carries it out. request asks for the plan, or for the act when it names the
+// runIncidentAction shows the plan of an act about an incident and carries it out. request asks for the plan, or for the act when it names the
 // digest of one.
-func (a *app) contain(
+func (a *app) runIncidentAction(
 	cmd *cobra.Command, o *planOptions, request func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error),
 ) error {
 	if o.dryRun && (o.yes || o.plan != "") {
-		return wrongUse(cmd, "--dry-run does nothing, so there is nothing to confirm with --yes or --plan")
+		return commandUsageError(cmd, "--dry-run does nothing, so there is nothing to confirm with --yes or --plan")
 	}
 	show := func(p wire.IncidentPlan) error {
 		return a.show(&streamSink{out: a.stdout}, p, func(w io.Writer) error { return planText(w, p) })
@@ -60,26 +60,26 @@ func (a *app) contain(
 	case o.yes && digest == "":
 		digest = "any"
 	case digest == "":
-		plan, err := ask(cmd.Context(), a, with(request, ""))
+		plan, err := call(cmd.Context(), a, withArg(request, ""))
 		if err != nil {
 			return err
 		}
 		if o.dryRun {
-			a.note("nothing was done; to do exactly this, repeat the command with --plan %s in place of --dry-run", printable(plan.Plan))
+			a.note("nothing was done; to do exactly this, repeat the command with --plan %s in place of --dry-run", stripControlChars(plan.Plan))
 			return show(plan)
 		}
-		if !terminal(a.stdin) {
-			return wrongUse(cmd, "--yes is required without a terminal")
+		if !isTerminal(a.stdin) {
+			return commandUsageError(cmd, "--yes is required without a terminal")
 		}
 		if err := planText(a.stderr, plan); err != nil {
 			return err
 		}
-		if err := a.askFor(cmd.Context(), plan.Name); err != nil {
+		if err := a.promptForWord(cmd.Context(), plan.Name); err != nil {
 			return err
 		}
 		digest = plan.Plan
 	}
-	done, err := ask(cmd.Context(), a, with(request, digest))
+	done, err := call(cmd.Context(), a, withArg(request, digest))
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Plan != nil {
 		return errors.Join(planText(a.stderr, *refused.Plan), err)
 	}
@@ -96,7 +96,7 @@ func planText(w io.Writer, p wire.IncidentPlan) error {
 	if p.Done {
 		ends = "ENDED"
 	}
-	fmt.Fprintf(&b, "%s %s (%s)\n", p.Incident, printable(p.Name), printable(p.ID))
+	fmt.Fprintf(&b, "%s %s (%s)\n", p.Incident, stripControlChars(p.Name), stripControlChars(p.ID))
 	for _, part := range []struct {
 		title string
 		items []wire.IncidentItem
@@ -106,15 +106,15 @@ func planText(w io.Writer, p wire.IncidentPlan) error {
 		}
 		fmt.Fprintf(&b, "\n%s\n", part.title)
 		for _, i := range part.items {
-			fmt.Fprintf(&b, "  - %s\n", printable(i.What))
+			fmt.Fprintf(&b, "  - %s\n", stripControlChars(i.What))
 			for _, thing := range i.Things {
-				fmt.Fprintf(&b, "      %s\n", printable(thing))
+				fmt.Fprintf(&b, "      %s\n", stripControlChars(thing))
 			}
 			if more := i.Count - len(i.Things); more > 0 {
 				fmt.Fprintf(&b, "      and %d more\n", more)
 			}
 			if i.Next != "" {
-				fmt.Fprintf(&b, "    next: %s\n", printable(i.Next))
+				fmt.Fprintf(&b, "    next: %s\n", stripControlChars(i.Next))
 			}
 		}
 	}
@@ -128,11 +128,11 @@ func (a *app) incidentApplicationCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "application APP", Short: "End all tokens of an application of which one was stolen",
 		Long: `End all access tokens and refresh tokens of an application of which one was stolen. Its
-program needs new ones afterwards. APP is an id, or a name that only one application has.` + aboutPlans,
+program needs new ones afterwards. APP is an id, or a name that only one application has.` + planHelp,
 		Example: `  cryptoserve incident application billing --dry-run
   cryptoserve incident application app_billing_0123456789abcdef --disable --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.contain(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
+			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
 				if req.Application, err = applicationID(c, ctx, args[0]); err != nil {
 					return wire.IncidentPlan{}, err
 				}
@@ -146,7 +146,7 @@ program needs new ones afterwards. APP is an id, or a name that only one applica
 	return cmd
 }
 
-func (a *app) incidentPersonCommand() *cobra.Command {
+func (a *app) incidentUserCommand() *cobra.Command {
 	var req wire.PersonIncident
 	var o planOptions
 	var heir string
@@ -156,11 +156,11 @@ func (a *app) incidentPersonCommand() *cobra.Command {
 was left open with them: invitations, approvals, codes for nodes. With --left the user is
 disabled too. The applications that they created go on working unless
 --revoke-applications ends their tokens.
-` + aboutUsers + aboutPlans,
+` + usersHelp + planHelp,
 		Example: `  cryptoserve incident person alice --dry-run
   cryptoserve incident person alice --left --revoke-applications --hand-over bob`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.contain(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
+			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
 				if req.User, err = userID(c, ctx, args[0]); err != nil {
 					return wire.IncidentPlan{}, err
 				}
@@ -190,10 +190,10 @@ func (a *app) incidentRecoveryCommand() *cobra.Command {
 		Long: `, in any tenant: the user is
 disabled, and their sessions, what they left open and the tokens of their applications
 end. An invitation that is not used yet is withdrawn. It takes an operator. NAME is who
-'cryptoserve cluster status' names below access-recovered, or their id.` + aboutPlans,
+'cryptoserve cluster status' names below access-recovered, or their id.` + planHelp,
 		Example: "  cryptoserve incident recovery eve --dry-run\n  cryptoserve incident recovery 'eve in default' --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.contain(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
+			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
 				req.Who, req.Plan = args[0], plan
 				return c.ContainRecovered(ctx, req)
 			})
@@ -211,10 +211,10 @@ func (a *app) incidentNodeCommand() *cobra.Command {
 		Long: `, for good, and end all
 sessions but yours, open invitations of users, and everything with which a node could
 join. Ask another node than the one in question (--server). NODE is an id, see
-'cryptoserve cluster members'.` + aboutPlans,
+'cryptoserve cluster members'.` + planHelp,
 		Example: "  cryptoserve incident node node_0123456789abcdef --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.contain(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
+			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (wire.IncidentPlan, error) {
 				req.Node, req.Plan = args[0], plan
 				return c.ContainNode(ctx, req)
 			})

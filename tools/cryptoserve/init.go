@@ -18,8 +18,8 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// setupWait bounds each step of a first run: some tokens take minutes to make their keys.
-const setupWait = 10 * time.Minute
+// setupTimeout bounds each step of a first run: some tokens take minutes to make their keys.
+const setupTimeout = 10 * time.Minute
 
 func (a *app) initCommand() *cobra.Command {
 	var answers, setup, out, outDir string
@@ -43,11 +43,11 @@ run it again.`,
   cryptoserve init --file first-run.yaml --out-dir /root/cryptoserve-setup
   cryptoserve init --file first-run.yaml --out-dir setup --setup /srv/node-1/setup.json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if answers == "" && !terminal(a.stdin) {
-				return wrongUse(cmd, "--file FILE is required without a terminal")
+			if answers == "" && !isTerminal(a.stdin) {
+				return commandUsageError(cmd, "--file FILE is required without a terminal")
 			}
 			if out != "" && outDir != "" {
-				return wrongUse(cmd, "--out and --out-dir cannot be used together")
+				return commandUsageError(cmd, "--out and --out-dir cannot be used together")
 			}
 			setup = a.setupPath(cmd.Context(), setup)
 			access, err := readSetup(cmd.Context(), setup)
@@ -59,7 +59,7 @@ run it again.`,
 				return &hintError{err: fmt.Errorf("%w: this node was set up before, and is sealed", errNotReady), hint: "run 'cryptoserve unseal'"}
 			case access.Code == "":
 				a.note("this node was set up before; nothing was changed")
-				return a.awaitOpen(cmd.Context(), setup, nil)
+				return a.awaitUnsealed(cmd.Context(), setup, nil)
 			}
 			if answers == "" && out == "" && outDir == "" {
 				a.note("all passwords and shares will be printed here; use --out-dir DIR to get a separate file for each")
@@ -72,7 +72,7 @@ run it again.`,
 			if err != nil {
 				return err
 			}
-			in, err := a.answers(cmd.Context(), c, answers)
+			in, err := a.setupInput(cmd.Context(), c, answers)
 			if err != nil {
 				return err
 			}
@@ -91,17 +91,17 @@ run it again.`,
 			if err != nil {
 				return err
 			}
-			made, err := setUp(cmd.Context(), c, in, typed, output)
+			made, err := provision(cmd.Context(), c, in, typed, output)
 			if err != nil {
 				return err
 			}
-			return a.awaitOpen(cmd.Context(), setup, &wire.SetupAccess{
+			return a.awaitUnsealed(cmd.Context(), setup, &wire.SetupAccess{
 				Server: made.Server, Address: access.Address, Certificate: made.CA,
 			})
 		},
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (asked for where there is a terminal)")
-	cmd.Flags().StringVar(&setup, "setup", setupPlace, "`file` in which the node shows its setup code")
+	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "`file` in which the node shows its setup code")
 	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` for the record with all secrets (default: standard output)")
 	cmd.Flags().StringVar(&outDir, "out-dir", "", "`directory` for the CA certificate, the record and each secret")
 	return cmd
@@ -121,10 +121,10 @@ func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutpu
 	return recordFile{a, out}, err
 }
 
-// answers returns the answers of a first run: from a file, or asked for on the terminal.
-func (a *app) answers(ctx context.Context, c *client.Client, file string) (wire.FirstRun, error) {
+// setupInput returns the answers of a first run: from a file, or asked for on the terminal.
+func (a *app) setupInput(ctx context.Context, c *client.Client, file string) (wire.FirstRun, error) {
 	if file != "" {
-		return readAnswers(ctx, file)
+		return readSetupInput(ctx, file)
 	}
 	place, err := c.SetupPlace(ctx)
 	if err != nil {
@@ -139,13 +139,13 @@ func (a *app) answers(ctx context.Context, c *client.Client, file string) (wire.
 	})
 }
 
-// sharesMade is the answer that the first run makes shares for custodians, such as "3 of 5".
-var sharesMade = regexp.MustCompile(`^\d+ of (\d+)$`)
+// shareCountPattern is the answer that the first run makes shares for custodians, such as "3 of 5".
+var shareCountPattern = regexp.MustCompile(`^\d+ of (\d+)$`)
 
 // readCeremony replaces a file name in custodians with the ceremony in that file. Shares in it are never sent.
 func readCeremony(in *wire.FirstRun) error {
 	name := in.Custodians
-	if name == "" || name == wire.NoCustodians || strings.Contains(name, "\n") || sharesMade.MatchString(name) {
+	if name == "" || name == wire.NoCustodians || strings.Contains(name, "\n") || shareCountPattern.MatchString(name) {
 		return nil
 	}
 	ceremony, err := readPublicPEM("custodian ceremony", name, "CRYPTOSERVE CUSTODIANS")
@@ -156,8 +156,8 @@ func readCeremony(in *wire.FirstRun) error {
 	return nil
 }
 
-// readAnswers reads a file of answers.
-func readAnswers(ctx context.Context, name string) (in wire.FirstRun, err error) {
+// readSetupInput reads a file of answers.
+func readSetupInput(ctx context.Context, name string) (in wire.FirstRun, err error) {
 	text, err := userfile.Read(ctx, name, setupBytes)
 	if err == nil {
 		text, err = userfile.Config(text)
@@ -178,12 +178,12 @@ func readAnswers(ctx context.Context, name string) (in wire.FirstRun, err error)
 	return in, nil
 }
 
-// setUp provisions the node, and confirms it only after the record is stored.
-func setUp(
+// provision provisions the node, and confirms it only after the record is stored.
+func provision(
 	ctx context.Context, c *client.Client, in wire.FirstRun, typed string, out recordOutput,
 ) (wire.FirstRunRecord, error) {
 	made, err := c.FirstRun(ctx, in)
-	if code(err) == "unauthenticated" {
+	if problemCode(err) == "unauthenticated" {
 		err = &hintError{err: err, hint: "the node may have a new setup code by now: run the same command again"}
 	}
 	if err == nil {

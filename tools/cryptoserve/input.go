@@ -70,8 +70,8 @@ func readWord(what, name string, limit int) (string, error) {
 	return word, nil
 }
 
-// encoded reads a small file that holds base64, or with raw the bytes themselves.
-func (a *app) encoded(ctx context.Context, name, what string, raw bool) ([]byte, error) {
+// readEncoded reads a small file that holds base64, or with raw the bytes themselves.
+func (a *app) readEncoded(ctx context.Context, name, what string, raw bool) ([]byte, error) {
 	data, err := a.input(ctx, []string{name})
 	if err == nil && !raw {
 		data, err = decodeText(data)
@@ -87,8 +87,8 @@ func decodeText(text []byte) ([]byte, error) {
 	return userfile.Base64(text, "ciphertext", "signature", "mac")
 }
 
-// material is an input of any size, of which the beginning has been read.
-type material struct {
+// inputSource is an input of any size, of which the beginning has been read.
+type inputSource struct {
 	head  []byte   // the beginning, all of it when whole
 	whole bool     //
 	file  *os.File // when it can be read from its beginning again
@@ -101,9 +101,9 @@ const headBytes = 64
 
 // open opens the file that args names, or standard input for "-" and for no name, and reads it into memory if it has at
 // most limit bytes. A pipe is read up to the limit.
-func (a *app) open(ctx context.Context, args []string, limit int64) (*material, error) {
+func (a *app) open(ctx context.Context, args []string, limit int64) (*inputSource, error) {
 	name := argument(args, 0)
-	m := &material{size: -1, rest: a.stdin}
+	m := &inputSource{size: -1, rest: a.stdin}
 	var file *os.File
 	read := limit + 1
 	if name != "-" {
@@ -117,7 +117,7 @@ func (a *app) open(ctx context.Context, args []string, limit int64) (*material, 
 		}
 	}
 	var err error
-	m.head, err = io.ReadAll(io.LimitReader(&stopping{ctx: ctx, r: m.rest}, read))
+	m.head, err = io.ReadAll(io.LimitReader(&contextReader{ctx: ctx, r: m.rest}, read))
 	if m.file == nil && int64(len(m.head)) <= limit {
 		m.whole, m.size = true, int64(len(m.head))
 	}
@@ -131,7 +131,7 @@ func (a *app) open(ctx context.Context, args []string, limit int64) (*material, 
 }
 
 // reader gives all of the material from its beginning, as something that can go back if the material can.
-func (m *material) reader() (io.Reader, error) {
+func (m *inputSource) reader() (io.Reader, error) {
 	switch {
 	case m.whole:
 		return bytes.NewReader(m.head), nil
@@ -144,7 +144,7 @@ func (m *material) reader() (io.Reader, error) {
 }
 
 // textStream gives the binary ciphertext that a material of text in base64 holds; nil if it holds none.
-func (m *material) textStream() (io.Reader, error) {
+func (m *inputSource) textStream() (io.Reader, error) {
 	head := m.head[:min(len(m.head), headBytes)]
 	beginning, err := userfile.Base64Reader(bytes.NewReader(head))
 	if err != nil {
@@ -152,7 +152,7 @@ func (m *material) textStream() (io.Reader, error) {
 	}
 	first := make([]byte, headBytes)
 	n, _ := io.ReadFull(beginning, first) // the text is cut, so it ends with an error
-	if !binary(first[:n]) {
+	if !isBinaryCiphertext(first[:n]) {
 		return nil, nil
 	}
 	text, err := m.reader()
@@ -162,20 +162,20 @@ func (m *material) textStream() (io.Reader, error) {
 	return userfile.Base64Reader(text)
 }
 
-func (m *material) close() {
+func (m *inputSource) close() {
 	if m.file != nil {
 		_ = m.file.Close() // only read
 	}
 }
 
-// stopping ends a reader with its context, also while nothing comes.
-type stopping struct {
+// contextReader ends a reader with its context, also while nothing comes.
+type contextReader struct {
 	ctx context.Context // of one command
 	r   io.Reader
 	buf []byte // of the read under way, which nobody may wait for any more
 }
 
-func (s *stopping) Read(p []byte) (int, error) {
+func (s *contextReader) Read(p []byte) (int, error) {
 	if len(s.buf) < len(p) {
 		s.buf = make([]byte, len(p))
 	}

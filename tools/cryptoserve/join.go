@@ -47,11 +47,11 @@ It then prints a fingerprint and waits until an operator has compared it and run
 			if err := a.awaitJoin(cmd.Context(), c, req, setup); err != nil {
 				return err
 			}
-			return a.awaitOpen(cmd.Context(), setup, nil)
+			return a.awaitUnsealed(cmd.Context(), setup, nil)
 		},
 	}
 	cmd.Flags().StringVar(&answers, "file", "", "`file` with the answers, in YAML (default: prompt)")
-	cmd.Flags().StringVar(&setup, "setup", setupPlace, "`file` in which the node shows its setup code")
+	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "`file` in which the node shows its setup code")
 	cmd.Flags().StringVar(&req.Method, "method", "", "`how` the keys come into the token: wrap (the default), shared or preloaded")
 	return cmd
 }
@@ -61,7 +61,7 @@ func (a *app) joinSettings(
 	cmd *cobra.Command, c *client.Client, req wire.JoinCluster, file string,
 ) (map[string]any, error) {
 	if file != "" {
-		in, err := readAnswers(cmd.Context(), file)
+		in, err := readSetupInput(cmd.Context(), file)
 		return in.Config, err
 	}
 	place, err := c.SetupPlace(cmd.Context())
@@ -72,8 +72,8 @@ func (a *app) joinSettings(
 	switch {
 	case len(questions) == 0:
 		return map[string]any{}, nil
-	case !terminal(a.stdin):
-		return nil, wrongUse(cmd, "--file FILE is required without a terminal: the configuration file does not set %s",
+	case !isTerminal(a.stdin):
+		return nil, commandUsageError(cmd, "--file FILE is required without a terminal: the configuration file does not set %s",
 			strings.TrimPrefix(questions[0].Answer, "config."))
 	}
 	in, err := a.interview(cmd.Context(), questions, func(ctx context.Context, in wire.FirstRun) error {
@@ -100,7 +100,7 @@ func (a *app) awaitJoin(ctx context.Context, c *client.Client, req wire.JoinClus
 		}
 		if !told && now.Fingerprint != "" {
 			told = true
-			a.note("waiting for an operator: cryptoserve cluster approve %s '%s'", printable(now.Join), printable(now.Fingerprint))
+			a.note("waiting for an operator: cryptoserve cluster approve %s '%s'", stripControlChars(now.Join), stripControlChars(now.Fingerprint))
 		}
 		if now.State == wire.JoinJoined {
 			return nil

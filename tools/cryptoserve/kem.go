@@ -14,29 +14,29 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// pairOptions say where a secret and the ciphertext that belongs to it go.
-type pairOptions struct{ secretOut, ciphertextOut string }
+// secretOutputOptions say where a secret and the ciphertext that belongs to it go.
+type secretOutputOptions struct{ secretOut, ciphertextOut string }
 
-func (o *pairOptions) register(cmd *cobra.Command) {
+func (o *secretOutputOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.secretOut, "secret-out", "", "write the secret, as it is, to a `file` (mode 0600) instead of standard output")
 	cmd.Flags().StringVar(&o.ciphertextOut, "ciphertext-out", "", "write the ciphertext in base64 to a `file` instead of standard output")
 }
 
 // check finds what is wrong with the options before anything is sent.
-func (o *pairOptions) check(a *app, cmd *cobra.Command) error {
+func (o *secretOutputOptions) check(a *app, cmd *cobra.Command) error {
 	if a.output == outputJSON && (o.secretOut != "" || o.ciphertextOut != "") {
-		return wrongUse(cmd, "--output json goes to standard output: leave --secret-out and --ciphertext-out away")
+		return commandUsageError(cmd, "--output json goes to standard output: leave --secret-out and --ciphertext-out away")
 	}
 	if o.secretOut != "" && o.secretOut == o.ciphertextOut {
-		return wrongUse(cmd, "--secret-out and --ciphertext-out must name two files")
+		return commandUsageError(cmd, "--secret-out and --ciphertext-out must name two files")
 	}
 	return nil
 }
 
-// writePair asks for a secret with its ciphertext and writes each where it belongs: the ciphertext first, for without it the
+// writeSecretAndCiphertext asks for a secret with its ciphertext and writes each where it belongs: the ciphertext first, for without it the
 // secret is of little use.
-func writePair[T any](
-	ctx context.Context, a *app, o *pairOptions, request func(*client.Client, context.Context) (T, error),
+func writeSecretAndCiphertext[T any](
+	ctx context.Context, a *app, o *secretOutputOptions, request func(*client.Client, context.Context) (T, error),
 	parts func(T) (secret, ciphertext []byte, warnings []string),
 ) error {
 	ciphertextSink, err := a.openSink(o.ciphertextOut)
@@ -49,7 +49,7 @@ func writePair[T any](
 		return err
 	}
 	defer secretSink.Discard()
-	answer, err := ask(ctx, a, request)
+	answer, err := call(ctx, a, request)
 	if err != nil {
 		return err
 	}
@@ -63,16 +63,16 @@ func writePair[T any](
 	if o.ciphertextOut == "" {
 		line = "ciphertext  " + line
 	}
-	if err := a.show(ciphertextSink, answer, writing([]byte(line))); err != nil || secret == nil {
+	if err := a.show(ciphertextSink, answer, bytesWriter([]byte(line))); err != nil || secret == nil {
 		return err
 	}
 	if o.secretOut != "" {
-		return a.show(secretSink, answer, writing(secret))
+		return a.show(secretSink, answer, bytesWriter(secret))
 	}
-	return a.show(secretSink, answer, writing([]byte("secret      "+base64.StdEncoding.EncodeToString(secret)+"\n")))
+	return a.show(secretSink, answer, bytesWriter([]byte("secret      "+base64.StdEncoding.EncodeToString(secret)+"\n")))
 }
 
-func writing(data []byte) func(io.Writer) error {
+func bytesWriter(data []byte) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := w.Write(data)
 		return err
@@ -80,11 +80,11 @@ func writing(data []byte) func(io.Writer) error {
 }
 
 func (a *app) kemCommand() *cobra.Command {
-	return group("kem", "Encapsulate and decapsulate shared secrets", []*cobra.Command{a.encapsulateCommand(), a.decapsulateCommand()})
+	return groupCommand("kem", "Encapsulate and decapsulate shared secrets", []*cobra.Command{a.encapsulateCommand(), a.decapsulateCommand()})
 }
 
 func (a *app) encapsulateCommand() *cobra.Command {
-	var o pairOptions
+	var o secretOutputOptions
 	cmd := &cobra.Command{
 		Use: "encapsulate KEY", Short: "Make a shared secret for the owner of a key",
 		Long: ` of purpose kem, and the ciphertext that the
@@ -94,7 +94,7 @@ owner gets it back from.`,
 			if err := o.check(a, cmd); err != nil {
 				return err
 			}
-			return writePair(cmd.Context(), a, &o, with((*client.Client).Encapsulate, args[0]), func(r wire.EncapsulateResponse) ([]byte, []byte, []string) {
+			return writeSecretAndCiphertext(cmd.Context(), a, &o, withArg((*client.Client).Encapsulate, args[0]), func(r wire.EncapsulateResponse) ([]byte, []byte, []string) {
 				return r.SharedSecret, r.Ciphertext, r.Warnings
 			})
 		},
@@ -118,10 +118,10 @@ for the key gives a random-looking secret and no error.`,
 				return err
 			}
 			req.Key = args[0]
-			if req.Ciphertext, err = a.encoded(cmd.Context(), argument(args, 1), "ciphertext", binaryInput); err != nil {
+			if req.Ciphertext, err = a.readEncoded(cmd.Context(), argument(args, 1), "ciphertext", binaryInput); err != nil {
 				return err
 			}
-			return produce(cmd.Context(), a, &o, with((*client.Client).Decapsulate, req), func(r wire.DecapsulateResponse) ([]byte, []string) {
+			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).Decapsulate, req), func(r wire.DecapsulateResponse) ([]byte, []string) {
 				return r.SharedSecret, r.Warnings
 			})
 		},
@@ -143,11 +143,11 @@ and the peer's public key. PEERFILE ("-" for standard input) holds that one as P
 in base64 as the curve's standard has it.`,
 		Example: "  cryptoserve agree exchange peer.pem --info session-17 --bytes 32 -o key.b64",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmp.Or(notNegative(cmd, "bytes", req.Bytes), o.check(a, cmd)); err != nil {
+			if err := cmp.Or(requireMinimum(cmd, "bytes", req.Bytes), o.check(a, cmd)); err != nil {
 				return err
 			}
 			var peer []byte
-			err := a.fill(cmd.Context(), args[1:], &peer, &salt, &info)
+			err := a.readRequestInput(cmd.Context(), args[1:], &peer, &salt, &info)
 			if err != nil {
 				return err
 			}
@@ -157,7 +157,7 @@ in base64 as the curve's standard has it.`,
 			} else if req.PeerPublicKey, err = decodeText(peer); err != nil {
 				return err
 			}
-			return produce(cmd.Context(), a, &o, with((*client.Client).Agree, req), func(r wire.AgreeResponse) ([]byte, []string) {
+			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).Agree, req), func(r wire.AgreeResponse) ([]byte, []string) {
 				return r.DerivedKey, r.Warnings
 			})
 		},
@@ -171,7 +171,7 @@ in base64 as the curve's standard has it.`,
 }
 
 func (a *app) datakeyCommand() *cobra.Command {
-	var o pairOptions
+	var o secretOutputOptions
 	var req wire.DataKeyRequest
 	var aad bytesOption
 	var wrapped bool
@@ -186,7 +186,7 @@ it back. With --wrapped only the ciphertext is given.`,
 				return err
 			}
 			if wrapped && o.secretOut != "" {
-				return wrongUse(cmd, "--wrapped gives no secret: leave --secret-out away")
+				return commandUsageError(cmd, "--wrapped gives no secret: leave --secret-out away")
 			}
 			if err := aad.read(); err != nil {
 				return err
@@ -195,7 +195,7 @@ it back. With --wrapped only the ciphertext is given.`,
 			if wrapped {
 				request = (*client.Client).WrappedDataKey
 			}
-			return writePair(cmd.Context(), a, &o, with(request, req), func(r wire.DataKeyResponse) ([]byte, []byte, []string) {
+			return writeSecretAndCiphertext(cmd.Context(), a, &o, withArg(request, req), func(r wire.DataKeyResponse) ([]byte, []byte, []string) {
 				return r.Plaintext, r.Ciphertext, r.Warnings
 			})
 		},
@@ -206,7 +206,7 @@ it back. With --wrapped only the ciphertext is given.`,
 	flags.IntVar(&req.Bytes, "bytes", 0, "length of the key in `bytes`: 16, 24, 32 or 64 (default 32)")
 	flags.BoolVar(&wrapped, "wrapped", false, "give only the encrypted form")
 	aad.register(cmd, &req.AssociatedData, "aad", "associated data", "; decrypt needs the same")
-	required(cmd, "context")
+	markRequired(cmd, "context")
 	return cmd
 }
 
@@ -225,10 +225,10 @@ same without the appliance.`,
 				return err
 			}
 			req.Key = args[0]
-			if err := a.fill(cmd.Context(), args[1:], &req.Plaintext, &info, &aad); err != nil {
+			if err := a.readRequestInput(cmd.Context(), args[1:], &req.Plaintext, &info, &aad); err != nil {
 				return err
 			}
-			return produce(cmd.Context(), a, &o, with((*client.Client).EncryptWithKey, req), func(r wire.KeyEncryptResponse) ([]byte, []string) {
+			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).EncryptWithKey, req), func(r wire.KeyEncryptResponse) ([]byte, []string) {
 				return r.Ciphertext, r.Warnings
 			})
 		},
@@ -252,7 +252,7 @@ plaintext, byte for byte.`,
 		Example: "  cryptoserve key decrypt letters --info order-17 letter.enc",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			req.Key = args[0]
-			if err := a.fill(cmd.Context(), args[1:], &req.Ciphertext, &info, &aad); err != nil {
+			if err := a.readRequestInput(cmd.Context(), args[1:], &req.Ciphertext, &info, &aad); err != nil {
 				return err
 			}
 			if !raw {
@@ -260,7 +260,7 @@ plaintext, byte for byte.`,
 					return err
 				}
 			}
-			return aad.explain(produce(cmd.Context(), a, &out, with((*client.Client).DecryptWithKey, req), func(r wire.KeyDecryptResponse) ([]byte, []string) {
+			return aad.explain(callAndWrite(cmd.Context(), a, &out, withArg((*client.Client).DecryptWithKey, req), func(r wire.KeyDecryptResponse) ([]byte, []string) {
 				return r.Plaintext, r.Warnings
 			}))
 		},

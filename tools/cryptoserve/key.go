@@ -12,34 +12,34 @@ import (
 )
 
 func (a *app) keyCommand() *cobra.Command {
-	return group("key", "Make, import and manage key objects, and encrypt to them", append(a.versionCommands(),
+	return groupCommand("key", "Make, import and manage key objects, and encrypt to them", append(a.versionCommands(),
 		a.keyCreateCommand(),
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List the keys that the token may use", Long: ", in order of name.", Example: "  cryptoserve key list --output json",
 		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION"}, func(k wire.Key) []any {
 			return []any{k.Name, k.Context, k.Purpose, k.Algorithm, k.Protection, k.Status, len(k.Versions), k.Description}
 		}),
 		&cobra.Command{
 			Use: "show NAME", Short: "Show a key and its versions", Long: ", newest first.", Example: "  cryptoserve key show invoices",
-			RunE: showsOne(a, (*client.Client).Key, keyView),
+			RunE: printResultOfArg(a, (*client.Client).Key, keyView),
 		},
 		&cobra.Command{
 			Use: "rotate NAME", Short: "Give a key a new version, which protects from now on",
 			Long:    ".\nWhat older versions signed or encrypted can still be verified and decrypted.",
-			Example: "  cryptoserve key rotate invoices", RunE: showsOne(a, (*client.Client).RotateKey, keyView),
+			Example: "  cryptoserve key rotate invoices", RunE: printResultOfArg(a, (*client.Client).RotateKey, keyView),
 		},
-		a.careful("key.disable", false, asNamed, &cobra.Command{
+		a.requireConfirmation("key.disable", false, targetFromArg, &cobra.Command{
 			Use: "disable NAME", Short: "Make a key serve nothing until it is enabled",
 			Long:    ".\nIt neither protects nor processes then. Nothing is lost.",
-			Example: "  cryptoserve key disable invoices", RunE: showsOne(a, (*client.Client).DisableKey, keyView),
+			Example: "  cryptoserve key disable invoices", RunE: printResultOfArg(a, (*client.Client).DisableKey, keyView),
 		}),
 		&cobra.Command{
 			Use: "enable NAME", Short: "Make a disabled key serve again", Long: ".\nIts versions are as they were before it was disabled.",
-			Example: "  cryptoserve key enable invoices", RunE: showsOne(a, (*client.Client).EnableKey, keyView),
+			Example: "  cryptoserve key enable invoices", RunE: printResultOfArg(a, (*client.Client).EnableKey, keyView),
 		},
 		a.keyPublicCommand(),
 		a.keyImportCommand(),
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "imports", Short: "List the imports that were begun and not ended",
 			Long:    ". Each ends by itself an hour after it\nbegan, or when the user begins the seventeenth after it.",
 			Example: "  cryptoserve key imports",
@@ -49,7 +49,7 @@ func (a *app) keyCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "import-drop ID", Short: "Drop an import that was begun and not ended", Long: ". Keys that were imported stay.",
 			Example: "  cryptoserve key import-drop import_0123456789abcdef",
-			RunE:    showsOne(a, act((*client.Client).DropImport), done("dropped")),
+			RunE:    printResultOfArg(a, withoutResult((*client.Client).DropImport), printDone("dropped")),
 		},
 		a.keyEncryptCommand(),
 		a.keyDecryptCommand(),
@@ -82,12 +82,12 @@ func (o *keyOptions) register(cmd *cobra.Command) {
 	flags.StringVar(&o.Purpose, "purpose", "", "`sign, mac, kem, agree or encrypt` (default: what the algorithm is for)")
 	flags.StringVar(&o.Protection, "protection", "", "where it is used: `host or hsm` (default host)")
 	flags.StringVar(&o.Description, "description", "", "what it is for, as `text`")
-	required(cmd, "context", "algorithm")
+	markRequired(cmd, "context", "algorithm")
 }
 
 func (o *keyOptions) check(cmd *cobra.Command) error {
 	if !slices.Contains([]string{"", "host", protectionHSM}, o.Protection) {
-		return wrongUse(cmd, "--protection must be host or hsm")
+		return commandUsageError(cmd, "--protection must be host or hsm")
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ appliance. With --protection hsm it never leaves the token.`,
 				return err
 			}
 			o.Name = args[0]
-			return inquire(cmd.Context(), a, with((*client.Client).CreateKey, o.CreateKeyRequest), keyView)
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateKey, o.CreateKeyRequest), keyView)
 		},
 	}
 	o.register(cmd)
@@ -127,22 +127,22 @@ as the algorithm's standard has it. Some algorithms have no PEM or JWK form.`,
   cryptoserve key public invoices --format jwk --version 1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains([]string{"pem", "jwk", "raw"}, format) {
-				return wrongUse(cmd, "--format must be pem, jwk or raw")
+				return commandUsageError(cmd, "--format must be pem, jwk or raw")
 			}
 			out, err := a.openSink(o.out)
 			if err != nil {
 				return err
 			}
 			defer out.Discard()
-			answer, err := ask(cmd.Context(), a, withBoth((*client.Client).PublicKey, args[0], version))
+			answer, err := call(cmd.Context(), a, withArgs((*client.Client).PublicKey, args[0], version))
 			if err != nil {
 				return err
 			}
-			value, err := publicForm(answer, format)
+			value, err := encodePublicKey(answer, format)
 			if err != nil && a.output != outputJSON {
 				return err
 			}
-			return a.show(out, answer, writing(value))
+			return a.show(out, answer, bytesWriter(value))
 		},
 	}
 	o.registerOut(cmd)
@@ -151,7 +151,7 @@ as the algorithm's standard has it. Some algorithms have no PEM or JWK form.`,
 	return cmd
 }
 
-func publicForm(k wire.PublicKeyResponse, format string) ([]byte, error) {
+func encodePublicKey(k wire.PublicKeyResponse, format string) ([]byte, error) {
 	switch {
 	case format == "pem" && k.PEM != "":
 		return []byte(k.PEM), nil
@@ -162,7 +162,7 @@ func publicForm(k wire.PublicKeyResponse, format string) ([]byte, error) {
 		return k.PublicKey, nil
 	default:
 		return nil, &hintError{
-			err: fmt.Errorf("public keys of %s have no %s form", printable(k.Algorithm), format), hint: "try another --format: pem, jwk or raw",
+			err: fmt.Errorf("public keys of %s have no %s form", stripControlChars(k.Algorithm), format), hint: "try another --format: pem, jwk or raw",
 		}
 	}
 }

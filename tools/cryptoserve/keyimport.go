@@ -55,7 +55,7 @@ from --public. An RSA key that was made for one hash function only signs with th
 					return err
 				}
 			}
-			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Key, error) {
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Key, error) {
 				return a.importKey(ctx, c, o.CreateKeyRequest, args[1], public)
 			}, keyView)
 		},
@@ -86,7 +86,7 @@ func (a *app) importKey(ctx context.Context, c *client.Client, spec wire.CreateK
 	if err != nil {
 		return wire.Key{}, err
 	}
-	wrapped, err := wrapFor(pair, key)
+	wrapped, err := wrapForImport(pair, key)
 	var imported wire.Key
 	if err == nil {
 		imported, err = c.ImportKey(ctx, pair.ImportID, wire.ImportKeyRequest{CreateKeyRequest: spec, WrappedKey: wrapped, PublicKey: public})
@@ -109,7 +109,7 @@ func pkcs8(file []byte) ([]byte, error) {
 	case block.Type != "PRIVATE KEY":
 		clear(block.Bytes)
 		return nil, &hintError{
-			err:  fmt.Errorf("the key file holds a PEM block %q, not a PKCS#8 private key", printable(block.Type)),
+			err:  fmt.Errorf("the key file holds a PEM block %q, not a PKCS#8 private key", stripControlChars(block.Type)),
 			hint: "convert it with 'openssl pkcs8 -topk8 -nocrypt', and remove the result afterwards",
 		}
 	}
@@ -177,8 +177,8 @@ func pssPublic(key []byte) []byte {
 // idPSS is id-RSASSA-PSS.
 var idPSS = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 10}
 
-// wrapFor wraps a key for the pair of an import.
-func wrapFor(pair wire.ImportResponse, key []byte) ([]byte, error) {
+// wrapForImport wraps a key for the pair of an import.
+func wrapForImport(pair wire.ImportResponse, key []byte) ([]byte, error) {
 	block, _ := pem.Decode([]byte(pair.PublicKey))
 	if block == nil {
 		return nil, fmt.Errorf("%w: the public key of the import is no PEM", client.ErrAnswer)
@@ -190,13 +190,13 @@ func wrapFor(pair wire.ImportResponse, key []byte) ([]byte, error) {
 	}
 	wrapped, err := keywrap.Wrap(public, algs.Name(pair.OAEPHash), key)
 	if err != nil {
-		return nil, &hintError{err: fmt.Errorf("wrap the key: %w", detail(err)), hint: "check that the file holds the key and nothing else"}
+		return nil, &hintError{err: fmt.Errorf("wrap the key: %w", faultDetail(err)), hint: "check that the file holds the key and nothing else"}
 	}
 	return wrapped, nil
 }
 
-// detail returns what an error of the engine's packages says to a caller.
-func detail(err error) error {
+// faultDetail returns what an error of the engine's packages says to a caller.
+func faultDetail(err error) error {
 	var f *fault.Error
 	if errors.As(err, &f) && f.Detail != "" {
 		return errors.New(f.Detail)

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// legacyRowsAtOnce and legacyBytes bound what is sent at once: the server takes 1,000 keys and pairs, and 1 MiB of JSON.
-	legacyRowsAtOnce = 1000
-	legacyBytes      = 512 << 10
+	// legacyRowsPerRequest and legacyBytes bound what is sent at once: the server takes 1,000 keys and pairs, and 1 MiB of JSON.
+	legacyRowsPerRequest = 1000
+	legacyBytes          = 512 << 10
 	// masterBytes is the longest master or salt string.
 	masterBytes = 64 << 10
 	// ciphertextBytes is the longest file with old ciphertexts.
@@ -71,13 +71,13 @@ a cut the same command can simply be run again: what is there already stays as i
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch named := in.masterFile != "" || in.saltFile != ""; {
 			case named && cmd.Flags().Changed("master-number"):
-				return wrongUse(cmd, "--master-number cannot be used together with --master-file and --salt-file")
+				return commandUsageError(cmd, "--master-number cannot be used together with --master-file and --salt-file")
 			case !named && in.number == 0:
-				return wrongUse(cmd, "--master-file FILE and --salt-file FILE are required, or --master-number N")
+				return commandUsageError(cmd, "--master-file FILE and --salt-file FILE are required, or --master-number N")
 			case named && (in.masterFile == "" || in.saltFile == ""):
-				return wrongUse(cmd, "--master-file and --salt-file are required together")
+				return commandUsageError(cmd, "--master-file and --salt-file are required together")
 			case !named && len(in.checks) > 0:
-				return wrongUse(cmd, "--check needs --master-file and --salt-file: the server does not give an imported master key out")
+				return commandUsageError(cmd, "--check needs --master-file and --salt-file: the server does not give an imported master key out")
 			}
 			if in.number == 0 {
 				if err := a.readLegacyMaster(cmd.Context(), &in); err != nil {
@@ -96,7 +96,7 @@ a cut the same command can simply be run again: what is there already stays as i
 	flags.StringArrayVar(&in.keys, "keys", nil, "CSV or JSON `file` with the rows of the keys; can be repeated (required)")
 	flags.StringArrayVar(&in.checks, "check", nil, "`file` with old ciphertexts that must fit; can be repeated")
 	flags.BoolVar(&in.dryRun, "dry-run", false, "check everything and change nothing")
-	required(cmd, "keys")
+	markRequired(cmd, "keys")
 	return cmd
 }
 
@@ -104,12 +104,12 @@ func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 	if in.masterFile == "-" && in.saltFile == "-" {
 		return usagef("standard input cannot be both: name a file for one of them")
 	}
-	master, err := a.secretText(ctx, in.masterFile, masterBytes)
+	master, err := a.readSecret(ctx, in.masterFile, masterBytes)
 	if err != nil {
 		return fmt.Errorf("read the file of --master-file: %w", err)
 	}
 	defer clear(master)
-	salt, err := a.secretText(ctx, in.saltFile, masterBytes)
+	salt, err := a.readSecret(ctx, in.saltFile, masterBytes)
 	if err != nil {
 		return fmt.Errorf("read the file of --salt-file: %w", err)
 	}
@@ -124,7 +124,7 @@ type legacySurvey struct {
 	contexts map[string]int // rows of each
 	versions int
 	pairs    int
-	proved   int // keys that were tried and fit
+	verified int // keys that were tried and fit
 }
 
 // importLegacy checks all that it can before it sends the first row.
@@ -137,10 +137,10 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	if err != nil {
 		return err
 	}
-	if err := a.legacyContexts(ctx, c, found); err != nil {
+	if err := a.requireLegacyContexts(ctx, c, found); err != nil {
 		return err
 	}
-	if found.proved == 0 && in.master != nil {
+	if found.verified == 0 && in.master != nil {
 		a.note("nothing shows yet that master string and salt are right: --check FILE tries them on old ciphertexts")
 	}
 	total := wire.LegacyImportResponse{Master: in.number}
@@ -152,7 +152,7 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	view := table{{"master number", total.Master}, {"keys", total.Keys}}
 	if in.dryRun {
 		view = table{
-			{"data keys", found.versions}, {"hybrid keys", found.pairs}, {"tried and right", found.proved}, {"imported", "nothing (--dry-run)"},
+			{"data keys", found.versions}, {"hybrid keys", found.pairs}, {"tried and right", found.verified}, {"imported", "nothing (--dry-run)"},
 		}
 	}
 	return a.print(total, view)
@@ -160,7 +160,7 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 
 // surveyLegacy reads all files once, and tries the master on the old ciphertexts and on the first pair.
 func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) {
-	old, err := readOldCiphertexts(ctx, in.checks)
+	old, err := readLegacyCiphertexts(ctx, in.checks)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 				return nil
 			}
 			delete(old, row.keyID)
-			return in.try(&row, tried, found)
+			return in.verifyMasterKey(&row, tried, found)
 		})
 		if err != nil {
 			return nil, fmt.Errorf("read the keys from %s: %w", name, err)
@@ -192,15 +192,15 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	}
 	if len(old) > 0 {
 		return nil, &hintError{
-			err:  fmt.Errorf("old ciphertexts need keys that the files do not have: %s", firstOfMany(slices.Sorted(maps.Keys(old)))),
+			err:  fmt.Errorf("old ciphertexts need keys that the files do not have: %s", truncatedList(slices.Sorted(maps.Keys(old)))),
 			hint: "export all rows of the tables keys and pqc_keys, of each status",
 		}
 	}
 	return found, nil
 }
 
-// try refuses a master that a key does not fit, with the right salt if that is the default.
-func (in *legacyImport) try(row *legacyRow, old []*original.Ciphertext, found *legacySurvey) error {
+// verifyMasterKey refuses a master that a key does not fit, with the right salt if that is the default.
+func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*original.Ciphertext, found *legacySurvey) error {
 	with := func(m *original.Master) (original.Verdict, error) {
 		if row.pair != nil {
 			p := row.pair
@@ -224,7 +224,7 @@ func (in *legacyImport) try(row *legacyRow, old []*original.Ciphertext, found *l
 	case err != nil:
 		return err
 	case verdict == original.Right:
-		found.proved++
+		found.verified++
 		return nil
 	case verdict == original.Unsure:
 		return &hintError{
@@ -239,13 +239,13 @@ func (in *legacyImport) try(row *legacyRow, old []*original.Ciphertext, found *l
 	return &hintError{err: fmt.Errorf("key %s does not fit: the master string or the salt is wrong", row.keyID), hint: hint}
 }
 
-// readOldCiphertexts returns the ciphertexts of files by the key that they name.
-func readOldCiphertexts(ctx context.Context, names []string) (map[string][]*original.Ciphertext, error) {
+// readLegacyCiphertexts returns the ciphertexts of files by the key that they name.
+func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*original.Ciphertext, error) {
 	byKey := map[string][]*original.Ciphertext{}
 	for _, name := range names {
 		data, err := userfile.Read(ctx, name, ciphertextBytes)
 		if err == nil {
-			err = parseOldCiphertexts(data, byKey)
+			err = parseLegacyCiphertexts(data, byKey)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read old ciphertexts from %s: %w", name, err)
@@ -254,8 +254,8 @@ func readOldCiphertexts(ctx context.Context, names []string) (map[string][]*orig
 	return byKey, nil
 }
 
-// parseOldCiphertexts reads a raw ciphertext, or lines of them in base64.
-func parseOldCiphertexts(data []byte, byKey map[string][]*original.Ciphertext) error {
+// parseLegacyCiphertexts reads a raw ciphertext, or lines of them in base64.
+func parseLegacyCiphertexts(data []byte, byKey map[string][]*original.Ciphertext) error {
 	if c, err := original.Parse(data); err == nil {
 		byKey[c.KeyID()] = append(byKey[c.KeyID()], c)
 		return nil
@@ -281,9 +281,9 @@ func parseOldCiphertexts(data []byte, byKey map[string][]*original.Ciphertext) e
 	return nil
 }
 
-// legacyContexts refuses when a context of the keys is missing here, and says how to make them all.
-func (a *app) legacyContexts(ctx context.Context, c *client.Client, found *legacySurvey) error {
-	here, err := limited(ctx, a, c, (*client.Client).Contexts)
+// requireLegacyContexts refuses when a context of the keys is missing here, and says how to make them all.
+func (a *app) requireLegacyContexts(ctx context.Context, c *client.Client, found *legacySurvey) error {
+	here, err := callWithTimeout(ctx, a, c, (*client.Client).Contexts)
 	if err != nil {
 		return err
 	}
@@ -296,28 +296,28 @@ func (a *app) legacyContexts(ctx context.Context, c *client.Client, found *legac
 	missing := slices.Sorted(maps.Keys(found.contexts))
 	for _, name := range missing {
 		word := name
-		if !plainWord.MatchString(name) { // it comes from a file, and the command gets pasted into a shell
+		if !shellSafePattern.MatchString(name) { // it comes from a file, and the command gets pasted into a shell
 			word = "NAME"
 		}
-		a.note("missing: the context %s of %d keys; run 'cryptoserve context create %s'", printable(name), found.contexts[name], word)
+		a.note("missing: the context %s of %d keys; run 'cryptoserve context create %s'", stripControlChars(name), found.contexts[name], word)
 	}
 	return &hintError{
-		err:  fmt.Errorf("%d contexts of the keys do not exist here: %s", len(missing), firstOfMany(missing)),
+		err:  fmt.Errorf("%d contexts of the keys do not exist here: %s", len(missing), truncatedList(missing)),
 		hint: "make them, then run the same command again",
 	}
 }
 
-// firstOfMany lists names, and only counts the rest of a long list.
-func firstOfMany(names []string) string {
+// truncatedList lists names, and only counts the rest of a long list.
+func truncatedList(names []string) string {
 	const shown = 10
 	if len(names) > shown {
-		return printable(strings.Join(names[:shown], ", ")) + fmt.Sprintf(" and %d more", len(names)-shown)
+		return stripControlChars(strings.Join(names[:shown], ", ")) + fmt.Sprintf(" and %d more", len(names)-shown)
 	}
-	return printable(strings.Join(names, ", "))
+	return stripControlChars(strings.Join(names, ", "))
 }
 
-// legacyNoteEvery is how many keys are imported between two lines that say how far it is.
-const legacyNoteEvery = 10_000
+// legacyProgressInterval is how many keys are imported between two lines that say how far it is.
+const legacyProgressInterval = 10_000
 
 // sendLegacy imports the master key with the first rows, and the others after it.
 func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport, all int) (wire.LegacyImportResponse, error) {
@@ -325,11 +325,11 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 	part, size := wire.LegacyImportRequest{}, 0
 	send := func() error {
 		part.Master = total.Master
-		answer, err := a.importPart(ctx, c, part, in.master)
+		answer, err := a.importLegacyBatch(ctx, c, part, in.master)
 		if err != nil {
 			return err
 		}
-		if total.Keys/legacyNoteEvery != (total.Keys+answer.Keys)/legacyNoteEvery {
+		if total.Keys/legacyProgressInterval != (total.Keys+answer.Keys)/legacyProgressInterval {
 			a.note("%d of %d keys", total.Keys+answer.Keys, all)
 		}
 		total.Master, total.Keys = answer.Master, total.Keys+answer.Keys
@@ -347,7 +347,7 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 			} else {
 				part.Keys = append(part.Keys, *row.version)
 			}
-			if len(part.Keys)+len(part.HybridKeys) < legacyRowsAtOnce && size < legacyBytes {
+			if len(part.Keys)+len(part.HybridKeys) < legacyRowsPerRequest && size < legacyBytes {
 				return nil
 			}
 			return send()
@@ -365,8 +365,8 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 	return total, err
 }
 
-// importPart sends one request, which brings the master key along if it has no number yet.
-func (a *app) importPart(
+// importLegacyBatch sends one request, which brings the master key along if it has no number yet.
+func (a *app) importLegacyBatch(
 	ctx context.Context, c *client.Client, req wire.LegacyImportRequest, master *original.Master,
 ) (wire.LegacyImportResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
@@ -376,7 +376,7 @@ func (a *app) importPart(
 		if err != nil {
 			return wire.LegacyImportResponse{}, err
 		}
-		if req.WrappedMaster, err = wrapFor(pair, master[:]); err != nil {
+		if req.WrappedMaster, err = wrapForImport(pair, master[:]); err != nil {
 			return wire.LegacyImportResponse{}, err
 		}
 		req.ImportID = pair.ImportID
@@ -385,14 +385,14 @@ func (a *app) importPart(
 }
 
 func (a *app) legacyCommand() *cobra.Command {
-	return group("legacy", "List and destroy the keys of imported deployments", []*cobra.Command{
+	return groupCommand("legacy", "List and destroy the keys of imported deployments", []*cobra.Command{
 		{
 			Use: "list", Short: "List imported deployments, and whether their keys are still needed",
 			Long: `List the deployments of the public original that were imported, with their keys by context
 and how many ciphertexts these have opened. What they open was not rewrapped yet: see
 'cryptoserve rewrap'. Nodes tell of their use once a minute.`,
 			Example: "  cryptoserve legacy list",
-			RunE: shows(a, (*client.Client).LegacyImports, func(list []wire.LegacyImport) table {
+			RunE: printResult(a, (*client.Client).LegacyImports, func(list []wire.LegacyImport) table {
 				view := table{{"MASTER", "CONTEXT", "KEYS", "HYBRID KEYS", "OPENED", "LAST", "DESTROY AT"}}
 				for _, one := range list {
 					if len(one.Contexts) == 0 {
@@ -417,20 +417,20 @@ and how many ciphertexts these have opened. What they open was not rewrapped yet
 				if err != nil {
 					return err
 				}
-				return inquire(cmd.Context(), a, with(act((*client.Client).CancelLegacyDestruction), number), done("canceled"))
+				return callAndPrint(cmd.Context(), a, withArg(withoutResult((*client.Client).CancelLegacyDestruction), number), printDone("canceled"))
 			},
 		},
 	})
 }
 
-// plainWord matches text that a shell and the flag parser take literally.
-var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
+// shellSafePattern matches text that a shell and the flag parser take literally.
+var shellSafePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
 
 // legacyNumber parses the number of an imported master key.
 func legacyNumber(cmd *cobra.Command, text string) (uint32, error) {
 	number, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || number == 0 {
-		return 0, wrongUse(cmd, "MASTER-NUMBER is a number that 'cryptoserve legacy list' shows")
+		return 0, commandUsageError(cmd, "MASTER-NUMBER is a number that 'cryptoserve legacy list' shows")
 	}
 	return uint32(number), nil
 }
@@ -450,11 +450,11 @@ period. It waits for approval if the tenant's settings require that.`,
 			if err != nil {
 				return err
 			}
-			return inquireChange(cmd.Context(), a, withBoth((*client.Client).DestroyLegacyImport, number, reason),
-				done("scheduled for destruction; 'cryptoserve legacy list' shows the date"))
+			return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DestroyLegacyImport, number, reason),
+				printDone("scheduled for destruction; 'cryptoserve legacy list' shows the date"))
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text` (required)")
-	required(cmd, "reason")
-	return a.careful("legacy.destroy", true, asNamed, cmd)
+	markRequired(cmd, "reason")
+	return a.requireConfirmation("legacy.destroy", true, targetFromArg, cmd)
 }

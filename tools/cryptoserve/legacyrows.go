@@ -38,7 +38,7 @@ func legacyRows(ctx context.Context, name string, visit func(legacyRow) error) e
 	}
 	rows := &rowReader{visit: visit}
 	in := bufio.NewReader(text)
-	switch first, err := firstVisible(in); {
+	switch first, err := peekNonSpace(in); {
 	case errors.Is(err, io.EOF):
 		return errors.New("it is empty")
 	case err != nil:
@@ -50,8 +50,8 @@ func legacyRows(ctx context.Context, name string, visit func(legacyRow) error) e
 	}
 }
 
-// firstVisible returns the first character that is no space, without reading it.
-func firstVisible(in *bufio.Reader) (byte, error) {
+// peekNonSpace returns the first character that is no space, without reading it.
+func peekNonSpace(in *bufio.Reader) (byte, error) {
 	for {
 		b, err := in.ReadByte()
 		if err != nil {

@@ -44,7 +44,7 @@ func TestAskFor(t *testing.T) {
 	} {
 		var screen bytes.Buffer
 		a := &app{stdin: strings.NewReader(typed), stderr: &screen}
-		if err := a.askFor(t.Context(), "yes"); !errors.Is(err, want) || !strings.Contains(screen.String(), "type yes") {
+		if err := a.promptForWord(t.Context(), "yes"); !errors.Is(err, want) || !strings.Contains(screen.String(), "type yes") {
 			t.Errorf("%q: %v, shown %q", typed, err, screen.String())
 		}
 	}
@@ -57,7 +57,7 @@ func TestAskFor(t *testing.T) {
 		cancel(stop)
 	}()
 	a := &app{stdin: stdin, stderr: &bytes.Buffer{}}
-	if err := a.askFor(ctx, "yes"); !errors.Is(err, stop) {
+	if err := a.promptForWord(ctx, "yes"); !errors.Is(err, stop) {
 		t.Errorf("interrupted: %v", err)
 	}
 }

@@ -22,7 +22,7 @@ import (
 // setupPath returns the setup.json of the local node. named is the value of --setup, which counts unless it is the
 // default; next come CRYPTOSERVE_SETUP and the data directory in the packaged configuration file.
 func (a *app) setupPath(ctx context.Context, named string) string {
-	if named != "" && named != setupPlace {
+	if named != "" && named != defaultSetupPath {
 		return named
 	}
 	if path := a.getenv("CRYPTOSERVE_SETUP"); path != "" {
@@ -36,9 +36,9 @@ func (a *app) setupPath(ctx context.Context, named string) string {
 		text, err = userfile.Config(text)
 	}
 	if err != nil || yaml.Unmarshal(text, &config) != nil || config.DataDir == "" {
-		return setupPlace
+		return defaultSetupPath
 	}
-	return filepath.Join(config.DataDir, filepath.Base(setupPlace))
+	return filepath.Join(config.DataDir, filepath.Base(defaultSetupPath))
 }
 
 // localFlag adds --setup to a command that otherwise connects to --server.
@@ -57,8 +57,8 @@ func (a *app) localConnection() (connection, error) {
 	return connection{server: access.Server, ca: client.Certificates([]byte(access.Certificate)), local: &access}, nil
 }
 
-// noServer explains why a command without a server could not use the local node either.
-func noServer(local error) error {
+// noServerError explains why a command without a server could not use the local node either.
+func noServerError(local error) error {
 	hint := "add --server https://HOST:8443, or set CRYPTOSERVE_SERVER"
 	if errors.Is(local, fs.ErrPermission) {
 		hint += "; to use the node on this host, run this as root or the service account"
@@ -75,7 +75,7 @@ func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) 
 	if err != nil {
 		return wire.State{}, err
 	}
-	state, err := limited(ctx, a, c, (*client.Client).State)
+	state, err := callWithTimeout(ctx, a, c, (*client.Client).State)
 	if _, unreachable := errors.AsType[*client.ConnectError](err); unreachable && to.local == nil {
 		if local, err := a.localConnection(); err == nil && local.local.Code != "" && credentials.SameCluster(local.server, to.server) {
 			return a.nodeState(ctx, local)
@@ -88,7 +88,7 @@ func (a *app) nodeState(ctx context.Context, to connection) (wire.State, error) 
 // it can; otherwise the file may have been copied from another host, so it uses the node's URL.
 func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*client.Client, error) {
 	config := client.Config{
-		Server: access.Server, CA: []byte(access.Certificate), UserAgent: "cryptoserve/" + version, Timeout: setupWait,
+		Server: access.Server, CA: []byte(access.Certificate), UserAgent: "cryptoserve/" + version, Timeout: setupTimeout,
 	}
 	if access.Code != "" {
 		config.Token = client.StaticToken(access.Code)
@@ -102,9 +102,9 @@ func (a *app) setupClient(ctx context.Context, access *wire.SetupAccess) (*clien
 	return client.New(config)
 }
 
-// awaitOpen waits until the node of a setup.json serves. known says how to reach the open node for as long as the file
+// awaitUnsealed waits until the node of a setup.json serves. known says how to reach the open node for as long as the file
 // does not, because a copied file is never updated; it may be nil.
-func (a *app) awaitOpen(ctx context.Context, setup string, known *wire.SetupAccess) error {
+func (a *app) awaitUnsealed(ctx context.Context, setup string, known *wire.SetupAccess) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	tick := time.NewTicker(200 * time.Millisecond)
@@ -143,7 +143,7 @@ func (a *app) checkServing(ctx context.Context, access *wire.SetupAccess) error 
 	if err != nil {
 		return &hintError{err: err, hint: "check that the node is running, and read its log"}
 	}
-	is := printable(access.Server + " is " + cmp.Or(state.State, "in an unknown state"))
+	is := stripControlChars(access.Server + " is " + cmp.Or(state.State, "in an unknown state"))
 	if state.State != wire.StateOperational && state.State != wire.StateDegraded {
 		return &hintError{err: fmt.Errorf("%w: %s", errNotReady, is), hint: "run 'cryptoserve status' to see why"}
 	}

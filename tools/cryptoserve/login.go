@@ -32,7 +32,7 @@ only you can read. CRYPTOSERVE_HOME names another folder.`,
   cryptoserve login`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if req.Username == "" && (stdin || req.Tenant != "") {
-				return wrongUse(cmd, "--tenant and --password-stdin need --user NAME")
+				return commandUsageError(cmd, "--tenant and --password-stdin need --user NAME")
 			}
 			return a.signIn(cmd.Context(), func(c *client.Client, ctx context.Context) (session wire.SessionResponse, err error) {
 				if req.Username == "" {
@@ -45,8 +45,8 @@ only you can read. CRYPTOSERVE_HOME names another folder.`,
 				if req.Password, err = a.password(ctx, file, false); err != nil {
 					return session, err
 				}
-				session, err = limited(ctx, a, c, with((*client.Client).Login, req))
-				if code(err) == "unauthenticated" {
+				session, err = callWithTimeout(ctx, a, c, withArg((*client.Client).Login, req))
+				if problemCode(err) == "unauthenticated" {
 					err = &hintError{err: err, hint: "check the user's name, --tenant and the password; an administrator can give another one"}
 				}
 				return session, err
@@ -89,8 +89,8 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 	return a.print(shown, table{{"signed in as " + s.User.Name + " until " + s.ExpiresAt}})
 }
 
-// slowerBy is how much longer a program waits that was told to slow down (RFC 8628 section 3.5).
-const slowerBy = 5 * time.Second
+// slowDownIncrement is how much longer a program waits that was told to slow down (RFC 8628 section 3.5).
+const slowDownIncrement = 5 * time.Second
 
 // deviceLogin shows a code and waits until somebody approves it.
 func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionResponse, error) {
@@ -99,11 +99,11 @@ func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionRe
 	if host, err := os.Hostname(); err == nil && len(host) <= 48 {
 		name += " on " + host
 	}
-	d, err := limited(ctx, a, c, with((*client.Client).CreateDevice, wire.DeviceRequest{Client: name}))
+	d, err := callWithTimeout(ctx, a, c, withArg((*client.Client).CreateDevice, wire.DeviceRequest{Client: name}))
 	if err != nil {
 		return none, err
 	}
-	a.note("to sign in, run where you are signed in already: cryptoserve approve-login %s", printable(d.UserCode))
+	a.note("to sign in, run where you are signed in already: cryptoserve approve-login %s", stripControlChars(d.UserCode))
 	interval := time.Duration(max(d.Interval, 0)) * time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(d.ExpiresIn)*time.Second, errors.New("nobody approved the sign-in in time"))
 	defer cancel()
@@ -115,13 +115,13 @@ func (a *app) deviceLogin(ctx context.Context, c *client.Client) (wire.SessionRe
 			timer.Stop()
 			return none, context.Cause(ctx)
 		}
-		s, err := limited(ctx, a, c, with((*client.Client).RedeemDevice, wire.DeviceTokenRequest{DeviceCode: d.DeviceCode}))
+		s, err := callWithTimeout(ctx, a, c, withArg((*client.Client).RedeemDevice, wire.DeviceTokenRequest{DeviceCode: d.DeviceCode}))
 		switch {
 		case err == nil:
 			return s, nil
-		case code(err) == client.CodeDevicePending:
-		case code(err) == client.CodeSlowDown:
-			interval += slowerBy
+		case problemCode(err) == client.CodeDevicePending:
+		case problemCode(err) == client.CodeSlowDown:
+			interval += slowDownIncrement
 		default:
 			return none, err
 		}
@@ -165,7 +165,7 @@ func (a *app) whoamiCommand() *cobra.Command {
 		Use: "whoami", Short: "Show who is signed in and what they may do",
 		Long:    "Show who is signed in, since when and from where, and with --output json what they may do.",
 		Example: "  cryptoserve whoami --output json",
-		RunE: shows(a, (*client.Client).WhoAmI, func(me wire.WhoAmIResponse) table {
+		RunE: printResult(a, (*client.Client).WhoAmI, func(me wire.WhoAmIResponse) table {
 			return table{
 				{"user", me.User.Name}, {"id", me.User.ID}, {"roles", me.User.Roles}, {"tenant", me.Tenant},
 				{"signed in by", me.Session.Provider}, {"from", me.Session.Source}, {"since", me.Session.CreatedAt}, {"until", me.Session.ExpiresAt},
@@ -183,12 +183,12 @@ machine. It tells first what asks and from where. Approve only a login that you 
 yourself; --deny ends one that you did not.`,
 		Example: `  cryptoserve approve-login BCDF-GHJK
   cryptoserve approve-login BCDF-GHJK --deny`,
-		RunE: showsOne(a, func(c *client.Client, ctx context.Context, code string) (wire.Device, error) {
+		RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, code string) (wire.Device, error) {
 			d, err := c.Device(ctx, code)
 			if err != nil {
 				return d, err
 			}
-			a.note("%s asks from %s since %s", printable(cmp.Or(d.Client, "a program")), printable(d.Source), printable(d.CreatedAt))
+			a.note("%s asks from %s since %s", stripControlChars(cmp.Or(d.Client, "a program")), stripControlChars(d.Source), stripControlChars(d.CreatedAt))
 			return c.DecideDevice(ctx, wire.DecideDeviceRequest{UserCode: code, Approve: !deny})
 		}, func(d wire.Device) table {
 			return table{{"code", d.UserCode}, {"program", d.Client}, {"from", d.Source}, {"state", d.State}}
@@ -199,30 +199,30 @@ yourself; --deny ends one that you did not.`,
 }
 
 func (a *app) sessionCommand() *cobra.Command {
-	return group("session", "List and end your sessions", []*cobra.Command{
-		lists(a, &cobra.Command{
+	return groupCommand("session", "List and end your sessions", []*cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List your sessions", Long: ", the newest first. The one in use is marked.", Example: "  cryptoserve session list",
 		}, false, (*client.Client).AllSessions, []any{"ID", "SIGNED IN BY", "FROM", "SINCE", "LAST SEEN", "UNTIL", "CURRENT"}, func(s wire.Session) []any {
 			return []any{s.ID, s.Provider, s.Source, s.CreatedAt, s.LastSeenAt, s.ExpiresAt, s.Current}
 		}),
 		{
 			Use: "end ID", Short: "End one of your sessions", Long: ". Its token can no longer be used.",
-			Example: "  cryptoserve session end 0123456789abcdef", RunE: showsOne(a, act((*client.Client).EndSession), done("ended")),
+			Example: "  cryptoserve session end 0123456789abcdef", RunE: printResultOfArg(a, withoutResult((*client.Client).EndSession), printDone("ended")),
 		},
 	})
 }
 
 func (a *app) passkeyCommand() *cobra.Command {
-	return group("passkey", "List and remove your passkeys", []*cobra.Command{
-		lists(a, &cobra.Command{
+	return groupCommand("passkey", "List and remove your passkeys", []*cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List your passkeys", Long: ", the newest first. New ones are added in the console, in a browser.",
 			Example: "  cryptoserve passkey list",
 		}, false, (*client.Client).AllPasskeys, []any{"ID", "NAME", "WORKS AT", "MADE", "LAST USED"}, func(k wire.Passkey) []any {
 			return []any{k.ID, k.Name, k.Site, k.CreatedAt, k.UsedAt}
 		}),
-		a.careful("passkey.remove", false, asNamed, &cobra.Command{
+		a.requireConfirmation("passkey.remove", false, targetFromArg, &cobra.Command{
 			Use: "remove ID", Short: "Remove one of your passkeys", Long: ", and end the other sessions that were made with it.",
-			Example: "  cryptoserve passkey remove passkey_0123456789abcdef", RunE: showsOne(a, act((*client.Client).RemovePasskey), done("removed")),
+			Example: "  cryptoserve passkey remove passkey_0123456789abcdef", RunE: printResultOfArg(a, withoutResult((*client.Client).RemovePasskey), printDone("removed")),
 		}),
 	})
 }
@@ -238,8 +238,8 @@ Both passwords are asked for on the terminal, or read from files.`,
 		Example: `  cryptoserve passwd
   cryptoserve passwd --current-file old.txt --password-file new.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if !terminal(a.stdin) && (currentFile == "" || newFile == "") {
-				return wrongUse(cmd, "--current-file and --password-file are required without a terminal")
+			if !isTerminal(a.stdin) && (currentFile == "" || newFile == "") {
+				return commandUsageError(cmd, "--current-file and --password-file are required without a terminal")
 			}
 			if currentFile == "" {
 				a.note("the present password first, then the new one")
@@ -251,7 +251,7 @@ Both passwords are asked for on the terminal, or read from files.`,
 			if req.New, err = a.password(cmd.Context(), newFile, true); err != nil {
 				return err
 			}
-			return inquire(cmd.Context(), a, with(act((*client.Client).ChangePassword), req), done("the password is changed"))
+			return callAndPrint(cmd.Context(), a, withArg(withoutResult((*client.Client).ChangePassword), req), printDone("the password is changed"))
 		},
 	}
 	cmd.Flags().StringVar(&currentFile, "current-file", "", "`file` with the present password")

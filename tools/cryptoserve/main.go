@@ -84,7 +84,7 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 	if err == nil {
 		return exitOK
 	}
-	report(stderr, err)
+	printError(stderr, err)
 	return exitCode(err)
 }
 
@@ -142,11 +142,11 @@ func (a *app) root() *cobra.Command {
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title + ":"})
 		for _, cmd := range part.commands {
-			complete(cmd)
+			completeCommand(cmd)
 			cmd.GroupID = part.title
 			root.AddCommand(cmd)
 		}
 	}
-	complete(root)
+	completeCommand(root)
 	return root
 }

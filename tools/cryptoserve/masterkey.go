@@ -43,7 +43,7 @@ Generation numbers that another cluster has used in the same HSM are skipped. A 
 cluster adopts keys that carry no cluster ID only if --generation selects them.`,
 		Example: "  cryptoserve cluster rotate-master-key --rotate-keys\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			keys, err := ask(cmd.Context(), a, with((*client.Client).RotateMasterKey, req))
+			keys, err := call(cmd.Context(), a, withArg((*client.Client).RotateMasterKey, req))
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,7 @@ func (a *app) cancelRotationCommand() *cobra.Command {
 		Long: `Cancel a master key rotation whose new key is not active yet. Nothing is encrypted under
 that key, so no data is lost. The nodes delete the keys that the cluster created for the
 rotation; keys from a vendor utility stay.`,
-		Example: "  cryptoserve cluster cancel-rotation", RunE: shows(a, (*client.Client).CancelRotation, masterKeysView),
+		Example: "  cryptoserve cluster cancel-rotation", RunE: printResult(a, (*client.Client).CancelRotation, masterKeysView),
 	}
 }
 
@@ -92,13 +92,13 @@ Where there are two operators both run this command within a day.`,
 			retire := func(c *client.Client, ctx context.Context, generation string) (wire.MasterKeys, error) {
 				return c.RetireMasterKey(ctx, generation, req)
 			}
-			return inquire(cmd.Context(), a, with(retire, args[0]), masterKeysView)
+			return callAndPrint(cmd.Context(), a, withArg(retire, args[0]), masterKeysView)
 		},
 	}
 	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "even if there are backups that need this key, or may")
 	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete it even if another cluster created it")
 	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire it without deleting anything, also if it is lost")
-	return a.careful("cluster.master-key-retire", true, asNamed, cmd)
+	return a.requireConfirmation("cluster.master-key-retire", true, targetFromArg, cmd)
 }
 
 func (a *app) rotateCACommand() *cobra.Command {
@@ -114,17 +114,17 @@ Do it after 'cryptoserve cluster rotate-master-key' when somebody has kept the t
 node that was removed: it can issue certificates of the CA before.`,
 		Example: "  cryptoserve cluster rotate-ca\n  cryptoserve cluster ca > ca.pem\n  cryptoserve cluster rotate-ca --use",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inquire(cmd.Context(), a, with((*client.Client).RotateCA, req), func(done wire.RotateCAResponse) table {
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).RotateCA, req), func(done wire.RotateCAResponse) table {
 				return table{{done.NextStep}}
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&req.Use, "use", false, "have the nodes use the new CA, which every program trusts by now")
-	return a.careful("cluster.ca-rotate", false, noTarget, cmd)
+	return a.requireConfirmation("cluster.ca-rotate", false, noTarget, cmd)
 }
 
 var (
-	errMasterKeyWaits   = errors.New("the new master key is not active yet")
+	errRotationBlocked  = errors.New("the new master key is not active yet")
 	errRotationCanceled = errors.New("the rotation was canceled")
 )
 
@@ -148,10 +148,10 @@ func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait tim
 		}
 		if keys.NextStep != told {
 			told = keys.NextStep
-			a.note("%s", printable(told))
+			a.note("%s", stripControlChars(told))
 		}
 		if time.Now().After(until) {
-			return keys, &hintError{err: errMasterKeyWaits, hint: "check its progress with 'cryptoserve cluster " +
+			return keys, &hintError{err: errRotationBlocked, hint: "check its progress with 'cryptoserve cluster " +
 				"master-key', or cancel it with 'cryptoserve cluster cancel-rotation'"}
 		}
 		select {
@@ -159,7 +159,7 @@ func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait tim
 			return keys, context.Cause(ctx)
 		case <-time.After(masterKeyPoll):
 		}
-		now, err := ask(ctx, a, (*client.Client).MasterKeys)
+		now, err := call(ctx, a, (*client.Client).MasterKeys)
 		switch {
 		case err == nil:
 			keys = now
@@ -197,7 +197,7 @@ func masterKeysView(keys wire.MasterKeys) table {
 		})
 	}
 	if len(keys.Generations) > 1 {
-		view = append(view, masterNeedsView(keys)...)
+		view = append(view, masterKeyDependentsView(keys)...)
 	}
 	if keys.NextStep != "" {
 		view = append(view, nil, []any{keys.NextStep})
@@ -205,8 +205,8 @@ func masterKeysView(keys wire.MasterKeys) table {
 	return view
 }
 
-// masterNeedsView says what needs the master keys that no new keys are made under.
-func masterNeedsView(keys wire.MasterKeys) table {
+// masterKeyDependentsView says what needs the master keys that no new keys are made under.
+func masterKeyDependentsView(keys wire.MasterKeys) table {
 	view := table{nil, {"GENERATION", "NEEDED BY", "STATE", "COUNT", "ENDS"}}
 	for _, m := range keys.Generations {
 		if m.Protects || m.ActiveAt == "" || m.RetiredAt != "" {

@@ -12,38 +12,38 @@ import (
 
 // bytesOption is a byte string that comes as --NAME TEXT or, for bytes of any kind, as --NAME-file FILE.
 type bytesOption struct {
-	to               *[]byte // the field of the request
-	what, text, file string
+	target                  *[]byte // the field of the request
+	description, text, file string
 
-	doubt string // what of the file's form may not be meant
+	formatWarning string // what of the file's form may not be meant
 }
 
 func (o *bytesOption) register(cmd *cobra.Command, to *[]byte, name, what, more string) {
-	o.to, o.what = to, what
+	o.target, o.description = to, what
 	cmd.Flags().StringVar(&o.text, name, "", what+" as `text`"+more)
 	cmd.Flags().StringVar(&o.file, name+"-file", "", what+" from a `file`")
 }
 
 func (o *bytesOption) read() (err error) {
 	if o.file == "" {
-		*o.to = []byte(o.text)
+		*o.target = []byte(o.text)
 		return nil
 	}
-	*o.to, err = readFile(o.what, o.file, inputBytes)
-	o.doubt = userfile.Doubt(*o.to)
+	*o.target, err = readFile(o.description, o.file, inputBytes)
+	o.formatWarning = userfile.Doubt(*o.target)
 	return err
 }
 
 // explain adds to a failed decryption what the form of the file says: a line break that echo adds counts like any byte.
 func (o *bytesOption) explain(err error) error {
-	if o.doubt == "" || code(err) != "decrypt-failed" {
+	if o.formatWarning == "" || problemCode(err) != "decrypt-failed" {
 		return err
 	}
-	return &hintError{err: err, hint: fmt.Sprintf("%s %s, which counts as part of the %s: was it so for encrypt, too?", o.file, o.doubt, o.what)}
+	return &hintError{err: err, hint: fmt.Sprintf("%s %s, which counts as part of the %s: was it so for encrypt, too?", o.file, o.formatWarning, o.description)}
 }
 
-// fill reads the options of a request, and its input as a.input does.
-func (a *app) fill(ctx context.Context, args []string, input *[]byte, options ...*bytesOption) (err error) {
+// readRequestInput reads the options of a request, and its input as a.input does.
+func (a *app) readRequestInput(ctx context.Context, args []string, input *[]byte, options ...*bytesOption) (err error) {
 	for _, o := range options {
 		if err := o.read(); err != nil {
 			return err
@@ -73,7 +73,7 @@ func (o *resultOption) registerOut(cmd *cobra.Command) {
 // check finds what is wrong with the options before anything is read or sent.
 func (o *resultOption) check(a *app, cmd *cobra.Command) error {
 	if o.raw && a.output == outputJSON {
-		return wrongUse(cmd, "--raw and --output json cannot be used together")
+		return commandUsageError(cmd, "--raw and --output json cannot be used together")
 	}
 	return nil
 }

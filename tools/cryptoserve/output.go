@@ -77,7 +77,7 @@ func followLinks(name string) (place string, linked bool, err error) {
 		}
 		name = filepath.Join(folder, filepath.Base(name))
 		to, err := os.Readlink(name)
-		if err != nil || openFiles.MatchString(name) {
+		if err != nil || procFDPattern.MatchString(name) {
 			return name, linked, nil // it is no link
 		}
 		if !filepath.IsAbs(to) {
@@ -88,12 +88,12 @@ func followLinks(name string) (place string, linked bool, err error) {
 	return "", false, errors.New("there are too many links")
 }
 
-// openFiles matches the names of files that a process has open.
-var openFiles = regexp.MustCompile(`^(/proc/[0-9]+/fd|/dev/fd)/([0-9]+)$`)
+// procFDPattern matches the names of files that a process has open.
+var procFDPattern = regexp.MustCompile(`^(/proc/[0-9]+/fd|/dev/fd)/([0-9]+)$`)
 
 // descriptor returns the number of a file that this process has open, which /dev/stdout leads to; -1 for any other name.
 func descriptor(place string) int {
-	m := openFiles.FindStringSubmatch(place)
+	m := procFDPattern.FindStringSubmatch(place)
 	if m == nil || strings.HasPrefix(m[1], "/proc") && m[1] != fmt.Sprintf("/proc/%d/fd", os.Getpid()) {
 		return -1
 	}
@@ -118,8 +118,8 @@ func (a *app) openDescriptor(number int) (sink, error) {
 	return &streamSink{out: f, file: f}, nil
 }
 
-// readerWait is how long a pipe may have nobody who reads from it.
-const readerWait = 10 * time.Second
+// pipeReaderTimeout is how long a pipe may have nobody who reads from it.
+const pipeReaderTimeout = 10 * time.Second
 
 // openDevice opens what is no regular file.
 func openDevice(name string) (sink, error) {
@@ -132,7 +132,7 @@ func openDevice(name string) (sink, error) {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0) // #nosec G304 -- the user names it
 		done <- result{f, err}
 	}()
-	timer := time.NewTimer(readerWait)
+	timer := time.NewTimer(pipeReaderTimeout)
 	defer timer.Stop()
 	select {
 	case r := <-done:
@@ -145,22 +145,22 @@ func openDevice(name string) (sink, error) {
 	}
 }
 
-// heldBytes is how much of a result is held back until it is whole, on its way to a stream.
-const heldBytes = 8 << 20
+// maxBufferedBytes is how much of a result is held back until it is whole, on its way to a stream.
+const maxBufferedBytes = 8 << 20
 
 // streamSink hands a result to a stream: in one piece at Commit, or as it comes once there is too much to hold.
 type streamSink struct {
-	out   io.Writer
-	file  *os.File // what to close in the end, if anything
-	data  []byte
-	began bool // something of it can be seen
+	out     io.Writer
+	file    *os.File // what to close in the end, if anything
+	data    []byte
+	started bool // something of it can be seen
 }
 
-// errNobodyReads is the end of a program that read from a pipe, such as head. It wants no message.
-var errNobodyReads = errors.New("the reader of the output has gone")
+// errBrokenPipe is the end of a program that read from a pipe, such as head. It wants no message.
+var errBrokenPipe = errors.New("the reader of the output has gone")
 
 func (s *streamSink) Write(p []byte) (int, error) {
-	if !s.began && len(s.data)+len(p) <= heldBytes {
+	if !s.started && len(s.data)+len(p) <= maxBufferedBytes {
 		s.data = append(s.data, p...)
 		return len(p), nil
 	}
@@ -173,16 +173,16 @@ func (s *streamSink) Write(p []byte) (int, error) {
 func (s *streamSink) write(p []byte) (int, error) {
 	n, err := s.out.Write(p)
 	if errors.Is(err, syscall.EPIPE) {
-		err = errNobodyReads
+		err = errBrokenPipe
 	}
 	return n, err
 }
 
 func (s *streamSink) flush() error {
-	if len(s.data) == 0 && s.began {
+	if len(s.data) == 0 && s.started {
 		return nil
 	}
-	s.began = true
+	s.started = true
 	_, err := s.write(s.data)
 	clear(s.data)
 	s.data = nil

@@ -22,7 +22,7 @@ const passwordHelp = `The password is asked for on the terminal without showing 
 is never an argument, for those can be seen by other users.`
 
 func (a *app) passwordCommand() *cobra.Command {
-	return group("password", "Hash and verify passwords", []*cobra.Command{a.passwordHashCommand(), a.passwordVerifyCommand()})
+	return groupCommand("password", "Hash and verify passwords", []*cobra.Command{a.passwordHashCommand(), a.passwordVerifyCommand()})
 }
 
 func (a *app) passwordHashCommand() *cobra.Command {
@@ -45,7 +45,7 @@ func (a *app) passwordHashCommand() *cobra.Command {
 			if req.Password, err = a.password(cmd.Context(), file, true); err != nil {
 				return err
 			}
-			answer, err := ask(cmd.Context(), a, with((*client.Client).HashPassword, req))
+			answer, err := call(cmd.Context(), a, withArg((*client.Client).HashPassword, req))
 			if err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ func (a *app) passwordHashCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&req.Algorithm, "algorithm", "", "`name`: Argon2id, scrypt, PBKDF2-SHA256 or PBKDF2-SHA512 (default: the node's)")
-	cmd.Flags().StringVar(&file, "password-file", "", aboutNewFile)
+	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
 	o.registerOut(cmd)
 	return cmd
 }
@@ -70,7 +70,7 @@ only when it is, and 1 when it is not.
 		Example: "  cryptoserve password verify stored",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" {
-				return wrongUse(cmd, "the stored string is read from a file: standard input is for the password")
+				return commandUsageError(cmd, "the stored string is read from a file: standard input is for the password")
 			}
 			stored, err := readWord("stored string", args[0], passwordBytes)
 			if err != nil {
@@ -80,7 +80,7 @@ only when it is, and 1 when it is not.
 			if err != nil {
 				return err
 			}
-			answer, err := ask(cmd.Context(), a, with((*client.Client).VerifyPassword, wire.PasswordVerifyRequest{Password: password, Hash: stored}))
+			answer, err := call(cmd.Context(), a, withArg((*client.Client).VerifyPassword, wire.PasswordVerifyRequest{Password: password, Hash: stored}))
 			if err != nil {
 				return err
 			}
@@ -88,23 +88,23 @@ only when it is, and 1 when it is not.
 			if answer.Valid && answer.NeedsRehash {
 				a.note("the stored string is of an older kind: hash the password again with 'cryptoserve password hash'")
 			}
-			return a.judge(answer, answer.Valid, table{{fmt.Sprintf("valid (%s)", answer.Algorithm)}}, "password",
+			return a.printVerdict(answer, answer.Valid, table{{fmt.Sprintf("valid (%s)", answer.Algorithm)}}, "password",
 				"try again, or check that the stored string is the right one")
 		},
 	}
-	cmd.Flags().StringVar(&file, "password-file", "", aboutNewFile)
+	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
 	return cmd
 }
 
 // password asks a person, or reads a file or standard input.
 func (a *app) password(ctx context.Context, file string, repeat bool) (string, error) {
-	if (file == "" || isStdin(file)) && terminal(a.stdin) {
+	if (file == "" || isStdin(file)) && isTerminal(a.stdin) {
 		return a.promptPassword(ctx, repeat)
 	}
 	if file == "" {
 		file = "-"
 	}
-	password, err := a.secretText(ctx, file, passwordBytes)
+	password, err := a.readSecret(ctx, file, passwordBytes)
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
@@ -127,9 +127,9 @@ func (a *app) newPassword(ctx context.Context, file string) (string, error) {
 // isStdin reports whether a file argument names standard input.
 func isStdin(file string) bool { return file == "-" || file == "/dev/stdin" || file == "/dev/tty" }
 
-// secretText reads a password or another secret that is text, without the line breaks after it.
-func (a *app) secretText(ctx context.Context, file string, limit int) ([]byte, error) {
-	if isStdin(file) && terminal(a.stdin) {
+// readSecret reads a password or another secret that is text, without the line breaks after it.
+func (a *app) readSecret(ctx context.Context, file string, limit int) ([]byte, error) {
+	if isStdin(file) && isTerminal(a.stdin) {
 		text, err := a.prompt(ctx, "Secret: ")
 		return []byte(text), err
 	}

@@ -24,13 +24,13 @@ func (p *period) read(cmd *cobra.Command) (from, to time.Time, err error) {
 			at, wrong = time.Parse(time.DateOnly, text)
 		}
 		if wrong != nil {
-			err = wrongUse(cmd, "--%s: %q is no time such as 2026-12-24 or 2026-12-24T18:00:00Z", name, text)
+			err = commandUsageError(cmd, "--%s: %q is no time such as 2026-12-24 or 2026-12-24T18:00:00Z", name, text)
 		}
 		return at
 	}
 	from, to = read("from", p.from), read("to", p.to)
 	if err == nil && !to.IsZero() && !from.Before(to) {
-		err = wrongUse(cmd, "--to has to be later than --from")
+		err = commandUsageError(cmd, "--to has to be later than --from")
 	}
 	return from, to, err
 }

@@ -18,13 +18,13 @@ func (a *app) policyCommand() *cobra.Command {
 	line := func(p wire.Policy) []any {
 		return []any{p.Name, p.Enforcement, p.Enabled, allOr(p.Contexts), allOr(p.Operations), p.Description}
 	}
-	return group("policy", "Make, test and manage rules that operations must meet", []*cobra.Command{
+	return groupCommand("policy", "Make, test and manage rules that operations must meet", []*cobra.Command{
 		a.policyCreateCommand(),
-		lists(a, &cobra.Command{Use: "list", Short: "List the policies", Example: "  cryptoserve policy list"},
+		configureList(a, &cobra.Command{Use: "list", Short: "List the policies", Example: "  cryptoserve policy list"},
 			true, (*client.Client).AllPolicies, head, line),
 		{
 			Use: "show NAME", Short: "Show a policy", Long: " with its expression.", Example: "  cryptoserve policy show strong",
-			RunE: showsOne(a, (*client.Client).Policy, policyView),
+			RunE: printResultOfArg(a, (*client.Client).Policy, policyView),
 		},
 		a.policyChangeCommand(),
 		a.deleteCommand("policy", "Delete a policy", ".\nFrom then on nothing has to meet it.", (*client.Client).DeletePolicy),
@@ -32,7 +32,7 @@ func (a *app) policyCommand() *cobra.Command {
 		a.policyReplayCommand(),
 		{
 			Use: "defaults", Short: "List policies to begin with; none is in force until it is created", Example: "  cryptoserve policy defaults",
-			RunE: shows(a, (*client.Client).PolicyDefaults, func(list []wire.Policy) table {
+			RunE: printResult(a, (*client.Client).PolicyDefaults, func(list []wire.Policy) table {
 				view := table{head}
 				for _, p := range list {
 					view = append(view, line(p))
@@ -70,9 +70,9 @@ func (o *policyOptions) register(cmd *cobra.Command) {
 	flags.BoolVar(&o.disabled, "disabled", false, "save it without putting it in force")
 }
 
-// over returns a policy with what the options name in place of what it has.
-func (o *policyOptions) over(cmd *cobra.Command, p *wire.Policy) wire.PolicySpec {
-	refill(cmd, func() {
+// applyTo returns a policy with what the options name in place of what it has.
+func (o *policyOptions) applyTo(cmd *cobra.Command, p *wire.Policy) wire.PolicySpec {
+	resetUnsetFlags(cmd, func() {
 		o.PolicySpec = wire.PolicySpec{
 			Description: p.Description, Expression: p.Expression, Message: p.Message, Enforcement: p.Enforcement,
 			Contexts: p.Contexts, Operations: p.Operations,
@@ -98,9 +98,9 @@ data.size and now; it is checked before it is saved. --default takes one of
   cryptoserve policy create office-hours --enforcement warn --expression 'now.getHours() < 20'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from == "" && o.Expression == "" {
-				return wrongUse(cmd, "--expression CEL is required")
+				return commandUsageError(cmd, "--expression CEL is required")
 			}
-			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Policy, error) {
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Policy, error) {
 				base := wire.Policy{Enforcement: "enforce", Enabled: true}
 				if from != "" {
 					var err error
@@ -108,7 +108,7 @@ data.size and now; it is checked before it is saved. --default takes one of
 						return base, err
 					}
 				}
-				return c.CreatePolicy(ctx, wire.CreatePolicyRequest{Name: args[0], PolicySpec: o.over(cmd, &base)})
+				return c.CreatePolicy(ctx, wire.CreatePolicyRequest{Name: args[0], PolicySpec: o.applyTo(cmd, &base)})
 			}, policyView)
 		},
 	}
@@ -138,12 +138,12 @@ func (a *app) policyChangeCommand() *cobra.Command {
 		Example: `  cryptoserve policy change strong --enforcement warn
   cryptoserve policy change strong --disabled`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Policy, error) {
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Policy, error) {
 				now, err := c.Policy(ctx, args[0])
 				if err != nil {
 					return now, err
 				}
-				changed, err := c.ChangePolicy(ctx, args[0], o.over(cmd, &now))
+				changed, err := c.ChangePolicy(ctx, args[0], o.applyTo(cmd, &now))
 				a.warn(changed.Warnings)
 				return changed, err
 			}, policyView)
@@ -163,7 +163,7 @@ The exit code is 0 when the operation would be allowed and 3 when it would not.`
 		Example: `  cryptoserve policy test --context user-pii --operation crypto.encrypt --bytes 1000
   cryptoserve policy test --context user-pii --operation crypto.encrypt --expression 'data.size < 100'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			answer, err := ask(cmd.Context(), a, with((*client.Client).TestPolicy, req))
+			answer, err := call(cmd.Context(), a, withArg((*client.Client).TestPolicy, req))
 			if err != nil {
 				return err
 			}
@@ -180,7 +180,7 @@ The exit code is 0 when the operation would be allowed and 3 when it would not.`
 	flags.StringVar(&req.Algorithm, "algorithm", "", "`name` of an algorithm instead of the context's own")
 	flags.StringVar(&req.Expression, "expression", "", "a rule in `CEL` to try that is not saved")
 	flags.IntVar(&req.Bytes, "bytes", 0, "`size` of the data")
-	required(cmd, "context", "operation")
+	markRequired(cmd, "context", "operation")
 	return cmd
 }
 
@@ -188,7 +188,7 @@ The exit code is 0 when the operation would be allowed and 3 when it would not.`
 var errDenied = errors.New("the operation would be refused")
 
 func verdictView(v wire.PolicyTestResponse) table {
-	view := table{{"allowed", v.Allowed}, {"algorithm", v.Algorithm}}.given("reason", v.Reason)
+	view := table{{"allowed", v.Allowed}, {"algorithm", v.Algorithm}}.addIfSet("reason", v.Reason)
 	for _, d := range v.Decisions {
 		said := "met"
 		if !d.Met {
@@ -199,5 +199,5 @@ func verdictView(v wire.PolicyTestResponse) table {
 		}
 		view = append(view, []any{"policy " + d.Policy, fmt.Sprintf("%s, %s", d.Enforcement, said)})
 	}
-	return view.each("warning", v.Warnings)
+	return view.addAll("warning", v.Warnings)
 }

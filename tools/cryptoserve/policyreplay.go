@@ -19,7 +19,7 @@ import (
 const policyFileBytes = 64 << 10
 
 func (a *app) policyReplayCommand() *cobra.Command {
-	since, within := timeAgo(7*24*time.Hour), time.Minute
+	since, within := lookback(7*24*time.Hour), time.Minute
 	cmd := &cobra.Command{
 		Use: "replay FILE", Short: "Tell which past calls a policy would have refused",
 		Long: `. It tries a
@@ -41,7 +41,7 @@ The exit code is 0 when all calls would pass and 3 when not.`,
 			if err != nil {
 				return err
 			}
-			req.From = since.ago()
+			req.From = since.since()
 			c, err := a.client()
 			if err != nil {
 				return err
@@ -49,7 +49,7 @@ The exit code is 0 when all calls would pass and 3 when not.`,
 			all := wire.PolicyReplayResponse{Unmet: []wire.UnmetCalls{}, Lacking: []wire.MissingInput{}, Missing: []wire.AuditMissing{}}
 			var failed error
 			for began := time.Now(); ; {
-				part, err := limited(cmd.Context(), a, c, with((*client.Client).ReplayPolicy, *req))
+				part, err := callWithTimeout(cmd.Context(), a, c, withArg((*client.Client).ReplayPolicy, *req))
 				if err != nil && req.After == "" {
 					return err
 				}
@@ -63,7 +63,7 @@ The exit code is 0 when all calls would pass and 3 when not.`,
 			}
 			err = a.printReplay(&all)
 			if err != nil && failed != nil {
-				a.note("it looked no further: %s", printable(failed.Error()))
+				a.note("it looked no further: %s", stripControlChars(failed.Error()))
 			}
 			return cmp.Or(err, failed)
 		},
@@ -86,8 +86,8 @@ func proposedPolicy(text []byte) (*wire.PolicyReplayRequest, error) {
 	return &wire.PolicyReplayRequest{Name: p.Name, Expression: p.Expression, Contexts: p.Contexts, Operations: p.Operations}, nil
 }
 
-// errUnmet is the outcome of a replay that found calls refused.
-var errUnmet = errors.New("some of these calls would have been refused")
+// errReplayDenied is the outcome of a replay that found calls refused.
+var errReplayDenied = errors.New("some of these calls would have been refused")
 
 func (a *app) printReplay(all *wire.PolicyReplayResponse) error {
 	view := table{{"WHO", "OPERATION", "CONTEXT", "CALLS", "FIRST", "LAST", "ID"}}
@@ -97,7 +97,7 @@ func (a *app) printReplay(all *wire.PolicyReplayResponse) error {
 		calls += u.Calls
 		if u.Error != "" && !failed[u.Error] {
 			failed[u.Error] = true
-			a.note("%s, which counts as refused", printable(u.Error))
+			a.note("%s, which counts as refused", stripControlChars(u.Error))
 		}
 	}
 	if err := a.print(all, view); err != nil {
@@ -112,14 +112,14 @@ func (a *app) printReplay(all *wire.PolicyReplayResponse) error {
 		for _, l := range all.Lacking {
 			lacking = append(lacking, fmt.Sprintf("%s of %d", l.Input, l.Calls))
 		}
-		a.note("%d more cannot be judged, since nothing has what the policy reads of them any more: %s", all.Unjudged, printable(strings.Join(lacking, ", ")))
+		a.note("%d more cannot be judged, since nothing has what the policy reads of them any more: %s", all.Unjudged, stripControlChars(strings.Join(lacking, ", ")))
 	}
-	a.noteMissing(all.Missing)
+	a.warnMissingNodes(all.Missing)
 	if all.Next != "" {
-		a.note("looked back to %s; a longer --within looks further", printable(all.SearchedTo))
+		a.note("looked back to %s; a longer --within looks further", stripControlChars(all.SearchedTo))
 	}
 	if calls > 0 {
-		return &hintError{err: errUnmet, hint: "the table shows whose they are; 'cryptoserve audit search --subject ID' shows them one by one"}
+		return &hintError{err: errReplayDenied, hint: "the table shows whose they are; 'cryptoserve audit search --subject ID' shows them one by one"}
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (a *app) interview(ctx context.Context, questions []interview.Question, che
 	lines := bufio.NewReader(a.stdin)
 	for open := questions; ; {
 		for _, q := range open {
-			text, err := a.answer(ctx, lines, &q)
+			text, err := a.promptAnswer(ctx, lines, &q)
 			if err != nil {
 				return in, err
 			}
@@ -34,13 +34,13 @@ func (a *app) interview(ctx context.Context, questions []interview.Question, che
 			return in, err
 		}
 		for _, f := range refused.Fields {
-			a.note("%s: %s", printable(f.Field), printable(f.Detail))
+			a.note("%s: %s", stripControlChars(f.Field), stripControlChars(f.Detail))
 		}
 	}
 }
 
-// answer asks one question until there is an answer. An interrupt ends it.
-func (a *app) answer(ctx context.Context, lines *bufio.Reader, q *interview.Question) (string, error) {
+// promptAnswer asks one question until there is an answer. An interrupt ends it.
+func (a *app) promptAnswer(ctx context.Context, lines *bufio.Reader, q *interview.Question) (string, error) {
 	for {
 		_, _ = fmt.Fprintf(a.stderr, "%s. %s\n  [%s] ", q.Name, q.Consequence, q.Default) // who does not see it can type all the same
 		type read struct {

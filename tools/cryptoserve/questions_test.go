@@ -61,7 +61,7 @@ func TestInterview(t *testing.T) {
 	if err := os.WriteFile(file, []byte(shown), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if again, err := readAnswers(t.Context(), file); err != nil || !reflect.DeepEqual(again, in) {
+	if again, err := readSetupInput(t.Context(), file); err != nil || !reflect.DeepEqual(again, in) {
 		t.Errorf("the record has the answers as %+v, %v\n%s", again, err, &record)
 	}
 

@@ -35,9 +35,9 @@ If a line cannot be rewrapped, nothing is written and the exit code is 1. With
   cryptoserve rewrap --context user-pii letter.enc -o letter.enc`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.output == outputJSON {
-				return wrongUse(cmd, "rewrap has no --output json: its result is ciphertexts")
+				return commandUsageError(cmd, "rewrap has no --output json: its result is ciphertexts")
 			}
-			r := &rewrapping{app: a, context: o.context, keep: keep}
+			r := &rewrapJob{app: a, context: o.context, keep: keep}
 			var err error
 			if r.client, err = a.client(); err != nil {
 				return err
@@ -55,8 +55,8 @@ If a line cannot be rewrapped, nothing is written and the exit code is 1. With
 	return cmd
 }
 
-// rewrapping is one run of rewrap.
-type rewrapping struct {
+// rewrapJob is one run of rewrap.
+type rewrapJob struct {
 	app     *app
 	client  *client.Client
 	context string
@@ -64,14 +64,14 @@ type rewrapping struct {
 	keep    bool
 
 	out    sink
-	count  tally
+	count  batchCounts
 	failed []string // what to tell about the first failures
 }
 
-// shownFailures is how many failed lines are named.
-const shownFailures = 10
+// maxReportedFailures is how many failed lines are named.
+const maxReportedFailures = 10
 
-func (r *rewrapping) run(ctx context.Context, o *batchOptions, args []string) error {
+func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) error {
 	a := r.app
 	out, err := a.openSink(o.out)
 	if err != nil {
@@ -84,7 +84,7 @@ func (r *rewrapping) run(ctx context.Context, o *batchOptions, args []string) er
 			return err
 		}
 	}
-	err = a.lines(ctx, args, a.newMeter(o.quiet, "rewrapping", -1), func(first int, group [][]byte) error { return r.group(ctx, first, group) })
+	err = a.forEachBatch(ctx, args, a.newProgressBar(o.quiet, "rewrapping", -1), func(first int, group [][]byte) error { return r.group(ctx, first, group) })
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (r *rewrapping) run(ctx context.Context, o *batchOptions, args []string) er
 }
 
 // frame rewraps a file that is one binary frame, and reports whether it was one.
-func (r *rewrapping) frame(ctx context.Context, name string) (bool, error) {
+func (r *rewrapJob) frame(ctx context.Context, name string) (bool, error) {
 	f, err := userfile.Open(ctx, name)
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", name, err)
@@ -125,25 +125,25 @@ func (r *rewrapping) frame(ctx context.Context, name string) (bool, error) {
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return false, fmt.Errorf("read %s: %w", name, withoutPath(err))
 	}
-	if !binary(head[:n]) {
+	if !isBinaryCiphertext(head[:n]) {
 		return false, nil
 	}
 	rest, err := userfile.ReadAll(ctx, f, requestBytes)
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", name, err)
 	}
-	answer, err := limited(ctx, r.app, r.client, with((*client.Client).Rewrap, wire.RewrapRequest{
+	answer, err := callWithTimeout(ctx, r.app, r.client, withArg((*client.Client).Rewrap, wire.RewrapRequest{
 		Ciphertext: append(head[:n:n], rest...), Context: r.context, AssociatedData: r.aad,
 	}))
 	if err != nil {
 		return false, err
 	}
 	r.app.warn(answer.Warnings)
-	return true, r.app.show(r.out, answer, writing(answer.Ciphertext))
+	return true, r.app.show(r.out, answer, bytesWriter(answer.Ciphertext))
 }
 
 // group rewraps some lines and writes what becomes of them. Empty lines stay.
-func (r *rewrapping) group(ctx context.Context, first int, group [][]byte) error {
+func (r *rewrapJob) group(ctx context.Context, first int, group [][]byte) error {
 	req := wire.BatchDecryptRequest{Context: r.context}
 	bad := map[int]string{}
 	for i, line := range group {
@@ -161,7 +161,7 @@ func (r *rewrapping) group(ctx context.Context, first int, group [][]byte) error
 	var answer wire.BatchEncryptResponse
 	if len(req.Items) > 0 {
 		var err error
-		if answer, err = limited(ctx, r.app, r.client, with((*client.Client).RewrapBatch, req)); err != nil {
+		if answer, err = callWithTimeout(ctx, r.app, r.client, withArg((*client.Client).RewrapBatch, req)); err != nil {
 			return fmt.Errorf("lines from %d: %w", first, err)
 		}
 		r.app.warn(answer.Warnings)
@@ -176,7 +176,7 @@ func (r *rewrapping) group(ctx context.Context, first int, group [][]byte) error
 			result := answer.Results[next]
 			next++
 			if result.Error != nil {
-				r.fail(first+i, fmt.Sprintf("%s (%s)", printable(result.Error.Detail), printable(result.Error.Code)))
+				r.fail(first+i, fmt.Sprintf("%s (%s)", stripControlChars(result.Error.Detail), stripControlChars(result.Error.Code)))
 				break
 			}
 			r.count.succeeded++
@@ -189,9 +189,9 @@ func (r *rewrapping) group(ctx context.Context, first int, group [][]byte) error
 	return nil
 }
 
-func (r *rewrapping) fail(number int, why string) {
+func (r *rewrapJob) fail(number int, why string) {
 	r.count.failed++
-	if len(r.failed) < shownFailures {
+	if len(r.failed) < maxReportedFailures {
 		r.failed = append(r.failed, fmt.Sprintf("line %d: %s", number, why))
 	}
 }

@@ -24,22 +24,22 @@ unseal' on its machine, also after a restart. It needs no approval.`,
   cryptoserve seal --all --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all && len(args) > 0 {
-				return wrongUse(cmd, "name a node or use --all, not both")
+				return commandUsageError(cmd, "name a node or use --all, not both")
 			}
 			act, target, named := "node.seal", noTarget, strings.Join(args, "")
 			switch {
 			case all:
 				act = "cluster.seal"
 			case named != "":
-				target = foundBy(memberID)
+				target = targetByLookup(memberID)
 			}
-			if err := a.heed(cmd, act, true, target, args); err != nil {
+			if err := a.confirmOperation(cmd, act, true, target, args); err != nil {
 				return err
 			}
 			seal := func(c *client.Client, ctx context.Context, id string) ([]wire.SealedNode, error) {
 				return c.Seal(ctx, wire.SealRequest{Node: id, All: all})
 			}
-			nodes, err := ask(cmd.Context(), a, with(byID(memberID, seal), named))
+			nodes, err := call(cmd.Context(), a, withArg(byID(memberID, seal), named))
 			if err != nil {
 				return err
 			}
@@ -59,7 +59,7 @@ unseal' on its machine, also after a restart. It needs no approval.`,
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "every node of the cluster")
 	cmd.Flags().Bool("yes", false, "do not ask")
-	cmd.Annotations = map[string]string{takes: "node.seal cluster.seal"}
+	cmd.Annotations = map[string]string{operationAnnotation: "node.seal cluster.seal"}
 	return cmd
 }
 
@@ -84,7 +84,7 @@ wrong ones in a row, and then locks.`,
 			switch {
 			case access.Code == "":
 				a.note("this node is not sealed")
-				return a.awaitOpen(cmd.Context(), setup, nil)
+				return a.awaitUnsealed(cmd.Context(), setup, nil)
 			case access.State != wire.StateSealed:
 				return &hintError{err: errors.New("this node has not been set up, so it has no token to open"), hint: "run 'cryptoserve init'"}
 			}
@@ -105,15 +105,15 @@ wrong ones in a row, and then locks.`,
 				return err
 			}
 			if err := c.Unseal(cmd.Context(), req); err != nil {
-				if code(err) == "forbidden" {
+				if problemCode(err) == "forbidden" {
 					err = &hintError{err: err, hint: "make sure that this is the right PIN before you try again"}
 				}
 				return err
 			}
-			return a.awaitOpen(cmd.Context(), setup, nil)
+			return a.awaitUnsealed(cmd.Context(), setup, nil)
 		},
 	}
-	cmd.Flags().StringVar(&setup, "setup", setupPlace, "`file` in which the node shows its setup code")
+	cmd.Flags().StringVar(&setup, "setup", defaultSetupPath, "`file` in which the node shows its setup code")
 	cmd.Flags().StringVar(&file, "pin-file", "", "`file` with the PIN, - for standard input")
 	return cmd
 }

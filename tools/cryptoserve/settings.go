@@ -14,11 +14,11 @@ import (
 )
 
 func (a *app) settingsCommand() *cobra.Command {
-	return group("settings", "Show and change the limits and approvals of a tenant", []*cobra.Command{
+	return groupCommand("settings", "Show and change the limits and approvals of a tenant", []*cobra.Command{
 		{
 			Use: "show", Short: "Show the limits and approvals of the tenant",
 			Long:    ". With --output json it is what\n'cryptoserve settings set' takes.",
-			Example: "  cryptoserve settings show --output json > settings.json", RunE: shows(a, (*client.Client).Settings, settingsView),
+			Example: "  cryptoserve settings show --output json > settings.json", RunE: printResult(a, (*client.Client).Settings, settingsView),
 		},
 		a.settingsSetCommand(),
 	})
@@ -70,35 +70,35 @@ which settings the change is based on: if somebody changed them since, it is ref
 					hint: "begin with what 'cryptoserve settings show --output json' gives",
 				}
 			}
-			return inquireChange(cmd.Context(), a, with((*client.Client).ChangeSettings, req), settingsView)
+			return callWithApproval(cmd.Context(), a, withArg((*client.Client).ChangeSettings, req), settingsView)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text`, for those who must approve it")
-	return a.careful("settings.change", false, noTarget, cmd)
+	return a.requireConfirmation("settings.change", false, noTarget, cmd)
 }
 
 func (a *app) approvalCommand() *cobra.Command {
-	return group("approval", "Decide on acts that need more than one person", []*cobra.Command{
-		lists(a, &cobra.Command{
+	return groupCommand("approval", "Decide on acts that need more than one person", []*cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List the acts that wait for approval, and what became of others", Example: "  cryptoserve approval list",
 		}, false, (*client.Client).AllApprovals, []any{"ID", "ACT", "RESOURCE", "STATE", "APPROVED", "WANTED BY", "EXPIRES", "REASON"}, func(p wire.Approval) []any {
-			return []any{p.ID, p.Act, p.Resource, p.State, given(p), p.Requester, p.ExpiresAt, p.Reason}
+			return []any{p.ID, p.Act, p.Resource, p.State, approvalCountText(p), p.Requester, p.ExpiresAt, p.Reason}
 		}),
 		{
 			Use: "show ID", Short: "Show one act that waits for approval", Long: ", or what became of it.",
-			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: showsOne(a, (*client.Client).Approval, approvalView),
+			Example: "  cryptoserve approval show approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Approval, approvalView),
 		},
 		a.approvalDecideCommand("approve", "Approve", true),
 		a.approvalDecideCommand("reject", "Reject", false),
 		{
 			Use: "cancel ID", Short: "Withdraw a request of your own", Long: " that waits for approval.",
-			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: showsOne(a, (*client.Client).CancelApproval, approvalView),
+			Example: "  cryptoserve approval cancel approval_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).CancelApproval, approvalView),
 		},
 	})
 }
 
-// given says how many approvals of how many there are.
-func given(p wire.Approval) string {
+// approvalCountText says how many approvals of how many there are.
+func approvalCountText(p wire.Approval) string {
 	n := 0
 	for _, d := range p.Decisions {
 		if d.Approve {
@@ -110,9 +110,9 @@ func given(p wire.Approval) string {
 
 func approvalView(p wire.Approval) table {
 	view := table{
-		{"id", p.ID}, {"act", p.Act}, {"resource", p.Resource}, {"state", p.State}, {"approved", given(p)},
+		{"id", p.ID}, {"act", p.Act}, {"resource", p.Resource}, {"state", p.State}, {"approved", approvalCountText(p)},
 		{"wanted by", p.Requester}, {"reason", p.Reason}, {"expires", p.ExpiresAt},
-	}.each("it", p.Details)
+	}.addAll("it", p.Details)
 	for _, d := range p.Decisions {
 		said := "rejected by"
 		if d.Approve {
@@ -129,7 +129,7 @@ func (a *app) approvalDecideCommand(name, act string, approve bool) *cobra.Comma
 		Use: name + " ID", Short: act + " an act that somebody else wants",
 		Long:    ". The approval that completes a request carries\nthe act out; one rejection ends it.",
 		Example: "  cryptoserve approval " + name + " approval_0123456789abcdef --reason 'agreed on Monday'",
-		RunE: showsOne(a, func(c *client.Client, ctx context.Context, id string) (wire.Approval, error) {
+		RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, id string) (wire.Approval, error) {
 			return c.Decide(ctx, id, approve, reason)
 		}, approvalView),
 	}

@@ -33,8 +33,8 @@ const (
 	secretMode = 0o600
 	// probeBytes is more than any part needs.
 	probeBytes = 8 << 10
-	// mostShares bounds the probe. The node rejects larger ceremonies.
-	mostShares = 255
+	// maxShares bounds the probe. The node rejects larger ceremonies.
+	maxShares = 255
 )
 
 // openRecordDir verifies that every file for these answers can be created in dir, by writing and removing placeholders.
@@ -46,9 +46,9 @@ func (a *app) openRecordDir(dir string, in *wire.FirstRun) (*recordDir, error) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Owners))) { // the node reports duplicates
 		expected.Owners = append(expected.Owners, wire.FirstOwner{Name: name})
 	}
-	if numbers := sharesMade.FindStringSubmatch(in.Custodians); numbers != nil {
+	if numbers := shareCountPattern.FindStringSubmatch(in.Custodians); numbers != nil {
 		count, _ := strconv.Atoi(numbers[1]) // only digits; an overflow returns the maximum
-		expected.Shares = make([]string, min(count, mostShares))
+		expected.Shares = make([]string, min(count, maxShares))
 	}
 	parts := recordParts(&expected, "")
 	for i := range parts {
@@ -128,7 +128,7 @@ func (d *recordDir) Done(r *wire.FirstRunRecord) error {
 		return err
 	}
 	for _, n := range r.Notes {
-		d.app.note("%s: %s", printable(n.Answer), printable(n.Detail))
+		d.app.note("%s: %s", stripControlChars(n.Answer), stripControlChars(n.Detail))
 	}
 	d.app.note("give each password and share to its holder only, then delete those files from this host")
 	return nil

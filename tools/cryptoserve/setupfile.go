@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// setupPlace is where a node from the package shows how to set it up.
-	setupPlace = "/var/lib/cryptoserve/setup.json"
-	setupBytes = 64 << 10
+	// defaultSetupPath is where a node from the package shows how to set it up.
+	defaultSetupPath = "/var/lib/cryptoserve/setup.json"
+	setupBytes       = 64 << 10
 )
 
 // readSetup reads how the node of this machine is set up.

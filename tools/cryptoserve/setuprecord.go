@@ -48,7 +48,7 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 	view := table{
 		{"node", r.Name, r.Node}, {"cluster", r.Cluster}, {"made", r.MadeAt}, {"server", r.Server},
 		{"master key", "check value " + r.MasterKCV}, {"FIPS", r.FIPS}, {"custodians", r.Custodians},
-	}.each("backups", r.Backups).each("retention", r.Retention)
+	}.addAll("backups", r.Backups).addAll("retention", r.Retention)
 	for _, o := range r.Owners {
 		row := []any{"owner", o.Name}
 		if o.Password != "" {
@@ -62,7 +62,7 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 	var text strings.Builder
 	_ = view.write(&text) // a Builder does not fail
 	for _, n := range r.Notes {
-		fmt.Fprintf(&text, "\nNote on %s: %s\n", printable(n.Answer), printable(n.Detail))
+		fmt.Fprintf(&text, "\nNote on %s: %s\n", stripControlChars(n.Answer), stripControlChars(n.Detail))
 	}
 	if typed != "" {
 		fmt.Fprintf(&text, "\nYour answers, as first-run.yaml has them (each node needs its own name, address and HSM)"+
@@ -77,7 +77,7 @@ func writeRecord(w io.Writer, r *wire.FirstRunRecord, typed string) error {
 		"Next, log in on this host as root and change the password:\n\n"+
 		"  cryptoserve login --user '%s'\n  cryptoserve passwd\n\n"+
 		"On other hosts add --server %s --ca ca.pem. Save only the certificate below as ca.pem.\n\n%s\n",
-		recordText(r, typed), printable(r.Owners[0].Name), printable(r.Server), strings.TrimSpace(r.CA))
+		recordText(r, typed), stripControlChars(r.Owners[0].Name), stripControlChars(r.Server), strings.TrimSpace(r.CA))
 	for _, paper := range r.Shares {
 		if err == nil {
 			_, err = fmt.Fprintf(w, "\f\n%s", paper)

@@ -18,7 +18,7 @@ import (
 const resumePoll = 200 * time.Millisecond
 
 func (a *app) clusterShutdownCommand() *cobra.Command {
-	return a.careful("cluster.shutdown", true, noTarget, &cobra.Command{
+	return a.requireConfirmation("cluster.shutdown", true, noTarget, &cobra.Command{
 		Use: "shutdown --yes", Short: "Stop all nodes so that any quorum can restart",
 		Long: `Stop all nodes for planned maintenance. Each node finishes its requests and exits, and
 systemd leaves it stopped. Afterward any quorum can restart, in any order.
@@ -27,7 +27,7 @@ Wait until the service has exited before you power off a host. The exit code is 
 node was unreachable; the others still stop.`,
 		Example: "  cryptoserve cluster shutdown --yes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, err := ask(cmd.Context(), a, (*client.Client).ShutdownCluster)
+			nodes, err := call(cmd.Context(), a, (*client.Client).ShutdownCluster)
 			if err != nil {
 				return err
 			}
@@ -65,7 +65,7 @@ copy of its disk.`,
 		Example: "  cryptoserve cluster resume",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var resumed wire.ResumeResponse
-			err := askMachine(cmd.Context(), socket, http.MethodPost, "/resume", request, &resumed)
+			err := callHostSocket(cmd.Context(), socket, http.MethodPost, "/resume", request, &resumed)
 			switch {
 			case errors.Is(err, fs.ErrPermission):
 				return &hintError{
@@ -90,7 +90,7 @@ copy of its disk.`,
 			return a.awaitResumed(cmd.Context(), socket)
 		},
 	}
-	cmd.Flags().StringVar(&socket, "socket", machineSocket, "`file` of the node's local socket")
+	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`file` of the node's local socket")
 	cmd.Flags().BoolVar(&request.AcceptDataLoss, "accept-data-loss", false, "even if a node is known to be rolled back")
 	return cmd
 }
@@ -101,7 +101,7 @@ func (a *app) awaitResumed(ctx context.Context, socket string) error {
 	defer cancel()
 	for {
 		var s wire.State
-		err := askMachine(ctx, socket, http.MethodGet, "/state", nil, &s)
+		err := callHostSocket(ctx, socket, http.MethodGet, "/state", nil, &s)
 		if err == nil && (s.State == wire.StateOperational || s.State == wire.StateDegraded) {
 			a.note("the node is %s", s.State)
 			return nil

@@ -29,12 +29,12 @@ func (o *signOptions) register(cmd *cobra.Command) {
 	flags.StringVar(&o.req.Hash, "hash", "", "`name` of the hash function, where the algorithm leaves a choice")
 	flags.StringVar(&o.req.SignatureFormat, "format", "", "form of the signature: `der or raw` (ECDSA), or jws")
 	o.context.register(cmd, &o.req.SignatureContext, "signature-context", "signature context", " (ML-DSA and SLH-DSA)")
-	required(cmd, "key")
+	markRequired(cmd, "key")
 }
 
 func (o *signOptions) check(cmd *cobra.Command) error {
 	if !slices.Contains([]string{"", "der", "raw", formatJWS}, o.req.SignatureFormat) {
-		return wrongUse(cmd, "--format must be der, raw or jws")
+		return commandUsageError(cmd, "--format must be der, raw or jws")
 	}
 	return nil
 }
@@ -55,15 +55,15 @@ with --prehashed, where the algorithm knows that.`,
 			if err := cmp.Or(o.check(cmd), result.check(a, cmd)); err != nil {
 				return err
 			}
-			if err := a.fill(cmd.Context(), args, &o.req.Message, &o.context); err != nil {
+			if err := a.readRequestInput(cmd.Context(), args, &o.req.Message, &o.context); err != nil {
 				return err
 			}
-			return produce(cmd.Context(), a, &result, with((*client.Client).Sign, o.req), func(r wire.SignResponse) ([]byte, []string) {
+			return callAndWrite(cmd.Context(), a, &result, withArg((*client.Client).Sign, o.req), func(r wire.SignResponse) ([]byte, []string) {
 				if r.JWS == "" {
 					return r.Signature, r.Warnings
 				}
 				result.raw = true // it is text
-				return []byte(printable(r.JWS) + "\n"), r.Warnings
+				return []byte(stripControlChars(r.JWS) + "\n"), r.Warnings
 			})
 		},
 	}
@@ -99,11 +99,11 @@ The exit code is 0 only when the signature is valid, and 1 when it is not.`,
 					return fmt.Errorf("signature: %w", err)
 				}
 			}
-			if err := a.fill(cmd.Context(), args, &o.req.Message, &o.context); err != nil {
+			if err := a.readRequestInput(cmd.Context(), args, &o.req.Message, &o.context); err != nil {
 				return err
 			}
 			req.SignRequest = o.req
-			return verify(cmd, a, "signature", with((*client.Client).Verify, req))
+			return verify(cmd, a, "signature", withArg((*client.Client).Verify, req))
 		},
 	}
 	o.register(cmd)
@@ -121,11 +121,11 @@ func (o *macOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.req.Key, "key", "", "`name` of the key (required)")
 	cmd.Flags().IntVar(&o.req.OutputBytes, "bytes", 0, "length of the code in `bytes`, where the algorithm leaves a choice")
 	o.customization.register(cmd, &o.req.Customization, "customization", "customization", " (KMAC)")
-	required(cmd, "key")
+	markRequired(cmd, "key")
 }
 
 func (o *macOptions) check(cmd *cobra.Command) error {
-	return notNegative(cmd, "bytes", o.req.OutputBytes)
+	return requireMinimum(cmd, "bytes", o.req.OutputBytes)
 }
 
 func (a *app) macCommand() *cobra.Command {
@@ -139,10 +139,10 @@ func (a *app) macCommand() *cobra.Command {
 			if err := cmp.Or(o.check(cmd), result.check(a, cmd)); err != nil {
 				return err
 			}
-			if err := a.fill(cmd.Context(), args, &o.req.Message, &o.customization); err != nil {
+			if err := a.readRequestInput(cmd.Context(), args, &o.req.Message, &o.customization); err != nil {
 				return err
 			}
-			return produce(cmd.Context(), a, &result, with((*client.Client).MAC, o.req), func(r wire.MACResponse) ([]byte, []string) {
+			return callAndWrite(cmd.Context(), a, &result, withArg((*client.Client).MAC, o.req), func(r wire.MACResponse) ([]byte, []string) {
 				return r.MAC, r.Warnings
 			})
 		},
@@ -168,11 +168,11 @@ the code is valid, and 1 when it is not.`,
 			if err != nil {
 				return err
 			}
-			if err := a.fill(cmd.Context(), args, &o.req.Message, &o.customization); err != nil {
+			if err := a.readRequestInput(cmd.Context(), args, &o.req.Message, &o.customization); err != nil {
 				return err
 			}
 			req := wire.MACVerifyRequest{MACRequest: o.req, MAC: code, KeyID: proof.keyID}
-			return verify(cmd, a, "authentication code", with((*client.Client).VerifyMAC, req))
+			return verify(cmd, a, "authentication code", withArg((*client.Client).VerifyMAC, req))
 		},
 	}
 	o.register(cmd)
@@ -190,22 +190,22 @@ func (o *proofOption) register(cmd *cobra.Command, name, what string) {
 	cmd.Flags().StringVar(&o.file, name, "", "`file` with the "+what+" (required)")
 	cmd.Flags().BoolVar(&o.raw, "raw", false, "the "+what+" is binary instead of base64")
 	cmd.Flags().StringVar(&o.keyID, "key-id", "", "`id` of the key version (default: try each, newest first)")
-	required(cmd, name)
+	markRequired(cmd, name)
 }
 
 // read reads the proof. What it is of is in the file that args names, or comes from standard input.
 func (o *proofOption) read(cmd *cobra.Command, a *app, what string, args []string) ([]byte, error) {
 	if o.file == "-" && argument(args, 0) == "-" {
-		return nil, wrongUse(cmd, "standard input cannot be both: name a FILE")
+		return nil, commandUsageError(cmd, "standard input cannot be both: name a FILE")
 	}
-	return a.encoded(cmd.Context(), o.file, what, o.raw)
+	return a.readEncoded(cmd.Context(), o.file, what, o.raw)
 }
 
 // errInvalid is a signature, code or password that is not the right one: exit code 1.
 var errInvalid = errors.New("not valid")
 
-// judge shows what became of a verification, and fails when what was verified is not valid.
-func (a *app) judge(answer any, valid bool, view table, what, hint string) error {
+// printVerdict shows what became of a verification, and fails when what was verified is not valid.
+func (a *app) printVerdict(answer any, valid bool, view table, what, hint string) error {
 	if valid || a.output == outputJSON {
 		if err := a.print(answer, view); err != nil {
 			return err
@@ -219,11 +219,11 @@ func (a *app) judge(answer any, valid bool, view table, what, hint string) error
 
 // verify has a proof verified.
 func verify(cmd *cobra.Command, a *app, what string, request func(*client.Client, context.Context) (wire.VerifyResponse, error)) error {
-	answer, err := ask(cmd.Context(), a, request)
+	answer, err := call(cmd.Context(), a, request)
 	if err != nil {
 		return err
 	}
 	a.warn(answer.Warnings)
-	return a.judge(answer, answer.Valid, table{{fmt.Sprintf("valid (%s, %s)", answer.KeyID, answer.Algorithm)}}, what,
+	return a.printVerdict(answer, answer.Valid, table{{fmt.Sprintf("valid (%s, %s)", answer.KeyID, answer.Algorithm)}}, what,
 		"do not trust the data; check first that key, options and file are those it was made with")
 }

@@ -36,7 +36,7 @@ not serve or cannot be reached.`,
 			if err != nil {
 				return err
 			}
-			view := append(table{}.given("summary", state.Summary),
+			view := append(table{}.addIfSet("summary", state.Summary),
 				table{{"state", state.State}, {"node", state.Node}, {"cluster", state.Cluster}, {"version", state.Version}}...)
 			switch days := state.AuditDaysLeft; {
 			case days >= 3650:
@@ -44,23 +44,23 @@ not serve or cannot be reached.`,
 			case days > 0:
 				view = append(view, []any{"audit disk", fmt.Sprintf("full in about %d days", days)})
 			}
-			view = view.reasons("reason", state.Reasons)
-			for _, w := range a.waiting(cmd.Context()) {
+			view = view.addReasons("reason", state.Reasons)
+			for _, w := range a.pendingApprovals(cmd.Context()) {
 				view = append(view, []any{"waits for you", w.Kind + " " + w.ID + ": " + w.What + ", until " + w.Due}, []any{"next step", w.NextStep})
 			}
 			if err := a.print(state, view); err != nil || state.State == wire.StateOperational || state.State == wire.StateDegraded {
 				return err
 			}
 			return &hintError{
-				err:  fmt.Errorf("%w: its state is %s", errNotReady, printable(state.State)),
+				err:  fmt.Errorf("%w: its state is %s", errNotReady, stripControlChars(state.State)),
 				hint: "follow the next step of each reason above, or read the node's log",
 			}
 		},
 	})
 }
 
-// waiting returns what waits for the person who has signed in; nothing without a session, and when the node cannot say.
-func (a *app) waiting(ctx context.Context) []wire.Waiting {
+// pendingApprovals returns what waits for the person who has signed in; nothing without a session, and when the node cannot say.
+func (a *app) pendingApprovals(ctx context.Context) []wire.Waiting {
 	to, err := a.connection(true)
 	if err != nil || !to.saved || a.output != outputTable {
 		return nil
@@ -69,17 +69,17 @@ func (a *app) waiting(ctx context.Context) []wire.Waiting {
 	if err != nil {
 		return nil
 	}
-	overview, err := limited(ctx, a, c, (*client.Client).Overview)
+	overview, err := callWithTimeout(ctx, a, c, (*client.Client).Overview)
 	if err != nil {
 		return nil
 	}
 	return overview.Waiting
 }
 
-// reasons adds reasons under a name, each with what to do.
-func (t table) reasons(name string, list []wire.Reason) table {
+// addReasons adds reasons under a name, each with what to do.
+func (t table) addReasons(name string, list []wire.Reason) table {
 	for _, reason := range list {
-		t = append(t, []any{name, reason.Code + ": " + reason.Detail}).given("next step", reason.NextStep)
+		t = append(t, []any{name, reason.Code + ": " + reason.Detail}).addIfSet("next step", reason.NextStep)
 	}
 	return t
 }
@@ -125,9 +125,9 @@ func (a *app) algorithmsCommand() *cobra.Command {
   cryptoserve algorithms --output json | jq '.[] | select(.quantum_safe) | .name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if class != "" && !slices.Contains(classNames(), class) {
-				return wrongUse(cmd, "--class must be one of %s", strings.Join(classNames(), ", "))
+				return commandUsageError(cmd, "--class must be one of %s", strings.Join(classNames(), ", "))
 			}
-			return inquire(cmd.Context(), a, func(c *client.Client, ctx context.Context) ([]wire.Algorithm, error) {
+			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) ([]wire.Algorithm, error) {
 				list, err := c.Algorithms(ctx)
 				if class != "" {
 					list = slices.DeleteFunc(list, func(row wire.Algorithm) bool { return row.Class != class })
@@ -157,7 +157,7 @@ func (a *app) fipsCommand() *cobra.Command {
 		Long: `Show the FIPS mode of a node, which cryptographic module it runs, whether that one is
 validated, and which approved algorithms are computed outside of it.`,
 		Example: "  cryptoserve fips --output json",
-		RunE: shows(a, (*client.Client).FIPS, func(f wire.FIPSResponse) table {
+		RunE: printResult(a, (*client.Client).FIPS, func(f wire.FIPSResponse) table {
 			return table{
 				{"mode", f.Mode}, {"module", f.Module}, {"module enabled", f.ModuleEnabled}, {"module enforced", f.ModuleEnforced},
 				{"validated module", f.ValidatedModule}, {"approved algorithms", fmt.Sprintf("%d of %d", f.ApprovedAlgorithms, f.Algorithms)},

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/redact"
 )
 
-// bundle is what somebody who helps wants to see.
-type bundle struct {
+// supportBundle is what somebody who helps wants to see.
+type supportBundle struct {
 	Made    string         `json:"made"`
 	Program string         `json:"program"`
 	Parts   map[string]any `json:"parts"`
@@ -38,7 +38,7 @@ name tenants and users: read it before you send it.`,
 			if err != nil {
 				return err
 			}
-			b := bundle{Made: time.Now().UTC().Format(time.RFC3339), Program: version, Parts: map[string]any{}, Missing: map[string]any{}}
+			b := supportBundle{Made: time.Now().UTC().Format(time.RFC3339), Program: version, Parts: map[string]any{}, Missing: map[string]any{}}
 			collect(cmd.Context(), a, c, &b, "state", (*client.Client).State)
 			collect(cmd.Context(), a, c, &b, "cluster", (*client.Client).Cluster)
 			collect(cmd.Context(), a, c, &b, "backups", (*client.Client).Backups)
@@ -54,12 +54,12 @@ name tenants and users: read it before you send it.`,
 		},
 	}
 	cmd.Flags().StringVarP(&out, "out", "o", "", "write to this `file` instead of standard output")
-	return group("support", "Prepare what others need to help you", []*cobra.Command{cmd})
+	return groupCommand("support", "Prepare what others need to help you", []*cobra.Command{cmd})
 }
 
 // collect adds the answer of a request, or why there is none.
-func collect[T any](ctx context.Context, a *app, c *client.Client, b *bundle, part string, request func(*client.Client, context.Context) (T, error)) {
-	answer, err := limited(ctx, a, c, request)
+func collect[T any](ctx context.Context, a *app, c *client.Client, b *supportBundle, part string, request func(*client.Client, context.Context) (T, error)) {
+	answer, err := callWithTimeout(ctx, a, c, request)
 	if err != nil {
 		b.Missing[part] = redact.Text(err.Error())
 		return

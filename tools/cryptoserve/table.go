@@ -12,16 +12,16 @@ import (
 // table is what people see of an answer: lines of cells that are lined up. A record is a table of names and values.
 type table [][]any
 
-// given adds a name with a value to a record, unless the value is empty.
-func (t table) given(name, value string) table {
+// addIfSet adds a name with a value to a record, unless the value is empty.
+func (t table) addIfSet(name, value string) table {
 	if value == "" {
 		return t
 	}
 	return append(t, []any{name, value})
 }
 
-// each adds a line for each value of a name.
-func (t table) each(name string, values []string) table {
+// addAll adds a line for each value of a name.
+func (t table) addAll(name string, values []string) table {
 	for _, value := range values {
 		t = append(t, []any{name, value})
 	}
@@ -50,14 +50,14 @@ func cellText(cell any) string {
 		}
 		return "no"
 	case []string:
-		return printable(strings.Join(value, ", "))
+		return stripControlChars(strings.Join(value, ", "))
 	default:
-		return printable(fmt.Sprint(value))
+		return stripControlChars(fmt.Sprint(value))
 	}
 }
 
-// printable drops from a text of the server's what could steer a terminal.
-func printable(s string) string {
+// stripControlChars drops from a text of the server's what could steer a terminal.
+func stripControlChars(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -99,6 +99,6 @@ func (a *app) note(format string, args ...any) {
 
 func (a *app) warn(warnings []string) {
 	for _, warning := range warnings {
-		a.note("the server warns: %s", printable(warning))
+		a.note("the server warns: %s", stripControlChars(warning))
 	}
 }

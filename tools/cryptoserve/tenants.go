@@ -8,42 +8,42 @@ import (
 )
 
 func (a *app) tenantCommand() *cobra.Command {
-	return group("tenant", "Make, disable and delete tenants, as an operator", []*cobra.Command{
-		lists(a, &cobra.Command{
+	return groupCommand("tenant", "Make, disable and delete tenants, as an operator", []*cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List all tenants", Long: ", in order of id.", Example: "  cryptoserve tenant list --output json",
 		}, true, (*client.Client).AllTenants, []any{"NAME", "ID", "STATUS", "CREATED", "DELETED AT"}, func(t wire.Tenant) []any {
 			return []any{t.Name, t.ID, t.Status, t.CreatedAt, t.DeleteAt}
 		}),
 		a.tenantCreateCommand(),
 		a.tenantInviteCommand(),
-		a.careful("tenant.disable", false, asNamed, &cobra.Command{
+		a.requireConfirmation("tenant.disable", false, targetFromArg, &cobra.Command{
 			Use: "disable TENANT", Short: "Take every right of the users and applications of a tenant",
 			Long:    ", named by its name or id.\nNothing is lost: 'cryptoserve tenant enable' gives all of it back.",
-			Example: "  cryptoserve tenant disable acme", RunE: showsOne(a, (*client.Client).DisableTenant, tenantView),
+			Example: "  cryptoserve tenant disable acme", RunE: printResultOfArg(a, (*client.Client).DisableTenant, tenantView),
 		}),
 		{
 			Use: "enable TENANT", Short: "Give a disabled tenant its rights back",
 			Long:    ", named by its name or id.\nA tenant that waits for its deletion must be restored first.",
-			Example: "  cryptoserve tenant enable acme", RunE: showsOne(a, (*client.Client).EnableTenant, tenantView),
+			Example: "  cryptoserve tenant enable acme", RunE: printResultOfArg(a, (*client.Client).EnableTenant, tenantView),
 		},
 		a.tenantDeleteCommand(),
 		{
 			Use: "restore TENANT", Short: "Take the deletion of a tenant back",
 			Long:    ", named by its name or id.\nThe tenant stays disabled until 'cryptoserve tenant enable'.",
-			Example: "  cryptoserve tenant restore acme", RunE: showsOne(a, (*client.Client).RestoreTenant, tenantView),
+			Example: "  cryptoserve tenant restore acme", RunE: printResultOfArg(a, (*client.Client).RestoreTenant, tenantView),
 		},
 	})
 }
 
 func tenantView(t wire.Tenant) table {
-	return table{{"name", t.Name}, {"id", t.ID}, {"status", t.Status}, {"created", t.CreatedAt}}.given("deleted at", t.DeleteAt)
+	return table{{"name", t.Name}, {"id", t.ID}, {"status", t.Status}, {"created", t.CreatedAt}}.addIfSet("deleted at", t.DeleteAt)
 }
 
-func invitedView(t wire.InvitedTenant) table {
+func invitationView(t wire.InvitedTenant) table {
 	return append(tenantView(t.Tenant), []any{"invitation code", t.InvitationCode}, []any{"good until", t.InvitationExpiresAt})
 }
 
-const aboutOwner = "`address` of whom the code is for"
+const ownerHelp = "`address` of whom the code is for"
 
 func (a *app) tenantCreateCommand() *cobra.Command {
 	var req wire.CreateTenantRequest
@@ -54,10 +54,10 @@ seven days, and is not shown again.`,
 		Example: "  cryptoserve tenant create acme --owner-email owner@acme.example",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.Name = args[0]
-			return inquire(cmd.Context(), a, with((*client.Client).CreateTenant, req), invitedView)
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateTenant, req), invitationView)
 		},
 	}
-	cmd.Flags().StringVar(&req.OwnerEmail, "owner-email", "", aboutOwner)
+	cmd.Flags().StringVar(&req.OwnerEmail, "owner-email", "", ownerHelp)
 	return cmd
 }
 
@@ -69,10 +69,10 @@ func (a *app) tenantInviteCommand() *cobra.Command {
 has an owner invites by itself.`,
 		Example: "  cryptoserve tenant invite acme",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return inquire(cmd.Context(), a, withBoth((*client.Client).InviteOwner, args[0], req), invitedView)
+			return callAndPrint(cmd.Context(), a, withArgs((*client.Client).InviteOwner, args[0], req), invitationView)
 		},
 	}
-	cmd.Flags().StringVar(&req.OwnerEmail, "owner-email", "", aboutOwner)
+	cmd.Flags().StringVar(&req.OwnerEmail, "owner-email", "", ownerHelp)
 	return cmd
 }
 
@@ -90,10 +90,10 @@ approval, a request for it is printed and nothing changes yet.`,
 			if cmd.Flags().Changed("wait-days") {
 				req.WaitDays = &days
 			}
-			return inquireChange(cmd.Context(), a, withBoth((*client.Client).DeleteTenant, args[0], req), tenantView)
+			return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DeleteTenant, args[0], req), tenantView)
 		},
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "why, as `text`")
 	cmd.Flags().Uint32Var(&days, "wait-days", 0, "length of the waiting period in `days` (default 30)")
-	return a.careful("tenant.delete", true, asNamed, cmd)
+	return a.requireConfirmation("tenant.delete", true, targetFromArg, cmd)
 }

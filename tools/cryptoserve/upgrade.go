@@ -19,14 +19,14 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// machineSocket is where a node from the package answers root on its machine.
-const machineSocket = wire.NodeSocket
+// hostSocket is where a node from the package answers root on its machine.
+const hostSocket = wire.NodeSocket
 
-// noteEvery is how often it says why it waits. Most restarts take less.
-const noteEvery = 10 * time.Second
+// progressInterval is how often it says why it waits. Most restarts take less.
+const progressInterval = 10 * time.Second
 
-// errNotWell is an upgrade that waits for a person.
-var errNotWell = errors.New("the upgrade has stopped")
+// errUnhealthy is an upgrade that waits for a person.
+var errUnhealthy = errors.New("the upgrade has stopped")
 
 // upgrade restarts nodes into the program that is installed on their machines. It remembers nothing that the nodes do not know, so that it
 // goes on wherever it was cut off.
@@ -35,10 +35,10 @@ type upgrade struct {
 	interrupt bool
 	wait      time.Duration
 
-	done  []wire.UpgradedNode
-	since time.Time // of the last progress
-	told  string    // why it waits
-	noted time.Time // when that was
+	done         []wire.UpgradedNode
+	since        time.Time // of the last progress
+	lastReason   string    // why it waits
+	lastProgress time.Time // when that was
 }
 
 func (a *app) upgradeCommand() *cobra.Command {
@@ -61,11 +61,11 @@ can run on several machines at once.`,
   cryptoserve upgrade --all`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all && len(args) > 0 {
-				return wrongUse(cmd, "name a node or use --all, not both")
+				return commandUsageError(cmd, "name a node or use --all, not both")
 			}
 			u.since = time.Now()
 			if !all && len(args) == 0 {
-				return u.here(cmd.Context(), socket)
+				return u.upgradeLocal(cmd.Context(), socket)
 			}
 			c, err := a.client()
 			if err != nil {
@@ -73,30 +73,30 @@ can run on several machines at once.`,
 			}
 			only := ""
 			if !all {
-				if only, err = limited(cmd.Context(), a, c, with(memberID, args[0])); err != nil {
+				if only, err = callWithTimeout(cmd.Context(), a, c, withArg(memberID, args[0])); err != nil {
 					return err
 				}
 			}
-			return u.nodes(cmd.Context(), c, only)
+			return u.upgradeCluster(cmd.Context(), c, only)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "every node of the cluster")
 	cmd.Flags().BoolVar(&u.interrupt, "interrupt", false, "even if nobody is served meanwhile, as with a single node")
 	cmd.Flags().DurationVar(&u.wait, "wait", 2*time.Minute, "stop when a node is not well for this `time`")
-	cmd.Flags().StringVar(&socket, "socket", machineSocket, "`file` by which the node of this machine is reached")
+	cmd.Flags().StringVar(&socket, "socket", hostSocket, "`file` by which the node of this machine is reached")
 	return cmd
 }
 
-// nodes upgrades the nodes of a cluster, or only one of them.
-func (u *upgrade) nodes(ctx context.Context, c *client.Client, only string) error {
+// upgradeCluster upgrades the nodes of a cluster, or only one of them.
+func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only string) error {
 	for {
-		s, err := limited(ctx, u.app, c, (*client.Client).Cluster)
+		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
 		why := ""
 		if err == nil {
-			why = notWell(&s, only)
+			why = restartBlocker(&s, only)
 		}
 		if err == nil && why == "" {
-			next := behind(&s, only)
+			next := nextOutdatedNode(&s, only)
 			if next == nil {
 				return u.finish(s.Upgrade)
 			}
@@ -104,15 +104,15 @@ func (u *upgrade) nodes(ctx context.Context, c *client.Client, only string) erro
 			for _, d := range u.done {
 				if d.ID == next.ID {
 					return &hintError{
-						err:  fmt.Errorf("%w: %s runs %s again, not %s", errNotWell, name, next.Program, d.To),
+						err:  fmt.Errorf("%w: %s runs %s again, not %s", errUnhealthy, name, next.Program, d.To),
 						hint: "its log says why; 'journalctl --unit cryptoserve' shows it on its machine",
 					}
 				}
 			}
 			var done wire.UpgradedNode
-			done, err = limited(ctx, u.app, c, with((*client.Client).UpgradeNode, wire.UpgradeNodeRequest{Node: next.ID, Interrupt: u.interrupt}))
+			done, err = callWithTimeout(ctx, u.app, c, withArg((*client.Client).UpgradeNode, wire.UpgradeNodeRequest{Node: next.ID, Interrupt: u.interrupt}))
 			if err == nil {
-				u.restarts(name, done)
+				u.noteRestart(name, done)
 			}
 		}
 		if err := u.pause(ctx, why, err); err != nil {
@@ -121,9 +121,9 @@ func (u *upgrade) nodes(ctx context.Context, c *client.Client, only string) erro
 	}
 }
 
-// notWell says why no node of a cluster may restart now; empty is nothing. Of those that cannot tell what is installed only the one that is
+// restartBlocker says why no node of a cluster may restart now; empty is nothing. Of those that cannot tell what is installed only the one that is
 // meant counts.
-func notWell(s *wire.Cluster, only string) string {
+func restartBlocker(s *wire.Cluster, only string) string {
 	for i := range s.Members {
 		m := &s.Members[i]
 		name := cmp.Or(m.Name, m.ID)
@@ -147,8 +147,8 @@ func notWell(s *wire.Cluster, only string) string {
 	return ""
 }
 
-// behind returns a node that does not run what is installed, the one that leads last; nil is none.
-func behind(s *wire.Cluster, only string) (next *wire.ClusterMember) {
+// nextOutdatedNode returns a node that does not run what is installed, the one that leads last; nil is none.
+func nextOutdatedNode(s *wire.Cluster, only string) (next *wire.ClusterMember) {
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.Now == nil || m.Installed == m.Program || only != "" && m.ID != only {
@@ -161,18 +161,18 @@ func behind(s *wire.Cluster, only string) (next *wire.ClusterMember) {
 	return next
 }
 
-// here upgrades the node of this machine.
-func (u *upgrade) here(ctx context.Context, socket string) error {
+// upgradeLocal upgrades the node of this machine.
+func (u *upgrade) upgradeLocal(ctx context.Context, socket string) error {
 	var before wire.State
-	_ = askMachine(ctx, socket, http.MethodGet, "/state", nil, &before) // the next request reports a failure
+	_ = callHostSocket(ctx, socket, http.MethodGet, "/state", nil, &before) // the next request reports a failure
 	closed := before.State == wire.StateSealed || before.State == wire.StateUnprovisioned
 	reached := false
 	for {
 		var done wire.UpgradedNode
 		var state wire.State
-		err := askMachine(ctx, socket, http.MethodPost, "/upgrade", wire.UpgradeNodeRequest{Interrupt: u.interrupt}, &done)
+		err := callHostSocket(ctx, socket, http.MethodPost, "/upgrade", wire.UpgradeNodeRequest{Interrupt: u.interrupt}, &done)
 		if err == nil && done.From == done.To {
-			err = askMachine(ctx, socket, http.MethodGet, "/state", nil, &state)
+			err = callHostSocket(ctx, socket, http.MethodGet, "/state", nil, &state)
 		}
 		why := ""
 		switch {
@@ -187,7 +187,7 @@ func (u *upgrade) here(ctx context.Context, socket string) error {
 		case err != nil:
 		case done.From != done.To:
 			if len(u.done) == 0 {
-				u.restarts("the node", done)
+				u.noteRestart("the node", done)
 			}
 		case state.State == "operational" || state.State == "degraded":
 			return u.finish("")
@@ -206,8 +206,8 @@ func (u *upgrade) here(ctx context.Context, socket string) error {
 	}
 }
 
-// askMachine asks the node of this machine.
-func askMachine(ctx context.Context, socket, method, path string, body, answer any) error {
+// callHostSocket asks the node of this machine.
+func callHostSocket(ctx context.Context, socket, method, path string, body, answer any) error {
 	raw, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -235,11 +235,11 @@ func askMachine(ctx context.Context, socket, method, path string, body, answer a
 	return &client.Error{Status: resp.StatusCode, Code: p.Code, Detail: p.Detail}
 }
 
-// restarts notes that a node restarts.
-func (u *upgrade) restarts(name string, done wire.UpgradedNode) {
-	u.done, u.since, u.told = append(u.done, done), time.Now(), ""
-	u.noted = u.since
-	u.app.note("%s goes from %s to %s", printable(name), printable(done.From), printable(done.To))
+// noteRestart notes that a node restarts.
+func (u *upgrade) noteRestart(name string, done wire.UpgradedNode) {
+	u.done, u.since, u.lastReason = append(u.done, done), time.Now(), ""
+	u.lastProgress = u.since
+	u.app.note("%s goes from %s to %s", stripControlChars(name), stripControlChars(done.From), stripControlChars(done.To))
 }
 
 // pause waits before the next look. It returns what nobody mends by waiting, and after a while also why nothing goes on.
@@ -257,11 +257,11 @@ func (u *upgrade) pause(ctx context.Context, why string, err error) error {
 		}
 	}
 	if why != "" && time.Since(u.since) > u.wait {
-		return &hintError{err: fmt.Errorf("%w: %s", errNotWell, printable(why)), hint: "mend that, then run the same command again: it goes on with the nodes that are left"}
+		return &hintError{err: fmt.Errorf("%w: %s", errUnhealthy, stripControlChars(why)), hint: "mend that, then run the same command again: it goes on with the nodes that are left"}
 	}
-	if why != "" && why != u.told && time.Since(u.noted) > noteEvery {
-		u.told, u.noted = why, time.Now()
-		u.app.note("waiting: %s", printable(why))
+	if why != "" && why != u.lastReason && time.Since(u.lastProgress) > progressInterval {
+		u.lastReason, u.lastProgress = why, time.Now()
+		u.app.note("waiting: %s", stripControlChars(why))
 	}
 	select {
 	case <-time.After(time.Second/2 + rand.N(time.Second)): //nolint:gosec // so that two machines do not ask at the same time for ever
@@ -277,7 +277,7 @@ func (u *upgrade) finish(left string) error {
 		u.app.note("nothing to do: what is installed runs")
 	}
 	if left != "" {
-		u.app.note("%s", printable(left))
+		u.app.note("%s", stripControlChars(left))
 	}
 	view := table{{"NODE", "FROM", "TO"}}
 	for _, d := range u.done {

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	aboutUsers   = "USER is a name or an id. Only who may give a role can change a user who has it."
-	aboutRoles   = "`name` of a role, see 'cryptoserve role list'; can be repeated (required)"
-	aboutNewFile = "`file` with the password, - for standard input"
+	usersHelp   = "USER is a name or an id. Only who may give a role can change a user who has it."
+	rolesHelp   = "`name` of a role, see 'cryptoserve role list'; can be repeated (required)"
+	newFileHelp = "`file` with the password, - for standard input"
 )
 
 func userView(u wire.User) table {
@@ -43,54 +43,54 @@ func userID(c *client.Client, ctx context.Context, named string) (string, error)
 }
 
 func (a *app) userCommand() *cobra.Command {
-	return group("user", "Make and manage users", []*cobra.Command{
+	return groupCommand("user", "Make and manage users", []*cobra.Command{
 		a.userCreateCommand(),
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List the users of the tenant", Long: ", in order of name.", Example: "  cryptoserve user list --output json",
 		}, true, (*client.Client).AllUsers, []any{"NAME", "ID", "ROLES", "STATUS", "PASSWORD", "EMAIL"}, func(u wire.User) []any {
 			return []any{u.Name, u.ID, u.Roles, u.Status, u.HasPassword, u.Email}
 		}),
 		{
-			Use: "show USER", Short: "Show a user", Long: " with their roles and how they sign in.\n" + aboutUsers,
-			Example: "  cryptoserve user show alice", RunE: showsOne(a, byID(userID, (*client.Client).User), userView),
+			Use: "show USER", Short: "Show a user", Long: " with their roles and how they sign in.\n" + usersHelp,
+			Example: "  cryptoserve user show alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).User), userView),
 		},
 		{
-			Use: "roles USER ROLE...", Short: "Replace the roles of a user", Long: ".\n" + aboutUsers + "\nThe last owner of a tenant stays one.",
+			Use: "roles USER ROLE...", Short: "Replace the roles of a user", Long: ".\n" + usersHelp + "\nThe last owner of a tenant stays one.",
 			Example: "  cryptoserve user roles alice developer admin",
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return inquire(cmd.Context(), a, with(byID(userID, func(c *client.Client, ctx context.Context, id string) (wire.User, error) {
+				return callAndPrint(cmd.Context(), a, withArg(byID(userID, func(c *client.Client, ctx context.Context, id string) (wire.User, error) {
 					return c.SetUserRoles(ctx, id, wire.RolesRequest{Roles: args[1:]})
 				}), args[0]), userView)
 			},
 		},
-		a.careful("user.disable", false, foundBy(userID), &cobra.Command{
-			Use: "disable USER", Short: "Disable a user and end their sessions", Long: ".\n" + aboutUsers,
-			Example: "  cryptoserve user disable alice", RunE: showsOne(a, byID(userID, (*client.Client).DisableUser), userView),
+		a.requireConfirmation("user.disable", false, targetByLookup(userID), &cobra.Command{
+			Use: "disable USER", Short: "Disable a user and end their sessions", Long: ".\n" + usersHelp,
+			Example: "  cryptoserve user disable alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).DisableUser), userView),
 		}),
 		{
-			Use: "enable USER", Short: "Enable a disabled user", Long: ".\n" + aboutUsers,
-			Example: "  cryptoserve user enable alice", RunE: showsOne(a, byID(userID, (*client.Client).EnableUser), userView),
+			Use: "enable USER", Short: "Enable a disabled user", Long: ".\n" + usersHelp,
+			Example: "  cryptoserve user enable alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).EnableUser), userView),
 		},
-		a.careful("user.sessions-end", false, foundBy(userID), &cobra.Command{
+		a.requireConfirmation("user.sessions-end", false, targetByLookup(userID), &cobra.Command{
 			Use: "end-sessions USER", Short: "End all sessions of a user and what was left open with them",
 			Long: `End all sessions of a user, and their invitations, approvals and requests that are still
 open. They can sign in again: if they have lost a device, use 'cryptoserve incident person'.
-` + aboutUsers,
+` + usersHelp,
 			Example: "  cryptoserve user end-sessions alice",
-			RunE:    showsOne(a, byID(userID, act((*client.Client).EndUserSessions)), done("the sessions have ended")),
+			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).EndUserSessions)), printDone("the sessions have ended")),
 		}),
-		a.careful("user.passkeys-remove", false, foundBy(userID), &cobra.Command{
+		a.requireConfirmation("user.passkeys-remove", false, targetByLookup(userID), &cobra.Command{
 			Use: "remove-passkeys USER", Short: "Remove all passkeys of a user who has lost them",
 			Long: `Remove all passkeys of a user, and end the sessions that were made with them. They sign in
 in another way and add a new one. If a device with a passkey was lost, 'cryptoserve
 incident person' ends everything else on it too.
-` + aboutUsers,
+` + usersHelp,
 			Example: "  cryptoserve user remove-passkeys alice",
-			RunE:    showsOne(a, byID(userID, act((*client.Client).RemovePasskeys)), done("the passkeys are removed")),
+			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).RemovePasskeys)), printDone("the passkeys are removed")),
 		}),
-		a.careful("user.delete", false, foundBy(userID), &cobra.Command{
-			Use: "delete USER", Short: "Delete a user and their sessions", Long: ".\n" + aboutUsers,
-			Example: "  cryptoserve user delete alice", RunE: showsOne(a, byID(userID, act((*client.Client).DeleteUser)), done("deleted")),
+		a.requireConfirmation("user.delete", false, targetByLookup(userID), &cobra.Command{
+			Use: "delete USER", Short: "Delete a user and their sessions", Long: ".\n" + usersHelp,
+			Example: "  cryptoserve user delete alice", RunE: printResultOfArg(a, byID(userID, withoutResult((*client.Client).DeleteUser)), printDone("deleted")),
 		}),
 		a.userResetCommand(),
 	})
@@ -108,7 +108,7 @@ invitation, people choose their own password.`,
   cryptoserve user create bob --role viewer --role developer --password-file secret.txt`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(req.Roles) == 0 {
-				return wrongUse(cmd, "--role ROLE is required")
+				return commandUsageError(cmd, "--role ROLE is required")
 			}
 			req.Name = args[0]
 			if file != "" {
@@ -116,12 +116,12 @@ invitation, people choose their own password.`,
 					return err
 				}
 			}
-			return inquire(cmd.Context(), a, with((*client.Client).CreateUser, req), userView)
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateUser, req), userView)
 		},
 	}
-	cmd.Flags().StringSliceVar(&req.Roles, "role", nil, aboutRoles)
+	cmd.Flags().StringSliceVar(&req.Roles, "role", nil, rolesHelp)
 	cmd.Flags().StringVar(&req.Email, "email", "", "email `address` of the user")
-	cmd.Flags().StringVar(&file, "password-file", "", aboutNewFile)
+	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
 	return cmd
 }
 
@@ -129,27 +129,27 @@ func (a *app) userResetCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use: "reset-password USER", Short: "Set another user's password and end their sessions",
-		Long:    "Set another user's password, of 12 to 1024 bytes, and end their sessions.\n" + aboutUsers + "\n\n" + passwordHelp,
+		Long:    "Set another user's password, of 12 to 1024 bytes, and end their sessions.\n" + usersHelp + "\n\n" + passwordHelp,
 		Example: "  cryptoserve user reset-password alice",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			password, err := a.newPassword(cmd.Context(), file)
 			if err != nil {
 				return err
 			}
-			return inquire(cmd.Context(), a, with(byID(userID, func(c *client.Client, ctx context.Context, id string) (struct{}, error) {
+			return callAndPrint(cmd.Context(), a, withArg(byID(userID, func(c *client.Client, ctx context.Context, id string) (struct{}, error) {
 				return struct{}{}, c.ResetPassword(ctx, id, wire.PasswordRequest{Password: password})
-			}), args[0]), done("the password is set"))
+			}), args[0]), printDone("the password is set"))
 		},
 	}
-	cmd.Flags().StringVar(&file, "password-file", "", aboutNewFile)
-	return a.careful("user.password-reset", false, foundBy(userID), cmd)
+	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
+	return a.requireConfirmation("user.password-reset", false, targetByLookup(userID), cmd)
 }
 
 func (a *app) roleCommand() *cobra.Command {
-	return group("role", "List the roles", []*cobra.Command{{
+	return groupCommand("role", "List the roles", []*cobra.Command{{
 		Use: "list", Short: "List the roles and how much each allows", Long: "; with --output json, every action.",
 		Example: "  cryptoserve role list --output json",
-		RunE: shows(a, (*client.Client).Roles, func(list []wire.Role) table {
+		RunE: printResult(a, (*client.Client).Roles, func(list []wire.Role) table {
 			view := table{{"ROLE", "ACTIONS"}}
 			for _, r := range list {
 				view = append(view, []any{r.Role, len(r.Actions)})
@@ -160,9 +160,9 @@ func (a *app) roleCommand() *cobra.Command {
 }
 
 func (a *app) invitationCommand() *cobra.Command {
-	return group("invitation", "Invite people to become users", []*cobra.Command{
+	return groupCommand("invitation", "Invite people to become users", []*cobra.Command{
 		a.invitationCreateCommand(),
-		lists(a, &cobra.Command{
+		configureList(a, &cobra.Command{
 			Use: "list", Short: "List the invitations that can still be accepted", Long: ", without their codes.",
 			Example: "  cryptoserve invitation list",
 		}, false, (*client.Client).AllInvitations, []any{"ID", "ROLES", "EMAIL", "BY", "UNTIL"}, func(i wire.Invitation) []any {
@@ -171,7 +171,7 @@ func (a *app) invitationCommand() *cobra.Command {
 		{
 			Use: "drop ID", Short: "Withdraw an invitation", Long: ": its code is good for nothing any more.",
 			Example: "  cryptoserve invitation drop invitation_0123456789abcdef",
-			RunE:    showsOne(a, act((*client.Client).DropInvitation), done("withdrawn")),
+			RunE:    printResultOfArg(a, withoutResult((*client.Client).DropInvitation), printDone("withdrawn")),
 		},
 		a.invitationAcceptCommand(),
 	})
@@ -188,15 +188,15 @@ within seven days.`,
   cryptoserve invitation create --role viewer -o code.txt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(req.Roles) == 0 {
-				return wrongUse(cmd, "--role ROLE is required")
+				return commandUsageError(cmd, "--role ROLE is required")
 			}
-			return produce(cmd.Context(), a, &o, with((*client.Client).CreateInvitation, req), func(i wire.InvitationResponse) ([]byte, []string) {
-				a.note("invitation %s, until %s", printable(i.ID), printable(i.ExpiresAt))
-				return []byte(printable(i.Code) + "\n"), nil
+			return callAndWrite(cmd.Context(), a, &o, withArg((*client.Client).CreateInvitation, req), func(i wire.InvitationResponse) ([]byte, []string) {
+				a.note("invitation %s, until %s", stripControlChars(i.ID), stripControlChars(i.ExpiresAt))
+				return []byte(stripControlChars(i.Code) + "\n"), nil
 			})
 		},
 	}
-	cmd.Flags().StringSliceVar(&req.Roles, "role", nil, aboutRoles)
+	cmd.Flags().StringSliceVar(&req.Roles, "role", nil, rolesHelp)
 	cmd.Flags().StringVar(&req.Email, "email", "", "whom it is for, as an `address`; it is a note, nothing is sent")
 	o.registerOut(cmd)
 	return cmd
@@ -220,7 +220,7 @@ are never arguments, for those can be seen by other users.`,
 				switch {
 				case codeFile != "":
 					req.Code, err = readWord("code", codeFile, codeFileBytes)
-				case terminal(a.stdin):
+				case isTerminal(a.stdin):
 					req.Code, err = a.prompt(ctx, "Code of the invitation: ")
 				default:
 					err = &hintError{err: errors.New("the code of the invitation is required"), hint: "name a file that holds it with --code-file"}
@@ -231,11 +231,11 @@ are never arguments, for those can be seen by other users.`,
 				if req.Password, err = a.newPassword(ctx, passwordFile); err != nil {
 					return session, err
 				}
-				return limited(ctx, a, c, with((*client.Client).AcceptInvitation, req))
+				return callWithTimeout(ctx, a, c, withArg((*client.Client).AcceptInvitation, req))
 			})
 		},
 	}
 	cmd.Flags().StringVar(&codeFile, "code-file", "", "`file` with the code")
-	cmd.Flags().StringVar(&passwordFile, "password-file", "", aboutNewFile)
+	cmd.Flags().StringVar(&passwordFile, "password-file", "", newFileHelp)
 	return cmd
 }

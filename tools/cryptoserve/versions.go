@@ -18,7 +18,7 @@ func (a *app) versionCommands() []*cobra.Command {
 		a.keyVersionsCommand(),
 		{
 			Use: "version VERSION", Short: "Show a key version by its id", Long: ", which ciphertexts and audit records name.",
-			Example: "  cryptoserve key version key_user-pii_0123456789abcdef", RunE: showsOne(a, (*client.Client).Version, versionView),
+			Example: "  cryptoserve key version key_user-pii_0123456789abcdef", RunE: printResultOfArg(a, (*client.Client).Version, versionView),
 		},
 		a.keyUsageCommand(),
 		a.changeVersionCommand("suspend", "key.suspend", "Stop every use of a key version until it is resumed",
@@ -34,7 +34,7 @@ func (a *app) versionCommands() []*cobra.Command {
 		a.keyDestroyCommand(),
 		a.changeVersionCommand("cancel-destroy", "", "Take back the destruction of a key version that still waits",
 			"It serves again as before.", (*client.Client).CancelDestruction),
-		a.minimumCommand("key", (*client.Client).SetKeyMinimum),
+		a.minVersionCommand("key", (*client.Client).SetKeyMinimum),
 		{
 			Use: "rotation NAME DAYS", Short: "Set the age at which a key is rotated automatically",
 			Long: `Set at which age in days a key is rotated by itself. 0 is never. What older versions
@@ -43,9 +43,9 @@ protected can still be verified and decrypted.`,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				days, err := strconv.Atoi(args[1])
 				if err != nil || days < 0 {
-					return wrongUse(cmd, "DAYS must be a number of days, or 0")
+					return commandUsageError(cmd, "DAYS must be a number of days, or 0")
 				}
-				return inquire(cmd.Context(), a, withBoth((*client.Client).SetKeyRotation, args[0], days), func(r wire.KeyRotation) table {
+				return callAndPrint(cmd.Context(), a, withArgs((*client.Client).SetKeyRotation, args[0], days), func(r wire.KeyRotation) table {
 					return table{{"rotated every days", cmp.Or(strings.TrimPrefix(strconv.Itoa(r.Days), "0"), "never")}}
 				})
 			},
@@ -64,13 +64,13 @@ use. Counts are of all nodes and lag behind by a minute or so.`,
   cryptoserve key versions --key invoices --output json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if (contextName == "") == (key == "") {
-				return wrongUse(cmd, "one of --context NAME and --key NAME is required")
+				return commandUsageError(cmd, "one of --context NAME and --key NAME is required")
 			}
-			request := with((*client.Client).ContextVersions, contextName)
+			request := withArg((*client.Client).ContextVersions, contextName)
 			if key != "" {
-				request = with((*client.Client).KeyVersions, key)
+				request = withArg((*client.Client).KeyVersions, key)
 			}
-			return inquire(cmd.Context(), a, request, versionsView)
+			return callAndPrint(cmd.Context(), a, request, versionsView)
 		},
 	}
 	cmd.Flags().StringVar(&contextName, "context", "", "`name` of a context")
@@ -86,7 +86,7 @@ func (a *app) keyUsageCommand() *cobra.Command {
 processed something since. 'cryptoserve rewrap' moves data to the active version.`,
 		Example: "  cryptoserve key usage --context user-pii",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return inquire(cmd.Context(), a, with((*client.Client).KeyUsage, contextName), versionsView)
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).KeyUsage, contextName), versionsView)
 		},
 	}
 	cmd.Flags().StringVar(&contextName, "context", "", "only this context, by `name`, and the keys in it")
@@ -125,16 +125,16 @@ func (a *app) changeVersionCommand(
 	cmd := &cobra.Command{
 		Use: name + " VERSION", Short: short, Long: ".\n" + long, Example: "  cryptoserve key " + name + " key_user-pii_0123456789abcdef",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return inquire(cmd.Context(), a, withBoth(change, args[0], reason), versionView)
+			return callAndPrint(cmd.Context(), a, withArgs(change, args[0], reason), versionView)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, as `text`")
 	if name == "compromise" {
 		cmd.Use, cmd.Example = cmd.Use+" --reason TEXT", cmd.Example+" --reason 'found in a dump'"
-		required(cmd, "reason")
+		markRequired(cmd, "reason")
 	}
 	if act != "" {
-		return a.careful(act, false, asNamed, cmd)
+		return a.requireConfirmation(act, false, targetFromArg, cmd)
 	}
 	return cmd
 }
@@ -154,7 +154,7 @@ It asks first, on a terminal, and needs --yes elsewhere.`,
 			if cmd.Flags().Changed("wait-days") {
 				req.WaitDays = &days
 			}
-			return inquireChange(cmd.Context(), a, func(c *client.Client, ctx context.Context) (client.Changed[wire.DestroyResponse], error) {
+			return callWithApproval(cmd.Context(), a, func(c *client.Client, ctx context.Context) (client.Changed[wire.DestroyResponse], error) {
 				answer, err := c.DestroyVersion(ctx, args[0], req)
 				a.warn(answer.Result.Warnings)
 				return answer, err
@@ -163,15 +163,15 @@ It asks first, on a terminal, and needs --yes elsewhere.`,
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "why, as `text` (required)")
 	cmd.Flags().IntVar(&days, "wait-days", 0, "waiting period in `days` (default: that of the tenant's settings)")
-	required(cmd, "reason")
-	return a.careful("key.destroy", true, asNamed, cmd)
+	markRequired(cmd, "reason")
+	return a.requireConfirmation("key.destroy", true, targetFromArg, cmd)
 }
 
-// minimumCommand is the command that closes old versions of a context, or of a key.
-func (a *app) minimumCommand(
+// minVersionCommand is the command that closes old versions of a context, or of a key.
+func (a *app) minVersionCommand(
 	of string, set func(c *client.Client, ctx context.Context, name string, version uint32) (wire.MinimumVersion, error),
 ) *cobra.Command {
-	return a.careful(of+".minimum-version", false, asNamed, &cobra.Command{
+	return a.requireConfirmation(of+".minimum-version", false, targetFromArg, &cobra.Command{
 		Use: "minimum-version NAME VERSION", Short: "Close the versions of a " + of + " with lower numbers",
 		Long: `: they process nothing until the minimum
 is lowered again. 0 closes none. 'cryptoserve key usage' lists who would notice.`,
@@ -179,9 +179,9 @@ is lowered again. 0 closes none. 'cryptoserve key usage' lists who would notice.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			version, err := strconv.ParseUint(args[1], 10, 32)
 			if err != nil {
-				return wrongUse(cmd, "VERSION must be the number of a version, or 0")
+				return commandUsageError(cmd, "VERSION must be the number of a version, or 0")
 			}
-			return inquire(cmd.Context(), a, withBoth(set, args[0], uint32(version)), func(m wire.MinimumVersion) table {
+			return callAndPrint(cmd.Context(), a, withArgs(set, args[0], uint32(version)), func(m wire.MinimumVersion) table {
 				return table{{"minimum version", m.Version}}
 			})
 		},
