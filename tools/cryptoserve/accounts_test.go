@@ -154,8 +154,8 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 	}
 }
 
-// TestCredentialsOfTheOriginal: its programs and this one find what the other's login wrote.
-func TestCredentialsOfTheOriginal(t *testing.T) {
+// TestUpstreamCredentials: its programs and this one find what the other's login wrote.
+func TestUpstreamCredentials(t *testing.T) {
 	home := t.TempDir()
 	name := filepath.Join(home, "credentials.json")
 	a := &app{getenv: func(name string) string { return map[string]string{"CRYPTOSERVE_HOME": home}[name] }}

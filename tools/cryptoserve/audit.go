@@ -20,7 +20,7 @@ func (a *app) auditCommand() *cobra.Command {
 
 func (a *app) auditSearchCommand() *cobra.Command {
 	var q wire.AuditQuery
-	var p period
+	var p timeRange
 	var since lookback
 	cmd := &cobra.Command{
 		Use: "search", Short: "Find out who did what, on all nodes",

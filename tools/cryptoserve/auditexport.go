@@ -15,13 +15,13 @@ import (
 
 // exportOptions are those of all commands that take the audit logs into a folder.
 type exportOptions struct {
-	period
+	timeRange
 
 	out string
 }
 
 func (o *exportOptions) flags(cmd *cobra.Command) {
-	o.period.flags(cmd)
+	o.timeRange.flags(cmd)
 	cmd.Flags().StringVarP(&o.out, "out", "o", "", "`folder` to write to; it is made if it is not there")
 	markRequired(cmd, "out")
 }

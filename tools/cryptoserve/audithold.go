@@ -36,7 +36,7 @@ func orUnbounded(to string) string {
 
 func (a *app) auditHoldSetCommand() *cobra.Command {
 	var req wire.SetAuditHoldRequest
-	var p period
+	var p timeRange
 	var since lookback
 	cmd := &cobra.Command{
 		Use: "set NAME --reason TEXT", Short: "Keep audit records for a case",

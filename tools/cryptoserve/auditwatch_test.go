@@ -23,15 +23,15 @@ import (
 	"cryptoserve/engine/audit/witness"
 )
 
-// watching is a running 'audit watch'.
-type watching struct {
+// watchProcess is a running 'audit watch'.
+type watchProcess struct {
 	lines    *bufio.Scanner
 	url, key string
 	end      func() int // ends it as a signal does, and returns the exit code
 }
 
 // nextLine returns the first line from here on that has some text.
-func (w *watching) nextLine(t *testing.T, text string) string {
+func (w *watchProcess) nextLine(t *testing.T, text string) string {
 	t.Helper()
 	for w.lines.Scan() {
 		if strings.Contains(w.lines.Text(), text) {
@@ -42,7 +42,7 @@ func (w *watching) nextLine(t *testing.T, text string) string {
 	return ""
 }
 
-func startWatching(t *testing.T, args ...string) *watching {
+func startWatching(t *testing.T, args ...string) *watchProcess {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	out, in, err := os.Pipe() // which has room for all that is not read yet
@@ -56,7 +56,7 @@ func startWatching(t *testing.T, args ...string) *watching {
 		_ = in.Close()
 		code <- c
 	}()
-	w := &watching{lines: bufio.NewScanner(out)}
+	w := &watchProcess{lines: bufio.NewScanner(out)}
 	w.end = func() int {
 		cancel()
 		_, _ = io.Copy(io.Discard, out)
@@ -85,7 +85,7 @@ func TestAuditWatch(t *testing.T) {
 	args := []string{"--dir", dir, "--name", "watch.example/w1", "--log", strings.Join(node.Keys(), ",")}
 
 	// What it prints for the configuration is all that a node needs.
-	feed := func(w *watching, tree *treetest.Tree) error {
+	feed := func(w *watchProcess, tree *treetest.Tree) error {
 		t.Helper()
 		f, err := witness.NewFeeder(w.key, witness.PostTo(http.DefaultClient, w.url))
 		if err != nil {

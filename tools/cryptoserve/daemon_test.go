@@ -15,6 +15,7 @@ import (
 
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 // TestDaemon runs the sessions of testdata/daemon against a real node with a SoftHSM2 token.
@@ -41,13 +42,13 @@ func runDaemon(t *testing.T, scripts string) {
 			"code":  checkCode,
 			"mode":  checkMode,
 			"clean": checkClean,
-			"spoil": spoil,
+			"spoil": corruptLastByte,
 		},
 	})
 }
 
-// spoil: `spoil FILE` changes the last byte of a file.
-func spoil(ts *testscript.TestScript, neg bool, args []string) {
+// corruptLastByte: `spoil FILE` changes the last byte of a file.
+func corruptLastByte(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: spoil FILE")
 	}
@@ -70,6 +71,8 @@ func startDaemon(t *testing.T) (server, dir string) {
 // startDaemonIn starts a node in a folder, which may have one already. It works until end is called.
 func startDaemonIn(t *testing.T, dir string) (server string, end func()) {
 	t.Helper()
+	testenv.Slow(t)
+	testenv.Sequential(t) // the daemon is a separate process, built without the race detector
 	binary, err := programs.Build(t.TempDir(), programs.Daemon)
 	if err != nil {
 		t.Fatal(err)

@@ -40,8 +40,8 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 	}
 }
 
-// TestMeter checks that a bar never gets in the way of what it counts, however much comes.
-func TestMeter(t *testing.T) {
+// TestProgressBar checks that a bar never gets in the way of what it counts, however much comes.
+func TestProgressBar(t *testing.T) {
 	for name, size := range map[string]int64{"known": 100, "unknown": -1, "empty": 0} {
 		var screen bytes.Buffer
 		m := progressBarOn(&screen, "encrypting", size)
@@ -72,8 +72,8 @@ func TestMeter(t *testing.T) {
 	}
 }
 
-// TestActsAreAnnounced: each act of the node's table that takes something away has a command that says before what it will do.
-func TestActsAreAnnounced(t *testing.T) {
+// TestDestructiveCommandsAskForConfirmation: each act of the node's table that takes something away has a command that says before what it will do.
+func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	announced := map[string]bool{
 		"backup.restore": true, // it asks for --confirm, and shows the plan on a terminal
 		"node.upgrade":   true, // it waits until the node may be missed, which changes its plan meanwhile

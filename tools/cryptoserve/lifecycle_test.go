@@ -37,8 +37,8 @@ var cannedLifecycle = map[string]string{
 	"PUT /api/v1/keys/signer/rotation":              `{"days":90}`,
 }
 
-// TestAskFor takes the word and nothing else.
-func TestAskFor(t *testing.T) {
+// TestPromptForWord takes the word and nothing else.
+func TestPromptForWord(t *testing.T) {
 	for typed, want := range map[string]error{
 		"yes\n": nil, " yes \r\n": nil, "y\n": errNotConfirmed, "YES\n": errNotConfirmed, "": errNotConfirmed, "no\nyes\n": errNotConfirmed,
 	} {
@@ -50,7 +50,7 @@ func TestAskFor(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	stop := errors.New("interrupt signal received")
-	stdin := blocked{make(chan struct{}), make(chan struct{})}
+	stdin := blockingReader{make(chan struct{}), make(chan struct{})}
 	defer close(stdin.end)
 	go func() {
 		<-stdin.reading

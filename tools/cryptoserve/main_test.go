@@ -17,21 +17,32 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"cryptoserve": main})
 }
 
-// TestSessions runs the sessions of testdata against a stand-in for a node. The script command `node` changes what it
-// does; each session ends with a check that no output held the token.
 func TestSessions(t *testing.T) {
+	testenv.Sequential(t)
+	runScripts(t, "testdata")
+}
+
+// TestStreamSessions is separate because streams read and write concurrently, so it runs with the race detector.
+func TestStreamSessions(t *testing.T) {
+	testenv.Slow(t)
+	runScripts(t, "testdata/stream")
+}
+
+// runScripts runs the scripts in dir against a fake node, which the script command `node` controls.
+func runScripts(t *testing.T, dir string) {
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata",
+		Dir:                 dir,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
-			node := newNode()
+			node := newFakeNode()
 			env.Defer(node.close)
 			env.Values["node"] = node
 			ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.server.Certificate().Raw})
@@ -51,7 +62,7 @@ func TestSessions(t *testing.T) {
 			"node":  changeNode,
 			"mode":  checkMode,
 			"clean": checkClean,
-			"asked": checkAsked,
+			"asked": checkLastRequest,
 		},
 	})
 }
@@ -61,12 +72,12 @@ func checkCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: code N command args...")
 	}
-	got := codeOf(ts, args[1:])
+	got := exitCodeOf(ts, args[1:])
 	for range 4 {
-		if args[0] != "0" || got != notNow {
+		if args[0] != "0" || got != exitCodeNotReady {
 			break
 		}
-		got = codeOf(ts, args[1:]) // the machine is busy, say with a large RSA pair: people try again, too
+		got = exitCodeOf(ts, args[1:]) // the machine is busy, say with a large RSA pair: people try again, too
 	}
 	for _, stream := range []string{"stdout", "stderr"} {
 		if strings.Contains(ts.ReadFile(stream), goodToken) {
@@ -78,10 +89,10 @@ func checkCode(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// notNow is the exit code when a node cannot do something at the moment.
-const notNow = "4"
+// exitCodeNotReady is the exit code when a node cannot do something at the moment.
+const exitCodeNotReady = "4"
 
-func codeOf(ts *testscript.TestScript, args []string) string {
+func exitCodeOf(ts *testscript.TestScript, args []string) string {
 	err := ts.Exec(args[0], args[1:]...)
 	var exit interface{ ExitCode() int }
 	if errors.As(err, &exit) {
@@ -93,9 +104,9 @@ func codeOf(ts *testscript.TestScript, args []string) string {
 	return "0"
 }
 
-// checkAsked: `asked REGEXP` wants it in the last request: method, path and body. `! asked` wants that there was none at all.
-func checkAsked(ts *testscript.TestScript, neg bool, args []string) {
-	node, ok := ts.Value("node").(*node)
+// checkLastRequest: `asked REGEXP` wants it in the last request: method, path and body. `! asked` wants that there was none at all.
+func checkLastRequest(ts *testscript.TestScript, neg bool, args []string) {
+	node, ok := ts.Value("node").(*fakeNode)
 	if !ok || neg != (len(args) == 0) {
 		ts.Fatalf("usage: asked REGEXP | ! asked")
 	}
@@ -111,7 +122,7 @@ func checkAsked(ts *testscript.TestScript, neg bool, args []string) {
 
 // changeNode: `node problem STATUS CODE`, `node state NAME`, `node page`, `node pairs`, `node cut`, `node open`, `node well`.
 func changeNode(ts *testscript.TestScript, neg bool, args []string) {
-	node, ok := ts.Value("node").(*node)
+	node, ok := ts.Value("node").(*fakeNode)
 	if !ok || neg {
 		ts.Fatalf("usage: node problem STATUS CODE | state NAME | page | pairs | cut | open | waits | fence MICROSECONDS | well")
 	}
@@ -146,10 +157,10 @@ func checkClean(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// blocked is a standard input on which nothing comes. It tells when somebody reads from it.
-type blocked struct{ reading, end chan struct{} }
+// blockingReader is a standard input on which nothing comes. It tells when somebody reads from it.
+type blockingReader struct{ reading, end chan struct{} }
 
-func (b blocked) Read([]byte) (int, error) {
+func (b blockingReader) Read([]byte) (int, error) {
 	close(b.reading)
 	<-b.end
 	return 0, io.EOF
@@ -157,12 +168,12 @@ func (b blocked) Read([]byte) (int, error) {
 
 // TestInterruptLeavesNothing interrupts a command that waits for its input and has already prepared its output.
 func TestInterruptLeavesNothing(t *testing.T) {
-	node := newNode()
+	node := newFakeNode()
 	defer node.close()
 	dir := t.TempDir()
 	env := map[string]string{"CRYPTOSERVE_SERVER": node.server.URL, "CRYPTOSERVE_TOKEN": goodToken}
 	ctx, cancel := context.WithCancelCause(t.Context())
-	stdin := blocked{make(chan struct{}), make(chan struct{})}
+	stdin := blockingReader{make(chan struct{}), make(chan struct{})}
 	defer close(stdin.end)
 	go func() {
 		<-stdin.reading

@@ -27,9 +27,9 @@ import (
 
 const goodToken = "eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJkZW1vIn0.Z29vZA"
 
-// node stands in for a node of the appliance in the sessions of this program. It encrypts nothing: its ciphertext is the
+// fakeNode stands in for a node of the appliance in the sessions of this program. It encrypts nothing: its ciphertext is the
 // request, marked and with the plaintext turned around bit by bit. TestDaemon runs the program against a real node.
-type node struct {
+type fakeNode struct {
 	server *httptest.Server
 
 	mu     sync.Mutex
@@ -54,17 +54,17 @@ type header struct {
 	AAD  []byte `json:"aad"`
 }
 
-func newNode() *node {
-	n := &node{state: "operational"}
+func newFakeNode() *fakeNode {
+	n := &fakeNode{state: "operational"}
 	n.server = httptest.NewUnstartedServer(n)
 	n.server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	n.server.StartTLS()
 	return n
 }
 
-func (n *node) close() { n.server.Close() }
+func (n *fakeNode) close() { n.server.Close() }
 
-func (n *node) change(args []string) error {
+func (n *fakeNode) change(args []string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.status, n.code, n.state, n.page, n.pairs, n.cut, n.open = 0, "", "operational", false, false, false, false
@@ -102,7 +102,7 @@ func (n *node) change(args []string) error {
 	}
 }
 
-func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	status, code, state, page, pairs, waits := n.status, n.code, n.state, n.page, n.pairs, n.waits
 	if n.fence != "" {
@@ -115,24 +115,24 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/html")
 		_, _ = w.Write([]byte("<html>hello</html>"))
 	case r.URL.Path == "/health/state" && status == 0:
-		answer(w, stateStatus(state), "application/json", stateOf(state))
+		writeResponse(w, stateStatus(state), "application/json", stateOf(state))
 	case r.URL.Path != "/health/state" && !signsIn(r) && r.Header.Get("Authorization") != "Bearer "+goodToken:
-		refuse(w, 401, "unauthenticated")
+		writeProblem(w, 401, "unauthenticated")
 	case status != 0:
-		refuse(w, status, code)
+		writeProblem(w, status, code)
 	case waits:
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusAccepted)
 		_, _ = io.WriteString(w, cannedApproval)
 	case streams && pairs:
-		refuse(w, 403, "algorithm-disallowed")
+		writeProblem(w, 403, "algorithm-disallowed")
 	case streams:
 		n.record(r, nil)
 		n.stream(w, r)
 	default:
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
-			refuse(w, 400, "malformed-request")
+			writeProblem(w, 400, "malformed-request")
 			return
 		}
 		n.record(r, body)
@@ -140,14 +140,14 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (n *node) record(r *http.Request, body []byte) {
+func (n *fakeNode) record(r *http.Request, body []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.last = r.Method + " " + r.URL.RequestURI() + " " + string(body)
 	n.count++
 }
 
-func (n *node) compute(w http.ResponseWriter, r *http.Request, body []byte) {
+func (n *fakeNode) compute(w http.ResponseWriter, r *http.Request, body []byte) {
 	switch r.URL.Path {
 	case "/api/v1/crypto/encrypt":
 		encryptFrame(w, body)
@@ -156,20 +156,20 @@ func (n *node) compute(w http.ResponseWriter, r *http.Request, body []byte) {
 	case "/api/v1/crypto/rewrap":
 		var req wire.RewrapRequest
 		if json.Unmarshal(body, &req) != nil {
-			refuse(w, 400, "malformed-request")
+			writeProblem(w, 400, "malformed-request")
 			return
 		}
-		answer(w, 200, "application/json", wire.EncryptResponse{Ciphertext: append(req.Ciphertext, '!'), KeyID: "k2", Format: 4})
+		writeResponse(w, 200, "application/json", wire.EncryptResponse{Ciphertext: append(req.Ciphertext, '!'), KeyID: "k2", Format: 4})
 	case "/api/v1/crypto/batch/encrypt", "/api/v1/crypto/batch/decrypt", "/api/v1/crypto/batch/rewrap":
 		batch(w, strings.TrimPrefix(r.URL.Path, "/api/v1/crypto/batch/"), body)
 	case "/api/v1/key-imports":
 		var req wire.CreateImportRequest
 		if json.Unmarshal(body, &req) != nil {
-			refuse(w, 400, "malformed-request")
+			writeProblem(w, 400, "malformed-request")
 			return
 		}
 		_, public := importPair()
-		answer(w, 201, "application/json", wire.ImportResponse{
+		writeResponse(w, 201, "application/json", wire.ImportResponse{
 			ImportID: "import_1", Protection: req.Protection, PublicKey: public, OAEPHash: "SHA-256", ExpiresAt: "2031-01-01T00:00:00Z",
 		})
 	case "/api/v1/key-imports/import_1":
@@ -177,7 +177,7 @@ func (n *node) compute(w http.ResponseWriter, r *http.Request, body []byte) {
 	case "/api/v1/legacy-imports":
 		importLegacy(w, body)
 	case "/api/v1/plan":
-		planAct(w, body)
+		planOperation(w, body)
 	default:
 		for _, of := range cannedOf {
 			if text, ok := of[r.Method+" "+r.URL.Path]; ok {
@@ -186,22 +186,22 @@ func (n *node) compute(w http.ResponseWriter, r *http.Request, body []byte) {
 				return
 			}
 		}
-		refuse(w, 404, "not-found")
+		writeProblem(w, 404, "not-found")
 	}
 }
 
-// planAct answers as the table of acts does: what is deleted is gone for good.
-func planAct(w http.ResponseWriter, body []byte) {
+// planOperation answers as the table of acts does: what is deleted is gone for good.
+func planOperation(w http.ResponseWriter, body []byte) {
 	var req wire.ActRequest
 	if json.Unmarshal(body, &req) != nil {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	plan := wire.ActPlan{Act: req.Act, Target: req.Target, Name: req.Target, Level: 1, Effects: []string{"3 applications may use it."}, Plan: "digest"}
 	if strings.HasSuffix(req.Act, ".delete") {
 		plan.Level = 2
 	}
-	answer(w, 200, "application/json", plan)
+	writeResponse(w, 200, "application/json", plan)
 }
 
 func stateStatus(state string) int {
@@ -249,18 +249,18 @@ func opens(r io.Reader, context string, aad []byte) bool {
 func encryptFrame(w http.ResponseWriter, body []byte) {
 	var req wire.EncryptRequest
 	if err := json.Unmarshal(body, &req); err != nil || req.Plaintext == nil {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	if req.Context == "secret-projects" {
-		refuse(w, 403, "forbidden")
+		writeProblem(w, 403, "forbidden")
 		return
 	}
 	warnings := []string{}
 	if req.Context == "old" {
 		warnings = append(warnings, "this context is about to end")
 	}
-	answer(w, 200, "application/json", wire.EncryptResponse{
+	writeResponse(w, 200, "application/json", wire.EncryptResponse{
 		Ciphertext: append(prefix(req.Context, req.AssociatedData), turned(req.Plaintext)...),
 		Algorithm:  "AES-256-GCM", KeyID: "key_" + req.Context + "_1", Format: 4, Warnings: warnings,
 	})
@@ -269,34 +269,34 @@ func encryptFrame(w http.ResponseWriter, body []byte) {
 func decryptFrame(w http.ResponseWriter, body []byte) {
 	var req wire.DecryptRequest
 	if err := json.Unmarshal(body, &req); err != nil {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	frame := bytes.NewReader(req.Ciphertext)
 	if !opens(frame, req.Context, req.AssociatedData) {
-		refuse(w, 400, "decrypt-failed")
+		writeProblem(w, 400, "decrypt-failed")
 		return
 	}
 	rest, _ := io.ReadAll(frame) // of memory
-	answer(w, 200, "application/json", wire.DecryptResponse{
+	writeResponse(w, 200, "application/json", wire.DecryptResponse{
 		Plaintext: turned(rest), KeyID: "key_" + req.Context + "_1", Rewrap: req.Context == "old",
 	})
 }
 
 // stream does what the routes of streams do, in constant memory.
-func (n *node) stream(w http.ResponseWriter, r *http.Request) {
+func (n *fakeNode) stream(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	cut, open := n.cut, n.open
 	n.mu.Unlock()
 	context := r.URL.Query().Get("context")
 	aad, err := base64.StdEncoding.DecodeString(r.Header.Get("X-Associated-Data"))
 	if err != nil {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	encrypts := r.URL.Path == "/api/v1/crypto/encrypt"
 	if !encrypts && !opens(r.Body, context, aad) {
-		refuse(w, 400, "decrypt-failed")
+		writeProblem(w, 400, "decrypt-failed")
 		return
 	}
 	h := w.Header()
@@ -342,7 +342,7 @@ func part(w http.ResponseWriter, r *http.Request, span string) {
 	rest, err := io.ReadAll(r.Body)
 	first, last := 0, len(rest)-1
 	if _, scanErr := fmt.Sscanf(span, "bytes=%d-%d", &first, &last); err != nil || scanErr != nil && !strings.HasSuffix(span, "-") {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	last = min(last, len(rest)-1)
@@ -356,7 +356,7 @@ func batch(w http.ResponseWriter, act string, body []byte) {
 	var in wire.BatchDecryptRequest
 	var plain wire.BatchEncryptRequest
 	if json.Unmarshal(body, &in) != nil || json.Unmarshal(body, &plain) != nil {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	var out wire.BatchEncryptResponse
@@ -380,10 +380,10 @@ func batch(w http.ResponseWriter, act string, body []byte) {
 		}
 	}
 	if act == "decrypt" {
-		answer(w, 200, "application/json", opened)
+		writeResponse(w, 200, "application/json", opened)
 		return
 	}
-	answer(w, 200, "application/json", out)
+	writeResponse(w, 200, "application/json", out)
 }
 
 // importPair is the pair that keys are wrapped for. Each run of the program is a run of this test binary, and needs none.
@@ -403,16 +403,16 @@ var importPair = sync.OnceValues(func() (*rsa.PrivateKey, string) {
 func importKey(w http.ResponseWriter, body []byte) {
 	var req wire.ImportKeyRequest
 	if json.Unmarshal(body, &req) != nil {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	private, _ := importPair()
 	key, err := keywrap.Unwrap(private, "SHA-256", req.WrappedKey, 8192)
 	if err != nil {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
-	answer(w, 201, "application/json", wire.Key{
+	writeResponse(w, 201, "application/json", wire.Key{
 		Name: req.Name, Context: req.Context, Algorithm: req.Algorithm, Protection: req.Protection, Status: "active",
 		Description: fmt.Sprintf("%x %s", key, strings.ReplaceAll(req.PublicKey, "\n", "")),
 		Versions:    []wire.KeyVersion{{KeyID: "k1", Version: 1, State: "active", Imported: true}},
@@ -423,7 +423,7 @@ func importKey(w http.ResponseWriter, body []byte) {
 func importLegacy(w http.ResponseWriter, body []byte) {
 	var req wire.LegacyImportRequest
 	if json.Unmarshal(body, &req) != nil || (req.Master == 0) != (req.ImportID == "import_1") {
-		refuse(w, 400, "malformed-request")
+		writeProblem(w, 400, "malformed-request")
 		return
 	}
 	if req.Master == 0 {
@@ -433,12 +433,12 @@ func importLegacy(w http.ResponseWriter, body []byte) {
 		}
 		private, _ := importPair()
 		if got, err := keywrap.Unwrap(private, "SHA-256", req.WrappedMaster, 32); err != nil || !bytes.Equal(got, want) {
-			refuse(w, 400, "decrypt-failed")
+			writeProblem(w, 400, "decrypt-failed")
 			return
 		}
 		req.Master = 1
 	}
-	answer(w, 201, "application/json", wire.LegacyImportResponse{Master: req.Master, Keys: len(req.Keys) + len(req.HybridKeys)})
+	writeResponse(w, 201, "application/json", wire.LegacyImportResponse{Master: req.Master, Keys: len(req.Keys) + len(req.HybridKeys)})
 }
 
 const cannedKey = `{"name":"signer","context":"general","description":"","purpose":"sign","algorithm":"ML-DSA-65","protection":"host",` +
@@ -491,13 +491,13 @@ var canned = map[string]string{
 	"POST /api/v1/crypto/datakey/wrapped":   `{"ciphertext":"AAEC","algorithm":"AES-256-GCM","key_id":"k1","format":4,"warnings":[]}`,
 }
 
-func refuse(w http.ResponseWriter, status int, code string) {
-	answer(w, status, client.ProblemType, wire.Problem{
+func writeProblem(w http.ResponseWriter, status int, code string) {
+	writeResponse(w, status, client.ProblemType, wire.Problem{
 		Status: status, Code: code, Title: "Title", Detail: "detail of " + code, RequestID: "req-42", State: "operational",
 	})
 }
 
-func answer(w http.ResponseWriter, status int, media string, body any) {
+func writeResponse(w http.ResponseWriter, status int, media string, body any) {
 	w.Header().Set("Content-Type", media)
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body) // a lost answer shows in the session

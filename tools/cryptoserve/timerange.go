@@ -6,15 +6,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// period is a time between two others that a command is given.
-type period struct{ from, to string }
+// timeRange is a time between two others that a command is given.
+type timeRange struct{ from, to string }
 
-func (p *period) flags(cmd *cobra.Command) {
+func (p *timeRange) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.from, "from", "", "only records from this `time` on: a day such as 2026-12-24 in UTC, or 2026-12-24T18:00:00Z")
 	cmd.Flags().StringVar(&p.to, "to", "", "only records before this `time`")
 }
 
-func (p *period) read(cmd *cobra.Command) (from, to time.Time, err error) {
+func (p *timeRange) read(cmd *cobra.Command) (from, to time.Time, err error) {
 	read := func(name, text string) time.Time {
 		if text == "" || err != nil {
 			return time.Time{}
@@ -36,7 +36,7 @@ func (p *period) read(cmd *cobra.Command) (from, to time.Time, err error) {
 }
 
 // readText is read for requests, which have times as text. Empty is none.
-func (p *period) readText(cmd *cobra.Command) (from, to string, err error) {
+func (p *timeRange) readText(cmd *cobra.Command) (from, to string, err error) {
 	text := func(at time.Time) string {
 		if at.IsZero() {
 			return ""
