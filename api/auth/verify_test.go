@@ -19,7 +19,6 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-
 func TestVerifyGoodToken(t *testing.T) {
 	f := newFixture(t)
 	s, err := f.verifier.Authenticate("Bearer " + f.accessToken(t, shop))

@@ -11,7 +11,6 @@ import (
 	"cryptoserve/tools/testenv"
 )
 
-
 // TestGroupsWhereProvidersPutThem: as a list, under a path, as names of members, or elsewhere, which is not the same as none.
 func TestGroupsWhereProvidersPutThem(t *testing.T) {
 	testenv.Slow(t)
