@@ -12,6 +12,7 @@ import (
 
 // TestOnlyFilesAreRead: a pipe in a folder that came from elsewhere would keep the program waiting for good.
 func TestOnlyFilesAreRead(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 3})
 	a.sign(t)
 	for _, name := range []string{"readme", manifestName, partName("node-1", 9)} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/testenv"
 )
 
 func (a *fakeAppliance) export(t testing.TB, e Export) string {
@@ -30,6 +31,7 @@ func verified(t testing.TB, dir string) *Report {
 func minute(n int) time.Time { return startTime.Add(time.Duration(n) * time.Minute) }
 
 func TestExportVerifies(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 1500, "node-2": 300, "node-3": 1})
 	a.sign(t)
 	for name, test := range map[string]struct {
@@ -57,6 +59,8 @@ func TestExportVerifies(t *testing.T) {
 
 // TestInterruptedExportResumes ends an export at each of its calls, and leaves half a line behind. What it brings in the end is the same.
 func TestInterruptedExportResumes(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 5000, "node-2": 300})
 	a.sign(t)
 	e := Export{To: minute(4800), partBytes: 1 << 20, Tables: []Table{CSV, JSON}}
@@ -118,6 +122,8 @@ func filesOf(t *testing.T, dir string) []string {
 
 // TestExportOfOneTenant: the others' records are proven by their hashes alone.
 func TestExportOfOneTenant(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 900})
 	a.sign(t)
 	a.tenant = "tenant-1"
@@ -138,6 +144,8 @@ func TestExportOfOneTenant(t *testing.T) {
 
 // TestExportAfterRetention: tiles cannot prove the first records when those before them are gone, and a proof of the first one does.
 func TestExportAfterRetention(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 9000})
 	a.sign(t)
 	n := a.nodes["node-1"]
@@ -188,6 +196,8 @@ func TestExportAfterRetention(t *testing.T) {
 
 // TestExportWithoutANode brings the others, and the missing one the next time.
 func TestExportWithoutANode(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 10, "node-2": 20})
 	a.sign(t)
 	a.away = "node-2"
@@ -205,6 +215,7 @@ func TestExportWithoutANode(t *testing.T) {
 
 // TestForeignFilesAreReported: none goes unnoticed because of its name.
 func TestForeignFilesAreReported(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := a.export(t, Export{})
@@ -226,6 +237,7 @@ func TestForeignFilesAreReported(t *testing.T) {
 
 // TestExportUnsigned: a cluster that does not sign its logs yet can be exported, and the report says what that means.
 func TestExportUnsigned(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 500})
 	dir := a.export(t, Export{From: minute(10), To: minute(90)})
 	if r := verified(t, dir); !r.OK() || r.Logs[0].Signed > 0 || len(r.Unproven) != 1 || !strings.Contains(r.Unproven[0], "did not sign") {
@@ -235,6 +247,8 @@ func TestExportUnsigned(t *testing.T) {
 
 // TestVerifyWithOtherKeys: an export that somebody made anew, with keys of their own, does not satisfy the policy that an auditor has kept.
 func TestVerifyWithOtherKeys(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	a, b := newFakeAppliance(t, map[string]int{"node-1": 50}), newFakeAppliance(t, map[string]int{"node-1": 50})
 	a.sign(t)
 	b.sign(t)

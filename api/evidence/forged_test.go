@@ -33,6 +33,7 @@ func forge(t *testing.T, dir, node string, from int) {
 
 // TestForgeryWithRemovedProofsIsFound: whoever writes a log anew also removes what shows it, and makes the manifest again.
 func TestForgeryWithRemovedProofsIsFound(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 200})
 	a.sign(t)
 	kept, err := a.AuditPolicy(t.Context())

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/testenv"
 )
 
 // tenant is what an appliance says of its people, programs and keys.
@@ -89,6 +90,7 @@ func readSheet(t *testing.T, dir, name string) [][]string {
 }
 
 func TestPack(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 40, "node-2": 1})
 	records := []audit.Record{
 		{Action: "user.roles", Subject: "user_1", Resource: "user_2", Result: audit.Started},
@@ -169,6 +171,8 @@ func TestPack(t *testing.T) {
 
 // TestPackWithLimitedPermissions leaves out what they may not see, and says so.
 func TestPackWithLimitedPermissions(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := filepath.Join(t.TempDir(), "pack")
@@ -186,6 +190,7 @@ func TestPackWithLimitedPermissions(t *testing.T) {
 
 // TestNoPackOfLogsThatWereChanged: whoever asks for one is told, and the tables do not lend such logs a good look.
 func TestNoPackOfLogsThatWereChanged(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := a.export(t, Export{})
@@ -204,6 +209,8 @@ func TestNoPackOfLogsThatWereChanged(t *testing.T) {
 
 // TestPackOfManyRows has tables of several files, which the page all names.
 func TestPackOfManyRows(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 10})
 	a.sign(t)
 	dir := filepath.Join(t.TempDir(), "pack")
@@ -220,6 +227,7 @@ func TestPackOfManyRows(t *testing.T) {
 
 // TestEveryChangeHasATable: an auditor who counts changes has to find all.
 func TestEveryChangeHasATable(t *testing.T) {
+	t.Parallel()
 	for act := range mutatingActions {
 		if !slices.ContainsFunc(eventTables, func(k eventTable) bool { return k.includes(act) }) {
 			t.Errorf("no table has %s", act)

@@ -9,6 +9,7 @@ import (
 
 // TestProofOfAReceipt checks what an application kept: a receipt and its proof, and the record in an export.
 func TestProofOfAReceipt(t *testing.T) {
+	t.Parallel()
 	a := newFakeAppliance(t, map[string]int{"node-1": 700, "node-2": 3})
 	a.sign(t)
 	line, err := a.nodes["node-1"].log.Lines(t.Context(), audit.LinesQuery{After: 411, Last: 412})

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 var (
@@ -156,6 +158,9 @@ func (e *exported) edit() (what string, files map[string][]byte) {
 // TestEachEditIsFound changes an export in a thousand ways, also as somebody would who knows how the log is made. The first bad record is named each
 // time, and so is each other file.
 func TestEachEditIsFound(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	t.Parallel()
 	seed := *editSeed
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())

@@ -130,7 +130,7 @@ func normalizeNewlines(data []byte) []byte {
 	return out
 }
 
-// Reader gives a text of any size in UTF-8 without a byte-order mark. What is no UTF-8 comes as it is: CheckLine finds it.
+// Reader gives a text of any size in UTF-8 without a byte-order mark. What is no UTF-8 comes as it is.
 func Reader(r io.Reader) (io.Reader, error) {
 	head := make([]byte, sniffBytes)
 	n, err := io.ReadFull(r, head)
@@ -144,9 +144,6 @@ func Reader(r io.Reader) (io.Reader, error) {
 	}
 	return transform.NewReader(all, of.NewDecoder()), nil
 }
-
-// CheckLine refuses a line, which has this number, that is no UTF-8.
-func CheckLine(text []byte, number int) error { return checkUTF8(text, number) }
 
 // SplitLines is a bufio.SplitFunc for lines that end with LF, CR LF or CR.
 func SplitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
