@@ -14,10 +14,12 @@ import (
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // TestLegalHoldOutlastsRetention has a node keep its audit log when all of it is long past its time: what a case needs stays until it is released.
 func TestLegalHoldOutlastsRetention(t *testing.T) {
+	testenv.Slow(t)
 	n := newDevNode(t, func(c *Config) {
 		c.Audit = AuditConfig{Durability: "relaxed", SegmentBytes: 640 << 10, Keep: 24 * time.Hour}
 	})

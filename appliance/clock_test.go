@@ -8,10 +8,12 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/tools/testenv"
 )
 
 // A wrong clock shows in the status on every start, including the first one without guard state, until it is corrected.
 func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
+	testenv.Slow(t)
 	n := newDevNode(t, func(*Config) {})
 	cfg := n.cfg
 	reported := func(n *node) bool {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/tools/testenv"
 )
 
 // TestDevConfigOfALaterStart wants the file of the first run to count, but for what the command line says.
@@ -140,6 +141,8 @@ func TestDevHonorsRetention(t *testing.T) {
 
 // A first run takes a token that is there only when it is told to, uses its keys, and leaves it alone when it is cut off.
 func TestFirstRunAdoptsAToken(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	first := func(dir string, adopt bool) (*node, error) {
 		t.Helper()
 		cfg, err := DevConfig{Dir: dir, Listen: "127.0.0.1:0"}.initialConfig()

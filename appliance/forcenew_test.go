@@ -10,11 +10,14 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/testenv"
 )
 
 // TestInvariant03ForceNew: going on alone leaves a record before it changes anything and one of how it ended; when it is refused,
 // or has no record, nothing changes.
 func TestInvariant03ForceNew(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	for name, c := range map[string]struct {
 		allowed bool
 		fails   error

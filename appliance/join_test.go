@@ -12,10 +12,13 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fault"
+	"cryptoserve/tools/testenv"
 )
 
 // TestJoinedButDidNotOpen: a node has joined, and then did not open. The same command opens it, and joins no second time.
 func TestJoinedButDidNotOpen(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	made := newDevNode(t)
 	cfg := made.cfg
 	cfg.Cluster.Listen = "127.0.0.1:0"

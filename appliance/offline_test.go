@@ -10,10 +10,12 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/tools/testenv"
 )
 
 // TestWriteAuthority: the machine of a node gives the certificate to those who cannot ask it any more, and never one that has ended.
 func TestWriteAuthority(t *testing.T) {
+	testenv.Slow(t)
 	n := newDevNode(t)
 	var out bytes.Buffer
 	if err := WriteAuthority(n.cfg, &out); err != nil || !bytes.Equal(out.Bytes(), n.pki.Server().CAPEM()) {

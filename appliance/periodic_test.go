@@ -17,6 +17,7 @@ import (
 // TestPeriodicTasks: with each tick the use of keys is told and what is due is destroyed, at once in development; what was used
 // after the last one is told when the node closes.
 func TestPeriodicTasks(t *testing.T) {
+	t.Parallel()
 	n := newDevNode(t)
 	tenants := n.cluster.View().Tenants()
 	tenant := n.cluster.View().Tenant(tenants[0].ID)

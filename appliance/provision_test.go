@@ -13,10 +13,12 @@ import (
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 // An unconfirmed setup leaves its keys in an operator's HSM. Its retries use them, and no other node's do.
 func TestSetupRetryUsesOnlyItsOwnKeys(t *testing.T) {
+	testenv.Slow(t)
 	const pin = "31415926"
 	module, store := softhsmtest.New(t)
 	softhsmtest.Setenv(t, store.Env()) // the operator's own SOFTHSM2_CONF

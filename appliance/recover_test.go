@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/custodian"
 	"cryptoserve/softhsm"
+	"cryptoserve/tools/testenv"
 )
 
 // backUpAndClose returns the file of a new backup of n, and stops n.
@@ -38,6 +39,8 @@ func writeTestFile(t *testing.T, path, text string) {
 
 // TestCustodianRecovery follows tokens-gone.md with a minimal configuration and a PIN file left from the old node.
 func TestCustodianRecovery(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	held, secrets, err := custodian.New(2, 2, time.Now())
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 )
 
 func TestReloadAppliesSettings(t *testing.T) {
+	t.Parallel()
 	n := newDevNode(t)
 	if err := n.openRetention(); err != nil {
 		t.Fatal(err)

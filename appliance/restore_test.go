@@ -9,11 +9,13 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/engine/fleet"
+	"cryptoserve/tools/testenv"
 )
 
 // TestRestoreCreatesNewCluster: a backup and a copy of a token make a new cluster with the old CA, schedule and data; a second try, another token and
 // a directory with a node are refused with what to do.
 func TestRestoreCreatesNewCluster(t *testing.T) {
+	t.Parallel()
 	old := newDevNode(t)
 	run, err := old.engine.CreateBackup(t.Context(), old.engine.ApplianceCall("test", ""), "")
 	if err != nil {
@@ -76,6 +78,8 @@ func TestRestoreWritesProblems(t *testing.T) {
 // TestRestoreWithoutNodeKey restores with an HSM whose node key has another label, as on a node that joined with
 // preloaded keys.
 func TestRestoreWithoutNodeKey(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	for name, profile := range map[string]string{"full": "", "derive-only": "luna"} {
 		t.Run(name, func(t *testing.T) {
 			cfg, err := DevConfig{Dir: t.TempDir(), Listen: "127.0.0.1:0"}.initialConfig()

@@ -20,12 +20,15 @@ import (
 	"cryptoserve/engine/format/seal"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // TestInvariant02NoFileHoldsAKey lets a node work and take a snapshot, derives the very keys it used, and looks for them in every
 // file it left, in binary, hex and base64; and for the names, which only the audit log may hold, and the tokens, which only the
 // files of the hand-over may.
 func TestInvariant02NoFileHoldsAKey(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	n := newDevNode(t)
 	cfg, dir := n.cfg, n.cfg.DataDir
 	if err := n.writeDevCredentials(t.Context()); err != nil {

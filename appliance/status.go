@@ -202,7 +202,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 	f.Certificates, f.Activity, f.State = n.pki.Validities(), n.activity.Sample(host.Now()), hsmState(n.hsm)
 	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // an upgrade says what is wrong with it
 	if n.pki.Server() != nil {                                  // the engine is there before it
-		f.MasterTrouble = n.engine.MasterTrouble()
+		f.MasterKeyProblem = n.engine.MasterTrouble()
 	}
 	f.Clock = new(n.clock.Read())
 	f.Generations = slices.Sorted(maps.Keys(n.hsm.Generations()))

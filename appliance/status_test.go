@@ -12,6 +12,7 @@ import (
 	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/tools/testenv"
 )
 
 // TestEveryReasonCodeIsRegistered looks for the codes of reasons, troubles and notices in the code: what the table of findings lacks has no
@@ -47,6 +48,8 @@ func TestEveryReasonCodeIsRegistered(t *testing.T) {
 }
 
 func TestBackupFindingsOfANode(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	share := t.TempDir()
 	n := newDevNode(t, func(c *Config) {
 		c.Backup.Targets = append(c.Backup.Targets, BackupTargetConfig{Name: "share", Directory: share})

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/internal/ceremony"
+	"cryptoserve/tools/testenv"
 )
 
 // newPapers holds a ceremony, and returns its folder and what stands on each paper.
@@ -36,6 +37,7 @@ func newPapers(t *testing.T, needed, shares int) (dir string, text []string) {
 
 // TestShareEntryMistakes has people make their mistakes.
 func TestShareEntryMistakes(t *testing.T) {
+	testenv.Slow(t)
 	dir, text := newPapers(t, 3, 4)
 	_, others := newPapers(t, 2, 2)
 	c, err := ceremony.Read(filepath.Join(dir, ceremonyFile))

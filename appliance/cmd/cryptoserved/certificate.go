@@ -6,14 +6,14 @@ import (
 	"cryptoserve/appliance"
 )
 
-// certificate is for nodes whose clients trust the CA of their company.
-func certificate() *cobra.Command {
+// certificateCommand is for nodes whose clients trust the CA of their company.
+func certificateCommand() *cobra.Command {
 	c := &cobra.Command{Use: "certificate", Short: "Have your company's CA issue the certificate that clients see"}
-	c.AddCommand(certificateRequest(), certificateInstall())
+	c.AddCommand(certificateRequestCommand(), certificateInstallCommand())
 	return c
 }
 
-func certificateRequest() *cobra.Command {
+func certificateRequestCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "request --config FILE",
 		Short: "Print the request for a certificate of your company's CA",
@@ -25,7 +25,7 @@ stays there, so each node needs a certificate of its own. The node may run. The 
 	})
 }
 
-func certificateInstall() *cobra.Command {
+func certificateInstallCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "install --config FILE CERTIFICATE",
@@ -34,9 +34,9 @@ func certificateInstall() *cobra.Command {
 with the intermediate certificates. A node that runs takes it within seconds, without a restart; one that cannot be used is refused, and the
 one before goes on. Run it as the user of the node.`,
 		Example: "  cryptoserved certificate install --config /etc/cryptoserve/config.yaml node-1.pem",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			config, _, err := configured(c, file)
+			config, _, err := loadConfigAndLog(c, file)
 			if err != nil {
 				return err
 			}

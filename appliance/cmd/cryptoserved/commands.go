@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-func newRoot(out, errOut io.Writer) *cobra.Command {
+func newRootCommand(out, errOut io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cryptoserved",
 		Short:         "The daemon of the CryptoServe appliance",
@@ -26,32 +26,32 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 		return usageError{fmt.Errorf("%w; see '%s --help'", err, c.CommandPath())}
 	})
 	config := &cobra.Command{Use: "config", Short: "Work with the config file"}
-	config.AddCommand(configCheck())
+	config.AddCommand(configCheckCommand())
 	hsm := &cobra.Command{Use: "hsm", Short: "Work with the token"}
-	hsm.AddCommand(hsmProbe(), hsmDrill(), hsmPIN())
+	hsm.AddCommand(hsmProbeCommand(), hsmDrillCommand(), hsmPINCommand())
 	auditCommand := &cobra.Command{Use: "audit", Short: "Work with audit logs, off line"}
-	auditCommand.AddCommand(auditVerify(), auditPrint())
+	auditCommand.AddCommand(auditVerifyCommand(), auditPrintCommand())
 	cluster := &cobra.Command{Use: "cluster", Short: "Work with the cluster's data on this node, without the others"}
-	cluster.AddCommand(authority(), forceNew())
-	people, certificates := custodians(), certificate()
-	root.AddCommand(serve(), dev(), join(), restore(), recoverAccess(), recoverKeys(), people, cluster, certificates, config, hsm, auditCommand, doctor(), version())
-	for _, group := range []*cobra.Command{root, people, cluster, certificates, config, hsm, auditCommand} {
-		group.Args = noSuchCommand
+	cluster.AddCommand(clusterCACommand(), forceNewCommand())
+	custodians, certificates := custodiansCommand(), certificateCommand()
+	root.AddCommand(serveCommand(), devCommand(), joinCommand(), restoreCommand(), recoverAccessCommand(), recoverCommand(), custodians, cluster, certificates, config, hsm, auditCommand, doctorCommand(), versionCommand())
+	for _, group := range []*cobra.Command{root, custodians, cluster, certificates, config, hsm, auditCommand} {
+		group.Args = rejectUnknownCommand
 		group.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 	}
 	return root
 }
 
-// noSuchCommand refuses what is left of a command line when no command was found in it.
-func noSuchCommand(c *cobra.Command, args []string) error {
+// rejectUnknownCommand refuses what is left of a command line when no command was found in it.
+func rejectUnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	return usageError{fmt.Errorf("there is no command %q; see '%s --help'", c.CommandPath()+" "+args[0], c.CommandPath())}
 }
 
-// exactly wants n arguments and names them when they are not there.
-func exactly(n int) cobra.PositionalArgs {
+// exactArgs wants n arguments and names them when they are not there.
+func exactArgs(n int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != n {
 			return usageError{fmt.Errorf("got %d arguments, want %d: %s", len(args), n, c.UseLine())}
@@ -64,7 +64,7 @@ func exactly(n int) cobra.PositionalArgs {
 func withConfig(c *cobra.Command, run func(c *cobra.Command, config appliance.Config) error) *cobra.Command {
 	var file string
 	c.Flags().StringVar(&file, "config", "", "the config `FILE`")
-	c.Args = exactly(0)
+	c.Args = exactArgs(0)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if file == "" {
 			return usageError{errors.New("--config FILE is required")}
@@ -78,7 +78,7 @@ func withConfig(c *cobra.Command, run func(c *cobra.Command, config appliance.Co
 	return c
 }
 
-func serve() *cobra.Command {
+func serveCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "serve --config FILE",
 		Short: "Serve the node of this machine",
@@ -100,7 +100,7 @@ audit.keep, all or nothing; a file with anything wrong, or with another change, 
 	})
 }
 
-func dev() *cobra.Command {
+func devCommand() *cobra.Command {
 	var d appliance.DevConfig
 	var level string
 	c := &cobra.Command{
@@ -127,7 +127,7 @@ Not for production without --config: the PIN of the token then lies beside the t
 		Example: `  cryptoserved dev --dir .dev --listen 127.0.0.1:8443
   cryptoserved dev --dir .dev --config my-hsm.yaml
   cryptoserved dev --dir .dev2 --listen 127.0.0.1:8445 --cluster 127.0.0.1:8446 --join csj1_...`,
-		Args: exactly(0),
+		Args: exactArgs(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if d.Dir == "" {
 				return usageError{errors.New("--dir DIR is required")}
@@ -156,7 +156,7 @@ Not for production without --config: the PIN of the token then lies beside the t
 	return c
 }
 
-func join() *cobra.Command {
+func joinCommand() *cobra.Command {
 	var file, method, level string
 	c := &cobra.Command{
 		Use:   "join --config FILE CODE",
@@ -169,7 +169,7 @@ token, wrapped for it by the token of a member: no host ever sees them. Cut off,
 The methods: wrap (the default); shared, when all nodes use one partition of a network HSM; preloaded, when the vendor's cloning
 has put the keys into the token.`,
 		Example: "  cryptoserved join --config /etc/cryptoserve/config.yaml csj1_...",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if file == "" {
 				return usageError{errors.New("--config FILE is required")}
@@ -191,7 +191,7 @@ has put the keys into the token.`,
 	return c
 }
 
-func restore() *cobra.Command {
+func restoreCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "restore --config FILE [BACKUP]",
@@ -224,7 +224,7 @@ lost. Cut off, run it again. Then start the node with 'cryptoserved serve' and l
 	return c
 }
 
-func forceNew() *cobra.Command {
+func forceNewCommand() *cobra.Command {
 	var credential string
 	c := withConfig(&cobra.Command{
 		Use:   "force-new --config FILE --credential FILE",
@@ -251,7 +251,7 @@ go on as the old cluster. It takes the credential that was written when the clus
 	return c
 }
 
-func authority() *cobra.Command {
+func clusterCACommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "ca --config FILE",
 		Short: "Print the certificate of the cluster CA, which programs trust",
@@ -264,7 +264,7 @@ has ended when it starts.`,
 	})
 }
 
-func recoverAccess() *cobra.Command {
+func recoverAccessCommand() *cobra.Command {
 	var tenant string
 	var roles []string
 	c := withConfig(&cobra.Command{
@@ -291,7 +291,7 @@ An upgrade that was not finalised is finalised by this: no node can go back to t
 	return c
 }
 
-func doctor() *cobra.Command {
+func doctorCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "doctor --config FILE",
@@ -300,7 +300,7 @@ func doctor() *cobra.Command {
 that runs also tells about its token, the quorum, backups and upgrades. Each thing that is wrong comes with what to do. Nothing is changed,
 and the PIN is not tried. The exit code is 0 when nothing is wrong, else 1.`,
 		Example: "  cryptoserved doctor --config /etc/cryptoserve/config.yaml",
-		Args:    exactly(0),
+		Args:    exactArgs(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" {
 				return usageError{errors.New("--config FILE is required")}
@@ -312,14 +312,14 @@ and the PIN is not tried. The exit code is 0 when nothing is wrong, else 1.`,
 	return c
 }
 
-func configCheck() *cobra.Command {
+func configCheckCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE",
 		Short: "Check a config file",
 		Long: `Read a config file as 'serve' would. It reports every wrong value at once, and whether the module, the directory of
 tokens and the PIN file can be used; of unknown keys and wrong types, the first with its line. Nothing is changed and no PIN
 is tried.`,
-		Args: exactly(1),
+		Args: exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := appliance.Check(args[0]); err != nil {
 				return err
@@ -330,7 +330,7 @@ is tried.`,
 	}
 }
 
-func hsmProbe() *cobra.Command {
+func hsmProbeCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "probe --config FILE",
 		Short: "Report what the token can do",
@@ -344,7 +344,7 @@ The exit code is 0 when the token can be used, 1 when it cannot, 3 when it refus
 	})
 }
 
-func hsmDrill() *cobra.Command {
+func hsmDrillCommand() *cobra.Command {
 	return withConfig(&cobra.Command{
 		Use:   "drill --config FILE",
 		Short: "Cause faults of the token and time the recovery",
@@ -360,7 +360,7 @@ stop the node that uses a SoftHSM2 token first.`,
 	})
 }
 
-func auditVerify() *cobra.Command {
+func auditVerifyCommand() *cobra.Command {
 	var key string
 	c := &cobra.Command{
 		Use:   "verify DIR",
@@ -369,7 +369,7 @@ func auditVerify() *cobra.Command {
 needs no token and works on a copy or on the folder of a running node. What the node removed because audit.keep said so is told
 and is no finding: the node signs that, and with --key only its own word counts. A hash chain does not show records cut off at its end.`,
 		Example: "  cryptoserved audit verify .dev/audit",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			report, err := audit.Verify(args[0])
 			if err != nil {
@@ -391,24 +391,24 @@ and is no finding: the node signs that, and with --key only its own word counts.
 	return c
 }
 
-func auditPrint() *cobra.Command {
+func auditPrintCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "print DIR",
 		Short: "Print the records of a node's audit log",
 		Long: `Print all lines of the audit segments in DIR, packed or not, oldest first: one JSON object each. It needs no token and
 works on a copy or on the folder of a running node. It does not verify them.`,
 		Example: "  cryptoserved audit print .dev/audit | grep 0123456789abcdef",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE:    func(c *cobra.Command, args []string) error { return audit.Print(c.OutOrStdout(), args[0]) },
 	}
 }
 
-func version() *cobra.Command {
+func versionCommand() *cobra.Command {
 	var commands bool
 	c := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  exactly(0),
+		Args:  exactArgs(0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if commands {
 				_, err := fmt.Fprintln(c.OutOrStdout(), appliance.NewestCommand())

@@ -12,7 +12,7 @@ import (
 
 // TestCompatCommandLine wants every command, flag and exit code of the released programs.
 func TestCompatCommandLine(t *testing.T) {
-	facts := compat.Commands(newRoot(io.Discard, io.Discard))
+	facts := compat.Commands(newRootCommand(io.Discard, io.Discard))
 	for name, err := range map[string]error{
 		"wrong use": usageError{errors.New("x")}, "a refused PIN": appliance.ErrPIN, "another error": errors.New("x"),
 	} {

@@ -9,14 +9,14 @@ import (
 	"cryptoserve/appliance"
 )
 
-// custodians is for those who hold shares of the recovery key.
-func custodians() *cobra.Command {
+// custodiansCommand is for those who hold shares of the recovery key.
+func custodiansCommand() *cobra.Command {
 	c := &cobra.Command{Use: "custodians", Short: "Give the keys of a cluster to people who can bring them back together"}
-	c.AddCommand(custodiansNew(), custodiansCheck(), custodiansSet())
+	c.AddCommand(custodiansNewCommand(), custodiansCheckCommand(), custodiansSetCommand())
 	return c
 }
 
-func custodiansNew() *cobra.Command {
+func custodiansNewCommand() *cobra.Command {
 	var shares, needed int
 	c := &cobra.Command{
 		Use:   "new DIR",
@@ -25,7 +25,7 @@ func custodiansNew() *cobra.Command {
 'cryptoserved custodians set'. The recovery key itself is kept nowhere. Use a machine without a network, and a DIR in memory, such as
 /dev/shm/ceremony: nothing of it may stay on a disk.`,
 		Example: "  cryptoserved custodians new --shares 5 --needed 3 /dev/shm/ceremony",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return appliance.NewCustodians(needed, shares, args[0], c.OutOrStdout())
 		},
@@ -35,7 +35,7 @@ func custodiansNew() *cobra.Command {
 	return c
 }
 
-func custodiansCheck() *cobra.Command {
+func custodiansCheckCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Check one share",
@@ -50,7 +50,7 @@ Use a machine without a network.`,
 	}
 }
 
-func custodiansSet() *cobra.Command {
+func custodiansSetCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "set --config FILE CEREMONY",
@@ -61,9 +61,9 @@ cluster the other nodes go on, and a majority must answer. hsm.so_pin_file must 
 
 The custodians of an earlier ceremony go on opening the backups that were made for them, and no later ones.`,
 		Example: "  cryptoserved custodians set --config /etc/cryptoserve/config.yaml /media/usb/ceremony.pem",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			config, log, err := configured(c, file)
+			config, log, err := loadConfigAndLog(c, file)
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ The custodians of an earlier ceremony go on opening the backups that were made f
 	return c
 }
 
-func recoverKeys() *cobra.Command {
+func recoverCommand() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "recover --config FILE BACKUP",
@@ -89,9 +89,9 @@ Existing PIN files are used, never overwritten.
 
 The keys are in the memory of this machine meanwhile. It must have no network and never have one again before it was switched off.`,
 		Example: "  cryptoserved recover --config /etc/cryptoserve/config.yaml /media/usb/b.csbackup",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			config, log, err := configured(c, file)
+			config, log, err := loadConfigAndLog(c, file)
 			if err != nil {
 				return err
 			}
@@ -102,8 +102,8 @@ The keys are in the memory of this machine meanwhile. It must have no network an
 	return c
 }
 
-// configured reads the config file of a command that wants arguments, too.
-func configured(c *cobra.Command, file string) (config appliance.Config, log *slog.Logger, err error) {
+// loadConfigAndLog reads the config file of a command that wants arguments, too.
+func loadConfigAndLog(c *cobra.Command, file string) (config appliance.Config, log *slog.Logger, err error) {
 	if file == "" {
 		return config, nil, usageError{errors.New("--config FILE is required")}
 	}

@@ -19,16 +19,16 @@ const (
 	exitDenied = 3 // the token refused the PIN: starting again would use up another try
 )
 
-// Where the supervisor sets startsAgain it starts the program that is installed whenever this one ends with exitUpgrade; the unit of the
+// Where the supervisor sets restartVariable it starts the program that is installed whenever this one ends with exitUpgrade; the unit of the
 // package does. Anywhere else the program goes on as the installed one by itself.
 const (
-	startsAgain = "CRYPTOSERVE_STARTS_AGAIN"
-	exitUpgrade = 75
+	restartVariable = "CRYPTOSERVE_STARTS_AGAIN"
+	exitUpgrade     = 75
 )
 
 func main() {
 	ctx, stop := cmdutil.SignalContext(len(os.Args) > 1 && os.Args[1] == "serve") // which reads its configuration again
-	root := newRoot(os.Stdout, os.Stderr)
+	root := newRootCommand(os.Stdout, os.Stderr)
 	root.AddCommand(cmdutil.ManCommand("8"))
 	err := root.ExecuteContext(ctx)
 	stop()
@@ -36,7 +36,7 @@ func main() {
 		err = syscall.Exec("/proc/self/exe", os.Args, os.Environ()) // #nosec G204 G702 -- this program itself
 	}
 	if errors.Is(err, appliance.ErrUpgrade) {
-		if os.Getenv(startsAgain) != "" {
+		if os.Getenv(restartVariable) != "" {
 			os.Exit(exitUpgrade)
 		}
 		err = appliance.RunInstalled()

@@ -6,7 +6,7 @@ import (
 	"cryptoserve/appliance"
 )
 
-func hsmPIN() *cobra.Command {
+func hsmPINCommand() *cobra.Command {
 	var file, former string
 	c := &cobra.Command{
 		Use:   "change-pin --config FILE NEW",
@@ -17,9 +17,9 @@ wrong PIN is tried twice.
 
 With --pin-file the former PIN is in that file, where the new one takes its place: for a PIN that systemd hands over.`,
 		Example: "  cryptoserved hsm change-pin --config /etc/cryptoserve/config.yaml /var/lib/cryptoserve/pin",
-		Args:    exactly(1),
+		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			config, log, err := configured(c, file)
+			config, log, err := loadConfigAndLog(c, file)
 			if err != nil {
 				return err
 			}

@@ -15,10 +15,12 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
+	"cryptoserve/tools/testenv"
 )
 
 // TestCustodiansOfBackups reads what backups have for custodians, or say that they have nothing.
 func TestCustodiansOfBackups(t *testing.T) {
+	testenv.Slow(t)
 	c, _, err := custodian.New(2, 2, time.Now())
 	if err != nil {
 		t.Fatal(err)

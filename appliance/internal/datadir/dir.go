@@ -29,6 +29,9 @@ const (
 	// PreviousClusterFile lists the IDs of the members that force-new removed, as a JSON array. The node probes them
 	// for as long as the file exists.
 	PreviousClusterFile = "previous-cluster.json"
+	// JoinFile holds a join that is not finished, so that a restart goes on with it. It has the invitation's secret: it is
+	// readable by the owner only, and removed at the end.
+	JoinFile = "join.json"
 )
 
 // Dir is the absolute path of a data directory.
@@ -59,7 +62,3 @@ func (d Dir) Lock() (io.Closer, error) {
 	}
 	return lock, nil
 }
-
-// JoinFile holds a join that is not finished, so that a restart goes on with it. It has the invitation's secret: it is
-// readable by the owner only, and removed at the end.
-const JoinFile = "join.json"

@@ -14,7 +14,7 @@ import (
 type Activity struct {
 	mu      sync.Mutex
 	totals  func() fleet.Minute // since the start
-	counted fleet.Minute        // what of it is in minutes
+	sampled fleet.Minute        // what of it is in minutes
 	minutes []fleet.Minute      // the oldest first
 }
 
@@ -23,7 +23,7 @@ func (a *Activity) Watch(server *api.Server, token *hsm.Token) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.totals = func() fleet.Minute { return sumCryptoTraffic(server.Traffic(), token.Work()) }
-	a.counted = a.totals()
+	a.sampled = a.totals()
 }
 
 // Sample adds what was done since the last look to the present minute, and returns all minutes. Whoever asks sees the newest, and a look in
@@ -36,10 +36,10 @@ func (a *Activity) Sample(now time.Time) []fleet.Minute {
 	}
 	total, at := a.totals(), now.Unix()/60
 	next := fleet.Minute{
-		At: at, Answered: total.Answered - a.counted.Answered, Refused: total.Refused - a.counted.Refused,
-		Took: total.Took.Since(&a.counted.Took), Token: total.Token.Since(&a.counted.Token),
+		At: at, Answered: total.Answered - a.sampled.Answered, Refused: total.Refused - a.sampled.Refused,
+		Took: total.Took.Since(&a.sampled.Took), Token: total.Token.Since(&a.sampled.Token),
 	}
-	a.counted = total
+	a.sampled = total
 	if last := len(a.minutes) - 1; last >= 0 && at <= a.minutes[last].At { // a clock that was put back goes on where it was
 		a.minutes[last].Add(&next)
 	} else {

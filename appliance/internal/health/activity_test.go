@@ -10,7 +10,7 @@ import (
 // TestActivity keeps what was done in the minute in which it was done, for an hour, whatever the clock does.
 func TestActivity(t *testing.T) {
 	total := fleet.Minute{Answered: 100}
-	a := Activity{totals: func() fleet.Minute { return total }, counted: total}
+	a := Activity{totals: func() fleet.Minute { return total }, sampled: total}
 	start := time.Unix(1_800_000_000, 0)
 	at := start.Unix() / 60
 	looks := func(after time.Duration, answered uint64, want ...fleet.Minute) {

@@ -18,10 +18,12 @@ import (
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm/softhsmtest"
+	"cryptoserve/tools/testenv"
 )
 
 // The token of a node wraps its keys for another one, for which the security officer logs in beside the sessions of the user.
 func TestTrustKeyBesideAnOpenToken(t *testing.T) {
+	testenv.Slow(t)
 	const soPIN = "87654321"
 	module, store := softhsmtest.New(t)
 	pin := func(s string) secret.Bytes { return secret.New([]byte(s)) }

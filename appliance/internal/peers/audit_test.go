@@ -7,10 +7,12 @@ import (
 
 	"cryptoserve/cluster/transport"
 	"cryptoserve/engine/audit"
+	"cryptoserve/tools/testenv"
 )
 
 // TestSearchResultFitsIntoAMessage: a node whose log has many long records answers the search of another node all the same.
 func TestSearchResultFitsIntoAMessage(t *testing.T) {
+	testenv.Slow(t)
 	log, err := audit.Open(audit.Config{Dir: t.TempDir(), Node: "node-1", Durability: audit.Relaxed})
 	if err != nil {
 		t.Fatal(err)

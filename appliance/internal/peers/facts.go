@@ -15,8 +15,8 @@ type Facts struct {
 	Token        string                   `json:"token"` // SHA-256 of what tells it from others
 	Check        directory.KeyCheckValues `json:"check"`
 	Certificates []pki.Validity           `json:"certificates"`
-	// MasterTrouble is why a new master key does not come on.
-	MasterTrouble string `json:"master_trouble,omitempty"`
+	// MasterKeyProblem is why a new master key does not come on.
+	MasterKeyProblem string `json:"master_trouble,omitempty"`
 	// Installed is the version of the program on its machine.
 	Installed string            `json:"installed,omitempty"`
 	State     *fleet.TokenState `json:"state,omitempty"`
@@ -29,7 +29,7 @@ type Facts struct {
 }
 
 func (f Facts) toFleet(id string) fleet.NodeFacts {
-	facts := fleet.NodeFacts{ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterTrouble, Installed: f.Installed, State: f.State, Activity: f.Activity}
+	facts := fleet.NodeFacts{ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterKeyProblem, Installed: f.Installed, State: f.State, Activity: f.Activity}
 	facts.Clock, facts.Generations = f.Clock, f.Generations
 	for _, c := range f.Certificates {
 		facts.Certificates = append(facts.Certificates, fleet.Certificate(c))

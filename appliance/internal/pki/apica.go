@@ -12,24 +12,24 @@ import (
 
 // apiIssuer returns the CA that issues the certificates of the API: the cluster's, until another one has taken its place there. Nodes go on
 // knowing each other by the cluster's.
-func (m *Manager) apiIssuer() *Authority {
+func (m *Manager) apiIssuer() *issuer {
 	record := m.record()
 	if record == nil || record.APIAuthority == nil {
-		return m.authority.Load()
+		return m.clusterCA.Load()
 	}
 	if a := m.apiCA.Load(); a != nil && bytes.Equal(a.certificate.Raw, record.APIAuthority.Certificate) {
 		return a
 	}
 	certificate, err := x509.ParseCertificate(record.APIAuthority.Certificate)
 	if err == nil {
-		a := &Authority{certificate: certificate}
+		a := &issuer{certificate: certificate}
 		if a.signer, err = m.caSigner(certificate.PublicKey, record.APIAuthority.Key); err == nil {
 			m.apiCA.Store(a)
 			return a
 		}
 	}
 	m.log.Error("the CA of the API cannot be used, so the cluster's goes on", "error", err)
-	return m.authority.Load()
+	return m.clusterCA.Load()
 }
 
 // NewAPICA makes another CA for the certificates of the API.

@@ -32,12 +32,12 @@ const (
 	caExpiryNotice = 180 * 24 * time.Hour
 )
 
-// Authority is the cluster CA as this node uses it: its certificate, and its key in the token.
+// issuer is the cluster CA as this node uses it: its certificate, and its key in the token.
 //
 // A renewed certificate has the same name and key, so that each verifies what was issued under the other: nodes and programs trust both until
 // the former ends, whichever they have. It therefore travels beside the log, from node to node, and nodes of the released version need not know
 // of it.
-type Authority struct {
+type issuer struct {
 	certificate *x509.Certificate
 	signer      crypto.Signer
 }
@@ -78,7 +78,7 @@ func issuedAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-caLifetime
 
 // renew returns a new certificate for the same name and key. It is valid whenever the former one was: if this node's clock is wrong, the
 // others can use it nevertheless, and so can this one when its clock has been set.
-func (a *Authority) renew(now time.Time) (*x509.Certificate, error) {
+func (a *issuer) renew(now time.Time) (*x509.Certificate, error) {
 	serial, err := newSerial()
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func (m *Manager) LoadCA() error {
 		}
 		m.previous.Store(previous)
 	}
-	a := m.authority.Load()
+	a := m.clusterCA.Load()
 	now := host.Now()
 	if !now.Before(a.certificate.NotBefore) && now.Before(a.certificate.NotAfter.Add(-caStartupRenewal)) {
 		return nil
@@ -163,14 +163,14 @@ func (m *Manager) useCA(certificate, wrapped []byte) error {
 	if err != nil {
 		return err
 	}
-	m.authority.Store(&Authority{parsed, signer})
+	m.clusterCA.Store(&issuer{parsed, signer})
 	return nil
 }
 
 // RenewCA renews the CA certificate when it is due, or adopts one that another node has renewed. peerCAs fetches the
 // certificates of the other nodes, in DER; it is called only around a renewal. RenewCA must not run concurrently.
 func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
-	a, now := m.authority.Load(), host.Now()
+	a, now := m.clusterCA.Load(), host.Now()
 	early := now.Before(a.certificate.NotBefore) // no node accepts another
 	due := early || now.After(a.certificate.NotAfter.Add(-caOverlap))
 	if !due && now.Sub(issuedAt(a.certificate)) > caSettleTime {
@@ -191,7 +191,7 @@ func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 
 // replaceCA goes on with a renewed certificate. The ones that were issued before stay good.
 func (m *Manager) replaceCA(next *x509.Certificate) error {
-	before := m.authority.Load()
+	before := m.clusterCA.Load()
 	previous := before.certificate
 	if f := m.previous.Load(); f != nil && host.Now().Sub(issuedAt(previous)) < caSettleTime {
 		previous = f // of two renewals in a row; programs have the one before both
@@ -201,7 +201,7 @@ func (m *Manager) replaceCA(next *x509.Certificate) error {
 		return err
 	}
 	m.previous.Store(previous)
-	m.authority.Store(&Authority{next, before.signer})
+	m.clusterCA.Store(&issuer{next, before.signer})
 	if peer := m.peer.Load(); peer != nil {
 		peer.current.Store(nil) // the next one comes with the new CA
 	}
@@ -212,11 +212,11 @@ func (m *Manager) replaceCA(next *x509.Certificate) error {
 
 // CABytes returns the certificate of the CA, DER; nil before it is known.
 func (m *Manager) CABytes() []byte {
-	if a := m.authority.Load(); a != nil {
+	if a := m.clusterCA.Load(); a != nil {
 		return a.certificate.Raw
 	}
 	return nil
 }
 
 // CACertificate returns the certificate of the cluster CA, which must be loaded.
-func (m *Manager) CACertificate() *x509.Certificate { return m.authority.Load().certificate }
+func (m *Manager) CACertificate() *x509.Certificate { return m.clusterCA.Load().certificate }

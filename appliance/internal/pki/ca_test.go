@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster/transport"
+	"cryptoserve/tools/testenv"
 )
 
 // shiftClock moves the clock of the appliance until the test ends.
@@ -24,7 +25,7 @@ func shiftClock(t *testing.T, by time.Duration) {
 }
 
 // peerCertificateFor returns what a node shows on its cluster port.
-func peerCertificateFor(t *testing.T, ca *Authority, id string, key crypto.Signer, at time.Time) func() (*tls.Certificate, error) {
+func peerCertificateFor(t *testing.T, ca *issuer, id string, key crypto.Signer, at time.Time) func() (*tls.Certificate, error) {
 	t.Helper()
 	der, err := transport.NodeCertificate(ca.certificate, ca.signer, "cluster_1", id, key.Public(), at)
 	if err != nil {
@@ -48,8 +49,8 @@ func checkChain(t *testing.T, ca, leaf *x509.Certificate, at time.Time) {
 // other, so that nodes and programs with the former one go on until it ends; everybody is told when that is.
 func TestAuthorityRenewsItself(t *testing.T) {
 	m := newTestManager(t)
-	first := m.authority.Load().certificate
-	if err := renewAsLeader(m); err != nil || m.authority.Load().certificate != first {
+	first := m.clusterCA.Load().certificate
+	if err := renewAsLeader(m); err != nil || m.clusterCA.Load().certificate != first {
 		t.Fatalf("renewed on its first day: %v", err)
 	}
 	shiftClock(t, caLifetime-caOverlap+time.Hour)
@@ -60,7 +61,7 @@ func TestAuthorityRenewsItself(t *testing.T) {
 	if err := renewAsLeader(m); err != nil {
 		t.Fatal(err)
 	}
-	renewed := m.authority.Load().certificate
+	renewed := m.clusterCA.Load().certificate
 	if renewed == first || renewed.NotAfter.Before(host.Now().Add(caLifetime-time.Hour)) {
 		t.Fatalf("the CA ends at %v", renewed.NotAfter)
 	}
@@ -81,7 +82,7 @@ func TestAuthorityRenewsItself(t *testing.T) {
 			t.Errorf("at %v: %q", c.at, m.PreviousCANotice(c.at))
 		}
 	}
-	if err := renewAsLeader(m); err != nil || m.authority.Load().certificate != renewed {
+	if err := renewAsLeader(m); err != nil || m.clusterCA.Load().certificate != renewed {
 		t.Errorf("renewed twice: %v", err)
 	}
 	id, err := m.dir.ReadIdentity()
@@ -92,12 +93,13 @@ func TestAuthorityRenewsItself(t *testing.T) {
 
 // TestExpiredAuthorityIsRenewed: a site that was off when its CA ended comes back.
 func TestExpiredAuthorityIsRenewed(t *testing.T) {
+	testenv.Slow(t)
 	m := newTestManager(t)
 	shiftClock(t, caLifetime+24*time.Hour)
 	if err := m.LoadCA(); err != nil {
 		t.Fatal(err)
 	}
-	if end := m.authority.Load().certificate.NotAfter; end.Before(host.Now()) {
+	if end := m.clusterCA.Load().certificate.NotAfter; end.Before(host.Now()) {
 		t.Errorf("the CA ended at %v", end)
 	}
 }
@@ -105,17 +107,18 @@ func TestExpiredAuthorityIsRenewed(t *testing.T) {
 // TestAuthorityOfAFastClock: a cluster was made by a clock that was a year ahead. When the clock has been set, its nodes go on, whether they are
 // started again or not. A clock that is far behind for a moment, as that of a machine without a battery, costs nothing.
 func TestAuthorityOfAFastClock(t *testing.T) {
+	testenv.Slow(t)
 	for name, renew := range map[string]func(*Manager) error{
 		"started again": (*Manager).LoadCA, "running": renewAsLeader,
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newTestManager(t)
-			first := m.authority.Load().certificate
+			first := m.clusterCA.Load().certificate
 			shiftClock(t, -365*24*time.Hour)
 			if err := renew(m); err != nil {
 				t.Fatal(err)
 			}
-			next := m.authority.Load().certificate
+			next := m.clusterCA.Load().certificate
 			if host.Now().Before(next.NotBefore) || next.NotAfter.Before(first.NotAfter) {
 				t.Errorf("a CA of %v to %v became one of %v to %v", first.NotBefore, first.NotAfter, next.NotBefore, next.NotAfter)
 			}
@@ -130,13 +133,14 @@ func TestAuthorityOfAFastClock(t *testing.T) {
 // TestRenewedByAllNodes: nodes that start in the same second after the end of their CA agree on one certificate, and go on telling of the one
 // that programs have.
 func TestRenewedByAllNodes(t *testing.T) {
+	testenv.Slow(t)
 	m := newTestManager(t)
-	first := m.authority.Load().certificate
+	first := m.clusterCA.Load().certificate
 	shiftClock(t, caLifetime-caStartupRenewal+time.Hour)
 	made := make([]*x509.Certificate, 2)
 	for i := range made {
 		var err error
-		if made[i], err = m.authority.Load().renew(host.Now()); err != nil {
+		if made[i], err = m.clusterCA.Load().renew(host.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -169,11 +173,11 @@ func TestAuthorityRenewedByAFastClock(t *testing.T) {
 		return c
 	}
 	former, fast := certificate(at.Add(caOverlap-caLifetime)), at.Add(caSettleTime/2)
-	next, err := (&Authority{former, signer}).renew(fast)
+	next, err := (&issuer{former, signer}).renew(fast)
 	if err != nil || !supersedes(next, former, at) {
 		t.Fatalf("%v: the others do not take it", err)
 	}
-	shown, err := peerCertificateFor(t, &Authority{next, signer}, "node_a", newSigner(t), at)()
+	shown, err := peerCertificateFor(t, &issuer{next, signer}, "node_a", newSigner(t), at)()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,18 +207,18 @@ func TestNodesTrustBothAuthorities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	former := &Authority{certificate, signer}
+	former := &issuer{certificate, signer}
 	next, err := former.renew(at)
 	if err != nil || !supersedes(next, certificate, at) || supersedes(certificate, next, at) {
 		t.Fatalf("%v: the renewed certificate does not succeed the former one", err)
 	}
-	other, err := (&Authority{certificate, newSigner(t)}).renew(at)
+	other, err := (&issuer{certificate, newSigner(t)}).renew(at)
 	if err == nil && supersedes(other, certificate, at) {
 		t.Error("a certificate of another key succeeds")
 	}
 	keys := map[string]*flakySigner{"node_a": newSigner(t), "node_b": newSigner(t)}
 	ports := map[string]*transport.Transport{}
-	for id, ca := range map[string]*Authority{"node_a": former, "node_b": {next, signer}} {
+	for id, ca := range map[string]*issuer{"node_a": former, "node_b": {next, signer}} {
 		peer := peerCertificateFor(t, ca, id, keys[id], at)
 		ports[id], err = transport.Listen(transport.Config{
 			ClusterID: "cluster_1", NodeID: id, Listen: "127.0.0.1:0", Certificate: peer, Log: slog.New(slog.DiscardHandler),
@@ -245,9 +249,10 @@ func TestNodesTrustBothAuthorities(t *testing.T) {
 // TestClientsOfAFastClock: what programs were given by a cluster that was made with the clock an hour ahead is good when the clock has been set,
 // and so is the certificate of a node that waits for its first run meanwhile.
 func TestClientsOfAFastClock(t *testing.T) {
+	testenv.Slow(t)
 	shiftClock(t, time.Hour)
 	m := newTestManager(t)
-	ca := m.authority.Load().certificate
+	ca := m.clusterCA.Load().certificate
 	waiting, err := TemporaryCertificate([]string{"localhost"})
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cryptoserve/tools/testenv"
 )
 
 // issueExternal returns a certificate in PEM that a CA of the company has issued for a key.
@@ -55,6 +57,7 @@ func hello(name string) *tls.ClientHelloInfo {
 
 // TestExternalCertificateReload changes the files of a certificate under a node that runs: they are taken whole, or not at all.
 func TestExternalCertificateReload(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		r, dir := newCertificates(t), t.TempDir()
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -34,9 +34,9 @@ type Manager struct {
 	record   func() *directory.Cluster
 	log      *slog.Logger
 
-	authority atomic.Pointer[Authority]          // the cluster CA
+	clusterCA atomic.Pointer[issuer]             // the cluster CA
 	previous  atomic.Pointer[x509.Certificate]   // of the cluster CA before it was renewed
-	apiCA     atomic.Pointer[Authority]          // replaces the cluster CA for the API, after a rotation
+	apiCA     atomic.Pointer[issuer]             // replaces the cluster CA for the API, after a rotation
 	server    atomic.Pointer[ServerCertificates] // nil until OpenServer
 	peer      atomic.Pointer[PeerCertificate]    // nil without a cluster port
 }
@@ -55,7 +55,7 @@ type ServerConfig struct {
 
 // OpenServer issues the certificates of the API, loads the external one and prepares the signing request.
 func (m *Manager) OpenServer(c ServerConfig) error {
-	if m.authority.Load() == nil { // an older node has its CA only in the replicated state
+	if m.clusterCA.Load() == nil { // an older node has its CA only in the replicated state
 		record := m.record()
 		if record == nil {
 			return errors.New("the replicated state holds no cluster: its first run did not finish; " +
@@ -69,7 +69,7 @@ func (m *Manager) OpenServer(c ServerConfig) error {
 		}
 	}
 	s := &ServerCertificates{
-		authority: m.apiIssuer, nodeKey: m.hsm.NodeSigner(), nodeID: m.identity.NodeID, names: c.Names,
+		currentIssuer: m.apiIssuer, nodeKey: m.hsm.NodeSigner(), nodeID: m.identity.NodeID, names: c.Names,
 		hsmDown: m.hsm.DownSince, log: m.log.With("part", "certificates"), onChange: func() {},
 	}
 	if err := s.issue(host.Now()); err != nil {
@@ -115,7 +115,7 @@ func (m *Manager) Validities() (list []Validity) {
 			list = append(list, Validity{use, c.NotBefore, c.NotAfter})
 		}
 	}
-	if a := m.authority.Load(); a != nil {
+	if a := m.clusterCA.Load(); a != nil {
 		add("cluster-ca", a.certificate)
 	}
 	add("former-cluster-ca", m.previous.Load())
@@ -139,7 +139,7 @@ func (m *Manager) Validities() (list []Validity) {
 
 // Finding says which certificates need a person: those that could not be renewed, and a former CA that ends.
 func (m *Manager) Finding(now time.Time) *fleet.Trouble {
-	if a := m.authority.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
+	if a := m.clusterCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
 		return &fleet.Trouble{
 			Code: "certificate-ends", Detail: "The certificate of the cluster CA could not be renewed and ends at " + a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
 			NextStep: "Look at the token and at the node's log, which says why.",

@@ -47,7 +47,7 @@ func (c *PeerCertificate) Get() (*tls.Certificate, error) {
 }
 
 func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {
-	key, ca := m.hsm.NodeSigner(), m.authority.Load()
+	key, ca := m.hsm.NodeSigner(), m.clusterCA.Load()
 	der, err := transport.NodeCertificate(ca.certificate, ca.signer, m.identity.ClusterID, m.identity.NodeID, key.Public(), now)
 	if err != nil {
 		return nil, err

@@ -32,14 +32,14 @@ const (
 // is in process memory and lives two days. The standby answers handshakes while the token does not, so that callers get
 // their problem document over TLS instead of a broken connection.
 type ServerCertificates struct {
-	authority func() *Authority
-	nodeKey   crypto.Signer
-	nodeID    string
-	names     []string
-	hsmDown   func() (time.Time, bool)
-	log       *slog.Logger
-	external  *externalCertificate // nil for none
-	onChange  func()               // called when the corporate certificate or the issuing CA may have changed
+	currentIssuer func() *issuer
+	nodeKey       crypto.Signer
+	nodeID        string
+	names         []string
+	hsmDown       func() (time.Time, bool)
+	log           *slog.Logger
+	external      *externalCertificate // nil for none
+	onChange      func()               // called when the corporate certificate or the issuing CA may have changed
 
 	mu      sync.Mutex // one issues at a time
 	node    atomic.Pointer[tls.Certificate]
@@ -92,7 +92,7 @@ func (c *ServerCertificates) issueLeaf(key crypto.Signer, now time.Time, life ti
 	if err != nil {
 		return nil, err
 	}
-	ca := c.authority()
+	ca := c.currentIssuer()
 	t := &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{Organization: []string{"CryptoServe"}, CommonName: c.nodeID},
@@ -144,7 +144,7 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		}
 		leaf := c.standby.Load().Leaf
 		now, until := host.Now(), leaf.NotAfter
-		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.authority().certificate.SubjectKeyId) // another CA issues them now
+		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.currentIssuer().certificate.SubjectKeyId) // another CA issues them now
 		// A clock that was ahead at the start and has been set right made certificates of the future.
 		if now.Before(until.Add(-standbyLifetime/2)) && !now.Before(leaf.NotBefore) && !replaced {
 			continue
@@ -164,7 +164,7 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 
 // CAPEM returns the certificate of the issuing CA in PEM.
 func (c *ServerCertificates) CAPEM() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.authority().certificate.Raw})
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.currentIssuer().certificate.Raw})
 }
 
 // TrustPEM returns what a client must trust under any of the node's names: the cluster CA, then the corporate chain.

@@ -64,7 +64,7 @@ func newCertificates(t *testing.T) *serverFixture {
 	}
 	r.roots.AddCert(certificate)
 	r.ServerCertificates = &ServerCertificates{
-		authority: func() *Authority { return &Authority{certificate, r.ca} }, nodeKey: newSigner(t), nodeID: "node_1",
+		currentIssuer: func() *issuer { return &issuer{certificate, r.ca} }, nodeKey: newSigner(t), nodeID: "node_1",
 		names:   []string{"localhost", "keys.example.org", "192.0.2.7", "2001:db8::7"},
 		log:     slog.New(slog.NewTextHandler(&r.lines, nil)),
 		hsmDown: func() (time.Time, bool) { return time.Time{}, r.down.Load() },
@@ -167,9 +167,9 @@ func TestCertificatesAreRenewedAtHalfOfTheShorterLife(t *testing.T) {
 func TestCertificatesComeFromTheCAInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCertificates(t)
-		var next atomic.Pointer[Authority]
-		next.Store(r.authority())
-		r.authority = next.Load
+		var next atomic.Pointer[issuer]
+		next.Store(r.currentIssuer())
+		r.currentIssuer = next.Load
 		r.renew(t)
 		signer := newSigner(t)
 		der, err := newCACertificate("cluster_1", signer, time.Now())
@@ -185,7 +185,7 @@ func TestCertificatesComeFromTheCAInUse(t *testing.T) {
 		if r.node.Load() != before {
 			t.Error("renewed without a reason")
 		}
-		next.Store(&Authority{certificate, signer})
+		next.Store(&issuer{certificate, signer})
 		advance(2 * time.Minute)
 		for what, c := range map[string]*x509.Certificate{"node": r.node.Load().Leaf, "standby": r.standby.Load().Leaf} {
 			if err := c.CheckSignatureFrom(certificate); err != nil {

@@ -120,13 +120,13 @@ const shortestPlausible = 24 * time.Hour
 
 // retention reports implausibly short periods. It rejects only an audit.keep among the answers: that one deletes data,
 // and a configuration file that a node starts with must stay valid.
-func (k *checks) retention(c *config.Config, answers map[string]any) {
+func (k *checks) retention(c *config.Config, input map[string]any) {
 	for _, p := range []struct {
 		name   string
 		period time.Duration
 		reject bool
 	}{
-		{"config.audit.keep", c.Audit.Keep, config.AuditSetting(answers, "keep") != nil},
+		{"config.audit.keep", c.Audit.Keep, config.AuditSetting(input, "keep") != nil},
 		{"config.audit.searchable", c.Audit.Searchable, false},
 		{"config.keys.destroy_minimum", c.Keys.MinimumDestroyWait(), false},
 	} {

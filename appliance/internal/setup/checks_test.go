@@ -15,18 +15,18 @@ const oneDay = 24 * time.Hour
 
 func TestSetupHonorsRetention(t *testing.T) {
 	for _, c := range []struct {
-		file, answers    string
+		file, input      string
 		keep, searchable time.Duration
 		rejected, noted  bool
 	}{
 		{keep: config.DefaultKeep, searchable: config.DefaultSearchable},
-		{answers: "audit: {keep: 0s}"},
-		{answers: "audit: {keep: 0, searchable: 0}"},
+		{input: "audit: {keep: 0s}"},
+		{input: "audit: {keep: 0, searchable: 0}"},
 		{file: "audit: {keep: 0s}"},
-		{answers: "audit: {keep: 30d}", keep: 30 * oneDay},
-		{answers: "audit: {keep: 13m}", keep: 13 * time.Minute, rejected: true},
+		{input: "audit: {keep: 30d}", keep: 30 * oneDay},
+		{input: "audit: {keep: 13m}", keep: 13 * time.Minute, rejected: true},
 		{file: "audit: {keep: 13m}", keep: 13 * time.Minute, noted: true},
-		{answers: "keys: {destroy_minimum: 1m}", keep: config.DefaultKeep, searchable: config.DefaultSearchable, noted: true},
+		{input: "keys: {destroy_minimum: 1m}", keep: config.DefaultKeep, searchable: config.DefaultSearchable, noted: true},
 	} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "config.yaml")
@@ -37,13 +37,13 @@ func TestSetupHonorsRetention(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var answers map[string]any
-		if err := yaml.Unmarshal([]byte(c.answers), &answers); err != nil {
+		var input map[string]any
+		if err := yaml.Unmarshal([]byte(c.input), &input); err != nil {
 			t.Fatal(err)
 		}
-		cfg, _, err := base.MergeSettings(answers)
+		cfg, _, err := base.MergeSettings(input)
 		var tried checks
-		tried.retention(&cfg, answers)
+		tried.retention(&cfg, input)
 		if err != nil || cfg.Audit.Keep != c.keep || cfg.Audit.Searchable != c.searchable ||
 			(tried.err() != nil) != c.rejected || (len(tried.notes) > 0) != c.noted {
 			t.Errorf("%+v: got %+v, %+v, %v", c, cfg.Audit, tried, err)

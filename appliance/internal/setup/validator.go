@@ -89,7 +89,7 @@ func (v *Validator) CheckJoin(ctx context.Context, in *wire.JoinCluster) (Result
 
 // checkSettings runs the checks that init and join share. Anything that a restart or a reload would reject fails here,
 // before the node saves a setting or spends an invitation.
-func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.Config, answers map[string]any) {
+func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.Config, input map[string]any) {
 	if found.settingProblems(c.Validate()); len(found.problems) > 0 { // the rest would fail for the same reasons
 		return
 	}
@@ -97,7 +97,7 @@ func (v *Validator) checkSettings(ctx context.Context, found *checks, c *config.
 		found.problem("config.data_dir", "has changed since the node started: restart the node first")
 		return
 	}
-	found.retention(c, answers)
+	found.retention(c, input)
 	found.settingProblems(c.CheckNewNode())
 	v.checkAddresses(ctx, found, c)
 	if err := checkFIPS(c); err != nil {
