@@ -25,8 +25,9 @@ var Version = "development"
 // A member record with a longer version is rejected, which would keep the node out of its cluster.
 func init() { Version = Version[:min(len(Version), directory.NodeNameMax)] }
 
-// Serve runs a node until ctx ends. One that does not exist yet waits until somebody makes it, with 'cryptoserve init'. It writes the line
-// "ready https://ADDR" to out once it answers; its log goes to the logger made by NewLog. SIGHUP has it read its configuration again.
+// Serve runs a node until ctx ends. One that does not exist yet waits until somebody makes it, with 'cryptoserve init'.
+// It writes the line "ready https://ADDR" to out once it answers; its log goes to the logger made by NewLog. SIGHUP has
+// it read its configuration again.
 func Serve(ctx context.Context, cfg Config, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = host.WithAdvice(errors.Join(err, n.Close()), cfg.DataDir) }()

@@ -28,7 +28,10 @@ func (n *node) openAudit() error {
 
 // recordOperation writes the audit record of an operation on this node. record identifies the caller.
 func (n *node) recordOperation(action rights.Action, record audit.Record, outcome error) error {
-	record.Action, record.Resource, record.Result, record.Administrative = string(action), n.identity.NodeID, audit.Success, true
+	record.Action = string(action)
+	record.Resource = n.identity.NodeID
+	record.Result = audit.Success
+	record.Administrative = true
 	if outcome != nil {
 		record.Result, record.Code = audit.Denied, fault.Of(outcome).Code()
 	}

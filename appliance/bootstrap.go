@@ -45,8 +45,10 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 	}
 	code := new(api.SetupCode)
 	server, err := api.NewClosed(api.ClosedConfig{
-		State: mode.state, Code: code, Setup: mode.setup, Unseal: mode.unseal, Log: n.log.With("part", "setup"), Pages: mode.pages(certificate.Leaf, n.log),
-		TLS: api.TLSConfig(false, false, func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return certificate, nil }),
+		State: mode.state, Code: code, Setup: mode.setup, Unseal: mode.unseal, Log: n.log.With("part", "setup"),
+		Pages: mode.pages(certificate.Leaf, n.log),
+		TLS: api.TLSConfig(false, false,
+			func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return certificate, nil }),
 	})
 	if err != nil {
 		return err
@@ -86,12 +88,15 @@ func (n *node) serveBootstrap(ctx context.Context, out io.Writer, mode bootstrap
 }
 
 // pages returns what makes the pages of a node that somebody may set up, nil for another one.
-func (s *bootstrapState) pages(certificate *x509.Certificate, log *slog.Logger) func(http.Handler) (http.Handler, error) {
+func (s *bootstrapState) pages(
+	certificate *x509.Certificate, log *slog.Logger,
+) func(http.Handler) (http.Handler, error) {
 	if s.setup == nil {
 		return nil
 	}
 	return func(api http.Handler) (http.Handler, error) {
-		return console.NewSetup(api, directory.FormatFingerprint(sha256.Sum256(certificate.Raw)), log.With("part", "console"))
+		return console.NewSetup(api, directory.FormatFingerprint(sha256.Sum256(certificate.Raw)),
+			log.With("part", "console"))
 	}
 }
 
@@ -108,13 +113,13 @@ func (n *node) publishSetupCodes(
 		if err := n.cfg.Dir().WriteAccess(&access); err != nil {
 			return err
 		}
-		shown := ""
+		codeLine := ""
 		if mode.setup != nil && host.IsTerminal(out) { // many read a log
-			shown = "setup code " + access.Code + "\n"
+			codeLine = "setup code " + access.Code + "\n"
 		}
 		_, err := fmt.Fprintf(out, "%s %s\n%scertificate fingerprint %s\n"+
 			"next: %s (on this machine, as root or the user of the node: the setup code is in %s)\n",
-			mode.state.State, access.Server, shown, access.Fingerprint, mode.next, n.cfg.Dir().Path(datadir.AccessFile))
+			mode.state.State, access.Server, codeLine, access.Fingerprint, mode.next, n.cfg.Dir().Path(datadir.AccessFile))
 		if err != nil {
 			return err
 		}

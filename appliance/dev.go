@@ -31,23 +31,23 @@ type DevConfig struct {
 	Dir    string // holds everything; made when missing
 	Listen string
 	Audit  string // durability: strict or relaxed; empty means as the config file says, strict in a new one
-	// Cluster is the address of the cluster port, host:port; empty is a cluster of one, or as the config file says. Name is what
-	// people call the node.
+	// Cluster is the address of the cluster port, host:port; empty is a cluster of one, or as the config file says.
+	// Name is what people call the node.
 	Cluster string
 	Name    string
 	// Join is an invitation code: the first start joins that cluster instead of making one.
 	Join string
-	// AdoptToken has the first start make its cluster with the keys of the token in Dir, which is there already, instead of a token
-	// with new keys. Neither the token nor its PIN files are ever written or removed.
+	// AdoptToken has the first start make its cluster with the keys of the token in Dir, which is there already,
+	// instead of a token with new keys. Neither the token nor its PIN files are ever written or removed.
 	AdoptToken bool
-	// Config is a file whose settings the first start begins with. When it names a token of somebody's own in its section hsm, the keys
-	// are made there and no SoftHSM2 token is.
+	// Config is a file whose settings the first start begins with. When it names a token of somebody's own in its
+	// section hsm, the keys are made there and no SoftHSM2 token is.
 	Config string
 }
 
-// devContexts returns the contexts of a new dev cluster: all defaults. What the first steps of a developer use encrypts with
-// AES-256-GCM, also streams, whatever its layers resolve to: user-pii would be a hybrid, which streams cannot use, and general
-// AES-128-GCM.
+// devContexts returns the contexts of a new dev cluster: all defaults. What the first steps of a developer use encrypts
+// with AES-256-GCM, also streams, whatever its layers resolve to: user-pii would be a hybrid, which streams cannot use,
+// and general AES-128-GCM.
 func devContexts() []engine.ContextSpec {
 	list := engine.DefaultContexts()
 	for i := range list {
@@ -69,8 +69,8 @@ const (
 	devSegment     = 16 << 20
 )
 
-// Dev runs one node with a SoftHSM2 token in a directory of its own. The first start provisions it and writes config.yaml;
-// later ones read that. Every start writes ca.pem, app.token, app.refresh and owner.token, then the line
+// Dev runs one node with a SoftHSM2 token in a directory of its own. The first start provisions it and writes
+// config.yaml; later ones read that. Every start writes ca.pem, app.token, app.refresh and owner.token, then the line
 // "ready https://ADDR".
 func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err error) {
 	host.TuneGC()
@@ -120,8 +120,8 @@ func Dev(ctx context.Context, d DevConfig, out io.Writer, log *slog.Logger) (err
 	})
 }
 
-// load reads the config file of a directory that has been provisioned. The address, and the durability if one was given,
-// are of this run only: the file stays as it is. Where somebody removed it, a new one is written.
+// load reads the config file of a directory that has been provisioned. The address, and the durability if one was
+// given, are of this run only: the file stays as it is. Where somebody removed it, a new one is written.
 func (d DevConfig) load(fresh Config) (Config, error) {
 	path := fresh.Dir().Path(datadir.ConfigFile)
 	c, err := Load(path)
@@ -259,7 +259,8 @@ func (n *node) populateDev(ctx context.Context) error {
 	return err
 }
 
-// writeDevCredentials writes the files that a developer works with: the CA, tokens of the application, a session of the owner.
+// writeDevCredentials writes the files that a developer works with: the CA, tokens of the application, a session of the
+// owner.
 func (n *node) writeDevCredentials(ctx context.Context) error {
 	view := n.cluster.View()
 	tenants := view.Tenants()
@@ -268,7 +269,8 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 		return errors.New("there is no tenant named " + initialTenant)
 	}
 	tenant := view.Tenant(tenants[i].ID)
-	a := slices.IndexFunc(tenant.Applications(), func(a *directory.Application) bool { return a.Name == devApplication })
+	a := slices.IndexFunc(tenant.Applications(),
+		func(a *directory.Application) bool { return a.Name == devApplication })
 	u := slices.IndexFunc(tenant.Users(), func(u *directory.User) bool { return u.Name == devUser })
 	if a < 0 || u < 0 {
 		return errors.New("the application " + devApplication + " or the user " + devUser + " is gone")
@@ -292,7 +294,8 @@ func (n *node) writeDevCredentials(ctx context.Context) error {
 	session, hash := auth.NewSessionToken()
 	now := time.Now()
 	err := n.engine.StartSession(ctx, call, directory.Session{
-		Hash: hash, User: owner.ID, Tenant: owner.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(devSession).UnixMilli(),
+		Hash: hash, User: owner.ID, Tenant: owner.Tenant, CreatedAt: now.UnixMilli(),
+		ExpiresAt: now.Add(devSession).UnixMilli(),
 	})
 	if err != nil {
 		return fmt.Errorf("session of the owner: %w", err)

@@ -32,7 +32,7 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shiftClock := func(d DevConfig) (Config, error) {
+	restart := func(d DevConfig) (Config, error) {
 		t.Helper()
 		fresh, err := d.initialConfig()
 		if err != nil {
@@ -40,11 +40,11 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 		}
 		return d.load(fresh)
 	}
-	c, err := shiftClock(DevConfig{Dir: dir, Listen: "127.0.0.1:2"})
+	c, err := restart(DevConfig{Dir: dir, Listen: "127.0.0.1:2"})
 	if err != nil || c.HSM.Sessions != 3 || c.Listen != "127.0.0.1:2" || c.Audit.Durability != "relaxed" {
 		t.Errorf("loaded %+v, %v", c, err)
 	}
-	c, err = shiftClock(DevConfig{Dir: dir, Listen: "127.0.0.1:2", Audit: "strict"})
+	c, err = restart(DevConfig{Dir: dir, Listen: "127.0.0.1:2", Audit: "strict"})
 	if err != nil || c.Audit.Durability != "strict" {
 		t.Errorf("with a durability: loaded %+v, %v", c, err)
 	}
@@ -56,7 +56,7 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 	if err := os.Symlink(dir, link); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := shiftClock(DevConfig{Dir: link, Listen: "127.0.0.1:2"}); err != nil {
+	if _, err := restart(DevConfig{Dir: link, Listen: "127.0.0.1:2"}); err != nil {
 		t.Errorf("the same directory by another name: %v", err)
 	}
 
@@ -64,14 +64,14 @@ func TestDevConfigOfALaterStart(t *testing.T) {
 	if err := first.Write(filepath.Join(other, datadir.ConfigFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := shiftClock(DevConfig{Dir: other, Listen: "127.0.0.1:2"}); err == nil || !strings.Contains(err.Error(), "another directory") || !strings.Contains(err.Error(), dir) {
+	if _, err := restart(DevConfig{Dir: other, Listen: "127.0.0.1:2"}); err == nil || !strings.Contains(err.Error(), "another directory") || !strings.Contains(err.Error(), dir) {
 		t.Errorf("the config of another directory: %v", err)
 	}
 
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	if c, err = shiftClock(DevConfig{Dir: dir, Listen: "127.0.0.1:2"}); err != nil || c.HSM.Sessions != 0 || c.Audit.Keep != 0 {
+	if c, err = restart(DevConfig{Dir: dir, Listen: "127.0.0.1:2"}); err != nil || c.HSM.Sessions != 0 || c.Audit.Keep != 0 {
 		t.Errorf("without the file: loaded %+v, %v", c, err)
 	}
 	if _, err := Load(path); err != nil {

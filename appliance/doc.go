@@ -5,9 +5,9 @@
 //
 //	api     exchange.run     the route: credential, limits, body, waits for new records (Admit, CatchUp)
 //	        Server.encrypt   the body becomes an EncryptRequest
-//	engine  Engine.Encrypt   authorize, choose the key, check limits and policies, encrypt with a key that package hsm derived
+//	engine  Engine.Encrypt   authorize, choose the key, check limits and policies, encrypt with an HSM-derived key
 //	        Base.Finish      confirm the lease, write the audit record
-//	api     exchange.send    the answer
+//	api     exchange.send    the response
 //
 // Each step of opening a node depends on the previous ones:
 //

@@ -19,8 +19,9 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// ForceNew makes a cluster of one out of the data of a stopped node whose cluster has lost its quorum for good. It wants the
-// credential that was written when the cluster was created, and refuses while a majority of the members answers.
+// ForceNew makes a cluster of one out of the data of a stopped node whose cluster has lost its quorum for good. It
+// wants the credential that was written when the cluster was created, and refuses while a majority of the members
+// answers.
 func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Writer, log *slog.Logger) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -61,8 +62,8 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 	}
 	recovered, err := n.auditForceNew(func(begin func() error) (*cluster.Recovered, error) {
 		return cluster.RecoverIf(cluster.Config{
-			Dir: n.cfg.Dir().RaftDir(), Outside: cfg.DataDir, NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
-			Covers: n.storageKeys, Log: log.With("part", "cluster"),
+			Dir: n.cfg.Dir().RaftDir(), Outside: cfg.DataDir, NodeID: n.identity.NodeID,
+			ClusterID: n.identity.ClusterID, StorageKey: key, Covers: n.storageKeys, Log: log.With("part", "cluster"),
 		}, func(view *cluster.View) error {
 			if err := n.checkForceNew(ctx, view, credential); err != nil {
 				return err
@@ -82,14 +83,14 @@ func ForceNew(ctx context.Context, cfg Config, credentialFile string, out io.Wri
 	return err
 }
 
-// auditForceNew writes the audit records of going on alone: one before anything changes, for which force calls begin, and one of how it
-// ended.
+// auditForceNew writes the audit records of going on alone: one before anything changes, for which force calls begin,
+// and one of how it ended.
 func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered, error)) (*cluster.Recovered, error) {
 	start := time.Now()
 	record := func(result audit.Result, code string) error {
 		_, err := n.audit.Append(&audit.Record{
-			Action: string(rights.ForceNew), Resource: n.identity.NodeID, Kind: rights.KindAppliance.String(), Source: "local",
-			Result: result, Code: code, Latency: time.Since(start), Administrative: true,
+			Action: string(rights.ForceNew), Resource: n.identity.NodeID, Kind: rights.KindAppliance.String(),
+			Source: "local", Result: result, Code: code, Latency: time.Since(start), Administrative: true,
 		})
 		if err != nil {
 			return fmt.Errorf("the audit record cannot be written, so the operation is refused: %w", err)

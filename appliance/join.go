@@ -20,8 +20,8 @@ import (
 )
 
 // Join makes the node of an empty data directory a member of the cluster that an invitation code is of. It prints the
-// fingerprint that an operator compares, waits for the approval, and returns when the node can be started. Cut off, it goes on
-// when it is started again with the same code.
+// fingerprint that an operator compares, waits for the approval, and returns when the node can be started. Cut off, it
+// goes on when it is started again with the same code.
 func Join(ctx context.Context, cfg Config, method, code string, out io.Writer, log *slog.Logger) (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -143,7 +143,8 @@ func (s *setupServer) findOrStartJoin(ctx context.Context, in *wire.JoinCluster)
 		case s.join.code == in.Code && (running || unreported):
 			return s.join, nil
 		case running && !s.confirmed:
-			return nil, fault.New(fault.Conflict, "setup.join", "the node joins with another invitation: restart it to give that up")
+			return nil, fault.New(fault.Conflict, "setup.join",
+				"the node joins with another invitation: restart it to give that up")
 		}
 	}
 	if s.confirmed || s.provisioned != nil {
@@ -192,8 +193,9 @@ func (s *setupServer) openJoined(cfg Config, settings json.RawMessage) (err erro
 		err = cfg.Dir().WriteIdentity(n.identity)
 	}
 	if err != nil {
-		return fault.Wrap(fault.Conflict, "setup.join", "the node has joined the cluster, but does not open: "+host.WithAdvice(err, cfg.DataDir).Error()+
-			". Run the same command again, or restart the node", errors.Join(err, n.Close()))
+		return fault.Wrap(fault.Conflict, "setup.join",
+			"the node has joined the cluster, but does not open: "+host.WithAdvice(err, cfg.DataDir).Error()+
+				". Run the same command again, or restart the node", errors.Join(err, n.Close()))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// socketName is where a node answers root and its own user on its machine, in the runtime directory that systemd gives it.
+	// socketName is where a node answers root and its own user on its machine, in the runtime directory that systemd
+	// gives it.
 	socketName       = "node.sock"
 	socketTimeout    = 10 * time.Second
 	maxSocketRequest = 4 << 10
@@ -38,7 +39,8 @@ func (n *node) serveLocal() (stop func()) {
 func (n *node) serveLocalIn(dir string) (stop func()) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /resume", n.serveResume)
-	mux.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, n.state()) })
+	mux.HandleFunc("GET /state",
+		func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, n.state()) })
 	mux.HandleFunc("POST /upgrade", func(w http.ResponseWriter, r *http.Request) {
 		var in wire.UpgradeNodeRequest
 		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSocketRequest)).Decode(&in)
@@ -50,7 +52,9 @@ func (n *node) serveLocalIn(dir string) (stop func()) {
 		case err == nil:
 			writeJSON(w, http.StatusOK, wire.UpgradedNode{ID: n.identity.NodeID, From: done.From, To: done.To})
 		case fault.Of(err).Retryable():
-			writeJSON(w, http.StatusServiceUnavailable, wire.Problem{Code: fault.Of(err).Code(), Detail: publicDetail(err)})
+			writeJSON(w, http.StatusServiceUnavailable, wire.Problem{
+				Code: fault.Of(err).Code(), Detail: publicDetail(err),
+			})
 		default:
 			n.log.Warn("the node does not restart into the installed program", "error", err)
 			writeJSON(w, http.StatusConflict, wire.Problem{Code: fault.Of(err).Code(), Detail: publicDetail(err)})
@@ -72,7 +76,9 @@ func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 		return func() {}
 	}
 	n.socket.Store(&path)
-	server := &http.Server{Handler: mux, ReadTimeout: socketTimeout, IdleTimeout: socketTimeout, ErrorLog: api.ServerLog(n.log)}
+	server := &http.Server{
+		Handler: mux, ReadTimeout: socketTimeout, IdleTimeout: socketTimeout, ErrorLog: api.ServerLog(n.log),
+	}
 	go func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			n.log.Warn("'cryptoserve upgrade' does not work on this machine any more", "error", err)
@@ -171,7 +177,8 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusOK, wire.ResumeResponse{Nodes: resumed})
 		return
 	}
-	n.log.Warn("the cluster was not resumed", "error", errors.Join(err, n.recordOperation(rights.ResumeCluster, localRecord(), err)))
+	n.log.Warn("the cluster was not resumed",
+		"error", errors.Join(err, n.recordOperation(rights.ResumeCluster, localRecord(), err)))
 	status, detail := http.StatusConflict, err.Error() // the caller may read the node's log anyway
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		detail = f.Detail

@@ -18,8 +18,9 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// ChangePIN gives the token of a node, which must be stopped, the PIN in a file, and puts it in the place of the former one, which is in
-// another file. Cut off anywhere, the same call goes on, and so does a start of the node. No wrong PIN is tried twice.
+// ChangePIN gives the token of a node, which must be stopped, the PIN in a file, and puts it in the place of the former
+// one, which is in another file. Cut off anywhere, the same call goes on, and so does a start of the node. No wrong PIN
+// is tried twice.
 func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger) (err error) {
 	if former != "" {
 		cfg.HSM.PINFile = former
@@ -63,8 +64,8 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 // custodiansTimeout bounds how long the keys may take to be wrapped and to reach the other nodes.
 const custodiansTimeout = 5 * time.Minute
 
-// SetCustodians has the token of a node, which must be stopped, wrap the keys of the cluster for the recovery key of a ceremony, in place of the
-// one before. The change goes through the log of the cluster like any other.
+// SetCustodians has the token of a node, which must be stopped, wrap the keys of the cluster for the recovery key of a
+// ceremony, in place of the one before. The change goes through the log of the cluster like any other.
 func SetCustodians(ctx context.Context, cfg Config, file string, out io.Writer, log *slog.Logger) (err error) {
 	c, err := ceremony.Read(file)
 	if err != nil {
@@ -99,8 +100,9 @@ func (n *node) setCustodians(ctx context.Context, c *directory.Custodians) (*dir
 // recoverTimeout bounds how long a recovery of access waits for the other nodes.
 const recoverTimeout = 30 * time.Second
 
-// RecoverAccess makes an invitation for a new operator or owner on the machine of a node, which must be stopped: whoever has its data, its
-// token and the PIN needs nobody else. The change goes through the log of the cluster like any other. The code goes to out.
+// RecoverAccess makes an invitation for a new operator or owner on the machine of a node, which must be stopped:
+// whoever has its data, its token and the PIN needs nobody else. The change goes through the log of the cluster like
+// any other. The code goes to out.
 func RecoverAccess(
 	ctx context.Context, cfg Config, tenant string, roles []string, out, notes io.Writer, log *slog.Logger,
 ) (err error) {
@@ -128,11 +130,13 @@ func RecoverAccess(
 	if err != nil {
 		return err
 	}
-	log.Warn("access was recovered on this machine", "invitation", invitation.ID, "tenant", invitation.Tenant, "roles", roles)
+	log.Warn("access was recovered on this machine",
+		"invitation", invitation.ID, "tenant", invitation.Tenant, "roles", roles)
 	if _, err := fmt.Fprintln(out, code); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(notes, "This code is good once, until %s. Start the node again, then run 'cryptoserve invitation accept NAME'.\n",
+	_, err = fmt.Fprintf(notes,
+		"This code is good once, until %s. Start the node again, then run 'cryptoserve invitation accept NAME'.\n",
 		time.UnixMilli(invitation.ExpiresAt).UTC().Format(time.RFC3339))
 	return err
 }

@@ -48,7 +48,8 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 			}
 			cancel()
 		}
-		if generation := n.hsmOps.Generation(""); generation != rekeyed && time.Now().After(retryAt) && slices.Contains(n.hsm.Held(), generation) {
+		if generation := n.hsmOps.Generation(""); generation != rekeyed && time.Now().After(retryAt) &&
+			slices.Contains(n.hsm.Held(), generation) {
 			if err := n.rekeyStorage(ctx, generation); err != nil {
 				n.log.Warn("the disk is not sealed under the active master key yet; it is tried again", "error", err)
 				retryAt = time.Now().Add(rekeyRetry)
@@ -105,10 +106,11 @@ func (n *node) deriveStorageKeys(ctx context.Context) (err error) {
 // masterKeyWait is how long a node that starts waits for master keys that its token lacks.
 const masterKeyWait = 5 * time.Minute
 
-// awaitMasterKeys waits until the token has the master keys in use, which it gets now if the node has just joined. Without them the node goes
-// on too, and opens what it can.
+// awaitMasterKeys waits until the token has the master keys in use, which it gets now if the node has just joined.
+// Without them the node goes on too, and opens what it can.
 func (n *node) awaitMasterKeys(ctx context.Context) {
-	for wait := time.Now().Add(masterKeyWait); n.engine.AwaitsMasterKey() && ctx.Err() == nil && time.Now().Before(wait); {
+	for wait := time.Now().Add(masterKeyWait); n.engine.AwaitsMasterKey() && ctx.Err() == nil &&
+		time.Now().Before(wait); {
 		select {
 		case <-ctx.Done():
 		case <-time.After(100 * time.Millisecond):

@@ -19,7 +19,8 @@ const announceRetry = time.Second
 // memberRecord is this node's record.
 func (n *node) memberRecord() directory.Member {
 	m := directory.Member{
-		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID), API: n.cfg.Listen, CommandVersion: command.Newest(), Program: Version,
+		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID), API: n.cfg.Listen,
+		CommandVersion: command.Newest(), Program: Version,
 	}
 	if !n.peers.Standalone() {
 		m.Address = n.cfg.Cluster.AdvertisedAddress(n.peers.Addr())

@@ -29,13 +29,16 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 	if err != nil {
 		return nil, fmt.Errorf("metrics.listen: %w", err)
 	}
-	c := metrics.Config{Log: n.log.With("part", "metrics"), Read: func() *metrics.Reading { return n.readMetrics(server) }}
+	c := metrics.Config{
+		Log: n.log.With("part", "metrics"), Read: func() *metrics.Reading { return n.readMetrics(server) },
+	}
 	if n.cfg.Metrics.TokenFile != "" {
 		c.Token = n.cfg.Metrics.ReadToken
 	}
 	s := &http.Server{
-		Handler: metrics.Handler(c), TLSConfig: api.TLSConfig(n.cfg.TLS.Allow12, false, n.pki.Server().GetCertificate), ErrorLog: api.ServerLog(c.Log),
-		ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: metrics.Handler(c), TLSConfig: api.TLSConfig(n.cfg.TLS.Allow12, false, n.pki.Server().GetCertificate),
+		ErrorLog: api.ServerLog(c.Log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
+		IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
 	}
 	c.Log.Info("metrics are served", "address", l.Addr().String())
 	var ended sync.WaitGroup
@@ -54,13 +57,17 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 func (n *node) readMetrics(server *api.Server) *metrics.Reading {
 	now, state := host.Now(), n.state()
 	r := &metrics.Reading{
-		Version: Version, State: state.State, Findings: n.findings(&state), Token: n.hsm.Status(), Work: n.hsm.Work(), Audit: n.audit.Status(), Sinks: n.sinks.Status(), Raft: n.cluster.Status(),
-		Lease: n.cluster.LeaseLeft(), Traffic: server.Traffic(), SignIns: server.SignIns(), Held: server.Held(), Cluster: metrics.Cluster{CanFail: -1},
+		Version: Version, State: state.State, Findings: n.findings(&state), Token: n.hsm.Status(), Work: n.hsm.Work(),
+		Audit: n.audit.Status(), Sinks: n.sinks.Status(), Raft: n.cluster.Status(), Lease: n.cluster.LeaseLeft(),
+		Traffic: server.Traffic(), SignIns: server.SignIns(), Held: server.Held(),
+		Cluster: metrics.Cluster{CanFail: -1},
 	}
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled
 	if status := n.clusterStatus.Load(); status != nil {
-		r.Cluster = metrics.Cluster{Voters: status.Quorum.Voters, CanFail: max(status.Quorum.Spare(), -1), Skew: map[string]int64{}}
+		r.Cluster = metrics.Cluster{
+			Voters: status.Quorum.Voters, CanFail: max(status.Quorum.Spare(), -1), Skew: map[string]int64{},
+		}
 		for i := range status.Members {
 			if m := status.Members[i].Now; m != nil && m.Reachable && m.ID != n.identity.NodeID {
 				r.Cluster.Skew[m.ID] = m.Skew

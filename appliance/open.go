@@ -20,7 +20,8 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// prepare does what comes before the parts of a node are opened. It returns datadir.ErrUnprovisioned when there is no node.
+// prepare does what comes before the parts of a node are opened. It returns datadir.ErrUnprovisioned when there is no
+// node.
 func (n *node) prepare() error {
 	if err := n.cfg.Validate(); err != nil {
 		return err
@@ -45,8 +46,8 @@ func (n *node) prepare() error {
 // runKnownAnswerTests is a variable for the test that makes it fail.
 var runKnownAnswerTests = selftest.Run
 
-// selfTest checks the FIPS mode and runs known answers through every algorithm, before the token is touched and long before
-// the listener opens.
+// selfTest checks the FIPS mode and runs known answers through every algorithm, before the token is touched and long
+// before the listener opens.
 func (n *node) selfTest() error {
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	if err != nil {
@@ -84,8 +85,8 @@ func (n *node) start(ctx context.Context) error {
 	return n.open(ctx)
 }
 
-// openTimeout bounds the whole opening of a node or its first run. It ends one that hangs, so it is far above what both take on a machine
-// that is busy with other things.
+// openTimeout bounds the whole opening of a node or its first run. It ends one that hangs, so it is far above what both
+// take on a machine that is busy with other things.
 const openTimeout = 3 * time.Minute
 
 // open opens the parts of a node that has been provisioned.
@@ -196,8 +197,9 @@ func (n *node) openCluster(ctx context.Context) error {
 	}
 	n.servePeers()
 	cfg := cluster.Config{
-		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key, Covers: maps.Clone(n.storageKeys), Log: n.log.With("part", "cluster"),
-		Program: Version, Outside: n.cfg.DataDir, Unfit: n.unfitReason, Resuming: n.resumedBy,
+		Dir: n.cfg.Dir().RaftDir(), NodeID: n.identity.NodeID, ClusterID: n.identity.ClusterID, StorageKey: key,
+		Covers: maps.Clone(n.storageKeys), Log: n.log.With("part", "cluster"), Program: Version, Outside: n.cfg.DataDir,
+		Unfit: n.unfitReason, Resuming: n.resumedBy,
 	}
 	if n.peers.Standalone() {
 		cfg.ElectionTimeout = standaloneElectionTimeout
@@ -290,8 +292,8 @@ func engineDestroyMinimum(configured time.Duration) time.Duration {
 // openCertificates issues the certificates of the API.
 func (n *node) openCertificates() error { return n.pki.OpenServer(n.cfg.ServerConfig()) }
 
-// openSignIn makes the identity providers and the relying party of passkeys. What browsers keep for them is sealed under a key that all nodes
-// of the cluster derive alike.
+// openSignIn makes the identity providers and the relying party of passkeys. What browsers keep for them is sealed
+// under a key that all nodes of the cluster derive alike.
 func (n *node) openSignIn(ctx context.Context) error {
 	if n.cfg.SignIn.BaseURL == "" {
 		return nil
@@ -318,10 +320,12 @@ func (n *node) openSignIn(ctx context.Context) error {
 // quorumNoticeDelay is after how long a starting node says that it waits for others.
 const quorumNoticeDelay = 5 * time.Second
 
-// awaitQuorum waits until this node can serve: at once in a cluster of one, else when it has all that was committed before, and a lease.
+// awaitQuorum waits until this node can serve: at once in a cluster of one, else when it has all that was committed
+// before, and a lease.
 func (n *node) awaitQuorum(ctx context.Context) {
 	notice := time.AfterFunc(quorumNoticeDelay, func() {
-		n.log.Info("waiting for the other nodes: this one serves when it has contact with a majority of the cluster", "state", n.cluster.Status().Reason)
+		n.log.Info("waiting for the other nodes: this one serves when it has contact with a majority of the cluster",
+			"state", n.cluster.Status().Reason)
 	})
 	defer notice.Stop()
 	for n.cluster.Ready(ctx) != nil && ctx.Err() == nil {

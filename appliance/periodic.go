@@ -15,8 +15,8 @@ const (
 	flushTimeout = 5 * time.Second
 )
 
-// runPeriodicTasks tells the cluster how keys were used and does what is due, at each tick: see engine.Engine.RunDuties. What fails is done
-// again by a later round.
+// runPeriodicTasks tells the cluster how keys were used and does what is due, at each tick: see
+// engine.Engine.RunDuties. What fails is done again by a later round.
 func (n *node) runPeriodicTasks(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
@@ -47,7 +47,8 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 
 func (n *node) flushUsage(ctx context.Context) {
 	if err := n.engine.FlushUsage(ctx); n.isNewFailure("usage", err) {
-		n.log.Warn("the use counts of keys could not be committed; they are retried later, or lost when the node stops", "error", err)
+		n.log.Warn("the use counts of keys could not be committed; they are retried later, or lost when the node stops",
+			"error", err)
 	}
 }
 

@@ -22,8 +22,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// provision makes token, keys and cluster of the first node, whose identity is new, and has populate make what is in the cluster. What it leaves
-// when it is cut off has protected nothing yet: see clearUnfinished.
+// provision makes token, keys and cluster of the first node, whose identity is new, and has populate make what is in
+// the cluster. What it leaves when it is cut off has protected nothing yet: see clearUnfinished.
 func (n *node) provision(ctx context.Context, populate func(context.Context) error) error {
 	for _, step := range []struct {
 		name string
@@ -58,8 +58,9 @@ func (n *node) createCluster(ctx context.Context) error {
 		return err
 	}
 	cluster := directory.Cluster{
-		ID: n.identity.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: n.identity.CACertificate, CAKey: n.identity.CAKey,
-		CommandVersion: command.Newest(), Credential: credential, TwoPeople: true, InheritedKeys: n.identity.TokenAdopted,
+		ID: n.identity.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: n.identity.CACertificate,
+		CAKey: n.identity.CAKey, CommandVersion: command.Newest(), Credential: credential, TwoPeople: true,
+		InheritedKeys: n.identity.TokenAdopted,
 	}
 	if !n.dev {
 		cluster.Backups = n.cfg.DefaultBackupSchedule()
@@ -84,8 +85,8 @@ func (n *node) clearUnfinished(made []string) error {
 	return nil
 }
 
-// checkEmpty refuses a directory that holds parts of a node but not its identity: they may be somebody's only keys. A token that is to
-// be adopted must be there, with its PIN file. More are further parts.
+// checkEmpty refuses a directory that holds parts of a node but not its identity: they may be somebody's only keys. A
+// token that is to be adopted must be there, with its PIN file. More are further parts.
 func (n *node) checkEmpty(more ...string) error {
 	token := []string{n.cfg.HSM.SoftHSMDir, n.cfg.HSM.PINFile}
 	if n.cfg.HSM.External() {
@@ -140,8 +141,11 @@ func (n *node) createInitialTenant(ctx context.Context, contexts []engine.Contex
 	return call, nil
 }
 
-// provisionFirstNode makes the first node of a cluster. Until its identity is written in place of the unfinished one it protects nothing.
-func (n *node) provisionFirstNode(ctx context.Context, in *wire.FirstRun, settings json.RawMessage) (wire.FirstRunRecord, error) {
+// provisionFirstNode makes the first node of a cluster. Until its identity is written in place of the unfinished one it
+// protects nothing.
+func (n *node) provisionFirstNode(
+	ctx context.Context, in *wire.FirstRun, settings json.RawMessage,
+) (wire.FirstRunRecord, error) {
 	var record wire.FirstRunRecord
 	if err := n.beginSetup(settings); err != nil {
 		return record, err
@@ -165,11 +169,17 @@ func (n *node) provisionFirstNode(ctx context.Context, in *wire.FirstRun, settin
 	if err != nil {
 		return record, err
 	}
-	record.Node, record.Name, record.Cluster, record.MadeAt = n.identity.NodeID, n.cfg.Cluster.NodeName(n.identity.NodeID), n.identity.ClusterID, n.identity.CreatedAt
-	record.Server, record.CA, record.MasterKCV = "https://"+n.cfg.ClientAddress(), string(n.pki.Server().TrustPEM()), n.identity.MasterKCV
+	record.Node = n.identity.NodeID
+	record.Name = n.cfg.Cluster.NodeName(n.identity.NodeID)
+	record.Cluster = n.identity.ClusterID
+	record.MadeAt = n.identity.CreatedAt
+	record.Server = "https://" + n.cfg.ClientAddress()
+	record.CA = string(n.pki.Server().TrustPEM())
+	record.MasterKCV = n.identity.MasterKCV
 	record.FIPS, record.Custodians = cmp.Or(n.cfg.FIPS.Mode, "disabled"), wire.NoCustodians
 	if custodians != nil {
-		record.Custodians = fmt.Sprintf("ceremony %s: %d of its %d shares bring the keys back; ", custodians.ID, custodians.Needed, custodians.Shares)
+		record.Custodians = fmt.Sprintf("ceremony %s: %d of its %d shares bring the keys back; ", custodians.ID,
+			custodians.Needed, custodians.Shares)
 		if record.Shares = ceremony.Papers(custodians, shares); shares == nil {
 			record.Custodians += "write the master key's check value on each, and compare its "
 		}
@@ -201,8 +211,10 @@ func (n *node) setupNotes() []wire.AnswerNote {
 		" off this host and store it offline, like a password. After a permanent quorum loss it lets one surviving " +
 		"node force a new cluster ('cryptoserved cluster force-new'); without it you must restore a backup."}}
 	if external := n.pki.Server().External(); external != nil {
-		notes = append(notes, wire.AnswerNote{Answer: "config.tls", Detail: "The API presents a certificate issued by " +
-			external.Issuer.String() + ". Clients must trust that CA to keep working after the certificate is renewed."})
+		notes = append(notes,
+			wire.AnswerNote{Answer: "config.tls", Detail: "The API presents a certificate issued by " +
+				external.Issuer.String() +
+				". Clients must trust that CA to keep working after the certificate is renewed."})
 	}
 	return notes
 }
@@ -239,7 +251,8 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 	id.Made = n.cfg.HSM.CreatedFiles()
 	for _, path := range id.Made {
 		if there, err := host.HasContent(path); err != nil || there {
-			return errors.Join(err, fmt.Errorf("%s is there already: name other places for the new token and its PIN", path))
+			return errors.Join(err,
+				fmt.Errorf("%s is there already: name other places for the new token and its PIN", path))
 		}
 	}
 	if fresh {
@@ -252,14 +265,18 @@ func (n *node) beginSetup(settings json.RawMessage) error {
 }
 
 // createOwners makes the first tenant with its contexts and owners. It returns the id of the first one, too.
-func (n *node) createOwners(ctx context.Context, in *wire.FirstRun) (owners []wire.FirstOwner, first string, err error) {
+func (n *node) createOwners(
+	ctx context.Context, in *wire.FirstRun,
+) (owners []wire.FirstOwner, first string, err error) {
 	call, err := n.createInitialTenant(ctx, engine.DefaultContexts())
 	if err != nil {
 		return nil, "", err
 	}
 	for _, name := range in.Owners {
 		owner := wire.FirstOwner{Name: name, Password: api.Readable()}
-		user, err := n.engine.CreateUser(ctx, call(), people.UserSpec{Name: name, Roles: initialRoles(), Password: []byte(owner.Password)})
+		user, err := n.engine.CreateUser(ctx, call(), people.UserSpec{
+			Name: name, Roles: initialRoles(), Password: []byte(owner.Password),
+		})
 		if err != nil {
 			return nil, "", err
 		}

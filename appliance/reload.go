@@ -8,8 +8,9 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// reload reads the configuration file again and takes what can change while the node runs: all of it, or nothing when anything is wrong or needs
-// a restart. What came of it is in the log and, when a person is needed, in the state of the node.
+// reload reads the configuration file again and takes what can change while the node runs: all of it, or nothing when
+// anything is wrong or needs a restart. What came of it is in the log and, when a person is needed, in the state of the
+// node.
 func (n *node) reload() {
 	n.systemd().Reloading()
 	defer n.systemd().Ready("serving")
@@ -23,7 +24,8 @@ func (n *node) reload() {
 	if err != nil {
 		n.log.Error("the configuration was not taken; the one before goes on", "error", err)
 		n.reloadFailure.Store(&fleet.Trouble{
-			Code: "configuration-not-taken", Detail: "The configuration file was read again and not taken; the node goes on with the one before.",
+			Code:     "configuration-not-taken",
+			Detail:   "The configuration file was read again and not taken; the node goes on with the one before.",
 			NextStep: "The node's log says why. Correct the file and reload again, or restart the node if the change needs it.",
 		})
 		return

@@ -26,9 +26,10 @@ import (
 // restoreTimeout bounds how long a site may take to come back from its backup.
 const restoreTimeout = 30 * time.Minute
 
-// Restore makes the first node of a new cluster out of a backup and a copy of a token, after every node of the old one was lost. From is a
-// file, the id of a backup in the targets of the configuration, or empty for the newest one there. The data directory must hold no node.
-// Cut off, it starts over. The new cluster keeps the CA of the old one, so that programs go on trusting it.
+// Restore makes the first node of a new cluster out of a backup and a copy of a token, after every node of the old one
+// was lost. From is a file, the id of a backup in the targets of the configuration, or empty for the newest one there.
+// The data directory must hold no node. Cut off, it starts over. The new cluster keeps the CA of the old one, so that
+// programs go on trusting it.
 func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *slog.Logger) (err error) {
 	n := &node{cfg: cfg, log: log, adoptHSM: true}
 	defer func() { err = errors.Join(err, n.Close()) }()
@@ -46,7 +47,8 @@ func Restore(ctx context.Context, cfg Config, from string, out io.Writer, log *s
 	}
 	if ended, err := n.restoreFinished(); err != nil || ended {
 		if ended {
-			_, err = fmt.Fprintln(out, "the restore had ended when it was cut off; start the node: cryptoserved serve --config FILE")
+			_, err = fmt.Fprintln(out,
+				"the restore had ended when it was cut off; start the node: cryptoserved serve --config FILE")
 		}
 		return err
 	}
@@ -92,7 +94,8 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 	if r.Found == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "%d records of the backup do not fit together:\n  %s\n", r.Found, strings.Join(r.Problems, "\n  "))
+	_, err := fmt.Fprintf(out, "%d records of the backup do not fit together:\n  %s\n", r.Found,
+		strings.Join(r.Problems, "\n  "))
 	return err
 }
 
@@ -134,7 +137,8 @@ func (n *node) beginRestore(settings json.RawMessage) error {
 	case err != nil:
 		return err
 	case !id.TokenAdopted || id.MasterKCV != "":
-		return fmt.Errorf("%s is of another first run: choose an empty data directory", dir.Path(datadir.UnfinishedFile))
+		return fmt.Errorf("%s is of another first run: choose an empty data directory",
+			dir.Path(datadir.UnfinishedFile))
 	default:
 		if err := n.clearUnfinished(nil); err != nil {
 			return err
@@ -207,8 +211,8 @@ func (n *node) restoreSite(ctx context.Context, s *fleet.SiteBackup) error {
 		return err
 	}
 	err = n.engine.RestoreSite(ctx, n.engine.ApplianceCall("restore", ""), s, directory.Cluster{
-		ID: id.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey, Credential: credential,
-		Backups: old.Backups, TwoPeople: old.TwoPeople, LegacyUsesSince: old.LegacyUsesSince,
+		ID: id.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: id.CACertificate, CAKey: id.CAKey,
+		Credential: credential, Backups: old.Backups, TwoPeople: old.TwoPeople, LegacyUsesSince: old.LegacyUsesSince,
 		APIAuthority: old.APIAuthority, NextAuthority: old.NextAuthority, InheritedKeys: true,
 	})
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// ErrSealed ends a node that was sealed. The program is to replace itself by a new process, so that no memory has a key any more; that
-// waits to be unsealed.
+// ErrSealed ends a node that was sealed. The program is to replace itself by a new process, so that no memory has a key
+// any more; that waits to be unsealed.
 var ErrSealed = errors.New("the node is sealed")
 
 // sealDrain is how long a node that is sealed answers the requests that run.
@@ -38,7 +38,8 @@ func (n *node) handleSeal(_ context.Context, from string, request peers.StopRequ
 	return peers.None{}, n.sealSelf(request.By)
 }
 
-// sealSelf writes down that this node is sealed, and ends it. It ends also when that could not be written, and the error says what follows.
+// sealSelf writes down that this node is sealed, and ends it. It ends also when that could not be written, and the
+// error says what follows.
 func (n *node) sealSelf(by string) error {
 	err := n.cfg.Dir().WriteSeal(datadir.Seal{By: by, At: time.Now().UTC().Format(time.RFC3339)})
 	if err != nil {
@@ -67,7 +68,8 @@ func (n *node) sealedReason() (*wire.Reason, error) {
 	return reason, nil
 }
 
-// openUnsealed opens a node that exists, after somebody has unsealed it if it is sealed. It returns false when ctx has ended before.
+// openUnsealed opens a node that exists, after somebody has unsealed it if it is sealed. It returns false when ctx has
+// ended before.
 func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 	reason, err := n.sealedReason()
 	if err != nil {
@@ -92,7 +94,8 @@ func (n *node) openUnsealed(ctx context.Context, out io.Writer) (bool, error) {
 	s := &unsealing{node: n, opened: make(chan struct{})}
 	err = n.serveBootstrap(ctx, out, bootstrapState{
 		state: wire.State{
-			State: wire.StateSealed, Reasons: []wire.Reason{*reason}, Version: Version, Node: n.identity.NodeID, Cluster: n.identity.ClusterID,
+			State: wire.StateSealed, Reasons: []wire.Reason{*reason}, Version: Version, Node: n.identity.NodeID,
+			Cluster: n.identity.ClusterID,
 		},
 		unseal: s.unseal, done: s.opened, next: "cryptoserve unseal",
 	})
@@ -114,7 +117,8 @@ type unsealing struct {
 	unsealed bool
 }
 
-// unseal opens the token with a PIN, or with the one that the node has. Each refused PIN uses up one of the tries of the token.
+// unseal opens the token with a PIN, or with the one that the node has. Each refused PIN uses up one of the tries of
+// the token.
 func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -134,7 +138,8 @@ func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 	if err != nil {
 		err = errors.Join(err, n.closeFrom(before))
 		if errors.Is(err, hsm.ErrPIN) {
-			err = fault.Wrap(fault.Forbidden, "unseal", "the token refused the PIN. It allows few wrong ones in a row, and then locks", err)
+			err = fault.Wrap(fault.Forbidden, "unseal",
+				"the token refused the PIN. It allows few wrong ones in a row, and then locks", err)
 		}
 		return errors.Join(exposeError(err, n.cfg.DataDir), n.recordOperation(rights.UnsealNode, localRecord(), err))
 	}

@@ -16,14 +16,15 @@ import (
 	"cryptoserve/engine/access/rights"
 )
 
-// certificateCheckInterval is how often the files of the API's certificate are read, for one that somebody has replaced.
+// certificateCheckInterval is how often the files of the API's certificate are read, for one that somebody has
+// replaced.
 const certificateCheckInterval = 2 * time.Second
 
 // stopTimeout bounds how long a stop waits for the background tasks once requests have been answered.
 const stopTimeout = 10 * time.Second
 
-// serve answers requests on a listener until ctx ends or something fails, then drains. ready is called once the node can
-// answer. When it returns, nothing that it started uses the parts any more.
+// serve answers requests on a listener until ctx ends or something fails, then drains. ready is called once the node
+// can answer. When it returns, nothing that it started uses the parts any more.
 func (n *node) serve(ctx context.Context, ready func(address string) error) error {
 	server, err := n.newAPIServer()
 	if err != nil {
@@ -83,7 +84,8 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	n.systemd().Ready("serving https://" + address)
 	loops.Go(func() { n.systemd().RunWatchdog(background, func() { n.state() }) })
 	failure := n.awaitStop(ctx, served, func() error { return ready(address) })
-	if !errors.Is(failure, ErrSealed) && !errors.Is(failure, ErrUpgrade) { // then the program goes on, or another one in its place
+	if !errors.Is(failure, ErrSealed) && !errors.Is(failure, ErrUpgrade) {
+		// then the program goes on, or another one in its place
 		n.systemd().Stopping()
 	}
 
@@ -179,13 +181,15 @@ func (n *node) newAPIServer() (*api.Server, error) {
 		return nil, err
 	}
 	cfg := api.Config{
-		Proxies: proxies,
-		Now:     host.Now,
-		Engine:  n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state, Health: n.health, Ready: n.ready, Log: n.log.With("part", "api"),
-		TLS:   api.TLSConfig(n.cfg.TLS.Allow12, n.cfg.TLS.ClientCertificates == config.ClientCertificatesRequest, n.pki.Server().GetCertificate),
-		Rules: n.cfg.SignIn.Rules(), BaseURL: n.cfg.SignIn.BaseURL, Passkeys: n.passkeys, SpoolDir: n.cfg.Dir().Path("spool"),
+		Proxies: proxies, Now: host.Now, Engine: n.engine, Auth: n.verifier, Tokens: n.issuer, State: n.state,
+		Health: n.health, Ready: n.ready, Log: n.log.With("part", "api"),
+		TLS: api.TLSConfig(n.cfg.TLS.Allow12, n.cfg.TLS.ClientCertificates == config.ClientCertificatesRequest,
+			n.pki.Server().GetCertificate),
+		Rules: n.cfg.SignIn.Rules(), BaseURL: n.cfg.SignIn.BaseURL, Passkeys: n.passkeys,
+		SpoolDir: n.cfg.Dir().Path("spool"),
 		Limits: api.Limits{
-			Connections: n.cfg.Limits.Connections, Streams: n.cfg.Limits.Streams, RequestMemory: n.cfg.Limits.RequestMemoryBytes,
+			Connections: n.cfg.Limits.Connections, Streams: n.cfg.Limits.Streams,
+			RequestMemory: n.cfg.Limits.RequestMemoryBytes,
 		},
 	}
 	if n.signIn != nil {

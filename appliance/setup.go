@@ -78,7 +78,9 @@ func (s *setupServer) SetupPlace(context.Context) (wire.SetupPlace, error) {
 	if err != nil {
 		return wire.SetupPlace{}, exposeError(err, s.cfg.DataDir)
 	}
-	return wire.SetupPlace{Host: cmp.Or(config.HostName(), "node-1"), DataDir: s.cfg.DataDir, Said: config.SettingNames(written)}, nil
+	return wire.SetupPlace{
+		Host: cmp.Or(config.HostName(), "node-1"), DataDir: s.cfg.DataDir, Said: config.SettingNames(written),
+	}, nil
 }
 
 // CheckFirstRun implements api.Setup.
@@ -102,7 +104,8 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	}
 	if s.join != nil {
 		if running, _ := s.join.running(); running {
-			return wire.FirstRunRecord{}, fault.New(fault.Conflict, "setup", "the node joins a cluster: restart it to give that up")
+			return wire.FirstRunRecord{},
+				fault.New(fault.Conflict, "setup", "the node joins a cluster: restart it to give that up")
 		}
 	}
 	if s.provisioned != nil && bytes.Equal(request, s.request) {
@@ -133,8 +136,8 @@ func (s *setupServer) FirstRun(_ context.Context, in *wire.FirstRun) (wire.First
 	return record, nil
 }
 
-// reopenProvisioned closes a node that was just provisioned and opens it again as a restart would. So it serves with everything
-// that a restart gives it, and a setting that it cannot start with is never saved.
+// reopenProvisioned closes a node that was just provisioned and opens it again as a restart would. So it serves with
+// everything that a restart gives it, and a setting that it cannot start with is never saved.
 func (n *node) reopenProvisioned(ctx context.Context) (*node, error) {
 	if err := n.Close(); err != nil {
 		return nil, err
@@ -178,7 +181,8 @@ func (s *setupServer) ConfirmFirstRun(ctx context.Context, in *wire.ConfirmFirst
 	return nil
 }
 
-// handOff has the node that was made take over. Who connects when it returns, such as a browser on its way to the sign-in, meets that node.
+// handOff has the node that was made take over. Who connects when it returns, such as a browser on its way to the
+// sign-in, meets that node.
 func (s *setupServer) handOff() {
 	close(s.done)
 	s.accepting.Wait()

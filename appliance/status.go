@@ -31,10 +31,11 @@ func (n *node) canFail() *int {
 
 // state says how this node is. It makes no call to the token or the disk.
 func (n *node) state() wire.State {
-	report := health.Evaluate(n.hsm.Status(), n.cfg.HSM.GracePeriod(), n.audit.Status(), n.cluster.Status(), n.conditions(), time.Now())
+	report := health.Evaluate(n.hsm.Status(), n.cfg.HSM.GracePeriod(), n.audit.Status(), n.cluster.Status(),
+		n.conditions(), time.Now())
 	return wire.State{
-		State: report.State, Reasons: report.Reasons, Version: Version, Node: n.identity.NodeID, Cluster: n.identity.ClusterID,
-		AuditDaysLeft: n.audit.Status().DaysLeft, CanFail: n.canFail(),
+		State: report.State, Reasons: report.Reasons, Version: Version, Node: n.identity.NodeID,
+		Cluster: n.identity.ClusterID, AuditDaysLeft: n.audit.Status().DaysLeft, CanFail: n.canFail(),
 	}
 }
 
@@ -110,7 +111,8 @@ func (n *node) logNotices(logged map[string]bool) map[string]bool {
 	now := map[string]bool{}
 	for _, notice := range n.engine.Notices() {
 		if now[notice.Detail] = true; !logged[notice.Detail] {
-			n.log.Warn("something waits for a person", "code", notice.Code, "detail", notice.Detail, "next_step", notice.NextStep)
+			n.log.Warn("something waits for a person",
+				"code", notice.Code, "detail", notice.Detail, "next_step", notice.NextStep)
 		}
 	}
 	return now
@@ -130,8 +132,8 @@ func (n *node) ready() error {
 	return nil
 }
 
-// findings returns what needs a person, the worst first: the reasons of a state of the node, and what is wrong with the cluster and the
-// disk.
+// findings returns what needs a person, the worst first: the reasons of a state of the node, and what is wrong with the
+// cluster and the disk.
 func (n *node) findings(state *wire.State) []finding.Finding {
 	var list []finding.Finding
 	for _, r := range state.Reasons {
@@ -162,7 +164,9 @@ func (n *node) health() wire.State {
 	state.Reasons = make([]wire.Reason, 0, len(list))
 	for i := range list {
 		f := &list[i]
-		state.Reasons = append(state.Reasons, wire.Reason{Code: f.Code, Detail: f.Detail, NextStep: f.NextStep, Urgency: string(f.Urgency())})
+		state.Reasons = append(state.Reasons, wire.Reason{
+			Code: f.Code, Detail: f.Detail, NextStep: f.NextStep, Urgency: string(f.Urgency()),
+		})
 	}
 	healthy := health.Describe(n.clusterStatus.Load(), n.engine.BackupStatus(), n.cluster.View().BackupRuns())
 	state.Summary = finding.Summary(list, healthy)
@@ -213,7 +217,8 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 func hsmState(t *hsm.Token) *fleet.TokenState {
 	work, profile := t.Work(), t.Profile()
 	s := &fleet.TokenState{
-		Profile: profile.Name, Keys: string(hsm.KeysFull), Answers: !t.Status().Down, Busy: work.Busy, Open: work.Sessions, Lacks: []string{},
+		Profile: profile.Name, Keys: string(hsm.KeysFull), Answers: !t.Status().Down, Busy: work.Busy,
+		Open: work.Sessions, Lacks: []string{},
 	}
 	if !profile.Wraps() {
 		s.Keys = string(hsm.KeysDeriveOnly)

@@ -49,8 +49,11 @@ func (n *node) handleUpgrade(
 }
 
 // auditedUpgrade restarts this node and writes an audit record of it; who says whose.
-func (n *node) auditedUpgrade(ctx context.Context, request peers.UpgradeRequest, who audit.Record) (response peers.UpgradeResponse, err error) {
-	response.From, response.To, err = n.upgradeSelf(ctx, request.Interrupt, func() error { return n.recordOperation(rights.UpgradeNode, who, nil) })
+func (n *node) auditedUpgrade(
+	ctx context.Context, request peers.UpgradeRequest, who audit.Record,
+) (response peers.UpgradeResponse, err error) {
+	response.From, response.To, err = n.upgradeSelf(ctx, request.Interrupt,
+		func() error { return n.recordOperation(rights.UpgradeNode, who, nil) })
 	if err != nil {
 		err = errors.Join(err, n.recordOperation(rights.UpgradeNode, who, err))
 	}
@@ -65,8 +68,8 @@ func publicDetail(err error) string {
 	return "the node's log says why it does not restart"
 }
 
-// upgradeSelf ends this node so that it goes on with the installed program, after the others have shown that they can do without it. record
-// comes first.
+// upgradeSelf ends this node so that it goes on with the installed program, after the others have shown that they can
+// do without it. record comes first.
 func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() error) (from, to string, err error) {
 	const op = "appliance.upgrade"
 	u := &n.upgrades
@@ -75,8 +78,9 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 	to, err = u.installed.Version(ctx, Version)
 	switch {
 	case err != nil:
-		return "", "", fault.Wrap(fault.Conflict, op, "the installed program does not run, so the node goes on with the one that it has: install "+
-			"the package again", err)
+		return "", "", fault.Wrap(fault.Conflict, op,
+			"the installed program does not run, so the node goes on with the one that it has: install "+
+				"the package again", err)
 	case u.leaving.Load(), to == Version: // the answer was lost, or there is nothing to do
 		return Version, to, nil
 	}
@@ -109,7 +113,8 @@ func (n *node) upgradeSelf(ctx context.Context, interrupt bool, record func() er
 func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
 	to, err = n.upgrades.installed.Version(ctx, Version)
 	if err != nil {
-		return "", fault.Wrap(fault.Conflict, "appliance.upgrade", "the installed version does not run: reinstall it", err)
+		return "",
+			fault.Wrap(fault.Conflict, "appliance.upgrade", "the installed version does not run: reinstall it", err)
 	}
 	if to == Version {
 		return to, nil
@@ -130,7 +135,8 @@ const unreportedProtocolVersion = 2
 // NewestCommand returns the newest version of commands that this program knows.
 func NewestCommand() uint32 { return command.Newest() }
 
-// checkInstalled reports whether the installed program, of that version, can go on with the data and the configuration of this node.
+// checkInstalled reports whether the installed program, of that version, can go on with the data and the configuration
+// of this node.
 func (n *node) checkInstalled(ctx context.Context, version string) error {
 	const op = "appliance.upgrade"
 	path, err := os.Executable()
@@ -147,19 +153,24 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 	}
 	if n.cluster == nil { // the node is closed
 		if n.identity != nil && newest < uint64(command.Newest()) {
-			return fault.New(fault.Conflict, op, fmt.Sprintf("version %s supports an older cluster protocol, and a sealed "+
-				"node cannot check whether the cluster still uses it: run 'cryptoserve unseal' first", version))
+			return fault.New(fault.Conflict, op,
+				fmt.Sprintf("version %s supports an older cluster protocol, and a sealed "+
+					"node cannot check whether the cluster still uses it: run 'cryptoserve unseal' first", version))
 		}
 	} else if record := n.cluster.View().Cluster(); record != nil && uint64(record.Commands()) > newest {
-		return fault.New(fault.Conflict, op, fmt.Sprintf("the installed program, %s, knows commands up to version %d, and the cluster writes "+
-			"version %d since an upgrade was finalised: install the version that runs, or a newer one", version, newest, record.Commands()))
+		return fault.New(fault.Conflict, op,
+			fmt.Sprintf("the installed program, %s, knows commands up to version %d, and the cluster writes "+
+				"version %d since an upgrade was finalised: install the version that runs, or a newer one", version,
+				newest,
+				record.Commands()))
 	}
 	if n.cfg.File() == "" {
 		return nil
 	}
 	if _, err := host.RunProgram(ctx, path, "config", "check", n.cfg.File()); err != nil {
-		return fault.Wrap(fault.Conflict, op, fmt.Sprintf("the installed program, %s, does not take the configuration: run 'cryptoserved config "+
-			"check %s' on the machine of the node as its user", version, n.cfg.File()), err)
+		return fault.Wrap(fault.Conflict, op,
+			fmt.Sprintf("the installed program, %s, does not take the configuration: run 'cryptoserved config "+
+				"check %s' on the machine of the node as its user", version, n.cfg.File()), err)
 	}
 	return nil
 }

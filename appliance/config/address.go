@@ -46,13 +46,14 @@ func (c *Config) CertificateNames() []string {
 	return names
 }
 
-// RequestedNames are the names that a certificate of another CA is asked for. Those that the configuration does not name but that only this
-// machine knows are left out: few CAs take them.
+// RequestedNames are the names that a certificate of another CA is asked for. Those that the configuration does not
+// name but that only this machine knows are left out: few CAs take them.
 func (c *Config) RequestedNames() []string {
 	if len(c.Names) > 0 {
 		return c.Names
 	}
-	return slices.DeleteFunc(slices.Clone(c.CertificateNames()), func(name string) bool { return name == localhost || net.ParseIP(name).IsLoopback() })
+	return slices.DeleteFunc(slices.Clone(c.CertificateNames()),
+		func(name string) bool { return name == localhost || net.ParseIP(name).IsLoopback() })
 }
 
 // ClientAddress returns the host:port under which programs reach the API.

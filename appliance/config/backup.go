@@ -94,8 +94,8 @@ func (c *BackupConfig) fileProblems() []error {
 
 func (c *S3Config) targetConfig(key secret.Bytes, roots *x509.CertPool) backup.S3Config {
 	return backup.S3Config{
-		Endpoint: c.Endpoint, Region: c.Region, Bucket: c.Bucket, Prefix: c.Prefix, AccessKey: c.AccessKey, SecretKey: key,
-		PathStyle: c.PathStyle, Roots: roots,
+		Endpoint: c.Endpoint, Region: c.Region, Bucket: c.Bucket, Prefix: c.Prefix, AccessKey: c.AccessKey,
+		SecretKey: key, PathStyle: c.PathStyle, Roots: roots,
 	}
 }
 
@@ -118,8 +118,8 @@ func (t *BackupTargetConfig) open() (backup.Target, error) {
 	return backup.NewS3(t.S3.targetConfig(key, roots))
 }
 
-// Open returns the targets as the engine takes them. A directory below the data directory is made. One that is not there now is no
-// reason not to serve: backups to it fail and say so.
+// Open returns the targets as the engine takes them. A directory below the data directory is made. One that is not
+// there now is no reason not to serve: backups to it fail and say so.
 func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTarget, error) {
 	targets := make([]fleet.BackupTarget, 0, len(c.Targets))
 	for i := range c.Targets {
@@ -131,7 +131,8 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 		}
 		place, err := t.open()
 		if errors.Is(err, backup.ErrNoTarget) {
-			log.Error("a place for backups is not there; backups to it fail until it is", "target", t.Name, "error", err)
+			log.Error("a place for backups is not there; backups to it fail until it is",
+				"target", t.Name, "error", err)
 			err = nil
 		}
 		if err != nil {
@@ -162,6 +163,7 @@ func (c *Config) DefaultBackupSchedule() *directory.BackupSchedule {
 	}
 	i := slices.IndexFunc(targets, func(t BackupTargetConfig) bool { return !t.Inside(c.DataDir) })
 	return &directory.BackupSchedule{
-		EveryMinutes: 60, RehearseMinutes: 24 * 60, Target: targets[max(i, 0)].Name, Keep: 24, Days: 7, Weeks: 4, Revision: 1,
+		EveryMinutes: 60, RehearseMinutes: 24 * 60, Target: targets[max(i, 0)].Name, Keep: 24, Days: 7, Weeks: 4,
+		Revision: 1,
 	}
 }

@@ -9,7 +9,8 @@ import (
 
 // ClusterConfig is how a node works with the other nodes of its cluster.
 type ClusterConfig struct {
-	// Listen is the address of the cluster port, host:port; conventionally port 8444. Empty means that no other node can join.
+	// Listen is the address of the cluster port, host:port; conventionally port 8444. Empty means that no other node
+	// can join.
 	Listen string `yaml:"listen"`
 	// Advertise is the address that the other nodes dial, host:port; empty means Listen, which must name one host then.
 	Advertise string `yaml:"advertise"`
@@ -36,7 +37,8 @@ func (c *ClusterConfig) problems() []error {
 		bad("cluster.advertise: must say how other nodes reach this one, because cluster.listen names no host")
 	}
 	if c.Advertise != "" {
-		if host, port, err := net.SplitHostPort(c.Advertise); err != nil || unspecified(host) || port == "" || port == "0" {
+		if host, port, err := net.SplitHostPort(c.Advertise); err != nil || unspecified(host) || port == "" ||
+			port == "0" {
 			bad("cluster.advertise: %q is not host:port", c.Advertise)
 		}
 	}

@@ -22,9 +22,10 @@ type Config struct {
 	DataDir string `yaml:"data_dir"`
 	// Listen is the address of the API, host:port.
 	Listen string `yaml:"listen"`
-	// Proxies are the addresses and networks of the proxies in front of this node, such as 10.0.0.7 or 10.1.0.0/16. What they say in
-	// X-Forwarded-For is taken for the client's address; empty is nobody. Name only proxies that end TLS and add the client's address
-	// themselves: behind one that passes connections through, or in a network with clients in it, everybody chooses their address.
+	// Proxies are the addresses and networks of the proxies in front of this node, such as 10.0.0.7 or 10.1.0.0/16.
+	// What they say in X-Forwarded-For is taken for the client's address; empty is nobody. Name only proxies that end
+	// TLS and add the client's address themselves: behind one that passes connections through, or in a network with
+	// clients in it, everybody chooses their address.
 	Proxies []string `yaml:"proxies,omitempty"`
 	// Names are the DNS names and addresses that the API certificate is good for, besides the host part of
 	// Listen. Empty means localhost.
@@ -59,14 +60,16 @@ type AuditConfig struct {
 	Durability string `yaml:"durability"`
 	// SegmentBytes is the size of a segment, which is written in advance; 0 means 64 MiB.
 	SegmentBytes int64 `yaml:"segment_bytes"`
-	// Searchable is how long segments stay plain text; then they are packed, and before when the disk gets full. 0 is for ever.
+	// Searchable is how long segments stay plain text; then they are packed, and before when the disk gets full. 0 is
+	// for ever.
 	Searchable time.Duration `yaml:"searchable"`
-	// Keep is how long segments are kept at all; then they are removed, with a signed last word. 0 is for ever. Less than a day is for
-	// development, as for KeysConfig.DestroyMinimum.
+	// Keep is how long segments are kept at all; then they are removed, with a signed last word. 0 is for ever. Less
+	// than a day is for development, as for KeysConfig.DestroyMinimum.
 	Keep time.Duration `yaml:"keep"`
 	// Witnesses cosign the log beside the other nodes.
 	Witnesses []WitnessConfig `yaml:"witnesses,omitempty"`
-	// Public has the API show checkpoints and tiles of all logs to everybody, without a token: hashes, and how many records there are.
+	// Public has the API show checkpoints and tiles of all logs to everybody, without a token: hashes, and how many
+	// records there are.
 	Public bool `yaml:"public,omitempty"`
 	// Sinks are collectors that get a copy of each record.
 	Sinks []SinkConfig `yaml:"sinks,omitempty"`
@@ -82,8 +85,8 @@ const (
 type KeysConfig struct {
 	Cached int           `yaml:"cached"` // 0 means 10,000
 	Idle   time.Duration `yaml:"idle"`   // 0 means 15 min
-	// DestroyMinimum is the least waiting period of the destruction of a key version; absent means seven days. Less than a day
-	// is for development: it needs a directory of SoftHSM2 tokens.
+	// DestroyMinimum is the least waiting period of the destruction of a key version; absent means seven days. Less
+	// than a day is for development: it needs a directory of SoftHSM2 tokens.
 	DestroyMinimum *time.Duration `yaml:"destroy_minimum"`
 }
 
@@ -101,8 +104,9 @@ func (c *KeysConfig) MinimumDestroyWait() time.Duration {
 // FIPSConfig says how algorithms are treated that are not FIPS-approved.
 type FIPSConfig struct {
 	// Mode is disabled (the default), preferred (approved algorithms are chosen where the appliance may choose, and it
-	// warns of others) or enabled (others are refused, and the node starts only with a frozen Go Cryptographic Module in
-	// its FIPS mode). The environment variable FIPS_MODE stands for an absent value, and may not contradict a present one.
+	// warns of others) or enabled (others are refused, and the node starts only with a frozen Go Cryptographic Module
+	// in its FIPS mode). The environment variable FIPS_MODE stands for an absent value, and may not contradict a
+	// present one.
 	Mode string `yaml:"mode"`
 }
 

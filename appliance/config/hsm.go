@@ -21,8 +21,8 @@ import (
 type HSMConfig struct {
 	// Module is the path of the PKCS#11 library. Empty finds SoftHSM2.
 	Module string `yaml:"module"`
-	// Profile is what is special about the module: the name of a profile that is built in, or the absolute path of a file. Empty
-	// chooses one by the maker of the module. docs/tokens.md has the list and the form of a file.
+	// Profile is what is special about the module: the name of a profile that is built in, or the absolute path of a
+	// file. Empty chooses one by the maker of the module. docs/tokens.md has the list and the form of a file.
 	Profile string `yaml:"profile,omitempty"`
 	// Parameters is the string that the module wants in C_Initialize, as NSS does; most want none.
 	Parameters string `yaml:"parameters,omitempty"`
@@ -30,8 +30,8 @@ type HSMConfig struct {
 	TokenLabel string `yaml:"token_label"`
 	// PINFile holds the user PIN on one line. Only its owner may read it.
 	PINFile string `yaml:"pin_file"`
-	// SOPINFile holds the PIN of the security officer, in the same form. Only a node that lets other tokens have the keys of
-	// the cluster needs it; it may be absent.
+	// SOPINFile holds the PIN of the security officer, in the same form. Only a node that lets other tokens have the
+	// keys of the cluster needs it; it may be absent.
 	SOPINFile string `yaml:"so_pin_file"`
 	// SoftHSMDir is a directory of SoftHSM2 tokens made by this program; empty with any other module.
 	SoftHSMDir string `yaml:"softhsm_dir"`
@@ -41,7 +41,8 @@ type HSMConfig struct {
 	Wait time.Duration `yaml:"wait"`
 	// ProbeInterval is the time between two health checks of the token; 0 means 1 s.
 	ProbeInterval time.Duration `yaml:"probe_interval"`
-	// Grace is how long cached keys go on serving after the token stopped answering; absent means 60 s, 0 refuses at once.
+	// Grace is how long cached keys go on serving after the token stopped answering; absent means 60 s, 0 refuses at
+	// once.
 	Grace *time.Duration `yaml:"grace"`
 
 	// owner is the user id that may have chosen these settings besides root: they come from a file of the node.
@@ -56,8 +57,8 @@ func (c *HSMConfig) GracePeriod() time.Duration {
 	return *c.Grace
 }
 
-// ClientConfig returns what package hsm needs of the configuration to open the token, but for the PIN. For a directory of SoftHSM2 tokens it
-// points the library to it and returns it.
+// ClientConfig returns what package hsm needs of the configuration to open the token, but for the PIN. For a directory
+// of SoftHSM2 tokens it points the library to it and returns it.
 func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	if c.owner != 0 && os.Geteuid() == 0 {
 		return hsm.Config{}, nil, fmt.Errorf("root does not load a PKCS#11 module that another user chose, nor leave files that this user cannot read: run this as "+
@@ -99,7 +100,8 @@ func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) 
 	return library, store, err
 }
 
-// loadProfile returns the profile that is built in under the configured name, or that of the file; nil leaves the choice to package hsm.
+// loadProfile returns the profile that is built in under the configured name, or that of the file; nil leaves the
+// choice to package hsm.
 func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
 	switch {
 	case c.Profile == "":
@@ -140,7 +142,8 @@ const (
 	soPINCredential = "token.so-pin"
 )
 
-// PINPath returns the file with the PIN: the one of the configuration, or the credential that systemd hands over. Empty is none.
+// PINPath returns the file with the PIN: the one of the configuration, or the credential that systemd hands over. Empty
+// is none.
 func (c *HSMConfig) PINPath() string { return cmp.Or(c.PINFile, host.Credential(pinCredential)) }
 
 // SOPINPath returns the file with the PIN of the security officer in the same way.
@@ -160,9 +163,10 @@ func (c *HSMConfig) ReadSOPIN() (secret.Bytes, error) {
 	const op = "appliance.TrustKey"
 	file := c.SOPINPath()
 	if file == "" {
-		return secret.Bytes{}, fault.New(fault.Unavailable, op, "hsm.so_pin_file is not configured, and only the security officer of the token lets another "+
-			"node's token, or custodians, have the keys: write the officer's PIN into a file with mode 0600 and name it there. A node can also join with "+
-			"the keys shared or preloaded")
+		return secret.Bytes{}, fault.New(fault.Unavailable, op,
+			"hsm.so_pin_file is not configured, and only the security officer of the token lets another "+
+				"node's token, or custodians, have the keys: write the officer's PIN into a file with mode 0600 and name it there. A node can also join with "+
+				"the keys shared or preloaded")
 	}
 	pin, err := host.ReadSecret(file, "security officer's PIN")
 	if err != nil {

@@ -19,8 +19,9 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// Load reads a config file over the defaults and validates it. What is wrong with its form (an unknown key, a key twice, a
-// wrong type, a second document) is an error with its line, the first one only; wrong values are reported all at once.
+// Load reads a config file over the defaults and validates it. What is wrong with its form (an unknown key, a key
+// twice, a wrong type, a second document) is an error with its line, the first one only; wrong values are reported all
+// at once.
 func Load(path string) (Config, error) {
 	c, err := Parse(path)
 	if err != nil {
@@ -49,7 +50,8 @@ func Check(path string) error {
 	return nil
 }
 
-// Parse reads a config file over the defaults and, where its data directory holds a node, over the settings that its first run gave it.
+// Parse reads a config file over the defaults and, where its data directory holds a node, over the settings that its
+// first run gave it.
 func Parse(path string) (Config, error) {
 	raw, err := host.ReadText(path, userfile.Config)
 	if err != nil {

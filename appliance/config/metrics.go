@@ -13,8 +13,8 @@ import (
 type MetricsConfig struct {
 	// Listen is the address, host:port; empty is nowhere.
 	Listen string `yaml:"listen,omitempty"`
-	// TokenFile holds what Prometheus brings as a bearer token, on one line. Only its owner may read it. It may be absent if Listen is
-	// an address that only this machine reaches.
+	// TokenFile holds what Prometheus brings as a bearer token, on one line. Only its owner may read it. It may be
+	// absent if Listen is an address that only this machine reaches.
 	TokenFile string `yaml:"token_file,omitempty"`
 }
 

@@ -41,8 +41,8 @@ type ProviderConfig struct {
 	Scopes           []string `yaml:"scopes"`
 	// AllowedDomains, unless empty, lets in only people with a verified e-mail address at exactly one of these.
 	AllowedDomains []string `yaml:"allowed_domains"`
-	// GroupsClaim is the claim with a person's groups, or a dotted path such as realm_access.roles; RoleMapping gives roles to their members. With a mapping the provider
-	// alone decides about the roles of its people, at each sign-in.
+	// GroupsClaim is the claim with a person's groups, or a dotted path such as realm_access.roles; RoleMapping gives
+	// roles to their members. With a mapping the provider alone decides about the roles of its people, at each sign-in.
 	GroupsClaim string              `yaml:"groups_claim"`
 	RoleMapping map[string][]string `yaml:"role_mapping"`
 	// DefaultRoles are for those to whom the mapping gives nothing. Empty means that they need an invitation.
@@ -62,7 +62,8 @@ func (c *SignInConfig) problems() []error {
 	if len(c.Providers) == 0 && c.BaseURL == "" {
 		return nil
 	}
-	if u, err := url.Parse(c.BaseURL); err != nil || u.Scheme != "https" || u.Host == "" || c.BaseURL != "https://"+u.Host {
+	if u, err := url.Parse(c.BaseURL); err != nil || u.Scheme != "https" || u.Host == "" ||
+		c.BaseURL != "https://"+u.Host {
 		bad("base_url: must be https:// and a host, without a slash at the end")
 	}
 	for i := range c.Providers {
@@ -80,14 +81,16 @@ func (c *SignInConfig) problems() []error {
 			switch r := directory.Role(role); {
 			case !slices.Contains(directory.Roles, r):
 				bad("%s: there is no role %q", place, role)
-			case !p.ApplianceRoles && slices.Contains([]directory.Role{directory.Operator, directory.Auditor, directory.Backup}, r):
+			case !p.ApplianceRoles &&
+				slices.Contains([]directory.Role{directory.Operator, directory.Auditor, directory.Backup}, r):
 				bad("%s: the role %s needs appliance_roles: true", place, role)
 			}
 		}
 	}
 	stand := secret.New([]byte("stands for a key and for secrets")) // 32 bytes, as long as a key is
 	defer stand.Destroy()
-	if _, err := c.build(stand, func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error) { return stand, nil, nil }); err != nil {
+	if _, err := c.build(stand,
+		func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error) { return stand, nil, nil }); err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			bad("%s", strings.TrimPrefix(line, "signin: "))
 		}
@@ -129,7 +132,9 @@ func (p *ProviderConfig) readFiles() (secret.Bytes, *x509.CertPool, error) {
 func (c *SignInConfig) build(
 	key secret.Bytes, files func(*ProviderConfig) (secret.Bytes, *x509.CertPool, error),
 ) (*signin.SignIn, error) {
-	cfg := signin.Config{Key: key, Callback: func(provider string) string { return c.BaseURL + api.CallbackPath + provider }}
+	cfg := signin.Config{
+		Key: key, Callback: func(provider string) string { return c.BaseURL + api.CallbackPath + provider },
+	}
 	for i := range c.Providers {
 		p := &c.Providers[i]
 		clientSecret, roots, err := files(p)
@@ -139,8 +144,8 @@ func (c *SignInConfig) build(
 		cfg.Providers = append(cfg.Providers, signin.ProviderConfig{
 			Name: p.Name, Preset: signin.Preset(p.Preset), Issuer: p.Issuer, TenantID: p.TenantID, ClientID: p.ClientID,
 			ClientSecret: clientSecret, Scopes: p.Scopes, AllowedDomains: p.AllowedDomains, GroupsClaim: p.GroupsClaim,
-			RoleMapping: p.RoleMapping, DefaultRoles: p.DefaultRoles, Tenant: p.Tenant, GitHubOrganisations: p.Organisations,
-			RootCAs: roots,
+			RoleMapping: p.RoleMapping, DefaultRoles: p.DefaultRoles, Tenant: p.Tenant,
+			GitHubOrganisations: p.Organisations, RootCAs: roots,
 		})
 	}
 	return signin.New(cfg)
@@ -155,7 +160,8 @@ func (c *SignInConfig) Rules() map[string]people.ProviderRules {
 	return rules
 }
 
-// RelyingPartyID returns the DNS name that passkeys are made for. It is empty without BaseURL, or where that is an address.
+// RelyingPartyID returns the DNS name that passkeys are made for. It is empty without BaseURL, or where that is an
+// address.
 func (c *SignInConfig) RelyingPartyID() string {
 	id, err := passkey.ID(c.BaseURL)
 	if err != nil {

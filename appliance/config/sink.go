@@ -18,9 +18,11 @@ import (
 	"cryptoserve/engine/secret"
 )
 
-// SinkConfig is a collector that gets the node's audit records. Each kind has settings of its own; docs/audit-sinks.md shows them.
+// SinkConfig is a collector that gets the node's audit records. Each kind has settings of its own; docs/audit-sinks.md
+// shows them.
 type SinkConfig struct {
-	// Name is 1 to 63 of a-z, 0-9 and hyphens. What the collector has is stored under it, so another name sends all records again.
+	// Name is 1 to 63 of a-z, 0-9 and hyphens. What the collector has is stored under it, so another name sends all
+	// records again.
 	Name string `yaml:"name"`
 	Kind string `yaml:"kind"` // relp, https, syslog or file
 	// Format is native (the line of the log; also when empty), ecs or ocsf.
@@ -112,7 +114,8 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 			}
 			if body, err := sink.ParseBody(c.Body); err != nil {
 				bad("body: %w", err)
-			} else if format, err := sink.ParseFormat(c.Format); err == nil && body == sink.Elasticsearch && format == sink.Native {
+			} else if format, err := sink.ParseFormat(c.Format); err == nil && body == sink.Elasticsearch &&
+				format == sink.Native {
 				bad("format: must be ecs or ocsf with the body elasticsearch, which takes no lists that mix numbers and text")
 			}
 			if c.TokenScheme != "" && c.TokenFile == "" {
@@ -144,7 +147,8 @@ func checkSinkURL(text string) error {
 		return errors.New("must have the form https://host:port/path")
 	case u.User != nil:
 		return errors.New("holds a password: put it into a file of its own, and name that in token_file")
-	case u.Scheme == "https", u.Scheme == "http" && (u.Hostname() == localhost || net.ParseIP(u.Hostname()).IsLoopback()):
+	case u.Scheme == "https", u.Scheme == "http" &&
+		(u.Hostname() == localhost || net.ParseIP(u.Hostname()).IsLoopback()):
 		return nil
 	}
 	return errors.New("must begin with https://; http:// is only for this machine")
@@ -226,7 +230,8 @@ func (c *SinkConfig) tlsConfig() (*tls.Config, error) {
 	return cfg, nil
 }
 
-// Target returns the way to the collector. Its files are read for each connection: they can be exchanged while the node runs.
+// Target returns the way to the collector. Its files are read for each connection: they can be exchanged while the node
+// runs.
 func (c *SinkConfig) Target() sink.Target {
 	stream := sink.Stream{Address: c.Address, TLS: c.tlsConfig}
 	if c.Unencrypted {

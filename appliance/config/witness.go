@@ -41,7 +41,8 @@ func witnessProblems(witnesses []WitnessConfig) (problems []error) {
 		seen[c.Key] = true
 		u, err := url.Parse(c.URL)
 		switch {
-		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" || u.User != nil:
+		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" ||
+			u.User != nil:
 			bad("url: %q is no address such as https://witness.example", c.URL)
 		case strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), witness.AddPath):
 			bad("url: leave out %s at its end: the node adds it", witness.AddPath)
@@ -64,7 +65,8 @@ func (c *AuditConfig) WitnessKeys() (verifiers []string) {
 // witnessTimeout bounds one request to an outside witness.
 const witnessTimeout = 10 * time.Second
 
-// Open returns the witness. A CA that cannot be read is a trouble with this witness alone, and it is looked for again each time.
+// Open returns the witness. A CA that cannot be read is a trouble with this witness alone, and it is looked for again
+// each time.
 func (c *WitnessConfig) Open() notary.Witness {
 	var kept *http.Client
 	client := func() (*http.Client, error) {
@@ -102,8 +104,11 @@ func (c *WitnessConfig) client() (*http.Client, error) {
 		}
 	}
 	return &http.Client{
-		Timeout:       witnessTimeout,
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true},
+		Timeout: witnessTimeout,
+		Transport: &http.Transport{
+			Proxy:           http.ProxyFromEnvironment,
+			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}, nil
 }

@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// WriteAuthority writes the certificate of the cluster CA that the node of a data directory has, in PEM. The node may run. It is for programs
-// and operators who cannot ask a node any more because the one that they trust has ended.
+// WriteAuthority writes the certificate of the cluster CA that the node of a data directory has, in PEM. The node may
+// run. It is for programs and operators who cannot ask a node any more because the one that they trust has ended.
 func WriteAuthority(cfg config.Config, out io.Writer) error {
 	id, err := cfg.Dir().ReadIdentity()
 	if err != nil {
@@ -39,7 +39,8 @@ func WriteAuthority(cfg config.Config, out io.Writer) error {
 	}
 	if now := host.Now(); now.Before(c.NotBefore) || now.After(c.NotAfter) {
 		return fmt.Errorf("the certificate is good from %s to %s, and the clock of this machine says %s: if the clock is right, start the node, "+
-			"which renews it, then try again", c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+			"which renews it, then try again", c.NotBefore.UTC().Format(time.RFC3339),
+			c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	for _, der := range trusted {
 		if err := pem.Encode(out, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
@@ -69,14 +70,17 @@ func WriteRequest(cfg config.Config, out, notes io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(notes, "This asks for a certificate for %s. The key stays in the token.\n", strings.Join(names, ", "))
+	_, err = fmt.Fprintf(notes, "This asks for a certificate for %s. The key stays in the token.\n",
+		strings.Join(names, ", "))
 	return err
 }
 
-// InstallCertificate puts a certificate that another CA has issued for the request in place. A node that runs takes it within seconds.
+// InstallCertificate puts a certificate that another CA has issued for the request in place. A node that runs takes it
+// within seconds.
 func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 	if cfg.TLS.CertificateFile != "" {
-		return fmt.Errorf("the configuration names a certificate of its own: put the new one into %s", cfg.TLS.CertificateFile)
+		return fmt.Errorf("the configuration names a certificate of its own: put the new one into %s",
+			cfg.TLS.CertificateFile)
 	}
 	if owner := host.OwnerOf(cfg.DataDir); owner != os.Geteuid() {
 		return fmt.Errorf("the node could not read a file of yours: run this as its user, 'runuser -u \"$(id -nu %d)\" -- COMMAND'", owner)
@@ -100,7 +104,8 @@ func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 		}
 	}
 	if len(missing) == len(cfg.RequestedNames()) {
-		return fmt.Errorf("%s was not installed: it is good for none of the node's names, %s", from, strings.Join(missing, ", "))
+		return fmt.Errorf("%s was not installed: it is good for none of the node's names, %s", from,
+			strings.Join(missing, ", "))
 	}
 	var clean bytes.Buffer
 	for _, der := range chain.Certificate {
@@ -111,9 +116,11 @@ func InstallCertificate(cfg config.Config, from string, out io.Writer) error {
 	if err := atomicfile.Replace(cfg.Dir().Path(datadir.CertificateFile), clean.Bytes()); err != nil {
 		return host.WithAdvice(err, cfg.DataDir)
 	}
-	_, err = fmt.Fprintf(out, "installed, good until %s\nissued by %s: programs must trust that CA\n", chain.Leaf.NotAfter.UTC().Format(time.RFC3339), chain.Leaf.Issuer)
+	_, err = fmt.Fprintf(out, "installed, good until %s\nissued by %s: programs must trust that CA\n",
+		chain.Leaf.NotAfter.UTC().Format(time.RFC3339), chain.Leaf.Issuer)
 	if err == nil && len(missing) > 0 {
-		_, err = fmt.Fprintf(out, "it lacks %s: under these names clients see a certificate of the cluster's CA\n", strings.Join(missing, ", "))
+		_, err = fmt.Fprintf(out, "it lacks %s: under these names clients see a certificate of the cluster's CA\n",
+			strings.Join(missing, ", "))
 	}
 	return err
 }

@@ -17,8 +17,8 @@ import (
 // ceremonyFile is what NewCustodians writes beside the shares.
 const ceremonyFile = "ceremony.pem"
 
-// NewCustodians makes a recovery key and writes its shares into a new directory, a file for each custodian to print, with the description of the
-// ceremony for SetCustodians. It needs no node.
+// NewCustodians makes a recovery key and writes its shares into a new directory, a file for each custodian to print,
+// with the description of the ceremony for SetCustodians. It needs no node.
 func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
@@ -41,7 +41,8 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 		return err
 	}
 	for i := range list {
-		if err := atomicfile.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)), []byte(ceremony.Paper(c, &list[i]))); err != nil {
+		if err := atomicfile.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)),
+			[]byte(ceremony.Paper(c, &list[i]))); err != nil {
 			return err
 		}
 	}
@@ -58,8 +59,8 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	return err
 }
 
-// CheckShare reads one share from in and says whether it is right. File is the description of the ceremony or a backup; without it only the
-// digits are checked.
+// CheckShare reads one share from in and says whether it is right. File is the description of the ceremony or a backup;
+// without it only the digits are checked.
 func CheckShare(ctx context.Context, file string, in io.Reader, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err

@@ -47,12 +47,14 @@ func (d *diagnosis) fail(what, found, next string) {
 	d.printf("       next: %s", next)
 }
 
-// Examine looks at the machine of a node and at the node, whether it runs or not, and writes what is wrong with what to do. It changes
-// nothing and does not log in to the token. The error tells that something is wrong. version is that of this program.
+// Examine looks at the machine of a node and at the node, whether it runs or not, and writes what is wrong with what to
+// do. It changes nothing and does not log in to the token. The error tells that something is wrong. version is that of
+// this program.
 func Examine(ctx context.Context, path, version string, out io.Writer) error {
 	d := &diagnosis{out: out, version: version}
 	if err := config.Check(path); err != nil {
-		d.fail("configuration", strings.ReplaceAll(err.Error(), "\n", "; "), "Correct the file, then run 'cryptoserved config check "+path+"'.")
+		d.fail("configuration", strings.ReplaceAll(err.Error(), "\n", "; "),
+			"Correct the file, then run 'cryptoserved config check "+path+"'.")
 	} else {
 		d.pass("configuration", path)
 	}
@@ -78,7 +80,8 @@ func (d *diagnosis) clock() {
 }
 
 func (d *diagnosis) disks(c *config.Config) {
-	for _, disk := range []struct{ what, dir string }{{"disk of the data directory", c.DataDir}, {"disk of the audit log", c.AuditDir()}} {
+	for _, disk := range []struct{ what, dir string }{{"disk of the data directory", c.DataDir},
+		{"disk of the audit log", c.AuditDir()}} {
 		free, size, err := audit.Space(disk.dir)
 		switch {
 		case err != nil:
@@ -95,7 +98,8 @@ func (d *diagnosis) disks(c *config.Config) {
 func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 	id, err := c.Dir().ReadIdentity()
 	if errors.Is(err, datadir.ErrUnprovisioned) {
-		d.fail("node", err.Error(), "Start it, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
+		d.fail("node", err.Error(),
+			"Start it, then run 'cryptoserve init', or 'cryptoserve join CODE' to join an existing cluster.")
 		return
 	} else if err != nil {
 		d.fail("node", err.Error(), "Look at the file and who may read it.")
@@ -107,24 +111,28 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 		return
 	}
 	if ends := ca.NotAfter.UTC().Format(time.DateOnly); host.Now().After(ca.NotAfter) {
-		d.fail("certificate of the cluster CA", "it ended on "+ends, "Check the clock; if it is right, start the node, which renews the certificate.")
+		d.fail("certificate of the cluster CA", "it ended on "+ends,
+			"Check the clock; if it is right, start the node, which renews the certificate.")
 	} else {
 		d.pass("certificate of the cluster CA", "good until "+ends)
 	}
 	lock, err := c.Dir().Lock()
 	if err == nil {
 		_ = lock.Close()
-		d.fail("node", id.NodeID+" does not run", "Start it, and read its log if it ends again. 'cryptoserved hsm probe' tries its token.")
+		d.fail("node", id.NodeID+" does not run",
+			"Start it, and read its log if it ends again. 'cryptoserved hsm probe' tries its token.")
 		return
 	}
 	state, err := fetchState(ctx, c, id, ca)
 	if err != nil {
-		d.fail("node", "it runs and does not answer: "+err.Error(), "Read its log. A node that starts waits for its token and for the other nodes.")
+		d.fail("node", "it runs and does not answer: "+err.Error(),
+			"Read its log. A node that starts waits for its token and for the other nodes.")
 		return
 	}
 	d.pass("node", id.NodeID+" runs, version "+state.Version)
 	if state.Version != d.version {
-		d.fail("version", "this program is "+d.version, "Restart the node when the cluster can do without it, so that it runs what is installed.")
+		d.fail("version", "this program is "+d.version,
+			"Restart the node when the cluster can do without it, so that it runs what is installed.")
 	}
 	for _, r := range state.Reasons {
 		if r.Urgency == string(finding.Notice) {
@@ -138,7 +146,9 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 }
 
 // fetchState asks the node of this machine how it is.
-func fetchState(ctx context.Context, c *config.Config, id *datadir.Identity, ca *x509.Certificate) (s wire.State, err error) {
+func fetchState(
+	ctx context.Context, c *config.Config, id *datadir.Identity, ca *x509.Certificate,
+) (s wire.State, err error) {
 	// The running node has written the file. It knows the address and the CA in use, which the configuration may not.
 	access := c.Dir().ReadAccess()
 	access.Address = cmp.Or(access.Address, localnode.Address(c.Listen))

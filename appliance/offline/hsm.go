@@ -16,8 +16,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// ProbeToken writes what the token of a config can do to out, as text. It logs in once, and makes, uses and deletes trial keys. It fails
-// when the token cannot be used.
+// ProbeToken writes what the token of a config can do to out, as text. It logs in once, and makes, uses and deletes
+// trial keys. It fails when the token cannot be used.
 func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
@@ -46,8 +46,8 @@ func ProbeToken(ctx context.Context, cfg config.Config, out io.Writer) error {
 // drillTimeout bounds a drill. A token that hangs takes seconds to be noticed.
 const drillTimeout = 5 * time.Minute
 
-// DrillToken opens the token of a config, causes the faults that can be caused from here, and writes to out how long the token was away
-// each time.
+// DrillToken opens the token of a config, causes the faults that can be caused from here, and writes to out how long
+// the token was away each time.
 func DrillToken(ctx context.Context, cfg config.Config, out io.Writer, log *slog.Logger) (err error) {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err

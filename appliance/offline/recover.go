@@ -16,10 +16,12 @@ import (
 	"cryptoserve/engine/custodian"
 )
 
-// Recover gives a new token the keys of a cluster that a backup has for its custodians, who type their shares into in. The recovery key and the
-// keys are in the memory of this process meanwhile, so the machine must be off line and hold no node. Restore then brings the site back. It may
-// be repeated.
-func Recover(ctx context.Context, cfg config.Config, from string, in io.Reader, out io.Writer, log *slog.Logger) (err error) {
+// Recover gives a new token the keys of a cluster that a backup has for its custodians, who type their shares into in.
+// The recovery key and the keys are in the memory of this process meanwhile, so the machine must be off line and hold
+// no node. Restore then brings the site back. It may be repeated.
+func Recover(
+	ctx context.Context, cfg config.Config, from string, in io.Reader, out io.Writer, log *slog.Logger,
+) (err error) {
 	if _, err := cfg.PrepareRecovery(); err != nil {
 		return err
 	}
@@ -47,7 +49,8 @@ func Recover(ctx context.Context, cfg config.Config, from string, in io.Reader, 
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	if _, err := cfg.Dir().ReadIdentity(); !errors.Is(err, datadir.ErrUnprovisioned) {
-		return errors.Join(err, fmt.Errorf("%s holds a node, which must never see the recovery key: use another machine", cfg.DataDir))
+		return errors.Join(err,
+			fmt.Errorf("%s holds a node, which must never see the recovery key: use another machine", cfg.DataDir))
 	}
 	_, err = fmt.Fprintf(out, "%s of %s\nceremony %s, master key %s\nrecovery key %s\ncompare all three with the shares before you type one\n",
 		m.ID, m.Cluster, c.ID, ceremony.MasterCheckValue(c), ceremony.RecoveryFingerprint(c))
@@ -69,6 +72,7 @@ func Recover(ctx context.Context, cfg config.Config, from string, in io.Reader, 
 	if err := device.RecoverKeys(ctx, c, recoveryKey); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "the token has the keys of %s\nbring the site back: cryptoserved restore --config FILE %s\n", m.Cluster, from)
+	_, err = fmt.Fprintf(out,
+		"the token has the keys of %s\nbring the site back: cryptoserved restore --config FILE %s\n", m.Cluster, from)
 	return err
 }

@@ -34,7 +34,9 @@ func newRootCommand(out, errOut io.Writer) *cobra.Command {
 	cluster := &cobra.Command{Use: "cluster", Short: "Work with the cluster's data on this node, without the others"}
 	cluster.AddCommand(clusterCACommand(), forceNewCommand())
 	custodians, certificates := custodiansCommand(), certificateCommand()
-	root.AddCommand(serveCommand(), devCommand(), joinCommand(), restoreCommand(), recoverAccessCommand(), recoverCommand(), custodians, cluster, certificates, config, hsm, auditCommand, doctorCommand(), versionCommand())
+	root.AddCommand(serveCommand(), devCommand(), joinCommand(), restoreCommand(), recoverAccessCommand(),
+		recoverCommand(), custodians, cluster, certificates, config, hsm, auditCommand, doctorCommand(),
+		versionCommand())
 	for _, group := range []*cobra.Command{root, custodians, cluster, certificates, config, hsm, auditCommand} {
 		group.Args = rejectUnknownCommand
 		group.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
@@ -47,7 +49,8 @@ func rejectUnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	return usageError{fmt.Errorf("there is no command %q; see '%s --help'", c.CommandPath()+" "+args[0], c.CommandPath())}
+	return usageError{fmt.Errorf("there is no command %q; see '%s --help'", c.CommandPath()+" "+args[0],
+		c.CommandPath())}
 }
 
 // exactArgs wants n arguments and names them when they are not there.
@@ -143,15 +146,21 @@ Not for production without --config: the PIN of the token then lies beside the t
 		},
 	}
 	c.Flags().StringVar(&d.Dir, "dir", "", "the `DIR`ectory that holds everything")
-	c.Flags().StringVar(&d.Listen, "listen", "127.0.0.1:8443", "the `ADDR`ess of the API, host:port; with --config that of the file counts unless this is given")
-	c.Flags().StringVar(&d.Config, "config", "", "on the first start, begin with the settings of this `FILE`, such as a token of your own in its "+
-		"section hsm")
-	c.Flags().StringVar(&d.Audit, "audit", "", "audit durability: strict, or relaxed (a power cut can lose 50 ms); empty means as in config.yaml")
-	c.Flags().StringVar(&d.Cluster, "cluster", "", "the `ADDR`ess of the cluster port, host:port; without it no other node can join")
+	c.Flags().StringVar(&d.Listen, "listen", "127.0.0.1:8443",
+		"the `ADDR`ess of the API, host:port; with --config that of the file counts unless this is given")
+	c.Flags().StringVar(&d.Config, "config", "",
+		"on the first start, begin with the settings of this `FILE`, such as a token of your own in its "+
+			"section hsm")
+	c.Flags().StringVar(&d.Audit, "audit", "",
+		"audit durability: strict, or relaxed (a power cut can lose 50 ms); empty means as in config.yaml")
+	c.Flags().StringVar(&d.Cluster, "cluster", "",
+		"the `ADDR`ess of the cluster port, host:port; without it no other node can join")
 	c.Flags().StringVar(&d.Name, "name", "", "what people call this node; the name of the host when empty")
-	c.Flags().StringVar(&d.Join, "join", "", "on the first start, join the cluster of this invitation `CODE` instead of making one")
-	c.Flags().BoolVar(&d.AdoptToken, "adopt-token", false, "on the first start, use the provisioned token in DIR/token, with its PINs in "+
-		"DIR/token.pin and DIR/token.so-pin, instead of making one")
+	c.Flags().StringVar(&d.Join, "join", "",
+		"on the first start, join the cluster of this invitation `CODE` instead of making one")
+	c.Flags().BoolVar(&d.AdoptToken, "adopt-token", false,
+		"on the first start, use the provisioned token in DIR/token, with its PINs in "+
+			"DIR/token.pin and DIR/token.so-pin, instead of making one")
 	c.Flags().StringVar(&level, "log-level", "warn", "debug, info, warn or error")
 	return c
 }
@@ -286,7 +295,8 @@ An upgrade that was not finalised is finalised by this: no node can go back to t
 		}
 		return appliance.RecoverAccess(c.Context(), config, tenant, roles, c.OutOrStdout(), c.ErrOrStderr(), log)
 	})
-	c.Flags().StringSliceVar(&roles, "role", []string{"operator", "owner"}, "operator or owner; can be repeated. Only a user with both can invite operators")
+	c.Flags().StringSliceVar(&roles, "role", []string{"operator", "owner"},
+		"operator or owner; can be repeated. Only a user with both can invite operators")
 	c.Flags().StringVar(&tenant, "tenant", "default", "the `NAME` of the tenant that the new user belongs to")
 	return c
 }
@@ -387,7 +397,8 @@ and is no finding: the node signs that, and with --key only its own word counts.
 			return nil
 		},
 	}
-	c.Flags().StringVar(&key, "key", "", "SHA-256 of the node's key in hex, as 'cryptoserve cluster members --output json' has it")
+	c.Flags().StringVar(&key, "key", "",
+		"SHA-256 of the node's key in hex, as 'cryptoserve cluster members --output json' has it")
 	return c
 }
 
@@ -418,7 +429,8 @@ func versionCommand() *cobra.Command {
 			return err
 		},
 	}
-	c.Flags().BoolVar(&commands, "commands", false, "print the newest version of commands that this program knows instead: a cluster that has "+
-		"finalised a newer one does not work with it")
+	c.Flags().BoolVar(&commands, "commands", false,
+		"print the newest version of commands that this program knows instead: a cluster that has "+
+			"finalised a newer one does not work with it")
 	return c
 }

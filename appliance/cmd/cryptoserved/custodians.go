@@ -11,7 +11,9 @@ import (
 
 // custodiansCommand is for those who hold shares of the recovery key.
 func custodiansCommand() *cobra.Command {
-	c := &cobra.Command{Use: "custodians", Short: "Give the keys of a cluster to people who can bring them back together"}
+	c := &cobra.Command{
+		Use: "custodians", Short: "Give the keys of a cluster to people who can bring them back together",
+	}
 	c.AddCommand(custodiansNewCommand(), custodiansCheckCommand(), custodiansSetCommand())
 	return c
 }

@@ -19,8 +19,8 @@ const (
 	exitDenied = 3 // the token refused the PIN: starting again would use up another try
 )
 
-// Where the supervisor sets restartVariable it starts the program that is installed whenever this one ends with exitUpgrade; the unit of the
-// package does. Anywhere else the program goes on as the installed one by itself.
+// Where the supervisor sets restartVariable it starts the program that is installed whenever this one ends with
+// exitUpgrade; the unit of the package does. Anywhere else the program goes on as the installed one by itself.
 const (
 	restartVariable = "CRYPTOSERVE_STARTS_AGAIN"
 	exitUpgrade     = 75

@@ -19,10 +19,12 @@ func (s *Signer) File(ctx context.Context, id, path string) ([]byte, error) {
 // proveRetry is the time between two questions for the proof of a record that is in no checkpoint yet.
 const proveRetry = 200 * time.Millisecond
 
-// Prove implements auditquery.SignedLogs. It waits here, and not in a call to the node: there is room for few calls, and the cluster lives by them.
+// Prove implements auditquery.SignedLogs. It waits here, and not in a call to the node: there is room for few calls,
+// and the cluster lives by them.
 func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 	for {
-		proof, err := s.fetch(ctx, of.Node, peers.MethodProve, of.String(), func() ([]byte, error) { return s.localProof(ctx, of.String()) })
+		proof, err := s.fetch(ctx, of.Node, peers.MethodProve, of.String(),
+			func() ([]byte, error) { return s.localProof(ctx, of.String()) })
 		if !errors.Is(err, errNotYet) {
 			return proof, err
 		}
@@ -35,7 +37,9 @@ func (s *Signer) Prove(ctx context.Context, of audit.Receipt) ([]byte, error) {
 }
 
 // fetch asks the node whose log it is, which may be this one.
-func (s *Signer) fetch(ctx context.Context, id string, method peers.Method[string, []byte], request string, local func() ([]byte, error)) ([]byte, error) {
+func (s *Signer) fetch(
+	ctx context.Context, id string, method peers.Method[string, []byte], request string, local func() ([]byte, error),
+) ([]byte, error) {
 	member, known := s.peers.Node(id)
 	switch {
 	case !known:
@@ -50,7 +54,9 @@ func (s *Signer) fetch(ctx context.Context, id string, method peers.Method[strin
 		return nil, errNotYet
 	}
 	if err != nil {
-		s.fetchErrors.Do(func() { s.log.Warn("the signed audit log of a node could not be read", "node", id, "error", err) })
+		s.fetchErrors.Do(func() {
+			s.log.Warn("the signed audit log of a node could not be read", "node", id, "error", err)
+		})
 		return nil, errLogUnavailable
 	}
 	return response, nil
@@ -100,7 +106,10 @@ func toRemoteError(response []byte, err error) ([]byte, error) {
 }
 
 var (
-	errNotFound       = fault.New(fault.NotFound, "audit.notary", "no audit log of the cluster has this, or its node was removed")
-	errNotYet         = fault.New(fault.Unavailable, "audit.notary", "the node has not signed this yet: try again in some seconds")
-	errLogUnavailable = fault.New(fault.Unavailable, "audit.notary", "the node of this audit log does not answer, or does not sign its log yet")
+	errNotFound = fault.New(fault.NotFound, "audit.notary",
+		"no audit log of the cluster has this, or its node was removed")
+	errNotYet = fault.New(fault.Unavailable, "audit.notary",
+		"the node has not signed this yet: try again in some seconds")
+	errLogUnavailable = fault.New(fault.Unavailable, "audit.notary",
+		"the node of this audit log does not answer, or does not sign its log yet")
 )

@@ -90,7 +90,8 @@ func (r *Retention) held(s *audit.Span) bool {
 		id = hold.ID
 	}
 	if before, _ := r.holdID.Swap(id).(string); hold != nil && before != id {
-		r.cfg.Log.Info("an audit hold keeps records past their time", "hold", id, "name", hold.Name, "tenant", hold.Tenant, "from", s.From)
+		r.cfg.Log.Info("an audit hold keeps records past their time",
+			"hold", id, "name", hold.Name, "tenant", hold.Tenant, "from", s.From)
 	}
 	return hold != nil
 }

@@ -78,8 +78,8 @@ func NewSigner(c SignerConfig) *Signer {
 
 const (
 	notaryDir = "notary"
-	// notaryKeysFile has the seeds of the two Ed25519 keys with which the node signs its audit log and cosigns those of others, sealed under a key
-	// of the token.
+	// notaryKeysFile has the seeds of the two Ed25519 keys with which the node signs its audit log and cosigns those of
+	// others, sealed under a key of the token.
 	notaryKeysFile = "keys"
 	// notaryRetry is the time between two tries to open the notary, as while the token is away.
 	notaryRetry = 5 * time.Second
@@ -148,8 +148,8 @@ func (s *Signer) runNotary(ctx context.Context) error {
 		outside[i] = s.external[i].Open()
 	}
 	opened, err := notary.Open(notary.Config{
-		Log: s.audit, Dir: dir, Cluster: s.clusterID, Node: s.nodeID, Token: s.hsm.NodeSigner(), Memory: memory, Cosigner: cosigner,
-		Keys: s.auditKeys, Record: s.recordCheckpoint, Out: s.log.With("part", "notary"),
+		Log: s.audit, Dir: dir, Cluster: s.clusterID, Node: s.nodeID, Token: s.hsm.NodeSigner(), Memory: memory,
+		Cosigner: cosigner, Keys: s.auditKeys, Record: s.recordCheckpoint, Out: s.log.With("part", "notary"),
 		Witnesses: func() []notary.Witness { return append(s.witnesses(), outside...) },
 	})
 	if err != nil {
@@ -167,7 +167,10 @@ func (s *Signer) TamperFinding() *fleet.Trouble {
 	if opened == nil {
 		return nil
 	}
-	t := &fleet.Trouble{Code: "audit-log-changed", NextStep: "The node's log names it and the evidence. Follow 'When a log was changed' in the manual's page 'Audit log'."}
+	t := &fleet.Trouble{
+		Code:     "audit-log-changed",
+		NextStep: "The node's log names it and the evidence. Follow 'When a log was changed' in the manual's page 'Audit log'.",
+	}
 	switch {
 	case opened.Broken():
 		t.Detail = "The audit log of this node does not go on from what others know of it: it was put back to an older copy, cut, or written anew."
@@ -196,7 +199,7 @@ func (s *Signer) witnesses() (list []notary.Witness) {
 		if l == nil {
 			continue
 		}
-		list = append(list, notary.Witness{Key: l.Witness, Post: func(ctx context.Context, body []byte) (int, []byte, error) {
+		post := func(ctx context.Context, body []byte) (int, []byte, error) {
 			current, ok := s.peers.Members().Find(m.ID) // it may have moved
 			if !ok {
 				return 0, nil, errors.New("it is no member any more")
@@ -209,12 +212,14 @@ func (s *Signer) witnesses() (list []notary.Witness) {
 				return 0, nil, errors.New("an answer without a status")
 			}
 			return int(binary.BigEndian.Uint16(response)), response[2:], nil
-		}})
+		}
+		list = append(list, notary.Witness{Key: l.Witness, Post: post})
 	}
 	return list
 }
 
-var errNotSigned = fault.New(fault.Unavailable, "audit.notary", "the node does not sign its audit log yet: try again in some seconds")
+var errNotSigned = fault.New(fault.Unavailable, "audit.notary",
+	"the node does not sign its audit log yet: try again in some seconds")
 
 // handleCosign answers another node that wants its checkpoint cosigned.
 func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byte, error) {
@@ -237,7 +242,8 @@ func (s *Signer) recordCheckpoint(ctx context.Context, signed *notary.Signed) er
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	_, err := s.cluster().Propose(ctx, command.RecordCheckpoint{Log: directory.AuditLog{
-		Node: s.nodeID, Origin: signed.Origin, Keys: signed.Keys, Witness: signed.Witness, Size: signed.N, Root: signed.Hash, Checkpoint: signed.Text, At: signed.At.UnixMilli(),
+		Node: s.nodeID, Origin: signed.Origin, Keys: signed.Keys, Witness: signed.Witness, Size: signed.N,
+		Root: signed.Hash, Checkpoint: signed.Text, At: signed.At.UnixMilli(),
 	}})
 	return err
 }

@@ -16,8 +16,8 @@ import (
 const (
 	// compareInterval is the time between two comparisons of the audit logs with what is signed of them.
 	compareInterval = time.Minute
-	// maxUnsigned is how long a log may differ from its newest checkpoint, and maxNeverSigned that of a node that has signed nothing yet: it may have to
-	// read a long log first.
+	// maxUnsigned is how long a log may differ from its newest checkpoint, and maxNeverSigned that of a node that has
+	// signed nothing yet: it may have to read a long log first.
 	maxUnsigned    = 5 * time.Minute
 	maxNeverSigned = time.Hour
 )
@@ -33,8 +33,9 @@ type stall struct {
 	since  time.Time
 }
 
-// observe takes how the logs are now and returns the nodes whose logs have differed for too long from what is signed of them. A log that is signed,
-// however late, is well, and so is one that does not grow. A node that did not answer is as it was.
+// observe takes how the logs are now and returns the nodes whose logs have differed for too long from what is signed of
+// them. A log that is signed, however late, is well, and so is one that does not grow. A node that did not answer is as
+// it was.
 func (u stallTracker) observe(now time.Time, logs map[string]progress) (nodes []string) {
 	for id, l := range logs {
 		before, known := u[id]

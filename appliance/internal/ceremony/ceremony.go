@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// Paper is what a custodian keeps. Every line but those of the digits begins with a letter. Before a token has wrapped its keys, the master
-// key is not known.
+// Paper is what a custodian keeps. Every line but those of the digits begins with a letter. Before a token has wrapped
+// its keys, the master key is not known.
 func Paper(c *directory.Custodians, s *custodian.Share) string {
 	master := "Master key, as 'custodians set' said it: ________________"
 	if c.Wrapped(1) != nil {
@@ -26,7 +26,8 @@ func Paper(c *directory.Custodians, s *custodian.Share) string {
 	}
 	return fmt.Sprintf("CryptoServe recovery share %d of %d\nCeremony %s of %s; any %d shares of it bring the keys back\nRecovery key %s\n\n%s\n"+
 		"%s\nCustodian: ________________\n",
-		s.Number, c.Shares, c.ID, time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly), c.Needed, RecoveryFingerprint(c), s.Digits(), master)
+		s.Number, c.Shares, c.ID, time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly), c.Needed,
+		RecoveryFingerprint(c), s.Digits(), master)
 }
 
 // Papers returns what each custodian of a ceremony keeps, with the check value of the master key.
@@ -46,7 +47,8 @@ func MasterCheckValue(c *directory.Custodians) string {
 	return "unknown"
 }
 
-// RecoveryFingerprint is the fingerprint of the recovery key, as people compare it: whoever could put another key into a ceremony could read the backups.
+// RecoveryFingerprint is the fingerprint of the recovery key, as people compare it: whoever could put another key into
+// a ceremony could read the backups.
 func RecoveryFingerprint(c *directory.Custodians) string {
 	return directory.FormatFingerprint(sha256.Sum256(c.PublicKey))
 }

@@ -51,7 +51,8 @@ func withShareReader(in io.Reader, out io.Writer, read func(*shareReader) error)
 // readLine returns the next line, or errNoShare at the end of the input. The reader is unusable after ctx is canceled.
 func (r *shareReader) readLine(ctx context.Context, e *custodian.Entry) (string, error) {
 	if r.terminal {
-		if _, err := fmt.Fprintf(r.out, "line %d of %d (input is hidden): ", e.NextLine(), custodian.Lines); err != nil {
+		if _, err := fmt.Fprintf(r.out, "line %d of %d (input is hidden): ", e.NextLine(),
+			custodian.Lines); err != nil {
 			return "", err
 		}
 		defer func() { _, _ = fmt.Fprintln(r.out) }() // the next write reports a failure

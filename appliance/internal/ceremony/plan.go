@@ -20,7 +20,8 @@ func ParsePlan(in *wire.FirstRun) (c Plan, err error) {
 	if in.Custodians == wire.NoCustodians {
 		return c, nil
 	}
-	if _, err := fmt.Sscanf(in.Custodians, "%d of %d", &c.needed, &c.shares); err == nil && in.Custodians == c.numbers() {
+	if _, err := fmt.Sscanf(in.Custodians, "%d of %d", &c.needed, &c.shares); err == nil &&
+		in.Custodians == c.numbers() {
 		return c, custodian.CheckNumbers(c.needed, c.shares)
 	}
 	held, err := custodian.Decode([]byte(in.Custodians))

@@ -29,8 +29,8 @@ const (
 	// PreviousClusterFile lists the IDs of the members that force-new removed, as a JSON array. The node probes them
 	// for as long as the file exists.
 	PreviousClusterFile = "previous-cluster.json"
-	// JoinFile holds a join that is not finished, so that a restart goes on with it. It has the invitation's secret: it is
-	// readable by the owner only, and removed at the end.
+	// JoinFile holds a join that is not finished, so that a restart goes on with it. It has the invitation's secret: it
+	// is readable by the owner only, and removed at the end.
 	JoinFile = "join.json"
 )
 

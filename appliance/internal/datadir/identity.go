@@ -25,17 +25,19 @@ type Identity struct {
 	MasterKCV string `json:"master_kcv"`
 	// NodeLabel is the label of the node's key in a token that other nodes use or were copied from; empty is cs-node.
 	NodeLabel string `json:"node_label,omitempty"`
-	// CACertificate is the certificate of the cluster CA, DER, and CAKey its key, wrapped or sealed by the token: with them a node can talk to
-	// the others before it has the cluster's state.
+	// CACertificate is the certificate of the cluster CA, DER, and CAKey its key, wrapped or sealed by the token: with
+	// them a node can talk to the others before it has the cluster's state.
 	CACertificate []byte `json:"ca_certificate,omitempty"`
 	CAKey         []byte `json:"ca_key,omitempty"`
 	// FormerCA is the certificate that CACertificate has renewed, DER.
 	FormerCA []byte `json:"former_ca,omitempty"`
-	// APITrusted are the certificates, DER, that programs must trust, the one in use first; none is CACertificate alone.
+	// APITrusted are the certificates, DER, that programs must trust, the one in use first; none is CACertificate
+	// alone.
 	APITrusted [][]byte `json:"api_trusted,omitempty"`
 	// TokenAdopted says that the token was there before the node: a first run that starts over leaves it alone.
 	TokenAdopted bool `json:"token_adopted,omitempty"`
-	// TokenEmpty says that the first run found no keys in a token that somebody had made ready: those in it now are its own.
+	// TokenEmpty says that the first run found no keys in a token that somebody had made ready: those in it now are its
+	// own.
 	TokenEmpty bool `json:"token_empty,omitempty"`
 	// EmptyToken is the serial number of that token, where the first run wrote it down.
 	EmptyToken string `json:"empty_token,omitempty"`
@@ -45,7 +47,8 @@ type Identity struct {
 	Made []string `json:"made,omitempty"`
 	// Joined says that the node joined a cluster: it never makes a Raft log of its own.
 	Joined bool `json:"joined,omitempty"`
-	// Settings are those that the first run gave the node, as JSON with the names of the configuration file, which stands above them.
+	// Settings are those that the first run gave the node, as JSON with the names of the configuration file, which
+	// stands above them.
 	Settings json.RawMessage `json:"settings,omitempty"`
 	// LogMade says that a node that joined has its Raft log: from then on a missing one is a loss.
 	LogMade bool `json:"log_made,omitempty"`
@@ -107,7 +110,8 @@ func (id *Identity) CheckMasterKey(kcv []byte) error {
 	return nil
 }
 
-// RemoveUnfinished removes the mark of an unfinished first run, which must not be there when the identity is lost some day.
+// RemoveUnfinished removes the mark of an unfinished first run, which must not be there when the identity is lost some
+// day.
 func (d Dir) RemoveUnfinished() error {
 	err := os.Remove(d.Path(UnfinishedFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -125,12 +129,14 @@ func (d Dir) InterruptedSetup() (*Identity, error) {
 	case err != nil:
 		return nil, err
 	case id.MasterKCV != "":
-		return nil, fmt.Errorf("%s belongs to a node that was finished: rename it to %s", d.Path(UnfinishedFile), IdentityFile)
+		return nil,
+			fmt.Errorf("%s belongs to a node that was finished: rename it to %s", d.Path(UnfinishedFile), IdentityFile)
 	}
 	return id, nil
 }
 
-// CheckNoRaftLog refuses a directory that holds the records of a node without its identity: they may be somebody's only ones.
+// CheckNoRaftLog refuses a directory that holds the records of a node without its identity: they may be somebody's only
+// ones.
 func (d Dir) CheckNoRaftLog() error {
 	there, err := host.HasContent(d.RaftDir())
 	if err != nil || !there {

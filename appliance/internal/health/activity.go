@@ -26,8 +26,8 @@ func (a *Activity) Watch(server *api.Server, token *hsm.Token) {
 	a.sampled = a.totals()
 }
 
-// Sample adds what was done since the last look to the present minute, and returns all minutes. Whoever asks sees the newest, and a look in
-// each minute keeps them apart.
+// Sample adds what was done since the last look to the present minute, and returns all minutes. Whoever asks sees the
+// newest, and a look in each minute keeps them apart.
 func (a *Activity) Sample(now time.Time) []fleet.Minute {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -40,7 +40,8 @@ func (a *Activity) Sample(now time.Time) []fleet.Minute {
 		Took: total.Took.Since(&a.sampled.Took), Token: total.Token.Since(&a.sampled.Token),
 	}
 	a.sampled = total
-	if last := len(a.minutes) - 1; last >= 0 && at <= a.minutes[last].At { // a clock that was put back goes on where it was
+	if last := len(a.minutes) - 1; last >= 0 && at <= a.minutes[last].At {
+		// a clock that was put back goes on where it was
 		a.minutes[last].Add(&next)
 	} else {
 		a.minutes = append(a.minutes, next)

@@ -20,8 +20,8 @@ var Unprovisioned = wire.State{State: wire.StateUnprovisioned, Reasons: []wire.R
 	NextStep: "Run 'cryptoserve init' on its machine, or let it join a cluster with 'cryptoserve join CODE'.",
 }}}
 
-// auditRecordRoom is more than the audit record of one operation needs, in bytes. With less left and no next segment the
-// node refuses operations, so it must not be sent any. Batches have longer records and are refused earlier.
+// auditRecordRoom is more than the audit record of one operation needs, in bytes. With less left and no next segment
+// the node refuses operations, so it must not be sent any. Batches have longer records and are refused earlier.
 const auditRecordRoom = 8192
 
 // diskWarningDays is how many days before the disk of the audit log is full its operator is told.
@@ -58,22 +58,26 @@ type Conditions struct {
 	PreviousCA   string // that the former certificate of the cluster CA ends
 }
 
-// Evaluate says what the node is, why, and what to do. Anybody may ask, so no text of the system, such as a path, is in it.
-// The exception is the local socket of a blocked node, which the operator must pass to a command.
-func Evaluate(token hsm.Status, grace time.Duration, records audit.Status, raft cluster.Status, c Conditions, now time.Time) Report {
+// Evaluate says what the node is, why, and what to do. Anybody may ask, so no text of the system, such as a path, is in
+// it. The exception is the local socket of a blocked node, which the operator must pass to a command.
+func Evaluate(
+	token hsm.Status, grace time.Duration, records audit.Status, raft cluster.Status, c Conditions, now time.Time,
+) Report {
 	r := Report{State: wire.StateOperational, Reasons: []wire.Reason{}}
 	r.addHSM(token, grace, now)
 	r.addAudit(records)
 	switch {
 	case !c.Current && c.RejectedBy > 0:
-		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum+" Other nodes do not accept it as a member.", "Look at 'cryptoserve cluster members' on "+
-			"another node. If this one was removed, stop it; to use the machine again clear its data directory and token and join as a new node.")
+		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum+" Other nodes do not accept it as a member.",
+			"Look at 'cryptoserve cluster members' on "+
+				"another node. If this one was removed, stop it; to use the machine again clear its data directory and token and join as a new node.")
 	case !c.Current && raft.Voteless != "":
 		r.add(wire.StateFailed, fault.StaleReplica, "The node does not serve yet: "+raft.Voteless+".",
 			nonVoterNextStep(raft, c.Socket))
 	case !c.Current:
-		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum, "Look at the network between the nodes, at the other nodes and at the disk of this "+
-			"one; the node resumes automatically when it reaches a majority.")
+		r.add(wire.StateFailed, fault.StaleReplica, NoQuorum,
+			"Look at the network between the nodes, at the other nodes and at the disk of this "+
+				"one; the node resumes automatically when it reaches a majority.")
 	case !raft.Healthy:
 		r.add(wire.StateDegraded, fault.LedgerUnavailable, "Changes cannot be recorded. Encrypt and decrypt go on.",
 			"Look at the disk of the data directory: space, health and speed. The node's log says why.")
@@ -105,11 +109,14 @@ func Evaluate(token hsm.Status, grace time.Duration, records audit.Status, raft 
 	}
 	if c.PreviousCA != "" { // nothing is wrong with the node either
 		r.Reasons = append(r.Reasons, wire.Reason{
-			Code: "certificate-ends", Detail: c.PreviousCA, NextStep: "Give them the certificate that 'cryptoserve cluster ca' prints.",
+			Code: "certificate-ends", Detail: c.PreviousCA,
+			NextStep: "Give them the certificate that 'cryptoserve cluster ca' prints.",
 		})
 	}
 	if u := c.Upgrade; u != nil { // nothing is wrong with the node, so its state stays
-		r.Reasons = append(r.Reasons, wire.Reason{Code: "upgrade-not-finalised", Detail: u.Detail, NextStep: u.NextStep})
+		r.Reasons = append(r.Reasons, wire.Reason{
+			Code: "upgrade-not-finalised", Detail: u.Detail, NextStep: u.NextStep,
+		})
 	}
 	for _, notice := range c.Notices {
 		r.Reasons = append(r.Reasons, wire.Reason{Code: notice.Code, Detail: notice.Detail, NextStep: notice.NextStep})
@@ -139,14 +146,17 @@ func (r *Report) addHSM(token hsm.Status, grace time.Duration, now time.Time) {
 	if !token.Down {
 		return
 	}
-	what, next := "The token does not answer", "Reconnect the token, or look at its own log; the node reconnects automatically."
+	what, next := "The token does not answer",
+		"Reconnect the token, or look at its own log; the node reconnects automatically."
 	if token.PINRefused {
 		what, next = "The token refused the PIN", "Correct the PIN file, or connect the right token, and restart the node: it does not try a refused PIN again."
 	}
 	if left := grace - now.Sub(token.Since); left > 0 {
-		r.add(wire.StateDegraded, fault.HSMUnavailable, what+"; cached keys serve for "+left.Round(time.Second).String()+" more.", next)
+		r.add(wire.StateDegraded, fault.HSMUnavailable,
+			what+"; cached keys serve for "+left.Round(time.Second).String()+" more.", next)
 	} else {
-		r.add(wire.StateFailed, fault.HSMUnavailable, what+"; it has not served since "+token.Since.UTC().Format(time.RFC3339)+".", next)
+		r.add(wire.StateFailed, fault.HSMUnavailable,
+			what+"; it has not served since "+token.Since.UTC().Format(time.RFC3339)+".", next)
 	}
 }
 
@@ -162,8 +172,9 @@ func (r *Report) addAudit(records audit.Status) {
 		r.add(wire.StateDegraded, fault.AuditUnavailable, "There is no room for the next audit segment.",
 			"Free space on the disk of the audit folder; when the current segment is full, operations are refused.")
 	case records.DaysLeft > 0 && records.DaysLeft <= diskWarningDays:
-		r.addCode(wire.StateDegraded, "audit-disk-filling", fmt.Sprintf("The disk of the audit log is full in about %d days if the log goes on "+
-			"growing as it does. Then operations are refused.", records.DaysLeft),
+		r.addCode(wire.StateDegraded, "audit-disk-filling",
+			fmt.Sprintf("The disk of the audit log is full in about %d days if the log goes on "+
+				"growing as it does. Then operations are refused.", records.DaysLeft),
 			"Give the disk of the audit folder more space, or set a shorter audit.keep in the node's configuration file.")
 	}
 }

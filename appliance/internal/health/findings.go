@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxSinkOutage is how long a collector may take nothing, and maxSinkLag how old a record may be that it lacks, until a person is told.
+	// maxSinkOutage is how long a collector may take nothing, and maxSinkLag how old a record may be that it lacks,
+	// until a person is told.
 	maxSinkOutage = 2 * time.Minute
 	maxSinkLag    = 15 * time.Minute
 )
@@ -24,7 +25,8 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Trouble) {
 		silent := !s.Failing.IsZero() && now.Sub(s.Failing) > maxSinkOutage
 		if silent || !s.Oldest.IsZero() && now.Sub(s.Oldest) > maxSinkLag {
 			t := &fleet.Trouble{
-				Code: "audit-sink-behind", Detail: fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
+				Code:     "audit-sink-behind",
+				Detail:   fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
 				NextStep: "Look at the collector and the way to it; the node's log says what went wrong. The records wait in the audit log.",
 			}
 			if !s.Oldest.IsZero() {
@@ -68,12 +70,14 @@ func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 	case dev:
 	case !s.Scheduled:
 		list = append(list, finding.Finding{
-			Code: "backup-unscheduled", Detail: "No backups are scheduled, so new keys are not backed up automatically.",
+			Code:     "backup-unscheduled",
+			Detail:   "No backups are scheduled, so new keys are not backed up automatically.",
 			NextStep: "Configure backup.targets, then run 'cryptoserve backup schedule --every 1h --target NAME'.",
 		})
 	case s.OnHost:
 		list = append(list, finding.Finding{
-			Code: "backup-on-host", Detail: "Scheduled backups are stored on the node's own disk and would be lost with it.",
+			Code:   "backup-on-host",
+			Detail: "Scheduled backups are stored on the node's own disk and would be lost with it.",
 			NextStep: "If the target should be a share, mount it. Otherwise add a share or bucket to backup.targets and " +
 				"run 'cryptoserve backup schedule --target NAME'.",
 		})
@@ -81,8 +85,8 @@ func BackupFindings(s fleet.BackupStatus, dev bool) (list []finding.Finding) {
 	return list
 }
 
-// BackupTimes returns when the latest retrievable backup was created and when a rehearsal last succeeded; zero is never.
-// Until the target has been checked, it relies on the recorded runs.
+// BackupTimes returns when the latest retrievable backup was created and when a rehearsal last succeeded; zero is
+// never. Until the target has been checked, it relies on the recorded runs.
 func BackupTimes(s fleet.BackupStatus, runs []*directory.BackupRun) (made, rehearsed time.Time) {
 	if made, rehearsed = lastBackups(runs); s.Checked {
 		made = s.Latest

@@ -33,7 +33,8 @@ func Exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// HasContent reports whether there is something at a path other than an empty folder, such as a disk that was just mounted.
+// HasContent reports whether there is something at a path other than an empty folder, such as a disk that was just
+// mounted.
 func HasContent(path string) (bool, error) {
 	entries, err := os.ReadDir(path)
 	switch {
@@ -108,7 +109,8 @@ func WithAdvice(err error, dir string) error {
 	case errors.Is(err, unix.EROFS):
 		return fmt.Errorf("%w, then run the same command again", atomicfile.Explain(err))
 	case errors.Is(err, fs.ErrPermission):
-		next = fmt.Sprintf("give %s, and all that is in it, to the user that runs the node: chown -R %d:%d %s", dir, os.Geteuid(), os.Getegid(), dir)
+		next = fmt.Sprintf("give %s, and all that is in it, to the user that runs the node: chown -R %d:%d %s", dir,
+			os.Geteuid(), os.Getegid(), dir)
 	case errors.Is(err, unix.EADDRINUSE):
 		next = "stop the program that uses the port, or choose another one"
 	case errors.Is(err, unix.EADDRNOTAVAIL):

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/crypto/algs"
 )
 
-// CheckFIPS refuses to start a node with fips.mode enabled whose program does not have a frozen Go Cryptographic Module in
-// its FIPS mode. The module has run its integrity and self-tests by then: it ends the program when one fails.
+// CheckFIPS refuses to start a node with fips.mode enabled whose program does not have a frozen Go Cryptographic Module
+// in its FIPS mode. The module has run its integrity and self-tests by then: it ends the program when one fails.
 func CheckFIPS(mode algs.Mode) error {
 	if mode != algs.Enabled {
 		return nil

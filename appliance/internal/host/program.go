@@ -16,7 +16,8 @@ import (
 // programTimeout bounds a question to the installed program.
 const programTimeout = 20 * time.Second
 
-// InstalledProgram is the program on disk where this one was started from. A package puts another one there while this one runs.
+// InstalledProgram is the program on disk where this one was started from. A package puts another one there while this
+// one runs.
 type InstalledProgram struct {
 	mu      sync.Mutex
 	checked fs.FileInfo // the file that was asked last

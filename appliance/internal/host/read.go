@@ -48,7 +48,8 @@ func ReadCertPool(path string) (*x509.CertPool, error) {
 // ReadPIN reads a PIN from a file that nobody but its owner may read.
 func ReadPIN(path string) (secret.Bytes, error) { return ReadSecret(path, "PIN") }
 
-// ReadSecret reads a line from a file that nobody but its owner may read. A doubtful one is refused: a token counts wrong PINs. What names it in errors.
+// ReadSecret reads a line from a file that nobody but its owner may read. A doubtful one is refused: a token counts
+// wrong PINs. What names it in errors.
 func ReadSecret(path, what string) (secret.Bytes, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -59,7 +60,8 @@ func ReadSecret(path, what string) (secret.Bytes, error) {
 		others = 0o007 // systemd gives the user of the service a right that shows in the bits of the group
 	}
 	if info.Mode().Perm()&others != 0 {
-		return secret.Bytes{}, fmt.Errorf("the %s file %s is open to others (mode %04o): run chmod 600 on it", what, path, info.Mode().Perm())
+		return secret.Bytes{}, fmt.Errorf("the %s file %s is open to others (mode %04o): run chmod 600 on it", what,
+			path, info.Mode().Perm())
 	}
 	line, err := ReadText(path, userfile.PIN)
 	if err != nil {

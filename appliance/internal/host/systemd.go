@@ -43,14 +43,17 @@ func (s Notifier) notify(message string) {
 // startupExtension is how much longer each message of starting lets a start take.
 const startupExtension = time.Minute
 
-// ExtendStartup keeps systemd from ending a start that takes long, as some tokens do, until the returned function is called.
+// ExtendStartup keeps systemd from ending a start that takes long, as some tokens do, until the returned function is
+// called.
 func (s Notifier) ExtendStartup() (started func()) {
 	ctx, stop := context.WithCancel(context.Background())
-	go s.every(ctx, startupExtension/3, func() { s.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startupExtension.Microseconds())) })
+	go s.every(ctx, startupExtension/3,
+		func() { s.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startupExtension.Microseconds())) })
 	return stop
 }
 
-// RunWatchdog proves to the watchdog of systemd that the node works: alive must return. Without a watchdog it does nothing.
+// RunWatchdog proves to the watchdog of systemd that the node works: alive must return. Without a watchdog it does
+// nothing.
 func (s Notifier) RunWatchdog(ctx context.Context, alive func()) {
 	most, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -91,7 +94,9 @@ func Credential(name string) string {
 	return path
 }
 
-// isCredential reports whether systemd gives a file to a service: to this process, or to the node whose configuration somebody checks.
+// isCredential reports whether systemd gives a file to a service: to this process, or to the node whose configuration
+// somebody checks.
 func isCredential(path string) bool {
-	return filepath.Dir(path) == os.Getenv("CREDENTIALS_DIRECTORY") || strings.HasPrefix(filepath.Clean(path), "/run/credentials/")
+	return filepath.Dir(path) == os.Getenv("CREDENTIALS_DIRECTORY") ||
+		strings.HasPrefix(filepath.Clean(path), "/run/credentials/")
 }

@@ -88,8 +88,9 @@ func (m *Manager) Close() error {
 	return m.token.Close(ctx)
 }
 
-// afterLogin returns what makes a SoftHSM2 token durable after each login and each change of its keys, or nil for any other token. A copy that a
-// full disk has no room for fails nothing: what cannot be kept a second time is still there once.
+// afterLogin returns what makes a SoftHSM2 token durable after each login and each change of its keys, or nil for any
+// other token. A copy that a full disk has no room for fails nothing: what cannot be kept a second time is still there
+// once.
 func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 	if store == nil {
 		if softhsm.IsModule(module) {
@@ -136,7 +137,8 @@ func (m *Manager) masterCheckValue(generation uint32) []byte {
 	return nil
 }
 
-// Generation returns the generation of the master key under which new keys of a tenant are made, or of the cluster if that is empty.
+// Generation returns the generation of the master key under which new keys of a tenant are made, or of the cluster if
+// that is empty.
 func (m *Manager) Generation(tenant string) uint32 {
 	if c := m.cluster(); c != nil {
 		return c.View().Generation(tenant)

@@ -66,9 +66,10 @@ func (k MasterKeys) InheritedKeys() bool { return k.m.hsmCluster().Inherited }
 func (k MasterKeys) AskMasterKey(ctx context.Context, generation uint32) (in directory.MasterRequest, err error) {
 	keys, err := k.m.token.PrepareGeneration(ctx)
 	if errors.Is(err, hsm.ErrNoTransfer) {
-		return in, fault.Wrap(fault.Unavailable, "appliance.master-key", fmt.Sprintf("the token has no %s, and its module takes no keys from "+
-			"other tokens: copy the keys of generation %d from the token of a node that has them, with the vendor's tool",
-			hsm.LabelOf(hsm.LabelMaster, generation), generation), err)
+		return in, fault.Wrap(fault.Unavailable, "appliance.master-key",
+			fmt.Sprintf("the token has no %s, and its module takes no keys from "+
+				"other tokens: copy the keys of generation %d from the token of a node that has them, with the vendor's tool",
+				hsm.LabelOf(hsm.LabelMaster, generation), generation), err)
 	}
 	if err != nil {
 		return in, hsm.Explain(err)
@@ -78,8 +79,11 @@ func (k MasterKeys) AskMasterKey(ctx context.Context, generation uint32) (in dir
 	return in, err
 }
 
-// WrapMasterKey has the token wrap a generation for another node's. The security officer makes it trust the key that asks.
-func (k MasterKeys) WrapMasterKey(ctx context.Context, generation uint32, in *directory.MasterRequest) (directory.KeyTransfer, error) {
+// WrapMasterKey has the token wrap a generation for another node's. The security officer makes it trust the key that
+// asks.
+func (k MasterKeys) WrapMasterKey(
+	ctx context.Context, generation uint32, in *directory.MasterRequest,
+) (directory.KeyTransfer, error) {
 	transfer, err := k.m.transferKeys(ctx, generation, in.JoinKey, algs.Name(in.OAEP))
 	return transfer, hsm.Explain(err)
 }
@@ -104,9 +108,11 @@ func (k MasterKeys) TransferKeys(ctx context.Context, joinKey []byte, hash algs.
 	return k.m.transferKeys(ctx, 1, joinKey, hash)
 }
 
-// transferKeys has the token wrap the keys of a generation for another token. The security officer makes this one trust the join key in a
-// short session.
-func (m *Manager) transferKeys(ctx context.Context, generation uint32, joinKey []byte, hash algs.Name) (directory.KeyTransfer, error) {
+// transferKeys has the token wrap the keys of a generation for another token. The security officer makes this one trust
+// the join key in a short session.
+func (m *Manager) transferKeys(
+	ctx context.Context, generation uint32, joinKey []byte, hash algs.Name,
+) (directory.KeyTransfer, error) {
 	t, err := m.token.TransferGeneration(ctx, generation, joinKey, hash, func(_ context.Context, label string) error {
 		return TrustKey(m.cfg, label, hsm.JoinFingerprint(joinKey))
 	})
@@ -114,7 +120,8 @@ func (m *Manager) transferKeys(ctx context.Context, generation uint32, joinKey [
 		return directory.KeyTransfer{}, err
 	}
 	return directory.KeyTransfer{
-		Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, Check: CheckValues(t.KeyCheckValues), OAEP: string(t.OAEPHash),
+		Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, Check: CheckValues(t.KeyCheckValues),
+		OAEP: string(t.OAEPHash),
 	}, nil
 }
 
@@ -129,12 +136,13 @@ func CheckValues(c hsm.KCVs) directory.KeyCheckValues { return directory.KeyChec
 // ToTransfer is the keys of a record as the token takes them.
 func ToTransfer(t *directory.KeyTransfer) hsm.Transfer {
 	return hsm.Transfer{
-		OAEPHash: algs.Name(t.OAEP), Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret, KeyCheckValues: hsm.KCVs(t.Check),
+		OAEPHash: algs.Name(t.OAEP), Master: t.Master, WrapPrivate: t.WrapPrivate, WrapSecret: t.WrapSecret,
+		KeyCheckValues: hsm.KCVs(t.Check),
 	}
 }
 
-// TrustKey has the security officer of the token mark a join key as trusted (hsm.Trust). A PIN that the token refused is never tried
-// again by this process; ErrPIN is in that error's chain. The token must be open in this process.
+// TrustKey has the security officer of the token mark a join key as trusted (hsm.Trust). A PIN that the token refused
+// is never tried again by this process; ErrPIN is in that error's chain. The token must be open in this process.
 func TrustKey(c config.HSMConfig, label string, fingerprint [sha256.Size]byte) error {
 	const op = "appliance.TrustKey"
 	pin, err := c.ReadSOPIN()
@@ -154,8 +162,9 @@ func TrustKey(c config.HSMConfig, label string, fingerprint [sha256.Size]byte) e
 	token.PIN = pin
 	err = hsm.Trust(token, label, fingerprint)
 	if errors.Is(err, hsm.ErrPIN) {
-		return fault.Wrap(fault.HSMUnavailable, op, "the token refused the PIN of the security officer, or would not have it tried; it is "+
-			"not tried again before hsm.so_pin_file changes", err)
+		return fault.Wrap(fault.HSMUnavailable, op,
+			"the token refused the PIN of the security officer, or would not have it tried; it is "+
+				"not tried again before hsm.so_pin_file changes", err)
 	}
 	return err
 }

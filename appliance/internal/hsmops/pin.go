@@ -32,7 +32,8 @@ type pinJournal struct {
 // ChangePIN changes the user PIN from before to after, and stores the new one in file. The HSM must not be open.
 func (m *Manager) ChangePIN(file string, before, after secret.Bytes) error {
 	if err := writeNewPIN(file, after); err != nil {
-		return fmt.Errorf("nothing was changed, for the new PIN could not be stored: %w", host.WithAdvice(err, filepath.Dir(file)))
+		return fmt.Errorf("nothing was changed, for the new PIN could not be stored: %w",
+			host.WithAdvice(err, filepath.Dir(file)))
 	}
 	c, store, err := m.cfg.ClientConfig()
 	if err != nil {
@@ -77,8 +78,8 @@ func (m *Manager) currentPIN() (secret.Bytes, error) {
 	return host.ReadPIN(file)
 }
 
-// FinishPINChange ends a change that was cut off: it finds out which PIN the token has, tries each at most once unless it must be the right one,
-// and keeps that. It returns the file that has it, empty if no change was begun.
+// FinishPINChange ends a change that was cut off: it finds out which PIN the token has, tries each at most once unless
+// it must be the right one, and keeps that. It returns the file that has it, empty if no change was begun.
 func (m *Manager) FinishPINChange() (file string, err error) {
 	raw, err := os.ReadFile(m.dir.Path(pinChangeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -99,7 +100,8 @@ func (m *Manager) FinishPINChange() (file string, err error) {
 	}
 	for _, try := range [][2]string{{next, change.File}, {change.File, next}, {next, change.File}} {
 		file, other := try[0], try[1]
-		if slices.Contains(change.Refused, file) || slices.Contains(change.Tried, file) && !slices.Contains(change.Refused, other) {
+		if slices.Contains(change.Refused, file) ||
+			slices.Contains(change.Tried, file) && !slices.Contains(change.Refused, other) {
 			continue
 		}
 		err := m.tryPIN(change, file)
@@ -114,7 +116,8 @@ func (m *Manager) FinishPINChange() (file string, err error) {
 		}
 	}
 	return "", fmt.Errorf("%w: a change of the PIN was cut off, and the token takes neither the PIN in %s nor the one in %s: find the right one with the vendor's tool, "+
-		"write it into the first, and remove the second and %s", hsm.ErrPIN, change.File, next, m.dir.Path(pinChangeFile))
+		"write it into the first, and remove the second and %s", hsm.ErrPIN, change.File, next,
+		m.dir.Path(pinChangeFile))
 }
 
 // tryPIN logs in with the PIN of a file. That it is tried is written down before, and that it was refused after.
@@ -167,7 +170,8 @@ func (m *Manager) commitPIN(change *pinJournal, valid string) error {
 		err = atomicfile.SyncDir(filepath.Dir(change.File))
 	}
 	if err != nil {
-		return fmt.Errorf("the PIN of the token could not be stored: %w", host.WithAdvice(err, filepath.Dir(change.File)))
+		return fmt.Errorf("the PIN of the token could not be stored: %w",
+			host.WithAdvice(err, filepath.Dir(change.File)))
 	}
 	if err := os.Remove(m.dir.Path(pinChangeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

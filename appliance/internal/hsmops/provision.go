@@ -44,8 +44,8 @@ func (m *Manager) Provision(ctx context.Context) error {
 	return m.syncSoftHSM()
 }
 
-// provisionExternal makes the keys in a token that somebody has made ready. Those that a first run had made before it was cut off are used:
-// they have protected nothing yet.
+// provisionExternal makes the keys in a token that somebody has made ready. Those that a first run had made before it
+// was cut off are used: they have protected nothing yet.
 func (m *Manager) provisionExternal(ctx context.Context) error {
 	if err := m.Open(ctx, secret.Bytes{}); err != nil {
 		return err

@@ -48,7 +48,9 @@ func (m *Manager) OpenForRecovery(ctx context.Context, recoveryKey RecoveryKeyFu
 // RecoverKeys brings the keys of every generation into the token, unless it has them.
 func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, recoveryKey RecoveryKeyFunc) error {
 	first := c.Wrapped(1)
-	rewrapped := func(wrapped *directory.KeyTransfer, prepare func(context.Context) (hsm.JoinKeys, error)) (t hsm.Transfer, err error) {
+	rewrapped := func(
+		wrapped *directory.KeyTransfer, prepare func(context.Context) (hsm.JoinKeys, error),
+	) (t hsm.Transfer, err error) {
 		if err := m.token.CanReceiveKeys(); err != nil {
 			return t, fmt.Errorf("this HSM cannot import the keys; use one with a full profile: %w", err)
 		}
@@ -84,7 +86,8 @@ func (m *Manager) RecoverKeys(ctx context.Context, c *directory.Custodians, reco
 		if k.Generation == 1 {
 			continue
 		}
-		proof, err := derive.CustodianProof(ctx, m.token, k.Generation, k.Transfer.Master, k.Transfer.WrapPrivate, k.Transfer.WrapSecret)
+		proof, err := derive.CustodianProof(ctx, m.token, k.Generation, k.Transfer.Master, k.Transfer.WrapPrivate,
+			k.Transfer.WrapSecret)
 		if err != nil {
 			return fmt.Errorf("token: %w", err)
 		}

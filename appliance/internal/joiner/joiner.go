@@ -33,7 +33,8 @@ const (
 	pollInterval = time.Second
 	// stepTimeout bounds each step but the wait for the operator: the token makes an RSA-4096 pair in one of them.
 	stepTimeout = 2 * time.Minute
-	// maxSkew is how far the clock of a node that joins may be off. With more than five minutes the nodes refuse each other's certificates.
+	// maxSkew is how far the clock of a node that joins may be off. With more than five minutes the nodes refuse each
+	// other's certificates.
 	maxSkew = time.Minute
 )
 
@@ -210,11 +211,13 @@ func (j *attempt) request(ctx context.Context) error {
 	if accepted.Ahead.Abs() > maxSkew { // the same request has the same answer once it is set
 		return skewError(accepted.Ahead)
 	}
-	fingerprint := directory.FormatFingerprint(directory.JoinFingerprint(request.Node, request.NodeKey, request.JoinKey))
+	fingerprint := directory.FormatFingerprint(directory.JoinFingerprint(request.Node, request.NodeKey,
+		request.JoinKey))
 	if j.OnRequest != nil {
 		j.OnRequest(accepted.ID, fingerprint)
 	}
-	_, err = fmt.Fprintf(j.Out, "join %s\nfingerprint %s\nwaiting for an operator: cryptoserve cluster approve %s '%s'\n",
+	_, err = fmt.Fprintf(j.Out,
+		"join %s\nfingerprint %s\nwaiting for an operator: cryptoserve cluster approve %s '%s'\n",
 		accepted.ID, fingerprint, accepted.ID, fingerprint)
 	return err
 }
@@ -231,8 +234,9 @@ func skewError(ahead time.Duration) error {
 // prepare makes the node's keys and its request.
 func (j *attempt) prepare(ctx context.Context) error {
 	request := join.Request{
-		Secret: j.code.Secret, Node: j.journal.NodeID, Name: j.Node.Cluster.NodeName(j.journal.NodeID), API: j.Node.Listen, Method: j.Method,
-		Address: j.Node.Cluster.AdvertisedAddress(j.Node.Cluster.Listen), CommandVersion: command.Newest(), Program: j.Program,
+		Secret: j.code.Secret, Node: j.journal.NodeID, Name: j.Node.Cluster.NodeName(j.journal.NodeID),
+		API: j.Node.Listen, Method: j.Method, Address: j.Node.Cluster.AdvertisedAddress(j.Node.Cluster.Listen),
+		CommandVersion: command.Newest(), Program: j.Program,
 	}
 	if err := j.createKeys(ctx, &request); err != nil {
 		return fmt.Errorf("token: %w", err)
@@ -301,7 +305,8 @@ func (j *attempt) finish(ctx context.Context, a *join.Approved) error {
 		return err
 	}
 	check := hsmops.CheckValues(j.device.Token().KeyCheckValues())
-	if err := j.client.Complete(ctx, j.journal.Request, j.code.Secret, check, nodeSigner{ctx, j.device.Token()}); err != nil {
+	if err := j.client.Complete(ctx, j.journal.Request, j.code.Secret, check,
+		nodeSigner{ctx, j.device.Token()}); err != nil {
 		return fmt.Errorf("tell the cluster that the keys are here: %w", err)
 	}
 	path := dir.Path(datadir.ConfigFile)

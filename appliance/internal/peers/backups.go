@@ -91,7 +91,8 @@ type remoteDirectory struct {
 	listing backupListing
 }
 
-var errRemoteDirectory = fault.New(fault.Conflict, "appliance.backups", "the directory is another node's: only that node writes into it")
+var errRemoteDirectory = fault.New(fault.Conflict, "appliance.backups",
+	"the directory is another node's: only that node writes into it")
 
 // String names the place for people.
 func (d *remoteDirectory) String() string { return "a directory of " + d.member.ID }
@@ -127,8 +128,9 @@ func (f *remoteFile) Read(p []byte) (int, error) {
 		f.part, err = methodBackupPart.Call(ctx, f.from.peers, f.from.member, request)
 		cancel()
 		if err != nil {
-			return 0, fault.Wrap(fault.Unavailable, "appliance.backups", fmt.Sprintf("the node %s, which has the backup, does not answer: start it, or "+
-				"copy the file into a target of this node", f.from.member.ID), err)
+			return 0, fault.Wrap(fault.Unavailable, "appliance.backups",
+				fmt.Sprintf("the node %s, which has the backup, does not answer: start it, or "+
+					"copy the file into a target of this node", f.from.member.ID), err)
 		}
 		if len(f.part) == 0 {
 			return 0, io.EOF

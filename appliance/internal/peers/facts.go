@@ -29,7 +29,10 @@ type Facts struct {
 }
 
 func (f Facts) toFleet(id string) fleet.NodeFacts {
-	facts := fleet.NodeFacts{ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterKeyProblem, Installed: f.Installed, State: f.State, Activity: f.Activity}
+	facts := fleet.NodeFacts{
+		ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterKeyProblem, Installed: f.Installed,
+		State: f.State, Activity: f.Activity,
+	}
 	facts.Clock, facts.Generations = f.Clock, f.Generations
 	for _, c := range f.Certificates {
 		facts.Certificates = append(facts.Certificates, fleet.Certificate(c))

@@ -16,8 +16,9 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// membersFile holds the members as this node last knew them. With it a node finds the others before it has replayed its log,
-// and a node that just joined before it has one. It holds nothing secret; the state decides as soon as it is there.
+// membersFile holds the members as this node last knew them. With it a node finds the others before it has replayed its
+// log, and a node that just joined before it has one. It holds nothing secret; the state decides as soon as it is
+// there.
 const membersFile = "members.json"
 
 // maxMembers bounds what a node takes over from another: far above the members of any cluster.
@@ -32,12 +33,13 @@ type Member struct {
 	Removed bool   `json:"removed,omitempty"`
 }
 
-// MemberList answers who is a member: from the newest state, and where that does not know a node and may be old, from what this
-// node or a member it trusts knew. A member that was seen removed stays removed.
+// MemberList answers who is a member: from the newest state, and where that does not know a node and may be old, from
+// what this node or a member it trusts knew. A member that was seen removed stays removed.
 type MemberList struct {
 	path string
 	view func() *cluster.View // nil while there is no state
-	// current reports whether the state is the newest: then a node missing from it is no member, whatever others say. Nil means never.
+	// current reports whether the state is the newest: then a node missing from it is no member, whatever others say.
+	// Nil means never.
 	current func() bool
 
 	mu    sync.Mutex
@@ -94,8 +96,8 @@ func (l *MemberList) Find(id string) (Member, bool) {
 
 func (l *MemberList) isCurrent() bool { return l.current != nil && l.current() }
 
-// prune drops what the newest state does not know: the member that reported it was wrong or lied, and a removed member's reports must not
-// count again when this node is behind later.
+// prune drops what the newest state does not know: the member that reported it was wrong or lied, and a removed
+// member's reports must not count again when this node is behind later.
 func (l *MemberList) prune() {
 	if !l.isCurrent() {
 		return
@@ -153,7 +155,9 @@ func (l *MemberList) Seeds() []directory.Member {
 	var seeds []directory.Member
 	for _, e := range l.All() {
 		if len(e.Key) == sha256.Size && !e.Removed {
-			seeds = append(seeds, directory.Member{ID: e.ID, Name: e.Name, Address: e.Address, Key: [32]byte(e.Key), Status: directory.MemberActive})
+			seeds = append(seeds, directory.Member{
+				ID: e.ID, Name: e.Name, Address: e.Address, Key: [32]byte(e.Key), Status: directory.MemberActive,
+			})
 		}
 	}
 	return seeds
@@ -187,7 +191,8 @@ func (l *MemberList) Save() error {
 	list := l.All()
 	l.mu.Lock()
 	same := slices.EqualFunc(list, l.saved, func(a, b Member) bool {
-		return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Removed == b.Removed && slices.Equal(a.Key, b.Key)
+		return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Removed == b.Removed &&
+			slices.Equal(a.Key, b.Key)
 	})
 	l.mu.Unlock()
 	if same {
@@ -207,5 +212,7 @@ func (l *MemberList) Save() error {
 }
 
 func memberFromRecord(m *directory.Member) Member {
-	return Member{ID: m.ID, Name: m.Name, Address: m.Address, Key: m.Key[:], Removed: m.Status != directory.MemberActive}
+	return Member{
+		ID: m.ID, Name: m.Name, Address: m.Address, Key: m.Key[:], Removed: m.Status != directory.MemberActive,
+	}
 }

@@ -74,7 +74,8 @@ func (s *Service) WatchPreviousCluster(ctx context.Context) {
 			probes.Go(func() {
 				if s.probePrevious(ctx, certificate, m) {
 					s.splitBrain.Store(&splitBrainObservation{
-						"this cluster was created with force-new, but the previous cluster is still active on " + m.Name,
+						"this cluster was created with force-new, but the previous cluster is still active on " +
+							m.Name,
 						time.Now(),
 					})
 				}
@@ -115,7 +116,8 @@ func (s *Service) probePrevious(ctx context.Context, certificate *pki.PeerCertif
 // handleSplitBrain records that a member has left this cluster with force-new and is running.
 func (s *Service) handleSplitBrain(_ context.Context, from string, _ None) (None, error) {
 	member, _ := s.members.Find(from)
-	s.splitBrain.Store(&splitBrainObservation{member.Name + " left this cluster with force-new and runs a separate one", time.Now()})
+	detail := member.Name + " left this cluster with force-new and runs a separate one"
+	s.splitBrain.Store(&splitBrainObservation{detail, time.Now()})
 	return None{}, nil
 }
 
@@ -144,7 +146,9 @@ func (s *Service) CountReachable(ctx context.Context, view *cluster.View) (alive
 }
 
 // ping asks whether a node is alive: its cluster port must show its certificate.
-func (s *Service) ping(ctx context.Context, certificate *pki.PeerCertificate, members *MemberList, m *directory.Member) error {
+func (s *Service) ping(
+	ctx context.Context, certificate *pki.PeerCertificate, members *MemberList, m *directory.Member,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	port, err := s.temporaryPort(certificate, members.Key, s.log)

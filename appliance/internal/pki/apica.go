@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// apiIssuer returns the CA that issues the certificates of the API: the cluster's, until another one has taken its place there. Nodes go on
-// knowing each other by the cluster's.
+// apiIssuer returns the CA that issues the certificates of the API: the cluster's, until another one has taken its
+// place there. Nodes go on knowing each other by the cluster's.
 func (m *Manager) apiIssuer() *issuer {
 	record := m.record()
 	if record == nil || record.APIAuthority == nil {
@@ -42,8 +42,8 @@ func (m *Manager) NewAPICA(ctx context.Context) (next directory.Authority, err e
 	return directory.Authority{Certificate: certificate, Key: stored}, err
 }
 
-// SaveTrusted has the node's identity know which CAs programs must trust when it is not the cluster's: 'cryptoserved cluster ca' reads it there.
-// Only the goroutine of RenewCA calls it.
+// SaveTrusted has the node's identity know which CAs programs must trust when it is not the cluster's: 'cryptoserved
+// cluster ca' reads it there. Only the goroutine of RenewCA calls it.
 func (m *Manager) SaveTrusted() error {
 	var list [][]byte
 	record := m.record()

@@ -16,17 +16,19 @@ import (
 
 const caLifetime = 10 * 365 * 24 * time.Hour
 
-// caBackdate is for clocks that were ahead when the CA was made, by a wrong time zone too: programs keep its certificate for years.
+// caBackdate is for clocks that were ahead when the CA was made, by a wrong time zone too: programs keep its
+// certificate for years.
 const caBackdate = 24 * time.Hour
 
 const (
-	// caOverlap is how long before its end the certificate of the CA is renewed. Programs that trust the one before have that long to take
-	// the new one.
+	// caOverlap is how long before its end the certificate of the CA is renewed. Programs that trust the one before
+	// have that long to take the new one.
 	caOverlap = 2 * 365 * 24 * time.Hour
-	// caSettleTime is for how long after a renewal the nodes compare their certificates, and how long a node that does not lead waits for the
-	// one that does to renew it.
+	// caSettleTime is for how long after a renewal the nodes compare their certificates, and how long a node that does
+	// not lead waits for the one that does to renew it.
 	caSettleTime = 24 * time.Hour
-	// caStartupRenewal is how long before the end a node that starts renews it by itself: it could not meet the others any more.
+	// caStartupRenewal is how long before the end a node that starts renews it by itself: it could not meet the others
+	// any more.
 	caStartupRenewal = 30 * 24 * time.Hour
 	// caExpiryNotice is how long before the end of the former certificate the node's state begins to tell of it.
 	caExpiryNotice = 180 * 24 * time.Hour
@@ -34,9 +36,9 @@ const (
 
 // issuer is the cluster CA as this node uses it: its certificate, and its key in the token.
 //
-// A renewed certificate has the same name and key, so that each verifies what was issued under the other: nodes and programs trust both until
-// the former ends, whichever they have. It therefore travels beside the log, from node to node, and nodes of the released version need not know
-// of it.
+// A renewed certificate has the same name and key, so that each verifies what was issued under the other: nodes and
+// programs trust both until the former ends, whichever they have. It therefore travels beside the log, from node to
+// node, and nodes of the released version need not know of it.
 type issuer struct {
 	certificate *x509.Certificate
 	signer      crypto.Signer
@@ -49,7 +51,8 @@ func newCACertificate(clusterID string, key crypto.Signer, now time.Time) ([]byt
 		return nil, err
 	}
 	t := caTemplate(now)
-	t.SerialNumber, t.Subject = serial, pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "CA of " + clusterID}
+	t.SerialNumber = serial
+	t.Subject = pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "CA of " + clusterID}
 	return x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 }
 
@@ -64,20 +67,22 @@ func caTemplate(now time.Time) *x509.Certificate {
 	}
 }
 
-// supersedes reports whether a certificate renews another one of the same CA. Of two that end together, which nodes made that started at once,
-// all nodes take the same.
+// supersedes reports whether a certificate renews another one of the same CA. Of two that end together, which nodes
+// made that started at once, all nodes take the same.
 func supersedes(next, before *x509.Certificate, now time.Time) bool {
-	shiftClock := next.NotAfter.Compare(before.NotAfter)
-	return next.IsCA && (shiftClock > 0 || shiftClock == 0 && bytes.Compare(next.Raw, before.Raw) > 0) && !next.NotAfter.After(now.Add(caLifetime+caSettleTime)) && !now.Before(next.NotBefore) &&
-		bytes.Equal(next.RawSubject, before.RawSubject) && bytes.Equal(next.RawSubjectPublicKeyInfo, before.RawSubjectPublicKeyInfo) &&
+	later := next.NotAfter.Compare(before.NotAfter)
+	return next.IsCA && (later > 0 || later == 0 && bytes.Compare(next.Raw, before.Raw) > 0) &&
+		!next.NotAfter.After(now.Add(caLifetime+caSettleTime)) && !now.Before(next.NotBefore) &&
+		bytes.Equal(next.RawSubject, before.RawSubject) &&
+		bytes.Equal(next.RawSubjectPublicKeyInfo, before.RawSubjectPublicKeyInfo) &&
 		before.CheckSignature(next.SignatureAlgorithm, next.RawTBSCertificate, next.Signature) == nil
 }
 
 // issuedAt returns when a certificate of the CA was made, by the clock of the node that made it.
 func issuedAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-caLifetime) }
 
-// renew returns a new certificate for the same name and key. It is valid whenever the former one was: if this node's clock is wrong, the
-// others can use it nevertheless, and so can this one when its clock has been set.
+// renew returns a new certificate for the same name and key. It is valid whenever the former one was: if this node's
+// clock is wrong, the others can use it nevertheless, and so can this one when its clock has been set.
 func (a *issuer) renew(now time.Time) (*x509.Certificate, error) {
 	serial, err := newSerial()
 	if err != nil {
@@ -129,8 +134,8 @@ func newestCA(current *x509.Certificate, candidates [][]byte, now time.Time) *x5
 	return current
 }
 
-// LoadCA takes the CA from the node's identity. When it is about to end, has ended, or has not begun because a clock was ahead when it
-// was made, the node renews it by itself.
+// LoadCA takes the CA from the node's identity. When it is about to end, has ended, or has not begun because a clock
+// was ahead when it was made, the node renews it by itself.
 func (m *Manager) LoadCA() error {
 	if err := m.useCA(m.identity.CACertificate, m.identity.CAKey); err != nil {
 		return err
@@ -177,7 +182,8 @@ func (m *Manager) RenewCA(leader func() bool, peerCAs func() [][]byte) error {
 		return nil
 	}
 	best := newestCA(a.certificate, peerCAs(), now)
-	if best == a.certificate && due && (early || leader() || now.After(a.certificate.NotAfter.Add(caSettleTime-caOverlap))) {
+	if best == a.certificate && due &&
+		(early || leader() || now.After(a.certificate.NotAfter.Add(caSettleTime-caOverlap))) {
 		var err error
 		if best, err = a.renew(now); err != nil {
 			return fmt.Errorf("renew the certificate of the cluster CA: %w", err)
@@ -206,6 +212,7 @@ func (m *Manager) replaceCA(next *x509.Certificate) error {
 		peer.current.Store(nil) // the next one comes with the new CA
 	}
 	m.log.Warn("the certificate of the cluster CA was renewed; programs that trust the former one need the new one before that ends",
+
 		"until", next.NotAfter, "former_until", previous.NotAfter)
 	return nil
 }

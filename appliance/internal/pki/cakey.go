@@ -17,8 +17,8 @@ import (
 	"cryptoserve/hsm"
 )
 
-// newCAKey makes the key of a cluster's CA and returns its signer and what is stored of it: the key wrapped by the token, or,
-// where the token has no key that wraps others, sealed under a key that the token derives.
+// newCAKey makes the key of a cluster's CA and returns its signer and what is stored of it: the key wrapped by the
+// token, or, where the token has no key that wraps others, sealed under a key that the token derives.
 func (m *Manager) newCAKey(ctx context.Context) (signer crypto.Signer, stored []byte, err error) {
 	if m.hsm.Profile().Wraps() {
 		public, wrapped, err := m.hsm.GenerateWrapped(ctx)
@@ -57,8 +57,8 @@ func (m *Manager) caSigner(public any, stored []byte) (crypto.Signer, error) {
 	return &sealedSigner{m.hsm, key, stored}, nil
 }
 
-// sealedSigner signs with a P-256 key that is sealed under a key of the token. It opens the key for each signature, so that it signs
-// as long as the token answers and no longer.
+// sealedSigner signs with a P-256 key that is sealed under a key of the token. It opens the key for each signature, so
+// that it signs as long as the token answers and no longer.
 type sealedSigner struct {
 	hsm    *hsm.Token
 	public *ecdsa.PublicKey
@@ -90,7 +90,9 @@ func (s *sealedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerO
 }
 
 // withKey derives the key that seals. What is sealed belongs to the public half.
-func (s *sealedSigner) withKey(ctx context.Context, generation uint32, use func(k *seal.Key, associated []byte) error) error {
+func (s *sealedSigner) withKey(
+	ctx context.Context, generation uint32, use func(k *seal.Key, associated []byte) error,
+) error {
 	associated, err := x509.MarshalPKIXPublicKey(s.public)
 	if err != nil {
 		return err

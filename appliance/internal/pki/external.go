@@ -23,8 +23,8 @@ import (
 	"cryptoserve/engine/fleet"
 )
 
-// Files says where the certificate of a CA of the company lies, and its key; no key is that of the node, in the token. An optional
-// certificate may be absent.
+// Files says where the certificate of a CA of the company lies, and its key; no key is that of the node, in the token.
+// An optional certificate may be absent.
 type Files struct {
 	Certificate, Key string
 	Optional         bool
@@ -43,12 +43,12 @@ func (f Files) Check() error {
 	return err
 }
 
-// externalExpiryNotice is how long before its end the node's state tells of a certificate that it cannot renew itself, or a quarter of its
-// life if that is less.
+// externalExpiryNotice is how long before its end the node's state tells of a certificate that it cannot renew itself,
+// or a quarter of its life if that is less.
 const externalExpiryNotice = 30 * 24 * time.Hour
 
-// externalCertificate is a certificate that the company's own CA has issued for the API. Clients see it under the names that it is good for,
-// and one of the cluster's CA under all others, and when it has ended.
+// externalCertificate is a certificate that the company's own CA has issued for the API. Clients see it under the names
+// that it is good for, and one of the cluster's CA under all others, and when it has ended.
 type externalCertificate struct {
 	nodeKey crypto.Signer
 	log     *slog.Logger
@@ -60,7 +60,8 @@ type externalCertificate struct {
 	rejected atomic.Bool                     // what the files hold now
 }
 
-// prepare reads the certificate of other files, and returns what goes on with it. One that cannot be used changes nothing.
+// prepare reads the certificate of other files, and returns what goes on with it. One that cannot be used changes
+// nothing.
 func (c *externalCertificate) prepare(files Files) (commit func(), err error) {
 	c.mu.Lock()
 	same := files == c.files
@@ -81,8 +82,8 @@ func (c *externalCertificate) prepare(files Files) (commit func(), err error) {
 	}, nil
 }
 
-// reload takes a certificate that has changed. One that cannot be used changes nothing; the log has the cause once, and it is tried again,
-// for the clock of the machine may have been wrong, or its key comes a moment later.
+// reload takes a certificate that has changed. One that cannot be used changes nothing; the log has the cause once, and
+// it is tried again, for the clock of the machine may have been wrong, or its key comes a moment later.
 func (c *externalCertificate) reload() (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +101,8 @@ func (c *externalCertificate) reload() (changed bool) {
 	case next == nil:
 		c.log.Warn("the certificate of the API was removed; the cluster's CA issues it again")
 	default:
-		c.log.Info("there is a new certificate of the API", "issuer", next.Leaf.Issuer.String(), "until", next.Leaf.NotAfter)
+		c.log.Info("there is a new certificate of the API",
+			"issuer", next.Leaf.Issuer.String(), "until", next.Leaf.NotAfter)
 	}
 	if err == nil {
 		c.current.Store(next)
@@ -108,8 +110,8 @@ func (c *externalCertificate) reload() (changed bool) {
 	return err == nil
 }
 
-// load reads and checks a certificate; nil is an optional one that is not there. The sum tells whether the files have changed, also when they
-// cannot be used.
+// load reads and checks a certificate; nil is an optional one that is not there. The sum tells whether the files have
+// changed, also when they cannot be used.
 func (f Files) load(nodeKey crypto.Signer) (_ *tls.Certificate, sum [sha256.Size]byte, err error) {
 	text, err := host.ReadPEM(f.Certificate)
 	if f.Optional && errors.Is(err, fs.ErrNotExist) {
@@ -151,7 +153,8 @@ func (c *externalCertificate) forHandshake(hello *tls.ClientHelloInfo, hsmDown b
 	if name == "" && hello.Conn != nil { // clients name no address
 		name, _, _ = net.SplitHostPort(hello.Conn.LocalAddr().String())
 	}
-	if host.Now().After(current.Leaf.NotAfter) || current.Leaf.VerifyHostname(name) != nil || hello.SupportsCertificate(current) != nil {
+	if host.Now().After(current.Leaf.NotAfter) || current.Leaf.VerifyHostname(name) != nil ||
+		hello.SupportsCertificate(current) != nil {
 		return nil
 	}
 	return current
@@ -161,7 +164,8 @@ func (c *externalCertificate) forHandshake(hello *tls.ClientHelloInfo, hsmDown b
 func (c *externalCertificate) finding(now time.Time) *fleet.Trouble {
 	if c.rejected.Load() {
 		return &fleet.Trouble{
-			Code: "configuration-not-taken", Detail: "The certificate of the API that was put in place cannot be used; the one before goes on, or one of the cluster's CA.",
+			Code:     "configuration-not-taken",
+			Detail:   "The certificate of the API that was put in place cannot be used; the one before goes on, or one of the cluster's CA.",
 			NextStep: "The node's log says why. Correct the file; the node reads it again by itself.",
 		}
 	}
@@ -174,20 +178,23 @@ func (c *externalCertificate) finding(now time.Time) *fleet.Trouble {
 		return nil
 	}
 	return &fleet.Trouble{
-		Code: "certificate-ends", Detail: "The certificate of the API that your own CA has issued ends at " + leaf.NotAfter.UTC().Format(time.RFC3339) + ".",
+		Code: "certificate-ends",
+		Detail: "The certificate of the API that your own CA has issued ends at " +
+			leaf.NotAfter.UTC().Format(time.RFC3339) + ".",
 		NextStep: "Have that CA issue the next one for what 'cryptoserved certificate request' prints, and install it. No restart is needed.",
 	}
 }
 
-// ReadKey reads a private key in PEM and returns its text, too. The group may read the file: certificates that several services share are
-// often kept so.
+// ReadKey reads a private key in PEM and returns its text, too. The group may read the file: certificates that several
+// services share are often kept so.
 func ReadKey(path string) (crypto.Signer, []byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, nil, err
 	}
 	if info.Mode().Perm()&0o027 != 0 {
-		return nil, nil, fmt.Errorf("the key file %s is open to others (mode %04o): run chmod 600 on it", path, info.Mode().Perm())
+		return nil, nil,
+			fmt.Errorf("the key file %s is open to others (mode %04o): run chmod 600 on it", path, info.Mode().Perm())
 	}
 	text, err := host.ReadPEM(path)
 	if err != nil {
@@ -253,12 +260,15 @@ func checkLeaf(c *x509.Certificate, now time.Time) error {
 	use := c.ExtKeyUsage
 	switch rsaKey, isRSA := c.PublicKey.(*rsa.PublicKey); {
 	case now.After(c.NotAfter):
-		return fmt.Errorf("the certificate ended on %s, and the clock of this machine says %s", c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the certificate ended on %s, and the clock of this machine says %s",
+			c.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("the certificate begins on %s, and the clock of this machine says %s", c.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the certificate begins on %s, and the clock of this machine says %s",
+			c.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case c.IsCA:
 		return errors.New("the certificate is that of a CA, not of a server")
-	case len(use) > 0 && !slices.Contains(use, x509.ExtKeyUsageServerAuth) && !slices.Contains(use, x509.ExtKeyUsageAny):
+	case len(use) > 0 && !slices.Contains(use, x509.ExtKeyUsageServerAuth) &&
+		!slices.Contains(use, x509.ExtKeyUsageAny):
 		return errors.New("the certificate is not for servers: have it issued with the extended key usage serverAuth")
 	case len(c.DNSNames)+len(c.IPAddresses) == 0:
 		return errors.New("the certificate has no subject alternative names, which clients need: have it issued with those of the request")

@@ -141,20 +141,26 @@ func (m *Manager) Validities() (list []Validity) {
 func (m *Manager) Finding(now time.Time) *fleet.Trouble {
 	if a := m.clusterCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
 		return &fleet.Trouble{
-			Code: "certificate-ends", Detail: "The certificate of the cluster CA could not be renewed and ends at " + a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
+			Code: "certificate-ends",
+			Detail: "The certificate of the cluster CA could not be renewed and ends at " +
+				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
 			NextStep: "Look at the token and at the node's log, which says why.",
 		}
 	}
 	if a := m.apiCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(-caOverlap)) {
 		return &fleet.Trouble{
-			Code: "certificate-ends", Detail: "The certificate of the CA of the API ends at " + a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
+			Code: "certificate-ends",
+			Detail: "The certificate of the CA of the API ends at " +
+				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
 			NextStep: "Run 'cryptoserve cluster rotate-ca', which says how to go on.",
 		}
 	}
 	if c := m.server.Load(); c != nil {
 		if end := c.standby.Load().Leaf.NotAfter; now.After(end.Add(-standbyLifetime / 4)) {
 			return &fleet.Trouble{
-				Code: "certificate-ends", Detail: "The certificates of the API could not be renewed and end from " + end.UTC().Format(time.RFC3339) + " on.",
+				Code: "certificate-ends",
+				Detail: "The certificates of the API could not be renewed and end from " +
+					end.UTC().Format(time.RFC3339) + " on.",
 				NextStep: "Look at the token and at the node's log, which says why.",
 			}
 		}
@@ -163,11 +169,14 @@ func (m *Manager) Finding(now time.Time) *fleet.Trouble {
 	return nil
 }
 
-// PreviousCANotice tells of programs that may still trust the former certificate of the CA only; empty while there is time.
+// PreviousCANotice tells of programs that may still trust the former certificate of the CA only; empty while there is
+// time.
 func (m *Manager) PreviousCANotice(now time.Time) string {
 	previous := m.previous.Load()
-	if previous == nil || m.apiCA.Load() != nil || now.Before(previous.NotAfter.Add(-caExpiryNotice)) || now.After(previous.NotAfter) {
+	if previous == nil || m.apiCA.Load() != nil || now.Before(previous.NotAfter.Add(-caExpiryNotice)) ||
+		now.After(previous.NotAfter) {
 		return ""
 	}
-	return "Programs that have only the former certificate of the cluster CA refuse the nodes from " + previous.NotAfter.UTC().Format(time.RFC3339) + " on."
+	return "Programs that have only the former certificate of the cluster CA refuse the nodes from " +
+		previous.NotAfter.UTC().Format(time.RFC3339) + " on."
 }

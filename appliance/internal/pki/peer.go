@@ -40,7 +40,8 @@ func (c *PeerCertificate) Get() (*tls.Certificate, error) {
 		return cert, nil
 	}
 	if before != nil && at.Before(before.Leaf.NotAfter) {
-		c.log.Warn("the node's certificate could not be renewed; it is tried again", "error", err, "until", before.Leaf.NotAfter)
+		c.log.Warn("the node's certificate could not be renewed; it is tried again",
+			"error", err, "until", before.Leaf.NotAfter)
 		return before, nil
 	}
 	return nil, fmt.Errorf("certificate of the node: %w", err)
@@ -48,7 +49,8 @@ func (c *PeerCertificate) Get() (*tls.Certificate, error) {
 
 func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {
 	key, ca := m.hsm.NodeSigner(), m.clusterCA.Load()
-	der, err := transport.NodeCertificate(ca.certificate, ca.signer, m.identity.ClusterID, m.identity.NodeID, key.Public(), now)
+	der, err := transport.NodeCertificate(ca.certificate, ca.signer, m.identity.ClusterID, m.identity.NodeID,
+		key.Public(), now)
 	if err != nil {
 		return nil, err
 	}
@@ -59,8 +61,8 @@ func (m *Manager) issuePeer(now time.Time) (*tls.Certificate, error) {
 	return &tls.Certificate{Certificate: [][]byte{der, ca.certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// renewalDue reports whether half of a certificate's life is over, or has not begun: a clock that was set right makes it one of the
-// future.
+// renewalDue reports whether half of a certificate's life is over, or has not begun: a clock that was set right makes
+// it one of the future.
 func renewalDue(leaf *x509.Certificate, now time.Time) bool {
 	return now.Before(leaf.NotBefore) || now.After(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2))
 }

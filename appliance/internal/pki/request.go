@@ -19,7 +19,8 @@ import (
 	"cryptoserve/engine/sys/atomicfile"
 )
 
-// updateRequest has the request for a certificate of another CA ready, for the names of a configuration. A node can do without it.
+// updateRequest has the request for a certificate of another CA ready, for the names of a configuration. A node can do
+// without it.
 func (m *Manager) updateRequest(names []string) {
 	if err := m.writeRequest(names); err != nil {
 		m.log.Warn("the request for a certificate of another CA could not be written", "error", err)
@@ -35,7 +36,8 @@ func (m *Manager) writeRequest(names []string) error {
 	if err != nil {
 		return err
 	}
-	if existing, err := parseRequestFile(path); err == nil && RequestCovers(existing, names) && bytes.Equal(existing.RawSubjectPublicKeyInfo, public) {
+	if existing, err := parseRequestFile(path); err == nil && RequestCovers(existing, names) &&
+		bytes.Equal(existing.RawSubjectPublicKeyInfo, public) {
 		return nil
 	}
 	t := &x509.CertificateRequest{Subject: pkix.Name{CommonName: names[0]}}

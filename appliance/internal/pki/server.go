@@ -28,9 +28,9 @@ const (
 	backdate        = 5 * time.Minute // for clients whose clocks are behind
 )
 
-// ServerCertificates holds what the API listener shows. The node certificate's key is cs-node, in the token; the standby's key
-// is in process memory and lives two days. The standby answers handshakes while the token does not, so that callers get
-// their problem document over TLS instead of a broken connection.
+// ServerCertificates holds what the API listener shows. The node certificate's key is cs-node, in the token; the
+// standby's key is in process memory and lives two days. The standby answers handshakes while the token does not, so
+// that callers get their problem document over TLS instead of a broken connection.
 type ServerCertificates struct {
 	currentIssuer func() *issuer
 	nodeKey       crypto.Signer
@@ -127,8 +127,8 @@ func (c *ServerCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Ce
 	return c.node.Load(), nil
 }
 
-// Run issues new certificates when half of the shorter life is over, and tries again each interval while that fails. The
-// log has one line for a row of failures.
+// Run issues new certificates when half of the shorter life is over, and tries again each interval while that fails.
+// The log has one line for a row of failures.
 func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -144,7 +144,8 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		}
 		leaf := c.standby.Load().Leaf
 		now, until := host.Now(), leaf.NotAfter
-		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.currentIssuer().certificate.SubjectKeyId) // another CA issues them now
+		// another CA issues them now
+		replaced := !bytes.Equal(leaf.AuthorityKeyId, c.currentIssuer().certificate.SubjectKeyId)
 		// A clock that was ahead at the start and has been set right made certificates of the future.
 		if now.Before(until.Add(-standbyLifetime/2)) && !now.Before(leaf.NotBefore) && !replaced {
 			continue
@@ -152,7 +153,8 @@ func (c *ServerCertificates) Run(ctx context.Context, interval time.Duration) {
 		err := c.issue(now)
 		switch {
 		case err != nil && !failed:
-			c.log.Error("certificates could not be renewed; it is tried again and again", "error", err, "until", until, "interval", interval)
+			c.log.Error("certificates could not be renewed; it is tried again and again",
+				"error", err, "until", until, "interval", interval)
 		case err == nil && failed:
 			c.log.Info("certificates were renewed after all")
 		}

@@ -14,8 +14,8 @@ import (
 // noExpiry is the end of a certificate that has none: RFC 5280 section 4.1.2.5.
 var noExpiry = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
 
-// TemporaryCertificate returns a certificate for a node that has no CA yet. Its key stays in memory, and who trusts it knows it by its fingerprint.
-// So it is good at any time: the clock of a new machine may be set while it waits.
+// TemporaryCertificate returns a certificate for a node that has no CA yet. Its key stays in memory, and who trusts it
+// knows it by its fingerprint. So it is good at any time: the clock of a new machine may be set while it waits.
 func TemporaryCertificate(names []string) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -26,7 +26,8 @@ func TemporaryCertificate(names []string) (*tls.Certificate, error) {
 		return nil, err
 	}
 	t := caTemplate(time.Time{})
-	t.SerialNumber, t.Subject = serial, pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "a node before its first run"}
+	t.SerialNumber = serial
+	t.Subject = pkix.Name{Organization: []string{"CryptoServe"}, CommonName: "a node before its first run"}
 	t.NotBefore, t.NotAfter = time.Unix(0, 0), noExpiry
 	t.KeyUsage |= x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}

@@ -51,7 +51,10 @@ func (k *checks) err() error {
 	if len(k.problems) == 0 {
 		return nil
 	}
-	return &fault.Error{Kind: fault.Malformed, Op: "setup.answers", Detail: "some answers cannot be taken; nothing was made", Fields: k.problems}
+	return &fault.Error{
+		Kind: fault.Malformed, Op: "setup.answers", Detail: "some answers cannot be taken; nothing was made",
+		Fields: k.problems,
+	}
 }
 
 func checkFIPS(c *config.Config) error {
@@ -101,7 +104,8 @@ func (k *checks) hsm(ctx context.Context, c *config.Config, custodians bool) {
 	report, err := hsm.Probe(ctx, cfg)
 	switch {
 	case errors.Is(err, hsm.ErrPIN):
-		k.problem("config.hsm.pin_file", "the token refused the PIN, which has used up one of its tries: correct the file before the next one")
+		k.problem("config.hsm.pin_file",
+			"the token refused the PIN, which has used up one of its tries: correct the file before the next one")
 	case err != nil:
 		k.problem("config.hsm", err.Error())
 	case report.Verdict.Keys == "":

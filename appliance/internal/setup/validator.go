@@ -55,7 +55,8 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 	if err := host.CheckClock(host.Now()); err != nil {
 		found.problem("clock", err.Error())
 	} else if synchronized, known := host.ClockSynchronized(); known && !synchronized {
-		found.note("clock", "Nothing synchronises the clock of this machine, which says %s. %s", host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
+		found.note("clock", "Nothing synchronises the clock of this machine, which says %s. %s",
+			host.Now().UTC().Format(time.RFC3339), host.TimeSyncAdvice)
 	}
 	c, settings, err := v.Base.MergeSettings(in.Config)
 	if err != nil {
@@ -167,7 +168,8 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		if err != nil {
 			found.problem(name, host.WithAdvice(err, c.Backup.Targets[i].Directory).Error())
 		}
-		if below, err := filepath.Rel(c.DataDir, c.Backup.Targets[i].Directory); err == nil && filepath.IsLocal(below) && c.Backup.Targets[i].S3 == nil {
+		if below, err := filepath.Rel(c.DataDir, c.Backup.Targets[i].Directory); err == nil &&
+			filepath.IsLocal(below) && c.Backup.Targets[i].S3 == nil {
 			found.note(name, "Backups lie on the disk that they are to save. Name another place in backup.targets of the configuration file.")
 		}
 	}
