@@ -21,7 +21,7 @@ BUILD := build -trimpath -buildvcs=false
 # The frozen Go Cryptographic Module that programs are built with: https://go.dev/doc/security/fips140
 FIPS140 ?= v1.0.0
 
-.PHONY: help deps netdeps build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
+.PHONY: help deps netdeps build deb image install run cluster test test-integration test-race test-tokens witnesses race compat python chaos lifecycle drills sinks e2e e2e-install lint fmt generate vectors bigfile longlog bin/bench bench bench-short bench-cluster abuse fuzz clean
 
 help: ## Show the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -138,6 +138,11 @@ lint: ## Run the pinned linters
 
 fmt: ## Format all Go files
 	$(LINT) fmt
+
+generate: deps ## Regenerate the API types, the clients and the manual's reference tables
+	$(GO) generate ./api/wire
+	python3 api/python/generate.py
+	$(TEST) -count=1 -short ./appliance -args -update-reference
 
 vectors: deps ## Run the test vectors of others and print what passed
 	@$(GO) run -trimpath ./tools/vectors ./engine/... ./hsm/...
