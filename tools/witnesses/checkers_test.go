@@ -37,7 +37,7 @@ const records = 6000
 // TestCheckers has a node write records while others read its whole log as any monitor does: from the address that is open to everybody.
 func TestCheckers(t *testing.T) {
 	if *daemon == "" || *fsck == "" {
-		t.Skip("'make witnesses' runs it")
+		t.Fatal("-cryptoserved or -fsck is missing: run this test with 'make witnesses'")
 	}
 	n := startNode(t)
 	receipt := n.encrypt(t)
