@@ -221,6 +221,7 @@ var layers = []layer{
 	{path: "tools/compat/cmd/compat", tests: true},
 	{path: "tools/compat/clients/sdkuser", tests: true},
 	{path: "engine/crypto/vectortest", tests: true},
+	{path: "engine/enginetest", tests: true},
 	{path: "engine/audit/treetest", tests: true},
 	{path: "softhsm/softhsmtest", tests: true},
 	{path: "hsm/hsmtest", tests: true},

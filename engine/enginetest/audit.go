@@ -1,0 +1,135 @@
+package enginetest
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/auditquery"
+)
+
+// AuditLog is a real audit log that also keeps its records in memory, except in benchmarks.
+type AuditLog struct {
+	log      *audit.Log
+	discard  bool
+	onAppend atomic.Pointer[func(*audit.Record) error]
+
+	mu      sync.Mutex
+	records []Record
+}
+
+// Record is an audit record and its receipt.
+type Record struct {
+	audit.Record
+	Receipt audit.Receipt
+}
+
+func newAuditLog(tb testing.TB) *AuditLog {
+	tb.Helper()
+	config := audit.Config{Dir: tb.TempDir(), Node: NodeID, SegmentBytes: 1 << 20, Durability: audit.Relaxed}
+	_, benchmark := tb.(*testing.B)
+	if benchmark {
+		config.SegmentBytes = 0
+	}
+	log, err := audit.Open(config)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() {
+		if err := log.Close(); err != nil {
+			tb.Error(err)
+		}
+	})
+	return &AuditLog{log: log, discard: benchmark}
+}
+
+// OnAppend sets a hook that runs before each record is written. It may block or panic, and an error fails the write.
+// Every operation writes a record, so this reaches all of them. Nil removes the hook.
+func (a *AuditLog) OnAppend(hook func(*audit.Record) error) { a.onAppend.Store(&hook) }
+
+// Append implements usecase.AuditLog.
+func (a *AuditLog) Append(r *audit.Record) (audit.Receipt, error) {
+	if hook := a.onAppend.Load(); hook != nil && *hook != nil {
+		if err := (*hook)(r); err != nil {
+			return audit.Receipt{}, err
+		}
+	}
+	if a.discard {
+		return a.log.Append(r)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	receipt, err := a.log.Append(r)
+	if err == nil {
+		a.records = append(a.records, Record{*r, receipt})
+	}
+	return receipt, err
+}
+
+// Records returns the records in the order in which they were written. Callers must not modify them.
+func (a *AuditLog) Records() []Record {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clip(a.records)
+}
+
+// Count returns the number of records that have one of the results.
+func (a *AuditLog) Count(results ...audit.Result) int {
+	n, records := 0, a.Records()
+	for i := range records {
+		if slices.Contains(results, records[i].Result) {
+			n++
+		}
+	}
+	return n
+}
+
+// Last returns the newest record.
+func (a *AuditLog) Last(tb testing.TB) Record {
+	tb.Helper()
+	records := a.Records()
+	if len(records) == 0 {
+		tb.Fatal("the audit log is empty")
+	}
+	return records[len(records)-1]
+}
+
+// configure makes audit queries read this log, and report that the log of node_2 is unreachable.
+func (a *AuditLog) configure(c *engine.Config) {
+	const peer = "node_2"
+	problem := func(err error) string {
+		if err != nil {
+			return err.Error()
+		}
+		return ""
+	}
+	c.Trails = func(ctx context.Context, q *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
+		own := *q
+		own.Before = from[NodeID]
+		found, err := a.log.Search(ctx, own)
+		return []auditquery.NodeResult{
+			{Node: NodeID, Found: found, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
+		}
+	}
+	c.Work = func(ctx context.Context, q *audit.WorkQuery) []auditquery.NodeUsage {
+		worked, err := a.log.Work(ctx, *q)
+		return []auditquery.NodeUsage{
+			{Node: NodeID, Worked: worked, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
+		}
+	}
+	c.Extents = func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent {
+		extent, err := a.log.Extent(ctx, from, to)
+		return []auditquery.NodeExtent{
+			{Node: NodeID, Extent: extent, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
+		}
+	}
+	c.Lines = func(ctx context.Context, node string, q audit.LinesQuery) ([]byte, bool, error) {
+		lines, err := a.log.Lines(ctx, q)
+		return lines, node == NodeID, err
+	}
+}

@@ -1,0 +1,170 @@
+// Package enginetest runs the real engine for the tests of other packages. It uses a SoftHSM2 token, the real state
+// machine without Raft, and a real audit log. Tests inject faults at these dependencies and at the clock.
+package enginetest
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cryptoserve/api/auth"
+	"cryptoserve/engine"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/crypto/password"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// The fixed identifiers of every test cluster.
+const (
+	ClusterID    = "cluster_1"
+	NodeID       = "node_1"
+	TenantID     = "tenant_0000000000000001"
+	RelyingParty = "keys.example.org"
+)
+
+// Start is the initial time of every Clock: 2026-01-01T00:00:00Z, in Unix milliseconds.
+const Start = 1_767_225_600_000
+
+// Clock moves only when a test advances it.
+type Clock struct{ elapsed atomic.Int64 }
+
+// Now returns the current time.
+func (c *Clock) Now() time.Time { return time.UnixMilli(Start).Add(c.uptime()) }
+
+func (c *Clock) uptime() time.Duration { return time.Duration(c.elapsed.Load()) }
+
+// Advance moves the clock forward.
+func (c *Clock) Advance(d time.Duration) { c.elapsed.Add(int64(d)) }
+
+// Node is an engine and its dependencies.
+type Node struct {
+	Engine    *engine.Engine
+	State     *State
+	Audit     *AuditLog
+	Clock     *Clock
+	Peers     *Peers
+	BackupDir string // of the backup target "local"
+
+	tb testing.TB
+}
+
+// New returns the only member of a new cluster that has an empty default tenant.
+func New(tb testing.TB, options ...func(*engine.Config)) *Node {
+	tb.Helper()
+	n := Open(tb, Snapshot{}, options...)
+	cluster := directory.Cluster{
+		ID: ClusterID, MasterKCV: n.Peers.KeyCheckValues().Master, CACertificate: []byte("CA"), CAKey: []byte("CA key"),
+	}
+	n.Check(n.Engine.CreateCluster(tb.Context(), n.Engine.ApplianceCall("setup", ""), cluster))
+	n.Apply(command.CreateTenant{Tenant: directory.Tenant{
+		ID: TenantID, Name: people.DefaultTenant, Status: directory.Enabled, CreatedAt: Start,
+	}})
+	n.AddMember(1)
+	return n
+}
+
+// Open returns a node with its own copy of a replicated state, and an empty audit log.
+func Open(tb testing.TB, from Snapshot, options ...func(*engine.Config)) *Node {
+	tb.Helper()
+	n := &Node{State: newState(from), Audit: newAuditLog(tb), Clock: new(Clock), BackupDir: tb.TempDir(), tb: tb}
+	vault, err := sharedHSM()
+	n.Check(err)
+	n.Peers = &Peers{state: n.State, clock: n.Clock, masterKCV: vault.MasterKCV()}
+	target, err := backup.NewDirectory(n.BackupDir)
+	n.Check(err)
+	guard, err := clock.Open(clock.Config{Wall: n.Clock.Now, Monotonic: n.Clock.uptime})
+	n.Check(err)
+	config := engine.Config{
+		Vault: vault, Ledger: n.State, Audit: n.Audit, Now: n.Clock.Now, Clock: guard, Grace: time.Minute,
+		NodeID: NodeID, RelyingParty: RelyingParty, VerifyPassword: verifyWithoutRehash, Program: "1.0",
+		Archive: archive{n.State}, Targets: []fleet.BackupTarget{{Name: "local", Place: target}},
+	}
+	n.Peers.configure(&config)
+	n.Audit.configure(&config)
+	for _, option := range options {
+		option(&config)
+	}
+	n.Engine, err = engine.New(config)
+	n.Check(err)
+	tb.Cleanup(n.Engine.Close)
+	return n
+}
+
+// verifyWithoutRehash keeps a login from replacing a cheap password hash with an expensive one.
+func verifyWithoutRehash(ctx context.Context, encoded string, pass []byte) (password.Result, error) {
+	result, err := password.Verify(ctx, encoded, pass)
+	result.NeedsRehash = false
+	return result, err
+}
+
+// Call returns a call by the appliance itself in the default tenant.
+func (n *Node) Call() *usecase.Call { return n.Engine.ApplianceCall("setup", TenantID) }
+
+// Apply applies commands directly to the replicated state. A rejected command fails the test.
+func (n *Node) Apply(commands ...command.Command) {
+	n.tb.Helper()
+	for _, c := range commands {
+		if _, err := n.State.apply(c); err != nil {
+			n.tb.Fatalf("%T: %v", c, err)
+		}
+	}
+}
+
+// CreateApplication creates contexts in a tenant, and an application that may use them.
+func (n *Node) CreateApplication(tenant, name string, contexts ...engine.ContextSpec) *directory.Application {
+	n.tb.Helper()
+	call, spec := n.Engine.ApplianceCall("setup", tenant), people.ApplicationSpec{Name: name}
+	for _, c := range contexts {
+		_, err := n.Engine.CreateContext(n.tb.Context(), call, c)
+		n.Check(err)
+		spec.Grants = append(spec.Grants, directory.Grant{Context: c.Name, Encrypt: true, Decrypt: true})
+	}
+	app, err := n.Engine.CreateApplication(n.tb.Context(), call, spec)
+	n.Check(err)
+	return app
+}
+
+// AddUser stores an enabled user of the default tenant with one session, whose token is SessionToken(u.ID).
+func (n *Node) AddUser(u directory.User) {
+	n.tb.Helper()
+	u.Tenant, u.Status, u.CreatedAt = TenantID, directory.Enabled, Start
+	n.Apply(command.CreateUser{User: u}, command.CreateSession{Session: directory.Session{
+		Hash: SessionHash(u.ID), User: u.ID, Tenant: u.Tenant, Provider: "password", Source: "192.0.2.1",
+		CreatedAt: Start, ExpiresAt: Start + usecase.SessionLifetime.Milliseconds(),
+	}})
+}
+
+// SessionToken returns the token of the session that AddUser creates.
+func SessionToken(user string) string {
+	raw := sha256.Sum256([]byte(user))
+	return auth.SessionPrefix + base64.RawURLEncoding.EncodeToString(raw[:])
+}
+
+// SessionHash returns the hash under which that session is stored.
+func SessionHash(user string) [32]byte {
+	hash, _ := auth.HashSession(SessionToken(user))
+	return hash
+}
+
+// UserCall returns a call in that session.
+func UserCall(user string) *usecase.Call {
+	subject := &rights.Subject{Kind: rights.KindUser, ID: user, Tenant: TenantID, Session: SessionHash(user)}
+	return &usecase.Call{Subject: subject}
+}
+
+// Check fails the test on an error during setup.
+func (n *Node) Check(err error) {
+	n.tb.Helper()
+	if err != nil {
+		n.tb.Fatal(err)
+	}
+}

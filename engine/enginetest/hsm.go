@@ -1,0 +1,83 @@
+package enginetest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"testing"
+
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/secret"
+	"cryptoserve/hsm"
+	"cryptoserve/softhsm"
+)
+
+// Main runs the tests of a package that uses enginetest, and then removes the token. Call it from TestMain.
+func Main(m *testing.M) {
+	code := m.Run()
+	if err := closeHSM(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+// softHSM is a SoftHSM2 token that generates only one import key pair, because each takes seconds.
+type softHSM struct {
+	*hsm.Token
+
+	mu           sync.Mutex
+	public, blob []byte
+	hash         algs.Name
+}
+
+func (h *softHSM) ImportPair(ctx context.Context, _ string) (public, blob []byte, hash algs.Name, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.public == nil {
+		h.public, h.blob, h.hash, err = h.Token.ImportPair(ctx, "")
+	}
+	return bytes.Clone(h.public), bytes.Clone(h.blob), h.hash, err
+}
+
+// GenerateImportKey generates the import key pair in advance, so that it does not count against a request's timeout.
+func (n *Node) GenerateImportKey() {
+	n.tb.Helper()
+	h, err := sharedHSM()
+	n.Check(err)
+	_, _, _, err = h.ImportPair(n.tb.Context(), "")
+	n.Check(err)
+}
+
+var closeHSM = func() error { return nil }
+
+// sharedHSM returns the token of this process. All nodes use it, so that they can share snapshots.
+var sharedHSM = sync.OnceValues(func() (*softHSM, error) {
+	library, err := softhsm.Library()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "enginetest")
+	if err != nil {
+		return nil, err
+	}
+	closeHSM = func() error { return os.RemoveAll(dir) }
+	store, err := softhsm.Create(dir)
+	if err != nil {
+		return nil, err
+	}
+	ctx := context.Background()
+	config := hsm.Config{Module: library, TokenLabel: "enginetest", PIN: secret.Copy([]byte("123456")), Env: store.Env()}
+	if err := hsm.InitTokenWith(config, secret.Copy([]byte("12345678"))); err != nil {
+		return nil, err
+	}
+	token, err := hsm.Open(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	closeHSM = func() error { return errors.Join(token.Close(ctx), os.RemoveAll(dir)) }
+	return &softHSM{Token: token}, token.Provision(ctx)
+})

@@ -1,0 +1,218 @@
+package enginetest
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/clock"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// Peers responds to what the engine asks of the other nodes and of the appliance around it. Every member is healthy,
+// except node_3, which is unreachable.
+type Peers struct {
+	// Outdated makes the nodes report an old protocol version, and Skewed makes the clock of node_2 an hour fast.
+	Outdated, Skewed atomic.Bool
+
+	state     *State
+	clock     *Clock
+	masterKCV []byte
+
+	mu       sync.Mutex
+	requests []string
+}
+
+const unreachableNode = "node_3"
+
+var errUnreachable = errors.New("connection refused")
+
+// Requests describes the operations that the nodes were asked to perform, in order.
+func (p *Peers) Requests() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.requests)
+}
+
+func (p *Peers) record(format string, args ...any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.requests = append(p.requests, fmt.Sprintf(format, args...))
+}
+
+func (p *Peers) configure(c *engine.Config) {
+	c.Nodes, c.Keys, c.Masters, c.Facts = p, p, masterKeys{peers: p}, p.facts
+	c.Seal, c.Shutdown = p.broadcast("seal"), p.broadcast("shutdown")
+	c.Upgrade = func(_ context.Context, id, by string, interrupt bool) (from, to string, err error) {
+		if !interrupt {
+			return "", "", fault.New(fault.Conflict, "enginetest.Upgrade", "no other node can take over")
+		}
+		p.record("upgrade %s by %s", id, by)
+		return "1.0", "1.1", nil
+	}
+	c.NewAuthority = func(context.Context) (directory.Authority, error) {
+		return directory.Authority{Certificate: []byte("next CA"), Key: []byte("next CA key")}, nil
+	}
+}
+
+func (p *Peers) broadcast(operation string) func(context.Context, []string, string) []error {
+	return func(_ context.Context, ids []string, by string) []error {
+		p.record("%s %v by %s", operation, ids, by)
+		errs := make([]error, len(ids))
+		if i := slices.Index(ids, unreachableNode); i >= 0 {
+			errs[i] = errUnreachable
+		}
+		return errs
+	}
+}
+
+// Nodes implements fleet.Nodes.
+func (p *Peers) Nodes(context.Context) []directory.NodeStatus {
+	version := command.Newest()
+	if p.Outdated.Load() {
+		version = 1
+	}
+	var list []directory.NodeStatus
+	for _, m := range p.state.View().Members() {
+		switch {
+		case m.Status != directory.MemberActive:
+		case m.ID == unreachableNode:
+			list = append(list, directory.NodeStatus{ID: m.ID, Voter: true, Reason: errUnreachable.Error()})
+		default:
+			list = append(list, directory.NodeStatus{
+				ID: m.ID, Reachable: true, Healthy: true, Voter: true, Leader: m.ID == NodeID, Applied: 7, LastIndex: 8,
+				Term: 9, Lease: 1500, Skew: -3, LogWrite: 400, Program: "1.0.1", CommandVersion: version,
+			})
+		}
+	}
+	return list
+}
+
+// Digests implements fleet.Nodes.
+func (p *Peers) Digests(ctx context.Context) []directory.NodeDigest {
+	var list []directory.NodeDigest
+	for _, n := range p.Nodes(ctx) {
+		list = append(list, directory.NodeDigest{ID: n.ID, Applied: n.Applied, Digest: [32]byte{0xab}, Reason: n.Reason})
+	}
+	return list
+}
+
+// TransferLeadership implements fleet.Nodes.
+func (p *Peers) TransferLeadership(_ context.Context, to string) error {
+	p.record("transfer leadership to %q", to)
+	return nil
+}
+
+func (p *Peers) facts(context.Context) []fleet.NodeFacts {
+	start := time.UnixMilli(Start)
+	facts := []fleet.NodeFacts{{
+		ID: NodeID, Token: "hsm-1", Check: p.KeyCheckValues(), Installed: "1.1",
+		Certificates: []fleet.Certificate{{Use: "api", NotBefore: start, NotAfter: start.AddDate(1, 0, 0)}},
+		Activity:     []fleet.Minute{{At: Start / time.Minute.Milliseconds(), Answered: 7, Refused: 1}},
+		State: &fleet.TokenState{
+			Profile: "softhsm", Keys: "full", Answers: true, Busy: 1, Open: 8, Lacks: []string{"AES-128-CMAC"},
+		},
+	}}
+	if p.Skewed.Load() {
+		reading := clock.Exact(p.clock.Now().Add(time.Hour))
+		facts = append(facts, fleet.NodeFacts{ID: "node_2", Clock: &reading})
+	}
+	return facts
+}
+
+// KeyCheckValues implements fleet.KeyGiver.
+func (p *Peers) KeyCheckValues() directory.KeyCheckValues {
+	return directory.KeyCheckValues{Master: p.masterKCV, WrapPrivate: []byte("private!"), WrapSecret: []byte("secret!!")}
+}
+
+// TransferKeys implements fleet.KeyGiver. The result has the right form, but no HSM can unwrap it.
+func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyTransfer, error) {
+	wrapped := func(b byte) []byte { return bytes.Repeat([]byte{b}, 512) }
+	return directory.KeyTransfer{
+		Master: wrapped(1), WrapPrivate: wrapped(2), WrapSecret: wrapped(3), Check: p.KeyCheckValues(),
+	}, nil
+}
+
+// masterKeys supports the requests that start, cancel and finish a rotation. The periodic task that would create keys
+// in the shared HSM never runs, so the methods that only it calls are missing.
+type masterKeys struct {
+	fleet.MasterKeeper
+	peers *Peers
+}
+
+func (m masterKeys) MasterKeys() map[uint32]directory.KeyCheckValues {
+	return map[uint32]directory.KeyCheckValues{1: m.peers.KeyCheckValues()}
+}
+
+func (masterKeys) MasterKeyCreator(context.Context, uint32) (keys.Creator, error) {
+	return keys.NoObjects, nil
+}
+
+func (masterKeys) InheritedKeys() bool                            { return false }
+func (masterKeys) CanMakeMasterKey(context.Context, uint32) error { return nil }
+
+// NodeKey returns the private key of a node, which depends only on its ID.
+func (n *Node) NodeKey(id string) (key *ecdsa.PrivateKey, spki []byte) {
+	n.tb.Helper()
+	seed := sha256.Sum256([]byte(id))
+	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed[:])
+	n.Check(err)
+	spki, err = x509.MarshalPKIXPublicKey(key.Public())
+	n.Check(err)
+	return key, spki
+}
+
+// InviteNode stores the join invitation joincode_NUMBER for the hash of a secret.
+func (n *Node) InviteNode(number int, hash [32]byte) directory.JoinInvitation {
+	n.tb.Helper()
+	i := directory.JoinInvitation{
+		ID: fmt.Sprint("joincode_", number), Hash: hash, CreatedAt: Start, ExpiresAt: Start + time.Hour.Milliseconds(),
+	}
+	n.Apply(command.CreateJoinInvitation{Invitation: i})
+	return i
+}
+
+// RequestJoin stores the pending request join_NUMBER of node_NUMBER, which has an invitation for the hash of a secret.
+func (n *Node) RequestJoin(number int, hash [32]byte, method directory.JoinMethod) directory.Join {
+	n.tb.Helper()
+	i := n.InviteNode(number, hash)
+	j := directory.Join{
+		ID: fmt.Sprint("join_", number), Invitation: i.ID, Hash: hash, Node: fmt.Sprint("node_", number),
+		Name: fmt.Sprint("host-", number), Address: fmt.Sprintf("192.0.2.%d:8444", number),
+		API: fmt.Sprintf("192.0.2.%d:8443", number), Method: method, CommandVersion: command.Newest(), Program: "1.0",
+		State: directory.JoinWaiting, CreatedAt: i.CreatedAt, ExpiresAt: i.ExpiresAt,
+	}
+	_, j.NodeKey = n.NodeKey(j.Node)
+	if method == directory.JoinWrap {
+		j.JoinKey, j.OAEP = bytes.Repeat([]byte{4}, 550), string(algs.SHA256)
+	} else {
+		j.Check = n.Peers.KeyCheckValues()
+	}
+	n.Apply(command.RequestJoin{Join: j})
+	return j
+}
+
+// AddMember makes node_NUMBER a member of the cluster.
+func (n *Node) AddMember(number int) {
+	n.tb.Helper()
+	j := n.RequestJoin(number, sha256.Sum256(fmt.Append(nil, number)), directory.JoinShared)
+	n.Apply(
+		command.DecideJoin{ID: j.ID, Approve: true, Fingerprint: j.Fingerprint(), By: "appliance", At: Start},
+		command.CompleteJoin{ID: j.ID, At: Start},
+	)
+}

@@ -1,0 +1,221 @@
+package enginetest
+
+import (
+	"context"
+	"io"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-memdb"
+
+	"cryptoserve/cluster/state"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
+)
+
+// State is the replicated state of a leader. It applies each command immediately, in memory.
+type State struct {
+	mu sync.Mutex // guards db
+	db *memdb.MemDB
+
+	view      atomic.Pointer[state.View]
+	epoch     atomic.Uint64
+	stale     atomic.Bool
+	fenceWait atomic.Int64
+	onPropose atomic.Pointer[func(context.Context) error]
+}
+
+// Snapshot is an immutable copy of a State. The zero value is the empty state.
+type Snapshot struct {
+	db      *memdb.MemDB
+	applied uint64
+}
+
+func newState(from Snapshot) *State {
+	s := new(State)
+	s.Rollback(from)
+	return s
+}
+
+// Snapshot returns the current state. It copies nothing.
+func (s *State) Snapshot() Snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Snapshot{s.db.Snapshot(), s.Applied()}
+}
+
+// Rollback replaces the state with a snapshot.
+func (s *State) Rollback(to Snapshot) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if to.db == nil {
+		to.db = state.New()
+	}
+	s.db = to.db.Snapshot()
+	s.publish(to.applied)
+}
+
+func (s *State) publish(applied uint64) {
+	s.view.Store(state.NewView(s.db, applied))
+	s.epoch.Add(1)
+}
+
+// Applied returns the number of commands that were applied.
+func (s *State) Applied() uint64 { return s.view.Load().Applied() }
+
+// OnPropose sets a hook that runs before each write. An error fails the write. Nil removes the hook.
+func (s *State) OnPropose(hook func(context.Context) error) { s.onPropose.Store(&hook) }
+
+// FailWrites makes every write fail with err, or succeed again if err is nil.
+func (s *State) FailWrites(err error) { s.OnPropose(func(context.Context) error { return err }) }
+
+// SetStale revokes or restores the read lease.
+func (s *State) SetStale(stale bool) { s.stale.Store(stale) }
+
+// SetFenceWait sets how long each write reports that it waited for the other nodes.
+func (s *State) SetFenceWait(d time.Duration) { s.fenceWait.Store(int64(d)) }
+
+// Propose implements usecase.Ledger.
+func (s *State) Propose(ctx context.Context, c command.Command) (outcome command.Outcome, err error) {
+	if hook := s.onPropose.Load(); hook != nil && *hook != nil {
+		err = (*hook)(ctx)
+	}
+	if err == nil {
+		outcome, err = s.apply(c)
+	}
+	outcome.Fenced = time.Duration(s.fenceWait.Load())
+	return outcome, err
+}
+
+func (s *State) apply(c command.Command) (command.Outcome, error) {
+	encoded, err := command.Encode(c)
+	if err == nil {
+		c, err = command.Decode(encoded)
+	}
+	if err != nil {
+		return command.Outcome{}, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	index, txn := s.Applied()+1, s.db.Txn(true)
+	outcome := state.Apply(txn, index, c)
+	txn.Commit()
+	s.publish(index)
+	if outcome.Refused == 0 {
+		return outcome, nil
+	}
+	rejection := fault.New(outcome.Refused, "enginetest.Propose", outcome.Detail)
+	if outcome.Cause != "" {
+		rejection.Err = outcome.Cause
+	}
+	return outcome, rejection
+}
+
+// View implements usecase.Ledger.
+func (s *State) View() usecase.View { return view{s.view.Load()} }
+
+type view struct{ *state.View }
+
+func (v view) Tenant(id string) usecase.TenantView { return v.View.Tenant(id) }
+
+// Epoch implements usecase.Ledger.
+func (s *State) Epoch() uint64 { return s.epoch.Load() }
+
+// Leads implements usecase.Ledger.
+func (*State) Leads() bool { return true }
+
+// Compact implements usecase.Ledger. Nothing is on disk.
+func (*State) Compact(context.Context) error { return nil }
+
+// Lease implements usecase.Ledger.
+func (s *State) Lease() int64 {
+	if s.stale.Load() {
+		return 0
+	}
+	return math.MaxInt64
+}
+
+// Expired implements usecase.Ledger.
+func (*State) Expired(lease int64) bool { return lease == 0 }
+
+// Barrier implements usecase.Ledger.
+func (*State) Barrier(ctx context.Context) error { return ctx.Err() }
+
+// archive backs up and restores a State.
+type archive struct{ state *State }
+
+func (a archive) Take() (*fleet.StateBackup, error) {
+	b, err := state.NewBackup(a.state.view.Load(), ClusterID, 1)
+	if err != nil {
+		return nil, err
+	}
+	return &fleet.StateBackup{
+		Cluster: b.Cluster, Index: b.Index, Term: b.Term, Digest: b.Digest, Records: b.Records, Write: b.Write,
+		KeyInventory: b.View().KeyInventory,
+	}, nil
+}
+
+func (a archive) Read(r io.Reader) (fleet.BackedState, error) {
+	b, err := state.ReadBackup(r, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &loadedBackup{b.View(), b, a.state}, nil
+}
+
+type loadedBackup struct {
+	view   *state.View
+	backup *state.Backup
+	onto   *State
+}
+
+func (b *loadedBackup) Cluster() *directory.Cluster        { return b.view.Cluster() }
+func (b *loadedBackup) MasterKeys() []*directory.MasterKey { return b.view.MasterKeys() }
+func (b *loadedBackup) KeyInventory() keys.Inventory       { return b.view.KeyInventory() }
+func (b *loadedBackup) Losses() ([]string, int)            { return b.backup.Losses(b.onto.view.Load()) }
+
+func (b *loadedBackup) MasterNeeds(at int64) map[uint32]map[keys.Need]int {
+	return b.view.MasterNeeds(at)
+}
+
+func (b *loadedBackup) Dependents(m *directory.MasterKey) (tenant string, names []string) {
+	return m.Tenant, b.view.KeysUnder(m.Generation)
+}
+
+func (b *loadedBackup) Report() fleet.StateReport {
+	r := b.backup.Report()
+	report := fleet.StateReport{
+		Cluster: r.Cluster, Index: r.Index, Term: r.Term, Digest: r.Digest, Records: r.Records,
+		Problems: r.Problems, Found: r.Found,
+	}
+	report.Kept, report.KeptFound = b.backup.Keeps(b.onto.view.Load())
+	for _, table := range r.Tables {
+		report.Tables = append(report.Tables, fleet.TableCount(table))
+	}
+	return report
+}
+
+func (b *loadedBackup) Restore(_ context.Context, at int64) error {
+	merged, err := b.backup.MergeInto(b.onto.view.Load(), at, nil)
+	if err != nil {
+		return err
+	}
+	db := state.New()
+	txn := db.Txn(true)
+	err = merged.EncodeItems(func(item []byte) error {
+		_, err := state.DecodeItems(txn, item)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	txn.Commit()
+	b.onto.Rollback(Snapshot{db, b.onto.Applied() + 1})
+	return nil
+}
