@@ -17,11 +17,12 @@ import (
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
 )
 
-const loginBody = `{"tenant":"t","username":"alice","password":"pässword"}`
+const loginBody = `{"tenant":"default","username":"alice","password":"` + userPassword + `"}`
 
 // browser makes a request as one that has a session: with its cookie, and without a token.
 func browser(token string) func(*http.Request) {
@@ -47,10 +48,12 @@ func sessionOf(t *testing.T, a answer) *http.Cookie {
 
 // TestLoginMakesANewSession, whatever the request brings: a token that somebody planted in the browser stays what it was.
 func TestLoginMakesANewSession(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	planted, _ := auth.NewSessionToken()
 	seen := map[string]bool{planted: true}
 	for range 3 {
+		f.Clock.Advance(time.Minute) // logins are throttled
 		a := f.do(t, "POST", "/api/v1/auth/login", loginBody, browser(planted))
 		var s wire.SessionResponse
 		if err := json.Unmarshal(a.body, &s); err != nil || a.StatusCode != 200 {
@@ -58,20 +61,19 @@ func TestLoginMakesANewSession(t *testing.T) {
 		}
 		c := sessionOf(t, a)
 		hash, ok := auth.HashSession(s.Token)
-		if seen[s.Token] || !ok || hash != f.engine.issued[len(f.engine.issued)-1] || c.Value != s.Token {
+		if seen[s.Token] || !ok || f.State.View().Session(hash) == nil || c.Value != s.Token {
 			t.Errorf("the token is not new, or not the cookie's")
 		}
 		seen[s.Token] = true
 		if !c.HttpOnly || !c.Secure || c.SameSite != http.SameSiteLaxMode || c.Path != "/" || c.Domain != "" {
 			t.Errorf("the cookie is %s", strings.Replace(c.String(), s.Token, "TOKEN", 1))
 		}
-		if s.User.ID != "user_1" || s.ExpiresAt != newYearText("07") {
+		if s.User.ID != alice || s.ExpiresAt != f.Clock.Now().Add(usecase.SessionLifetime).UTC().Format(time.RFC3339) {
 			t.Errorf("answered %+v of %s", s.User, s.ExpiresAt)
 		}
-		got := f.engine.got.(people.LoginRequest)
-		if got.Tenant != "t" || got.Name != "alice" || string(got.Password) != "pässword" {
-			t.Errorf("the engine was asked for %s in %s", got.Name, got.Tenant)
-		}
+	}
+	if a := f.do(t, "POST", "/api/v1/auth/login", strings.Replace(loginBody, "default", "other", 1)); a.StatusCode != 401 {
+		t.Errorf("in another tenant: %s", a.Status)
 	}
 	if strings.Contains(f.log.String(), "pässword") {
 		t.Error("the password is in the log")
@@ -80,12 +82,9 @@ func TestLoginMakesANewSession(t *testing.T) {
 
 // TestCookie: it is a credential where there is no Authorization header, for this site's pages.
 func TestCookie(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	token, hash := auth.NewSessionToken()
-	f.engine.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: "user-1", Expires: farFuture}
-	with := func(name, value string) func(*http.Request) {
-		return func(r *http.Request) { r.Header.Set(name, value) }
-	}
+	token, initial := sessionToken(alice), f.State.Snapshot()
 	both := func(list ...func(*http.Request)) func(*http.Request) {
 		return func(r *http.Request) {
 			for _, edit := range list {
@@ -95,37 +94,38 @@ func TestCookie(t *testing.T) {
 	}
 	b := browser(token)
 	other, _ := auth.NewSessionToken()
-	const read, write = "/api/v1/session", "/api/v1/users/user_1/disable"
+	const read, write = "/api/v1/session", carolPath + "/disable"
 	for name, tt := range map[string]struct {
 		method, path string
 		edit         func(*http.Request)
 		status       int
 	}{
 		"read":                            {"GET", read, b, 200},
-		"read for another site's page":    {"GET", read, both(b, with("Sec-Fetch-Site", "cross-site")), 200},
+		"read for another site's page":    {"GET", read, both(b, withHeader("Sec-Fetch-Site", "cross-site")), 200},
 		"write":                           {"POST", write, b, 200},
-		"write for this site's page":      {"POST", write, both(b, with("Sec-Fetch-Site", "same-origin"), with("Origin", f.url)), 200},
-		"write for another site's page":   {"POST", write, both(b, with("Sec-Fetch-Site", "cross-site"), with("Origin", "https://evil.example.org")), 403},
-		"write for a page of a neighbour": {"POST", write, both(b, with("Sec-Fetch-Site", "same-site")), 403},
-		"write with another origin":       {"POST", write, both(b, with("Origin", "https://evil.example.org")), 403},
-		"write with the origin null":      {"POST", write, both(b, with("Origin", "null")), 403},
-		"delete for another site's page":  {"DELETE", "/api/v1/users/user_1", both(b, with("Sec-Fetch-Site", "cross-site")), 403},
-		"put for another site's page":     {"PUT", "/api/v1/account/password", both(b, with("Sec-Fetch-Site", "cross-site")), 403},
-		"with a token, from anywhere":     {"POST", write, both(with("Authorization", "Bearer "+token), with("Origin", "https://evil.example.org")), 200},
+		"write for this site's page":      {"POST", write, both(b, withHeader("Sec-Fetch-Site", "same-origin"), withHeader("Origin", f.url)), 200},
+		"write for another site's page":   {"POST", write, both(b, withHeader("Sec-Fetch-Site", "cross-site"), withHeader("Origin", "https://evil.example.org")), 403},
+		"write for a page of a neighbour": {"POST", write, both(b, withHeader("Sec-Fetch-Site", "same-site")), 403},
+		"write with another origin":       {"POST", write, both(b, withHeader("Origin", "https://evil.example.org")), 403},
+		"write with the origin null":      {"POST", write, both(b, withHeader("Origin", "null")), 403},
+		"delete for another site's page":  {"DELETE", carolPath, both(b, withHeader("Sec-Fetch-Site", "cross-site")), 403},
+		"put for another site's page":     {"PUT", "/api/v1/account/password", both(b, withHeader("Sec-Fetch-Site", "cross-site")), 403},
+		"with a token, from anywhere":     {"POST", write, both(withHeader("Authorization", "Bearer "+token), withHeader("Origin", "https://evil.example.org")), 200},
 		"unknown session":                 {"GET", read, browser(other), 401},
 		"two cookies":                     {"GET", read, browser(token + "; __Host-session=" + other), 401},
 		"an access token as a cookie":     {"GET", read, browser(f.token), 401},
 		"another cookie":                  {"GET", read, func(r *http.Request) { r.Header.Del("Authorization"); r.Header.Set("Cookie", "session="+token) }, 401},
-		"a bad header beside the cookie":  {"GET", read, both(b, with("Authorization", "Bearer x")), 401},
+		"a bad header beside the cookie":  {"GET", read, both(b, withHeader("Authorization", "Bearer x")), 401},
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := f.engine.reached()
+			defer f.State.Rollback(initial)
+			before := f.performed()
 			a := f.do(t, tt.method, tt.path, "", tt.edit)
-			if a.StatusCode != tt.status || (f.engine.reached() != before) != (tt.status == 200) {
+			if a.StatusCode != tt.status || (f.performed() != before) != (tt.status == 200) {
 				t.Fatalf("%s: %s", a.Status, a.body)
 			}
 			if tt.status == 403 {
-				if r := f.engine.lastRefusal(t); r.code != "forbidden" || r.subject != "user-1" {
+				if r := f.Audit.Last(t); r.Code != "forbidden" || r.Subject != alice {
 					t.Errorf("recorded %+v", r)
 				}
 			}
@@ -139,6 +139,7 @@ func TestCookie(t *testing.T) {
 
 // TestLoginOfAnotherSite: a page of another site must not sign its visitor in as somebody else.
 func TestLoginOfAnotherSite(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	code, _ := auth.NewInviteCode()
 	for path, body := range map[string]string{
@@ -156,76 +157,86 @@ func TestLoginOfAnotherSite(t *testing.T) {
 
 // TestRetryAfter rounds up, and a refusal that is only counted has no record.
 func TestRetryAfter(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for wait, want := range map[time.Duration]string{
-		0: "1", time.Millisecond: "1", time.Second: "1", time.Second + 1: "2", 90 * time.Second: "90", 5*time.Minute - 1: "300",
+		0: "1", time.Millisecond: "1", time.Second: "1", time.Second + 1: "2", 1500 * time.Millisecond: "2",
+		90 * time.Second: "90", 5*time.Minute - 1: "300",
 	} {
-		f.engine.failure = &fault.Error{Kind: fault.RateLimited, Op: "test", Detail: "d", RetryAfter: wait}
+		f.Clock.Advance(time.Minute) // logins are throttled
+		f.State.FailWrites(&fault.Error{Kind: fault.RateLimited, Op: "test", Detail: "d", RetryAfter: wait})
 		a := f.do(t, "POST", "/api/v1/auth/login", loginBody, anonymously)
 		if a.StatusCode != 429 || a.Header.Get("Retry-After") != want || a.problem(t).Code != "rate-limited" {
 			t.Errorf("%v: %s, Retry-After %q", wait, a.Status, a.Header.Get("Retry-After"))
 		}
 	}
-	f.engine.failure = fault.New(fault.RateLimited, "test", "d")
-	f.engine.before = func(c *usecase.Call) { c.Receipt.Sequence, c.Counted = 0, true }
-	refused := len(f.engine.refusals)
+	f.State.FailWrites(nil)
+	f.exhaustLogins("alice")
+	before := len(f.Audit.Records())
 	a := f.do(t, "POST", "/api/v1/auth/login", loginBody, anonymously)
-	if a.StatusCode != 429 || a.Header.Get("Audit-Receipt") != "" || len(f.engine.refusals) != refused {
-		t.Errorf("%s, receipt %q, %d refusals recorded", a.Status, a.Header.Get("Audit-Receipt"), len(f.engine.refusals)-refused)
+	if n := len(f.Audit.Records()) - before; a.StatusCode != 429 || a.Header.Get("Audit-Receipt") != "" || n != 0 {
+		t.Errorf("%s, receipt %q, %d refusals recorded", a.Status, a.Header.Get("Audit-Receipt"), n)
 	}
+}
+
+// exhaustLogins fails to log in until the rate limit applies. It returns the number of attempts.
+func (f *fixture) exhaustLogins(user string) uint64 {
+	f.tb.Helper()
+	for attempts := range uint64(100) {
+		if f.run(login(user, "wrong")).StatusCode == http.StatusTooManyRequests {
+			return attempts + 1
+		}
+	}
+	f.tb.Fatal("logins are not limited")
+	return 0
 }
 
 // TestDeviceProblems gives each stage of a sign-in its code.
 func TestDeviceProblems(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	code, hash := auth.NewDeviceCode()
-	ask := func(code string) answer {
-		return f.do(t, "POST", "/api/v1/auth/device/token", `{"device_code":"`+code+`"}`, anonymously)
-	}
-	for want, tt := range map[string]struct {
-		err    error
-		status int
-		retry  string
-	}{
-		"authorization-pending": {people.ErrDevicePending, 400, ""},
-		"slow-down":             {people.ErrDeviceSlowDown, 429, "5"},
-		"expired":               {people.ErrDeviceExpired, 400, ""},
-		"access-denied":         {people.ErrDeviceDenied, 403, ""},
-	} {
-		f.engine.failure = tt.err
-		a := ask(code)
-		if p := a.problem(t); a.StatusCode != tt.status || p.Code != want || a.Header.Get("Retry-After") != tt.retry {
-			t.Errorf("%s: %s: %s", want, a.Status, a.body)
+	poll := func(code string, status int, retry string) {
+		t.Helper()
+		a := f.run(redeemDevice, anonymously)
+		if a.StatusCode != status || a.problem(t).Code != code || a.Header.Get("Retry-After") != retry {
+			t.Errorf("%s: %s: %s", code, a.Status, a.body)
 		}
 	}
-	f.engine.failure = nil
-	if a := ask("cs_device_x"); a.problem(t).Code != "expired" {
-		t.Errorf("no code at all: %s", a.body)
-	}
-	a := ask(code)
-	if a.StatusCode != 200 || f.engine.got != hash || len(a.Cookies()) != 0 {
-		t.Errorf("%s: asked for %v", a.Status, f.engine.got)
-	}
-	a = f.do(t, "POST", "/api/v1/auth/device", `{"client":"c"}`, anonymously)
-	var d wire.DeviceResponse
-	if err := json.Unmarshal(a.body, &d); err != nil {
-		t.Fatal(err)
-	}
-	if _, ok := auth.HashDevice(d.DeviceCode); !ok || d.UserCode != "BCDF-GHJK" || d.Interval != 5 || d.ExpiresIn != 600 ||
-		d.VerificationURI != f.url+"/device" || f.engine.got != "c" {
+	d := decodeResponse[wire.DeviceResponse](t, f.run(createDevice, anonymously), http.StatusOK)
+	hash, _ := auth.HashDevice(d.DeviceCode)
+	stored := f.State.View().Device(hash)
+	if stored == nil || stored.UserCode != d.UserCode || d.Interval != 5 || d.ExpiresIn != 600 || d.VerificationURI != f.url+"/device" {
 		t.Errorf("answered %s until %d at %s", d.UserCode, d.ExpiresIn, d.VerificationURI)
+	}
+	poll("authorization-pending", 400, "")
+	poll("authorization-pending", 400, "")
+	poll("slow-down", 429, "5")
+	f.Clock.Advance(people.DeviceLifetime)
+	poll("expired", 400, "")
+	f.vars[".device_code"] = "cs_device_x"
+	poll("expired", 400, "")
+
+	f.mustRun(createDevice, denyDevice)
+	poll("access-denied", 403, "")
+
+	f.Clock.Advance(time.Minute) // decisions are throttled
+	f.mustRun(createDevice, approveDevice)
+	if a := f.run(redeemDevice, anonymously); a.StatusCode != 200 || len(a.Cookies()) != 0 {
+		t.Errorf("%s with cookies %v", a.Status, a.Cookies())
 	}
 }
 
 // TestCodesAreShownOnce looks at what else holds the code of an invitation: nothing.
 func TestCodesAreShownOnce(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	a := f.do(t, "POST", "/api/v1/invitations", `{"email":"bob@example.org","roles":["viewer"]}`)
 	var i wire.InvitationResponse
 	if err := json.Unmarshal(a.body, &i); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := auth.HashInvite(i.Code); !ok || i.ID != "invitation_1" || a.Header.Get("Location") != "/api/v1/invitations/invitation_1" {
+	hash, _ := auth.HashInvite(i.Code)
+	if f.State.View().Invitation(hash) == nil || a.Header.Get("Location") != "/api/v1/invitations/"+i.ID {
 		t.Errorf("%s: %d bytes of code", a.Status, len(i.Code))
 	}
 	if list := f.do(t, "GET", "/api/v1/invitations", ""); strings.Contains(string(list.body), "cs_invite_") {
@@ -292,6 +303,7 @@ func comeBack(t *testing.T, f *fixture, g *http.Client, query string) (path, coo
 
 // TestSignInAtAProvider walks the whole way, and then the ways that are none.
 func TestSignInAtAProvider(t *testing.T) {
+	t.Parallel()
 	f, _, g := hub(t)
 	finish := func(path, cookie string) answer {
 		return f.do(t, "GET", path, "", anonymously, func(r *http.Request) {
@@ -300,19 +312,21 @@ func TestSignInAtAProvider(t *testing.T) {
 			}
 		})
 	}
-	code, hash := auth.NewInviteCode()
+	f.mustRun(`POST /api/v1/invitations {"email":"a@example.org","roles":["developer"]}`)
+	code := f.vars[".code"]
 	path, cookie := comeBack(t, f, g, "?redirect="+url.QueryEscape("/keys?a=b")+"&invitation="+code)
 	a := finish(path, cookie)
 	if a.StatusCode != http.StatusSeeOther || a.Header.Get("Location") != "/keys?a=b" {
 		t.Fatalf("%s to %q: %s", a.Status, a.Header.Get("Location"), a.body)
 	}
-	who := f.engine.got.(people.Identity)
-	if who.Subject != "7" || who.Email != "a@example.org" || who.Provider != "hub" || who.Tenant != "default" || len(who.Roles) != 1 ||
-		!who.Rules.ApplianceRoles || who.Invitation == nil || *who.Invitation != hash {
-		t.Errorf("the engine was told %+v", who)
+	hash, _ := auth.HashSession(sessionOf(t, a).Value)
+	session := f.State.View().Session(hash)
+	if session == nil || session.Provider != "hub" {
+		t.Fatalf("the cookie is of the session %+v", session)
 	}
-	if got, ok := auth.HashSession(sessionOf(t, a).Value); !ok || got != f.engine.issued[0] {
-		t.Error("the cookie is not the session")
+	// The role is that of the invitation.
+	if u := f.tenant().User(session.User); u.Subject != "7" || u.Email != "a@example.org" || !u.Has(directory.Developer) {
+		t.Errorf("the user is %+v", u)
 	}
 	gone := false
 	for _, c := range a.Cookies() {
@@ -323,12 +337,12 @@ func TestSignInAtAProvider(t *testing.T) {
 	}
 	refused := func(what, path, cookie, cause string) {
 		t.Helper()
-		reached := f.engine.reached()
+		reached := f.performed()
 		a := finish(path, cookie)
-		if a.StatusCode != http.StatusUnauthorized || f.engine.reached() != reached || strings.Contains(a.Header.Get("Set-Cookie"), "__Host-session") {
+		if a.StatusCode != http.StatusUnauthorized || f.performed() != reached || strings.Contains(a.Header.Get("Set-Cookie"), "__Host-session") {
 			t.Errorf("%s: %s: %s", what, a.Status, a.body)
 		}
-		if r := f.engine.lastRefusal(t); r.action != rights.FinishSignIn || r.cause != cause {
+		if r := f.Audit.Last(t); r.Action != string(rights.FinishSignIn) || r.Cause != cause {
 			t.Errorf("%s: recorded %+v", what, r)
 		}
 	}
@@ -355,6 +369,7 @@ func TestSignInAtAProvider(t *testing.T) {
 
 // TestWithoutProviders: a node without any says so.
 func TestWithoutProviders(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.SignIn, c.Passkeys = nil, nil })
 	if a := f.do(t, "GET", "/api/v1/auth/providers", "", anonymously); string(a.body) != `{"providers":[]}` {
 		t.Errorf("%s", a.body)

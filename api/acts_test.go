@@ -1,8 +1,6 @@
 package api_test
 
 import (
-	"context"
-	"encoding/json"
 	"net/http"
 	"slices"
 	"testing"
@@ -12,59 +10,31 @@ import (
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/danger"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fault"
-	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/record/directory"
 )
-
-func anActPlan(target string) *danger.Plan {
-	return &danger.Plan{
-		Act: "context.delete", Target: target, Name: target, Level: rights.ConfirmName, Effects: []danger.Effect{{Text: "It is gone.", Fact: "gone"}}, Approvers: 2,
-	}
-}
-
-func (s *standIn) PlanAct(_ context.Context, c *usecase.Call, act, target string) (*danger.Plan, error) {
-	return with(s, c, []any{act, target}, anActPlan(target))
-}
-
-// CheckPlan knows only one plan.
-func (s *standIn) CheckPlan(_ context.Context, _ *usecase.Call, _ rights.Action, seen string) error {
-	if now := anActPlan("invoices"); seen != now.Digest() {
-		return &danger.Changed{Plan: now}
-	}
-	return nil
-}
-
-func actCases(*fixture) (cases map[string]useCase, fail map[string]map[int]fault.Kind) {
-	plan := wire.ActPlan{
-		Act: "context.delete", Target: "invoices", Name: "invoices", Level: 2, Effects: []string{"It is gone."}, Approvers: 2, Plan: anActPlan("invoices").Digest(),
-	}
-	return map[string]useCase{
-		"planAct": {
-			"POST", "/api/v1/plan", wire.ActRequest{Act: "context.delete", Target: "invoices"}, []any{"context.delete", "invoices"}, 200, "", plan,
-		},
-	}, map[string]map[int]fault.Kind{"planAct": finding}
-}
 
 // TestActsAsSeen: a change whose caller has seen another plan is refused with the new one, before anything is done.
 func TestActsAsSeen(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	const path = "/api/v1/contexts/invoices/rotate"
-	send := func(plan string) answer {
-		return f.do(t, http.MethodPost, path, "", func(r *http.Request) { r.Header.Set(wire.PlanHeader, plan) })
+	plan := func(target string) string {
+		a := f.run(`POST /api/v1/plan {"act":"context.disable","target":"` + target + `"}`)
+		return decodeResponse[wire.ActPlan](t, a, http.StatusOK).Plan
 	}
-	if a := send(anActPlan("invoices").Digest()); a.StatusCode != http.StatusOK {
-		t.Errorf("as seen: %s %s", a.Status, a.body)
-	}
-	if a := send(anActPlan("other").Digest()); a.StatusCode != http.StatusBadRequest {
+	disable := func(plan string) answer { return f.run("POST "+piiPath+"/disable", withHeader(wire.PlanHeader, plan)) }
+	if a := disable(plan("strict")); a.StatusCode != http.StatusBadRequest {
 		t.Errorf("the plan of another context: %s %s", a.Status, a.body)
 	}
-	before := anActPlan("invoices")
-	before.Approvers = 1
-	a := send(before.Digest())
-	var p wire.Problem
-	if err := json.Unmarshal(a.body, &p); err != nil || a.StatusCode != http.StatusConflict || p.ActPlan == nil || p.ActPlan.Plan != anActPlan("invoices").Digest() {
-		t.Errorf("after a change: %s %s", a.Status, a.body)
+	outdated := plan("user-pii")
+	f.mustRun(`POST /api/v1/applications {"name":"blog","grants":[{"context":"user-pii","encrypt":true}]}`)
+	if p := disable(outdated).problem(t); p.Status != http.StatusConflict || p.ActPlan == nil || p.ActPlan.Plan != plan("user-pii") {
+		t.Errorf("after a change: %+v", p)
+	}
+	if f.tenant().Context("user-pii").Status != directory.Enabled {
+		t.Error("a rejected request disabled the context")
+	}
+	if a := disable(plan("user-pii")); a.StatusCode != http.StatusOK {
+		t.Errorf("as seen: %s %s", a.Status, a.body)
 	}
 	if a := f.do(t, http.MethodGet, "/api/v1/contexts", "", func(r *http.Request) { r.Header.Set(wire.PlanHeader, "x") }); a.StatusCode != http.StatusOK {
 		t.Errorf("reading: %s %s", a.Status, a.body)
@@ -73,6 +43,7 @@ func TestActsAsSeen(t *testing.T) {
 
 // TestActsOfTheDocument: the document names the acts that have a plan.
 func TestActsOfTheDocument(t *testing.T) {
+	t.Parallel()
 	document, err := apitest.Load()
 	if err != nil {
 		t.Fatal(err)

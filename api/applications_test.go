@@ -6,9 +6,9 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -17,118 +17,98 @@ import (
 	"math/big"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"cryptoserve/api"
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
-	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/enginetest"
 )
 
 const (
-	applicationPath = "/api/v1/applications/" + appID
+	applicationPath = "/api/v1/applications/<app>"
 	registerPath    = "/api/v1/applications/sdk/register"
 )
 
-// certificateOf returns a client certificate in PEM and the SHA-256 of its key.
-var certificateOf = sync.OnceValues(func() (string, []byte) {
-	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		panic(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, ec.Public(), ec)
-	if err != nil {
-		panic(err)
-	}
-	spki, err := x509.MarshalPKIXPublicKey(ec.Public())
-	if err != nil {
-		panic(err)
-	}
-	hash := sha256.Sum256(spki)
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), hash[:]
-})
+const (
+	grants = `"grants":[{"context":"user-pii","encrypt":true,"decrypt":true,"compromised":true,` +
+		`"budget":{"records":1,"bytes":1099511627776,"seconds":3}},{"context":"strict","encrypt":true}]`
+	ownKeys = `"public_key":"<public>","client_certificate":<certificate>,"proof":<proof>`
+)
 
-// applicationCases are the use cases of applications.go and apptokens.go, and what they can fail with.
-func applicationCases(f *fixture) (cases map[string]useCase, fail map[string]map[int]fault.Kind) {
-	grants := []wire.Grant{
-		{Context: "user-pii", Encrypt: true, Decrypt: true, Compromised: true, Budget: &wire.GrantBudget{Records: 1, Bytes: 1 << 40, Seconds: 3}},
-		{Context: "general", Encrypt: true},
-	}
-	records := ownApplication().Grants
-	hash := sha256.Sum256([]byte("key"))
-	app := wire.Application{
-		ID: appID, Name: "shop", Team: "t", Environment: "e", Description: "d", Status: "active", Grants: grants, KeyID: "appkey_1",
-		PublicKey: []byte("public"), CertificateKey: hex.EncodeToString(hash[:]), CreatedBy: "user_1", CreatedAt: newYearText("00"),
-		TokensRevokedAt: newYearText("00"),
-	}
-	disabled := app
-	disabled.Status = "disabled"
-	raw := base64.StdEncoding.EncodeToString(f.engine.app.PublicKey)
-	clientCertificate, certificateKey := certificateOf()
-	key := wire.ApplicationKey{PublicKey: raw, ClientCertificate: clientCertificate}
-	own := people.ApplicationKey{PublicKey: f.engine.app.PublicKey, Certificate: certificateKey}
-	previous := grants[1:]
-	cases = map[string]useCase{
-		"listApplications": {"GET", "/api/v1/applications", nil, nil, 200, "", wire.ApplicationsResponse{Applications: []wire.Application{app}}},
-		"readApplication":  {"GET", applicationPath, nil, appID, 200, "", app},
-		"createApplication": {
-			"POST", "/api/v1/applications", wire.CreateApplicationRequest{
-				Name: "shop", Team: "t", Environment: "e", Description: "d", Grants: grants, ApplicationKey: key,
-			},
-			people.ApplicationSpec{Name: "shop", Team: "t", Environment: "e", Description: "d", Grants: records, Key: own},
-			201, applicationPath, wire.IssuedApplication{Application: app},
-		},
-		"changeApplication": {
-			"PUT", applicationPath, wire.ChangeApplicationRequest{Team: "t", Description: "d", Grants: grants, PreviousGrants: &previous},
-			[]any{appID, people.ApplicationChange{Team: "t", Description: "d", Grants: records, Before: records[1:]}}, 200, "", app,
-		},
-		"disableApplication": {"POST", applicationPath + "/disable", struct{}{}, []any{appID, directory.Disabled}, 200, "", disabled},
-		"enableApplication":  {"POST", applicationPath + "/enable", struct{}{}, []any{appID, directory.Enabled}, 200, "", app},
-		"deleteApplication":  {"DELETE", applicationPath, struct{}{}, appID, 200, "", struct{}{}},
-		"applicationTokens": {"GET", applicationPath + "/tokens", nil, appID, 200, "", wire.TokensResponse{
-			Algorithm: "EdDSA", KeyID: "appkey_1", AccessSeconds: 3600, RefreshSeconds: 30 * 24 * 3600, TokensRevokedAt: newYearText("00"),
-			RefreshFamilies: []wire.TokensFamily{{CreatedAt: newYearText("00"), ExpiresAt: newYearText("00"), Refreshed: 7}},
-		}},
-		"rotateTokens": {
-			"POST", applicationPath + "/tokens/rotate", key, []any{appID, own}, 200, "", wire.IssuedApplication{Application: app},
-		},
-		"revokeTokens": {"POST", applicationPath + "/tokens/revoke", struct{}{}, appID, 200, "", struct{}{}},
-		"verifyToken": {
-			"POST", "/api/v1/auth/verify", wire.TokenVerifyRequest{AccessToken: "a.b.c"}, nil, 200, "", wire.TokenVerifyResponse{},
-		},
-		"revokeToken": {
-			"POST", "/api/v1/auth/revoke", wire.TokenRevokeRequest{Token: "a.b.c"}, people.Revocation{}, 200, "", struct{}{},
-		},
-	}
-	fail = map[string]map[int]fault.Kind{
-		"listApplications": reading, "readApplication": finding, "applicationTokens": finding, "createApplication": changingOne,
-		"verifyToken": reading, "revokeToken": {500: fault.Internal, 503: fault.LedgerUnavailable},
-		"registerApplication": {
-			403: fault.Forbidden, 404: fault.NotFound, 409: fault.Conflict, 429: fault.RateLimited, 500: fault.Internal, 503: fault.NotLeader,
-		},
-	}
-	for _, id := range []string{"changeApplication", "disableApplication", "enableApplication", "deleteApplication", "rotateTokens", "revokeTokens"} {
-		fail[id] = changingOne
-	}
-	return cases, fail
+var applicationOperations = map[string]operation{
+	"listApplications": {request: "GET /api/v1/applications"},
+	"readApplication":  {request: "GET " + applicationPath},
+	"createApplication": {
+		prepare: func(f *fixture) { f.generateApplicationKey("blog") }, status: 201,
+		request: `POST /api/v1/applications {"name":"blog","team":"t","environment":"e","description":"d",` +
+			grants + "," + ownKeys + "}",
+	},
+	"registerApplication": {
+		request: "POST " + registerPath + ` {"app_name":"blog","team":"t","environment":"e","contexts":["user-pii"],"description":"d"}`,
+		then:    []string{"GET /api/v1/applications/<.app_id>"},
+	},
+	"changeApplication": {
+		request: "PUT " + applicationPath + ` {"team":"t","description":"d",` + grants + `,"previous_grants":[` +
+			`{"context":"user-pii","encrypt":true,"decrypt":true},{"context":"strict","encrypt":true,"decrypt":true}]}`,
+		then: []string{"PUT " + applicationPath + ` {"team":"t","description":"d","grants":[],"previous_grants":[]}`},
+	},
+	"disableApplication": {request: "POST " + applicationPath + "/disable {}"},
+	"enableApplication": {
+		setup: []string{"POST " + applicationPath + "/disable"}, request: "POST " + applicationPath + "/enable {}",
+	},
+	"deleteApplication": {request: "DELETE " + applicationPath + " {}", then: []string{"GET " + applicationPath}},
+	"applicationTokens": {prepare: (*fixture).storeTokens, setup: []string{refresh}, request: "GET " + applicationPath + "/tokens"},
+	"rotateTokens": {
+		prepare: func(f *fixture) { f.generateApplicationKey("shop") },
+		request: "POST " + applicationPath + "/tokens/rotate {" + ownKeys + "}",
+	},
+	"revokeTokens": {
+		request: "POST " + applicationPath + "/tokens/revoke {}", then: []string{"GET " + applicationPath + "/tokens", encryptHello},
+	},
+	"verifyToken": {prepare: (*fixture).storeTokens, request: `POST /api/v1/auth/verify {"access_token":"<access>"}`},
+	"revokeToken": {
+		prepare: (*fixture).storeTokens, request: `POST /api/v1/auth/revoke {"token":"<refresh>"}`, then: []string{refresh},
+	},
+	"refresh": {prepare: (*fixture).storeTokens, request: refresh},
+}
+
+const refresh = "POST " + refreshPath + ` {"refresh_token":"<refresh>"}`
+
+func (f *fixture) storeTokens() { f.vars["access"], f.vars["refresh"] = f.token, f.refreshToken() }
+
+// generateApplicationKey sets the variables of ownKeys for an application that keeps its own key. The key is always the
+// same, so that its hash is in the golden file.
+func (f *fixture) generateApplicationKey(name string) {
+	private := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
+	f.Check(err)
+	proof, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{
+		Subject: pkix.Name{Organization: []string{"default"}, CommonName: name},
+	}, private)
+	f.Check(err)
+	f.vars["public"] = base64.StdEncoding.EncodeToString(private.Public().(ed25519.PublicKey))
+	f.vars["certificate"] = toJSON(f.tb, encodePEM("CERTIFICATE", certificate))
+	f.vars["proof"] = toJSON(f.tb, encodePEM("CERTIFICATE REQUEST", proof))
+}
+
+func encodePEM(kind string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }
 
 // TestIssuedTokens: a new application whose key is kept here has tokens that work, as has one whose key was rotated.
 func TestIssuedTokens(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	f.engine.keepsKeys, f.engine.app.SealedKey = true, []byte("sealed")
-	for path, status := range map[string]int{"/api/v1/applications": 201, applicationPath + "/tokens/rotate": 200} {
+	rotate := f.expand(applicationPath) + "/tokens/rotate"
+	for path, status := range map[string]int{"/api/v1/applications": 201, rotate: 200} {
 		body := ""
 		if status == 201 {
-			body = `{"name":"shop"}`
+			body = `{"name":"blog"}`
 		}
 		a := f.do(t, "POST", path, body)
 		var got wire.IssuedApplication
@@ -138,8 +118,7 @@ func TestIssuedTokens(t *testing.T) {
 		if !got.Application.KeptHere || got.TokenType != "bearer" || got.ExpiresAt == "" || got.RefreshExpiresAt == "" {
 			t.Errorf("%s: %+v", path, got.Application)
 		}
-		f.token = got.AccessToken
-		if a := f.do(t, "GET", "/api/v1/contexts", ""); a.StatusCode != 200 {
+		if a := f.do(t, "GET", "/api/v1/contexts", "", withToken(got.AccessToken)); a.StatusCode != 200 {
 			t.Errorf("%s: the access token: %s", path, a.Status)
 		}
 		if a := f.do(t, "POST", refreshPath, `{"refresh_token":"`+got.RefreshToken+`"}`); a.StatusCode != 200 {
@@ -147,10 +126,8 @@ func TestIssuedTokens(t *testing.T) {
 		}
 	}
 	// A disabled one gets none.
-	off := *f.engine.app
-	off.Status, f.engine.keepsKeys = directory.Disabled, false
-	f.engine.rotated = &off
-	a := f.do(t, "POST", applicationPath+"/tokens/rotate", "")
+	f.mustRun("POST " + applicationPath + "/disable")
+	a := f.do(t, "POST", rotate, "")
 	if a.StatusCode != 200 || strings.Contains(string(a.body), "_token") {
 		t.Errorf("disabled: %s", a.Status)
 	}
@@ -158,46 +135,30 @@ func TestIssuedTokens(t *testing.T) {
 
 // TestRegister reads the whole answer: a new application, one that exists, and one that asks for more than it has.
 func TestRegister(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	for name, c := range map[string]struct {
-		body    string
-		missing []string
-		want    people.RegisterSpec
-		isNew   bool
-		message string
-	}{
-		"new": {`{"app_name":"shop"}`, nil, people.RegisterSpec{Name: "shop"}, true, "the application was registered"},
-		"known": {
-			`{"app_name":"shop","team":"t","environment":"e","contexts":["a","b"],"description":"d"}`, []string{},
-			people.RegisterSpec{Name: "shop", Team: "t", Environment: "e", Contexts: []string{"a", "b"}, Description: "d"}, false,
-			"the application exists: it has new tokens, and those that it had go on working",
-		},
-		"known, asks for more": {
-			`{"app_name":"shop"}`, []string{"a", "b"}, people.RegisterSpec{Name: "shop"}, false,
-			"the application exists: it has new tokens, and those that it had go on working; it may not use a, b: ask an administrator to grant that",
-		},
+	const exists = "the application exists: it has new tokens, and those that it had go on working"
+	for i, c := range []struct{ contexts, message string }{
+		{`["user-pii"]`, "the application was registered"},
+		{`["user-pii"]`, exists},
+		{`["a","b"]`, exists + "; it may not use a, b: ask an administrator to grant that"},
 	} {
-		f.engine.missing = c.missing
-		a := f.do(t, "POST", registerPath, c.body)
-		var got wire.RegisterResponse
-		if err := json.Unmarshal(a.body, &got); err != nil || a.StatusCode != 200 {
-			t.Fatalf("%s: %s: %s", name, a.Status, err)
-		}
-		if !reflect.DeepEqual(f.engine.got, c.want) {
-			t.Errorf("%s: the engine was asked for %+v", name, f.engine.got)
-		}
-		if got.AppID != appID || got.AppName != "shop" || got.IsNew != c.isNew || got.Message != c.message ||
-			!reflect.DeepEqual(got.Contexts, []string{"user-pii"}) {
-			t.Errorf("%s: new %v, %q, contexts %v", name, got.IsNew, got.Message, got.Contexts)
+		a := f.do(t, "POST", registerPath, `{"app_name":"blog","contexts":`+c.contexts+`}`)
+		got := decodeResponse[wire.RegisterResponse](t, a, http.StatusOK)
+		stored := f.tenant().ApplicationOf(alice, "blog", "development")
+		if stored == nil || got.AppID != stored.ID || got.AppName != "blog" || got.IsNew != (i == 0) ||
+			got.Message != c.message || !slices.Equal(got.Contexts, []string{"user-pii"}) {
+			t.Errorf("request %d: new %v, %q, contexts %v", i, got.IsNew, got.Message, got.Contexts)
 		}
 		if a := f.do(t, "POST", refreshPath, `{"refresh_token":"`+got.RefreshToken+`"}`); a.StatusCode != 200 {
-			t.Errorf("%s: the refresh token: %s", name, a.Status)
+			t.Errorf("request %d: the refresh token: %s", i, a.Status)
 		}
 	}
 }
 
 // TestRegisterHasNoOtherMethod: the row that the router has no place for behaves like any other.
 func TestRegisterHasNoOtherMethod(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, method := range []string{"GET", "PUT", "DELETE", "OPTIONS"} {
 		a := f.do(t, method, registerPath, "")
@@ -213,6 +174,7 @@ func TestRegisterHasNoOtherMethod(t *testing.T) {
 }
 
 func TestVerifyToken(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	verify := func(token string) string {
 		t.Helper()
@@ -226,16 +188,10 @@ func TestVerifyToken(t *testing.T) {
 	if err := json.Unmarshal([]byte(verify(f.token)), &got); err != nil {
 		t.Fatal(err)
 	}
-	if !got.Valid || got.AppID != appID || got.AppName != "shop" || !reflect.DeepEqual(got.Contexts, []string{"user-pii"}) || got.ExpiresAt == "" {
+	if !got.Valid || got.AppID != f.app.ID || got.AppName != "shop" || !reflect.DeepEqual(got.Contexts, []string{"strict", "user-pii"}) || got.ExpiresAt == "" {
 		t.Errorf("%+v", got)
 	}
-	if f.engine.got != appID {
-		t.Errorf("the engine was asked about %v", f.engine.got)
-	}
-	refresh, _, err := f.issuer.StartRefresh(t.Context(), &usecase.Call{}, f.engine.app)
-	if err != nil {
-		t.Fatal(err)
-	}
+	refresh := f.refreshToken()
 	end := len(f.token) - 2 // the last character but one: of the last some bits do not count
 	other := map[bool]string{true: "B", false: "A"}[f.token[end] == 'A']
 	for name, token := range map[string]string{
@@ -249,43 +205,37 @@ func TestVerifyToken(t *testing.T) {
 
 // TestRevokeToken ends a family, an access token and a session, and answers about everything else as if it had.
 func TestRevokeToken(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	refresh, _, err := f.issuer.StartRefresh(t.Context(), &usecase.Call{}, f.engine.app)
-	if err != nil {
-		t.Fatal(err)
-	}
-	session, hash := auth.NewSessionToken()
-	anonymous := func(r *http.Request) { r.Header.Del("Authorization") }
-	for name, c := range map[string]struct {
-		token string
-		check func(people.Revocation) bool
+	f.storeTokens()
+	for _, c := range []struct {
+		name, token, use string
+		status           int
 	}{
-		"refresh": {refresh, func(r people.Revocation) bool { return r.Tenant == "tenant-1" && strings.HasPrefix(r.Family, "fam_") }},
-		"session": {session, func(r people.Revocation) bool { return r.Session == hash && r.Family == "" }},
-		"unknown": {"hello", func(r people.Revocation) bool { return r == people.Revocation{} }},
-		"access": {f.token, func(r people.Revocation) bool {
-			return r.Access != nil && r.Access.Token == sha256.Sum256([]byte(f.token)) && r.Access.Application == f.engine.app.ID
-		}},
+		{"unknown", "hello", encryptHello, 200},
+		{"refresh", f.vars["refresh"], refresh, 401},
+		{"session", sessionToken(alice), "GET /api/v1/session", 401},
+		{"access", f.token, encryptHello, 401},
 	} {
-		a := f.do(t, "POST", "/api/v1/auth/revoke", `{"token":"`+c.token+`"}`, anonymous)
-		got, ok := f.engine.got.(people.Revocation)
-		if a.StatusCode != 200 || string(a.body) != "{}" || !ok || !c.check(got) {
-			t.Errorf("%s: %s: %s", name, a.Status, a.body)
+		a := f.do(t, "POST", "/api/v1/auth/revoke", `{"token":"`+c.token+`"}`, anonymously)
+		if a.StatusCode != 200 || string(a.body) != "{}" {
+			t.Errorf("%s: %s: %s", c.name, a.Status, a.body)
+		}
+		if a := f.run(c.use); a.StatusCode != c.status {
+			t.Errorf("%s, after the revocation: %s", c.name, a.Status)
 		}
 	}
 }
 
 func TestBadKeysOfApplications(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	pemOf := func(kind string, der []byte) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-	}
 	spki := func(public any) string {
 		der, err := x509.MarshalPKIXPublicKey(public)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return pemOf("PUBLIC KEY", der)
+		return encodePEM("PUBLIC KEY", der)
 	}
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -295,7 +245,7 @@ func TestBadKeysOfApplications(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	good := spki(ed25519.PublicKey(f.engine.app.PublicKey))
+	good := spki(ed25519.PublicKey(f.app.PublicKey))
 	expired := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(-time.Hour)}
 	valid := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
 	certify := func(template *x509.Certificate, public, private any) string {
@@ -303,7 +253,7 @@ func TestBadKeysOfApplications(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return pemOf("CERTIFICATE", der)
+		return encodePEM("CERTIFICATE", der)
 	}
 	certificate := certify(valid, ec.Public(), ec)
 	for name, c := range map[string]struct{ field, text, says string }{
@@ -319,18 +269,15 @@ func TestBadKeysOfApplications(t *testing.T) {
 		"certificate":            {"client_certificate", certificate, ""},
 		"key as certificate":     {"client_certificate", good, "not one PEM block"},
 		"chain":                  {"client_certificate", certificate + certificate, "not one PEM block"},
-		"no certificate":         {"client_certificate", pemOf("CERTIFICATE", []byte("x")), "is not a certificate"},
+		"no certificate":         {"client_certificate", encodePEM("CERTIFICATE", []byte("x")), "is not a certificate"},
 		"expired certificate":    {"client_certificate", certify(expired, ec.Public(), ec), "has expired"},
 		"certificate, weak key":  {"client_certificate", certify(valid, weak.Public(), weak), "2048"},
 		"certificate in base64":  {"client_certificate", base64.StdEncoding.EncodeToString([]byte("x")), "not one PEM block"},
 		"certificate, too long":  {"client_certificate", strings.Repeat("a", 16<<10+1), "is longer than"},
 		"key that is only blank": {"public_key", " ", "is neither"},
 	} {
-		body, err := json.Marshal(map[string]string{"name": "shop", c.field: c.text})
-		if err != nil {
-			t.Fatal(err)
-		}
-		a := f.do(t, "POST", "/api/v1/applications", string(body))
+		a := f.do(t, "POST", "/api/v1/applications", toJSON(t, map[string]string{"name": "blog", c.field: c.text}))
+		f.State.Rollback(f.snapshot)
 		switch {
 		case c.says == "" && a.StatusCode != 201:
 			t.Errorf("%s: %s: %s", name, a.Status, a.body)
@@ -342,29 +289,26 @@ func TestBadKeysOfApplications(t *testing.T) {
 
 // TestClientCertificates authenticates with a certificate where the node asks for one, and only without a token.
 func TestClientCertificates(t *testing.T) {
+	t.Parallel()
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: big.NewInt(1), NotBefore: time.UnixMilli(enginetest.Start), NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, ec.Public(), ec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	parsed, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	hash := sha256.Sum256(parsed.RawSubjectPublicKeyInfo)
 	for _, asks := range []bool{true, false} {
 		t.Run(fmt.Sprintf("asks %v", asks), func(t *testing.T) {
 			f := newFixture(t, func(c *api.Config) {
 				c.TLS = api.TLSConfig(false, asks, c.TLS.GetCertificate)
 			})
-			f.engine.app.Certificate = hash[:]
+			rotate := "POST " + applicationPath + "/tokens/rotate"
+			f.mustRun(rotate + ` {"client_certificate":` + toJSON(t, encodePEM("CERTIFICATE", der)) + "}")
 			client := f.newClient(t, true)
 			transport := &http.Transport{TLSClientConfig: &tls.Config{
 				RootCAs: f.roots, MinVersion: tls.VersionTLS13,
@@ -387,14 +331,13 @@ func TestClientCertificates(t *testing.T) {
 				return
 			}
 			get(200)
-			last := f.engine.calls[len(f.engine.calls)-1].Subject
-			if last.Kind != rights.KindApplication || last.ID != appID || !last.Certified || last.Credential != "kid-1" {
-				t.Errorf("the subject is %+v", last)
+			if r := f.Audit.Last(t); r.Kind != "application" || r.Subject != f.app.ID {
+				t.Errorf("recorded %+v", r)
 			}
 			get(401, func(r *http.Request) { r.Header.Set("Authorization", "Bearer hello") }) // a bad token is not made good
 			get(403, func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") })
 			get(403, func(r *http.Request) { r.Header.Set("Origin", "https://elsewhere.example") })
-			f.engine.app.Certificate = make([]byte, 32)
+			f.mustRun(rotate + ` {"public_key":"` + b64(string(f.app.PublicKey)) + `"}`)
 			get(401)
 		})
 	}

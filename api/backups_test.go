@@ -1,108 +1,109 @@
 package api_test
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/backup"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 )
 
-const backupsPath = "/api/v1/backups"
+const (
+	backupsPath  = "/api/v1/backups"
+	backupPath   = backupsPath + "/<.backup>"
+	createBackup = "POST " + backupsPath + ` {"target":"local"}`
+	setSchedule  = `PUT /api/v1/backup-schedule {"every_minutes":60,"target":"local","keep":3,"days":4,"weeks":5,"months":6,` +
+		`"rehearse_minutes":120,"revision":0}`
+)
 
-// backupCases are the use cases of backups.go that answer with JSON, and what they can fail with.
-func backupCases(*fixture) (cases map[string]useCase, fail map[string]map[int]fault.Kind) {
-	manifest := wire.BackupManifest{
-		ClusterID: "cluster_1", NodeID: "node_1", CreatedAt: newYearText("00"), Index: 7, Term: 2, Records: 9,
-		StateDigest: strings.Repeat("ab", 32), MasterKCV: "0102030405060708", ProgramVersion: "1.0.0", CommandVersion: 2,
-	}
-	run := wire.BackupRun{
-		ID: "run_1", Kind: "backup", State: "done", Backup: backupID, Target: "local", Node: "node_1", At: newYearText("00"), TookMS: 12,
-		Bytes: 100, Index: 7,
-	}
-	failed, running := run, run
-	failed.ID, failed.Kind, failed.State, failed.Reason = "run_2", "rehearsal", "failed", "it is damaged"
-	running.ID, running.Kind, running.State, running.Scheduled = "run_3", "restore", "running", true
-	schedule := wire.BackupSchedule{
-		EveryMinutes: 60, Target: "local", Keep: 3, Days: 4, Weeks: 5, Months: 6, RehearseMinutes: 120, Revision: 2,
-	}
-	report := wire.BackupReport{
-		Backup: backupID, Manifest: manifest, Records: 9, Tables: []wire.BackupTable{{Name: "tenants", Records: 2}}, ProblemsFound: 1,
-		Problems: []string{"a does not fit b"}, TookMS: 12, Kept: []string{"key version k"}, KeptFound: 1,
-		Changed: []string{"user u is dropped"}, ChangedFound: 2,
-	}
-	made := run
-	made.Warning = "no copy is known"
-	restored := report
-	report.Tokens = "2 tokens"
-	restored.Before, restored.Replaced, restored.TookMS = "backup_before", 5, 0
-	const one = backupsPath + "/" + backupID
-	cases = map[string]useCase{
-		"listBackups": {"GET", backupsPath, nil, nil, 200, "", wire.Backups{
-			Targets: []wire.BackupTarget{{Name: "local", Place: "directory /b", Problem: "it is not there"}},
-			Backups: []wire.Backup{
-				{
-					ID: backupID, Target: "local", Bytes: 100, StoredAt: newYearText("00"), Manifest: &manifest, RehearsedAt: newYearText("00"),
-					RehearsalFailed: "it is damaged",
-				},
-				{ID: "backup_2", Target: "local", Bytes: 1, StoredAt: newYearText("00"), Problem: "it is damaged"},
-			},
-			Runs: []wire.BackupRun{run, failed, running}, Schedule: &schedule,
-			Problem: "It failed. The reason: no place. Look.",
-		}},
-		"createBackup":   {"POST", backupsPath, wire.CreateBackupRequest{Target: "local"}, "to local", 201, one, made},
-		"rehearseBackup": {"POST", one + "/rehearse", wire.RehearseBackupRequest{Target: "local"}, []any{backupID, "local"}, 200, "", report},
-		"restoreBackup": {
-			"POST", one + "/restore", wire.RestoreBackupRequest{Target: "local", Force: true, NewCluster: true, Reason: "lost"},
-			[]any{backupID, fleet.RestoreSpec{Target: "local", Force: true, NewCluster: true, Reason: "lost"}}, 200, "", restored,
+// backupFields depend on the size of the seed and on the directory of the test.
+var backupFields = []string{"bytes", "index", "records", "place", "stored_at"}
+
+var backupOperations = map[string]operation{
+	"listBackups": {
+		prepare: func(f *fixture) {
+			f.mustRun(setSchedule, createBackup)
+			run := directory.BackupRun{Backup: f.vars[".backup"], Target: "local", Node: enginetest.NodeID}
+			failed, running := run, run
+			failed.ID, failed.At, failed.Rehearse, failed.Failed = "run_2", enginetest.Start+1000, true, "it is damaged"
+			running.ID, running.At, running.Restore = "run_3", enginetest.Start+2000, true
+			running.Pending, running.Scheduled = true, true
+			f.Apply(command.RecordBackup{Run: failed}, command.RecordBackup{Run: running})
+			f.Clock.Advance(time.Minute)
 		},
-		"readBackupSchedule": {"GET", "/api/v1/backup-schedule", nil, nil, 200, "", schedule},
-		"setBackupSchedule":  {"PUT", "/api/v1/backup-schedule", schedule, *fixedSchedule(), 200, "", schedule},
+		request: "GET " + backupsPath, random: backupFields,
+	},
+	"createBackup": {request: createBackup, status: 201, random: backupFields},
+	"readBackup":   {setup: []string{createBackup}, request: "GET " + backupPath, contains: []string{"<.backup>"}},
+	"rehearseBackup": {
+		setup:   []string{createBackup, "DELETE /api/v1/users/user_3"},
+		request: "POST " + backupPath + `/rehearse {"target":"local"}`, random: backupFields,
+	},
+	"restoreBackup": {
+		setup:   []string{createBackup, `POST /api/v1/contexts {"name":"new"}`},
+		request: "POST " + backupPath + `/restore {"target":"local","force":true,"reason":"lost"}`,
+		random:  backupFields, extraFields: `"new_cluster":true`,
+	},
+	"readBackupSchedule": {setup: []string{setSchedule}, request: "GET /api/v1/backup-schedule"},
+	"setBackupSchedule":  {request: setSchedule},
+}
+
+func TestRestoreOptions(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun(createBackup)
+	for body, want := range map[string]string{
+		`{"reason":"r","new_cluster":true}`: "leave new_cluster out", `{"reason":"r","target":"other"}`: "target",
+	} {
+		if a := f.run("POST " + backupPath + "/restore " + body); a.StatusCode < 400 || !strings.Contains(string(a.body), want) {
+			t.Errorf("%s: %s: %s", body, a.Status, a.body)
+		}
 	}
-	fail = map[string]map[int]fault.Kind{
-		"listBackups": reading, "createBackup": changing, "rehearseBackup": changingOne, "restoreBackup": changingOne,
-		"readBackupSchedule": reading, "setBackupSchedule": changing, "readBackup": finding,
-	}
-	return cases, fail
 }
 
 // TestDownloadBackup: the file comes as it is, with a trailer that says that it is whole, and without one when it broke off.
 func TestDownloadBackup(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	a := f.do(t, "GET", backupsPath+"/"+backupID, "")
-	if a.StatusCode != http.StatusOK || string(a.body) != "file" || a.Trailer.Get("X-Stream-Status") != "complete" ||
+	f.mustRun(createBackup)
+	stored, err := os.ReadFile(filepath.Join(f.BackupDir, backup.FileName(f.vars[".backup"])))
+	f.Check(err)
+	a := f.run("GET " + backupPath)
+	if a.StatusCode != http.StatusOK || !bytes.Equal(a.body, stored) || a.Trailer.Get("X-Stream-Status") != "complete" ||
 		a.Header.Get("Content-Type") != octetStream || a.Trailer.Get("Audit-Receipt") == "" {
-		t.Fatalf("%s: %s %v %v", a.Status, a.body, a.Header, a.Trailer)
+		t.Fatalf("%s: %d bytes, %v %v", a.Status, len(a.body), a.Header, a.Trailer)
 	}
-	if f.engine.got != backupID {
-		t.Errorf("the engine was asked for %v", f.engine.got)
-	}
-	f.engine.streamFailure = errors.New("the disk broke")
-	r, err := http.NewRequestWithContext(t.Context(), "GET", "https://"+f.address+backupsPath+"/"+backupID, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header.Set("Authorization", "Bearer "+f.token)
-	resp, err := f.client.Do(r)
+	f.Audit.OnAppend(func(r *audit.Record) error {
+		if r.Result == audit.Started {
+			return nil
+		}
+		return errors.New("disk full")
+	})
+	resp, err := f.rawClient(t, true).Do(f.request(t, "GET", f.expand(backupPath), ""))
 	if err != nil {
 		return // it broke off before anything came
 	}
 	defer resp.Body.Close()
-	buffer := make([]byte, 64)
-	for err == nil {
-		_, err = resp.Body.Read(buffer)
-	}
-	if resp.Trailer.Get("X-Stream-Status") == "complete" {
+	if _, err := io.Copy(io.Discard, resp.Body); err == nil || resp.Trailer.Get("X-Stream-Status") == "complete" {
 		t.Error("a download that broke off says that it is complete")
 	}
 }
 
 func TestCreateBackupWithoutBody(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	if a := f.do(t, "POST", backupsPath, ""); a.StatusCode != http.StatusCreated || f.engine.got != "to " {
-		t.Errorf("%s: %v", a.Status, f.engine.got)
+	if got := decodeResponse[wire.BackupRun](t, f.run("POST "+backupsPath), http.StatusCreated); got.Target != "local" {
+		t.Errorf("%+v", got)
 	}
 }

@@ -6,27 +6,19 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"cryptoserve/api"
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fault"
-	"cryptoserve/engine/usecase"
-)
-
-var (
-	farFuture = time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)
-	discard   = slog.New(slog.DiscardHandler)
 )
 
 // TestBadBodies sends bodies that a lenient reader would take. None may reach the engine, each must be recorded, and no
 // answer may quote a value.
 func TestBadBodies(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	const rest = `,"context":"user-pii"}`
 	for name, c := range map[string]struct {
@@ -101,12 +93,12 @@ func TestBadBodies(t *testing.T) {
 					t.Errorf("the answer quotes a value: %s", a.body)
 				}
 			}
-			if r := f.engine.lastRefusal(t); r.code != "malformed-request" || r.id != p.RequestID {
+			if r := f.Audit.Last(t); r.Code != "malformed-request" || r.RequestID != p.RequestID {
 				t.Errorf("recorded %+v", r)
 			}
 		})
 	}
-	if n := f.engine.reached(); n != 0 {
+	if n := f.performed(); n != 0 {
 		t.Errorf("%d of them reached the engine", n)
 	}
 	t.Run("all that lacks is named", func(t *testing.T) {
@@ -119,6 +111,7 @@ func TestBadBodies(t *testing.T) {
 
 // TestOddButGoodBodies sends what is unusual and right.
 func TestOddButGoodBodies(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for name, body := range map[string]string{
 		"empty plaintext":       `{"plaintext":"","context":"user-pii"}`,
@@ -137,12 +130,12 @@ func TestOddButGoodBodies(t *testing.T) {
 }
 
 func TestBadRequests(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	const good = `{"plaintext":"","context":"user-pii"}`
 	header := func(name string, values ...string) func(*http.Request) {
 		return func(r *http.Request) { r.Header[name] = values }
 	}
-	f.engine.before = nil
 	for name, c := range map[string]struct {
 		method, path, body string
 		edit               func(*http.Request)
@@ -190,32 +183,33 @@ func TestBadRequests(t *testing.T) {
 			if a.StatusCode != c.status || p.Code != c.code {
 				t.Fatalf("%s: %s", a.Status, a.body)
 			}
-			got := f.engine.lastRefusal(t)
-			if got.action != c.action || (c.resource != "" && got.resource != c.resource) {
+			got := f.Audit.Last(t)
+			if got.Action != string(c.action) || (c.resource != "" && got.Resource != c.resource) {
 				t.Errorf("recorded %+v", got)
 			}
 			switch c.status {
 			case http.StatusUnauthorized:
-				if got.subject != "" || a.Header.Get("WWW-Authenticate") == "" {
-					t.Errorf("subject %q, WWW-Authenticate %q", got.subject, a.Header.Get("WWW-Authenticate"))
+				if got.Subject != "" || a.Header.Get("WWW-Authenticate") == "" {
+					t.Errorf("subject %q, WWW-Authenticate %q", got.Subject, a.Header.Get("WWW-Authenticate"))
 				}
 			case http.StatusMethodNotAllowed:
 				if allow := a.Header.Get("Allow"); allow != "POST" {
 					t.Errorf("Allow is %q", allow)
 				}
 			}
-			if bytes.Contains(a.body, []byte(f.token)) || strings.Contains(got.resource, f.token) {
+			if bytes.Contains(a.body, []byte(f.token)) || strings.Contains(got.Resource, f.token) {
 				t.Error("the token is in the answer or in the record")
 			}
 		})
 	}
-	if n := f.engine.reached(); n != 0 {
+	if n := f.performed(); n != 0 {
 		t.Errorf("%d of them reached the engine", n)
 	}
 }
 
 // TestUnauthenticatedAnswersAreAlike compares whole bodies: nobody learns how near a guess was.
 func TestUnauthenticatedAnswersAreAlike(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	var first []byte
 	for _, value := range []string{"", "Bearer x", "Bearer a.b.c", "Bearer " + f.token + "A", "Bearer cs_session_" + strings.Repeat("A", 43)} {
@@ -233,6 +227,7 @@ func TestUnauthenticatedAnswersAreAlike(t *testing.T) {
 }
 
 func TestBodyLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes = 1000 })
 	body := func(size int) string {
 		frame := `{"plaintext":"","context":"user-pii"}`
@@ -245,12 +240,12 @@ func TestBodyLimit(t *testing.T) {
 			if a := send(t, client, f.request(t, "POST", encryptPath, body(1000), edit)); a.StatusCode != http.StatusOK {
 				t.Errorf("%s, at the limit: %s", name, a.Status)
 			}
-			before := f.engine.reached()
+			before := f.performed()
 			a := send(t, client, f.request(t, "POST", encryptPath, body(1001), edit))
 			if a.StatusCode != http.StatusRequestEntityTooLarge || a.problem(t).Code != "too-large" {
 				t.Errorf("%s, above the limit: %s", name, a.Status)
 			}
-			if f.engine.reached() != before || f.engine.lastRefusal(t).code != "too-large" {
+			if f.performed() != before || f.Audit.Last(t).Code != "too-large" {
 				t.Errorf("%s, above the limit: not recorded as refused", name)
 			}
 		}
@@ -261,6 +256,7 @@ func TestBodyLimit(t *testing.T) {
 }
 
 func TestHeaderLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	r := f.request(t, "GET", "/health/live", "")
 	r.Header.Set("X-Long", strings.Repeat("a", 64<<10))
@@ -276,6 +272,7 @@ func TestHeaderLimit(t *testing.T) {
 
 // TestOddTargets writes request targets that no client library would (RFC 9112 section 3.2).
 func TestOddTargets(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for line, status := range map[string]int{
 		"OPTIONS * HTTP/1.1":                                         http.StatusMethodNotAllowed,
@@ -307,7 +304,9 @@ func TestOddTargets(t *testing.T) {
 			if resp.StatusCode != status || resp.Header.Get("Content-Type") != "application/problem+json" {
 				t.Errorf("%s, %s", resp.Status, resp.Header.Get("Content-Type"))
 			}
-			f.engine.lastRefusal(t)
+			if r := f.Audit.Last(t); r.RequestID != resp.Header.Get("X-Request-Id") {
+				t.Errorf("recorded %+v", r)
+			}
 		})
 	}
 	if log := f.log.String(); strings.Contains(log, "panic") {
@@ -317,8 +316,9 @@ func TestOddTargets(t *testing.T) {
 
 // TestNoAnswerWithoutRecord: when a refusal cannot be recorded, that is what the caller learns (invariant 3).
 func TestNoAnswerWithoutRecord(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	f.engine.auditFailure = fault.New(fault.AuditUnavailable, "stand-in", "the audit log is full")
+	f.failAudit()
 	for path, method := range map[string]string{"/nothing": "GET", encryptPath: "POST", refreshPath: "POST"} {
 		a := f.do(t, method, path, "")
 		if a.problem(t).Code != "audit-unavailable" || a.Header.Get("Audit-Receipt") != "" {
@@ -329,20 +329,15 @@ func TestNoAnswerWithoutRecord(t *testing.T) {
 
 // TestWorkThatTakesTooLong gives routes with a bound a use case that only ends with its context.
 func TestWorkThatTakesTooLong(t *testing.T) {
-	f := newFixture(t, func(c *api.Config) {
-		c.Limits.ChangeTimeout = 10 * time.Millisecond
-		c.Engine = waiting{c.Engine}
+	t.Parallel()
+	f := newFixture(t, func(c *api.Config) { c.Limits.ChangeTimeout = 10 * time.Millisecond })
+	f.State.OnPropose(func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
 	})
 	a := f.do(t, "POST", "/api/v1/contexts/user-pii/rotate", "")
 	p := a.problem(t)
 	if a.StatusCode != http.StatusServiceUnavailable || p.Code != "unavailable" || !p.Retryable {
 		t.Errorf("%s: %s", a.Status, a.body)
 	}
-}
-
-type waiting struct{ api.Engine }
-
-func (waiting) RotateContext(ctx context.Context, _ *usecase.Call, _ string) (engine.RotateResult, error) {
-	<-ctx.Done()
-	return engine.RotateResult{}, ctx.Err()
 }

@@ -9,18 +9,13 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
 
 // TestBatch sends items of all kinds: with and without a reference, empty, with associated data, and one that fails.
 func TestBatch(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	failed := &wire.ItemError{Code: "decrypt-failed", Detail: "decryption failed"}
-	a := f.do(t, "POST", batchPath+"encrypt", `{"items":[
-		{"plaintext":"YWJj","reference":"r\u00e9\"1\\"},
-		{"reference":"2","plaintext":"","associated_data":"ZGVm"},
-		{"plaintext":"ZmFpbA=="},
-		{"plaintext":"ZmFpbA==","reference":"4"}
-	],"algorithm":"x","usage":"at_rest","context":"user-pii"}`)
 	check := func(a answer, want any) {
 		t.Helper()
 		text, err := json.Marshal(want)
@@ -31,50 +26,65 @@ func TestBatch(t *testing.T) {
 			t.Errorf("%s:\n%s, want\n%s", a.Status, a.body, text)
 		}
 	}
-	frames := func(algorithm string) []wire.BatchEncryptResult {
-		return []wire.BatchEncryptResult{
-			{Reference: `ré"1\`, Ciphertext: []byte("ABC"), Algorithm: algorithm, KeyID: keyID, Format: 4},
-			{Reference: "2", Ciphertext: []byte("def"), Algorithm: algorithm, KeyID: keyID, Format: 3},
-			{Error: failed},
-			{Reference: "4", Error: failed},
-		}
+	// checkFrames checks a response whose first two results are ciphertexts, and returns those as items.
+	checkFrames := func(a answer, keyID string, failures ...wire.BatchEncryptResult) string {
+		t.Helper()
+		got := decodeResponse[wire.BatchEncryptResponse](t, a, http.StatusOK)
+		first, second := got.Results[0].Ciphertext, got.Results[1].Ciphertext
+		check(a, wire.BatchEncryptResponse{
+			Results: append([]wire.BatchEncryptResult{
+				{Reference: `ré"1\`, Ciphertext: first, Algorithm: "AES-256-GCM", KeyID: keyID, Format: 4},
+				{Reference: "2", Ciphertext: second, Algorithm: "AES-256-GCM", KeyID: keyID, Format: 4},
+			}, failures...), Succeeded: 2, Failed: len(failures),
+		})
+		return `{"ciphertext":"` + b64(string(first)) + `","reference":"r\u00e9\"1\\"},` +
+			`{"ciphertext":"` + b64(string(second)) + `","associated_data":"ZGVm","reference":"2"}`
 	}
-	check(a, wire.BatchEncryptResponse{Results: frames("xAES-256-GCM"), Succeeded: 2, Failed: 2, Warnings: warned})
+	items := checkFrames(f.do(t, "POST", batchPath+"encrypt", `{"items":[
+		{"plaintext":"YWJj","reference":"r\u00e9\"1\\"},
+		{"reference":"2","plaintext":"ZA==","associated_data":"ZGVm"}
+	],"usage":"at_rest","context":"user-pii"}`), f.keyID)
+	f.mustRun(rotatePII)
 
-	body := `{"context":"user-pii","items":[{"ciphertext":"YWJj","reference":"r\u00e9\"1\\"},` +
-		`{"ciphertext":"","associated_data":"ZGVm","reference":"2"},{"ciphertext":"ZmFpbA=="},{"ciphertext":"ZmFpbA==","reference":"4"}]}`
-	check(f.do(t, "POST", batchPath+"rewrap", body), wire.BatchEncryptResponse{
-		Results: frames("AES-256-GCM"), Succeeded: 2, Failed: 2, Warnings: warned,
-	})
-	check(f.do(t, "POST", batchPath+"decrypt", body), wire.BatchDecryptResponse{
-		Results: []wire.BatchDecryptResult{
-			{Reference: `ré"1\`, Plaintext: []byte("ABC"), KeyID: keyID, Rewrap: true},
-			{Reference: "2", Plaintext: []byte("def"), KeyID: keyID},
-			{Error: failed},
-			{Reference: "4", Error: failed},
-		}, Succeeded: 2, Failed: 2,
-	})
+	failed := &wire.ItemError{Code: "decrypt-failed", Detail: "decryption failed"}
+	withFailures := func(items string) string {
+		return `{"context":"user-pii","items":[` + items + `,{"ciphertext":""},{"ciphertext":"ZmFpbA==","reference":"4"}]}`
+	}
+	rewrapped := checkFrames(f.do(t, "POST", batchPath+"rewrap", withFailures(items)), f.vars[".key_id"],
+		wire.BatchEncryptResult{Error: failed}, wire.BatchEncryptResult{Reference: "4", Error: failed})
+	for keyID, items := range map[string]string{f.keyID: items, f.vars[".key_id"]: rewrapped} {
+		old := keyID == f.keyID
+		check(f.do(t, "POST", batchPath+"decrypt", withFailures(items)), wire.BatchDecryptResponse{
+			Results: []wire.BatchDecryptResult{
+				{Reference: `ré"1\`, Plaintext: []byte("abc"), KeyID: keyID, Rewrap: old},
+				{Reference: "2", Plaintext: []byte("d"), KeyID: keyID, Rewrap: old},
+				{Error: failed},
+				{Reference: "4", Error: failed},
+			}, Succeeded: 2, Failed: 2,
+		})
+	}
 
 	// An empty plaintext is there, which its wire type could not tell from one that is not.
-	a = f.do(t, "POST", batchPath+"decrypt", `{"context":"user-pii","items":[{"ciphertext":""}]}`)
-	if want := `{"results":[{"plaintext":"","key_id":"` + keyID + `","rewrap":true}],"succeeded":1,"failed":0}`; string(a.body) != want {
+	a := f.do(t, "POST", batchPath+"decrypt", `{"context":"user-pii","items":[{"ciphertext":"`+b64(f.encrypt("", ""))+`"}]}`)
+	if want := `{"results":[{"plaintext":"","key_id":"` + f.vars[".key_id"] + `"}],"succeeded":1,"failed":0}`; string(a.body) != want {
 		t.Errorf("%s", a.body)
 	}
 	a = f.do(t, "POST", batchPath+"decrypt", `{"context":"user-pii","items":[]}`)
-	if a.StatusCode != http.StatusOK { // the engine refuses it, and only the engine
-		t.Errorf("no items: %s", a.Status)
+	if r := f.Audit.Last(t); a.StatusCode != http.StatusBadRequest || r.Context != "user-pii" { // only the engine records the context
+		t.Errorf("no items: %s, recorded %+v", a.Status, r)
 	}
 }
 
 // TestBatchThatIsTooLong: the items are counted while they are read.
 func TestBatchThatIsTooLong(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	items := func(n int) string { return strings.Repeat(`{"plaintext":""},`, n-1) + `{"plaintext":""}` }
-	if a := f.do(t, "POST", batchPath+"encrypt", `{"context":"a","items":[`+items(1000)+`]}`); a.StatusCode != http.StatusOK {
+	if a := f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","items":[`+items(1000)+`]}`); a.StatusCode != http.StatusOK {
 		t.Errorf("1000 items: %s", a.Status)
 	}
 	for _, rest := range []string{`]}`, ``, `,{"x":1}`} {
-		a := f.do(t, "POST", batchPath+"encrypt", `{"context":"a","items":[`+items(1001)+rest)
+		a := f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","items":[`+items(1001)+rest)
 		p := a.problem(t)
 		if a.StatusCode != http.StatusRequestEntityTooLarge || p.Code != "too-large" || len(p.Errors) != 1 || p.Errors[0].Field != "items" {
 			t.Errorf("1001 items: %s: %s", a.Status, a.body)
@@ -84,9 +94,11 @@ func TestBatchThatIsTooLong(t *testing.T) {
 
 // TestLargeBatch moves as much as fits, so that buffers grow.
 func TestLargeBatch(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	f := newFixture(t)
 	var body strings.Builder
-	body.WriteString(`{"context":"a","items":[`)
+	body.WriteString(`{"context":"user-pii","items":[`)
 	want := wire.BatchDecryptResponse{Succeeded: 1000}
 	for i := range 1000 {
 		if i > 0 {
@@ -98,9 +110,9 @@ func TestLargeBatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		fmt.Fprintf(&body, `{"ciphertext":%q,"reference":%s}`, b64(data), quoted)
+		fmt.Fprintf(&body, `{"ciphertext":%q,"reference":%s}`, b64(f.encrypt(data, "")), quoted)
 		want.Results = append(want.Results, wire.BatchDecryptResult{
-			Reference: reference, Plaintext: []byte(strings.ToUpper(data)), KeyID: keyID, Rewrap: i == 0,
+			Reference: reference, Plaintext: []byte(data), KeyID: f.keyID,
 		})
 	}
 	body.WriteString(`]}`)

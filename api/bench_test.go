@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -21,23 +20,32 @@ func (w *nullWriter) Header() http.Header         { return w.header }
 func (w *nullWriter) WriteHeader(status int)      { w.status = status }
 func (w *nullWriter) Write(p []byte) (int, error) { return len(p), nil }
 
-func benchmark(b *testing.B, path, field string) {
+func benchmark(b *testing.B, operation, field string) {
 	for _, size := range []int{32, 1 << 10, 64 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			b.SetBytes(int64(size))
-			benchmarkRequest(b, path, `{"`+field+`":"`+base64.StdEncoding.EncodeToString(make([]byte, size))+`","context":"user-pii"}`)
+			s := newTestServer(b)
+			s.benchmark(b, operation, `{`+s.payload(field, size)+`,"context":"user-pii"}`)
 		})
 	}
 }
 
-func benchmarkRequest(b *testing.B, path, text string) {
-	s := echoServer(b)
+// payload returns the JSON member "plaintext" or "ciphertext" for a plaintext of a size.
+func (s *testServer) payload(field string, size int) string {
+	value := base64.StdEncoding.EncodeToString(make([]byte, size))
+	if field == "ciphertext" {
+		value = s.ciphertext(make([]byte, size))
+	}
+	return `"` + field + `":"` + value + `"`
+}
+
+func (s *testServer) benchmark(b *testing.B, operation, text string) {
 	body := []byte(text)
 	b.ReportAllocs()
+	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
 		reader := bytes.NewReader(body)
-		r := httptest.NewRequest(http.MethodPost, path, reader)
-		r.Header.Set("Authorization", "Bearer x")
+		r := s.post(operation, text)
 		r.Header.Set("Content-Type", "application/json")
 		r.Body = io.NopCloser(reader)
 		w := &nullWriter{header: http.Header{}}
@@ -52,26 +60,27 @@ func benchmarkRequest(b *testing.B, path, text string) {
 	})
 }
 
-// The engine of these benchmarks copies: what they measure is the API alone.
+// These benchmarks measure the API and the engine, without the network and without waiting for the audit disk.
 
-func BenchmarkEncrypt(b *testing.B) { benchmark(b, "/api/v1/crypto/encrypt", "plaintext") }
-func BenchmarkDecrypt(b *testing.B) { benchmark(b, "/api/v1/crypto/decrypt", "ciphertext") }
+func BenchmarkEncrypt(b *testing.B) { benchmark(b, "encrypt", "plaintext") }
+func BenchmarkDecrypt(b *testing.B) { benchmark(b, "decrypt", "ciphertext") }
 
-func benchmarkBatch(b *testing.B, path, field string) {
+func benchmarkBatch(b *testing.B, operation, field string) {
 	const count = 100
 	for _, size := range []int{32, 1 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			item := `{"` + field + `":"` + base64.StdEncoding.EncodeToString(make([]byte, size)) + `"}`
+			s := newTestServer(b)
+			item := "{" + s.payload(field, size) + "}"
 			b.SetBytes(int64(count * size))
-			benchmarkRequest(b, path, `{"context":"user-pii","items":[`+strings.Repeat(item+",", count-1)+item+`]}`)
+			s.benchmark(b, operation, `{"context":"user-pii","items":[`+strings.Repeat(item+",", count-1)+item+`]}`)
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/count, "ns/item")
 		})
 	}
 }
 
 func BenchmarkEncryptBatch(b *testing.B) {
-	benchmarkBatch(b, "/api/v1/crypto/batch/encrypt", "plaintext")
+	benchmarkBatch(b, "batch/encrypt", "plaintext")
 }
 func BenchmarkDecryptBatch(b *testing.B) {
-	benchmarkBatch(b, "/api/v1/crypto/batch/decrypt", "ciphertext")
+	benchmarkBatch(b, "batch/decrypt", "ciphertext")
 }

@@ -78,6 +78,7 @@ func (f *closedFixture) do(method, path, code, body string) *httptest.ResponseRe
 
 // TestClosedRoutesAreTheDocument holds the routes of a closed node, their requests and their answers against closed.yaml.
 func TestClosedRoutesAreTheDocument(t *testing.T) {
+	t.Parallel()
 	var tree map[string]any
 	if err := yaml.Unmarshal(closedText(t, newClosedFixture(t, "sealed")), &tree); err != nil {
 		t.Fatal(err)
@@ -148,6 +149,7 @@ func closedText(t *testing.T, f *closedFixture) []byte {
 
 // TestClosedRefuses everybody without the setup code, whatever others try.
 func TestClosedRefuses(t *testing.T) {
+	t.Parallel()
 	f := newClosedFixture(t, "unprovisioned")
 	code := f.code.Renew()
 	const good = `{"version":1,"owners":["alice"],"custodians":"x"}`

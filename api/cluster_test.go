@@ -1,160 +1,135 @@
 package api_test
 
 import (
-	"encoding/json"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/format/joincode"
-	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 )
 
-const clusterPath = "/api/v1/cluster"
+const (
+	clusterPath     = "/api/v1/cluster"
+	inviteMember    = "POST " + clusterPath + `/invitations {"expires_minutes":5}`
+	removeMember    = "DELETE " + clusterPath + `/members/node_2 {"force":true,"reason":"dead"}`
+	rotateMasterKey = "POST " + clusterPath + `/master-keys {"rotate_keys":true,"tenant":"default","generation":4}`
+	denyJoin        = "POST " + clusterPath + "/joins/join_4/deny {}"
+)
 
-// clusterCases are the use cases of cluster.go, and what they can fail with.
-func clusterCases(*fixture) (cases map[string]useCase, fail map[string]map[int]fault.Kind) {
-	ones, abs := strings.Repeat("01", 32), strings.Repeat("ab", 32)
-	active := wire.ClusterMember{
-		ID: "node_1", Name: "host-1", Status: "active", Address: "192.0.2.1:8444", API: "192.0.2.1:8443", KeyFingerprint: ones,
-		JoinedAt: newYearText("00"), CommandVersion: 2, Program: "1.0.1", Installed: "1.1",
-		Token: &wire.MemberToken{Profile: "softhsm", Keys: "full", Answers: true, Busy: 1, Sessions: 8, Lacks: []string{"AES-128-CMAC"}}, Now: &wire.MemberState{
-			Reachable: true, Healthy: true, Reason: "r", Leader: true, Voter: true, Applied: 7, LastIndex: 8, Term: 9, LeaseMS: 1500, SkewMS: -3,
-			LogWriteUS: 400,
-		},
+var clusterOperations = map[string]operation{
+	"cluster":             {setup: []string{removeMember}, request: "GET " + clusterPath},
+	"inviteMember":        {request: inviteMember, status: 201, random: []string{"code"}},
+	"listJoinInvitations": {setup: []string{inviteMember}, request: "GET " + clusterPath + "/invitations"},
+	"dropJoinInvitation": {
+		setup: []string{inviteMember}, request: "DELETE " + clusterPath + "/invitations/<.id>",
+		then: []string{"GET " + clusterPath + "/invitations"},
+	},
+	"listJoins": {
+		prepare: (*fixture).requestJoin, request: "GET " + clusterPath + "/joins?after=join_2", random: []string{"fingerprint"},
+	},
+	"approveJoin": {
+		prepare: (*fixture).requestJoin, random: []string{"fingerprint"},
+		request: "POST " + clusterPath + `/joins/join_4/approve {"fingerprint":"<fingerprint>"}`,
+	},
+	"denyJoin":           {prepare: (*fixture).requestJoin, request: denyJoin, random: []string{"fingerprint"}},
+	"removeMember":       {request: removeMember},
+	"confirmClock":       {request: "POST " + clusterPath + "/confirm-clock {}"},
+	"transferLeadership": {request: "POST " + clusterPath + `/transfer {"to":"node_2"}`},
+	"seal": {
+		request: "POST " + clusterPath + `/seal {"node":"node_2"}`, extraFields: `"all":true`,
+		then: []string{"POST " + clusterPath + `/seal {"all":true}`},
+	},
+	"shutdownCluster": {request: "POST " + clusterPath + "/shutdown {}"},
+	"upgradeNode":     {request: "POST " + clusterPath + `/upgrade {"node":"node_2","interrupt":true}`},
+	"clusterDigest":   {request: "GET " + clusterPath + "/digest"},
+	"finaliseVersion": {
+		prepare: (*fixture).startUpgrade, request: "POST " + clusterPath + `/finalise {"version":<version>}`,
+	},
+	"rotateCA":        {setup: []string{"POST " + clusterPath + "/ca"}, request: "POST " + clusterPath + `/ca {"use":true}`},
+	"listMasterKeys":  {setup: []string{rotateMasterKey}, request: "GET " + clusterPath + "/master-keys"},
+	"rotateMasterKey": {request: rotateMasterKey},
+	"cancelRotation":  {setup: []string{rotateMasterKey}, request: "POST " + clusterPath + "/master-keys/cancel {}"},
+	"retireMasterKey": {
+		prepare: (*fixture).replaceMasterKeyTwice, extraFields: `"abandon":true`,
+		request: "DELETE " + clusterPath + `/master-keys/2 {"lose_backups":true,"delete_inherited":true}`,
+	},
+}
+
+// requestJoin makes node_4 ask to join.
+func (f *fixture) requestJoin() {
+	join := f.RequestJoin(4, [32]byte{4}, directory.JoinWrap)
+	f.vars["fingerprint"] = directory.FormatFingerprint(join.Fingerprint())
+}
+
+// startUpgrade replaces the state with that of a cluster whose newest protocol version is not finalized.
+func (f *fixture) startUpgrade() {
+	cluster := *f.State.View().Cluster()
+	cluster.CommandVersion--
+	f.State.Rollback(enginetest.Snapshot{})
+	f.Apply(command.CreateCluster{Cluster: cluster}, command.CreateTenant{Tenant: directory.Tenant{
+		ID: enginetest.TenantID, Name: "default", Status: directory.Enabled, CreatedAt: enginetest.Start,
+	}})
+	f.AddMember(1)
+	f.seedUsers()
+	f.vars["version"] = fmt.Sprint(command.Newest())
+}
+
+// replaceMasterKeyTwice records two completed rotations, so that nothing needs generation 2.
+func (f *fixture) replaceMasterKeyTwice() {
+	const at = enginetest.Start
+	for _, generation := range []uint32{2, 3} {
+		check := f.Peers.KeyCheckValues()
+		check.Master = fmt.Appendf(nil, "master-%d", generation)
+		f.Apply(command.BeginMasterKey{Generation: generation, Maker: enginetest.NodeID, At: at})
+		for _, m := range f.State.View().Members() {
+			f.Apply(command.HoldMasterKey{Generation: generation, Node: m.ID, Check: check, At: at})
+		}
+		f.Apply(command.ActivateMasterKey{Generation: generation, At: at})
+		for _, m := range f.State.View().Members() {
+			f.Apply(command.CoverDisk{Generation: generation, Node: m.ID})
+		}
 	}
-	removed := wire.ClusterMember{
-		ID: "node_2", Name: "host-1", Status: "removed", Address: "192.0.2.1:8444", KeyFingerprint: ones, JoinedAt: newYearText("00"),
-		RemovedAt: newYearText("01"), CommandVersion: 2, StillKnows: "its token still has the keys of the cluster: whoever has it and " +
-			"its PIN can decrypt the data of all tenants, and the backups. Clear or destroy the token and the disk, or replace the keys: " +
-			"'cryptoserve cluster rotate-master-key --rotate-keys'",
-	}
-	join := wire.Join{
-		ID: "join_1", State: "approved", Fingerprint: "ab00" + strings.Repeat(" 0000", 15), Node: "node_3", Name: "host-3",
-		Address: "192.0.2.3:8444", API: "192.0.2.3:8443", Method: "wrap", CommandVersion: 2, Program: "1.0", CreatedAt: newYearText("00"),
-		ExpiresAt: newYearText("02"), DecidedBy: "user_1", DecidedAt: newYearText("01"), Warnings: []string{
-			"nothing proves that the join key is in a token: the fingerprint says whose key it is, and the node's own operator must answer for " +
-				"where it is",
-		},
-	}
-	denied := join
-	denied.State, denied.Method, denied.API, denied.Program, denied.Warnings = "denied", "shared", "", "", []string{}
-	invitation := wire.JoinInvitation{ID: "joincode_1", CreatedBy: "user_1", CreatedAt: newYearText("00"), ExpiresAt: newYearText("01")}
-	code, err := fixedJoinCode().Encode()
-	if err != nil {
-		panic(err)
-	}
-	masterKeys := wire.MasterKeys{Active: 1, NextStep: "wait", Generations: []wire.MasterKey{
-		{
-			Generation: 1, KCV: "0102030405060708", BeganAt: newYearText("00"), ActiveAt: newYearText("00"), KeyVersions: 3, Protects: true,
-			NeededBy: []wire.MasterKeyNeed{{What: "data-key", State: "active", Count: 3, Ends: keys.Need{What: keys.NeedDataKey}.Ends()}},
-			Nodes:    []wire.MasterKeyNode{{ID: "node_1", Name: "host-1", Holds: true}}, Removed: []string{"host-2"},
-		},
-		{
-			Generation: 2, Tenant: "acme", TenantID: "tenant_0123456789abcdef", BeganAt: newYearText("00"),
-			Nodes: []wire.MasterKeyNode{{ID: "node_1", Name: "host-1", Trouble: "it is full"}},
-		},
-	}}
-	const invitations, joins, member = clusterPath + "/invitations", clusterPath + "/joins/join_1/", clusterPath + "/members/node_2"
-	cases = map[string]useCase{
-		"cluster": {"GET", clusterPath, nil, nil, 200, "", wire.Cluster{
-			ID: "cluster_1", CreatedAt: newYearText("00"), CommandVersion: 2, MasterKCV: "0102030405060708",
-			CAFingerprint: "039058c6f2c0cb492c533b0a4d14ef77cc0f78abccced5287d84a1a2011cfb81", Node: "node_1", Leader: "node_1", Voters: 3,
-			Healthy: 1, Majority: 2, CanFail: -1, FaultTolerance: "it is well", Backups: "as scheduled", Tokens: "2 tokens",
-			Activity:      []wire.Minute{{At: "2026-01-01T00:00:00Z", Answered: 7, Refused: 1}},
-			CACertificate: "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n", Members: []wire.ClusterMember{active, removed},
-			Certificates: []wire.NodeCertificate{{Node: "node_1", Use: "api", NotBefore: newYearText("00"), NotAfter: newYearText("01")}},
-		}},
-		"inviteMember": {
-			"POST", invitations, wire.InviteMemberRequest{ExpiresMinutes: 5}, 5 * time.Minute, 201, invitations + "/joincode_1",
-			wire.InvitedMember{JoinInvitation: invitation, Code: code},
-		},
-		"listJoinInvitations": {"GET", invitations, nil, nil, 200, "", wire.JoinInvitationsResponse{Invitations: []wire.JoinInvitation{invitation}}},
-		"dropJoinInvitation":  {"DELETE", invitations + "/joincode_1", nil, "joincode_1", 200, "", struct{}{}},
-		"listJoins":           {"GET", clusterPath + "/joins", nil, nil, 200, "", wire.JoinsResponse{Joins: []wire.Join{join, denied}}},
-		"approveJoin":         {"POST", joins + "approve", wire.ApproveJoinRequest{Fingerprint: "ab00"}, []any{"join_1", "ab00"}, 200, "", join},
-		"denyJoin":            {"POST", joins + "deny", struct{}{}, "join_1", 200, "", join},
-		"removeMember": {
-			"DELETE", member, wire.RemoveMemberRequest{Force: true, Reason: "dead"},
-			[]any{"node_2", fleet.RemovalSpec{Force: true, Reason: "dead"}}, 200, "", removed,
-		},
-		"confirmClock":       {"POST", clusterPath + "/confirm-clock", struct{}{}, "clock", 200, "", struct{}{}},
-		"transferLeadership": {"POST", clusterPath + "/transfer", wire.TransferRequest{To: "node_1"}, "to node_1", 200, "", struct{}{}},
-		"seal": {
-			"POST", clusterPath + "/seal", wire.SealRequest{Node: "node_2", All: true}, []any{"node_2", true}, 200, "",
-			wire.SealResponse{Nodes: []wire.SealedNode{{ID: "node_1", Name: "host-1", Sealed: true}, {ID: "node_2", Reason: "it is away"}}},
-		},
-		"shutdownCluster": {
-			"POST", clusterPath + "/shutdown", struct{}{}, nil, 200, "",
-			wire.ShutdownResponse{Nodes: []wire.StoppedNode{
-				{ID: "node_1", Stopping: true}, {ID: "node_2", Reason: "down"},
-			}},
-		},
-		"upgradeNode": {
-			"POST", clusterPath + "/upgrade", wire.UpgradeNodeRequest{Node: "node_2", Interrupt: true}, []any{"node_2", true}, 200, "",
-			wire.UpgradedNode{ID: "node_2", From: "1.0", To: "1.1"},
-		},
-		"clusterDigest": {"GET", clusterPath + "/digest", nil, nil, 200, "", wire.ClusterDigest{Agreement: "unknown", Nodes: []wire.NodeDigest{
-			{ID: "node_1", Applied: 7, Digest: abs}, {ID: "node_2", Reason: "it does not answer"},
-		}}},
-		"finaliseVersion": {
-			"POST", clusterPath + "/finalise", wire.FinaliseRequest{Version: 3}, uint32(3), 200, "", wire.FinaliseResponse{CommandVersion: 3},
-		},
-		"rotateCA": {"POST", clusterPath + "/ca", wire.RotateCARequest{Use: true}, true, 200, "", wire.RotateCAResponse{
-			CACertificate: "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n-----BEGIN CERTIFICATE-----\nBAUG\n-----END CERTIFICATE-----\n",
-			NextStep:      "tell them",
-		}},
-		"listMasterKeys": {"GET", clusterPath + "/master-keys", nil, nil, 200, "", masterKeys},
-		"retireMasterKey": {
-			"DELETE", clusterPath + "/master-keys/2", wire.RetireMasterKeyRequest{LoseBackups: true, Abandon: true},
-			[2]any{uint32(2), fleet.RetirementSpec{LoseBackups: true, Abandon: true}}, 200, "", masterKeys,
-		},
-		"rotateMasterKey": {
-			"POST", clusterPath + "/master-keys", wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: "acme", Generation: 4},
-			fleet.RotationSpec{Tenant: "acme", RotateKeys: true, Generation: 4}, 200, "", masterKeys,
-		},
-		"cancelRotation": {"POST", clusterPath + "/master-keys/cancel", struct{}{}, nil, 200, "", masterKeys},
-	}
-	fail = map[string]map[int]fault.Kind{
-		"cluster": reading, "inviteMember": changing, "listJoinInvitations": reading, "dropJoinInvitation": changingOne, "listJoins": reading,
-		"approveJoin": changingOne, "denyJoin": changingOne, "removeMember": changingOne, "transferLeadership": changingOne, "seal": changingOne,
-		"upgradeNode": changingOne, "shutdownCluster": changing, "confirmClock": changingOne,
-		"clusterDigest": reading, "finaliseVersion": changing, "listMasterKeys": reading, "rotateCA": changing, "rotateMasterKey": changing,
-		"retireMasterKey": changingOne, "cancelRotation": changing,
-	}
-	return cases, fail
+	f.Clock.Advance(time.Hour) // a replaced master key cannot be retired immediately
 }
 
 // TestClusterWithoutBodies: what needs no fields needs no body.
 func TestClusterWithoutBodies(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	for path, got := range map[string]any{
-		"POST /invitations": time.Duration(0), "POST /transfer": "to ", "POST /joins/join_1/deny": "join_1",
-		"DELETE /members/node_2": []any{"node_2", fleet.RemovalSpec{}},
+	f.requestJoin()
+	for _, c := range []struct{ method, path, want string }{
+		{"POST", "/invitations", `"expires_at":"2026-01-01T01:00:00Z"`},
+		{"POST", "/transfer", `{}`},
+		{"POST", "/joins/join_4/deny", `"state":"denied"`},
+		{"DELETE", "/members/node_2", "remove it by force"},
+		{"DELETE", "/members/node_3", `"status":"removed"`},
 	} {
-		method, path, _ := strings.Cut(path, " ")
-		a := f.do(t, method, clusterPath+path, "")
-		given, err := json.Marshal(f.engine.got)
-		want, wantErr := json.Marshal(got)
-		if a.StatusCode >= 300 || err != nil || wantErr != nil || string(given) != string(want) {
-			t.Errorf("%s: %s: the engine was asked for %s", path, a.Status, given)
+		if a := f.do(t, c.method, clusterPath+c.path, ""); !strings.Contains(string(a.body), c.want) {
+			t.Errorf("%s: %s: %s", c.path, a.Status, a.body)
 		}
+	}
+	if got := f.Peers.Requests(); !slices.Equal(got, []string{`transfer leadership to ""`}) {
+		t.Errorf("the nodes were asked for %q", got)
 	}
 }
 
 // TestInvitationCodeIsOfTheEngine: what the operator gets is what a new node can read.
 func TestInvitationCodeIsOfTheEngine(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	a := f.do(t, "POST", clusterPath+"/invitations", "")
-	var got wire.InvitedMember
-	if err := json.Unmarshal(a.body, &got); err != nil {
-		t.Fatal(err)
-	}
+	got := decodeResponse[wire.InvitedMember](t, f.run(inviteMember), http.StatusCreated)
 	code, err := joincode.Parse(got.Code)
-	if err != nil || code.Secret != fixedJoinCode().Secret || code.Fingerprint != fixedJoinCode().Fingerprint {
-		t.Errorf("%+v, %v", code, err)
+	f.Check(err)
+	stored := f.State.View().JoinInvitation(code.Secret.Hash())
+	if stored == nil || stored.ID != got.ID || code.Fingerprint != sha256.Sum256(f.State.View().Cluster().CACertificate) {
+		t.Errorf("the code is %+v, the invitation %+v", code, stored)
 	}
 }

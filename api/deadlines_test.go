@@ -5,26 +5,24 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"cryptoserve/api"
-	"cryptoserve/engine/usecase"
 )
 
 // bothProtocolsOnAClock runs a test over HTTP/1.1 and over HTTP/2, each in a bubble with a clock of its own.
-func bothProtocolsOnAClock(t *testing.T, test func(t *testing.T, http2 bool)) {
+func bothProtocolsOnAClock(t *testing.T, test func(t *testing.T, f *fixture, http2 bool)) {
 	t.Helper()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
-		synctest.Test(t, func(t *testing.T) { test(t, http2) })
+		withFakeTime(t, func(t *testing.T, f *fixture) { test(t, f, http2) })
 	})
 }
 
 // TestStalledClients: one that sends nothing more and one that reads nothing more lose their stream.
 func TestStalledClients(t *testing.T) {
-	bothProtocolsOnAClock(t, func(t *testing.T, http2 bool) {
-		f := newMemoryFixture(t)
-		body, _ := openBody(t, 2*segment)
+	t.Parallel()
+	bothProtocolsOnAClock(t, func(t *testing.T, f *fixture, http2 bool) {
+		body, _ := openBody(t, zeros(2*segment))
 		resp, err := f.rawClient(t, http2).Do(f.stream(t, encryptPath, body, -1))
 		if err != nil {
 			t.Fatal(err)
@@ -33,7 +31,7 @@ func TestStalledClients(t *testing.T) {
 			t.Errorf("a client that stopped sending got a whole stream: trailer %v", resp.Trailer)
 		}
 		resp.Body.Close()
-		if n := f.engine.breaks(); n != 1 {
+		if n := f.rejected(); n != 1 {
 			t.Errorf("%d streams broke off", n)
 		}
 
@@ -42,7 +40,7 @@ func TestStalledClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * api.DefaultLimits().StreamIdle)
-		if n := f.engine.breaks(); n != 2 {
+		if n := f.rejected(); n != 2 {
 			t.Errorf("%d streams broke off, with one that nobody read", n)
 		}
 		resp.Body.Close()
@@ -57,9 +55,9 @@ func TestStalledClients(t *testing.T) {
 
 // TestASlowStreamThatMoves lasts longer than every limit, but none of its pauses is as long as a stream may stand still.
 func TestASlowStreamThatMoves(t *testing.T) {
-	bothProtocolsOnAClock(t, func(t *testing.T, http2 bool) {
+	t.Parallel()
+	bothProtocolsOnAClock(t, func(t *testing.T, f *fixture, http2 bool) {
 		const pauses = 20
-		f := newMemoryFixture(t)
 		reader, writer := io.Pipe()
 		go func() {
 			for range pauses {
@@ -72,7 +70,7 @@ func TestASlowStreamThatMoves(t *testing.T) {
 			writer.Close()
 		}()
 		a := send(t, f.newClient(t, http2), f.stream(t, encryptPath, reader, -1))
-		if a.StatusCode != http.StatusOK || len(a.body) != 1+pauses*1000 || a.Trailer.Get("X-Stream-Status") != "complete" {
+		if a.StatusCode != http.StatusOK || f.decryptStream(a.body, "") != zeros(pauses*1000) || a.Trailer.Get("X-Stream-Status") != "complete" {
 			t.Errorf("%s with %d bytes, trailer %v", a.Status, len(a.body), a.Trailer)
 		}
 	})
@@ -80,11 +78,17 @@ func TestASlowStreamThatMoves(t *testing.T) {
 
 // TestAStreamMayTakeItsTimeToEnd: when all is read, that nothing more comes is no stall.
 func TestAStreamMayTakeItsTimeToEnd(t *testing.T) {
-	bothProtocolsOnAClock(t, func(t *testing.T, http2 bool) {
-		f := newMemoryFixture(t)
-		f.engine.linger = api.DefaultLimits().StreamIdle * 9 / 8 // longer than for reading, shorter than for writing
-		a := send(t, f.newClient(t, http2), f.stream(t, encryptPath, strings.NewReader("abc"), -1))
-		if a.StatusCode != http.StatusOK || string(a.body) != "!abc." || a.Trailer.Get("X-Stream-Status") != "complete" {
+	t.Parallel()
+	bothProtocolsOnAClock(t, func(t *testing.T, f *fixture, http2 bool) {
+		f.onRequest("slow", func() {
+			delay := api.DefaultLimits().StreamIdle * 9 / 8 // longer than for reading, shorter than for writing
+			time.Sleep(delay)
+			f.Clock.Advance(delay) // a strict context then waits for the log again, which fails if the request was canceled
+		})
+		r := f.stream(t, encryptPath, strings.NewReader("abc"), -1, withRequestID("slow"))
+		r.URL.RawQuery = "context=strict"
+		a := send(t, f.newClient(t, http2), r)
+		if a.StatusCode != http.StatusOK || a.Trailer.Get("X-Stream-Status") != "complete" {
 			t.Errorf("%s: %q, trailer %v", a.Status, a.body, a.Trailer)
 		}
 	})
@@ -92,8 +96,8 @@ func TestAStreamMayTakeItsTimeToEnd(t *testing.T) {
 
 // TestBodyThatStops announces more than it sends.
 func TestBodyThatStops(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newMemoryFixture(t)
+	t.Parallel()
+	withFakeTime(t, func(t *testing.T, f *fixture) {
 		reader, writer := io.Pipe()
 		t.Cleanup(func() { writer.Close() })
 		r := f.request(t, "POST", encryptPath, "")
@@ -103,7 +107,7 @@ func TestBodyThatStops(t *testing.T) {
 		if a.StatusCode != http.StatusBadRequest || a.problem(t).Code != "malformed-request" {
 			t.Errorf("%s: %s", a.Status, a.body)
 		}
-		if f.engine.lastRefusal(t).code != "malformed-request" {
+		if f.Audit.Last(t).Code != "malformed-request" {
 			t.Error("not recorded")
 		}
 	})
@@ -111,15 +115,13 @@ func TestBodyThatStops(t *testing.T) {
 
 // TestAConnectionThatIsWorkedForIsNotIdle has a request take long in the engine, while a connection that is idle for less time makes room.
 func TestAConnectionThatIsWorkedForIsNotIdle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newMemoryFixture(t, func(c *api.Config) { c.Limits.Connections = 2 })
+	t.Parallel()
+	withFakeTime(t, func(t *testing.T, f *fixture) {
 		entered, release, answered := make(chan struct{}), make(chan struct{}), make(chan int, 1)
-		f.engine.before = func(c *usecase.Call) {
-			if c.RequestID == "long" {
-				close(entered)
-				<-release
-			}
-		}
+		f.onRequest("long", func() {
+			close(entered)
+			<-release
+		})
 		go func() {
 			resp, err := f.client.Do(f.request(t, "POST", encryptPath, goodEncrypt, func(r *http.Request) { r.Header.Set("X-Request-ID", "long") }))
 			if err != nil {
@@ -143,5 +145,7 @@ func TestAConnectionThatIsWorkedForIsNotIdle(t *testing.T) {
 		if status := <-answered; status != http.StatusOK || askLive(idle) == nil {
 			t.Errorf("the request that took long: %d; the idle connection must have made room", status)
 		}
-	})
+	}, twoConnections)
 }
+
+func twoConnections(c *api.Config) { c.Limits.Connections = 2 }

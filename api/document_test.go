@@ -24,6 +24,7 @@ func loadDocument(t *testing.T) *apitest.Document {
 
 // TestRoutesAreTheDocument holds the route table and openapi.yaml equal.
 func TestRoutesAreTheDocument(t *testing.T) {
+	t.Parallel()
 	routes := map[string]api.RouteInfo{}
 	for _, r := range api.RouteTable() {
 		parts := strings.Split(r.Path, "/")
@@ -89,6 +90,7 @@ func rolesOf(r api.RouteInfo) []string {
 
 // TestEachSchemaCompiles, used or not.
 func TestEachSchemaCompiles(t *testing.T) {
+	t.Parallel()
 	d := loadDocument(t)
 	names := d.SchemaNames()
 	if len(names) < 15 {
@@ -103,6 +105,7 @@ func TestEachSchemaCompiles(t *testing.T) {
 
 // TestEachCodeIsInTheDocument: a client generated from the document knows every problem.
 func TestEachCodeIsInTheDocument(t *testing.T) {
+	t.Parallel()
 	s, err := loadDocument(t).Schema("Problem")
 	if err != nil {
 		t.Fatal(err)
@@ -120,13 +123,14 @@ func TestEachCodeIsInTheDocument(t *testing.T) {
 
 // TestRequestsOfTheDocument: what the schemas accept and refuse is what the server does.
 func TestRequestsOfTheDocument(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	d := loadDocument(t)
 	for name, c := range map[string]struct {
 		path, body string
 	}{
 		"smallest":          {encryptPath, `{"plaintext":"","context":"user-pii"}`},
-		"all fields":        {encryptPath, `{"plaintext":"AA==","context":"user-pii","associated_data":"AA==","usage":"u","algorithm":"a"}`},
+		"all fields":        {encryptPath, `{"plaintext":"AA==","context":"user-pii","associated_data":"AA==","usage":"at_rest","algorithm":"AES-256-GCM"}`},
 		"unknown field":     {encryptPath, `{"plaintext":"","context":"user-pii","x":1}`},
 		"no plaintext":      {encryptPath, `{"context":"user-pii"}`},
 		"no context":        {encryptPath, `{"plaintext":""}`},

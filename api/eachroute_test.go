@@ -2,6 +2,8 @@ package api_test
 
 import (
 	"bytes"
+	"sync"
+	"time"
 
 	"fmt"
 	"maps"
@@ -15,46 +17,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"cryptoserve/api"
-	"cryptoserve/api/wire"
+	"cryptoserve/tools/testenv"
 )
-
-// bodies returns a good body with every field for each route that takes one with fields, by operation.
-func bodies(tb testing.TB, f *fixture) map[string]useCase {
-	tb.Helper()
-	cases := useCases(f)
-	maps.DeleteFunc(cases, func(_ string, c useCase) bool { return len(c.text(tb)) <= len("{}") })
-	maps.Copy(cases, inviting)
-	frame := map[string]any{
-		"context": "user-pii", "items": []any{map[string]any{"ciphertext": []byte("c"), "associated_data": []byte("a"), "reference": "r"}},
-	}
-	for id, c := range map[string]useCase{
-		"encrypt": {method: "POST", path: encryptPath, body: map[string]any{
-			"plaintext": []byte("p"), "context": "user-pii", "associated_data": []byte("a"), "usage": "at_rest", "algorithm": "x",
-		}},
-		"decrypt": {method: "POST", path: decryptPath, body: map[string]any{
-			"ciphertext": []byte("c"), "context": "user-pii", "associated_data": []byte("a"),
-		}},
-		"encryptBatch": {method: "POST", path: batchPath + "encrypt", body: map[string]any{
-			"context": "user-pii", "usage": "at_rest", "algorithm": "x",
-			"items": []any{map[string]any{"plaintext": []byte("p"), "associated_data": []byte("a"), "reference": "r"}},
-		}},
-		"decryptBatch": {path: batchPath + "decrypt", body: frame},
-		"rewrapBatch":  {path: batchPath + "rewrap", body: frame},
-		"refresh":      {path: refreshPath, body: map[string]any{"refresh_token": "a.b.c"}},
-		"registerApplication": {path: registerPath, body: wire.RegisterRequest{
-			AppName: "shop", Team: "t", Environment: "e", Contexts: []string{"user-pii"}, Description: "d",
-		}},
-	} {
-		c.method = http.MethodPost
-		cases[id] = c
-	}
-	for id, o := range accountOperations() {
-		if o.method == http.MethodPost {
-			cases[id] = useCase{method: o.method, path: o.path, body: jsontext.Value(o.body)}
-		}
-	}
-	return cases
-}
 
 const batchPath = "/api/v1/crypto/batch/"
 
@@ -157,35 +121,58 @@ func (m *member) wrong() map[string]string {
 
 // TestBadBodiesOfEachRoute: every route is as strict as encrypt, in every field.
 func TestBadBodiesOfEachRoute(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	var mu sync.Mutex // guards d
 	d := loadDocument(t)
-	tried := 0
-	for id, c := range bodies(t, f) {
-		good := c.text(t)
-		schema, err := d.RequestSchema(c.method, c.path)
+	forEachOperation(t, func(t *testing.T, id string, op operation) {
+		if !strings.Contains(op.request, ` {"`) {
+			return
+		}
+		if id != "encryptBatch" && id != "createApplication" { // one for each decoder
+			testenv.Slow(t)
+		}
+		f := newFixture(t)
+		authenticate := op.setUp(f)
+		method, path, good := f.parse(op.request)
+		if op.extraFields != "" {
+			good = good[:len(good)-1] + "," + op.extraFields + "}"
+		}
+		do := func(body string) answer {
+			f.Clock.Advance(time.Second / 10) // anonymous rejections are recorded at this rate
+			return f.do(t, method, path, body, authenticate)
+		}
+		// parseOnly makes the engine fail as early as possible, so that only the API judges the body.
+		parseOnly := func(body string) answer {
+			f.State.SetStale(true)
+			defer f.State.SetStale(false)
+			return do(body)
+		}
+		mu.Lock()
+		schema, err := d.RequestSchema(method, path)
+		optional := d.BodyMayBeAbsent(method, path)
+		mu.Unlock()
 		if err != nil {
 			t.Fatal(err)
 		}
 		refused := func(body, field, says string) {
 			t.Helper()
-			tried++
-			before := f.engine.reached()
-			a := f.do(t, c.method, c.path, body)
+			before := f.performed()
+			a := do(body)
 			p := a.problem(t)
-			if a.StatusCode != http.StatusBadRequest || p.Code != "malformed-request" || f.engine.reached() != before {
-				t.Fatalf("%s: %.200s: %s: %s", id, body, a.Status, a.body)
+			if a.StatusCode != http.StatusBadRequest || p.Code != "malformed-request" || f.performed() != before {
+				t.Fatalf("%.200s: %s: %s", body, a.Status, a.body)
 			}
 			switch {
 			case field == "" && !strings.Contains(p.Detail, says):
-				t.Errorf("%s: %.200s: the detail is %q, want it to say %q", id, body, p.Detail, says)
+				t.Errorf("%.200s: the detail is %q, want it to say %q", body, p.Detail, says)
 			case field != "" && (len(p.Errors) == 0 || !strings.HasPrefix(p.Errors[0].Field, field) || !strings.Contains(p.Errors[0].Detail, says)):
-				t.Errorf("%s: %.200s: the errors are %+v, want that %s %s", id, body, p.Errors, field, says)
+				t.Errorf("%.200s: the errors are %+v, want that %s %s", body, p.Errors, field, says)
 			}
 			if bytes.Contains(a.body, []byte("s3cret")) || bytes.Contains(a.body, []byte("czNj")) {
-				t.Errorf("%s: the answer quotes a value: %s", id, a.body)
+				t.Errorf("the answer quotes a value: %s", a.body)
 			}
-			if r := f.engine.lastRefusal(t); r.code != "malformed-request" || r.id != p.RequestID {
-				t.Errorf("%s: recorded %+v", id, r)
+			if r := f.Audit.Last(t); r.Code != "malformed-request" || r.RequestID != p.RequestID {
+				t.Errorf("recorded %+v", r)
 			}
 		}
 		for body, says := range map[string]string{
@@ -200,7 +187,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 				refused(body, "", says)
 			}
 		}
-		if !d.BodyMayBeAbsent(c.method, c.path) {
+		if !optional {
 			refused("", "", "empty")
 		}
 		refused(good[:len(good)-1]+`,"extra":"s3cret"}`, "extra", "not known")
@@ -208,8 +195,8 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 
 		for _, m := range membersOf(t, schema, "", jsontext.Value(good), func(s string) string { return s }) {
 			plain := fmt.Sprintf("%q:%s", m.name, m.is)
-			if a := f.do(t, c.method, c.path, m.with(plain)); a.StatusCode >= 300 && id != "decrypt" && id != "refresh" {
-				t.Errorf("%s: %s: %s: %s", id, m.with(plain), a.Status, a.body)
+			if a := parseOnly(m.with(plain)); a.StatusCode == http.StatusBadRequest {
+				t.Errorf("%s: %s: %s", m.with(plain), a.Status, a.body)
 			}
 			refused(m.with(plain+","+plain), m.place, "more than once")
 			refused(m.with(plain+fmt.Sprintf(`,"\u%04x%s":%s`, m.name[0], m.name[1:], m.is)), m.place, "more than once")
@@ -217,28 +204,25 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			refused(m.with(fmt.Sprintf("%q:%s", upper, m.is)), strings.TrimSuffix(m.place, m.name)+upper, "not known")
 			// What the document requires is required, and a null is as good as nothing.
 			without := m.with("")
-			absent := f.do(t, c.method, c.path, without)
+			absent := parseOnly(without)
 			if missing := requires(absent); missing == validates(schema, without) {
-				t.Errorf("%s: without %s: %s: %s", id, m.place, absent.Status, absent.body)
+				t.Errorf("without %s: %s: %s", m.place, absent.Status, absent.body)
 			}
 			null := m.with(fmt.Sprintf("%q:null", m.name))
 			if requires(absent) {
 				refused(null, m.place, "")
-			} else if a := f.do(t, c.method, c.path, null); a.StatusCode != absent.StatusCode {
-				t.Errorf("%s: %s: %s: %s, and %s without it", id, null, a.Status, a.body, absent.Status)
+			} else if a := parseOnly(null); a.StatusCode != absent.StatusCode {
+				t.Errorf("%s: %s: %s, and %s without it", null, a.Status, a.body, absent.Status)
 			}
 			for text, says := range m.wrong() {
 				body := m.with(fmt.Sprintf("%q:%s", m.name, text))
 				refused(body, m.place, says)
 				if says != "out of range" && text != "1e2" && text != "1.0" && validates(schema, body) {
-					t.Errorf("%s: the document takes %.200s", id, body)
+					t.Errorf("the document takes %.200s", body)
 				}
 			}
 		}
-	}
-	if tried < 1500 {
-		t.Errorf("%d bodies were tried", tried)
-	}
+	})
 }
 
 // requires reports whether an answer says that a member is required.
@@ -253,12 +237,14 @@ func validates(s *jsonschema.Schema, body string) bool {
 
 // TestEachRouteRefuses what no route takes: a query, another media type, a body that is too long, and no credential.
 func TestEachRouteRefuses(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	limits := map[int64]bool{}
 	f := newFixture(t, func(c *api.Config) {
 		c.Limits.CryptoBodyBytes, c.Limits.ImportBodyBytes, c.Limits.BodyBytes = 300<<10, 200<<10, 100<<10
 	})
 	names := strings.NewReplacer(":context", "user-pii", ":key", "invoices", ":import", "import_0123456789abcdef",
-		":version", keyID, ":tenant", "acme", ":application", appID,
+		":version", f.keyID, ":tenant", "acme", ":application", f.app.ID,
 		":join", "join_1", ":member", "node_1", ":user", "user_1", ":session", "abcd000000000000", ":passkey", "passkey_1", ":invitation", "invitation_1", ":code", "BCDF-GHJK", ":provider", "corp")
 	for _, r := range api.RouteTable() {
 		if r.Action == "" {
@@ -267,17 +253,18 @@ func TestEachRouteRefuses(t *testing.T) {
 		path := names.Replace(r.Path)
 		check := func(what string, status int, code, body string, edit ...func(*http.Request)) {
 			t.Helper()
-			before := f.engine.reached()
+			before := f.performed()
 			a := f.do(t, r.Method, path, body, edit...)
-			if a.StatusCode != status || a.problem(t).Code != code || f.engine.reached() != before {
+			f.Clock.Advance(time.Second / 10) // anonymous rejections are recorded at this rate
+			if a.StatusCode != status || a.problem(t).Code != code || f.performed() != before {
 				t.Errorf("%s %s: %s: %s: %s", r.Method, path, what, a.Status, a.body)
 			}
-			got := f.engine.lastRefusal(t)
-			if got.action != r.Action || got.code != a.problem(t).Code && status != http.StatusUnsupportedMediaType {
+			got := f.Audit.Last(t)
+			if got.Action != string(r.Action) || got.Code != a.problem(t).Code && status != http.StatusUnsupportedMediaType {
 				t.Errorf("%s %s: %s: recorded %+v", r.Method, path, what, got)
 			}
-			if want := strings.Contains(r.Path, ":"); want != (got.resource != "") {
-				t.Errorf("%s %s: %s: the record names %q", r.Method, path, what, got.resource)
+			if want := strings.Contains(r.Path, ":"); want != (got.Resource != "") {
+				t.Errorf("%s %s: %s: the record names %q", r.Method, path, what, got.Resource)
 			}
 		}
 		body := ""

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"log/slog"
@@ -11,8 +10,8 @@ import (
 	"net/http/httptest"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"cryptoserve/api/auth"
@@ -20,107 +19,88 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
-func (echoEngine) Admit(*usecase.Call, rights.Action) error { return nil }
-
-func (echoEngine) CatchUp(context.Context, *usecase.Call, rights.Action) error { return nil }
-
-func (echoEngine) MayBring(context.Context, *usecase.Call, rights.Action) error { return nil }
-
-// echoEngine returns its input as the ciphertext or plaintext. It implements only encryption and decryption.
-type echoEngine struct {
-	Engine
-
-	failure error
-	given   *[]byte
+// testServer is a server without a listener in front of a real engine. Its application may use the context user-pii.
+type testServer struct {
+	*Server
+	node          *enginetest.Node
+	hsm           *recordingHSM
+	subject       *rights.Subject
+	authorization string
 }
 
-func (e echoEngine) Encrypt(_ context.Context, c *usecase.Call, in *engine.EncryptRequest) (engine.EncryptResult, error) {
-	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
-	return engine.EncryptResult{
-		Ciphertext: append(in.Dst[:0], in.Plaintext...), Algorithm: "AES-256-GCM", KeyID: "key_user-pii_0123456789abcdef", Format: 4,
-	}, e.failure
+// recordingHSM keeps the newest plaintext that it returned, so that a test can see what becomes of it.
+type recordingHSM struct {
+	engine.Vault
+	plaintext []byte
 }
 
-func (e echoEngine) Decrypt(_ context.Context, c *usecase.Call, in *engine.DecryptRequest) (engine.DecryptResult, error) {
-	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
-	return engine.DecryptResult{Plaintext: append(in.Dst[:0], in.Ciphertext...), KeyID: "key_user-pii_0123456789abcdef"}, e.failure
+func (h *recordingHSM) DecryptGCM(ctx context.Context, blob, sealed, associated []byte) (_ []byte, err error) {
+	h.plaintext, err = h.Vault.DecryptGCM(ctx, blob, sealed, associated)
+	return h.plaintext, err
 }
 
-// batch gives the items back.
-func (echoEngine) batch(c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
-	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
-	out := engine.BatchResult{Items: make([]engine.BatchItemResult, len(in.Items)), Dst: in.Dst[:0]}
-	for i := range in.Items {
-		start := len(out.Dst)
-		out.Dst = append(out.Dst, in.Items[i].Data...)
-		out.Items[i] = engine.BatchItemResult{
-			Data: out.Dst[start:], Algorithm: "AES-256-GCM", KeyID: "key_user-pii_0123456789abcdef", Format: 4,
-		}
-	}
-	return out, nil
-}
-
-func (e echoEngine) EncryptBatch(_ context.Context, c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
-	return e.batch(c, in)
-}
-
-func (e echoEngine) DecryptBatch(_ context.Context, c *usecase.Call, in *engine.BatchRequest) (engine.BatchResult, error) {
-	return e.batch(c, in)
-}
-
-func (echoEngine) HashPassword(_ context.Context, c *usecase.Call, _ string, pass []byte) (engine.PasswordResult, error) {
-	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
-	return engine.PasswordResult{Hash: strconv.Itoa(len(pass)), Algorithm: "scrypt"}, nil
-}
-
-// KeyDecrypt keeps what it returns, to see what becomes of it.
-func (e echoEngine) KeyDecrypt(_ context.Context, c *usecase.Call, in *engine.KeyDecryptRequest) (engine.SecretResult, error) {
-	c.Receipt.Node, c.Receipt.Sequence = "node-1", 1
-	*e.given = bytes.Clone(in.Ciphertext)
-	return engine.SecretResult{Secret: *e.given, KeyID: "key_user-pii_0123456789abcdef", Algorithm: "RSA-OAEP-2048"}, nil
-}
-
-func (echoEngine) Refuse(_ context.Context, _ *usecase.Call, _ rights.Action, _ string, cause error) error {
-	return cause
-}
-
-type allowAllAuth struct{ subject *rights.Subject }
-
-func (a allowAllAuth) Authenticate(string) (*rights.Subject, error) { return a.subject, nil }
-
-func (a allowAllAuth) Verify(string) (*rights.Subject, error) { return a.subject, nil }
-
-func (a allowAllAuth) Certificate(*x509.Certificate) (*rights.Subject, error) { return a.subject, nil }
-
-func (allowAllAuth) Issue(context.Context, *usecase.Call, *directory.Application) (auth.Tokens, error) {
-	return auth.Tokens{}, nil
-}
-
-func (allowAllAuth) Revoke(context.Context, *usecase.Call, string) error { return nil }
-
-func (allowAllAuth) Refresh(context.Context, *usecase.Call, string) (auth.Tokens, error) {
-	return auth.Tokens{}, nil
-}
-
-func echoServer(tb testing.TB) *Server {
+func newTestServer(tb testing.TB) *testServer {
 	tb.Helper()
-	a := allowAllAuth{&rights.Subject{Kind: rights.KindApplication, ID: "app"}}
-	s, err := New(Config{
-		Engine: echoEngine{given: new([]byte)}, Auth: a, Tokens: a, Log: slog.New(slog.DiscardHandler), TLS: TLSConfig(false, false, nil),
+	s := &testServer{hsm: new(recordingHSM)}
+	s.node = enginetest.New(tb, func(c *engine.Config) { s.hsm.Vault, c.Vault = c.Vault, s.hsm })
+	app := s.node.CreateApplication(enginetest.TenantID, "shop", engine.ContextSpec{Name: "user-pii"})
+	verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: s.node.Engine, Now: s.node.Clock.Now})
+	s.node.Check(err)
+	issuer, err := auth.NewIssuer(s.node.Engine, s.node.Clock.Now)
+	s.node.Check(err)
+	token, _, err := issuer.IssueAccess(tb.Context(), app)
+	s.node.Check(err)
+	s.authorization = "Bearer " + token
+	s.subject, err = verifier.Verify(token)
+	s.node.Check(err)
+	s.Server, err = New(Config{
+		Engine: s.node.Engine, Auth: verifier, Tokens: issuer, Log: slog.New(slog.DiscardHandler),
+		TLS:   TLSConfig(false, false, nil),
 		State: func() wire.State { return wire.State{State: "operational"} }, Ready: func() error { return nil },
 	})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	s.node.Check(err)
 	return s
 }
 
-func post(path, body string) *http.Request {
-	return httptest.NewRequest(http.MethodPost, path, strings.NewReader(body))
+// post creates a request of the application for a cryptographic operation.
+func (s *testServer) post(operation, body string) *http.Request {
+	r := httptest.NewRequest(http.MethodPost, "/api/v1/crypto/"+operation, strings.NewReader(body))
+	r.Header.Set("Authorization", s.authorization)
+	return r
+}
+
+// ciphertext returns an encryption of a plaintext in base64.
+func (s *testServer) ciphertext(plaintext []byte) string {
+	in := &engine.EncryptRequest{Context: "user-pii", Plaintext: plaintext}
+	out, err := s.node.Engine.Encrypt(context.Background(), &usecase.Call{Subject: s.subject}, in)
+	s.node.Check(err)
+	return base64.StdEncoding.EncodeToString(out.Ciphertext)
+}
+
+// hsmCiphertext creates the HSM-protected key k, and returns an encryption of a plaintext with it in base64.
+func (s *testServer) hsmCiphertext(plaintext []byte) string {
+	ctx, owner := context.Background(), directory.User{ID: "user_1", Name: "alice", Roles: []directory.Role{directory.Owner}}
+	spec := engine.KeySpec{Name: "k", Context: "user-pii", Algorithm: "AES-256-GCM", Protection: keys.Token}
+	s.node.AddUser(owner)
+	_, err := s.node.Engine.CreateKey(ctx, enginetest.UserCall(owner.ID), spec)
+	s.node.Check(err)
+	in := &engine.KeyEncryptRequest{Key: "k", Plaintext: plaintext}
+	out, err := s.node.Engine.KeyEncrypt(ctx, &usecase.Call{Subject: s.subject}, in)
+	s.node.Check(err)
+	return base64.StdEncoding.EncodeToString(out.Ciphertext)
+}
+
+// pinExchange makes the next request use a new exchange, and returns it.
+func (s *testServer) pinExchange() *exchange {
+	x := new(exchange)
+	s.exchanges = sync.Pool{New: func() any { return x }}
+	return x
 }
 
 // decoderBuffers returns the private byte buffers of the exchange's decoder by field name.
@@ -146,29 +126,29 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 	if escaped == encoded {
 		t.Fatal("nothing is escaped")
 	}
+	s := newTestServer(t)
+	ciphertext, hsmCiphertext := s.ciphertext([]byte(secretText)), s.hsmCiphertext([]byte(secretText))
 	for name, r := range map[string]*http.Request{
-		"encrypt":          post("/api/v1/crypto/encrypt", `{"plaintext":"`+encoded+`","context":"user-pii"}`),
-		"encrypt, escaped": post("/api/v1/crypto/encrypt", `{"plaintext":"`+escaped+`","context":"user-pii"}`),
-		"encrypt, refused": post("/api/v1/crypto/encrypt", `{"plaintext":"`+encoded+`","x":1}`),
-		"encrypt, broken":  post("/api/v1/crypto/encrypt", `{"plaintext":"`+encoded[:len(encoded)-4]+`****","context":"user-pii"}`),
-		"encrypt, chunked": post("/api/v1/crypto/encrypt", strings.Repeat(" ", 5000)+`{"plaintext":"`+encoded+`","context":"user-pii"}`),
-		"decrypt":          post("/api/v1/crypto/decrypt", `{"ciphertext":"`+encoded+`","context":"user-pii"}`),
-		"batch":            post("/api/v1/crypto/batch/encrypt", `{"context":"a","items":[{"plaintext":"`+encoded+`","reference":"`+secretText+`"}]}`),
-		"batch, refused":   post("/api/v1/crypto/batch/encrypt", `{"context":"a","items":[{"plaintext":"`+encoded+`"},{"plaintext":"`+escaped+`"},7]}`),
-		"batch, decrypt":   post("/api/v1/crypto/batch/decrypt", `{"context":"a","items":[{"ciphertext":"`+encoded+`"},{"ciphertext":"`+encoded+`"}]}`),
-		"password":         post("/api/v1/crypto/password/hash", `{"password":"`+secretText+`"}`),
-		"password, escape": post("/api/v1/crypto/password/hash", `{"password":"\u0063`+secretText[1:]+`"}`),
-		"password, refuse": post("/api/v1/crypto/password/hash", `{"password":"`+secretText+`","x":1}`),
-		"key":              post("/api/v1/crypto/key/decrypt", `{"key":"k","ciphertext":"`+encoded+`"}`),
-		"key, refused":     post("/api/v1/crypto/key/decrypt", `{"key":"k","ciphertext":"`+encoded+`","x":1}`),
+		"encrypt":          s.post("encrypt", `{"plaintext":"`+encoded+`","context":"user-pii"}`),
+		"encrypt, escaped": s.post("encrypt", `{"plaintext":"`+escaped+`","context":"user-pii"}`),
+		"encrypt, refused": s.post("encrypt", `{"plaintext":"`+encoded+`","x":1}`),
+		"encrypt, broken":  s.post("encrypt", `{"plaintext":"`+encoded[:len(encoded)-4]+`****","context":"user-pii"}`),
+		"encrypt, chunked": s.post("encrypt", strings.Repeat(" ", 5000)+`{"plaintext":"`+encoded+`","context":"user-pii"}`),
+		"decrypt":          s.post("decrypt", `{"ciphertext":"`+ciphertext+`","context":"user-pii"}`),
+		"batch":            s.post("batch/encrypt", `{"context":"user-pii","items":[{"plaintext":"`+encoded+`","reference":"`+secretText+`"}]}`),
+		"batch, refused":   s.post("batch/encrypt", `{"context":"user-pii","items":[{"plaintext":"`+encoded+`"},{"plaintext":"`+escaped+`"},7]}`),
+		"batch, decrypt":   s.post("batch/decrypt", `{"context":"user-pii","items":[{"ciphertext":"`+ciphertext+`"},{"ciphertext":"`+ciphertext+`"}]}`),
+		"password":         s.post("password/hash", `{"password":"`+secretText+`","algorithm":"PBKDF2-SHA512"}`),
+		"password, escape": s.post("password/hash", `{"password":"\u0063`+secretText[1:]+`","algorithm":"PBKDF2-SHA512"}`),
+		"password, refuse": s.post("password/hash", `{"password":"`+secretText+`","x":1}`),
+		"key":              s.post("key/decrypt", `{"key":"k","ciphertext":"`+hsmCiphertext+`"}`),
+		"key, refused":     s.post("key/decrypt", `{"key":"k","ciphertext":"`+encoded+`","x":1}`),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name == "encrypt, chunked" {
 				r.ContentLength = -1
 			}
-			s := echoServer(t)
-			x := new(exchange)
-			s.exchanges.New = func() any { return x }
+			x := s.pinExchange()
 			w := httptest.NewRecorder()
 			s.Handler().ServeHTTP(w, r)
 			if want := map[bool]int{true: 400, false: 200}[strings.Contains(name, "refuse") || strings.Contains(name, "broken")]; w.Code != want {
@@ -177,7 +157,10 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 			buffers := decoderBuffers(t, x)
 			buffers["body"] = x.body
 			if strings.HasSuffix(r.URL.Path, "/decrypt") {
-				buffers["result"], buffers["out"], buffers["given"] = x.result, x.out, *s.config.Engine.(echoEngine).given
+				buffers["result"], buffers["out"], buffers["HSM result"] = x.result, x.out, s.hsm.plaintext
+			}
+			if name == "key" && s.hsm.plaintext == nil {
+				t.Error("the HSM was not used")
 			}
 			for _, list := range [][]engine.BatchItem{x.decoder.Batch[:cap(x.decoder.Batch)], x.batch.Items} {
 				if slices.ContainsFunc(list, func(i engine.BatchItem) bool { return i.Data != nil }) {
@@ -199,13 +182,12 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 
 // TestLargeBuffersAreNotKept has large requests leave none of their memory to the next one, which may be small, slow and counted for little.
 func TestLargeBuffersAreNotKept(t *testing.T) {
-	s := echoServer(t)
-	x := new(exchange)
-	s.exchanges.New = func() any { return x }
+	s := newTestServer(t)
+	x := s.pinExchange()
 	for _, size := range []int{64 << 10, 1 << 20, codec.MaxPooledBytes} {
-		body := `{"ciphertext":"` + base64.StdEncoding.EncodeToString(make([]byte, size)) + `","context":"user-pii"}`
+		body := `{"ciphertext":"` + s.ciphertext(make([]byte, size)) + `","context":"user-pii"}`
 		w := httptest.NewRecorder()
-		s.Handler().ServeHTTP(w, post("/api/v1/crypto/decrypt", body))
+		s.Handler().ServeHTTP(w, s.post("decrypt", body))
 		if w.Code != http.StatusOK {
 			t.Fatal(w.Body)
 		}
@@ -231,11 +213,10 @@ func (b *brokenWriter) Write(p []byte) (int, error) {
 }
 
 func TestABufferThatMayStillBeReadIsNotReused(t *testing.T) {
-	s := echoServer(t)
-	x := new(exchange)
-	s.exchanges.New = func() any { return x }
+	s := newTestServer(t)
+	x := s.pinExchange()
 	w := &brokenWriter{ResponseWriter: httptest.NewRecorder()}
-	s.Handler().ServeHTTP(w, post("/api/v1/crypto/decrypt", `{"ciphertext":"aGVsbG8=","context":"user-pii"}`))
+	s.Handler().ServeHTTP(w, s.post("decrypt", `{"ciphertext":"`+s.ciphertext([]byte("hello"))+`","context":"user-pii"}`))
 	if !strings.HasPrefix(string(w.held), `{"plaintext":"aGVsbG8="`) {
 		t.Errorf("the buffer was changed: %q", w.held)
 	}
@@ -247,13 +228,13 @@ func TestABufferThatMayStillBeReadIsNotReused(t *testing.T) {
 func TestSlowRequestsAreLogged(t *testing.T) {
 	for name, slow := range map[string]bool{"slow": true, "usual": false} {
 		t.Run(name, func(t *testing.T) {
-			s := echoServer(t)
+			s := newTestServer(t)
 			var log bytes.Buffer
 			s.config.Log = slog.New(slog.NewTextHandler(&log, nil))
 			if slow {
 				s.config.Limits.SlowRequest = 0
 			}
-			s.Handler().ServeHTTP(httptest.NewRecorder(), post("/api/v1/crypto/encrypt", `{"plaintext":"","context":"user-pii"}`))
+			s.Handler().ServeHTTP(httptest.NewRecorder(), s.post("encrypt", `{"plaintext":"","context":"user-pii"}`))
 			if got := strings.Contains(log.String(), "slow request"); got != slow {
 				t.Errorf("the log is %q", log.String())
 			}

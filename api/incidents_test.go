@@ -1,41 +1,40 @@
 package api_test
 
 import (
-	"cryptoserve/api/wire"
-	"cryptoserve/engine/fault"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/people"
+	"cryptoserve/engine/record/directory"
 )
 
-// incidentCases are the acts about incidents: the stand-in's plan comes back, done or not.
-func incidentCases(*fixture) (cases map[string]useCase, fail map[string]map[int]fault.Kind) {
-	plan := aPlan()
-	answer := func(done bool) wire.IncidentPlan {
-		return wire.IncidentPlan{
-			Incident: plan.Incident, ID: plan.ID, Name: plan.Name, Done: done, Plan: plan.Digest(),
-			Ends: []wire.IncidentItem{{What: "sessions", Count: 2, Things: []string{"a", "b"}}}, Stays: []wire.IncidentItem{},
-			ToDo: []wire.IncidentItem{{What: "a new password", Next: "cryptoserve user reset-password user_1"}},
-		}
-	}
-	cases = map[string]useCase{
-		"containApplication": {
-			"POST", "/api/v1/incidents/application", wire.ApplicationIncident{Application: appID, Disable: true}, []any{appID, true, ""}, 200, "",
-			answer(false),
+const postIncident = "POST /api/v1/incidents/"
+
+var incidentOperations = map[string]operation{
+	// Without a plan, the request only returns one.
+	"containApplication": {
+		request: postIncident + `application {"application":"<app>","disable":true}`, extraFields: `"plan":"any"`,
+		then: []string{
+			postIncident + `application {"application":"<app>","disable":true,"plan":"outdated"}`,
+			postIncident + `application {"application":"<app>","disable":true,"plan":"<.plan>"}`, "GET " + applicationPath,
 		},
-		"containPerson": {
-			"POST", "/api/v1/incidents/person", wire.PersonIncident{
-				User: "user_1", Left: true, RevokeApplications: true, HandOverTo: "user_2", Plan: "any",
-			}, []any{"user_1", people.PersonIncident{Left: true, Revoke: true, Heir: "user_2"}, "any"}, 200, "", answer(true),
+	},
+	"containPerson": {
+		prepare: func(f *fixture) {
+			_, err := f.Engine.CreateApplication(f.tb.Context(), enginetest.UserCall(bob), people.ApplicationSpec{Name: "blog"})
+			f.Check(err)
 		},
-		"containNode": {
-			"POST", "/api/v1/incidents/node", wire.NodeIncident{Node: "node-1", Force: true, Plan: "d"}, []any{"node-1", true, "d"}, 200, "",
-			answer(true),
+		request: postIncident + `person {"user":"user_2","left":true,"revoke_applications":true,"hand_over_to":"user_1",` +
+			`"plan":"any"}`,
+		then: []string{"GET /api/v1/users/user_2", "GET /api/v1/applications?prefix=blog"},
+	},
+	"containNode": {request: postIncident + `node {"node":"node_2","force":true,"plan":"any"}`},
+	"containRecovered": {
+		prepare: func(f *fixture) {
+			roles := []directory.Role{directory.Owner}
+			invitation, err := f.Engine.RecoverAccess(f.tb.Context(), f.Call(), "default", roles, [32]byte{1})
+			f.Check(err)
+			f.vars["invitation"] = invitation.ID
 		},
-		"containRecovered": {
-			"POST", "/api/v1/incidents/recovery", wire.RecoveryIncident{Who: "eve in default", Plan: "d"}, []any{"eve in default", "d"}, 200, "",
-			answer(true),
-		},
-	}
-	return cases, map[string]map[int]fault.Kind{
-		"containApplication": changingOne, "containPerson": changingOne, "containNode": changingOne, "containRecovered": changingOne,
-	}
+		request: postIncident + `recovery {"who":"<invitation> in default","plan":"any"}`,
+		then:    []string{"GET /api/v1/invitations"},
+	},
 }

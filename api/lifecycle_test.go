@@ -1,112 +1,96 @@
 package api_test
 
 import (
-	"io"
 	"net/http"
-	"strings"
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/fault"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
 )
 
-var (
-	wireOld = wire.Version{
-		KeyID: keyID, Version: 1, Context: "user-pii", Key: "invoices", State: "deactivated", Algorithm: "Ed25519", Imported: true,
-		CreatedAt: newYearText("00"), DeactivatedAt: newYearText("01"), DestroyAt: newYearText("02"), Reason: "too old", Protected: 3,
-		Processed: 4, LastProtectedAt: newYearText("03"), LastProcessedAt: newYearText("04"), Shreddable: true,
-	}
-	wireNew = wire.Version{
-		KeyID: secondKeyID, Version: 2, Context: "user-pii", State: "active", Active: true, Algorithm: "AES-256-GCM",
-		CreatedAt: newYearText("00"),
-	}
+const (
+	oldVersionPath = "/api/v1/key-versions/<invoices-1>" // deactivated
+	newVersionPath = "/api/v1/key-versions/<invoices-2>" // active
+	withReason     = ` {"reason":"why"}`
+	suspendVersion = "POST " + newVersionPath + "/suspend" + withReason
+	destroyVersion = "POST " + oldVersionPath + `/destroy {"reason":"why","wait_days":33}`
 )
 
-// lifecycleCases are the use cases of lifecycle.go, and what they can fail with.
-func lifecycleCases(*fixture) (cases map[string]useCase, fail map[string]map[int]fault.Kind) {
-	const versions = "/api/v1/key-versions/" + keyID
-	three := 3
-	why := wire.VersionChangeRequest{Reason: "why"}
-	cases = map[string]useCase{
-		"readVersion": {method: "GET", path: versions, got: keyID, status: 200, answer: wireOld},
-		"contextVersions": {"GET", "/api/v1/contexts/user-pii/versions", nil, "user-pii", 200, "", wire.VersionsResponse{
-			Versions: []wire.Version{wireNew, wireOld},
-		}},
-		"keyVersions": {"GET", "/api/v1/keys/invoices/versions", nil, "invoices", 200, "", wire.VersionsResponse{
-			Versions: []wire.Version{wireOld},
-		}},
-		"keyUsage": {"GET", "/api/v1/key-usage?context=user-pii", nil, "usage of user-pii", 200, "", wire.VersionsResponse{
-			Versions: []wire.Version{wireOld},
-		}},
-		"suspendVersion":    {"POST", versions + "/suspend", why, []any{"suspend", keyID, "why"}, 200, "", wireNew},
-		"resumeVersion":     {"POST", versions + "/resume", why, []any{"resume", keyID, "why"}, 200, "", wireNew},
-		"deactivateVersion": {"POST", versions + "/deactivate", why, []any{"deactivate", keyID, "why"}, 200, "", wireOld},
-		"compromiseVersion": {
-			"POST", versions + "/compromise", wire.CompromiseRequest{Reason: "why"}, []any{"compromise", keyID, "why"}, 200, "", wireOld,
-		},
-		"destroyVersion": {
-			"POST", versions + "/destroy", wire.DestroyRequest{Reason: "why", WaitDays: &three}, []any{"destroy", keyID, "why", 3}, 200, "",
-			wire.DestroyResponse{Version: wireOld, Warnings: warned},
-		},
-		"cancelDestruction": {"POST", versions + "/cancel-destroy", why, []any{"cancel", keyID, "why"}, 200, "", wireNew},
-		"setContextMinimum": {
-			"PUT", "/api/v1/contexts/user-pii/minimum-version", wire.MinimumVersion{Version: 3}, []any{"context minimum", "user-pii", uint32(3)},
-			200, "", wire.MinimumVersion{Version: 3},
-		},
-		"setKeyMinimum": {
-			"PUT", "/api/v1/keys/invoices/minimum-version", wire.MinimumVersion{Version: 3}, []any{"key minimum", "invoices", uint32(3)},
-			200, "", wire.MinimumVersion{Version: 3},
-		},
-		"setKeyRotation": {
-			"PUT", "/api/v1/keys/invoices/rotation", wire.KeyRotation{Days: 30}, []any{"rotation", "invoices", 30}, 200, "",
-			wire.KeyRotation{Days: 30},
-		},
-	}
-	fail = map[string]map[int]fault.Kind{}
-	for id, c := range cases {
-		fail[id] = changingOne
-		if c.method == http.MethodGet {
-			fail[id] = finding
-		}
-	}
-	return cases, fail
+var lifecycleOperations = map[string]operation{
+	"readVersion": {
+		prepare: (*fixture).storeUsage, setup: []string{destroyVersion}, request: "GET " + oldVersionPath,
+	},
+	"contextVersions":   {setup: []string{rotatePII}, request: "GET " + piiPath + "/versions"},
+	"keyVersions":       {request: "GET " + invoicesPath + "/versions"},
+	"keyUsage":          {prepare: (*fixture).storeUsage, request: "GET /api/v1/key-usage?context=user-pii"},
+	"suspendVersion":    {request: suspendVersion},
+	"resumeVersion":     {setup: []string{suspendVersion}, request: "POST " + newVersionPath + `/resume {"reason":"fixed"}`},
+	"deactivateVersion": {request: "POST " + newVersionPath + "/deactivate" + withReason},
+	"compromiseVersion": {request: "POST " + oldVersionPath + "/compromise" + withReason},
+	"destroyVersion":    {request: destroyVersion},
+	"cancelDestruction": {setup: []string{destroyVersion}, request: "POST " + oldVersionPath + `/cancel-destroy {"reason":"needed"}`},
+	"setContextMinimum": {
+		setup: []string{encryptHello, rotatePII}, request: "PUT " + piiPath + `/minimum-version {"version":2}`,
+		then: []string{decryptLast, "GET /api/v1/contexts?prefix=user"},
+	},
+	"setKeyMinimum": {
+		setup:   []string{keyEncrypt, "POST /api/v1/keys/letters/rotate"},
+		request: `PUT /api/v1/keys/letters/minimum-version {"version":2}`, then: []string{keyDecrypt},
+	},
+	"setKeyRotation": {request: "PUT " + invoicesPath + `/rotation {"days":30}`},
 }
 
-// askedFor makes the request one that the stand-in answers with a request for approval.
-func askedFor(r *http.Request) {
-	const body = `{"reason":"ask"}`
-	r.Body, r.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
+// storeUsage records uses of the old version of the key invoices.
+func (f *fixture) storeUsage() {
+	f.Apply(command.MergeUsage{Usage: []keys.Usage{{
+		Key: f.ids["invoices-1"], Tenant: enginetest.TenantID, Protected: 3, Processed: 4,
+		LastProtect: enginetest.Start + 3000, LastProcess: enginetest.Start + 4000,
+	}}})
+}
+
+func TestKeyRotationIsStored(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun(lifecycleOperations["setKeyRotation"].request)
+	if days := f.tenant().Object("invoices").RotationDays; days != 30 {
+		t.Errorf("the key rotates every %d days", days)
+	}
 }
 
 // TestDestroyThatNeedsApproval answers 202 and the request for approval, and tells an absent waiting period from one of 0.
 func TestDestroyThatNeedsApproval(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	const path = "/api/v1/key-versions/" + keyID + "/destroy"
-	a := f.do(t, "POST", path, `{"reason":"ask"}`)
-	const want = `{"id":"approval_0123456789abcdef","act":"key.destroy","resource":"` + keyID + `","details":["what it would do cannot be read on this node"],"state":"pending","required":2,` +
-		`"decisions":[{"user":"user_2","at":"2026-01-01T00:00:00Z","approve":true,"reason":"yes"}],"requester":"user_1","reason":"ask",` +
-		`"created_at":"2026-01-01T00:00:00Z","expires_at":"2100-01-01T00:00:00Z"}`
-	if a.StatusCode != http.StatusAccepted || string(a.body) != want {
-		t.Errorf("%s: %s", a.Status, a.body)
+	f.requireApproval(directory.ActDestroyKey)
+	const destroy = "POST " + oldVersionPath + "/destroy "
+	if p := f.run(destroy + `{"reason":"r","wait_days":0}`).problem(t); len(p.Errors) != 1 || p.Errors[0].Field != "wait_days" {
+		t.Errorf("a waiting period of 0: %+v", p)
 	}
-	for body, want := range map[string]int{`{"reason":"r"}`: -1, `{"reason":"r","wait_days":0}`: 0} {
-		f.do(t, "POST", path, body)
-		if got, ok := f.engine.got.([]any); !ok || got[3] != want {
-			t.Errorf("%s: the engine was asked for %v", body, f.engine.got)
-		}
+	a := f.run(destroy + `{"reason":"ask"}`)
+	got := decodeResponse[wire.Approval](t, a, http.StatusAccepted)
+	if got.Act != "key.destroy" || got.Resource != f.ids["invoices-1"] || got.State != "pending" || got.Required != 1 ||
+		got.Requester != alice || got.Reason != "ask" || a.Header.Get("Location") != "/api/v1/approvals/"+got.ID {
+		t.Errorf("%v: %s", a.Header, a.body)
 	}
 }
 
 // TestQueryOfTheKeyUsage takes one context or none.
 func TestQueryOfTheKeyUsage(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	if a := f.do(t, "GET", "/api/v1/key-usage", ""); a.StatusCode != 200 || f.engine.got != "usage of " {
-		t.Errorf("%s, asked for %v", a.Status, f.engine.got)
+	f.storeUsage()
+	for query, want := range map[string]int{"": 1, "?context=user-pii": 1, "?context=strict": 0} {
+		got := decodeResponse[wire.VersionsResponse](t, f.run("GET /api/v1/key-usage"+query), http.StatusOK)
+		if len(got.Versions) != want {
+			t.Errorf("%q: %+v", query, got)
+		}
 	}
 	for _, query := range []string{"context=", "context=a&context=b", "context=a&b=c", "b=c", "%zz", "context"} {
-		before := f.engine.reached()
-		a := f.do(t, "GET", "/api/v1/key-usage", "", func(r *http.Request) { r.URL.RawQuery = query })
-		if a.StatusCode != http.StatusBadRequest || f.engine.reached() != before {
+		before := f.performed()
+		if a := f.run("GET /api/v1/key-usage?" + query); a.StatusCode != http.StatusBadRequest || f.performed() != before {
 			t.Errorf("%s: %s", query, a.Status)
 		}
 	}
@@ -114,12 +98,17 @@ func TestQueryOfTheKeyUsage(t *testing.T) {
 
 // TestVersionChangesNeedNoBody, nor a reason.
 func TestVersionChangesNeedNoBody(t *testing.T) {
-	f := newFixture(t)
-	for path, name := range map[string]string{"suspend": "suspend", "resume": "resume", "deactivate": "deactivate", "cancel-destroy": "cancel"} {
-		for _, body := range []string{"", "{}"} {
-			a := f.do(t, "POST", "/api/v1/key-versions/"+keyID+"/"+path, body)
-			if got, ok := f.engine.got.([]any); a.StatusCode != 200 || !ok || got[0] != name || got[2] != "" {
-				t.Errorf("%s: %s, asked for %v", path, a.Status, f.engine.got)
+	t.Parallel()
+	for _, body := range []string{"", " {}"} {
+		f := newFixture(t)
+		f.mustRun(destroyVersion)
+		for _, c := range []struct{ path, state string }{
+			{newVersionPath + "/suspend", "suspended"}, {newVersionPath + "/resume", "active"},
+			{newVersionPath + "/deactivate", "deactivated"}, {oldVersionPath + "/cancel-destroy", "deactivated"},
+		} {
+			got := decodeResponse[wire.Version](t, f.run("POST "+c.path+body), http.StatusOK)
+			if got.State != c.state || got.DestroyAt != "" {
+				t.Errorf("%s: %+v", c.path, got)
 			}
 		}
 	}

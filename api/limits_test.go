@@ -8,13 +8,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"cryptoserve/api"
-	"cryptoserve/api/auth"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/usecase"
+	"cryptoserve/engine"
+	"cryptoserve/tools/testenv"
 )
 
 // paddedEncrypt is a good request of so many bytes.
@@ -23,25 +21,16 @@ func paddedEncrypt(size int) string { return goodEncrypt + strings.Repeat(" ", s
 // TestRequestsShareTheMemory holds a request inside the engine that takes all that one subject may have: a large one of his has no
 // room beside it and is refused before it is sent, those of others have.
 func TestRequestsShareTheMemory(t *testing.T) {
+	t.Parallel()
 	const all, large = 4 << 20, 1 << 20
 	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes, c.Limits.RequestMemory = 3<<20, all })
 	entered, release := make(chan struct{}), make(chan struct{})
-	f.engine.before = func(c *usecase.Call) {
-		switch c.RequestID {
-		case "held":
-			close(entered)
-			<-release
-		case "panics":
-			panic("test")
-		}
-	}
-	named := func(id string) func(*http.Request) {
-		return func(r *http.Request) { r.Header.Set("X-Request-ID", id) }
-	}
-	session, hash := auth.NewSessionToken()
-	f.engine.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: "user_1", Expires: farFuture}
-	other := func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+session) }
-	held, answered := f.request(t, "POST", encryptPath, paddedEncrypt(2<<20), named("held")), make(chan int, 1)
+	f.onRequest("held", func() {
+		close(entered)
+		<-release
+	})
+	other := f.asNewTenant("blog")
+	held, answered := f.request(t, "POST", encryptPath, paddedEncrypt(2<<20), withRequestID("held")), make(chan int, 1)
 	go func() {
 		resp, err := f.client.Do(held)
 		if err != nil {
@@ -56,14 +45,14 @@ func TestRequestsShareTheMemory(t *testing.T) {
 
 	unannounced := func(r *http.Request) { r.Body, r.ContentLength = io.NopCloser(r.Body), -1 }
 	for name, edit := range map[string]func(*http.Request){"announced": func(*http.Request) {}, "unannounced": unannounced} {
-		before := f.engine.reached()
+		before := f.performed()
 		a := send(t, f.client, f.request(t, "POST", encryptPath, paddedEncrypt(large), edit))
 		p := a.problem(t)
 		if a.StatusCode != http.StatusTooManyRequests || !p.Retryable || a.Header.Get("Retry-After") == "" ||
 			!strings.Contains(p.Detail, "bytes of memory for requests") {
 			t.Errorf("%s: %s: %s", name, a.Status, a.body)
 		}
-		if f.engine.reached() != before || f.engine.lastRefusal(t).code != "rate-limited" {
+		if f.performed() != before || f.Audit.Last(t).Code != "rate-limited" {
 			t.Errorf("%s: not recorded as refused", name)
 		}
 	}
@@ -86,10 +75,10 @@ func TestRequestsShareTheMemory(t *testing.T) {
 		{"good", func(*http.Request) {}, http.StatusOK},
 		{"refused", func(r *http.Request) { r.Body = io.NopCloser(strings.NewReader(strings.Repeat(" ", most))) }, http.StatusBadRequest},
 		{"unannounced", unannounced, http.StatusOK},
-		{"panics", func(*http.Request) {}, http.StatusInternalServerError},
+		{"panics", func(*http.Request) { f.panicOnce(func() { panic("test") }) }, http.StatusInternalServerError},
 		{"good after all", func(*http.Request) {}, http.StatusOK},
 	} {
-		a := send(t, client, f.request(t, "POST", encryptPath, paddedEncrypt(most), named(c.id), c.edit))
+		a := send(t, client, f.request(t, "POST", encryptPath, paddedEncrypt(most), c.edit))
 		if a.StatusCode != c.status {
 			t.Errorf("%s: %s", c.id, a.Status)
 		}
@@ -99,6 +88,8 @@ func TestRequestsShareTheMemory(t *testing.T) {
 // TestABodyThatStandsStillMakesRoom has one address send parts of bodies without a credential until there is no more room for it. The
 // next sign-in from there is served all the same.
 func TestABodyThatStandsStillMakesRoom(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes, c.Limits.RequestMemory = 1<<20, 2<<20 })
 	const login = "/api/v1/auth/login"
 	client := f.newClient(t, true)
@@ -122,7 +113,7 @@ func TestABodyThatStandsStillMakesRoom(t *testing.T) {
 		t.Errorf("more bodies than there is room for: %d", status)
 	}
 	waitFor(t, "a sign-in", func() bool {
-		return f.do(t, "POST", login, `{"username":"anna","password":"correct horse"}`).StatusCode != http.StatusTooManyRequests
+		return f.do(t, "POST", login, loginBody).StatusCode != http.StatusTooManyRequests
 	})
 }
 
@@ -152,8 +143,8 @@ func askLive(c *tls.Conn) error {
 
 // TestTheLongestIdleConnectionMakesRoom opens one connection more than the server may have, from one address.
 func TestTheLongestIdleConnectionMakesRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newMemoryFixture(t, func(c *api.Config) { c.Limits.Connections = 2 })
+	t.Parallel()
+	withFakeTime(t, func(t *testing.T, f *fixture) {
 		ask := func(c *tls.Conn) error {
 			err := askLive(c)
 			time.Sleep(time.Millisecond) // until the server waits for this connection
@@ -173,20 +164,19 @@ func TestTheLongestIdleConnectionMakesRoom(t *testing.T) {
 		if err := errors.Join(ask(open[1]), ask(open[2])); err != nil {
 			t.Errorf("one that was not the longest idle: %v", err)
 		}
-	})
+	}, twoConnections)
 }
 
 // TestTheRightIsLookedAtBeforeALargeBody has somebody who may do nothing wait to be asked for his body.
 func TestTheRightIsLookedAtBeforeALargeBody(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	session, hash := auth.NewSessionToken()
-	f.engine.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: powerless, Expires: farFuture}
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS13}, ExpectContinueTimeout: time.Hour,
 	}
 	t.Cleanup(transport.CloseIdleConnections)
 	a := send(t, &http.Client{Transport: transport}, f.request(t, "POST", encryptPath, "", func(r *http.Request) {
-		r.Header.Set("Authorization", "Bearer "+session)
+		r.Header.Set("Authorization", "Bearer "+sessionToken(dave))
 		r.Header.Set("Expect", "100-continue")
 		r.Body, r.ContentLength = io.NopCloser(unread{t}), 10<<20
 	}))
@@ -196,6 +186,7 @@ func TestTheRightIsLookedAtBeforeALargeBody(t *testing.T) {
 }
 
 func TestHeadersThatAreTooLargeGetAProblem(t *testing.T) {
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
 		long := func(r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 20<<10)) }
@@ -204,4 +195,15 @@ func TestHeadersThatAreTooLargeGetAProblem(t *testing.T) {
 			t.Errorf("%s: %s", a.Status, a.body)
 		}
 	})
+}
+
+// asNewTenant creates a tenant with a context user-pii, and returns what adds the token of its application to a request.
+func (f *fixture) asNewTenant(name string) func(*http.Request) {
+	f.tb.Helper()
+	tenant, err := f.Engine.CreateInitialTenant(f.tb.Context(), f.Call(), name)
+	f.Check(err)
+	app := f.CreateApplication(tenant.ID, name, engine.ContextSpec{Name: "user-pii"})
+	token, _, err := f.issuer.IssueAccess(f.tb.Context(), app)
+	f.Check(err)
+	return withToken(token)
 }

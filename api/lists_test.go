@@ -1,12 +1,17 @@
 package api_test
 
 import (
-	"bytes"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 )
 
 // listed are the lists of the API, by path, with the name that each has in its answer.
@@ -42,8 +47,12 @@ func itemsOf(t *testing.T, a answer, name string) (items []string, next string) 
 
 // TestListPages: the pages of each list are the whole list, whose answer is what it was without pages.
 func TestListPages(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	f.engine.moreUsers = 4
+	f.storeImport()
+	f.storeUsage()
+	f.mustRun(createInvitation, inviteMember, createPolicy, rotatePII)
+	f.requestApproval()
 	for path, name := range listed {
 		whole, next := itemsOf(t, f.do(t, "GET", path, ""), name)
 		if len(whole) == 0 || next != "" {
@@ -67,17 +76,18 @@ func TestListPages(t *testing.T) {
 
 // TestListQueries that are wrong are refused before anything is read, and say what is allowed.
 func TestListQueries(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for path := range listed {
 		for _, query := range []string{"limit=0", "limit=1001", "limit=-1", "limit=", "limit=1&limit=2", "offset=3", "Limit=3", "%zz"} {
-			before := f.engine.reached()
+			before := f.performed()
 			a := f.do(t, "GET", path, "", func(r *http.Request) { r.URL.RawQuery = query })
 			p := a.problem(t)
 			says := p.Detail
 			if len(p.Errors) > 0 {
 				says = p.Errors[0].Field + " " + p.Errors[0].Detail
 			}
-			if a.StatusCode != http.StatusBadRequest || f.engine.reached() != before || !strings.Contains(says, "limit") {
+			if a.StatusCode != http.StatusBadRequest || f.performed() != before || !strings.Contains(says, "limit") {
 				t.Errorf("%s?%s: %s: %s", path, query, a.Status, a.body)
 			}
 		}
@@ -86,15 +96,23 @@ func TestListQueries(t *testing.T) {
 
 // TestLongList arrives whole, in pieces, with the receipt of its record.
 func TestLongList(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	one := f.do(t, "GET", "/api/v1/users", "").body
-	const more = 20_000
-	f.engine.moreUsers = more
+	const more = 2000 // several chunks
+	want := decodeResponse[wire.UsersResponse](t, f.do(t, "GET", "/api/v1/users", ""), http.StatusOK)
+	for i := range more {
+		id := fmt.Sprintf("user_9%04d", i)
+		f.Apply(command.CreateUser{User: directory.User{
+			ID: id, Tenant: enginetest.TenantID, Name: id, Roles: []directory.Role{directory.Viewer}, Status: directory.Enabled,
+			CreatedAt: enginetest.Start,
+		}})
+		want.Users = append(want.Users, wire.User{
+			ID: id, Name: id, Roles: []string{"viewer"}, Status: "active", CreatedAt: "2026-01-01T00:00:00Z",
+		})
+	}
 	a := f.do(t, "GET", "/api/v1/users", "")
-	item := bytes.TrimSuffix(bytes.TrimPrefix(one, []byte(`{"users":[`)), []byte(`]}`))
-	want := `{"users":[` + strings.Repeat(string(item)+",", more) + string(item) + `]}`
-	if string(a.body) != want {
-		t.Fatalf("%s: %d bytes, want %d", a.Status, len(a.body), len(want))
+	if text := toJSON(t, want); string(a.body) != text {
+		t.Fatalf("%s: %d bytes, want %d", a.Status, len(a.body), len(text))
 	}
 	if a.ContentLength >= 0 || a.Header.Get("Audit-Receipt") == "" || a.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("%d, %v", a.ContentLength, a.Header)

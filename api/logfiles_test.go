@@ -12,6 +12,7 @@ import (
 
 // TestSlowLogFileHoldsUpNothing: whoever reads a public log waits for their own turn alone.
 func TestSlowLogFileHoldsUpNothing(t *testing.T) {
+	t.Parallel()
 	reading, end := make(chan struct{}, 100), make(chan struct{})
 	f := newFixture(t, func(c *api.Config) {
 		c.LogFiles = func(ctx context.Context, node, path string) ([]byte, error) {

@@ -8,9 +8,11 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cryptoserve/api"
+	"cryptoserve/engine"
 )
 
 // memoryNet is a listener whose connections stay in memory. Under testing/synctest the clock runs while everybody waits for them, which it
@@ -21,13 +23,23 @@ type memoryNet struct {
 	close    func()
 }
 
-// newMemoryFixture starts a server that is reached over memory, in the bubble of the test that calls it.
-func newMemoryFixture(tb testing.TB, edit ...func(*api.Config)) *fixture {
-	tb.Helper()
-	tb.Cleanup(func() { time.Sleep(time.Minute) }) // the clock stops with the test, and closing takes up to some seconds
-	n := &memoryNet{accepted: make(chan net.Conn), closed: make(chan struct{})}
-	n.close = sync.OnceFunc(func() { close(n.closed) })
-	return startFixture(tb, n, n.connect, edit...)
+// withFakeTime runs a test in a synctest bubble, with a server that is reached over memory. The engine has background
+// goroutines and uses the HSM, so it is created outside the bubble, where it also loads its keys.
+func withFakeTime(t *testing.T, test func(t *testing.T, f *fixture), edit ...func(*api.Config)) {
+	t.Helper()
+	f := newUnstartedFixture(t)
+	for _, name := range []string{"user-pii", "strict"} {
+		_, err := f.Engine.Encrypt(t.Context(), f.appCall(), &engine.EncryptRequest{Context: name})
+		f.Check(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // the clock stops with the test, and closing takes up to some seconds
+		n := &memoryNet{accepted: make(chan net.Conn), closed: make(chan struct{})}
+		n.close = sync.OnceFunc(func() { close(n.closed) })
+		f.tb = t
+		f.start(t, n, n.connect, edit...)
+		test(t, f)
+	})
 }
 
 func (n *memoryNet) connect(ctx context.Context, _, _ string) (net.Conn, error) {

@@ -3,14 +3,11 @@ package api_test
 import (
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"strings"
 	"testing"
 
 	"cryptoserve/api/auth"
-	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/usecase"
+	"cryptoserve/api/wire"
 )
 
 // These requests are what clients of the public original send. They must go on working as they are.
@@ -29,6 +26,7 @@ func ask(f *fixture, method, path, body string, edit ...func(*http.Request)) ans
 }
 
 func TestPathsOfTheOriginal(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	const data = `{"plaintext":"aGVsbG8=","context":"user-pii"}`
 	const signed = `{"message":"aGVsbG8=","key_id":"invoices"}`
@@ -49,10 +47,7 @@ func TestPathsOfTheOriginal(t *testing.T) {
 			t.Errorf("%s: %s: %s", path, a.Status, a.body)
 		}
 	}
-	first, _, err := f.issuer.StartRefresh(t.Context(), &usecase.Call{}, f.engine.app)
-	if err != nil {
-		t.Fatal(err)
-	}
+	first := f.refreshToken()
 	if a := ask(f, "POST", "/api/api/v1/auth/refresh", `{"refresh_token":"`+first+`"}`, anonymously); a.StatusCode != http.StatusOK {
 		t.Errorf("refresh: %s: %s", a.Status, a.body)
 	}
@@ -68,9 +63,9 @@ func TestPathsOfTheOriginal(t *testing.T) {
 
 // TestSessionInTheCookieOfTheOriginal: it registers applications and does nothing else, and no browser can be made to send it.
 func TestSessionInTheCookieOfTheOriginal(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	token, hash := auth.NewSessionToken()
-	f.engine.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: "user-1", Expires: farFuture}
+	token := sessionToken(alice)
 	other, _ := auth.NewSessionToken()
 	const body = `{"app_name":"shop","team":"web","environment":"production","contexts":["user-pii"],"description":null}`
 	for name, c := range map[string]struct {
@@ -102,16 +97,16 @@ func TestSessionInTheCookieOfTheOriginal(t *testing.T) {
 }
 
 func TestFieldsOfTheOriginal(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	const message = `"message":"aGVsbG8=","signature":"aGVsbG8="`
-	for body, want := range map[string]engine.VerifyRequest{
-		`{"key_id":"invoices",` + message + `}`:                       {SignRequest: engine.SignRequest{Key: "invoices"}},
-		`{"key":"invoices","key_id":"` + keyID + `",` + message + `}`: {SignRequest: engine.SignRequest{Key: "invoices"}, KeyID: keyID},
-		`{"key":null,"key_id":"invoices",` + message + `}`:            {SignRequest: engine.SignRequest{Key: "invoices"}},
+	f.mustRun(postCrypto + `sign {"key":"invoices","message":"aGVsbG8="}`)
+	for key, valid := range map[string]bool{
+		`"key_id":"invoices"`: true, `"key":null,"key_id":"invoices"`: true, `"key":"invoices","key_id":"<invoices-2>"`: true,
+		`"key":"invoices","key_id":"<invoices-1>"`: false,
 	} {
-		want.Message, want.Signature = []byte("hello"), []byte("hello")
-		if a := ask(f, "POST", "/v1/crypto/verify", body); a.StatusCode != http.StatusOK || !reflect.DeepEqual(f.engine.got, want) {
-			t.Errorf("%s: %s: %s: %+v", body, a.Status, a.body, f.engine.got)
+		a := ask(f, "POST", "/v1/crypto/verify", f.expand("{"+key+`,"message":"aGVsbG8=","signature":"<.signature>"}`))
+		if got := decodeResponse[wire.VerifyResponse](t, a, http.StatusOK); got.Valid != valid {
+			t.Errorf("%s: %s", key, a.body)
 		}
 	}
 	if a := ask(f, "POST", "/v1/crypto/sign", `{"message":"aGVsbG8="}`); !strings.Contains(string(a.body), `"field":"key","detail":"is required"`) {

@@ -22,6 +22,7 @@ var toldByState = map[string]bool{"live": true, "ready": true, "openapi": true}
 
 // TestEachOperationIsInBothSDKs calls all that the Go SDK can do, and looks for each operation of the document among it and in the Python SDK.
 func TestEachOperationIsInBothSDKs(t *testing.T) {
+	t.Parallel()
 	asked := askedByClient(t)
 	python, err := os.ReadFile("python/src/cryptoserve_appliance/calls.py")
 	if err != nil {

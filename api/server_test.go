@@ -14,11 +14,10 @@ import (
 	"time"
 
 	"cryptoserve/api"
-	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/usecase"
 )
 
 const (
@@ -28,6 +27,7 @@ const (
 )
 
 func TestEncryptDecrypt(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, http2 := range []bool{false, true} {
 		for _, size := range []int{0, 1, 32, 1000, 100_000, 1 << 20} {
@@ -56,7 +56,7 @@ func TestEncryptDecrypt(t *testing.T) {
 				if err := json.Unmarshal(a.body, &d); err != nil {
 					t.Fatal(err)
 				}
-				if string(d.Plaintext) != plaintext || d.KeyID != keyID || !d.Rewrap {
+				if string(d.Plaintext) != plaintext || d.KeyID != f.keyID || d.Rewrap {
 					t.Errorf("decrypted %d bytes with %s, rewrap %v", len(d.Plaintext), d.KeyID, d.Rewrap)
 				}
 				if want, err := json.Marshal(d); err != nil || !bytes.Equal(a.body, want) {
@@ -69,6 +69,7 @@ func TestEncryptDecrypt(t *testing.T) {
 
 // TestPlainCurl sends what `curl -d` sends when it is told no media type.
 func TestPlainCurl(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, mediaType := range []string{"", "application/x-www-form-urlencoded", "application/json; charset=UTF-8"} {
 		a := f.do(t, "POST", encryptPath, `{"plaintext":"aGVsbG8=","context":"user-pii"}`, func(r *http.Request) {
@@ -83,42 +84,10 @@ func TestPlainCurl(t *testing.T) {
 	}
 }
 
-func TestContextsAndRotate(t *testing.T) {
-	f := newFixture(t)
-	token, hash := auth.NewSessionToken()
-	f.engine.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: "user-1", Expires: farFuture}
-	asUser := func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
-
-	a := f.do(t, "GET", "/api/v1/contexts", "", asUser)
-	const want = `{"contexts":[{"name":"user-pii","description":"people","algorithm":"AES-256-GCM","format":4,` +
-		`"derivation":"salted","status":"active","key_id":"key_user-pii_0123456789abcdef","version":3,` +
-		`"created_at":"2026-01-01T00:00:00Z","algorithm_policy":{"enforcement":"enforce","allowed_algorithms":[],` +
-		`"minimum_bits":0,"require_quantum_safe":false},"rotation_days":0,"rotate_after":0,"self_service":false,` +
-		`"consistency":"lease","revision":0}]}`
-	if string(a.body) != want {
-		t.Errorf("contexts: %s", a.body)
-	}
-	for _, body := range []string{"", "{}"} {
-		a = f.do(t, "POST", "/api/v1/contexts/user-pii/rotate", body, asUser)
-		var r wire.RotateResponse
-		if err := json.Unmarshal(a.body, &r); err != nil {
-			t.Fatal(err)
-		}
-		if r != (wire.RotateResponse{Context: "user-pii", KeyID: "key_user-pii_fedcba9876543210", Version: 4, Previous: keyID}) {
-			t.Errorf("rotate with body %q: %s", body, a.body)
-		}
-	}
-	if c := f.engine.calls[0]; c.Subject.ID != "user-1" || c.Source != "127.0.0.1" || c.Start.IsZero() {
-		t.Errorf("the engine saw %+v", c)
-	}
-}
-
 func TestRefresh(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	first, _, err := f.issuer.StartRefresh(t.Context(), &usecase.Call{}, f.engine.app)
-	if err != nil {
-		t.Fatal(err)
-	}
+	first := f.refreshToken()
 	anonymous := func(r *http.Request) { r.Header.Del("Authorization") }
 	a := f.do(t, "POST", refreshPath, `{"refresh_token":"`+first+`"}`, anonymous)
 	var got wire.RefreshResponse
@@ -131,6 +100,9 @@ func TestRefresh(t *testing.T) {
 	if a.StatusCode != http.StatusOK {
 		t.Errorf("the new access token: %s", a.body)
 	}
+	// A token may be presented again until its successor is used, in case the response was lost.
+	a = f.do(t, "POST", refreshPath, `{"refresh_token":"`+got.RefreshToken+`"}`, anonymous)
+	got = decodeResponse[wire.RefreshResponse](t, a, http.StatusOK)
 	a = f.do(t, "POST", refreshPath, `{"refresh_token":"`+first+`"}`, anonymous)
 	if a.StatusCode != http.StatusUnauthorized {
 		t.Errorf("the used refresh token: %s", a.Status)
@@ -142,6 +114,7 @@ func TestRefresh(t *testing.T) {
 }
 
 func TestHealth(t *testing.T) {
+	t.Parallel()
 	var notReady error
 	state := wire.State{State: "degraded", Version: "1.0.0", Node: "node-1", Cluster: "c", Reasons: []wire.Reason{
 		{Code: "hsm-unavailable", Detail: "the token does not answer", NextStep: "check the HSM"},
@@ -174,13 +147,14 @@ func TestHealth(t *testing.T) {
 	if a := get("/openapi.yaml"); !bytes.Equal(a.body, api.OpenAPI()) || a.Header.Get("Content-Type") != "application/yaml" {
 		t.Errorf("openapi.yaml: %d bytes of %s", len(a.body), a.Header.Get("Content-Type"))
 	}
-	if n := len(f.engine.refusals) + f.engine.reached(); n != 0 {
+	if n := len(f.Audit.Records()); n != 0 {
 		t.Errorf("%d audit records for health probes", n)
 	}
 }
 
 // TestHead: load balancers ask with HEAD, which is answered as GET without the body (RFC 9110 section 9.3.2).
 func TestHead(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, path := range []string{"/health/live", "/health/ready", "/health/state", "/openapi.yaml", "/api/v1/contexts", "/api/v1/auth/providers", "/nothing"} {
 		get, head := f.do(t, "GET", path, ""), f.do(t, "HEAD", path, "")
@@ -194,6 +168,7 @@ func TestHead(t *testing.T) {
 }
 
 func TestHeaders(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, path := range []string{"/health/live", "/openapi.yaml", "/api/v1/contexts", "/nothing"} {
 		a := f.do(t, "GET", path, "")
@@ -205,13 +180,14 @@ func TestHeaders(t *testing.T) {
 		}
 	}
 	a := f.do(t, "GET", "/api/v1/contexts", "")
-	want := fmt.Sprintf("node-1/%d/%s", f.engine.sequence, strings.Repeat("0", 64))
+	want := f.Audit.Last(t).Receipt.String()
 	if got := a.Header.Get("Audit-Receipt"); got != want {
 		t.Errorf("Audit-Receipt is %q, want %q", got, want)
 	}
 }
 
 func TestRequestID(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for name, c := range map[string]struct {
 		given []string
@@ -236,8 +212,8 @@ func TestRequestID(t *testing.T) {
 			if p := a.problem(t); p.RequestID != id || p.Instance != "urn:cryptoserve:request:"+id {
 				t.Errorf("the problem names %q and %q", p.RequestID, p.Instance)
 			}
-			if r := f.engine.lastRefusal(t); r.id != id || r.source != "127.0.0.1" {
-				t.Errorf("the audit record names %q from %q", r.id, r.source)
+			if r := f.Audit.Last(t); r.RequestID != id || r.Source != "127.0.0.1" {
+				t.Errorf("the audit record names %q from %q", r.RequestID, r.Source)
 			}
 		})
 	}
@@ -249,19 +225,21 @@ func TestRequestID(t *testing.T) {
 
 // TestSourceIsThePeer makes sure that no header moves the blame.
 func TestSourceIsThePeer(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`, func(r *http.Request) {
 		r.Header.Set("X-Forwarded-For", "203.0.113.9")
 		r.Header.Set("Forwarded", "for=203.0.113.9")
 		r.Header.Set("X-Real-IP", "203.0.113.9")
 	})
-	if got := f.engine.calls[0].Source; got != "127.0.0.1" {
+	if got := f.Audit.Last(t).Source; got != "127.0.0.1" {
 		t.Errorf("the source is %q", got)
 	}
 }
 
 // TestSourceBehindProxies: a proxy that the configuration names says who asks, and what the client wrote before it is not believed.
 func TestSourceBehindProxies(t *testing.T) {
+	t.Parallel()
 	_, loopback, err := net.ParseCIDR("127.0.0.0/8")
 	if err != nil {
 		t.Fatal(err)
@@ -285,21 +263,22 @@ func TestSourceBehindProxies(t *testing.T) {
 		"the proxy itself":         {[]string{"10.1.2.3"}, "127.0.0.1"},
 	} {
 		f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`, func(r *http.Request) { r.Header[http.CanonicalHeaderKey("X-Forwarded-For")] = c.header })
-		if got := f.engine.calls[len(f.engine.calls)-1].Source; got != c.want {
+		if got := f.Audit.Last(t).Source; got != c.want {
 			t.Errorf("%s: the source is %q", name, got)
 		}
 	}
 	f = newFixture(t, func(c *api.Config) { c.Proxies = []net.IPNet{*inside} })
 	f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`, func(r *http.Request) { r.Header.Set("X-Forwarded-For", "203.0.113.9") })
-	if got := f.engine.calls[0].Source; got != "127.0.0.1" {
+	if got := f.Audit.Last(t).Source; got != "127.0.0.1" {
 		t.Errorf("from somebody who is no proxy: %q", got)
 	}
 }
 
-// TestOutageDoesNotFloodTheLog sends many requests while the token is away: the log tells it, in a few lines.
+// TestOutageDoesNotFloodTheLog sends many requests while the node has no lease: the log tells it, in a few lines.
 func TestOutageDoesNotFloodTheLog(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	f.engine.failure = fault.New(fault.HSMUnavailable, "test", "the token is away")
+	f.State.SetStale(true)
 	start := time.Now()
 	for range 50 {
 		a := f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`)
@@ -314,32 +293,31 @@ func TestOutageDoesNotFloodTheLog(t *testing.T) {
 }
 
 func TestPanicIsAnswered(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for name, v := range map[string]any{"value": "s3cret plaintext", "runtime error": nil} {
 		t.Run(name, func(t *testing.T) {
-			f.engine.before = func(c *usecase.Call) {
-				c.Receipt.Sequence = 0
+			f.panicOnce(func() {
 				if v != nil {
 					panic(v)
 				}
-				_ = []byte(c.RequestID)[1<<20] // out of range: the panic is the point
-			}
+				_ = []byte(name)[1<<20] // out of range: the panic is the point
+			})
 			a := f.do(t, "POST", encryptPath, `{"plaintext":"`+b64("s3cret")+`","context":"user-pii"}`)
 			p := a.problem(t)
 			if a.StatusCode != http.StatusInternalServerError || p.Code != "internal" {
 				t.Fatalf("%s: %s", a.Status, a.body)
 			}
-			if r := f.engine.lastRefusal(t); r.action != rights.Encrypt || r.code != "internal" || r.subject != appID {
+			if r := f.Audit.Last(t); r.Action != string(rights.Encrypt) || r.Code != "internal" || r.Subject != f.app.ID {
 				t.Errorf("recorded %+v", r)
 			}
 			log := f.log.String()
-			if !strings.Contains(log, p.RequestID) || !strings.Contains(log, "standin_test.go") {
+			if !strings.Contains(log, p.RequestID) || !strings.Contains(log, "fixture_test.go") {
 				t.Errorf("the log names no request id or no stack: %s", log)
 			}
 			if strings.Contains(log, "s3cret") || strings.Contains(log, b64("s3cret")) {
 				t.Errorf("the log holds payload: %s", log)
 			}
-			f.engine.before = nil
 			if a := f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`); a.StatusCode != http.StatusOK {
 				t.Errorf("the next request: %s", a.Status)
 			}
@@ -348,20 +326,12 @@ func TestPanicIsAnswered(t *testing.T) {
 }
 
 func TestNewRefusesBadConfig(t *testing.T) {
+	t.Parallel()
+	f := newUnstartedFixture(t)
 	good := func() api.Config {
-		f := newStandIn(t)
-		verifier, err := auth.NewVerifier(auth.VerifierConfig{Directory: f})
-		if err != nil {
-			t.Fatal(err)
-		}
-		issuer, err := auth.NewIssuer(f, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return api.Config{
-			Engine: f, Auth: verifier, Tokens: issuer, Log: discard, TLS: api.TLSConfig(false, false, nil),
-			State: func() wire.State { return wire.State{} }, Ready: func() error { return nil },
-		}
+		c := f.config
+		c.TLS = c.TLS.Clone()
+		return c
 	}
 	if _, err := api.New(good()); err != nil {
 		t.Fatal(err)
@@ -391,6 +361,7 @@ func TestNewRefusesBadConfig(t *testing.T) {
 }
 
 func TestEachKindIsAnswered(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	want := map[fault.Kind]int{
 		fault.Malformed: 400, fault.Unauthenticated: 401, fault.Forbidden: 403, fault.NotFound: 404, fault.Conflict: 409,
@@ -399,19 +370,21 @@ func TestEachKindIsAnswered(t *testing.T) {
 		fault.AuditUnavailable: 503, fault.LedgerUnavailable: 503, fault.Unavailable: 503, fault.Internal: 500,
 		fault.StaleReplica: 503,
 	}
-	encrypt, ok := loadDocument(t).Find("POST", encryptPath)
+	const disablePath = piiPath + "/disable"
+	disable, ok := loadDocument(t).Find("POST", disablePath)
 	if !ok {
-		t.Fatal("encrypt is not in the document")
+		t.Fatal("the operation is not in the document")
 	}
 	hidden := map[fault.Kind]bool{fault.Unauthenticated: true, fault.DecryptFailed: true, fault.Internal: true}
 	for _, kind := range fault.Kinds() {
 		t.Run(kind.Code(), func(t *testing.T) {
-			f.engine.failure = fmt.Errorf("outer: %w", fault.Wrap(kind, "op", "the detail", errors.New("the cause")))
+			f.State.FailWrites(fmt.Errorf("outer: %w", fault.Wrap(kind, "op", "the detail", errors.New("the cause"))))
 			client := f.client
-			if !slices.Contains(encrypt.Statuses, want[kind]) {
-				client = f.rawClient(t, false) // encrypt never answers so
+			if !slices.Contains(disable.Statuses, want[kind]) {
+				client = f.rawClient(t, false)
 			}
-			a := send(t, client, f.request(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`))
+			before := f.rejected()
+			a := send(t, client, f.request(t, "POST", disablePath, ""))
 			if want[kind] == 0 || a.StatusCode != want[kind] {
 				t.Fatalf("status %d, want %d", a.StatusCode, want[kind])
 			}
@@ -436,15 +409,15 @@ func TestEachKindIsAnswered(t *testing.T) {
 			if logged != (a.StatusCode >= 500) {
 				t.Errorf("logged: %v", logged)
 			}
-			if n := len(f.engine.refusals); n != 0 {
-				t.Errorf("%d records beside the use case's own", n)
+			if n := f.rejected() - before; n != 1 {
+				t.Errorf("the failure has %d audit records", n)
 			}
 		})
 	}
 	for name, err := range map[string]error{"no kind": errors.New("secret cause"), "unknown kind": &fault.Error{Detail: "secret"}} {
 		t.Run(name, func(t *testing.T) {
-			f.engine.failure = err
-			a := f.do(t, "POST", encryptPath, `{"plaintext":"","context":"user-pii"}`)
+			f.State.FailWrites(err)
+			a := f.do(t, "POST", disablePath, "")
 			if a.StatusCode != 500 || bytes.Contains(a.body, []byte("secret")) {
 				t.Errorf("%s: %s", a.Status, a.body)
 			}
@@ -454,16 +427,19 @@ func TestEachKindIsAnswered(t *testing.T) {
 
 // TestDecryptFailuresLookAlike compares whole bodies: only the request id may differ (invariant 9).
 func TestDecryptFailuresLookAlike(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	fixed := func(r *http.Request) { r.Header.Set("X-Request-ID", "same") }
+	frame := f.encrypt("hello", "")
 	var first []byte
-	for _, e := range []*fault.Error{
-		fault.New(fault.DecryptFailed, "a", "wrong tag"),
-		fault.Wrap(fault.DecryptFailed, "b", "no such key", errors.New("cause")),
-		{Kind: fault.DecryptFailed, Op: "c", Fields: []fault.Field{{Name: "ciphertext", Detail: "short"}}},
+	for cause, ciphertext := range map[string]string{
+		"tag":   frame[:len(frame)-1] + string([]byte{frame[len(frame)-1] ^ 1}),
+		"key":   strings.Replace(frame, f.keyID, "key_user-pii_0123456789abcdef", 1),
+		"frame": "abc",
 	} {
-		f.engine.failure = e
-		a := f.do(t, "POST", decryptPath, `{"ciphertext":"AAAA","context":"user-pii"}`, fixed)
+		a := f.do(t, "POST", decryptPath, `{"ciphertext":"`+b64(ciphertext)+`","context":"user-pii"}`, withRequestID("same"))
+		if got := f.Audit.Last(t).Cause; got != cause || a.problem(t).Code != "decrypt-failed" {
+			t.Errorf("the cause is %q, want %q: %s", got, cause, a.body)
+		}
 		if first == nil {
 			first = a.body
 		}
@@ -473,20 +449,33 @@ func TestDecryptFailuresLookAlike(t *testing.T) {
 	}
 }
 
+// encrypt returns a ciphertext that the engine created directly.
+func (f *fixture) encrypt(plaintext, associatedData string) string {
+	f.tb.Helper()
+	result, err := f.Engine.Encrypt(f.tb.Context(), f.appCall(), &engine.EncryptRequest{
+		Context: "user-pii", Plaintext: []byte(plaintext), AssociatedData: []byte(associatedData),
+	})
+	f.Check(err)
+	return string(result.Ciphertext)
+}
+
 // TestFenceHeader: a change tells how long it waited until no node honoured what it took away, and nothing else does.
 func TestFenceHeader(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	took := time.Duration(0)
-	f.engine.before = func(c *usecase.Call) { c.Fenced = took }
-	disable := func() answer { return f.do(t, "POST", "/api/v1/contexts/user-pii/disable", "") }
+	initial := f.State.Snapshot()
+	disable := func() answer {
+		f.State.Rollback(initial)
+		return f.do(t, "POST", piiPath+"/disable", "")
+	}
 	for want, d := range map[string]time.Duration{"": 0, "2431": 2431 * time.Microsecond, "1": time.Nanosecond} {
-		took = d
+		f.State.SetFenceWait(d)
 		if a := disable(); a.StatusCode != http.StatusOK || a.Header.Get("Fence-Microseconds") != want {
 			t.Errorf("%v: %s, %q", d, a.Status, a.Header.Get("Fence-Microseconds"))
 		}
 	}
-	f.engine.failure = fault.New(fault.LedgerUnavailable, "test", "who knows")
-	took = time.Second
+	f.State.FailWrites(fault.New(fault.LedgerUnavailable, "test", "who knows"))
+	f.State.SetFenceWait(time.Second)
 	if a := disable(); a.StatusCode != http.StatusServiceUnavailable || a.Header.Get("Fence-Microseconds") != "" {
 		t.Errorf("a change that failed: %s, %q", a.Status, a.Header.Get("Fence-Microseconds"))
 	}

@@ -12,27 +12,27 @@ import (
 	"time"
 
 	"cryptoserve/api"
-	"cryptoserve/engine/usecase"
 )
 
 const goodEncrypt = `{"plaintext":"aGVsbG8=","context":"user-pii"}`
 
 // TestShutdownFinishesWhatRuns holds a request inside the engine while the server is told to go.
 func TestShutdownFinishesWhatRuns(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		f := newFixture(t, func(c *api.Config) { c.Limits.ShutdownGrace = time.Hour })
 		entered, release := make(chan struct{}), make(chan struct{})
-		f.engine.before = func(*usecase.Call) {
+		f.onRequest("held", func() {
 			close(entered)
 			<-release
-		}
+		})
 		busy, idle := f.newClient(t, http2), f.newClient(t, http2)
 		// A connection that is idle when the shutdown begins.
 		if a := send(t, idle, f.request(t, "GET", "/health/ready", "")); a.StatusCode != http.StatusOK {
 			t.Fatalf("ready: %s", a.Status)
 		}
 		answered := make(chan error, 1)
-		running := f.request(t, "POST", encryptPath, goodEncrypt)
+		running := f.request(t, "POST", encryptPath, goodEncrypt, withRequestID("held"))
 		go func() {
 			resp, err := busy.Do(running)
 			if err == nil {
@@ -93,6 +93,7 @@ func waitUntilRefused(t *testing.T, address string) {
 
 // TestShutdownUnderLoad: each request either is answered or never reached the node.
 func TestShutdownUnderLoad(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	var answered, refused atomic.Int64
 	var workers sync.WaitGroup
@@ -126,8 +127,8 @@ func TestShutdownUnderLoad(t *testing.T) {
 		t.Errorf("Shutdown: %v", err)
 	}
 	workers.Wait()
-	if answered.Load() != int64(f.engine.reached()) {
-		t.Errorf("the engine did %d operations, %d were answered", f.engine.reached(), answered.Load())
+	if answered.Load() != int64(f.performed()) {
+		t.Errorf("the engine did %d operations, %d were answered", f.performed(), answered.Load())
 	}
 	if refused.Load() != 8 {
 		t.Errorf("%d of 8 clients ended at a closed door", refused.Load())
@@ -136,14 +137,15 @@ func TestShutdownUnderLoad(t *testing.T) {
 
 // TestShutdownGivesUp: with its context over, Shutdown cuts off what still runs and says so.
 func TestShutdownGivesUp(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.ShutdownGrace = time.Nanosecond })
 	entered, release := make(chan struct{}), make(chan struct{})
-	f.engine.before = func(*usecase.Call) {
+	f.onRequest("held", func() {
 		close(entered)
 		<-release
-	}
+	})
 	failed := make(chan error, 1)
-	client, running := f.rawClient(t, false), f.request(t, "POST", encryptPath, goodEncrypt)
+	client, running := f.rawClient(t, false), f.request(t, "POST", encryptPath, goodEncrypt, withRequestID("held"))
 	go func() {
 		resp, err := client.Do(running)
 		if err == nil {
@@ -164,6 +166,7 @@ func TestShutdownGivesUp(t *testing.T) {
 }
 
 func TestServeAfterShutdown(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	if err := f.server.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
@@ -182,6 +185,7 @@ func TestServeAfterShutdown(t *testing.T) {
 
 // TestServeReportsADeadListener: only Shutdown ends Serve without an error.
 func TestServeReportsADeadListener(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

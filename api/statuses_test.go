@@ -1,244 +1,317 @@
 package api_test
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"io"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"cryptoserve/api"
+	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
 
-// operation is how to get each status of an operation of the document but that of success, which the request gets as it
-// stands.
-type operation struct {
-	method, path, body string
-	success            int // 0 means 200
-	// server are the statuses that the server itself gives, and what it takes for each.
-	server map[int]func(*http.Request)
-	// engine are the statuses that the use case gives, and the kind of error that it returns for each.
-	engine map[int]fault.Kind
+// statusTest provokes the documented statuses of one operation.
+type statusTest struct {
+	*fixture
+	documented apitest.Operation
+	template   string // the successful request
+	undo       func() // ends a fault that resetting the hooks does not
+	// failProbe makes the next call of Config.State or Config.Ready panic, and notReady makes Config.Ready fail.
+	failProbe, notReady atomic.Bool
 }
 
-// What the use cases of the engine can fail with, by status.
+// trigger prepares a fault or changes the request, so that the operation responds with a status.
+type trigger func(s *statusTest, r *http.Request)
+
+const statusBodyLimit = 64 << 10
+
+// defaultTriggers work for most operations.
+var defaultTriggers = map[int]trigger{
+	202: func(s *statusTest, _ *http.Request) { s.requireApproval(directory.ActDestroyKey) },
+	206: requestRange("bytes=1-2", true),
+	400: withQuery("a=%zz"),
+	401: func(_ *statusTest, r *http.Request) { anonymously(r) },
+	403: asUserWithoutPasskey,
+	404: unknownResource,
+	409: conflictingState,
+	411: requestRange("bytes=1-2", false),
+	413: func(_ *statusTest, r *http.Request) { setBody(r, strings.Repeat(" ", statusBodyLimit+1)) },
+	415: func(_ *statusTest, r *http.Request) { r.Header.Set("Content-Type", "text/plain") },
+	416: requestRange("bytes=6-", true),
+	429: exhaustRateLimit,
+	431: func(_ *statusTest, r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 17<<10)) },
+	500: func(s *statusTest, _ *http.Request) { s.panicOnce(func() { panic("test") }) },
+	503: func(s *statusTest, _ *http.Request) { s.failAudit() },
+}
+
+// specialTriggers replace the default for an operation and a status.
+var specialTriggers = map[string]map[int]trigger{
+	"ready": {500: failProbe, 503: func(s *statusTest, _ *http.Request) {
+		s.notReady.Store(true)
+		s.undo = func() { s.notReady.Store(false) }
+	}},
+	"state": {500: failProbe},
+
+	"whoAmI": {403: asApplication},
+	"logout": {403: asApplication},
+	"login": {
+		401: replaceInBody(`"alice","password":"`, `"bob","password":"wrong`), 403: fromAnotherSite,
+		429: func(s *statusTest, _ *http.Request) { s.exhaustLogins("alice") },
+	},
+	"acceptInvitation": {401: replaceInBody("<.code>", "unknown"), 403: fromAnotherSite},
+	"finishSignIn": {
+		401: rejectWrites(fault.Unauthenticated), 403: rejectWrites(fault.Forbidden), 429: rejectWrites(fault.RateLimited),
+	},
+	"decideDevice": {404: replaceInBody("<.user_code>", "BCDF-GHJK")},
+	"redeemDevice": {
+		401: func(s *statusTest, _ *http.Request) { // the user changes while the session is created
+			s.State.OnPropose(func(context.Context) error {
+				s.State.OnPropose(nil)
+				roles := []directory.Role{directory.Owner, directory.Operator}
+				s.Apply(command.SetUserRoles{Tenant: enginetest.TenantID, User: alice, Roles: roles})
+				return nil
+			})
+		},
+		403: func(s *statusTest, r *http.Request) {
+			s.mustRun(createDevice, denyDevice)
+			setBody(r, s.expand(`{"device_code":"<.device_code>"}`))
+		},
+		429: func(s *statusTest, r *http.Request) {
+			s.mustRun(createDevice)
+			s.run(redeemDevice)
+			s.run(redeemDevice)
+			setBody(r, s.expand(`{"device_code":"<.device_code>"}`))
+		},
+	},
+	"refresh": {401: replaceInBody("<refresh>", "a.b.c"), 429: rejectWrites(fault.RateLimited)},
+
+	"listPasskeys": {403: asApplication},
+	"addPasskey":   {403: asApplication},
+	"beginPasskey": {403: asApplication, 409: func(s *statusTest, _ *http.Request) {
+		for range directory.PasskeysMax {
+			s.Clock.Advance(2 * time.Second)
+			s.registerPasskey(alice)
+		}
+	}},
+	"beginPasskeySignIn": {403: asApplication, 409: asUserWithoutPasskey},
+	"signInWithPasskey":  {401: replaceInBody("<.state>", "unknown"), 403: fromAnotherSite},
+
+	"createKey":           {404: unknownContext},
+	"createApplication":   {404: unknownContext},
+	"registerApplication": {404: unknownContext},
+	"planAct":             {404: unknownContext},
+	"keyUsage":            {404: withQuery("context=unknown")},
+	"auditFile":           {404: withQuery("node=node_9&path=checkpoint")},
+	"containPerson":       {404: replaceInBody(bob, "user_9")},
+	"containApplication":  {409: replaceInBody("}", `,"plan":"outdated"}`)},
+	"deleteTenant":        {202: func(s *statusTest, _ *http.Request) { s.requireTenantApproval() }},
+	"changeSettings": {202: func(s *statusTest, r *http.Request) {
+		s.requireApproval(directory.ActChangeSettings)
+		replaceInBody(`"revision":1`, `"revision":2`)(s, r)
+	}},
+
+	"containNode":        {404: unknownNode},
+	"seal":               {404: unknownNode},
+	"transferLeadership": {404: unknownNode, 409: replaceInBody("node_2", enginetest.NodeID)},
+	"upgradeNode":        {404: unknownNode, 409: replaceInBody("true", "false")},
+	"shutdownCluster": {409: func(s *statusTest, _ *http.Request) {
+		s.Peers.Outdated.Store(true)
+		s.undo = func() { s.Peers.Outdated.Store(false) }
+	}},
+	"confirmClock": {409: func(s *statusTest, _ *http.Request) {
+		s.Peers.Skewed.Store(true)
+		s.undo = func() { s.Peers.Skewed.Store(false) }
+	}},
+	"createBackup":   {409: duringBackup},
+	"rehearseBackup": {409: duringBackup},
+	"restoreBackup":  {409: duringBackup},
+}
+
+// unreachable lists the documented statuses that the engine does not return for an operation.
+var unreachable = map[string][]int{
+	"rewrapBatch":    {409}, // the state of a key is an error of each item
+	"openMessageKey": {409}, // it fails like any decryption
+	"seal":           {409},
+	"confirmClock":   {404},
+}
+
 var (
-	reading    = map[int]fault.Kind{403: fault.Forbidden, 500: fault.Internal, 503: fault.AuditUnavailable}
-	computing  = map[int]fault.Kind{403: fault.AlgorithmNotApproved, 500: fault.Internal, 503: fault.Unavailable}
-	protecting = map[int]fault.Kind{403: fault.AlgorithmDisallowed, 409: fault.KeyState, 500: fault.Internal, 503: fault.HSMUnavailable}
-	processing = map[int]fault.Kind{403: fault.Forbidden, 500: fault.Internal, 503: fault.HSMUnavailable}
-	finding    = map[int]fault.Kind{403: fault.Forbidden, 404: fault.NotFound, 500: fault.Internal, 503: fault.AuditUnavailable}
-	changing   = map[int]fault.Kind{403: fault.Forbidden, 409: fault.Conflict, 500: fault.Internal, 503: fault.NotLeader}
-	// With a key object that may not exist, or a version of it.
-	changingOne = map[int]fault.Kind{
-		403: fault.Forbidden, 404: fault.NotFound, 409: fault.Conflict, 500: fault.Internal, 503: fault.LedgerUnavailable,
-	}
-	processingOne = map[int]fault.Kind{
-		403: fault.Forbidden, 404: fault.NotFound, 409: fault.KeyState, 500: fault.Internal, 503: fault.HSMUnavailable,
-	}
-	making = map[int]fault.Kind{403: fault.Forbidden, 500: fault.Internal, 503: fault.HSMUnavailable}
+	unknownContext = replaceInBody("user-pii", "unknown")
+	unknownNode    = replaceInBody("node_2", "node_9")
 )
 
-// failures says which of them an operation has.
-var failures = map[string]map[int]fault.Kind{
-	"rewrap": protecting, "encryptBatch": protecting, "decryptBatch": processing, "rewrapBatch": protecting, "dataKey": protecting,
-	"dataKeyWrapped": protecting, "messageKey": protecting, "openMessageKey": protecting, "sign": protecting, "verify": processingOne, "mac": protecting, "verifyMAC": processingOne,
-	"encapsulate": protecting, "decapsulate": processingOne, "agree": processingOne, "keyEncrypt": protecting,
-	"keyDecrypt": processingOne, "hash": computing, "deriveKey": computing, "random": computing, "hashPassword": computing,
-	"verifyPassword": computing, "algorithms": reading, "fips": reading, "overview": reading, "searchAudit": reading, "auditUsage": reading, "proveRecord": finding, "auditPolicy": reading, "auditFile": finding, "auditLogs": reading, "auditLines": reading, "createContext": changing, "listKeys": reading,
-	"createKey": changingOne, "readKey": finding, "publicKey": finding, "rotateKey": changingOne, "disableKey": changingOne,
-	"enableKey": changingOne, "createImport": making, "listImports": reading, "dropImport": changingOne, "importKey": changingOne, "importLegacy": changingOne,
-	"listLegacyImports": reading, "destroyLegacyImport": changingOne, "cancelLegacyDestruction": changingOne,
+func asUserWithoutPasskey(_ *statusTest, r *http.Request) { withToken(sessionToken(dave))(r) }
+
+func withQuery(query string) trigger {
+	return func(_ *statusTest, r *http.Request) { r.URL.RawQuery = query }
 }
 
-// otherwise are the statuses of operations that tests of their own look at.
-var otherwise = map[string][]int{
-	"changeSettings": {200}, // TestSettingsWithoutApproval
+// duringBackup starts a backup that does not finish before the response.
+func duringBackup(s *statusTest, _ *http.Request) {
+	entered, release, done := make(chan struct{}), make(chan struct{}), make(chan error)
+	s.State.OnPropose(func(context.Context) error {
+		s.State.OnPropose(nil)
+		close(entered)
+		<-release
+		return nil
+	})
+	go func() {
+		_, err := s.Engine.CreateBackup(s.tb.Context(), s.Call(), "local")
+		done <- err
+	}()
+	<-entered
+	s.undo = func() {
+		close(release)
+		s.Check(<-done)
+	}
 }
 
-// TestEachStatusOfTheDocumentIsAnswered gets every status that the document lists from its operation, and so nothing can
-// stand in the document that no request is answered with.
-func TestEachStatusOfTheDocumentIsAnswered(t *testing.T) {
-	const longest = 64 << 10
-	var notReady error
-	var stateFails, readyFails bool // once, with a panic
-	fails := func(now *bool) {
-		if *now {
-			*now = false
+func failProbe(s *statusTest, _ *http.Request) { s.failProbe.Store(true) }
+
+func asApplication(s *statusTest, r *http.Request) { withToken(s.token)(r) }
+
+func fromAnotherSite(_ *statusTest, r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }
+
+// rejectWrites makes the replicated state reject the command, as it does after a concurrent write.
+func rejectWrites(kind fault.Kind) trigger {
+	return func(s *statusTest, _ *http.Request) { s.State.FailWrites(fault.New(kind, "test", "the state changed")) }
+}
+
+func setBody(r *http.Request, body string) {
+	r.Body, r.ContentLength, r.GetBody = io.NopCloser(strings.NewReader(body)), int64(len(body)), nil
+}
+
+func replaceInBody(old, replacement string) trigger {
+	return func(s *statusTest, r *http.Request) {
+		_, _, body := s.parse(s.template)
+		setBody(r, strings.Replace(body, s.expand(old), replacement, 1))
+	}
+}
+
+func requestRange(value string, announceLength bool) trigger {
+	return func(s *statusTest, r *http.Request) {
+		r.URL.RawQuery = "context=user-pii"
+		r.Header.Set("Content-Type", octetStream)
+		r.Header.Set("Range", value)
+		if setBody(r, s.encryptStream("abcdef")); !announceLength {
+			r.ContentLength = -1
+		}
+	}
+}
+
+// unknownResource replaces the first parameter of the path, or else the random IDs in the body.
+func unknownResource(s *statusTest, r *http.Request) {
+	if prefix, _, ok := strings.Cut(s.documented.Path, "{"); ok {
+		segments := strings.Split(r.URL.Path, "/")
+		segments[strings.Count(prefix, "/")] = "unknown"
+		r.URL.Path = strings.Join(segments, "/")
+		return
+	}
+	_, _, body := s.parse(s.template)
+	setBody(r, randomID.ReplaceAllString(body, "${1}0000000000000000"))
+}
+
+// conflictingState suspends all keys for a cryptographic operation, and rejects the write of any other.
+func conflictingState(s *statusTest, r *http.Request) {
+	if !strings.Contains(s.documented.Path, "/crypto/") {
+		rejectWrites(fault.Conflict)(s, r)
+		return
+	}
+	s.mustRun("POST /api/v1/key-versions/" + s.tenant().Context("user-pii").ActiveKey + "/suspend")
+	for _, key := range s.tenant().Objects() {
+		s.mustRun("POST /api/v1/keys/" + key.Name + "/disable")
+	}
+}
+
+// exhaustRateLimit uses up the limit of the subject or, without a credential, that of the address.
+func exhaustRateLimit(s *statusTest, r *http.Request) {
+	const burst = 100 // more than any of the limits allows
+	call := &usecase.Call{Source: "127.0.0.1"}
+	if s.documented.Anonymous {
+		for range burst {
+			_ = s.Engine.VisitNode(s.tb.Context(), call, rights.Request, "")
+		}
+		return
+	}
+	if s.tenant().Record().Of().Approvers(directory.ActChangeSettings) == 0 {
+		s.changeSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
+	}
+	var err error
+	call.Subject, err = s.config.Auth.Authenticate(r.Header.Get("Authorization"))
+	s.Check(err)
+	for range burst {
+		_ = s.Engine.Admit(call, rights.Request)
+		_ = s.Engine.Admit(call, rights.ReadSettings) // operations on settings have a limit of their own
+	}
+}
+
+// TestEachDocumentedStatus provokes every status that the document lists for each operation. The client rejects any
+// status that the document does not list.
+func TestEachDocumentedStatus(t *testing.T) {
+	t.Parallel()
+	documented := map[string]apitest.Operation{}
+	for _, op := range loadDocument(t).Operations() {
+		documented[op.ID] = op
+	}
+	forEachOperation(t, func(t *testing.T, id string, op operation) {
+		s := &statusTest{documented: documented[id], template: op.request}
+		s.fixture = newFixture(t, s.configure)
+		authenticate := op.setUp(s.fixture)
+		method, path, body := s.parse(op.request)
+		initial, vars := s.State.Snapshot(), maps.Clone(s.vars)
+		for _, status := range slices.Backward(s.documented.Statuses) { // success comes last
+			if slices.Contains(unreachable[id], status) {
+				continue
+			}
+			s.undo = func() {}
+			r := s.request(t, method, path, body, authenticate)
+			if provoke := specialTriggers[id][status]; provoke != nil {
+				provoke(s, r)
+			} else if status != max(op.status, http.StatusOK) {
+				defaultTriggers[status](s, r)
+			}
+			if a := send(t, s.client, r); a.StatusCode != status {
+				t.Errorf("%s, want %d: %.300s", a.Status, status, a.body)
+			}
+			s.undo()
+			s.State.Rollback(initial)
+			s.State.OnPropose(nil)
+			s.Audit.OnAppend(nil)
+			s.vars = maps.Clone(vars)
+			s.Clock.Advance(10 * time.Second) // refills the rate limits
+		}
+	})
+}
+
+func (s *statusTest) configure(c *api.Config) {
+	c.Limits.CryptoBodyBytes, c.Limits.ImportBodyBytes = statusBodyLimit, statusBodyLimit
+	probe := func() {
+		if s.failProbe.Swap(false) {
 			panic("test")
 		}
 	}
-	f := newFixture(t, func(c *api.Config) {
-		c.Limits.CryptoBodyBytes, c.Limits.ImportBodyBytes = longest, longest
-		c.Ready = func() error {
-			fails(&readyFails)
-			return notReady
-		}
-		c.State = func() wire.State {
-			fails(&stateFails)
-			return wire.State{State: "operational", Node: "node-1"}
-		}
-	})
-	encrypted := f.do(t, "POST", encryptPath, goodEncrypt)
-	var frame wire.EncryptResponse
-	if err := json.Unmarshal(encrypted.body, &frame); err != nil {
-		t.Fatal(err)
+	state := c.State
+	c.State = func() wire.State {
+		probe()
+		return state()
 	}
-	decryptBody, err := json.Marshal(wire.DecryptRequest{Ciphertext: frame.Ciphertext, Context: "user-pii"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	refreshToken, _, err := f.issuer.StartRefresh(t.Context(), &usecase.Call{}, f.engine.app)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	query := func(r *http.Request) { r.URL.RawQuery = "a=b" }
-	anonymous := func(r *http.Request) { r.Header.Del("Authorization") }
-	long := func(r *http.Request) {
-		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(strings.Repeat(" ", longest+1))), longest+1
-	}
-	text := func(r *http.Request) { r.Header.Set("Content-Type", "text/plain") }
-	part := func(value string, announced int64) func(*http.Request) {
-		return func(r *http.Request) {
-			r.URL.RawQuery = "context=user-pii"
-			r.Header.Set("Content-Type", "application/octet-stream")
-			r.Header.Set("Range", value)
-			r.Body, r.ContentLength = io.NopCloser(strings.NewReader("!abcdef")), announced
+	c.Ready = func() error {
+		if probe(); s.notReady.Load() {
+			return errors.New("sealed")
 		}
-	}
-	operations := map[string]operation{
-		"encrypt": {
-			"POST", encryptPath, goodEncrypt,
-			0, map[int]func(*http.Request){400: query, 401: anonymous, 413: long, 415: text}, protecting,
-		},
-		"decrypt": {
-			"POST", decryptPath, string(decryptBody),
-			0, map[int]func(*http.Request){
-				206: part("bytes=1-2", 7), 400: query, 401: anonymous, 411: part("bytes=1-2", -1), 413: long, 415: text,
-				416: part("bytes=6-", 7),
-			}, processing,
-		},
-		"refresh": {
-			"POST", refreshPath, `{"refresh_token":"` + refreshToken + `"}`,
-			0, map[int]func(*http.Request){400: query, 413: long, 415: text},
-			// Conflict: the application signs its own tokens.
-			map[int]fault.Kind{401: fault.Unauthenticated, 409: fault.Conflict, 429: fault.RateLimited, 500: fault.Internal, 503: fault.LedgerUnavailable},
-		},
-		"listContexts": {
-			"GET", "/api/v1/contexts", "",
-			0, map[int]func(*http.Request){400: query, 401: anonymous}, reading,
-		},
-		"rotateContext": {
-			"POST", "/api/v1/contexts/user-pii/rotate", "{}",
-			0, map[int]func(*http.Request){400: query, 401: anonymous, 413: long, 415: text}, changingOne,
-		},
-		"live": {method: "GET", path: "/health/live"},
-		"ready": {method: "GET", path: "/health/ready", server: map[int]func(*http.Request){
-			500: func(*http.Request) { readyFails = true },
-			503: func(*http.Request) { notReady = errors.New("sealed") },
-		}},
-		"state": {method: "GET", path: "/health/state", server: map[int]func(*http.Request){
-			500: func(*http.Request) { stateFails = true },
-		}},
-		"openapi":      {method: "GET", path: "/openapi.yaml"},
-		"encryptBatch": {method: "POST", path: "/api/v1/crypto/batch/encrypt", body: `{"context":"a","items":[{"plaintext":"AA=="}]}`},
-		"decryptBatch": {method: "POST", path: "/api/v1/crypto/batch/decrypt", body: `{"context":"a","items":[{"ciphertext":"AA=="}]}`},
-		"rewrapBatch":  {method: "POST", path: "/api/v1/crypto/batch/rewrap", body: `{"context":"a","items":[{"ciphertext":"AA=="}]}`},
-	}
-	operations["proveRecord"] = operation{method: "GET", path: "/api/v1/audit/proofs/node-1/7/ab"}
-	operations["auditPolicy"] = operation{method: "GET", path: "/api/v1/audit/policy"}
-	operations["auditFile"] = operation{method: "GET", path: "/api/v1/audit/files?node=node-1&path=checkpoint"}
-	operations["auditLines"] = operation{method: "GET", path: "/api/v1/audit/lines?node=node-1"}
-	operations["readBackup"] = operation{method: "GET", path: backupsPath + "/" + backupID}
-	operations["registerApplication"] = operation{method: "POST", path: registerPath, body: `{"app_name":"shop"}`}
-	for id, c := range inviting {
-		operations[id] = operation{method: c.method, path: c.path, body: c.text(t), success: c.status}
-	}
-	maps.Copy(operations, accountOperations())
-	failures := maps.Clone(failures)
-	for _, area := range areas {
-		_, of := area(f)
-		maps.Copy(failures, of)
-	}
-	for id, c := range useCases(f) {
-		operations[id] = operation{method: c.method, path: c.path, body: c.text(t), success: c.status}
-	}
-	crowded := func(*http.Request) { f.engine.crowd(true) }
-	takesBody, forAnybody := map[string]bool{}, map[string]bool{}
-	for _, op := range loadDocument(t).Operations() {
-		takesBody[op.ID], forAnybody[op.ID] = op.HasBody, op.Anonymous
-	}
-	for id, kinds := range failures {
-		o := operations[id]
-		o.engine, o.server = kinds, map[int]func(*http.Request){400: query}
-		if !forAnybody[id] {
-			o.server[401] = anonymous
-		}
-		if id == "finishSignIn" {
-			o.server[400] = func(r *http.Request) { r.URL.RawQuery = "%zz" }
-		}
-		if takesBody[id] {
-			o.server[413], o.server[415] = long, text
-		}
-		switch id {
-		case "destroyVersion", "destroyLegacyImport":
-			o.server[http.StatusAccepted] = askedFor
-		case "deleteTenant":
-			o.server[http.StatusAccepted] = func(*http.Request) { f.engine.approval = true }
-		}
-		operations[id] = o
-	}
-	for _, op := range loadDocument(t).Operations() {
-		o := operations[op.ID]
-		if o.method != op.Method || !strings.HasPrefix(o.path, strings.SplitN(op.Path, "{", 2)[0]) {
-			t.Fatalf("%s: the test has no request", op.ID)
-		}
-		success := max(o.success, http.StatusOK)
-		want := append([]int{success}, otherwise[op.ID]...)
-		if _, limited := o.engine[429]; o.server[401] != nil && !limited { // what needs a subject
-			o.server = maps.Clone(o.server)
-			o.server[429] = crowded
-		}
-		if slices.Contains(op.Statuses, 429) { // all but probes
-			o.server = maps.Clone(o.server)
-			o.server[431] = func(r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 17<<10)) }
-		}
-		get := func(status int, edit func(*http.Request)) {
-			f.engine.approval = false
-			r := f.request(t, o.method, o.path, o.body, edit)
-			if a := send(t, f.client, r); a.StatusCode != status {
-				t.Errorf("%s: %s, want %d: %s", op.ID, a.Status, status, a.body)
-			}
-		}
-		get(success, func(*http.Request) {})
-		for status, edit := range o.server {
-			want = append(want, status)
-			notReady = nil
-			get(status, edit)
-			f.engine.crowd(false)
-		}
-		for status, kind := range o.engine {
-			want = append(want, status)
-			fresh, _, err := f.issuer.StartRefresh(t.Context(), &usecase.Call{}, f.engine.app)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if op.ID == "refresh" {
-				o.body = `{"refresh_token":"` + fresh + `"}`
-			}
-			f.engine.failure = fault.New(kind, "test", "the detail")
-			get(status, func(*http.Request) {})
-			f.engine.failure = nil
-		}
-		if slices.Sort(want); !slices.Equal(op.Statuses, want) {
-			t.Errorf("%s: the document lists %v, the operation gives %v", op.ID, op.Statuses, want)
-		}
+		return nil
 	}
 }

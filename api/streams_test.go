@@ -18,14 +18,40 @@ import (
 	"time"
 
 	"cryptoserve/api"
-	"cryptoserve/api/auth"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/fault"
-	"cryptoserve/engine/usecase"
+	"cryptoserve/engine/audit"
+	"cryptoserve/tools/testenv"
 )
 
 const octetStream = "application/octet-stream"
+
+// segment is the plaintext size of a segment of a stream.
+const segment = 64 << 10
+
+func zeros(n int) string { return string(make([]byte, n)) }
+
+// encryptStream returns a stream that the engine encrypted directly.
+func (f *fixture) encryptStream(plaintext string) string {
+	f.tb.Helper()
+	var out strings.Builder
+	in := &engine.StreamRequest{Context: "user-pii", Length: -1}
+	f.Check(f.Engine.EncryptStream(f.tb.Context(), f.appCall(), in, strings.NewReader(plaintext), writeTo(&out)))
+	return out.String()
+}
+
+// decryptStream decrypts a stream directly in the engine.
+func (f *fixture) decryptStream(ciphertext []byte, associatedData string) string {
+	f.tb.Helper()
+	var out strings.Builder
+	in := &engine.StreamRequest{Context: "user-pii", AssociatedData: []byte(associatedData), Length: -1}
+	f.Check(f.Engine.DecryptStream(f.tb.Context(), f.appCall(), in, bytes.NewReader(ciphertext), writeTo(&out)))
+	return out.String()
+}
+
+func writeTo(w io.Writer) engine.Begin {
+	return func(engine.StreamInfo) (io.Writer, error) { return w, nil }
+}
 
 // stream makes a request that brings a stream. Its length is announced unless it is negative.
 func (f *fixture) stream(tb testing.TB, path string, body io.Reader, length int64, edit ...func(*http.Request)) *http.Request {
@@ -46,6 +72,12 @@ func (f *fixture) stream(tb testing.TB, path string, body io.Reader, length int6
 	return r
 }
 
+// streamOf creates a request that brings a stream of a known length.
+func (f *fixture) streamOf(tb testing.TB, path, body string, edit ...func(*http.Request)) *http.Request {
+	tb.Helper()
+	return f.stream(tb, path, strings.NewReader(body), int64(len(body)), edit...)
+}
+
 // opened is a body that begins with some bytes and goes on with a pipe. A client that gives it up closes it.
 type opened struct {
 	io.Reader
@@ -55,11 +87,11 @@ type opened struct {
 func (o opened) Read(p []byte) (int, error) { return o.Reader.Read(p) }
 
 // openBody returns such a body, and where the rest of it is written to.
-func openBody(t *testing.T, first int) (io.ReadCloser, *io.PipeWriter) {
+func openBody(t *testing.T, first string) (io.ReadCloser, *io.PipeWriter) {
 	t.Helper()
 	r, w := io.Pipe()
 	t.Cleanup(func() { w.Close() })
-	return opened{io.MultiReader(strings.NewReader("!"), bytes.NewReader(make([]byte, first)), r), r}, w
+	return opened{io.MultiReader(strings.NewReader(first), r), r}, w
 }
 
 // bothProtocols runs a test over HTTP/1.1 and over HTTP/2.
@@ -71,8 +103,10 @@ func bothProtocols(t *testing.T, test func(t *testing.T, http2 bool)) {
 }
 
 func TestStreams(t *testing.T) {
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
+		f.mustRun(warnAlways, strings.NewReplacer("advice", "more", "a warning", "another").Replace(warnAlways))
 		client := f.newClient(t, http2)
 		for _, size := range []int{0, 1, 1000, segment, 1 << 20} {
 			for _, announced := range []bool{true, false} {
@@ -85,24 +119,23 @@ func TestStreams(t *testing.T) {
 				}
 				withAAD := func(r *http.Request) { r.Header.Set("X-Associated-Data", b64("row 7")) }
 				a := send(t, client, f.stream(t, encryptPath, bytes.NewReader(plaintext), length(size), withAAD))
-				if a.StatusCode != http.StatusOK || (a.ProtoMajor == 2) != http2 || string(a.body) != "!"+string(plaintext) {
+				if a.StatusCode != http.StatusOK || (a.ProtoMajor == 2) != http2 {
 					t.Fatalf("%d bytes: %s with %d bytes", size, a.Status, len(a.body))
 				}
-				want := engine.StreamRequest{Context: "user-pii", AssociatedData: []byte("row 7"), Length: length(size)}
-				if got := f.engine.got.(engine.StreamRequest); fmt.Sprint(got) != fmt.Sprint(want) {
-					t.Errorf("the engine was asked for %+v, want %+v", got, want)
-				}
 				f.checkStreamHeaders(t, a)
-				if got := fmt.Sprint(a.Header["X-Warning"]); got != "[one two]" {
-					t.Errorf("warnings %s", got)
+				if got := a.Header["X-Warning"]; len(got) != 2 || !strings.Contains(got[0], "a warning") {
+					t.Errorf("warnings %q", got)
+				}
+				if f.decryptStream(a.body, "row 7") != string(plaintext) {
+					t.Errorf("%d bytes: the ciphertext is of another plaintext", size)
 				}
 
-				a = send(t, client, f.stream(t, decryptPath, bytes.NewReader(a.body), length(size+1)))
+				a = send(t, client, f.stream(t, decryptPath, bytes.NewReader(a.body), length(len(a.body)), withAAD))
 				if a.StatusCode != http.StatusOK || !bytes.Equal(a.body, plaintext) {
 					t.Fatalf("%d bytes back: %s with %d bytes", size, a.Status, len(a.body))
 				}
 				f.checkStreamHeaders(t, a)
-				if a.Header.Get("X-Rewrap") != "true" {
+				if a.Header.Get("X-Rewrap") != "false" {
 					t.Errorf("X-Rewrap is %q", a.Header.Get("X-Rewrap"))
 				}
 			}
@@ -114,14 +147,14 @@ func TestStreams(t *testing.T) {
 func (f *fixture) checkStreamHeaders(t *testing.T, a answer) {
 	t.Helper()
 	for name, want := range map[string]string{
-		"Content-Type": octetStream, "X-Key-Id": keyID, "X-Algorithm": "AES-256-GCM", "X-Format": "4", "Cache-Control": "no-store",
+		"Content-Type": octetStream, "X-Key-Id": f.keyID, "X-Algorithm": "AES-256-GCM", "X-Format": "4", "Cache-Control": "no-store",
 		"X-Content-Type-Options": "nosniff", "Audit-Receipt": "", "Content-Length": "", "X-Stream-Status": "",
 	} {
 		if got := a.Header.Get(name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
-	receipt := fmt.Sprintf("node-1/%d/%s", f.engine.sequence, strings.Repeat("0", 64)) // the newest: that of the end
+	receipt := f.Audit.Last(t).Receipt.String() // the newest: that of the end
 	if a.Trailer.Get("X-Stream-Status") != "complete" || a.Trailer.Get("Audit-Receipt") != receipt {
 		t.Errorf("the trailer is %v", a.Trailer)
 	}
@@ -129,17 +162,20 @@ func (f *fixture) checkStreamHeaders(t *testing.T, a answer) {
 
 // TestStreamsGoBothWays: what was sent comes back before the rest is sent.
 func TestStreamsGoBothWays(t *testing.T) {
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
-		body, writer := openBody(t, 0)
+		// A segment is decrypted once the next one has begun.
+		ciphertext := f.encryptStream(zeros(5 * segment))
+		piece := len(ciphertext) / 5
+		body, writer := openBody(t, ciphertext[:len(ciphertext)-3*piece])
 		resp, err := f.rawClient(t, http2).Do(f.stream(t, decryptPath, body, -1))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close()
-		piece := bytes.Repeat([]byte("x"), segment)
-		for i := range 4 {
-			if _, err := writer.Write(piece); err != nil {
+		for i := range 3 {
+			if _, err := io.WriteString(writer, ciphertext[len(ciphertext)-(3-i)*piece:][:piece]); err != nil {
 				t.Fatal(err)
 			}
 			// All but what waits to fill a buffer.
@@ -149,7 +185,7 @@ func TestStreamsGoBothWays(t *testing.T) {
 		}
 		writer.Close()
 		rest, err := io.Copy(io.Discard, resp.Body)
-		if err != nil || rest != 4*8<<10 || resp.Trailer.Get("X-Stream-Status") != "complete" {
+		if err != nil || rest != 2*segment+3*8<<10 || resp.Trailer.Get("X-Stream-Status") != "complete" {
 			t.Errorf("the rest has %d bytes: %v, trailer %v", rest, err, resp.Trailer)
 		}
 	})
@@ -158,16 +194,18 @@ func TestStreamsGoBothWays(t *testing.T) {
 // TestWriteAllThenRead: the clients of many standard libraries take nothing before they have sent everything, which is more than buffers
 // on the way hold.
 func TestWriteAllThenRead(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		dir := t.TempDir()
 		f := newFixture(t, func(c *api.Config) { c.SpoolDir = dir })
-		body, writer := openBody(t, 0)
-		resp, err := f.rawClient(t, http2).Do(f.stream(t, decryptPath, body, -1))
+		body, writer := openBody(t, "")
+		resp, err := f.rawClient(t, http2).Do(f.stream(t, encryptPath, body, -1))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close()
-		piece, sent, got := make([]byte, segment), sha256.New(), sha256.New()
+		piece, sent := make([]byte, segment), sha256.New()
 		const pieces = 512 // 32 MiB
 		for i := range pieces {
 			for j := range piece {
@@ -179,9 +217,12 @@ func TestWriteAllThenRead(t *testing.T) {
 			}
 		}
 		writer.Close()
-		n, err := io.Copy(got, resp.Body)
-		if err != nil || n != pieces*segment || !bytes.Equal(got.Sum(nil), sent.Sum(nil)) || resp.Trailer.Get("X-Stream-Status") != "complete" {
-			t.Errorf("%d bytes came back: %v, trailer %v", n, err, resp.Trailer)
+		ciphertext, err := io.ReadAll(resp.Body)
+		if err != nil || resp.Trailer.Get("X-Stream-Status") != "complete" {
+			t.Fatalf("%d bytes came back: %v, trailer %v", len(ciphertext), err, resp.Trailer)
+		}
+		if sha256.Sum256([]byte(f.decryptStream(ciphertext, ""))) != [32]byte(sent.Sum(nil)) {
+			t.Error("the ciphertext is of another plaintext")
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 			t.Errorf("left behind: %v, %v", left, err)
@@ -190,10 +231,12 @@ func TestWriteAllThenRead(t *testing.T) {
 }
 
 func TestRanges(t *testing.T) {
+	t.Parallel()
 	const plaintext = "0123456789"
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
-		client := f.newClient(t, http2)
+		client, ciphertext := f.newClient(t, http2), f.encryptStream(plaintext)
+		f.mustRun(rotatePII)
 		for value, c := range map[string]struct {
 			status         int
 			body, contents string
@@ -224,7 +267,7 @@ func TestRanges(t *testing.T) {
 		} {
 			t.Run(value, func(t *testing.T) {
 				ranged := func(r *http.Request) { r.Header["Range"] = []string{value} }
-				a := send(t, client, f.stream(t, decryptPath, strings.NewReader("!"+plaintext), 11, ranged))
+				a := send(t, client, f.streamOf(t, decryptPath, ciphertext, ranged))
 				if a.StatusCode != c.status {
 					t.Fatalf("%s: %s", a.Status, a.body)
 				}
@@ -237,26 +280,34 @@ func TestRanges(t *testing.T) {
 				if string(a.body) != c.body || a.Header.Get("Content-Range") != c.contents || a.ContentLength != int64(len(c.body)) {
 					t.Errorf("%q, Content-Range %q, Content-Length %d", a.body, a.Header.Get("Content-Range"), a.ContentLength)
 				}
-				if a.Header.Get("Audit-Receipt") == "" || a.Header.Get("X-Key-Id") != keyID || a.Header.Get("X-Rewrap") != "true" {
+				if a.Header.Get("Audit-Receipt") == "" || a.Header.Get("X-Key-Id") != f.keyID || a.Header.Get("X-Rewrap") != "true" {
 					t.Errorf("the headers are %v", a.Header)
 				}
 			})
 		}
 		// Of nothing there is no range.
-		a := send(t, client, f.stream(t, decryptPath, strings.NewReader("!"), 1, func(r *http.Request) { r.Header.Set("Range", "bytes=0-") }))
+		a := send(t, client, f.streamOf(t, decryptPath, f.encryptStream(""), withHeader("Range", "bytes=0-")))
 		if a.StatusCode != http.StatusRequestedRangeNotSatisfiable {
 			t.Errorf("a range of nothing: %s", a.Status)
 		}
-		// The client goes on sending behind the range; its answer is whole all the same, and the connection good.
+	})
+}
+
+// TestRangeOfALongStream has the client continue to send after the range. The response is complete, and the connection
+// stays usable.
+func TestRangeOfALongStream(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	bothProtocols(t, func(t *testing.T, http2 bool) {
+		f := newFixture(t)
+		client := f.newClient(t, http2)
+		long, longer := f.encryptStream(strings.Repeat("x", 4<<20)), f.encryptStream(zeros(32<<20))
 		for range 3 {
-			body := "!" + strings.Repeat("x", 4<<20)
-			a := send(t, client, f.stream(t, decryptPath, strings.NewReader(body), int64(len(body)), func(r *http.Request) {
-				r.Header.Set("Range", "bytes=5-9")
-			}))
+			a := send(t, client, f.streamOf(t, decryptPath, long, withHeader("Range", "bytes=5-9")))
 			if a.StatusCode != http.StatusPartialContent || string(a.body) != "xxxxx" {
 				t.Errorf("a range near the beginning: %s: %s", a.Status, a.body)
 			}
-			if status := sendAllFirst(t, f, http2, "!"+strings.Repeat("x", 32<<20), "bytes=5-9"); status != http.StatusPartialContent {
+			if status := sendAllFirst(t, f, http2, longer, "bytes=5-9"); status != http.StatusPartialContent {
 				t.Errorf("a client that sends all first: status %d", status)
 			}
 		}
@@ -264,6 +315,7 @@ func TestRanges(t *testing.T) {
 }
 
 func TestBadStreams(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	query := func(q string) func(*http.Request) { return func(r *http.Request) { r.URL.RawQuery = q } }
 	header := func(name string, values ...string) func(*http.Request) {
@@ -297,16 +349,16 @@ func TestBadStreams(t *testing.T) {
 		"range, length hidden": {decryptPath, func(r *http.Request) { r.Header.Set("Range", "bytes=0-1"); r.ContentLength = -1 }, 411, "length-required", "", rights.DecryptStream},
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := f.engine.reached()
+			before := f.performed()
 			a := send(t, f.client, f.stream(t, c.path, strings.NewReader("!abc"), 4, c.edit))
 			p := a.problem(t)
-			if a.StatusCode != c.status || p.Code != c.code || f.engine.reached() != before {
+			if a.StatusCode != c.status || p.Code != c.code || f.performed() != before {
 				t.Fatalf("%s: %s", a.Status, a.body)
 			}
 			if c.field != "" && (len(p.Errors) != 1 || p.Errors[0].Field != c.field) {
 				t.Errorf("the errors are %+v, want one of %s", p.Errors, c.field)
 			}
-			if got := f.engine.lastRefusal(t); got.action != c.action {
+			if got := f.Audit.Last(t); got.Action != string(c.action) {
 				t.Errorf("recorded %+v", got)
 			}
 			if strings.Contains(string(a.body), "s3cret") || strings.Contains(string(a.body), f.token) {
@@ -316,7 +368,7 @@ func TestBadStreams(t *testing.T) {
 	}
 	t.Run("other letters and a parameter of the media type", func(t *testing.T) {
 		a := send(t, f.client, f.stream(t, encryptPath, strings.NewReader("abc"), 3, header("Content-Type", "Application/Octet-Stream; a=b")))
-		if a.StatusCode != http.StatusOK || string(a.body) != "!abc" {
+		if a.StatusCode != http.StatusOK || f.decryptStream(a.body, "") != "abc" {
 			t.Errorf("%s: %s", a.Status, a.body)
 		}
 	})
@@ -343,6 +395,8 @@ func TestBadStreams(t *testing.T) {
 // TestStreamsThatFailEarly: before its first byte a stream fails like any other request, and what the client still sends is
 // not waited for: the limits would have that take an hour.
 func TestStreamsThatFailEarly(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t, func(c *api.Config) {
 			c.Limits.ReadTimeout, c.Limits.StreamIdle = time.Hour, time.Hour
@@ -353,11 +407,11 @@ func TestStreamsThatFailEarly(t *testing.T) {
 		for name, body := range map[string]io.Reader{
 			"decryption": io.MultiReader(strings.NewReader("?"), endless{}), "policy": endless{}, "held open": openPipe(t),
 		} {
-			f.engine.failure = nil
+			r := f.stream(t, decryptPath, body, -1)
 			if name != "decryption" {
-				f.engine.failure = fault.New(fault.Forbidden, "test", "no")
+				r.URL.RawQuery = "context=forbidden"
 			}
-			a := send(t, client, f.stream(t, decryptPath, body, -1))
+			a := send(t, client, r)
 			want := map[bool]int{true: 400, false: 403}[name == "decryption"]
 			if a.StatusCode != want || a.Header.Get("Audit-Receipt") == "" || a.ContentLength != int64(len(a.body)) {
 				t.Errorf("%s: %s: %s", name, a.Status, a.body)
@@ -367,7 +421,6 @@ func TestStreamsThatFailEarly(t *testing.T) {
 			}
 		}
 		// A client that only reads the answer when all is sent gets it too, if it does not take long to send.
-		f.engine.failure = nil
 		for range 5 {
 			if status := sendAllFirst(t, f, http2, "?"+strings.Repeat("x", 32<<20), "bytes=0-"); status != http.StatusBadRequest {
 				t.Errorf("a client that sends all first: status %d", status)
@@ -426,8 +479,9 @@ func openPipe(t *testing.T) io.ReadCloser {
 
 // TestAStreamThatIsNotWantedIsNotSent asks first, as curl does.
 func TestAStreamThatIsNotWantedIsNotSent(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	f.engine.failure = fault.New(fault.Forbidden, "test", "no")
+	f.mustRun("POST " + piiPath + "/disable")
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS13}, ExpectContinueTimeout: time.Hour}
 	t.Cleanup(transport.CloseIdleConnections)
 	a := send(t, &http.Client{Transport: transport}, f.stream(t, encryptPath, unread{t}, 1<<30, func(r *http.Request) {
@@ -440,6 +494,7 @@ func TestAStreamThatIsNotWantedIsNotSent(t *testing.T) {
 
 // TestAStreamThatWaitsToBeAskedFor is sent once it is wanted.
 func TestAStreamThatWaitsToBeAskedFor(t *testing.T) {
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
 		for _, path := range []string{encryptPath, decryptPath} {
@@ -447,7 +502,7 @@ func TestAStreamThatWaitsToBeAskedFor(t *testing.T) {
 				TLSClientConfig: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS13}, ExpectContinueTimeout: time.Hour, ForceAttemptHTTP2: http2,
 			}
 			t.Cleanup(transport.CloseIdleConnections)
-			body := "!" + strings.Repeat("x", 3*segment)
+			body := f.encryptStream(zeros(3 * segment))
 			a := send(t, &http.Client{Transport: transport}, f.stream(t, path, strings.NewReader(body), int64(len(body)), func(r *http.Request) {
 				r.Header.Set("Expect", "100-continue")
 			}))
@@ -460,16 +515,20 @@ func TestAStreamThatWaitsToBeAskedFor(t *testing.T) {
 
 // TestCutDownload: an answer that breaks off never looks whole, and no trailer says that it is.
 func TestCutDownload(t *testing.T) {
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		for name, ranged := range map[string]bool{"whole": false, "range": true} {
 			for _, panics := range []bool{false, true} {
 				f := newFixture(t)
-				f.engine.streamFailure, f.engine.streamPanics = fault.New(fault.DecryptFailed, "test", "cut"), panics
-				body := "!" + strings.Repeat("x", 3*segment)
-				r := f.stream(t, decryptPath, strings.NewReader(body), int64(len(body)))
+				body := []byte(f.encryptStream(zeros(3 * segment)))
+				if panics {
+					f.onRequest("cut", func() { panic("test") })
+				} else {
+					body[2*segment+segment/2] ^= 1
+				}
+				r := f.streamOf(t, decryptPath, string(body), withRequestID("cut"))
 				if ranged {
 					r.Header.Set("Range", fmt.Sprintf("bytes=0-%d", 2*segment))
-					f.engine.cutShort = true
 				}
 				resp, err := f.rawClient(t, http2).Do(r)
 				if err != nil {
@@ -487,7 +546,7 @@ func TestCutDownload(t *testing.T) {
 					return strings.Contains(f.log.String(), map[bool]string{true: "stream failed", false: "stream broke off"}[panics])
 				})
 				if panics {
-					if got := f.engine.lastRefusal(t); got.action != rights.DecryptStream || got.code != "internal" {
+					if got := f.Audit.Last(t); got.Action != string(rights.DecryptStream) || got.Code != "internal" {
 						t.Errorf("%s: recorded %+v", name, got)
 					}
 				}
@@ -511,12 +570,13 @@ func waitFor(t *testing.T, what string, so func() bool) {
 
 // TestCutUpload: a client that goes away ends its stream, and the engine learns it.
 func TestCutUpload(t *testing.T) {
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
 		for _, path := range []string{encryptPath, decryptPath} {
-			before := f.engine.breaks()
+			before := f.rejected()
 			ctx, cancel := context.WithCancel(t.Context())
-			body := io.MultiReader(strings.NewReader("!"), endless{})
+			body, writer := openBody(t, f.encryptStream(zeros(8*segment)))
 			resp, err := f.rawClient(t, http2).Do(f.stream(t, path, body, 1<<40).WithContext(ctx))
 			if err != nil {
 				t.Fatal(err)
@@ -525,30 +585,27 @@ func TestCutUpload(t *testing.T) {
 				t.Error(err)
 			}
 			cancel()
+			if http2 { // this client notices the cancellation only between reads of the body
+				writer.CloseWithError(context.Canceled)
+			}
 			if _, err := io.Copy(io.Discard, resp.Body); !errors.Is(err, context.Canceled) {
 				t.Errorf("the client ended with %v", err)
 			}
 			resp.Body.Close()
-			waitFor(t, "the end of the stream", func() bool { return f.engine.breaks() == before+1 })
+			waitFor(t, "the end of the stream", func() bool { return f.rejected() == before+1 })
 		}
 	})
 }
 
 func TestStreamsAreBounded(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.Streams = 2 })
-	as := func(user string) func(*http.Request) {
-		session, hash := auth.NewSessionToken()
-		f.engine.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: user, Expires: farFuture}
-		return func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+session) }
-	}
-	other, third := as("user_1"), as("user_2")
+	other, third := f.asNewTenant("blog"), f.asNewTenant("wiki")
 	entered, release := make(chan struct{}), make(chan struct{})
-	f.engine.before = func(c *usecase.Call) {
-		if c.RequestID == "held" {
-			entered <- struct{}{}
-			<-release
-		}
-	}
+	f.onRequest("held", func() {
+		entered <- struct{}{}
+		<-release
+	})
 	answered := make(chan int)
 	for i := range 2 {
 		held := f.stream(t, encryptPath, strings.NewReader("a"), 1, func(r *http.Request) { r.Header.Set("X-Request-ID", "held") })
@@ -575,7 +632,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	if p := a.problem(t); a.StatusCode != http.StatusServiceUnavailable || p.Code != "unavailable" || !p.Retryable || a.Header.Get("Retry-After") == "" {
 		t.Errorf("a third stream: %s: %s", a.Status, a.body)
 	}
-	if got := f.engine.lastRefusal(t); got.action != rights.EncryptStream || got.code != "unavailable" {
+	if got := f.Audit.Last(t); got.Action != string(rights.EncryptStream) || got.Code != "unavailable" {
 		t.Errorf("recorded %+v", got)
 	}
 	if a := f.do(t, "POST", encryptPath, goodEncrypt); a.StatusCode != http.StatusOK {
@@ -595,9 +652,11 @@ func TestStreamsAreBounded(t *testing.T) {
 // TestFramesThatComeAsStreamsAreCounted: the engine holds a frame that is no stream in memory, so there is a bound to all of
 // them together, as for other bodies.
 func TestFramesThatComeAsStreamsAreCounted(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes, c.Limits.RequestMemory = 1<<20, 8<<20 })
 	frame := func(size int) answer {
-		return send(t, f.client, f.stream(t, decryptPath, strings.NewReader("w"+strings.Repeat("x", size-1)), int64(size)))
+		return send(t, f.client, f.streamOf(t, decryptPath, f.encrypt("", "")+zeros(size)))
 	}
 	for range 3 { // what is held comes back
 		if a := frame(4 << 20); a.StatusCode != http.StatusBadRequest || a.problem(t).Code != "decrypt-failed" {
@@ -607,7 +666,7 @@ func TestFramesThatComeAsStreamsAreCounted(t *testing.T) {
 			t.Errorf("a frame of 10 MiB: %s: %s", a.Status, a.body)
 		}
 	}
-	body := "!" + strings.Repeat("x", 20<<20)
+	body := f.encryptStream(zeros(20 << 20))
 	if a := send(t, f.client, f.stream(t, decryptPath, strings.NewReader(body), int64(len(body)))); a.StatusCode != http.StatusOK {
 		t.Errorf("a stream of 20 MiB: %s: %s", a.Status, a.body)
 	}
@@ -615,6 +674,7 @@ func TestFramesThatComeAsStreamsAreCounted(t *testing.T) {
 
 // TestStreamsTakeNoMemory moves 256 MiB both ways and looks at the heap meanwhile: of the client and of the server.
 func TestStreamsTakeNoMemory(t *testing.T) {
+	testenv.Slow(t)
 	const size, most = 256 << 20, 24 << 20
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
@@ -641,7 +701,7 @@ func TestStreamsTakeNoMemory(t *testing.T) {
 			}
 			peak = max(peak, heap())
 		}
-		if rest, err := io.Copy(io.Discard, resp.Body); err != nil || rest != 1 || resp.Trailer.Get("X-Stream-Status") != "complete" {
+		if rest, err := io.Copy(io.Discard, resp.Body); err != nil || rest == 0 || resp.Trailer.Get("X-Stream-Status") != "complete" {
 			t.Errorf("%d bytes remain: %v, trailer %v", rest, err, resp.Trailer)
 		}
 		if peak > before+most {
@@ -653,11 +713,17 @@ func TestStreamsTakeNoMemory(t *testing.T) {
 // TestShutdownDuringAStream lets a stream end that moves, and cuts one off when the time is over; the engine learns it before
 // Shutdown returns.
 func TestShutdownDuringAStream(t *testing.T) {
+	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		for _, ends := range []bool{true, false} {
 			f := newFixture(t, func(c *api.Config) { c.Limits.ShutdownGrace = 10 * time.Second })
-			f.engine.linger = 50 * time.Millisecond
-			body, writer := openBody(t, segment)
+			f.Audit.OnAppend(func(r *audit.Record) error {
+				if r.Result != audit.Started {
+					time.Sleep(50 * time.Millisecond) // a slow disk, which Shutdown must wait for
+				}
+				return nil
+			})
+			body, writer := openBody(t, zeros(segment))
 			resp, err := f.rawClient(t, http2).Do(f.stream(t, encryptPath, body, -1))
 			if err != nil {
 				t.Fatal(err)
@@ -681,7 +747,7 @@ func TestShutdownDuringAStream(t *testing.T) {
 				if err := <-done; !errors.Is(err, context.Canceled) {
 					t.Errorf("Shutdown: %v", err)
 				}
-				if n := f.engine.breaks(); n != 1 {
+				if n := f.rejected(); n != 1 {
 					t.Errorf("Shutdown returned before the engine knew: %d streams broke off", n)
 				}
 			}

@@ -1,86 +1,77 @@
 package api_test
 
 import (
-	"encoding/json"
+	"net/http"
+	"slices"
 	"testing"
 
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 )
 
-const tenantPath = "/api/v1/tenants/acme"
+const (
+	tenantPath   = "/api/v1/tenants/acme"
+	createTenant = `POST /api/v1/tenants {"name":"acme","owner_email":"o@acme.example"}`
+	deleteTenant = "DELETE " + tenantPath + ` {"reason":"gone","wait_days":9}`
+)
 
-// tenantCases are the use cases of tenants.go, and what they can fail with.
-func tenantCases(*fixture) (cases map[string]useCase, fail map[string]map[int]fault.Kind) {
-	tenant := wire.Tenant{ID: "tenant_0123456789abcdef", Name: "acme", Status: "active", CreatedAt: newYearText("00")}
-	disabled, leaving := tenant, tenant
-	disabled.Status = "disabled"
-	leaving.Status, leaving.DeleteAt = "disabled", newYearText("00")
-	later := leaving
-	later.DeleteAt = newYearText("01")
-	days := uint32(9)
-	cases = map[string]useCase{
-		"listTenants":   {"GET", "/api/v1/tenants", nil, nil, 200, "", wire.TenantsResponse{Tenants: []wire.Tenant{tenant, later}}},
-		"disableTenant": {"POST", tenantPath + "/disable", struct{}{}, []any{"acme", directory.Disabled}, 200, "", disabled},
-		"enableTenant":  {"POST", tenantPath + "/enable", struct{}{}, []any{"acme", directory.Enabled}, 200, "", tenant},
-		"restoreTenant": {"POST", tenantPath + "/restore", struct{}{}, "acme", 200, "", tenant},
-		"deleteTenant": {
-			"DELETE", tenantPath, wire.DeleteTenantRequest{Reason: "gone", WaitDays: &days}, []any{"acme", "gone", days}, 200, "", leaving,
-		},
-	}
-	fail = map[string]map[int]fault.Kind{"listTenants": reading, "createTenant": changing}
-	for _, id := range []string{"inviteOwner", "disableTenant", "enableTenant", "deleteTenant", "restoreTenant"} {
-		fail[id] = changingOne
-	}
-	return cases, fail
-}
+var (
+	disabledTenant = []string{createTenant, "POST " + tenantPath + "/disable"}
+	deletedTenant  = append(slices.Clip(disabledTenant), deleteTenant)
+)
 
-// inviting are the requests whose answers hold a code.
-var inviting = map[string]useCase{
-	"createTenant": {
-		"POST", "/api/v1/tenants", wire.CreateTenantRequest{Name: "acme", OwnerEmail: "o@acme.example"}, []any{"acme", "o@acme.example"},
-		201, "/api/v1/tenants/tenant_0123456789abcdef", nil,
-	},
+var tenantOperations = map[string]operation{
+	"listTenants":  {setup: deletedTenant, request: "GET /api/v1/tenants?prefix=a"},
+	"createTenant": {request: createTenant, status: 201, random: []string{"invitation_code"}},
 	"inviteOwner": {
-		"POST", tenantPath + "/invite", wire.InviteOwnerRequest{OwnerEmail: "o@acme.example"}, []any{"acme", "o@acme.example"}, 200, "", nil,
+		setup: []string{createTenant}, request: "POST " + tenantPath + `/invite {"owner_email":"p@acme.example"}`,
+		random: []string{"invitation_code"},
 	},
+	"disableTenant": {setup: []string{createTenant}, request: "POST " + tenantPath + "/disable {}"},
+	"enableTenant":  {setup: disabledTenant, request: "POST " + tenantPath + "/enable {}"},
+	"deleteTenant":  {setup: disabledTenant, request: deleteTenant},
+	"restoreTenant": {setup: deletedTenant, request: "POST " + tenantPath + "/restore {}"},
 }
 
 // TestInvitationsOfOwners: the engine gets the hash of the code that the operator gets, and never the code.
 func TestInvitationsOfOwners(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	for id, c := range inviting {
-		a := f.do(t, c.method, c.path, c.text(t))
-		var got wire.InvitedTenant
-		if err := json.Unmarshal(a.body, &got); err != nil || a.StatusCode != c.status || a.Header.Get("Location") != c.location {
-			t.Fatalf("%s: %s: %v", id, a.Status, err)
+	for _, c := range []struct{ request, email string }{
+		{createTenant, "o@acme.example"}, {tenantOperations["inviteOwner"].request, "p@acme.example"},
+		{"POST " + tenantPath + "/invite", ""},
+	} {
+		f.mustRun(c.request)
+		hash, _ := auth.HashInvite(f.vars[".invitation_code"])
+		stored := f.State.View().Invitation(hash)
+		if stored == nil || stored.ID != f.vars[".invitation_id"] || stored.Email != c.email {
+			t.Errorf("%s: stored %+v", c.request, stored)
 		}
-		hash, ok := auth.HashInvite(got.InvitationCode)
-		if !ok || hash != f.engine.invited {
-			t.Errorf("%s: the code is not what the engine has the hash of", id)
-		}
-		if got.Tenant.Name != "acme" || got.InvitationID != "invitation_0123456789abcdef" || got.InvitationExpiresAt != newYearText("00") {
-			t.Errorf("%s: %+v", id, got.Tenant)
-		}
-	}
-	if a := f.do(t, "POST", tenantPath+"/invite", ""); a.StatusCode != 200 {
-		t.Errorf("without a body: %s", a.Status)
 	}
 }
 
-// TestDeletionThatWaits for approval.
+// TestDeletionThatWaits for approval. Without a waiting period in the request, the default applies.
 func TestDeletionThatWaits(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
-	f.engine.approval = true
-	a := f.do(t, "DELETE", tenantPath, "")
-	want := `{"id":"approval_0123456789abcdef","act":"tenant.delete","resource":"tenant_0123456789abcdef","details":["what it would do cannot be read on this node"],"state":"expired","required":2,` +
-		`"decisions":[],"requester":"user_1","reason":"gone","created_at":"` + newYearText("00") + `","expires_at":"` + newYearText("00") + `"}`
-	if a.StatusCode != 202 || string(a.body) != want {
-		t.Errorf("%s: %s", a.Status, a.body)
+	f.mustRun(disabledTenant...)
+	before := f.State.Snapshot()
+	if got := decodeResponse[wire.Tenant](t, f.run("DELETE "+tenantPath), http.StatusOK); got.DeleteAt != "2026-01-31T00:00:00Z" {
+		t.Errorf("without a waiting period: %+v", got)
 	}
-	if got := f.engine.got.([]any); got[2] != uint32(999) {
-		t.Errorf("an absent waiting period reached the engine as %v", got[2])
+	f.State.Rollback(before)
+	f.requireTenantApproval()
+	got := decodeResponse[wire.Approval](t, f.run(deleteTenant), http.StatusAccepted)
+	if got.Act != "tenant.delete" || got.Resource != f.vars[".tenant.id"] || got.State != "pending" || got.Reason != "gone" {
+		t.Errorf("%+v", got)
 	}
+}
+
+// requireTenantApproval makes the deletion of the new tenant need the approval of one of its users.
+func (f *fixture) requireTenantApproval() {
+	f.Apply(command.ChangeSettings{Tenant: f.vars[".tenant.id"], Settings: directory.Settings{
+		Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActDeleteTenant, Approvers: 1}},
+	}})
 }

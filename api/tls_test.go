@@ -9,6 +9,7 @@ import (
 )
 
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	strict := newFixture(t)
 	with12 := newFixture(t, func(c *api.Config) { c.TLS = api.TLSConfig(true, false, c.TLS.GetCertificate) })
 	for name, c := range map[string]struct {
@@ -53,6 +54,7 @@ func TestTLS(t *testing.T) {
 
 // TestKeyExchange has clients get the post-quantum key exchange where they know it, and only approved ones in the FIPS mode of the Go module.
 func TestKeyExchange(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for name, c := range map[string]struct {
 		offers []tls.CurveID

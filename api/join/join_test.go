@@ -2,87 +2,63 @@ package join
 
 import (
 	"bytes"
-	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
+	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/fleet"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
 
-// fakeEngine stands in for the engine: it keeps one request, checks each signature, and answers as a test says.
-type fakeEngine struct {
-	mu       sync.Mutex
-	got      any
-	respBody *fleet.JoinAnswer
-	failure  error
-	sources  []string
-	refusals []string
+func TestMain(m *testing.M) { enginetest.Main(m) }
+
+// joinID is the request of node_2 in a cluster of newCluster.
+const joinID = "join_2"
+
+// newCluster returns a cluster in which a node with the secret of testSecret waits for approval.
+func newCluster(tb testing.TB) (*enginetest.Node, directory.Join) {
+	tb.Helper()
+	c := enginetest.New(tb)
+	return c, c.RequestJoin(2, testSecret().Hash(), directory.JoinWrap)
 }
 
-func (c *fakeEngine) seen(call *usecase.Call, got any) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	call.Receipt = audit.Receipt{Node: "node_1", Sequence: 7}
-	c.got, c.sources = got, append(c.sources, call.Source)
-	return c.failure
-}
-
-func (c *fakeEngine) RequestJoin(_ context.Context, call *usecase.Call, in *fleet.JoinRequest) (*directory.Join, error) {
-	if err := c.seen(call, *in); err != nil {
-		return nil, err
+// decide approves or denies the request of newCluster as an operator.
+func decide(t *testing.T, c *enginetest.Node, j directory.Join, approve bool) {
+	t.Helper()
+	c.AddUser(directory.User{ID: "user_1", Name: "alice", Roles: []directory.Role{directory.Operator}})
+	var err error
+	if call := enginetest.UserCall("user_1"); approve {
+		_, err = c.Engine.ApproveJoin(t.Context(), call, j.ID, directory.FormatFingerprint(j.Fingerprint()))
+	} else {
+		_, err = c.Engine.DenyJoin(t.Context(), call, j.ID)
 	}
-	key, err := directory.ParseNodeKey(in.Join.NodeKey)
-	digest := in.Join.RequestDigest()
-	if err != nil || !ecdsa.VerifyASN1(key, digest[:], in.Signature) {
-		return nil, fault.New(fault.Forbidden, "test", "the signature is wrong")
-	}
-	created := in.Join
-	created.ID = "join_1"
-	return &created, nil
-}
-
-func (c *fakeEngine) JoinStatus(_ context.Context, call *usecase.Call, id string, hash [32]byte) (*fleet.JoinAnswer, error) {
-	return c.respBody, c.seen(call, []any{id, hash})
-}
-
-func (c *fakeEngine) CompleteJoin(_ context.Context, call *usecase.Call, in *fleet.JoinProof) error {
-	return c.seen(call, *in)
-}
-
-func (c *fakeEngine) Refuse(_ context.Context, _ *usecase.Call, action rights.Action, _ string, refusal error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.refusals = append(c.refusals, string(action)+" "+fault.Of(refusal).Code())
-	return refusal
+	c.Check(err)
 }
 
 // serve starts a handler over TLS and returns its address and a client that trusts it.
-func serve(t *testing.T, c *fakeEngine) (*httptest.Server, *Client) {
+func serve(t *testing.T, c *enginetest.Node) (*httptest.Server, *Client) {
 	t.Helper()
 	var log bytes.Buffer
-	server := httptest.NewTLSServer(Handler(c, slog.New(slog.NewTextHandler(&log, nil))))
+	server := httptest.NewTLSServer(Handler(c.Engine, slog.New(slog.NewTextHandler(&log, nil))))
 	t.Cleanup(func() {
 		server.Close()
 		if strings.Contains(log.String(), secretText) {
@@ -97,132 +73,109 @@ func testSecret() Secret { return Secret(bytes.Repeat([]byte{7}, 32)) }
 // secretText is the secret as it travels.
 const secretText = "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="
 
-func nodeKey(t *testing.T) (*ecdsa.PrivateKey, []byte) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key, public
-}
-
-func check() directory.KeyCheckValues {
-	return directory.KeyCheckValues{Master: []byte("11111111"), WrapPrivate: []byte("22222222"), WrapSecret: []byte("33333333")}
-}
-
 // TestRequest: all that the node says arrives, and it is signed.
 func TestRequest(t *testing.T) {
-	c := &fakeEngine{}
+	t.Parallel()
+	c := enginetest.New(t)
+	c.InviteNode(2, testSecret().Hash())
+	invited := c.State.Snapshot()
 	_, client := serve(t, c)
-	key, public := nodeKey(t)
-	r := Request{
-		Secret: testSecret(), Node: "node_2", Name: "host", Address: "h:8444", API: "h:8443", Method: directory.JoinWrap, NodeKey: public,
-		JoinKey: []byte("join key"), OAEP: "SHA-256", Check: check(), CommandVersion: 3, Program: "1.0",
+	key, public := c.NodeKey("node_2")
+	// Nothing is wrapped for the join key, so any modulus of the right size will do.
+	joinKey, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: new(big.Int).SetBytes(bytes.Repeat([]byte{0xff}, 512)), E: 65537})
+	c.Check(err)
+	base := Request{
+		Secret: testSecret(), Node: "node_2", Name: "host", Address: "h:8444", NodeKey: public,
+		CommandVersion: command.Newest(), Program: "1.0",
 	}
-	if err := r.Sign(key); err != nil {
-		t.Fatal(err)
-	}
-	got, err := client.Request(t.Context(), r)
-	want := directory.Join{
-		Hash: testSecret().Hash(), Node: "node_2", Name: "host", Address: "h:8444", API: "h:8443", Method: directory.JoinWrap, NodeKey: public,
-		JoinKey: []byte("join key"), OAEP: "SHA-256", Check: check(), CommandVersion: 3, Program: "1.0",
-	}
-	if err != nil || got.ID != "join_1" || got.Fingerprint != directory.FormatFingerprint(want.Fingerprint()) {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	if in := c.got.(fleet.JoinRequest); !reflect.DeepEqual(in.Join, want) || c.sources[0] != "127.0.0.1" {
-		t.Errorf("the cluster was asked %+v by %q", in.Join, c.sources)
-	}
-	r.Name = "another"
-	if _, err := client.Request(t.Context(), r); fault.Of(err) != fault.Forbidden || !strings.Contains(err.Error(), "the signature is wrong") {
-		t.Errorf("changed behind the signature: %v", err)
-	}
-	// A method without keys to wrap leaves all of that out.
-	r.Method, r.JoinKey, r.OAEP, r.API = directory.JoinShared, nil, "", ""
-	if err := r.Sign(key); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := client.Request(t.Context(), r); err != nil {
-		t.Error(err)
+	wrap, shared := base, base
+	wrap.Method, wrap.JoinKey, wrap.OAEP, wrap.API = directory.JoinWrap, joinKey, "SHA-256", "h:8443"
+	shared.Method, shared.Check = directory.JoinShared, c.Peers.KeyCheckValues()
+	for _, r := range []Request{wrap, shared} {
+		c.State.Rollback(invited)
+		c.Check(r.Sign(key))
+		changed := r
+		changed.Name = "another"
+		if _, err := client.Request(t.Context(), changed); fault.Of(err) != fault.Forbidden || !strings.Contains(err.Error(), "not signed") {
+			t.Errorf("changed behind the signature: %v", err)
+		}
+		got, err := client.Request(t.Context(), r)
+		c.Check(err)
+		stored := c.State.View().Join(got.ID)
+		want := &directory.Join{
+			Hash: testSecret().Hash(), Node: r.Node, Name: r.Name, Address: r.Address, API: r.API, Method: r.Method,
+			NodeKey: public, JoinKey: r.JoinKey, OAEP: r.OAEP, Check: r.Check, CommandVersion: r.CommandVersion, Program: r.Program,
+		}
+		if stored.RequestDigest() != want.RequestDigest() || got.Fingerprint != directory.FormatFingerprint(want.Fingerprint()) {
+			t.Errorf("%+v: the cluster stored %+v", got, stored)
+		}
+		if source := c.Audit.Last(t).Source; source != "127.0.0.1" {
+			t.Errorf("the source is %q", source)
+		}
 	}
 }
 
 func TestStatus(t *testing.T) {
-	c := &fakeEngine{}
+	t.Parallel()
+	c, j := newCluster(t)
 	_, client := serve(t, c)
-	ask := func(state directory.JoinState, more ...func(*fleet.JoinAnswer)) (Status, error) {
-		c.respBody = &fleet.JoinAnswer{Join: &directory.Join{State: state}}
-		for _, f := range more {
-			f(c.respBody)
-		}
-		return client.Status(t.Context(), "join_1", testSecret())
-	}
-	for _, state := range []directory.JoinState{directory.JoinWaiting, directory.JoinDenied} {
-		if got, err := ask(state); err != nil || got.State != state || got.Approved != nil {
-			t.Fatalf("%+v, %v", got, err)
+	expect := func(want Status) {
+		t.Helper()
+		if got, err := client.Status(t.Context(), joinID, testSecret()); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%+v, %+v, %v", got, got.Approved, err)
 		}
 	}
-	if !reflect.DeepEqual(c.got, []any{"join_1", testSecret().Hash()}) {
-		t.Errorf("the cluster was asked %v", c.got)
+	waiting := c.State.Snapshot()
+	expect(Status{State: directory.JoinWaiting})
+	decide(t, c, j, false)
+	expect(Status{State: directory.JoinDenied})
+
+	c.State.Rollback(waiting)
+	decide(t, c, j, true)
+	member := func(id string) Member {
+		m := c.State.View().Member(id)
+		return Member{ID: id, Address: m.Address, Key: m.Key}
 	}
-	approved := func(a *fleet.JoinAnswer) {
-		a.Cluster = &directory.Cluster{ID: "cluster_1", CACertificate: []byte("certificate"), CAKey: []byte("wrapped"), CommandVersion: 4}
-		a.Check = check()
-		a.Members = []*directory.Member{{ID: "node_1", Address: "h:8444", Key: [32]byte{5}}}
+	cluster := c.State.View().Cluster()
+	transfer, err := c.Peers.TransferKeys(t.Context(), nil, "")
+	c.Check(err)
+	approved := &Approved{
+		ClusterID: cluster.ID, CACertificate: cluster.CACertificate, CAKey: cluster.CAKey, Check: transfer.Check,
+		Members: []Member{member("node_1")}, CommandVersion: command.Newest(), Transfer: &transfer,
 	}
-	want := Status{State: directory.JoinDone, Approved: &Approved{
-		ClusterID: "cluster_1", CACertificate: []byte("certificate"), CAKey: []byte("wrapped"), Check: check(),
-		Members: []Member{{ID: "node_1", Address: "h:8444", Key: [32]byte{5}}}, CommandVersion: 4,
-	}}
-	if got, err := ask(directory.JoinDone, approved); err != nil || !reflect.DeepEqual(got, want) {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	transfer := &directory.KeyTransfer{Master: []byte("m"), WrapPrivate: []byte("p"), WrapSecret: []byte("s"), Check: check()}
-	want.State, want.Approved.Transfer = directory.JoinApproved, transfer
-	got, err := ask(directory.JoinApproved, approved, func(a *fleet.JoinAnswer) { a.Join.Transfer = transfer })
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	// A cluster that says what it cannot mean is not believed.
-	for name, wrong := range map[string]func(*fleet.JoinAnswer){
-		"waiting, with keys":     func(a *fleet.JoinAnswer) { approved(a); a.Join.State = directory.JoinWaiting },
-		"approved, without":      func(a *fleet.JoinAnswer) { a.Join.State = directory.JoinApproved },
-		"no state":               func(a *fleet.JoinAnswer) { a.Join.State = directory.JoinUnknown },
-		"a member without an id": func(a *fleet.JoinAnswer) { approved(a); a.Members[0].ID = "" },
-		"a member nowhere":       func(a *fleet.JoinAnswer) { approved(a); a.Members[0].Address = "h" },
-	} {
-		if got, err := ask(directory.JoinApproved, wrong); !errors.Is(err, errBadResponse) {
-			t.Errorf("%s: %+v, %v", name, got, err)
-		}
-	}
+	expect(Status{State: directory.JoinApproved, Approved: approved})
+	c.Apply(command.CompleteJoin{ID: joinID, At: enginetest.Start})
+	approved.Transfer, approved.Members = nil, append(approved.Members, member("node_2"))
+	expect(Status{State: directory.JoinDone, Approved: approved})
 }
 
 func TestComplete(t *testing.T) {
-	c := &fakeEngine{}
+	t.Parallel()
+	c, j := newCluster(t)
+	decide(t, c, j, true)
 	_, client := serve(t, c)
-	key, _ := nodeKey(t)
-	if err := client.Complete(t.Context(), "join_1", testSecret(), check(), key); err != nil {
+	key, _ := c.NodeKey(j.Node)
+	if err := client.Complete(t.Context(), joinID, testSecret(), c.Peers.KeyCheckValues(), key); err != nil {
 		t.Fatal(err)
 	}
-	in := c.got.(fleet.JoinProof)
-	values := check()
-	digest := directory.JoinCompleteDigest("join_1", &values)
-	if in.ID != "join_1" || in.Hash != testSecret().Hash() || !reflect.DeepEqual(in.Check, check()) || !ecdsa.VerifyASN1(&key.PublicKey, digest[:], in.Signature) {
-		t.Errorf("%+v", in)
+	if c.State.View().Member(j.Node) == nil {
+		t.Error("the node is not a member")
 	}
 }
 
 // TestErrors: the new node learns the kind of each failure, and in the same words what is wrong with a code.
 func TestErrors(t *testing.T) {
-	c := &fakeEngine{}
+	t.Parallel()
+	c, j := newCluster(t)
+	decide(t, c, j, true)
 	_, client := serve(t, c)
+	key, _ := c.NodeKey(j.Node)
+	failWith := func(failure error) error {
+		c.State.FailWrites(failure)
+		return client.Complete(t.Context(), joinID, testSecret(), c.Peers.KeyCheckValues(), key)
+	}
 	for _, kind := range fault.Kinds() {
-		c.failure = &fault.Error{Kind: kind, Op: "test", Detail: "detail", RetryAfter: 1500 * time.Millisecond}
-		_, err := client.Status(t.Context(), "join_1", testSecret())
+		err := failWith(&fault.Error{Kind: kind, Op: "test", Detail: "detail", RetryAfter: 1500 * time.Millisecond})
 		wait := fault.RetryAfterOf(err)
 		if fault.Of(err) != kind || wait != 2*time.Second {
 			t.Errorf("%s: %v, wait %s", kind.Code(), err, wait)
@@ -231,23 +184,24 @@ func TestErrors(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 	}
-	c.failure = &fault.Error{Kind: fault.Malformed, Op: "test", Detail: "a field", Fields: []fault.Field{{Name: "node_key", Detail: "is none"}}}
-	if _, err := client.Request(t.Context(), Request{}); !strings.Contains(fmt.Sprint(err), "a field; node_key: is none") {
+	fields := []fault.Field{{Name: "node_key", Detail: "is none"}}
+	err := failWith(&fault.Error{Kind: fault.Malformed, Op: "test", Detail: "a field", Fields: fields})
+	if !strings.Contains(fmt.Sprint(err), "a field; node_key: is none") {
 		t.Error(err)
 	}
-	c.failure = errors.New("something inside")
-	if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Internal || strings.Contains(err.Error(), "something inside") {
+	if err := failWith(errors.New("something inside")); fault.Of(err) != fault.Internal || strings.Contains(err.Error(), "something inside") {
 		t.Errorf("%v", err)
 	}
 }
 
 // TestClientTriesNextAddress to the next node when one does not answer or cannot, and not when one has decided.
 func TestClientTriesNextAddress(t *testing.T) {
-	good := &fakeEngine{respBody: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
+	good, _ := newCluster(t)
 	server, client := serve(t, good)
 	address := client.Addresses[0]
-	sick := &fakeEngine{failure: fault.New(fault.LedgerUnavailable, "test", "no leader")}
-	other := httptest.NewUnstartedServer(Handler(sick, nil))
+	sick := enginetest.New(t) // it does not know the secret
+	sick.State.SetStale(true)
+	other := httptest.NewUnstartedServer(Handler(sick.Engine, nil))
 	other.TLS = server.TLS.Clone()
 	other.StartTLS()
 	defer other.Close()
@@ -256,25 +210,25 @@ func TestClientTriesNextAddress(t *testing.T) {
 		"dead, good": {"127.0.0.1:1", address}, "sick, good": {second, address}, "good, dead": {address, "127.0.0.1:1"},
 	} {
 		client.Addresses = list
-		if got, err := client.Status(t.Context(), "join_1", testSecret()); err != nil || got.State != directory.JoinWaiting {
+		if got, err := client.Status(t.Context(), joinID, testSecret()); err != nil || got.State != directory.JoinWaiting {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 	client.Addresses = []string{"127.0.0.1:1", second}
-	if _, err := client.Status(t.Context(), "join_1", testSecret()); !fault.Of(err).Retryable() || !strings.Contains(err.Error(), "no leader") {
+	if _, err := client.Status(t.Context(), joinID, testSecret()); !fault.Of(err).Retryable() || !strings.Contains(err.Error(), "no contact with a majority") {
 		t.Errorf("%v", err)
 	}
-	sick.failure = fault.New(fault.Unauthenticated, "test", "no")
+	sick.State.SetStale(false)
 	client.Addresses = []string{second, address}
-	if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Unauthenticated {
+	if _, err := client.Status(t.Context(), joinID, testSecret()); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("%v", err)
 	}
 	client.Addresses = nil
-	if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Malformed {
+	if _, err := client.Status(t.Context(), joinID, testSecret()); fault.Of(err) != fault.Malformed {
 		t.Errorf("%v", err)
 	}
 	client.Addresses = []string{"no address"}
-	if _, err := client.Status(t.Context(), "join_1", testSecret()); err == nil {
+	if _, err := client.Status(t.Context(), joinID, testSecret()); err == nil {
 		t.Error("no error")
 	}
 }
@@ -293,8 +247,11 @@ func TestUnexpectedResponses(t *testing.T) {
 	}))
 	defer server.Close()
 	client := &Client{HTTP: server.Client(), Addresses: []string{strings.TrimPrefix(server.URL, "https://")}}
+	withMember := func(fields string) string {
+		return `{"state":"approved","approved":{"members":[{"key":"` + secretText + `",` + fields + `}]}}`
+	}
 	const jsonType, problemType = "Content-Type: application/json", "Content-Type: application/problem+json"
-	for name, respBody := range map[string]struct {
+	for name, resp := range map[string]struct {
 		status       int
 		header, body string
 	}{
@@ -305,9 +262,15 @@ func TestUnexpectedResponses(t *testing.T) {
 		"half a problem":  {400, problemType, "{"},
 		"created":         {201, jsonType, `{"state":"waiting"}`},
 		"unknown problem": {400, problemType, `{"code":"new"}`},
+
+		"waiting, with keys":     {200, jsonType, `{"state":"waiting","approved":{}}`},
+		"approved, without":      {200, jsonType, `{"state":"approved"}`},
+		"no state":               {200, jsonType, `{"state":"unknown"}`},
+		"a member without an id": {200, jsonType, withMember(`"id":"","address":"h:8444"`)},
+		"a member nowhere":       {200, jsonType, withMember(`"id":"node_1","address":"h"`)},
 	} {
-		status, header, body, asked = respBody.status, respBody.header, respBody.body, 0
-		if _, err := client.Status(t.Context(), "join_1", testSecret()); fault.Of(err) != fault.Internal || asked != 1 {
+		status, header, body, asked = resp.status, resp.header, resp.body, 0
+		if _, err := client.Status(t.Context(), joinID, testSecret()); fault.Of(err) != fault.Internal || asked != 1 {
 			t.Errorf("%s: %v, asked %d times", name, err, asked)
 		}
 	}
@@ -315,9 +278,10 @@ func TestUnexpectedResponses(t *testing.T) {
 
 // TestBadRequests: the handler is strict, and says so in a problem document that quotes nothing.
 func TestBadRequests(t *testing.T) {
-	c := &fakeEngine{respBody: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
+	c, j := newCluster(t)
+	decide(t, c, j, true)
 	server, _ := serve(t, c)
-	const good = `{"id":"join_1","secret":"` + secretText + `"}`
+	const good = `{"id":"join_2","secret":"` + secretText + `"}`
 	for name, test := range map[string]struct {
 		method, path, media, body string
 		status                    int
@@ -336,14 +300,12 @@ func TestBadRequests(t *testing.T) {
 		"twice":           {"POST", "/v1/status", "application/json", good[:len(good)-1] + `,"id":"x"}`, 400},
 		"another case":    {"POST", "/v1/status", "application/json", strings.Replace(good, `"id"`, `"ID"`, 1), 400},
 		"more behind":     {"POST", "/v1/status", "application/json", good + "{}", 400},
-		"number for text": {"POST", "/v1/status", "application/json", strings.Replace(good, `"join_1"`, "1", 1), 400},
+		"number for text": {"POST", "/v1/status", "application/json", strings.Replace(good, `"join_2"`, "1", 1), 400},
 		"bad base64":      {"POST", "/v1/status", "application/json", strings.Replace(good, "BwcH", "B?cH", 1), 400},
 		"huge":            {"POST", "/v1/status", "application/json", strings.Repeat(" ", maxBodyBytes+1) + good, 413},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.mu.Lock()
-			c.got, c.refusals = nil, nil
-			c.mu.Unlock()
+			before := len(c.Audit.Records())
 			r, err := http.NewRequestWithContext(t.Context(), test.method, server.URL+test.path, strings.NewReader(test.body))
 			if err != nil {
 				t.Fatal(err)
@@ -361,44 +323,46 @@ func TestBadRequests(t *testing.T) {
 			if resp.StatusCode != test.status || resp.Header.Get("Cache-Control") != "no-store" || resp.Header.Get("X-Request-Id") == "" {
 				t.Fatalf("%s %v: %s", resp.Status, resp.Header, body)
 			}
+			records := c.Audit.Records()[before:]
 			if test.status == 200 {
-				if c.got == nil || resp.Header.Get("Audit-Receipt") == "" {
+				if len(records) != 1 || records[0].Result != audit.Success || resp.Header.Get("Audit-Receipt") == "" {
 					t.Errorf("the cluster was not asked, or there is no receipt")
 				}
 				return
 			}
 			var p wire.Problem
-			if err := json.Unmarshal(body, &p); err != nil || p.Status != test.status || p.RequestID == "" || c.got != nil {
-				t.Errorf("%v, %s, the cluster was asked %v", err, body, c.got)
+			if err := json.Unmarshal(body, &p); err != nil || p.Status != test.status || p.RequestID == "" {
+				t.Errorf("%v, %s", err, body)
 			}
-			if bytes.Contains(body, []byte("BwcHBwcH")) || bytes.Contains(body, []byte("join_1")) {
+			if bytes.Contains(body, []byte("BwcHBwcH")) || bytes.Contains(body, []byte("join_2")) {
 				t.Errorf("it quotes what was sent: %s", body)
 			}
-			if want := test.status != 404; want != (len(c.refusals) == 1) {
-				t.Errorf("recorded: %v", c.refusals)
+			if want := test.status != 404; want != (len(records) == 1) || want && records[0].Code != p.Code {
+				t.Errorf("recorded: %+v", records)
 			}
 		})
 	}
 	// A secret of another length is none, whatever its hash.
-	for _, secret := range []string{"", "AA==", secretText[:40] + "BwcHBwcHBwcHBwc="} {
-		body := `{"id":"join_1","secret":"` + secret + `"}`
+	for i, secret := range [][]byte{{}, {0}, bytes.Repeat([]byte{7}, 41)} {
+		j := c.RequestJoin(4+i, sha256.Sum256(secret), directory.JoinShared)
+		body := `{"id":"` + j.ID + `","secret":"` + base64.StdEncoding.EncodeToString(secret) + `"}`
 		resp, err := server.Client().Post(server.URL+"/v1/status", "application/json", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
 		_ = resp.Body.Close()
-		if !reflect.DeepEqual(c.got, []any{"join_1", [32]byte{}}) {
-			t.Errorf("%q: the cluster was asked %v", secret, c.got)
+		if resp.StatusCode != http.StatusUnauthorized {
+			t.Errorf("a secret of %d bytes: %s", len(secret), resp.Status)
 		}
 	}
 }
 
 // FuzzRequest sends bodies of any kind. The handler never panics, and answers each with JSON.
 func FuzzRequest(f *testing.F) {
-	c := &fakeEngine{respBody: &fleet.JoinAnswer{Join: &directory.Join{State: directory.JoinWaiting}}}
-	h := Handler(c, nil)
+	c, _ := newCluster(f)
+	h := Handler(c.Engine, nil)
 	for i := range 3 {
-		f.Add(i, `{"id":"join_1","secret":"`+secretText+`"}`)
+		f.Add(i, `{"id":"join_2","secret":"`+secretText+`"}`)
 		f.Add(i, `{"node":"n","node_key":"AAAA","check":{"master":"AAAA"},"command_version":1}`)
 	}
 	f.Fuzz(func(t *testing.T, i int, body string) {
@@ -407,8 +371,8 @@ func FuzzRequest(f *testing.F) {
 		r.Header.Set("Content-Type", "application/json")
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)
-		var respBody map[string]any
-		if err := json.Unmarshal(w.Body.Bytes(), &respBody); err != nil || w.Code >= 500 {
+		var fields map[string]any
+		if err := json.Unmarshal(w.Body.Bytes(), &fields); err != nil || w.Code >= 500 {
 			t.Fatalf("%q: %d %s", body, w.Code, w.Body)
 		}
 	})
@@ -433,9 +397,9 @@ func TestClockSkew(t *testing.T) {
 
 // TestConnectionErrorsAreExplained: whoever sets a node up reads what is wrong, also in the answer of an API that shows no causes.
 func TestConnectionErrorsAreExplained(t *testing.T) {
-	_, client := serve(t, &fakeEngine{})
+	_, client := serve(t, enginetest.New(t))
 	client.HTTP = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Time: func() time.Time { return time.Unix(0, 0) }}}}
-	_, err := client.Status(t.Context(), "join_1", testSecret())
+	_, err := client.Status(t.Context(), joinID, testSecret())
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok || e.Kind != fault.Unavailable || !strings.Contains(e.Detail, client.Addresses[0]) || !strings.Contains(e.Detail, "certificate") {
 		t.Errorf("%v", err)
