@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 	"time"
 
@@ -11,34 +10,7 @@ import (
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// AccountEngine signs users in and manages them.
-type AccountEngine interface {
-	SignInEngine
-	PasskeyEngine
-
-	Logout(ctx context.Context, call *usecase.Call) error
-	WhoAmI(ctx context.Context, call *usecase.Call) (people.Self, error)
-	Sessions(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.Session], error)
-	EndSession(ctx context.Context, call *usecase.Call, id string) error
-	ChangePassword(ctx context.Context, call *usecase.Call, current, next []byte) error
-
-	Roles(ctx context.Context, call *usecase.Call) ([]people.RoleInfo, error)
-	Users(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.User], error)
-	User(ctx context.Context, call *usecase.Call, id string) (*directory.User, error)
-	CreateUser(ctx context.Context, call *usecase.Call, spec people.UserSpec) (*directory.User, error)
-	DeleteUser(ctx context.Context, call *usecase.Call, id string) error
-	SetUserRoles(ctx context.Context, call *usecase.Call, id string, roles []directory.Role) (*directory.User, error)
-	SetUserDisabled(ctx context.Context, call *usecase.Call, id string, disabled bool) (*directory.User, error)
-	ResetPassword(ctx context.Context, call *usecase.Call, id string, pass []byte) error
-	EndUserSessions(ctx context.Context, call *usecase.Call, id string) error
-
-	Invitations(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.Invitation], error)
-	CreateInvitation(ctx context.Context, call *usecase.Call, spec people.InvitationSpec) (*directory.Invitation, error)
-	DropInvitation(ctx context.Context, call *usecase.Call, id string) error
-}
 
 const (
 	usersPath       = "/api/v1/users"

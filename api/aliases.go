@@ -11,12 +11,15 @@ import (
 	"cryptoserve/api/internal/conn"
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
 )
 
 // The names in this file are implemented in subpackages and remain part of this package's API.
 
 type (
+	// Engine is the type of Config.Engine.
+	Engine = *engine.Engine
 	// Closed serves a node that is unprovisioned or sealed. See bootstrap.Server.
 	Closed = bootstrap.Server
 	// ClosedConfig configures a Closed. See bootstrap.Config.

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"encoding/hex"
 	"net/http"
 
@@ -9,23 +8,7 @@ import (
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// ApplicationEngine manages applications and verifies their tokens.
-type ApplicationEngine interface {
-	Applications(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.Application], error)
-	ReadApplication(ctx context.Context, call *usecase.Call, id string) (*directory.Application, error)
-	CreateApplication(ctx context.Context, call *usecase.Call, spec people.ApplicationSpec) (*directory.Application, error)
-	RegisterApplication(ctx context.Context, call *usecase.Call, spec people.RegisterSpec) (people.Registration, error)
-	ChangeApplication(ctx context.Context, call *usecase.Call, id string, change people.ApplicationChange) (*directory.Application, error)
-	SetApplicationStatus(ctx context.Context, call *usecase.Call, id string, status directory.Status) (*directory.Application, error)
-	DeleteApplication(ctx context.Context, call *usecase.Call, id string) error
-	ApplicationTokens(ctx context.Context, call *usecase.Call, id string) (people.TokensInfo, error)
-	RotateTokens(ctx context.Context, call *usecase.Call, id string, key people.ApplicationKey) (*directory.Application, error)
-	RevokeTokens(ctx context.Context, call *usecase.Call, id string) error
-	VerifyToken(ctx context.Context, call *usecase.Call, proved *rights.Subject) (*directory.Application, error)
-}
 
 const applicationsPath = "/api/v1/applications"
 

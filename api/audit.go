@@ -1,22 +1,12 @@
 package api
 
 import (
-	"context"
 	"time"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/auditquery"
-	"cryptoserve/engine/usecase"
 )
-
-// AuditEngine searches the audit logs.
-type AuditEngine interface {
-	SearchAudit(ctx context.Context, call *usecase.Call, wish *auditquery.SearchRequest) (*auditquery.SearchResult, error)
-	AuditUsage(ctx context.Context, call *usecase.Call, wish *auditquery.UsageRequest) (*auditquery.UsageResult, error)
-	AuditExtents(ctx context.Context, call *usecase.Call, from, to time.Time) ([]auditquery.NodeExtent, error)
-	AuditLines(ctx context.Context, call *usecase.Call, wish auditquery.LinesRequest) ([]byte, error)
-}
 
 func auditRoutes(l Limits) []route {
 	return []route{

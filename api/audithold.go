@@ -1,22 +1,13 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// HoldEngine keeps audit records past their time.
-type HoldEngine interface {
-	AuditHolds(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.AuditHold], error)
-	SetAuditHold(ctx context.Context, call *usecase.Call, spec *auditquery.HoldSpec) (*directory.AuditHold, error)
-	ReleaseAuditHold(ctx context.Context, call *usecase.Call, ref string) error
-}
 
 const auditHoldsPath = "/api/v1/audit/holds"
 

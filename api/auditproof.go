@@ -1,18 +1,8 @@
 package api
 
 import (
-	"context"
-
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/usecase"
 )
-
-// ProofEngine shows the signed audit logs as outsiders check them.
-type ProofEngine interface {
-	ProveRecord(ctx context.Context, call *usecase.Call, receipt string) ([]byte, error)
-	AuditPolicy(ctx context.Context, call *usecase.Call) ([]byte, error)
-	AuditFile(ctx context.Context, call *usecase.Call, node, path string) ([]byte, error)
-}
 
 func auditProofRoutes(l Limits) []route {
 	return []route{

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"time"
@@ -11,20 +10,7 @@ import (
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// BackupEngine makes backups of the replicated state, and restores them.
-type BackupEngine interface {
-	CreateBackup(ctx context.Context, call *usecase.Call, target string) (*directory.BackupRun, error)
-	ListBackups(ctx context.Context, call *usecase.Call) (*fleet.BackupList, error)
-	ReadBackup(ctx context.Context, call *usecase.Call, id, target string, begin func(bytes int64) (io.Writer, error)) error
-	RehearseBackup(ctx context.Context, call *usecase.Call, id, target string) (*fleet.Rehearsal, error)
-	RestoreBackup(ctx context.Context, call *usecase.Call, id string, in fleet.RestoreSpec) (*fleet.Restored, error)
-	BackupSchedule(ctx context.Context, call *usecase.Call) (*directory.BackupSchedule, error)
-	TokenCopies(ctx context.Context) (words string, safe bool)
-	SetBackupSchedule(ctx context.Context, call *usecase.Call, s directory.BackupSchedule) (*directory.BackupSchedule, error)
-}
 
 const (
 	backupsPath        = "/api/v1/backups"

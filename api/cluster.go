@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
@@ -14,35 +13,9 @@ import (
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/format/joincode"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/usecase"
 )
-
-// ClusterEngine administers the nodes of the cluster.
-type ClusterEngine interface {
-	ClusterStatus(ctx context.Context, call *usecase.Call) (*fleet.ClusterStatus, error)
-	InviteMember(ctx context.Context, call *usecase.Call, lifetime time.Duration) (*directory.JoinInvitation, *joincode.Code, error)
-	JoinInvitations(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.JoinInvitation], error)
-	DropJoinInvitation(ctx context.Context, call *usecase.Call, id string) error
-	Joins(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[fleet.JoinInfo], error)
-	ApproveJoin(ctx context.Context, call *usecase.Call, id, fingerprint string) (fleet.JoinInfo, error)
-	DenyJoin(ctx context.Context, call *usecase.Call, id string) (fleet.JoinInfo, error)
-	RemoveMember(ctx context.Context, call *usecase.Call, id string, in fleet.RemovalSpec) (*directory.Member, error)
-	TransferLeadership(ctx context.Context, call *usecase.Call, to string) error
-	ConfirmClock(ctx context.Context, call *usecase.Call) error
-	Seal(ctx context.Context, call *usecase.Call, id string, all bool) ([]fleet.SealedNode, error)
-	ShutdownCluster(ctx context.Context, call *usecase.Call) ([]fleet.StoppedNode, error)
-	UpgradeNode(ctx context.Context, call *usecase.Call, id string, interrupt bool) (*fleet.NodeUpgrade, error)
-	Digests(ctx context.Context, call *usecase.Call) ([]directory.NodeDigest, fleet.Agreement, error)
-	FinaliseVersion(ctx context.Context, call *usecase.Call, version uint32) (*directory.Cluster, error)
-	MasterKeys(ctx context.Context, call *usecase.Call) (*fleet.MasterKeys, error)
-	RotateMasterKey(ctx context.Context, call *usecase.Call, in fleet.RotationSpec) (*fleet.MasterKeys, error)
-	CancelRotation(ctx context.Context, call *usecase.Call) (*fleet.MasterKeys, error)
-	RetireMasterKey(ctx context.Context, call *usecase.Call, generation uint32, in fleet.RetirementSpec) (*fleet.MasterKeys, error)
-	ReplaceAuthority(ctx context.Context, call *usecase.Call, use bool) (*fleet.AuthorityChange, error)
-}
 
 const (
 	clusterPath         = "/api/v1/cluster"

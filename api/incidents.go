@@ -1,23 +1,12 @@
 package api
 
 import (
-	"context"
-
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/people"
-	"cryptoserve/engine/usecase"
 )
-
-// IncidentEngine responds to incidents. Without the digest of a plan it only returns the plan.
-type IncidentEngine interface {
-	ContainApplication(ctx context.Context, call *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error)
-	ContainPerson(ctx context.Context, call *usecase.Call, id string, in people.PersonIncident, seen string) (*incident.Plan, error)
-	ContainNode(ctx context.Context, call *usecase.Call, id string, force bool, seen string) (*incident.Plan, error)
-	ContainRecovered(ctx context.Context, call *usecase.Call, who, seen string) (*incident.Plan, error)
-}
 
 const incidentsPath = "/api/v1/incidents"
 

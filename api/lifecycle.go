@@ -16,23 +16,6 @@ const (
 	usagePath    = "/api/v1/key-usage"
 )
 
-// LifecycleEngine moves key versions through their life.
-type LifecycleEngine interface {
-	Version(ctx context.Context, call *usecase.Call, keyID string) (engine.VersionInfo, error)
-	ContextVersions(ctx context.Context, call *usecase.Call, name string, part usecase.Part) (usecase.List[engine.VersionInfo], error)
-	KeyVersions(ctx context.Context, call *usecase.Call, name string, part usecase.Part) (usecase.List[engine.VersionInfo], error)
-	KeyUsage(ctx context.Context, call *usecase.Call, contextName string, part usecase.Part) (usecase.List[engine.VersionInfo], error)
-	SuspendVersion(ctx context.Context, call *usecase.Call, keyID, reason string) (engine.VersionInfo, error)
-	ResumeVersion(ctx context.Context, call *usecase.Call, keyID, reason string) (engine.VersionInfo, error)
-	DeactivateVersion(ctx context.Context, call *usecase.Call, keyID, reason string) (engine.VersionInfo, error)
-	CompromiseVersion(ctx context.Context, call *usecase.Call, keyID, reason string) (engine.VersionInfo, error)
-	DestroyVersion(ctx context.Context, call *usecase.Call, keyID, reason string, waitDays *int) (engine.Destruction, error)
-	CancelDestruction(ctx context.Context, call *usecase.Call, keyID, reason string) (engine.VersionInfo, error)
-	SetContextMinimum(ctx context.Context, call *usecase.Call, name string, minimum uint32) error
-	SetKeyMinimum(ctx context.Context, call *usecase.Call, name string, minimum uint32) error
-	SetKeyRotation(ctx context.Context, call *usecase.Call, name string, days int) error
-}
-
 // lifecycleRoutes are the routes of key lifecycles.
 func lifecycleRoutes(l Limits) []route {
 	act := func(name string, action rights.Action, handle handler) route {
@@ -43,12 +26,12 @@ func lifecycleRoutes(l Limits) []route {
 		listRoute(l, keysPath+"/:key/versions", rights.ListVersions, (*Server).listKeyVersions),
 		listRoute(l, usagePath, rights.KeyUsage, (*Server).listKeyUsage),
 		getRoute(l, versionsPath+"/:version", rights.ListVersions, (*Server).getVersion),
-		act("suspend", rights.SuspendVersion, versionChange(LifecycleEngine.SuspendVersion)),
-		act("resume", rights.ResumeVersion, versionChange(LifecycleEngine.ResumeVersion)),
-		act("deactivate", rights.DeactivateVersion, versionChange(LifecycleEngine.DeactivateVersion)),
+		act("suspend", rights.SuspendVersion, versionChange((*engine.Engine).SuspendVersion)),
+		act("resume", rights.ResumeVersion, versionChange((*engine.Engine).ResumeVersion)),
+		act("deactivate", rights.DeactivateVersion, versionChange((*engine.Engine).DeactivateVersion)),
 		act("compromise", rights.CompromiseVersion, withBody((*Server).compromiseVersion)),
 		act("destroy", rights.DestroyVersion, withBody((*Server).destroyVersion)),
-		act("cancel-destroy", rights.CancelDestruction, versionChange(LifecycleEngine.CancelDestruction)),
+		act("cancel-destroy", rights.CancelDestruction, versionChange((*engine.Engine).CancelDestruction)),
 		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rights.SetMinimumVersion,
 			withBody((*Server).setContextMinimumVersion)),
 		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rights.SetMinimumVersion,
@@ -91,7 +74,7 @@ func (x *exchange) respondVersions(
 
 // versionChange is the handler of an act that may have a reason.
 func versionChange(
-	act func(LifecycleEngine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
+	act func(*engine.Engine, context.Context, *usecase.Call, string, string) (engine.VersionInfo, error),
 ) handler {
 	return withOptionalBody(func(s *Server, x *exchange, in *wire.VersionChangeRequest) error {
 		return respondAs(x, wireVersion)(act(s.config.Engine, x.r.Context(), &x.call, x.params.ByName("version"),

@@ -1,17 +1,9 @@
 package api
 
 import (
-	"context"
-
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/usecase"
 )
-
-// OverviewEngine knows what waits for a subject.
-type OverviewEngine interface {
-	Waiting(ctx context.Context, call *usecase.Call) ([]engine.Waiting, error)
-}
 
 // getOverview returns the node's status and the items that await the subject.
 func (s *Server) getOverview(x *exchange) error {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"cryptoserve/api/auth"
@@ -11,19 +10,7 @@ import (
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// PasskeyEngine manages passkeys and signs people in with them.
-type PasskeyEngine interface {
-	BeginShowPasskey(ctx context.Context, call *usecase.Call) (*directory.User, error)
-	ShowPasskey(ctx context.Context, call *usecase.Call, in *people.PasskeyProof, session [32]byte) (people.SessionInfo, error)
-	Passkeys(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.Passkey], error)
-	BeginPasskey(ctx context.Context, call *usecase.Call, password []byte) (people.PasskeyOwner, error)
-	AddPasskey(ctx context.Context, call *usecase.Call, name string, made func() (directory.Passkey, error)) (*directory.Passkey, error)
-	RemovePasskey(ctx context.Context, call *usecase.Call, id string) error
-	RemovePasskeys(ctx context.Context, call *usecase.Call, user string) error
-}
 
 const (
 	passkeysPath = "/api/v1/passkeys" // #nosec G101 -- an address

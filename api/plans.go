@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,14 +12,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/danger"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/usecase"
 )
-
-// ActEngine says what acts would do, and refuses one whose plan has changed.
-type ActEngine interface {
-	PlanAct(ctx context.Context, call *usecase.Call, act, target string) (*danger.Plan, error)
-	CheckPlan(ctx context.Context, call *usecase.Call, action rights.Action, seen string) error
-}
 
 func planRoutes(l Limits) []route {
 	return []route{writeRoute(l, http.MethodPost, "/api/v1/plan", rights.PlanAct, withBody((*Server).planOperation))}

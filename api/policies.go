@@ -1,32 +1,13 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// PolicyEngine manages rules, and contexts in full.
-type PolicyEngine interface {
-	Context(ctx context.Context, call *usecase.Call, name string) (engine.ContextDetail, error)
-	ChangeContext(ctx context.Context, call *usecase.Call, name string, in engine.ContextChange) (engine.ContextDetail, error)
-	SetContextDisabled(ctx context.Context, call *usecase.Call, name string, disabled bool) (engine.ContextDetail, error)
-	DeleteContext(ctx context.Context, call *usecase.Call, name string) error
-	ExplainContext(ctx context.Context, call *usecase.Call, layers *classify.Layers) (engine.Explanation, error)
-	Policies(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.Policy], error)
-	DefaultPolicies(ctx context.Context, call *usecase.Call) ([]engine.PolicySpec, error)
-	Policy(ctx context.Context, call *usecase.Call, name string) (*directory.Policy, error)
-	CreatePolicy(ctx context.Context, call *usecase.Call, spec engine.PolicySpec) (engine.PolicyInfo, error)
-	ChangePolicy(ctx context.Context, call *usecase.Call, spec engine.PolicySpec) (engine.PolicyInfo, error)
-	DeletePolicy(ctx context.Context, call *usecase.Call, name string) error
-	TestPolicy(ctx context.Context, call *usecase.Call, in *engine.PolicyTrial) (engine.PolicyVerdict, error)
-}
 
 const (
 	contextPath  = contextsPath + "/:context"

@@ -1,17 +1,9 @@
 package api
 
 import (
-	"context"
-
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/usecase"
 )
-
-// ReplayEngine tries policies on what the audit logs have.
-type ReplayEngine interface {
-	ReplayPolicy(ctx context.Context, call *usecase.Call, in *engine.PolicyReplay) (*engine.ReplayedPolicy, error)
-}
 
 func (s *Server) replayPolicy(x *exchange, in *wire.PolicyReplayRequest) error {
 	replay := &engine.PolicyReplay{

@@ -25,6 +25,7 @@ import (
 	"cryptoserve/api/passkey"
 	"cryptoserve/api/spool"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
@@ -101,7 +102,7 @@ func DefaultLimits() Limits {
 
 // Config says what a Server works with. Every field down to TLS is required.
 type Config struct {
-	Engine Engine
+	Engine *engine.Engine
 	Auth   Authenticator
 	Tokens TokenIssuer
 	// State is the node's state; it is read for each problem. It must be quick and call nothing remote.

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"math"
 	"net/http"
 	"time"
@@ -10,18 +9,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// SettingsEngine manages approvals and settings.
-type SettingsEngine interface {
-	Settings(ctx context.Context, call *usecase.Call) (*directory.Settings, error)
-	ChangeSettings(ctx context.Context, call *usecase.Call, s directory.Settings, reason string) (*directory.Approval, error)
-	Approvals(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.Approval], error)
-	Approval(ctx context.Context, call *usecase.Call, id string) (*directory.Approval, error)
-	DecideApproval(ctx context.Context, call *usecase.Call, id string, approve bool, reason string) (*directory.Approval, error)
-	CancelApproval(ctx context.Context, call *usecase.Call, id string) (*directory.Approval, error)
-}
 
 const (
 	settingsPath  = "/api/v1/settings"

@@ -16,22 +16,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// SignInEngine makes sessions of people who prove who they are.
-type SignInEngine interface {
-	Login(ctx context.Context, call *usecase.Call, in *people.LoginRequest) (people.SessionInfo, error)
-	AcceptInvitation(ctx context.Context, call *usecase.Call, in *people.AcceptRequest) (people.SessionInfo, error)
-	SignIn(ctx context.Context, call *usecase.Call, who *people.Identity, session [32]byte) (people.SessionInfo, error)
-	CreateDevice(ctx context.Context, call *usecase.Call, hash [32]byte, client string) (*directory.Device, error)
-	Device(ctx context.Context, call *usecase.Call, code string) (*directory.Device, error)
-	DecideDevice(ctx context.Context, call *usecase.Call, code string, approve bool) (*directory.Device, error)
-	RedeemDevice(ctx context.Context, call *usecase.Call, hash, session [32]byte) (people.SessionInfo, error)
-	// VisitNode refuses those who ask too often; Note records what the API did by itself.
-	VisitNode(ctx context.Context, call *usecase.Call, action rights.Action, resource string) error
-	Note(ctx context.Context, call *usecase.Call, action rights.Action, resource string, outcome error) error
-}
 
 // SignIn lets people prove who they are at an identity provider. It is signin.SignIn.
 type SignIn interface {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"cryptoserve/api/auth"
@@ -9,18 +8,7 @@ import (
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/people"
 	"cryptoserve/engine/record/directory"
-	"cryptoserve/engine/usecase"
 )
-
-// TenantEngine makes, disables and deletes tenants. A tenant is named by its id or its name.
-type TenantEngine interface {
-	Tenants(ctx context.Context, call *usecase.Call, part usecase.Part) (usecase.List[*directory.Tenant], error)
-	CreateTenant(ctx context.Context, call *usecase.Call, name string, invite people.OwnerInvitation) (*directory.Tenant, *directory.Invitation, error)
-	InviteOwner(ctx context.Context, call *usecase.Call, ref string, invite people.OwnerInvitation) (*directory.Tenant, *directory.Invitation, error)
-	SetTenantStatus(ctx context.Context, call *usecase.Call, ref string, status directory.Status) (*directory.Tenant, error)
-	DeleteTenant(ctx context.Context, call *usecase.Call, ref string, in people.TenantDeletion) (*directory.Tenant, *directory.Approval, error)
-	RestoreTenant(ctx context.Context, call *usecase.Call, ref string) (*directory.Tenant, error)
-}
 
 const tenantsPath = "/api/v1/tenants"
 

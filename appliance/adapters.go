@@ -27,7 +27,6 @@ var (
 	_ usecase.View       = viewAdapter{}
 	_ usecase.TenantView = (*cluster.TenantView)(nil)
 	_ usecase.AuditLog   = (*audit.Log)(nil)
-	_ api.Engine         = (*engine.Engine)(nil)
 	_ api.Authenticator  = (*auth.Verifier)(nil)
 	_ api.TokenIssuer    = (*auth.Issuer)(nil)
 	_ api.SignIn         = (*signin.SignIn)(nil)

@@ -16,6 +16,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cryptoserve/api"
+	"cryptoserve/engine"
 	"cryptoserve/engine/access/rights"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
@@ -29,23 +30,14 @@ const maxBodyBytes = 16 << 10
 // requestTimeout bounds the work of a request: it waits for the cluster.
 const requestTimeout = 10 * time.Second
 
-// Engine is the cluster as the handler needs it. Each use case writes its own audit record. It is engine.Engine.
-type Engine interface {
-	RequestJoin(ctx context.Context, call *usecase.Call, in *fleet.JoinRequest) (*directory.Join, error)
-	JoinStatus(ctx context.Context, call *usecase.Call, id string, hash [32]byte) (*fleet.JoinAnswer, error)
-	CompleteJoin(ctx context.Context, call *usecase.Call, in *fleet.JoinProof) error
-	// Refuse records a request that was refused before it reached a use case, and returns the error to answer with.
-	Refuse(ctx context.Context, call *usecase.Call, action rights.Action, resource string, refusal error) error
-}
-
 // handler answers nodes that want to join. Goroutines share it.
 type handler struct {
-	engine Engine
+	engine *engine.Engine
 	log    *slog.Logger
 }
 
 // Handler returns the handler for those who want to join; nil logs nothing.
-func Handler(e Engine, log *slog.Logger) http.Handler {
+func Handler(e *engine.Engine, log *slog.Logger) http.Handler {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
