@@ -20,7 +20,8 @@ var accountOperations = map[string]operation{
 	"whoAmI":       {request: "GET /api/v1/session", token: sessionToken(dave), contains: whoIsDave},
 	"listSessions": {request: "GET /api/v1/sessions"},
 	"endSession": {
-		request: "DELETE /api/v1/sessions/" + people.SessionID(enginetest.SessionHash(alice)), then: []string{"GET /api/v1/session"},
+		request: "DELETE /api/v1/sessions/" + people.SessionID(enginetest.SessionHash(alice)),
+		then:    []string{"GET /api/v1/session"},
 	},
 	"changePassword": {
 		request: `PUT /api/v1/account/password {"current":"` + userPassword + `","new":"` + newPassword + `"}`,
@@ -46,7 +47,8 @@ var accountOperations = map[string]operation{
 	"createInvitation": {request: createInvitation, status: 201, random: []string{"code"}},
 	"listInvitations":  {setup: []string{createInvitation}, request: "GET /api/v1/invitations"},
 	"dropInvitation": {
-		setup: []string{createInvitation}, request: "DELETE /api/v1/invitations/<.id>", then: []string{"GET /api/v1/invitations"},
+		setup: []string{createInvitation}, request: "DELETE /api/v1/invitations/<.id>",
+		then: []string{"GET /api/v1/invitations"},
 	},
 }
 
@@ -68,15 +70,20 @@ var deviceFields = []string{"user_code", "device_code", "verification_uri"}
 var signInOperations = map[string]operation{
 	"login": {request: login("alice", userPassword)},
 	"acceptInvitation": {
-		setup:   []string{createInvitation},
-		request: `POST /api/v1/auth/invitations/accept {"code":"<.code>","name":"erin","password":"` + newPassword + `"}`,
-		then:    []string{login("erin", newPassword)}, slow: true,
+		setup: []string{createInvitation},
+		request: `POST /api/v1/auth/invitations/accept {"code":"<.code>","name":"erin","password":"` + newPassword +
+			`"}`,
+		then: []string{login("erin", newPassword)}, slow: true,
 	},
-	"providers":    {request: "GET /api/v1/auth/providers"},
-	"beginSignIn":  {request: "GET /auth/login/corp?redirect=/here", status: 302},
-	"finishSignIn": {request: "GET /auth/callback/corp?code=c&state=s", status: 303, then: []string{"GET /api/v1/users?prefix=erin"}},
+	"providers":   {request: "GET /api/v1/auth/providers"},
+	"beginSignIn": {request: "GET /auth/login/corp?redirect=/here", status: 302},
+	"finishSignIn": {
+		request: "GET /auth/callback/corp?code=c&state=s", status: 303, then: []string{"GET /api/v1/users?prefix=erin"},
+	},
 	"createDevice": {request: createDevice, random: deviceFields},
-	"readDevice":   {setup: []string{createDevice}, request: "GET /api/v1/device-requests/<.user_code>", random: deviceFields},
+	"readDevice": {
+		setup: []string{createDevice}, request: "GET /api/v1/device-requests/<.user_code>", random: deviceFields,
+	},
 	"decideDevice": {setup: []string{createDevice}, request: approveDevice, random: deviceFields},
 	"redeemDevice": {setup: []string{createDevice, approveDevice}, request: redeemDevice},
 }

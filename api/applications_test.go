@@ -48,8 +48,9 @@ var applicationOperations = map[string]operation{
 			grants + "," + ownKeys + "}",
 	},
 	"registerApplication": {
-		request: "POST " + registerPath + ` {"app_name":"blog","team":"t","environment":"e","contexts":["user-pii"],"description":"d"}`,
-		then:    []string{"GET /api/v1/applications/<.app_id>"},
+		request: "POST " + registerPath +
+			` {"app_name":"blog","team":"t","environment":"e","contexts":["user-pii"],"description":"d"}`,
+		then: []string{"GET /api/v1/applications/<.app_id>"},
 	},
 	"changeApplication": {
 		request: "PUT " + applicationPath + ` {"team":"t","description":"d",` + grants + `,"previous_grants":[` +
@@ -61,17 +62,21 @@ var applicationOperations = map[string]operation{
 		setup: []string{"POST " + applicationPath + "/disable"}, request: "POST " + applicationPath + "/enable {}",
 	},
 	"deleteApplication": {request: "DELETE " + applicationPath + " {}", then: []string{"GET " + applicationPath}},
-	"applicationTokens": {prepare: (*fixture).storeTokens, setup: []string{refresh}, request: "GET " + applicationPath + "/tokens"},
+	"applicationTokens": {
+		prepare: (*fixture).storeTokens, setup: []string{refresh}, request: "GET " + applicationPath + "/tokens",
+	},
 	"rotateTokens": {
 		prepare: func(f *fixture) { f.generateApplicationKey("shop") },
 		request: "POST " + applicationPath + "/tokens/rotate {" + ownKeys + "}",
 	},
 	"revokeTokens": {
-		request: "POST " + applicationPath + "/tokens/revoke {}", then: []string{"GET " + applicationPath + "/tokens", encryptHello},
+		request: "POST " + applicationPath + "/tokens/revoke {}",
+		then:    []string{"GET " + applicationPath + "/tokens", encryptHello},
 	},
 	"verifyToken": {prepare: (*fixture).storeTokens, request: `POST /api/v1/auth/verify {"access_token":"<access>"}`},
 	"revokeToken": {
-		prepare: (*fixture).storeTokens, request: `POST /api/v1/auth/revoke {"token":"<refresh>"}`, then: []string{refresh},
+		prepare: (*fixture).storeTokens, request: `POST /api/v1/auth/revoke {"token":"<refresh>"}`,
+		then: []string{refresh},
 	},
 	"refresh": {prepare: (*fixture).storeTokens, request: refresh},
 }
@@ -188,7 +193,8 @@ func TestVerifyToken(t *testing.T) {
 	if err := json.Unmarshal([]byte(verify(f.token)), &got); err != nil {
 		t.Fatal(err)
 	}
-	if !got.Valid || got.AppID != f.app.ID || got.AppName != "shop" || !reflect.DeepEqual(got.Contexts, []string{"strict", "user-pii"}) || got.ExpiresAt == "" {
+	if !got.Valid || got.AppID != f.app.ID || got.AppName != "shop" ||
+		!reflect.DeepEqual(got.Contexts, []string{"strict", "user-pii"}) || got.ExpiresAt == "" {
 		t.Errorf("%+v", got)
 	}
 	refresh := f.refreshToken()
@@ -316,9 +322,9 @@ func TestClientCertificates(t *testing.T) {
 			}}
 			t.Cleanup(transport.CloseIdleConnections)
 			client.Transport = transport
-			get := func(want int, edit ...func(*http.Request)) answer {
+			get := func(want int, edit ...func(*http.Request)) response {
 				t.Helper()
-				a := send(t, client, f.request(t, "POST", encryptPath, goodEncrypt, append([]func(*http.Request){
+				a := send(t, client, f.request(t, "POST", encryptPath, validEncryptBody, append([]func(*http.Request){
 					func(r *http.Request) { r.Header.Del("Authorization") },
 				}, edit...)...))
 				if a.StatusCode != want {

@@ -19,7 +19,8 @@ import (
 
 const (
 	holdsPath = "/api/v1/audit/holds"
-	setHold   = "POST " + holdsPath + ` {"name":"case-17","reason":"r","from":"2026-01-01T00:00:00Z","to":"2026-01-01T00:00:01Z"}`
+	setHold   = "POST " + holdsPath +
+		` {"name":"case-17","reason":"r","from":"2026-01-01T00:00:00Z","to":"2026-01-01T00:00:01Z"}`
 )
 
 var (
@@ -53,19 +54,24 @@ var auditOperations = map[string]operation{
 		request: "GET /api/v1/audit/lines?node=node_1&last=1", contains: []string{`"action":"crypto.encrypt"`},
 	},
 	"proveRecord": {request: "GET /api/v1/audit/proofs/" + someReceipt},
-	"auditPolicy": {prepare: (*fixture).signAuditLogs, request: "GET /api/v1/audit/policy", contains: []string{"\nquorum "}},
-	"auditFile":   {request: "GET /api/v1/audit/files?node=node_1&path=tile/0/x001/234.p/5"},
+	"auditPolicy": {
+		prepare: (*fixture).signAuditLogs, request: "GET /api/v1/audit/policy", contains: []string{"\nquorum "},
+	},
+	"auditFile": {request: "GET /api/v1/audit/files?node=node_1&path=tile/0/x001/234.p/5"},
 
-	"listAuditHolds":   {setup: []string{setHold}, request: "GET " + holdsPath},
-	"setAuditHold":     {request: setHold, status: 201},
-	"releaseAuditHold": {setup: []string{setHold}, request: "DELETE " + holdsPath + "/case-17", then: []string{"GET " + holdsPath}},
+	"listAuditHolds": {setup: []string{setHold}, request: "GET " + holdsPath},
+	"setAuditHold":   {request: setHold, status: 201},
+	"releaseAuditHold": {
+		setup: []string{setHold}, request: "DELETE " + holdsPath + "/case-17", then: []string{"GET " + holdsPath},
+	},
 }
 
 // signAuditLogs records a signed checkpoint for each member.
 func (f *fixture) signAuditLogs() {
 	for _, m := range f.State.View().Members() {
 		log := directory.AuditLog{
-			Node: m.ID, Origin: checkpoint.Origin(enginetest.ClusterID, m.ID), Size: 1, Root: [32]byte{1}, At: enginetest.Start,
+			Node: m.ID, Origin: checkpoint.Origin(enginetest.ClusterID, m.ID), Size: 1, Root: [32]byte{1},
+			At: enginetest.Start,
 		}
 		_, key, err := ed25519.GenerateKey(nil)
 		f.Check(err)
@@ -99,7 +105,8 @@ func TestAuditLines(t *testing.T) {
 	}
 	for _, query := range []string{"after=-1", "after=x", "last=99999999999999999999", "limit=3", "node=a&node=b"} {
 		name, _, _ := strings.Cut(query, "=")
-		if p := f.run(get + query).problem(t); p.Status != http.StatusBadRequest || len(p.Errors) != 1 || p.Errors[0].Field != name {
+		if p := f.run(get + query).problem(t); p.Status != http.StatusBadRequest || len(p.Errors) != 1 ||
+			p.Errors[0].Field != name {
 			t.Errorf("%s: %+v", query, p)
 		}
 	}
@@ -112,7 +119,8 @@ func TestSignedLogs(t *testing.T) {
 	const text = "text/plain; charset=utf-8"
 	for id, mediaType := range map[string]string{"proveRecord": text, "auditPolicy": text, "auditFile": octetStream} {
 		a := f.run(auditOperations[id].request)
-		if a.StatusCode != http.StatusOK || a.Header.Get("Content-Type") != mediaType || a.Header.Get("Audit-Receipt") == "" {
+		if a.StatusCode != http.StatusOK || a.Header.Get("Content-Type") != mediaType ||
+			a.Header.Get("Audit-Receipt") == "" {
 			t.Errorf("%s: %s %v %q", id, a.Status, a.Header, a.body)
 		}
 	}
@@ -121,13 +129,15 @@ func TestSignedLogs(t *testing.T) {
 	}
 }
 
-// TestSignedFileOutlivesItsAnswer: the node shows its newest checkpoint to others as well, so no other answer may be written over it.
-func TestSignedFileOutlivesItsAnswer(t *testing.T) {
+// TestCachedLogFileIsNotOverwritten: the node shows its newest checkpoint to others as well, so no other answer may be
+// written over it.
+func TestCachedLogFileIsNotOverwritten(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.signAuditLogs()
 	for range 100 { // answers take turns with their buffers
-		f.mustRun("GET /api/v1/audit/files?node=node_1&path=checkpoint", "GET /api/v1/audit/policy", "GET /api/v1/policies")
+		f.mustRun("GET /api/v1/audit/files?node=node_1&path=checkpoint", "GET /api/v1/audit/policy",
+			"GET /api/v1/policies")
 		if string(cachedCheckpoint) != "checkpoint" {
 			t.Fatalf("the file is now %q", cachedCheckpoint)
 		}

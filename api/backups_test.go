@@ -23,7 +23,8 @@ const (
 	backupsPath  = "/api/v1/backups"
 	backupPath   = backupsPath + "/<.backup>"
 	createBackup = "POST " + backupsPath + ` {"target":"local"}`
-	setSchedule  = `PUT /api/v1/backup-schedule {"every_minutes":60,"target":"local","keep":3,"days":4,"weeks":5,"months":6,` +
+	setSchedule  = `PUT /api/v1/backup-schedule {"every_minutes":60,"target":"local","keep":3,"days":4,"weeks":5,` +
+		`"months":6,` +
 		`"rehearse_minutes":120,"revision":0}`
 )
 
@@ -66,7 +67,8 @@ func TestRestoreOptions(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"reason":"r","new_cluster":true}`: "leave new_cluster out", `{"reason":"r","target":"other"}`: "target",
 	} {
-		if a := f.run("POST " + backupPath + "/restore " + body); a.StatusCode < 400 || !strings.Contains(string(a.body), want) {
+		if a := f.run("POST " + backupPath + "/restore " + body); a.StatusCode < 400 ||
+			!strings.Contains(string(a.body), want) {
 			t.Errorf("%s: %s: %s", body, a.Status, a.body)
 		}
 	}
@@ -80,7 +82,8 @@ func TestDownloadBackup(t *testing.T) {
 	stored, err := os.ReadFile(filepath.Join(f.BackupDir, backup.FileName(f.vars[".backup"])))
 	f.Check(err)
 	a := f.run("GET " + backupPath)
-	if a.StatusCode != http.StatusOK || !bytes.Equal(a.body, stored) || a.Trailer.Get("X-Stream-Status") != "complete" ||
+	if a.StatusCode != http.StatusOK || !bytes.Equal(a.body, stored) ||
+		a.Trailer.Get("X-Stream-Status") != "complete" ||
 		a.Header.Get("Content-Type") != octetStream || a.Trailer.Get("Audit-Receipt") == "" {
 		t.Fatalf("%s: %d bytes, %v %v", a.Status, len(a.body), a.Header, a.Trailer)
 	}

@@ -16,7 +16,7 @@ import (
 func TestBatch(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	check := func(a answer, want any) {
+	check := func(a response, want any) {
 		t.Helper()
 		text, err := json.Marshal(want)
 		if err != nil {
@@ -27,7 +27,7 @@ func TestBatch(t *testing.T) {
 		}
 	}
 	// checkFrames checks a response whose first two results are ciphertexts, and returns those as items.
-	checkFrames := func(a answer, keyID string, failures ...wire.BatchEncryptResult) string {
+	checkFrames := func(a response, keyID string, failures ...wire.BatchEncryptResult) string {
 		t.Helper()
 		got := decodeResponse[wire.BatchEncryptResponse](t, a, http.StatusOK)
 		first, second := got.Results[0].Ciphertext, got.Results[1].Ciphertext
@@ -48,7 +48,8 @@ func TestBatch(t *testing.T) {
 
 	failed := &wire.ItemError{Code: "decrypt-failed", Detail: "decryption failed"}
 	withFailures := func(items string) string {
-		return `{"context":"user-pii","items":[` + items + `,{"ciphertext":""},{"ciphertext":"ZmFpbA==","reference":"4"}]}`
+		return `{"context":"user-pii","items":[` + items +
+			`,{"ciphertext":""},{"ciphertext":"ZmFpbA==","reference":"4"}]}`
 	}
 	rewrapped := checkFrames(f.do(t, "POST", batchPath+"rewrap", withFailures(items)), f.vars[".key_id"],
 		wire.BatchEncryptResult{Error: failed}, wire.BatchEncryptResult{Reference: "4", Error: failed})
@@ -65,12 +66,15 @@ func TestBatch(t *testing.T) {
 	}
 
 	// An empty plaintext is there, which its wire type could not tell from one that is not.
-	a := f.do(t, "POST", batchPath+"decrypt", `{"context":"user-pii","items":[{"ciphertext":"`+b64(f.encrypt("", ""))+`"}]}`)
-	if want := `{"results":[{"plaintext":"","key_id":"` + f.vars[".key_id"] + `"}],"succeeded":1,"failed":0}`; string(a.body) != want {
+	a := f.do(t, "POST", batchPath+"decrypt",
+		`{"context":"user-pii","items":[{"ciphertext":"`+b64(f.encrypt("", ""))+`"}]}`)
+	want := `{"results":[{"plaintext":"","key_id":"` + f.vars[".key_id"] + `"}],"succeeded":1,"failed":0}`
+	if string(a.body) != want {
 		t.Errorf("%s", a.body)
 	}
 	a = f.do(t, "POST", batchPath+"decrypt", `{"context":"user-pii","items":[]}`)
-	if r := f.Audit.Last(t); a.StatusCode != http.StatusBadRequest || r.Context != "user-pii" { // only the engine records the context
+	// only the engine records the context
+	if r := f.Audit.Last(t); a.StatusCode != http.StatusBadRequest || r.Context != "user-pii" {
 		t.Errorf("no items: %s, recorded %+v", a.Status, r)
 	}
 }
@@ -80,8 +84,9 @@ func TestBatchThatIsTooLong(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	items := func(n int) string { return strings.Repeat(`{"plaintext":""},`, n-1) + `{"plaintext":""}` }
-	if a := f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","items":[`+items(1000)+`]}`); a.StatusCode != http.StatusOK {
-		t.Errorf("1000 items: %s", a.Status)
+	resp := f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","items":[`+items(1000)+`]}`)
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("1000 items: %s", resp.Status)
 	}
 	for _, rest := range []string{`]}`, ``, `,{"x":1}`} {
 		a := f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","items":[`+items(1001)+rest)

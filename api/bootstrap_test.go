@@ -20,18 +20,18 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// newSetup is a first run that makes nothing.
-type newSetup struct{ runs int }
+// stubSetup is a first run that makes nothing.
+type stubSetup struct{ runs int }
 
-func (s *newSetup) SetupPlace(context.Context) (wire.SetupPlace, error) {
+func (s *stubSetup) SetupPlace(context.Context) (wire.SetupPlace, error) {
 	return wire.SetupPlace{Host: "node-1", DataDir: "/d", Said: []string{"listen"}}, nil
 }
 
-func (s *newSetup) CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error) {
+func (s *stubSetup) CheckFirstRun(context.Context, *wire.FirstRun) (wire.FirstRunCheck, error) {
 	return wire.FirstRunCheck{Notes: []wire.AnswerNote{{Answer: "owners", Detail: "d"}}}, nil
 }
 
-func (s *newSetup) FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecord, error) {
+func (s *stubSetup) FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecord, error) {
 	s.runs++
 	return wire.FirstRunRecord{
 		MadeAt: "2026-01-02T03:04:05Z", Server: "https://node-1:8443", FIPS: "disabled", Backups: []string{"b"}, Shares: []string{"1"},
@@ -39,9 +39,9 @@ func (s *newSetup) FirstRun(context.Context, *wire.FirstRun) (wire.FirstRunRecor
 	}, nil
 }
 
-func (s *newSetup) ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error { return nil }
+func (s *stubSetup) ConfirmFirstRun(context.Context, *wire.ConfirmFirstRun) error { return nil }
 
-func (s *newSetup) JoinCluster(context.Context, *wire.JoinCluster) (wire.JoinProgress, error) {
+func (s *stubSetup) JoinCluster(context.Context, *wire.JoinCluster) (wire.JoinProgress, error) {
 	return wire.JoinProgress{State: "waiting", Join: "j", Fingerprint: "f"}, nil
 }
 
@@ -50,11 +50,11 @@ type closedFixture struct {
 	t      *testing.T
 	closed *api.Closed
 	code   *api.SetupCode
-	setup  *newSetup
+	setup  *stubSetup
 }
 
 func newClosedFixture(t *testing.T, state string) *closedFixture {
-	f := &closedFixture{t: t, code: new(api.SetupCode), setup: new(newSetup)}
+	f := &closedFixture{t: t, code: new(api.SetupCode), setup: new(stubSetup)}
 	var err error
 	f.closed, err = api.NewClosed(api.ClosedConfig{
 		State: wire.State{State: state, Reasons: []wire.Reason{{Code: state, Detail: "d", NextStep: "n"}}},
@@ -80,7 +80,7 @@ func (f *closedFixture) do(method, path, code, body string) *httptest.ResponseRe
 func TestClosedRoutesAreTheDocument(t *testing.T) {
 	t.Parallel()
 	var tree map[string]any
-	if err := yaml.Unmarshal(closedText(t, newClosedFixture(t, "sealed")), &tree); err != nil {
+	if err := yaml.Unmarshal(bootstrapDocument(t, newClosedFixture(t, "sealed")), &tree); err != nil {
 		t.Fatal(err)
 	}
 	raw, err := json.Marshal(tree)
@@ -138,7 +138,7 @@ func TestClosedRoutesAreTheDocument(t *testing.T) {
 	}
 }
 
-func closedText(t *testing.T, f *closedFixture) []byte {
+func bootstrapDocument(t *testing.T, f *closedFixture) []byte {
 	t.Helper()
 	text, err := io.ReadAll(f.do(http.MethodGet, "/openapi.yaml", "", "").Body)
 	if err != nil {
@@ -147,8 +147,8 @@ func closedText(t *testing.T, f *closedFixture) []byte {
 	return text
 }
 
-// TestClosedRefuses everybody without the setup code, whatever others try.
-func TestClosedRefuses(t *testing.T) {
+// TestBootstrapRejections everybody without the setup code, whatever others try.
+func TestBootstrapRejections(t *testing.T) {
 	t.Parallel()
 	f := newClosedFixture(t, "unprovisioned")
 	code := f.code.Renew()

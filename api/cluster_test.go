@@ -33,7 +33,8 @@ var clusterOperations = map[string]operation{
 		then: []string{"GET " + clusterPath + "/invitations"},
 	},
 	"listJoins": {
-		prepare: (*fixture).requestJoin, request: "GET " + clusterPath + "/joins?after=join_2", random: []string{"fingerprint"},
+		prepare: (*fixture).requestJoin, request: "GET " + clusterPath + "/joins?after=join_2",
+		random: []string{"fingerprint"},
 	},
 	"approveJoin": {
 		prepare: (*fixture).requestJoin, random: []string{"fingerprint"},
@@ -53,7 +54,9 @@ var clusterOperations = map[string]operation{
 	"finaliseVersion": {
 		prepare: (*fixture).startUpgrade, request: "POST " + clusterPath + `/finalise {"version":<version>}`,
 	},
-	"rotateCA":        {setup: []string{"POST " + clusterPath + "/ca"}, request: "POST " + clusterPath + `/ca {"use":true}`},
+	"rotateCA": {
+		setup: []string{"POST " + clusterPath + "/ca"}, request: "POST " + clusterPath + `/ca {"use":true}`,
+	},
 	"listMasterKeys":  {setup: []string{rotateMasterKey}, request: "GET " + clusterPath + "/master-keys"},
 	"rotateMasterKey": {request: rotateMasterKey},
 	"cancelRotation":  {setup: []string{rotateMasterKey}, request: "POST " + clusterPath + "/master-keys/cancel {}"},
@@ -121,15 +124,16 @@ func TestClusterWithoutBodies(t *testing.T) {
 	}
 }
 
-// TestInvitationCodeIsOfTheEngine: what the operator gets is what a new node can read.
-func TestInvitationCodeIsOfTheEngine(t *testing.T) {
+// TestJoinCodeMatchesInvitation: what the operator gets is what a new node can read.
+func TestJoinCodeMatchesInvitation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	got := decodeResponse[wire.InvitedMember](t, f.run(inviteMember), http.StatusCreated)
 	code, err := joincode.Parse(got.Code)
 	f.Check(err)
 	stored := f.State.View().JoinInvitation(code.Secret.Hash())
-	if stored == nil || stored.ID != got.ID || code.Fingerprint != sha256.Sum256(f.State.View().Cluster().CACertificate) {
+	if stored == nil || stored.ID != got.ID ||
+		code.Fingerprint != sha256.Sum256(f.State.View().Cluster().CACertificate) {
 		t.Errorf("the code is %+v, the invitation %+v", code, stored)
 	}
 }

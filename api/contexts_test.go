@@ -19,7 +19,8 @@ const allLayers = `"layers":{"data_identity":{"category":"health","subcategory":
 	`"access_patterns":{"frequency":"rare","operations_per_second":4,"latency_requirement_ms":5,` +
 	`"batch_operations":true,"search_required":true}}`
 
-const contextFields = `"description":"d","algorithm":"AES-256-CCM","format":3,"rotation_days":9,"rotate_after":100000,` +
+const contextFields = `"description":"d","algorithm":"AES-256-CCM","format":3,"rotation_days":9,` +
+	`"rotate_after":100000,` +
 	`"self_service":true,"consistency":"strict","algorithm_policy":{"enforcement":"warn",` +
 	`"allowed_algorithms":["AES-256-GCM"],"minimum_bits":128,"require_quantum_safe":true,"allowed_ciphers":["AES"],` +
 	`"allowed_modes":["gcm","ccm"]},` + allLayers
@@ -61,7 +62,8 @@ func TestRotateContextNeedsNoBody(t *testing.T) {
 		previous := f.tenant().Context("user-pii").ActiveKey
 		got := decodeResponse[wire.RotateResponse](t, f.do(t, "POST", piiPath+"/rotate", body), http.StatusOK)
 		want := wire.RotateResponse{
-			Context: "user-pii", KeyID: f.tenant().Context("user-pii").ActiveKey, Version: uint32(i + 2), Previous: previous,
+			Context: "user-pii", KeyID: f.tenant().Context("user-pii").ActiveKey, Version: uint32(i + 2),
+			Previous: previous,
 		}
 		if got != want {
 			t.Errorf("body %q: got %+v, want %+v", body, got, want)

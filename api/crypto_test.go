@@ -12,26 +12,31 @@ const (
 	encryptHello = postCrypto + `encrypt {"plaintext":"aGVsbG8=","context":"user-pii","associated_data":"YQ=="}`
 	ciphertextIn = ` {"ciphertext":"<.ciphertext>","context":"user-pii","associated_data":"YQ=="}`
 	decryptLast  = postCrypto + "decrypt" + ciphertextIn
-	batchOfLast  = ` {"context":"user-pii","items":[{"ciphertext":"<.ciphertext>","associated_data":"YQ==","reference":"r"}]}`
-	dataKeyIn    = ` {"context":"user-pii","associated_data":"YQ==","bytes":16}`
-	rotatePII    = "POST /api/v1/contexts/user-pii/rotate {}"
-	messageKey   = postCrypto + `message-key {"context":"user-pii","messages":7}`
+	batchOfLast  = ` {"context":"user-pii","items":[{"ciphertext":"<.ciphertext>","associated_data":"YQ==",` +
+		`"reference":"r"}]}`
+	dataKeyIn  = ` {"context":"user-pii","associated_data":"YQ==","bytes":16}`
+	rotatePII  = "POST /api/v1/contexts/user-pii/rotate {}"
+	messageKey = postCrypto + `message-key {"context":"user-pii","messages":7}`
 )
 
 // warnOnAlgorithm lets requests in user-pii name any algorithm, at the cost of a warning.
 const warnOnAlgorithm = `PUT /api/v1/contexts/user-pii {"revision":0,"algorithm_policy":{"enforcement":"warn"}}`
 
 // warnAlways adds a warning to every operation with a key.
-const warnAlways = `POST /api/v1/policies {"name":"advice","expression":"false","message":"a warning","enforcement":"warn"}`
+const warnAlways = `POST /api/v1/policies {"name":"advice","expression":"false","message":"a warning",` +
+	`"enforcement":"warn"}`
 
 var dataOperations = map[string]operation{
 	"encrypt": {
 		setup: []string{warnOnAlgorithm},
-		request: postCrypto + `encrypt {"plaintext":"cA==","context":"user-pii","associated_data":"YQ==","usage":"at_rest",` +
+		request: postCrypto + `encrypt {"plaintext":"cA==","context":"user-pii","associated_data":"YQ==",` +
+			`"usage":"at_rest",` +
 			`"algorithm":"AES-128-GCM"}`,
 		then: []string{decryptLast},
 	},
-	"decrypt": {setup: []string{encryptHello, rotatePII}, request: decryptLast, significant: []string{"associated_data"}},
+	"decrypt": {
+		setup: []string{encryptHello, rotatePII}, request: decryptLast, significant: []string{"associated_data"},
+	},
 	"rewrap": {
 		setup: []string{encryptHello, rotatePII, warnAlways}, request: postCrypto + "rewrap" + ciphertextIn,
 		then: []string{decryptLast},
@@ -89,8 +94,12 @@ var keyUseOperations = map[string]operation{
 		setup: []string{sign}, request: verify, extraFields: `"jws":"j","signature_context":"Yw=="`,
 		significant: []string{"prehashed"},
 	},
-	"mac":         {setup: []string{warnAlways}, request: computeMAC, then: []string{verifyMAC}, random: []string{"mac"}},
-	"verifyMAC":   {setup: []string{computeMAC}, request: verifyMAC, significant: []string{"customization", "output_bytes"}},
+	"mac": {
+		setup: []string{warnAlways}, request: computeMAC, then: []string{verifyMAC}, random: []string{"mac"},
+	},
+	"verifyMAC": {
+		setup: []string{computeMAC}, request: verifyMAC, significant: []string{"customization", "output_bytes"},
+	},
 	"encapsulate": {setup: []string{warnAlways}, request: encapsulate, random: []string{"shared_secret"}},
 	"decapsulate": {
 		setup: []string{encapsulate, "POST /api/v1/keys/capsules/rotate", warnAlways}, request: decapsulate,
@@ -117,11 +126,13 @@ const secret16 = `"secret":"MDEyMzQ1Njc4OWFiY2RlZg=="`
 var computeOperations = map[string]operation{
 	"hash": {request: postCrypto + `hash {"data":"ZA==","algorithm":"SHAKE128","output_bytes":17}`},
 	"deriveKey": {
-		request: postCrypto + `kdf {"algorithm":"HKDF-SHA256",` + secret16 + `,"salt":"dA==","info":"aQ==","output_bytes":19}`,
+		request: postCrypto + `kdf {"algorithm":"HKDF-SHA256",` + secret16 +
+			`,"salt":"dA==","info":"aQ==","output_bytes":19}`,
 		extraFields: `"label":"bA==","context":"Yw==",` +
 			`"cost":{"iterations":1,"memory_kib":2,"time":3,"parallelism":4,"n":5,"r":6,"p":7}`,
 		then: []string{
-			postCrypto + `kdf {"algorithm":"KBKDF-HMAC-SHA256",` + secret16 + `,"label":"bA==","context":"Yw==","output_bytes":16}`,
+			postCrypto + `kdf {"algorithm":"KBKDF-HMAC-SHA256",` + secret16 +
+				`,"label":"bA==","context":"Yw==","output_bytes":16}`,
 			passwordKDF + `"PBKDF2-SHA256","cost":{"iterations":1001}}`,
 			passwordKDF + `"Argon2id","cost":{"memory_kib":8192,"time":1,"parallelism":2}}`,
 			passwordKDF + `"scrypt","cost":{"n":1024,"r":8,"p":2}}`,

@@ -10,8 +10,8 @@ import (
 	"cryptoserve/api"
 )
 
-// bothProtocolsOnAClock runs a test over HTTP/1.1 and over HTTP/2, each in a bubble with a clock of its own.
-func bothProtocolsOnAClock(t *testing.T, test func(t *testing.T, f *fixture, http2 bool)) {
+// bothProtocolsWithFakeTime runs a test over HTTP/1.1 and over HTTP/2, each in a bubble with a clock of its own.
+func bothProtocolsWithFakeTime(t *testing.T, test func(t *testing.T, f *fixture, http2 bool)) {
 	t.Helper()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		withFakeTime(t, func(t *testing.T, f *fixture) { test(t, f, http2) })
@@ -21,7 +21,7 @@ func bothProtocolsOnAClock(t *testing.T, test func(t *testing.T, f *fixture, htt
 // TestStalledClients: one that sends nothing more and one that reads nothing more lose their stream.
 func TestStalledClients(t *testing.T) {
 	t.Parallel()
-	bothProtocolsOnAClock(t, func(t *testing.T, f *fixture, http2 bool) {
+	bothProtocolsWithFakeTime(t, func(t *testing.T, f *fixture, http2 bool) {
 		body, _ := openBody(t, zeros(2*segment))
 		resp, err := f.rawClient(t, http2).Do(f.stream(t, encryptPath, body, -1))
 		if err != nil {
@@ -35,7 +35,7 @@ func TestStalledClients(t *testing.T) {
 			t.Errorf("%d streams broke off", n)
 		}
 
-		resp, err = f.rawClient(t, http2).Do(f.stream(t, encryptPath, endless{}, -1))
+		resp, err = f.rawClient(t, http2).Do(f.stream(t, encryptPath, zeroReader{}, -1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,10 +53,10 @@ func TestStalledClients(t *testing.T) {
 	})
 }
 
-// TestASlowStreamThatMoves lasts longer than every limit, but none of its pauses is as long as a stream may stand still.
-func TestASlowStreamThatMoves(t *testing.T) {
+// TestSlowStreamCompletes lasts longer than every limit, but none of its pauses is as long as a stream may stand still.
+func TestSlowStreamCompletes(t *testing.T) {
 	t.Parallel()
-	bothProtocolsOnAClock(t, func(t *testing.T, f *fixture, http2 bool) {
+	bothProtocolsWithFakeTime(t, func(t *testing.T, f *fixture, http2 bool) {
 		const pauses = 20
 		reader, writer := io.Pipe()
 		go func() {
@@ -70,20 +70,22 @@ func TestASlowStreamThatMoves(t *testing.T) {
 			writer.Close()
 		}()
 		a := send(t, f.newClient(t, http2), f.stream(t, encryptPath, reader, -1))
-		if a.StatusCode != http.StatusOK || f.decryptStream(a.body, "") != zeros(pauses*1000) || a.Trailer.Get("X-Stream-Status") != "complete" {
+		if a.StatusCode != http.StatusOK || f.decryptStream(a.body, "") != zeros(pauses*1000) ||
+			a.Trailer.Get("X-Stream-Status") != "complete" {
 			t.Errorf("%s with %d bytes, trailer %v", a.Status, len(a.body), a.Trailer)
 		}
 	})
 }
 
-// TestAStreamMayTakeItsTimeToEnd: when all is read, that nothing more comes is no stall.
-func TestAStreamMayTakeItsTimeToEnd(t *testing.T) {
+// TestSlowEndOfStream: when all is read, that nothing more comes is no stall.
+func TestSlowEndOfStream(t *testing.T) {
 	t.Parallel()
-	bothProtocolsOnAClock(t, func(t *testing.T, f *fixture, http2 bool) {
+	bothProtocolsWithFakeTime(t, func(t *testing.T, f *fixture, http2 bool) {
 		f.onRequest("slow", func() {
 			delay := api.DefaultLimits().StreamIdle * 9 / 8 // longer than for reading, shorter than for writing
 			time.Sleep(delay)
-			f.Clock.Advance(delay) // a strict context then waits for the log again, which fails if the request was canceled
+			// a strict context then waits for the log again, which fails if the request was canceled
+			f.Clock.Advance(delay)
 		})
 		r := f.stream(t, encryptPath, strings.NewReader("abc"), -1, withRequestID("slow"))
 		r.URL.RawQuery = "context=strict"
@@ -94,8 +96,8 @@ func TestAStreamMayTakeItsTimeToEnd(t *testing.T) {
 	})
 }
 
-// TestBodyThatStops announces more than it sends.
-func TestBodyThatStops(t *testing.T) {
+// TestStalledBody announces more than it sends.
+func TestStalledBody(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(t *testing.T, f *fixture) {
 		reader, writer := io.Pipe()
@@ -113,8 +115,9 @@ func TestBodyThatStops(t *testing.T) {
 	})
 }
 
-// TestAConnectionThatIsWorkedForIsNotIdle has a request take long in the engine, while a connection that is idle for less time makes room.
-func TestAConnectionThatIsWorkedForIsNotIdle(t *testing.T) {
+// TestBusyConnectionIsNotEvicted has a request take long in the engine, while a connection that is idle for less time
+// makes room.
+func TestBusyConnectionIsNotEvicted(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(t *testing.T, f *fixture) {
 		entered, release, answered := make(chan struct{}), make(chan struct{}), make(chan int, 1)
@@ -123,7 +126,8 @@ func TestAConnectionThatIsWorkedForIsNotIdle(t *testing.T) {
 			<-release
 		})
 		go func() {
-			resp, err := f.client.Do(f.request(t, "POST", encryptPath, goodEncrypt, func(r *http.Request) { r.Header.Set("X-Request-ID", "long") }))
+			resp, err := f.client.Do(f.request(t, "POST", encryptPath, validEncryptBody,
+				func(r *http.Request) { r.Header.Set("X-Request-ID", "long") }))
 			if err != nil {
 				t.Error(err)
 				answered <- 0
@@ -134,15 +138,15 @@ func TestAConnectionThatIsWorkedForIsNotIdle(t *testing.T) {
 		}()
 		<-entered
 		idle := f.dial(t)
-		if err := askLive(idle); err != nil {
+		if err := probeLive(idle); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second) // longer than a client may stand still
-		if err := askLive(f.dial(t)); err != nil {
+		if err := probeLive(f.dial(t)); err != nil {
 			t.Error(err)
 		}
 		close(release)
-		if status := <-answered; status != http.StatusOK || askLive(idle) == nil {
+		if status := <-answered; status != http.StatusOK || probeLive(idle) == nil {
 			t.Errorf("the request that took long: %d; the idle connection must have made room", status)
 		}
 	}, twoConnections)

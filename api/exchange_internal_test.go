@@ -85,7 +85,8 @@ func (s *testServer) ciphertext(plaintext []byte) string {
 
 // hsmCiphertext creates the HSM-protected key k, and returns an encryption of a plaintext with it in base64.
 func (s *testServer) hsmCiphertext(plaintext []byte) string {
-	ctx, owner := context.Background(), directory.User{ID: "user_1", Name: "alice", Roles: []directory.Role{directory.Owner}}
+	ctx, owner := context.Background(),
+		directory.User{ID: "user_1", Name: "alice", Roles: []directory.Role{directory.Owner}}
 	spec := engine.KeySpec{Name: "k", Context: "user-pii", Algorithm: "AES-256-GCM", Protection: keys.Token}
 	s.node.AddUser(owner)
 	_, err := s.node.Engine.CreateKey(ctx, enginetest.UserCall(owner.ID), spec)
@@ -133,13 +134,18 @@ func TestNothingSecretStaysInTheBuffers(t *testing.T) {
 		"encrypt, escaped": s.post("encrypt", `{"plaintext":"`+escaped+`","context":"user-pii"}`),
 		"encrypt, refused": s.post("encrypt", `{"plaintext":"`+encoded+`","x":1}`),
 		"encrypt, broken":  s.post("encrypt", `{"plaintext":"`+encoded[:len(encoded)-4]+`****","context":"user-pii"}`),
-		"encrypt, chunked": s.post("encrypt", strings.Repeat(" ", 5000)+`{"plaintext":"`+encoded+`","context":"user-pii"}`),
-		"decrypt":          s.post("decrypt", `{"ciphertext":"`+ciphertext+`","context":"user-pii"}`),
-		"batch":            s.post("batch/encrypt", `{"context":"user-pii","items":[{"plaintext":"`+encoded+`","reference":"`+secretText+`"}]}`),
-		"batch, refused":   s.post("batch/encrypt", `{"context":"user-pii","items":[{"plaintext":"`+encoded+`"},{"plaintext":"`+escaped+`"},7]}`),
-		"batch, decrypt":   s.post("batch/decrypt", `{"context":"user-pii","items":[{"ciphertext":"`+ciphertext+`"},{"ciphertext":"`+ciphertext+`"}]}`),
-		"password":         s.post("password/hash", `{"password":"`+secretText+`","algorithm":"PBKDF2-SHA512"}`),
-		"password, escape": s.post("password/hash", `{"password":"\u0063`+secretText[1:]+`","algorithm":"PBKDF2-SHA512"}`),
+		"encrypt, chunked": s.post("encrypt",
+			strings.Repeat(" ", 5000)+`{"plaintext":"`+encoded+`","context":"user-pii"}`),
+		"decrypt": s.post("decrypt", `{"ciphertext":"`+ciphertext+`","context":"user-pii"}`),
+		"batch": s.post("batch/encrypt",
+			`{"context":"user-pii","items":[{"plaintext":"`+encoded+`","reference":"`+secretText+`"}]}`),
+		"batch, refused": s.post("batch/encrypt",
+			`{"context":"user-pii","items":[{"plaintext":"`+encoded+`"},{"plaintext":"`+escaped+`"},7]}`),
+		"batch, decrypt": s.post("batch/decrypt",
+			`{"context":"user-pii","items":[{"ciphertext":"`+ciphertext+`"},{"ciphertext":"`+ciphertext+`"}]}`),
+		"password": s.post("password/hash", `{"password":"`+secretText+`","algorithm":"PBKDF2-SHA512"}`),
+		"password, escape": s.post("password/hash",
+			`{"password":"\u0063`+secretText[1:]+`","algorithm":"PBKDF2-SHA512"}`),
 		"password, refuse": s.post("password/hash", `{"password":"`+secretText+`","x":1}`),
 		"key":              s.post("key/decrypt", `{"key":"k","ciphertext":"`+hsmCiphertext+`"}`),
 		"key, refused":     s.post("key/decrypt", `{"key":"k","ciphertext":"`+encoded+`","x":1}`),
@@ -216,7 +222,8 @@ func TestABufferThatMayStillBeReadIsNotReused(t *testing.T) {
 	s := newTestServer(t)
 	x := s.pinExchange()
 	w := &brokenWriter{ResponseWriter: httptest.NewRecorder()}
-	s.Handler().ServeHTTP(w, s.post("decrypt", `{"ciphertext":"`+s.ciphertext([]byte("hello"))+`","context":"user-pii"}`))
+	s.Handler().ServeHTTP(w, s.post("decrypt",
+		`{"ciphertext":"`+s.ciphertext([]byte("hello"))+`","context":"user-pii"}`))
 	if !strings.HasPrefix(string(w.held), `{"plaintext":"aGVsbG8="`) {
 		t.Errorf("the buffer was changed: %q", w.held)
 	}

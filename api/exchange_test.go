@@ -109,8 +109,8 @@ func TestBadBodies(t *testing.T) {
 	})
 }
 
-// TestOddButGoodBodies sends what is unusual and right.
-func TestOddButGoodBodies(t *testing.T) {
+// TestUnusualValidBodies sends what is unusual and right.
+func TestUnusualValidBodies(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for name, body := range map[string]string{
@@ -207,8 +207,8 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// TestUnauthenticatedAnswersAreAlike compares whole bodies: nobody learns how near a guess was.
-func TestUnauthenticatedAnswersAreAlike(t *testing.T) {
+// TestUnauthenticatedResponsesAreIdentical compares whole bodies: nobody learns how near a guess was.
+func TestUnauthenticatedResponsesAreIdentical(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	var first []byte
@@ -314,8 +314,8 @@ func TestOddTargets(t *testing.T) {
 	}
 }
 
-// TestNoAnswerWithoutRecord: when a refusal cannot be recorded, that is what the caller learns (invariant 3).
-func TestNoAnswerWithoutRecord(t *testing.T) {
+// TestNoResponseWithoutAuditRecord: when a refusal cannot be recorded, that is what the caller learns (invariant 3).
+func TestNoResponseWithoutAuditRecord(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.failAudit()
@@ -327,8 +327,8 @@ func TestNoAnswerWithoutRecord(t *testing.T) {
 	}
 }
 
-// TestWorkThatTakesTooLong gives routes with a bound a use case that only ends with its context.
-func TestWorkThatTakesTooLong(t *testing.T) {
+// TestOperationTimeout gives routes with a bound a use case that only ends with its context.
+func TestOperationTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.ChangeTimeout = 10 * time.Millisecond })
 	f.State.OnPropose(func(ctx context.Context) error {

@@ -33,7 +33,8 @@ func withFakeTime(t *testing.T, test func(t *testing.T, f *fixture), edit ...fun
 		f.Check(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // the clock stops with the test, and closing takes up to some seconds
+		// the clock stops with the test, and closing takes up to some seconds
+		t.Cleanup(func() { time.Sleep(time.Minute) })
 		n := &memoryNet{accepted: make(chan net.Conn), closed: make(chan struct{})}
 		n.close = sync.OnceFunc(func() { close(n.closed) })
 		f.tb = t

@@ -112,7 +112,7 @@ func newUnstartedFixture(tb testing.TB) *fixture {
 		TLS: api.TLSConfig(false, false, func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return certificate, nil
 		}),
-		SignIn: providers{}, Rules: map[string]people.ProviderRules{"corp": {Manages: true}}, Passkeys: passkeys,
+		SignIn: stubProvider{}, Rules: map[string]people.ProviderRules{"corp": {Manages: true}}, Passkeys: passkeys,
 	}
 	return f
 }
@@ -226,14 +226,14 @@ func selfSigned(tb testing.TB) (*tls.Certificate, *x509.CertPool) {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, roots
 }
 
-// answer is an answer read to its end.
-type answer struct {
+// response is an answer read to its end.
+type response struct {
 	*http.Response
 	body []byte
 }
 
 // decodeResponse returns the JSON body of a response that must have a status.
-func decodeResponse[T any](tb testing.TB, a answer, status int) T {
+func decodeResponse[T any](tb testing.TB, a response, status int) T {
 	tb.Helper()
 	var v T
 	if err := json.Unmarshal(a.body, &v); err != nil || a.StatusCode != status {
@@ -242,7 +242,7 @@ func decodeResponse[T any](tb testing.TB, a answer, status int) T {
 	return v
 }
 
-func (a answer) problem(tb testing.TB) wire.Problem {
+func (a response) problem(tb testing.TB) wire.Problem {
 	tb.Helper()
 	var p wire.Problem
 	if err := json.Unmarshal(a.body, &p); err != nil {
@@ -289,12 +289,12 @@ func (f *fixture) request(tb testing.TB, method, path, body string, edit ...func
 	return r
 }
 
-func (f *fixture) do(tb testing.TB, method, path, body string, edit ...func(*http.Request)) answer {
+func (f *fixture) do(tb testing.TB, method, path, body string, edit ...func(*http.Request)) response {
 	tb.Helper()
 	return send(tb, f.client, f.request(tb, method, path, body, edit...))
 }
 
-func send(tb testing.TB, c *http.Client, r *http.Request) answer {
+func send(tb testing.TB, c *http.Client, r *http.Request) response {
 	tb.Helper()
 	resp, err := c.Do(r)
 	if err != nil {
@@ -305,7 +305,7 @@ func send(tb testing.TB, c *http.Client, r *http.Request) answer {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return answer{resp, body}
+	return response{resp, body}
 }
 
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }

@@ -14,15 +14,18 @@ var incidentOperations = map[string]operation{
 		request: postIncident + `application {"application":"<app>","disable":true}`, extraFields: `"plan":"any"`,
 		then: []string{
 			postIncident + `application {"application":"<app>","disable":true,"plan":"outdated"}`,
-			postIncident + `application {"application":"<app>","disable":true,"plan":"<.plan>"}`, "GET " + applicationPath,
+			postIncident + `application {"application":"<app>","disable":true,"plan":"<.plan>"}`,
+			"GET " + applicationPath,
 		},
 	},
 	"containPerson": {
 		prepare: func(f *fixture) {
-			_, err := f.Engine.CreateApplication(f.tb.Context(), enginetest.UserCall(bob), people.ApplicationSpec{Name: "blog"})
+			_, err := f.Engine.CreateApplication(f.tb.Context(), enginetest.UserCall(bob),
+				people.ApplicationSpec{Name: "blog"})
 			f.Check(err)
 		},
-		request: postIncident + `person {"user":"user_2","left":true,"revoke_applications":true,"hand_over_to":"user_1",` +
+		request: postIncident + `person {"user":"user_2","left":true,"revoke_applications":true,` +
+			`"hand_over_to":"user_1",` +
 			`"plan":"any"}`,
 		then: []string{"GET /api/v1/users/user_2", "GET /api/v1/applications?prefix=blog"},
 	},

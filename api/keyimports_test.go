@@ -44,7 +44,8 @@ var importOperations = map[string]operation{
 	},
 	"importKey": {
 		prepare: (*fixture).wrapSigningKey, status: 201, slow: true,
-		request: "POST " + importsPath + "/<.import_id> {" + keyFields + `,"wrapped_key":"<wrapped>","public_key":<pem>}`,
+		request: "POST " + importsPath + "/<.import_id> {" + keyFields +
+			`,"wrapped_key":"<wrapped>","public_key":<pem>}`,
 	},
 	"importLegacy": {
 		prepare: (*fixture).wrapLegacyKeys, status: 201, slow: true, extraFields: `"master":3`,
@@ -53,8 +54,10 @@ var importOperations = map[string]operation{
 			`{"key_id":"key_user-pii_b1b2c3d4","context":"user-pii","tenant":"","version":2}],"hybrid_keys":[<pair>]}`,
 		then: []string{"GET " + legacyPath, "POST " + legacyPath + ` {"master":1}`},
 	},
-	"listLegacyImports":   {prepare: (*fixture).storeLegacyImport, request: "GET " + legacyPath},
-	"destroyLegacyImport": {prepare: (*fixture).storeLegacyImport, request: destroyLegacy, then: []string{"GET " + legacyPath}},
+	"listLegacyImports": {prepare: (*fixture).storeLegacyImport, request: "GET " + legacyPath},
+	"destroyLegacyImport": {
+		prepare: (*fixture).storeLegacyImport, request: destroyLegacy, then: []string{"GET " + legacyPath},
+	},
 	"cancelLegacyDestruction": {
 		prepare: (*fixture).storeLegacyImport, setup: []string{destroyLegacy},
 		request: "POST " + legacyPath + "/1/cancel-destroy {}", then: []string{"GET " + legacyPath},
@@ -84,7 +87,8 @@ func (f *fixture) storeLegacyImport() {
 			State: keys.Deactivated, CreatedAt: at,
 		}},
 	}, command.MergeUsage{Usage: []keys.Usage{
-		{Key: keys.LegacyUse(1, "user-pii"), Tenant: tenant, Processed: 7, LastProcess: at - 90*24*time.Hour.Milliseconds()},
+		{Key: keys.LegacyUse(1, "user-pii"), Tenant: tenant, Processed: 7,
+			LastProcess: at - 90*24*time.Hour.Milliseconds()},
 	}})
 }
 

@@ -14,7 +14,8 @@ import (
 
 const (
 	invoicesPath = "/api/v1/keys/invoices"
-	keyFields    = `"name":"receipts","context":"user-pii","algorithm":"ECDSA-P256","purpose":"sign","protection":"hsm",` +
+	keyFields    = `"name":"receipts","context":"user-pii","algorithm":"ECDSA-P256","purpose":"sign",` +
+		`"protection":"hsm",` +
 		`"description":"d"`
 )
 
@@ -24,8 +25,10 @@ var keyOperations = map[string]operation{
 	"readKey":    {request: "GET " + invoicesPath},
 	"rotateKey":  {request: "POST " + invoicesPath + "/rotate {}"},
 	"disableKey": {request: "POST " + invoicesPath + "/disable {}"},
-	"enableKey":  {setup: []string{"POST " + invoicesPath + "/disable"}, request: "POST " + invoicesPath + "/enable {}"},
-	"publicKey":  {request: "GET " + invoicesPath + "/public?version=1", random: []string{"pem", "x"}},
+	"enableKey": {
+		setup: []string{"POST " + invoicesPath + "/disable"}, request: "POST " + invoicesPath + "/enable {}",
+	},
+	"publicKey": {request: "GET " + invoicesPath + "/public?version=1", random: []string{"pem", "x"}},
 }
 
 // TestPublicKey requests key versions with valid and invalid queries.

@@ -23,15 +23,19 @@ var lifecycleOperations = map[string]operation{
 	"readVersion": {
 		prepare: (*fixture).storeUsage, setup: []string{destroyVersion}, request: "GET " + oldVersionPath,
 	},
-	"contextVersions":   {setup: []string{rotatePII}, request: "GET " + piiPath + "/versions"},
-	"keyVersions":       {request: "GET " + invoicesPath + "/versions"},
-	"keyUsage":          {prepare: (*fixture).storeUsage, request: "GET /api/v1/key-usage?context=user-pii"},
-	"suspendVersion":    {request: suspendVersion},
-	"resumeVersion":     {setup: []string{suspendVersion}, request: "POST " + newVersionPath + `/resume {"reason":"fixed"}`},
+	"contextVersions": {setup: []string{rotatePII}, request: "GET " + piiPath + "/versions"},
+	"keyVersions":     {request: "GET " + invoicesPath + "/versions"},
+	"keyUsage":        {prepare: (*fixture).storeUsage, request: "GET /api/v1/key-usage?context=user-pii"},
+	"suspendVersion":  {request: suspendVersion},
+	"resumeVersion": {
+		setup: []string{suspendVersion}, request: "POST " + newVersionPath + `/resume {"reason":"fixed"}`,
+	},
 	"deactivateVersion": {request: "POST " + newVersionPath + "/deactivate" + withReason},
 	"compromiseVersion": {request: "POST " + oldVersionPath + "/compromise" + withReason},
 	"destroyVersion":    {request: destroyVersion},
-	"cancelDestruction": {setup: []string{destroyVersion}, request: "POST " + oldVersionPath + `/cancel-destroy {"reason":"needed"}`},
+	"cancelDestruction": {
+		setup: []string{destroyVersion}, request: "POST " + oldVersionPath + `/cancel-destroy {"reason":"needed"}`,
+	},
 	"setContextMinimum": {
 		setup: []string{encryptHello, rotatePII}, request: "PUT " + piiPath + `/minimum-version {"version":2}`,
 		then: []string{decryptLast, "GET /api/v1/contexts?prefix=user"},
@@ -66,7 +70,8 @@ func TestDestroyThatNeedsApproval(t *testing.T) {
 	f := newFixture(t)
 	f.requireApproval(directory.ActDestroyKey)
 	const destroy = "POST " + oldVersionPath + "/destroy "
-	if p := f.run(destroy + `{"reason":"r","wait_days":0}`).problem(t); len(p.Errors) != 1 || p.Errors[0].Field != "wait_days" {
+	if p := f.run(destroy + `{"reason":"r","wait_days":0}`).problem(t); len(p.Errors) != 1 ||
+		p.Errors[0].Field != "wait_days" {
 		t.Errorf("a waiting period of 0: %+v", p)
 	}
 	a := f.run(destroy + `{"reason":"ask"}`)
@@ -77,8 +82,8 @@ func TestDestroyThatNeedsApproval(t *testing.T) {
 	}
 }
 
-// TestQueryOfTheKeyUsage takes one context or none.
-func TestQueryOfTheKeyUsage(t *testing.T) {
+// TestKeyUsageQuery takes one context or none.
+func TestKeyUsageQuery(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.storeUsage()
@@ -90,7 +95,8 @@ func TestQueryOfTheKeyUsage(t *testing.T) {
 	}
 	for _, query := range []string{"context=", "context=a&context=b", "context=a&b=c", "b=c", "%zz", "context"} {
 		before := f.performed()
-		if a := f.run("GET /api/v1/key-usage?" + query); a.StatusCode != http.StatusBadRequest || f.performed() != before {
+		if a := f.run("GET /api/v1/key-usage?" + query); a.StatusCode != http.StatusBadRequest ||
+			f.performed() != before {
 			t.Errorf("%s: %s", query, a.Status)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// listed are the lists of the API, by path, with the name that each has in its answer.
-var listed = map[string]string{
+// listRoutes are the lists of the API, by path, with the name that each has in its answer.
+var listRoutes = map[string]string{
 	"/api/v1/contexts": "contexts", "/api/v1/keys": "keys", "/api/v1/applications": "applications", "/api/v1/users": "users",
 	"/api/v1/key-imports": "imports", "/api/v1/sessions": "sessions", "/api/v1/invitations": "invitations", "/api/v1/policies": "policies",
 	"/api/v1/approvals": "approvals", "/api/v1/tenants": "tenants", "/api/v1/cluster/invitations": "invitations",
@@ -24,7 +24,7 @@ var listed = map[string]string{
 }
 
 // itemsOf returns the items of a list, and where it goes on.
-func itemsOf(t *testing.T, a answer, name string) (items []string, next string) {
+func itemsOf(t *testing.T, a response, name string) (items []string, next string) {
 	t.Helper()
 	var body map[string]json.RawMessage
 	var list []json.RawMessage
@@ -53,7 +53,7 @@ func TestListPages(t *testing.T) {
 	f.storeUsage()
 	f.mustRun(createInvitation, inviteMember, createPolicy, rotatePII)
 	f.requestApproval()
-	for path, name := range listed {
+	for path, name := range listRoutes {
 		whole, next := itemsOf(t, f.do(t, "GET", path, ""), name)
 		if len(whole) == 0 || next != "" {
 			t.Fatalf("%s: %d items, next %q", path, len(whole), next)
@@ -78,7 +78,7 @@ func TestListPages(t *testing.T) {
 func TestListQueries(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	for path := range listed {
+	for path := range listRoutes {
 		for _, query := range []string{"limit=0", "limit=1001", "limit=-1", "limit=", "limit=1&limit=2", "offset=3", "Limit=3", "%zz"} {
 			before := f.performed()
 			a := f.do(t, "GET", path, "", func(r *http.Request) { r.URL.RawQuery = query })
@@ -103,7 +103,8 @@ func TestLongList(t *testing.T) {
 	for i := range more {
 		id := fmt.Sprintf("user_9%04d", i)
 		f.Apply(command.CreateUser{User: directory.User{
-			ID: id, Tenant: enginetest.TenantID, Name: id, Roles: []directory.Role{directory.Viewer}, Status: directory.Enabled,
+			ID: id, Tenant: enginetest.TenantID, Name: id, Roles: []directory.Role{directory.Viewer},
+			Status:    directory.Enabled,
 			CreatedAt: enginetest.Start,
 		}})
 		want.Users = append(want.Users, wire.User{

@@ -10,8 +10,8 @@ import (
 	"cryptoserve/engine/fault"
 )
 
-// TestSlowLogFileHoldsUpNothing: whoever reads a public log waits for their own turn alone.
-func TestSlowLogFileHoldsUpNothing(t *testing.T) {
+// TestSlowLogFileBlocksNoOtherRequest: whoever reads a public log waits for their own turn alone.
+func TestSlowLogFileBlocksNoOtherRequest(t *testing.T) {
 	t.Parallel()
 	reading, end := make(chan struct{}, 100), make(chan struct{})
 	f := newFixture(t, func(c *api.Config) {

@@ -129,8 +129,11 @@ func TestRequestsOfTheDocument(t *testing.T) {
 	for name, c := range map[string]struct {
 		path, body string
 	}{
-		"smallest":          {encryptPath, `{"plaintext":"","context":"user-pii"}`},
-		"all fields":        {encryptPath, `{"plaintext":"AA==","context":"user-pii","associated_data":"AA==","usage":"at_rest","algorithm":"AES-256-GCM"}`},
+		"smallest": {encryptPath, `{"plaintext":"","context":"user-pii"}`},
+		"all fields": {
+			encryptPath, `{"plaintext":"AA==","context":"user-pii","associated_data":"AA==","usage":"at_rest",` +
+				`"algorithm":"AES-256-GCM"}`,
+		},
 		"unknown field":     {encryptPath, `{"plaintext":"","context":"user-pii","x":1}`},
 		"no plaintext":      {encryptPath, `{"context":"user-pii"}`},
 		"no context":        {encryptPath, `{"plaintext":""}`},

@@ -93,7 +93,7 @@ func (f *fixture) parse(request string) (method, path, body string) {
 }
 
 // run sends a request and stores the fields of its response as variables.
-func (f *fixture) run(request string, edit ...func(*http.Request)) answer {
+func (f *fixture) run(request string, edit ...func(*http.Request)) response {
 	f.tb.Helper()
 	method, path, body := f.parse(request)
 	a := f.do(f.tb, method, path, body, edit...)
@@ -293,14 +293,17 @@ func toJSON(tb testing.TB, v any) string {
 func TestOptionalFields(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	const kdf = `POST /api/v1/crypto/kdf {"algorithm":"HKDF-SHA256","secret":"AAAAAAAAAAAAAAAAAAAAAA==","output_bytes":16`
+	const kdf = `POST /api/v1/crypto/kdf {"algorithm":"HKDF-SHA256","secret":"AAAAAAAAAAAAAAAAAAAAAA==",` +
+		`"output_bytes":16`
 	for _, c := range []struct{ request, want string }{
 		{`POST /api/v1/crypto/sign {"key":"invoices","message":"","signature_format":"jws"}`, `{"jws":"ey`},
 		{kdf + `}`, `"algorithm":"HKDF-SHA256"`},
 		{kdf + `,"cost":{}}`, `"algorithm":"HKDF-SHA256"`},
 		{`POST /api/v1/contexts {"name":"new"}`, `"algorithm":"AES-256-GCM","format":4,"derivation":"salted"`},
-		{`POST /api/v1/contexts {"name":"safe","algorithm_policy":{"require_quantum_safe":true}}`, `"require_quantum_safe":true`},
-		{`POST /api/v1/keys {"name":"k","context":"user-pii","algorithm":"Ed25519"}`, `"purpose":"sign","algorithm":"Ed25519","protection":"host"`},
+		{`POST /api/v1/contexts {"name":"safe","algorithm_policy":{"require_quantum_safe":true}}`,
+			`"require_quantum_safe":true`},
+		{`POST /api/v1/keys {"name":"k","context":"user-pii","algorithm":"Ed25519"}`,
+			`"purpose":"sign","algorithm":"Ed25519","protection":"host"`},
 		{`POST /api/v1/keys/invoices/rotate`, `"version":3`},
 		{`POST /api/v1/legacy-imports {}`, `there is no imported master key with this number`},
 	} {

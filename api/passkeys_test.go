@@ -28,7 +28,9 @@ var passkeyOperations = map[string]operation{
 		prepare: func(f *fixture) { f.registerPasskey(alice) }, request: beginPasskeySignIn, random: ceremonyFields,
 	},
 	"signInWithPasskey": {prepare: (*fixture).createAssertion, request: signInWithPasskey},
-	"listPasskeys":      {prepare: (*fixture).createAssertion, setup: []string{signInWithPasskey}, request: "GET /api/v1/passkeys"},
+	"listPasskeys": {
+		prepare: (*fixture).createAssertion, setup: []string{signInWithPasskey}, request: "GET /api/v1/passkeys",
+	},
 	"removePasskey": {
 		prepare: func(f *fixture) { f.registerPasskey(alice) }, request: "DELETE /api/v1/passkeys/<.id>",
 		then: []string{"GET /api/v1/passkeys"},
@@ -42,7 +44,8 @@ var passkeyOperations = map[string]operation{
 func (f *fixture) createCredential(user string) *passkeytest.Authenticator {
 	authenticator := passkeytest.New(f.tb, passkeyOrigin)
 	authenticator.Flags |= passkeytest.Syncable | passkeytest.Synced
-	begun := decodeResponse[wire.PasskeyCeremony](f.tb, f.run(beginPasskey, withToken(sessionToken(user))), http.StatusOK)
+	begun := decodeResponse[wire.PasskeyCeremony](f.tb, f.run(beginPasskey, withToken(sessionToken(user))),
+		http.StatusOK)
 	f.vars["credential"] = toJSON(f.tb, authenticator.Make(f.tb, begun.Options))
 	return authenticator
 }
@@ -69,7 +72,7 @@ func TestPasskeyRoutes(t *testing.T) {
 	if a.StatusCode != http.StatusOK {
 		t.Fatalf("%s: %s", a.Status, a.body)
 	}
-	hash, _ := auth.HashSession(sessionOf(t, a).Value)
+	hash, _ := auth.HashSession(sessionCookieOf(t, a).Value)
 	if s := f.State.View().Session(hash); s == nil || s.User != alice {
 		t.Error("the cookie is not the session")
 	}
@@ -97,8 +100,10 @@ func TestWithoutPasskeys(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Passkeys = nil })
 	f.vars[".state"], f.vars["credential"], f.vars["assertion"] = "s", `"c"`, `"a"`
-	for _, request := range []string{signInWithPasskey, "POST /api/v1/auth/passkey/begin {}", beginPasskey, addPasskey} {
-		if a := f.run(request); a.StatusCode != http.StatusConflict || !strings.Contains(a.problem(t).Detail, "sign_in.base_url") {
+	for _, request := range []string{signInWithPasskey, "POST /api/v1/auth/passkey/begin {}", beginPasskey,
+		addPasskey} {
+		if a := f.run(request); a.StatusCode != http.StatusConflict ||
+			!strings.Contains(a.problem(t).Detail, "sign_in.base_url") {
 			t.Errorf("%s: %s: %s", request, a.Status, a.body)
 		}
 	}

@@ -13,21 +13,24 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// TestActsAsSeen: a change whose caller has seen another plan is refused with the new one, before anything is done.
-func TestActsAsSeen(t *testing.T) {
+// TestPlanHeader: a change whose caller has seen another plan is refused with the new one, before anything is done.
+func TestPlanHeader(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	plan := func(target string) string {
 		a := f.run(`POST /api/v1/plan {"act":"context.disable","target":"` + target + `"}`)
 		return decodeResponse[wire.ActPlan](t, a, http.StatusOK).Plan
 	}
-	disable := func(plan string) answer { return f.run("POST "+piiPath+"/disable", withHeader(wire.PlanHeader, plan)) }
+	disable := func(plan string) response {
+		return f.run("POST "+piiPath+"/disable", withHeader(wire.PlanHeader, plan))
+	}
 	if a := disable(plan("strict")); a.StatusCode != http.StatusBadRequest {
 		t.Errorf("the plan of another context: %s %s", a.Status, a.body)
 	}
 	outdated := plan("user-pii")
 	f.mustRun(`POST /api/v1/applications {"name":"blog","grants":[{"context":"user-pii","encrypt":true}]}`)
-	if p := disable(outdated).problem(t); p.Status != http.StatusConflict || p.ActPlan == nil || p.ActPlan.Plan != plan("user-pii") {
+	if p := disable(outdated).problem(t); p.Status != http.StatusConflict || p.ActPlan == nil ||
+		p.ActPlan.Plan != plan("user-pii") {
 		t.Errorf("after a change: %+v", p)
 	}
 	if f.tenant().Context("user-pii").Status != directory.Enabled {
@@ -41,8 +44,8 @@ func TestActsAsSeen(t *testing.T) {
 	}
 }
 
-// TestActsOfTheDocument: the document names the acts that have a plan.
-func TestActsOfTheDocument(t *testing.T) {
+// TestDocumentedPlanActions: the document names the acts that have a plan.
+func TestDocumentedPlanActions(t *testing.T) {
 	t.Parallel()
 	document, err := apitest.Load()
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 
 const (
 	policyPath   = "/api/v1/policies/strong"
-	policyFields = `"description":"d","expression":"false","message":"m","enforcement":"warn","contexts":["user-pii"],` +
+	policyFields = `"description":"d","expression":"false","message":"m","enforcement":"warn",` +
+		`"contexts":["user-pii"],` +
 		`"operations":["protect"],"enabled":false`
 	createPolicy  = `POST /api/v1/policies {"name":"strong",` + policyFields + "}"
 	enforcePolicy = `POST /api/v1/policies {"name":"strong","expression":"true","enforcement":"enforce"}`
@@ -31,15 +32,19 @@ var policyOperations = map[string]operation{
 		},
 		request: "PUT " + policyPath + " {" + policyFields + "}",
 	},
-	"deletePolicy": {setup: []string{createPolicy}, request: "DELETE " + policyPath, then: []string{"GET " + policyPath}},
+	"deletePolicy": {
+		setup: []string{createPolicy}, request: "DELETE " + policyPath, then: []string{"GET " + policyPath},
+	},
 	"testPolicy": {
 		setup: []string{warnOnAlgorithm, warnAlways},
-		request: `POST /api/v1/policies/test {"context":"user-pii","operation":"crypto.encrypt","application":"<app>",` +
+		request: `POST /api/v1/policies/test {"context":"user-pii","operation":"crypto.encrypt",` +
+			`"application":"<app>",` +
 			`"algorithm":"AES-128-GCM","expression":"1 / (data.size - 7) == 1","bytes":7}`,
 	},
 	"replayPolicy": {
 		setup: append(slices.Clip(auditedCalls), createPolicy),
-		request: `POST /api/v1/policies/replay {"name":"strong","expression":"1 / (data.size - 5) == 1","contexts":["user-pii"],` +
+		request: `POST /api/v1/policies/replay {"name":"strong","expression":"1 / (data.size - 5) == 1",` +
+			`"contexts":["user-pii"],` +
 			`"operations":["protect"],"from":"2026-01-01T00:00:00Z","to":"2026-01-01T00:00:01Z"}`,
 		extraFields: `"after":"x"`,
 	},
@@ -79,8 +84,10 @@ func TestLongestTexts(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for path, body := range map[string]string{
-		"/api/v1/policies":             `{"name":"a","expression":"true` + strings.Repeat(" ", 4092) + `","message":"` + strings.Repeat("m", 256) + `","enforcement":"warn"}`,
-		"/api/v1/context-explanations": `{"layers":{"data_identity":{"category":"general","sensitivity":"low","examples":["` + strings.Repeat("a", 128) + `"]}}}`,
+		"/api/v1/policies": `{"name":"a","expression":"true` + strings.Repeat(" ", 4092) + `","message":"` +
+			strings.Repeat("m", 256) + `","enforcement":"warn"}`,
+		"/api/v1/context-explanations": `{"layers":{"data_identity":{"category":"general","sensitivity":"low",` +
+			`"examples":["` + strings.Repeat("a", 128) + `"]}}}`,
 	} {
 		if a := f.do(t, "POST", path, body); a.StatusCode >= 300 {
 			t.Errorf("%s: %s: %s", path, a.Status, a.body)

@@ -16,7 +16,9 @@ import (
 )
 
 // paddedEncrypt is a good request of so many bytes.
-func paddedEncrypt(size int) string { return goodEncrypt + strings.Repeat(" ", size-len(goodEncrypt)) }
+func paddedEncrypt(size int) string {
+	return validEncryptBody + strings.Repeat(" ", size-len(validEncryptBody))
+}
 
 // TestRequestsShareTheMemory holds a request inside the engine that takes all that one subject may have: a large one of his has no
 // room beside it and is refused before it is sent, those of others have.
@@ -85,9 +87,10 @@ func TestRequestsShareTheMemory(t *testing.T) {
 	}
 }
 
-// TestABodyThatStandsStillMakesRoom has one address send parts of bodies without a credential until there is no more room for it. The
+// TestStalledBodyIsEvicted has one address send parts of bodies without a credential until there is no more room for
+// it. The
 // next sign-in from there is served all the same.
-func TestABodyThatStandsStillMakesRoom(t *testing.T) {
+func TestStalledBodyIsEvicted(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes, c.Limits.RequestMemory = 1<<20, 2<<20 })
@@ -128,8 +131,8 @@ func (f *fixture) dial(t *testing.T) *tls.Conn {
 	return c
 }
 
-// askLive sends a request over a connection and reads the answer.
-func askLive(c *tls.Conn) error {
+// probeLive sends a request over a connection and reads the answer.
+func probeLive(c *tls.Conn) error {
 	if _, err := c.Write([]byte("GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 		return err
 	}
@@ -141,12 +144,12 @@ func askLive(c *tls.Conn) error {
 	return errors.Join(err, resp.Body.Close())
 }
 
-// TestTheLongestIdleConnectionMakesRoom opens one connection more than the server may have, from one address.
-func TestTheLongestIdleConnectionMakesRoom(t *testing.T) {
+// TestLongestIdleConnectionIsEvicted opens one connection more than the server may have, from one address.
+func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(t *testing.T, f *fixture) {
 		ask := func(c *tls.Conn) error {
-			err := askLive(c)
+			err := probeLive(c)
 			time.Sleep(time.Millisecond) // until the server waits for this connection
 			return err
 		}
@@ -167,8 +170,8 @@ func TestTheLongestIdleConnectionMakesRoom(t *testing.T) {
 	}, twoConnections)
 }
 
-// TestTheRightIsLookedAtBeforeALargeBody has somebody who may do nothing wait to be asked for his body.
-func TestTheRightIsLookedAtBeforeALargeBody(t *testing.T) {
+// TestAuthorizationPrecedesLargeBody has somebody who may do nothing wait to be asked for his body.
+func TestAuthorizationPrecedesLargeBody(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	transport := &http.Transport{
@@ -178,7 +181,7 @@ func TestTheRightIsLookedAtBeforeALargeBody(t *testing.T) {
 	a := send(t, &http.Client{Transport: transport}, f.request(t, "POST", encryptPath, "", func(r *http.Request) {
 		r.Header.Set("Authorization", "Bearer "+sessionToken(dave))
 		r.Header.Set("Expect", "100-continue")
-		r.Body, r.ContentLength = io.NopCloser(unread{t}), 10<<20
+		r.Body, r.ContentLength = io.NopCloser(unreadableBody{t}), 10<<20
 	}))
 	if a.StatusCode != http.StatusForbidden {
 		t.Errorf("%s: %s", a.Status, a.body)
@@ -190,14 +193,15 @@ func TestHeadersThatAreTooLargeGetAProblem(t *testing.T) {
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
 		long := func(r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 20<<10)) }
-		a := send(t, f.newClient(t, http2), f.request(t, "POST", encryptPath, goodEncrypt, long))
+		a := send(t, f.newClient(t, http2), f.request(t, "POST", encryptPath, validEncryptBody, long))
 		if a.StatusCode != http.StatusRequestHeaderFieldsTooLarge || a.problem(t).Code != "headers-too-large" {
 			t.Errorf("%s: %s", a.Status, a.body)
 		}
 	})
 }
 
-// asNewTenant creates a tenant with a context user-pii, and returns what adds the token of its application to a request.
+// asNewTenant creates a tenant with a context user-pii, and returns what adds the token of its application to a
+// request.
 func (f *fixture) asNewTenant(name string) func(*http.Request) {
 	f.tb.Helper()
 	tenant, err := f.Engine.CreateInitialTenant(f.tb.Context(), f.Call(), name)

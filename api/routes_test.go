@@ -22,8 +22,8 @@ import (
 
 const batchPath = "/api/v1/crypto/batch/"
 
-// member is a field of a good body, or of an object in it.
-type member struct {
+// bodyField is a field of a good body, or of an object in it.
+type bodyField struct {
 	place  string // as a refusal names it
 	schema *jsonschema.Schema
 	// with returns the body with another text in the place of the field's name and value.
@@ -32,8 +32,9 @@ type member struct {
 	is   jsontext.Value
 }
 
-// membersOf finds the fields of an object and of the objects in it.
-func membersOf(tb testing.TB, s *jsonschema.Schema, place string, object jsontext.Value, whole func(string) string) []member {
+// bodyFieldsOf finds the fields of an object and of the objects in it.
+func bodyFieldsOf(tb testing.TB, s *jsonschema.Schema, place string, object jsontext.Value,
+	whole func(string) string) []bodyField {
 	tb.Helper()
 	for s.Ref != nil {
 		s = s.Ref
@@ -42,7 +43,7 @@ func membersOf(tb testing.TB, s *jsonschema.Schema, place string, object jsontex
 	if err := json.Unmarshal(object, &fields); err != nil {
 		tb.Fatal(err)
 	}
-	var list []member
+	var list []bodyField
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		with := func(instead string) string {
 			parts := []string{}
@@ -60,13 +61,13 @@ func membersOf(tb testing.TB, s *jsonschema.Schema, place string, object jsontex
 		if of == nil {
 			tb.Fatalf("%s%s is not in the document", place, name)
 		}
-		list = append(list, member{place + name, of, with, name, value})
+		list = append(list, bodyField{place + name, of, with, name, value})
 		for of.Ref != nil {
 			of = of.Ref
 		}
 		if value.Kind() == '{' {
 			inner := func(text string) string { return with(fmt.Sprintf("%q:%s", name, text)) }
-			list = append(list, membersOf(tb, of, place+name+".", value, inner)...)
+			list = append(list, bodyFieldsOf(tb, of, place+name+".", value, inner)...)
 		}
 		var elements []jsontext.Value
 		if value.Kind() == '[' {
@@ -76,13 +77,13 @@ func membersOf(tb testing.TB, s *jsonschema.Schema, place string, object jsontex
 		}
 		if len(elements) > 0 && elements[0].Kind() == '{' {
 			inner := func(text string) string { return with(fmt.Sprintf("%q:[%s,%s]", name, elements[0], text)) }
-			list = append(list, membersOf(tb, of.Items2020, place+name+"[1].", elements[0], inner)...)
+			list = append(list, bodyFieldsOf(tb, of.Items2020, place+name+"[1].", elements[0], inner)...)
 		}
 	}
 	return list
 }
 
-func (m *member) binary() bool {
+func (m *bodyField) binary() bool {
 	s := m.schema
 	for s.Ref != nil {
 		s = s.Ref
@@ -91,7 +92,7 @@ func (m *member) binary() bool {
 }
 
 // wrong returns texts that stand for no value of the member, and what a refusal says of each.
-func (m *member) wrong() map[string]string {
+func (m *bodyField) wrong() map[string]string {
 	list := map[string]string{}
 	for _, other := range []string{`"s3cret"`, `7`, `true`, `{}`, `[]`} {
 		kind := jsontext.Value(other).Kind()
@@ -137,12 +138,12 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 		if op.extraFields != "" {
 			good = good[:len(good)-1] + "," + op.extraFields + "}"
 		}
-		do := func(body string) answer {
+		do := func(body string) response {
 			f.Clock.Advance(time.Second / 10) // anonymous rejections are recorded at this rate
 			return f.do(t, method, path, body, authenticate)
 		}
 		// parseOnly makes the engine fail as early as possible, so that only the API judges the body.
-		parseOnly := func(body string) answer {
+		parseOnly := func(body string) response {
 			f.State.SetStale(true)
 			defer f.State.SetStale(false)
 			return do(body)
@@ -193,7 +194,7 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 		refused(good[:len(good)-1]+`,"extra":"s3cret"}`, "extra", "not known")
 		refused(good[:len(good)-1]+`,"`+strings.Repeat("é", 60)+`":1}`, strings.Repeat("é", 32)+"…", "not known")
 
-		for _, m := range membersOf(t, schema, "", jsontext.Value(good), func(s string) string { return s }) {
+		for _, m := range bodyFieldsOf(t, schema, "", jsontext.Value(good), func(s string) string { return s }) {
 			plain := fmt.Sprintf("%q:%s", m.name, m.is)
 			if a := parseOnly(m.with(plain)); a.StatusCode == http.StatusBadRequest {
 				t.Errorf("%s: %s: %s", m.with(plain), a.Status, a.body)
@@ -205,11 +206,11 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 			// What the document requires is required, and a null is as good as nothing.
 			without := m.with("")
 			absent := parseOnly(without)
-			if missing := requires(absent); missing == validates(schema, without) {
+			if missing := reportsMissingField(absent); missing == validates(schema, without) {
 				t.Errorf("without %s: %s: %s", m.place, absent.Status, absent.body)
 			}
 			null := m.with(fmt.Sprintf("%q:null", m.name))
-			if requires(absent) {
+			if reportsMissingField(absent) {
 				refused(null, m.place, "")
 			} else if a := parseOnly(null); a.StatusCode != absent.StatusCode {
 				t.Errorf("%s: %s: %s, and %s without it", null, a.Status, a.body, absent.Status)
@@ -225,8 +226,8 @@ func TestBadBodiesOfEachRoute(t *testing.T) {
 	})
 }
 
-// requires reports whether an answer says that a member is required.
-func requires(a answer) bool {
+// reportsMissingField reports whether an answer says that a member is required.
+func reportsMissingField(a response) bool {
 	return a.StatusCode == http.StatusBadRequest && strings.Contains(string(a.body), `"detail":"is required"`)
 }
 
@@ -235,8 +236,9 @@ func validates(s *jsonschema.Schema, body string) bool {
 	return err == nil && s.Validate(v) == nil
 }
 
-// TestEachRouteRefuses what no route takes: a query, another media type, a body that is too long, and no credential.
-func TestEachRouteRefuses(t *testing.T) {
+// TestEachRouteRejectsBadRequests what no route takes: a query, another media type, a body that is too long, and no
+// credential.
+func TestEachRouteRejectsBadRequests(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	limits := map[int64]bool{}
@@ -260,7 +262,8 @@ func TestEachRouteRefuses(t *testing.T) {
 				t.Errorf("%s %s: %s: %s: %s", r.Method, path, what, a.Status, a.body)
 			}
 			got := f.Audit.Last(t)
-			if got.Action != string(r.Action) || got.Code != a.problem(t).Code && status != http.StatusUnsupportedMediaType {
+			if got.Action != string(r.Action) || got.Code != a.problem(t).Code &&
+				status != http.StatusUnsupportedMediaType {
 				t.Errorf("%s %s: %s: recorded %+v", r.Method, path, what, got)
 			}
 			if want := strings.Contains(r.Path, ":"); want != (got.Resource != "") {

@@ -23,7 +23,7 @@ var toldByState = map[string]bool{"live": true, "ready": true, "openapi": true}
 // TestEachOperationIsInBothSDKs calls all that the Go SDK can do, and looks for each operation of the document among it and in the Python SDK.
 func TestEachOperationIsInBothSDKs(t *testing.T) {
 	t.Parallel()
-	asked := askedByClient(t)
+	asked := clientRequests(t)
 	python, err := os.ReadFile("python/src/cryptoserve_appliance/calls.py")
 	if err != nil {
 		t.Fatal(err)
@@ -43,12 +43,12 @@ func TestEachOperationIsInBothSDKs(t *testing.T) {
 	}
 }
 
-// askedByClient returns the method and path of each request that the methods of a Client make.
-func askedByClient(t *testing.T) []string {
+// clientRequests returns the method and path of each request that the methods of a Client make.
+func clientRequests(t *testing.T) []string {
 	var asked []string
 	c, err := client.New(client.Config{
 		Server: "https://node", Token: client.StaticToken("token"), Retry: client.Retry{Attempts: 1},
-		Transport: carrier(func(r *http.Request) (*http.Response, error) {
+		Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
 			asked = append(asked, r.Method+" "+r.URL.Path)
 			return nil, io.ErrUnexpectedEOF
 		}),
@@ -85,9 +85,9 @@ func callMethod(ctx context.Context, method reflect.Value, flags bool) {
 	}
 }
 
-type carrier func(*http.Request) (*http.Response, error)
+type roundTripFunc func(*http.Request) (*http.Response, error)
 
-func (c carrier) RoundTrip(r *http.Request) (*http.Response, error) { return c(r) }
+func (c roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return c(r) }
 
 // someValue returns an argument that names something where one is needed.
 func someValue(of reflect.Type, flags bool) reflect.Value {

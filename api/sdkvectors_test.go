@@ -147,7 +147,7 @@ func sealedBySDK(t *testing.T, k *keyVector, m *messageVector) []byte {
 	}
 	app, err := sdk.Open(t.Context(), sdk.Config{Client: client.Config{
 		Server: "https://node.example", Token: client.StaticToken("a"),
-		Transport: carrier(func(r *http.Request) (*http.Response, error) {
+		Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
 			return &http.Response{
 				StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(answer)), Request: r,
 			}, nil

@@ -161,23 +161,25 @@ func (signedLogs) File(_ context.Context, node, path string) ([]byte, error) {
 	}
 }
 
-// providers replaces an identity provider in tests of the routes. Every user who returns from it is Erin.
-type providers struct{}
+// stubProvider replaces an identity provider in tests of the routes. Every user who returns from it is Erin.
+type stubProvider struct{}
 
-func (providers) Providers() []signin.Info {
+func (stubProvider) Providers() []signin.Info {
 	return []signin.Info{{Name: "corp", Preset: signin.OIDC, DisplayName: "Corp"}}
 }
 
-func (providers) Begin(_ context.Context, name string, o signin.BeginOptions) (string, signin.State, error) {
+func (stubProvider) Begin(_ context.Context, name string, o signin.BeginOptions) (string, signin.State, error) {
 	if name != "corp" {
 		return "", signin.State{}, fault.New(fault.NotFound, "test", "there is no such provider")
 	}
 	return "https://id.example.org/" + name + "?to=" + url.QueryEscape(o.Redirect), signin.State{}, nil
 }
 
-func (providers) Finish(_ context.Context, name string, q url.Values, cookie string) (signin.Identity, string, error) {
+func (stubProvider) Finish(_ context.Context, name string, q url.Values, cookie string) (signin.Identity, string,
+	error) {
 	return signin.Identity{
-		Provider: name, Tenant: "default", Issuer: "https://id.example.org", Subject: q.Get("code") + cookie, Email: "erin@example.org",
+		Provider: name, Tenant: "default", Issuer: "https://id.example.org", Subject: q.Get("code") + cookie,
+		Email:         "erin@example.org",
 		EmailVerified: true, Name: "Erin", Roles: []string{"viewer"},
 	}, "/here", nil
 }

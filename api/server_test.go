@@ -124,7 +124,7 @@ func TestHealth(t *testing.T) {
 		c.State = func() wire.State { return state }
 	})
 	anonymous := func(r *http.Request) { r.Header.Del("Authorization") }
-	get := func(path string) answer { return f.do(t, "GET", path, "", anonymous) }
+	get := func(path string) response { return f.do(t, "GET", path, "", anonymous) }
 	if a := get("/health/live"); string(a.body) != `{"status":"ok"}` {
 		t.Errorf("live: %s", a.body)
 	}
@@ -292,7 +292,7 @@ func TestOutageDoesNotFloodTheLog(t *testing.T) {
 	}
 }
 
-func TestPanicIsAnswered(t *testing.T) {
+func TestPanicReturnsProblem(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for name, v := range map[string]any{"value": "s3cret plaintext", "runtime error": nil} {
@@ -308,7 +308,8 @@ func TestPanicIsAnswered(t *testing.T) {
 			if a.StatusCode != http.StatusInternalServerError || p.Code != "internal" {
 				t.Fatalf("%s: %s", a.Status, a.body)
 			}
-			if r := f.Audit.Last(t); r.Action != string(rights.Encrypt) || r.Code != "internal" || r.Subject != f.app.ID {
+			if r := f.Audit.Last(t); r.Action != string(rights.Encrypt) || r.Code != "internal" ||
+				r.Subject != f.app.ID {
 				t.Errorf("recorded %+v", r)
 			}
 			log := f.log.String()
@@ -325,7 +326,7 @@ func TestPanicIsAnswered(t *testing.T) {
 	}
 }
 
-func TestNewRefusesBadConfig(t *testing.T) {
+func TestNewRejectsBadConfig(t *testing.T) {
 	t.Parallel()
 	f := newUnstartedFixture(t)
 	good := func() api.Config {
@@ -360,7 +361,7 @@ func TestNewRefusesBadConfig(t *testing.T) {
 	}
 }
 
-func TestEachKindIsAnswered(t *testing.T) {
+func TestEachFaultKind(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	want := map[fault.Kind]int{
@@ -436,7 +437,8 @@ func TestDecryptFailuresLookAlike(t *testing.T) {
 		"key":   strings.Replace(frame, f.keyID, "key_user-pii_0123456789abcdef", 1),
 		"frame": "abc",
 	} {
-		a := f.do(t, "POST", decryptPath, `{"ciphertext":"`+b64(ciphertext)+`","context":"user-pii"}`, withRequestID("same"))
+		a := f.do(t, "POST", decryptPath, `{"ciphertext":"`+b64(ciphertext)+`","context":"user-pii"}`,
+			withRequestID("same"))
 		if got := f.Audit.Last(t).Cause; got != cause || a.problem(t).Code != "decrypt-failed" {
 			t.Errorf("the cause is %q, want %q: %s", got, cause, a.body)
 		}
@@ -464,7 +466,7 @@ func TestFenceHeader(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	initial := f.State.Snapshot()
-	disable := func() answer {
+	disable := func() response {
 		f.State.Rollback(initial)
 		return f.do(t, "POST", piiPath+"/disable", "")
 	}

@@ -43,7 +43,8 @@ func TestSettingsWithoutApproval(t *testing.T) {
 	f := newFixture(t)
 	const unlimited = `{"address_rate":{"per_second":0,"burst":0},"subject_rate":{"per_second":0,"burst":0},` +
 		`"context_rate":{"per_second":0,"burst":0},"approvals":[],"destroy_wait_days":8,"revision":`
-	if a := f.run("PUT /api/v1/settings " + unlimited + "1}"); a.StatusCode != http.StatusOK || string(a.body) != unlimited+"2}" {
+	if a := f.run("PUT /api/v1/settings " + unlimited + "1}"); a.StatusCode != http.StatusOK ||
+		string(a.body) != unlimited+"2}" {
 		t.Errorf("%s: %s", a.Status, a.body)
 	}
 }

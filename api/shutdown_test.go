@@ -14,7 +14,7 @@ import (
 	"cryptoserve/api"
 )
 
-const goodEncrypt = `{"plaintext":"aGVsbG8=","context":"user-pii"}`
+const validEncryptBody = `{"plaintext":"aGVsbG8=","context":"user-pii"}`
 
 // TestShutdownFinishesWhatRuns holds a request inside the engine while the server is told to go.
 func TestShutdownFinishesWhatRuns(t *testing.T) {
@@ -32,7 +32,7 @@ func TestShutdownFinishesWhatRuns(t *testing.T) {
 			t.Fatalf("ready: %s", a.Status)
 		}
 		answered := make(chan error, 1)
-		running := f.request(t, "POST", encryptPath, goodEncrypt, withRequestID("held"))
+		running := f.request(t, "POST", encryptPath, validEncryptBody, withRequestID("held"))
 		go func() {
 			resp, err := busy.Do(running)
 			if err == nil {
@@ -102,7 +102,7 @@ func TestShutdownUnderLoad(t *testing.T) {
 		client := f.newClient(t, false)
 		workers.Go(func() {
 			for {
-				resp, err := client.Do(f.request(t, "POST", encryptPath, goodEncrypt))
+				resp, err := client.Do(f.request(t, "POST", encryptPath, validEncryptBody))
 				if err != nil {
 					var dial *net.OpError
 					if !errors.As(err, &dial) || dial.Op != "dial" {
@@ -145,7 +145,7 @@ func TestShutdownGivesUp(t *testing.T) {
 		<-release
 	})
 	failed := make(chan error, 1)
-	client, running := f.rawClient(t, false), f.request(t, "POST", encryptPath, goodEncrypt, withRequestID("held"))
+	client, running := f.rawClient(t, false), f.request(t, "POST", encryptPath, validEncryptBody, withRequestID("held"))
 	go func() {
 		resp, err := client.Do(running)
 		if err == nil {

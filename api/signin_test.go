@@ -24,8 +24,8 @@ import (
 
 const loginBody = `{"tenant":"default","username":"alice","password":"` + userPassword + `"}`
 
-// browser makes a request as one that has a session: with its cookie, and without a token.
-func browser(token string) func(*http.Request) {
+// withSessionCookie makes a request as one that has a session: with its cookie, and without a token.
+func withSessionCookie(token string) func(*http.Request) {
 	return func(r *http.Request) {
 		r.Header.Del("Authorization")
 		r.Header.Set("Cookie", "__Host-session="+token)
@@ -34,8 +34,8 @@ func browser(token string) func(*http.Request) {
 
 func anonymously(r *http.Request) { r.Header.Del("Authorization") }
 
-// sessionOf returns the session cookie of an answer.
-func sessionOf(t *testing.T, a answer) *http.Cookie {
+// sessionCookieOf returns the session cookie of an answer.
+func sessionCookieOf(t *testing.T, a response) *http.Cookie {
 	t.Helper()
 	for _, c := range a.Cookies() {
 		if c.Name == "__Host-session" {
@@ -54,12 +54,12 @@ func TestLoginMakesANewSession(t *testing.T) {
 	seen := map[string]bool{planted: true}
 	for range 3 {
 		f.Clock.Advance(time.Minute) // logins are throttled
-		a := f.do(t, "POST", "/api/v1/auth/login", loginBody, browser(planted))
+		a := f.do(t, "POST", "/api/v1/auth/login", loginBody, withSessionCookie(planted))
 		var s wire.SessionResponse
 		if err := json.Unmarshal(a.body, &s); err != nil || a.StatusCode != 200 {
 			t.Fatalf("%s: %s", a.Status, a.body)
 		}
-		c := sessionOf(t, a)
+		c := sessionCookieOf(t, a)
 		hash, ok := auth.HashSession(s.Token)
 		if seen[s.Token] || !ok || f.State.View().Session(hash) == nil || c.Value != s.Token {
 			t.Errorf("the token is not new, or not the cookie's")
@@ -72,8 +72,9 @@ func TestLoginMakesANewSession(t *testing.T) {
 			t.Errorf("answered %+v of %s", s.User, s.ExpiresAt)
 		}
 	}
-	if a := f.do(t, "POST", "/api/v1/auth/login", strings.Replace(loginBody, "default", "other", 1)); a.StatusCode != 401 {
-		t.Errorf("in another tenant: %s", a.Status)
+	resp := f.do(t, "POST", "/api/v1/auth/login", strings.Replace(loginBody, "default", "other", 1))
+	if resp.StatusCode != 401 {
+		t.Errorf("in another tenant: %s", resp.Status)
 	}
 	if strings.Contains(f.log.String(), "pässword") {
 		t.Error("the password is in the log")
@@ -92,7 +93,7 @@ func TestCookie(t *testing.T) {
 			}
 		}
 	}
-	b := browser(token)
+	b := withSessionCookie(token)
 	other, _ := auth.NewSessionToken()
 	const read, write = "/api/v1/session", carolPath + "/disable"
 	for name, tt := range map[string]struct {
@@ -100,22 +101,36 @@ func TestCookie(t *testing.T) {
 		edit         func(*http.Request)
 		status       int
 	}{
-		"read":                            {"GET", read, b, 200},
-		"read for another site's page":    {"GET", read, both(b, withHeader("Sec-Fetch-Site", "cross-site")), 200},
-		"write":                           {"POST", write, b, 200},
-		"write for this site's page":      {"POST", write, both(b, withHeader("Sec-Fetch-Site", "same-origin"), withHeader("Origin", f.url)), 200},
-		"write for another site's page":   {"POST", write, both(b, withHeader("Sec-Fetch-Site", "cross-site"), withHeader("Origin", "https://evil.example.org")), 403},
+		"read":                         {"GET", read, b, 200},
+		"read for another site's page": {"GET", read, both(b, withHeader("Sec-Fetch-Site", "cross-site")), 200},
+		"write":                        {"POST", write, b, 200},
+		"write for this site's page": {
+			"POST", write, both(b, withHeader("Sec-Fetch-Site", "same-origin"), withHeader("Origin", f.url)), 200,
+		},
+		"write for another site's page": {
+			"POST", write, both(b, withHeader("Sec-Fetch-Site", "cross-site"),
+				withHeader("Origin", "https://evil.example.org")), 403,
+		},
 		"write for a page of a neighbour": {"POST", write, both(b, withHeader("Sec-Fetch-Site", "same-site")), 403},
-		"write with another origin":       {"POST", write, both(b, withHeader("Origin", "https://evil.example.org")), 403},
-		"write with the origin null":      {"POST", write, both(b, withHeader("Origin", "null")), 403},
-		"delete for another site's page":  {"DELETE", carolPath, both(b, withHeader("Sec-Fetch-Site", "cross-site")), 403},
-		"put for another site's page":     {"PUT", "/api/v1/account/password", both(b, withHeader("Sec-Fetch-Site", "cross-site")), 403},
-		"with a token, from anywhere":     {"POST", write, both(withHeader("Authorization", "Bearer "+token), withHeader("Origin", "https://evil.example.org")), 200},
-		"unknown session":                 {"GET", read, browser(other), 401},
-		"two cookies":                     {"GET", read, browser(token + "; __Host-session=" + other), 401},
-		"an access token as a cookie":     {"GET", read, browser(f.token), 401},
-		"another cookie":                  {"GET", read, func(r *http.Request) { r.Header.Del("Authorization"); r.Header.Set("Cookie", "session="+token) }, 401},
-		"a bad header beside the cookie":  {"GET", read, both(b, withHeader("Authorization", "Bearer x")), 401},
+		"write with another origin": {
+			"POST", write, both(b, withHeader("Origin", "https://evil.example.org")), 403,
+		},
+		"write with the origin null": {"POST", write, both(b, withHeader("Origin", "null")), 403},
+		"delete for another site's page": {
+			"DELETE", carolPath, both(b, withHeader("Sec-Fetch-Site", "cross-site")), 403,
+		},
+		"put for another site's page": {
+			"PUT", "/api/v1/account/password", both(b, withHeader("Sec-Fetch-Site", "cross-site")), 403,
+		},
+		"with a token, from anywhere": {
+			"POST", write, both(withHeader("Authorization", "Bearer "+token),
+				withHeader("Origin", "https://evil.example.org")), 200,
+		},
+		"unknown session":                {"GET", read, withSessionCookie(other), 401},
+		"two cookies":                    {"GET", read, withSessionCookie(token + "; __Host-session=" + other), 401},
+		"an access token as a cookie":    {"GET", read, withSessionCookie(f.token), 401},
+		"another cookie":                 {"GET", read, func(r *http.Request) { r.Header.Del("Authorization"); r.Header.Set("Cookie", "session="+token) }, 401},
+		"a bad header beside the cookie": {"GET", read, both(b, withHeader("Authorization", "Bearer x")), 401},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer f.State.Rollback(initial)
@@ -132,7 +147,7 @@ func TestCookie(t *testing.T) {
 		})
 	}
 	a := f.do(t, "POST", "/api/v1/auth/logout", "", b)
-	if c := sessionOf(t, a); c.MaxAge >= 0 || c.Value != "" {
+	if c := sessionCookieOf(t, a); c.MaxAge >= 0 || c.Value != "" {
 		t.Errorf("logout leaves the cookie %s", c.Name)
 	}
 }
@@ -205,7 +220,8 @@ func TestDeviceProblems(t *testing.T) {
 	d := decodeResponse[wire.DeviceResponse](t, f.run(createDevice, anonymously), http.StatusOK)
 	hash, _ := auth.HashDevice(d.DeviceCode)
 	stored := f.State.View().Device(hash)
-	if stored == nil || stored.UserCode != d.UserCode || d.Interval != 5 || d.ExpiresIn != 600 || d.VerificationURI != f.url+"/device" {
+	if stored == nil || stored.UserCode != d.UserCode || d.Interval != 5 || d.ExpiresIn != 600 ||
+		d.VerificationURI != f.url+"/device" {
 		t.Errorf("answered %s until %d at %s", d.UserCode, d.ExpiresIn, d.VerificationURI)
 	}
 	poll("authorization-pending", 400, "")
@@ -226,8 +242,8 @@ func TestDeviceProblems(t *testing.T) {
 	}
 }
 
-// TestCodesAreShownOnce looks at what else holds the code of an invitation: nothing.
-func TestCodesAreShownOnce(t *testing.T) {
+// TestInvitationCodeIsShownOnce looks at what else holds the code of an invitation: nothing.
+func TestInvitationCodeIsShownOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	a := f.do(t, "POST", "/api/v1/invitations", `{"email":"bob@example.org","roles":["viewer"]}`)
@@ -253,8 +269,8 @@ func TestCodesAreShownOnce(t *testing.T) {
 	}
 }
 
-// hub is a server whose people come from GitHub, or what stands for it.
-func hub(t *testing.T) (*fixture, *signintest.GitHub, *http.Client) {
+// newGitHubFixture is a server whose people come from GitHub, or what stands for it.
+func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client) {
 	t.Helper()
 	g := signintest.NewGitHub(t)
 	g.AddUser(signintest.GitHubUser{ID: 7, Login: "alice", Password: "x", Name: "Alice", Emails: []signintest.GitHubEmail{{Email: "a@example.org", Primary: true, Verified: true}}})
@@ -285,8 +301,9 @@ func hub(t *testing.T) (*fixture, *signintest.GitHub, *http.Client) {
 	return f, g, &http.Client{Transport: transport, Jar: jar}
 }
 
-// comeBack goes to the provider and returns what the browser brings back: the path with its query, and the cookie.
-func comeBack(t *testing.T, f *fixture, g *http.Client, query string) (path, cookie string) {
+// authorizeAtProvider goes to the provider and returns what the browser brings back: the path with its query, and the
+// cookie.
+func authorizeAtProvider(t *testing.T, f *fixture, g *http.Client, query string) (path, cookie string) {
 	t.Helper()
 	begun := f.do(t, "GET", "/auth/login/hub"+query, "", anonymously)
 	if begun.StatusCode != http.StatusFound {
@@ -304,8 +321,8 @@ func comeBack(t *testing.T, f *fixture, g *http.Client, query string) (path, coo
 // TestSignInAtAProvider walks the whole way, and then the ways that are none.
 func TestSignInAtAProvider(t *testing.T) {
 	t.Parallel()
-	f, _, g := hub(t)
-	finish := func(path, cookie string) answer {
+	f, _, g := newGitHubFixture(t)
+	finish := func(path, cookie string) response {
 		return f.do(t, "GET", path, "", anonymously, func(r *http.Request) {
 			if cookie != "" {
 				r.Header.Set("Cookie", signin.CookieName+"="+cookie)
@@ -314,18 +331,19 @@ func TestSignInAtAProvider(t *testing.T) {
 	}
 	f.mustRun(`POST /api/v1/invitations {"email":"a@example.org","roles":["developer"]}`)
 	code := f.vars[".code"]
-	path, cookie := comeBack(t, f, g, "?redirect="+url.QueryEscape("/keys?a=b")+"&invitation="+code)
+	path, cookie := authorizeAtProvider(t, f, g, "?redirect="+url.QueryEscape("/keys?a=b")+"&invitation="+code)
 	a := finish(path, cookie)
 	if a.StatusCode != http.StatusSeeOther || a.Header.Get("Location") != "/keys?a=b" {
 		t.Fatalf("%s to %q: %s", a.Status, a.Header.Get("Location"), a.body)
 	}
-	hash, _ := auth.HashSession(sessionOf(t, a).Value)
+	hash, _ := auth.HashSession(sessionCookieOf(t, a).Value)
 	session := f.State.View().Session(hash)
 	if session == nil || session.Provider != "hub" {
 		t.Fatalf("the cookie is of the session %+v", session)
 	}
 	// The role is that of the invitation.
-	if u := f.tenant().User(session.User); u.Subject != "7" || u.Email != "a@example.org" || !u.Has(directory.Developer) {
+	if u := f.tenant().User(session.User); u.Subject != "7" || u.Email != "a@example.org" ||
+		!u.Has(directory.Developer) {
 		t.Errorf("the user is %+v", u)
 	}
 	gone := false
@@ -339,7 +357,8 @@ func TestSignInAtAProvider(t *testing.T) {
 		t.Helper()
 		reached := f.performed()
 		a := finish(path, cookie)
-		if a.StatusCode != http.StatusUnauthorized || f.performed() != reached || strings.Contains(a.Header.Get("Set-Cookie"), "__Host-session") {
+		if a.StatusCode != http.StatusUnauthorized || f.performed() != reached ||
+			strings.Contains(a.Header.Get("Set-Cookie"), "__Host-session") {
 			t.Errorf("%s: %s: %s", what, a.Status, a.body)
 		}
 		if r := f.Audit.Last(t); r.Action != string(rights.FinishSignIn) || r.Cause != cause {
@@ -347,8 +366,8 @@ func TestSignInAtAProvider(t *testing.T) {
 		}
 	}
 	refused("replayed", path, cookie, "replay")
-	path, cookie = comeBack(t, f, g, "")
-	_, foreign := comeBack(t, f, g, "")
+	path, cookie = authorizeAtProvider(t, f, g, "")
+	_, foreign := authorizeAtProvider(t, f, g, "")
 	refused("without the cookie", path, "", "cookie")
 	refused("with the cookie of another browser", path, foreign, "state")
 	refused("without the state", strings.Split(path, "?")[0]+"?code=x", cookie, "state")
@@ -357,7 +376,7 @@ func TestSignInAtAProvider(t *testing.T) {
 		t.Errorf("the attempts before used it up: %s: %s", a.Status, a.body)
 	}
 	for _, elsewhere := range []string{"//evil.example.org", "https://evil.example.org/", `/\evil.example.org`, "/%2fevil.example.org/", "javascript:alert(1)", "/a\r\nb"} {
-		path, cookie = comeBack(t, f, g, "?redirect="+url.QueryEscape(elsewhere))
+		path, cookie = authorizeAtProvider(t, f, g, "?redirect="+url.QueryEscape(elsewhere))
 		if a := finish(path, cookie); a.StatusCode != http.StatusSeeOther || a.Header.Get("Location") != "/" {
 			t.Errorf("%q leads to %q: %s", elsewhere, a.Header.Get("Location"), a.Status)
 		}

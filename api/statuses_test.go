@@ -73,7 +73,8 @@ var specialTriggers = map[string]map[int]trigger{
 	},
 	"acceptInvitation": {401: replaceInBody("<.code>", "unknown"), 403: fromAnotherSite},
 	"finishSignIn": {
-		401: rejectWrites(fault.Unauthenticated), 403: rejectWrites(fault.Forbidden), 429: rejectWrites(fault.RateLimited),
+		401: rejectWrites(fault.Unauthenticated), 403: rejectWrites(fault.Forbidden),
+		429: rejectWrites(fault.RateLimited),
 	},
 	"decideDevice": {404: replaceInBody("<.user_code>", "BCDF-GHJK")},
 	"redeemDevice": {

@@ -78,20 +78,20 @@ func (f *fixture) streamOf(tb testing.TB, path, body string, edit ...func(*http.
 	return f.stream(tb, path, strings.NewReader(body), int64(len(body)), edit...)
 }
 
-// opened is a body that begins with some bytes and goes on with a pipe. A client that gives it up closes it.
-type opened struct {
+// pipeBody is a body that begins with some bytes and goes on with a pipe. A client that gives it up closes it.
+type pipeBody struct {
 	io.Reader
 	*io.PipeReader
 }
 
-func (o opened) Read(p []byte) (int, error) { return o.Reader.Read(p) }
+func (o pipeBody) Read(p []byte) (int, error) { return o.Reader.Read(p) }
 
 // openBody returns such a body, and where the rest of it is written to.
 func openBody(t *testing.T, first string) (io.ReadCloser, *io.PipeWriter) {
 	t.Helper()
 	r, w := io.Pipe()
 	t.Cleanup(func() { w.Close() })
-	return opened{io.MultiReader(strings.NewReader(first), r), r}, w
+	return pipeBody{io.MultiReader(strings.NewReader(first), r), r}, w
 }
 
 // bothProtocols runs a test over HTTP/1.1 and over HTTP/2.
@@ -144,10 +144,11 @@ func TestStreams(t *testing.T) {
 }
 
 // checkStreamHeaders looks at what each whole stream carries.
-func (f *fixture) checkStreamHeaders(t *testing.T, a answer) {
+func (f *fixture) checkStreamHeaders(t *testing.T, a response) {
 	t.Helper()
 	for name, want := range map[string]string{
-		"Content-Type": octetStream, "X-Key-Id": f.keyID, "X-Algorithm": "AES-256-GCM", "X-Format": "4", "Cache-Control": "no-store",
+		"Content-Type": octetStream, "X-Key-Id": f.keyID, "X-Algorithm": "AES-256-GCM", "X-Format": "4",
+		"Cache-Control":          "no-store",
 		"X-Content-Type-Options": "nosniff", "Audit-Receipt": "", "Content-Length": "", "X-Stream-Status": "",
 	} {
 		if got := a.Header.Get(name); got != want {
@@ -160,8 +161,8 @@ func (f *fixture) checkStreamHeaders(t *testing.T, a answer) {
 	}
 }
 
-// TestStreamsGoBothWays: what was sent comes back before the rest is sent.
-func TestStreamsGoBothWays(t *testing.T) {
+// TestStreamsAreFullDuplex: what was sent comes back before the rest is sent.
+func TestStreamsAreFullDuplex(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
@@ -280,7 +281,8 @@ func TestRanges(t *testing.T) {
 				if string(a.body) != c.body || a.Header.Get("Content-Range") != c.contents || a.ContentLength != int64(len(c.body)) {
 					t.Errorf("%q, Content-Range %q, Content-Length %d", a.body, a.Header.Get("Content-Range"), a.ContentLength)
 				}
-				if a.Header.Get("Audit-Receipt") == "" || a.Header.Get("X-Key-Id") != f.keyID || a.Header.Get("X-Rewrap") != "true" {
+				if a.Header.Get("Audit-Receipt") == "" || a.Header.Get("X-Key-Id") != f.keyID ||
+					a.Header.Get("X-Rewrap") != "true" {
 					t.Errorf("the headers are %v", a.Header)
 				}
 			})
@@ -405,7 +407,8 @@ func TestStreamsThatFailEarly(t *testing.T) {
 		client := f.newClient(t, http2)
 		client.Timeout = 10 * time.Minute
 		for name, body := range map[string]io.Reader{
-			"decryption": io.MultiReader(strings.NewReader("?"), endless{}), "policy": endless{}, "held open": openPipe(t),
+			"decryption": io.MultiReader(strings.NewReader("?"), zeroReader{}),
+			"policy":     zeroReader{}, "held open": openPipe(t),
 		} {
 			r := f.stream(t, decryptPath, body, -1)
 			if name != "decryption" {
@@ -462,10 +465,10 @@ func sendAllFirst(t *testing.T, f *fixture, http2 bool, body, part string) int {
 	return resp.StatusCode
 }
 
-// endless is a body that never ends.
-type endless struct{}
+// zeroReader is a body that never ends.
+type zeroReader struct{}
 
-func (endless) Read(p []byte) (int, error) {
+func (zeroReader) Read(p []byte) (int, error) {
 	clear(p)
 	return len(p), nil
 }
@@ -477,23 +480,24 @@ func openPipe(t *testing.T) io.ReadCloser {
 	return r
 }
 
-// TestAStreamThatIsNotWantedIsNotSent asks first, as curl does.
-func TestAStreamThatIsNotWantedIsNotSent(t *testing.T) {
+// TestRejectedStreamIsNotSent asks first, as curl does.
+func TestRejectedStreamIsNotSent(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.mustRun("POST " + piiPath + "/disable")
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS13}, ExpectContinueTimeout: time.Hour}
 	t.Cleanup(transport.CloseIdleConnections)
-	a := send(t, &http.Client{Transport: transport}, f.stream(t, encryptPath, unread{t}, 1<<30, func(r *http.Request) {
-		r.Header.Set("Expect", "100-continue")
-	}))
+	a := send(t, &http.Client{Transport: transport},
+		f.stream(t, encryptPath, unreadableBody{t}, 1<<30, func(r *http.Request) {
+			r.Header.Set("Expect", "100-continue")
+		}))
 	if a.StatusCode != http.StatusForbidden {
 		t.Errorf("%s: %s", a.Status, a.body)
 	}
 }
 
-// TestAStreamThatWaitsToBeAskedFor is sent once it is wanted.
-func TestAStreamThatWaitsToBeAskedFor(t *testing.T) {
+// TestStreamWithExpectContinue is sent once it is wanted.
+func TestStreamWithExpectContinue(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
@@ -513,8 +517,8 @@ func TestAStreamThatWaitsToBeAskedFor(t *testing.T) {
 	})
 }
 
-// TestCutDownload: an answer that breaks off never looks whole, and no trailer says that it is.
-func TestCutDownload(t *testing.T) {
+// TestTruncatedDownload: an answer that breaks off never looks whole, and no trailer says that it is.
+func TestTruncatedDownload(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		for name, ranged := range map[string]bool{"whole": false, "range": true} {
@@ -568,8 +572,8 @@ func waitFor(t *testing.T, what string, so func() bool) {
 	}
 }
 
-// TestCutUpload: a client that goes away ends its stream, and the engine learns it.
-func TestCutUpload(t *testing.T) {
+// TestInterruptedUpload: a client that goes away ends its stream, and the engine learns it.
+func TestInterruptedUpload(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, http2 bool) {
 		f := newFixture(t)
@@ -635,7 +639,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	if got := f.Audit.Last(t); got.Action != string(rights.EncryptStream) || got.Code != "unavailable" {
 		t.Errorf("recorded %+v", got)
 	}
-	if a := f.do(t, "POST", encryptPath, goodEncrypt); a.StatusCode != http.StatusOK {
+	if a := f.do(t, "POST", encryptPath, validEncryptBody); a.StatusCode != http.StatusOK {
 		t.Errorf("a request that is no stream: %s", a.Status)
 	}
 	close(release)
@@ -649,13 +653,14 @@ func TestStreamsAreBounded(t *testing.T) {
 	})
 }
 
-// TestFramesThatComeAsStreamsAreCounted: the engine holds a frame that is no stream in memory, so there is a bound to all of
+// TestUnsegmentedStreamsCountAgainstMemory: the engine holds a frame that is no stream in memory, so there is a bound
+// to all of
 // them together, as for other bodies.
-func TestFramesThatComeAsStreamsAreCounted(t *testing.T) {
+func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	f := newFixture(t, func(c *api.Config) { c.Limits.CryptoBodyBytes, c.Limits.RequestMemory = 1<<20, 8<<20 })
-	frame := func(size int) answer {
+	frame := func(size int) response {
 		return send(t, f.client, f.streamOf(t, decryptPath, f.encrypt("", "")+zeros(size)))
 	}
 	for range 3 { // what is held comes back
@@ -680,8 +685,9 @@ func TestStreamsTakeNoMemory(t *testing.T) {
 		f := newFixture(t)
 		client := f.rawClient(t, http2)
 		// Once before, for what is kept.
-		if a := send(t, client, f.stream(t, encryptPath, io.LimitReader(endless{}, 4<<20), -1)); a.StatusCode != http.StatusOK {
-			t.Fatal(a.Status)
+		warmUp := send(t, client, f.stream(t, encryptPath, io.LimitReader(zeroReader{}, 4<<20), -1))
+		if warmUp.StatusCode != http.StatusOK {
+			t.Fatal(warmUp.Status)
 		}
 		heap := func() uint64 {
 			runtime.GC()
@@ -690,7 +696,7 @@ func TestStreamsTakeNoMemory(t *testing.T) {
 			return m.HeapAlloc
 		}
 		before, peak := heap(), uint64(0)
-		resp, err := client.Do(f.stream(t, encryptPath, io.LimitReader(endless{}, size), -1))
+		resp, err := client.Do(f.stream(t, encryptPath, io.LimitReader(zeroReader{}, size), -1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -701,7 +707,8 @@ func TestStreamsTakeNoMemory(t *testing.T) {
 			}
 			peak = max(peak, heap())
 		}
-		if rest, err := io.Copy(io.Discard, resp.Body); err != nil || rest == 0 || resp.Trailer.Get("X-Stream-Status") != "complete" {
+		if rest, err := io.Copy(io.Discard, resp.Body); err != nil || rest == 0 ||
+			resp.Trailer.Get("X-Stream-Status") != "complete" {
 			t.Errorf("%d bytes remain: %v, trailer %v", rest, err, resp.Trailer)
 		}
 		if peak > before+most {
@@ -768,10 +775,10 @@ func TestShutdownDuringAStream(t *testing.T) {
 	})
 }
 
-// unread is a body that nobody may read.
-type unread struct{ t *testing.T }
+// unreadableBody is a body that nobody may read.
+type unreadableBody struct{ t *testing.T }
 
-func (u unread) Read([]byte) (int, error) {
+func (u unreadableBody) Read([]byte) (int, error) {
 	u.t.Error("the body was sent")
 	return 0, io.EOF
 }

@@ -14,7 +14,8 @@ var systemOperations = map[string]operation{
 		`{"name":"BLAKE2b-256","class":"hash",`, `"source":"RFC 7693","approved_algorithm":"no","runs_in":"library"`,
 	}},
 	"fips": {request: "GET /api/v1/system/fips", contains: []string{
-		`{"mode":"disabled","module":"`, `"AES-256-CCM"`, "the appliance cannot tell whether the HSM is a validated module",
+		`{"mode":"disabled","module":"`, `"AES-256-CCM"`,
+		"the appliance cannot tell whether the HSM is a validated module",
 	}},
 	"overview": {
 		prepare: func(f *fixture) {

@@ -52,19 +52,21 @@ func TestInvitationsOfOwners(t *testing.T) {
 	}
 }
 
-// TestDeletionThatWaits for approval. Without a waiting period in the request, the default applies.
-func TestDeletionThatWaits(t *testing.T) {
+// TestTenantDeletionNeedsApproval for approval. Without a waiting period in the request, the default applies.
+func TestTenantDeletionNeedsApproval(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.mustRun(disabledTenant...)
 	before := f.State.Snapshot()
-	if got := decodeResponse[wire.Tenant](t, f.run("DELETE "+tenantPath), http.StatusOK); got.DeleteAt != "2026-01-31T00:00:00Z" {
-		t.Errorf("without a waiting period: %+v", got)
+	tenant := decodeResponse[wire.Tenant](t, f.run("DELETE "+tenantPath), http.StatusOK)
+	if tenant.DeleteAt != "2026-01-31T00:00:00Z" {
+		t.Errorf("without a waiting period: %+v", tenant)
 	}
 	f.State.Rollback(before)
 	f.requireTenantApproval()
 	got := decodeResponse[wire.Approval](t, f.run(deleteTenant), http.StatusAccepted)
-	if got.Act != "tenant.delete" || got.Resource != f.vars[".tenant.id"] || got.State != "pending" || got.Reason != "gone" {
+	if got.Act != "tenant.delete" || got.Resource != f.vars[".tenant.id"] || got.State != "pending" ||
+		got.Reason != "gone" {
 		t.Errorf("%+v", got)
 	}
 }

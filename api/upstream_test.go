@@ -12,8 +12,8 @@ import (
 
 // These requests are what clients of the public original send. They must go on working as they are.
 
-// ask sends one past the client of the fixture, which knows the paths of the document only.
-func ask(f *fixture, method, path, body string, edit ...func(*http.Request)) answer {
+// serveDirectly sends one past the client of the fixture, which knows the paths of the document only.
+func serveDirectly(f *fixture, method, path, body string, edit ...func(*http.Request)) response {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.Header.Set("Authorization", "Bearer "+f.token)
 	r.Header.Set("Content-Type", "application/json")
@@ -22,10 +22,10 @@ func ask(f *fixture, method, path, body string, edit ...func(*http.Request)) ans
 	}
 	w := httptest.NewRecorder()
 	f.server.Handler().ServeHTTP(w, r)
-	return answer{w.Result(), w.Body.Bytes()}
+	return response{w.Result(), w.Body.Bytes()}
 }
 
-func TestPathsOfTheOriginal(t *testing.T) {
+func TestUpstreamPaths(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	const data = `{"plaintext":"aGVsbG8=","context":"user-pii"}`
@@ -43,26 +43,27 @@ func TestPathsOfTheOriginal(t *testing.T) {
 		if body == "" {
 			method = "GET"
 		}
-		if a := ask(f, method, path, body); a.StatusCode != http.StatusOK {
+		if a := serveDirectly(f, method, path, body); a.StatusCode != http.StatusOK {
 			t.Errorf("%s: %s: %s", path, a.Status, a.body)
 		}
 	}
 	first := f.refreshToken()
-	if a := ask(f, "POST", "/api/api/v1/auth/refresh", `{"refresh_token":"`+first+`"}`, anonymously); a.StatusCode != http.StatusOK {
-		t.Errorf("refresh: %s: %s", a.Status, a.body)
+	resp := serveDirectly(f, "POST", "/api/api/v1/auth/refresh", `{"refresh_token":"`+first+`"}`, anonymously)
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("refresh: %s: %s", resp.Status, resp.body)
 	}
 	for _, path := range []string{"/v1", "/v1/", "/v2/crypto/encrypt", "/api/api/api/v1/crypto/encrypt", "/v1/v1/crypto/encrypt", "/api/v1/v1/crypto/encrypt", "/health/"} {
-		if a := ask(f, "POST", path, data); a.StatusCode != http.StatusNotFound {
+		if a := serveDirectly(f, "POST", path, data); a.StatusCode != http.StatusNotFound {
 			t.Errorf("%s: %s", path, a.Status)
 		}
 	}
-	if a := ask(f, "POST", "/v1/crypto/encrypt", data, anonymously); a.StatusCode != http.StatusUnauthorized {
+	if a := serveDirectly(f, "POST", "/v1/crypto/encrypt", data, anonymously); a.StatusCode != http.StatusUnauthorized {
 		t.Errorf("without a credential: %s", a.Status)
 	}
 }
 
-// TestSessionInTheCookieOfTheOriginal: it registers applications and does nothing else, and no browser can be made to send it.
-func TestSessionInTheCookieOfTheOriginal(t *testing.T) {
+// TestUpstreamSessionCookie: it registers applications and does nothing else, and no browser can be made to send it.
+func TestUpstreamSessionCookie(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	token := sessionToken(alice)
@@ -96,21 +97,24 @@ func TestSessionInTheCookieOfTheOriginal(t *testing.T) {
 	}
 }
 
-func TestFieldsOfTheOriginal(t *testing.T) {
+func TestUpstreamFields(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.mustRun(postCrypto + `sign {"key":"invoices","message":"aGVsbG8="}`)
 	for key, valid := range map[string]bool{
-		`"key_id":"invoices"`: true, `"key":null,"key_id":"invoices"`: true, `"key":"invoices","key_id":"<invoices-2>"`: true,
+		`"key_id":"invoices"`: true, `"key":null,"key_id":"invoices"`: true,
+		`"key":"invoices","key_id":"<invoices-2>"`: true,
 		`"key":"invoices","key_id":"<invoices-1>"`: false,
 	} {
-		a := ask(f, "POST", "/v1/crypto/verify", f.expand("{"+key+`,"message":"aGVsbG8=","signature":"<.signature>"}`))
+		a := serveDirectly(f, "POST", "/v1/crypto/verify",
+			f.expand("{"+key+`,"message":"aGVsbG8=","signature":"<.signature>"}`))
 		if got := decodeResponse[wire.VerifyResponse](t, a, http.StatusOK); got.Valid != valid {
 			t.Errorf("%s: %s", key, a.body)
 		}
 	}
-	if a := ask(f, "POST", "/v1/crypto/sign", `{"message":"aGVsbG8="}`); !strings.Contains(string(a.body), `"field":"key","detail":"is required"`) {
-		t.Errorf("without a key: %s", a.body)
+	resp := serveDirectly(f, "POST", "/v1/crypto/sign", `{"message":"aGVsbG8="}`)
+	if !strings.Contains(string(resp.body), `"field":"key","detail":"is required"`) {
+		t.Errorf("without a key: %s", resp.body)
 	}
 
 	a := f.do(t, "POST", batchPath+"encrypt", `{"context":"user-pii","usage":null,"items":[`+

@@ -82,7 +82,8 @@ func TestRequest(t *testing.T) {
 	_, client := serve(t, c)
 	key, public := c.NodeKey("node_2")
 	// Nothing is wrapped for the join key, so any modulus of the right size will do.
-	joinKey, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: new(big.Int).SetBytes(bytes.Repeat([]byte{0xff}, 512)), E: 65537})
+	joinKey, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: new(big.Int).SetBytes(bytes.Repeat([]byte{0xff}, 512)),
+		E: 65537})
 	c.Check(err)
 	base := Request{
 		Secret: testSecret(), Node: "node_2", Name: "host", Address: "h:8444", NodeKey: public,
@@ -96,7 +97,8 @@ func TestRequest(t *testing.T) {
 		c.Check(r.Sign(key))
 		changed := r
 		changed.Name = "another"
-		if _, err := client.Request(t.Context(), changed); fault.Of(err) != fault.Forbidden || !strings.Contains(err.Error(), "not signed") {
+		if _, err := client.Request(t.Context(), changed); fault.Of(err) != fault.Forbidden ||
+			!strings.Contains(err.Error(), "not signed") {
 			t.Errorf("changed behind the signature: %v", err)
 		}
 		got, err := client.Request(t.Context(), r)
@@ -104,9 +106,11 @@ func TestRequest(t *testing.T) {
 		stored := c.State.View().Join(got.ID)
 		want := &directory.Join{
 			Hash: testSecret().Hash(), Node: r.Node, Name: r.Name, Address: r.Address, API: r.API, Method: r.Method,
-			NodeKey: public, JoinKey: r.JoinKey, OAEP: r.OAEP, Check: r.Check, CommandVersion: r.CommandVersion, Program: r.Program,
+			NodeKey: public, JoinKey: r.JoinKey, OAEP: r.OAEP, Check: r.Check, CommandVersion: r.CommandVersion,
+			Program: r.Program,
 		}
-		if stored.RequestDigest() != want.RequestDigest() || got.Fingerprint != directory.FormatFingerprint(want.Fingerprint()) {
+		if stored.RequestDigest() != want.RequestDigest() ||
+			got.Fingerprint != directory.FormatFingerprint(want.Fingerprint()) {
 			t.Errorf("%+v: the cluster stored %+v", got, stored)
 		}
 		if source := c.Audit.Last(t).Source; source != "127.0.0.1" {
@@ -189,7 +193,8 @@ func TestErrors(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "a field; node_key: is none") {
 		t.Error(err)
 	}
-	if err := failWith(errors.New("something inside")); fault.Of(err) != fault.Internal || strings.Contains(err.Error(), "something inside") {
+	if err := failWith(errors.New("something inside")); fault.Of(err) != fault.Internal ||
+		strings.Contains(err.Error(), "something inside") {
 		t.Errorf("%v", err)
 	}
 }
@@ -210,12 +215,14 @@ func TestClientTriesNextAddress(t *testing.T) {
 		"dead, good": {"127.0.0.1:1", address}, "sick, good": {second, address}, "good, dead": {address, "127.0.0.1:1"},
 	} {
 		client.Addresses = list
-		if got, err := client.Status(t.Context(), joinID, testSecret()); err != nil || got.State != directory.JoinWaiting {
+		if got, err := client.Status(t.Context(), joinID, testSecret()); err != nil ||
+			got.State != directory.JoinWaiting {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 	client.Addresses = []string{"127.0.0.1:1", second}
-	if _, err := client.Status(t.Context(), joinID, testSecret()); !fault.Of(err).Retryable() || !strings.Contains(err.Error(), "no contact with a majority") {
+	if _, err := client.Status(t.Context(), joinID, testSecret()); !fault.Of(err).Retryable() ||
+		!strings.Contains(err.Error(), "no contact with a majority") {
 		t.Errorf("%v", err)
 	}
 	sick.State.SetStale(false)
@@ -395,7 +402,8 @@ func TestClockSkew(t *testing.T) {
 	}
 }
 
-// TestConnectionErrorsAreExplained: whoever sets a node up reads what is wrong, also in the answer of an API that shows no causes.
+// TestConnectionErrorsAreExplained: whoever sets a node up reads what is wrong, also in the answer of an API that shows
+// no causes.
 func TestConnectionErrorsAreExplained(t *testing.T) {
 	_, client := serve(t, enginetest.New(t))
 	client.HTTP = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Time: func() time.Time { return time.Unix(0, 0) }}}}

@@ -70,7 +70,8 @@ var sharedHSM = sync.OnceValues(func() (*softHSM, error) {
 		return nil, err
 	}
 	ctx := context.Background()
-	config := hsm.Config{Module: library, TokenLabel: "enginetest", PIN: secret.Copy([]byte("123456")), Env: store.Env()}
+	config := hsm.Config{Module: library, TokenLabel: "enginetest", PIN: secret.Copy([]byte("123456")),
+		Env: store.Env()}
 	if err := hsm.InitTokenWith(config, secret.Copy([]byte("12345678"))); err != nil {
 		return nil, err
 	}

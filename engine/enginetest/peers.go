@@ -107,7 +107,8 @@ func (p *Peers) Nodes(context.Context) []directory.NodeStatus {
 func (p *Peers) Digests(ctx context.Context) []directory.NodeDigest {
 	var list []directory.NodeDigest
 	for _, n := range p.Nodes(ctx) {
-		list = append(list, directory.NodeDigest{ID: n.ID, Applied: n.Applied, Digest: [32]byte{0xab}, Reason: n.Reason})
+		list = append(list, directory.NodeDigest{ID: n.ID, Applied: n.Applied, Digest: [32]byte{0xab},
+			Reason: n.Reason})
 	}
 	return list
 }
@@ -137,7 +138,8 @@ func (p *Peers) facts(context.Context) []fleet.NodeFacts {
 
 // KeyCheckValues implements fleet.KeyGiver.
 func (p *Peers) KeyCheckValues() directory.KeyCheckValues {
-	return directory.KeyCheckValues{Master: p.masterKCV, WrapPrivate: []byte("private!"), WrapSecret: []byte("secret!!")}
+	return directory.KeyCheckValues{Master: p.masterKCV, WrapPrivate: []byte("private!"),
+		WrapSecret: []byte("secret!!")}
 }
 
 // TransferKeys implements fleet.KeyGiver. The result has the right form, but no HSM can unwrap it.
