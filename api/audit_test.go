@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
 	"net/http"
 	"slices"
@@ -10,8 +11,10 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"
+	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -108,6 +111,27 @@ func TestAuditLines(t *testing.T) {
 		if p := f.run(get + query).problem(t); p.Status != http.StatusBadRequest || len(p.Errors) != 1 ||
 			p.Errors[0].Field != name {
 			t.Errorf("%s: %+v", query, p)
+		}
+	}
+}
+
+// TestIncompleteAuditSearch has a node run out of time. The responses say how far the search went and where it resumes.
+func TestIncompleteAuditSearch(t *testing.T) {
+	t.Parallel()
+	f := newUnstartedFixture(t, func(c *engine.Config) {
+		c.Trails = func(_ context.Context, _ *audit.Query, _ string, from map[string]uint64) []auditquery.NodeResult {
+			result := auditquery.NodeResult{Node: "node_2", Found: audit.Found{Next: 5, Reached: c.Now()}}
+			if len(from) > 0 {
+				result.Problem = auditquery.ProblemBusy
+			}
+			return []auditquery.NodeResult{result}
+		}
+	})
+	f.listen()
+	for _, request := range []string{"GET /api/v1/audit", replayPolicy + "}"} {
+		got := decodeResponse[map[string]any](t, f.run(request), http.StatusOK)
+		if got["searched_to"] != "2026-01-01T00:00:00Z" || got["next"] == nil {
+			t.Errorf("%s: %v", request, got)
 		}
 	}
 }

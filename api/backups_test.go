@@ -40,6 +40,7 @@ var backupOperations = map[string]operation{
 			failed.ID, failed.At, failed.Rehearse, failed.Failed = "run_2", enginetest.Start+1000, true, "it is damaged"
 			running.ID, running.At, running.Restore = "run_3", enginetest.Start+2000, true
 			running.Pending, running.Scheduled = true, true
+			failed.Scheduled = true
 			f.Apply(command.RecordBackup{Run: failed}, command.RecordBackup{Run: running})
 			f.Clock.Advance(time.Minute)
 		},
@@ -52,7 +53,8 @@ var backupOperations = map[string]operation{
 		request: "POST " + backupPath + `/rehearse {"target":"local"}`, random: backupFields,
 	},
 	"restoreBackup": {
-		setup:   []string{createBackup, `POST /api/v1/contexts {"name":"new"}`},
+		setup: []string{createBackup, `POST /api/v1/contexts {"name":"new"}`, "POST " + carolPath + "/disable",
+			createPolicy},
 		request: "POST " + backupPath + `/restore {"target":"local","force":true,"reason":"lost"}`,
 		random:  backupFields, extraFields: `"new_cluster":true`,
 	},

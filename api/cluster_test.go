@@ -103,6 +103,25 @@ func (f *fixture) replaceMasterKeyTwice() {
 	f.Clock.Advance(time.Hour) // a replaced master key cannot be retired immediately
 }
 
+func TestRetireMasterKeyOptions(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun(createBackup)
+	f.replaceMasterKeyTwice()
+	for _, c := range []struct {
+		body   string
+		status int
+	}{
+		{`{"delete_inherited":true}`, 409}, // the backup may need the key
+		{`{"delete_inherited":true,"abandon":true}`, 400},
+		{`{"delete_inherited":true,"lose_backups":true}`, 200},
+	} {
+		if a := f.run("DELETE " + clusterPath + "/master-keys/2 " + c.body); a.StatusCode != c.status {
+			t.Errorf("%s: %s: %s", c.body, a.Status, a.body)
+		}
+	}
+}
+
 // TestClusterWithoutBodies: what needs no fields needs no body.
 func TestClusterWithoutBodies(t *testing.T) {
 	t.Parallel()

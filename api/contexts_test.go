@@ -32,6 +32,7 @@ var contextOperations = map[string]operation{
 	"createContext": {
 		request: `POST /api/v1/contexts {"name":"new","derivation":"deterministic",` + contextFields + "}", status: 201,
 		extraFields: `"client_key_seconds":60`,
+		then:        []string{`POST /api/v1/contexts {"name":"local","client_key_seconds":60}`},
 	},
 	"rotateContext": {request: rotatePII},
 	"readContext":   {setup: []string{rotatePII}, request: "GET " + piiPath},

@@ -1,7 +1,9 @@
 package api_test
 
 import (
+	"bytes"
 	"encoding/base64"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -32,7 +34,7 @@ var dataOperations = map[string]operation{
 		request: postCrypto + `encrypt {"plaintext":"cA==","context":"user-pii","associated_data":"YQ==",` +
 			`"usage":"at_rest",` +
 			`"algorithm":"AES-128-GCM"}`,
-		then: []string{decryptLast},
+		then: []string{decryptLast, postCrypto + `encrypt {"plaintext":"","context":"user-pii","usage":"unknown"}`},
 	},
 	"decrypt": {
 		setup: []string{encryptHello, rotatePII}, request: decryptLast, significant: []string{"associated_data"},
@@ -92,7 +94,11 @@ var keyUseOperations = map[string]operation{
 	},
 	"verify": {
 		setup: []string{sign}, request: verify, extraFields: `"jws":"j","signature_context":"Yw=="`,
-		significant: []string{"prehashed"},
+		significant: []string{"prehashed"}, random: []string{"jws"},
+		then: []string{
+			postCrypto + `sign {"key":"invoices","message":"bQ==","signature_format":"jws"}`,
+			postCrypto + `verify {"key":"invoices","message":"bQ==","signature_format":"jws","jws":"<.jws>"}`,
+		},
 	},
 	"mac": {
 		setup: []string{warnAlways}, request: computeMAC, then: []string{verifyMAC}, random: []string{"mac"},
@@ -171,5 +177,17 @@ func TestSecretsMatch(t *testing.T) {
 		if got := f.vars[field]; got != want || len(got) != base64.StdEncoding.EncodedLen(c.length) {
 			t.Errorf("%s is %q, then %q", field, want, got)
 		}
+	}
+}
+
+func TestAgreeAcceptsPEM(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun("GET /api/v1/keys/handshakes/public")
+	const agree = postCrypto + `agree {"key":"handshakes",`
+	raw := f.run(agree + `"peer_public_key":"<.public_key>"}`)
+	encoded := f.run(agree + `"peer_public_key_pem":` + toJSON(t, f.vars[".pem"]) + "}")
+	if raw.StatusCode != http.StatusOK || !bytes.Equal(raw.body, encoded.body) {
+		t.Errorf("%s differs from %s", encoded.body, raw.body)
 	}
 }

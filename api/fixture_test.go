@@ -82,19 +82,24 @@ type connector = func(ctx context.Context, network, address string) (net.Conn, e
 func newFixture(tb testing.TB, edit ...func(*api.Config)) *fixture {
 	tb.Helper()
 	f := newUnstartedFixture(tb)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	f.start(tb, l, new(net.Dialer).DialContext, edit...)
+	f.listen(edit...)
 	return f
 }
 
+// listen starts the server on a loopback port.
+func (f *fixture) listen(edit ...func(*api.Config)) {
+	f.tb.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	f.Check(err)
+	f.start(f.tb, l, new(net.Dialer).DialContext, edit...)
+}
+
 // newUnstartedFixture opens an engine on the seed state and prepares the configuration of a server.
-func newUnstartedFixture(tb testing.TB) *fixture {
+func newUnstartedFixture(tb testing.TB, options ...func(*engine.Config)) *fixture {
 	tb.Helper()
 	f := &fixture{seed: sharedSeed(tb), tb: tb, log: new(logBuffer)}
-	f.Node = enginetest.Open(tb, f.snapshot, func(c *engine.Config) { c.Signed = signedLogs{} })
+	options = append(options, func(c *engine.Config) { c.Signed = signedLogs{} })
+	f.Node = enginetest.Open(tb, f.snapshot, options...)
 	f.vars = maps.Clone(f.ids)
 	certificate, roots := selfSigned(tb)
 	f.roots = roots

@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ const (
 		`"contexts":["user-pii"],` +
 		`"operations":["protect"],"enabled":false`
 	createPolicy  = `POST /api/v1/policies {"name":"strong",` + policyFields + "}"
+	replayPolicy  = `POST /api/v1/policies/replay {"expression":"true","from":"2025-01-01T00:00:00Z"` // not closed
 	enforcePolicy = `POST /api/v1/policies {"name":"strong","expression":"true","enforcement":"enforce"}`
 )
 
@@ -42,11 +42,12 @@ var policyOperations = map[string]operation{
 			`"algorithm":"AES-128-GCM","expression":"1 / (data.size - 7) == 1","bytes":7}`,
 	},
 	"replayPolicy": {
-		setup: append(slices.Clip(auditedCalls), createPolicy),
+		setup: []string{encryptHello, postCrypto + "rewrap" + ciphertextIn, postCrypto + "datakey" + dataKeyIn,
+			createPolicy},
 		request: `POST /api/v1/policies/replay {"name":"strong","expression":"1 / (data.size - 5) == 1",` +
 			`"contexts":["user-pii"],` +
 			`"operations":["protect"],"from":"2026-01-01T00:00:00Z","to":"2026-01-01T00:00:01Z"}`,
-		extraFields: `"after":"x"`,
+		extraFields: `"after":"x"`, then: []string{replayPolicy + `,"after":"x"}`},
 	},
 }
 

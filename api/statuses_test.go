@@ -21,6 +21,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/testenv"
 )
 
 // statusTest provokes the documented statuses of one operation.
@@ -268,6 +269,9 @@ func TestEachDocumentedStatus(t *testing.T) {
 		documented[op.ID] = op
 	}
 	forEachOperation(t, func(t *testing.T, id string, op operation) {
+		if !slices.Contains([]string{"decrypt", "createKey", "readKey", "login", "ready"}, id) { // one of each kind
+			testenv.Slow(t)
+		}
 		s := &statusTest{documented: documented[id], template: op.request}
 		s.fixture = newFixture(t, s.configure)
 		authenticate := op.setUp(s.fixture)

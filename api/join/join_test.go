@@ -351,6 +351,7 @@ func TestBadRequests(t *testing.T) {
 	}
 	// A secret of another length is none, whatever its hash.
 	for i, secret := range [][]byte{{}, {0}, bytes.Repeat([]byte{7}, 41)} {
+		c.Clock.Advance(time.Minute) // wrong secrets are throttled
 		j := c.RequestJoin(4+i, sha256.Sum256(secret), directory.JoinShared)
 		body := `{"id":"` + j.ID + `","secret":"` + base64.StdEncoding.EncodeToString(secret) + `"}`
 		resp, err := server.Client().Post(server.URL+"/v1/status", "application/json", strings.NewReader(body))
