@@ -3,11 +3,11 @@
 //
 // The path of an encryption:
 //
-//	api     exchange.run     the route: credential, limits, body, waits for new records (Admit, CatchUp)
-//	        Server.encrypt   the body becomes an EncryptRequest
-//	engine  Engine.Encrypt   authorize, choose the key, check limits and policies, encrypt with an HSM-derived key
-//	        Base.Finish      confirm the lease, write the audit record
-//	api     exchange.send    the response
+//	api     exchange.run            check the credential and limits, read the body (Admit, CatchUp)
+//	        Server.encrypt          decode the body into an EncryptRequest
+//	engine  Engine.Encrypt          authorize, choose the key, check limits and policies, encrypt
+//	        Base.Finish             confirm the lease, write the audit record
+//	api     exchange.writeResponse  send the response
 //
 // Each step of opening a node depends on the previous ones:
 //
