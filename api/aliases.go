@@ -38,7 +38,7 @@ func Readable() string { return bootstrap.Readable() }
 
 // Bounded limits the number of open connections of a listener, for the node's other servers.
 func Bounded(l net.Listener, connections int) net.Listener {
-	return conn.NewListener(l, quota.NewPool(quota.Connections().Of(int64(connections))), func(error) {})
+	return conn.NewListener(l, quota.NewPool(quota.Connections().WithCapacity(int64(connections))), func(error) {})
 }
 
 // TLSConfig returns the TLS settings of the API: TLS 1.3, HTTP/2 and HTTP/1.1. With allow12 it also accepts TLS 1.2

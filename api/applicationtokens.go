@@ -212,7 +212,7 @@ func (s *Server) verifyToken(x *exchange, in *wire.TokenVerifyRequest) error {
 		return x.respond(wire.TokenVerifyResponse{})
 	}
 	contexts := slices.DeleteFunc(grantedContexts(app), func(name string) bool {
-		return verified.Narrowed != nil && !slices.Contains(verified.Narrowed, name)
+		return verified.AllowedContexts != nil && !slices.Contains(verified.AllowedContexts, name)
 	})
 	return x.respond(wire.TokenVerifyResponse{
 		Valid: true, AppID: app.ID, AppName: app.Name, Team: app.Team, Environment: app.Environment, Contexts: contexts,

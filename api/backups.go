@@ -76,8 +76,8 @@ func (s *Server) listBackups(x *exchange) error {
 		schedule := wireSchedule(list.Schedule)
 		resp.Schedule = &schedule
 	}
-	if list.Trouble != nil {
-		resp.Problem = list.Trouble.String()
+	if list.Problem != nil {
+		resp.Problem = list.Problem.String()
 	}
 	return x.respond(resp)
 }
@@ -133,7 +133,7 @@ func (s *Server) createBackup(x *exchange, in *wire.CreateBackupRequest) error {
 	}
 	x.setCreated(backupsPath + "/" + run.Backup)
 	resp := wireBackupRun(run)
-	if words, safe := s.config.Engine.TokenCopies(x.r.Context()); !safe {
+	if words, safe := s.config.Engine.HSMRedundancy(x.r.Context()); !safe {
 		resp.Warning = words
 	}
 	return x.respond(resp)
@@ -173,20 +173,20 @@ func (s *Server) rehearseBackup(x *exchange, in *wire.RehearseBackupRequest) err
 		return err
 	}
 	resp := wireReport(&found.Manifest, &found.Report)
-	resp.TookMS, resp.Tokens = found.Run.Took, found.Tokens
+	resp.TookMS, resp.Tokens = found.Run.Took, found.HSMRedundancy
 	return x.respond(resp)
 }
 
 func wireReport(m *backup.Manifest, r *fleet.StateReport) wire.BackupReport {
 	out := wire.BackupReport{
 		Backup: m.ID, Manifest: wireManifest(m), Records: r.Records, Tables: make([]wire.BackupTable, 0, len(r.Tables)),
-		ProblemsFound: len(r.MissingMasterKeys) + r.Found,
+		ProblemsFound: len(r.MissingMasterKeys) + r.ProblemCount,
 		Problems:      append(append([]string{}, r.MissingMasterKeys...), r.Problems...),
 	}
 	for _, t := range r.Tables {
 		out.Tables = append(out.Tables, wire.BackupTable(t))
 	}
-	out.Kept, out.KeptFound, out.Changed, out.ChangedFound = r.Kept, r.KeptFound, r.Changed, r.ChangedFound
+	out.Kept, out.KeptFound, out.Changed, out.ChangedFound = r.Kept, r.KeptCount, r.Changed, r.ChangedCount
 	return out
 }
 

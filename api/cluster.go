@@ -56,7 +56,7 @@ func clusterRoutes(l Limits) []route {
 		writeRoute(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode,
 			withOptionalBody((*Server).upgradeNode)),
 		getRoute(l, clusterPath+"/digest", rights.ReadDigest, (*Server).getClusterDigest),
-		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rights.FinaliseVersion,
+		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rights.FinalizeVersion,
 			withBody((*Server).finalizeVersion)),
 		getRoute(l, masterKeysPath, rights.ReadMasterKeys, (*Server).listMasterKeys),
 		writeRoute(l, http.MethodPost, masterKeysPath, rights.RotateMasterKey,
@@ -65,7 +65,7 @@ func clusterRoutes(l Limits) []route {
 			withoutBody((*Server).cancelRotation)),
 		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rights.RetireMasterKey,
 			withOptionalBody((*Server).retireMasterKey)),
-		writeRoute(l, http.MethodPost, clusterPath+"/ca", rights.ReplaceAuthority,
+		writeRoute(l, http.MethodPost, clusterPath+"/ca", rights.RotateCA,
 			withOptionalBody((*Server).rotateCA)),
 	}
 }
@@ -78,11 +78,11 @@ func (s *Server) getCluster(x *exchange) error {
 	ca := sha256.Sum256(status.Trusted[0])
 	resp := wire.Cluster{
 		ID: status.Record.ID, CreatedAt: formatUnixMilli(status.Record.CreatedAt),
-		CommandVersion: status.Record.Commands(), MasterKCV: hex.EncodeToString(status.Record.MasterKCV),
+		CommandVersion: status.Record.ProtocolVersion(), MasterKCV: hex.EncodeToString(status.Record.MasterKCV),
 		CAFingerprint: hex.EncodeToString(ca[:]), Node: status.Node, Leader: status.Leader,
 		Voters: status.Quorum.Voters, Healthy: status.Quorum.Healthy, Majority: status.Quorum.Majority,
 		CanFail: status.Quorum.Spare(), FaultTolerance: status.FaultTolerance, Backups: status.Backups,
-		Tokens: status.Tokens, CACertificate: certificatesPEM(status.Trusted),
+		Tokens: status.HSMRedundancy, CACertificate: certificatesPEM(status.Trusted),
 		Members: make([]wire.ClusterMember, 0, len(status.Members)),
 	}
 	if u := status.Upgrade; u != nil {
@@ -98,18 +98,18 @@ func (s *Server) getCluster(x *exchange) error {
 		m := &status.Activity[i]
 		resp.Activity = append(resp.Activity, wire.Minute{
 			At: formatUnixMilli(m.At * time.Minute.Milliseconds()), Answered: m.Answered, Refused: m.Refused,
-			WithinUS:      m.Took.Within(quantile99).Microseconds(),
-			TokenWithinUS: m.Token.Within(quantile99).Microseconds(),
+			WithinUS:      m.Took.Quantile(quantile99).Microseconds(),
+			TokenWithinUS: m.Token.Quantile(quantile99).Microseconds(),
 		})
 	}
 	for _, m := range status.Members {
 		one := wireMember(m.Record)
 		one.Installed = m.Installed
-		if t := m.Token; t != nil {
+		if t := m.HSM; t != nil {
 			one.Token = &wire.MemberToken{
-				Profile: t.Profile, Keys: t.Keys, Answers: t.Answers, Busy: t.Busy, Sessions: t.Open, Lacks: t.Lacks,
-				MedianUS: m.TokenTook.Within(quantile50).Microseconds(),
-				WithinUS: m.TokenTook.Within(quantile99).Microseconds(),
+				Profile: t.Profile, Keys: t.Keys, Answers: t.Responsive, Busy: t.Busy, Sessions: t.Open, Lacks: t.Unsupported,
+				MedianUS: m.HSMLatency.Quantile(quantile50).Microseconds(),
+				WithinUS: m.HSMLatency.Quantile(quantile99).Microseconds(),
 			}
 		}
 		for _, c := range m.Certificates {
@@ -118,7 +118,7 @@ func (s *Server) getCluster(x *exchange) error {
 				NotAfter: formatUnixMilli(c.NotAfter.UnixMilli()),
 			})
 		}
-		if n := m.Now; n != nil {
+		if n := m.Status; n != nil {
 			one.Program = cmp.Or(n.Program, one.Program) // what a node says itself is newer than its record
 			one.Now = &wire.MemberState{
 				Reachable: n.Reachable, Healthy: n.Healthy, Reason: n.Reason, Leader: n.ID == status.Leader,
@@ -281,7 +281,7 @@ func (s *Server) finalizeVersion(x *exchange, in *wire.FinaliseRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.respond(wire.FinaliseResponse{CommandVersion: record.Commands()})
+	return x.respond(wire.FinaliseResponse{CommandVersion: record.ProtocolVersion()})
 }
 
 func (s *Server) listMasterKeys(x *exchange) error {
@@ -318,7 +318,7 @@ func wireMasterKeys(k *fleet.MasterKeys) wire.MasterKeys {
 			Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed, Abandoned: m.Abandoned,
 		}
 		for _, n := range m.Needs {
-			need := wire.MasterKeyNeed{What: n.What, Count: n.Count, Ends: n.Ends()}
+			need := wire.MasterKeyNeed{What: n.What, Count: n.Count, Ends: n.Remedy()}
 			if n.State != keys.StateUnknown {
 				need.State = n.State.String()
 			}

@@ -82,7 +82,7 @@ func (f *fixture) startUpgrade() {
 	}})
 	f.AddMember(1)
 	f.seedUsers()
-	f.vars["version"] = fmt.Sprint(command.Newest())
+	f.vars["version"] = fmt.Sprint(command.LatestVersion())
 }
 
 // replaceMasterKeyTwice records two completed rotations, so that nothing needs generation 2.

@@ -131,7 +131,7 @@ func (x *exchange) run() (err error) {
 			return err
 		}
 	}
-	if x.route.audited() && !x.reservation.Taken() { // a probe holds next to nothing, and must not fail because of others
+	if x.route.audited() && !x.reservation.Acquired() { // a probe holds next to nothing, and must not fail because of others
 		if err := x.reserveRequest(); err != nil {
 			return err
 		}
@@ -191,10 +191,10 @@ func (x *exchange) releaseAnonymousSlot() {
 // not known is looked up once more.
 func (x *exchange) authenticate() (*rights.Subject, error) {
 	subject, err := x.verifyCredential()
-	if !auth.NotKnown(err) {
+	if !auth.IsUnknownCredential(err) {
 		return subject, err
 	}
-	if err := x.server.config.Engine.Reconsider(x.r.Context(), &x.call, err); err != nil {
+	if err := x.server.config.Engine.RetryCredential(x.r.Context(), &x.call, err); err != nil {
 		return nil, err
 	}
 	return x.verifyCredential()
@@ -256,7 +256,7 @@ func (x *exchange) readBody() error {
 		return err
 	}
 	if x.call.Subject != nil && (length < 0 || length > baseBodyBytes) {
-		if err := x.server.config.Engine.MayBring(x.r.Context(), &x.call, x.route.action); err != nil {
+		if err := x.server.config.Engine.Preauthorize(x.r.Context(), &x.call, x.route.action); err != nil {
 			return err
 		}
 	}
@@ -285,7 +285,7 @@ func (x *exchange) writeResponse() {
 		own[2] = receipt.String()
 		h[receiptHeader] = own[2:3:3]
 	}
-	if took := x.call.Fenced; took > 0 && x.status < http.StatusBadRequest {
+	if took := x.call.FenceWait; took > 0 && x.status < http.StatusBadRequest {
 		h[wire.FenceHeader] = []string{strconv.FormatInt(max(took.Microseconds(), 1), 10)}
 	}
 	if x.route.streams && x.r.ProtoMajor == 1 && x.r.ContentLength != 0 &&

@@ -87,7 +87,7 @@ func (s *testServer) ciphertext(plaintext []byte) string {
 func (s *testServer) hsmCiphertext(plaintext []byte) string {
 	ctx, owner := context.Background(),
 		directory.User{ID: "user_1", Name: "alice", Roles: []directory.Role{directory.Owner}}
-	spec := engine.KeySpec{Name: "k", Context: "user-pii", Algorithm: "AES-256-GCM", Protection: keys.Token}
+	spec := engine.KeySpec{Name: "k", Context: "user-pii", Algorithm: "AES-256-GCM", Protection: keys.HSM}
 	s.node.AddUser(owner)
 	_, err := s.node.Engine.CreateKey(ctx, enginetest.UserCall(owner.ID), spec)
 	s.node.Check(err)

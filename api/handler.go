@@ -111,10 +111,10 @@ func (x *exchange) newObjectWriter(size int) codec.ObjectWriter {
 // respondError makes an error the response. It is recorded first unless a use case of the engine has already done so.
 func (x *exchange) respondError(err error) {
 	s := x.server
-	if x.route.audited() && x.call.Receipt.Sequence == 0 && !x.call.Counted && fault.Of(err) != fault.AuditUnavailable {
+	if x.route.audited() && x.call.Receipt.Sequence == 0 && !x.call.AuditCoalesced && fault.Of(err) != fault.AuditUnavailable {
 		// The record is written even when the caller has gone.
 		ctx := context.WithoutCancel(x.r.Context())
-		if resp := s.config.Engine.Refuse(ctx, &x.call, x.route.action, x.resource(), err); resp != nil {
+		if resp := s.config.Engine.Reject(ctx, &x.call, x.route.action, x.resource(), err); resp != nil {
 			err = resp
 		}
 	}

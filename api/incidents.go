@@ -15,7 +15,7 @@ func incidentRoutes(l Limits) []route {
 	return []route{
 		writeRoute(l, "POST", incidentsPath+"/application", rights.ContainApplication,
 			withBody((*Server).containApplication)),
-		writeRoute(l, "POST", incidentsPath+"/person", rights.ContainPerson, withBody((*Server).containPerson)),
+		writeRoute(l, "POST", incidentsPath+"/person", rights.ContainUser, withBody((*Server).containPerson)),
 		writeRoute(l, "POST", incidentsPath+"/node", rights.ContainNode, withBody((*Server).containNode)),
 		writeRoute(l, "POST", incidentsPath+"/recovery", rights.ContainRecovered, withBody((*Server).containRecovered)),
 	}
@@ -28,7 +28,7 @@ func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) e
 
 func (s *Server) containPerson(x *exchange, in *wire.PersonIncident) error {
 	plan, err := s.config.Engine.ContainPerson(x.r.Context(), &x.call, in.User, people.PersonIncident{
-		Left: in.Left, Revoke: in.RevokeApplications, Heir: in.HandOverTo,
+		Offboard: in.Left, Revoke: in.RevokeApplications, NewOwner: in.HandOverTo,
 	}, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }

@@ -67,7 +67,7 @@ var importOperations = map[string]operation{
 // storeImport stores a pending import without generating its RSA key pair.
 func (f *fixture) storeImport() {
 	f.Apply(command.CreateImport{Import: keys.Import{
-		ID: "import_0123456789abcdef", Tenant: enginetest.TenantID, Protection: keys.Token, Hash: algs.SHA256,
+		ID: "import_0123456789abcdef", Tenant: enginetest.TenantID, Protection: keys.HSM, Hash: algs.SHA256,
 		Public: []byte("public"), Wrapped: []byte("wrapped"), CreatedBy: alice, CreatedAt: enginetest.Start,
 		ExpiresAt: enginetest.Start + time.Hour.Milliseconds(),
 	}})

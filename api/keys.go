@@ -95,7 +95,7 @@ func wireKey(info engine.KeyInfo) wire.Key {
 func keyFIPS(o *keys.Object) wire.KeyFIPS {
 	row, _ := algs.Lookup(o.Algorithm)
 	f := wire.KeyFIPS{ApprovedAlgorithm: row.Approval.String(), RunsIn: row.Runs.String()}
-	if o.Protection == keys.Token {
+	if o.Protection == keys.HSM {
 		f.RunsIn = "token"
 		return f
 	}

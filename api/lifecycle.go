@@ -60,14 +60,14 @@ func (s *Server) listKeyUsage(x *exchange) error {
 
 // respondVersions lists versions of what has the name, or the query's context.
 func (x *exchange) respondVersions(
-	use func(context.Context, *usecase.Call, string, usecase.Part) (usecase.List[engine.VersionInfo], error),
+	use func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[engine.VersionInfo], error),
 	name string, extraParams ...string,
 ) error {
 	p, err := x.parsePage(extraParams...)
 	if err != nil {
 		return err
 	}
-	return respondPage(x, &p, "versions", func(ctx context.Context, c *usecase.Call, part usecase.Part) (usecase.List[engine.VersionInfo], error) {
+	return respondPage(x, &p, "versions", func(ctx context.Context, c *usecase.Call, part usecase.Range) (usecase.List[engine.VersionInfo], error) {
 		return use(ctx, c, cmp.Or(name, p.context), part)
 	}, wireVersion)
 }

@@ -68,7 +68,7 @@ func TestKeyRotationIsStored(t *testing.T) {
 func TestDestroyThatNeedsApproval(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.requireApproval(directory.ActDestroyKey)
+	f.requireApproval(directory.ActionDestroyKey)
 	const destroy = "POST " + oldVersionPath + "/destroy "
 	if p := f.run(destroy + `{"reason":"r","wait_days":0}`).problem(t); len(p.Errors) != 1 ||
 		p.Errors[0].Field != "wait_days" {

@@ -30,7 +30,7 @@ var errFullListBusy = &fault.Error{
 
 // page is what a query wants of a list.
 type page struct {
-	usecase.Part
+	usecase.Range
 	limit   int // 0 is the whole list
 	context string
 }
@@ -61,7 +61,7 @@ func (x *exchange) parsePage(extraParams ...string) (page, error) {
 
 // respondList responds with the part of a list that the query selects. The name is that of the list in the answer.
 func respondList[T, W any](
-	x *exchange, name string, use func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error),
+	x *exchange, name string, use func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 	convert func(T) W,
 	extraParams ...string,
 ) error {
@@ -75,17 +75,17 @@ func respondList[T, W any](
 // respondPage responds with one page of a list, encoding it item by item. The field next of the answer is where the
 // list goes on.
 func respondPage[T, W any](
-	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error),
+	x *exchange, p *page, name string, use func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 	convert func(T) W,
 ) error {
 	if s := x.call.Subject; p.limit == 0 && s != nil {
-		done, ok := x.server.fullListLocks.Take(x.r.Context(), s.ID, fullListWait)
+		done, ok := x.server.fullListLocks.Lock(x.r.Context(), s.ID, fullListWait)
 		if !ok {
 			return errFullListBusy
 		}
 		defer done()
 	}
-	list, err := use(x.r.Context(), &x.call, p.Part)
+	list, err := use(x.r.Context(), &x.call, p.Range)
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (x *exchange) flushList() error {
 	x.setBusy(false)
 	x.awaitClient(true)
 	n, err := x.w.Write(x.out)
-	x.reservation.Moved(n)
+	x.reservation.Transferred(n)
 	if err != nil {
 		x.out = nil // see writeResponse
 		return fault.Wrap(fault.Malformed, "api.list", "the answer broke off", err)

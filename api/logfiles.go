@@ -51,7 +51,7 @@ const logFileTimeout = 5 * time.Second
 func (s *Server) readLogFile(q *http.Request, node, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), logFileTimeout)
 	defer cancel()
-	leave, ok := s.logFileLocks.Take(ctx, quota.NetworkOf(s.clientAddress(q)), logFileTimeout)
+	leave, ok := s.logFileLocks.Lock(ctx, quota.NetworkOf(s.clientAddress(q)), logFileTimeout)
 	if !ok {
 		return nil, errLogBusy
 	}

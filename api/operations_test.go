@@ -277,7 +277,7 @@ func (f *fixture) normalize(text string, random []string) string {
 	text = randomID.ReplaceAllString(text, "$1*")
 	text = laterTables.ReplaceAllString(text, "$1,...]")
 	text = variableValue.ReplaceAllString(text, `"$1":"*"`)
-	return strings.ReplaceAll(text, fmt.Sprintf(`"command_version":%d`, command.Newest()), `"command_version":"newest"`)
+	return strings.ReplaceAll(text, fmt.Sprintf(`"command_version":%d`, command.LatestVersion()), `"command_version":"newest"`)
 }
 
 func toJSON(tb testing.TB, v any) string {

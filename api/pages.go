@@ -35,12 +35,12 @@ func (s *Server) servePage(w http.ResponseWriter, q *http.Request) {
 	if q.ContentLength != 0 {
 		size += pageBytes
 	}
-	if err := s.memory.Take(hold, &quota.Caller{Network: quota.NetworkOf(s.clientAddress(q))}, size); err != nil {
+	if err := s.memory.Acquire(hold, &quota.Caller{Network: quota.NetworkOf(s.clientAddress(q))}, size); err != nil {
 		w.Header()["Retry-After"] = problem.DefaultRetryAfter
 		http.Error(w, "The node has too much to do. Nothing was done: try again in a moment.",
 			http.StatusServiceUnavailable)
 		return
 	}
-	defer hold.Give()
+	defer hold.Release()
 	s.pages.ServeHTTP(w, q)
 }

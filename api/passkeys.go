@@ -21,9 +21,9 @@ const (
 
 // passkeyRoutes are the routes of passkeys.
 func passkeyRoutes(l Limits) []route {
-	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rights.AskPasskey,
+	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rights.BeginPasskeyLogin,
 		withBody((*Server).beginPasskeySignIn))
-	signIn := withSecretResponse(writeRoute(l, http.MethodPost, "/api/v1/auth/passkey", rights.ShowPasskey,
+	signIn := withSecretResponse(writeRoute(l, http.MethodPost, "/api/v1/auth/passkey", rights.FinishPasskeyLogin,
 		(*Server).signInWithPasskey))
 	begin.access, signIn.access = accessPublic, accessPublic
 	return []route{
@@ -77,8 +77,8 @@ func (s *Server) beginPasskeySignIn(x *exchange, in *wire.BeginPasskeySignInRequ
 			return err
 		}
 	}
-	u, err := s.config.Engine.BeginShowPasskey(x.r.Context(), &x.call)
-	return respondCeremony(x, u, err, (*passkey.RelyingParty).BeginShow)
+	u, err := s.config.Engine.BeginPasskeyLogin(x.r.Context(), &x.call)
+	return respondCeremony(x, u, err, (*passkey.RelyingParty).BeginAuthentication)
 }
 
 var passkeyResponseFields = []codec.Field{
@@ -99,17 +99,17 @@ func (s *Server) signInWithPasskey(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	proof, err := party.FinishShow(x.decoder.Values[0].Text, []byte(x.decoder.Values[1].Text))
+	proof, err := party.FinishAuthentication(x.decoder.Values[0].Text, []byte(x.decoder.Values[1].Text))
 	if err != nil {
 		return err
 	}
-	if proof.Only != "" {
+	if proof.RequiredUser != "" {
 		if x.call.Subject, err = x.authenticate(); err != nil {
 			return err
 		}
 	}
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.ShowPasskey(x.r.Context(), &x.call, proof, hash)
+	info, err := s.config.Engine.FinishPasskeyLogin(x.r.Context(), &x.call, proof, hash)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (s *Server) beginPasskey(x *exchange) error {
 	}
 	owner, err := s.config.Engine.BeginPasskey(x.r.Context(), &x.call, x.decoder.Values[0].Bytes)
 	return respondCeremony(x, owner, err, func(p *passkey.RelyingParty, owner people.PasskeyOwner) (passkey.Ceremony, error) {
-		return p.BeginAdd(owner, x.call.Subject.Session)
+		return p.BeginRegistration(owner, x.call.Subject.Session)
 	})
 }
 
@@ -156,7 +156,7 @@ func (s *Server) addPasskey(x *exchange) error {
 		if err != nil {
 			return directory.Passkey{}, err
 		}
-		return party.FinishAdd(v[1].Text, []byte(v[2].Text), caller.ID, caller.Session)
+		return party.FinishRegistration(v[1].Text, []byte(v[2].Text), caller.ID, caller.Session)
 	})
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 )
 
 func planRoutes(l Limits) []route {
-	return []route{writeRoute(l, http.MethodPost, "/api/v1/plan", rights.PlanAct, withBody((*Server).planOperation))}
+	return []route{writeRoute(l, http.MethodPost, "/api/v1/plan", rights.PlanAction, withBody((*Server).planOperation))}
 }
 
 func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {

@@ -66,7 +66,7 @@ func TestDocumentedPlanActions(t *testing.T) {
 		named = append(named, v.(string))
 	}
 	for i := range danger.All {
-		if a := &danger.All[i]; a.Planned() {
+		if a := &danger.All[i]; a.HasPlan() {
 			planned = append(planned, a.Name)
 		}
 	}

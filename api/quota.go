@@ -20,16 +20,16 @@ const baseBodyBytes = 8 << 10
 // reserveRequest reserves the request's base memory, after authentication and before its body is read.
 func (x *exchange) reserveRequest() error {
 	caller := x.call.Caller()
-	return x.server.memory.Take(&x.reservation, &caller, quota.RequestBytes)
+	return x.server.memory.Acquire(&x.reservation, &caller, quota.RequestBytes)
 }
 
 // acquireStreamSlot takes one of the limited stream slots until release is called.
 func (x *exchange) acquireStreamSlot() (release func(), err error) {
 	place, caller := new(quota.Hold), x.call.Caller()
-	if err := x.server.streams.Take(place, &caller, 1); err != nil {
+	if err := x.server.streams.Acquire(place, &caller, 1); err != nil {
 		return nil, err
 	}
-	return place.Give, nil
+	return place.Release, nil
 }
 
 // reserveBody reserves memory for n bytes of a body.
@@ -71,7 +71,7 @@ func (x *exchange) awaitClient(writes bool) {
 	x.releaseAnonymousSlot()
 	if x.interrupter == nil {
 		x.interrupter = &interrupter{control: http.NewResponseController(x.w)}
-		x.reservation.End = x.interrupter.interrupt
+		x.reservation.Evict = x.interrupter.interrupt
 	}
 	x.interrupter.mu.Lock()
 	x.interrupter.writing = writes
@@ -95,13 +95,13 @@ func (x *exchange) setBusy(now bool) {
 
 // releaseReservation releases the memory that the request has reserved.
 func (x *exchange) releaseReservation() {
-	x.reservation.Give()
+	x.reservation.Release()
 	if x.interrupter != nil {
 		x.interrupter.mu.Lock()
 		x.interrupter.control = nil
 		x.interrupter.mu.Unlock()
 	}
-	x.reservation.End, x.interrupter, x.reservedBytes = nil, nil, 0
+	x.reservation.Evict, x.interrupter, x.reservedBytes = nil, nil, 0
 }
 
 // readBodyIncrementally reads a body of length bytes, or of an unknown number when length is negative, and takes room
@@ -127,7 +127,7 @@ func (x *exchange) readBodyIncrementally(length, limit int64) error {
 			codec.Recycle(before)
 		}
 		n, err := x.r.Body.Read(x.body[len(x.body):room])
-		x.reservation.Moved(n)
+		x.reservation.Transferred(n)
 		x.body = x.body[:len(x.body)+n]
 		switch {
 		case int64(len(x.body)) > limit:
@@ -185,7 +185,7 @@ func (x *exchange) writeBody() error {
 	x.awaitClient(true)
 	for rest := x.out; len(rest) > 0; {
 		n, err := x.w.Write(rest[:min(writeChunkBytes, len(rest))])
-		x.reservation.Moved(n)
+		x.reservation.Transferred(n)
 		if err != nil {
 			return err
 		}
@@ -200,10 +200,10 @@ func (x *exchange) writeBody() error {
 // reserveResponse replaces the reservation for the request body with one for the response, so that a slow client does
 // not hold both.
 func (x *exchange) reserveResponse() error {
-	if !x.reservation.Taken() { // refused before it was counted, or a probe
+	if !x.reservation.Acquired() { // refused before it was counted, or a probe
 		if err := x.reserveRequest(); err != nil && len(x.out) <= baseBodyBytes {
 			caller := x.call.Caller()
-			return x.server.errorResponses.Take(&x.reservation, &caller, 1) // so that the caller gets the error
+			return x.server.errorResponses.Acquire(&x.reservation, &caller, 1) // so that the caller gets the error
 		} else if err != nil {
 			return err
 		}

@@ -115,14 +115,14 @@ func (f *fixture) seedKeys() {
 // changeSettings changes the tenant's settings directly in the replicated state.
 func (f *fixture) changeSettings(edit func(*directory.Settings)) {
 	f.tb.Helper()
-	settings := *f.tenant().Record().Of()
+	settings := *f.tenant().Record().EffectiveSettings()
 	settings.Revision++
 	edit(&settings)
 	f.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: settings})
 }
 
 // requireApproval turns on dual control for an operation.
-func (f *fixture) requireApproval(act directory.Act) {
+func (f *fixture) requireApproval(act directory.ApprovalAction) {
 	f.changeSettings(func(s *directory.Settings) { s.Approvals = []directory.ApprovalRule{{Act: act, Approvers: 1}} })
 }
 

@@ -80,7 +80,7 @@ func (s *Server) updateSettings(x *exchange, in *wire.ChangeSettingsRequest) err
 			return codec.InvalidField("approvals.approvers", "is not 1 to 10")
 		}
 		next.Approvals = append(next.Approvals, directory.ApprovalRule{
-			Act: directory.Act(r.Act), Approvers: uint8(r.Approvers),
+			Act: directory.ApprovalAction(r.Act), Approvers: uint8(r.Approvers),
 		})
 	}
 	waiting, err := s.config.Engine.ChangeSettings(x.r.Context(), &x.call, next, in.Reason)

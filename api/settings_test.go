@@ -33,7 +33,7 @@ var settingsOperations = map[string]operation{
 
 // requestApproval makes alice ask for the destruction of a key version.
 func (f *fixture) requestApproval() {
-	f.requireApproval(directory.ActDestroyKey)
+	f.requireApproval(directory.ActionDestroyKey)
 	f.mustRun(destroyVersion)
 }
 

@@ -139,7 +139,7 @@ func (s *Server) acceptInvitation(x *exchange) error {
 }
 
 func (s *Server) listProviders(x *exchange) error {
-	if err := s.config.Engine.VisitNode(x.r.Context(), &x.call, rights.ListProviders, ""); err != nil {
+	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rights.ListProviders, ""); err != nil {
 		return err
 	}
 	resp := wire.ProvidersResponse{Providers: []wire.Provider{}, PasskeyAddress: s.passkeyOrigin()}
@@ -150,7 +150,7 @@ func (s *Server) listProviders(x *exchange) error {
 			})
 		}
 	}
-	if err := s.config.Engine.Note(x.r.Context(), &x.call, rights.ListProviders, "", nil); err != nil {
+	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rights.ListProviders, "", nil); err != nil {
 		return err
 	}
 	return x.respond(resp)
@@ -163,14 +163,14 @@ func (s *Server) beginSignIn(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := s.config.Engine.VisitNode(x.r.Context(), &x.call, rights.BeginSignIn, provider); err != nil {
+	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rights.BeginSignIn, provider); err != nil {
 		return err
 	}
 	if s.config.SignIn == nil {
 		return errProviderNotFound
 	}
 	to, state, err := s.config.SignIn.Begin(x.r.Context(), provider, options)
-	if err := s.config.Engine.Note(x.r.Context(), &x.call, rights.BeginSignIn, provider, err); err != nil {
+	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rights.BeginSignIn, provider, err); err != nil {
 		return err
 	}
 	http.SetCookie(x.w, state.Cookie())

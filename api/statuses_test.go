@@ -41,7 +41,7 @@ const statusBodyLimit = 64 << 10
 
 // defaultTriggers work for most operations.
 var defaultTriggers = map[int]trigger{
-	202: func(s *statusTest, _ *http.Request) { s.requireApproval(directory.ActDestroyKey) },
+	202: func(s *statusTest, _ *http.Request) { s.requireApproval(directory.ActionDestroyKey) },
 	206: requestRange("bytes=1-2", true),
 	400: withQuery("a=%zz"),
 	401: func(_ *statusTest, r *http.Request) { anonymously(r) },
@@ -121,7 +121,7 @@ var specialTriggers = map[string]map[int]trigger{
 	"containApplication":  {409: replaceInBody("}", `,"plan":"outdated"}`)},
 	"deleteTenant":        {202: func(s *statusTest, _ *http.Request) { s.requireTenantApproval() }},
 	"changeSettings": {202: func(s *statusTest, r *http.Request) {
-		s.requireApproval(directory.ActChangeSettings)
+		s.requireApproval(directory.ActionChangeSettings)
 		replaceInBody(`"revision":1`, `"revision":2`)(s, r)
 	}},
 
@@ -244,11 +244,11 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 	call := &usecase.Call{Source: "127.0.0.1"}
 	if s.documented.Anonymous {
 		for range burst {
-			_ = s.Engine.VisitNode(s.tb.Context(), call, rights.Request, "")
+			_ = s.Engine.AdmitAnonymous(s.tb.Context(), call, rights.Request, "")
 		}
 		return
 	}
-	if s.tenant().Record().Of().Approvers(directory.ActChangeSettings) == 0 {
+	if s.tenant().Record().EffectiveSettings().Approvers(directory.ActionChangeSettings) == 0 {
 		s.changeSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 1, Burst: 1} })
 	}
 	var err error

@@ -321,7 +321,7 @@ func (x *exchange) abort(err error) {
 	x.recordTraffic(0)
 	if !x.reusable && x.route.audited() {
 		// After a panic the record of the end is missing.
-		_ = x.server.config.Engine.Refuse(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(),
+		_ = x.server.config.Engine.Reject(context.WithoutCancel(x.r.Context()), &x.call, x.route.action, x.resource(),
 			err)
 	}
 	log := x.server.config.Log.With("request_id", x.call.RequestID, "method", x.r.Method, "route", x.route.path)

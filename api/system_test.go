@@ -19,7 +19,7 @@ var systemOperations = map[string]operation{
 	}},
 	"overview": {
 		prepare: func(f *fixture) {
-			f.requireApproval(directory.ActDestroyKey)
+			f.requireApproval(directory.ActionDestroyKey)
 			f.run(destroyVersion, withToken(sessionToken(bob)))
 			f.requestJoin()
 		},

@@ -74,6 +74,6 @@ func TestTenantDeletionNeedsApproval(t *testing.T) {
 // requireTenantApproval makes the deletion of the new tenant need the approval of one of its users.
 func (f *fixture) requireTenantApproval() {
 	f.Apply(command.ChangeSettings{Tenant: f.vars[".tenant.id"], Settings: directory.Settings{
-		Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActDeleteTenant, Approvers: 1}},
+		Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionDeleteTenant, Approvers: 1}},
 	}})
 }

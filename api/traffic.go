@@ -81,11 +81,11 @@ func (t *routeStats) snapshot(route, operation string) Traffic {
 
 // signInMethods maps the actions that complete a sign-in to the name of the method.
 var signInMethods = map[rights.Action]string{
-	rights.Login:            "password",
-	rights.FinishSignIn:     "provider",
-	rights.RedeemDevice:     "device",
-	rights.AcceptInvitation: "invitation",
-	rights.ShowPasskey:      "passkey",
+	rights.Login:              "password",
+	rights.FinishSignIn:       "provider",
+	rights.RedeemDevice:       "device",
+	rights.AcceptInvitation:   "invitation",
+	rights.FinishPasskeyLogin: "passkey",
 }
 
 // SignIns are the sign-ins of people in one way since the server started.
@@ -150,7 +150,7 @@ type Held struct {
 
 // Held returns what callers hold of the server.
 func (s *Server) Held() []Held {
-	of := func(name string, p *quota.Pool) Held { return Held{name, p.Held(), p.Sum} }
+	of := func(name string, p *quota.Pool) Held { return Held{name, p.Held(), p.Capacity} }
 	return []Held{
 		of("connections", s.connections), of("request_memory_bytes", s.memory), of("streams", s.streams),
 		of("spool_bytes", s.spoolQuota),

@@ -76,14 +76,14 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 			base += ", for all applications"
 		}
 		for _, a := range inherited {
-			if roles := []directory.Role{role}; !rights.UserMay(roles, a) || rights.OnlyOwn(roles, a) {
+			if roles := []directory.Role{role}; !rights.UserMay(roles, a) || rights.OnlyOwnApplications(roles, a) {
 				t.Errorf("%s is documented to have all rights of %s, but lacks %s", role, base, a)
 			}
 		}
 		var added, own []rights.Action
 		for _, a := range rights.Actions(role) {
 			switch {
-			case rights.OnlyOwn([]directory.Role{role}, a):
+			case rights.OnlyOwnApplications([]directory.Role{role}, a):
 				own = append(own, a)
 			case !slices.Contains(inherited, a):
 				added = append(added, a)

@@ -22,7 +22,7 @@ import (
 // What the parts ask of each other, checked where they are joined.
 var (
 	_ engine.Vault       = (*hsm.Token)(nil)
-	_ usecase.Ledger     = clusterAdapter{}
+	_ usecase.Store      = clusterAdapter{}
 	_ fleet.Nodes        = (*cluster.Node)(nil)
 	_ usecase.View       = viewAdapter{}
 	_ usecase.TenantView = (*cluster.TenantView)(nil)
@@ -77,7 +77,7 @@ func (a backupAdapter) Take() (*fleet.StateBackup, error) {
 }
 
 // Read reads a state.
-func (a backupAdapter) Read(r io.Reader) (fleet.BackedState, error) {
+func (a backupAdapter) Read(r io.Reader) (fleet.LoadedState, error) {
 	s, err := a.cluster.ReadBackup(r)
 	if err != nil {
 		return nil, err
@@ -94,9 +94,9 @@ func (b backupState) Report() fleet.StateReport {
 	found := b.state.Report()
 	report := fleet.StateReport{
 		Cluster: found.Cluster, Index: found.Index, Term: found.Term, Digest: found.Digest, Records: found.Records,
-		Problems: found.Problems, Found: found.Found,
+		Problems: found.Problems, ProblemCount: found.Found,
 	}
-	report.Kept, report.KeptFound = b.state.Keeps(b.cluster.View())
+	report.Kept, report.KeptCount = b.state.PreservedSafeguards(b.cluster.View())
 	for _, t := range found.Tables {
 		report.Tables = append(report.Tables, fleet.TableCount(t))
 	}

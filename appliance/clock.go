@@ -86,7 +86,7 @@ func (n *node) watchClock(ctx context.Context) {
 }
 
 // clockFinding returns the finding for an untrusted clock, or nil.
-func (n *node) clockFinding() *fleet.Trouble {
+func (n *node) clockFinding() *fleet.Problem {
 	r := n.clock.Read()
 	// A member that was down, or has just joined, first asks the others whether the time has really passed.
 	if r.Trusted() || n.identity.Joined && !n.clockSynced.Load() {

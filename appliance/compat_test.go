@@ -151,7 +151,7 @@ func TestCompatConfigurationLoads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lost, err := compat.Lacks(asJSON(today), asJSON(released))
+		lost, err := compat.MissingFields(asJSON(today), asJSON(released))
 		if err == nil {
 			lost, err = compat.Undeclared(lost)
 		}

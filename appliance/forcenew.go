@@ -89,7 +89,7 @@ func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered,
 	start := time.Now()
 	record := func(result audit.Result, code string) error {
 		_, err := n.audit.Append(&audit.Record{
-			Action: string(rights.ForceNew), Resource: n.identity.NodeID, Kind: rights.KindAppliance.String(),
+			Action: string(rights.ForceNewCluster), Resource: n.identity.NodeID, Kind: rights.KindAppliance.String(),
 			Source: "local", Result: result, Code: code, Latency: time.Since(start), Administrative: true,
 		})
 		if err != nil {

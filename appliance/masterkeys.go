@@ -39,9 +39,9 @@ func (n *node) runMasterKeyRotation(ctx context.Context) {
 			return
 		case <-tick.C:
 			step, cancel := context.WithTimeout(ctx, rotationStepTimeout)
-			n.engine.KeepMasterKeys(step)
+			n.engine.ReconcileMasterKeys(step)
 			if !time.Now().Before(retryAt) { // again after the HSM has lost and regained the key
-				if err := n.engine.TellCovered(step, rekeyed); err != nil {
+				if err := n.engine.ReportDiskSealed(step, rekeyed); err != nil {
 					n.log.Warn("the master key of the data directory could not be recorded; retrying", "error", err)
 					retryAt = time.Now().Add(rekeyRetry)
 				}
@@ -84,7 +84,7 @@ func (n *node) rekeyStorage(ctx context.Context, generation uint32) error {
 	if err := n.cluster.Cover(ctx, generation, key); err != nil {
 		return err
 	}
-	return n.engine.TellCovered(ctx, generation)
+	return n.engine.ReportDiskSealed(ctx, generation)
 }
 
 // storageKey returns the key under which a generation of the master key seals what the node has on its disk.

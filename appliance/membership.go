@@ -20,7 +20,7 @@ const announceRetry = time.Second
 func (n *node) memberRecord() directory.Member {
 	m := directory.Member{
 		ID: n.identity.NodeID, Name: n.cfg.Cluster.NodeName(n.identity.NodeID), API: n.cfg.Listen,
-		CommandVersion: command.Newest(), Program: Version,
+		CommandVersion: command.LatestVersion(), Program: Version,
 	}
 	if !n.peers.Standalone() {
 		m.Address = n.cfg.Cluster.AdvertisedAddress(n.peers.Addr())

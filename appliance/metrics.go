@@ -30,7 +30,7 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 		return nil, fmt.Errorf("metrics.listen: %w", err)
 	}
 	c := metrics.Config{
-		Log: n.log.With("part", "metrics"), Read: func() *metrics.Reading { return n.readMetrics(server) },
+		Log: n.log.With("part", "metrics"), Read: func() *metrics.Snapshot { return n.readMetrics(server) },
 	}
 	if n.cfg.Metrics.TokenFile != "" {
 		c.Token = n.cfg.Metrics.ReadToken
@@ -54,28 +54,28 @@ func (n *node) serveMetrics(ctx context.Context, server *api.Server) (stop func(
 }
 
 // readMetrics returns how the node is now.
-func (n *node) readMetrics(server *api.Server) *metrics.Reading {
+func (n *node) readMetrics(server *api.Server) *metrics.Snapshot {
 	now, state := host.Now(), n.state()
-	r := &metrics.Reading{
-		Version: Version, State: state.State, Findings: n.findings(&state), Token: n.hsm.Status(), Work: n.hsm.Work(),
+	r := &metrics.Snapshot{
+		Version: Version, State: state.State, Findings: n.findings(&state), HSM: n.hsm.Status(), HSMStats: n.hsm.Work(),
 		Audit: n.audit.Status(), Sinks: n.sinks.Status(), Raft: n.cluster.Status(), Lease: n.cluster.LeaseLeft(),
-		Traffic: server.Traffic(), SignIns: server.SignIns(), Held: server.Held(),
-		Cluster: metrics.Cluster{CanFail: -1},
+		Traffic: server.Traffic(), SignIns: server.SignIns(), Quotas: server.Held(),
+		Cluster: metrics.Cluster{FaultTolerance: -1},
 	}
 	mode, err := n.cfg.FIPS.EffectiveMode()
 	r.FIPS = err == nil && mode == algs.Enabled
 	if status := n.clusterStatus.Load(); status != nil {
 		r.Cluster = metrics.Cluster{
-			Voters: status.Quorum.Voters, CanFail: max(status.Quorum.Spare(), -1), Skew: map[string]int64{},
+			Voters: status.Quorum.Voters, FaultTolerance: max(status.Quorum.Spare(), -1), Skew: map[string]int64{},
 		}
 		for i := range status.Members {
-			if m := status.Members[i].Now; m != nil && m.Reachable && m.ID != n.identity.NodeID {
+			if m := status.Members[i].Status; m != nil && m.Reachable && m.ID != n.identity.NodeID {
 				r.Cluster.Skew[m.ID] = m.Skew
 			}
 		}
 	}
 	for _, c := range n.pki.Validities() {
-		r.Certificates = append(r.Certificates, metrics.Certificate{Purpose: c.Use, Ends: c.NotAfter})
+		r.Certificates = append(r.Certificates, metrics.Certificate{Purpose: c.Use, NotAfter: c.NotAfter})
 	}
 	for name, dir := range map[string]string{"data": n.cfg.DataDir, "audit": n.cfg.AuditDir()} {
 		if free, size, err := audit.Space(dir); err == nil {
@@ -88,7 +88,7 @@ func (n *node) readMetrics(server *api.Server) *metrics.Reading {
 		counted.DecryptUsed = n.engine.BudgetUsed()
 		return counted
 	})
-	r.Backups.Made, r.Backups.Rehearsed = health.BackupTimes(n.engine.BackupStatus(), view.BackupRuns())
+	r.Backups.LastSuccess, r.Backups.LastRehearsal = health.BackupTimes(n.engine.BackupStatus(), view.BackupRuns())
 	for _, j := range view.Joins() {
 		if j.State == directory.JoinWaiting && j.ExpiresAt > now.UnixMilli() {
 			r.JoinsWaiting++

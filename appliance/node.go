@@ -49,7 +49,7 @@ type node struct {
 	peers         *peers.Service
 	backupTargets []fleet.BackupTarget
 	auditLogs     *peers.AuditLogs // of all members
-	allFacts      func(context.Context) []fleet.NodeFacts
+	allFacts      func(context.Context) []fleet.NodeInfo
 	signer        *auditing.Signer
 	storageKeys   map[uint32]secret.Bytes // of the master key generations after the first
 	cluster       *cluster.Node
@@ -71,12 +71,12 @@ type node struct {
 
 	// What the background tasks have observed.
 	clusterStatus atomic.Pointer[fleet.ClusterStatus] // nil while unknown
-	reloadFailure atomic.Pointer[fleet.Trouble]       // why the last reload changed nothing
+	reloadFailure atomic.Pointer[fleet.Problem]       // why the last reload changed nothing
 	socket        atomic.Pointer[string]              // path of the local socket; nil for none
 	clockSynced   atomic.Bool                         // the clock guard has been compared with the other nodes
 	failing       sync.Map                            // periodic tasks that failed in their last run
 	activity      health.Activity
-	recordCounts  metrics.Counted
+	recordCounts  metrics.RecordsCache
 }
 
 type closerFunc func() error

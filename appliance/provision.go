@@ -59,7 +59,7 @@ func (n *node) createCluster(ctx context.Context) error {
 	}
 	cluster := directory.Cluster{
 		ID: n.identity.ClusterID, MasterKCV: n.hsm.MasterKCV(), CACertificate: n.identity.CACertificate,
-		CAKey: n.identity.CAKey, CommandVersion: command.Newest(), Credential: credential, TwoPeople: true,
+		CAKey: n.identity.CAKey, CommandVersion: command.LatestVersion(), Credential: credential, TwoPeople: true,
 		InheritedKeys: n.identity.TokenAdopted,
 	}
 	if !n.dev {
@@ -187,7 +187,7 @@ func (n *node) provisionFirstNode(
 	}
 	record.Retention, record.Notes, record.Backups = n.cfg.DescribeRetention(), n.setupNotes(), []string{}
 	for _, t := range n.backupTargets {
-		line := t.Name + ": " + t.Place.String()
+		line := t.Name + ": " + t.Storage.String()
 		if t.Name == n.cfg.DefaultBackupSchedule().Target {
 			line += " (hourly; see 'cryptoserve backup schedule')"
 		}
@@ -296,7 +296,7 @@ func (n *node) firstBackup(ctx context.Context) {
 		return
 	}
 	select {
-	case <-n.engine.BackupDuties(host.Now(), true):
+	case <-n.engine.RunBackupSchedule(host.Now(), true):
 	case <-time.After(firstBackupTimeout):
 	case <-ctx.Done():
 	}

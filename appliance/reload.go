@@ -23,7 +23,7 @@ func (n *node) reload() {
 	}
 	if err != nil {
 		n.log.Error("the configuration was not taken; the one before goes on", "error", err)
-		n.reloadFailure.Store(&fleet.Trouble{
+		n.reloadFailure.Store(&fleet.Problem{
 			Code:     "configuration-not-taken",
 			Detail:   "The configuration file was read again and not taken; the node goes on with the one before.",
 			NextStep: "The node's log says why. Correct the file and reload again, or restart the node if the change needs it.",

@@ -91,10 +91,10 @@ func writeProblems(out io.Writer, r *fleet.StateReport) error {
 			return err
 		}
 	}
-	if r.Found == 0 {
+	if r.ProblemCount == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "%d records of the backup do not fit together:\n  %s\n", r.Found,
+	_, err := fmt.Fprintf(out, "%d records of the backup do not fit together:\n  %s\n", r.ProblemCount,
 		strings.Join(r.Problems, "\n  "))
 	return err
 }
@@ -184,7 +184,7 @@ func backupSource(from string) (id string, file *fleet.BackupTarget, err error) 
 		return "", nil, fmt.Errorf("%w; name a backup file that this user can read, or the ID of a backup in "+
 			"backup.targets", err)
 	}
-	return m.ID, &fleet.BackupTarget{Name: "file", Place: backupFile{path: from}}, nil
+	return m.ID, &fleet.BackupTarget{Name: "file", Storage: backupFile{path: from}}, nil
 }
 
 // backupFile is a backup in a file of any name.

@@ -68,7 +68,7 @@ func (n *node) watchCluster(ctx context.Context) {
 	tick := time.NewTicker(clusterWatchInterval)
 	defer tick.Stop()
 	for {
-		n.clusterStatus.Store(n.engine.LookAtCluster(ctx))
+		n.clusterStatus.Store(n.engine.LocalClusterStatus(ctx))
 		n.engine.WatchRotation(ctx)
 		installed, _ := n.upgrades.installed.Version(ctx, Version) // empty when it does not run: an upgrade says why
 		n.upgrades.installedVersion.Store(&installed)
@@ -84,11 +84,11 @@ func (n *node) watchCluster(ctx context.Context) {
 func (n *node) conditions() health.Conditions {
 	now := host.Now()
 	c := health.Conditions{
-		Current:      n.engine.Current(),
+		Current:      n.engine.HasLease(),
 		RejectedBy:   n.peers.RejectedBy(),
 		Upgrade:      n.engine.Upgrade(),
 		Notices:      n.engine.Notices(),
-		Backups:      n.engine.BackupTrouble(),
+		Backups:      n.engine.BackupProblem(),
 		SplitBrain:   n.peers.SplitBrainFinding(time.Now()),
 		Certificates: n.pki.Finding(now),
 		Clock:        n.clockFinding(),
@@ -120,7 +120,7 @@ func (n *node) logNotices(logged map[string]bool) map[string]bool {
 
 // ready reports whether the node may be sent requests.
 func (n *node) ready() error {
-	if !n.engine.Current() {
+	if !n.engine.HasLease() {
 		return fault.New(fault.StaleReplica, "appliance.ready", health.NoQuorum)
 	}
 	if s := n.state(); s.State == wire.StateFailed {
@@ -141,15 +141,15 @@ func (n *node) findings(state *wire.State) []finding.Finding {
 	}
 	// A blocked quorum is running. The state names its fix, which is not to start nodes or to force a new cluster.
 	if status := n.clusterStatus.Load(); status != nil && n.cluster.Status().Blocked == nil {
-		list = append(list, finding.OfCluster(status)...)
+		list = append(list, finding.CheckCluster(status)...)
 	}
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {
-		list = append(list, finding.OfProgram(Version, *installed)...)
+		list = append(list, finding.CheckInstalledVersion(Version, *installed)...)
 	}
 	if free, _, err := audit.Space(n.cfg.DataDir); err == nil {
-		list = append(list, finding.OfDisk(uint64(max(free, 0)))...)
+		list = append(list, finding.CheckDisk(uint64(max(free, 0)))...)
 	}
-	if n.engine.Current() { // a stale state may lack the latest backups
+	if n.engine.HasLease() { // a stale state may lack the latest backups
 		list = append(list, health.BackupFindings(n.engine.BackupStatus(), n.dev)...)
 	}
 	finding.Sort(list)
@@ -206,7 +206,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 	f.Certificates, f.Activity, f.State = n.pki.Validities(), n.activity.Sample(host.Now()), hsmState(n.hsm)
 	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // an upgrade says what is wrong with it
 	if n.pki.Server() != nil {                                  // the engine is there before it
-		f.MasterKeyProblem = n.engine.MasterTrouble()
+		f.MasterKeyProblem = n.engine.MasterKeyProblem()
 	}
 	f.Clock = new(n.clock.Read())
 	f.Generations = slices.Sorted(maps.Keys(n.hsm.Generations()))
@@ -214,17 +214,17 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 }
 
 // hsmState makes no call to the token.
-func hsmState(t *hsm.Token) *fleet.TokenState {
+func hsmState(t *hsm.Token) *fleet.HSMState {
 	work, profile := t.Work(), t.Profile()
-	s := &fleet.TokenState{
-		Profile: profile.Name, Keys: string(hsm.KeysFull), Answers: !t.Status().Down, Busy: work.Busy,
-		Open: work.Sessions, Lacks: []string{},
+	s := &fleet.HSMState{
+		Profile: profile.Name, Keys: string(hsm.KeysFull), Responsive: !t.Status().Down, Busy: work.Busy,
+		Open: work.Sessions, Unsupported: []string{},
 	}
 	if !profile.Wraps() {
 		s.Keys = string(hsm.KeysDeriveOnly)
 	}
 	for _, name := range t.Lacks() {
-		s.Lacks = append(s.Lacks, string(name))
+		s.Unsupported = append(s.Unsupported, string(name))
 	}
 	return s
 }

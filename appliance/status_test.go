@@ -75,13 +75,13 @@ func TestBackupFindingsOfANode(t *testing.T) {
 	if _, err := n.cluster.Propose(t.Context(), command.SetBackupSchedule{Schedule: *schedule}); err != nil || schedule.Target != "share" {
 		t.Fatalf("%+v, %v", schedule, err)
 	}
-	<-n.engine.BackupDuties(host.Now(), true)
+	<-n.engine.RunBackupSchedule(host.Now(), true)
 	want("operational", "backup-on-host")
 
 	if err := errors.Join(os.RemoveAll(share), os.Mkdir(share, 0o700)); err != nil { // as if it were unmounted
 		t.Fatal(err)
 	}
-	<-n.engine.BackupDuties(host.Now(), true)
+	<-n.engine.RunBackupSchedule(host.Now(), true)
 	want("degraded", "backup-failed", "keys-not-backed-up")
 	if left, err := os.ReadDir(share); err != nil || len(left) != 0 {
 		t.Errorf("the mount point holds %v: %v", left, err)

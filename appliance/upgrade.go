@@ -133,7 +133,7 @@ func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
 const unreportedProtocolVersion = 2
 
 // NewestCommand returns the newest version of commands that this program knows.
-func NewestCommand() uint32 { return command.Newest() }
+func NewestCommand() uint32 { return command.LatestVersion() }
 
 // checkInstalled reports whether the installed program, of that version, can go on with the data and the configuration
 // of this node.
@@ -152,17 +152,17 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 		return fault.Wrap(fault.Conflict, op, "the installed program does not say which commands it knows", wrong)
 	}
 	if n.cluster == nil { // the node is closed
-		if n.identity != nil && newest < uint64(command.Newest()) {
+		if n.identity != nil && newest < uint64(command.LatestVersion()) {
 			return fault.New(fault.Conflict, op,
 				fmt.Sprintf("version %s supports an older cluster protocol, and a sealed "+
 					"node cannot check whether the cluster still uses it: run 'cryptoserve unseal' first", version))
 		}
-	} else if record := n.cluster.View().Cluster(); record != nil && uint64(record.Commands()) > newest {
+	} else if record := n.cluster.View().Cluster(); record != nil && uint64(record.ProtocolVersion()) > newest {
 		return fault.New(fault.Conflict, op,
 			fmt.Sprintf("the installed program, %s, knows commands up to version %d, and the cluster writes "+
 				"version %d since an upgrade was finalised: install the version that runs, or a newer one", version,
 				newest,
-				record.Commands()))
+				record.ProtocolVersion()))
 	}
 	if n.cfg.File() == "" {
 		return nil

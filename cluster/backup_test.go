@@ -40,7 +40,7 @@ func rehearse(r io.Reader) (state.Report, error) {
 // newestCluster is a cluster that takes all commands.
 func newestCluster() command.CreateCluster {
 	c := statetest.NewCluster()
-	c.Cluster.CommandVersion = command.Newest()
+	c.Cluster.CommandVersion = command.LatestVersion()
 	return c
 }
 

@@ -28,7 +28,7 @@ func nodeID(i int) string { return fmt.Sprintf("node-%d", i) }
 
 func member(id string) directory.Member {
 	m := statetest.NewMember(id).Member
-	m.CommandVersion = command.Newest()
+	m.CommandVersion = command.LatestVersion()
 	return m
 }
 
@@ -100,8 +100,8 @@ func (g *testCluster) join(i int) *Node {
 // completeJoin completes the join of a node.
 func (g *testCluster) completeJoin(via *Node, i int) {
 	g.t.Helper()
-	c, j := statetest.NewJoinInvitation(i, 1, statetest.Lasting), statetest.NewJoin(i, 2, statetest.Lasting)
-	j.Join.Node, j.Join.Name, j.Join.CommandVersion = nodeID(i), nodeID(i), command.Newest()
+	c, j := statetest.NewJoinInvitation(i, 1, statetest.ExpiryTime), statetest.NewJoin(i, 2, statetest.ExpiryTime)
+	j.Join.Node, j.Join.Name, j.Join.CommandVersion = nodeID(i), nodeID(i), command.LatestVersion()
 	mustPropose(g.t, via, c, j, statetest.JoinDecision(&j.Join, true, 3), command.CompleteJoin{ID: j.Join.ID, At: 4})
 }
 

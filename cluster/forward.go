@@ -261,8 +261,8 @@ func (n *Node) servePropose(ctx context.Context, from string, c proposeRequest) 
 // checkCommandVersion refuses a command that the cluster's version does not allow.
 func (n *Node) checkCommandVersion(c command.Command) error {
 	cluster := n.View().Cluster()
-	allowed := cluster.Commands()
-	if cluster == nil || allowed >= command.Newest() {
+	allowed := cluster.ProtocolVersion()
+	if cluster == nil || allowed >= command.LatestVersion() {
 		return nil
 	}
 	needs, err := command.RequiredVersion(c)

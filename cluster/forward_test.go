@@ -67,7 +67,7 @@ func TestForwards(t *testing.T) {
 				t.Errorf("%T: %+v", c, r)
 			}
 		}
-		self := command.UpdateMember{ID: follower.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: command.Newest()}
+		self := command.UpdateMember{ID: follower.cfg.NodeID, Address: "192.0.2.9:8444", CommandVersion: command.LatestVersion()}
 		if !mayForward(follower.cfg.NodeID, command.Once{Command: statetest.Encoded(self)}) {
 			t.Error("a member may not speak of itself")
 		}

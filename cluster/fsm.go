@@ -184,9 +184,9 @@ func (f *fsm) publish(e effects) {
 
 // clusterChanged looks at what the records of cluster and members say about this node.
 func (f *fsm) clusterChanged(v *state.View) {
-	if c := v.Cluster(); c != nil && c.CommandVersion > command.Newest() {
+	if c := v.Cluster(); c != nil && c.CommandVersion > command.LatestVersion() {
 		f.fail(fmt.Errorf("the cluster was finalised at command version %d, and this program knows up to %d: install the program that the "+
-			"other nodes have, and start the node again; nothing was changed", c.CommandVersion, command.Newest()))
+			"other nodes have, and start the node again; nothing was changed", c.CommandVersion, command.LatestVersion()))
 	}
 	if m := v.Member(f.node); m != nil && m.Status == directory.MemberRemoved && !f.nodeRemoved.Swap(true) {
 		f.fence.Revoke()

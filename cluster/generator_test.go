@@ -272,7 +272,7 @@ func (d *commandGenerator) ofKeys() command.Command {
 		return command.SetKeyDisabled{Tenant: d.tenant, Name: d.object, Disabled: d.bool("disabled")}
 	case 4:
 		if d.bool("in the token") {
-			return statetest.TokenImport(d.tenant, statetest.ImportHSM, d.from, d.from+d.number("life", 5000))
+			return statetest.HSMImport(d.tenant, statetest.ImportHSM, d.from, d.from+d.number("life", 5000))
 		}
 		return statetest.NewImport(d.tenant, d.pick("import", statetest.ImportOne, statetest.ImportTwo), d.from, d.from+d.number("life", 5000))
 	case 5:
@@ -401,7 +401,7 @@ func (d *commandGenerator) act() command.Command {
 		return command.ScheduleTenantDeletion{Tenant: d.tenant, At: d.from + 1, Wait: d.number("wait", 5), Cancel: choose(d.t, "cancel", 4) == 0}
 	default:
 		c := command.ChangeSettings{Tenant: d.tenant}
-		c.Settings.Revision = d.next(d.v.Tenant(d.tenant).Record().Of().Revision)
+		c.Settings.Revision = d.next(d.v.Tenant(d.tenant).Record().EffectiveSettings().Revision)
 		for _, act := range directory.ApprovalActions {
 			if n := choose(d.t, "approvers", 4); n > 0 {
 				c.Settings.Approvals = append(c.Settings.Approvals, statetest.Rule(act, uint8(n/2+1)))
@@ -437,7 +437,7 @@ func (d *commandGenerator) request(c command.Command) command.Command {
 		return c
 	}
 	id := d.pick("new approval", "approval-1", "approval-2", "approval-3", "approval-4")
-	required := d.v.Tenant(owner).Record().Of().Approvers(act)
+	required := d.v.Tenant(owner).Record().EffectiveSettings().Approvers(act)
 	r := statetest.NewRequest(owner, id, d.user, uint8(d.next(uint32(max(1, required)-1))), act, c)
 	r.Approval.CreatedAt, r.Approval.ExpiresAt = d.from, d.from+60
 	r.Approval.Revision = d.revision()

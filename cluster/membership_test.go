@@ -272,7 +272,7 @@ func TestNodesAndTransfer(t *testing.T) {
 		leaders := 0
 		for i, s := range all {
 			if s.ID != nodeID(i+1) || !s.Reachable || !s.Healthy || !s.Voter || s.Lease <= 0 || s.Lease > 2000 || s.Term == 0 ||
-				s.CommandVersion != command.Newest() || s.LogWrite != write.Microseconds() || s.Skew != 0 {
+				s.CommandVersion != command.LatestVersion() || s.LogWrite != write.Microseconds() || s.Skew != 0 {
 				t.Errorf("%+v", s)
 			}
 			if s.Leader {

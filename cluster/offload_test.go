@@ -32,7 +32,7 @@ func importMany(t testing.TB, n *Node) {
 	first := statetest.NewLegacy("ten-c", statetest.Orchard, "the-first", 3)
 	first.Masters, first.Import = []keys.LegacyMaster{statetest.NewMaster("ten-c", 3)}, statetest.ImportHSM
 	mustPropose(t, n, statetest.NewTenant("ten-c"), statetest.NewContext("ten-c", statetest.Orchard, statetest.OrchardKey(3, 2)),
-		statetest.TokenImport("ten-c", statetest.ImportHSM, 1, statetest.Lasting), first)
+		statetest.HSMImport("ten-c", statetest.ImportHSM, 1, statetest.ExpiryTime), first)
 	for first := 0; first < importedKeys; first += 100 {
 		c := command.ImportLegacy{Tenant: "ten-c"}
 		for i := range 100 {

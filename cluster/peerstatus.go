@@ -35,7 +35,7 @@ func (n *Node) nodeStatus() directory.NodeStatus {
 	return directory.NodeStatus{
 		ID: n.cfg.NodeID, Reachable: true, Reason: s.Reason, Leader: s.Leader, Voter: s.Voter, Healthy: s.Reason == "",
 		Applied: s.Applied, LastIndex: s.LastIndex, Term: s.Term, Lease: lease, Program: n.cfg.Program,
-		CommandVersion: command.Newest(), LogWrite: s.LogWrite.Microseconds(),
+		CommandVersion: command.LatestVersion(), LogWrite: s.LogWrite.Microseconds(),
 	}
 }
 
@@ -145,7 +145,7 @@ func (n *Node) serveDigest(ctx context.Context, c indexRequest) (digestResponse,
 		return digestResponse{}, fmt.Errorf("the node does not have the state at entry %d any more", c.Index)
 	}
 	digest := v.Digest()
-	return digestResponse{digest}, v.Unreadable()
+	return digestResponse{digest}, v.DiskKeyError()
 }
 
 // TransferLeadership hands the leadership to a member with a vote, or to any that is up to date when the id is empty.

@@ -90,7 +90,7 @@ func initialCommands() []command.Command {
 		statetest.NewCluster(), statetest.NewTenant("ten-a"), statetest.NewContext("ten-a", "apple", statetest.KeyID("apple", 0)), statetest.Rotation(2, 1),
 		statetest.NewApplication("ten-a", "app-1", "apple"), statetest.NewUser("ten-a", "usr-1"), statetest.NewUser("ten-a", "usr-2"), statetest.NewUser("ten-a", "usr-3"),
 		statetest.NewSession("ten-a", "usr-1", 1, 0, 60), statetest.NewSession("ten-a", "usr-2", 2, 0, 60), statetest.NewSession("ten-a", "usr-3", 3, 0, 60),
-		statetest.Settings(1, statetest.Rule(directory.ActDestroyKey, 1), statetest.Rule(directory.ActDeleteTenant, 2)),
+		statetest.Settings(1, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 2)),
 	}
 }
 
@@ -204,7 +204,7 @@ func checkMembers(t *rapid.T, v *state.View) {
 		if m.Status != directory.MemberActive {
 			continue
 		}
-		if active++; addresses[m.Address] || m.CommandVersion < v.Cluster().Commands() {
+		if active++; addresses[m.Address] || m.CommandVersion < v.Cluster().ProtocolVersion() {
 			t.Fatalf("%+v", m)
 		}
 		addresses[m.Address] = true

@@ -335,7 +335,7 @@ func TestMovedMember(t *testing.T) {
 		}
 		n.recordAddressChange(moved.ID, "moved:8444")
 		mustPropose(t, g.leader(), command.UpdateMember{
-			ID: moved.ID, Address: "recorded:8444", CommandVersion: command.Newest(),
+			ID: moved.ID, Address: "recorded:8444", CommandVersion: command.LatestVersion(),
 		})
 		eventually(t, "the record is there", func() bool { return n.View().Member(moved.ID).Address == "recorded:8444" })
 		address("recorded:8444")

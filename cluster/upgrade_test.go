@@ -118,7 +118,7 @@ func TestOutdatedNodeStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
 		n := mustOpen(t, cfg)
-		later := command.Newest() + 1
+		later := command.LatestVersion() + 1
 		mustPropose(t, n, statetest.NewCluster(), statetest.Changed(statetest.NewMember("node-1"), func(c *command.AddMember) { c.Member.CommandVersion = later }))
 		if _, err := n.Propose(testContext(t), command.FinaliseVersion{Version: later}); err != nil && fault.Of(err) != fault.LedgerUnavailable {
 			t.Fatal(err)

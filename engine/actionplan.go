@@ -18,14 +18,14 @@ import (
 
 // PlanAct says what an act of package danger would do to its target, and does nothing. Only who may do the act is told.
 func (e *Engine) PlanAct(ctx context.Context, c *usecase.Call, name, target string) (*danger.Plan, error) {
-	r := c.Begin(rights.PlanAct)
+	r := c.Begin(rights.PlanAction)
 	r.Resource = target
-	_, err := e.base.AuthorizeUser(c, rights.PlanAct)
+	_, err := e.base.AuthorizeUser(c, rights.PlanAction)
 	var p *danger.Plan
 	if err == nil {
 		if act := danger.Find(name); act != nil {
 			r.Cause = name
-			p, err = e.computePlan(ctx, c, rights.PlanAct, act, target, true)
+			p, err = e.computePlan(ctx, c, rights.PlanAction, act, target, true)
 		} else {
 			err = fault.BadField("act", "is not one of the acts that have a plan")
 		}
@@ -48,7 +48,7 @@ func (e *Engine) CheckPlan(ctx context.Context, c *usecase.Call, action rights.A
 	}
 	p, err := e.computePlan(ctx, c, action, act, target, false)
 	if err == nil && p.Digest() != seen {
-		err = &danger.Changed{Plan: p}
+		err = &danger.PlanChangedError{Plan: p}
 	}
 	return err
 }
@@ -65,7 +65,7 @@ func (e *Engine) authorizePlan(
 	if user == nil || !rights.UserMay(user.Roles, act.Action) {
 		return nil, usecase.ErrForbidden
 	}
-	if rights.OnlyOwn(user.Roles, act.Action) {
+	if rights.OnlyOwnApplications(user.Roles, act.Action) {
 		id, _, _ := strings.Cut(target, "/") // a context of the application may follow
 		if app := e.store.View().Tenant(user.Tenant).Application(id); app != nil && app.CreatedBy != user.ID {
 			return nil, people.ErrNotCreator
@@ -87,8 +87,8 @@ func (e *Engine) computePlan(
 	tenant := view.Tenant(c.Subject.Tenant)
 	f := &danger.Facts{
 		Now: e.now(), Tenant: tenant, Cluster: view, Node: e.NodeID(),
-		NeedsSecondOperator: e.NeedsAnotherOperator(user),
-		Find: func(ref string) danger.Tenant {
+		NeedsSecondOperator: e.NeedsSecondApprover(user),
+		FindTenant: func(ref string) danger.Tenant {
 			if t := usecase.FindTenant(view, ref); t != nil {
 				return view.Tenant(t.ID)
 			}

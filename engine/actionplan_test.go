@@ -36,7 +36,7 @@ func TestActionPlans(t *testing.T) {
 			if err != nil {
 				t.Error(err)
 			}
-			return []auditquery.NodeResult{{Found: found}}
+			return []auditquery.NodeResult{{SearchResult: found}}
 		}
 	})
 	ctx := t.Context()
@@ -77,7 +77,7 @@ func TestActionPlans(t *testing.T) {
 	for i := range danger.All {
 		a := &danger.All[i]
 		want, ok := says[a.Name]
-		if ok != a.Planned() {
+		if ok != a.HasPlan() {
 			t.Errorf("%s is not in this test", a.Name)
 		}
 		if !ok || want.says == "" {
@@ -125,7 +125,7 @@ func TestStalePlanIsRejected(t *testing.T) {
 	}
 	a.create(a.developer, people.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
 	err := check(rights.DisableContext, seen)
-	if changed, ok := errors.AsType[*danger.Changed](err); !ok || !errors.Is(err, fault.Conflict) || changed.Plan.Digest() != plan().Digest() {
+	if changed, ok := errors.AsType[*danger.PlanChangedError](err); !ok || !errors.Is(err, fault.Conflict) || changed.Plan.Digest() != plan().Digest() {
 		t.Errorf("%v", err)
 	}
 	for name, digest := range map[string]string{"nothing": "", "no act": "a:b:c", "a bad target": "context.disable:%zz:c"} {

@@ -114,7 +114,7 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 	for range 10_000 {
 		c := &usecase.Call{Source: "192.0.2.7:1"}
 		// Whoever is refused is told why, whatever others do behind the same address.
-		if err := w.engine.Refuse(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
+		if err := w.engine.Reject(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 			t.Fatal(err)
 		}
 	}
@@ -122,7 +122,7 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 		t.Errorf("%d records", n)
 	}
 	c := &usecase.Call{Source: "192.0.2.8:1"}
-	if err := w.engine.Refuse(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
+	if err := w.engine.Reject(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("another address: %v", err)
 	}
 }

@@ -377,7 +377,7 @@ func TestInvariant04TokensEnd(t *testing.T) {
 					t.Errorf("a new token: %v", err)
 				}
 				certified := at(0)
-				certified.Certified = true
+				certified.ByCertificate = true
 				if err := encrypt(certified); err != nil {
 					t.Errorf("a certificate: %v", err)
 				}

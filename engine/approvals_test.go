@@ -17,7 +17,7 @@ import (
 
 // settings returns the present settings of the world's tenant, changed.
 func (w *fixture) settings(change func(*directory.Settings)) directory.Settings {
-	s := *w.store.Node.View().Tenant(w.tenant).Record().Of()
+	s := *w.store.Node.View().Tenant(w.tenant).Record().EffectiveSettings()
 	change(&s)
 	return s
 }
@@ -31,11 +31,11 @@ func (w *fixture) setSettings(change func(*directory.Settings)) {
 	}
 }
 
-func requireApprovers(act directory.Act, approvers uint8) func(*directory.Settings) {
+func requireApprovers(act directory.ApprovalAction, approvers uint8) func(*directory.Settings) {
 	return func(s *directory.Settings) {
 		s.Approvals = append(s.Approvals, directory.ApprovalRule{Act: act, Approvers: approvers})
-		if act != directory.ActChangeSettings && s.Approvers(directory.ActChangeSettings) == 0 {
-			s.Approvals = append(s.Approvals, directory.ApprovalRule{Act: directory.ActChangeSettings, Approvers: max(1, approvers)})
+		if act != directory.ActionChangeSettings && s.Approvers(directory.ActionChangeSettings) == 0 {
+			s.Approvals = append(s.Approvals, directory.ApprovalRule{Act: directory.ActionChangeSettings, Approvers: max(1, approvers)})
 		}
 	}
 }
@@ -47,7 +47,7 @@ func TestApprovals(t *testing.T) {
 	ctx := t.Context()
 	first, second := w.userNamed("ann", directory.Admin), w.userNamed("bob", directory.Owner)
 	w.owner()
-	w.setSettings(requireApprovers(directory.ActChangeSettings, 2))
+	w.setSettings(requireApprovers(directory.ActionChangeSettings, 2))
 
 	want := w.settings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 9, Burst: 9} })
 	asked, err := w.engine.ChangeSettings(ctx, w.owner(), want, "slow them down")
@@ -98,7 +98,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	admin := w.userNamed("ann", directory.Admin)
 	asker := w.userNamed("bob", directory.Owner)
 	w.owner()
-	w.setSettings(requireApprovers(directory.ActChangeSettings, 1))
+	w.setSettings(requireApprovers(directory.ActionChangeSettings, 1))
 	ask := func() *directory.Approval {
 		t.Helper()
 		a, err := w.engine.ChangeSettings(ctx, asker, w.settings(func(s *directory.Settings) { s.AddressRate = directory.Rate{PerSecond: 1, Burst: 1} }), "")
@@ -127,7 +127,7 @@ func TestClosedApprovalsHaveNoEffect(t *testing.T) {
 	if _, err := w.engine.CancelApproval(ctx, admin, a.ID); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("withdrawn by another: %v", err)
 	}
-	if got, err := w.engine.CancelApproval(ctx, asker, a.ID); err != nil || got.State != directory.ApprovalCancelled {
+	if got, err := w.engine.CancelApproval(ctx, asker, a.ID); err != nil || got.State != directory.ApprovalCanceled {
 		t.Errorf("withdrawn: %+v, %v", got, err)
 	}
 	if _, err := w.engine.DecideApproval(ctx, admin, a.ID, true, ""); !errors.Is(err, fault.Conflict) {
@@ -158,16 +158,16 @@ func TestApprovalsMustBePossible(t *testing.T) {
 	w := newFixture(t)
 	w.owner()
 	w.userNamed("ann", directory.Admin)
-	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(requireApprovers(directory.ActDestroyKey, 2)), ""); !errors.Is(err, fault.Conflict) {
+	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(requireApprovers(directory.ActionDestroyKey, 2)), ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("two approvers of two users: %v", err)
 	}
 	alone := func(s *directory.Settings) {
-		s.Approvals = []directory.ApprovalRule{{Act: directory.ActDestroyKey, Approvers: 1}}
+		s.Approvals = []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}}
 	}
 	if _, err := w.engine.ChangeSettings(t.Context(), w.owner(), w.settings(alone), ""); !errors.Is(err, fault.Conflict) {
 		t.Errorf("rules that one user can take away: %v", err)
 	}
-	w.setSettings(requireApprovers(directory.ActDestroyKey, 1))
+	w.setSettings(requireApprovers(directory.ActionDestroyKey, 1))
 }
 
 // TestApproversAreOthers: no user whom the requester made up, or can be, approves.
@@ -178,7 +178,7 @@ func TestApproversAreOthers(t *testing.T) {
 	w.owner()
 	w.userNamed("ann", directory.Admin)
 	reset := w.userNamed("bob", directory.Admin)
-	w.setSettings(requireApprovers(directory.ActChangeSettings, 1))
+	w.setSettings(requireApprovers(directory.ActionChangeSettings, 1))
 	a, err := w.engine.ChangeSettings(ctx, w.owner(), w.settings(func(s *directory.Settings) { s.DestroyWait = 1 }), "")
 	if err != nil || a == nil {
 		t.Fatalf("%v, %v", a, err)
@@ -211,10 +211,10 @@ func TestSettingsOfAnotherRevision(t *testing.T) {
 	for name, change := range map[string]func(*directory.Settings){
 		"burst of nothing": func(s *directory.Settings) { s.AddressRate.PerSecond = 1 },
 		"unknown act":      requireApprovers("key.eat", 1),
-		"no approvers":     requireApprovers(directory.ActDestroyKey, 0),
+		"no approvers":     requireApprovers(directory.ActionDestroyKey, 0),
 		"act twice": func(s *directory.Settings) {
-			requireApprovers(directory.ActDestroyKey, 1)(s)
-			requireApprovers(directory.ActDestroyKey, 1)(s)
+			requireApprovers(directory.ActionDestroyKey, 1)(s)
+			requireApprovers(directory.ActionDestroyKey, 1)(s)
 		},
 		"no window":     func(s *directory.Settings) { s.Budget = &directory.Budget{Records: 1} },
 		"negative wait": func(s *directory.Settings) { s.DestroyWait = -1 },

@@ -66,7 +66,7 @@ func TestHoldCoversOnlyItsPeriod(t *testing.T) {
 func TestNodeThatMayNotKnowHoldsRemovesNothing(t *testing.T) {
 	t.Parallel()
 	l := &fencedStore{cut: never, caughtUp: never}
-	w := newFixture(t, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
+	w := newFixture(t, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
 	if got := w.holdOn(1, 2); got != "" {
 		t.Fatalf("%s keeps them", got)
 	}
@@ -100,7 +100,7 @@ func TestHoldsOfOtherTenants(t *testing.T) {
 		call *usecase.Call
 		sees int
 	}{"auditor": {auditor, 1}, "operator": {operator, 1}, "owner": {owner, 0}, "their owner": {theirs, 1}} {
-		list, err := w.engine.AuditHolds(ctx, c.call, usecase.Part{})
+		list, err := w.engine.AuditHolds(ctx, c.call, usecase.Range{})
 		if err != nil {
 			t.Fatal(err)
 		}

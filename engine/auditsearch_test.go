@@ -34,7 +34,7 @@ func (s *fakeAuditLogs) use(c *engine.Config) {
 func TestInvariant04SearchLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
-	w := newFixture(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
+	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
 	auditor := w.userNamed("ann", directory.Auditor, directory.Admin)
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
 		l.mu.Lock()
@@ -65,7 +65,7 @@ func TestInvariant04SearchLongerThanALease(t *testing.T) {
 func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	t.Parallel()
 	l, s := &fencedStore{cut: never, caughtUp: never}, &fakeAuditLogs{}
-	w := newFixture(t, s.use, func(c *engine.Config) { l.Ledger, c.Ledger = c.Ledger, l })
+	w := newFixture(t, s.use, func(c *engine.Config) { l.Store, c.Ledger = c.Ledger, l })
 	admin := w.userNamed("ann", directory.Admin)
 	version := w.mustEncrypt("user-pii", "secret", "").KeyID
 	plan := func() error {
@@ -167,7 +167,7 @@ func TestReceiptOfAnotherRecord(t *testing.T) {
 		if down {
 			return []auditquery.NodeResult{{Node: "node_1", Problem: "it does not answer"}}
 		}
-		return []auditquery.NodeResult{{Node: "node_1", Found: found}}
+		return []auditquery.NodeResult{{Node: "node_1", SearchResult: found}}
 	}
 	admin := w.userNamed("ann", directory.Admin)
 	if _, err := w.engine.SearchAudit(t.Context(), admin, &auditquery.SearchRequest{}); err != nil {
@@ -207,7 +207,7 @@ func TestChangesSinceLastSession(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		return []auditquery.NodeResult{{Node: "node_1", Found: found}}
+		return []auditquery.NodeResult{{Node: "node_1", SearchResult: found}}
 	}
 	ann, ben := w.account(w.tenant, "ann", directory.Admin), w.userNamed("ben", directory.Admin)
 	signIn := func(address string) *usecase.Call {

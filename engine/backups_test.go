@@ -59,7 +59,7 @@ func (a *archive) Take() (*fleet.StateBackup, error) {
 	}, nil
 }
 
-func (a *archive) Read(r io.Reader) (fleet.BackedState, error) {
+func (a *archive) Read(r io.Reader) (fleet.LoadedState, error) {
 	s, err := state.ReadBackup(r, nil)
 	return &backupState{a.ledger, s, a.problems, a.otherKeys}, err
 }
@@ -76,7 +76,7 @@ func (b *backupState) Report() fleet.StateReport {
 	f := b.state.Report()
 	return fleet.StateReport{
 		Cluster: f.Cluster, Index: f.Index, Term: f.Term, Digest: f.Digest, Records: f.Records,
-		Problems: append(f.Problems, b.problems...), Found: f.Found + len(b.problems),
+		Problems: append(f.Problems, b.problems...), ProblemCount: f.Found + len(b.problems),
 	}
 }
 func (b *backupState) Losses() (names []string, count int) {
@@ -132,7 +132,7 @@ func newTargets(t *testing.T) ([]fleet.BackupTarget, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []fleet.BackupTarget{{Name: "local", Place: dir}, {Name: "bucket", Place: s3}}, path
+	return []fleet.BackupTarget{{Name: "local", Storage: dir}, {Name: "bucket", Storage: s3}}, path
 }
 
 func newBackupFixture(t *testing.T, targets []fleet.BackupTarget, path string) *backupFixture {
@@ -186,11 +186,11 @@ func TestBackupCreateListRehearse(t *testing.T) {
 	k := newBackupFixture(t, targets, path)
 	for _, name := range []string{"local", "bucket"} {
 		run := k.create(name)
-		if !run.Good() || run.Bytes == 0 || run.Target != name {
+		if !run.Succeeded() || run.Bytes == 0 || run.Target != name {
 			t.Fatalf("%+v", run)
 		}
 		found, err := k.engine.RehearseBackup(t.Context(), k.operatorCall(), run.Backup, "")
-		if err != nil || found.Report.Found != 0 || found.Report.Digest != run.Digest || !found.Manifest.Authentic {
+		if err != nil || found.Report.ProblemCount != 0 || found.Report.Digest != run.Digest || !found.Manifest.Authentic {
 			t.Fatalf("%+v, %v", found, err)
 		}
 		var copied bytes.Buffer
@@ -217,7 +217,7 @@ func TestBackupCreateListRehearse(t *testing.T) {
 		t.Fatalf("%+v, %v", list, err)
 	}
 	for _, b := range list.Backups {
-		if b.Problem != "" || b.Manifest == nil || !b.Manifest.Authentic || b.Rehearsed == nil || !b.Rehearsed.Good() {
+		if b.Problem != "" || b.Manifest == nil || !b.Manifest.Authentic || b.Rehearsed == nil || !b.Rehearsed.Succeeded() {
 			t.Errorf("%+v", b)
 		}
 	}
@@ -240,7 +240,7 @@ func TestBackupFailureIsRecorded(t *testing.T) {
 	_, err := k.engine.CreateBackup(t.Context(), k.operatorCall(), "local")
 	k.wantRejected(err, fault.Unavailable, "does not exist")
 	runs := k.store.View().BackupRuns()
-	if len(runs) != 1 || runs[0].Good() || !strings.Contains(runs[0].Failed, "does not exist") {
+	if len(runs) != 1 || runs[0].Succeeded() || !strings.Contains(runs[0].Failed, "does not exist") {
 		t.Fatalf("%+v", runs)
 	}
 	list, err := k.engine.ListBackups(t.Context(), k.operatorCall())
@@ -405,7 +405,7 @@ func TestRestoreRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rewrite(key, func(m *backup.Manifest) { m.Commands = command.Newest() + 1 })
+	rewrite(key, func(m *backup.Manifest) { m.Commands = command.LatestVersion() + 1 })
 	_, err = k.restore(run.Backup, force)
 	k.wantRejected(err, fault.Conflict, "9.0.0")
 	rewrite(key, func(m *backup.Manifest) { m.MasterKCV = backup.Hex{1, 2, 3, 4, 5, 6, 7, 8} })
@@ -455,7 +455,7 @@ func TestSiteBackupWithProblems(t *testing.T) {
 	_, err := k.engine.ReadSiteBackup(t.Context(), "", nil)
 	k.wantRejected(err, fault.Conflict, "context apple has no key; name the backup")
 	for name, legacyContextKey := range map[string]*fleet.BackupTarget{"in the targets": nil, "in a file": &targets[0]} {
-		if s, err := k.engine.ReadSiteBackup(t.Context(), id, legacyContextKey); err != nil || s.Report.Found != 1 {
+		if s, err := k.engine.ReadSiteBackup(t.Context(), id, legacyContextKey); err != nil || s.Report.ProblemCount != 1 {
 			t.Errorf("%s: %+v, %v", name, s, err)
 		}
 	}
@@ -491,7 +491,7 @@ func TestScheduledBackups(t *testing.T) {
 			switch {
 			case r.Pending:
 				t.Errorf("still pending: %+v", r)
-			case !r.Good():
+			case !r.Succeeded():
 				failed++
 			case r.Rehearse:
 				rehearsals++
@@ -542,7 +542,7 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	member := func(id string) {
 		t.Helper()
 		cmd := command.AddMember{Member: directory.Member{
-			ID: id, Name: "other", Address: "192.0.2.9:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: command.Newest(),
+			ID: id, Name: "other", Address: "192.0.2.9:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: command.LatestVersion(),
 		}}
 		if _, err := k.store.Node.Propose(t.Context(), cmd); err != nil {
 			t.Fatal(err)
@@ -550,7 +550,7 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	}
 	round := func(after time.Duration, leads bool) int {
 		k.clock.Add(int64(after))
-		k.engine.BackupDuties(k.now(), leads)
+		k.engine.RunBackupSchedule(k.now(), leads)
 		k.engine.WaitBackground()
 		return len(k.store.View().BackupRuns())
 	}
@@ -568,8 +568,8 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 		t.Fatalf("%d runs that say that nobody has the target", n)
 	}
 	run := k.store.View().BackupRuns()[0]
-	trouble := k.engine.BackupTrouble()
-	if run.Good() || !run.Scheduled || !strings.Contains(run.Failed, "nowhere") || trouble == nil || trouble.Code != "backup-failed" ||
+	trouble := k.engine.BackupProblem()
+	if run.Succeeded() || !run.Scheduled || !strings.Contains(run.Failed, "nowhere") || trouble == nil || trouble.Code != "backup-failed" ||
 		!strings.Contains(trouble.String(), "nowhere") || strings.Contains(trouble.Detail, "nowhere") {
 		t.Fatalf("%+v, %+v", run, trouble)
 	}
@@ -578,15 +578,15 @@ func TestAnotherNodeTakesOverScheduledBackup(t *testing.T) {
 	if n := round(10*time.Minute, false); n != 1 {
 		t.Error("another node does not wait for the one that leads")
 	}
-	if n := round(10*time.Minute, false); n != 2 || k.engine.BackupTrouble() != nil {
-		t.Errorf("nobody has taken the run over: %d runs, %v", n, k.engine.BackupTrouble())
+	if n := round(10*time.Minute, false); n != 2 || k.engine.BackupProblem() != nil {
+		t.Errorf("nobody has taken the run over: %d runs, %v", n, k.engine.BackupProblem())
 	}
 	k.clock.Add(int64(74 * time.Minute))
-	if trouble := k.engine.BackupTrouble(); trouble != nil {
+	if trouble := k.engine.BackupProblem(); trouble != nil {
 		t.Errorf("late too early: %v", trouble)
 	}
 	k.clock.Add(int64(2 * time.Minute))
-	if trouble := k.engine.BackupTrouble(); trouble == nil || trouble.Code != "backup-late" {
+	if trouble := k.engine.BackupProblem(); trouble == nil || trouble.Code != "backup-late" {
 		t.Errorf("it is late, and nobody says so: %v", trouble)
 	}
 }
@@ -602,7 +602,7 @@ func TestFailedBackupsBackOff(t *testing.T) {
 	k.archive.onTake = func() error { return errors.New("no") }
 	for range 24 * 12 {
 		k.clock.Add(int64(5 * time.Minute))
-		k.engine.BackupDuties(k.now(), true)
+		k.engine.RunBackupSchedule(k.now(), true)
 		k.engine.WaitBackground()
 	}
 	if n := len(k.store.View().BackupRuns()); n < 24 || n > 30 {

@@ -26,13 +26,13 @@ import (
 // runBackupDuties moves the clock and runs one round.
 func (k *backupFixture) runBackupDuties(after time.Duration) {
 	k.clock.Add(int64(after))
-	<-k.engine.BackupDuties(k.now(), true)
+	<-k.engine.RunBackupSchedule(k.now(), true)
 }
 
 func (k *backupFixture) wantFindings(want ...string) {
 	k.t.Helper()
 	var got []string
-	if t := k.engine.BackupTrouble(); t != nil {
+	if t := k.engine.BackupProblem(); t != nil {
 		got = append(got, t.Code)
 	}
 	for _, w := range k.engine.BackupStatus().Warnings {
@@ -136,7 +136,7 @@ func TestHiddenBackupIsNotTheLatest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := newBackupFixture(t, []fleet.BackupTarget{{Name: "bucket", Place: bucket}}, "")
+	k := newBackupFixture(t, []fleet.BackupTarget{{Name: "bucket", Storage: bucket}}, "")
 	k.create("bucket")
 	k.clock.Add(int64(time.Minute))
 	hidden := k.create("bucket").Backup
@@ -189,10 +189,10 @@ func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.Close()
-	<-old.BackupDuties(k.now(), true)
+	<-old.RunBackupSchedule(k.now(), true)
 	k.rotate("user-pii")
 	k.clock.Add(int64(time.Hour))
-	<-old.BackupDuties(k.now(), true)
+	<-old.RunBackupSchedule(k.now(), true)
 	k.wantStored(1, 0)
 	if s := old.BackupStatus(); len(s.Warnings) != 1 || s.Warnings[0].Code != "keys-not-backed-up" {
 		t.Errorf("%+v", s)

@@ -31,7 +31,7 @@ type clockFixture struct {
 
 	guard  *clock.Guard
 	passed atomic.Int64
-	peers  []fleet.NodeFacts
+	peers  []fleet.NodeInfo
 }
 
 func newClockFixture(t *testing.T, options ...option) *clockFixture {
@@ -46,7 +46,7 @@ func newClockFixture(t *testing.T, options ...option) *clockFixture {
 			t.Fatal(err)
 		}
 		c.Clock, c.NodeID = g.guard, "node_1"
-		c.Facts = func(context.Context) []fleet.NodeFacts { return g.peers }
+		c.Facts = func(context.Context) []fleet.NodeInfo { return g.peers }
 	})...)
 	return g
 }
@@ -85,14 +85,14 @@ func (g *clockFixture) schedule(days int) func(gone bool) {
 }
 
 // unfinalizedStore creates the cluster at protocol version 3.
-type unfinalizedStore struct{ usecase.Ledger }
+type unfinalizedStore struct{ usecase.Store }
 
 func (l unfinalizedStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	if create, ok := c.(command.CreateCluster); ok {
 		create.Cluster.CommandVersion = 3
 		c = create
 	}
-	return l.Ledger.Propose(ctx, c)
+	return l.Store.Propose(ctx, c)
 }
 
 func unfinalized(c *engine.Config) { c.Ledger = unfinalizedStore{c.Ledger} }
@@ -144,11 +144,11 @@ func TestConfirmClock(t *testing.T) {
 	if err := g.engine.ConfirmClock(t.Context(), g.owner()); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("as an owner: %v", err)
 	}
-	g.peers = []fleet.NodeFacts{{ID: "node_2", Clock: new(clock.Exact(time.Now()))}}
+	g.peers = []fleet.NodeInfo{{ID: "node_2", Clock: new(clock.Exact(time.Now()))}}
 	if err := g.confirm(); !errors.Is(err, fault.Conflict) || g.guard.Read().Trusted() {
 		t.Errorf("against another node's clock: %v", err)
 	}
-	g.peers = []fleet.NodeFacts{{ID: "node_2"}} // an older version
+	g.peers = []fleet.NodeInfo{{ID: "node_2"}} // an older version
 	if err := g.confirm(); err != nil || !g.guard.Read().Trusted() {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestConfirmClock(t *testing.T) {
 		t.Errorf("recorded %+v", r)
 	}
 	g.jump(year)
-	g.peers = []fleet.NodeFacts{{ID: "node_2", Clock: new(clock.Exact(g.now()))}}
+	g.peers = []fleet.NodeInfo{{ID: "node_2", Clock: new(clock.Exact(g.now()))}}
 	if g.engine.SyncClock(t.Context()); !g.guard.Read().Trusted() {
 		t.Error("a confirmation on another node was not adopted")
 	}
@@ -246,7 +246,7 @@ func (w *fixture) importDeployment(t *testing.T) (master uint32, decrypt func() 
 	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
-	pair, err := w.engine.CreateImport(t.Context(), w.owner(), keys.Token)
+	pair, err := w.engine.CreateImport(t.Context(), w.owner(), keys.HSM)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 	r := c.Begin(rights.ListContexts)
 	r.Context = name
 	var out ContextDetail
-	list, err := e.contexts(c, usecase.Part{Prefix: name})
+	list, err := e.contexts(c, usecase.Range{Prefix: name})
 	switch {
 	case err != nil:
 	case !directory.ValidContextName(name):

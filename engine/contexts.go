@@ -23,7 +23,7 @@ type ContextInfo struct {
 }
 
 // Contexts lists the contexts that the subject may use, in order of name.
-func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[ContextInfo], error) {
+func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ContextInfo], error) {
 	r := c.Begin(rights.ListContexts)
 	list, err := e.contexts(c, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -32,7 +32,7 @@ func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Part)
 	return list, nil
 }
 
-func (e *Engine) contexts(c *usecase.Call, part usecase.Part) (usecase.List[ContextInfo], error) {
+func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[ContextInfo], error) {
 	s := c.Subject
 	if s == nil {
 		return nil, usecase.ErrNotAuthenticated
@@ -54,7 +54,7 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Part) (usecase.List[Cont
 	} else if _, err := e.base.AuthorizeUser(c, rights.ListContexts); err != nil {
 		return nil, err
 	}
-	return usecase.Converted(usecase.ListOf(tenant.ContextsIn(part), func(c *directory.Context) string {
+	return usecase.MapList(usecase.ListOf(tenant.ContextsIn(part), func(c *directory.Context) string {
 		if !visible(c) {
 			return ""
 		}

@@ -64,7 +64,7 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 		record.Derivation = directory.Salted
 	}
 	return record, e.base.ChangeResource(ctx, c, rights.CreateContext, spec.Name, func() (command.Command, error) {
-		if directory.ValidContextName(spec.Name) && !directory.PlainName(spec.Name) &&
+		if directory.ValidContextName(spec.Name) && !directory.ValidPlainName(spec.Name) &&
 			!e.store.View().Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, "engine.context", "a name with capitals, dots or underscores, or a digit in front, "+
 				"needs every node's new program: finalise version 3 first")

@@ -17,7 +17,7 @@ import (
 )
 
 // deriveOnly is a token that wraps nothing.
-type deriveOnly struct{ fleet.KeyGiver }
+type deriveOnly struct{ fleet.KeyExporter }
 
 func (deriveOnly) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyTransfer, error) {
 	return directory.KeyTransfer{}, fault.New(fault.AlgorithmDisallowed, "hsm.TransferKeys", "keys cannot go from token to token")

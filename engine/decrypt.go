@@ -203,7 +203,7 @@ func (k *frameKey) release() {
 func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (frameKey, fault.Cause, error) {
 	f := &o.frame
 	if f.OriginalHybrid { // only an import has keys for these. Their header names no context, so a caller may ask about keys of others.
-		return e.legacyKey(ctx, p, p.tenant.LegacyKeySteadily(f.KeyID), o)
+		return e.legacyKey(ctx, p, p.tenant.LegacyKeyUniformTime(f.KeyID), o)
 	}
 	v := p.version(f.KeyID)
 	if v == nil {
@@ -314,7 +314,7 @@ func (e *Engine) decoyDecrypt(f *envelope.Frame, in *DecryptRequest, cause fault
 			clear(shared)
 		}
 	}
-	f.Pretend(in.AssociatedData)
+	f.OpenDecoy(in.AssociatedData)
 	return decryptFailed(cause)
 }
 

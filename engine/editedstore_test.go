@@ -35,7 +35,7 @@ const (
 // editedStore is the real ledger, but for edits that come into force at a moment, with another epoch. View is the only
 // place where the engine has rights and key states from.
 type editedStore struct {
-	usecase.Ledger
+	usecase.Store
 	edits  atomic.Pointer[edits]
 	unseen atomic.Int64 // the edits are in force when it is negative; each look at the epoch takes one
 	moved  atomic.Uint64
@@ -46,7 +46,7 @@ func newEditedFixture(t *testing.T) (*fixture, *editedStore) {
 	t.Helper()
 	l := &editedStore{}
 	w := newFixture(t, func(c *engine.Config) {
-		l.Ledger = c.Ledger
+		l.Store = c.Ledger
 		c.Ledger = l
 	})
 	return w, l
@@ -73,14 +73,14 @@ func (l *editedStore) Epoch() uint64 {
 	if l.edits.Load() != nil && l.unseen.Add(-1) == -1 {
 		l.moved.Add(1)
 	}
-	return l.Ledger.Epoch() + l.moved.Load()<<32
+	return l.Store.Epoch() + l.moved.Load()<<32
 }
 
 func (l *editedStore) View() usecase.View {
 	if e := l.edits.Load(); e != nil && l.unseen.Load() < 0 {
-		return editedView{l.Ledger.View(), e}
+		return editedView{l.Store.View(), e}
 	}
-	return l.Ledger.View()
+	return l.Store.View()
 }
 
 type editedView struct {

@@ -36,7 +36,7 @@ func BenchmarkEncrypt(b *testing.B) {
 
 // leasedStore has a lease, and reads the clock for it.
 type leasedStore struct {
-	usecase.Ledger
+	usecase.Store
 
 	lease int64
 }

@@ -44,7 +44,7 @@ func TestEncryptRefuses(t *testing.T) {
 	stranger := subject(w.app)
 	stranger.Credential = "appkey_0000000000000000"
 	narrowed := subject(w.app)
-	narrowed.Narrowed = []string{"payment-data"}
+	narrowed.AllowedContexts = []string{"payment-data"}
 	elsewhere := subject(w.app)
 	elsewhere.Tenant = w.newTenant("second")
 	cases := []struct {
@@ -103,7 +103,7 @@ func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 		t.Error("a context was rotated without a record")
 	}
 	denial := fault.New(fault.Forbidden, "test", "no")
-	if err := w.engine.Refuse(t.Context(), w.call(), rights.Request, "", denial); !errors.Is(err, fault.AuditUnavailable) {
+	if err := w.engine.Reject(t.Context(), w.call(), rights.Request, "", denial); !errors.Is(err, fault.AuditUnavailable) {
 		t.Errorf("refuse: %v", err)
 	}
 	w.audit.fail.Store(false)

@@ -68,17 +68,17 @@ type Vault interface {
 // Config holds what an Engine works with. Vault, Ledger and Audit are required.
 type Config struct {
 	Vault  Vault
-	Ledger usecase.Ledger
+	Ledger usecase.Store
 	Audit  usecase.AuditLog
 	Log    *slog.Logger // nil discards
 	// NodeID is this node's id; Nodes and Keys are needed for a cluster that others can join.
 	NodeID string
 	Nodes  fleet.Nodes
-	Keys   fleet.KeyGiver
+	Keys   fleet.KeyExporter
 	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
 	Standalone func() directory.Member
 	// Masters is needed to replace the master key.
-	Masters fleet.MasterKeeper
+	Masters fleet.MasterKeyStore
 	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the program.
 	Archive fleet.Archive
 	Targets []fleet.BackupTarget
@@ -87,12 +87,12 @@ type Config struct {
 	Seal      func(ctx context.Context, ids []string, by string) []error
 	Shutdown  func(ctx context.Context, ids []string, by string) []error
 	Upgrade   func(ctx context.Context, id, by string, interrupt bool) (from, to string, err error)
-	Facts     func(ctx context.Context) []fleet.NodeFacts
+	Facts     func(ctx context.Context) []fleet.NodeInfo
 	Elsewhere func(ctx context.Context) []fleet.BackupTarget
 	Authority func() []byte
 	// Trails, Work, Extents and Lines are Search, Usage, Extents and Lines of auditquery.Config.
 	Trails  func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []auditquery.NodeResult
-	Work    func(ctx context.Context, q *audit.WorkQuery) []auditquery.NodeUsage
+	Work    func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage
 	Extents func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent
 	Lines   func(ctx context.Context, node string, q audit.LinesQuery) (lines []byte, known bool, err error)
 	// Signed and Witnesses are those of auditquery.Config.
@@ -128,12 +128,12 @@ const defaultHSMCalls = 6
 // Engine carries out the use cases. All methods may be called by many goroutines at once.
 type Engine struct {
 	*usecase.Admission
-	*people.People
+	*people.Manager
 	*fleet.Fleet
 	*auditquery.Queries
 
 	base     *usecase.Base
-	store    usecase.Ledger
+	store    usecase.Store
 	log      *slog.Logger
 	now      func() time.Time
 	hsm      Vault
@@ -195,15 +195,15 @@ func New(c Config) (*Engine, error) {
 	hsm := queuedHSM{c.Vault, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.TokenCalls, defaultHSMCalls)))}
 	e := &Engine{
 		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now,
-		People: people.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
-		hsm:    hsm, fips: c.FIPS, plans: plans, policyCache: cache,
+		Manager: people.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
+		hsm:     hsm, fips: c.FIPS, plans: plans, policyCache: cache,
 		minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}
 	e.Fleet = fleet.New(base, fleet.Config{
 		Standalone: c.Standalone,
-		Token:      hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, Masters: c.Masters, Archive: c.Archive,
-		Targets: c.Targets, Program: c.Program,
-		Seal: c.Seal, Upgrade: c.Upgrade, Facts: c.Facts, Elsewhere: c.Elsewhere, Authority: c.Authority,
+		HSM:        hsm, NodeID: c.NodeID, Nodes: c.Nodes, Keys: c.Keys, MasterKeys: c.Masters, Archive: c.Archive,
+		Targets: c.Targets, Version: c.Program,
+		Seal: c.Seal, Upgrade: c.Upgrade, NodeInfo: c.Facts, RemoteTargets: c.Elsewhere, Authority: c.Authority,
 		NewAuthority: c.NewAuthority, Restored: e.evictAllKeys,
 		Shutdown: c.Shutdown,
 	})

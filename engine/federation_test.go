@@ -26,7 +26,7 @@ func withRoles(roles ...directory.Role) func(*people.Identity) {
 
 // managed is a provider whose mapping gives these roles.
 func managed(roles ...directory.Role) func(*people.Identity) {
-	return func(i *people.Identity) { i.Roles, i.Rules.Manages = roles, true }
+	return func(i *people.Identity) { i.Roles, i.Rules.ManagesRoles = roles, true }
 }
 
 func TestSignInIsNeverLinkedByName(t *testing.T) {
@@ -83,7 +83,7 @@ func TestSignInWithInvitation(t *testing.T) {
 	if _, err := w.signIn(func(i *people.Identity) { invited(i); i.Tenant = "second" }); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("an invitation of another tenant: %v", err)
 	}
-	if _, err := w.signIn(func(i *people.Identity) { invited(i); i.Rules.Manages = true }); fault.Of(err) != fault.Unauthenticated {
+	if _, err := w.signIn(func(i *people.Identity) { invited(i); i.Rules.ManagesRoles = true }); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("where the provider decides alone: %v", err)
 	}
 	if w.store.View().Invitation(hash) == nil || w.store.View().Tenant(w.tenant).UserIdentified(corp, "s-1") != nil {

@@ -26,7 +26,7 @@ import (
 // fencedStore is the real ledger as a node of several sees it: with leases that run out, and a state that may be behind the
 // others'. It writes down what the engine asks.
 type fencedStore struct {
-	usecase.Ledger
+	usecase.Store
 
 	mu    sync.Mutex
 	steps []string // what was asked, in order
@@ -52,7 +52,7 @@ func newFencedFixture(t *testing.T) (*fixture, *fencedStore) {
 	l := &fencedStore{cut: never, caughtUp: never}
 	w := newFixture(t, func(c *engine.Config) {
 		withCluster(t, c)
-		l.Ledger = c.Ledger
+		l.Store = c.Ledger
 		c.Ledger = l
 	})
 	return w, l
@@ -111,18 +111,18 @@ func (l *fencedStore) Epoch() uint64 {
 	defer l.mu.Unlock()
 	_, fresh := l.step("epoch")
 	if fresh {
-		return l.Ledger.Epoch() + 1<<32
+		return l.Store.Epoch() + 1<<32
 	}
-	return l.Ledger.Epoch()
+	return l.Store.Epoch()
 }
 
 func (l *fencedStore) View() usecase.View {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, fresh := l.step("view"); fresh && l.edits != nil {
-		return editedView{l.Ledger.View(), l.edits}
+		return editedView{l.Store.View(), l.edits}
 	}
-	return l.Ledger.View()
+	return l.Store.View()
 }
 
 func (l *fencedStore) Barrier(ctx context.Context) error {
@@ -135,7 +135,7 @@ func (l *fencedStore) Barrier(ctx context.Context) error {
 	if l.atLog {
 		l.caughtUp = len(l.steps)
 	}
-	return l.Ledger.Barrier(ctx)
+	return l.Store.Barrier(ctx)
 }
 
 func (l *fencedStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
@@ -143,7 +143,7 @@ func (l *fencedStore) Propose(ctx context.Context, c command.Command) (command.O
 	l.step("propose")
 	fenced := l.fenced
 	l.mu.Unlock()
-	out, err := l.Ledger.Propose(ctx, c)
+	out, err := l.Store.Propose(ctx, c)
 	out.Fenced = fenced
 	return out, err
 }
@@ -237,12 +237,12 @@ func lastIndex(list []string, what string) int {
 // anybody may.
 var unfencedMethods = []string{
 	"Admit",        // limits of this node
-	"Refuse",       // refuses
+	"Reject",       // refuses
 	"CheckPlan",    // refuses, and leaves the right to the use case
 	"CatchUp",      // waits, and leaves the refusal to the use case
-	"Reconsider",   // waits, or refuses by what it is given
-	"Note",         // records what the API did
-	"VisitNode",    // limits of this node
+	"RetryCredential",   // waits, or refuses by what it is given
+	"RecordOutcome",         // records what the API did
+	"AdmitAnonymous",    // limits of this node
 	"CreateDevice", // anybody may, and the log has the code or not
 	"RevokeToken",  // whoever has the token may, and the log has it or not
 }
@@ -334,8 +334,8 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"ApproveJoin", "DenyJoin", "DropJoinInvitation", "FinaliseVersion", "InviteMember", "RemoveMember", "TransferLeadership",
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
 		"RotateMasterKey", "CancelRotation", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
-		"SetTenantStatus", "SetUserDisabled", "ShowPasskey", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
-		"MayBring",                                                               // the use case decides again, after the body
+		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
+		"Preauthorize",                                                               // the use case decides again, after the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans ask the log
 		"UpgradeNode", "ShutdownCluster",
 		"ConfirmClock", "CancelLegacyDestruction",
@@ -365,16 +365,16 @@ func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	}
 	l.fenced = 1500 * time.Millisecond
 	call := callOf(owner.Subject)
-	if _, err := w.engine.SetContextDisabled(t.Context(), call, "closed", true); err != nil || call.Fenced != 1500*time.Millisecond {
-		t.Errorf("%v, fenced for %v", err, call.Fenced)
+	if _, err := w.engine.SetContextDisabled(t.Context(), call, "closed", true); err != nil || call.FenceWait != 1500*time.Millisecond {
+		t.Errorf("%v, fenced for %v", err, call.FenceWait)
 	}
 	w.store.afterPropose = nil
 	l.reset()
 	l.fenced = time.Millisecond
 	operator := callOf(w.userNamed("olga", directory.Operator).Subject)
 	if _, _, err := w.engine.CreateTenant(t.Context(), operator, "second", people.OwnerInvitation{Hash: [32]byte{1}}); err != nil ||
-		operator.Fenced != 2*time.Millisecond {
-		t.Errorf("two commands: %v, fenced for %v", err, operator.Fenced)
+		operator.FenceWait != 2*time.Millisecond {
+		t.Errorf("two commands: %v, fenced for %v", err, operator.FenceWait)
 	}
 }
 
@@ -383,7 +383,7 @@ func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
 	unknown := fault.New(fault.Unauthenticated, "test", "who?")
-	refuse := func() error { return w.engine.Refuse(t.Context(), callOf(nil), rights.Encrypt, "", unknown) }
+	refuse := func() error { return w.engine.Reject(t.Context(), callOf(nil), rights.Encrypt, "", unknown) }
 	if err := refuse(); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("with a lease: %v", err)
 	}
@@ -391,7 +391,7 @@ func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
 	if err := refuse(); !errors.Is(err, fault.StaleReplica) {
 		t.Errorf("without: %v", err)
 	}
-	if w.engine.Current() {
+	if w.engine.HasLease() {
 		t.Error("a node without a lease takes itself for current")
 	}
 }
@@ -481,7 +481,7 @@ func TestOneNodeReadsNoClock(t *testing.T) {
 	l := &singleNodeStore{t: t}
 	w := newFixture(t, func(c *engine.Config) {
 		withCluster(t, c)
-		l.Ledger = c.Ledger
+		l.Store = c.Ledger
 		c.Ledger = l
 	})
 	for method, run := range w.localUseCases(t) {
@@ -492,7 +492,7 @@ func TestOneNodeReadsNoClock(t *testing.T) {
 }
 
 type singleNodeStore struct {
-	usecase.Ledger
+	usecase.Store
 
 	t *testing.T
 }

@@ -80,7 +80,7 @@ func withCluster(t *testing.T, c *engine.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, []fleet.BackupTarget{{Name: "local", Place: legacyContextKey}}, "1.0.0"
+	c.Archive, c.Targets, c.Program = &archive{ledger: c.Ledger.(*spyStore)}, []fleet.BackupTarget{{Name: "local", Storage: legacyContextKey}}, "1.0.0"
 }
 
 // addClusterReadUseCases adds what operators and joining nodes read, and what a joining node asks for again.
@@ -96,7 +96,7 @@ func (w *fixture) addClusterReadUseCases(t *testing.T, all map[string]func() (an
 		}
 	}
 	call := func() *usecase.Call { return callOf(c.operator.Subject) }
-	if _, _, err := e.InviteMember(ctx, call(), fleet.JoinInvitationMost); err != nil {
+	if _, _, err := e.InviteMember(ctx, call(), fleet.MaxJoinInvitationLifetime); err != nil {
 		t.Fatal(err)
 	}
 	read("ClusterStatus", func() (any, error) { return e.ClusterStatus(ctx, call()) })
@@ -218,11 +218,11 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 		}
 	}
 	asked := 0
-	record("BeginShowPasskey", func() (any, error) {
+	record("BeginPasskeyLogin", func() (any, error) {
 		asked++
 		c := call()
 		c.Source = fmt.Sprintf("[2001:db8:1:%x::1]:1", asked) // each from another network: their number is bounded
-		return e.BeginShowPasskey(ctx, c)
+		return e.BeginPasskeyLogin(ctx, c)
 	})
 	record("BeginPasskey", func() (any, error) {
 		w.frozen.Store(fresh.UnixNano()) // the session must be fresh

@@ -45,7 +45,7 @@ func TestContextListIsFiltered(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	narrowed := subject(w.app)
-	narrowed.Narrowed = []string{"payment-data", "closed"}
+	narrowed.AllowedContexts = []string{"payment-data", "closed"}
 	bare := subject(w.newApplication(w.tenant, "bare"))
 	halves, err := w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), people.ApplicationSpec{
 		Name: "halves", Grants: []directory.Grant{{Context: "closed", Encrypt: true}, {Context: "legacy", Decrypt: true}, {Context: "user-pii"}},

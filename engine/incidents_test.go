@@ -19,8 +19,8 @@ import (
 func listed(items []incident.Item, word string) []string {
 	var things []string
 	for _, i := range items {
-		if strings.Contains(i.What, word) {
-			things = append(things, i.Things...)
+		if strings.Contains(i.Description, word) {
+			things = append(things, i.Names...)
 		}
 	}
 	return things
@@ -33,18 +33,18 @@ func TestPersonIncident(t *testing.T) {
 	contain := func(by *rights.Subject, in people.PersonIncident, seen string) (*incident.Plan, error) {
 		return a.engine.ContainPerson(t.Context(), callOf(by), a.developer.ID, in, seen)
 	}
-	left := people.PersonIncident{Left: true, Revoke: true, Heir: a.other.ID}
+	left := people.PersonIncident{Offboard: true, Revoke: true, NewOwner: a.other.ID}
 	plan, err := contain(a.admin, left, "")
 	if err != nil || a.engine.SessionSubject(a.developer.Session) == nil {
 		t.Fatalf("the plan changed something: %v", err)
 	}
-	if made := listed(plan.Ends, "tokens of the applications"); !slices.Equal(made, []string{"mine (" + a.mine.ID + ")"}) || len(listed(plan.Ends, "sessions")) != 1 {
+	if made := listed(plan.Revoked, "tokens of the applications"); !slices.Equal(made, []string{"mine (" + a.mine.ID + ")"}) || len(listed(plan.Revoked, "sessions")) != 1 {
 		t.Fatalf("%+v", plan)
 	}
 	a.create(a.developer, people.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
 	_, err = contain(a.admin, left, plan.Digest())
 	changed, ok := errors.AsType[*usecase.PlanChanged](err)
-	if !ok || !errors.Is(err, fault.Conflict) || len(listed(changed.Plan.Ends, "tokens of the applications")) != 2 ||
+	if !ok || !errors.Is(err, fault.Conflict) || len(listed(changed.Plan.Revoked, "tokens of the applications")) != 2 ||
 		a.engine.SessionSubject(a.developer.Session) == nil {
 		t.Fatalf("%v", err)
 	}
@@ -66,7 +66,7 @@ func TestPersonIncident(t *testing.T) {
 		"an administrator an owner": {a.admin, a.owner.ID, people.PersonIncident{}, fault.Forbidden},
 		"himself":                   {a.owner, a.owner.ID, people.PersonIncident{}, fault.Forbidden},
 		"of another tenant":         {a.foreign, a.viewer.ID, people.PersonIncident{}, fault.NotFound},
-		"to one who may not":        {a.owner, a.other.ID, people.PersonIncident{Heir: a.viewer.ID}, fault.Malformed},
+		"to one who may not":        {a.owner, a.other.ID, people.PersonIncident{NewOwner: a.viewer.ID}, fault.Malformed},
 	} {
 		for _, seen := range []string{"", usecase.AnyPlan} {
 			if _, err := a.engine.ContainPerson(t.Context(), callOf(c.by), c.id, c.in, seen); fault.Of(err) != c.want {
@@ -91,7 +91,7 @@ func TestApplicationIncident(t *testing.T) {
 	}
 	encrypting := a.create(a.admin, people.ApplicationSpec{Name: "sealing", Grants: fullGrants("open", "user-pii")})
 	plan, err := a.engine.ContainApplication(t.Context(), callOf(a.admin), encrypting.ID, true, "")
-	if err != nil || !slices.Equal(listed(plan.Stays, "message keys"), []string{"user-pii"}) {
+	if err != nil || !slices.Equal(listed(plan.Unchanged, "message keys"), []string{"user-pii"}) {
 		t.Errorf("an application that can have message keys: %+v, %v", plan, err)
 	}
 	if _, err := a.engine.ContainApplication(t.Context(), callOf(a.other), a.mine.ID, false, usecase.AnyPlan); !errors.Is(err, fault.Forbidden) {

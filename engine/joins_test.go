@@ -94,7 +94,7 @@ func (c *clusterFixture) newJoiner(n int) *joiner {
 	key := nodeKey(member(n))
 	return &joiner{c, code.Secret, key, directory.Join{
 		Hash: code.Secret.Hash(), Node: member(n), Name: "new-" + member(n), Address: member(n) + ".example.com:8444", Method: directory.JoinWrap,
-		NodeKey: spki(c.t, &key.PublicKey), JoinKey: spki(c.t, &joinRSA().PublicKey), OAEP: "SHA-256", CommandVersion: command.Newest(), Program: "1.0",
+		NodeKey: spki(c.t, &key.PublicKey), JoinKey: spki(c.t, &joinRSA().PublicKey), OAEP: "SHA-256", CommandVersion: command.LatestVersion(), Program: "1.0",
 	}}
 }
 
@@ -124,7 +124,7 @@ func (j *joiner) mustRequest() *directory.Join {
 	return made
 }
 
-func (j *joiner) status(id string) (*fleet.JoinAnswer, error) {
+func (j *joiner) status(id string) (*fleet.JoinResponse, error) {
 	return j.engine.JoinStatus(j.t.Context(), j.call(), id, j.secret.Hash())
 }
 
@@ -230,7 +230,7 @@ func TestRequestJoinRefuses(t *testing.T) {
 		"MD5":              {func(j *joiner) { j.says.OAEP = "MD5" }, fault.Malformed, "SHA-256"},
 		"strange method":   {func(j *joiner) { j.says.Method = "mail" }, fault.Malformed, "method"},
 		"another's key":    {func(j *joiner) { j.key = stranger }, fault.Forbidden, "not signed by the node key that it announces"},
-		"old program":      {func(j *joiner) { j.says.CommandVersion = command.Newest() - 1 }, fault.Conflict, "commands of version 4"},
+		"old program":      {func(j *joiner) { j.says.CommandVersion = command.LatestVersion() - 1 }, fault.Conflict, "commands of version 4"},
 		"named like an ID": {func(j *joiner) { j.says.Name = "node_0123456789abcdef" }, fault.Malformed, "form of an ID"},
 		"no address":       {func(j *joiner) { j.says.Address = "" }, fault.Malformed, "no valid address"},
 		"id of a member":   {func(j *joiner) { j.says.Node = "node_1" }, fault.Conflict, "with this id"},

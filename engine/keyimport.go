@@ -38,7 +38,7 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 	return i, e.base.ChangeResource(ctx, c, rights.CreateImport, i.ID, func() (command.Command, error) {
 		var err error
 		switch protection {
-		case keys.Token:
+		case keys.HSM:
 			i.Public, i.Wrapped, i.Hash, err = e.hsm.ImportPair(ctx, i.Tenant)
 		case keys.Host:
 			err = e.generateImportPair(ctx, i)
@@ -56,12 +56,12 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 }
 
 // Imports lists the open imports of the subject's tenant, in order of id.
-func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*keys.Import], error) {
+func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*keys.Import], error) {
 	now := e.now().UnixMilli()
 	return usecase.ListRecords(e.base, c, rights.ListImports,
 		func(_ usecase.View, tenant usecase.TenantView) usecase.List[*keys.Import] {
 			return usecase.ListOf(tenant.ImportsIn(part),
-				func(i *keys.Import) string { return usecase.Unexpired(i.ID, i.ExpiresAt, now) })
+				func(i *keys.Import) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
 		})
 }
 
@@ -139,7 +139,7 @@ func (e *Engine) importMaterial(ctx context.Context, o *keys.Object, v *keys.Ver
 			"the import was begun for protection "+pair.Protection.String())
 	}
 	v.Imported = true
-	if o.Protection == keys.Token {
+	if o.Protection == keys.HSM {
 		return e.importIntoHSM(ctx, row, v, pair, in)
 	}
 	key, err := e.unwrapImported(ctx, pair, in.Wrapped)

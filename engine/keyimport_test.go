@@ -73,7 +73,7 @@ func TestImportMACKeys(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	w := newFixture(t)
-	for _, p := range []keys.Protection{keys.Host, keys.Token} {
+	for _, p := range []keys.Protection{keys.Host, keys.HSM} {
 		for n, taken := range map[int]bool{31: false, 32: true, 50: true, 64: true, 128: true, 513: false} {
 			key := bytes.Repeat([]byte{9}, n)
 			spec := engine.KeySpec{Name: fmt.Sprintf("mac-%s-%d", p, n), Context: "user-pii", Algorithm: string(algs.HMACSHA256), Protection: p}
@@ -135,7 +135,7 @@ func TestRestrictedKey(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	private, public := restrictedKey(t)
-	for _, p := range []keys.Protection{keys.Host, keys.Token} {
+	for _, p := range []keys.Protection{keys.Host, keys.HSM} {
 		t.Run(p.String(), func(t *testing.T) {
 			spec := engine.KeySpec{Name: "pss-" + p.String(), Context: "user-pii", Algorithm: string(algs.RSAPSS2048), Protection: p}
 			if err := w.importKey(spec, private, public); err != nil {

@@ -26,7 +26,7 @@ import (
 // frozenStore is the real ledger as a node sees it that is behind: with a lease, and with the state of when it was held until it asks
 // the log.
 type frozenStore struct {
-	usecase.Ledger
+	usecase.Store
 
 	held     atomic.Pointer[frozenState]
 	barriers atomic.Int64
@@ -38,20 +38,20 @@ type frozenState struct {
 	epoch uint64
 }
 
-func (l *frozenStore) freeze() { l.held.Store(&frozenState{l.Ledger.View(), l.Ledger.Epoch()}) }
+func (l *frozenStore) freeze() { l.held.Store(&frozenState{l.Store.View(), l.Store.Epoch()}) }
 
 func (l *frozenStore) View() usecase.View {
 	if h := l.held.Load(); h != nil {
 		return h.view
 	}
-	return l.Ledger.View()
+	return l.Store.View()
 }
 
 func (l *frozenStore) Epoch() uint64 {
 	if h := l.held.Load(); h != nil {
 		return h.epoch
 	}
-	return l.Ledger.Epoch()
+	return l.Store.Epoch()
 }
 
 func (*frozenStore) Lease() int64       { return 1 }
@@ -67,7 +67,7 @@ func (l *frozenStore) Barrier(context.Context) error {
 }
 
 func (l *frozenStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	out, err := l.Ledger.Propose(ctx, c)
+	out, err := l.Store.Propose(ctx, c)
 	l.held.Store(nil)
 	return out, err
 }
@@ -76,7 +76,7 @@ func (l *frozenStore) Propose(ctx context.Context, c command.Command) (command.O
 func newLaggingNode(t *testing.T) (*fixture, *engine.Engine, *frozenStore) {
 	t.Helper()
 	w := newFixture(t)
-	l := &frozenStore{Ledger: w.store}
+	l := &frozenStore{Store: w.store}
 	e, err := engine.New(engine.Config{Vault: w.hsm, Ledger: l, Audit: w.audit, Now: w.now})
 	if err != nil {
 		t.Fatal(err)
@@ -235,7 +235,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 	var session, code, device, family [32]byte
 	return map[string]staleCase{
 		"list contexts": {create, asks(rights.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
-			list, err := e.Contexts(ctx, c, usecase.Part{})
+			list, err := e.Contexts(ctx, c, usecase.Range{})
 			if err != nil {
 				return err
 			}
@@ -269,7 +269,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 				if s := e.SessionSubject(session); s != nil {
 					return errors.New("the node is not behind")
 				}
-				if err := e.Reconsider(ctx, callFrom("192.0.2.1"), errNegativeResult); err != nil {
+				if err := e.RetryCredential(ctx, callFrom("192.0.2.1"), errNegativeResult); err != nil {
 					return err
 				}
 				return requireTrue(e.SessionSubject(session) != nil, nil)
@@ -420,7 +420,7 @@ func TestUnknownCredentialBarriersAreLimited(t *testing.T) {
 	w.freezeClock()
 	const many = 1000
 	for range many {
-		if err := e.Reconsider(t.Context(), callFrom("192.0.2.1"), errNegativeResult); err != nil && !errors.Is(err, errNegativeResult) {
+		if err := e.RetryCredential(t.Context(), callFrom("192.0.2.1"), errNegativeResult); err != nil && !errors.Is(err, errNegativeResult) {
 			t.Fatal(err)
 		}
 	}

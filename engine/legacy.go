@@ -27,7 +27,7 @@ type LegacyVersion struct {
 }
 
 // LegacyPair is a stored key pair for the deployment's hybrid ciphertexts, as in its database.
-type LegacyPair = original.Pair
+type LegacyPair = original.KeyPair
 
 // LegacyRequest imports key versions from a deployment of the public original.
 type LegacyRequest struct {
@@ -116,7 +116,7 @@ func (e *Engine) legacyMaster(ctx context.Context, tenant usecase.TenantView, in
 	if err != nil {
 		return nil, err
 	}
-	if pair.Protection != keys.Token {
+	if pair.Protection != keys.HSM {
 		return nil, fault.New(fault.Conflict, "engine.legacy", "a master key is imported into the token: begin the import with protection hsm")
 	}
 	blob, kcv, err := e.hsm.UnwrapLegacy(ctx, cmd.Tenant, pair.Wrapped, in.Wrapped)

@@ -114,7 +114,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
 
-	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
+	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 		}
 	})
 	t.Run("the same master again", func(t *testing.T) {
-		pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
+		pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -197,7 +197,7 @@ func TestVectorsOriginalImport(t *testing.T) {
 		}
 	})
 	t.Run("another master beside it", func(t *testing.T) {
-		pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
+		pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -218,7 +218,7 @@ func TestLegacyImportRefuses(t *testing.T) {
 	ctx := t.Context()
 	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
-	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
+	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -283,7 +283,7 @@ func TestInvariant05LegacyUnderFIPS(t *testing.T) {
 	o := readUpstreamSample(t)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
-	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
+	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -384,7 +384,7 @@ func TestUpstreamSDKFrames(t *testing.T) {
 // importUpstreamSample imports all keys of the sample into the world's tenant.
 func (w *fixture) importUpstreamSample(o *upstreamSample) engine.LegacyResult {
 	w.t.Helper()
-	pair, err := w.engine.CreateImport(w.t.Context(), w.owner(), keys.Token)
+	pair, err := w.engine.CreateImport(w.t.Context(), w.owner(), keys.HSM)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -399,11 +399,11 @@ func (w *fixture) importUpstreamSample(o *upstreamSample) engine.LegacyResult {
 
 // unreadableStore is a ledger that cannot read the keys on its disk any more once it is dead.
 type unreadableStore struct {
-	usecase.Ledger
+	usecase.Store
 	dead bool
 }
 
-func (l *unreadableStore) View() usecase.View { return unreadableView{l.Ledger.View(), l} }
+func (l *unreadableStore) View() usecase.View { return unreadableView{l.Store.View(), l} }
 
 type unreadableView struct {
 	usecase.View
@@ -421,7 +421,7 @@ func (v unreadableView) Unreadable() error {
 func TestUnreadableKeyIsNotReportedMissing(t *testing.T) {
 	t.Parallel()
 	l := &unreadableStore{}
-	w := newFixture(t, func(c *engine.Config) { l.Ledger = c.Ledger; c.Ledger = l })
+	w := newFixture(t, func(c *engine.Config) { l.Store = c.Ledger; c.Ledger = l })
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	w.app = w.newApplication(w.tenant, "all", "general")
 	o := readUpstreamSample(t)

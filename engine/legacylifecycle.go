@@ -73,7 +73,7 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
 	r := c.Begin(rights.DestroyVersion)
 	r.Resource = legacyLabel(number)
-	about := usecase.Approvable{Act: directory.ActDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
+	about := usecase.Approvable{Act: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
 	return e.base.ChangeWithApproval(ctx, c, &r, rights.DestroyVersion, about, func(*directory.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason
@@ -86,7 +86,7 @@ func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint
 		if tenant.LegacyMaster(number) == nil {
 			return nil, fault.New(fault.NotFound, "engine.legacy", "there is no imported master key with this number")
 		}
-		wait, err := e.destroyWait(tenant.Record().Of(), nil)
+		wait, err := e.destroyWait(tenant.Record().EffectiveSettings(), nil)
 		if err != nil {
 			return nil, err
 		}
@@ -118,7 +118,7 @@ func (e *Engine) CancelLegacyDestruction(ctx context.Context, c *usecase.Call, n
 
 // shredLegacy destroys an imported master key whose waiting period is over.
 func (e *Engine) shredLegacy(ctx context.Context, m *keys.LegacyMaster, now int64) error {
-	c := e.base.DutyCall(m.Tenant)
+	c := e.base.PeriodicCall(m.Tenant)
 	return e.base.ChangeResource(ctx, c, rights.ShredVersion, legacyLabel(m.Number), func() (command.Command, error) {
 		return command.ShredLegacy{Tenant: m.Tenant, Master: m.Number, At: now}, nil
 	})

@@ -25,7 +25,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	w.app = w.newApplication(w.tenant, "all", "general", "user-pii", "payment-data")
 	importAs := func(prk []byte) (engine.LegacyResult, error) {
 		t.Helper()
-		pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
+		pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +101,7 @@ func TestLegacyImportOfManyPairs(t *testing.T) {
 	w.newContext(w.tenant, engine.ContextSpec{Name: "general"})
 	master := w.importUpstreamSample(&o).Master
 	stored := o.Pairs[0]
-	row := sample.Pair{KeyID: stored.KeyID, Context: stored.Context, Algorithm: stored.Algorithm, Nonce: stored.Nonce, Encrypted: stored.Encrypted}
+	row := sample.KeyPair{KeyID: stored.KeyID, Context: stored.Context, Algorithm: stored.Algorithm, Nonce: stored.Nonce, Encrypted: stored.Encrypted}
 	wrapping, err := hkdf.Expand(sha256.New, o.prk(), row.Info(), sample.WrappingBytes)
 	if err != nil {
 		t.Fatal(err)

@@ -157,13 +157,13 @@ func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, rea
 	r.Resource = keyID
 	var out Destruction
 	var err error
-	about := usecase.Approvable{Act: directory.ActDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
+	about := usecase.Approvable{Act: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
 	out.Approval, err = e.base.ChangeWithApproval(ctx, c, &r, rights.DestroyVersion, about, func(*directory.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason
 		}
 		tenant := e.store.View().Tenant(c.Subject.Tenant)
-		wait, err := e.destroyWait(tenant.Record().Of(), waitDays)
+		wait, err := e.destroyWait(tenant.Record().EffectiveSettings(), waitDays)
 		if err != nil {
 			return nil, err
 		}
@@ -212,7 +212,7 @@ func (e *Engine) waitStart(wait int64) int64 {
 // destroyWait returns the waiting period of a destruction in milliseconds.
 func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
 	if days == nil {
-		return max(s.Wait(), e.minDestroyWait), nil
+		return max(s.DestructionDelay(), e.minDestroyWait), nil
 	}
 	if *days < 0 || *days > maxWaitDays {
 		return 0, fault.BadField("wait_days", "is not between 0 and 366")

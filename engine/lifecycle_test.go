@@ -359,7 +359,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 		ids[name] = w.activeKey(name)
 		w.rotate(name)
 	}
-	for _, p := range []keys.Protection{keys.Host, keys.Token} {
+	for _, p := range []keys.Protection{keys.Host, keys.HSM} {
 		name := w.newKey(algs.ECDSAP256, p)
 		ids[name] = w.store.View().Tenant(w.tenant).Object(name).ActiveKey
 		if _, err := w.engine.RotateKey(t.Context(), w.owner(), name); err != nil {
@@ -394,7 +394,7 @@ func TestDestroySaysWhetherItShreds(t *testing.T) {
 func TestDestroyAsksForApproval(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, noWait)
-	rule := []directory.ApprovalRule{{Act: directory.ActDestroyKey, Approvers: 1}}
+	rule := []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 1}}
 	w.propose(command.ChangeSettings{Tenant: w.tenant, Settings: directory.Settings{Approvals: rule, Revision: 1}})
 	id := w.activeKey("user-pii")
 	approver := w.userCall(w.tenant, directory.Admin).Subject.ID
@@ -408,7 +408,7 @@ func TestDestroyAsksForApproval(t *testing.T) {
 		t.Fatalf("got %+v, %v", out, err)
 	}
 	a := out.Approval
-	if a.Act != directory.ActDestroyKey || a.Resource != id || a.Reason != "leaked" || a.Required != 1 || a.State != directory.ApprovalPending {
+	if a.Act != directory.ActionDestroyKey || a.Resource != id || a.Reason != "leaked" || a.Required != 1 || a.State != directory.ApprovalPending {
 		t.Errorf("asked for %+v", a)
 	}
 	if w.version(id).DestroyAt != 0 || w.audit.last.Load().Cause != "approval-asked" {

@@ -13,17 +13,17 @@ import (
 
 // listAll gives a use case that lists something the form of one that returns all of it.
 func listAll[T any](
-	list func(context.Context, *usecase.Call, usecase.Part) (usecase.List[T], error),
+	list func(context.Context, *usecase.Call, usecase.Range) (usecase.List[T], error),
 ) func(context.Context, *usecase.Call) ([]T, error) {
-	return func(ctx context.Context, c *usecase.Call) ([]T, error) { return collect(list(ctx, c, usecase.Part{})) }
+	return func(ctx context.Context, c *usecase.Call) ([]T, error) { return collect(list(ctx, c, usecase.Range{})) }
 }
 
 // listAllOf does so for a list of something with a name.
 func listAllOf[T any](
-	list func(context.Context, *usecase.Call, string, usecase.Part) (usecase.List[T], error),
+	list func(context.Context, *usecase.Call, string, usecase.Range) (usecase.List[T], error),
 ) func(context.Context, *usecase.Call, string) ([]T, error) {
 	return func(ctx context.Context, c *usecase.Call, name string) ([]T, error) {
-		return collect(list(ctx, c, name, usecase.Part{}))
+		return collect(list(ctx, c, name, usecase.Range{}))
 	}
 }
 
@@ -39,11 +39,11 @@ func collect[T any](list usecase.List[T], err error) ([]T, error) {
 }
 
 // followCursors reads a list one item at a time, each from the cursor of the one before.
-func followCursors[T any](t *testing.T, list func(usecase.Part) (usecase.List[T], error)) []T {
+func followCursors[T any](t *testing.T, list func(usecase.Range) (usecase.List[T], error)) []T {
 	t.Helper()
 	items, after := []T{}, ""
 	for {
-		rest, err := list(usecase.Part{After: after})
+		rest, err := list(usecase.Range{After: after})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,22 +82,22 @@ func TestCursorsOfLists(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("users", 2, users, followCursors(t, func(p usecase.Part) (usecase.List[*directory.User], error) { return w.engine.Users(ctx, call(), p) }))
+	compare("users", 2, users, followCursors(t, func(p usecase.Range) (usecase.List[*directory.User], error) { return w.engine.Users(ctx, call(), p) }))
 	sessions, err := listAll(w.engine.Sessions)(ctx, call())
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("sessions", 3, sessions, followCursors(t, func(p usecase.Part) (usecase.List[*directory.Session], error) {
+	compare("sessions", 3, sessions, followCursors(t, func(p usecase.Range) (usecase.List[*directory.Session], error) {
 		return w.engine.Sessions(ctx, call(), p)
 	}))
 	versions, err := listAllOf(w.engine.ContextVersions)(ctx, call(), "user-pii")
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare("versions", 3, versions, followCursors(t, func(p usecase.Part) (usecase.List[engine.VersionInfo], error) {
+	compare("versions", 3, versions, followCursors(t, func(p usecase.Range) (usecase.List[engine.VersionInfo], error) {
 		return w.engine.ContextVersions(ctx, call(), "user-pii", p)
 	}))
-	if _, err := w.engine.ContextVersions(ctx, call(), "user-pii", usecase.Part{After: "x"}); fault.Of(err) != fault.Malformed {
+	if _, err := w.engine.ContextVersions(ctx, call(), "user-pii", usecase.Range{After: "x"}); fault.Of(err) != fault.Malformed {
 		t.Errorf("a cursor of another list: %v", err)
 	}
 }

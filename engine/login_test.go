@@ -259,7 +259,7 @@ func TestLoginFlood(t *testing.T) {
 			if wait := fault.RetryAfterOf(err); wait <= 0 || wait > 5*time.Minute {
 				t.Fatalf("Retry-After %v", wait)
 			}
-			if c.Counted != (c.Receipt.Sequence == 0) {
+			if c.AuditCoalesced != (c.Receipt.Sequence == 0) {
 				t.Fatal("neither recorded nor counted, or both")
 			}
 		case fault.Unauthenticated:

@@ -293,7 +293,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 	})
 	config := engine.Config{
 		Trails:  func(context.Context, *audit.Query, string, map[string]uint64) []auditquery.NodeResult { return nil },
-		Work:    func(context.Context, *audit.WorkQuery) []auditquery.NodeUsage { return nil },
+		Work:    func(context.Context, *audit.UsageQuery) []auditquery.NodeUsage { return nil },
 		Extents: func(context.Context, time.Time, time.Time) []auditquery.NodeExtent { return nil },
 		Lines:   func(context.Context, string, audit.LinesQuery) ([]byte, bool, error) { return nil, true, nil },
 		Signed:  signedLogs{},

@@ -88,14 +88,14 @@ type rotationFixture struct {
 	*clusterFixture
 
 	hsm   *fakeHSM
-	facts []fleet.NodeFacts
+	facts []fleet.NodeInfo
 }
 
 func newRotationFixture(t *testing.T) *rotationFixture {
 	r := &rotationFixture{hsm: &fakeHSM{held: map[uint32]directory.KeyCheckValues{}, creators: map[uint32]keys.Creator{}}}
 	r.hsm.put(1, keys.ThisCluster)
 	r.clusterFixture = newClusterFixture(t, func(cfg *engine.Config) {
-		cfg.Masters, cfg.Facts = r.hsm, func(context.Context) []fleet.NodeFacts { return r.facts }
+		cfg.Masters, cfg.Facts = r.hsm, func(context.Context) []fleet.NodeInfo { return r.facts }
 	})
 	return r
 }
@@ -103,7 +103,7 @@ func newRotationFixture(t *testing.T) *rotationFixture {
 func (r *rotationFixture) settle() {
 	for range 4 {
 		r.clock.Add(int64(20 * time.Second))
-		r.engine.KeepMasterKeys(r.t.Context())
+		r.engine.ReconcileMasterKeys(r.t.Context())
 	}
 }
 
@@ -173,7 +173,7 @@ func TestStalledRotationIsReportedAndCanceled(t *testing.T) {
 	r.addMember(2)
 	r.must(r.begin(fleet.RotationSpec{}))
 	r.stalls("host-2", "unreachable")
-	r.facts = []fleet.NodeFacts{{ID: "node_2", MasterTrouble: "CKR_DEVICE_ERROR"}}
+	r.facts = []fleet.NodeInfo{{ID: "node_2", MasterKeyProblem: "CKR_DEVICE_ERROR"}}
 	r.stalls("host-2", "CKR_DEVICE_ERROR")
 	r.cancel()
 	if _, there := r.hsm.held[3]; there {
@@ -230,7 +230,7 @@ func TestRotationNeverReusesAnotherClustersKey(t *testing.T) {
 	}
 	r.rotate(fleet.RotationSpec{Generation: 5}, 5)
 	r.rotate(fleet.RotationSpec{Generation: 7}, 7)
-	r.must(r.engine.TellCovered(t.Context(), 7))
+	r.must(r.engine.ReportDiskSealed(t.Context(), 7))
 
 	wantError(t, r.retire(5, fleet.RetirementSpec{LoseBackups: true}), fault.Conflict, "--delete-inherited")
 	r.must(r.retire(5, fleet.RetirementSpec{Abandon: true}))
@@ -282,7 +282,7 @@ func TestLostGenerationBlocksNothing(t *testing.T) {
 func TestRotationSkipsGenerationsInOtherHSMs(t *testing.T) {
 	t.Parallel()
 	r := newRotationFixture(t)
-	r.facts = []fleet.NodeFacts{{ID: "node_2", Generations: []uint32{1, 2, 3}}}
+	r.facts = []fleet.NodeInfo{{ID: "node_2", Generations: []uint32{1, 2, 3}}}
 	if err := r.begin(fleet.RotationSpec{Generation: 3}); fault.Of(err) != fault.Conflict {
 		t.Errorf("selecting a generation of another HSM: %v", err)
 	}

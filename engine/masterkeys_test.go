@@ -141,7 +141,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	step := func() {
 		t.Helper()
 		c.clock.Add(int64(time.Minute)) // a step that failed rests
-		c.engine.KeepMasterKeys(t.Context())
+		c.engine.ReconcileMasterKeys(t.Context())
 	}
 	step()
 	propose := func(cmd command.Command) {
@@ -157,8 +157,8 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	}
 	propose(ask)
 	step()
-	if len(k.wrapped) != 1 || !strings.Contains(c.engine.MasterTrouble(), "host-2") {
-		t.Fatalf("the key was wrapped %d times, not for the custodians alone: %q", len(k.wrapped), c.engine.MasterTrouble())
+	if len(k.wrapped) != 1 || !strings.Contains(c.engine.MasterKeyProblem(), "host-2") {
+		t.Fatalf("the key was wrapped %d times, not for the custodians alone: %q", len(k.wrapped), c.engine.MasterKeyProblem())
 	}
 	digest = ask.Request.Digest("cluster_1", "node_2", 2)
 	if ask.Request.Signature, err = ecdsa.SignASN1(rand.Reader, nodeKey, digest[:]); err != nil {
@@ -169,8 +169,8 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	if now := c.store.View().Custodians(); len(now.Keys) != 2 || !now.Has(c.store.View().MasterKeys()[0]) {
 		t.Error("the custodians could not open a backup that is made under the new master key")
 	}
-	if len(k.wrapped) != 2 || c.engine.MasterTrouble() != "" {
-		t.Fatalf("the key was wrapped %d times: %s", len(k.wrapped), c.engine.MasterTrouble())
+	if len(k.wrapped) != 2 || c.engine.MasterKeyProblem() != "" {
+		t.Fatalf("the key was wrapped %d times: %s", len(k.wrapped), c.engine.MasterKeyProblem())
 	}
 	step()
 	if list, err := c.engine.MasterKeys(t.Context(), c.operator); err != nil || list.Active != 1 || !strings.Contains(list.NextStep, "host-2") {
@@ -296,7 +296,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 		}
 		for range 2 { // it is made, and becomes active
 			c.clock.Add(int64(time.Minute))
-			c.engine.KeepMasterKeys(t.Context())
+			c.engine.ReconcileMasterKeys(t.Context())
 		}
 		if err := c.runTasks(); err != nil {
 			t.Fatal(err)
@@ -307,7 +307,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	_, err := c.engine.RotateMasterKey(t.Context(), c.operator, fleet.RotationSpec{Tenant: "nobody", RotateKeys: true})
 	wantError(t, err, fault.NotFound, "no such tenant")
 	rotate("acme")
-	makeKey("in-token", keys.Token)
+	makeKey("in-token", keys.HSM)
 	generations := func(tenant string) (list []uint32) {
 		of := view().Tenant(tenant)
 		for _, one := range of.Contexts() {
@@ -365,7 +365,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	if _, err := c.engine.RetireMasterKey(t.Context(), c.operator, 2, fleet.RetirementSpec{}); err != nil {
 		t.Fatal(err)
 	}
-	c.engine.KeepMasterKeys(t.Context())
+	c.engine.ReconcileMasterKeys(t.Context())
 	if held := sharedHSM.Held(); slices.Contains(held, 2) {
 		t.Errorf("the token holds %v", held)
 	}
@@ -373,7 +373,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 
 // retiredKeyStore is a ledger that can show the second master key as retired.
 type retiredKeyStore struct {
-	usecase.Ledger
+	usecase.Store
 	second bool
 }
 
@@ -381,9 +381,9 @@ type retiredView struct{ usecase.View }
 
 func (r *retiredKeyStore) View() usecase.View {
 	if r.second {
-		return retiredView{r.Ledger.View()}
+		return retiredView{r.Store.View()}
 	}
-	return r.Ledger.View()
+	return r.Store.View()
 }
 
 func (v retiredView) MasterKeys() []*directory.MasterKey {
@@ -399,7 +399,7 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 	testenv.Slow(t)
 	shown := &retiredKeyStore{}
 	c := newClusterFixture(t, func(cfg *engine.Config) {
-		shown.Ledger = cfg.Ledger
+		shown.Store = cfg.Ledger
 		cfg.Masters, cfg.Ledger = &hsmMasterKeys{}, shown
 	})
 	c.rotatesMasterKeys()
@@ -424,7 +424,7 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 		}
 		for range 2 { // it is made, and becomes active
 			c.clock.Add(int64(time.Minute))
-			c.engine.KeepMasterKeys(t.Context())
+			c.engine.ReconcileMasterKeys(t.Context())
 		}
 	}
 	rotate()
@@ -474,7 +474,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 		}
 		for range 2 { // it is made, and becomes active
 			c.clock.Add(int64(time.Minute))
-			c.engine.KeepMasterKeys(t.Context())
+			c.engine.ReconcileMasterKeys(t.Context())
 		}
 	}
 	rotate()
@@ -606,7 +606,7 @@ func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
 		}
 		for range 2 { // generate, then activate
 			c.clock.Add(int64(time.Minute))
-			c.engine.KeepMasterKeys(t.Context())
+			c.engine.ReconcileMasterKeys(t.Context())
 		}
 	}
 	c.clock.Add(int64(2 * time.Hour))

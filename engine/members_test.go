@@ -42,7 +42,7 @@ func (f *fakeNodes) TransferLeadership(_ context.Context, to string) error {
 }
 
 func healthyNode(id string) directory.NodeStatus {
-	return directory.NodeStatus{ID: id, Reachable: true, Voter: true, Healthy: true, Term: 1, Lease: 1500, CommandVersion: command.Newest()}
+	return directory.NodeStatus{ID: id, Reachable: true, Voter: true, Healthy: true, Term: 1, Lease: 1500, CommandVersion: command.LatestVersion()}
 }
 
 // set makes the nodes: the first leads, those with a - before their name do not answer, those with a + have no vote yet, and those
@@ -95,7 +95,7 @@ func (c *clusterFixture) addMemberWith(n int, nodeKey []byte) {
 	j := directory.Join{
 		ID: "join_" + member(n), Invitation: "joincode_" + member(n), Hash: joincode.Secret{byte(n)}.Hash(), Node: member(n),
 		Name: fmt.Sprintf("host-%d", n), Address: fmt.Sprintf("192.0.2.%d:8444", n), Method: directory.JoinShared,
-		NodeKey: nodeKey, Check: c.giver.KeyCheckValues(), CommandVersion: command.Newest(),
+		NodeKey: nodeKey, Check: c.giver.KeyCheckValues(), CommandVersion: command.LatestVersion(),
 		State: directory.JoinWaiting, CreatedAt: 10, ExpiresAt: 20,
 	}
 	for _, cmd := range []command.Command{
@@ -156,8 +156,8 @@ func TestFaultToleranceInWords(t *testing.T) {
 	c.fleet.set("node_1", "node_2")
 	c.fleet.nodes[1].Leader, c.fleet.nodes[1].Term = true, 2
 	s, err := c.engine.ClusterStatus(t.Context(), c.operator)
-	if err != nil || s.Leader != "node_2" || s.Node != "node_1" || len(s.Members) != 3 || s.Members[0].Now.Lease != 1500 ||
-		s.Members[2].Now.Reachable || s.Members[2].Now.Voter || s.Members[2].Now.Reason == "" {
+	if err != nil || s.Leader != "node_2" || s.Node != "node_1" || len(s.Members) != 3 || s.Members[0].Status.Lease != 1500 ||
+		s.Members[2].Status.Reachable || s.Members[2].Status.Voter || s.Members[2].Status.Reason == "" {
 		t.Fatalf("%+v, %v", s, err)
 	}
 }
@@ -348,7 +348,7 @@ func TestFinaliseVersion(t *testing.T) {
 		_, err := c.engine.FinaliseVersion(t.Context(), c.operator, version)
 		return err
 	}
-	newest := command.Newest()
+	newest := command.LatestVersion()
 	already := fmt.Sprintf("version %d already", newest)
 	wantError(t, finalise(0), fault.Conflict, already)
 	wantError(t, finalise(newest), fault.Conflict, already)

@@ -94,7 +94,7 @@ func (e *Engine) newNamedKey(tenantID string, spec KeySpec) (*keys.Object, error
 	if err := o.Validate(); err != nil {
 		return nil, fault.New(fault.Malformed, "engine.key", err.Error())
 	}
-	if o.Protection == keys.Token {
+	if o.Protection == keys.HSM {
 		if err := e.hsm.Supports(row.Name); err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (e *Engine) generateKeyMaterial(ctx context.Context, o *keys.Object, v *key
 	if err := e.checkFIPS(row, algs.Protect); err != nil {
 		return err
 	}
-	if o.Protection == keys.Token {
+	if o.Protection == keys.HSM {
 		public, blob, err := e.hsm.GenerateKey(ctx, o.Tenant, row.Name)
 		if err != nil {
 			return err
@@ -231,7 +231,7 @@ func (e *Engine) keyInfo(tenant usecase.TenantView, name string) KeyInfo {
 }
 
 // Keys lists the key objects that the subject may use, in order of name.
-func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[KeyInfo], error) {
+func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo], error) {
 	r := c.Begin(rights.ListKeys)
 	list, err := e.keys(c, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -240,12 +240,12 @@ func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Part) (us
 	return list, nil
 }
 
-func (e *Engine) keys(c *usecase.Call, part usecase.Part) (usecase.List[KeyInfo], error) {
+func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo], error) {
 	visible, tenant, err := e.visibleKeys(c, rights.ListKeys)
 	if err != nil {
 		return nil, err
 	}
-	return usecase.Converted(usecase.ListOf(tenant.ObjectsIn(part), func(o *keys.Object) string {
+	return usecase.MapList(usecase.ListOf(tenant.ObjectsIn(part), func(o *keys.Object) string {
 		if !visible(o) {
 			return ""
 		}

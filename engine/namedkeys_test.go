@@ -53,11 +53,11 @@ func TestEveryKeyAlgorithm(t *testing.T) {
 		if keys.PurposeOf(row) == keys.PurposeUnknown || slowToGenerate(row.Name) {
 			continue
 		}
-		for _, p := range []keys.Protection{keys.Host, keys.Token} {
+		for _, p := range []keys.Protection{keys.Host, keys.HSM} {
 			if p == keys.Host && row.Class == algs.ClassAEAD {
 				continue
 			}
-			if err := w.hsm.Supports(row.Name); p == keys.Token && err != nil {
+			if err := w.hsm.Supports(row.Name); p == keys.HSM && err != nil {
 				spec := engine.KeySpec{Name: "no", Context: "user-pii", Algorithm: string(row.Name), Protection: p}
 				if _, err := w.engine.CreateKey(t.Context(), w.owner(), spec); !errors.Is(err, fault.AlgorithmDisallowed) {
 					t.Errorf("%s in the token: %v", row.Name, err)
@@ -316,7 +316,7 @@ func TestKeyForAnotherPurpose(t *testing.T) {
 func TestJWS(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	for _, name := range []string{w.newKey(algs.ECDSAP256, keys.Host), w.newKey(algs.ECDSAP256, keys.Token)} {
+	for _, name := range []string{w.newKey(algs.ECDSAP256, keys.Host), w.newKey(algs.ECDSAP256, keys.HSM)} {
 		request := engine.SignRequest{Key: name, Message: []byte(`{"a":1}`), Format: "jws"}
 		signed, err := w.engine.Sign(t.Context(), w.call(), &request)
 		if err != nil || signed.JWS == "" || signed.Signature != nil {
@@ -369,7 +369,7 @@ func TestImport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range []keys.Protection{keys.Host, keys.Token} {
+	for _, p := range []keys.Protection{keys.Host, keys.HSM} {
 		t.Run(p.String(), func(t *testing.T) {
 			pair, err := w.engine.CreateImport(ctx, w.owner(), p)
 			if err != nil {
@@ -415,7 +415,7 @@ func TestImport(t *testing.T) {
 				t.Fatalf("%+v, %v", info, err)
 			}
 			// A pair of the other protection does not fit.
-			other := map[keys.Protection]keys.Protection{keys.Host: keys.Token, keys.Token: keys.Host}[p]
+			other := map[keys.Protection]keys.Protection{keys.Host: keys.HSM, keys.HSM: keys.Host}[p]
 			if pair, err = w.engine.CreateImport(ctx, w.owner(), other); err != nil {
 				t.Fatal(err)
 			}
@@ -449,8 +449,8 @@ func TestImportECKeyIntoHSM(t *testing.T) {
 	ctx := t.Context()
 	der, public := newP256(t)
 	_, foreign := newP256(t)
-	spec := engine.KeySpec{Name: "imported-ec", Context: "user-pii", Algorithm: string(algs.ECDSAP256), Protection: keys.Token}
-	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.Token)
+	spec := engine.KeySpec{Name: "imported-ec", Context: "user-pii", Algorithm: string(algs.ECDSAP256), Protection: keys.HSM}
+	pair, err := w.engine.CreateImport(ctx, w.owner(), keys.HSM)
 	if err != nil {
 		t.Fatal(err)
 	}

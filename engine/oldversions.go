@@ -15,7 +15,7 @@ import (
 
 // KeyUsage lists replaced key versions that were used to process since, by context and key object, newest first. An empty name
 // means all contexts.
-func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Part) (usecase.List[VersionInfo], error) {
+func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rights.KeyUsage)
 	r.Context = name
 	list, err := e.listOldVersionsInUse(c, name, part)
@@ -26,7 +26,7 @@ func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part 
 }
 
 func (e *Engine) listOldVersionsInUse(
-	c *usecase.Call, name string, part usecase.Part,
+	c *usecase.Call, name string, part usecase.Range,
 ) (usecase.List[VersionInfo], error) {
 	if _, err := e.base.AuthorizeUser(c, rights.KeyUsage); err != nil {
 		return nil, err
@@ -131,12 +131,12 @@ func (p usageCursor) sameKey(q usageCursor) bool {
 // keyCursors iterates over the keys of a context, or of all contexts when the name is empty.
 func keyCursors(tenant usecase.TenantView, name string) iter.Seq[usageCursor] {
 	return func(yield func(usageCursor) bool) {
-		for c := range tenant.ContextsIn(usecase.Part{Prefix: name}) {
+		for c := range tenant.ContextsIn(usecase.Range{Prefix: name}) {
 			if (name == "" || c.Name == name) && !yield(usageCursor{context: c.Name}) {
 				return
 			}
 		}
-		for o := range tenant.ObjectsIn(usecase.Part{}) {
+		for o := range tenant.ObjectsIn(usecase.Range{}) {
 			if (name == "" || o.Context == name) && !yield(usageCursor{context: o.Context, object: o.Name}) {
 				return
 			}

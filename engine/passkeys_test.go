@@ -57,7 +57,7 @@ func proofOf(user *directory.User, credential string, counter uint32) *people.Pa
 
 func (w *fixture) presentPasskey(in *people.PasskeyProof) (people.SessionInfo, error) {
 	w.skipAhead(time.Second)
-	return w.engine.ShowPasskey(w.t.Context(), callFrom("192.0.2.1"), in, randomHash())
+	return w.engine.FinishPasskeyLogin(w.t.Context(), callFrom("192.0.2.1"), in, randomHash())
 }
 
 // passkeyCall returns a call in a session that a passkey made.
@@ -208,7 +208,7 @@ func TestShowPasskey(t *testing.T) {
 	refused("the passkey of somebody else", "passkey", proofOf(alice, "his", 1))
 	refused("nobody", "passkey", proofOf(&directory.User{ID: "user_0"}, "hers", 9))
 	other := proofOf(bob, "his", 1)
-	other.Only = alice.ID
+	other.RequiredUser = alice.ID
 	refused("somebody else than was asked", "passkey", other)
 	if _, err := w.engine.SetUserDisabled(t.Context(), w.owner(), alice.ID, true); err != nil {
 		t.Fatal(err)
@@ -242,7 +242,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	strong := w.passkeyCall(boss, "boss's")
 	hers, old := w.signedIn(alice), w.signedIn(boss)
 	users := func(c *usecase.Call) error {
-		_, err := w.engine.Users(ctx, callOf(c.Subject), usecase.Part{})
+		_, err := w.engine.Users(ctx, callOf(c.Subject), usecase.Range{})
 		return err
 	}
 	// An act that was authorized a moment before the rule must not come after it.
@@ -270,7 +270,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 			t.Errorf("%s: %v", who, err)
 		}
 	}
-	if self, err := w.engine.WhoAmI(ctx, callOf(old.Subject)); err != nil || self.Needs != usecase.ShowPasskey {
+	if self, err := w.engine.WhoAmI(ctx, callOf(old.Subject)); err != nil || self.Needs != usecase.PasskeyPresentNeeded {
 		t.Errorf("%s, %v", self.Needs, err)
 	}
 	if _, err := addPasskey(w, callOf(old.Subject), passkeyOf("a thief's")); !errors.Is(err, fault.Forbidden) {
@@ -319,10 +319,10 @@ func TestPasskeyIsRequired(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer e.Close()
-	if _, err := e.Users(ctx, callOf(old.Subject), usecase.Part{}); err != nil {
+	if _, err := e.Users(ctx, callOf(old.Subject), usecase.Range{}); err != nil {
 		t.Errorf("on a node without passkeys: %v", err)
 	}
-	if _, err := e.ShowPasskey(ctx, callFrom("192.0.2.1"), proofOf(alice, "alice's next", 0), randomHash()); !errors.Is(err, people.ErrNoPasskeys) {
+	if _, err := e.FinishPasskeyLogin(ctx, callFrom("192.0.2.1"), proofOf(alice, "alice's next", 0), randomHash()); !errors.Is(err, people.ErrNoPasskeys) {
 		t.Errorf("a sign-in there: %v", err)
 	}
 	none := w.settings(func(s *directory.Settings) { s.PasskeyRoles = []directory.Role{} })
@@ -339,26 +339,26 @@ func TestConfirmPasskey(t *testing.T) {
 	w := newFixture(t, withPasskeys)
 	u := w.account(w.tenant, "alice", directory.Owner)
 	c := w.signedIn(u)
-	if _, err := w.engine.BeginShowPasskey(t.Context(), callOf(c.Subject)); !errors.Is(err, fault.Conflict) {
+	if _, err := w.engine.BeginPasskeyLogin(t.Context(), callOf(c.Subject)); !errors.Is(err, fault.Conflict) {
 		t.Errorf("without a passkey: %v", err)
 	}
 	k := w.addPasskey(c, "hers")
-	if asked, err := w.engine.BeginShowPasskey(t.Context(), callOf(c.Subject)); err != nil || asked == nil || asked.ID != u.ID {
+	if asked, err := w.engine.BeginPasskeyLogin(t.Context(), callOf(c.Subject)); err != nil || asked == nil || asked.ID != u.ID {
 		t.Errorf("%+v, %v", asked, err)
 	}
-	if asked, err := w.engine.BeginShowPasskey(t.Context(), callFrom("192.0.2.1")); err != nil || asked != nil {
+	if asked, err := w.engine.BeginPasskeyLogin(t.Context(), callFrom("192.0.2.1")); err != nil || asked != nil {
 		t.Errorf("a stranger: %+v, %v", asked, err)
 	}
 	asks := 0
 	for err := error(nil); err == nil; asks++ {
-		if _, err = w.engine.BeginShowPasskey(t.Context(), callOf(c.Subject)); err != nil && !errors.Is(err, fault.RateLimited) || asks > 100 {
+		if _, err = w.engine.BeginPasskeyLogin(t.Context(), callOf(c.Subject)); err != nil && !errors.Is(err, fault.RateLimited) || asks > 100 {
 			t.Fatalf("after %d times: %v", asks, err)
 		}
 	}
 	w.skipAhead(time.Minute)
 	in := proofOf(u, "hers", 0)
-	in.Only = u.ID
-	info, err := w.engine.ShowPasskey(t.Context(), callOf(c.Subject), in, randomHash())
+	in.RequiredUser = u.ID
+	info, err := w.engine.FinishPasskeyLogin(t.Context(), callOf(c.Subject), in, randomHash())
 	if err != nil || info.Record.Passkey != k.ID || w.engine.SessionSubject(c.Subject.Session) != nil {
 		t.Fatalf("%+v, %v, the old session is %v", info, err, w.engine.SessionSubject(c.Subject.Session))
 	}
@@ -396,8 +396,8 @@ func TestPasskeyAfterAProvider(t *testing.T) {
 	w.skipAhead(time.Hour)
 	before := w.store.View().Session(c.Subject.Session).ExpiresAt
 	in := proofOf(&u, "hers", 0)
-	in.Only = u.ID
-	info, err := w.engine.ShowPasskey(t.Context(), callOf(c.Subject), in, randomHash())
+	in.RequiredUser = u.ID
+	info, err := w.engine.FinishPasskeyLogin(t.Context(), callOf(c.Subject), in, randomHash())
 	if err != nil || info.Record.ExpiresAt != before {
 		t.Errorf("after the provider: %+v, %v, and the session there ends at %d", info.Record, err, before)
 	}

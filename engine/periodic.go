@@ -38,7 +38,7 @@ type taskState struct {
 
 // RunDuties does one round of what happens by itself: it rotates contexts and keys that are old enough or were used enough,
 // destroys the key versions that are due, deletes the tenants that are, and seals stored keys under a new master key. Only the node that leads does that; every node
-// then sees to backups (fleet.BackupDuties) and removes what was destroyed from its own disk.
+// then sees to backups (fleet.RunBackupSchedule) and removes what was destroyed from its own disk.
 //
 // Each act names what it found (the version it replaces, the time that has come), and the ledger refuses it when somebody else
 // was first: two nodes that take themselves for the leader do nothing twice. An act that fails does not stop the others.
@@ -61,7 +61,7 @@ func (e *Engine) RunDuties(ctx context.Context) error {
 		errs = append(r.errs, e.PurgeTenants(ctx))
 		e.sweepKeyCaches()
 	}
-	e.BackupDuties(now, leads)
+	e.RunBackupSchedule(now, leads)
 	if err := e.store.Compact(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("remove destroyed keys from the disk: %w", err))
 	}
@@ -122,7 +122,7 @@ func (r *taskRound) destroyDue(ctx context.Context, tenant string) {
 
 // shred destroys a version whose waiting period is over.
 func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
-	c := e.base.DutyCall(v.Tenant)
+	c := e.base.PeriodicCall(v.Tenant)
 	rec := c.Begin(rights.ShredVersion)
 	rec.Resource, rec.Context, rec.KeyID, rec.Algorithm = v.ID, v.Context, v.ID, string(v.Algorithm)
 	err := e.base.Change(ctx, c, &rec, rights.ShredVersion, func() (command.Command, error) {
@@ -148,7 +148,7 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 			continue
 		}
 		r.run("rotate the context "+c.Name+" of "+tenantID, func() error {
-			_, err := e.rotateContext(ctx, e.base.DutyCall(tenantID), c.Name, active.ID)
+			_, err := e.rotateContext(ctx, e.base.PeriodicCall(tenantID), c.Name, active.ID)
 			return err
 		})
 	}
@@ -159,7 +159,7 @@ func (r *taskRound) rotateDue(ctx context.Context, t *directory.Tenant) {
 			continue
 		}
 		r.run("rotate the key "+o.Name+" of "+tenantID, func() error {
-			_, err := e.rotateKey(ctx, e.base.DutyCall(tenantID), o.Name, active.ID)
+			_, err := e.rotateKey(ctx, e.base.PeriodicCall(tenantID), o.Name, active.ID)
 			return err
 		})
 	}

@@ -221,7 +221,7 @@ func TestOnlyLeaderRunsTasks(t *testing.T) {
 	t.Parallel()
 	follower := &followerStore{}
 	w := newFixture(t, func(c *engine.Config) {
-		follower.Ledger = c.Ledger
+		follower.Store = c.Ledger
 		c.Ledger = follower
 	})
 	w.editContext("user-pii", func(r *directory.Context) { r.RotationDays = 1 })
@@ -235,7 +235,7 @@ func TestOnlyLeaderRunsTasks(t *testing.T) {
 
 // followerStore is a ledger of a node that does not lead.
 type followerStore struct {
-	usecase.Ledger
+	usecase.Store
 	compacted int
 }
 
@@ -243,7 +243,7 @@ func (*followerStore) Leads() bool { return false }
 
 func (f *followerStore) Compact(ctx context.Context) error {
 	f.compacted++
-	return f.Ledger.Compact(ctx)
+	return f.Store.Compact(ctx)
 }
 
 // TestFailedTaskBacksOff and does not stop the others; it is tried again later.

@@ -58,7 +58,7 @@ func (e *Engine) DefaultPolicies(_ context.Context, c *usecase.Call) ([]PolicySp
 }
 
 // Policies lists the policies of the subject's tenant, in order of name.
-func (e *Engine) Policies(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Policy], error) {
+func (e *Engine) Policies(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Policy], error) {
 	return usecase.ListRecords(e.base, c, rights.ListPolicies, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Policy] {
 		return usecase.ListOf(tenant.PoliciesIn(part), func(p *directory.Policy) string { return p.Name })
 	})

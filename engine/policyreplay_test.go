@@ -26,7 +26,7 @@ func searchOwnLog(c *engine.Config) {
 		if err != nil {
 			return []auditquery.NodeResult{{Node: "node_1", Problem: err.Error()}}
 		}
-		return []auditquery.NodeResult{{Node: "node_1", Found: found}}
+		return []auditquery.NodeResult{{Node: "node_1", SearchResult: found}}
 	}
 }
 

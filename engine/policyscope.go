@@ -26,12 +26,12 @@ var dataKeyActions = []rights.Action{rights.DataKey, rights.DataKeyWrapped}
 // crypto.encrypt, so that a rule for a whole class can still tell the two apart.
 func policyOperations(p *directory.Policy, context string, action rights.Action, class keys.Class) (names []string) {
 	for _, a := range []rights.Action{action, baseAction[action]} {
-		if a != "" && p.Concerns(context, string(a), className(class)) {
+		if a != "" && p.AppliesTo(context, string(a), className(class)) {
 			names = append(names, operationName(a))
 		}
 	}
 	encrypt := string(rights.Encrypt)
-	if slices.Contains(dataKeyActions, action) && slices.Contains(p.Operations, encrypt) && p.Concerns(context, encrypt, "") {
+	if slices.Contains(dataKeyActions, action) && slices.Contains(p.Operations, encrypt) && p.AppliesTo(context, encrypt, "") {
 		names = append(names, operationName(rights.Encrypt))
 	}
 	return names

@@ -37,7 +37,7 @@ func TestRestoreListsMissingMasterKeys(t *testing.T) {
 	}
 
 	rehearsal, err := c.engine.RehearseBackup(t.Context(), c.operator, run.Backup, "")
-	if err != nil || rehearsal.Run.Good() {
+	if err != nil || rehearsal.Run.Succeeded() {
 		t.Fatalf("the rehearsal did not record a failure: %v", err)
 	}
 	site, err := c.engine.ReadSiteBackup(t.Context(), "", nil)

@@ -104,14 +104,14 @@ func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
 }
 
 // version2Store is the ledger of a cluster that an older program made.
-type version2Store struct{ usecase.Ledger }
+type version2Store struct{ usecase.Store }
 
 func (l *version2Store) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	if made, ok := c.(command.CreateCluster); ok {
 		made.Cluster.CommandVersion = 2
 		c = made
 	}
-	return l.Ledger.Propose(ctx, c)
+	return l.Store.Propose(ctx, c)
 }
 
 // TestRecoverAccessAfterAnUpgrade: the new user is marked although nobody finalised the upgrade, which only an operator could.

@@ -171,7 +171,7 @@ func TestRegisterReturnsNodeAddresses(t *testing.T) {
 		return out.Nodes
 	}
 	listens := func(n int, address string) {
-		c.propose(command.UpdateMember{ID: member(n), Address: c.store.View().Member(member(n)).Address, API: address, CommandVersion: command.Newest()})
+		c.propose(command.UpdateMember{ID: member(n), Address: c.store.View().Member(member(n)).Address, API: address, CommandVersion: command.LatestVersion()})
 	}
 	listens(1, "node-1.example.com:8443")
 	if got := register(); got != nil {

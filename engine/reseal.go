@@ -37,7 +37,7 @@ func (e *Engine) resealDue(ctx context.Context) error {
 		if len(batch) == 0 {
 			return nil
 		}
-		c := e.base.DutyCall("")
+		c := e.base.PeriodicCall("")
 		r := c.Begin(rights.MoveMasterKey)
 		r.Resource, r.Cause = fmt.Sprint(active), "resealed"
 		err := e.base.Change(context.WithoutCancel(ctx), c, &r, rights.MoveMasterKey, func() (command.Command, error) {

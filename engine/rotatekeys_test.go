@@ -50,7 +50,7 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 			}
 			for range 2 { // generated, then activated
 				w.skipAhead(time.Minute)
-				w.engine.KeepMasterKeys(ctx)
+				w.engine.ReconcileMasterKeys(ctx)
 			}
 			expect := func(want [4]uint32) {
 				t.Helper()

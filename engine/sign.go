@@ -132,7 +132,7 @@ func (e *Engine) signMessage(ctx context.Context, v *keys.Version, message []byt
 	if err != nil {
 		return nil, err
 	}
-	return signature.FromToken(v.Algorithm, raw, o.Format)
+	return signature.FromHSM(v.Algorithm, raw, o.Format)
 }
 
 // VerifyRequest asks whether a signature of a message was made with a key object.

@@ -84,7 +84,7 @@ func (e *Engine) beginDecryptStream(
 		if _, err := e.authorize(c, rights.DecryptStream, f.Context); err == nil {
 			return nil, contextMismatch(f.Context, p.context.Name)
 		}
-		f.Pretend(nil)
+		f.OpenDecoy(nil)
 		return nil, decryptFailed(causeContext)
 	}
 	if err := e.checkDecryptPolicies(p, f, int(max(in.Length, sizeUnknown)), r); err != nil {
@@ -106,7 +106,7 @@ func (e *Engine) streamKey(ctx context.Context, p *plan, o *decryptedFrame, r *a
 	}
 	if cause != "" || o.legacy {
 		found.release()
-		o.frame.Pretend(nil)
+		o.frame.OpenDecoy(nil)
 		if cause == "" {
 			cause = causeFrame
 		}

@@ -255,7 +255,7 @@ func TestDeletionWithApproval(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	operator := callOf(w.newUserSubject(w.newTenant("operators"), "op", directory.Operator))
-	settings := directory.Settings{Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActDeleteTenant, Approvers: 1}}}
+	settings := directory.Settings{Revision: 1, Approvals: []directory.ApprovalRule{{Act: directory.ActionDeleteTenant, Approvers: 1}}}
 	if _, err := w.store.Propose(t.Context(), command.ChangeSettings{Tenant: w.tenant, Settings: settings}); err != nil {
 		t.Fatal(err)
 	}

@@ -129,7 +129,7 @@ func (e *Engine) FlushUsage(ctx context.Context) error {
 	})
 	var errs []error
 	for list := range slices.Chunk(usage, usageBatchSize) {
-		c := e.base.DutyCall("")
+		c := e.base.PeriodicCall("")
 		r := c.Begin(rights.MergeUsage)
 		if err := e.base.CommitRecorded(ctx, c, &r, command.MergeUsage{Usage: list}); err != nil {
 			e.restoreCounts(list)

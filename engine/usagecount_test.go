@@ -217,7 +217,7 @@ func TestOldVersionsInUse(t *testing.T) {
 	report := func(context string) (ids []string) {
 		t.Helper()
 		list, err := listAllOf(w.engine.KeyUsage)(t.Context(), w.owner(), context)
-		if one := followCursors(t, func(p usecase.Part) (usecase.List[engine.VersionInfo], error) {
+		if one := followCursors(t, func(p usecase.Range) (usecase.List[engine.VersionInfo], error) {
 			return w.engine.KeyUsage(t.Context(), w.owner(), context, p)
 		}); !reflect.DeepEqual(one, list) {
 			t.Errorf("%s: the cursors lead to %+v, and the list is %+v", context, one, list)
@@ -287,7 +287,7 @@ func BenchmarkCountUse(b *testing.B) {
 }
 
 // benchStore is never asked.
-type benchStore struct{ usecase.Ledger }
+type benchStore struct{ usecase.Store }
 
 func (benchStore) Epoch() uint64                 { return 0 }
 func (benchStore) Compact(context.Context) error { return nil }

@@ -36,7 +36,7 @@ func (w *fixture) useCases(t testing.TB, s *rights.Subject) []useCase {
 	call := func() *usecase.Call { return callOf(s) }
 	ed, mac := w.newKey(algs.Ed25519, keys.Host), w.newKey(algs.HMACSHA256, keys.Host)
 	pair, dh := w.newKey(algs.MLKEM768, keys.Host), w.newKey(algs.X25519, keys.Host)
-	hpke, token := w.newKey(algs.HPKEP256AES256GCM, keys.Host), w.newKey(algs.ECDSAP256, keys.Token)
+	hpke, token := w.newKey(algs.HPKEP256AES256GCM, keys.Host), w.newKey(algs.ECDSAP256, keys.HSM)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -407,7 +407,7 @@ func TestInvariant05ContextConditions(t *testing.T) {
 func TestShortMACsOnlyWhenAskedFor(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	for _, p := range []keys.Protection{keys.Host, keys.Token} {
+	for _, p := range []keys.Protection{keys.Host, keys.HSM} {
 		name := w.newKey(algs.HMACSHA256, p)
 		code := engine.MACRequest{Key: name, Message: []byte("m")}
 		full, err := w.engine.MAC(t.Context(), w.call(), &code)

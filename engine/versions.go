@@ -13,7 +13,7 @@ import (
 )
 
 // ContextVersions lists the versions of a context's own key, newest first.
-func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string, part usecase.Part) (usecase.List[VersionInfo], error) {
+func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rights.ListVersions)
 	r.Context = name
 	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, object string, err error) {
@@ -32,7 +32,7 @@ func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string
 }
 
 // KeyVersions lists the versions of a key object, newest first.
-func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, part usecase.Part) (usecase.List[VersionInfo], error) {
+func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rights.ListVersions)
 	r.Resource = name
 	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, object string, err error) {
@@ -67,7 +67,7 @@ func (e *Engine) Version(_ context.Context, c *usecase.Call, keyID string) (Vers
 // versions authorizes and lists the versions of a key of the subject's tenant, newest first. Their cursors are their
 // numbers.
 func (e *Engine) versions(
-	c *usecase.Call, part usecase.Part, find func(usecase.TenantView) (context, object string, err error),
+	c *usecase.Call, part usecase.Range, find func(usecase.TenantView) (context, object string, err error),
 ) (usecase.List[VersionInfo], error) {
 	if _, err := e.base.AuthorizeUser(c, rights.ListVersions); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (e *Engine) versions(
 	if err != nil {
 		return nil, err
 	}
-	return usecase.Converted(usecase.ListOf(tenant.VersionsBelow(context, object, uint32(below)), func(v *keys.Version) string {
+	return usecase.MapList(usecase.ListOf(tenant.VersionsBelow(context, object, uint32(below)), func(v *keys.Version) string {
 		return strconv.FormatUint(uint64(v.Number), 10)
 	}), func(v *keys.Version) VersionInfo { return e.versionInfo(tenant, v) }), nil
 }

@@ -73,7 +73,7 @@ func TestMain(m *testing.M) {
 	}
 	pairs, err := os.MkdirTemp("", "pairs")
 	if err == nil {
-		err = softhsmtest.QuickPairs(pairs)
+		err = softhsmtest.PreloadRSAKeys(pairs)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

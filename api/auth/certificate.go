@@ -34,7 +34,7 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rights.Subject, 
 		return s, nil
 	}
 	s := &rights.Subject{
-		Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Maker: app.CreatedBy, Certified: true,
+		Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Creator: app.CreatedBy, ByCertificate: true,
 		Expires: certificate.NotAfter,
 	}
 	v.certified.Set(hash, s)

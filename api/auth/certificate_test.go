@@ -65,10 +65,10 @@ func TestCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := rights.Subject{
-		Kind: rights.KindApplication, ID: shop, Tenant: "tenant-1", Credential: "key-1", Certified: true, Expires: certificate.NotAfter,
+		Kind: rights.KindApplication, ID: shop, Tenant: "tenant-1", Credential: "key-1", ByCertificate: true, Expires: certificate.NotAfter,
 	}
-	if s.Narrowed != nil || s.Kind != want.Kind || s.ID != want.ID || s.Tenant != want.Tenant || s.Credential != want.Credential ||
-		!s.Certified || !s.Expires.Equal(want.Expires) {
+	if s.AllowedContexts != nil || s.Kind != want.Kind || s.ID != want.ID || s.Tenant != want.Tenant || s.Credential != want.Credential ||
+		!s.ByCertificate || !s.Expires.Equal(want.Expires) {
 		t.Errorf("the subject is %+v, want %+v", s, want)
 	}
 	if again, err := f.verifier.Certificate(certificate); err != nil || again != s {

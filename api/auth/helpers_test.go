@@ -92,8 +92,8 @@ func (r *fakeDirectory) Application(id string) *directory.Application {
 	return r.apps[id]
 }
 
-// Reconsider has nothing to wait for, unless a test has records learn something.
-func (r *fakeDirectory) Reconsider(_ context.Context, _ *usecase.Call, refusal error) error {
+// RetryCredential has nothing to wait for, unless a test has records learn something.
+func (r *fakeDirectory) RetryCredential(_ context.Context, _ *usecase.Call, refusal error) error {
 	if r.learn == nil {
 		return refusal
 	}

@@ -34,8 +34,8 @@ type Authority interface {
 	StartRefresh(ctx context.Context, call *usecase.Call, family directory.RefreshFamily) error
 	// RotateRefresh replaces a refresh token. Use of one whose successor was used revokes the family and is fault.Unauthenticated.
 	RotateRefresh(ctx context.Context, call *usecase.Call, rotation people.RefreshRotation) error
-	// Reconsider returns nil when a credential that is not known should be looked up again, and otherwise what to answer.
-	Reconsider(ctx context.Context, call *usecase.Call, refusal error) error
+	// RetryCredential returns nil when a credential that is not known should be looked up again, and otherwise what to answer.
+	RetryCredential(ctx context.Context, call *usecase.Call, refusal error) error
 	// RevokeToken ends a family of refresh tokens or a session.
 	RevokeToken(ctx context.Context, call *usecase.Call, what people.Revocation) error
 }
@@ -160,9 +160,9 @@ func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) e
 	case !errors.Is(err, fault.Unauthenticated):
 		return err
 	default:
-		if what.Access, err = i.accessRevocation(token); NotKnown(err) {
+		if what.Access, err = i.accessRevocation(token); IsUnknownCredential(err) {
 			// Its application may have got its key on another node a moment ago.
-			switch err = i.authority.Reconsider(ctx, call, err); {
+			switch err = i.authority.RetryCredential(ctx, call, err); {
 			case err == nil:
 				what.Access, _ = i.accessRevocation(token)
 			case !errors.Is(err, fault.Unauthenticated):
@@ -233,7 +233,7 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 		return Tokens{}, err
 	}
 	call.Subject = &rights.Subject{
-		Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Maker: app.CreatedBy,
+		Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Creator: app.CreatedBy,
 		IssuedAt: int64(c.IssuedAt), Expires: c.ExpiresAt.time(),
 	}
 	var t Tokens
@@ -266,10 +266,10 @@ func (i *Issuer) verifyRefresh(
 	ctx context.Context, call *usecase.Call, token string, disabled bool,
 ) (*claims, *directory.Application, secret.Bytes, error) {
 	c, app, key, err := i.parseRefresh(ctx, token, disabled)
-	if !NotKnown(err) {
+	if !IsUnknownCredential(err) {
 		return c, app, key, err
 	}
-	if err := i.authority.Reconsider(ctx, call, err); err != nil {
+	if err := i.authority.RetryCredential(ctx, call, err); err != nil {
 		return nil, nil, key, err
 	}
 	return i.parseRefresh(ctx, token, disabled)

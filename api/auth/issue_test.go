@@ -60,8 +60,8 @@ func TestAccessTokenOfManyContexts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Narrowed != nil {
-		t.Errorf("narrowed to %d contexts, want not narrowed", len(s.Narrowed))
+	if s.AllowedContexts != nil {
+		t.Errorf("narrowed to %d contexts, want not narrowed", len(s.AllowedContexts))
 	}
 }
 
@@ -72,8 +72,8 @@ func TestAccessTokenWithoutGrants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Narrowed == nil || len(s.Narrowed) != 0 {
-		t.Errorf("narrowed to %#v, want to nothing", s.Narrowed)
+	if s.AllowedContexts == nil || len(s.AllowedContexts) != 0 {
+		t.Errorf("narrowed to %#v, want to nothing", s.AllowedContexts)
 	}
 }
 

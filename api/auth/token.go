@@ -159,8 +159,8 @@ const (
 // Detail is all that a caller learns about a credential that was refused.
 const Detail = "the credential is missing, not valid or no longer valid"
 
-// NotKnown reports whether a credential was refused because the records do not have it, or not any more: newer records may.
-func NotKnown(err error) bool {
+// IsUnknownCredential reports whether a credential was refused because the records do not have it, or not any more: newer records may.
+func IsUnknownCredential(err error) bool {
 	switch fault.CauseOf(err) {
 	case errUnknownApplication, errKeyID, errNoSession:
 		return true

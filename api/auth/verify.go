@@ -144,16 +144,16 @@ func (v *Verifier) Verify(token string) (*rights.Subject, error) {
 		return nil, unauthenticated(err)
 	}
 	s := &rights.Subject{
-		Kind:       rights.KindApplication,
-		ID:         c.Subject,
-		Tenant:     c.Tenant,
-		Credential: app.KeyID,
-		Maker:      app.CreatedBy,
-		IssuedAt:   int64(c.IssuedAt),
-		Narrowed:   c.Contexts,
-		Expires:    c.ExpiresAt.time(),
-		Token:      hash,
-		Family:     c.Family,
+		Kind:            rights.KindApplication,
+		ID:              c.Subject,
+		Tenant:          c.Tenant,
+		Credential:      app.KeyID,
+		Creator:         app.CreatedBy,
+		IssuedAt:        int64(c.IssuedAt),
+		AllowedContexts: c.Contexts,
+		Expires:         c.ExpiresAt.time(),
+		Token:           hash,
+		Family:          c.Family,
 	}
 	v.verified.Set(hash, s)
 	return s, nil

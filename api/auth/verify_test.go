@@ -28,8 +28,8 @@ func TestVerifyGoodToken(t *testing.T) {
 	if s.Kind != rights.KindApplication || s.ID != shop || s.Tenant != "tenant-1" || s.Credential != "key-1" {
 		t.Errorf("the subject is %+v", s)
 	}
-	if !slices.Equal(s.Narrowed, []string{"user-pii", "general"}) {
-		t.Errorf("narrowed to %v", s.Narrowed)
+	if !slices.Equal(s.AllowedContexts, []string{"user-pii", "general"}) {
+		t.Errorf("narrowed to %v", s.AllowedContexts)
 	}
 	if !s.Expires.Equal(start.Add(AccessLifetime)) {
 		t.Errorf("expires at %v", s.Expires)
@@ -320,8 +320,8 @@ func TestNarrowing(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !slices.Equal(s.Narrowed, c.want) || (s.Narrowed == nil) != c.isNil {
-				t.Errorf("narrowed to %#v", s.Narrowed)
+			if !slices.Equal(s.AllowedContexts, c.want) || (s.AllowedContexts == nil) != c.isNil {
+				t.Errorf("narrowed to %#v", s.AllowedContexts)
 			}
 		})
 	}

@@ -104,7 +104,7 @@ func Routes() []Route {
 // New returns a Server that does not listen yet.
 func New(config Config) (*Server, error) {
 	s := &Server{
-		config: config, connections: quota.NewPool(quota.Connections().Of(maxConnections)),
+		config: config, connections: quota.NewPool(quota.Connections().WithCapacity(maxConnections)),
 		requestIDs:   conn.NewRequestIDs(),
 		rejectionLog: rate.Sometimes{First: conn.LogBurst, Interval: time.Second},
 	}

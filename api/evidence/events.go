@@ -32,7 +32,7 @@ var eventTables = []eventTable{
 		"decisions", "Decisions", "requests for approval, and who approved, rejected or withdrew them",
 		[]string{approvalRequested, "approval.decide", "approval.cancel"}, false,
 	},
-	{"sign-ins", "Sign-ins", "and sign-outs of people", append(rights.SignIns(), "session.logout", "session.end"), false},
+	{"sign-ins", "Sign-ins", "and sign-outs of people", append(rights.SignInNames(), "session.logout", "session.end"), false},
 	{"log-access", "Access to the audit log", "who searched or exported it, and what was held or removed", []string{"audit."}, false},
 	{failuresTable, "Refused or failed", "calls of people and programs, also those that have no end in the logs", nil, false},
 }
@@ -45,7 +45,7 @@ const (
 
 var mutatingActions = func() map[string]bool {
 	all := map[string]bool{}
-	for _, act := range rights.Changes() {
+	for _, act := range rights.MutatingNames() {
 		all[act] = true
 	}
 	return all

@@ -150,7 +150,7 @@ func TestExportAfterRetention(t *testing.T) {
 	a.sign(t)
 	n := a.nodes["node-1"]
 	now := minute(9000)
-	k, err := audit.NewKeeper(audit.KeeperConfig{Log: n.log, Key: n.token, Keep: 3000 * time.Minute, Now: func() time.Time { return now }})
+	k, err := audit.NewRetentionWorker(audit.RetentionConfig{Log: n.log, Key: n.token, Retention: 3000 * time.Minute, Now: func() time.Time { return now }})
 	check(t, err)
 	for removed := n.log.Removed(); removed == nil; removed = n.log.Removed() {
 		runRetention(t, k)

@@ -71,8 +71,8 @@ func newFakeAppliance(t testing.TB, sizes map[string]int) *fakeAppliance {
 		check(t, err)
 		n.token, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		check(t, err)
-		n.config = notary.Config{Log: n.log, Dir: filepath.Join(dir, "notary"), Cluster: "bank", Node: name, Token: n.token}
-		_, n.config.Memory, err = ed25519.GenerateKey(nil)
+		n.config = notary.Config{Log: n.log, Dir: filepath.Join(dir, "notary"), Cluster: "bank", Node: name, HSMKey: n.token}
+		_, n.config.MemoryKey, err = ed25519.GenerateKey(nil)
 		check(t, err)
 		_, n.config.Cosigner, err = ed25519.GenerateKey(nil)
 		check(t, err)
@@ -97,7 +97,7 @@ func (a *fakeAppliance) witnesses(t testing.TB, n *node) (list []notary.Witness)
 		if other != n {
 			cosigner, err := checkpoint.NewCosigner(checkpoint.Origin("bank", name)+"/witness", other.config.Cosigner)
 			check(t, err)
-			list = append(list, notary.Witness{Key: cosigner.Key(), Post: other.notary.Answer})
+			list = append(list, notary.Witness{Key: cosigner.Key(), Post: other.notary.HandleAddCheckpoint})
 		}
 	}
 	return list
@@ -208,7 +208,7 @@ func (a *fakeAppliance) AuditPolicy(context.Context) ([]byte, error) {
 }
 
 // runRetention has a keeper do one round.
-func runRetention(t testing.TB, k *audit.Keeper) {
+func runRetention(t testing.TB, k *audit.RetentionWorker) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer stop()

@@ -291,8 +291,8 @@ func provesLeaves(p *checkpoint.Proof, leaves []tlog.Hash) bool {
 // reportBrokenChain names the first bad record when a line does not follow. A line that was written anew, with its right hash, shows only by the next one: the
 // tree tells which of both it is.
 func (c *logVerifier) reportBrokenChain(problem error) {
-	at, due := c.lines.position, c.chain.Due()
-	if errors.Is(problem, audit.ErrNotAfter) && len(c.leaves) > 0 {
+	at, due := c.lines.position, c.chain.NextSequence()
+	if errors.Is(problem, audit.ErrBrokenChain) && len(c.leaves) > 0 {
 		if bad, end, err := c.findMismatch(); err == nil && end > bad {
 			c.addFinding(c.sequenceOf(bad), c.sequenceOf(end-1), c.positions[bad], problemRewritten)
 			return

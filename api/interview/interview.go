@@ -11,7 +11,7 @@ import (
 
 // Question is one answer of a first run, as people give it.
 type Question struct {
-	Answer      string // how a refusal names it
+	Field       string // how a refusal names it
 	Name        string
 	Consequence string // of the choice
 	Default     string // what no answer means; empty for a question that needs one
@@ -28,7 +28,7 @@ const Custodians = "custodians"
 func Questions(p wire.SetupPlace) []Question {
 	return append([]Question{
 		{
-			Answer: "owners", Name: "Owners", Consequence: "They manage the appliance. Write names with commas between; with one alone nobody can approve.",
+			Field: "owners", Name: "Owners", Consequence: "They manage the appliance. Write names with commas between; with one alone nobody can approve.",
 			set: func(in *wire.FirstRun, text string) {
 				in.Owners = nil
 				for name := range strings.SplitSeq(text, ",") {
@@ -37,7 +37,7 @@ func Questions(p wire.SetupPlace) []Question {
 			},
 		},
 		{
-			Answer: Custodians, Name: "Custodians", Default: "3 of 5", Choices: []string{"3 of 5", "2 of 3", wire.NoCustodians},
+			Field: Custodians, Name: "Custodians", Default: "3 of 5", Choices: []string{"3 of 5", "2 of 3", wire.NoCustodians},
 			Consequence: "'3 of 5' makes papers for five people, any three of whom can bring the keys back when every token is lost. Or give the " +
 				"ceremony.pem of shares that there are. With '" + wire.NoCustodians + "' whoever loses all tokens loses all data.",
 			set: func(in *wire.FirstRun, text string) { in.Custodians = text },
@@ -49,11 +49,11 @@ func Questions(p wire.SetupPlace) []Question {
 func Settings(p wire.SetupPlace) []Question {
 	return slices.DeleteFunc([]Question{
 		{
-			Answer: "config.cluster.name", Name: "Name of this node", Consequence: "People see it in lists.", Default: p.Host,
+			Field: "config.cluster.name", Name: "Name of this node", Consequence: "People see it in lists.", Default: p.Host,
 			configKeys: []string{"cluster.name"}, set: configSetter("cluster.name"),
 		},
 		{
-			Answer: "config.cluster", Name: "Address for other nodes",
+			Field: "config.cluster", Name: "Address for other nodes",
 			Consequence: "They reach this one there, and can join. 'none' keeps it alone.",
 			Default:     p.Host + ":8444", configKeys: []string{"cluster.listen", "cluster.advertise"},
 			set: func(in *wire.FirstRun, text string) {
@@ -68,7 +68,7 @@ func Settings(p wire.SetupPlace) []Question {
 			},
 		},
 		{
-			Answer: "config.hsm", Name: "Token",
+			Field: "config.hsm", Name: "Token",
 			Consequence: "The PKCS#11 module of your HSM, which holds the keys; the node finds its PIN in /etc/credstore or in the file that hsm.pin_file of its " +
 				"configuration names. 'softhsm' makes a token in software: whoever copies the disk has the keys.",
 			Default: "softhsm", configKeys: []string{"hsm.module", "hsm.softhsm_dir"},
@@ -79,12 +79,12 @@ func Settings(p wire.SetupPlace) []Question {
 			},
 		},
 		{
-			Answer: "config.fips", Name: "FIPS mode",
+			Field: "config.fips", Name: "FIPS mode",
 			Consequence: "disabled, preferred (approved algorithms wherever the appliance chooses) or enabled (no others at all).",
 			Default:     "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
 		},
 		{
-			Answer: "config.backup", Name: "Directory for backups", Consequence: "One on this machine is lost with it.",
+			Field: "config.backup", Name: "Directory for backups", Consequence: "One on this machine is lost with it.",
 			Default: filepath.Join(p.DataDir, "backups"), configKeys: []string{"backup.targets"},
 			set: func(in *wire.FirstRun, text string) {
 				in.Config["backup"] = map[string]any{"targets": []any{map[string]any{"name": "first", "directory": text}}}
@@ -98,8 +98,8 @@ func Settings(p wire.SetupPlace) []Question {
 // New returns a first run without answers.
 func New() wire.FirstRun { return wire.FirstRun{Version: 1, Config: map[string]any{}} }
 
-// Take puts an answer into in.
-func (q *Question) Take(in *wire.FirstRun, text string) { q.set(in, text) }
+// Apply puts an answer into in.
+func (q *Question) Apply(in *wire.FirstRun, text string) { q.set(in, text) }
 
 // configSetter returns what keeps an answer as a setting of the node, such as "hsm.pin_file". An empty one is left out.
 func configSetter(name string) func(*wire.FirstRun, string) {
@@ -117,22 +117,22 @@ func configSetter(name string) func(*wire.FirstRun, string) {
 	}
 }
 
-// About returns the question that a refused answer belongs to, the narrowest, or nil.
-func About(questions []Question, field string) *Question {
+// QuestionFor returns the question that a refused answer belongs to, the narrowest, or nil.
+func QuestionFor(questions []Question, field string) *Question {
 	var best *Question
 	for i := range questions {
-		if q := &questions[i]; strings.HasPrefix(field, q.Answer) && (best == nil || len(q.Answer) > len(best.Answer)) {
+		if q := &questions[i]; strings.HasPrefix(field, q.Field) && (best == nil || len(q.Field) > len(best.Field)) {
 			best = q
 		}
 	}
 	return best
 }
 
-// Refused returns the questions whose answers are among the fields of a refusal.
-func Refused(questions []Question, fields []wire.ProblemField) (again []Question) {
+// RejectedQuestions returns the questions whose answers are among the fields of a refusal.
+func RejectedQuestions(questions []Question, fields []wire.ProblemField) (again []Question) {
 	wanted := map[*Question]bool{}
 	for _, f := range fields {
-		wanted[About(questions, f.Field)] = true
+		wanted[QuestionFor(questions, f.Field)] = true
 	}
 	for i := range questions {
 		if wanted[&questions[i]] {

@@ -41,7 +41,7 @@ func (c *Client) Request(ctx context.Context, r Request) (Accepted, error) {
 		JoinKey: r.JoinKey, OAEP: r.OAEP, Check: newCheckValues(&r.Check), CommandVersion: r.CommandVersion, Program: r.Program,
 		Signature: r.Signature,
 	}, &out)
-	return Accepted{ID: out.ID, Fingerprint: out.Fingerprint, Ahead: ahead}, err
+	return Accepted{ID: out.ID, Fingerprint: out.Fingerprint, ClockSkew: ahead}, err
 }
 
 // Status asks what became of a request.

@@ -73,7 +73,7 @@ func jsonHandler[In, Out any](
 		defer cancel()
 		var in In
 		if err := decodeBody(w, r, &in); err != nil {
-			h.writeError(w, r, call, h.engine.Refuse(context.WithoutCancel(ctx), call, action, "", err))
+			h.writeError(w, r, call, h.engine.Reject(context.WithoutCancel(ctx), call, action, "", err))
 			return
 		}
 		out, err := operation(ctx, call, &in)
@@ -140,7 +140,7 @@ func (h *handler) status(ctx context.Context, call *usecase.Call, in *statusRequ
 	}
 	out.Approved = &approvedBody{
 		ClusterID: found.Cluster.ID, CACertificate: found.Cluster.CACertificate, CAKey: found.Cluster.CAKey, Check: newCheckValues(&found.Check),
-		Members: make([]memberBody, 0, len(found.Members)), CommandVersion: found.Cluster.Commands(),
+		Members: make([]memberBody, 0, len(found.Members)), CommandVersion: found.Cluster.ProtocolVersion(),
 	}
 	if t := found.Join.Transfer; t != nil {
 		out.Approved.Transfer = &transferBody{

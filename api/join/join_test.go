@@ -87,7 +87,7 @@ func TestRequest(t *testing.T) {
 	c.Check(err)
 	base := Request{
 		Secret: testSecret(), Node: "node_2", Name: "host", Address: "h:8444", NodeKey: public,
-		CommandVersion: command.Newest(), Program: "1.0",
+		CommandVersion: command.LatestVersion(), Program: "1.0",
 	}
 	wrap, shared := base, base
 	wrap.Method, wrap.JoinKey, wrap.OAEP, wrap.API = directory.JoinWrap, joinKey, "SHA-256", "h:8443"
@@ -145,7 +145,7 @@ func TestStatus(t *testing.T) {
 	c.Check(err)
 	approved := &Approved{
 		ClusterID: cluster.ID, CACertificate: cluster.CACertificate, CAKey: cluster.CAKey, Check: transfer.Check,
-		Members: []Member{member("node_1")}, CommandVersion: command.Newest(), Transfer: &transfer,
+		Members: []Member{member("node_1")}, CommandVersion: command.LatestVersion(), Transfer: &transfer,
 	}
 	expect(Status{State: directory.JoinApproved, Approved: approved})
 	c.Apply(command.CompleteJoin{ID: joinID, At: enginetest.Start})

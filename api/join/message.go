@@ -58,9 +58,9 @@ type Accepted struct {
 	ID string
 	// Fingerprint is what the operator compares, as the cluster computes it: the node must show its own.
 	Fingerprint string
-	// Ahead is how far the clock of this machine is ahead of that of the node that answered, negative when it is behind. It is what is certain:
+	// ClockSkew is how far the clock of this machine is ahead of that of the node that answered, negative when it is behind. It is what is certain:
 	// neither the way of the answer nor fractions of a second count.
-	Ahead time.Duration
+	ClockSkew time.Duration
 }
 
 // Status is what became of a request.

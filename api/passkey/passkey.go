@@ -143,8 +143,8 @@ func (p *RelyingParty) descriptors(u *directory.User) []protocol.CredentialDescr
 	return list
 }
 
-// BeginAdd begins to make a passkey for a user, in one of their sessions.
-func (p *RelyingParty) BeginAdd(owner people.PasskeyOwner, session [32]byte) (Ceremony, error) {
+// BeginRegistration begins to make a passkey for a user, in one of their sessions.
+func (p *RelyingParty) BeginRegistration(owner people.PasskeyOwner, session [32]byte) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
@@ -173,8 +173,8 @@ func (p *RelyingParty) BeginAdd(owner people.PasskeyOwner, session [32]byte) (Ce
 	}, ceremony)
 }
 
-// FinishAdd returns the passkey that an authenticator has made, without a name. User and session must be those of BeginAdd.
-func (p *RelyingParty) FinishAdd(state string, response []byte, user string, session [32]byte) (directory.Passkey, error) {
+// FinishRegistration returns the passkey that an authenticator has made, without a name. User and session must be those of BeginRegistration.
+func (p *RelyingParty) FinishRegistration(state string, response []byte, user string, session [32]byte) (directory.Passkey, error) {
 	ceremony, err := p.resume(state)
 	if err != nil {
 		return directory.Passkey{}, err
@@ -228,8 +228,8 @@ func algorithmOf(key []byte) (algs.Name, error) {
 	return "", denied(CauseAlgorithm)
 }
 
-// BeginShow begins a sign-in with a passkey: of a user, or of anybody if it is nil.
-func (p *RelyingParty) BeginShow(u *directory.User) (Ceremony, error) {
+// BeginAuthentication begins a sign-in with a passkey: of a user, or of anybody if it is nil.
+func (p *RelyingParty) BeginAuthentication(u *directory.User) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
@@ -244,8 +244,8 @@ func (p *RelyingParty) BeginShow(u *directory.User) (Ceremony, error) {
 	return p.begin(options, ceremony)
 }
 
-// FinishShow returns what an authenticator has said, to be checked against the record of the passkey that it names.
-func (p *RelyingParty) FinishShow(state string, response []byte) (*people.PasskeyProof, error) {
+// FinishAuthentication returns what an authenticator has said, to be checked against the record of the passkey that it names.
+func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*people.PasskeyProof, error) {
 	ceremony, err := p.resume(state)
 	if err != nil {
 		return nil, err
@@ -258,7 +258,7 @@ func (p *RelyingParty) FinishShow(state string, response []byte) (*people.Passke
 		return nil, denied(CauseResponse)
 	}
 	proof := &people.PasskeyProof{
-		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), Only: ceremony.User,
+		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), RequiredUser: ceremony.User,
 		Verify: func(k *directory.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
 	}
 	if proof.User == "" { // an authenticator may leave it out where it was told whose passkey is wanted

@@ -50,11 +50,11 @@ func (s *site) owner() people.PasskeyOwner {
 // make has an authenticator make a passkey, and returns the record.
 func (s *site) make(t *testing.T, a *passkeytest.Authenticator) directory.Passkey {
 	t.Helper()
-	c, err := s.BeginAdd(s.owner(), session)
+	c, err := s.BeginRegistration(s.owner(), session)
 	if err != nil {
 		t.Fatal(err)
 	}
-	k, err := s.FinishAdd(c.State, []byte(a.Make(t, string(c.Options))), alice.ID, session)
+	k, err := s.FinishRegistration(c.State, []byte(a.Make(t, string(c.Options))), alice.ID, session)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,14 +101,14 @@ func TestMakeRefuses(t *testing.T) {
 		"of another user":    {as: "user_fedcba9876543210", cause: passkey.CauseState},
 		"of another session": {in: [32]byte{2}, cause: passkey.CauseState},
 		"of another cluster": {state: func(string) string {
-			c, err := other.BeginAdd(other.owner(), session)
+			c, err := other.BeginRegistration(other.owner(), session)
 			if err != nil {
 				t.Fatal(err)
 			}
 			return c.State
 		}, cause: passkey.CauseState},
 		"of a sign-in": {state: func(string) string {
-			c, err := s.BeginShow(alice)
+			c, err := s.BeginAuthentication(alice)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -118,7 +118,7 @@ func TestMakeRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			defer func() { s.later = 0 }()
 			a := passkeytest.New(t, origin)
-			begun, err := s.BeginAdd(s.owner(), session)
+			begun, err := s.BeginRegistration(s.owner(), session)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +137,7 @@ func TestMakeRefuses(t *testing.T) {
 			}
 			response := a.Make(t, string(begun.Options))
 			s.later = c.later
-			k, err := s.FinishAdd(state, []byte(response), as, in)
+			k, err := s.FinishRegistration(state, []byte(response), as, in)
 			if c.cause != "" {
 				wantCause(t, err, c.cause)
 			} else if err != nil || k.Algorithm != algs.ECDSAP256 || string(k.Credential) != string(a.Credential) || k.Synced {
@@ -171,7 +171,7 @@ func TestShowRefuses(t *testing.T) {
 			defer func() { s.later = 0 }()
 			a := passkeytest.New(t, origin)
 			k := s.make(t, a)
-			begun, err := s.BeginShow(nil)
+			begun, err := s.BeginAuthentication(nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -181,9 +181,9 @@ func TestShowRefuses(t *testing.T) {
 			a.Counter = 7
 			response := a.Show(t, string(begun.Options))
 			s.later = c.later
-			proof, err := s.FinishShow(begun.State, []byte(response))
+			proof, err := s.FinishAuthentication(begun.State, []byte(response))
 			if err == nil {
-				if proof.User != alice.ID || proof.Only != "" || string(proof.Credential) != string(a.Credential) {
+				if proof.User != alice.ID || proof.RequiredUser != "" || string(proof.Credential) != string(a.Credential) {
 					t.Errorf("it proves %+v", proof)
 				}
 				var counter uint32
@@ -199,17 +199,17 @@ func TestShowRefuses(t *testing.T) {
 		})
 	}
 	for _, rubbish := range []string{"", "{}", "null", `{"id":"AA","rawId":"AA","type":"public-key","response":{}}`, strings.Repeat("[", 10_000)} {
-		begun, err := s.BeginShow(alice)
+		begun, err := s.BeginAuthentication(alice)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = s.FinishShow(begun.State, []byte(rubbish))
+		_, err = s.FinishAuthentication(begun.State, []byte(rubbish))
 		wantCause(t, err, passkey.CauseResponse)
-		made, err := s.BeginAdd(s.owner(), session)
+		made, err := s.BeginRegistration(s.owner(), session)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = s.FinishAdd(made.State, []byte(rubbish), alice.ID, session)
+		_, err = s.FinishRegistration(made.State, []byte(rubbish), alice.ID, session)
 		wantCause(t, err, passkey.CauseResponse)
 	}
 }
@@ -224,11 +224,11 @@ func TestOptions(t *testing.T) {
 	u.Passkeys = []directory.Passkey{k, old}
 	owner := s.owner()
 	owner.User = &u
-	add, err := s.BeginAdd(owner, session)
+	add, err := s.BeginRegistration(owner, session)
 	if err != nil {
 		t.Fatal(err)
 	}
-	show, err := s.BeginShow(&u)
+	show, err := s.BeginAuthentication(&u)
 	if err != nil {
 		t.Fatal(err)
 	}

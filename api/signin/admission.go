@@ -28,10 +28,10 @@ func (p *provider) admit(found *profile) (Identity, error) {
 			return Identity{}, denied(CauseDomain)
 		}
 	}
-	if len(p.GitHubOrganisations) > 0 && !slices.ContainsFunc(p.GitHubOrganisations, func(org string) bool {
+	if len(p.GitHubOrganizations) > 0 && !slices.ContainsFunc(p.GitHubOrganizations, func(org string) bool {
 		return slices.Contains(found.groups, org)
 	}) {
-		return Identity{}, denied(CauseOrganisation)
+		return Identity{}, denied(CauseOrganization)
 	}
 	return Identity{
 		Provider: p.Name, Tenant: p.Tenant, Issuer: p.Issuer, Subject: found.subject,

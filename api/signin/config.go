@@ -79,8 +79,8 @@ type ProviderConfig struct {
 	DefaultRoles []string
 	// Tenant is the name of the tenant that its people belong to.
 	Tenant string
-	// GitHubOrganisations, unless empty, lets in only members of one of these.
-	GitHubOrganisations []string
+	// GitHubOrganizations, unless empty, lets in only members of one of these.
+	GitHubOrganizations []string
 	GitHubEndpoints     GitHubEndpoints
 	// RootCAs is whom the provider's certificate is checked against. Nil means the system's.
 	RootCAs *x509.CertPool
@@ -132,7 +132,7 @@ func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	if p.Tenant == "" {
 		bad("the tenant is missing")
 	}
-	if p.Preset != GitHub && (len(p.GitHubOrganisations) > 0 || p.GitHubEndpoints != GitHubEndpoints{}) {
+	if p.Preset != GitHub && (len(p.GitHubOrganizations) > 0 || p.GitHubEndpoints != GitHubEndpoints{}) {
 		bad("GitHub's settings are for the preset github only")
 	}
 	if p.Preset != Azure && p.TenantID != "" {
@@ -228,8 +228,8 @@ func (p *ProviderConfig) applyGitHubPreset(loopback bool) error {
 	if err != nil {
 		return err
 	}
-	p.GitHubOrganisations = asciiLowerAll(p.GitHubOrganisations)
-	if slices.Contains(p.GitHubOrganisations, "") {
+	p.GitHubOrganizations = asciiLowerAll(p.GitHubOrganizations)
+	if slices.Contains(p.GitHubOrganizations, "") {
 		return errors.New("a GitHub organisation is empty")
 	}
 	e := &p.GitHubEndpoints

@@ -93,7 +93,7 @@ func TestNew(t *testing.T) {
 			c.TenantID = "9188040d-6c67-4c5b-b112-36a304b66dad"
 		}), "tenant id of one organisation"},
 		{"tenant id elsewhere", provider(func(c *signin.ProviderConfig) { c.TenantID = azureTenant }), "preset azure only"},
-		{"organisations elsewhere", provider(func(c *signin.ProviderConfig) { c.GitHubOrganisations = []string{"acme"} }),
+		{"organisations elsewhere", provider(func(c *signin.ProviderConfig) { c.GitHubOrganizations = []string{"acme"} }),
 			"preset github only"},
 		{"github with half of its endpoints", preset(signin.GitHub, func(c *signin.ProviderConfig) {
 			c.GitHubEndpoints.API = "https://ghe.corp.example/api/v3"

@@ -39,7 +39,7 @@ const (
 	CauseTenant       fault.Cause = "tenant"       // the ID token is of another Azure tenant
 	CauseEmail        fault.Cause = "email"        // no verified e-mail address where one is needed
 	CauseDomain       fault.Cause = "domain"       // the e-mail address is of a domain that is not allowed
-	CauseOrganisation fault.Cause = "organisation" // not a member of an allowed GitHub organisation
+	CauseOrganization fault.Cause = "organisation" // not a member of an allowed GitHub organisation
 	CauseGroups       fault.Cause = "groups"       // the ID token says that the person's groups stand elsewhere
 )
 

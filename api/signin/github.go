@@ -34,7 +34,7 @@ func (g *gitHub) httpClient() *http.Client { return g.client }
 
 // needsOrganizations reports whether admission or roles depend on the user's organizations.
 func (g *gitHub) needsOrganizations() bool {
-	return len(g.config.GitHubOrganisations) > 0 || len(g.config.RoleMapping) > 0
+	return len(g.config.GitHubOrganizations) > 0 || len(g.config.RoleMapping) > 0
 }
 
 func (g *gitHub) scopes() []string {

@@ -46,7 +46,7 @@ func githubNode(t *testing.T, u signintest.GitHubUser, edit func(*signin.Provide
 // TestGitHubSignIn goes the whole way through a browser with cookies.
 func TestGitHubSignIn(t *testing.T) {
 	n, g := githubNode(t, githubUser(), func(c *signin.ProviderConfig) {
-		c.GitHubOrganisations = []string{"ACME"}
+		c.GitHubOrganizations = []string{"ACME"}
 		c.RoleMapping = map[string][]string{"Acme": {"admin"}}
 		c.AllowedDomains = []string{"corp.example"}
 	})
@@ -68,7 +68,7 @@ func TestGitHubSignIn(t *testing.T) {
 
 func TestGitHubAdmission(t *testing.T) {
 	domain := func(c *signin.ProviderConfig) { c.AllowedDomains = []string{"corp.example"} }
-	acme := func(c *signin.ProviderConfig) { c.GitHubOrganisations = []string{"acme"} }
+	acme := func(c *signin.ProviderConfig) { c.GitHubOrganizations = []string{"acme"} }
 	tests := []struct {
 		name   string
 		user   func(*signintest.GitHubUser)
@@ -84,8 +84,8 @@ func TestGitHubAdmission(t *testing.T) {
 		}, domain, signin.CauseDomain, ""},
 		{"no address", func(u *signintest.GitHubUser) { u.Emails = nil }, domain, signin.CauseEmail, ""},
 		{"member in other letters", func(u *signintest.GitHubUser) { u.Organisations = []string{"aCME"} }, acme, "", "octo@corp.example"},
-		{"no member", func(u *signintest.GitHubUser) { u.Organisations = []string{"acme-fans"} }, acme, signin.CauseOrganisation, ""},
-		{"no organisation", func(u *signintest.GitHubUser) { u.Organisations = nil }, acme, signin.CauseOrganisation, ""},
+		{"no member", func(u *signintest.GitHubUser) { u.Organisations = []string{"acme-fans"} }, acme, signin.CauseOrganization, ""},
+		{"no organisation", func(u *signintest.GitHubUser) { u.Organisations = nil }, acme, signin.CauseOrganization, ""},
 		{"no id", func(u *signintest.GitHubUser) { u.ID = 0 }, nil, signin.CauseClaims, ""},
 		{"member on the second page", func(u *signintest.GitHubUser) {
 			u.Organisations = nil

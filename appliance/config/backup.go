@@ -144,7 +144,7 @@ func (c *BackupConfig) Open(dataDir string, log *slog.Logger) ([]fleet.BackupTar
 		if err := atomicfile.CheckWritable(t.Directory); err != nil {
 			log.Error("a backup target is read-only; backups to it will fail", "target", t.Name, "error", err)
 		}
-		targets = append(targets, fleet.BackupTarget{Name: t.Name, Place: place})
+		targets = append(targets, fleet.BackupTarget{Name: t.Name, Storage: place})
 	}
 	return targets, nil
 }

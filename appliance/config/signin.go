@@ -145,7 +145,7 @@ func (c *SignInConfig) build(
 			Name: p.Name, Preset: signin.Preset(p.Preset), Issuer: p.Issuer, TenantID: p.TenantID, ClientID: p.ClientID,
 			ClientSecret: clientSecret, Scopes: p.Scopes, AllowedDomains: p.AllowedDomains, GroupsClaim: p.GroupsClaim,
 			RoleMapping: p.RoleMapping, DefaultRoles: p.DefaultRoles, Tenant: p.Tenant,
-			GitHubOrganisations: p.Organisations, RootCAs: roots,
+			GitHubOrganizations: p.Organisations, RootCAs: roots,
 		})
 	}
 	return signin.New(cfg)
@@ -155,7 +155,7 @@ func (c *SignInConfig) build(
 func (c *SignInConfig) Rules() map[string]people.ProviderRules {
 	rules := make(map[string]people.ProviderRules, len(c.Providers))
 	for _, p := range c.Providers {
-		rules[p.Name] = people.ProviderRules{Manages: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles}
+		rules[p.Name] = people.ProviderRules{ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles}
 	}
 	return rules
 }

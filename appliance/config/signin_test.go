@@ -61,7 +61,7 @@ func TestSignInConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := cfg.SignIn.Rules()["corp"]; got != (people.ProviderRules{Manages: true}) {
+	if got := cfg.SignIn.Rules()["corp"]; got != (people.ProviderRules{ManagesRoles: true}) {
 		t.Errorf("the rules are %+v", got)
 	}
 	if cfg, err = load(t, provider(t, "role_mapping: {staff: [viewer, developer], chiefs: [owner]}", "default_roles: [viewer]")); err != nil {

@@ -34,7 +34,7 @@ func applicationPage(v *request) (*page, error) {
 	p := &page{
 		Title: a.Name, Parent: &link{Text: "Applications", URL: pageURL("applications")}, Lead: a.Description,
 	}
-	mine := !rights.OnlyOwn(v.roles(), rights.ChangeApplication) || a.CreatedBy == v.user.User.ID
+	mine := !rights.OnlyOwnApplications(v.roles(), rights.ChangeApplication) || a.CreatedBy == v.user.User.ID
 	if mine {
 		p.Buttons = v.buttons(a.ID, "grant", "rotate-tokens", change, "contain-application", "delete-application")
 	}

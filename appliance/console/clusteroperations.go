@@ -223,7 +223,7 @@ var clusterOperations = []*operation{
 			return v.api.ContainNode(v.ctx, wire.NodeIncident{Node: id, Force: f.checked("force"), Plan: plan})
 		}),
 	{
-		name: "finalise", permission: rights.FinaliseVersion, label: "Finish the upgrade", title: "Finish the upgrade", planName: "cluster.finalise", returnURL: nodesURL,
+		name: "finalise", permission: rights.FinalizeVersion, label: "Finish the upgrade", title: "Finish the upgrade", planName: "cluster.finalise", returnURL: nodesURL,
 		command: "cryptoserve cluster finalise VERSION", notice: "The upgrade is finished.",
 		plan: func(v *request, _ string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
@@ -319,7 +319,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-ca", permission: rights.ReplaceAuthority, label: "Replace the CA", title: "Replace the CA that programs trust", planName: "cluster.ca-rotate",
+		name: "rotate-ca", permission: rights.RotateCA, label: "Replace the CA", title: "Replace the CA that programs trust", planName: "cluster.ca-rotate",
 		command: "cryptoserve cluster rotate-ca", returnURL: func(string) string { return pageURL("certificates") }, notice: "What programs must trust now",
 		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "use", Label: "Second step: all programs trust the new CA, so use it", Kind: checkboxField}}, nil

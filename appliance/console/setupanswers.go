@@ -67,13 +67,13 @@ func questionsForm(b *setupSession, why *alert) *page {
 func questionFields(questions []interview.Question, submitted url.Values) []field {
 	var fields []field
 	for _, q := range questions {
-		f := field{Name: q.Answer, Label: q.Name, Kind: textField, Value: q.Default, Required: true, Help: sentence(q.Consequence)}
+		f := field{Name: q.Field, Label: q.Name, Kind: textField, Value: q.Default, Required: true, Help: sentence(q.Consequence)}
 		if q.Choices != nil {
 			f.Kind, f.Choices = selectField, choices([]string{q.Default}, q.Choices...)
 		}
 		fields = append(fields, f)
 	}
-	if interview.About(questions, interview.Custodians) != nil {
+	if interview.QuestionFor(questions, interview.Custodians) != nil {
 		fields = append(fields, field{
 			Name: ceremonyField, Label: "Text of a ceremony.pem", Kind: textareaField,
 			Help: "Only if custodians have their shares already, of a ceremony on a machine without a network. It counts instead of the choice above.",
@@ -89,11 +89,11 @@ func questionFields(questions []interview.Question, submitted url.Values) []fiel
 func parseAnswers(questions []interview.Question, f formValues) wire.FirstRun {
 	in := interview.New()
 	for _, q := range questions {
-		text := cmp.Or(f.text(q.Answer), q.Default)
-		if q.Answer == interview.Custodians {
+		text := cmp.Or(f.text(q.Field), q.Default)
+		if q.Field == interview.Custodians {
 			text = cmp.Or(f.text(ceremonyField), text)
 		}
-		q.Take(&in, text)
+		q.Apply(&in, text)
 	}
 	return in
 }
@@ -107,7 +107,7 @@ func answersAlert(questions []interview.Question, err error) *alert {
 	a := &alert{Level: "bad", Lines: []string{sentence(cmp.Or(apiErr.Detail, apiErr.Title))}}
 	for _, f := range apiErr.Fields {
 		name := f.Field
-		if q := interview.About(questions, f.Field); q != nil {
+		if q := interview.QuestionFor(questions, f.Field); q != nil {
 			name = q.Name
 		}
 		a.Lines = append(a.Lines, sentence(strings.TrimPrefix(name+": "+f.Detail, ": ")))
@@ -151,7 +151,7 @@ func reviewForm(b *setupSession, why *alert) *page {
 	}
 	facts := []fact{{"Owners", listCell(in.Owners, "none")}, {"Custodians", text(custodians)}}
 	for _, q := range interview.Settings(b.host) {
-		facts = append(facts, fact{q.Name, text(cmp.Or(formValues{b.answers}.text(q.Answer), q.Default))})
+		facts = append(facts, fact{q.Name, text(cmp.Or(formValues{b.answers}.text(q.Field), q.Default))})
 	}
 	return &page{
 		Title: "Make this node?", Parent: &link{Text: "Change the answers", URL: setupPath}, Alert: why,

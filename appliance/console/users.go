@@ -181,7 +181,7 @@ var userOperations = []*operation{
 			return outcome{}, v.api.DeleteUser(v.ctx, id)
 		},
 	},
-	incidentOperation("contain-person", rights.ContainPerson, "They lost a device, or have left", "Contain what {} could sign in with", "cryptoserve incident person {}",
+	incidentOperation("contain-person", rights.ContainUser, "They lost a device, or have left", "Contain what {} could sign in with", "cryptoserve incident person {}",
 		userName, userURL, []field{
 			{Name: "left", Label: "They have left: disable them", Kind: checkboxField},
 			{Name: "applications", Label: "End the tokens of the applications that they made", Kind: checkboxField},

@@ -97,8 +97,8 @@ const (
 	minFreeBytes       = 2 << 30
 )
 
-// OfCluster returns what is wrong between the nodes. Its details name nodes.
-func OfCluster(s *fleet.ClusterStatus) (list []Finding) {
+// CheckCluster returns what is wrong between the nodes. Its details name nodes.
+func CheckCluster(s *fleet.ClusterStatus) (list []Finding) {
 	if spare := s.Quorum.Spare(); s.Quorum.Voters >= 3 && spare <= 0 {
 		code := "no-spare-node"
 		if spare < 0 {
@@ -110,13 +110,13 @@ func OfCluster(s *fleet.ClusterStatus) (list []Finding) {
 	var slow, skewed []string
 	for i := range s.Members {
 		m := &s.Members[i]
-		if m.Now == nil || !m.Now.Reachable {
+		if m.Status == nil || !m.Status.Reachable {
 			continue
 		}
-		if skew := time.Duration(m.Now.Skew) * time.Millisecond; skew.Abs() > maxSkew {
+		if skew := time.Duration(m.Status.Skew) * time.Millisecond; skew.Abs() > maxSkew {
 			skewed = append(skewed, fmt.Sprintf("%s by %v", m.Record.Name, skew))
 		}
-		if took := time.Duration(m.Now.LogWrite) * time.Microsecond; took > slowWriteThreshold {
+		if took := time.Duration(m.Status.LogWrite) * time.Microsecond; took > slowWriteThreshold {
 			slow = append(slow, fmt.Sprintf("%s took %v", m.Record.Name, took.Round(time.Millisecond)))
 		}
 	}
@@ -135,8 +135,8 @@ func OfCluster(s *fleet.ClusterStatus) (list []Finding) {
 	return list
 }
 
-// OfDisk returns what is wrong with the disk of the data directory, which has so many bytes free.
-func OfDisk(free uint64) []Finding {
+// CheckDisk returns what is wrong with the disk of the data directory, which has so many bytes free.
+func CheckDisk(free uint64) []Finding {
 	if free >= minFreeBytes {
 		return nil
 	}
@@ -146,8 +146,8 @@ func OfDisk(free uint64) []Finding {
 	}}
 }
 
-// OfProgram returns what is wrong when a node runs one version of the program and another one is installed on its machine; empty is not known.
-func OfProgram(running, installed string) []Finding {
+// CheckInstalledVersion returns what is wrong when a node runs one version of the program and another one is installed on its machine; empty is not known.
+func CheckInstalledVersion(running, installed string) []Finding {
 	if installed == "" || installed == running {
 		return nil
 	}

@@ -19,16 +19,16 @@ func TestKindsAreUnique(t *testing.T) {
 	}
 }
 
-func TestOfProgram(t *testing.T) {
-	if list := slices.Concat(OfProgram("1.0", "1.0"), OfProgram("1.0", "")); len(list) > 0 {
+func TestCheckInstalledVersion(t *testing.T) {
+	if list := slices.Concat(CheckInstalledVersion("1.0", "1.0"), CheckInstalledVersion("1.0", "")); len(list) > 0 {
 		t.Errorf("found %v", list)
 	}
-	if list := OfProgram("1.0", "1.1"); len(list) != 1 || list[0].Detail != "The node still runs 1.0; 1.1 is installed." {
+	if list := CheckInstalledVersion("1.0", "1.1"); len(list) != 1 || list[0].Detail != "The node still runs 1.0; 1.1 is installed." {
 		t.Errorf("found %v", list)
 	}
 }
 
-func TestOfCluster(t *testing.T) {
+func TestCheckCluster(t *testing.T) {
 	cluster := func(voters, healthy int, edit func(*directory.NodeStatus)) *fleet.ClusterStatus {
 		s := &fleet.ClusterStatus{
 			Quorum:         fleet.Quorum{Voters: voters, Healthy: healthy, Majority: voters/2 + 1},
@@ -36,7 +36,7 @@ func TestOfCluster(t *testing.T) {
 		}
 		now := &directory.NodeStatus{ID: "n1", Reachable: true}
 		edit(now)
-		s.Members = []fleet.MemberInfo{{Record: &directory.Member{ID: "n1", Name: "node-1"}, Now: now}, {Record: &directory.Member{ID: "n2"}}}
+		s.Members = []fleet.MemberInfo{{Record: &directory.Member{ID: "n1", Name: "node-1"}, Status: now}, {Record: &directory.Member{ID: "n2"}}}
 		return s
 	}
 	healthyDetail := func(*directory.NodeStatus) {}
@@ -56,7 +56,7 @@ func TestOfCluster(t *testing.T) {
 		{"a node that does not answer", cluster(3, 3, func(n *directory.NodeStatus) { n.Reachable, n.LogWrite = false, 70_000 }), ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			list := OfCluster(tt.s)
+			list := CheckCluster(tt.s)
 			if tt.want == "" {
 				if len(list) > 0 {
 					t.Errorf("found %v", list)

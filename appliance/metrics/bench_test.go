@@ -13,7 +13,7 @@ import (
 
 // BenchmarkScrape measures what an answer takes of a processor: 0.1 % of one, at a scrape each 15 s, is 15 ms.
 func BenchmarkScrape(b *testing.B) {
-	r := &Reading{}
+	r := &Snapshot{}
 	for i := range 150 {
 		t := api.Traffic{Route: strconv.Itoa(i), Refused: map[string]uint64{"forbidden": 1, "rate-limited": 2}}
 		if i < 28 {
@@ -22,9 +22,9 @@ func BenchmarkScrape(b *testing.B) {
 		r.Traffic = append(r.Traffic, t)
 	}
 	for i := range 15 {
-		r.Work.Operations = append(r.Work.Operations, hsm.Operation{Name: strconv.Itoa(i)})
+		r.HSMStats.Operations = append(r.HSMStats.Operations, hsm.Operation{Name: strconv.Itoa(i)})
 	}
-	h := Handler(Config{Read: func() *Reading { return r }, Log: slog.New(slog.DiscardHandler)})
+	h := Handler(Config{Read: func() *Snapshot { return r }, Log: slog.New(slog.DiscardHandler)})
 	for b.Loop() {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))

@@ -20,7 +20,7 @@ const maxConcurrentScrapes = 2
 
 // Config is what a Handler works with.
 type Config struct {
-	Read func() *Reading
+	Read func() *Snapshot
 	// Token returns what callers have to bring as a bearer token; nil lets everybody read.
 	Token func() (secret.Bytes, error)
 	Log   *slog.Logger

@@ -21,14 +21,14 @@ import (
 // Prefix begins the name of each metric.
 const Prefix = "cryptoserve_"
 
-// Reading is how a node is at one moment. Reading it makes no call to the token, the disk of the log or another node.
-type Reading struct {
+// Snapshot is how a node is at one moment. Reading it makes no call to the token, the disk of the log or another node.
+type Snapshot struct {
 	Version  string
 	State    string
 	FIPS     bool
 	Findings []finding.Finding
-	Token    hsm.Status
-	Work     hsm.Work
+	HSM      hsm.Status
+	HSMStats hsm.Work
 	Audit    audit.Status
 	Sinks    []auditsink.Status
 	Raft     cluster.Status
@@ -37,7 +37,7 @@ type Reading struct {
 	Cluster      Cluster
 	Traffic      []api.Traffic
 	SignIns      []api.SignIns
-	Held         []api.Held
+	Quotas       []api.Held
 	Certificates []Certificate
 	Disks        []Disk
 	Backups      Backups
@@ -47,15 +47,15 @@ type Reading struct {
 
 // Cluster is what this node knows of the others.
 type Cluster struct {
-	Voters  int
-	CanFail int              // how many more nodes can fail; -1 is none, and writes have stopped, or it is not known
-	Skew    map[string]int64 // of the clock of each other node, in milliseconds, by its id
+	Voters         int
+	FaultTolerance int              // how many more nodes can fail; -1 is none, and writes have stopped, or it is not known
+	Skew           map[string]int64 // of the clock of each other node, in milliseconds, by its id
 }
 
 // Certificate is one that ends.
 type Certificate struct {
-	Purpose string
-	Ends    time.Time
+	Purpose  string
+	NotAfter time.Time
 }
 
 // Disk is where the node writes.
@@ -65,7 +65,7 @@ type Disk struct {
 }
 
 // Backups are the times of the last good ones; zero is never.
-type Backups struct{ Made, Rehearsed time.Time }
+type Backups struct{ LastSuccess, LastRehearsal time.Time }
 
 // Metric is a row of the table.
 type Metric struct {
@@ -73,7 +73,7 @@ type Metric struct {
 	Kind    string // gauge, counter or histogram
 	Labels  []string
 	Help    string
-	collect func(r *Reading, s emitter)
+	collect func(r *Snapshot, s emitter)
 }
 
 // emitter sends the samples of one metric to Prometheus.
@@ -118,11 +118,11 @@ func Table() []Metric { return slices.Clone(table) }
 
 // collector shows readings.
 type collector struct {
-	read  func() *Reading
+	read  func() *Snapshot
 	descs []*prometheus.Desc
 }
 
-func newCollector(read func() *Reading) *collector {
+func newCollector(read func() *Snapshot) *collector {
 	c := &collector{read: read}
 	for _, m := range table {
 		c.descs = append(c.descs, prometheus.NewDesc(Prefix+m.Name, m.Help, m.Labels, nil))

@@ -44,15 +44,15 @@ const (
 	countCostRatio = 2000
 )
 
-// Counted keeps Records for a while, since scrapes must cost little. Its zero value is ready, and goroutines may share it.
-type Counted struct {
+// RecordsCache keeps Records for a while, since scrapes must cost little. Its zero value is ready, and goroutines may share it.
+type RecordsCache struct {
 	mu      sync.Mutex
 	expires time.Time
 	last    Records
 }
 
 // Read returns what count returned a short time ago, or returns now.
-func (c *Counted) Read(count func() Records) Records {
+func (c *RecordsCache) Read(count func() Records) Records {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if began := time.Now(); !began.Before(c.expires) {

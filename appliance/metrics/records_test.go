@@ -15,13 +15,13 @@ func TestCountRecords(t *testing.T) {
 	db := state.New()
 	statetest.MustApply(t, db, state.Apply, statetest.World()...)
 	statetest.MustApply(t, db, state.Apply, command.LeaseUsage{Key: statetest.OrchardKey(1, 2), Count: keys.GCMRandomNonceLimit / 4})
-	got := CountRecords(state.NewView(db, 1), time.UnixMilli(statetest.Lasting-1))
+	got := CountRecords(state.NewView(db, 1), time.UnixMilli(statetest.ExpiryTime-1))
 	want := Records{KeyUsed: 0.25, ApprovalsWaiting: 2}
 	want.Versions[keys.Active], want.Versions[keys.Deactivated] = 4, 2
 	if got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
-	if late := CountRecords(state.NewView(db, 1), time.UnixMilli(statetest.Lasting)); late.ApprovalsWaiting != 0 {
+	if late := CountRecords(state.NewView(db, 1), time.UnixMilli(statetest.ExpiryTime)); late.ApprovalsWaiting != 0 {
 		t.Errorf("%d requests wait that have expired", late.ApprovalsWaiting)
 	}
 }
@@ -29,7 +29,7 @@ func TestCountRecords(t *testing.T) {
 // TestRecordsAreCached counts once a minute, and less often when it takes long.
 func TestRecordsAreCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c Counted
+		var c RecordsCache
 		counts, takes := 0, time.Duration(0)
 		read := func(after time.Duration) int {
 			time.Sleep(after)

@@ -23,7 +23,7 @@ func NewCustodians(needed, shares int, dir string, out io.Writer) error {
 	if err := host.ForbidCoreDumps(); err != nil {
 		return err
 	}
-	if err := custodian.CheckNumbers(needed, shares); err != nil {
+	if err := custodian.CheckThreshold(needed, shares); err != nil {
 		return err
 	}
 	used, err := host.HasContent(dir)

@@ -86,7 +86,7 @@ func (d *diagnosis) disks(c *config.Config) {
 		switch {
 		case err != nil:
 			d.fail(disk.what, err.Error(), "Check that "+disk.dir+" is there and its disk mounted.")
-		case len(finding.OfDisk(uint64(max(free, 0)))) > 0:
+		case len(finding.CheckDisk(uint64(max(free, 0)))) > 0:
 			d.fail(disk.what, fmt.Sprintf("%d MiB free", free>>20), "Free space on it, or give it more.")
 		default:
 			d.pass(disk.what, fmt.Sprintf("%d of %d GiB free", free>>30, size>>30))

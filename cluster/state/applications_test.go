@@ -205,7 +205,7 @@ func TestApplicationTokenRevocation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := world(t)
-			mustApply(t, db, statetest.NewApplication("ten-a", "app-other"), statetest.NewRefresh("ten-a", "app-other", "ref-other", 77, 10, statetest.Lasting), c.command)
+			mustApply(t, db, statetest.NewApplication("ten-a", "app-other"), statetest.NewRefresh("ten-a", "app-other", "ref-other", 77, 10, statetest.ExpiryTime), c.command)
 			v := NewView(db, 0)
 			if !c.holds(v.Tenant("ten-a").Application(id)) {
 				t.Fatalf("%+v", v.Tenant("ten-a").Application(id))
@@ -240,7 +240,7 @@ func TestRevokeRefresh(t *testing.T) {
 		t.Fatal("the family is not revoked")
 	}
 	if out := applyAll(t, db, command.RotateRefresh{
-		Family: statetest.FamilyID("ten-a"), Presented: statetest.CodeHash(1, 2), Next: statetest.CodeHash(9, 9), At: 20, ExpiresAt: statetest.Lasting,
+		Family: statetest.FamilyID("ten-a"), Presented: statetest.CodeHash(1, 2), Next: statetest.CodeHash(9, 9), At: 20, ExpiresAt: statetest.ExpiryTime,
 	})[0]; out.Refused != fault.Unauthenticated || out.Cause != "refresh-revoked" {
 		t.Fatalf("%+v", out)
 	}
@@ -248,7 +248,7 @@ func TestRevokeRefresh(t *testing.T) {
 
 // TestRefreshNeedsItsApplication: tokens of what is disabled or gone do not rotate, and do not count as used.
 func TestRefreshNeedsItsApplication(t *testing.T) {
-	rotate := command.RotateRefresh{Family: statetest.FamilyID("ten-a"), Presented: statetest.CodeHash(1, 2), Next: statetest.CodeHash(9, 9), At: 20, ExpiresAt: statetest.Lasting}
+	rotate := command.RotateRefresh{Family: statetest.FamilyID("ten-a"), Presented: statetest.CodeHash(1, 2), Next: statetest.CodeHash(9, 9), At: 20, ExpiresAt: statetest.ExpiryTime}
 	for name, after := range map[string]command.Command{
 		"application disabled": command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled},
 		"tenant disabled":      command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled},

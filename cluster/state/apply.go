@@ -36,7 +36,7 @@ func apply(txn *memdb.Txn, c command.Command) command.Outcome {
 		return applyGuarded(txn, g)
 	}
 	if act, tenant := ApprovalActionOf(c); act != "" {
-		if first[directory.Tenant](txn, tableTenants, indexID, tenant).Of().Approvers(act) > 0 {
+		if first[directory.Tenant](txn, tableTenants, indexID, tenant).EffectiveSettings().Approvers(act) > 0 {
 			return rejection(fault.Forbidden, "the act needs approval")
 		}
 	}

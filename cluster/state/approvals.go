@@ -24,20 +24,20 @@ var (
 
 // ApprovalActionOf returns the action that a command performs and the tenant whose users approve it, or empty values if
 // it cannot need approval.
-func ApprovalActionOf(c command.Command) (act directory.Act, tenant string) {
+func ApprovalActionOf(c command.Command) (act directory.ApprovalAction, tenant string) {
 	switch c := c.(type) {
 	case command.ScheduleDestruction:
 		if !c.Cancel {
-			return directory.ActDestroyKey, c.Tenant
+			return directory.ActionDestroyKey, c.Tenant
 		}
 	case command.DestroyLegacy:
-		return directory.ActDestroyKey, c.Tenant
+		return directory.ActionDestroyKey, c.Tenant
 	case command.ScheduleTenantDeletion:
 		if !c.Cancel {
-			return directory.ActDeleteTenant, c.Tenant
+			return directory.ActionDeleteTenant, c.Tenant
 		}
 	case command.ChangeSettings:
-		return directory.ActChangeSettings, c.Tenant
+		return directory.ActionChangeSettings, c.Tenant
 	}
 	return "", ""
 }
@@ -78,7 +78,7 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 		return rejection(fault.Malformed, "the request for approval is not valid")
 	case !requesterUnchanged(txn, &a):
 		return requesterPermissionsChanged
-	case int(a.Required) != tenant.Of().Approvers(act) || a.Required == 0:
+	case int(a.Required) != tenant.EffectiveSettings().Approvers(act) || a.Required == 0:
 		return rejection(fault.Conflict, "the number of approvers was changed in between")
 	case first[directory.Approval](txn, tableApprovals, indexID, a.Tenant, a.ID) != nil:
 		return rejection(fault.Conflict, "the request for approval exists already")
@@ -165,7 +165,7 @@ func isIndependentApprover(txn *memdb.Txn, a *directory.Approval, voter *directo
 	}
 	for _, id := range others {
 		other := first[directory.User](txn, tableUsers, indexID, id)
-		if other != nil && directory.CouldBeBoth(other, voter, firstUser(txn, voter.Tenant)) != "" {
+		if other != nil && directory.CommonController(other, voter, firstUser(txn, voter.Tenant)) != "" {
 			return false
 		}
 	}
@@ -175,7 +175,7 @@ func isIndependentApprover(txn *memdb.Txn, a *directory.Approval, voter *directo
 // requiredApprovals is how many approvals a request needs: as many as when it was made, or as the settings say now when that is more.
 func requiredApprovals(txn *memdb.Txn, a *directory.Approval) int {
 	tenant := first[directory.Tenant](txn, tableTenants, indexID, a.Tenant)
-	return max(int(a.Required), tenant.Of().Approvers(a.Act))
+	return max(int(a.Required), tenant.EffectiveSettings().Approvers(a.Act))
 }
 
 // withdrawApprovals drops a user's approvals from the pending requests of their tenant. All their decisions are
@@ -212,5 +212,5 @@ func cancelApproval(txn *memdb.Txn, c command.CancelApproval) command.Outcome {
 	case a.State != directory.ApprovalPending:
 		return rejection(fault.Conflict, "the request was decided already: it is "+a.State.String())
 	}
-	return replace(txn, tableApprovals, a, func(n *directory.Approval) { n.State, n.DecidedAt = directory.ApprovalCancelled, c.At })
+	return replace(txn, tableApprovals, a, func(n *directory.Approval) { n.State, n.DecidedAt = directory.ApprovalCanceled, c.At })
 }

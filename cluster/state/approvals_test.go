@@ -49,7 +49,7 @@ func TestApprovalsRefuse(t *testing.T) {
 	testenv.Sequential(t)
 	old := statetest.OrchardKey(1, 1)
 	request := func(f func(*directory.Approval)) command.Command {
-		c := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActDestroyKey, statetest.Destruction("ten-a", old))
+		c := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", old))
 		f(&c.Approval)
 		return c
 	}
@@ -71,7 +71,7 @@ func TestApprovalsRefuse(t *testing.T) {
 			a.Decisions = []directory.Decision{{User: statetest.UserID("ten-a", 3), Approve: true, At: 1}}
 		}), fault.Malformed, invalid, nil},
 		"with a time":           {request(func(a *directory.Approval) { a.DecidedAt = 1 }), fault.Malformed, invalid, nil},
-		"another act":           {request(func(a *directory.Approval) { a.Act = directory.ActDeleteTenant }), fault.Malformed, invalid, nil},
+		"another act":           {request(func(a *directory.Approval) { a.Act = directory.ActionDeleteTenant }), fault.Malformed, invalid, nil},
 		"no act":                {request(func(a *directory.Approval) { a.Act = "" }), fault.Malformed, invalid, nil},
 		"a command of no act":   {request(func(a *directory.Approval) { a.Act, a.Command = "", statetest.Encoded(command.LeaseUsage{Key: old}) }), fault.Malformed, invalid, nil},
 		"another act's command": {holding(deletion(1, 5)), fault.Malformed, invalid, nil},
@@ -82,7 +82,7 @@ func TestApprovalsRefuse(t *testing.T) {
 		"asks for none":         {request(func(a *directory.Approval) { a.Required = 0 }), fault.Conflict, number, nil},
 		"needs none by now":     {request(func(*directory.Approval) {}), fault.Conflict, number, []command.Command{noApprovals}},
 		"needs none, asks none": {request(func(a *directory.Approval) { a.Required = 0 }), fault.Conflict, number, []command.Command{noApprovals}},
-		"needs three by now":    {request(func(*directory.Approval) {}), fault.Conflict, number, []command.Command{statetest.Settings(2, statetest.Rule(directory.ActDestroyKey, 3))}},
+		"needs three by now":    {request(func(*directory.Approval) {}), fault.Conflict, number, []command.Command{statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 3))}},
 		"used id":               {request(func(a *directory.Approval) { a.ID = statetest.ApprovalOne }), fault.Conflict, "exists already", nil},
 		"requester unknown":     {request(func(a *directory.Approval) { a.Requester = "usr-none" }), fault.Forbidden, rights, nil},
 		"no requester":          {request(func(a *directory.Approval) { a.Requester = "" }), fault.Forbidden, rights, nil},
@@ -103,8 +103,8 @@ func TestApprovalsRefuse(t *testing.T) {
 		"reject: the requester":   {vote(1, 200, voteAgainst), fault.Forbidden, "cannot approve it", nil},
 		"decide: twice":           {vote(3, 201), fault.Conflict, "the user has decided already", []command.Command{vote(3, 200)}},
 		"decide: once each way":   {vote(3, 201, voteAgainst), fault.Conflict, "the user has decided already", []command.Command{vote(3, 200)}},
-		"decide: expired":         {vote(3, statetest.Lasting), fault.Conflict, "has expired", nil},
-		"decide: second, expired": {vote(4, statetest.Lasting), fault.Conflict, "has expired", []command.Command{vote(3, 200)}},
+		"decide: expired":         {vote(3, statetest.ExpiryTime), fault.Conflict, "has expired", nil},
+		"decide: second, expired": {vote(4, statetest.ExpiryTime), fault.Conflict, "has expired", []command.Command{vote(3, 200)}},
 		"decide: executed":        {vote(2, 202), fault.Conflict, decided + "executed", []command.Command{vote(3, 200), vote(4, 201)}},
 		"decide: rejected":        {vote(4, 202), fault.Conflict, decided + "rejected", []command.Command{vote(3, 200, voteAgainst)}},
 		"decide: cancelled":       {vote(4, 202), fault.Conflict, decided + "cancelled", []command.Command{withdraw(statetest.ApprovalOne, 1)}},
@@ -151,7 +151,7 @@ func TestApprovalRejectedAndCanceled(t *testing.T) {
 	}
 	db = world(t)
 	mustApply(t, db, withdraw(statetest.ApprovalOne, 1))
-	if a := requestOf(t, db); a.State != directory.ApprovalCancelled || a.DecidedAt != 300 {
+	if a := requestOf(t, db); a.State != directory.ApprovalCanceled || a.DecidedAt != 300 {
 		t.Fatalf("%+v", a)
 	}
 	if v := tenantA(db).Version(statetest.OrchardKey(1, 1)); v.DestroyAt != 0 {
@@ -192,7 +192,7 @@ func TestApprovalCountsUsersAsTheyAre(t *testing.T) {
 	}
 	// Of others, of other requests and of requests that are decided nothing is taken back.
 	db := world(t)
-	second := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	second := statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	mustApply(t, db, second, vote(3, 200), vote(4, 201), vote(4, 202, func(c *command.DecideApproval) { c.ID = "approval_2" }), rolesOf(3, directory.Viewer))
 	if a, b := requestOf(t, db), tenantA(db).Approval("approval_2"); len(a.Decisions) != 2 || len(b.Decisions) != 1 {
 		t.Fatalf("%+v, %+v", a, b)
@@ -211,7 +211,7 @@ func TestApprovalFails(t *testing.T) {
 		"disabled and enabled": {[]command.Command{statusOf(1, directory.Disabled), statusOf(1, directory.Enabled)}, rights},
 		"requester deleted":    {[]command.Command{deletionOf(1)}, rights},
 		"requester's roles":    {[]command.Command{rolesOf(1, directory.Admin)}, rights},
-		"already scheduled":    {[]command.Command{noApprovals, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), statetest.Settings(3, statetest.Rule(directory.ActDestroyKey, 2))}, "already as asked"},
+		"already scheduled":    {[]command.Command{noApprovals, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2))}, "already as asked"},
 		"version gone":         {nil, "the key version does not exist"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -242,8 +242,8 @@ func TestRequiredApprovalsNeverDecrease(t *testing.T) {
 		rules []directory.ApprovalRule
 		votes int
 	}{
-		"more":  {[]directory.ApprovalRule{statetest.Rule(directory.ActDestroyKey, 3)}, 3},
-		"fewer": {[]directory.ApprovalRule{statetest.Rule(directory.ActDestroyKey, 1)}, 2},
+		"more":  {[]directory.ApprovalRule{statetest.Rule(directory.ActionDestroyKey, 3)}, 3},
+		"fewer": {[]directory.ApprovalRule{statetest.Rule(directory.ActionDestroyKey, 1)}, 2},
 		"none":  {nil, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -264,18 +264,18 @@ func TestRequiredApprovalsNeverDecrease(t *testing.T) {
 
 // TestApprovalOfEachAction: what was asked for is done, once, at the time of the last approval.
 func TestApprovalOfEachAction(t *testing.T) {
-	wanted := statetest.Settings(2, statetest.Rule(directory.ActDestroyKey, 1), statetest.Rule(directory.ActDeleteTenant, 1), statetest.Rule(directory.ActChangeSettings, 1))
+	wanted := statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 1), statetest.Rule(directory.ActionChangeSettings, 1))
 	operator := statetest.UserID("ten-b", 1)
-	for act, c := range map[directory.Act]struct {
+	for act, c := range map[directory.ApprovalAction]struct {
 		command command.Command
 		done    func(*TenantView) bool
 	}{
-		directory.ActDestroyKey: {statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).DestroyAt == 1700 }},
-		directory.ActDeleteTenant: {deletion(100, 1000), func(v *TenantView) bool {
+		directory.ActionDestroyKey: {statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(v *TenantView) bool { return v.Version(statetest.OrchardKey(1, 1)).DestroyAt == 1700 }},
+		directory.ActionDeleteTenant: {deletion(100, 1000), func(v *TenantView) bool {
 			return v.Record().DeleteAt == 1700 && v.Record().Status == directory.Disabled
 		}},
-		directory.ActChangeSettings: {statetest.Settings(3, statetest.Rule(directory.ActDeleteTenant, 2)), func(v *TenantView) bool {
-			return v.Record().Of().Approvers(directory.ActDeleteTenant) == 2 && v.Record().Of().Revision == 3
+		directory.ActionChangeSettings: {statetest.Settings(3, statetest.Rule(directory.ActionDeleteTenant, 2)), func(v *TenantView) bool {
+			return v.Record().EffectiveSettings().Approvers(directory.ActionDeleteTenant) == 2 && v.Record().EffectiveSettings().Revision == 3
 		}},
 	} {
 		t.Run(string(act), func(t *testing.T) {
@@ -293,7 +293,7 @@ func TestApprovalOfEachAction(t *testing.T) {
 	}
 	// The operator's tenant is disabled: so is he.
 	db := world(t)
-	mustApply(t, db, wanted, statetest.NewRequest("ten-a", "approval_2", operator, 1, directory.ActDeleteTenant, deletion(100, 1000)),
+	mustApply(t, db, wanted, statetest.NewRequest("ten-a", "approval_2", operator, 1, directory.ActionDeleteTenant, deletion(100, 1000)),
 		command.SetTenantStatus{Tenant: "ten-b", Status: directory.Disabled})
 	if out := applyAll(t, db, vote(3, 700, func(c *command.DecideApproval) { c.ID = "approval_2" }))[0]; out.Approval != directory.ApprovalFailed {
 		t.Fatalf("%+v", out)
@@ -303,7 +303,7 @@ func TestApprovalOfEachAction(t *testing.T) {
 // TestApprovalOfAnEndlessWait: the sum that was good when it was asked for must be good when it is decided.
 func TestApprovalOfAnEndlessWait(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActDestroyKey,
+	mustApply(t, db, statetest.NewRequest("ten-a", "approval_2", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey,
 		statetest.Changed(statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), func(c *command.ScheduleDestruction) { c.Wait = math.MaxInt64 - 100 })))
 	second := func(c *command.DecideApproval) { c.ID = "approval_2" }
 	if out := applyAll(t, db, vote(3, 200, second), vote(4, 201, second))[1]; out.Approval != directory.ApprovalFailed {
@@ -316,7 +316,7 @@ func TestApprovalOfAnEndlessWait(t *testing.T) {
 func TestApprovalsAreBounded(t *testing.T) {
 	const at = approvalRetention + 10_000
 	one := func(tenant, id string, created int64) *directory.Approval {
-		c := statetest.NewRequest(tenant, id, statetest.UserID(tenant, 1), 2, directory.ActDestroyKey, statetest.Destruction(tenant, statetest.OrchardKey(1, 1)))
+		c := statetest.NewRequest(tenant, id, statetest.UserID(tenant, 1), 2, directory.ActionDestroyKey, statetest.Destruction(tenant, statetest.OrchardKey(1, 1)))
 		c.Approval.CreatedAt, c.Approval.ExpiresAt = created, created+5000
 		return &c.Approval
 	}
@@ -354,7 +354,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 			case 3:
 				a.State, a.DecidedAt = directory.ApprovalExecuted, at-approvalRetention
 			case 4:
-				a.State, a.DecidedAt, a.ExpiresAt = directory.ApprovalCancelled, at-5, 1
+				a.State, a.DecidedAt, a.ExpiresAt = directory.ApprovalCanceled, at-5, 1
 			}
 		})
 		if out := ask(t, db, "ten-a"); out.Refused != 0 || ids(db) != "a-0001 a-0003 a-0004 a-0005 the-new " {
@@ -384,7 +384,7 @@ func TestApprovalsAreBounded(t *testing.T) {
 		db := fill(t, maxApprovals, func(i int, a *directory.Approval) {
 			switch i {
 			case 10:
-				a.State, a.DecidedAt = directory.ApprovalCancelled, at-20
+				a.State, a.DecidedAt = directory.ApprovalCanceled, at-20
 			case 20:
 				a.ExpiresAt = at - 30
 			}

@@ -44,10 +44,10 @@ func atVersion3(t *testing.T) *memdb.MemDB {
 		tenant.FirstUser = "usr-first"
 		put(txn, tableTenants, &tenant)
 		for n := 1; n <= 4; n++ {
-			put(txn, tableSessions, &directory.Session{Hash: [32]byte{0xbb, byte(n)}, User: statetest.UserID("ten-a", n), Tenant: "ten-a", CreatedAt: 1, ExpiresAt: statetest.Lasting})
+			put(txn, tableSessions, &directory.Session{Hash: [32]byte{0xbb, byte(n)}, User: statetest.UserID("ten-a", n), Tenant: "ten-a", CreatedAt: 1, ExpiresAt: statetest.ExpiryTime})
 		}
 	})
-	mustApply(t, db, statetest.Settings(2, statetest.Rule(directory.ActDestroyKey, 1)))
+	mustApply(t, db, statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1)))
 	return db
 }
 
@@ -55,7 +55,7 @@ func atVersion3(t *testing.T) *memdb.MemDB {
 func TestApproversAreIndependentOfRequester(t *testing.T) {
 	code := [32]byte{0xcc}
 	invite := func(by int) command.Command {
-		c := statetest.NewInvitation("ten-a", "inv-x", code, 50, statetest.Lasting)
+		c := statetest.NewInvitation("ten-a", "inv-x", code, 50, statetest.ExpiryTime)
 		c.Invitation.CreatedBy, c.Invitation.Roles = statetest.UserID("ten-a", by), []directory.Role{directory.Admin}
 		return c
 	}
@@ -96,7 +96,7 @@ func TestApproversAreIndependentOfRequester(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			db := atVersion3(t)
 			mustApply(t, db, c.before...)
-			request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", c.wants), 1, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+			request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", c.wants), 1, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 			request.Approval.Revision = tenantA(db).User(statetest.UserID("ten-a", c.wants)).Revision
 			mustApply(t, db, request)
 			out := applyAll(t, db, vote(c.decides, 200, func(v *command.DecideApproval) { v.ID = "approval_x" }))[0]
@@ -113,8 +113,8 @@ func TestApproversAreIndependentOfRequester(t *testing.T) {
 // TestApproversAreIndependentOfEachOther: two approvals are those of two people.
 func TestApproversAreIndependentOfEachOther(t *testing.T) {
 	db := atVersion3(t)
-	mustApply(t, db, statetest.Settings(3, statetest.Rule(directory.ActDestroyKey, 2)), resetPassword(3, 2))
-	request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", 1), 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	mustApply(t, db, statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2)), resetPassword(3, 2))
+	request := statetest.NewRequest("ten-a", "approval_x", statetest.UserID("ten-a", 1), 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	here := func(v *command.DecideApproval) { v.ID = "approval_x" }
 	mustApply(t, db, request, vote(2, 200, here))
 	if out := applyAll(t, db, vote(3, 201, here))[0]; out.Refused != fault.Forbidden {

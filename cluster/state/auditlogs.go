@@ -30,7 +30,7 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	if !next.Valid() {
 		return rejection(fault.Malformed, "the checkpoint is not whole")
 	}
-	token, key, err := checkpoint.TokenKey(next.Keys)
+	token, key, err := checkpoint.HSMKey(next.Keys)
 	if err != nil {
 		return rejection(fault.Malformed, "the checkpoint is not one that the node signed")
 	}
@@ -59,7 +59,7 @@ func recordCheckpoint(txn *memdb.Txn, c command.RecordCheckpoint) command.Outcom
 	case next.Size < now.Size || next.Size == now.Size && next.Root != now.Root:
 		return rejection(fault.Conflict, fmt.Sprintf("the cluster knows another audit log of this node, with %d records", now.Size))
 	default:
-		if _, before, err := checkpoint.TokenKey(now.Keys); err != nil || before != key {
+		if _, before, err := checkpoint.HSMKey(now.Keys); err != nil || before != key {
 			return rejection(fault.Conflict, "another key signed for this audit log before")
 		}
 	}

@@ -178,7 +178,7 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	s.view = NewView(db, header.Index)
 	// The digest over what was read proves the bytes; this one, that the tables hold it.
 	now := s.view.Digest()
-	if err := s.view.Unreadable(); err != nil {
+	if err := s.view.DiskKeyError(); err != nil {
 		return nil, err
 	}
 	if now != s.Digest {

@@ -42,7 +42,7 @@ func recordBackup(txn *memdb.Txn, c command.RecordBackup) command.Outcome {
 		return rejection(fault.Conflict, "another node has begun with it")
 	}
 	put(txn, tableBackupRuns, &r)
-	if cluster := first[directory.Cluster](txn, tableCluster, indexID, ""); r.Mounted && r.Good() &&
+	if cluster := first[directory.Cluster](txn, tableCluster, indexID, ""); r.Mounted && r.Succeeded() &&
 		!slices.Contains(cluster.MountedTargets, r.Target) {
 		replace(txn, tableCluster, cluster, func(n *directory.Cluster) {
 			n.MountedTargets = append(slices.Clone(n.MountedTargets), r.Target)

@@ -86,7 +86,7 @@ func TestScheduledRunOnce(t *testing.T) {
 		t.Fatalf("ended twice: %+v", out)
 	}
 	mustApply(t, db, pending(4, "run_0001", false))
-	if runs := NewView(db, 0).BackupRuns(); len(runs) != 3 || !runs[0].Good() || runs[1].Good() {
+	if runs := NewView(db, 0).BackupRuns(); len(runs) != 3 || !runs[0].Succeeded() || runs[1].Succeeded() {
 		t.Fatalf("%+v", runs)
 	}
 }

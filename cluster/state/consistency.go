@@ -41,7 +41,7 @@ func (b *Backup) Report() Report {
 		}
 		r.Tables = append(r.Tables, count)
 	}
-	if err := b.view.Unreadable(); err != nil {
+	if err := b.view.DiskKeyError(); err != nil {
 		c.problem("%v", err)
 	}
 	switch cluster := b.view.Cluster(); {

@@ -21,7 +21,7 @@ var contextNotFound = rejection(fault.NotFound, "the context does not exist")
 
 func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 	p := c.Policy
-	wide := func(name string) bool { return !directory.PlainName(name) }
+	wide := func(name string) bool { return !directory.ValidPlainName(name) }
 	if p.Validate() != nil || !validKey(p.Tenant) || tooLongBeforeVersion3(txn, p.Description, p.Message) ||
 		!since3(txn) && slices.ContainsFunc(p.Contexts, wide) {
 		return rejection(fault.Malformed, "the policy is not valid")
@@ -141,7 +141,7 @@ func dropVersions(txn *memdb.Txn, versions []*keys.Version) {
 func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 	ctx, v := c.Context, c.Version
 	if ctx.Validate() != nil || tooLongBeforeVersion3(txn, ctx.Description) ||
-		(!directory.PlainName(ctx.Name) || ctx.ClientKeySeconds != 0) && !since3(txn) {
+		(!directory.ValidPlainName(ctx.Name) || ctx.ClientKeySeconds != 0) && !since3(txn) {
 		return rejection(fault.Malformed, "the context is not valid")
 	}
 	if out := checkNewVersion(txn, &ctx, &v, 1); out.Refused != 0 {

@@ -41,7 +41,7 @@ func (m *merger) replayDeletions(b *Backup) {
 	// Before version 4 a deletion left no record. But a state that logged this backup descends from it, so any key
 	// that it lacks was deleted. Without that proof the state may have lost writes, which the restore must repair.
 	descends := m.sameLineage && slices.ContainsFunc(m.current.BackupRuns(), func(r *directory.BackupRun) bool {
-		return r.Good() && !r.Restore && !r.Rehearse && r.Index == b.Index && r.Digest == b.Digest
+		return r.Succeeded() && !r.Restore && !r.Rehearse && r.Index == b.Index && r.Digest == b.Digest
 	})
 	var tenants []*directory.Tenant
 	var versions []*keys.Version // as destroyed

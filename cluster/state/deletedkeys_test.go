@@ -74,7 +74,7 @@ func TestInvariant06RestoreKeepsDeletedKeysDestroyed(t *testing.T) {
 		},
 		"imported again": {
 			statetest.NewContext("ten-a", statetest.Orchard, newKey),
-			statetest.TokenImport("ten-a", statetest.ImportHSM, 1, statetest.Lasting), reimport,
+			statetest.HSMImport("ten-a", statetest.ImportHSM, 1, statetest.ExpiryTime), reimport,
 		},
 		"tenant deleted": {deletion(10, 5), command.DeleteTenant{Tenant: "ten-a", At: 15}},
 	} {

@@ -169,8 +169,8 @@ func (s *diskKeys) fail(why error) {
 // HasDiskKeys reports whether some keys of imported deployments lie on the disk.
 func (v *View) HasDiskKeys() bool { return diskKeysOf(v.txn) != nil }
 
-// Unreadable returns why some of them could not be read, nil when all could. What was made out of the state does not count then.
-func (v *View) Unreadable() error {
+// DiskKeyError returns why some of them could not be read, nil when all could. What was made out of the state does not count then.
+func (v *View) DiskKeyError() error {
 	if s := diskKeysOf(v.txn); s != nil {
 		if why := s.readErr.Load(); why != nil {
 			return fmt.Errorf("keys of imported deployments cannot be read: %w", *why)

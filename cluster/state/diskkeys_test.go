@@ -159,8 +159,8 @@ func sameImported(t *rapid.T, want, got *View) {
 		for i := range 31 {
 			if id := fmt.Sprintf("old-%d", i); !reflect.DeepEqual(a.LegacyKey(id), b.LegacyKey(id)) {
 				t.Fatalf("%s of %s: %+v, not %+v", id, tenant, b.LegacyKey(id), a.LegacyKey(id))
-			} else if !reflect.DeepEqual(a.LegacyKey(id), b.LegacyKeySteadily(id)) {
-				t.Fatalf("%s of %s: %+v", id, tenant, b.LegacyKeySteadily(id))
+			} else if !reflect.DeepEqual(a.LegacyKey(id), b.LegacyKeyUniformTime(id)) {
+				t.Fatalf("%s of %s: %+v", id, tenant, b.LegacyKeyUniformTime(id))
 			}
 		}
 	}

@@ -16,8 +16,8 @@ func operators(txn *memdb.Txn) []*directory.User {
 }
 
 // dualControl returns the dual control rule for the current records.
-func dualControl(txn *memdb.Txn, at int64) directory.TwoPeople {
-	p := directory.TwoPeople{
+func dualControl(txn *memdb.Txn, at int64) directory.DualControl {
+	p := directory.DualControl{
 		Cluster: first[directory.Cluster](txn, tableCluster, indexID, ""),
 		First:   func(tenant string) string { return firstUser(txn, tenant) },
 		At:      at,
@@ -35,7 +35,7 @@ func countOtherApprovers(txn *memdb.Txn, user string, at int64) int {
 	if u == nil || len(p.Operators) == 0 {
 		return 0
 	}
-	return len(p.Others(u))
+	return len(p.SecondApprovers(u))
 }
 
 // recordOperatorRemoval records when a user has left fewer operators who could say no to what they do next.

@@ -29,7 +29,7 @@ func TestGuardedRefuses(t *testing.T) {
 		return command.SetUserStatus{Tenant: "ten-a", User: own, Status: s}
 	}
 	other := statetest.UserID("ten-a", 2)
-	request := statetest.NewRequest("ten-a", "approval_2", other, 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	request := statetest.NewRequest("ten-a", "approval_2", other, 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	assertRejections(t, map[string]rejectionCase{
 		"user disabled":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(directory.Disabled)}},
 		"user disabled, enabled":  {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{status(directory.Disabled), status(directory.Enabled)}},
@@ -39,7 +39,7 @@ func TestGuardedRefuses(t *testing.T) {
 		"a later revision":        {statetest.ByOwner(inner, func(g *command.Guarded) { g.Revision = 1 }), fault.Unauthenticated, ended, nil},
 		"session ended":           {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{command.EndSession{Hash: statetest.CodeHash(1, 1)}}},
 		"all sessions ended":      {statetest.ByOwner(inner), fault.Unauthenticated, ended, []command.Command{command.EndSessions{Tenant: "ten-a", User: own}}},
-		"session expired":         {statetest.ByOwner(inner, func(g *command.Guarded) { g.At = statetest.Lasting }), fault.Unauthenticated, ended, nil},
+		"session expired":         {statetest.ByOwner(inner, func(g *command.Guarded) { g.At = statetest.ExpiryTime }), fault.Unauthenticated, ended, nil},
 		"session unknown":         {statetest.ByOwner(inner, func(g *command.Guarded) { g.Session = statetest.CodeHash(3, 1) }), fault.Unauthenticated, ended, nil},
 		"session of another user": {statetest.ByOwner(inner, func(g *command.Guarded) { g.Session = statetest.CodeHash(1, 5) }), fault.Unauthenticated, ended, nil},
 		"session of ten-b":        {statetest.ByOwner(inner, func(g *command.Guarded) { g.Session = statetest.CodeHash(2, 1) }), fault.Unauthenticated, ended, nil},
@@ -61,7 +61,7 @@ func TestGuardedRefuses(t *testing.T) {
 		"asks as another":       {statetest.ByOwner(request), fault.Forbidden, "in the name of another", nil},
 		"decides as another":    {statetest.ByOwner(approveFirst(2)), fault.Forbidden, "in the name of another", nil},
 		"withdraws as another":  {statetest.ByOwner(command.CancelApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, User: other, At: 60}), fault.Forbidden, "in the name of another", nil},
-		"signs in as another":   {statetest.ByOwner(command.DecideDevice{UserCode: "CODE-9", Tenant: "ten-a", User: other, Approve: true, At: 60}), fault.Forbidden, "in the name of another", []command.Command{statetest.NewDevice("CODE-9", statetest.CodeHash(9, 4), 10, statetest.Lasting)}},
+		"signs in as another":   {statetest.ByOwner(command.DecideDevice{UserCode: "CODE-9", Tenant: "ten-a", User: other, Approve: true, At: 60}), fault.Forbidden, "in the name of another", []command.Command{statetest.NewDevice("CODE-9", statetest.CodeHash(9, 4), 10, statetest.ExpiryTime)}},
 		"own request, own vote": {statetest.ByOwner(approveFirst(1)), fault.Forbidden, "cannot approve it", nil},
 	})
 }
@@ -97,7 +97,7 @@ func TestGuardedApplies(t *testing.T) {
 	mustApply(t, db,
 		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-a", Name: statetest.Press, Disabled: true}),
 		// An operator acts on other tenants: what he may do there, the engine decided.
-		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-b", Name: statetest.Press, Disabled: true}, func(g *command.Guarded) { g.At = statetest.Lasting - 1 }),
+		statetest.ByOwner(command.SetKeyDisabled{Tenant: "ten-b", Name: statetest.Press, Disabled: true}, func(g *command.Guarded) { g.At = statetest.ExpiryTime - 1 }),
 		statetest.ByOwner(command.CancelApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, User: statetest.UserID("ten-a", 1), At: 60}),
 	)
 	v := NewView(db, 0)

@@ -44,7 +44,7 @@ func TestDeveloperDoesNotUndoAnAdministrator(t *testing.T) {
 			db := finalizedWorld(t)
 			developer := statetest.UserID("ten-a", 4)
 			mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: developer, Roles: []directory.Role{directory.Developer}})
-			session := statetest.NewSession("ten-a", developer, 0, 10, statetest.Lasting)
+			session := statetest.NewSession("ten-a", developer, 0, 10, statetest.ExpiryTime)
 			session.Session.Hash = statetest.CodeHash(1, 11)
 			mustApply(t, db, session)
 			for _, c := range c.first {

@@ -37,7 +37,7 @@ func createJoinInvitation(txn *memdb.Txn, c command.CreateJoinInvitation) comman
 	switch {
 	case !validKey(i.ID) || i.ExpiresAt <= i.CreatedAt || i.Hash == [32]byte{}:
 		return rejection(fault.Malformed, "the invitation is not valid")
-	case i.ExpiresAt-i.CreatedAt > directory.JoinInvitationMost.Milliseconds():
+	case i.ExpiresAt-i.CreatedAt > directory.MaxJoinInvitationLifetime.Milliseconds():
 		return rejection(fault.Malformed, "the invitation would last longer than a day")
 	case first[directory.JoinInvitation](txn, tableJoinCodes, indexID, i.ID) != nil,
 		first[directory.JoinInvitation](txn, tableJoinCodes, indexCode, string(i.Hash[:])) != nil:
@@ -164,7 +164,7 @@ func checkJoinEligibility(txn *memdb.Txn, j *directory.Join) command.Outcome {
 			return rejection(fault.Conflict, "the cluster has a node with this address")
 		}
 	}
-	if needed := first[directory.Cluster](txn, tableCluster, indexID, "").Commands(); j.CommandVersion < needed {
+	if needed := first[directory.Cluster](txn, tableCluster, indexID, "").ProtocolVersion(); j.CommandVersion < needed {
 		return rejection(fault.Conflict, fmt.Sprintf(
 			"the cluster writes commands of version %d, which the node's program does not know: install a newer program on it", needed))
 	}
@@ -212,7 +212,7 @@ func decideJoin(txn *memdb.Txn, c command.DecideJoin) command.Outcome {
 // joinHasSecondApprover reports whether whoever approves a node is another person than who invited it, where that is needed. The appliance is nobody.
 func joinHasSecondApprover(txn *memdb.Txn, j *directory.Join, c command.DecideJoin) bool {
 	approver := first[directory.User](txn, tableUsers, indexID, c.By)
-	return approver == nil || dualControl(txn, c.At).Enough(first[directory.User](txn, tableUsers, indexID, j.InvitedBy), approver)
+	return approver == nil || dualControl(txn, c.At).Satisfied(first[directory.User](txn, tableUsers, indexID, j.InvitedBy), approver)
 }
 
 // validTransfer reports whether every key is there.

@@ -30,11 +30,11 @@ func TestJoinsRefuse(t *testing.T) {
 			f(j)
 		})
 	}
-	two, three := statetest.NewJoin(2, 20, statetest.Lasting), statetest.NewJoin(3, 20, statetest.Lasting)
+	two, three := statetest.NewJoin(2, 20, statetest.ExpiryTime), statetest.NewJoin(3, 20, statetest.ExpiryTime)
 	decide := func(f func(*command.DecideJoin)) command.Command {
 		return statetest.Changed(statetest.JoinDecision(&two.Join, true, 100), f)
 	}
-	sharedRequest := statetest.NewJoin(1, 20, statetest.Lasting)
+	sharedRequest := statetest.NewJoin(1, 20, statetest.ExpiryTime)
 	sharedRequest.Join.Method, sharedRequest.Join.JoinKey, sharedRequest.Join.OAEP = directory.JoinShared, nil, ""
 	sharedRequest.Join.Check = statetest.JoinCheckValues()
 	const (
@@ -53,7 +53,7 @@ func TestJoinsRefuse(t *testing.T) {
 		"ask: wrong code":        {ask(func(j *directory.Join) { j.Hash = statetest.JoinHash(9) }), fault.Unauthenticated, code, nil},
 		"ask: used code":         {ask(func(j *directory.Join) { j.Hash, j.Invitation = statetest.JoinHash(2), statetest.JoinCodeID(2) }), fault.Unauthenticated, code, nil},
 		"ask: withdrawn code":    {statetest.NewJoin(1, 100, 200), fault.Unauthenticated, code, []command.Command{command.DropJoinInvitation{ID: statetest.JoinCodeID(1)}}},
-		"ask: ended code":        {statetest.NewJoin(1, statetest.Lasting, statetest.Lasting+1), fault.Unauthenticated, code, nil},
+		"ask: ended code":        {statetest.NewJoin(1, statetest.ExpiryTime, statetest.ExpiryTime+1), fault.Unauthenticated, code, nil},
 		"ask: another code's id": {ask(func(j *directory.Join) { j.Invitation = statetest.JoinCodeID(2) }), fault.Unauthenticated, code, nil},
 		"ask: no id":             {ask(func(j *directory.Join) { j.ID = "" }), fault.Malformed, node, nil},
 		"ask: id twice":          {ask(func(j *directory.Join) { j.ID = statetest.JoinID(2) }), fault.Conflict, "exists already", nil},
@@ -87,7 +87,7 @@ func TestJoinsRefuse(t *testing.T) {
 		"shared: with OAEP":      {shared(func(j *directory.Join) { j.OAEP = "SHA-1" }), fault.Malformed, method, nil},
 		"shared: no values":      {shared(func(j *directory.Join) { j.Check.WrapSecret = nil }), fault.Malformed, values, nil},
 		"decide: unknown":        {decide(func(c *command.DecideJoin) { c.ID = statetest.JoinID(9) }), fault.NotFound, ended, nil},
-		"decide: over":           {decide(func(c *command.DecideJoin) { c.At = statetest.Lasting }), fault.NotFound, ended, nil},
+		"decide: over":           {decide(func(c *command.DecideJoin) { c.At = statetest.ExpiryTime }), fault.NotFound, ended, nil},
 		"decide: fingerprint":    {decide(func(c *command.DecideJoin) { c.Fingerprint[31] ^= 1 }), fault.Conflict, "not that of the node", nil},
 		"decide: approved twice": {statetest.JoinDecision(&three.Join, true, 100), fault.Conflict, "decided already", nil},
 		"decide: after approval": {statetest.JoinDecision(&three.Join, false, 100), fault.Conflict, "decided already", nil},
@@ -103,7 +103,7 @@ func TestJoinsRefuse(t *testing.T) {
 			fault.Malformed, "does not fit", []command.Command{sharedRequest},
 		},
 		"complete: unknown":        {command.CompleteJoin{ID: statetest.JoinID(9), At: 100}, fault.NotFound, ended, nil},
-		"complete: over":           {command.CompleteJoin{ID: statetest.JoinID(3), At: statetest.Lasting}, fault.NotFound, ended, nil},
+		"complete: over":           {command.CompleteJoin{ID: statetest.JoinID(3), At: statetest.ExpiryTime}, fault.NotFound, ended, nil},
 		"complete: not approved":   {command.CompleteJoin{ID: statetest.JoinID(2), At: 100}, fault.Conflict, "not approved", nil},
 		"complete: denied":         {command.CompleteJoin{ID: statetest.JoinID(2), At: 100}, fault.Conflict, "not approved", []command.Command{statetest.JoinDecision(&two.Join, false, 90)}},
 		"complete: twice":          {command.CompleteJoin{ID: statetest.JoinID(4), At: 100}, fault.Conflict, "joined already", nil},
@@ -221,7 +221,7 @@ func TestJoinBounds(t *testing.T) {
 	}
 	mustApply(t, db, statetest.JoinDecision(NewView(db, 0).Join(statetest.JoinID(10)), false, 80), statetest.NewJoin(1, 90, 5000))
 	// All that ended makes room.
-	mustApply(t, db, statetest.NewJoinInvitation(600, statetest.Lasting, statetest.Lasting+10), statetest.NewJoin(600, statetest.Lasting+1, statetest.Lasting+10))
+	mustApply(t, db, statetest.NewJoinInvitation(600, statetest.ExpiryTime, statetest.ExpiryTime+10), statetest.NewJoin(600, statetest.ExpiryTime+1, statetest.ExpiryTime+10))
 	if len(NewView(db, 0).JoinInvitations()) != 0 || len(NewView(db, 0).Joins()) != 1 {
 		t.Fatal("what has ended is there still")
 	}

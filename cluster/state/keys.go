@@ -43,7 +43,7 @@ func checkNewObjectVersion(txn *memdb.Txn, o *keys.Object, v *keys.Version, numb
 	if out := checkNewActiveVersion(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number); out.Refused != 0 {
 		return out
 	}
-	if (len(v.Wrapped) != 0) != (o.Protection == keys.Token) {
+	if (len(v.Wrapped) != 0) != (o.Protection == keys.HSM) {
 		return rejection(fault.Malformed, "the key version is not protected as its key says")
 	}
 	return accepted
@@ -184,7 +184,7 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			at = c.Masters[0].CreatedAt
 		}
 		var out command.Outcome
-		if pair, out = pendingImport(txn, c.Tenant, c.Import, keys.Token, at); out.Refused != 0 {
+		if pair, out = pendingImport(txn, c.Tenant, c.Import, keys.HSM, at); out.Refused != 0 {
 			return out
 		}
 	}

@@ -18,8 +18,8 @@ func seedKeys() []command.Command {
 	first := statetest.NewLegacy("ten-a", "apple", statetest.LegacyOne, 1)
 	first.Masters, first.Import = []keys.LegacyMaster{statetest.NewMaster("ten-a", 1)}, statetest.ImportHSM
 	return []command.Command{
-		statetest.NewKey("ten-a", "apple", "seal", statetest.KeyID("apple", 20)), statetest.NewImport("ten-a", statetest.ImportOne, 10, 5000), statetest.TokenImport("ten-a", statetest.ImportHSM, 1, 5000), first,
-		statetest.TokenImport("ten-a", statetest.ImportHSM, 1, 5000),
+		statetest.NewKey("ten-a", "apple", "seal", statetest.KeyID("apple", 20)), statetest.NewImport("ten-a", statetest.ImportOne, 10, 5000), statetest.HSMImport("ten-a", statetest.ImportHSM, 1, 5000), first,
+		statetest.HSMImport("ten-a", statetest.ImportHSM, 1, 5000),
 	}
 }
 
@@ -54,7 +54,7 @@ func TestApplyRefusesKeys(t *testing.T) {
 		"key: bad name":          {statetest.NewKey("ten-a", "apple", "No", statetest.KeyID("apple", 30)), fault.Malformed},
 		"key: wrong purpose":     {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.Purpose = keys.PurposeMAC }), fault.Malformed},
 		"key: other algorithm":   {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Algorithm = algs.ECDSAP256 }), fault.Malformed},
-		"key: other protection":  {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.Protection = keys.Token }), fault.Malformed},
+		"key: other protection":  {statetest.Changed(fresh, func(c *command.CreateKey) { c.Object.Protection = keys.HSM }), fault.Malformed},
 		"key: no material":       {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Sealed = nil }), fault.Malformed},
 		"key: other context":     {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Context = statetest.SecretContext }), fault.Malformed},
 		"key: other object":      {statetest.Changed(fresh, func(c *command.CreateKey) { c.Version.Object = "seal" }), fault.Malformed},
@@ -65,7 +65,7 @@ func TestApplyRefusesKeys(t *testing.T) {
 		"key: unknown pair":      {statetest.Changed(statetest.Imported(fresh), func(c *command.CreateKey) { c.Import = statetest.ImportTwo }), fault.NotFound},
 		"key: expired pair":      {statetest.Changed(statetest.Imported(fresh), func(c *command.CreateKey) { c.Version.CreatedAt = 5001 }), fault.Conflict},
 		"key: pair of the token": {statetest.Changed(statetest.Imported(fresh), func(c *command.CreateKey) {
-			c.Object.Protection, c.Object.Algorithm, c.Version.Algorithm = keys.Token, algs.ECDSAP256, algs.ECDSAP256
+			c.Object.Protection, c.Object.Algorithm, c.Version.Algorithm = keys.HSM, algs.ECDSAP256, algs.ECDSAP256
 			c.Version.Wrapped, c.Version.Sealed = c.Version.Sealed, nil
 		}), fault.Conflict},
 		"context: version of a key": {statetest.Changed(statetest.NewContext("ten-a", "pear", statetest.KeyID("pear", 9)), func(c *command.CreateContext) {

@@ -195,7 +195,7 @@ func (v *View) encodeLegacy(yield func(encoded []byte) error) error {
 			return err
 		}
 	}
-	return v.Unreadable()
+	return v.DiskKeyError()
 }
 
 // CountLegacyKeys returns how many keys of imported deployments there are.

@@ -230,7 +230,7 @@ func TestDestructionOfEachKind(t *testing.T) {
 		c.Context.Derivation, c.Version.Salt = directory.Deterministic, nil
 	})
 	wrapped := statetest.NewKey("ten-a", statetest.Orchard, "wrapped", statetest.OrchardKey(1, 8))
-	wrapped.Object.Protection, wrapped.Version.Wrapped, wrapped.Version.Sealed = keys.Token, wrapped.Version.Sealed, nil
+	wrapped.Object.Protection, wrapped.Version.Wrapped, wrapped.Version.Sealed = keys.HSM, wrapped.Version.Sealed, nil
 	for name, key := range map[string]string{
 		"salted": statetest.OrchardKey(1, 2), "deterministic": statetest.KeyID("pear", 9), "sealed": statetest.OrchardKey(1, 3), "wrapped": statetest.OrchardKey(1, 8),
 	} {

@@ -44,7 +44,7 @@ func retireMasterKey(txn *memdb.Txn, c command.RetireMasterKey) command.Outcome 
 	if id := m.RetireRequester(c.At, c.Abandon); id != "" {
 		asked = first[directory.User](txn, tableUsers, indexID, id)
 	}
-	if !dualControl(txn, c.At).Enough(asked, by) {
+	if !dualControl(txn, c.At).Satisfied(asked, by) {
 		return replace(txn, tableMasterKeys, m, func(n *directory.MasterKey) {
 			n.RetireBy, n.RetireAskedAt, n.Abandon = c.By, c.At, c.Abandon
 		})

@@ -159,9 +159,9 @@ func holdMasterKey(txn *memdb.Txn, c command.HoldMasterKey) command.Outcome {
 		return memberNotFound
 	case c.At <= 0 || !validCheckValues(&c.Check):
 		return rejection(fault.Malformed, "the master key has no time or no check values")
-	case !m.Made() && c.Node != m.Maker && isActiveMember(txn, m.Maker):
+	case !m.Generated() && c.Node != m.Maker && isActiveMember(txn, m.Maker):
 		return rejection(fault.Conflict, "the node that makes the master key does not have it yet")
-	case m.Made() && !m.Check.Equal(&c.Check):
+	case m.Generated() && !m.Check.Equal(&c.Check):
 		return rejection(fault.Conflict, "the token of the node has another master key of this generation")
 	case m.Held(c.Node):
 		return accepted
@@ -202,7 +202,7 @@ func cancelRotation(txn *memdb.Txn, c command.CancelRotation) command.Outcome {
 		return rejection(fault.Malformed, "the cancellation has no time")
 	case m == nil || !m.Pending():
 		return rejection(fault.Conflict, "no master key rotation is in progress")
-	case !m.Made():
+	case !m.Generated():
 		drop(txn, tableMasterKeys, m)
 		return accepted
 	}

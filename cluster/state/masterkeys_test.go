@@ -152,7 +152,7 @@ func TestRestoreBringsMasterKeys(t *testing.T) {
 	db := New()
 	mustApply(t, db, statetest.NewCluster())
 	after := mustMerge((&Backup{view: NewView(old, 9)}), NewView(db, 1), 100)
-	if m := after.MasterKeys(); len(m) != 1 || after.Generation("") != 2 || len(m[0].Holders) != 0 || !m[0].Made() {
+	if m := after.MasterKeys(); len(m) != 1 || after.Generation("") != 2 || len(m[0].Holders) != 0 || !m[0].Generated() {
 		t.Errorf("%+v", m)
 	}
 }

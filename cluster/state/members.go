@@ -30,7 +30,7 @@ func validReason(txn *memdb.Txn, reason string) bool {
 
 // finalizedVersion returns the newest version of commands that may be written.
 func finalizedVersion(txn *memdb.Txn) uint32 {
-	return first[directory.Cluster](txn, tableCluster, indexID, "").Commands()
+	return first[directory.Cluster](txn, tableCluster, indexID, "").ProtocolVersion()
 }
 
 // since3 reports whether rules hold that came with version 3 of the commands.

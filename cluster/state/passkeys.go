@@ -47,7 +47,7 @@ func usePasskey(txn *memdb.Txn, c command.UsePasskey) command.Outcome {
 		return passkeyNotFound
 	case k.Answered(c.Answer.Challenge):
 		return unauthenticated("replay", "the sign-in was used before")
-	case k.Copied(c.Counter):
+	case k.Cloned(c.Counter):
 		return unauthenticated("counter", "the passkey has signed more often elsewhere")
 	}
 	next := k.Answer(c.Answer, c.Counter)

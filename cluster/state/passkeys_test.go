@@ -28,7 +28,7 @@ func showPasskey(n int, id string, challenge byte, counter uint32) command.UsePa
 	return command.UsePasskey{
 		Tenant: "ten-a", User: statetest.UserID("ten-a", n), Passkey: id, Counter: counter,
 		Answer:  directory.PasskeyAnswer{Challenge: [32]byte{challenge}, At: 200},
-		Session: directory.Session{Hash: [32]byte{0xee, challenge}, CreatedAt: 200, ExpiresAt: statetest.Lasting},
+		Session: directory.Session{Hash: [32]byte{0xee, challenge}, CreatedAt: 200, ExpiresAt: statetest.ExpiryTime},
 	}
 }
 

@@ -157,7 +157,7 @@ func TestRecoveredIsFirst(t *testing.T) {
 			if (first == back.ID) != c.first {
 				t.Errorf("the first user is %s", first)
 			}
-			both := directory.CouldBeBoth(tenantA(db).User(back.ID), tenantA(db).User(second.ID), first)
+			both := directory.CommonController(tenantA(db).User(back.ID), tenantA(db).User(second.ID), first)
 			if (both == "") != c.first {
 				t.Errorf("%q could act as both", both)
 			}
@@ -169,5 +169,5 @@ func TestRecoveredIsFirst(t *testing.T) {
 func needsSecondApprover(t *testing.T, db *memdb.MemDB, user string, at int64) bool {
 	t.Helper()
 	txn := db.Txn(false)
-	return !dualControl(txn, at).Enough(userOf(txn, "ten-a", statetest.UserID("ten-a", 2)), userOf(txn, "ten-a", user))
+	return !dualControl(txn, at).Satisfied(userOf(txn, "ten-a", statetest.UserID("ten-a", 2)), userOf(txn, "ten-a", user))
 }

@@ -72,7 +72,7 @@ func (b *Backup) MergeInto(current *View, at int64, newScratch func() (Scratch, 
 		put(txn, tableUsers, u)
 	}
 	txn.Commit()
-	return NewView(db, current.applied), cmp.Or(b.view.Unreadable(), current.Unreadable())
+	return NewView(db, current.applied), cmp.Or(b.view.DiskKeyError(), current.DiskKeyError())
 }
 
 // records yields the records of the tables that a restore takes from the backup, as they are after it.
@@ -140,9 +140,9 @@ func isPendingApproval(record any) bool {
 	return ok && a.State == directory.ApprovalPending
 }
 
-// Keeps says which safeguards and keys of the present state a restore of this backup would keep where the backup is laxer or lacks them:
+// PreservedSafeguards says which safeguards and keys of the present state a restore of this backup would keep where the backup is laxer or lacks them:
 // the first hundred, and how many there are.
-func (b *Backup) Keeps(current *View) (kept []string, count int) {
+func (b *Backup) PreservedSafeguards(current *View) (kept []string, count int) {
 	m := newMerger(b, current, 0)
 	m.records(func(string, any) {})
 	for _, u := range m.essentialUsers() {

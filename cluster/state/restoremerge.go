@@ -35,7 +35,7 @@ func newMerger(s *Backup, current *View, at int64) *merger {
 	now := current.Cluster()
 	m := &merger{backup: s.view, current: current, sameLineage: now != nil && now.ID == s.Cluster, at: at, newMasterNumbers: map[uint32]uint32{}}
 	m.sameLineage = m.sameLineage || slices.ContainsFunc(current.BackupRuns(), func(r *directory.BackupRun) bool {
-		return r.Restore && r.Good() && r.Index == s.Index && r.Digest == s.Digest
+		return r.Restore && r.Succeeded() && r.Index == s.Index && r.Digest == s.Digest
 	})
 	m.replayDeletions(s)
 	m.renumberLegacyMasters()
@@ -58,7 +58,7 @@ func (m *merger) deletedSinceBackup(tenant string, created int64) bool {
 func (m *merger) droppedByRestore(created int64) bool {
 	runs := m.current.BackupRuns()
 	for _, restore := range runs {
-		if !restore.Restore || !restore.Good() || created > restore.At {
+		if !restore.Restore || !restore.Succeeded() || created > restore.At {
 			continue
 		}
 		for _, made := range runs {
@@ -150,11 +150,11 @@ func (m *merger) mergeTenant(r *directory.Tenant) *directory.Tenant {
 	if r.Settings == nil && now.Settings == nil {
 		return &next
 	}
-	settings := now.Of().Stricter(r.Of())
-	if settings.Revision = r.Of().Revision; !settings.Equal(r.Of()) {
+	settings := now.EffectiveSettings().Stricter(r.EffectiveSettings())
+	if settings.Revision = r.EffectiveSettings().Revision; !settings.Equal(r.EffectiveSettings()) {
 		m.notePreserved("tenant %s: limits, waiting periods and the acts that need approval, where they are stricter now", r.Name)
 	}
-	settings.Revision = max(r.Of().Revision, now.Of().Revision) + 1 // readers of either revision read again
+	settings.Revision = max(r.EffectiveSettings().Revision, now.EffectiveSettings().Revision) + 1 // readers of either revision read again
 	next.Settings = settings
 	return &next
 }

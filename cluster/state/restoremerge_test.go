@@ -22,7 +22,7 @@ func restoredAfter(t *testing.T, before, since []command.Command) (*View, []stri
 	backup := &Backup{Cluster: old.Cluster().ID, Index: 50, view: NewView(db, 50)}
 	mustApply(t, db, since...)
 	current := NewView(db, 60)
-	kept, count := backup.Keeps(current)
+	kept, count := backup.PreservedSafeguards(current)
 	if count != len(kept) {
 		t.Fatalf("%d of %d are told", len(kept), count)
 	}
@@ -43,15 +43,17 @@ func TestRestoreKeepsTheStricter(t *testing.T) {
 		holds         func(*TenantView) bool
 		tells         string
 	}{
-		"approval rules": {[]command.Command{noApprovals}, []command.Command{statetest.Settings(3, statetest.Rule(directory.ActDestroyKey, 2))}, func(v *TenantView) bool {
-			return v.Record().Of().Approvers(directory.ActDestroyKey) == 2
+		"approval rules": {[]command.Command{noApprovals}, []command.Command{statetest.Settings(3, statetest.Rule(directory.ActionDestroyKey, 2))}, func(v *TenantView) bool {
+			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
 		}, "acts that need approval"},
-		"approval rules of the backup": {nil, []command.Command{noApprovals}, func(v *TenantView) bool { return v.Record().Of().Approvers(directory.ActDestroyKey) == 2 }, ""},
-		"a user who was disabled":      {nil, []command.Command{statusOf(3, directory.Disabled)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "is disabled"},
-		"a user who was deleted":       {nil, []command.Command{deletionOf(3)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "comes back disabled"},
-		"a role that was taken away":   {nil, []command.Command{rolesOf(2, directory.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []directory.Role{directory.Viewer}) }, "no role that was taken away"},
-		"a role that was given":        {[]command.Command{rolesOf(3, directory.Viewer)}, []command.Command{rolesOf(3, directory.Owner)}, func(v *TenantView) bool { return slices.Equal(user(3)(v).Roles, []directory.Role{directory.Viewer}) }, ""},
-		"a password that was changed":  {nil, []command.Command{ownPassword(3)}, func(v *TenantView) bool { return user(3)(v).Password == "$own" }, ""},
+		"approval rules of the backup": {nil, []command.Command{noApprovals}, func(v *TenantView) bool {
+			return v.Record().EffectiveSettings().Approvers(directory.ActionDestroyKey) == 2
+		}, ""},
+		"a user who was disabled":     {nil, []command.Command{statusOf(3, directory.Disabled)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "is disabled"},
+		"a user who was deleted":      {nil, []command.Command{deletionOf(3)}, func(v *TenantView) bool { return user(3)(v).Status == directory.Disabled }, "comes back disabled"},
+		"a role that was taken away":  {nil, []command.Command{rolesOf(2, directory.Viewer)}, func(v *TenantView) bool { return slices.Equal(user(2)(v).Roles, []directory.Role{directory.Viewer}) }, "no role that was taken away"},
+		"a role that was given":       {[]command.Command{rolesOf(3, directory.Viewer)}, []command.Command{rolesOf(3, directory.Owner)}, func(v *TenantView) bool { return slices.Equal(user(3)(v).Roles, []directory.Role{directory.Viewer}) }, ""},
+		"a password that was changed": {nil, []command.Command{ownPassword(3)}, func(v *TenantView) bool { return user(3)(v).Password == "$own" }, ""},
 		"an application that was disabled": {nil, []command.Command{command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: directory.Disabled}},
 			func(v *TenantView) bool { return app(v).Status == directory.Disabled }, "is disabled"},
 		"an application that was deleted": {nil, []command.Command{command.DeleteApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a")}},

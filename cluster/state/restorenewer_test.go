@@ -104,7 +104,7 @@ func TestRestoreNamesWhatItChanges(t *testing.T) {
 	mustApply(t, db, command.RotateContext{Version: statetest.NewVersion("ten-a", statetest.Orchard, 3, newer)},
 		command.MergeUsage{Usage: []keys.Usage{{Key: newer, Tenant: "ten-a", Protected: 1204}}}, statetest.User("ten-a", 30, directory.Admin))
 	now := NewView(db, 60)
-	kept, _ := backup.Keeps(now)
+	kept, _ := backup.PreservedSafeguards(now)
 	changed, count := backup.Losses(now)
 	text := strings.Join(append(kept, changed...), "\n")
 	user := now.Tenant("ten-a").User(statetest.UserID("ten-a", 30))

@@ -27,7 +27,7 @@ func revokePending(txn *memdb.Txn, u *directory.User, since int64) {
 		case a.State != directory.ApprovalPending:
 			continue
 		case a.Requester == u.ID && a.CreatedAt >= since:
-			next.State = directory.ApprovalCancelled // without a time: the entry that ends it may have none
+			next.State = directory.ApprovalCanceled // without a time: the entry that ends it may have none
 		case slices.ContainsFunc(a.Decisions, byUser):
 			next.Decisions = slices.DeleteFunc(slices.Clone(a.Decisions), byUser)
 		default:

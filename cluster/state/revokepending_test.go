@@ -50,7 +50,7 @@ func finalizedWorld(t testing.TB) *memdb.MemDB {
 	db := world(t)
 	edit(db, func(txn *memdb.Txn) {
 		c := *first[directory.Cluster](txn, tableCluster, indexID, "")
-		c.CommandVersion = command.Newest()
+		c.CommandVersion = command.LatestVersion()
 		put(txn, tableCluster, &c)
 	})
 	return db
@@ -61,11 +61,11 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 	mustApply(t, db, command.SetUserRoles{Tenant: "ten-a", User: revokedUser, Roles: []directory.Role{directory.Owner, directory.Operator}},
 		command.SetUserRoles{Tenant: "ten-b", User: statetest.UserID("ten-b", 3), Roles: []directory.Role{directory.Operator}},
 		command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$hers"}, newPasskey(2, "hers"),
-		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 10, statetest.Lasting), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 5) }),
-		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 50, statetest.Lasting), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 6) }),
+		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 10, statetest.ExpiryTime), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 5) }),
+		statetest.Changed(statetest.NewSession("ten-a", revokedUser, 0, 50, statetest.ExpiryTime), func(c *command.CreateSession) { c.Session.Hash = statetest.CodeHash(1, 6) }),
 	)
 	invite := func(tenant, id string, hash byte) command.Command {
-		return statetest.Changed(statetest.NewInvitation(tenant, id, statetest.CodeHash(1, hash), 60, statetest.Lasting), func(c *command.CreateInvitation) { c.Invitation.CreatedBy = revokedUser })
+		return statetest.Changed(statetest.NewInvitation(tenant, id, statetest.CodeHash(1, hash), 60, statetest.ExpiryTime), func(c *command.CreateInvitation) { c.Invitation.CreatedBy = revokedUser })
 	}
 	edit(db, func(txn *memdb.Txn) { // another node, and a tenant without an owner, which an operator may invite one to
 		other := statetest.NewMember("node-other").Member
@@ -78,17 +78,17 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 			}
 		}
 	})
-	request := statetest.NewRequest("ten-a", herRequest, revokedUser, 2, directory.ActDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
+	request := statetest.NewRequest("ten-a", herRequest, revokedUser, 2, directory.ActionDestroyKey, statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)))
 	request.Approval.Revision = NewView(db, 0).Tenant("ten-a").User(revokedUser).Revision
 	three := currentVersionJoin(8, 70)
 	decision := statetest.JoinDecision(&three.Join, true, 80)
 	decision.By = revokedUser
 	code := func(n int) command.Command {
-		return statetest.Changed(statetest.NewJoinInvitation(n, 60, statetest.Lasting), func(c *command.CreateJoinInvitation) { c.Invitation.CreatedBy = revokedUser })
+		return statetest.Changed(statetest.NewJoinInvitation(n, 60, statetest.ExpiryTime), func(c *command.CreateJoinInvitation) { c.Invitation.CreatedBy = revokedUser })
 	}
 	mustApply(t, db,
 		invite("ten-a", herInvite, 7), invite("ten-b", abroad, 8),
-		statetest.NewDevice(herDevice, statetest.CodeHash(1, 9), 60, statetest.Lasting),
+		statetest.NewDevice(herDevice, statetest.CodeHash(1, 9), 60, statetest.ExpiryTime),
 		command.DecideDevice{UserCode: herDevice, Tenant: "ten-a", User: revokedUser, Approve: true, At: 61},
 		request,
 		command.DecideApproval{Tenant: "ten-a", ID: statetest.ApprovalOne, Decision: directory.Decision{User: revokedUser, At: 110, Approve: true}},
@@ -99,8 +99,8 @@ func worldWithPendingGrants(t testing.TB) *memdb.MemDB {
 
 // currentVersionJoin is NewJoin of a node whose program knows what the cluster writes.
 func currentVersionJoin(n int, at int64) command.RequestJoin {
-	c := statetest.NewJoin(n, at, statetest.Lasting)
-	c.Join.CommandVersion = command.Newest()
+	c := statetest.NewJoin(n, at, statetest.ExpiryTime)
+	c.Join.CommandVersion = command.LatestVersion()
 	return c
 }
 
@@ -113,7 +113,7 @@ var residualPermissions = map[string]func(db *memdb.MemDB) bool{
 	"passkey": func(db *memdb.MemDB) bool { return wouldSucceed(db, showPasskey(2, "hers", 1, 1)) },
 	"session": func(db *memdb.MemDB) bool { return sessionCanWrite(db, statetest.CodeHash(1, 5)) },
 	"sign-in of a program": func(db *memdb.MemDB) bool {
-		s := statetest.NewSession("ten-a", revokedUser, 0, 200, statetest.Lasting)
+		s := statetest.NewSession("ten-a", revokedUser, 0, 200, statetest.ExpiryTime)
 		s.Session.Hash = statetest.CodeHash(1, 10)
 		return wouldSucceed(db, command.RedeemDevice{Hash: statetest.CodeHash(1, 9), Session: s.Session})
 	},

@@ -24,7 +24,7 @@ func accept(n byte, at int64, changes ...func(*directory.User)) command.AcceptIn
 }
 
 func TestInvitationsRefuse(t *testing.T) {
-	fresh := statetest.NewInvitation("ten-a", "invitation_2", statetest.CodeHash(9, 3), 10, statetest.Lasting)
+	fresh := statetest.NewInvitation("ten-a", "invitation_2", statetest.CodeHash(9, 3), 10, statetest.ExpiryTime)
 	with := func(f func(*directory.Invitation)) command.Command {
 		return statetest.Changed(fresh, func(c *command.CreateInvitation) { f(&c.Invitation) })
 	}
@@ -45,7 +45,7 @@ func TestInvitationsRefuse(t *testing.T) {
 		"drop: of another": {command.DropInvitation{Tenant: "ten-b", ID: "invitation_2"}, fault.NotFound, "does not exist", []command.Command{fresh}},
 
 		"accept: unknown code":     {accept(9, 20), fault.Unauthenticated, over, nil},
-		"accept: expired":          {accept(1, statetest.Lasting), fault.Unauthenticated, over, nil},
+		"accept: expired":          {accept(1, statetest.ExpiryTime), fault.Unauthenticated, over, nil},
 		"accept: used":             {accept(1, 20, func(u *directory.User) { u.ID, u.Name = "usr-2", "second" }), fault.Unauthenticated, over, []command.Command{accept(1, 20)}},
 		"accept: dropped":          {accept(1, 20), fault.Unauthenticated, over, []command.Command{command.DropInvitation{Tenant: "ten-a", ID: statetest.InviteOne}}},
 		"accept: tenant disabled":  {accept(1, 20), fault.Unauthenticated, over, []command.Command{command.SetTenantStatus{Tenant: "ten-a", Status: directory.Disabled}}},
@@ -62,13 +62,13 @@ func TestInvitationsRefuse(t *testing.T) {
 // TestInvitationDecides: tenant, roles and status come from the invitation, whatever the record says, and it serves once.
 func TestInvitationDecides(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, accept(1, statetest.Lasting-1, func(u *directory.User) {
+	mustApply(t, db, accept(1, statetest.ExpiryTime-1, func(u *directory.User) {
 		u.Tenant, u.Roles, u.Status, u.Revision = "ten-b", []directory.Role{directory.Owner, directory.Operator}, directory.Disabled, 9
 		u.Email, u.Password, u.DisplayName = "new@example.com", "$x", "New User"
 	}))
 	want := directory.User{
 		ID: "usr-new", Tenant: "ten-a", Name: "newcomer", Roles: []directory.Role{directory.Developer}, Status: directory.Enabled,
-		CreatedAt: statetest.Lasting - 1, Email: "new@example.com", Password: "$x", DisplayName: "New User",
+		CreatedAt: statetest.ExpiryTime - 1, Email: "new@example.com", Password: "$x", DisplayName: "New User",
 	}
 	if u := tenantA(db).User("usr-new"); u == nil || !reflect.DeepEqual(*u, want) {
 		t.Fatalf("%+v", u)
@@ -77,7 +77,7 @@ func TestInvitationDecides(t *testing.T) {
 		t.Fatal("the invitation stays, or another went")
 	}
 	// One of the appliance has no maker who could go.
-	mustApply(t, db, statetest.Changed(statetest.NewInvitation("ten-a", "invitation_2", statetest.CodeHash(9, 3), 10, statetest.Lasting), func(c *command.CreateInvitation) {
+	mustApply(t, db, statetest.Changed(statetest.NewInvitation("ten-a", "invitation_2", statetest.CodeHash(9, 3), 10, statetest.ExpiryTime), func(c *command.CreateInvitation) {
 		c.Invitation.CreatedBy = ""
 	}), accept(9, 20, func(u *directory.User) { u.ID, u.Name = "usr-next", "next" }))
 }
@@ -103,7 +103,7 @@ func TestInvitationsAreBounded(t *testing.T) {
 		}
 	})
 	fresh := func(tenant, id string, n byte, at int64) command.CreateInvitation {
-		return statetest.NewInvitation(tenant, id, statetest.CodeHash(n, 3), at, statetest.Lasting)
+		return statetest.NewInvitation(tenant, id, statetest.CodeHash(n, 3), at, statetest.ExpiryTime)
 	}
 	out := applyAll(t, db, fresh("ten-a", "full", 9, 20), fresh("ten-b", "free", 10, 20), fresh("ten-a", "room", 11, 21))
 	if out[0].Refused != fault.Conflict || !strings.Contains(out[0].Detail, "too many") || out[1].Refused != 0 || out[2].Refused != 0 {
@@ -117,7 +117,7 @@ func TestInvitationsAreBounded(t *testing.T) {
 
 func redeem(n byte, at int64, changes ...func(*directory.Session)) command.RedeemDevice {
 	c := command.RedeemDevice{Hash: statetest.CodeHash(n, 4), Session: directory.Session{
-		Hash: statetest.CodeHash(n, 9), CreatedAt: at, ExpiresAt: statetest.Lasting * 2, Provider: "device", Source: "192.0.2.1",
+		Hash: statetest.CodeHash(n, 9), CreatedAt: at, ExpiresAt: statetest.ExpiryTime * 2, Provider: "device", Source: "192.0.2.1",
 	}}
 	for _, change := range changes {
 		change(&c.Session)
@@ -130,7 +130,7 @@ func decide(code string, user int, approve bool, at int64) command.DecideDevice 
 }
 
 func TestDevicesRefuse(t *testing.T) {
-	fresh := statetest.NewDevice("CODE-NEW", statetest.CodeHash(9, 4), 10, statetest.Lasting)
+	fresh := statetest.NewDevice("CODE-NEW", statetest.CodeHash(9, 4), 10, statetest.ExpiryTime)
 	with := func(f func(*directory.Device)) command.Command {
 		return statetest.Changed(fresh, func(c *command.CreateDevice) { f(&c.Device) })
 	}
@@ -150,14 +150,14 @@ func TestDevicesRefuse(t *testing.T) {
 		"decide: unknown user":  {decide("CODE-NEW", 99, true, 20), fault.NotFound, "user does not exist", waiting},
 		"decide: user of ten-b": {statetest.Changed(decide("CODE-NEW", 1, true, 20), func(c *command.DecideDevice) { c.User = statetest.UserID("ten-b", 1) }), fault.NotFound, "user does not exist", waiting},
 		"decide: disabled user": {decide("CODE-NEW", 1, true, 20), fault.Unauthenticated, "is disabled", []command.Command{fresh, statusOf(1, directory.Disabled)}},
-		"decide: expired":       {decide("CODE-NEW", 1, true, statetest.Lasting), fault.NotFound, none, waiting},
+		"decide: expired":       {decide("CODE-NEW", 1, true, statetest.ExpiryTime), fault.NotFound, none, waiting},
 		"decide: approved":      {decide("CODE-NEW", 2, false, 20), fault.NotFound, none, []command.Command{fresh, decide("CODE-NEW", 1, true, 20)}},
 		"decide: denied":        {decide("CODE-NEW", 2, true, 20), fault.NotFound, none, []command.Command{fresh, decide("CODE-NEW", 1, false, 20)}},
 
 		"redeem: unknown":         {redeem(8, 30), fault.Unauthenticated, over, nil},
 		"redeem: undecided":       {redeem(9, 30), fault.Unauthenticated, over, waiting},
 		"redeem: denied":          {redeem(9, 30), fault.Unauthenticated, over, []command.Command{fresh, decide("CODE-NEW", 1, false, 20)}},
-		"redeem: expired":         {redeem(1, statetest.Lasting), fault.Unauthenticated, over, nil},
+		"redeem: expired":         {redeem(1, statetest.ExpiryTime), fault.Unauthenticated, over, nil},
 		"redeem: twice":           {redeem(1, 30, func(s *directory.Session) { s.Hash = statetest.CodeHash(1, 10) }), fault.Unauthenticated, over, []command.Command{redeem(1, 30)}},
 		"redeem: user disabled":   {redeem(1, 30), fault.Unauthenticated, over, []command.Command{statusOf(1, directory.Disabled)}},
 		"redeem: enabled again":   {redeem(1, 30), fault.Unauthenticated, over, []command.Command{statusOf(1, directory.Disabled), statusOf(1, directory.Enabled)}},
@@ -172,17 +172,17 @@ func TestDevicesRefuse(t *testing.T) {
 // TestDeviceBecomesASession of the user who approved it, whatever the record says.
 func TestDeviceBecomesASession(t *testing.T) {
 	db := world(t)
-	mustApply(t, db, statetest.NewDevice("CODE-NEW", statetest.CodeHash(9, 4), 10, statetest.Lasting))
+	mustApply(t, db, statetest.NewDevice("CODE-NEW", statetest.CodeHash(9, 4), 10, statetest.ExpiryTime))
 	if d := NewView(db, 0).DeviceByUserCode("CODE-NEW"); d == nil || d.State != directory.DevicePending {
 		t.Fatalf("%+v", d)
 	}
-	mustApply(t, db, decide("CODE-NEW", 3, true, statetest.Lasting-1))
+	mustApply(t, db, decide("CODE-NEW", 3, true, statetest.ExpiryTime-1))
 	if d := NewView(db, 0).Device(statetest.CodeHash(9, 4)); d.State != directory.DeviceApproved || d.User != statetest.UserID("ten-a", 3) || d.Tenant != "ten-a" {
 		t.Fatalf("%+v", d)
 	}
-	mustApply(t, db, redeem(9, statetest.Lasting-1, func(s *directory.Session) { s.User, s.Tenant = statetest.UserID("ten-b", 1), "ten-b" }))
+	mustApply(t, db, redeem(9, statetest.ExpiryTime-1, func(s *directory.Session) { s.User, s.Tenant = statetest.UserID("ten-b", 1), "ten-b" }))
 	want := directory.Session{
-		Hash: statetest.CodeHash(9, 9), User: statetest.UserID("ten-a", 3), Tenant: "ten-a", CreatedAt: statetest.Lasting - 1, ExpiresAt: statetest.Lasting * 2,
+		Hash: statetest.CodeHash(9, 9), User: statetest.UserID("ten-a", 3), Tenant: "ten-a", CreatedAt: statetest.ExpiryTime - 1, ExpiresAt: statetest.ExpiryTime * 2,
 		Provider: "device", Source: "192.0.2.1",
 	}
 	if s := NewView(db, 0).Session(statetest.CodeHash(9, 9)); s == nil || !reflect.DeepEqual(*s, want) {
@@ -191,7 +191,7 @@ func TestDeviceBecomesASession(t *testing.T) {
 	if NewView(db, 0).Device(statetest.CodeHash(9, 4)) != nil || NewView(db, 0).Device(statetest.CodeHash(1, 4)) == nil {
 		t.Fatal("a sign-in that was redeemed stays, or another went")
 	}
-	mustApply(t, db, statetest.NewDevice("CODE-NEW", statetest.CodeHash(10, 4), 10, statetest.Lasting), decide("CODE-NEW", 3, false, 20))
+	mustApply(t, db, statetest.NewDevice("CODE-NEW", statetest.CodeHash(10, 4), 10, statetest.ExpiryTime), decide("CODE-NEW", 3, false, 20))
 	if d := NewView(db, 0).Device(statetest.CodeHash(10, 4)); d.State != directory.DeviceDenied || d.User != statetest.UserID("ten-a", 3) {
 		t.Fatalf("%+v", d)
 	}
@@ -222,7 +222,7 @@ func TestDevicesAreBounded(t *testing.T) {
 		}
 	})
 	fresh := func(code string, n byte, at int64) command.CreateDevice {
-		return statetest.NewDevice(code, statetest.CodeHash(n, 4), at, statetest.Lasting)
+		return statetest.NewDevice(code, statetest.CodeHash(n, 4), at, statetest.ExpiryTime)
 	}
 	out := applyAll(t, db, fresh("FULL", 9, 20), fresh("ROOM", 10, 21))
 	if out[0].Refused != fault.RateLimited || out[1].Refused != 0 {

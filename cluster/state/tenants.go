@@ -112,7 +112,7 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 		return tenantNotFound
 	case c.Settings.Validate() != nil:
 		return rejection(fault.Malformed, "the settings are not valid")
-	case c.Settings.Revision != t.Of().Revision+1:
+	case c.Settings.Revision != t.EffectiveSettings().Revision+1:
 		return rejection(fault.Conflict, "the settings were changed in between: read them again")
 	}
 	return replace(txn, tableTenants, t, func(n *directory.Tenant) { n.Settings = &c.Settings })

@@ -78,12 +78,12 @@ func TestTenantStatusAndDeletion(t *testing.T) {
 func TestSettingsChange(t *testing.T) {
 	db := world(t)
 	fresh := statetest.Changed(statetest.NewTenant("ten-z"), func(c *command.CreateTenant) { c.Tenant.Settings = &directory.Settings{DestroyWait: 5, Revision: 4} })
-	mustApply(t, db, statetest.Settings(2, statetest.Rule(directory.ActChangeSettings, 1)), fresh,
+	mustApply(t, db, statetest.Settings(2, statetest.Rule(directory.ActionChangeSettings, 1)), fresh,
 		command.ChangeSettings{Tenant: "ten-z", Settings: directory.Settings{DestroyWait: 7, Revision: 5}})
-	if s := tenantA(db).Record().Of(); s.Revision != 2 || s.Approvers(directory.ActDestroyKey) != 0 || s.Approvers(directory.ActChangeSettings) != 1 {
+	if s := tenantA(db).Record().EffectiveSettings(); s.Revision != 2 || s.Approvers(directory.ActionDestroyKey) != 0 || s.Approvers(directory.ActionChangeSettings) != 1 {
 		t.Fatalf("%+v", s)
 	}
-	if s := NewView(db, 0).Tenant("ten-z").Record().Of(); s.Wait() != 7 {
+	if s := NewView(db, 0).Tenant("ten-z").Record().EffectiveSettings(); s.DestructionDelay() != 7 {
 		t.Fatalf("%+v", s)
 	}
 }
@@ -147,7 +147,7 @@ func TestUsageOfDeletedVersionsIsDropped(t *testing.T) {
 
 // TestActionsNeedApproval: what a tenant's settings want, no command goes around.
 func TestActionsNeedApproval(t *testing.T) {
-	wanted := statetest.Settings(2, statetest.Rule(directory.ActDestroyKey, 1), statetest.Rule(directory.ActDeleteTenant, 1), statetest.Rule(directory.ActChangeSettings, 1))
+	wanted := statetest.Settings(2, statetest.Rule(directory.ActionDestroyKey, 1), statetest.Rule(directory.ActionDeleteTenant, 1), statetest.Rule(directory.ActionChangeSettings, 1))
 	for name, c := range map[string]struct{ act, cancel command.Command }{
 		"destroy key":     {statetest.Destruction("ten-a", statetest.OrchardKey(1, 1)), command.ScheduleDestruction{Tenant: "ten-a", Key: statetest.OrchardKey(1, 1), At: 1, Cancel: true}},
 		"delete tenant":   {deletion(1, 5), cancelDeletion},

@@ -82,8 +82,8 @@ func (t *TenantView) LegacyKey(keyID string) *keys.LegacyKey {
 	return legacyKey(t.view.txn, t.id, keyID)
 }
 
-// LegacyKeySteadily is LegacyKey, but its time does not tell whether there is such a key: it reads from the disk in any case, when some lie there.
-func (t *TenantView) LegacyKeySteadily(keyID string) *keys.LegacyKey {
+// LegacyKeyUniformTime is LegacyKey, but its time does not tell whether there is such a key: it reads from the disk in any case, when some lie there.
+func (t *TenantView) LegacyKeyUniformTime(keyID string) *keys.LegacyKey {
 	return legacyKeyUniformTime(t.view.txn, t.id, keyID)
 }
 

@@ -35,9 +35,9 @@ func userOf(txn *memdb.Txn, tenant, id string) *directory.User {
 // an owner, the appliance an operator.
 func checkLastRoleHolder(txn *memdb.Txn, u *directory.User, left ...directory.Role) command.Outcome {
 	switch {
-	case !slices.Contains(left, directory.Owner) && u.IsLast(directory.Owner, all[directory.User](txn, tableUsers, indexName+"_prefix", u.Tenant)):
+	case !slices.Contains(left, directory.Owner) && u.IsLastWithRole(directory.Owner, all[directory.User](txn, tableUsers, indexName+"_prefix", u.Tenant)):
 		return lastOwner
-	case !slices.Contains(left, directory.Operator) && since3(txn) && maySignIn(txn, u) && u.IsLast(directory.Operator, operators(txn)):
+	case !slices.Contains(left, directory.Operator) && since3(txn) && maySignIn(txn, u) && u.IsLastWithRole(directory.Operator, operators(txn)):
 		return lastOperator
 	}
 	return accepted
@@ -285,7 +285,7 @@ func ownerCanSignIn(txn *memdb.Txn, tenant string) bool {
 
 // firstUser returns the id of a tenant's first user.
 func firstUser(txn *memdb.Txn, tenant string) string {
-	return first[directory.Tenant](txn, tableTenants, indexID, tenant).FirstOf(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant))
+	return first[directory.Tenant](txn, tableTenants, indexID, tenant).FirstUserID(all[directory.User](txn, tableUsers, indexName+"_prefix", tenant))
 }
 
 // controlBy returns the controls that the account of gets when the user by changes it. Nobody has control of themselves.

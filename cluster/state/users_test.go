@@ -170,7 +170,7 @@ func TestSessionsAreRevoked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := world(t)
-			second := statetest.NewSession("ten-a", own, 0, 10, statetest.Lasting)
+			second := statetest.NewSession("ten-a", own, 0, 10, statetest.ExpiryTime)
 			second.Session.Hash = statetest.CodeHash(9, 1)
 			mustApply(t, db, second, c.command)
 			v := NewView(db, 0)

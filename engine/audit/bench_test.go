@@ -134,7 +134,7 @@ func BenchmarkSearch(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	k, err := NewKeeper(KeeperConfig{Log: l, Key: key, throttleFactor: -1})
+	k, err := NewRetentionWorker(RetentionConfig{Log: l, Key: key, throttleFactor: -1})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func BenchmarkSearch(b *testing.B) {
 	}
 	b.Run("usage of all months", func(b *testing.B) {
 		for b.Loop() {
-			if w, err := l.Work(context.Background(), WorkQuery{Limit: 1000}); err != nil || len(w.Rows) < 100 {
+			if w, err := l.Usage(context.Background(), UsageQuery{Limit: 1000}); err != nil || len(w.Rows) < 100 {
 				b.Fatalf("%d rows, %v", len(w.Rows), err)
 			}
 		}

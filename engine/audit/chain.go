@@ -30,7 +30,7 @@ type Line struct {
 // The ways in which a line is not what was written.
 var (
 	ErrInvalidLine = errors.New("this is not a line of an audit log, or not the line that was written: it does not match its hash")
-	ErrNotAfter    = errors.New("it does not go on from the record before: one of both was changed")
+	ErrBrokenChain = errors.New("it does not go on from the record before: one of both was changed")
 )
 
 // Next checks the line that follows, with its newline. After an error the chain is where it was.
@@ -51,7 +51,7 @@ func (c *Chain) Next(b []byte) (Line, error) {
 	case line.Sequence < c.next:
 		return Line{}, fmt.Errorf("record %d stands here, which was copied, moved or brought in", line.Sequence)
 	case !line.Withheld && l.prev != c.prev && l.prev != c.header(line.Node):
-		return line, ErrNotAfter
+		return line, ErrBrokenChain
 	}
 	if !line.Withheld {
 		c.node = line.Node
@@ -60,8 +60,8 @@ func (c *Chain) Next(b []byte) (Line, error) {
 	return line, nil
 }
 
-// Due returns the number of the record that comes next, 0 before the first.
-func (c *Chain) Due() uint64 { return c.next }
+// NextSequence returns the number of the record that comes next, 0 before the first.
+func (c *Chain) NextSequence() uint64 { return c.next }
 
 // header returns the hash of the header of a segment that begins here.
 func (c *Chain) header(node string) [HashBytes]byte {

@@ -25,19 +25,19 @@ const (
 
 // compressOldest compresses the oldest of the first n segments that is due. One that cannot be packed stays as it is,
 // and the next has its turn.
-func (k *Keeper) compressOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
+func (k *RetentionWorker) compressOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	now := k.Now()
 	for i, ref := range refs[:n] {
 		if at, ok := k.compressFailures[ref.first]; ref.compressed || ok && now.Sub(at) < compressRetryDelay {
 			continue
 		}
 		due := ref.hasCompressedCopy || k.diskLow()
-		if !due && k.Searchable > 0 {
+		if !due && k.CompressAfter > 0 {
 			end, err := k.startTime(refs[i+1])
 			if err != nil {
 				return false, err
 			}
-			due = now.Sub(end) > k.Searchable
+			due = now.Sub(end) > k.CompressAfter
 		}
 		if !due {
 			return false, nil
@@ -54,7 +54,7 @@ func (k *Keeper) compressOldest(ctx context.Context, refs []segmentRef, n int) (
 
 // compressSegment replaces a plain segment with a compressed one. The plain one goes when the packed one has been read
 // back from the disk.
-func (k *Keeper) compressSegment(ctx context.Context, ref segmentRef) error {
+func (k *RetentionWorker) compressSegment(ctx context.Context, ref segmentRef) error {
 	from, size, err := ref.open()
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (k *Keeper) compressSegment(ctx context.Context, ref segmentRef) error {
 	return errors.Join(os.Remove(ref.path), atomicfile.SyncDir(k.dir))
 }
 
-func (k *Keeper) compressTo(ctx context.Context, path string, from segmentReader, size int64) error {
+func (k *RetentionWorker) compressTo(ctx context.Context, path string, from segmentReader, size int64) error {
 	room, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600) // #nosec G304 -- in the configured folder
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (s *syncingWriter) Write(b []byte) (int, error) {
 }
 
 // verifyCompressed checks that a compressed segment decompresses. The checksum in it is that of the plain one.
-func (k *Keeper) verifyCompressed(ctx context.Context, path string, size int64) error {
+func (k *RetentionWorker) verifyCompressed(ctx context.Context, path string, size int64) error {
 	file, uncompressedSize, err := segmentRef{path: path, compressed: true}.open()
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (k *Keeper) verifyCompressed(ctx context.Context, path string, size int64) 
 
 // preallocateScratch reserves the file for compression, which otherwise needs free space. Without it packing needs free
 // space.
-func (k *Keeper) preallocateScratch(ctx context.Context) {
+func (k *RetentionWorker) preallocateScratch(ctx context.Context) {
 	path := filepath.Join(k.dir, scratchName)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return
@@ -152,7 +152,7 @@ func (k *Keeper) preallocateScratch(ctx context.Context) {
 }
 
 // startTime returns when the first record of a segment was written, or now when it has none.
-func (k *Keeper) startTime(ref segmentRef) (time.Time, error) {
+func (k *RetentionWorker) startTime(ref segmentRef) (time.Time, error) {
 	if at, ok := k.startTimes[ref.first]; ok {
 		return at, nil
 	}

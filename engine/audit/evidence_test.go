@@ -28,7 +28,7 @@ func foreignLog(t *testing.T, change func(*Statement)) (Config, *Log) {
 func TestForeignStatementIsNotFollowed(t *testing.T) {
 	cfg, l := foreignLog(t, func(*Statement) {})
 	key := newKey(t)
-	check(t, workerAt(t, l, key, 20, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, key, 20, func(c *RetentionConfig) { c.Retention = 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Records != 20*24 || r.Statement.Removed != nil {
 		t.Errorf("got\n%s", r)
 	}
@@ -68,7 +68,7 @@ func TestLogThatWasExchangedIsNotRemoved(t *testing.T) {
 			cfg, key := smallConfig(t), newKey(t)
 			l := mustOpen(t, cfg)
 			appendHours(t, l, 20*24)
-			check(t, workerAt(t, l, key, 20, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
+			check(t, workerAt(t, l, key, 20, func(c *RetentionConfig) { c.CompressAfter, c.Retention = 0, 0 }).runOnce(t.Context()))
 			mustClose(t, l)
 			statement, err := os.ReadFile(filepath.Join(cfg.Dir, statementName))
 			check(t, err)
@@ -100,7 +100,7 @@ func TestOpenMissesTheSecondNewest(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Searchable, c.Keep = time.Second, 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 20, func(c *RetentionConfig) { c.CompressAfter, c.Retention = time.Second, 0 }).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
 	check(t, err)
@@ -116,7 +116,7 @@ func TestRemovalThatCannotBeginIsRecordedOnce(t *testing.T) {
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
 	fails := false
-	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, newKey(t), 20, func(c *RetentionConfig) {
 		c.beforeStep = func(step string) error {
 			if fails && strings.HasPrefix(step, "write") {
 				return errCrash

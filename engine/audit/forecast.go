@@ -42,12 +42,12 @@ func (o diskUsage) daysLeft(keep time.Duration) int {
 }
 
 // forecast computes the days left and warns of a disk that gets full. What other programs write to the disk is not foreseen.
-func (k *Keeper) forecast(refs []segmentRef) error {
+func (k *RetentionWorker) forecast(refs []segmentRef) error {
 	o, err := k.measureDisk(refs)
 	if err != nil {
 		return err
 	}
-	keep := k.Keep
+	keep := k.Retention
 	if k.held { // nobody knows how long
 		keep = 0
 	}
@@ -67,7 +67,7 @@ func (k *Keeper) forecast(refs []segmentRef) error {
 	return nil
 }
 
-func (k *Keeper) measureDisk(refs []segmentRef) (o diskUsage, err error) {
+func (k *RetentionWorker) measureDisk(refs []segmentRef) (o diskUsage, err error) {
 	if o.free, _, err = k.space(k.dir); errors.Is(err, errors.ErrUnsupported) {
 		return o, nil
 	} else if err != nil || len(refs) == 0 {
@@ -97,7 +97,7 @@ func (k *Keeper) measureDisk(refs []segmentRef) (o diskUsage, err error) {
 }
 
 // dailyGrowth returns how many bytes were written in a day, over a time before now, or less when the log is younger.
-func (k *Keeper) dailyGrowth(refs []segmentRef, window time.Duration) (int64, error) {
+func (k *RetentionWorker) dailyGrowth(refs []segmentRef, window time.Duration) (int64, error) {
 	now := k.Now()
 	var failed error
 	i := sort.Search(len(refs), func(i int) bool {

@@ -37,8 +37,8 @@ func TestForecast(t *testing.T) {
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
 	free := int64(10 << 20)
-	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
-		c.Searchable, c.Keep = 0, 0
+	k := workerAt(t, l, newKey(t), 20, func(c *RetentionConfig) {
+		c.CompressAfter, c.Retention = 0, 0
 		c.space = func(string) (int64, int64, error) { return free, 10 << 20, nil }
 	})
 	for _, tt := range []struct{ free, from, to, warnings int }{

@@ -43,11 +43,11 @@ func variedRecord(n int) *Record {
 // indexedLog is a log with packed, closed and open segments, and a keeper that made their indexes.
 type indexedLog struct {
 	*Log
-	keeper *Keeper
+	keeper *RetentionWorker
 	logged bytes.Buffer
 }
 
-func newIndexedLog(t *testing.T, records int, change func(*KeeperConfig)) *indexedLog {
+func newIndexedLog(t *testing.T, records int, change func(*RetentionConfig)) *indexedLog {
 	t.Helper()
 	x := &indexedLog{}
 	cfg := smallConfig(t)
@@ -58,8 +58,8 @@ func newIndexedLog(t *testing.T, records int, change func(*KeeperConfig)) *index
 			t.Fatal(err)
 		}
 	}
-	x.keeper = workerAt(t, x.Log, newKey(t), 14, func(c *KeeperConfig) {
-		c.Keep = 0
+	x.keeper = workerAt(t, x.Log, newKey(t), 14, func(c *RetentionConfig) {
+		c.Retention = 0
 		if change != nil {
 			change(c)
 		}
@@ -149,7 +149,7 @@ func TestFullPageSkipsNothing(t *testing.T) {
 	file, err := x.Log.indexes.openFile(refs[0])
 	check(t, err)
 	check(t, file.file.Close())
-	s, out, end := newSearch(&Query{Limit: 1000}), Found{}, file.blocks[1].start
+	s, out, end := newSearch(&Query{Limit: 1000}), SearchResult{}, file.blocks[1].start
 	s.size = maxResultBytes // of newer segments
 	_, err = s.segment(refs[0], &candidates{end: end, ranges: []byteRange{{0, end}}}, &out)
 	if err != nil || !refs[0].compressed || !s.full || len(out.Records) != 1 || out.Records[0].Sequence != refs[1].first-1 {
@@ -212,7 +212,7 @@ func TestIndexIsTrustedNoMoreThanTheLog(t *testing.T) {
 		bad := flipped(at)
 		check(t, os.WriteFile(path, bad, 0o600))
 		x.find(t, Query{RequestID: fmt.Sprint("r-", first), Limit: 1})
-		_, err := x.Work(t.Context(), WorkQuery{Limit: 1})
+		_, err := x.Usage(t.Context(), UsageQuery{Limit: 1})
 		check(t, err)
 		x.index(t)
 		if again, err := os.ReadFile(path); err != nil || bytes.Equal(again, bad) || !x.Log.indexes.has(first) {
@@ -261,7 +261,7 @@ func TestIndexOfAChangedSegment(t *testing.T) {
 // TestIndexOnAFullDisk: searches go on without the index, and nothing is left of it.
 func TestIndexOnAFullDisk(t *testing.T) {
 	full := true
-	x := newIndexedLog(t, 100, func(c *KeeperConfig) {
+	x := newIndexedLog(t, 100, func(c *RetentionConfig) {
 		c.beforeStep = func(step string) error {
 			if full && step == "write an index" {
 				return syscall.ENOSPC
@@ -297,7 +297,7 @@ func TestIndexGoesWithItsSegment(t *testing.T) {
 	l, key := mustOpen(t, cfg), newKey(t)
 	x := &indexedLog{Log: l}
 	appendHours(t, l, 20*24)
-	x.keeper = workerAt(t, l, key, 5, func(c *KeeperConfig) { c.Searchable = 0 })
+	x.keeper = workerAt(t, l, key, 5, func(c *RetentionConfig) { c.CompressAfter = 0 })
 	x.index(t)
 	orphan := filepath.Join(cfg.Dir, strings.Replace(segmentName(9999), segmentSuffix, indexSuffix, 1))
 	check(t, os.WriteFile(orphan, []byte("x"), 0o600))
@@ -345,7 +345,7 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 					t.Errorf("after record %d: %d records, %v", receipt.Sequence, len(found.Records), err)
 					return
 				}
-				if _, err := x.Work(ctx, WorkQuery{Limit: 10}); err != nil {
+				if _, err := x.Usage(ctx, UsageQuery{Limit: 10}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -359,21 +359,21 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 // TestUsage: the sums of indexes, of the open segment and of segments without an index are those of the records.
 func TestUsage(t *testing.T) {
 	x := newIndexedLog(t, 400, nil)
-	want := usagePage{q: &WorkQuery{Tenant: "tenant-1", Limit: 1000}, usageTotals: usageTotals{}}
+	want := usagePage{q: &UsageQuery{Tenant: "tenant-1", Limit: 1000}, usageTotals: usageTotals{}}
 	for n := 1; n <= 400; n++ {
 		r := variedRecord(n)
 		if !strings.HasPrefix(r.Action, "crypto.") {
 			continue
 		}
-		one := Amount{Calls: 1, Items: uint64(len(r.Items))}
+		one := UsageCounts{Calls: 1, Items: uint64(len(r.Items))}
 		if r.Result != Success {
-			one = Amount{Refused: 1}
+			one = UsageCounts{Refused: 1}
 		}
 		want.add(usageTotals{{r.Time.Format("2006-01"), r.Tenant, r.Subject, r.Action}: one})
 	}
-	all := func() (rows []WorkDone) {
-		for q := (WorkQuery{Tenant: "tenant-1", Limit: 5}); ; q.After = rows[len(rows)-1].Work {
-			got, err := x.Work(t.Context(), q)
+	all := func() (rows []UsageRow) {
+		for q := (UsageQuery{Tenant: "tenant-1", Limit: 5}); ; q.After = rows[len(rows)-1].UsageKey {
+			got, err := x.Usage(t.Context(), q)
 			check(t, err)
 			if got.Before || !got.Since.Equal(variedRecord(1).Time) {
 				t.Errorf("counted since %s, %v", got.Since, got.Before)
@@ -392,19 +392,19 @@ func TestUsage(t *testing.T) {
 	if got := all(); !slices.Equal(got, want.rows()) {
 		t.Errorf("without indexes\n%v\nwant\n%v", got, want.rows())
 	}
-	one, err := x.Work(t.Context(), WorkQuery{Month: "2026-01", Limit: 1000})
-	if err != nil || len(one.Rows) == 0 || slices.ContainsFunc(one.Rows, func(w WorkDone) bool { return w.Month != "2026-01" }) {
+	one, err := x.Usage(t.Context(), UsageQuery{Month: "2026-01", Limit: 1000})
+	if err != nil || len(one.Rows) == 0 || slices.ContainsFunc(one.Rows, func(w UsageRow) bool { return w.Month != "2026-01" }) {
 		t.Errorf("a month: %v, %v", one, err)
 	}
 }
 
 // TestFilterResultsOfOlderNodes: it does not know all fields of a query.
 func TestFilterResultsOfOlderNodes(t *testing.T) {
-	found := Found{Next: 7, Records: []Entry{
+	found := SearchResult{Next: 7, Records: []Entry{
 		{Sequence: 9, Action: "key.rotate", Subject: "user_1", Time: "2026-01-03T00:00:00Z"}, {Sequence: 8, Action: "key.rotate", Time: "2026-01-02T00:00:00Z"},
 		{Sequence: 7, Action: "crypto.encrypt", Time: "2026-01-01T00:00:00Z"},
 	}}
-	found.Only(&Query{Actions: []string{"key.rotate"}, Except: "user_1"})
+	found.Filter(&Query{Actions: []string{"key.rotate"}, Except: "user_1"})
 	if len(found.Records) != 1 || found.Records[0].Sequence != 8 || found.Reached != testStart {
 		text, _ := json.Marshal(found)
 		t.Errorf("left %s", text)

@@ -24,7 +24,7 @@ const (
 // indexer makes the indexes of a log: that of the segment that is written to in memory, and those of closed segments beside them, the
 // newest first.
 type indexer struct {
-	worker      *Keeper
+	worker      *RetentionWorker
 	retryAt     map[uint64]time.Time // when a segment may be tried again that could not have an index
 	errorLogged bool                 // the log knows that indexes cannot be made
 }

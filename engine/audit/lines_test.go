@@ -104,7 +104,7 @@ func TestExtent(t *testing.T) {
 		}
 	}
 	look("without indexes")
-	k := workerAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 })
+	k := workerAt(t, l, newKey(t), 14, func(c *RetentionConfig) { c.Retention = 0 })
 	check(t, k.runOnce(t.Context()))
 	for more := true; more; {
 		var err error

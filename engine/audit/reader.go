@@ -27,8 +27,8 @@ type Run struct {
 	First, Last   uint64 // sequence numbers
 	Text          []byte // the lines, each with its newline; valid until the next call
 	StartsSegment bool   // the first line is the first record of its segment, so it goes on from a header
-	// Anew says that the log began anew with First, behind a gap: nobody knows how many records it had there.
-	Anew bool
+	// AfterGap says that the log began anew with First, behind a gap: nobody knows how many records it had there.
+	AfterGap bool
 }
 
 // ReadFrom returns a reader that begins with a record.
@@ -65,7 +65,7 @@ func (r *Reader) Next(ctx context.Context, limit int) (Run, error) {
 		}
 		if run.Last > 0 {
 			run.StartsSegment = run.First == r.ref.first
-			run.Anew = run.StartsSegment && r.afterGap
+			run.AfterGap = run.StartsSegment && r.afterGap
 			r.next = run.Last + 1
 			return run, nil
 		}

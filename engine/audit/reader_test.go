@@ -30,7 +30,7 @@ func TestReaderGivesEachRecordOnce(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 20, func(c *RetentionConfig) { c.Retention = 0 }).runOnce(t.Context()))
 	last := l.Status().Sequence
 	var want strings.Builder
 	for line := range strings.Lines(printed(t, cfg.Dir)) {
@@ -52,7 +52,7 @@ func TestReaderGivesEachRecordOnce(t *testing.T) {
 // TestReaderFollows reads each record that is appended as soon as it is on the disk, across segments and while they are packed.
 func TestReaderFollows(t *testing.T) {
 	l := mustOpen(t, smallConfig(t))
-	k := workerAt(t, l, newKey(t), 30, func(c *KeeperConfig) { c.Keep = 0 })
+	k := workerAt(t, l, newKey(t), 30, func(c *RetentionConfig) { c.Retention = 0 })
 	r := l.ReadFrom(1)
 	defer func() { check(t, r.Close()) }()
 	for i := range uint64(200) {

@@ -19,7 +19,7 @@ const recheckDelay = time.Hour
 
 // removeOldest removes the oldest segment if a rule says so, and ends a removal that was cut off. Only the first n segments are
 // closed.
-func (k *Keeper) removeOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
+func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef, n int) (bool, error) {
 	if n == 0 {
 		return false, nil
 	}
@@ -27,13 +27,13 @@ func (k *Keeper) removeOldest(ctx context.Context, refs []segmentRef, n int) (bo
 	if ref.first < from.next {
 		return k.finishRemoval(ctx, ref)
 	}
-	if k.Keep == 0 {
+	if k.Retention == 0 {
 		return false, nil
 	}
 	reading := k.Clock()
 	now := reading.Earliest()
 	end, err := k.endTime(refs[1:], reading)
-	if err != nil || now.Sub(end) <= k.Keep {
+	if err != nil || now.Sub(end) <= k.Retention {
 		return false, err
 	}
 	begin, err := k.startTime(ref)
@@ -44,7 +44,7 @@ func (k *Keeper) removeOldest(ctx context.Context, refs []segmentRef, n int) (bo
 	if k.held = k.Needed(span, k.diskNearlyFull()); k.held {
 		return false, nil
 	}
-	if now.Before(k.recheckAt) && k.recheckAt.Sub(now) <= max(k.Keep+clock.MaxSkew, recheckDelay) {
+	if now.Before(k.recheckAt) && k.recheckAt.Sub(now) <= max(k.Retention+clock.MaxSkew, recheckDelay) {
 		return false, k.removalErr
 	}
 	removal, err := k.prepareRemoval(ctx, ref, from, &span, reading)
@@ -52,8 +52,8 @@ func (k *Keeper) removeOldest(ctx context.Context, refs []segmentRef, n int) (bo
 		k.recheckAt, k.removalErr = now.Add(recheckDelay), err
 		return false, err
 	}
-	if now.Sub(removal.To) <= k.Keep { // its last records came later than the first ones of the next segment
-		k.recheckAt, k.removalErr = removal.To.Add(k.Keep), nil
+	if now.Sub(removal.To) <= k.Retention { // its last records came later than the first ones of the next segment
+		k.recheckAt, k.removalErr = removal.To.Add(k.Retention), nil
 		return false, nil
 	}
 	if k.Needed(span, k.diskNearlyFull()) { // since it was read, or for a record whose time is out of order
@@ -73,7 +73,7 @@ func (k *Keeper) removeOldest(ctx context.Context, refs []segmentRef, n int) (bo
 
 // endTime returns an upper bound for the time of a segment: the first record of the next segment that is not dated in the
 // future.
-func (k *Keeper) endTime(later []segmentRef, now clock.Reading) (at time.Time, err error) {
+func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at time.Time, err error) {
 	for _, ref := range later {
 		if at, err = k.startTime(ref); err != nil || !now.Future(at) {
 			break
@@ -85,10 +85,10 @@ func (k *Keeper) endTime(later []segmentRef, now clock.Reading) (at time.Time, e
 // prepareRemoval verifies the oldest segment, widens its span to the times of all its records, and returns the
 // statement of its removal. A segment that is not as written stays. A record dated in the future counts as written at
 // the end of the span.
-func (k *Keeper) prepareRemoval(
+func (k *RetentionWorker) prepareRemoval(
 	ctx context.Context, ref segmentRef, from chainPos, span *Span, now clock.Reading,
 ) (*Removal, error) {
-	removal := &Removal{At: k.Now().UTC().Truncate(time.Millisecond), By: rights.KindAppliance.String(), Rule: "audit.keep: " + k.Keep.String()}
+	removal := &Removal{At: k.Now().UTC().Truncate(time.Millisecond), By: rights.KindAppliance.String(), Rule: "audit.keep: " + k.Retention.String()}
 	grown := &compactTree{}
 	if before := k.statement.Removed; before != nil {
 		removal.Missing, removal.From, removal.To = before.Missing, before.From, before.To
@@ -138,7 +138,7 @@ func (k *Keeper) prepareRemoval(
 }
 
 // scanSegment walks a closed segment from a place of the chain and returns the place after it.
-func (k *Keeper) scanSegment(ctx context.Context, ref segmentRef, from chainPos, record func(*line)) (chainPos, []Finding, error) {
+func (k *RetentionWorker) scanSegment(ctx context.Context, ref segmentRef, from chainPos, record func(*line)) (chainPos, []Finding, error) {
 	file, size, err := ref.open()
 	if err != nil {
 		return from, nil, err
@@ -154,7 +154,7 @@ func (k *Keeper) scanSegment(ctx context.Context, ref segmentRef, from chainPos,
 
 // finishRemoval removes a segment that the signed statement already lists as removed. Any other that stands before it
 // was brought in by somebody.
-func (k *Keeper) finishRemoval(ctx context.Context, ref segmentRef) (bool, error) {
+func (k *RetentionWorker) finishRemoval(ctx context.Context, ref segmentRef) (bool, error) {
 	removal := k.statement.Removed
 	end, _, err := k.scanSegment(ctx, ref, chainPos{unknown: true}, nil)
 	if err != nil {
@@ -168,7 +168,7 @@ func (k *Keeper) finishRemoval(ctx context.Context, ref segmentRef) (bool, error
 }
 
 // removeSegment deletes a segment that the signed statement lists as removed.
-func (k *Keeper) removeSegment(ref segmentRef, removal *Removal) error {
+func (k *RetentionWorker) removeSegment(ref segmentRef, removal *Removal) error {
 	if ref.hasCompressedCopy {
 		if err := k.beforeStep("remove the packed copy"); err != nil {
 			return err
@@ -190,7 +190,7 @@ func (k *Keeper) removeSegment(ref segmentRef, removal *Removal) error {
 }
 
 // recordRemoval writes an audit record of a removal, durably.
-func (k *Keeper) recordRemoval(ref segmentRef, removal *Removal, result Result) error {
+func (k *RetentionWorker) recordRemoval(ref segmentRef, removal *Removal, result Result) error {
 	if err := k.beforeStep("record " + result.String()); err != nil {
 		return err
 	}

@@ -33,16 +33,16 @@ const (
 	lowSpaceFraction   = 10
 )
 
-// KeeperConfig says how long a log is kept, and how.
-type KeeperConfig struct {
+// RetentionConfig says how long a log is kept, and how.
+type RetentionConfig struct {
 	Log *Log
 	// Key signs what the node says about removed segments. It is an ECDSA key on P-256.
 	Key crypto.Signer
-	// Searchable is how long a segment stays as it was written, after its last record; then it is packed. A full disk has it packed
+	// CompressAfter is how long a segment stays as it was written, after its last record; then it is packed. A full disk has it packed
 	// before. Zero is for ever.
-	Searchable time.Duration
-	// Keep is how long a segment is kept at all. Zero is for ever.
-	Keep time.Duration
+	CompressAfter time.Duration
+	// Retention is how long a segment is kept at all. Zero is for ever.
+	Retention time.Duration
 	// Needed reports whether somebody still needs a segment whose time to be kept has passed. It and all behind it then stay. nearlyFull says that
 	// the disk has no room for much more. Nil means that nobody does.
 	Needed func(s Span, nearlyFull bool) bool
@@ -64,12 +64,12 @@ type Span struct {
 	From, To    time.Time // of its first record, and of the first one behind it; after a step of the clock those of all its records
 }
 
-func (c *KeeperConfig) validate() error {
+func (c *RetentionConfig) validate() error {
 	var errs []error
 	if c.Log == nil || c.Key == nil {
 		errs = append(errs, errors.New("a log and a key are required"))
 	}
-	if c.Searchable < 0 || c.Keep < 0 {
+	if c.CompressAfter < 0 || c.Retention < 0 {
 		errs = append(errs, errors.New("a time to keep must not be negative"))
 	}
 	if c.Needed == nil {
@@ -93,10 +93,10 @@ func (c *KeeperConfig) validate() error {
 	return errors.Join(errs...)
 }
 
-// Keeper packs and removes the closed segments of a log. It works on one segment at a time, and each step can be cut off anywhere:
+// RetentionWorker packs and removes the closed segments of a log. It works on one segment at a time, and each step can be cut off anywhere:
 // the next run goes on.
-type Keeper struct {
-	KeeperConfig
+type RetentionWorker struct {
+	RetentionConfig
 	dir string
 	log *slog.Logger
 
@@ -113,21 +113,21 @@ type Keeper struct {
 	indexer          indexer
 }
 
-// NewKeeper returns the keeper of an open log.
-func NewKeeper(c KeeperConfig) (*Keeper, error) {
+// NewRetentionWorker returns the keeper of an open log.
+func NewRetentionWorker(c RetentionConfig) (*RetentionWorker, error) {
 	if err := c.validate(); err != nil {
 		return nil, fault.Wrap(fault.Internal, "audit.NewKeeper", "the audit log cannot be kept", err)
 	}
 	c.Log.indexes.trust(c.Key.Public())
-	k := &Keeper{
-		KeeperConfig: c, dir: c.Log.cfg.Dir, log: c.Log.cfg.Log, startTimes: map[uint64]time.Time{}, compressFailures: map[uint64]time.Time{},
+	k := &RetentionWorker{
+		RetentionConfig: c, dir: c.Log.cfg.Dir, log: c.Log.cfg.Log, startTimes: map[uint64]time.Time{}, compressFailures: map[uint64]time.Time{},
 	}
 	k.indexer = indexer{worker: k, retryAt: map[uint64]time.Time{}}
 	return k, nil
 }
 
 // Run keeps the log until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *RetentionWorker) Run(ctx context.Context) {
 	var indexing sync.WaitGroup
 	defer indexing.Wait()
 	indexing.Go(func() { k.indexer.run(ctx) })
@@ -150,7 +150,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // logOnce logs what is wrong, once.
-func (k *Keeper) logOnce(err error) {
+func (k *RetentionWorker) logOnce(err error) {
 	text := ""
 	if err != nil && !errors.Is(err, context.Canceled) {
 		text = err.Error()
@@ -163,7 +163,7 @@ func (k *Keeper) logOnce(err error) {
 
 // runOnce performs the retention work that is due. Without the node's key, as when the token is away, it packs and
 // removes nothing.
-func (k *Keeper) runOnce(ctx context.Context) error {
+func (k *RetentionWorker) runOnce(ctx context.Context) error {
 	for {
 		refs, err := listSegments(k.dir)
 		if err != nil {
@@ -190,7 +190,7 @@ func (k *Keeper) runOnce(ctx context.Context) error {
 }
 
 // updateStatement keeps the statement up to date: it says how far the log has come.
-func (k *Keeper) updateStatement(refs []segmentRef) error {
+func (k *RetentionWorker) updateStatement(refs []segmentRef) error {
 	if k.statement == nil {
 		if err := k.loadStatement(refs); err != nil {
 			return err
@@ -231,7 +231,7 @@ func (k *Keeper) updateStatement(refs []segmentRef) error {
 }
 
 // loadStatement reads what the node said before. Only its own key counts: a statement decides which segments are removed.
-func (k *Keeper) loadStatement(refs []segmentRef) error {
+func (k *RetentionWorker) loadStatement(refs []segmentRef) error {
 	own, err := x509.MarshalPKIXPublicKey(k.Key.Public())
 	if err != nil {
 		return fmt.Errorf("the node's key: %w", err)
@@ -260,7 +260,7 @@ func (k *Keeper) loadStatement(refs []segmentRef) error {
 }
 
 // checkContinuity reports whether the log goes on from where a segment was closed before.
-func (k *Keeper) checkContinuity(refs []segmentRef, closed Mark) error {
+func (k *RetentionWorker) checkContinuity(refs []segmentRef, closed Mark) error {
 	if closed.Sequence == 0 || k.statement.firstPos().next > closed.Sequence {
 		return nil
 	}
@@ -282,13 +282,13 @@ func (k *Keeper) checkContinuity(refs []segmentRef, closed Mark) error {
 	return k.forkedLogError(closed)
 }
 
-func (k *Keeper) forkedLogError(closed Mark) error {
+func (k *RetentionWorker) forkedLogError(closed Mark) error {
 	return fmt.Errorf("the audit log is not the one that had been closed at record %d, so nothing of it is removed: run 'cryptoserved audit verify %s', "+
 		"then stop the node, move the files of the folder away as evidence, and start it", closed.Sequence, k.dir)
 }
 
 // signAndStore signs a statement and writes it, into the folder of the log and to its copy. What record does is done in between.
-func (k *Keeper) signAndStore(next Statement, record func() error) error {
+func (k *RetentionWorker) signAndStore(next Statement, record func() error) error {
 	next.Version, next.Format, next.Node = 1, statementFormat, k.Log.cfg.Node
 	next.Revision++
 	next.Time = k.Now().UTC().Truncate(time.Millisecond)
@@ -312,7 +312,7 @@ func (k *Keeper) signAndStore(next Statement, record func() error) error {
 }
 
 // throttle pauses in proportion to the CPU time just used.
-func (k *Keeper) throttle(ctx context.Context, worked time.Duration) error {
+func (k *RetentionWorker) throttle(ctx context.Context, worked time.Duration) error {
 	if err := ctx.Err(); err != nil || k.diskNearlyFull() {
 		return err
 	}
@@ -327,13 +327,13 @@ func (k *Keeper) throttle(ctx context.Context, worked time.Duration) error {
 }
 
 // diskNearlyFull reports whether freeing space takes priority over serving requests.
-func (k *Keeper) diskNearlyFull() bool {
+func (k *RetentionWorker) diskNearlyFull() bool {
 	free, _, err := k.space(k.dir)
 	return err == nil && free < nearlyFullSegments*k.Log.cfg.SegmentBytes || k.Log.Status().SpareMissing
 }
 
 // diskLow reports whether free space is low enough to compress segments early.
-func (k *Keeper) diskLow() bool {
+func (k *RetentionWorker) diskLow() bool {
 	free, total, err := k.space(k.dir)
 	return err == nil && free < total/lowSpaceFraction || k.diskNearlyFull()
 }
@@ -341,12 +341,12 @@ func (k *Keeper) diskLow() bool {
 // throttledReader reads a segment for the retention worker and pauses after each read.
 type throttledReader struct {
 	segmentReader
-	worker *Keeper
+	worker *RetentionWorker
 	ctx    context.Context //nolint:containedctx // io.ReaderAt has no place for it
 	worked time.Duration   // of the thread, at the beginning of the last rest
 }
 
-func (k *Keeper) throttled(ctx context.Context, l segmentReader) *throttledReader {
+func (k *RetentionWorker) throttled(ctx context.Context, l segmentReader) *throttledReader {
 	return &throttledReader{l, k, ctx, threadTime()}
 }
 

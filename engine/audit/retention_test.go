@@ -43,17 +43,17 @@ func appendHours(t *testing.T, l *Log, n int) {
 }
 
 // workerAt returns a keeper of a log with a large disk, at a time that many days after the first record.
-func workerAt(t *testing.T, l *Log, key crypto.Signer, days int, change func(*KeeperConfig)) *Keeper {
+func workerAt(t *testing.T, l *Log, key crypto.Signer, days int, change func(*RetentionConfig)) *RetentionWorker {
 	t.Helper()
-	c := KeeperConfig{
-		Log: l, Key: key, Searchable: 5 * day, Keep: 10 * day, Now: func() time.Time { return testStart.Add(time.Duration(days) * day) },
+	c := RetentionConfig{
+		Log: l, Key: key, CompressAfter: 5 * day, Retention: 10 * day, Now: func() time.Time { return testStart.Add(time.Duration(days) * day) },
 		space:          func(string) (free, total int64, err error) { return 1 << 40, 1 << 40, nil },
 		throttleFactor: -1,
 	}
 	if change != nil {
 		change(&c)
 	}
-	k, err := NewKeeper(c)
+	k, err := NewRetentionWorker(c)
 	check(t, err)
 	return k
 }
@@ -111,7 +111,7 @@ func TestZeroKeepsAll(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	check(t, workerAt(t, l, newKey(t), 4000, func(c *KeeperConfig) { c.Searchable, c.Keep = 0, 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 4000, func(c *RetentionConfig) { c.CompressAfter, c.Retention = 0, 0 }).runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 20*24); r.Packed > 0 || r.Statement.Removed != nil {
 		t.Errorf("got\n%s", r)
 	}
@@ -123,7 +123,7 @@ func TestNeededSegmentsStay(t *testing.T) {
 	l, key := mustOpen(t, cfg), newKey(t)
 	appendHours(t, l, 20*24)
 	for _, needed := range []uint64{100, 200} {
-		check(t, workerAt(t, l, key, 40, func(c *KeeperConfig) {
+		check(t, workerAt(t, l, key, 40, func(c *RetentionConfig) {
 			c.Needed = func(s Span, nearlyFull bool) bool {
 				if hours := time.Duration(s.First-1) * time.Hour; s.From != testStart.Add(hours) || s.To != testStart.Add(time.Duration(s.Last)*time.Hour) || nearlyFull {
 					t.Errorf("asked for %+v, nearly full %v", s, nearlyFull)
@@ -144,7 +144,7 @@ func TestForecastCountsWhatIsNeeded(t *testing.T) {
 	l, key := mustOpen(t, smallConfig(t)), newKey(t)
 	appendHours(t, l, 20*24)
 	needed := true
-	k := workerAt(t, l, key, 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, key, 20, func(c *RetentionConfig) {
 		c.Needed = func(Span, bool) bool { return needed }
 		c.space = func(string) (free, total int64, err error) { return 100 << 10, 200 << 10, nil }
 	})
@@ -169,7 +169,7 @@ func TestNeededRecordOutOfOrderStays(t *testing.T) {
 	receipt, err := l.Append(r)
 	check(t, err)
 	appendHours(t, l, 20*24)
-	check(t, workerAt(t, l, newKey(t), 40, func(c *KeeperConfig) {
+	check(t, workerAt(t, l, newKey(t), 40, func(c *RetentionConfig) {
 		c.Needed = func(s Span, _ bool) bool { return s.From.Before(testStart) }
 	}).runOnce(t.Context()))
 	run, err := l.ReadFrom(1).Next(t.Context(), 1)
@@ -193,7 +193,7 @@ func TestCrashAtEachStep(t *testing.T) {
 		l, key := mustOpen(t, cfg), newKey(t)
 		appendHours(t, l, 12*24)
 		done := 0
-		k := workerAt(t, l, key, 13, func(c *KeeperConfig) {
+		k := workerAt(t, l, key, 13, func(c *RetentionConfig) {
 			c.beforeStep = func(step string) error {
 				if done++; done < n {
 					return nil
@@ -368,7 +368,7 @@ func TestLateRecordKeepsItsSegment(t *testing.T) {
 	appendHours(t, l, 5*24)
 	due := late.Time.Add(10 * day)
 	now := due.Add(-time.Minute)
-	k := workerAt(t, l, newKey(t), 0, func(c *KeeperConfig) { c.Now = func() time.Time { return now } })
+	k := workerAt(t, l, newKey(t), 0, func(c *RetentionConfig) { c.Now = func() time.Time { return now } })
 	check(t, k.runOnce(t.Context()))
 	if k.statement.Removed != nil || k.recheckAt.IsZero() {
 		t.Fatalf("removed %+v, looks again at %s", k.statement.Removed, k.recheckAt)
@@ -386,7 +386,7 @@ func TestClockThatJumpsRemovesNothing(t *testing.T) {
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 9*24)
 	reading := clock.Reading{Wall: testStart.Add(365 * day), Reference: testStart.Add(9 * day)}
-	k := workerAt(t, l, newKey(t), 365, func(c *KeeperConfig) { c.Clock = func() clock.Reading { return reading } })
+	k := workerAt(t, l, newKey(t), 365, func(c *RetentionConfig) { c.Clock = func() clock.Reading { return reading } })
 	check(t, k.runOnce(t.Context()))
 	if r := verified(t, cfg.Dir, 9*24); r.Statement.Removed != nil {
 		t.Fatalf("removed by a clock a year ahead:\n%s", r)
@@ -428,8 +428,8 @@ func TestFullDiskCompressesEarly(t *testing.T) {
 	cfg := smallConfig(t)
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
-	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
-		c.Searchable, c.Keep = 0, 0
+	k := workerAt(t, l, newKey(t), 20, func(c *RetentionConfig) {
+		c.CompressAfter, c.Retention = 0, 0
 		c.space = func(string) (free, total int64, err error) { return 0, 1 << 40, nil }
 	})
 	check(t, k.runOnce(t.Context()))
@@ -444,7 +444,7 @@ func TestRetentionWorkerStops(t *testing.T) {
 	l := mustOpen(t, cfg)
 	appendHours(t, l, 20*24)
 	ctx, cancel := context.WithCancel(t.Context())
-	k := workerAt(t, l, newKey(t), 20, func(c *KeeperConfig) {
+	k := workerAt(t, l, newKey(t), 20, func(c *RetentionConfig) {
 		c.beforeStep = func(step string) error {
 			if step == "pack" {
 				cancel()

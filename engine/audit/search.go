@@ -41,8 +41,8 @@ type Query struct {
 	Limit   int      `json:"limit"` // how many records at most; 1 or more. Long ones end a search sooner
 }
 
-// Only leaves out what a program found that does not know all fields of a query.
-func (f *Found) Only(q *Query) {
+// Filter leaves out what a program found that does not know all fields of a query.
+func (f *SearchResult) Filter(q *Query) {
 	all := len(f.Records)
 	oldest := earliest(f.Records)
 	f.Records = slices.DeleteFunc(f.Records, func(e Entry) bool {
@@ -57,8 +57,8 @@ func (f *Found) Only(q *Query) {
 // is a message of at most transport.MaxMessageBytes, 4 MiB.
 const maxResultBytes = 2 << 20
 
-// Found is what a search found.
-type Found struct {
+// SearchResult is what a search found.
+type SearchResult struct {
 	Records []Entry `json:"records"` // the newest first
 	// Next is Before for what follows; 0 when the whole log was searched.
 	Next uint64 `json:"next,omitempty"`
@@ -163,11 +163,11 @@ var ErrBusy = &fault.Error{
 // Search returns matching records, newest first. If time runs out it reports how far it got.
 // It finds every record whose Append has returned, also one that is not on the disk yet.
 // It waits for its turn, and returns ErrBusy when that did not come in time.
-func (l *Log) Search(ctx context.Context, q Query) (Found, error) {
+func (l *Log) Search(ctx context.Context, q Query) (SearchResult, error) {
 	end := searchDeadline(ctx)
 	done, err := l.acquireSearch(ctx, end)
 	if err != nil {
-		return Found{}, err
+		return SearchResult{}, err
 	}
 	defer done()
 	return searchUntil(ctx, end, l.cfg.Dir, &l.indexes, q)
@@ -189,15 +189,15 @@ func (l *Log) acquireSearch(ctx context.Context, end time.Time) (done func(), er
 	return func() { <-l.searches }, nil
 }
 
-func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCache, q Query) (Found, error) {
+func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCache, q Query) (SearchResult, error) {
 	refs, err := listSegments(dir)
 	if err != nil {
-		return Found{}, err
+		return SearchResult{}, err
 	}
 	if q.Sequence > 0 {
 		q.Before, known = q.Sequence+1, nil // a record is found by its place alone
 	}
-	s, out := newSearch(&q), Found{Records: []Entry{}}
+	s, out := newSearch(&q), SearchResult{Records: []Entry{}}
 	passed := false // a segment that was read began before the time that is wanted
 	for _, ref := range slices.Backward(refs) {
 		if q.Before > 0 && ref.first >= q.Before {
@@ -215,7 +215,7 @@ func searchUntil(ctx context.Context, end time.Time, dir string, known *indexCac
 			break
 		}
 		if err != nil {
-			return Found{}, err
+			return SearchResult{}, err
 		}
 		if s.full && q.Sequence == 0 {
 			out.Next, out.Reached = out.Records[len(out.Records)-1].Sequence, time.Time{}
@@ -247,7 +247,7 @@ func searchDeadline(ctx context.Context) time.Time {
 }
 
 // flush moves what a segment had into the answer.
-func (s *search) flush(to *Found) error {
+func (s *search) flush(to *SearchResult) error {
 	for _, line := range slices.Backward(s.found) {
 		var e Entry
 		if err := json.Unmarshal(line, &e); err != nil {
@@ -277,7 +277,7 @@ const searchBytes = 1 << 20
 
 // segment moves what one segment has into the answer, and returns the time of its first record. An index says where to look; without one
 // that is everywhere.
-func (s *search) segment(ref segmentRef, index *candidates, to *Found) (began time.Time, err error) {
+func (s *search) segment(ref segmentRef, index *candidates, to *SearchResult) (began time.Time, err error) {
 	if index == nil {
 		index = new(candidates)
 	} else if index.end == wholeSegment && len(index.ranges) == 0 {

@@ -35,7 +35,7 @@ func searchFixture(t *testing.T, n int) string {
 			t.Fatal(err)
 		}
 	}
-	check(t, workerAt(t, l, newKey(t), 14, func(c *KeeperConfig) { c.Keep = 0 }).runOnce(t.Context()))
+	check(t, workerAt(t, l, newKey(t), 14, func(c *RetentionConfig) { c.Retention = 0 }).runOnce(t.Context()))
 	mustClose(t, l)
 	refs, err := listSegments(cfg.Dir)
 	if err != nil || len(refs) < 4 || !refs[0].compressed || refs[len(refs)-1].compressed {

@@ -10,47 +10,47 @@ import (
 	"time"
 )
 
-// WorkQuery says which sums are wanted.
-type WorkQuery struct {
+// UsageQuery says which sums are wanted.
+type UsageQuery struct {
 	Tenant string `json:"tenant,omitempty"` // empty means all
 	// Whole adds up the subjects of a tenant: the rows name none.
-	Whole bool   `json:"whole,omitempty"`
-	Month string `json:"month,omitempty"` // 2026-12; empty means all
-	After Work   `json:"after"`           // only what follows it
-	Limit int    `json:"limit"`
+	Whole bool     `json:"whole,omitempty"`
+	Month string   `json:"month,omitempty"` // 2026-12; empty means all
+	After UsageKey `json:"after"`           // only what follows it
+	Limit int      `json:"limit"`
 }
 
-// WorkDone is a row of an answer.
-type WorkDone struct {
-	Work
-	Amount
+// UsageRow is a row of an answer.
+type UsageRow struct {
+	UsageKey
+	UsageCounts
 }
 
-// Worked are the sums of one log, in their order: the first that are wanted.
-type Worked struct {
-	Rows []WorkDone `json:"rows"`
+// Usage are the sums of one log, in their order: the first that are wanted.
+type Usage struct {
+	Rows []UsageRow `json:"rows"`
 	// Since is when the records begin that were counted. Before is false when these are all that there ever were.
 	Since  time.Time `json:"since,omitzero"`
 	Before bool      `json:"before,omitempty"`
 }
 
-// Work returns what the records of the log add up to. The sums of closed segments stand in their indexes. It takes its turn as a search does.
-func (l *Log) Work(ctx context.Context, q WorkQuery) (Worked, error) {
+// Usage returns what the records of the log add up to. The sums of closed segments stand in their indexes. It takes its turn as a search does.
+func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	end := searchDeadline(ctx)
 	done, err := l.acquireSearch(ctx, end)
 	if err != nil {
-		return Worked{}, err
+		return Usage{}, err
 	}
 	defer done()
 	refs, err := listSegments(l.cfg.Dir)
 	if err != nil {
-		return Worked{}, err
+		return Usage{}, err
 	}
 	from, to, err := monthSpan(q.Month)
 	if err != nil {
-		return Worked{}, err
+		return Usage{}, err
 	}
-	out, all := Worked{Before: len(refs) > 0 && refs[0].first > 1}, usagePage{q: &q, usageTotals: usageTotals{}}
+	out, all := Usage{Before: len(refs) > 0 && refs[0].first > 1}, usagePage{q: &q, usageTotals: usageTotals{}}
 	for i, ref := range slices.Backward(refs) {
 		if i < len(refs)-1 && !time.Now().Before(end) {
 			out.Before = true
@@ -66,7 +66,7 @@ func (l *Log) Work(ctx context.Context, q WorkQuery) (Worked, error) {
 			break
 		}
 		if err != nil {
-			return Worked{}, err
+			return Usage{}, err
 		}
 		if !began.IsZero() {
 			out.Since = began
@@ -90,7 +90,7 @@ func monthSpan(month string) (from, to time.Time, err error) {
 type usagePage struct {
 	usageTotals
 
-	q *WorkQuery
+	q *UsageQuery
 }
 
 func (w *usagePage) add(part usageTotals) {
@@ -110,13 +110,15 @@ func (w *usagePage) add(part usageTotals) {
 	}
 }
 
-func (w *usagePage) order() []Work { return slices.SortedFunc(maps.Keys(w.usageTotals), Work.Compare) }
+func (w *usagePage) order() []UsageKey {
+	return slices.SortedFunc(maps.Keys(w.usageTotals), UsageKey.Compare)
+}
 
-func (w *usagePage) rows() []WorkDone {
-	rows := []WorkDone{}
+func (w *usagePage) rows() []UsageRow {
+	rows := []UsageRow{}
 	for _, work := range w.order() {
 		if len(rows) < w.q.Limit {
-			rows = append(rows, WorkDone{work, w.usageTotals[work]})
+			rows = append(rows, UsageRow{work, w.usageTotals[work]})
 		}
 	}
 	return rows

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Work is what somebody had the appliance do in a month, by one operation.
-type Work struct {
+// UsageKey is what somebody had the appliance do in a month, by one operation.
+type UsageKey struct {
 	Month   string `json:"month"` // 2026-12, in UTC
 	Tenant  string `json:"tenant"`
 	Subject string `json:"subject"`
@@ -17,24 +17,24 @@ type Work struct {
 }
 
 // Compare gives the order in which work is listed.
-func (w Work) Compare(o Work) int {
+func (w UsageKey) Compare(o UsageKey) int {
 	return cmp.Or(cmp.Compare(w.Month, o.Month), cmp.Compare(w.Tenant, o.Tenant), cmp.Compare(w.Subject, o.Subject), cmp.Compare(w.Action, o.Action))
 }
 
-// Amount is how much work it was.
-type Amount struct {
+// UsageCounts is how much work it was.
+type UsageCounts struct {
 	Calls   uint64 `json:"calls"`           // that succeeded; a batch is one
 	Items   uint64 `json:"items,omitempty"` // of batches that succeeded, also items that failed alone
 	Refused uint64 `json:"refused,omitempty"`
 }
 
 // Plus returns the sum of both.
-func (a Amount) Plus(o Amount) Amount {
-	return Amount{a.Calls + o.Calls, a.Items + o.Items, a.Refused + o.Refused}
+func (a UsageCounts) Plus(o UsageCounts) UsageCounts {
+	return UsageCounts{a.Calls + o.Calls, a.Items + o.Items, a.Refused + o.Refused}
 }
 
 // usageTotals are the operation counts of a set of records.
-type usageTotals map[Work]Amount
+type usageTotals map[UsageKey]UsageCounts
 
 // dataActionPrefix is how the operations begin that are counted: those with data.
 const dataActionPrefix = "crypto."
@@ -44,16 +44,16 @@ func (s usageTotals) add(l *line) {
 	if len(l.subject) == 0 || len(l.time) < len("2026-12") || !bytes.HasPrefix(l.action, []byte(dataActionPrefix)) {
 		return
 	}
-	var one Amount
+	var one UsageCounts
 	switch string(l.result) {
 	case Success.String():
-		one = Amount{Calls: 1, Items: uint64(l.items)} // #nosec G115 -- counted up from 0
+		one = UsageCounts{Calls: 1, Items: uint64(l.items)} // #nosec G115 -- counted up from 0
 	case Started.String():
 		return // its end is counted
 	default:
 		one.Refused = 1
 	}
-	w := Work{string(l.time[:len("2026-12")]), string(l.tenant), string(l.subject), string(l.action)}
+	w := UsageKey{string(l.time[:len("2026-12")]), string(l.tenant), string(l.subject), string(l.action)}
 	s[w] = s[w].Plus(one)
 }
 
@@ -61,7 +61,7 @@ func (s usageTotals) add(l *line) {
 func (s usageTotals) encode() []byte {
 	b := appendCount(nil, len(s))
 	var last [4]string
-	for _, w := range slices.SortedFunc(maps.Keys(s), Work.Compare) {
+	for _, w := range slices.SortedFunc(maps.Keys(s), UsageKey.Compare) {
 		for i, text := range [...]string{w.Month, w.Tenant, w.Subject, w.Action} {
 			same := 0
 			for same < min(len(text), len(last[i])) && text[same] == last[i][same] {
@@ -89,7 +89,7 @@ func decodeUsageTotals(b []byte) (usageTotals, error) {
 			same := r.count(len(last[i]))
 			last[i] = last[i][:same] + string(r.take(r.count(maxString)))
 		}
-		all[Work{last[0], last[1], last[2], last[3]}] = Amount{r.number(), r.number(), r.number()}
+		all[UsageKey{last[0], last[1], last[2], last[3]}] = UsageCounts{r.number(), r.number(), r.number()}
 	}
 	if len(r.b) > 0 {
 		r.bad = true

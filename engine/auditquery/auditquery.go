@@ -16,7 +16,7 @@ type Config struct {
 	// at which the search of each node resumes.
 	Search func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []NodeResult
 	// Usage returns the usage totals of every node.
-	Usage func(ctx context.Context, q *audit.WorkQuery) []NodeUsage
+	Usage func(ctx context.Context, q *audit.UsageQuery) []NodeUsage
 	// Extents returns, for every node, the range of records that a time interval covers.
 	Extents func(ctx context.Context, from, to time.Time) []NodeExtent
 	// Lines reads raw lines from the log of one node. Known is false if the node is not a member.

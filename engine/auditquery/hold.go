@@ -25,7 +25,7 @@ const opHold = "engine.hold"
 // AuditHolds lists the holds of the subject's tenant, in order of name. Operators and auditors see those of all
 // tenants, since each takes room on every node's disk.
 func (s *Queries) AuditHolds(
-	_ context.Context, c *usecase.Call, part usecase.Part,
+	_ context.Context, c *usecase.Call, part usecase.Range,
 ) (usecase.List[*directory.AuditHold], error) {
 	r := c.Begin(rights.ListAuditHolds)
 	user, err := s.base.AuthorizeUser(c, rights.ListAuditHolds)
@@ -41,7 +41,7 @@ func (s *Queries) AuditHolds(
 
 // holds returns those of the subject's tenant, or of all.
 func (s *Queries) holds(c *usecase.Call, all bool) []*directory.AuditHold {
-	return slices.DeleteFunc(s.base.Ledger.View().AuditHolds(), func(h *directory.AuditHold) bool {
+	return slices.DeleteFunc(s.base.Store.View().AuditHolds(), func(h *directory.AuditHold) bool {
 		return !all && h.Tenant != c.Tenant()
 	})
 }
@@ -103,11 +103,11 @@ func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref str
 // HoldOn returns a hold that keeps records of an audit segment, or nil. While this node cannot know, since it has no
 // state yet or an old one, the error is fault.StaleReplica: then nothing may be removed.
 func (s *Queries) HoldOn(span *audit.Span) (*directory.AuditHold, error) {
-	c := s.base.DutyCall("")
+	c := s.base.PeriodicCall("")
 	if err := s.base.RequireLease(c); err != nil {
 		return nil, err
 	}
-	view := s.base.Ledger.View()
+	view := s.base.Store.View()
 	if view.Cluster() == nil {
 		return nil, fault.New(fault.StaleReplica, opHold, "this node has no state yet")
 	}

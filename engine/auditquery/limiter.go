@@ -21,7 +21,7 @@ func newSearchLimiter() searchLimiter {
 func (s *searchLimiter) begin(ctx context.Context, subject string) (searching context.Context, done func(), err error) {
 	waiting, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()
-	unlock, ok := s.bySubject.Take(waiting, subject, searchWait)
+	unlock, ok := s.bySubject.Lock(waiting, subject, searchWait)
 	if !ok {
 		return nil, nil, errSearchInProgress
 	}

@@ -62,7 +62,7 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	}
 	wait, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
-	unlock, ok := s.proofLock.Take(wait, c.Subject.ID, proofTimeout)
+	unlock, ok := s.proofLock.Lock(wait, c.Subject.ID, proofTimeout)
 	if !ok {
 		return nil, errProofInProgress
 	}
@@ -83,7 +83,7 @@ func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, err
 	err := s.base.AuthorizeKeyless(ctx, c, rights.ProveAudit)
 	var policy []byte
 	if err == nil {
-		policy, err = auditPolicy(s.base.Ledger.View(), s.config.Witnesses)
+		policy, err = auditPolicy(s.base.Store.View(), s.config.Witnesses)
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err

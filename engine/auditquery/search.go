@@ -38,7 +38,7 @@ const ProblemBusy = "its audit log is being searched for others; try again in so
 type NodeResult struct {
 	Node    string // its id
 	Problem string // why it found nothing: it does not answer, or cannot read its log
-	audit.Found
+	audit.SearchResult
 }
 
 // SearchResult is what all nodes found.
@@ -150,7 +150,7 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	}
 	defer done()
 	if req.Changes || req.Missed {
-		q.Actions, q.Result = rights.Changes(), cmp.Or(q.Result, audit.Success.String())
+		q.Actions, q.Result = rights.MutatingNames(), cmp.Or(q.Result, audit.Success.String())
 	}
 	var since time.Time
 	if req.Missed {
@@ -184,13 +184,13 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 // lastSession returns when the session began that a person had before the one in which they ask, as far as the logs
 // tell; zero when there was none.
 func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Query) (began time.Time) {
-	session := s.base.Ledger.View().Session(c.Subject.Session)
+	session := s.base.Store.View().Session(c.Subject.Session)
 	if session == nil {
 		return began
 	}
 	own := audit.Query{
 		Tenant: q.Tenant, Appliance: q.Appliance, Subject: c.Subject.ID,
-		Actions: rights.SignIns(), Result: audit.Success.String(),
+		Actions: rights.SignInNames(), Result: audit.Success.String(),
 		To: time.UnixMilli(session.CreatedAt), Limit: 1,
 	}
 	var reached time.Time

@@ -26,7 +26,7 @@ type UsageRequest struct {
 
 // UsageRow is what an application, or a person, had the appliance do in a month by one operation.
 type UsageRow struct {
-	audit.WorkDone
+	audit.UsageRow
 
 	TenantName string // as it is called now; empty when it is gone
 	Name       string // likewise of the subject
@@ -45,7 +45,7 @@ type UsageResult struct {
 type NodeUsage struct {
 	Node    string // its id
 	Problem string // why it is not known
-	audit.Worked
+	audit.Usage
 }
 
 var errBadMonth = fault.BadField("month", "is no month such as 2026-12")
@@ -91,14 +91,14 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 		return nil, errBadMonth
 	}
 	// one more tells whether there is more
-	q := audit.WorkQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1}
+	q := audit.UsageQuery{Tenant: c.Subject.Tenant, Month: req.Month, Limit: limit + 1}
 	if req.Tenants {
 		q.Tenant, q.Whole = "", true
 	}
 	if req.After != "" {
 		text, err := base64.RawURLEncoding.DecodeString(req.After)
 		if err != nil || len(text) > maxCursorBytes ||
-			json.Unmarshal(text, &q.After) != nil || q.After == (audit.Work{}) {
+			json.Unmarshal(text, &q.After) != nil || q.After == (audit.UsageKey{}) {
 			return nil, errBadCursor
 		}
 	}
@@ -123,7 +123,7 @@ func (s *Queries) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 // mergeUsage returns the first rows of what the nodes have. Each has given as many as there can be in the answer, so
 // none of them lacks a part.
 func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
-	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.Work]audit.Amount{}
+	result, sums := &UsageResult{Rows: []UsageRow{}}, map[audit.UsageKey]audit.UsageCounts{}
 	whole := true
 	for i := range parts {
 		p := &parts[i]
@@ -132,7 +132,7 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 			continue
 		}
 		for _, row := range p.Rows {
-			sums[row.Work] = sums[row.Work].Plus(row.Amount)
+			sums[row.UsageKey] = sums[row.UsageKey].Plus(row.UsageCounts)
 		}
 		// A log that has lost records decides; otherwise the oldest one does.
 		switch {
@@ -142,20 +142,20 @@ func mergeUsage(parts []NodeUsage, limit int) *UsageResult {
 			result.Since = p.Since
 		}
 	}
-	for _, work := range slices.SortedFunc(maps.Keys(sums), audit.Work.Compare) {
+	for _, work := range slices.SortedFunc(maps.Keys(sums), audit.UsageKey.Compare) {
 		if len(result.Rows) == limit {
-			text, _ := json.Marshal(result.Rows[limit-1].Work) // texts alone
+			text, _ := json.Marshal(result.Rows[limit-1].UsageKey) // texts alone
 			result.Next = base64.RawURLEncoding.EncodeToString(text)
 			break
 		}
-		result.Rows = append(result.Rows, UsageRow{WorkDone: audit.WorkDone{Work: work, Amount: sums[work]}})
+		result.Rows = append(result.Rows, UsageRow{UsageRow: audit.UsageRow{UsageKey: work, UsageCounts: sums[work]}})
 	}
 	return result
 }
 
 // resolveNames says what tenants and subjects are called.
 func (s *Queries) resolveNames(rows []UsageRow) {
-	view := s.base.Ledger.View()
+	view := s.base.Store.View()
 	for i := range rows {
 		row := &rows[i]
 		tenant := view.Tenant(row.Tenant)

@@ -14,19 +14,19 @@ import (
 // have.
 func TestUsageAddsUpEachRowOnce(t *testing.T) {
 	const limit, applications = 3, 11
-	row := func(i int) audit.Work {
-		return audit.Work{Month: "2026-12", Tenant: "t", Subject: fmt.Sprintf("app_%02d", i)}
+	row := func(i int) audit.UsageKey {
+		return audit.UsageKey{Month: "2026-12", Tenant: "t", Subject: fmt.Sprintf("app_%02d", i)}
 	}
-	ask := func(node int, after audit.Work) NodeUsage {
+	ask := func(node int, after audit.UsageKey) NodeUsage {
 		p := NodeUsage{Node: fmt.Sprint("node-", node)}
 		for i := range applications {
 			if w := row(i); (i%3 == node || i%4 == 0) && w.Compare(after) > 0 && len(p.Rows) <= limit {
-				p.Rows = append(p.Rows, audit.WorkDone{Work: w, Amount: audit.Amount{Calls: uint64(i + 1)}})
+				p.Rows = append(p.Rows, audit.UsageRow{UsageKey: w, UsageCounts: audit.UsageCounts{Calls: uint64(i + 1)}})
 			}
 		}
 		return p
 	}
-	var after audit.Work
+	var after audit.UsageKey
 	for seen := 0; ; {
 		result := mergeUsage([]NodeUsage{ask(0, after), ask(1, after), ask(2, after)}, limit)
 		for _, r := range result.Rows {
@@ -34,7 +34,7 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 			if seen%4 == 0 {
 				want *= 3
 			}
-			if r.Work != row(seen) || r.Calls != want {
+			if r.UsageKey != row(seen) || r.Calls != want {
 				t.Errorf("row %d is %+v, want %d calls", seen, r, want)
 			}
 			seen++
@@ -55,7 +55,7 @@ func TestUsageAddsUpEachRowOnce(t *testing.T) {
 // TestUsageSince: a log that has lost records decides, and otherwise the oldest one.
 func TestUsageSince(t *testing.T) {
 	part := func(day int, before bool) NodeUsage {
-		return NodeUsage{Worked: audit.Worked{Since: time.Date(2026, 12, day, 0, 0, 0, 0, time.UTC), Before: before}}
+		return NodeUsage{Usage: audit.Usage{Since: time.Date(2026, 12, day, 0, 0, 0, 0, time.UTC), Before: before}}
 	}
 	for _, c := range []struct {
 		parts []NodeUsage

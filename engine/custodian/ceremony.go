@@ -25,7 +25,7 @@ import (
 
 const (
 	// MaxShares is how many shares there can be.
-	MaxShares = directory.CustodiansMost
+	MaxShares = directory.MaxCustodians
 
 	keyBits         = 4096
 	sealingKeyLabel = "cryptoserve/recovery-key/1"
@@ -34,8 +34,8 @@ const (
 
 var sharingGroup = group.Ristretto255
 
-// CheckNumbers reports what is wrong with the numbers of a ceremony; nil is nothing.
-func CheckNumbers(needed, shares int) error {
+// CheckThreshold reports what is wrong with the numbers of a ceremony; nil is nothing.
+func CheckThreshold(needed, shares int) error {
 	if needed < 2 || needed > shares || shares > MaxShares {
 		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", needed, shares, MaxShares)
 	}
@@ -44,7 +44,7 @@ func CheckNumbers(needed, shares int) error {
 
 // New makes a recovery key and shares of it, so many of which open it. The key itself is forgotten.
 func New(needed, shares int, now time.Time) (*directory.Custodians, []Share, error) {
-	if err := CheckNumbers(needed, shares); err != nil {
+	if err := CheckThreshold(needed, shares); err != nil {
 		return nil, nil, err
 	}
 	key, err := rsa.GenerateKey(rand.Reader, keyBits)

@@ -35,9 +35,9 @@ var threeOfFive, twoOfTwo = cachedCeremony(3, 5), cachedCeremony(2, 2)
 // enterShare types the digits of a share.
 func enterShare(t *testing.T, digits string) (*Share, error) {
 	t.Helper()
-	var e Entry
+	var e ShareReader
 	for line := range strings.Lines(digits) {
-		if _, err := e.Line(line); err != nil {
+		if _, err := e.AddLine(line); err != nil {
 			return nil, err
 		}
 	}
@@ -138,15 +138,15 @@ func TestMistypedGroupsAreNamed(t *testing.T) {
 			refused(i, swapped)
 		}
 	}
-	var e Entry
-	if done, err := e.Line("share 2 of 5"); done || err != nil || e.Begun() {
+	var e ShareReader
+	if done, err := e.AddLine("share 2 of 5"); done || err != nil || e.Started() {
 		t.Errorf("a heading: %v, %v", done, err)
 	}
 	lines := strings.SplitAfter(digits, "\n")
-	if _, err := e.Line(lines[0]); err != nil || !e.Begun() {
+	if _, err := e.AddLine(lines[0]); err != nil || !e.Started() {
 		t.Fatal(err)
 	}
-	if _, err := e.Line(lines[2]); err == nil { // a line was left out
+	if _, err := e.AddLine(lines[2]); err == nil { // a line was left out
 		t.Error("the third line was taken for the second")
 	}
 	if _, err := e.Share(); err == nil || !strings.Contains(err.Error(), "4 of 20") {

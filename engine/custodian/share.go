@@ -60,12 +60,12 @@ func digitsOf(position, value int) string {
 	return fmt.Sprintf("%05d%02d", value, modulus+1-(position*100_000+value)*100%modulus)
 }
 
-// Entry is a share that somebody types, line by line. The zero value is an empty one.
-type Entry struct{ values []uint16 }
+// ShareReader is a share that somebody types, line by line. The zero value is an empty one.
+type ShareReader struct{ values []uint16 }
 
-// Line adds a line of groups to the share and reports whether it is complete. Headings are ignored. If a group is
+// AddLine adds a line of groups to the share and reports whether it is complete. Headings are ignored. If a group is
 // wrong, none of the line is added, and the error names its position but never its digits.
-func (e *Entry) Line(line string) (done bool, err error) {
+func (e *ShareReader) AddLine(line string) (done bool, err error) {
 	words := groupsIn(line)
 	values, err := parseGroups(words, len(e.values)+1)
 	if err != nil {
@@ -79,7 +79,7 @@ func (e *Entry) Line(line string) (done bool, err error) {
 }
 
 // NextLine returns the number of the printed line, from 1, that holds the next group.
-func (e *Entry) NextLine() int { return len(e.values)/lineGroups + 1 }
+func (e *ShareReader) NextLine() int { return len(e.values)/lineGroups + 1 }
 
 // StartsShare reports whether line is a valid first line of a share.
 func StartsShare(line string) bool { return lineNumber(groupsIn(line)) == 1 }
@@ -165,11 +165,11 @@ func countDigits(word string) (n int) {
 	return n
 }
 
-// Begun reports whether the share has lines already.
-func (e *Entry) Begun() bool { return len(e.values) > 0 }
+// Started reports whether the share has lines already.
+func (e *ShareReader) Started() bool { return len(e.values) > 0 }
 
 // Share returns the share once Line has reported that it is whole.
-func (e *Entry) Share() (*Share, error) {
+func (e *ShareReader) Share() (*Share, error) {
 	if len(e.values) != groups {
 		return nil, fmt.Errorf("the share ends after %d of %d groups", len(e.values), groups)
 	}

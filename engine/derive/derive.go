@@ -40,8 +40,8 @@ func Info(purpose string, parts ...string) []byte {
 	return info
 }
 
-// Token computes HKDF-Expand-SHA256 (RFC 5869 section 2.3) with the master key of a generation as PRK; 0 is the first.
-type Token interface {
+// HSM computes HKDF-Expand-SHA256 (RFC 5869 section 2.3) with the master key of a generation as PRK; 0 is the first.
+type HSM interface {
 	ExpandWith(ctx context.Context, generation uint32, info []byte, n int) (secret.Bytes, error)
 	// Generation is that under which new keys of a tenant are made, or of the cluster for an empty one; Held those that the token has, the
 	// newest first.
@@ -50,12 +50,12 @@ type Token interface {
 }
 
 // Key returns the key for a purpose, 32 bytes, from the master key of a generation.
-func Key(ctx context.Context, t Token, generation uint32, purpose string, parts ...string) (secret.Bytes, error) {
+func Key(ctx context.Context, t HSM, generation uint32, purpose string, parts ...string) (secret.Bytes, error) {
 	return t.ExpandWith(ctx, generation, Info(purpose, parts...), keyBytes)
 }
 
 // CustodianProof returns what only somebody with the first master key can say about the keys of a generation that are wrapped for custodians.
-func CustodianProof(ctx context.Context, t Token, generation uint32, wrapped ...[]byte) ([]byte, error) {
+func CustodianProof(ctx context.Context, t HSM, generation uint32, wrapped ...[]byte) ([]byte, error) {
 	owner := binary.BigEndian.AppendUint32(nil, generation)
 	for _, w := range wrapped {
 		owner = lp.Append(owner, w)
@@ -71,7 +71,7 @@ func CustodianProof(ctx context.Context, t Token, generation uint32, wrapped ...
 
 // DEK returns the data key of a version, expanded with the info
 // lp("cryptoserve/1/dek") lp(tenant id) lp(context name) uint32(version) uint16(bits) lp(salt).
-func DEK(ctx context.Context, t Token, v *keys.Version) (secret.Bytes, error) {
+func DEK(ctx context.Context, t HSM, v *keys.Version) (secret.Bytes, error) {
 	return t.ExpandWith(ctx, v.Generation, dekInfo(v), int(v.Bits)/8)
 }
 
@@ -99,7 +99,7 @@ func (o Owner) associatedData() []byte {
 }
 
 // Seal encrypts a private key at rest under a key of its tenant, from the tenant's active master key.
-func Seal(ctx context.Context, t Token, owner Owner, private []byte) ([]byte, error) {
+func Seal(ctx context.Context, t HSM, owner Owner, private []byte) ([]byte, error) {
 	generation := t.Generation(owner.Tenant)
 	return underTenantKey(ctx, t, generation, owner, func(k *seal.Key) ([]byte, error) {
 		return k.Seal(keys.Mark(generation), owner.associatedData(), private)
@@ -107,7 +107,7 @@ func Seal(ctx context.Context, t Token, owner Owner, private []byte) ([]byte, er
 }
 
 // Unseal returns a private key that Seal encrypted.
-func Unseal(ctx context.Context, t Token, owner Owner, sealed []byte) (secret.Bytes, error) {
+func Unseal(ctx context.Context, t HSM, owner Owner, sealed []byte) (secret.Bytes, error) {
 	generation, sealed := keys.SealedUnder(sealed)
 	private, err := underTenantKey(ctx, t, generation, owner,
 		func(k *seal.Key) ([]byte, error) { return k.Open(nil, owner.associatedData(), sealed) })
@@ -118,7 +118,7 @@ func Unseal(ctx context.Context, t Token, owner Owner, sealed []byte) (secret.By
 }
 
 // Reseal returns a private key that Seal encrypted, sealed under the tenant's active master key, after it has opened there.
-func Reseal(ctx context.Context, t Token, owner Owner, sealed []byte) ([]byte, error) {
+func Reseal(ctx context.Context, t HSM, owner Owner, sealed []byte) ([]byte, error) {
 	private, err := Unseal(ctx, t, owner, sealed)
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func Reseal(ctx context.Context, t Token, owner Owner, sealed []byte) ([]byte, e
 }
 
 func underTenantKey(
-	ctx context.Context, t Token, generation uint32, owner Owner, work func(*seal.Key) ([]byte, error),
+	ctx context.Context, t HSM, generation uint32, owner Owner, work func(*seal.Key) ([]byte, error),
 ) ([]byte, error) {
 	key, err := Key(ctx, t, generation, purposeKeySeal, owner.Tenant)
 	if err != nil {

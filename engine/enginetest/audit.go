@@ -113,13 +113,13 @@ func (a *AuditLog) configure(c *engine.Config) {
 		own.Before = from[NodeID]
 		found, err := a.log.Search(ctx, own)
 		return []auditquery.NodeResult{
-			{Node: NodeID, Found: found, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
+			{Node: NodeID, SearchResult: found, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
 		}
 	}
-	c.Work = func(ctx context.Context, q *audit.WorkQuery) []auditquery.NodeUsage {
-		worked, err := a.log.Work(ctx, *q)
+	c.Work = func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
+		worked, err := a.log.Usage(ctx, *q)
 		return []auditquery.NodeUsage{
-			{Node: NodeID, Worked: worked, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
+			{Node: NodeID, Usage: worked, Problem: problem(err)}, {Node: peer, Problem: errUnreachable.Error()},
 		}
 	}
 	c.Extents = func(ctx context.Context, from, to time.Time) []auditquery.NodeExtent {

@@ -83,7 +83,7 @@ func (p *Peers) broadcast(operation string) func(context.Context, []string, stri
 
 // Nodes implements fleet.Nodes.
 func (p *Peers) Nodes(context.Context) []directory.NodeStatus {
-	version := command.Newest()
+	version := command.LatestVersion()
 	if p.Outdated.Load() {
 		version = 1
 	}
@@ -119,19 +119,19 @@ func (p *Peers) TransferLeadership(_ context.Context, to string) error {
 	return nil
 }
 
-func (p *Peers) facts(context.Context) []fleet.NodeFacts {
+func (p *Peers) facts(context.Context) []fleet.NodeInfo {
 	start := time.UnixMilli(Start)
-	facts := []fleet.NodeFacts{{
-		ID: NodeID, Token: "hsm-1", Check: p.KeyCheckValues(), Installed: "1.1",
+	facts := []fleet.NodeInfo{{
+		ID: NodeID, HSMID: "hsm-1", Check: p.KeyCheckValues(), Installed: "1.1",
 		Certificates: []fleet.Certificate{{Use: "api", NotBefore: start, NotAfter: start.AddDate(1, 0, 0)}},
-		Activity:     []fleet.Minute{{At: Start / time.Minute.Milliseconds(), Answered: 7, Refused: 1}},
-		State: &fleet.TokenState{
-			Profile: "softhsm", Keys: "full", Answers: true, Busy: 1, Open: 8, Lacks: []string{"AES-128-CMAC"},
+		Activity:     []fleet.MinuteActivity{{At: Start / time.Minute.Milliseconds(), Answered: 7, Refused: 1}},
+		HSM: &fleet.HSMState{
+			Profile: "softhsm", Keys: "full", Responsive: true, Busy: 1, Open: 8, Unsupported: []string{"AES-128-CMAC"},
 		},
 	}}
 	if p.Skewed.Load() {
 		reading := clock.Exact(p.clock.Now().Add(time.Hour))
-		facts = append(facts, fleet.NodeFacts{ID: "node_2", Clock: &reading})
+		facts = append(facts, fleet.NodeInfo{ID: "node_2", Clock: &reading})
 	}
 	return facts
 }
@@ -153,7 +153,7 @@ func (p *Peers) TransferKeys(context.Context, []byte, algs.Name) (directory.KeyT
 // masterKeys supports the requests that start, cancel and finish a rotation. The periodic task that would create keys
 // in the shared HSM never runs, so the methods that only it calls are missing.
 type masterKeys struct {
-	fleet.MasterKeeper
+	fleet.MasterKeyStore
 	peers *Peers
 }
 
@@ -196,7 +196,7 @@ func (n *Node) RequestJoin(number int, hash [32]byte, method directory.JoinMetho
 	j := directory.Join{
 		ID: fmt.Sprint("join_", number), Invitation: i.ID, Hash: hash, Node: fmt.Sprint("node_", number),
 		Name: fmt.Sprint("host-", number), Address: fmt.Sprintf("192.0.2.%d:8444", number),
-		API: fmt.Sprintf("192.0.2.%d:8443", number), Method: method, CommandVersion: command.Newest(), Program: "1.0",
+		API: fmt.Sprintf("192.0.2.%d:8443", number), Method: method, CommandVersion: command.LatestVersion(), Program: "1.0",
 		State: directory.JoinWaiting, CreatedAt: i.CreatedAt, ExpiresAt: i.ExpiresAt,
 	}
 	_, j.NodeKey = n.NodeKey(j.Node)

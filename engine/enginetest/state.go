@@ -161,7 +161,7 @@ func (a archive) Take() (*fleet.StateBackup, error) {
 	}, nil
 }
 
-func (a archive) Read(r io.Reader) (fleet.BackedState, error) {
+func (a archive) Read(r io.Reader) (fleet.LoadedState, error) {
 	b, err := state.ReadBackup(r, nil)
 	if err != nil {
 		return nil, err
@@ -192,9 +192,9 @@ func (b *loadedBackup) Report() fleet.StateReport {
 	r := b.backup.Report()
 	report := fleet.StateReport{
 		Cluster: r.Cluster, Index: r.Index, Term: r.Term, Digest: r.Digest, Records: r.Records,
-		Problems: r.Problems, Found: r.Found,
+		Problems: r.Problems, ProblemCount: r.Found,
 	}
-	report.Kept, report.KeptFound = b.backup.Keeps(b.onto.view.Load())
+	report.Kept, report.KeptCount = b.backup.PreservedSafeguards(b.onto.view.Load())
 	for _, table := range r.Tables {
 		report.Tables = append(report.Tables, fleet.TableCount(table))
 	}

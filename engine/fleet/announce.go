@@ -42,7 +42,7 @@ func (f *Fleet) registerStandalone(ctx context.Context) error {
 	if f.config.Standalone == nil || len(f.replica.View().Members()) > 0 {
 		return nil
 	}
-	err := f.AnnounceMember(ctx, f.base.DutyCall(""), f.config.Standalone())
+	err := f.AnnounceMember(ctx, f.base.PeriodicCall(""), f.config.Standalone())
 	if f.replica.View().Member(f.config.NodeID) != nil { // possibly by a concurrent call
 		return nil
 	}

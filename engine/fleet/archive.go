@@ -13,7 +13,7 @@ type Archive interface {
 	// Take returns the newest state of this node.
 	Take() (*StateBackup, error)
 	// Read reads what StateBackup.Write wrote, to its end, into a state of its own.
-	Read(r io.Reader) (BackedState, error)
+	Read(r io.Reader) (LoadedState, error)
 }
 
 // StateBackup is a state that is to be written.
@@ -27,8 +27,8 @@ type StateBackup struct {
 	KeyInventory func() keys.Inventory
 }
 
-// BackedState is a state that was read from a backup, whole and with its digest proved.
-type BackedState interface {
+// LoadedState is a state that was read from a backup, whole and with its digest proved.
+type LoadedState interface {
 	// Report checks all records.
 	Report() StateReport
 	// Losses names the records of the present state that a restore would change or drop: the first hundred, and how
@@ -50,24 +50,24 @@ type BackedState interface {
 
 // StateReport describes the contents of a backup.
 type StateReport struct {
-	Cluster  string
-	Index    uint64
-	Term     uint64
-	Digest   [32]byte
-	Records  uint64
-	Tables   []TableCount
-	Problems []string // inconsistent records, by id; the first hundred
-	Found    int      // how many problems there are
+	Cluster      string
+	Index        uint64
+	Term         uint64
+	Digest       [32]byte
+	Records      uint64
+	Tables       []TableCount
+	Problems     []string // inconsistent records, by id; the first hundred
+	ProblemCount int      // how many problems there are
 	// MissingMasterKeys describes each generation of the backup that this node's HSM lacks.
 	MissingMasterKeys []string
 	// Kept lists the safeguards and keys of the current state that a restore keeps because the backup's are weaker or
 	// missing: the first hundred of KeptFound.
 	Kept      []string
-	KeptFound int
+	KeptCount int
 	// Changed lists the records of the current state that a restore changes or drops: the first hundred of
 	// ChangedFound.
 	Changed      []string
-	ChangedFound int
+	ChangedCount int
 }
 
 // TableCount is how many records of a kind there are.

@@ -79,7 +79,7 @@ func (f *Fleet) expectedBackups() []*directory.BackupRun {
 	s := f.activeSchedule()
 	for _, r := range slices.Backward(f.replica.View().BackupRuns()) {
 		switch {
-		case !r.Good() || r.Rehearse || s != nil && r.Target != s.Target:
+		case !r.Succeeded() || r.Rehearse || s != nil && r.Target != s.Target:
 		case r.Restore:
 			restored = append(restored, r)
 		default:
@@ -219,7 +219,7 @@ func (p *checkPass) retrieve(ctx context.Context, run *directory.BackupRun) (key
 			return nil, cmp.Or(failed, fmt.Errorf("node %s, which wrote it, cannot be checked: %s", writer.Name, t.Problem))
 		default:
 			known = true
-			items, _ := t.Place.List(ctx) // it returns the node's earlier response
+			items, _ := t.Storage.List(ctx) // it returns the node's earlier response
 			if i := indexOf(items, run.Backup); i >= 0 {
 				return p.open(ctx, &t, items[i])
 			}
@@ -248,8 +248,8 @@ func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 	if _, stuck := p.f.checker.listing.LoadOrStore(t.Name, true); !stuck {
 		done := make(chan listing, 1)
 		go func() {
-			items, err := t.Place.List(ctx)
-			d, isDirectory := t.Place.(*backup.Directory)
+			items, err := t.Storage.List(ctx)
+			d, isDirectory := t.Storage.(*backup.Directory)
 			onHost := isDirectory && err == nil && !d.Mounted()
 			p.f.checker.listing.Delete(t.Name)
 			done <- listing{items, onHost, err}
@@ -266,8 +266,8 @@ func (p *checkPass) list(ctx context.Context, t *BackupTarget) listing {
 // open returns the keys in a backup. It reads and authenticates the whole file unless it has done so before.
 func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backup.Item) (keys.Inventory, error) {
 	f, id := p.f, backup.IDOf(item.Name)
-	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.config.Token.Held()), ""}
-	if r := rehearsalOf(f.replica.View().BackupRuns(), id); r != nil && !r.Good() {
+	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.config.HSM.Held()), ""}
+	if r := rehearsalOf(f.replica.View().BackupRuns(), id); r != nil && !r.Succeeded() {
 		version.failedRehearsal = r.ID
 	}
 	found, cached := f.checker.read[version]
@@ -297,7 +297,7 @@ func (f *Fleet) readKeys(ctx context.Context, t *BackupTarget, id string) (keys.
 		return nil, fault.Wrap(fault.HSMUnavailable, opBackup, "the backup keys are unavailable", err)
 	}
 	defer destroyAll(sealing)
-	return withBackup(ctx, t.Place, backup.FileName(id), func(from *backupFile) (keys.Inventory, error) {
+	return withBackup(ctx, t.Storage, backup.FileName(id), func(from *backupFile) (keys.Inventory, error) {
 		m, body, err := backup.Open(from, sealing...)
 		if err != nil {
 			return nil, err

@@ -9,10 +9,10 @@ import (
 // backupLateAfter is how long after its time a scheduled run counts as late.
 const backupLateAfter = 15 * time.Minute
 
-// BackupTrouble returns what is wrong with backups and rehearsals: the last automatic one failed, the latest backup is
+// BackupProblem returns what is wrong with backups and rehearsals: the last automatic one failed, the latest backup is
 // lost, or the next one is late. Nil is nothing. It makes no call to another node or a target.
-func (f *Fleet) BackupTrouble() *Trouble {
-	var lost *Trouble
+func (f *Fleet) BackupProblem() *Problem {
+	var lost *Problem
 	if result := f.checker.result.Load(); result != nil && unusable(result.problem) {
 		lost = f.missingBackup()
 	}
@@ -23,7 +23,7 @@ func (f *Fleet) BackupTrouble() *Trouble {
 	return cmp.Or(f.runProblem(false, s.EveryMinutes), lost, f.runProblem(true, s.RehearseMinutes))
 }
 
-func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Trouble {
+func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Problem {
 	const next = "Run 'cryptoserve backup list --runs' to see what was tried and why it failed."
 	if minutes == 0 {
 		return nil
@@ -35,7 +35,7 @@ func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Trouble {
 	now := f.now()
 	h := f.summarizeRuns(rehearse, now)
 	if h.failed != nil {
-		return &Trouble{
+		return &Problem{
 			Code: "backup-failed", Detail: fmt.Sprintf("The last scheduled %s failed, at %s; %s.", what, formatMillis(h.failed.At), describeLastSuccess(h.lastSuccess)), NextStep: next,
 			Reason: h.failed.Failed,
 		}
@@ -47,7 +47,7 @@ func (f *Fleet) runProblem(rehearse bool, minutes uint32) *Trouble {
 	if h.first == 0 || now.Sub(expected) < backupLateAfter || since(h.pending, now) < backupTimeout {
 		return nil
 	}
-	return &Trouble{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is late; %s.", what, describeLastSuccess(h.lastSuccess)), NextStep: next}
+	return &Problem{Code: "backup-late", Detail: fmt.Sprintf("The next scheduled %s is late; %s.", what, describeLastSuccess(h.lastSuccess)), NextStep: next}
 }
 
 func describeLastSuccess(good int64) string {
@@ -59,7 +59,7 @@ func describeLastSuccess(good int64) string {
 
 // backupSummary describes the scheduled backups for the cluster status.
 func (f *Fleet) backupSummary() string {
-	if t := f.BackupTrouble(); t != nil {
+	if t := f.BackupProblem(); t != nil {
 		return t.String()
 	}
 	switch s := f.BackupStatus(); {

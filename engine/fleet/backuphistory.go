@@ -62,14 +62,14 @@ func (f *Fleet) summarizeRuns(rehearse bool, now time.Time) runHistory {
 		if r.Triggered {
 			h.triggered = r.At
 		}
-		if !r.Triggered || !r.Good() {
+		if !r.Triggered || !r.Succeeded() {
 			h.lastAttempt = r.At
 		}
 		switch {
 		case r.Pending && r.Node == f.config.NodeID && r.ID != f.backups.claimed.Load(): // interrupted by a restart
 		case r.Pending:
 			h.pending = r.At
-		case r.Good():
+		case r.Succeeded():
 			if h.failed, h.retryDelay = nil, backupRetry/2; !r.Triggered {
 				h.lastSuccess = r.At
 			}
@@ -112,7 +112,7 @@ func (f *Fleet) triggerDue(h runHistory, now time.Time) bool {
 
 // claimDirectory checks the marker file of a directory target before a backup is written to it.
 func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *directory.BackupRun) error {
-	d, ok := dest.Place.(*backup.Directory)
+	d, ok := dest.Storage.(*backup.Directory)
 	view := f.replica.View()
 	cluster := view.Cluster()
 	if !ok || cluster == nil {
@@ -121,7 +121,7 @@ func (f *Fleet) claimDirectory(ctx context.Context, dest *BackupTarget, run *dir
 	created, err := d.Claim(ctx, backup.History{
 		Mounted: slices.Contains(cluster.MountedTargets, dest.Name),
 		UsedHere: slices.ContainsFunc(view.BackupRuns(), func(r *directory.BackupRun) bool {
-			return isRun(r, false) && r.Good() && r.Target == dest.Name && r.Node == f.config.NodeID
+			return isRun(r, false) && r.Succeeded() && r.Target == dest.Name && r.Node == f.config.NodeID
 		}),
 	})
 	if created {

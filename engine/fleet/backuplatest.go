@@ -115,7 +115,7 @@ const hiddenProblem = "a delete marker hides it (see 'Recover a hidden backup' i
 
 // hiddenIn returns the backups behind delete markers, if the target is a bucket that lets this node list versions.
 func hiddenIn(ctx context.Context, t *BackupTarget) (list []BackupInfo) {
-	bucket, ok := t.Place.(*backup.S3)
+	bucket, ok := t.Storage.(*backup.S3)
 	if !ok {
 		return nil
 	}

@@ -40,7 +40,7 @@ type BackupList struct {
 	Backups  []BackupInfo // the newest first
 	Runs     []*directory.BackupRun
 	Schedule *directory.BackupSchedule // nil is never
-	Trouble  *Trouble                  // with the schedule
+	Problem  *Problem                  // with the schedule
 	// UnreadableNodes says which other nodes do not tell what their directories have, and why.
 	UnreadableNodes []string
 }
@@ -70,10 +70,10 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 		return err
 	}
 	defer destroyAll(keys)
-	list.Schedule, list.Runs, list.Trouble = f.schedule(), f.replica.View().BackupRuns(), f.BackupTrouble()
+	list.Schedule, list.Runs, list.Problem = f.schedule(), f.replica.View().BackupRuns(), f.BackupProblem()
 	for i := range f.config.Targets {
 		t := &f.config.Targets[i]
-		info := TargetInfo{Name: t.Name, Place: t.Place.String()}
+		info := TargetInfo{Name: t.Name, Place: t.Storage.String()}
 		found, err := f.listTarget(ctx, t, keys)
 		if err != nil {
 			info.Problem = errorDetail(storageFault(err))
@@ -85,7 +85,7 @@ func (f *Fleet) listBackups(ctx context.Context, list *BackupList) error {
 			list.UnreadableNodes = append(list.UnreadableNodes, "the node "+memberName(f.replica.View().Member(t.Node), t.Node)+": "+t.Problem)
 			continue
 		}
-		found, err := f.listTarget(ctx, &BackupTarget{Name: t.Name, Node: t.Node, Place: dedupedTarget{t.Place, t.Name, list.Backups}}, keys)
+		found, err := f.listTarget(ctx, &BackupTarget{Name: t.Name, Node: t.Node, Storage: dedupedTarget{t.Storage, t.Name, list.Backups}}, keys)
 		if err == nil && len(found) > 0 {
 			list.Backups = append(list.Backups, found...)
 		}
@@ -124,13 +124,13 @@ func rehearsalOf(runs []*directory.BackupRun, id string) (found *directory.Backu
 
 // listTarget reads the manifests of a target, in order of name.
 func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.Bytes) ([]BackupInfo, error) {
-	items, err := t.Place.List(ctx)
+	items, err := t.Storage.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	written := map[string]int64{} // bytes, by backup
 	for _, r := range f.replica.View().BackupRuns() {
-		if isRun(r, false) && r.Good() {
+		if isRun(r, false) && r.Succeeded() {
 			written[r.Backup] = r.Bytes
 		}
 	}
@@ -142,7 +142,7 @@ func (f *Fleet) listTarget(ctx context.Context, t *BackupTarget, keys []secret.B
 		wait.Go(func() {
 			defer func() { <-places }()
 			list[i] = BackupInfo{ID: backup.IDOf(item.Name), Target: t.Name, Node: t.Node, Bytes: item.Bytes, Stored: item.Modified}
-			m, err := readManifest(ctx, t.Place, item.Name, keys)
+			m, err := readManifest(ctx, t.Storage, item.Name, keys)
 			if m.ID != "" {
 				list[i].Manifest = &m
 			}

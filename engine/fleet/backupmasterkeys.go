@@ -13,7 +13,7 @@ const maxKeysListed = 100
 
 // missingMasterKeys describes each master key generation of a backup that this node's HSM lacks, with its tenant and
 // the keys that depend on it.
-func (f *Fleet) missingMasterKeys(state BackedState) (missing []string) {
+func (f *Fleet) missingMasterKeys(state LoadedState) (missing []string) {
 	for _, m := range state.MasterKeys() {
 		if !m.Live() {
 			continue
@@ -45,11 +45,11 @@ func (f *Fleet) missingMasterKeys(state BackedState) (missing []string) {
 
 // masterKeyProblem returns why the HSM cannot provide a generation, or "" if it can.
 func (f *Fleet) masterKeyProblem(m *directory.MasterKey) string {
-	if !slices.Contains(f.config.Token.Held(), m.Generation) {
+	if !slices.Contains(f.config.HSM.Held(), m.Generation) {
 		return "is missing from the HSM"
 	}
-	if f.config.Masters != nil {
-		if check := f.config.Masters.MasterKeys()[m.Generation]; !check.Equal(&m.Check) {
+	if f.config.MasterKeys != nil {
+		if check := f.config.MasterKeys.MasterKeys()[m.Generation]; !check.Equal(&m.Check) {
 			return "is missing from the HSM, which has a different key with that label"
 		}
 	}

@@ -18,10 +18,10 @@ import (
 
 // Rehearsal is the result of a rehearsal.
 type Rehearsal struct {
-	Run      *directory.BackupRun
-	Manifest backup.Manifest
-	Report   StateReport
-	Tokens   string // who could open it, in words
+	Run           *directory.BackupRun
+	Manifest      backup.Manifest
+	Report        StateReport
+	HSMRedundancy string // who could open it, in words
 }
 
 // RehearseBackup reads and verifies a whole backup as a restore does, and changes nothing.
@@ -41,7 +41,7 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 	err = f.base.RecordAround(c, &r, func() error {
 		return f.exclusively(func() (err error) {
 			found, err = f.rehearse(ctx, dest, id, f.newRun(dest))
-			found.Tokens, _ = f.TokenCopies(ctx)
+			found.HSMRedundancy, _ = f.HSMRedundancy(ctx)
 			return cmp.Or(err, f.base.RecheckUser(c, rights.RehearseBackup))
 		})
 	})
@@ -62,30 +62,30 @@ func (f *Fleet) rehearse(ctx context.Context, dest *BackupTarget, id string, run
 		run.Bytes, run.Index, run.Digest = m.Bytes, m.Index, report.Digest
 		if missing := report.MissingMasterKeys; len(missing) > 0 {
 			run.Failed = truncate(missing[0], directory.BackupTextMax)
-		} else if report.Found > 0 {
-			run.Failed = truncate(fmt.Sprintf("%d records do not fit together, the first: %s", report.Found, report.Problems[0]), directory.BackupTextMax)
+		} else if report.ProblemCount > 0 {
+			run.Failed = truncate(fmt.Sprintf("%d records do not fit together, the first: %s", report.ProblemCount, report.Problems[0]), directory.BackupTextMax)
 		}
 	}
 	return found, f.finishRun(ctx, run, err)
 }
 
 // openBackup reads a whole backup, and verifies the manifest and the digest of the state.
-func (f *Fleet) openBackup(ctx context.Context, dest *BackupTarget, id string) (m backup.Manifest, state BackedState, report StateReport, err error) {
+func (f *Fleet) openBackup(ctx context.Context, dest *BackupTarget, id string) (m backup.Manifest, state LoadedState, report StateReport, err error) {
 	keys, err := f.backupKeys(ctx)
 	if err != nil {
 		return m, nil, report, err
 	}
 	defer destroyAll(keys)
-	state, err = withBackup(ctx, dest.Place, backup.FileName(id), func(from *backupFile) (BackedState, error) {
+	state, err = withBackup(ctx, dest.Storage, backup.FileName(id), func(from *backupFile) (LoadedState, error) {
 		counted := &countingReader{from: from}
 		var body *backup.Reader
 		var err error
 		if m, body, err = backup.Open(counted, keys...); err != nil {
 			return nil, err
 		}
-		if m.Commands > command.Newest() {
+		if m.Commands > command.LatestVersion() {
 			return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("the backup needs commands of version %d, and this program knows "+
-				"version %d: use cryptoserved %s or later", m.Commands, command.Newest(), m.Program))
+				"version %d: use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program))
 		}
 		s, err := f.config.Archive.Read(body)
 		m.Bytes = counted.n
@@ -95,7 +95,7 @@ func (f *Fleet) openBackup(ctx context.Context, dest *BackupTarget, id string) (
 		return m, nil, report, err
 	}
 	report = state.Report()
-	report.Changed, report.ChangedFound = state.Losses()
+	report.Changed, report.ChangedCount = state.Losses()
 	report.MissingMasterKeys = f.missingMasterKeys(state)
 	if m.ID != id || report.Digest != [32]byte(m.StateDigest) || report.Index != m.Index || report.Term != m.Term || report.Cluster != m.Cluster {
 		return m, nil, report, fmt.Errorf("%w: its manifest is that of another state; use another copy of it", backup.ErrDamaged)
@@ -179,7 +179,7 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	if err != nil {
 		return nil, err
 	}
-	out := &Restored{Manifest: m, Report: report, Replaced: report.ChangedFound}
+	out := &Restored{Manifest: m, Report: report, Replaced: report.ChangedCount}
 	if err := cmp.Or(f.checkRestore(m, report, in), f.checkMasterKeysMatch(state)); err != nil {
 		return nil, err
 	}
@@ -230,9 +230,9 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	case formatKCV(m.MasterKCV) != formatKCV(cluster.MasterKCV):
 		return conflict("the backup belongs to the master key with the check value %s, and this cluster has %s: use a token with the right one",
 			formatKCV(m.MasterKCV), formatKCV(cluster.MasterKCV))
-	case m.Commands > cluster.Commands():
+	case m.Commands > cluster.ProtocolVersion():
 		return conflict("the backup needs commands of version %d, and this cluster is finalised at %d: finalise version %d first", m.Commands,
-			cluster.Commands(), m.Commands)
+			cluster.ProtocolVersion(), m.Commands)
 	case m.Cluster != cluster.ID && !in.NewCluster:
 		return conflict("the backup is of the cluster %s, and this is %s: if that one is gone and this one was made in its place, say so (new_cluster)",
 			m.Cluster, cluster.ID)
@@ -243,18 +243,18 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 	case len(report.MissingMasterKeys) > 0:
 		return conflict("%s. Load the missing keys into the HSM, or force the restore without them",
 			strings.Join(report.MissingMasterKeys, ". "))
-	case report.Found > 0:
-		return conflict("%d records of the backup do not fit together, the first: %s; use another backup, or force it", report.Found, report.Problems[0])
+	case report.ProblemCount > 0:
+		return conflict("%d records of the backup do not fit together, the first: %s; use another backup, or force it", report.ProblemCount, report.Problems[0])
 	}
 	for _, r := range view.BackupRuns() {
-		if r.Restore && r.Good() && r.Backup == m.ID {
+		if r.Restore && r.Succeeded() && r.Backup == m.ID {
 			return conflict("the backup was restored already, at %s: what came after that would be lost; force it to restore it again",
 				time.UnixMilli(r.At).UTC().Format(time.RFC3339))
 		}
 	}
-	if m.Cluster == cluster.ID && report.ChangedFound > 0 {
+	if m.Cluster == cluster.ID && report.ChangedCount > 0 {
 		return conflict("the backup of %s is older than what is there, of which %d records would change: %s. Every key stays, so that what was encrypted "+
-			"since still opens. A rehearsal lists all; force the restore if it is meant", m.CreatedAt.Format(time.RFC3339), report.ChangedFound,
+			"since still opens. A rehearsal lists all; force the restore if it is meant", m.CreatedAt.Format(time.RFC3339), report.ChangedCount,
 			summarizeNames(report.Changed))
 	}
 	if m.Cluster != cluster.ID {
@@ -271,7 +271,7 @@ func (f *Fleet) checkRestore(m backup.Manifest, report StateReport, in RestoreSp
 // checkMasterKeysMatch rejects a backup in which a master key generation has a different key or tenant than here,
 // because this cluster rotated its master key before the restore. Tokens have one key of each generation, so no force
 // helps.
-func (f *Fleet) checkMasterKeysMatch(state BackedState) error {
+func (f *Fleet) checkMasterKeysMatch(state LoadedState) error {
 	here := f.replica.View().MasterKeys()
 	for _, m := range state.MasterKeys() {
 		i := slices.IndexFunc(here, func(o *directory.MasterKey) bool { return o.Generation == m.Generation })

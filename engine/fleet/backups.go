@@ -34,7 +34,7 @@ const (
 // backupState is the state of running backups: one at a time on this node.
 type backupState struct {
 	busy       chan struct{} // held during a backup, rehearsal or restore
-	scheduling atomic.Bool   // set during a round of BackupDuties
+	scheduling atomic.Bool   // set during a round of RunBackupSchedule
 	claimed    atomic.Value  // the ID of the automatic run that this process started last
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -136,8 +136,8 @@ func (f *Fleet) finishRun(ctx context.Context, run *directory.BackupRun, err err
 
 // backupKeys returns the keys under which backups can be sealed that this node's token opens.
 func (f *Fleet) backupKeys(ctx context.Context) (list []secret.Bytes, err error) {
-	for _, generation := range f.config.Token.Held() {
-		key, err := derive.Key(ctx, f.config.Token, generation, derive.Backup)
+	for _, generation := range f.config.HSM.Held() {
+		key, err := derive.Key(ctx, f.config.HSM, generation, derive.Backup)
 		if err != nil {
 			destroyAll(list)
 			return nil, err
@@ -169,16 +169,16 @@ func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *direct
 	if cluster == nil {
 		return backup.Manifest{}, errNoCluster
 	}
-	generation := f.config.Token.Generation("")
-	key, err := derive.Key(ctx, f.config.Token, generation, derive.Backup)
+	generation := f.config.HSM.Generation("")
+	key, err := derive.Key(ctx, f.config.HSM, generation, derive.Backup)
 	if err != nil {
 		return backup.Manifest{}, err
 	}
 	defer key.Destroy()
 	m := backup.Manifest{
 		ID: id, Cluster: state.Cluster, Node: f.config.NodeID, CreatedAt: f.now().UTC().Truncate(time.Millisecond), Index: state.Index,
-		Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: cluster.MasterKCV, Program: f.config.Program,
-		Commands: cluster.Commands(), Triggered: run.Triggered, RestoredFrom: cluster.RestoredFrom,
+		Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: cluster.MasterKCV, Program: f.config.Version,
+		Commands: cluster.ProtocolVersion(), Triggered: run.Triggered, RestoredFrom: cluster.RestoredFrom,
 		TimesForced: cluster.TimesForced,
 	}
 	if !cluster.Since4() { // the previous release must be able to restore this backup after a rollback
@@ -200,7 +200,7 @@ func (f *Fleet) writeBackup(ctx context.Context, dest *BackupTarget, run *direct
 		_ = to.CloseWithError(err) // it returns nil
 		written <- err
 	}()
-	err = dest.Place.Put(ctx, backup.FileName(id), from)
+	err = dest.Storage.Put(ctx, backup.FileName(id), from)
 	_ = from.CloseWithError(errors.Join(err, io.ErrClosedPipe)) // it returns nil
 	if wrote := <-written; err == nil {
 		err = wrote
@@ -238,7 +238,7 @@ func (f *Fleet) ReadBackup(ctx context.Context, c *usecase.Call, id, target stri
 }
 
 func (f *Fleet) copyBackup(ctx context.Context, dest *BackupTarget, id string, begin func(int64) (io.Writer, error)) (err error) {
-	items, err := dest.Place.List(ctx)
+	items, err := dest.Storage.List(ctx)
 	if err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (f *Fleet) copyBackup(ctx context.Context, dest *BackupTarget, id string, b
 	if i < 0 {
 		return errNoBackup
 	}
-	from, err := dest.Place.Get(ctx, backup.FileName(id))
+	from, err := dest.Storage.Get(ctx, backup.FileName(id))
 	if err != nil {
 		return err
 	}

@@ -26,10 +26,10 @@ const (
 	takeoverDelay = 2 * time.Minute
 )
 
-// BackupDuties checks the latest backup and starts the backup or rehearsal that is due. It does not wait; the returned
+// RunBackupSchedule checks the latest backup and starts the backup or rehearsal that is due. It does not wait; the returned
 // channel is closed when the round has finished or was skipped. Every node calls it once a minute. The leader comes
 // first; others take over a run that it leaves undone, because it lacks the target or failed with it.
-func (f *Fleet) BackupDuties(now time.Time, leads bool) <-chan struct{} {
+func (f *Fleet) RunBackupSchedule(now time.Time, leads bool) <-chan struct{} {
 	done := make(chan struct{})
 	if f.config.Archive == nil || !f.backups.scheduling.CompareAndSwap(false, true) {
 		close(done)
@@ -133,7 +133,7 @@ func (f *Fleet) runScheduled(
 		}
 		return
 	}
-	c := f.base.DutyCall("")
+	c := f.base.PeriodicCall("")
 	r := c.Begin(action)
 	r.Resource = run.Backup
 	c.SkipLease() // the appliance itself uses no right
@@ -194,12 +194,12 @@ func (f *Fleet) prune(ctx context.Context, dest *BackupTarget, s *directory.Back
 		rehearsed := rehearsalOf(runs, b.ID)
 		list = append(list, backup.Stored{
 			Name: backup.FileName(b.ID), Manifest: b.Manifest,
-			Good: b.Problem == "" && (rehearsed == nil || rehearsed.Good()),
+			Good: b.Problem == "" && (rehearsed == nil || rehearsed.Succeeded()),
 		})
 	}
 	keep := backup.Retention{Newest: int(s.Keep), Daily: int(s.Days), Weekly: int(s.Weeks), Monthly: int(s.Months)}
 	for _, name := range backup.Prune(view.Cluster().ID, list, keep, f.now()) {
-		if err := dest.Place.Delete(ctx, name); err != nil && !errors.Is(err, backup.ErrNotFound) {
+		if err := dest.Storage.Delete(ctx, name); err != nil && !errors.Is(err, backup.ErrNotFound) {
 			f.log.Warn("an old backup could not be deleted",
 				"backup", backup.IDOf(name), "target", dest.Name, "error", err)
 			continue

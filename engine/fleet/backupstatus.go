@@ -26,8 +26,8 @@ type BackupStatus struct {
 	Checked bool
 	Latest  time.Time // of the latest retrievable backup; zero if there is none
 	OnHost  bool      // the target is a directory on the host's own disk
-	// Warnings require operator action but do not degrade the node. BackupTrouble returns what does.
-	Warnings []Trouble
+	// Warnings require operator action but do not degrade the node. BackupProblem returns what does.
+	Warnings []Problem
 }
 
 // BackupStatus returns the result of the last check against the current keys. It calls no target and no other node.
@@ -66,7 +66,7 @@ func (f *Fleet) lastCheck() *checkResult {
 }
 
 // missingBackup reports that the latest backup could not be retrieved, unless another one has been created since.
-func (f *Fleet) missingBackup() *Trouble {
+func (f *Fleet) missingBackup() *Problem {
 	result := f.checker.result.Load()
 	if result == nil || result.problem == nil {
 		return nil
@@ -74,7 +74,7 @@ func (f *Fleet) missingBackup() *Trouble {
 	if expected := f.expectedBackups(); len(expected) == 0 || expected[0].ID != result.expected.ID {
 		return nil
 	}
-	return &Trouble{
+	return &Problem{
 		Code: "backup-missing", Detail: "The latest backup, from " + formatMillis(result.expected.At) + ", cannot be retrieved.",
 		Reason: trimErrorPrefix(result.problem),
 		NextStep: "Run 'cryptoserve backup list' to see why. Mount the share or repair the target, then run " +
@@ -106,8 +106,8 @@ func (f *Fleet) keysNotBackedUp(result *checkResult) int {
 	return c.missing
 }
 
-func (f *Fleet) keysNotBackedUpWarning(n int) Trouble {
-	t := Trouble{
+func (f *Fleet) keysNotBackedUpWarning(n int) Problem {
+	t := Problem{
 		Code: "keys-not-backed-up", Reason: fmt.Sprintf("the latest retrievable backup lacks %d of them", n),
 		Detail:   "Some keys in use are in no backup. Data encrypted with them is unrecoverable if the cluster is lost.",
 		NextStep: "Run 'cryptoserve backup create', and see 'cryptoserve backup schedule --help'.",
@@ -120,12 +120,12 @@ func (f *Fleet) keysNotBackedUpWarning(n int) Trouble {
 }
 
 // futureDatedWarning reports a backup with a timestamp in the future.
-func futureDatedWarning(runs []*directory.BackupRun, now time.Time) *Trouble {
+func futureDatedWarning(runs []*directory.BackupRun, now time.Time) *Problem {
 	for _, r := range slices.Backward(runs) {
 		switch created := time.UnixMilli(r.At); {
-		case !isRun(r, false) || !r.Good():
+		case !isRun(r, false) || !r.Succeeded():
 		case backup.FutureDated(created, now):
-			return &Trouble{
+			return &Problem{
 				Code: "backup-future-dated", Detail: "A backup is dated " + formatMillis(r.At) + ", which is in the future.",
 				NextStep: "Check the clock of every node. Backups are ordered by their Raft index, and the schedule " +
 					"continues. This warning clears one day after the next backup.",

@@ -12,9 +12,9 @@ import (
 
 // BackupTarget is a named storage location for backups.
 type BackupTarget struct {
-	Name  string
-	Place backup.Target
-	Node  string // of a directory of another node, which this one only reads; empty for its own targets
+	Name    string
+	Storage backup.Target
+	Node    string // of a directory of another node, which this one only reads; empty for its own targets
 	// Problem is why another node does not say what it has; there is no Place then.
 	Problem string
 }
@@ -69,7 +69,7 @@ func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, e
 	}
 	var failed error
 	has := func(t *BackupTarget) bool {
-		items, err := t.Place.List(ctx)
+		items, err := t.Storage.List(ctx)
 		failed = errors.Join(failed, err)
 		return slices.ContainsFunc(items, func(item backup.Item) bool { return item.Name == backup.FileName(id) })
 	}
@@ -93,10 +93,10 @@ func (f *Fleet) locate(ctx context.Context, id, target string) (*BackupTarget, e
 }
 
 func (f *Fleet) remoteTargets(ctx context.Context) []BackupTarget {
-	if f.config.Elsewhere == nil {
+	if f.config.RemoteTargets == nil {
 		return nil
 	}
-	return f.config.Elsewhere(ctx)
+	return f.config.RemoteTargets(ctx)
 }
 
 // localTarget returns the target to write to when reading from dest: dest itself, or one of this node's targets if dest

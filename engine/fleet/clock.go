@@ -25,10 +25,10 @@ const (
 // SyncClock lets the clock guard catch up from the other nodes and returns the IDs of those whose clocks disagree with
 // this node's.
 func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
-	if f.base.Guard == nil || f.config.Facts == nil {
+	if f.base.Guard == nil || f.config.NodeInfo == nil {
 		return nil
 	}
-	facts := f.config.Facts(ctx)
+	facts := f.config.NodeInfo(ctx)
 	for i := range facts {
 		if n := &facts[i]; n.ID != f.config.NodeID && n.Clock != nil {
 			f.base.Guard.Adopt(*n.Clock)

@@ -16,15 +16,15 @@ import (
 // MemberInfo is a node of the cluster as seen by the answering node.
 type MemberInfo struct {
 	Record *directory.Member
-	// Now is how the node is; nil for a removed one.
-	Now *directory.NodeStatus
+	// Status is how the node is; nil for a removed one.
+	Status *directory.NodeStatus
 	// Certificates are those that the node shows and trusts; none when it does not answer.
 	Certificates []Certificate
 	// Installed is the version of the program on its machine; empty while it is not known.
 	Installed string
-	// Token is how its token is, and TokenTook how long the calls of the last hour took; nil when it does not answer.
-	Token     *TokenState
-	TokenTook latency.Counts
+	// HSM is how its token is, and HSMLatency how long the calls of the last hour took; nil when it does not answer.
+	HSM        *HSMState
+	HSMLatency latency.Counts
 }
 
 // ClusterStatus is the state of the cluster as seen by the answering node.
@@ -40,11 +40,11 @@ type ClusterStatus struct {
 	// Upgrade is what is left of one; nil is nothing.
 	Upgrade *Upgrade
 	// Notices are what waits for a person.
-	Notices []Notice
-	Backups string // how the scheduled ones are, in words
-	Tokens  string // whose tokens open the backups, in words
+	Notices       []Notice
+	Backups       string // how the scheduled ones are, in words
+	HSMRedundancy string // whose tokens open the backups, in words
 	// Activity is what the nodes that answer did with data in each minute of the last hour, the oldest first.
-	Activity []Minute
+	Activity []MinuteActivity
 }
 
 // Quorum counts the voters and those that are healthy.
@@ -62,18 +62,18 @@ func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterSta
 	return usecase.Read(f.base, c, rights.ReadCluster, "", func() (*ClusterStatus, error) {
 		f.RefreshBackupStatus()
 		s, err := f.clusterStatus(ctx)
-		if err != nil || f.config.Facts == nil {
+		if err != nil || f.config.NodeInfo == nil {
 			return s, err
 		}
-		facts := f.config.Facts(ctx)
-		s.Tokens, _ = f.hsmRedundancy(facts)
+		facts := f.config.NodeInfo(ctx)
+		s.HSMRedundancy, _ = f.hsmRedundancy(facts)
 		s.Activity = mergeActivity(facts)
 		for i := range s.Members {
 			for _, n := range facts {
 				if m := &s.Members[i]; m.Record.ID == n.ID {
-					m.Certificates, m.Installed, m.Token = n.Certificates, n.Installed, n.State
+					m.Certificates, m.Installed, m.HSM = n.Certificates, n.Installed, n.HSM
 					for i := range n.Activity {
-						m.TokenTook.Add(&n.Activity[i].Token)
+						m.HSMLatency.Add(&n.Activity[i].Token)
 					}
 				}
 			}
@@ -82,9 +82,9 @@ func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterSta
 	})
 }
 
-// LookAtCluster returns what ClusterStatus does, but for the certificates and tokens of the nodes, to the appliance
+// LocalClusterStatus returns what ClusterStatus does, but for the certificates and tokens of the nodes, to the appliance
 // itself. It is nil while nobody knows how many nodes can fail.
-func (f *Fleet) LookAtCluster(ctx context.Context) *ClusterStatus {
+func (f *Fleet) LocalClusterStatus(ctx context.Context) *ClusterStatus {
 	s, err := f.clusterStatus(ctx)
 	if err != nil || s.Quorum.Voters == 0 {
 		return nil
@@ -109,9 +109,9 @@ func (f *Fleet) clusterStatus(ctx context.Context) (*ClusterStatus, error) {
 		info := MemberInfo{Record: m}
 		i := slices.IndexFunc(now, func(n directory.NodeStatus) bool { return n.ID == m.ID })
 		if i >= 0 && m.Status == directory.MemberActive {
-			info.Now = &now[i]
+			info.Status = &now[i]
 		} else if m.Status == directory.MemberActive {
-			info.Now = &directory.NodeStatus{ID: m.ID, Reason: "nothing is known of it yet"}
+			info.Status = &directory.NodeStatus{ID: m.ID, Reason: "nothing is known of it yet"}
 		}
 		s.Members = append(s.Members, info)
 	}

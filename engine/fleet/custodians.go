@@ -66,7 +66,7 @@ func (f *Fleet) wrapForCustodians(ctx context.Context, in *directory.Custodians)
 		if m.ActiveAt == 0 || m.RetiredAt != 0 {
 			continue // it is wrapped before it becomes active
 		}
-		t, err := f.config.Masters.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: in.PublicKey, OAEP: string(algs.SHA256)})
+		t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: in.PublicKey, OAEP: string(algs.SHA256)})
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +86,7 @@ func (f *Fleet) addCustodianProof(ctx context.Context, m *directory.MasterKey, t
 		return directory.CustodianKeys{}, fault.New(fault.Unavailable, opCustodians, fmt.Sprintf("the token of this node has another master key of "+
 			"generation %d than the cluster: give it a newer copy of the token", m.Generation))
 	}
-	proof, err := derive.CustodianProof(ctx, f.config.Token, m.Generation, t.Master, t.WrapPrivate, t.WrapSecret)
+	proof, err := derive.CustodianProof(ctx, f.config.HSM, m.Generation, t.Master, t.WrapPrivate, t.WrapSecret)
 	return directory.CustodianKeys{Generation: m.Generation, Transfer: t, Proof: proof}, err
 }
 

@@ -11,10 +11,10 @@ import (
 )
 
 // dualControl returns the dual-control rule for operations that expose the data of all tenants.
-func dualControl(view usecase.View, at int64) directory.TwoPeople {
-	p := directory.TwoPeople{At: at, Cluster: view.Cluster(), First: func(id string) string {
+func dualControl(view usecase.View, at int64) directory.DualControl {
+	p := directory.DualControl{At: at, Cluster: view.Cluster(), First: func(id string) string {
 		tenant := view.Tenant(id)
-		return tenant.Record().FirstOf(tenant.Users())
+		return tenant.Record().FirstUserID(tenant.Users())
 	}}
 	if p.Cluster == nil || !p.Cluster.TwoPeople {
 		return p
@@ -33,9 +33,9 @@ func dualControl(view usecase.View, at int64) directory.TwoPeople {
 }
 
 // secondApproverError denies an operation under dual control and names the operators who can approve it.
-func secondApproverError(p directory.TwoPeople, u *directory.User, what, next string) error {
+func secondApproverError(p directory.DualControl, u *directory.User, what, next string) error {
 	var names []string
-	for _, o := range p.Others(u) {
+	for _, o := range p.SecondApprovers(u) {
 		names = append(names, o.Name)
 	}
 	if len(names) == 0 {
@@ -50,7 +50,7 @@ func secondApproverError(p directory.TwoPeople, u *directory.User, what, next st
 func (f *Fleet) requireRestoreApproval(ctx context.Context, u *directory.User, run *directory.BackupRun, in RestoreSpec) error {
 	view := f.replica.View()
 	p := dualControl(view, run.At)
-	if u == nil || p.Enough(nil, u) {
+	if u == nil || p.Satisfied(nil, u) {
 		return nil
 	}
 	forced, since := in.Force || in.NewCluster, run.At-(24*time.Hour).Milliseconds()
@@ -58,14 +58,14 @@ func (f *Fleet) requireRestoreApproval(ctx context.Context, u *directory.User, r
 	for _, r := range view.BackupRuns() {
 		switch {
 		case !r.Restore || r.Backup != run.Backup:
-		case r.Good():
+		case r.Succeeded():
 			since = r.At // the earlier request has been used
 		case r.AskedBy != "" && r.Forced == forced:
 			asked = append(asked, r)
 		}
 	}
 	for _, r := range asked {
-		if r.At >= since && p.Enough(view.User(r.AskedBy), u) {
+		if r.At >= since && p.Satisfied(view.User(r.AskedBy), u) {
 			return nil
 		}
 	}

@@ -26,8 +26,8 @@ type Nodes interface {
 	TransferLeadership(ctx context.Context, to string) error
 }
 
-// KeyGiver hands the keys of the token to the token of a joining node.
-type KeyGiver interface {
+// KeyExporter hands the keys of the token to the token of a joining node.
+type KeyExporter interface {
 	// TransferKeys wraps the master key and the wrapping keys for a join key, SubjectPublicKeyInfo DER, with RSA-OAEP
 	// by that hash.
 	TransferKeys(ctx context.Context, joinKey []byte, oaepHash algs.Name) (directory.KeyTransfer, error)
@@ -37,31 +37,31 @@ type KeyGiver interface {
 
 // Config holds what a Fleet works with. Only Token and NodeID are required.
 type Config struct {
-	Token  derive.Token
+	HSM    derive.HSM
 	NodeID string // this node
 	// Nodes and Keys are needed for a cluster that others can join.
 	Nodes Nodes
-	Keys  KeyGiver
+	Keys  KeyExporter
 	// Standalone returns the member record of a node without a cluster port. It is nil on any other node.
 	Standalone func() directory.Member
-	// Masters is needed to replace the master key.
-	Masters MasterKeeper
+	// MasterKeys is needed to replace the master key.
+	MasterKeys MasterKeyStore
 	// Archive and Targets are needed for backups; the names of targets are different. Program is the version of the
 	// program.
 	Archive Archive
 	Targets []BackupTarget
-	Program string
-	// Facts asks every active member, this node too, for what is not replicated; those that do not answer are left out.
+	Version string
+	// NodeInfo asks every active member, this node too, for what is not replicated; those that do not answer are left out.
 	// Nil knows nothing.
-	Facts func(ctx context.Context) []NodeFacts
+	NodeInfo func(ctx context.Context) []NodeInfo
 	// Authority returns the certificate of the cluster CA, DER, which is renewed beside the log. Nil means the one in
 	// the record of the cluster.
 	Authority func() []byte
 	// NewAuthority makes another CA for the certificates of the API. It is needed to replace the one before.
 	NewAuthority func(ctx context.Context) (directory.Authority, error)
-	// Elsewhere returns the directories of other nodes with their backups, to read from, and the nodes that do not
+	// RemoteTargets returns the directories of other nodes with their backups, to read from, and the nodes that do not
 	// tell; nil knows none.
-	Elsewhere func(ctx context.Context) []BackupTarget
+	RemoteTargets func(ctx context.Context) []BackupTarget
 	// Seal seals nodes and returns an error for each that it could not. By is the id of the user who wants it.
 	Seal func(ctx context.Context, ids []string, by string) []error
 	// Shutdown stops nodes as part of a cluster shutdown. It has the same arguments and results as Seal.
@@ -76,7 +76,7 @@ type Config struct {
 // Fleet carries out these use cases. Goroutines may share it.
 type Fleet struct {
 	base      *usecase.Base
-	replica   usecase.Ledger
+	replica   usecase.Store
 	log       *slog.Logger
 	now       func() time.Time
 	config    Config
@@ -97,7 +97,7 @@ const maxJoinPollers = 100_000
 // New returns a Fleet.
 func New(base *usecase.Base, c Config) *Fleet {
 	f := &Fleet{
-		base: base, replica: base.Ledger, log: base.Log, now: base.Now, config: c,
+		base: base, replica: base.Store, log: base.Log, now: base.Now, config: c,
 		joinPolls: limit.NewBuckets[[32]byte](maxJoinPollers),
 	}
 	f.started, f.backups.dueSince = f.now(), map[bool]time.Time{}

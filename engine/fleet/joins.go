@@ -46,10 +46,10 @@ func joinInfo(j *directory.Join) JoinInfo {
 }
 
 // Joins lists the open requests to join, in order of id.
-func (f *Fleet) Joins(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[JoinInfo], error) {
+func (f *Fleet) Joins(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[JoinInfo], error) {
 	now := f.now().UnixMilli()
 	return usecase.ListRecords(f.base, c, rights.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[JoinInfo] {
-		return usecase.Converted(usecase.ListOf(view.JoinsIn(part), func(j *directory.Join) string { return usecase.Unexpired(j.ID, j.ExpiresAt, now) }), joinInfo)
+		return usecase.MapList(usecase.ListOf(view.JoinsIn(part), func(j *directory.Join) string { return usecase.UnexpiredCursor(j.ID, j.ExpiresAt, now) }), joinInfo)
 	})
 }
 
@@ -66,16 +66,16 @@ type JoinRequest struct {
 func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequest) (*directory.Join, error) {
 	r := c.Begin(rights.RequestJoin)
 	if joinRequestBytes(&in.Join) > maxJoinBytes {
-		return nil, f.base.FinishGuest(c, &r, fault.New(fault.TooLarge, "engine.join", "the request to join is too long"))
+		return nil, f.base.FinishCoalesced(c, &r, fault.New(fault.TooLarge, "engine.join", "the request to join is too long"))
 	}
-	if err := f.base.RequireNewest(ctx, c, nil); err != nil {
-		return nil, f.base.FinishGuest(c, &r, err)
+	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
+		return nil, f.base.FinishCoalesced(c, &r, err)
 	}
 	view := f.replica.View()
 	if j := f.findJoin(view, in.Join.Hash); j != nil && f.isRepeatedJoin(j, in) {
 		r.Resource = j.ID
-		if err := f.base.ChargeVisit(c); err != nil {
-			return nil, f.base.FinishGuest(c, &r, err)
+		if err := f.base.ChargeAnonymous(c); err != nil {
+			return nil, f.base.FinishCoalesced(c, &r, err)
 		}
 		if err := f.base.Finish(c, &r, nil); err != nil {
 			return nil, err
@@ -85,11 +85,11 @@ func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinReques
 	i := view.JoinInvitation(in.Join.Hash)
 	now := f.now()
 	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, now.UnixMilli()) {
-		return nil, f.base.FinishGuest(c, &r, f.badJoinCode(c))
+		return nil, f.base.FinishCoalesced(c, &r, f.badJoinCode(c))
 	}
 	r.Resource = i.ID
-	if err := f.base.ChargeVisit(c); err != nil {
-		return nil, f.base.FinishGuest(c, &r, err)
+	if err := f.base.ChargeAnonymous(c); err != nil {
+		return nil, f.base.FinishCoalesced(c, &r, err)
 	}
 	j := in.Join
 	j.ID, j.Invitation, j.State = "join_"+usecase.RandomID(), i.ID, directory.JoinWaiting
@@ -115,11 +115,11 @@ func joinRequestBytes(j *directory.Join) int {
 
 // badJoinCode returns errJoinCode, or an error if the address has tried too often.
 func (f *Fleet) badJoinCode(c *usecase.Call) error {
-	who := usecase.JoinGuest(c.Source)
-	if err := f.base.CheckTries(who); err != nil {
+	who := usecase.JoinAttempter(c.Source)
+	if err := f.base.ReserveAttempt(who); err != nil {
 		return err
 	}
-	f.base.CountFailure(who)
+	f.base.AttemptFailed(who)
 	return errJoinCode
 }
 
@@ -172,8 +172,8 @@ func checkJoin(j *directory.Join, signature []byte) error {
 	return nil
 }
 
-// JoinAnswer is the state of a request to join.
-type JoinAnswer struct {
+// JoinResponse is the state of a request to join.
+type JoinResponse struct {
 	Join *directory.Join
 	// The rest is set once the request is approved. Check identifies the keys that the node must have; Join.Transfer has them
 	// until it is a member.
@@ -184,21 +184,21 @@ type JoinAnswer struct {
 
 // JoinStatus returns the state of a node's request, which it identifies by id and the hash of its code. Waiting is not
 // recorded, because a node asks every second.
-func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash [32]byte) (*JoinAnswer, error) {
+func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash [32]byte) (*JoinResponse, error) {
 	r := c.Begin(rights.ReadJoin)
-	if err := f.base.RequireNewest(ctx, c, nil); err != nil {
-		return nil, f.base.FinishGuest(c, &r, err)
+	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
+		return nil, f.base.FinishCoalesced(c, &r, err)
 	}
 	view := f.replica.View()
 	j := f.findJoin(view, hash)
 	if j == nil || j.ID != id {
-		return nil, f.base.FinishGuest(c, &r, f.badJoinCode(c))
+		return nil, f.base.FinishCoalesced(c, &r, f.badJoinCode(c))
 	}
 	r.Resource = j.ID
 	if retry, ok := f.joinPolls.Allow(hash, joinPollRate, 1, f.now()); !ok {
-		return nil, f.base.FinishGuest(c, &r, usecase.TooMany("tries", retry))
+		return nil, f.base.FinishCoalesced(c, &r, usecase.RateLimitError("tries", retry))
 	}
-	status := &JoinAnswer{Join: j}
+	status := &JoinResponse{Join: j}
 	switch j.State {
 	case directory.JoinApproved, directory.JoinDone:
 		status.Cluster, status.Members = f.clusterRecord(), slices.DeleteFunc(view.Members(), func(m *directory.Member) bool {
@@ -247,7 +247,7 @@ func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprin
 			return nil, err
 		}
 		view := f.replica.View()
-		if p := dualControl(view, f.now().UnixMilli()); by != nil && !p.Enough(view.User(j.InvitedBy), by) {
+		if p := dualControl(view, f.now().UnixMilli()); by != nil && !p.Satisfied(view.User(j.InvitedBy), by) {
 			return nil, secondApproverError(p, by, "a join", "the node gets the keys with which it can decrypt the data of all tenants, and "+by.Name+
 				" has invited it or could have. Another operator compares the fingerprint and approves it.")
 		}
@@ -362,17 +362,17 @@ type JoinProof struct {
 // may not have received the first one.
 func (f *Fleet) CompleteJoin(ctx context.Context, c *usecase.Call, in *JoinProof) error {
 	r := c.Begin(rights.CompleteJoin)
-	if err := f.base.RequireNewest(ctx, c, nil); err != nil {
-		return f.base.FinishGuest(c, &r, err)
+	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
+		return f.base.FinishCoalesced(c, &r, err)
 	}
 	view := f.replica.View()
 	j := f.findJoin(view, in.Hash)
 	if j == nil || j.ID != in.ID {
-		return f.base.FinishGuest(c, &r, f.badJoinCode(c))
+		return f.base.FinishCoalesced(c, &r, f.badJoinCode(c))
 	}
 	r.Resource = j.ID
-	if err := f.base.ChargeVisit(c); err != nil {
-		return f.base.FinishGuest(c, &r, err)
+	if err := f.base.ChargeAnonymous(c); err != nil {
+		return f.base.FinishCoalesced(c, &r, err)
 	}
 	done, err := f.checkProof(view, j, in)
 	if err != nil || done {

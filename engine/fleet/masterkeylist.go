@@ -79,9 +79,9 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 	view := f.replica.View()
 	out := &MasterKeys{Active: view.Generation("")}
 	needs := view.MasterNeeds(f.now().UnixMilli())
-	var facts []NodeFacts
-	if f.config.Facts != nil {
-		facts = f.config.Facts(ctx)
+	var facts []NodeInfo
+	if f.config.NodeInfo != nil {
+		facts = f.config.NodeInfo(ctx)
 	}
 	first := &directory.MasterKey{Generation: 1, BeganAt: view.Cluster().CreatedAt, ActiveAt: view.Cluster().CreatedAt}
 	first.Check.Master = view.Cluster().MasterKCV
@@ -106,9 +106,9 @@ func (f *Fleet) masterKeys(ctx context.Context) *MasterKeys {
 			if member.ID == f.config.NodeID && m.Live() && f.lacksMasterKey(m) { // before the loss is recorded
 				one.Holds = false
 			}
-			if i := slices.IndexFunc(facts, func(n NodeFacts) bool { return n.ID == member.ID }); i >= 0 {
-				one.Trouble = facts[i].MasterTrouble
-			} else if f.config.Facts != nil && !one.Holds && m.RetiredAt == 0 {
+			if i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == member.ID }); i >= 0 {
+				one.Trouble = facts[i].MasterKeyProblem
+			} else if f.config.NodeInfo != nil && !one.Holds && m.RetiredAt == 0 {
 				one.Trouble = "the node does not answer: start or mend it, or remove it from the cluster"
 			}
 			info.Nodes = append(info.Nodes, one)

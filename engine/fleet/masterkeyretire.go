@@ -58,7 +58,7 @@ func (f *Fleet) RetireMasterKey(
 		case in.DeleteInherited:
 			r.Cause = "inherited"
 		}
-		if p := dualControl(view, at); !p.Enough(asked, by) {
+		if p := dualControl(view, at); !p.Satisfied(asked, by) {
 			r.Cause = "asked"
 			waiting = secondApproverError(p, by, "to delete a master key", by.Name+" asks for it: another operator runs the same command within a day.")
 		}
@@ -79,7 +79,7 @@ func (f *Fleet) checkRetirement(generation uint32, in RetirementSpec) (*director
 	conflict := func(format string, args ...any) (*directory.MasterKey, error) {
 		return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...))
 	}
-	if f.config.Masters == nil {
+	if f.config.MasterKeys == nil {
 		return nil, errClusterUnavailable
 	}
 	if in.Abandon && in.DeleteInherited {
@@ -132,11 +132,11 @@ func (f *Fleet) rejectInherited(ctx context.Context, m *directory.MasterKey) err
 	if len(holdersOf(view, m)) == 0 && !f.hasMasterKey(m) {
 		return nil // there is nothing to delete
 	}
-	creator, err := f.config.Masters.MasterKeyCreator(ctx, m.Generation)
+	creator, err := f.config.MasterKeys.MasterKeyCreator(ctx, m.Generation)
 	if err != nil {
 		return err
 	}
-	unproven := creator != keys.ThisCluster && f.config.Masters.InheritedKeys()
+	unproven := creator != keys.ThisCluster && f.config.MasterKeys.InheritedKeys()
 	if !inherited(view, m) && creator != keys.OtherCluster && !unproven {
 		return nil
 	}
@@ -272,10 +272,10 @@ func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directo
 		if s.discarded && !known {
 			return nil
 		}
-		err = f.config.Masters.DiscardMasterKey(ctx, m.Generation)
+		err = f.config.MasterKeys.DiscardMasterKey(ctx, m.Generation)
 		s.discarded = err == nil
 	case known, f.hasMasterKey(m) && !inherited(view, m), s.failure != "":
-		err = f.config.Masters.DropMasterKey(ctx, m.Generation)
+		err = f.config.MasterKeys.DropMasterKey(ctx, m.Generation)
 	}
 	if err != nil || !known {
 		return err
@@ -283,9 +283,9 @@ func (f *Fleet) dropMasterKey(ctx context.Context, view usecase.View, m *directo
 	return f.proposeTransferStep(ctx, m, f.config.NodeID, "dropped", command.DropMasterKey{Generation: m.Generation, Node: f.config.NodeID})
 }
 
-// TellCovered tells the others that this node's disk is sealed under a generation, unless they know or its HSM does not
+// ReportDiskSealed tells the others that this node's disk is sealed under a generation, unless they know or its HSM does not
 // have that generation yet.
-func (f *Fleet) TellCovered(ctx context.Context, generation uint32) error {
+func (f *Fleet) ReportDiskSealed(ctx context.Context, generation uint32) error {
 	for _, m := range f.replica.View().MasterKeys() {
 		if h := m.Holder(f.config.NodeID); m.Generation == generation && m.Held(f.config.NodeID) && !h.Covers {
 			return f.proposeTransferStep(ctx, m, f.config.NodeID, "disk-sealed", command.CoverDisk{Generation: generation, Node: f.config.NodeID})

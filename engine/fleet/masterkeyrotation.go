@@ -26,14 +26,14 @@ type RotationSpec struct {
 // maxSkipped bounds how many generation numbers one rotation skips. The series is finite.
 const maxSkipped = 1000
 
-// RotateMasterKey starts a rotation. This node's HSM generates the new keys, and KeepMasterKeys activates them once
+// RotateMasterKey starts a rotation. This node's HSM generates the new keys, and ReconcileMasterKeys activates them once
 // every node has them. Errors that are known in advance fail the call, which then starts nothing.
 func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rights.RotateMasterKey)
 	err := f.base.ChangeAs(ctx, c, &r, rights.RotateMasterKey, func(*directory.User) (command.Command, error) {
 		view := f.replica.View()
 		switch {
-		case f.config.Masters == nil:
+		case f.config.MasterKeys == nil:
 			return nil, errClusterUnavailable
 		case !view.Cluster().Since3():
 			return nil, fault.New(fault.Conflict, opMaster, "the master key can be replaced once the upgrade is "+
@@ -66,7 +66,7 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 		return m.Generation, nil // the state machine decides whether it may start over
 	}
 	if view.Custodians() != nil {
-		if err := f.config.Masters.CanWrapMasterKey(); err != nil {
+		if err := f.config.MasterKeys.CanWrapMasterKey(); err != nil {
 			detail := "the new master key cannot be wrapped for the custodians: " + errorDetail(err)
 			return 0, fault.Wrap(fault.Conflict, opMaster, detail, err)
 		}
@@ -75,7 +75,7 @@ func (f *Fleet) planRotation(ctx context.Context, view usecase.View, selected ui
 	if err != nil {
 		return 0, err
 	}
-	err = f.config.Masters.CanMakeMasterKey(ctx, generation)
+	err = f.config.MasterKeys.CanMakeMasterKey(ctx, generation)
 	if fault.Of(err) == fault.Unavailable && ctx.Err() == nil { // a retry does not help until an operator creates the key
 		err = fault.Wrap(fault.Conflict, opMaster, errorDetail(err), err)
 	}
@@ -99,11 +99,11 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 	remoteTargets := f.generationsElsewhere(ctx)
 	var untagged uint32 // the first generation that needs the operator's decision
 	for generation := max(next, selected); generation <= next+maxSkipped; generation++ {
-		creator, err := f.config.Masters.MasterKeyCreator(ctx, generation)
+		creator, err := f.config.MasterKeys.MasterKeyCreator(ctx, generation)
 		if creator == keys.NoObjects && remoteTargets[generation] {
 			creator = keys.OtherCluster // that HSM could not receive a new key with this number
 		}
-		adopts := selected != 0 || !f.config.Masters.InheritedKeys()
+		adopts := selected != 0 || !f.config.MasterKeys.InheritedKeys()
 		switch {
 		case err != nil:
 			return 0, err
@@ -130,10 +130,10 @@ func (f *Fleet) chooseGeneration(ctx context.Context, view usecase.View, selecte
 // first node's HSM has the keys that the lost cluster created after the backup.
 func (f *Fleet) generationsElsewhere(ctx context.Context) map[uint32]bool {
 	found := map[uint32]bool{}
-	if f.config.Facts == nil {
+	if f.config.NodeInfo == nil {
 		return found
 	}
-	for _, n := range f.config.Facts(ctx) {
+	for _, n := range f.config.NodeInfo(ctx) {
 		for _, generation := range n.Generations {
 			found[generation] = found[generation] || n.ID != f.config.NodeID
 		}

@@ -19,8 +19,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// MasterKeeper is this node's token with the later generations of the master key and the wrapping keys.
-type MasterKeeper interface {
+// MasterKeyStore is this node's token with the later generations of the master key and the wrapping keys.
+type MasterKeyStore interface {
 	// MasterKeys returns the check values of every generation that the token has. FindMasterKeys looks for what others put there since.
 	MasterKeys() map[uint32]directory.KeyCheckValues
 	FindMasterKeys(ctx context.Context) error
@@ -56,7 +56,7 @@ const (
 
 // masterKeyState is what this node remembers between two steps.
 type masterKeyState struct {
-	steps    map[uint32]*generationProgress    // by generation; only KeepMasterKeys uses it
+	steps    map[uint32]*generationProgress    // by generation; only ReconcileMasterKeys uses it
 	failures atomic.Pointer[map[uint32]string] // why the last step of a generation failed
 	stall    atomic.Pointer[rotationStall]     // the last result of WatchRotation
 }
@@ -91,12 +91,12 @@ func rotateCommand(tenant string) string {
 	return "cryptoserve cluster rotate-master-key --tenant " + tenant
 }
 
-// KeepMasterKeys takes the next step for each generation: every node brings it into its HSM or deletes it, and the
+// ReconcileMasterKeys takes the next step for each generation: every node brings it into its HSM or deletes it, and the
 // leader activates a new one when every node has it. It costs nothing at any other time. Only one goroutine calls it.
-func (f *Fleet) KeepMasterKeys(ctx context.Context) {
+func (f *Fleet) ReconcileMasterKeys(ctx context.Context) {
 	view := f.replica.View()
 	list := view.MasterKeys()
-	if f.config.Masters == nil {
+	if f.config.MasterKeys == nil {
 		return
 	}
 	if len(list) > 0 { // a standalone node may have restored them from a backup
@@ -166,7 +166,7 @@ var errSuperseded = errors.New("the state changed during the step")
 func (f *Fleet) proposeStep(
 	ctx context.Context, action rights.Action, resource, cause string, cmd command.Command,
 ) error {
-	c := f.base.DutyCall("")
+	c := f.base.PeriodicCall("")
 	r := c.Begin(action)
 	r.Resource, r.Cause = resource, cause
 	return f.base.Change(ctx, c, &r, action, func() (command.Command, error) { return cmd, nil })
@@ -202,7 +202,7 @@ func (f *Fleet) heldElsewhere(view usecase.View, m *directory.MasterKey) bool {
 
 // hasMasterKey reports whether this node's HSM has a generation with the recorded check values.
 func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
-	check, there := f.config.Masters.MasterKeys()[m.Generation]
+	check, there := f.config.MasterKeys.MasterKeys()[m.Generation]
 	return there && check.Equal(&m.Check)
 }
 
@@ -210,11 +210,11 @@ func (f *Fleet) hasMasterKey(m *directory.MasterKey) bool {
 func (f *Fleet) ensureMasterKey(
 	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
-	store, self := f.config.Masters, f.config.NodeID
+	store, self := f.config.MasterKeys, f.config.NodeID
 	switch {
 	case len(store.MasterKeys()) == 0: // the HSM is not loaded
 		return nil
-	case !m.Made():
+	case !m.Generated():
 		if m.Maker != self && (isActive(view, m.Maker) || !f.replica.Leads()) {
 			return nil // another node makes it
 		}
@@ -242,7 +242,7 @@ func (f *Fleet) ensureMasterKey(
 func (f *Fleet) fetchMasterKey(
 	ctx context.Context, view usecase.View, m *directory.MasterKey, s *generationProgress, mayRequest bool,
 ) error {
-	store, self := f.config.Masters, f.config.NodeID
+	store, self := f.config.MasterKeys, f.config.NodeID
 	if !f.withinRetryDelay(s.searchedAt) { // nodes may share an HSM, and an operator may have copied the keys into it
 		if err := store.FindMasterKeys(ctx); err != nil || f.hasMasterKey(m) {
 			return err
@@ -275,7 +275,7 @@ func (f *Fleet) fetchMasterKey(
 }
 
 func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) error {
-	request, err := f.config.Masters.AskMasterKey(ctx, m.Generation)
+	request, err := f.config.MasterKeys.AskMasterKey(ctx, m.Generation)
 	if err != nil {
 		return err
 	}
@@ -310,7 +310,7 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 			rejected = err
 			continue
 		}
-		transfer, err := f.config.Masters.WrapMasterKey(ctx, m.Generation, h.Request)
+		transfer, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, h.Request)
 		if err != nil {
 			return err
 		}
@@ -355,7 +355,7 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	if now == nil || now.Has(m) || !f.isKeyDistributor(view, m, leads) {
 		return nil
 	}
-	t, err := f.config.Masters.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)})
+	t, err := f.config.MasterKeys.WrapMasterKey(ctx, m.Generation, &directory.MasterRequest{JoinKey: now.PublicKey, OAEP: string(algs.SHA256)})
 	if err != nil {
 		return err
 	}

@@ -31,8 +31,8 @@ func lostAdvice(generation uint32, protects bool, tenant string) string {
 	return advice + fmt.Sprintf("run 'cryptoserve cluster retire-master-key %d --abandon --yes'.", generation)
 }
 
-// MasterTrouble returns why this node's steps with master keys fail, or "".
-func (f *Fleet) MasterTrouble() string {
+// MasterKeyProblem returns why this node's steps with master keys fail, or "".
+func (f *Fleet) MasterKeyProblem() string {
 	failures := f.masters.failures.Load()
 	if failures == nil {
 		return ""
@@ -42,8 +42,8 @@ func (f *Fleet) MasterTrouble() string {
 
 // lacksMasterKey reports whether this node's HSM is loaded and does not have a generation.
 func (f *Fleet) lacksMasterKey(m *directory.MasterKey) bool {
-	return m.Made() && m.Generation > 1 && f.config.Masters != nil && !f.hasMasterKey(m) &&
-		len(f.config.Masters.MasterKeys()) > 0
+	return m.Generated() && m.Generation > 1 && f.config.MasterKeys != nil && !f.hasMasterKey(m) &&
+		len(f.config.MasterKeys.MasterKeys()) > 0
 }
 
 // AwaitsMasterKey reports whether this node lacks a generation that another member has. Requests should then go to
@@ -57,7 +57,7 @@ func (f *Fleet) AwaitsMasterKey() bool {
 
 // MissingMasterKey reports the live generations that this node's HSM lacks, or nil. A node that has just joined lacks
 // the later ones briefly.
-func (f *Fleet) MissingMasterKey() *Trouble {
+func (f *Fleet) MissingMasterKey() *Problem {
 	view := f.replica.View()
 	var missing []string
 	var next string
@@ -83,7 +83,7 @@ func (f *Fleet) MissingMasterKey() *Trouble {
 		next = "Another node sends the key automatically. If that takes longer than a minute, 'cryptoserve cluster " +
 			"master-key' shows why."
 	}
-	return &Trouble{
+	return &Problem{
 		Code: "master-key-missing", NextStep: next,
 		Detail: "The HSM of this node lacks the master key of generation " + strings.Join(missing, ", ") +
 			", so keys under it cannot be used here.",
@@ -110,19 +110,19 @@ type rotationStall struct {
 func (f *Fleet) WatchRotation(ctx context.Context) {
 	view := f.replica.View()
 	m := pendingRotation(view)
-	if m == nil || f.config.Facts == nil {
+	if m == nil || f.config.NodeInfo == nil {
 		return
 	}
-	facts, age := f.config.Facts(ctx), f.now().Sub(time.UnixMilli(m.BeganAt)).Abs()
+	facts, age := f.config.NodeInfo(ctx), f.now().Sub(time.UnixMilli(m.BeganAt)).Abs()
 	stall := &rotationStall{generation: m.Generation, beganAt: m.BeganAt}
 	for _, member := range view.Members() {
 		if member.Status != directory.MemberActive || member.ID == f.config.NodeID {
 			continue
 		}
 		name := memberName(member, member.ID)
-		switch i := slices.IndexFunc(facts, func(n NodeFacts) bool { return n.ID == member.ID }); {
-		case i >= 0 && facts[i].MasterTrouble != "":
-			stall.causes = append(stall.causes, name+": "+facts[i].MasterTrouble)
+		switch i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == member.ID }); {
+		case i >= 0 && facts[i].MasterKeyProblem != "":
+			stall.causes = append(stall.causes, name+": "+facts[i].MasterKeyProblem)
 		case i < 0 && age > rotationNodeWait && (!m.Held(member.ID) || member.ID == m.Maker):
 			stall.causes = append(stall.causes, name+": the node is unreachable")
 		}
@@ -132,7 +132,7 @@ func (f *Fleet) WatchRotation(ctx context.Context) {
 
 // StalledRotation reports a rotation that makes no progress, with each node and cause, or nil. It makes no call to an
 // HSM or another node.
-func (f *Fleet) StalledRotation() *Trouble {
+func (f *Fleet) StalledRotation() *Problem {
 	view := f.replica.View()
 	m := pendingRotation(view)
 	if m == nil {
@@ -147,14 +147,14 @@ func (f *Fleet) StalledRotation() *Trouble {
 	}
 	switch {
 	case len(causes) > 0:
-	case m.Made() && len(holdersOf(view, m)) == 0:
+	case m.Generated() && len(holdersOf(view, m)) == 0:
 		causes = []string{"No node has the new key any more"}
 	case f.now().Sub(time.UnixMilli(m.BeganAt)).Abs() > rotationWait:
 		causes = []string{"No node reports an error; 'cryptoserve cluster master-key' shows which nodes lack the key"}
 	default:
 		return nil
 	}
-	return &Trouble{
+	return &Problem{
 		Code: "master-key-rotation-stalled", NextStep: stalledAdvice,
 		Detail: fmt.Sprintf("The rotation to master key generation %d is stalled. %s.", m.Generation,
 			strings.Join(causes, ". ")),

@@ -20,7 +20,7 @@ import (
 // ContainNode removes a node that somebody else may have controlled, and everything that they may have learned there that gives
 // a right. Force removes it even if the remaining nodes have no majority.
 func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, force bool, seen string) (*incident.Plan, error) {
-	return f.base.Contain(ctx, c, rights.ContainNode, id, seen, func(*directory.User) (*incident.Plan, command.Command, error) {
+	return f.base.RunIncidentPlan(ctx, c, rights.ContainNode, id, seen, func(*directory.User) (*incident.Plan, command.Command, error) {
 		status, err := f.clusterStatus(ctx)
 		if err != nil {
 			return nil, nil, err
@@ -44,8 +44,8 @@ func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, for
 
 // Default and maximum lifetime of an invitation to join.
 const (
-	JoinInvitationLifetime = time.Hour
-	JoinInvitationMost     = directory.JoinInvitationMost
+	JoinInvitationLifetime    = time.Hour
+	MaxJoinInvitationLifetime = directory.MaxJoinInvitationLifetime
 )
 
 var (
@@ -65,7 +65,7 @@ func (f *Fleet) InviteMember(
 
 // InviteFirst is InviteMember for the first run, on behalf of the first operator: another one is to approve who comes.
 func (f *Fleet) InviteFirst(ctx context.Context, c *usecase.Call, operator string) (*directory.JoinInvitation, *joincode.Code, error) {
-	return f.inviteMember(ctx, c, JoinInvitationMost, operator)
+	return f.inviteMember(ctx, c, MaxJoinInvitationLifetime, operator)
 }
 
 func (f *Fleet) inviteMember(
@@ -79,7 +79,7 @@ func (f *Fleet) inviteMember(
 		if lifetime == 0 {
 			lifetime = JoinInvitationLifetime
 		}
-		if lifetime < time.Minute || lifetime > JoinInvitationMost {
+		if lifetime < time.Minute || lifetime > MaxJoinInvitationLifetime {
 			return nil, fault.BadField("expires_minutes", "must be 1 to 1440, which is a day")
 		}
 		var err error
@@ -123,10 +123,10 @@ func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 }
 
 // JoinInvitations lists the invitations that can still be used, in order of id.
-func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.JoinInvitation], error) {
+func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.JoinInvitation], error) {
 	now := f.now().UnixMilli()
 	return usecase.ListRecords(f.base, c, rights.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.JoinInvitation] {
-		return usecase.ListOf(view.JoinInvitationsIn(part), func(i *directory.JoinInvitation) string { return usecase.Unexpired(i.ID, i.ExpiresAt, now) })
+		return usecase.ListOf(view.JoinInvitationsIn(part), func(i *directory.JoinInvitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
 	})
 }
 
@@ -197,11 +197,11 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 		return fault.New(fault.Conflict, "engine.cluster", "the node was removed already")
 	case active == 1:
 		return fault.New(fault.Conflict, "engine.cluster", "it is the last node: to end a cluster, stop it and delete its data directory")
-	case force || !found.Now.Voter:
+	case force || !found.Status.Voter:
 		return nil
 	}
 	rest := Quorum{Voters: s.Quorum.Voters - 1, Healthy: s.Quorum.Healthy}
-	if found.Now.Reachable && found.Now.Healthy {
+	if found.Status.Reachable && found.Status.Healthy {
 		rest.Healthy--
 	}
 	rest.Majority = rest.Voters/2 + 1
@@ -243,9 +243,9 @@ func (f *Fleet) checkLeadershipTransfer(ctx context.Context, to string) error {
 	for _, m := range s.Members {
 		switch {
 		case m.Record.ID != to || m.Record.Status != directory.MemberActive:
-		case !m.Now.Reachable || !m.Now.Healthy:
+		case !m.Status.Reachable || !m.Status.Healthy:
 			return fault.New(fault.Conflict, "engine.cluster", "the node does not answer, or is not healthy: it cannot lead")
-		case !m.Now.Voter:
+		case !m.Status.Voter:
 			return fault.New(fault.Conflict, "engine.cluster", "the node is still catching up: it can lead when it has a vote")
 		default:
 			return nil
@@ -257,7 +257,7 @@ func (f *Fleet) checkLeadershipTransfer(ctx context.Context, to string) error {
 // CreateCluster records a new cluster. It is the first entry of a log.
 func (f *Fleet) CreateCluster(ctx context.Context, c *usecase.Call, cluster directory.Cluster) error {
 	cluster.CreatedAt = f.now().UnixMilli()
-	cluster.CommandVersion = command.Newest() // nobody in it can be older yet
+	cluster.CommandVersion = command.LatestVersion() // nobody in it can be older yet
 	return f.base.ChangeResource(ctx, c, rights.CreateCluster, cluster.ID, func() (command.Command, error) {
 		return command.CreateCluster{Cluster: cluster}, nil
 	})

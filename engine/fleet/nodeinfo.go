@@ -10,35 +10,35 @@ import (
 	"cryptoserve/engine/record/directory"
 )
 
-// NodeFacts is what a node tells of itself that is not replicated.
-type NodeFacts struct {
+// NodeInfo is what a node tells of itself that is not replicated.
+type NodeInfo struct {
 	ID string
-	// Token tells the node's token from others; nodes with the same one share it. Check is of the keys in it.
-	Token        string
+	// HSMID tells the node's token from others; nodes with the same one share it. Check is of the keys in it.
+	HSMID        string
 	Check        directory.KeyCheckValues
 	Certificates []Certificate
-	// MasterTrouble is why the node has not got a master key, or could not give it to another one.
-	MasterTrouble string
+	// MasterKeyProblem is why the node has not got a master key, or could not give it to another one.
+	MasterKeyProblem string
 	// Installed is the version of the program on its machine.
 	Installed string
-	// State is how its token is; nil when the node does not say.
-	State *TokenState
+	// HSM is how its token is; nil when the node does not say.
+	HSM *HSMState
 	// Activity is what it did with data in each minute of the last hour, the oldest first.
-	Activity []Minute
+	Activity []MinuteActivity
 	// Clock is the reading of its clock guard; nil if the node runs an older version.
 	Clock *clock.Reading
 	// Generations are the master key generations in its HSM, including those that the cluster does not know.
 	Generations []uint32
 }
 
-// TokenState is how the token of a node is.
-type TokenState struct {
-	Profile string   `json:"profile"` // of its module
-	Keys    string   `json:"keys"`    // full or derive-only
-	Answers bool     `json:"answers"`
-	Busy    int      `json:"busy"` // of the Sessions
-	Open    int      `json:"sessions"`
-	Lacks   []string `json:"lacks"` // algorithms whose keys it cannot keep
+// HSMState is how the token of a node is.
+type HSMState struct {
+	Profile     string   `json:"profile"` // of its module
+	Keys        string   `json:"keys"`    // full or derive-only
+	Responsive  bool     `json:"answers"`
+	Busy        int      `json:"busy"` // of the Sessions
+	Open        int      `json:"sessions"`
+	Unsupported []string `json:"lacks"` // algorithms whose keys it cannot keep
 }
 
 // Certificate says how long a certificate is good.
@@ -61,30 +61,30 @@ func (f *Fleet) clusterRecord() *directory.Cluster {
 	return record
 }
 
-// TokenCopies says in words whether a token besides this node's is known to open the backups of the cluster. Without one, safe is false.
-func (f *Fleet) TokenCopies(ctx context.Context) (summary string, safe bool) {
-	if f.config.Facts == nil {
+// HSMRedundancy says in words whether a token besides this node's is known to open the backups of the cluster. Without one, safe is false.
+func (f *Fleet) HSMRedundancy(ctx context.Context) (summary string, safe bool) {
+	if f.config.NodeInfo == nil {
 		return f.hsmRedundancy(nil)
 	}
-	return f.hsmRedundancy(f.config.Facts(ctx))
+	return f.hsmRedundancy(f.config.NodeInfo(ctx))
 }
 
-func (f *Fleet) hsmRedundancy(facts []NodeFacts) (summary string, safe bool) {
+func (f *Fleet) hsmRedundancy(facts []NodeInfo) (summary string, safe bool) {
 	const lost = ". A backup is worth nothing without a token that opens it: let a node with a token of its own join, or copy the token and keep " +
 		"the copy elsewhere, as the manual's page on backups says"
 	if c := f.replica.View().Custodians(); c != nil {
 		return fmt.Sprintf("%d of the %d custodians of ceremony %s bring a token back that opens the backups made since %s", c.Needed, c.Shares, c.ID,
 			time.UnixMilli(c.MadeAt).UTC().Format(time.DateOnly)), true
 	}
-	i := slices.IndexFunc(facts, func(n NodeFacts) bool { return n.ID == f.config.NodeID })
-	if i < 0 || facts[i].Token == "" {
+	i := slices.IndexFunc(facts, func(n NodeInfo) bool { return n.ID == f.config.NodeID })
+	if i < 0 || facts[i].HSMID == "" {
 		return "the token of this node does not answer, so it is not known who could open the backups", false
 	}
 	own := &facts[i]
 	hsms, nodes := map[string]bool{}, 0
 	for i := range facts {
-		if n := &facts[i]; n.Token != "" && n.Check.Equal(&own.Check) {
-			hsms[n.Token] = true
+		if n := &facts[i]; n.HSMID != "" && n.Check.Equal(&own.Check) {
+			hsms[n.HSMID] = true
 			nodes++
 		}
 	}

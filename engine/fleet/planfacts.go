@@ -20,8 +20,8 @@ func (f *Fleet) NodeStates(ctx context.Context) []directory.NodeStatus {
 	return f.config.Nodes.Nodes(ctx)
 }
 
-// NeedsAnotherOperator reports whether what opens or ends the data of all tenants takes another operator beside this
+// NeedsSecondApprover reports whether what opens or ends the data of all tenants takes another operator beside this
 // one.
-func (f *Fleet) NeedsAnotherOperator(u *directory.User) bool {
-	return !dualControl(f.replica.View(), f.now().UnixMilli()).Enough(nil, u)
+func (f *Fleet) NeedsSecondApprover(u *directory.User) bool {
+	return !dualControl(f.replica.View(), f.now().UnixMilli()).Satisfied(nil, u)
 }

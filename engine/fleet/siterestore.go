@@ -23,7 +23,7 @@ type SiteBackup struct {
 	Report   StateReport
 	Cluster  *directory.Cluster // the one that is gone
 	Target   string             // where it is
-	state    BackedState
+	state    LoadedState
 }
 
 // ReadSiteBackup reads and verifies a whole backup of a cluster that is gone: the one with this id, or the newest in the targets if id is
@@ -45,9 +45,9 @@ func (f *Fleet) ReadSiteBackup(ctx context.Context, id string, dest *BackupTarge
 	if err != nil {
 		return nil, storageFault(err)
 	}
-	if report.Found > 0 && !named {
+	if report.ProblemCount > 0 && !named {
 		return nil, fault.New(fault.Conflict, opBackup, fmt.Sprintf("%d records of %s, the newest backup, do not fit together, the first: %s; name the "+
-			"backup to restore, this one or an older one", report.Found, id, report.Problems[0]))
+			"backup to restore, this one or an older one", report.ProblemCount, id, report.Problems[0]))
 	}
 	s := &SiteBackup{Manifest: m, Report: report, Cluster: state.Cluster(), Target: dest.Name, state: state}
 	if s.Cluster == nil {

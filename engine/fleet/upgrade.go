@@ -75,7 +75,7 @@ func (f *Fleet) MayRestart(ctx context.Context) error {
 	for i := range s.Members {
 		m := &s.Members[i]
 		name := memberName(m.Record, m.Record.ID)
-		switch n := m.Now; {
+		switch n := m.Status; {
 		case n == nil || !n.Voter || m.Record.ID == f.config.NodeID:
 		case !n.Reachable:
 			unhealthy = append(unhealthy, name+" does not answer")
@@ -96,9 +96,9 @@ type Upgrade struct {
 
 // Upgrade returns what is left of an upgrade, nil if nothing is. It makes no call to another node.
 func (f *Fleet) Upgrade() *Upgrade {
-	view, newest := f.replica.View(), command.Newest()
+	view, newest := f.replica.View(), command.LatestVersion()
 	record := view.Cluster()
-	if record == nil || record.Commands() >= newest {
+	if record == nil || record.ProtocolVersion() >= newest {
 		return nil
 	}
 	u := &Upgrade{
@@ -130,14 +130,14 @@ func outdatedMembers(view usecase.View, version uint32) (old []string) {
 // FinaliseVersion lets the cluster use a command version, which all nodes must support. Older programs cannot run in
 // the cluster afterwards.
 func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version uint32) (*directory.Cluster, error) {
-	r := c.Begin(rights.FinaliseVersion)
+	r := c.Begin(rights.FinalizeVersion)
 	r.Resource = fmt.Sprint(version)
-	err := f.base.ChangeAs(ctx, c, &r, rights.FinaliseVersion, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rights.FinalizeVersion, func(*directory.User) (command.Command, error) {
 		if err := f.registerStandalone(ctx); err != nil {
 			return nil, err
 		}
 		view := f.replica.View()
-		now := view.Cluster().Commands()
+		now := view.Cluster().ProtocolVersion()
 		if version <= now {
 			return nil, fault.New(fault.Conflict, "engine.cluster",
 				fmt.Sprintf("the cluster writes commands of version %d already", now))

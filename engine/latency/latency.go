@@ -54,9 +54,9 @@ func (c *Counts) Total() (n uint64) {
 	return n
 }
 
-// Within returns the bound that a share of the durations stayed below, such as 0.99 of them; 0 when there are none. Beyond the last bound it is
+// Quantile returns the bound that a share of the durations stayed below, such as 0.99 of them; 0 when there are none. Beyond the last bound it is
 // that one.
-func (c *Counts) Within(share float64) time.Duration {
+func (c *Counts) Quantile(share float64) time.Duration {
 	total, sum := c.Total(), uint64(0)
 	if total == 0 {
 		return 0

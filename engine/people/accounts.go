@@ -30,7 +30,7 @@ type RoleInfo struct {
 }
 
 // Roles lists the roles and the actions that they allow.
-func (p *People) Roles(_ context.Context, c *usecase.Call) ([]RoleInfo, error) {
+func (p *Manager) Roles(_ context.Context, c *usecase.Call) ([]RoleInfo, error) {
 	r := c.Begin(rights.ListRoles)
 	_, err := p.base.AuthorizeUser(c, rights.ListRoles)
 	if err := p.base.Finish(c, &r, err); err != nil {
@@ -44,21 +44,21 @@ func (p *People) Roles(_ context.Context, c *usecase.Call) ([]RoleInfo, error) {
 }
 
 // Users lists the users of the subject's tenant, in order of name.
-func (p *People) Users(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.User], error) {
+func (p *Manager) Users(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.User], error) {
 	return usecase.ListRecords(p.base, c, rights.ListUsers, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.User] {
 		return usecase.ListOf(tenant.UsersIn(part), func(u *directory.User) string { return u.Name })
 	})
 }
 
 // User returns a user of the subject's tenant.
-func (p *People) User(_ context.Context, c *usecase.Call, id string) (*directory.User, error) {
+func (p *Manager) User(_ context.Context, c *usecase.Call, id string) (*directory.User, error) {
 	return usecase.Read(p.base, c, rights.ReadUser, id, func() (*directory.User, error) {
 		return p.userByID(c, id)
 	})
 }
 
 // userByID returns a user of the subject's tenant.
-func (p *People) userByID(c *usecase.Call, id string) (*directory.User, error) {
+func (p *Manager) userByID(c *usecase.Call, id string) (*directory.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil {
 		return nil, fault.New(fault.NotFound, "engine.user", "there is no such user")
@@ -123,7 +123,7 @@ func checkAssignable(actor *directory.User, roles ...directory.Role) error {
 }
 
 // CreateUser creates a user in the caller's tenant.
-func (p *People) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec) (*directory.User, error) {
+func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec) (*directory.User, error) {
 	u := &directory.User{
 		ID: "user_" + usecase.RandomID(), Tenant: c.Tenant(), Name: norm.NFC.String(spec.Name), Email: spec.Email, Roles: spec.Roles,
 		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(),
@@ -156,7 +156,7 @@ func (p *People) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec)
 
 // changeUser changes another user whom the caller may manage, and returns the record afterwards, or nil if it was deleted.
 // Users cannot lock themselves out, nor can a stolen session take over an account.
-func (p *People) changeUser(
+func (p *Manager) changeUser(
 	ctx context.Context, c *usecase.Call, action rights.Action, id string,
 	build func(actor, u *directory.User) (command.Command, error),
 ) (*directory.User, error) {
@@ -188,7 +188,7 @@ func denySelf(actor, u *directory.User, detail string) error {
 
 // SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. The last owner of a tenant
 // stays an owner.
-func (p *People) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []directory.Role) (*directory.User, error) {
+func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []directory.Role) (*directory.User, error) {
 	return p.changeUser(ctx, c, rights.ChangeRoles, id, func(actor, u *directory.User) (command.Command, error) {
 		if !directory.ValidRoles(roles) {
 			return nil, fault.BadField("roles", "must be known roles, each once, at least one")
@@ -201,7 +201,7 @@ func (p *People) SetUserRoles(ctx context.Context, c *usecase.Call, id string, r
 }
 
 // SetUserDisabled disables a user, which ends their sessions, or enables them.
-func (p *People) SetUserDisabled(ctx context.Context, c *usecase.Call, id string, disabled bool) (*directory.User, error) {
+func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id string, disabled bool) (*directory.User, error) {
 	action, status := rights.EnableUser, directory.Enabled
 	if disabled {
 		action, status = rights.DisableUser, directory.Disabled
@@ -215,7 +215,7 @@ func (p *People) SetUserDisabled(ctx context.Context, c *usecase.Call, id string
 }
 
 // DeleteUser deletes a user and their sessions.
-func (p *People) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := p.changeUser(ctx, c, rights.DeleteUser, id, func(actor, u *directory.User) (command.Command, error) {
 		if err := denySelf(actor, u, "you cannot delete yourself"); err != nil {
 			return nil, err
@@ -226,7 +226,7 @@ func (p *People) DeleteUser(ctx context.Context, c *usecase.Call, id string) err
 }
 
 // ResetPassword sets another user's password and ends their sessions.
-func (p *People) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
+func (p *Manager) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
 	_, err := p.changeUser(ctx, c, rights.ResetPassword, id, func(actor, u *directory.User) (command.Command, error) {
 		if err := denySelf(actor, u, "you cannot reset your own password: change it with the current one"); err != nil {
 			return nil, err
@@ -244,7 +244,7 @@ func (p *People) ResetPassword(ctx context.Context, c *usecase.Call, id string, 
 }
 
 // EndUserSessions ends all sessions of a user.
-func (p *People) EndUserSessions(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) EndUserSessions(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := p.changeUser(ctx, c, rights.EndUserSessions, id, func(_, u *directory.User) (command.Command, error) {
 		return command.EndSessions{Tenant: u.Tenant, User: u.ID}, nil
 	})

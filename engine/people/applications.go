@@ -30,16 +30,16 @@ var (
 )
 
 // Applications lists the applications of the caller's tenant in order of id.
-func (p *People) Applications(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Application], error) {
+func (p *Manager) Applications(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Application], error) {
 	return usecase.ListRecords(p.base, c, rights.ListApplications, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Application] {
-		return usecase.ListOf(tenant.ApplicationsIn(usecase.Part{After: part.After}), func(a *directory.Application) string {
+		return usecase.ListOf(tenant.ApplicationsIn(usecase.Range{After: part.After}), func(a *directory.Application) string {
 			return usecase.IDCursor(a.ID, a.Name, part.Prefix)
 		})
 	})
 }
 
 // ReadApplication returns one application of the caller's tenant.
-func (p *People) ReadApplication(_ context.Context, c *usecase.Call, id string) (*directory.Application, error) {
+func (p *Manager) ReadApplication(_ context.Context, c *usecase.Call, id string) (*directory.Application, error) {
 	r := c.Begin(rights.ReadApplication)
 	app, err := p.readApplication(c, &r, rights.ReadApplication, id)
 	if err := p.base.Finish(c, &r, err); err != nil {
@@ -48,7 +48,7 @@ func (p *People) ReadApplication(_ context.Context, c *usecase.Call, id string) 
 	return app, nil
 }
 
-func (p *People) readApplication(c *usecase.Call, r *audit.Record, action rights.Action, id string) (*directory.Application, error) {
+func (p *Manager) readApplication(c *usecase.Call, r *audit.Record, action rights.Action, id string) (*directory.Application, error) {
 	r.Resource = id
 	if _, err := p.base.AuthorizeUser(c, action); err != nil {
 		return nil, err
@@ -61,14 +61,14 @@ func (p *People) readApplication(c *usecase.Call, r *audit.Record, action rights
 }
 
 // applicationFor returns an application of the subject's tenant on which the user may do the action; nil is the appliance.
-func (p *People) applicationFor(
+func (p *Manager) applicationFor(
 	s *rights.Subject, user *directory.User, action rights.Action, id string,
 ) (*directory.Application, error) {
 	app := p.store.View().Tenant(s.Tenant).Application(id)
 	switch {
 	case app == nil:
 		return nil, errNoApplication
-	case user != nil && rights.OnlyOwn(user.Roles, action) && app.CreatedBy != user.ID:
+	case user != nil && rights.OnlyOwnApplications(user.Roles, action) && app.CreatedBy != user.ID:
 		return nil, ErrNotCreator
 	}
 	return app, nil
@@ -104,7 +104,7 @@ const ApplicationDescriptionMax = 1024
 var nonSlugChars = regexp.MustCompile(`[^a-z0-9]+`)
 
 // newApplication returns the record of a new application, without its key.
-func (p *People) newApplication(tenant string, user *directory.User, spec *ApplicationSpec) *directory.Application {
+func (p *Manager) newApplication(tenant string, user *directory.User, spec *ApplicationSpec) *directory.Application {
 	slug := strings.Trim(nonSlugChars.ReplaceAllString(strings.ToLower(spec.Name), "-"), "-")
 	app := &directory.Application{
 		ID: "app_" + strings.Trim(slug[:min(len(slug), 20)], "-") + "_" + usecase.RandomID(), Tenant: tenant, Name: norm.NFC.String(spec.Name), Team: spec.Team,
@@ -118,7 +118,7 @@ func (p *People) newApplication(tenant string, user *directory.User, spec *Appli
 }
 
 // setKey sets the key that an application authenticates with: its own, or a new Ed25519 key that is sealed and kept here.
-func (p *People) setKey(ctx context.Context, app *directory.Application, own ApplicationKey) error {
+func (p *Manager) setKey(ctx context.Context, app *directory.Application, own ApplicationKey) error {
 	app.KeyID, app.PublicKey, app.SealedKey, app.Certificate = "appkey_"+usecase.RandomID(), own.PublicKey, nil, own.Certificate
 	if own.selfManaged() {
 		return nil
@@ -136,7 +136,7 @@ func (p *People) setKey(ctx context.Context, app *directory.Application, own App
 }
 
 // CreateApplication creates an application in the caller's tenant, with its own key or a new one that is kept here.
-func (p *People) CreateApplication(ctx context.Context, c *usecase.Call, spec ApplicationSpec) (*directory.Application, error) {
+func (p *Manager) CreateApplication(ctx context.Context, c *usecase.Call, spec ApplicationSpec) (*directory.Application, error) {
 	r := c.Begin(rights.CreateApplication)
 	var app *directory.Application
 	err := p.base.ChangeAs(ctx, c, &r, rights.CreateApplication, func(user *directory.User) (command.Command, error) {
@@ -164,7 +164,7 @@ func (p *People) CreateApplication(ctx context.Context, c *usecase.Call, spec Ap
 
 // checkGrants checks that a user may replace the grants before by others. Grants that the application has may stay or
 // shrink. A nil user is the appliance, which creates applications on the first run.
-func (p *People) checkGrants(s *rights.Subject, user *directory.User, grants, before []directory.Grant) error {
+func (p *Manager) checkGrants(s *rights.Subject, user *directory.User, grants, before []directory.Grant) error {
 	if user == nil {
 		return nil
 	}
@@ -230,7 +230,7 @@ type ApplicationChange struct {
 }
 
 // ChangeApplication replaces the description and grants of an application.
-func (p *People) ChangeApplication(ctx context.Context, c *usecase.Call, id string, change ApplicationChange) (*directory.Application, error) {
+func (p *Manager) ChangeApplication(ctx context.Context, c *usecase.Call, id string, change ApplicationChange) (*directory.Application, error) {
 	r := c.Begin(rights.ChangeApplication)
 	r.Resource = id
 	var next directory.Application
@@ -265,7 +265,7 @@ func (p *People) ChangeApplication(ctx context.Context, c *usecase.Call, id stri
 }
 
 // SetApplicationStatus disables an application, so that its tokens and certificate give no right, or enables it.
-func (p *People) SetApplicationStatus(ctx context.Context, c *usecase.Call, id string, status directory.Status) (*directory.Application, error) {
+func (p *Manager) SetApplicationStatus(ctx context.Context, c *usecase.Call, id string, status directory.Status) (*directory.Application, error) {
 	action := rights.DisableApplication
 	if status == directory.Enabled {
 		action = rights.EnableApplication
@@ -289,7 +289,7 @@ func (p *People) SetApplicationStatus(ctx context.Context, c *usecase.Call, id s
 }
 
 // DeleteApplication deletes an application and its tokens. Data that it has encrypted stays readable for others.
-func (p *People) DeleteApplication(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) DeleteApplication(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rights.DeleteApplication)
 	r.Resource = id
 	return p.base.ChangeAs(ctx, c, &r, rights.DeleteApplication, func(user *directory.User) (command.Command, error) {

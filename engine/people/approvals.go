@@ -34,7 +34,7 @@ func ApprovalDetails(a *directory.Approval) []string {
 			fmt.Sprintf("address rate %d a second, %d at once", s.AddressRate.PerSecond, s.AddressRate.Burst),
 			fmt.Sprintf("subject rate %d a second, %d at once", s.SubjectRate.PerSecond, s.SubjectRate.Burst),
 			fmt.Sprintf("context rate %d a second, %d at once", s.ContextRate.PerSecond, s.ContextRate.Burst),
-			"destructions wait " + (time.Duration(s.Wait()) * time.Millisecond).String(),
+			"destructions wait " + (time.Duration(s.DestructionDelay()) * time.Millisecond).String(),
 		}
 		if b := s.Budget; b != nil {
 			list = append(list, fmt.Sprintf("budget for decryption %d records and %d bytes in %d seconds", b.Records, b.Bytes, b.Seconds))
@@ -60,7 +60,7 @@ func ApprovalDetails(a *directory.Approval) []string {
 }
 
 // Approvals lists the requests that the subject's tenant decides, in order of id.
-func (p *People) Approvals(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Approval], error) {
+func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Approval], error) {
 	return usecase.ListRecords(p.base, c, rights.ListApprovals, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Approval] {
 		return usecase.ListOf(tenant.ApprovalsIn(part), func(a *directory.Approval) string { return a.ID })
 	})
@@ -69,7 +69,7 @@ func (p *People) Approvals(_ context.Context, c *usecase.Call, part usecase.Part
 var errNoApproval = fault.New(fault.NotFound, "engine.approval", "there is no such request for approval")
 
 // Approval returns one request that the subject's tenant decides.
-func (p *People) Approval(_ context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
+func (p *Manager) Approval(_ context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
 	return usecase.Read(p.base, c, rights.ReadApproval, id, func() (*directory.Approval, error) {
 		if found := p.store.View().Tenant(c.Subject.Tenant).Approval(id); found != nil {
 			return found, nil
@@ -80,7 +80,7 @@ func (p *People) Approval(_ context.Context, c *usecase.Call, id string) (*direc
 
 // DecideApproval approves or rejects a request. The last approval needed carries out the act; the returned request has its
 // result.
-func (p *People) DecideApproval(ctx context.Context, c *usecase.Call, id string, approve bool, reason string) (*directory.Approval, error) {
+func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string, approve bool, reason string) (*directory.Approval, error) {
 	r := c.Begin(rights.DecideApproval)
 	r.Resource = id
 	err := p.base.ChangeAs(ctx, c, &r, rights.DecideApproval, func(user *directory.User) (command.Command, error) {
@@ -115,7 +115,7 @@ func (p *People) DecideApproval(ctx context.Context, c *usecase.Call, id string,
 }
 
 // CancelApproval withdraws one of the subject's own requests.
-func (p *People) CancelApproval(ctx context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
+func (p *Manager) CancelApproval(ctx context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
 	r := c.Begin(rights.CancelApproval)
 	r.Resource = id
 	var tenant string

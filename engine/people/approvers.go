@@ -14,7 +14,7 @@ import (
 // user who could have acted as both, or nil. The state machine applies the same rule.
 func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
 	tenant := view.Tenant(approver.Tenant)
-	first := tenant.Record().FirstOf(tenant.Users())
+	first := tenant.Record().FirstUserID(tenant.Users())
 	others := []string{a.Requester}
 	for _, d := range a.Decisions {
 		if d.User != approver.ID { // a second decision by the same user has its own error
@@ -23,7 +23,7 @@ func conflictingApprover(view usecase.View, a *directory.Approval, approver *dir
 	}
 	for _, id := range others {
 		if other := view.User(id); other != nil {
-			if both := directory.CouldBeBoth(other, approver, first); both != "" {
+			if both := directory.CommonController(other, approver, first); both != "" {
 				return other, both
 			}
 		}
@@ -62,7 +62,7 @@ func requireOtherApprover(view usecase.View, a *directory.Approval, approver *di
 		if _, both := conflictingApprover(view, a, u); both == "" {
 			can = append(can, u.Name)
 		}
-		if directory.CouldBeBoth(other, u, "") == "" && u.PasswordBy != both {
+		if directory.CommonController(other, u, "") == "" && u.PasswordBy != both {
 			free = append(free, u.Name)
 		}
 	}

@@ -69,7 +69,7 @@ func parseUserCode(text string) (string, bool) {
 }
 
 // CreateDevice begins a sign-in of a program without a browser. Hash is the SHA-256 of its device code.
-func (p *People) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byte, client string) (*directory.Device, error) {
+func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byte, client string) (*directory.Device, error) {
 	now := p.now()
 	d := &directory.Device{
 		Hash: hash, UserCode: newUserCode(), Client: client, Source: c.Source, CreatedAt: now.UnixMilli(),
@@ -77,8 +77,8 @@ func (p *People) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byt
 	}
 	r := c.Begin(rights.CreateDevice)
 	r.Resource = SessionID(hash)
-	if err := p.base.ChargeVisit(c); err != nil {
-		return nil, p.base.FinishGuest(c, &r, err)
+	if err := p.base.ChargeAnonymous(c); err != nil {
+		return nil, p.base.FinishCoalesced(c, &r, err)
 	}
 	if client != "" && !validName(client, DeviceClientMax) {
 		return nil, p.base.Finish(c, &r, fault.BadField("client", "1 to 64 bytes of text, without control characters"))
@@ -94,7 +94,7 @@ func (p *People) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byt
 }
 
 // Device returns the sign-in waiting under a user code, for the user to decide about.
-func (p *People) Device(_ context.Context, c *usecase.Call, code string) (*directory.Device, error) {
+func (p *Manager) Device(_ context.Context, c *usecase.Call, code string) (*directory.Device, error) {
 	r := c.Begin(rights.DecideDevice)
 	u, err := p.callingUser(c, rights.DecideDevice)
 	var d *directory.Device
@@ -112,11 +112,11 @@ func (p *People) Device(_ context.Context, c *usecase.Call, code string) (*direc
 
 // pendingDevice returns the sign-in that waits under a user code. Codes are short enough to be guessed, so tries are
 // bounded.
-func (p *People) pendingDevice(
+func (p *Manager) pendingDevice(
 	c *usecase.Call, u *directory.User, kind usecase.AttemptKind, code string,
 ) (*directory.Device, error) {
 	principal := usecase.UserAttempter(kind, c.Source, u.ID)
-	if err := p.base.CheckTries(principal); err != nil {
+	if err := p.base.ReserveAttempt(principal); err != nil {
 		return nil, err
 	}
 	var d *directory.Device
@@ -125,7 +125,7 @@ func (p *People) pendingDevice(
 	}
 	if d == nil || d.State != directory.DevicePending ||
 		!directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
-		p.base.CountFailure(principal)
+		p.base.AttemptFailed(principal)
 		return nil, fault.New(fault.NotFound, "engine.device", "no sign-in waits under this code")
 	}
 	p.base.AttemptSucceeded(principal)
@@ -133,7 +133,7 @@ func (p *People) pendingDevice(
 }
 
 // DecideDevice approves or denies the sign-in that waits under a user code. Approved, it becomes a session of the user.
-func (p *People) DecideDevice(ctx context.Context, c *usecase.Call, code string, approve bool) (*directory.Device, error) {
+func (p *Manager) DecideDevice(ctx context.Context, c *usecase.Call, code string, approve bool) (*directory.Device, error) {
 	r := c.Begin(rights.DecideDevice)
 	var d *directory.Device
 	err := p.base.ChangeAs(ctx, c, &r, rights.DecideDevice, func(u *directory.User) (command.Command, error) {
@@ -162,15 +162,15 @@ func (p *People) DecideDevice(ctx context.Context, c *usecase.Call, code string,
 }
 
 // RedeemDevice creates the session for a device code once its sign-in has been approved.
-func (p *People) RedeemDevice(ctx context.Context, c *usecase.Call, hash, session [32]byte) (SessionInfo, error) {
+func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, session [32]byte) (SessionInfo, error) {
 	r := c.Begin(rights.RedeemDevice)
 	r.Resource = SessionID(hash)
-	if err := p.base.RequireNewest(ctx, c, nil); err != nil {
-		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
+	if err := p.base.RequireUpToDate(ctx, c, nil); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
 	d := p.store.View().Device(hash)
 	if err := p.checkRedeemable(c, d); err != nil {
-		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
 	r.Tenant, r.Subject, r.Kind = d.Tenant, d.User, rights.KindUser.String()
 	before := p.store.View().Tenant(d.Tenant).User(d.User)
@@ -205,7 +205,7 @@ func (p *People) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessio
 // deviceSessionExpiry returns when the session of an approved device login expires: no later than the session that
 // approved it, so that a user cannot stay logged in without authenticating again. Before cluster protocol version 4
 // that session is not recorded, and the user's longest-lived session is the limit.
-func (p *People) deviceSessionExpiry(d *directory.Device) int64 {
+func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
 	ends := d.SessionEnds
 	if ends == 0 {
 		for _, s := range p.store.View().Tenant(d.Tenant).Sessions(d.User) {
@@ -216,9 +216,9 @@ func (p *People) deviceSessionExpiry(d *directory.Device) int64 {
 }
 
 // checkRedeemable checks whether a sign-in can become a session now. An unknown device code is charged to the address.
-func (p *People) checkRedeemable(c *usecase.Call, d *directory.Device) error {
+func (p *Manager) checkRedeemable(c *usecase.Call, d *directory.Device) error {
 	if d == nil || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
-		if err := p.base.ChargeVisit(c); err != nil {
+		if err := p.base.ChargeAnonymous(c); err != nil {
 			return err
 		}
 		return ErrDeviceExpired

@@ -13,8 +13,8 @@ import (
 
 // ProviderRules are what an identity provider may decide here.
 type ProviderRules struct {
-	// Manages says that the provider has a role mapping, which alone decides the roles of its people, at each sign-in.
-	Manages bool
+	// ManagesRoles says that the provider has a role mapping, which alone decides the roles of its people, at each sign-in.
+	ManagesRoles bool
 	// ApplianceRoles lets the mapping give and take roles of the appliance too (operator, auditor, backup).
 	ApplianceRoles bool
 }
@@ -50,12 +50,12 @@ func (i *Identity) roles() []directory.Role {
 // SignIn creates a session for a person whom an identity provider has authenticated. Users are identified by issuer and
 // subject, never by address. An unknown person becomes a user if the provider gives them roles, or by an invitation; if the
 // provider manages the roles, only by its roles.
-func (p *People) SignIn(
+func (p *Manager) SignIn(
 	ctx context.Context, c *usecase.Call, principal *Identity, session [32]byte,
 ) (SessionInfo, error) {
 	r := c.Begin(rights.FinishSignIn)
 	r.Resource = principal.Provider
-	if err := p.base.RequireNewest(ctx, c, nil); err != nil {
+	if err := p.base.RequireUpToDate(ctx, c, nil); err != nil {
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
 	view := p.store.View()
@@ -71,7 +71,7 @@ func (p *People) SignIn(
 	if user != nil && user.Status != directory.Enabled {
 		return SessionInfo{}, p.base.Finish(c, &r, signInDenied(causeDisabled))
 	}
-	if principal.Rules.Manages && len(principal.roles()) == 0 {
+	if principal.Rules.ManagesRoles && len(principal.roles()) == 0 {
 		if user != nil {
 			p.endSessions(ctx, c, user)
 		}
@@ -89,7 +89,7 @@ func (p *People) SignIn(
 			if err = p.base.Commit(ctx, c, create); err == nil {
 				user = p.store.View().Tenant(tenant.ID).UserIdentified(principal.Issuer, principal.Subject)
 			}
-		} else if principal.Rules.Manages {
+		} else if principal.Rules.ManagesRoles {
 			user, err = p.mapRoles(ctx, c, user, principal)
 		}
 		switch {
@@ -109,7 +109,7 @@ func (p *People) SignIn(
 
 // newUserCommand returns the command that creates a user for an unknown person, or the reason why they do not become
 // one.
-func (p *People) newUserCommand(
+func (p *Manager) newUserCommand(
 	view usecase.View, tenant *directory.Tenant, principal *Identity,
 ) (command.Command, error) {
 	u := directory.User{
@@ -121,7 +121,7 @@ func (p *People) newUserCommand(
 	if validName(principal.Name, directory.UserNameMax) {
 		u.DisplayName = principal.Name
 	}
-	if principal.Invitation != nil && !principal.Rules.Manages {
+	if principal.Invitation != nil && !principal.Rules.ManagesRoles {
 		i, err := p.invitation(view, *principal.Invitation)
 		if err != nil {
 			return nil, err
@@ -139,7 +139,7 @@ func (p *People) newUserCommand(
 }
 
 // unusedName finds an unused name in the tenant. A user who already has the person's name is somebody else.
-func (p *People) unusedName(tenant usecase.TenantView, principal *Identity) string {
+func (p *Manager) unusedName(tenant usecase.TenantView, principal *Identity) string {
 	for _, name := range []string{principal.Email, principal.Name} {
 		if ValidUserName(name) && tenant.UserNamed(name) == nil {
 			return name
@@ -150,7 +150,7 @@ func (p *People) unusedName(tenant usecase.TenantView, principal *Identity) stri
 
 // soleHeldRoles returns the roles of a user that nobody else has: the last owner of the tenant, or the last operator.
 func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role) {
-	if u.IsLast(directory.Owner, view.Tenant(u.Tenant).Users()) {
+	if u.IsLastWithRole(directory.Owner, view.Tenant(u.Tenant).Users()) {
 		roles = append(roles, directory.Owner)
 	}
 	if !u.Has(directory.Operator) {
@@ -162,7 +162,7 @@ func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role
 			all = append(all, view.Tenant(t.ID).Users()...)
 		}
 	}
-	if u.IsLast(directory.Operator, all) {
+	if u.IsLastWithRole(directory.Operator, all) {
 		roles = append(roles, directory.Operator)
 	}
 	return roles
@@ -170,7 +170,7 @@ func soleHeldRoles(view usecase.View, u *directory.User) (roles []directory.Role
 
 // mapRoles replaces a user's roles by those that the provider gives, if they differ, and returns the new record. Roles of the
 // appliance stay if the provider may not give them. The last owner stays an owner, and the last operator an operator.
-func (p *People) mapRoles(
+func (p *Manager) mapRoles(
 	ctx context.Context, c *usecase.Call, u *directory.User, principal *Identity,
 ) (*directory.User, error) {
 	var roles []directory.Role
@@ -195,7 +195,7 @@ func (p *People) mapRoles(
 
 // endSessions ends the sessions of a user whose provider gives them no role any more. A session that cannot be ended now
 // expires later.
-func (p *People) endSessions(ctx context.Context, c *usecase.Call, u *directory.User) {
+func (p *Manager) endSessions(ctx context.Context, c *usecase.Call, u *directory.User) {
 	r := c.Begin(rights.EndUserSessions)
 	r.Tenant, r.Subject, r.Kind, r.Resource, r.Cause = u.Tenant, u.ID, rights.KindUser.String(), u.ID, "role-mapping"
 	if err := p.base.CommitRecorded(ctx, c, &r, command.EndSessions{Tenant: u.Tenant, User: u.ID}); err != nil {

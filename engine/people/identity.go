@@ -16,19 +16,19 @@ import (
 
 // Application returns the current record of an application, or nil. It is for verifying a token's signature; each operation
 // authorizes separately.
-func (p *People) Application(id string) *directory.Application {
+func (p *Manager) Application(id string) *directory.Application {
 	return p.store.View().Application(id)
 }
 
 // ApplicationByCertificate returns the newest record of the application that authenticates with a client certificate, by the
 // SHA-256 of its SubjectPublicKeyInfo, or nil.
-func (p *People) ApplicationByCertificate(hash [32]byte) *directory.Application {
+func (p *Manager) ApplicationByCertificate(hash [32]byte) *directory.Application {
 	return p.store.View().ApplicationByCertificate(hash)
 }
 
 // SessionSubject returns the user of the session whose token has this SHA-256, or nil if the session is unknown or expired, or
 // its user or tenant disabled.
-func (p *People) SessionSubject(hash [32]byte) *rights.Subject {
+func (p *Manager) SessionSubject(hash [32]byte) *rights.Subject {
 	view := p.store.View()
 	session := view.Session(hash)
 	if session == nil {
@@ -47,13 +47,13 @@ func (p *People) SessionSubject(hash [32]byte) *rights.Subject {
 }
 
 // RefreshKey returns the key that signs refresh tokens: 32 bytes, derived in the token.
-func (p *People) RefreshKey(ctx context.Context) (secret.Bytes, error) {
+func (p *Manager) RefreshKey(ctx context.Context) (secret.Bytes, error) {
 	return derive.Key(ctx, p.hsm, 1, derive.RefreshToken)
 }
 
 // AccessSigner returns the Ed25519 key that signs an application's access tokens, and its kid. The application must be
 // enabled and its key kept here.
-func (p *People) AccessSigner(ctx context.Context, applicationID string) (crypto.Signer, string, error) {
+func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypto.Signer, string, error) {
 	app := p.store.View().Application(applicationID)
 	if app == nil || app.Status != directory.Enabled {
 		return nil, "", usecase.ErrNotAuthenticated

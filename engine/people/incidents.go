@@ -13,8 +13,8 @@ import (
 
 // ContainApplication ends the tokens of an application after one was stolen. seen is the digest of the plan that the caller has
 // seen; without it the call only returns the plan.
-func (p *People) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
-	return p.base.Contain(ctx, c, rights.ContainApplication, id, seen, func(user *directory.User) (*incident.Plan, command.Command, error) {
+func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
+	return p.base.RunIncidentPlan(ctx, c, rights.ContainApplication, id, seen, func(user *directory.User) (*incident.Plan, command.Command, error) {
 		app, err := p.applicationFor(c.Subject, user, rights.ContainApplication, id)
 		if err != nil {
 			return nil, nil, err
@@ -30,14 +30,14 @@ func (p *People) ContainApplication(ctx context.Context, c *usecase.Call, id str
 // PersonIncident describes an incident with a person. Heir is the id of the user who takes over their applications; empty
 // leaves them.
 type PersonIncident struct {
-	Left, Revoke bool
-	Heir         string
+	Offboard, Revoke bool
+	NewOwner         string
 }
 
 // ContainPerson ends everything that a person can sign in with and has left open, as ContainApplication does for an
 // application.
-func (p *People) ContainPerson(ctx context.Context, c *usecase.Call, id string, in PersonIncident, seen string) (*incident.Plan, error) {
-	return p.base.Contain(ctx, c, rights.ContainPerson, id, seen,
+func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in PersonIncident, seen string) (*incident.Plan, error) {
+	return p.base.RunIncidentPlan(ctx, c, rights.ContainUser, id, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {
 			u, err := p.userByID(c, id)
 			if err != nil {
@@ -51,14 +51,14 @@ func (p *People) ContainPerson(ctx context.Context, c *usecase.Call, id string, 
 					"have left open, or ask another administrator"); err != nil {
 				return nil, nil, err
 			}
-			choices := incident.UserOptions{Left: in.Left, Revoke: in.Revoke}
-			if in.Heir != "" {
-				if choices.Heir, err = p.newApplicationOwner(c, in.Heir); err != nil {
+			choices := incident.UserOptions{Offboard: in.Offboard, Revoke: in.Revoke}
+			if in.NewOwner != "" {
+				if choices.NewOwner, err = p.newApplicationOwner(c, in.NewOwner); err != nil {
 					return nil, nil, err
 				}
 			}
 			now := p.now()
-			cmd := command.ContainPerson{Tenant: u.Tenant, User: u.ID, Left: in.Left, Heir: in.Heir}
+			cmd := command.ContainPerson{Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner}
 			if in.Revoke {
 				cmd.NotBefore = now.Add(TokenLeeway).UnixMilli()
 			}
@@ -73,10 +73,10 @@ func (p *People) ContainPerson(ctx context.Context, c *usecase.Call, id string, 
 
 // ContainRecovered ends what came of a recovery of access that nobody knows of: a user, or an invitation that is not used yet, in any tenant,
 // so that an operator can stop an intruder where nobody else is left. who is an id, a name, or "NAME in TENANT", as the notice has them.
-func (p *People) ContainRecovered(
+func (p *Manager) ContainRecovered(
 	ctx context.Context, c *usecase.Call, principal, seen string,
 ) (*incident.Plan, error) {
-	return p.base.Contain(ctx, c, rights.ContainRecovered, principal, seen,
+	return p.base.RunIncidentPlan(ctx, c, rights.ContainRecovered, principal, seen,
 		func(actor *directory.User) (*incident.Plan, command.Command, error) {
 			view, now := p.store.View(), p.now()
 			u, i, err := findRecovered(view, principal, now.UnixMilli())
@@ -131,7 +131,7 @@ func findRecovered(
 }
 
 // newApplicationOwner returns a user who can take over applications.
-func (p *People) newApplicationOwner(c *usecase.Call, id string) (*directory.User, error) {
+func (p *Manager) newApplicationOwner(c *usecase.Call, id string) (*directory.User, error) {
 	u := p.store.View().Tenant(c.Tenant()).User(id)
 	if u == nil || u.Status != directory.Enabled || !rights.UserMay(u.Roles, rights.CreateApplication) {
 		return nil, fault.BadField("hand_over_to", "is not an enabled user who may make applications")

@@ -28,15 +28,15 @@ type InvitationSpec struct {
 }
 
 // Invitations lists the invitations of the subject's tenant that can still be accepted.
-func (p *People) Invitations(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Invitation], error) {
+func (p *Manager) Invitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Invitation], error) {
 	now := p.now().UnixMilli()
 	return usecase.ListRecords(p.base, c, rights.ListInvitations, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Invitation] {
-		return usecase.ListOf(tenant.InvitationsIn(part), func(i *directory.Invitation) string { return usecase.Unexpired(i.ID, i.ExpiresAt, now) })
+		return usecase.ListOf(tenant.InvitationsIn(part), func(i *directory.Invitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
 	})
 }
 
 // CreateInvitation invites somebody to become a user of the caller's tenant.
-func (p *People) CreateInvitation(ctx context.Context, c *usecase.Call, spec InvitationSpec) (*directory.Invitation, error) {
+func (p *Manager) CreateInvitation(ctx context.Context, c *usecase.Call, spec InvitationSpec) (*directory.Invitation, error) {
 	now := p.now()
 	i := &directory.Invitation{
 		ID: "invitation_" + usecase.RandomID(), Tenant: c.Tenant(), Hash: spec.Hash, Email: spec.Email, Roles: spec.Roles,
@@ -64,7 +64,7 @@ func (p *People) CreateInvitation(ctx context.Context, c *usecase.Call, spec Inv
 }
 
 // DropInvitation withdraws an invitation. The caller must be allowed to assign its roles.
-func (p *People) DropInvitation(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rights.DropInvitation)
 	r.Resource = id
 	return p.base.ChangeAs(ctx, c, &r, rights.DropInvitation, func(actor *directory.User) (command.Command, error) {
@@ -82,7 +82,7 @@ func (p *People) DropInvitation(ctx context.Context, c *usecase.Call, id string)
 
 // invitation returns the invitation for a code. Its author must still be allowed to assign its roles: otherwise an owner who is
 // about to lose their role could keep a way back.
-func (p *People) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
+func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
 	i := view.Invitation(hash)
 	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, p.now().UnixMilli()) {
 		return nil, errNoInvitation
@@ -120,13 +120,13 @@ type AcceptRequest struct {
 }
 
 // AcceptInvitation creates a user with a password for the holder of the code, and a session for them.
-func (p *People) AcceptInvitation(ctx context.Context, c *usecase.Call, in *AcceptRequest) (SessionInfo, error) {
+func (p *Manager) AcceptInvitation(ctx context.Context, c *usecase.Call, in *AcceptRequest) (SessionInfo, error) {
 	r := c.Begin(rights.AcceptInvitation)
-	if err := p.base.ChargeVisit(c); err != nil {
-		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
+	if err := p.base.ChargeAnonymous(c); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
 	var i *directory.Invitation
-	err := p.base.RequireNewest(ctx, c, nil)
+	err := p.base.RequireUpToDate(ctx, c, nil)
 	if err == nil {
 		i, err = p.invitation(p.store.View(), in.Invitation)
 	}

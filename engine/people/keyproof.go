@@ -25,7 +25,7 @@ const proofNameMax = 64
 
 // checkProofs refuses an application's key unless it has signed a proof for the application. Public keys and certificates are
 // public: another tenant could register them first. An appliance with one tenant needs no proof, but checks one that is given.
-func (p *People) checkProofs(c *usecase.Call, user *directory.User, key *ApplicationKey, names ...string) error {
+func (p *Manager) checkProofs(c *usecase.Call, user *directory.User, key *ApplicationKey, names ...string) error {
 	tenants := p.store.View().Tenants()
 	if user == nil || !key.selfManaged() || len(key.Proofs) == 0 && len(tenants) < 2 {
 		return nil

@@ -48,27 +48,27 @@ type LoginRequest struct {
 
 // Login creates a session for a user with their password. An unknown name, a wrong password, a user without one and a disabled
 // user cost the same work and get the same error.
-func (p *People) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (SessionInfo, error) {
+func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (SessionInfo, error) {
 	r := c.Begin(rights.Login)
 	r.Resource = unknownName
 	if len(in.Password) == 0 || len(in.Password) > PasswordMax {
 		var err error = fault.BadField("password", "is empty or too long")
-		if limited := p.base.ChargeVisit(c); limited != nil {
+		if limited := p.base.ChargeAnonymous(c); limited != nil {
 			err = limited
 		}
-		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
 	name := in.Tenant
 	if name == "" {
 		name = DefaultTenant
 	}
 	principal := usecase.LoginAttempter(c.Source, name, in.Name)
-	limited := p.base.CheckTries(principal)
-	if err := p.base.RequireNewest(ctx, c, limited); err != nil {
+	limited := p.base.ReserveAttempt(principal)
+	if err := p.base.RequireUpToDate(ctx, c, limited); err != nil {
 		if limited == nil {
 			p.base.CancelAttempt(principal)
 		}
-		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
 	view := p.store.View()
 	var user *directory.User
@@ -81,7 +81,7 @@ func (p *People) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (
 		r.Resource = user.Name
 	}
 	if limited != nil {
-		return SessionInfo{}, p.base.FinishGuest(c, &r, limited)
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, limited)
 	}
 	check, err := p.checkPassword(quota.WithCaller(ctx, c.Caller()), user, in.Password)
 	switch {
@@ -94,7 +94,7 @@ func (p *People) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (
 		err = signInDenied(causeDisabled)
 	}
 	if err != nil {
-		p.base.CountFailure(principal)
+		p.base.AttemptFailed(principal)
 		return SessionInfo{}, p.base.Finish(c, &r, err)
 	}
 	p.base.AttemptSucceeded(principal)
@@ -122,7 +122,7 @@ type passwordCheck struct {
 
 // checkPassword compares a password with the user's. Without a user, or a stored password that this node may compare, it
 // compares with a decoy at the same cost.
-func (p *People) checkPassword(ctx context.Context, u *directory.User, pass []byte) (passwordCheck, error) {
+func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []byte) (passwordCheck, error) {
 	stored, cause := p.decoy, causeUser
 	switch {
 	case u == nil:
@@ -157,7 +157,7 @@ func (p *People) checkPassword(ctx context.Context, u *directory.User, pass []by
 }
 
 // rehash stores a password again with today's algorithm and cost. Errors are only logged: the next login tries again.
-func (p *People) rehash(ctx context.Context, u *directory.User, pass []byte) {
+func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
 	encoded, err := p.hashPassword(ctx, pass)
 	if err == nil {
 		_, err = p.store.Propose(ctx,
@@ -168,7 +168,7 @@ func (p *People) rehash(ctx context.Context, u *directory.User, pass []byte) {
 	}
 }
 
-func (p *People) hashPassword(ctx context.Context, pass []byte) (string, error) {
+func (p *Manager) hashPassword(ctx context.Context, pass []byte) (string, error) {
 	// Nodes that know commands only up to version 2 compare passwords without preparation.
 	if prepared, err := password.Prepare(pass); err == nil && p.base.Since3() {
 		defer clear(prepared)
@@ -178,7 +178,7 @@ func (p *People) hashPassword(ctx context.Context, pass []byte) (string, error) 
 }
 
 // newPassword validates and hashes a new password. field is its name in the request.
-func (p *People) newPassword(ctx context.Context, field string, pass []byte) (string, error) {
+func (p *Manager) newPassword(ctx context.Context, field string, pass []byte) (string, error) {
 	if len(pass) < PasswordMin || len(pass) > PasswordMax {
 		return "", fault.BadField(field, fmt.Sprintf("must have %d to %d bytes", PasswordMin, PasswordMax))
 	}
@@ -190,7 +190,7 @@ func (p *People) newPassword(ctx context.Context, field string, pass []byte) (st
 
 // ChangePassword replaces the user's password and ends their other sessions. It requires the current password, so a stolen
 // session is not enough.
-func (p *People) ChangePassword(ctx context.Context, c *usecase.Call, current, next []byte) error {
+func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, next []byte) error {
 	r := c.Begin(rights.ChangePassword)
 	return p.base.ChangeAs(ctx, c, &r, rights.ChangePassword, func(u *directory.User) (command.Command, error) {
 		if u.Password == "" {
@@ -211,9 +211,9 @@ func (p *People) ChangePassword(ctx context.Context, c *usecase.Call, current, n
 }
 
 // verifyCurrentPassword checks the password of a user who is signed in. Tries are bounded.
-func (p *People) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *directory.User, current []byte) error {
+func (p *Manager) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *directory.User, current []byte) error {
 	principal := usecase.UserAttempter(usecase.AttemptPassword, c.Source, u.ID)
-	if err := p.base.CheckTries(principal); err != nil {
+	if err := p.base.ReserveAttempt(principal); err != nil {
 		return err
 	}
 	check, err := p.checkPassword(ctx, u, current)
@@ -222,7 +222,7 @@ func (p *People) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *
 		return err
 	}
 	if check.cause != "" {
-		p.base.CountFailure(principal)
+		p.base.AttemptFailed(principal)
 		return fault.Wrap(fault.Forbidden, "engine.password", "the current password is wrong", check.cause)
 	}
 	p.base.AttemptSucceeded(principal)

@@ -28,7 +28,7 @@ var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "there are no pa
 	"certificate that browsers trust. Name it in sign_in.base_url of each node's configuration")
 
 // requirePasskeySupport refuses where passkeys cannot be used.
-func (p *People) requirePasskeySupport() error {
+func (p *Manager) requirePasskeySupport() error {
 	switch {
 	case p.base.RelyingParty == "":
 		return ErrNoPasskeys
@@ -40,7 +40,7 @@ func (p *People) requirePasskeySupport() error {
 }
 
 // sessionPasskey returns the id of the passkey that was shown for a session.
-func (p *People) sessionPasskey(session [32]byte) string {
+func (p *Manager) sessionPasskey(session [32]byte) string {
 	if s := p.store.View().Session(session); s != nil {
 		return s.Passkey
 	}
@@ -48,7 +48,7 @@ func (p *People) sessionPasskey(session [32]byte) string {
 }
 
 // Passkeys lists the user's own passkeys, the newest first.
-func (p *People) Passkeys(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Passkey], error) {
+func (p *Manager) Passkeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Passkey], error) {
 	r := c.Begin(rights.ListPasskeys)
 	u, err := p.callingUser(c, rights.ListPasskeys)
 	if err := p.base.Finish(c, &r, err); err != nil {
@@ -70,7 +70,7 @@ type PasskeyOwner struct {
 
 // BeginPasskey lets a user make a passkey. They prove who they are: with their password, or by having signed in a moment ago with a passkey
 // or at an identity provider.
-func (p *People) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte) (PasskeyOwner, error) {
+func (p *Manager) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte) (PasskeyOwner, error) {
 	r := c.Begin(rights.AddPasskey)
 	u, err := p.callingUser(c, rights.AddPasskey)
 	if err == nil {
@@ -85,7 +85,7 @@ func (p *People) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte)
 	return PasskeyOwner{User: u, Algorithms: slices.DeleteFunc(slices.Clone(passkeyAlgorithms), func(a algs.Name) bool { return !p.allowsPasskey(a) })}, nil
 }
 
-func (p *People) checkAddPasskey(ctx context.Context, c *usecase.Call, u *directory.User, pass []byte) error {
+func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *directory.User, pass []byte) error {
 	if err := p.requirePasskeySupport(); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (p *People) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direct
 	switch {
 	case s == nil:
 		return usecase.ErrNotAuthenticated
-	case p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s) == usecase.ShowPasskey:
+	case p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s) == usecase.PasskeyPresentNeeded:
 		return usecase.ErrPasskeyNotPresented
 	case len(u.Passkeys) >= directory.PasskeysMax:
 		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you have %d passkeys, as many as one can have: remove one first", directory.PasskeysMax))
@@ -114,14 +114,14 @@ func (p *People) checkAddPasskey(ctx context.Context, c *usecase.Call, u *direct
 }
 
 // allowsPasskey reports whether passkeys of an algorithm may be used on this node.
-func (p *People) allowsPasskey(a algs.Name) bool {
+func (p *Manager) allowsPasskey(a algs.Name) bool {
 	row, known := algs.Lookup(a)
 	return known && slices.Contains(passkeyAlgorithms, a) && p.fips.Allows(row, algs.Process)
 }
 
 // AddPasskey gives the user a passkey that their authenticator has made after BeginPasskey. made checks its answer, for who may add one. What
 // is not the authenticator's is set here.
-func (p *People) AddPasskey(
+func (p *Manager) AddPasskey(
 	ctx context.Context, c *usecase.Call, name string, verify func() (directory.Passkey, error),
 ) (*directory.Passkey, error) {
 	id, name := "passkey_"+usecase.RandomID(), norm.NFC.String(name)
@@ -152,7 +152,7 @@ func (p *People) AddPasskey(
 			return nil, usecase.ErrNotAuthenticated
 		}
 		need := p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s)
-		if need == usecase.ShowPasskey {
+		if need == usecase.PasskeyPresentNeeded {
 			return nil, usecase.ErrPasskeyNotPresented
 		}
 		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: k, Session: s.Hash,
@@ -165,7 +165,7 @@ func (p *People) AddPasskey(
 }
 
 // RemovePasskey removes one of the user's own passkeys and ends the other sessions that were made with it.
-func (p *People) RemovePasskey(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rights.RemovePasskey)
 	r.Resource = id
 	return p.base.ChangeAs(ctx, c, &r, rights.RemovePasskey, func(u *directory.User) (command.Command, error) {
@@ -177,7 +177,7 @@ func (p *People) RemovePasskey(ctx context.Context, c *usecase.Call, id string) 
 }
 
 // RemovePasskeys removes all passkeys of another user, who has lost them, and ends the sessions that were made with them.
-func (p *People) RemovePasskeys(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) RemovePasskeys(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := p.changeUser(ctx, c, rights.RemovePasskeys, id, func(actor, u *directory.User) (command.Command, error) {
 		if err := denySelf(actor, u, "remove your own passkeys one by one"); err != nil {
 			return nil, err
@@ -195,19 +195,19 @@ type PasskeyProof struct {
 	User       string // id of the user whom the passkey names
 	Credential []byte
 	Challenge  [32]byte // SHA-256
-	// Only is the id of the user who was asked for their passkey; empty is anybody.
-	Only string
+	// RequiredUser is the id of the user who was asked for their passkey; empty is anybody.
+	RequiredUser string
 	// Verify checks the answer against the passkey's record, and returns the authenticator's counter.
 	Verify func(*directory.Passkey) (counter uint32, err error)
 }
 
-// BeginShowPasskey lets anybody sign in with a passkey. It returns the user when the caller has a session: they show theirs for a new one.
-func (p *People) BeginShowPasskey(ctx context.Context, c *usecase.Call) (*directory.User, error) {
-	r := c.Begin(rights.AskPasskey)
-	if err := p.base.ChargeVisit(c); err != nil { // the API admits strangers here, so no other limit holds
-		return nil, p.base.FinishGuest(c, &r, err)
+// BeginPasskeyLogin lets anybody sign in with a passkey. It returns the user when the caller has a session: they show theirs for a new one.
+func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*directory.User, error) {
+	r := c.Begin(rights.BeginPasskeyLogin)
+	if err := p.base.ChargeAnonymous(c); err != nil { // the API admits strangers here, so no other limit holds
+		return nil, p.base.FinishCoalesced(c, &r, err)
 	}
-	err := p.base.RequireNewest(ctx, c, nil)
+	err := p.base.RequireUpToDate(ctx, c, nil)
 	if err == nil {
 		err = p.requirePasskeySupport()
 	}
@@ -223,14 +223,14 @@ func (p *People) BeginShowPasskey(ctx context.Context, c *usecase.Call) (*direct
 	return u, nil
 }
 
-// ShowPasskey creates a session for a user who has shown a passkey. It replaces the caller's session, if they have one.
-func (p *People) ShowPasskey(ctx context.Context, c *usecase.Call, in *PasskeyProof, session [32]byte) (SessionInfo, error) {
-	r := c.Begin(rights.ShowPasskey)
-	if err := p.base.ChargeVisit(c); err != nil {
-		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
+// FinishPasskeyLogin creates a session for a user who has shown a passkey. It replaces the caller's session, if they have one.
+func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *PasskeyProof, session [32]byte) (SessionInfo, error) {
+	r := c.Begin(rights.FinishPasskeyLogin)
+	if err := p.base.ChargeAnonymous(c); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
-	if err := p.base.RequireNewest(ctx, c, nil); err != nil {
-		return SessionInfo{}, p.base.FinishGuest(c, &r, err)
+	if err := p.base.RequireUpToDate(ctx, c, nil); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
 	}
 	u := p.store.View().User(in.User)
 	if u != nil {
@@ -280,7 +280,7 @@ func (p *People) ShowPasskey(ctx context.Context, c *usecase.Call, in *PasskeyPr
 // passkeySessionExpiry returns when the session of somebody who has shown a passkey ends. People of an identity
 // provider show theirs after they have signed in there, and again when that session is over: who was removed there must
 // not stay here.
-func (p *People) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
+func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
 	ends := p.now().Add(usecase.SessionLifetime).UnixMilli()
 	if u.Issuer == "" {
 		return ends, nil
@@ -295,11 +295,11 @@ func (p *People) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64
 }
 
 // checkPasskey returns the passkey that a proof is of. Whatever is wrong, the caller gets one answer.
-func (p *People) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.Passkey, uint32, error) {
+func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.Passkey, uint32, error) {
 	if err := p.requirePasskeySupport(); err != nil {
 		return nil, 0, err
 	}
-	if u == nil || in.Only != "" && in.Only != u.ID {
+	if u == nil || in.RequiredUser != "" && in.RequiredUser != u.ID {
 		return nil, 0, signInDenied(causePasskey)
 	}
 	k := u.PasskeyOf(in.Credential)
@@ -315,7 +315,7 @@ func (p *People) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.P
 		return nil, 0, signInDenied(fault.CauseOf(err))
 	case k.Answered(in.Challenge):
 		return nil, 0, signInDenied(causeReplay)
-	case k.Copied(counter):
+	case k.Cloned(counter):
 		return nil, 0, signInDenied(causeCounter)
 	}
 	if t := p.store.View().Tenant(u.Tenant).Record(); t == nil || t.Status != directory.Enabled ||

@@ -16,13 +16,13 @@ import (
 // maxPollers is how many sessions and sign-ins without a browser the limits remember.
 const maxPollers = 100_000
 
-// People carries out these use cases. Goroutines may share it.
-type People struct {
+// Manager carries out these use cases. Goroutines may share it.
+type Manager struct {
 	base  *usecase.Base
-	store usecase.Ledger
+	store usecase.Store
 	log   *slog.Logger
 	now   func() time.Time
-	hsm   derive.Token
+	hsm   derive.HSM
 	fips  algs.Mode
 	// deletionMinimum is the least waiting period before a tenant is deleted; negative is none.
 	deletionMinimum time.Duration
@@ -38,13 +38,13 @@ type People struct {
 
 // New returns People whose keys are derived by a token. verify compares passwords; nil is password.Verify.
 func New(
-	base *usecase.Base, hsm derive.Token, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword,
-) *People {
+	base *usecase.Base, hsm derive.HSM, fips algs.Mode, deletionMinimum time.Duration, verify VerifyPassword,
+) *Manager {
 	if verify == nil {
 		verify = password.Verify
 	}
-	return &People{
-		base: base, store: base.Ledger, log: base.Log, now: base.Now, hsm: hsm, fips: fips,
+	return &Manager{
+		base: base, store: base.Store, log: base.Log, now: base.Now, hsm: hsm, fips: fips,
 		deletionMinimum: deletionMinimum, verify: verify,
 		registrations: limit.NewBuckets[string](maxRegistrationKeys), touches: limit.NewBuckets[[32]byte](maxPollers),
 		devicePolls: limit.NewBuckets[[32]byte](maxPollers), decoy: password.Decoy(fips.Choose(algs.Argon2id)),

@@ -12,14 +12,14 @@ import (
 
 // PurgeTenants deletes the tenants whose waiting period is over, with everything that belongs to them. Several nodes may run it at
 // once.
-func (p *People) PurgeTenants(ctx context.Context) error {
+func (p *Manager) PurgeTenants(ctx context.Context) error {
 	now := p.base.Clock().Earliest()
 	var errs []error
 	for _, t := range p.store.View().Tenants() {
 		if t.DeleteAt == 0 || t.DeleteAt > now.UnixMilli() {
 			continue
 		}
-		c := p.base.DutyCall(t.ID)
+		c := p.base.PeriodicCall(t.ID)
 		r := c.Begin(rights.PurgeTenant)
 		r.Resource = t.ID
 		err := p.base.Change(ctx, c, &r, rights.PurgeTenant, func() (command.Command, error) {

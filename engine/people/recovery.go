@@ -23,7 +23,7 @@ var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
 // RecoverAccess invites a new operator of the appliance, or owner of a tenant, when nobody is left who could. The caller is the
 // appliance: it is asked for on the machine of a node. The state machine marks the user, which shows it to everybody for a week. Since it
 // does so from version 3 of the commands on, that version is finalised here if it was not: no operator is left who could.
-func (p *People) RecoverAccess(
+func (p *Manager) RecoverAccess(
 	ctx context.Context, c *usecase.Call, tenant string, roles []directory.Role, hash [32]byte,
 ) (*directory.Invitation, error) {
 	now := p.now()
@@ -43,7 +43,7 @@ func (p *People) RecoverAccess(
 		case t.Status != directory.Enabled:
 			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant is disabled, so none of its users can sign in: choose another one, "+
 				"whose new operator can enable it")
-		case t.FirstOf(view.Tenant(t.ID).Users()) == "":
+		case t.FirstUserID(view.Tenant(t.ID).Users()) == "":
 			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant has had no user yet: an operator invites its first owner")
 		}
 		i.Tenant = t.ID

@@ -35,7 +35,7 @@ type Registration struct {
 
 // RegisterApplication finds the application that the user created under a name in an environment, or creates it. The user must
 // be allowed to grant every context of a new one. Each user's registrations are limited: fault.RateLimited.
-func (p *People) RegisterApplication(ctx context.Context, c *usecase.Call, spec RegisterSpec) (Registration, error) {
+func (p *Manager) RegisterApplication(ctx context.Context, c *usecase.Call, spec RegisterSpec) (Registration, error) {
 	r := c.Begin(rights.RegisterApplication)
 	user, err := p.base.AuthorizeUser(c, rights.RegisterApplication)
 	if err == nil && user == nil {
@@ -59,7 +59,7 @@ func (p *People) RegisterApplication(ctx context.Context, c *usecase.Call, spec 
 }
 
 // checkRegistration fills in defaults and validates the request.
-func (p *People) checkRegistration(user *directory.User, spec *RegisterSpec) error {
+func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) error {
 	if retry, ok := p.registrations.Allow(user.ID, registrationRate, 1, p.now()); !ok {
 		denial := fault.New(fault.RateLimited, "engine.register", "a user registers at most 10 applications a minute")
 		denial.RetryAfter = retry
@@ -99,7 +99,7 @@ func (p *People) checkRegistration(user *directory.User, spec *RegisterSpec) err
 	return nil
 }
 
-func (p *People) findRegistered(user *directory.User, spec *RegisterSpec) *directory.Application {
+func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *directory.Application {
 	tenant := p.store.View().Tenant(user.Tenant)
 	if app := tenant.ApplicationOf(user.ID, spec.Name, spec.Environment); app != nil {
 		return app
@@ -122,7 +122,7 @@ func existingRegistration(r *audit.Record, app *directory.Application, spec *Reg
 	return out, nil
 }
 
-func (p *People) registerNew(
+func (p *Manager) registerNew(
 	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, spec *RegisterSpec,
 ) (Registration, error) {
 	app, cmd, err := p.buildRegistration(ctx, c.Subject, user, spec)
@@ -149,7 +149,7 @@ func (p *People) registerNew(
 }
 
 // apiAddresses returns where programs reach the nodes of a cluster. A node that listens on all addresses is reached by its name in the cluster.
-func (p *People) apiAddresses() []string {
+func (p *Manager) apiAddresses() []string {
 	var list []string
 	for _, m := range p.store.View().Members() {
 		host, port, err := net.SplitHostPort(m.API)
@@ -170,7 +170,7 @@ func (p *People) apiAddresses() []string {
 }
 
 // buildRegistration returns a new application and the command that makes it.
-func (p *People) buildRegistration(
+func (p *Manager) buildRegistration(
 	ctx context.Context, s *rights.Subject, user *directory.User, spec *RegisterSpec,
 ) (*directory.Application, command.Command, error) {
 	if directory.LooksLikeID(spec.Name) {

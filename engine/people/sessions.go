@@ -18,7 +18,7 @@ import (
 )
 
 // StartSession records a session of a user of the caller's tenant.
-func (p *People) StartSession(ctx context.Context, c *usecase.Call, session directory.Session) error {
+func (p *Manager) StartSession(ctx context.Context, c *usecase.Call, session directory.Session) error {
 	return p.base.ChangeResource(ctx, c, rights.IssueToken, session.User, func() (command.Command, error) {
 		if session.Tenant != c.Subject.Tenant {
 			return nil, usecase.ErrForbiddenInContext
@@ -54,7 +54,7 @@ func signInDenied(cause fault.Cause) error {
 
 // startSession creates a session for a user who has just proved their identity. It rechecks the user afterwards, because the
 // password, a role or the status may have changed meanwhile. The token is not returned before that.
-func (p *People) startSession(
+func (p *Manager) startSession(
 	ctx context.Context, c *usecase.Call, r *audit.Record, u *directory.User, provider string, hash [32]byte,
 ) (SessionInfo, error) {
 	r.Tenant, r.Subject, r.Kind = u.Tenant, u.ID, rights.KindUser.String()
@@ -74,7 +74,7 @@ func (p *People) startSession(
 
 // recheckSession returns a new session if the user's record is unchanged, and ends it otherwise. This node has applied
 // everything that precedes the session in the log, so it needs no lease.
-func (p *People) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
+func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
 	view := p.store.View()
 	tenant := view.Tenant(before.Tenant)
 	info := SessionInfo{Record: view.Session(hash), User: tenant.User(before.ID), Tenant: tenant.Record()}
@@ -90,7 +90,7 @@ func (p *People) recheckSession(ctx context.Context, c *usecase.Call, before *di
 }
 
 // evictSessions ends the least recently used sessions above maxSessions.
-func (p *People) evictSessions(ctx context.Context, c *usecase.Call, u *directory.User) error {
+func (p *Manager) evictSessions(ctx context.Context, c *usecase.Call, u *directory.User) error {
 	list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
 	if len(list) < maxSessions {
 		return nil
@@ -105,7 +105,7 @@ func (p *People) evictSessions(ctx context.Context, c *usecase.Call, u *director
 }
 
 // WhoAmI returns the caller's user record, session and allowed actions.
-func (p *People) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
+func (p *Manager) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 	r := c.Begin(rights.WhoAmI)
 	u, err := p.callingUser(c, rights.WhoAmI)
 	var out Self
@@ -130,7 +130,7 @@ func (p *People) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
 }
 
 // callingUser returns the calling user, and refuses the appliance.
-func (p *People) callingUser(c *usecase.Call, action rights.Action) (*directory.User, error) {
+func (p *Manager) callingUser(c *usecase.Call, action rights.Action) (*directory.User, error) {
 	u, err := p.base.AuthorizeUser(c, action)
 	if err == nil && u == nil {
 		err = usecase.ErrForbidden
@@ -139,7 +139,7 @@ func (p *People) callingUser(c *usecase.Call, action rights.Action) (*directory.
 }
 
 // Sessions lists the user's own sessions that have not expired, newest first.
-func (p *People) Sessions(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Session], error) {
+func (p *Manager) Sessions(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Session], error) {
 	r := c.Begin(rights.ListSessions)
 	u, err := p.callingUser(c, rights.ListSessions)
 	var list []*directory.Session
@@ -166,7 +166,7 @@ func sessionExpired(s *directory.Session, now int64) bool {
 }
 
 // EndSession ends one of the user's own sessions.
-func (p *People) EndSession(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) EndSession(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rights.EndSession)
 	r.Resource = id
 	return p.base.ChangeAs(ctx, c, &r, rights.EndSession, func(u *directory.User) (command.Command, error) {
@@ -180,7 +180,7 @@ func (p *People) EndSession(ctx context.Context, c *usecase.Call, id string) err
 }
 
 // Logout ends the session that the call was made with.
-func (p *People) Logout(ctx context.Context, c *usecase.Call) error {
+func (p *Manager) Logout(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rights.Logout)
 	return p.base.ChangeAs(ctx, c, &r, rights.Logout, func(*directory.User) (command.Command, error) {
 		return command.EndSession{Hash: c.Subject.Session}, nil
@@ -198,7 +198,7 @@ const (
 var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
 
 // touch records the use of a session in the background. Errors are only logged.
-func (p *People) touch(s *directory.Session) {
+func (p *Manager) touch(s *directory.Session) {
 	now := p.now()
 	// A future-dated last use would suspend the idle timeout, so it is corrected.
 	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.store.View().Cluster().Since4()

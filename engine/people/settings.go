@@ -12,19 +12,19 @@ import (
 )
 
 // Settings returns the settings of the subject's tenant.
-func (p *People) Settings(_ context.Context, c *usecase.Call) (*directory.Settings, error) {
+func (p *Manager) Settings(_ context.Context, c *usecase.Call) (*directory.Settings, error) {
 	return usecase.Read(p.base, c, rights.ReadSettings, "", func() (*directory.Settings, error) {
-		return p.store.View().Tenant(c.Subject.Tenant).Record().Of(), nil
+		return p.store.View().Tenant(c.Subject.Tenant).Record().EffectiveSettings(), nil
 	})
 }
 
 // ChangeSettings replaces the settings of the subject's tenant. The revision must be that of the settings the change is based
 // on. Without PasskeyRoles, which older programs do not know, those stay as they are. Where settings need approval, it returns the request
 // for it, and nothing has changed yet.
-func (p *People) ChangeSettings(ctx context.Context, c *usecase.Call, s directory.Settings, reason string) (*directory.Approval, error) {
+func (p *Manager) ChangeSettings(ctx context.Context, c *usecase.Call, s directory.Settings, reason string) (*directory.Approval, error) {
 	r := c.Begin(rights.ChangeSettings)
 	r.Resource = c.Tenant()
-	about := usecase.Approvable{Act: directory.ActChangeSettings, Tenant: c.Tenant(), Resource: c.Tenant(), Reason: reason}
+	about := usecase.Approvable{Act: directory.ActionChangeSettings, Tenant: c.Tenant(), Resource: c.Tenant(), Reason: reason}
 	return p.base.ChangeWithApproval(ctx, c, &r, rights.ChangeSettings, about, func(*directory.User) (command.Command, error) {
 		if err := s.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, "engine.settings", err.Error())
@@ -36,7 +36,7 @@ func (p *People) ChangeSettings(ctx context.Context, c *usecase.Call, s director
 		if err := checkApproverCount(tenant, &s); err != nil {
 			return nil, err
 		}
-		if err := p.checkPasskeyRoles(c, tenant.Record().Of(), &s); err != nil {
+		if err := p.checkPasskeyRoles(c, tenant.Record().EffectiveSettings(), &s); err != nil {
 			return nil, err
 		}
 		next := s
@@ -47,7 +47,7 @@ func (p *People) ChangeSettings(ctx context.Context, c *usecase.Call, s director
 
 // checkPasskeyRoles refuses to ask more people for a passkey unless whoever does it has shown one in their session.
 // Nobody can know better that they work here: with the DNS name, and with a certificate that browsers trust.
-func (p *People) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settings) error {
+func (p *Manager) checkPasskeyRoles(c *usecase.Call, now, next *directory.Settings) error {
 	if next.PasskeyRoles == nil {
 		next.PasskeyRoles = now.PasskeyRoles
 	}
@@ -83,8 +83,8 @@ func checkApproverCount(tenant usecase.TenantView, s *directory.Settings) error 
 	for _, rule := range s.Approvals {
 		maxValue = max(maxValue, int(rule.Approvers))
 	}
-	if s.Approvers(directory.ActChangeSettings) < maxValue {
-		return fault.New(fault.Conflict, "engine.settings", "the act "+string(directory.ActChangeSettings)+
+	if s.Approvers(directory.ActionChangeSettings) < maxValue {
+		return fault.New(fault.Conflict, "engine.settings", "the act "+string(directory.ActionChangeSettings)+
 			" must need as many approvers as any other: else one user takes the rules away and acts")
 	}
 	deciders := 0

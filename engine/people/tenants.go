@@ -15,7 +15,7 @@ import (
 )
 
 // CreateInitialTenant makes a tenant with a new id.
-func (p *People) CreateInitialTenant(ctx context.Context, c *usecase.Call, name string) (*directory.Tenant, error) {
+func (p *Manager) CreateInitialTenant(ctx context.Context, c *usecase.Call, name string) (*directory.Tenant, error) {
 	t := &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
 	return t, p.base.ChangeResource(ctx, c, rights.CreateTenant, t.ID, func() (command.Command, error) {
 		return command.CreateTenant{Tenant: *t}, nil
@@ -39,9 +39,9 @@ var (
 )
 
 // Tenants lists all tenants in order of id. The records contain no data of the tenants.
-func (p *People) Tenants(_ context.Context, c *usecase.Call, part usecase.Part) (usecase.List[*directory.Tenant], error) {
+func (p *Manager) Tenants(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Tenant], error) {
 	return usecase.ListRecords(p.base, c, rights.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.Tenant] {
-		return usecase.ListOf(view.TenantsIn(usecase.Part{After: part.After}),
+		return usecase.ListOf(view.TenantsIn(usecase.Range{After: part.After}),
 			func(t *directory.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
 	})
 }
@@ -54,14 +54,14 @@ type OwnerInvitation struct {
 
 // CreateTenant creates a tenant and invites its first owner. If only the invitation fails, the tenant stays and InviteOwner can
 // invite again.
-func (p *People) CreateTenant(
+func (p *Manager) CreateTenant(
 	ctx context.Context, c *usecase.Call, name string, invite OwnerInvitation,
 ) (*directory.Tenant, *directory.Invitation, error) {
 	r := c.Begin(rights.CreateTenant)
 	var tenant *directory.Tenant
 	var invitation *directory.Invitation
 	err := p.base.ChangeAll(ctx, c, &r, rights.CreateTenant, func(user *directory.User) ([]command.Command, error) {
-		if !directory.PlainName(name) {
+		if !directory.ValidPlainName(name) {
 			return nil, errTenantName
 		}
 		tenant = &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
@@ -79,7 +79,7 @@ func (p *People) CreateTenant(
 }
 
 // InviteOwner invites the first owner of a tenant again. It refuses a tenant that has an owner.
-func (p *People) InviteOwner(
+func (p *Manager) InviteOwner(
 	ctx context.Context, c *usecase.Call, ref string, invite OwnerInvitation,
 ) (*directory.Tenant, *directory.Invitation, error) {
 	r := c.Begin(rights.CreateTenant)
@@ -106,7 +106,7 @@ func (p *People) InviteOwner(
 	return tenant, invitation, nil
 }
 
-func (p *People) ownerInvitation(user *directory.User, tenant string, invite OwnerInvitation) (*directory.Invitation, error) {
+func (p *Manager) ownerInvitation(user *directory.User, tenant string, invite OwnerInvitation) (*directory.Invitation, error) {
 	if invite.Email != "" {
 		address, err := mail.ParseAddress(invite.Email)
 		if err != nil || address.Address != invite.Email || len(invite.Email) > directory.EmailMax {
@@ -126,12 +126,12 @@ func (p *People) ownerInvitation(user *directory.User, tenant string, invite Own
 }
 
 // findTenant returns a tenant by id or name, or nil.
-func (p *People) findTenant(ref string) *directory.Tenant {
+func (p *Manager) findTenant(ref string) *directory.Tenant {
 	return usecase.FindTenant(p.store.View(), ref)
 }
 
 // otherTenant returns a tenant that an operator may disable or delete: not their own, which they could not restore.
-func (p *People) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*directory.Tenant, error) {
+func (p *Manager) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*directory.Tenant, error) {
 	tenant := p.findTenant(ref)
 	if tenant == nil {
 		return nil, errNoTenant
@@ -144,7 +144,7 @@ func (p *People) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*dir
 }
 
 // SetTenantStatus disables a tenant, so that none of its subjects has any right, or enables it.
-func (p *People) SetTenantStatus(ctx context.Context, c *usecase.Call, ref string, status directory.Status) (*directory.Tenant, error) {
+func (p *Manager) SetTenantStatus(ctx context.Context, c *usecase.Call, ref string, status directory.Status) (*directory.Tenant, error) {
 	action := rights.DisableTenant
 	if status == directory.Enabled {
 		action = rights.EnableTenant
@@ -175,13 +175,13 @@ type TenantDeletion struct {
 
 // DeleteTenant disables a tenant and deletes it with all its keys after a waiting period. If the tenant's settings require
 // approval, it only creates the request and returns it.
-func (p *People) DeleteTenant(
+func (p *Manager) DeleteTenant(
 	ctx context.Context, c *usecase.Call, ref string, in TenantDeletion,
 ) (*directory.Tenant, *directory.Approval, error) {
 	r := c.Begin(rights.DeleteTenant)
 	r.Resource = ref
 	var next directory.Tenant
-	about := usecase.Approvable{Act: directory.ActDeleteTenant, Reason: in.Reason}
+	about := usecase.Approvable{Act: directory.ActionDeleteTenant, Reason: in.Reason}
 	if tenant := p.findTenant(ref); tenant != nil {
 		about.Tenant, about.Resource = tenant.ID, tenant.ID
 	}
@@ -190,7 +190,7 @@ func (p *People) DeleteTenant(
 		if err != nil {
 			return nil, err
 		}
-		wait, err := p.deletionWait(tenant.Of(), in.WaitDays)
+		wait, err := p.deletionWait(tenant.EffectiveSettings(), in.WaitDays)
 		if err != nil {
 			return nil, err
 		}
@@ -213,7 +213,7 @@ func (p *People) DeleteTenant(
 
 // deletionWait returns the waiting period before a tenant is deleted. That destroys its keys, so the period is no
 // shorter than the tenant requires for a single key version.
-func (p *People) deletionWait(s *directory.Settings, days *uint32) (time.Duration, error) {
+func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Duration, error) {
 	minWait := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
 	wait := max(defaultDeletionWait, minWait)
 	if days != nil {
@@ -227,7 +227,7 @@ func (p *People) deletionWait(s *directory.Settings, days *uint32) (time.Duratio
 }
 
 // RestoreTenant cancels a deletion that is not due yet. The tenant stays disabled until SetTenantStatus enables it.
-func (p *People) RestoreTenant(ctx context.Context, c *usecase.Call, ref string) (*directory.Tenant, error) {
+func (p *Manager) RestoreTenant(ctx context.Context, c *usecase.Call, ref string) (*directory.Tenant, error) {
 	r := c.Begin(rights.RestoreTenant)
 	r.Resource = ref
 	var next directory.Tenant

@@ -23,7 +23,7 @@ const maxFamilies = 1000
 
 // StartRefresh records a new family of refresh tokens for an application of the caller's tenant: for the appliance, and for a
 // user who may rotate the tokens of the application.
-func (p *People) StartRefresh(ctx context.Context, c *usecase.Call, family directory.RefreshFamily) error {
+func (p *Manager) StartRefresh(ctx context.Context, c *usecase.Call, family directory.RefreshFamily) error {
 	r := c.Begin(rights.IssueToken)
 	r.Resource = family.Application
 	action := rights.IssueToken
@@ -46,7 +46,7 @@ func (p *People) StartRefresh(ctx context.Context, c *usecase.Call, family direc
 }
 
 // liveFamilies returns the families of an application that can still be refreshed, the oldest first.
-func (p *People) liveFamilies(tenant, application string) []*directory.RefreshFamily {
+func (p *Manager) liveFamilies(tenant, application string) []*directory.RefreshFamily {
 	now := p.now().UnixMilli()
 	list := slices.DeleteFunc(p.store.View().Tenant(tenant).RefreshFamilies(application),
 		func(f *directory.RefreshFamily) bool {
@@ -68,10 +68,10 @@ type RefreshRotation struct {
 
 // RotateRefresh replaces the newest refresh token of a family. A token whose successor was used before revokes
 // the family and is fault.Unauthenticated. The caller has verified the token's signature.
-func (p *People) RotateRefresh(ctx context.Context, c *usecase.Call, rotation RefreshRotation) error {
+func (p *Manager) RotateRefresh(ctx context.Context, c *usecase.Call, rotation RefreshRotation) error {
 	r := c.Begin(rights.RefreshToken)
 	r.Resource = rotation.Family
-	err := p.base.RequireNewest(ctx, c, nil)
+	err := p.base.RequireUpToDate(ctx, c, nil)
 	if err == nil {
 		err = p.checkRefreshable(&r, rotation.Family)
 	}
@@ -90,7 +90,7 @@ func (p *People) RotateRefresh(ctx context.Context, c *usecase.Call, rotation Re
 
 // checkRefreshable decides whether a family of refresh tokens may go on, and names its application in the record: the
 // token is the credential here, so the caller is not yet a subject.
-func (p *People) checkRefreshable(r *audit.Record, familyID string) error {
+func (p *Manager) checkRefreshable(r *audit.Record, familyID string) error {
 	view := p.store.View()
 	family := view.RefreshFamily(familyID)
 	if family == nil {
@@ -127,10 +127,10 @@ type Revocation struct {
 
 // RevokeToken revokes a token whose signature the caller has verified. Anybody who has the token may revoke it. An unknown or
 // expired token is not an error (RFC 7009 section 2.2).
-func (p *People) RevokeToken(ctx context.Context, c *usecase.Call, what Revocation) error {
+func (p *Manager) RevokeToken(ctx context.Context, c *usecase.Call, what Revocation) error {
 	r := c.Begin(rights.RevokeToken)
-	if err := p.base.ChargeVisit(c); err != nil {
-		return p.base.FinishGuest(c, &r, err)
+	if err := p.base.ChargeAnonymous(c); err != nil {
+		return p.base.FinishCoalesced(c, &r, err)
 	}
 	// Through the log, also what is unknown here or has ended: it may have begun on another node just now, and a caller that
 	// repeats itself because its answer did not come is to be sure, too, that it has ended on every node.
@@ -163,7 +163,7 @@ const causeUnknownToken = "unknown-token"
 
 // VerifyToken returns the application of an access token, from the subject that the token proved, or nil. It is nil too if the
 // token gives no right now, or belongs to another tenant than the caller's.
-func (p *People) VerifyToken(
+func (p *Manager) VerifyToken(
 	ctx context.Context, c *usecase.Call, verified *rights.Subject,
 ) (*directory.Application, error) {
 	r := c.Begin(rights.VerifyToken)
@@ -188,7 +188,7 @@ type TokensInfo struct {
 }
 
 // ApplicationTokens describes the tokens of an application of the caller's tenant.
-func (p *People) ApplicationTokens(_ context.Context, c *usecase.Call, id string) (TokensInfo, error) {
+func (p *Manager) ApplicationTokens(_ context.Context, c *usecase.Call, id string) (TokensInfo, error) {
 	r := c.Begin(rights.ReadTokens)
 	app, err := p.readApplication(c, &r, rights.ReadTokens, id)
 	var info TokensInfo
@@ -223,7 +223,7 @@ func (k ApplicationKey) check() error {
 
 // RotateTokens replaces an application's key, which revokes all its access and refresh tokens. An application that keeps its
 // own key must supply the next one.
-func (p *People) RotateTokens(ctx context.Context, c *usecase.Call, id string, key ApplicationKey) (*directory.Application, error) {
+func (p *Manager) RotateTokens(ctx context.Context, c *usecase.Call, id string, key ApplicationKey) (*directory.Application, error) {
 	r := c.Begin(rights.RotateTokens)
 	r.Resource = id
 	var next directory.Application
@@ -264,7 +264,7 @@ func (p *People) RotateTokens(ctx context.Context, c *usecase.Call, id string, k
 
 // RevokeTokens revokes all access and refresh tokens of an application. Its key and certificate stay. The token is not needed,
 // so that this works during an outage.
-func (p *People) RevokeTokens(ctx context.Context, c *usecase.Call, id string) error {
+func (p *Manager) RevokeTokens(ctx context.Context, c *usecase.Call, id string) error {
 	r := c.Begin(rights.RevokeTokens)
 	r.Resource = id
 	return p.base.ChangeAs(ctx, c, &r, rights.RevokeTokens, func(user *directory.User) (command.Command, error) {

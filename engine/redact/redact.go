@@ -57,8 +57,8 @@ func Text(s string) string {
 	return s
 }
 
-// Secret reports whether a text holds a secret.
-func Secret(s string) bool { return Text(s) != s }
+// ContainsSecret reports whether a text holds a secret.
+func ContainsSecret(s string) bool { return Text(s) != s }
 
 // Name returns a text that was typed where a name or an id belongs, and that is none. What cannot be a name, such as one with blanks, is
 // withheld whole: it may be a passphrase.

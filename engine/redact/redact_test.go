@@ -73,7 +73,7 @@ func TestRandomTextIsWithheld(t *testing.T) {
 	for range 1000 {
 		var raw [32]byte
 		rand.Read(raw[:])
-		if text := base64.RawURLEncoding.EncodeToString(raw[:]); !Secret(text) {
+		if text := base64.RawURLEncoding.EncodeToString(raw[:]); !ContainsSecret(text) {
 			missed++
 		}
 	}

@@ -38,41 +38,41 @@ func (a *Admission) Admit(c *Call, action rights.Action) error {
 	return nil
 }
 
-// MayBring checks whether a subject may do an action at all, before a large body is read. The use case authorizes again with
+// Preauthorize checks whether a subject may do an action at all, before a large body is read. The use case authorizes again with
 // the content of the body.
-func (a *Admission) MayBring(ctx context.Context, c *Call, action rights.Action) error {
+func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rights.Action) error {
 	return a.base.RetryIfChanged(ctx, c, nil, func() error { return a.base.authorizeAnyContext(c, action) })
 }
 
 // CatchUp waits until this node has applied everything committed before the call, if the action returns or changes records.
 // Errors are fault.StaleReplica. A node without a lease returns at once, since the use case will refuse.
 func (a *Admission) CatchUp(ctx context.Context, c *Call, action rights.Action) error {
-	if !readsRecords(action) || !a.Current() {
+	if !readsRecords(action) || !a.HasLease() {
 		return nil
 	}
 	return a.base.BarrierOnce(ctx, c)
 }
 
-// Reconsider waits for the log barrier after a credential was not found. It returns nil if the credential should be looked up
+// RetryCredential waits for the log barrier after a credential was not found. It returns nil if the credential should be looked up
 // again, and otherwise the error to answer with. Addresses that ask too often get the refusal at once.
-func (a *Admission) Reconsider(ctx context.Context, c *Call, denial error) error {
-	if c.barrierDone || a.base.SingleNode() || !a.Current() || !a.base.allowBarrier(c) {
+func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) error {
+	if c.barrierDone || a.base.SingleNode() || !a.HasLease() || !a.base.allowBarrier(c) {
 		return denial
 	}
 	return a.base.BarrierOnce(ctx, c)
 }
 
-// Refuse writes the audit record of a request that was refused before it reached a use case, for example without a valid token
+// Reject writes the audit record of a request that was refused before it reached a use case, for example without a valid token
 // or with an unreadable body, and returns the error to answer with. Refusals of an address without a credential are counted and
 // recorded less often. A node without a lease answers fault.StaleReplica, because the credential may be newer than its records.
-func (a *Admission) Refuse(_ context.Context, c *Call, action rights.Action, resource string, denial error) error {
-	if fault.Of(denial) == fault.Unauthenticated && !a.Current() {
+func (a *Admission) Reject(_ context.Context, c *Call, action rights.Action, resource string, denial error) error {
+	if fault.Of(denial) == fault.Unauthenticated && !a.HasLease() {
 		denial = errStale
 	}
 	if c.Subject == nil {
 		if _, ok := a.base.limits.unauthenticated.Allow(quota.NetworkOf(c.Source), denialRate, 1, a.base.Now()); !ok {
 			// The answer stays the same: many callers may share one address, and some only need a new token.
-			c.Counted = true
+			c.AuditCoalesced = true
 			r := c.Begin(action)
 			r.Resource = "address"
 			if _, due := a.base.throttles.denials.add(&r, a.base.Now()); !due {
@@ -85,26 +85,26 @@ func (a *Admission) Refuse(_ context.Context, c *Call, action rights.Action, res
 	return a.base.Finish(c, &r, denial)
 }
 
-// VisitNode authorizes and records a request without a credential that the API handles without a use case of the engine.
-func (a *Admission) VisitNode(_ context.Context, c *Call, action rights.Action, resource string) error {
-	if err := a.base.ChargeVisit(c); err != nil {
+// AdmitAnonymous authorizes and records a request without a credential that the API handles without a use case of the engine.
+func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rights.Action, resource string) error {
+	if err := a.base.ChargeAnonymous(c); err != nil {
 		r := c.Begin(action)
 		r.Resource = resource
-		return a.base.FinishGuest(c, &r, err)
+		return a.base.FinishCoalesced(c, &r, err)
 	}
 	return nil
 }
 
-// Note writes the audit record of an action of the API, and returns the error for the caller.
-func (a *Admission) Note(_ context.Context, c *Call, action rights.Action, resource string, outcome error) error {
+// RecordOutcome writes the audit record of an action of the API, and returns the error for the caller.
+func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rights.Action, resource string, outcome error) error {
 	r := c.Begin(action)
 	r.Resource = resource
 	c.SkipLease()
 	return a.base.Finish(c, &r, outcome)
 }
 
-// Current reports whether this node holds a read lease. That is not enough for a strict context.
-func (a *Admission) Current() bool { return !a.base.leaseExpired(a.base.Ledger.Lease()) }
+// HasLease reports whether this node holds a read lease. That is not enough for a strict context.
+func (a *Admission) HasLease() bool { return !a.base.leaseExpired(a.base.Store.Lease()) }
 
 // ApplianceCall returns a call of the appliance itself in a tenant, for making a cluster and for its own duties.
 func (a *Admission) ApplianceCall(requestID, tenant string) *Call {

@@ -16,7 +16,7 @@ const approvalLifetime = 7 * 24 * time.Hour
 
 // Approvable describes an act that may need approval.
 type Approvable struct {
-	Act      directory.Act
+	Act      directory.ApprovalAction
 	Tenant   string
 	Resource string
 	Reason   string
@@ -37,7 +37,7 @@ func (b *Base) ChangeWithApproval(
 		if err != nil {
 			return nil, err
 		}
-		needed := b.Ledger.View().Tenant(about.Tenant).Record().Of().Approvers(about.Act)
+		needed := b.Store.View().Tenant(about.Tenant).Record().EffectiveSettings().Approvers(about.Act)
 		if needed == 0 {
 			return cmd, nil
 		}

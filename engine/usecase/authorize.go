@@ -39,7 +39,7 @@ func (b *Base) authorizeKeylessOnce(c *Call, action rights.Action) error {
 	if err := b.RequireLease(c); err != nil {
 		return err
 	}
-	view := b.Ledger.View()
+	view := b.Store.View()
 	app, err := CurrentApplication(view, view.Tenant(s.Tenant), s)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func CurrentApplication(view View, tenant TenantView, s *rights.Subject) (*direc
 		return nil, ErrNotAuthenticated
 	}
 	// Tokens have a resolution of one second, so one issued in the second of the revocation is refused too.
-	if !s.Certified && (app.NotBefore != 0 && s.IssuedAt <= app.NotBefore/1000 || view.AccessRevoked(s.Token, s.Family)) {
+	if !s.ByCertificate && (app.NotBefore != 0 && s.IssuedAt <= app.NotBefore/1000 || view.AccessRevoked(s.Token, s.Family)) {
 		return nil, ErrNotAuthenticated
 	}
 	return app, nil
@@ -103,7 +103,7 @@ func (b *Base) AuthorizeUser(c *Call, action rights.Action) (*directory.User, er
 	if s == nil {
 		return nil, ErrNotAuthenticated
 	}
-	lease := b.Ledger.Lease() // before the records
+	lease := b.Store.Lease() // before the records
 	u, err := b.authorizedUser(s, action)
 	return u, b.CheckLease(c, lease, s.Kind == rights.KindAppliance, err)
 }
@@ -115,7 +115,7 @@ func (b *Base) authorizedUser(s *rights.Subject, action rights.Action) (*directo
 			return nil, nil
 		}
 	case rights.KindUser:
-		u, err := b.SessionUser(b.Ledger.View(), s)
+		u, err := b.SessionUser(b.Store.View(), s)
 		if err != nil {
 			return nil, err
 		}

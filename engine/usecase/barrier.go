@@ -13,7 +13,7 @@ import (
 
 // EpochFor returns the current epoch, which must be read before the records, and keeps the first one in the call.
 func (b *Base) EpochFor(c *Call) uint64 {
-	epoch := b.Ledger.Epoch()
+	epoch := b.Store.Epoch()
 	if c.epoch == 0 {
 		c.epoch = epoch
 	}
@@ -25,7 +25,7 @@ func (b *Base) EpochFor(c *Call) uint64 {
 //
 //   - Lists and changes wait first: CatchUp.
 //   - Operations with data or keys wait only before a refusal, and run again if records changed: RetryIfChanged. Success costs nothing.
-//   - An unknown credential is looked up again: Reconsider. Callers without a credential wait in RequireNewest.
+//   - An unknown credential is looked up again: Reconsider. Callers without a credential wait in RequireUpToDate.
 //
 // Concurrent calls share one barrier, and a single node never waits.
 
@@ -76,7 +76,7 @@ func (b *Base) RecordsChanged(ctx context.Context, c *Call, denial error) (bool,
 	if err := b.BarrierOnce(ctx, c); err != nil {
 		return false, err
 	}
-	return c.epoch == 0 || b.Ledger.Epoch() != c.epoch, denial
+	return c.epoch == 0 || b.Store.Epoch() != c.epoch, denial
 }
 
 // DependsOnRecords reports whether newer records could change a refusal.
@@ -90,9 +90,9 @@ func DependsOnRecords(err error) bool {
 	}
 }
 
-// RequireNewest waits for the log barrier and requires a lease, before records are read for a caller without a credential.
+// RequireUpToDate waits for the log barrier and requires a lease, before records are read for a caller without a credential.
 // Callers that are over a limit do not wait.
-func (b *Base) RequireNewest(ctx context.Context, c *Call, limited error) error {
+func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) error {
 	if err := b.RequireLease(c); err != nil || limited != nil || c.lease == unlimitedLease || !b.allowBarrier(c) {
 		return err
 	}

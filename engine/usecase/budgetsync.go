@@ -40,8 +40,8 @@ func (u *unreportedSpending) add(key budgetKey, window time.Duration, records, b
 	}
 }
 
-// SpentNews gets a value when TakeSpent has something to tell.
-func (a *Admission) SpentNews() <-chan struct{} { return a.base.limits.unreported.ready }
+// SpentReady gets a value when TakeSpent has something to tell.
+func (a *Admission) SpentReady() <-chan struct{} { return a.base.limits.unreported.ready }
 
 // TakeSpent returns what this node has let pass for budgets since the last call.
 func (a *Admission) TakeSpent() []Spent {

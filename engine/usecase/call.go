@@ -17,11 +17,11 @@ type Call struct {
 	UserAgent string // what the caller's program calls itself, as it was sent
 	Start     time.Time
 	Receipt   audit.Receipt
-	// Counted means that the call was refused by a limit and has no audit record of its own. The next record for the same action
+	// AuditCoalesced means that the call was refused by a limit and has no audit record of its own. The next record for the same action
 	// and address gives the number of such calls.
-	Counted bool
-	// Fenced is how long the revocations of this call waited for the other nodes.
-	Fenced time.Duration
+	AuditCoalesced bool
+	// FenceWait is how long the revocations of this call waited for the other nodes.
+	FenceWait time.Duration
 	// lease was read before the records that authorize the call: see fence.go. 0 is none.
 	lease int64
 	// epoch is that of the oldest records that the call has read for a plan; 0 if it has read none.
@@ -48,7 +48,7 @@ func (c *Call) Caller() quota.Caller {
 	if s == nil {
 		return quota.Caller{Network: quota.NetworkOf(c.Source)}
 	}
-	return quota.Caller{Subject: s.ID, Creator: s.Maker, Tenant: s.Tenant, Privileged: s.Privileged}
+	return quota.Caller{Subject: s.ID, Creator: s.Creator, Tenant: s.Tenant, Privileged: s.Privileged}
 }
 
 // Begin returns the audit record of a use case, and resets what an earlier use case of the call left in it.
@@ -64,8 +64,8 @@ func (c *Call) Begin(action rights.Action) audit.Record {
 // periodicRequestID is the request id in the audit records of the appliance's periodic work.
 const periodicRequestID = "duty"
 
-// DutyCall returns a call for periodic work in a tenant, which may not use the audit log's reserve.
-func (b *Base) DutyCall(tenant string) *Call {
+// PeriodicCall returns a call for periodic work in a tenant, which may not use the audit log's reserve.
+func (b *Base) PeriodicCall(tenant string) *Call {
 	return &Call{
 		Subject:   &rights.Subject{Kind: rights.KindAppliance, ID: "appliance", Tenant: tenant},
 		RequestID: periodicRequestID, Start: b.Now(), periodic: true,

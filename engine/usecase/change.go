@@ -30,7 +30,7 @@ func (b *Base) ChangeAs(
 		return b.Finish(c, r, err)
 	}
 	if user != nil && (action == rights.RotateContext || action == rights.RotateKey) {
-		done, ok := b.rotations.Take(ctx, c.Tenant()+" "+r.Context+" "+r.Resource, rotationWait)
+		done, ok := b.rotations.Lock(ctx, c.Tenant()+" "+r.Context+" "+r.Resource, rotationWait)
 		if !ok {
 			return b.Finish(c, r, errRotationBusy)
 		}

@@ -30,13 +30,13 @@ var errStale = &fault.Error{
 
 // RequireLease fails with fault.StaleReplica unless this node holds a read lease. Records are read after it.
 func (b *Base) RequireLease(c *Call) error {
-	return b.CheckLease(c, b.Ledger.Lease(), false, nil)
+	return b.CheckLease(c, b.Store.Lease(), false, nil)
 }
 
 // RequireReadable fails with fault.StaleReplica when this node could not read a record that lies on its disk. Whoever
 // finds none asks this before saying so.
 func (b *Base) RequireReadable() error {
-	if err := b.Ledger.View().Unreadable(); err != nil {
+	if err := b.Store.View().DiskKeyError(); err != nil {
 		return fault.Wrap(fault.StaleReplica, "engine.fence", "this node cannot read all of its records: ask another node", err)
 	}
 	return nil
@@ -60,7 +60,7 @@ func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	if strict {
 		return b.barrier(ctx, c)
 	}
-	c.lease = b.Ledger.Lease()
+	c.lease = b.Store.Lease()
 	return nil
 }
 
@@ -71,7 +71,7 @@ const barrierTimeout = 10 * time.Second
 func (b *Base) barrier(ctx context.Context, c *Call) error {
 	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 	defer cancel()
-	if err := b.Ledger.Barrier(ctx); err != nil {
+	if err := b.Store.Barrier(ctx); err != nil {
 		stale := *errStale
 		stale.Err = err
 		return &stale
@@ -82,11 +82,11 @@ func (b *Base) barrier(ctx context.Context, c *Call) error {
 
 // leaseExpired reads the clock, except for an endless lease.
 func (b *Base) leaseExpired(lease int64) bool {
-	return lease != unlimitedLease && (lease <= 0 || b.Ledger.Expired(lease))
+	return lease != unlimitedLease && (lease <= 0 || b.Store.Expired(lease))
 }
 
 // SingleNode reports whether this is the only node, whose records are always the newest.
-func (b *Base) SingleNode() bool { return b.Ledger.Lease() == unlimitedLease }
+func (b *Base) SingleNode() bool { return b.Store.Lease() == unlimitedLease }
 
 // ConfirmLease fails with fault.StaleReplica if the call's lease has expired. It comes after the records were read.
 func (b *Base) ConfirmLease(c *Call) error {
@@ -100,8 +100,8 @@ func (b *Base) ConfirmLease(c *Call) error {
 // result needs no lease. Users' commands are wrapped by GuardCommand, which has their rights checked again when the command is
 // applied.
 func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
-	out, err := b.Ledger.Propose(ctx, cmd)
-	c.Fenced += out.Fenced
+	out, err := b.Store.Propose(ctx, cmd)
+	c.FenceWait += out.Fenced
 	if err == nil || out.Refused != 0 {
 		c.lease = unlimitedLease
 	}

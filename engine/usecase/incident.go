@@ -28,9 +28,9 @@ func planChanged(p *incident.Plan) error {
 		"nothing was done: what the act would end is not what you have seen; look at the new plan")}
 }
 
-// Contain returns the plan for an incident, or carries it out if seen is the plan's digest or AnyPlan. The command ends
+// RunIncidentPlan returns the plan for an incident, or carries it out if seen is the plan's digest or AnyPlan. The command ends
 // everything that exists when it is applied, including what was created after the plan.
-func (b *Base) Contain(
+func (b *Base) RunIncidentPlan(
 	ctx context.Context, c *Call, action rights.Action, id, seen string,
 	build func(*directory.User) (*incident.Plan, command.Command, error),
 ) (*incident.Plan, error) {

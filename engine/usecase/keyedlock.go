@@ -21,8 +21,8 @@ type keyLock struct {
 // NewKeyedLock returns a KeyedLock that nobody has taken.
 func NewKeyedLock() *KeyedLock { return &KeyedLock{locks: map[string]*keyLock{}} }
 
-// Take waits for the turn of a key, at most so long and as long as ctx. It ends with a call of done. ok is false if it did not come.
-func (t *KeyedLock) Take(ctx context.Context, key string, wait time.Duration) (done func(), ok bool) {
+// Lock waits for the turn of a key, at most so long and as long as ctx. It ends with a call of done. ok is false if it did not come.
+func (t *KeyedLock) Lock(ctx context.Context, key string, wait time.Duration) (done func(), ok bool) {
 	lock := t.ref(key)
 	timer := time.NewTimer(wait)
 	defer timer.Stop()

@@ -12,7 +12,7 @@ func TestKeyedLock(t *testing.T) {
 		const wait = 5 * time.Second
 		turns := NewKeyedLock()
 		take := func(key string) func() {
-			done, ok := turns.Take(t.Context(), key, wait)
+			done, ok := turns.Lock(t.Context(), key, wait)
 			if !ok {
 				t.Fatal("no turn")
 			}
@@ -32,7 +32,7 @@ func TestKeyedLock(t *testing.T) {
 		if waited := time.Since(start); waited != wait/2 {
 			t.Errorf("the next waited %s", waited)
 		}
-		if _, ok := turns.Take(t.Context(), "ann", wait); ok {
+		if _, ok := turns.Lock(t.Context(), "ann", wait); ok {
 			t.Error("one that waits too long got its turn")
 		}
 		second()

@@ -62,7 +62,7 @@ var settingsRate = limit.Rate{PerSecond: 10, Burst: 50}
 
 // mayRepairSettings reports whether the subject is a user who may change settings or approve a change.
 func (b *Base) mayRepairSettings(c *Call) bool {
-	u := b.Ledger.View().Tenant(c.Subject.Tenant).User(c.Subject.ID)
+	u := b.Store.View().Tenant(c.Subject.Tenant).User(c.Subject.ID)
 	return u != nil && (rights.UserMay(u.Roles, rights.ChangeSettings) || rights.UserMay(u.Roles, rights.DecideApproval))
 }
 
@@ -77,7 +77,7 @@ func (b *Base) authorizeAnyContext(c *Call, action rights.Action) error {
 	if err := b.RequireLease(c); err != nil {
 		return err
 	}
-	view := b.Ledger.View()
+	view := b.Store.View()
 	app, err := CurrentApplication(view, view.Tenant(s.Tenant), s)
 	if err != nil {
 		return err
@@ -91,13 +91,13 @@ func (b *Base) authorizeAnyContext(c *Call, action rights.Action) error {
 
 // ratesOf returns the limits of a tenant's current settings.
 func (b *Base) ratesOf(tenant string) *rates {
-	epoch := b.Ledger.Epoch()
+	epoch := b.Store.Epoch()
 	if known, ok := b.limits.settings.Load(tenant); ok {
 		if r := known.(*rates); r.epoch == epoch {
 			return r
 		}
 	}
-	s := b.Ledger.View().Tenant(tenant).Record().Of()
+	s := b.Store.View().Tenant(tenant).Record().EffectiveSettings()
 	r := &rates{epoch: epoch, address: rateOf(s.AddressRate), subject: rateOf(s.SubjectRate), context: rateOf(s.ContextRate)}
 	b.limits.settings.Store(tenant, r)
 	return r
@@ -115,11 +115,11 @@ func rateOf(r directory.Rate) limit.Rate {
 func (b *Base) denyRateLimited(c *Call, action rights.Action, what string, retry time.Duration) error {
 	r := c.Begin(action)
 	r.Resource = what
-	return b.FinishGuest(c, &r, TooMany("requests of this "+what, retry))
+	return b.FinishCoalesced(c, &r, RateLimitError("requests of this "+what, retry))
 }
 
-// TooMany is the error for a call over a limit.
-func TooMany(what string, retry time.Duration) error {
+// RateLimitError is the error for a call over a limit.
+func RateLimitError(what string, retry time.Duration) error {
 	denial := fault.Wrap(fault.RateLimited, "engine.limit", "too many "+what+": wait as long as Retry-After says",
 		causeLimited)
 	if retry == limit.Never {
@@ -138,7 +138,7 @@ func (b *Base) ChargeContext(c *Call, context string, operations int) error {
 	}
 	more := deductPaid(&c.prepaid.operations, operations)
 	if retry, ok := b.limits.contexts.Allow(c.Subject.Tenant+" "+context, r.context, more, b.Now()); !ok {
-		return TooMany("requests in this context", retry)
+		return RateLimitError("requests in this context", retry)
 	}
 	c.spent.operations += operations
 	return nil
@@ -153,7 +153,7 @@ func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, reco
 	key := budgetKey{c.Subject.ID, context}
 	moreRecords, moreBytes := deductPaid(&c.prepaid.records, records), deductPaid(&c.prepaid.bytes, bytes)
 	if retry, ok := b.limits.budgets.Spend(key, budget, int64(moreRecords), int64(moreBytes), b.Now()); !ok {
-		return TooMany("decryptions for the budget", retry)
+		return RateLimitError("decryptions for the budget", retry)
 	}
 	if !b.SingleNode() {
 		b.limits.unreported.add(key, budget.Window, int64(moreRecords), int64(moreBytes))
@@ -167,7 +167,7 @@ func (b *Base) SpendBudget(c *Call, context string, budget limit.Allowance, reco
 func BudgetOf(tenant *directory.Tenant, g directory.Grant) limit.Allowance {
 	b := g.Budget
 	if b == nil {
-		b = tenant.Of().Budget
+		b = tenant.EffectiveSettings().Budget
 	}
 	if b == nil {
 		return limit.Allowance{}

@@ -15,9 +15,9 @@ import (
 // and not a record: it stays right when records are added and removed, the one that it came with too.
 type List[T any] = iter.Seq2[string, T]
 
-// Part is the part of a list that a caller wants: what comes behind the item with the cursor After, of names that begin with Prefix.
+// Range is the part of a list that a caller wants: what comes behind the item with the cursor After, of names that begin with Prefix.
 // The zero Part is the whole list.
-type Part = directory.Span
+type Range = directory.Span
 
 // Read carries out a use case that only reads: find runs once a user is authorized.
 func Read[T any](b *Base, c *Call, action rights.Action, resource string, find func() (T, error)) (T, error) {
@@ -37,7 +37,7 @@ func Read[T any](b *Base, c *Call, action rights.Action, resource string, find f
 // ListRecords carries out a use case that lists records of the subject's tenant for users.
 func ListRecords[T any](b *Base, c *Call, action rights.Action, find func(View, TenantView) List[T]) (List[T], error) {
 	return Read(b, c, action, "", func() (List[T], error) {
-		view := b.Ledger.View()
+		view := b.Store.View()
 		return find(view, view.Tenant(c.Subject.Tenant)), nil
 	})
 }
@@ -53,8 +53,8 @@ func ListOf[R any](records iter.Seq[R], cursor func(R) string) List[R] {
 	}
 }
 
-// Converted maps the items of a list.
-func Converted[R, T any](list List[R], convert func(R) T) List[T] {
+// MapList maps the items of a list.
+func MapList[R, T any](list List[R], convert func(R) T) List[T] {
 	return func(yield func(string, T) bool) {
 		for at, r := range list {
 			if !yield(at, convert(r)) {
@@ -64,8 +64,8 @@ func Converted[R, T any](list List[R], convert func(R) T) List[T] {
 	}
 }
 
-// Unexpired is the cursor of a record that is listed until it expires.
-func Unexpired(id string, expiresAt, now int64) string {
+// UnexpiredCursor is the cursor of a record that is listed until it expires.
+func UnexpiredCursor(id string, expiresAt, now int64) string {
 	if expiresAt <= now {
 		return ""
 	}

@@ -15,18 +15,18 @@ type PasskeyNeed string
 
 // What a session can lack.
 const (
-	PasskeyNotNeeded    PasskeyNeed = ""
-	ShowPasskey         PasskeyNeed = "show" // the user has one
-	PasskeyEnrollNeeded PasskeyNeed = "add"  // the user has none yet that works here
+	PasskeyNotNeeded     PasskeyNeed = ""
+	PasskeyPresentNeeded PasskeyNeed = "show" // the user has one
+	PasskeyEnrollNeeded  PasskeyNeed = "add"  // the user has none yet that works here
 )
 
 // NeedsPasskey returns what a session of a user lacks. A node that takes no passkeys requires none.
 func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *directory.Session) PasskeyNeed {
 	switch {
-	case b.RelyingParty == "" || s.Passkey != "" || !tenant.Of().NeedsPasskey(u.Roles):
+	case b.RelyingParty == "" || s.Passkey != "" || !tenant.EffectiveSettings().NeedsPasskey(u.Roles):
 		return PasskeyNotNeeded
 	case u.HasPasskeyFor(b.RelyingParty):
-		return ShowPasskey
+		return PasskeyPresentNeeded
 	default:
 		return PasskeyEnrollNeeded
 	}
@@ -37,7 +37,7 @@ func (b *Base) requirePasskey(s *rights.Subject, u *directory.User, action right
 	if rights.AllowedBeforePasskey(action) {
 		return nil
 	}
-	view := b.Ledger.View()
+	view := b.Store.View()
 	session := view.Session(s.Session)
 	if session == nil {
 		return ErrNotAuthenticated // ended since
@@ -50,7 +50,7 @@ const causePasskey fault.Cause = "passkey"
 // err returns the error that tells the user what to do, or nil.
 func (n PasskeyNeed) err() error {
 	switch n {
-	case ShowPasskey:
+	case PasskeyPresentNeeded:
 		return ErrPasskeyNotPresented
 	case PasskeyEnrollNeeded:
 		return fault.Wrap(fault.Forbidden, "engine.passkey", "your role needs a passkey: sign in to the console in a browser and add one", causePasskey)
@@ -75,7 +75,7 @@ func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool
 	case command.EndSession:
 		return false
 	}
-	view := b.Ledger.View()
+	view := b.Store.View()
 	s := view.Session(session)
 	return b.RelyingParty != "" && view.Cluster().Since3() && s != nil && s.Passkey == ""
 }

@@ -61,8 +61,8 @@ type View interface {
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
 	// KeyInventory lists the key material in use. It reads every key version.
 	KeyInventory() keys.Inventory
-	// Unreadable returns why records that lie on the disk could not be read, nil when all could.
-	Unreadable() error
+	// DiskKeyError returns why records that lie on the disk could not be read, nil when all could.
+	DiskKeyError() error
 }
 
 // ErrNoTenant is about a tenant that FindTenant does not find.
@@ -90,7 +90,7 @@ type TenantView interface {
 	Import(id string) *keys.Import
 	// LegacyKeySteadily is LegacyKey for callers to whom its time must not tell whether there is such a key.
 	LegacyKey(keyID string) *keys.LegacyKey
-	LegacyKeySteadily(keyID string) *keys.LegacyKey
+	LegacyKeyUniformTime(keyID string) *keys.LegacyKey
 	// LegacyKeys iterates over the keys of imported deployments, which can be millions; LegacyCounts tells how many there are of each kind.
 	LegacyKeys() iter.Seq[*keys.LegacyKey]
 	LegacyCounts() []*keys.LegacyCount
@@ -134,8 +134,8 @@ type TenantLists interface {
 	VersionsBelow(context, object string, number uint32) iter.Seq[*keys.Version]
 }
 
-// Ledger is replicated state as the engine needs it.
-type Ledger interface {
+// Store is replicated state as the engine needs it.
+type Store interface {
 	// Propose makes the command part of the log and returns its outcome once this node has applied it. A refused outcome
 	// comes back as an error of that kind. Errors of kind LedgerUnavailable leave it open whether the command was applied.
 	Propose(ctx context.Context, c command.Command) (command.Outcome, error)

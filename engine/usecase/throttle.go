@@ -76,24 +76,24 @@ func newThrottles() throttles {
 
 const causeLimited fault.Cause = "limited"
 
-// CheckTries reserves a try for a guest, or refuses. The caller must report how it ended with CountFailure,
+// ReserveAttempt reserves a try for a guest, or refuses. The caller must report how it ended with AttemptFailed,
 // AttemptSucceeded or CancelAttempt.
-func (b *Base) CheckTries(g Attempter) error {
+func (b *Base) ReserveAttempt(g Attempter) error {
 	now := b.Now()
 	if retry, ok := b.throttles.attempts.Check(g.key, now); !ok {
-		return TooMany("tries", retry)
+		return RateLimitError("tries", retry)
 	}
 	if g.network == "" {
 		return nil
 	}
 	if retry, ok := b.throttles.networkFailures.Allow(g.networkKey(), networkFailureRate, 1, now); !ok {
-		return TooMany("tries", retry)
+		return RateLimitError("tries", retry)
 	}
 	return nil
 }
 
-// CountFailure counts a failed try.
-func (b *Base) CountFailure(g Attempter) { b.throttles.attempts.Failed(g.key, b.Now()) }
+// AttemptFailed counts a failed try.
+func (b *Base) AttemptFailed(g Attempter) { b.throttles.attempts.Failed(g.key, b.Now()) }
 
 // AttemptSucceeded forgets the failed attempts of an Attempter after a successful one. Those of others at the address
 // stay.
@@ -117,8 +117,8 @@ func LoginAttempter(address, tenant, name string) Attempter {
 		sha256.Sum256(lp.Append(lp.Append(lp.Append(nil, network), tenant), name))}, network}
 }
 
-// JoinGuest returns the guest that a node without a valid invitation counts for.
-func JoinGuest(address string) Attempter {
+// JoinAttempter returns the guest that a node without a valid invitation counts for.
+func JoinAttempter(address string) Attempter {
 	return Attempter{key: attemptKey{attemptJoin, sha256.Sum256([]byte(quota.NetworkOf(address)))}}
 }
 
@@ -127,23 +127,23 @@ func UserAttempter(p AttemptKind, address, user string) Attempter {
 	return Attempter{attemptKey{p, sha256.Sum256([]byte(user))}, quota.NetworkOf(address)}
 }
 
-// ChargeVisit charges a request without a credential to its address.
-func (b *Base) ChargeVisit(c *Call) error {
+// ChargeAnonymous charges a request without a credential to its address.
+func (b *Base) ChargeAnonymous(c *Call) error {
 	if retry, ok := b.throttles.anonymous.Allow(quota.NetworkOf(c.Source), anonymousRate, 1, b.Now()); !ok {
-		return TooMany("tries", retry)
+		return RateLimitError("tries", retry)
 	}
 	return nil
 }
 
-// FinishGuest is Finish for unauthenticated callers. Of the refusals by a limit it records one a second for each action
+// FinishCoalesced is Finish for unauthenticated callers. Of the refusals by a limit it records one a second for each action
 // and address, with the number of the others, so that they cannot fill the disk.
-func (b *Base) FinishGuest(c *Call, r *audit.Record, err error) error {
+func (b *Base) FinishCoalesced(c *Call, r *audit.Record, err error) error {
 	if fault.Of(err) != fault.RateLimited {
 		return b.Finish(c, r, err)
 	}
 	n, due := b.throttles.denials.add(r, b.Now())
 	if !due {
-		c.Counted = true
+		c.AuditCoalesced = true
 		return err
 	}
 	r.Cause = coalescedCause(n + 1)

@@ -15,9 +15,9 @@ import (
 
 // Base carries out these steps. The types with use cases share one, and so may goroutines.
 type Base struct {
-	Ledger Ledger
-	Log    *slog.Logger
-	Now    func() time.Time
+	Store Store
+	Log   *slog.Logger
+	Now   func() time.Time
 	// Guard checks Now for irreversible operations. Nil trusts it.
 	Guard *clock.Guard
 	// RelyingParty is the DNS name that passkeys are made for. Empty means that this node takes none, and requires none.
@@ -33,8 +33,8 @@ type Base struct {
 }
 
 // New returns a Base.
-func New(store Ledger, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
-	return &Base{Ledger: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(),
+func New(store Store, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
+	return &Base{Store: store, Log: log, Now: now, RelyingParty: relyingParty, audit: audit, limits: newLimits(),
 		throttles: newThrottles(), rotations: NewKeyedLock()}
 }
 
@@ -62,7 +62,7 @@ func (b *Base) WaitBackground() { b.background.Wait() }
 // Since3 reports whether rules hold that came with version 3 of the commands. No cluster goes back, so the records are
 // read until they do.
 func (b *Base) Since3() bool {
-	if !b.since3.Load() && b.Ledger.View().Cluster().Since3() {
+	if !b.since3.Load() && b.Store.View().Cluster().Since3() {
 		b.since3.Store(true)
 	}
 	return b.since3.Load()

@@ -13,10 +13,10 @@ import (
 //go:embed testdata/pairs.c
 var pairsSource string
 
-// QuickPairs has the SoftHSM2 of every process that this one starts make pairs of RSA-4096 at once instead of in seconds: nodes make one when
+// PreloadRSAKeys has the SoftHSM2 of every process that this one starts make pairs of RSA-4096 at once instead of in seconds: nodes make one when
 // they join and for each new master key. The pairs are real, but known, and so only for tests that are not about the making of pairs. Call it
 // before the first process starts, with a folder that stays until the last one has ended. It needs a C compiler, as cgo does.
-func QuickPairs(folder string) error {
+func PreloadRSAKeys(folder string) error {
 	library := filepath.Join(folder, "pairs.so")
 	// -z lazy: programs without libcrypto load the library, too.
 	c := exec.Command("gcc", "-xc", "-O1", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", library, "-", "-ldl") // #nosec G204 -- the folder is the test's

@@ -14,9 +14,9 @@ import (
 // writeEnv names a folder of testdata that tools/release-data.sh has the tests write their lists into.
 const writeEnv = "RELEASE_DATA"
 
-// Facts compares what is offered today, one fact a line, with the file of that name of each released version: what was there must be
+// RequireFacts compares what is offered today, one fact a line, with the file of that name of each released version: what was there must be
 // there. More is no difference.
-func Facts(t *testing.T, name, kind string, today []string) {
+func RequireFacts(t *testing.T, name, kind string, today []string) {
 	t.Helper()
 	slices.Sort(today)
 	if dir := os.Getenv(writeEnv); dir != "" {

@@ -25,7 +25,7 @@ func TestCompatNamesWhatIsGone(t *testing.T) {
 		"all in a list":  {`{"key":"bills","versions":[],"detail":""}`, `.versions has nothing like {"state":"active","version":1}`},
 		"a worded field": {strings.Replace(released, `"detail"`, `"text"`, 1), ".detail is missing"},
 	} {
-		got, err := Lacks([]byte(tt.today), []byte(released))
+		got, err := MissingFields([]byte(tt.today), []byte(released))
 		if err != nil || (len(got) > 0) != (tt.want != "") || tt.want != "" && !slices.Contains(got, tt.want) {
 			t.Errorf("%s: %q %v, want %q", name, got, err, tt.want)
 		}

@@ -17,9 +17,9 @@ var proseFields = []string{
 // buildDependent is the field whose value depends on GOFIPS140 at build time, not on stored data.
 const buildDependent = "validated_module"
 
-// Lacks returns what a JSON answer lacks of an older one: each field, with its value, and each element of a list, in any order. More
+// MissingFields returns what a JSON answer lacks of an older one: each field, with its value, and each element of a list, in any order. More
 // fields and elements are no difference.
-func Lacks(answer, older []byte) ([]string, error) {
+func MissingFields(answer, older []byte) ([]string, error) {
 	var got, want any
 	if err := json.Unmarshal(older, &want); err != nil {
 		return nil, err

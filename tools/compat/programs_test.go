@@ -22,7 +22,7 @@ func buildCurrent(t *testing.T) (daemon, cli string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if cli, err = programs.Build(dir, programs.CommandLine); err != nil {
+	if cli, err = programs.Build(dir, programs.CLI); err != nil {
 		t.Fatal(err)
 	}
 	return daemon, cli

@@ -110,7 +110,7 @@ func settle(q *Request, a, b response) error {
 	if err != nil {
 		return err
 	}
-	lacks, err := Lacks(all, q.Answer)
+	lacks, err := MissingFields(all, q.Answer)
 	if err != nil {
 		return err
 	}

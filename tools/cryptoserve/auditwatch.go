@@ -105,13 +105,13 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 	printing := sync.Mutex{}
 	watcher, err := witness.Open(witness.Config{
 		Dir: w.dir, Cosigner: cosigner, Keys: func(origin string) []note.Verifier { return keys[origin] },
-		Patience: witness.PublicPatience,
+		GracePeriod: witness.PublicGracePeriod,
 		Alarm: func(alarm witness.Alarm) {
 			printing.Lock()
 			defer printing.Unlock()
 			a.printEvent("ALARM", alarm.String())
 		},
-		GoesOn: func(origin string) {
+		Recovered: func(origin string) {
 			printing.Lock()
 			defer printing.Unlock()
 			a.printEvent("NOTE", fmt.Sprintf("the log %q goes on from where this witness knew it: somebody had repeated older checkpoints, or it was put right", origin))

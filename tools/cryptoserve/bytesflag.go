@@ -30,7 +30,7 @@ func (o *bytesOption) read() (err error) {
 		return nil
 	}
 	*o.target, err = readFile(o.description, o.file, inputBytes)
-	o.formatWarning = userfile.Doubt(*o.target)
+	o.formatWarning = userfile.FormatWarning(*o.target)
 	return err
 }
 

@@ -22,5 +22,5 @@ func TestCompatCommandLine(t *testing.T) {
 	} {
 		facts = append(facts, fmt.Sprintf("cryptoserve exits with %d after %s", exitCode(err), name))
 	}
-	compat.Facts(t, "cryptoserve.txt", "commands, flags, exit codes", facts)
+	compat.RequireFacts(t, "cryptoserve.txt", "commands, flags, exit codes", facts)
 }

@@ -78,7 +78,7 @@ func startDaemonIn(t *testing.T, dir string) (server string, end func()) {
 		t.Fatal(err)
 	}
 	t.Setenv("LD_PRELOAD", "") // until the test ends
-	if err := softhsmtest.QuickPairs(t.TempDir()); err != nil {
+	if err := softhsmtest.PreloadRSAKeys(t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(binary, "dev", "--dir", dir, "--listen", "127.0.0.1:0")

@@ -124,8 +124,8 @@ func hintFor(err error) string {
 	var certificate *tls.CertificateVerificationError
 	var file *userfile.Error
 	switch {
-	case errors.As(err, &file) && file.Next != "":
-		return file.Next
+	case errors.As(err, &file) && file.Hint != "":
+		return file.Hint
 	case errors.As(err, &hint):
 		return hint.hint
 	case errors.As(err, &usage):

@@ -81,7 +81,7 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
 		for _, act := range strings.Fields(cmd.Annotations[operationAnnotation]) {
-			if row := danger.Find(act); row == nil || !row.Planned() || announced[act] {
+			if row := danger.Find(act); row == nil || !row.HasPlan() || announced[act] {
 				t.Errorf("%s takes %s away, which is no act of the table, or twice", cmd.CommandPath(), act)
 			}
 			announced[act] = true
@@ -92,7 +92,7 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	}
 	walk((&app{}).root())
 	for _, a := range danger.All {
-		if a.Planned() && !a.Harmless && !announced[a.Name] {
+		if a.HasPlan() && !a.Harmless && !announced[a.Name] {
 			t.Errorf("no command says what %s will do", a.Name)
 		}
 	}

@@ -74,7 +74,7 @@ func (a *app) joinSettings(
 		return map[string]any{}, nil
 	case !isTerminal(a.stdin):
 		return nil, commandUsageError(cmd, "--file FILE is required without a terminal: the configuration file does not set %s",
-			strings.TrimPrefix(questions[0].Answer, "config."))
+			strings.TrimPrefix(questions[0].Field, "config."))
 	}
 	in, err := a.interview(cmd.Context(), questions, func(ctx context.Context, in wire.FirstRun) error {
 		req.Config = in.Config

@@ -204,15 +204,15 @@ func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*original.Cipherte
 	with := func(m *original.Master) (original.Verdict, error) {
 		if row.pair != nil {
 			p := row.pair
-			return m.TryPair(&original.Pair{
+			return m.TryKeyPair(&original.KeyPair{
 				KeyID: p.KeyID, Context: p.Context, Algorithm: p.Algorithm, Nonce: p.Nonce, Encrypted: p.EncryptedPrivateKey, WrapInfo: p.WrapInfo,
 			})
 		}
 		v := original.Version{KeyID: row.version.KeyID, Context: row.version.Context, Tenant: row.version.Tenant, Number: row.version.Version}
-		best := original.Wrong
+		best := original.Mismatch
 		for _, c := range old {
 			verdict, err := m.Try(c, &v)
-			if err != nil || verdict == original.Right {
+			if err != nil || verdict == original.Match {
 				return verdict, err
 			}
 			best = max(best, verdict)
@@ -223,17 +223,17 @@ func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*original.Cipherte
 	switch {
 	case err != nil:
 		return err
-	case verdict == original.Right:
+	case verdict == original.Match:
 		found.verified++
 		return nil
-	case verdict == original.Unsure:
+	case verdict == original.Inconclusive:
 		return &hintError{
 			err:  fmt.Errorf("the ciphertexts of key %s do not open", row.keyID),
 			hint: "--check takes such that were encrypted without associated data; if these were, master string or salt is wrong",
 		}
 	}
 	hint := "compare CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT as its service had them; HKDF_SALT reaches no key"
-	if other, err := with(in.defaultMaster); err == nil && other == original.Right {
+	if other, err := with(in.defaultMaster); err == nil && other == original.Match {
 		hint = "with the salt " + original.DefaultSalt + " it fits: the deployment had set none"
 	}
 	return &hintError{err: fmt.Errorf("key %s does not fit: the master string or the salt is wrong", row.keyID), hint: hint}

@@ -116,7 +116,7 @@ func (a *app) password(ctx context.Context, file string, repeat bool) (string, e
 func (a *app) newPassword(ctx context.Context, file string) (string, error) {
 	password, err := a.password(ctx, file, true)
 	if err == nil {
-		err = userfile.Edges([]byte(password))
+		err = userfile.CheckNoSurroundingSpace([]byte(password))
 	}
 	if err != nil {
 		return "", fmt.Errorf("the new password was not used: %w", err)

@@ -23,14 +23,14 @@ func (a *app) interview(ctx context.Context, questions []interview.Question, che
 			if err != nil {
 				return in, err
 			}
-			q.Take(&in, text)
+			q.Apply(&in, text)
 		}
 		err := check(ctx, in)
 		var refused *client.Error
 		if !errors.As(err, &refused) || len(refused.Fields) == 0 {
 			return in, err
 		}
-		if open = interview.Refused(questions, refused.Fields); len(open) == 0 {
+		if open = interview.RejectedQuestions(questions, refused.Fields); len(open) == 0 {
 			return in, err
 		}
 		for _, f := range refused.Fields {

@@ -32,15 +32,15 @@ func (l *listener) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()
 		if err != nil {
-			if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && l.connections.EndIdle() {
+			if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && l.connections.EvictIdle() {
 				continue
 			}
 			return nil, err
 		}
 		c := &Conn{Conn: raw}
-		c.Hold.End = c.evict
+		c.Hold.Evict = c.evict
 		caller := quota.Caller{Network: quota.NetworkOf(raw.RemoteAddr().String())}
-		if err := l.connections.Take(&c.Hold, &caller, 1); err != nil {
+		if err := l.connections.Acquire(&c.Hold, &caller, 1); err != nil {
 			l.onReject(err)
 			_ = raw.Close()
 			continue
@@ -76,19 +76,19 @@ func (c *Conn) AddBusy(n int) {
 
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.Hold.Moved(n)
+	c.Hold.Transferred(n)
 	return n, err
 }
 
 func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
-	c.Hold.Moved(n)
+	c.Hold.Transferred(n)
 	return n, err
 }
 
 // Close gives the place back.
 func (c *Conn) Close() error {
-	defer c.Hold.Give()
+	defer c.Hold.Release()
 	return c.Conn.Close()
 }
 

@@ -92,10 +92,10 @@ func (a *ReadAhead) start() {
 		a.mu.Unlock()
 		return
 	}
-	_ = a.Pool.Take(&a.hold, &a.Owner, 0) // nothing is always free; what it holds grows with the queue
+	_ = a.Pool.Acquire(&a.hold, &a.Owner, 0) // nothing is always free; what it holds grows with the queue
 	q, err := a.Store.Queue(a.hold.Resize)
 	if err != nil {
-		a.hold.Give()
+		a.hold.Release()
 		a.mu.Unlock()
 		return
 	}
@@ -159,5 +159,5 @@ func (a *ReadAhead) Stop(interrupt func()) {
 	}
 	_ = q.Close() // nobody needs what is left
 	<-a.pumped
-	a.hold.Give()
+	a.hold.Release()
 }

@@ -36,7 +36,7 @@ const maxRequestIDLength = 64
 
 // For returns the client's request ID if it is well-formed and does not look like a credential, or else a new one.
 func (ids RequestIDs) For(r *http.Request) string {
-	if v := r.Header["X-Request-Id"]; len(v) == 1 && validRequestID(v[0]) && !redact.Secret(v[0]) {
+	if v := r.Header["X-Request-Id"]; len(v) == 1 && validRequestID(v[0]) && !redact.ContainsSecret(v[0]) {
 		return v[0]
 	}
 	return ids.Next()

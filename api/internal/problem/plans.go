@@ -17,14 +17,14 @@ func IncidentPlan(p *incident.Plan, done bool) wire.IncidentPlan {
 	items := func(list []incident.Item) []wire.IncidentItem {
 		out := make([]wire.IncidentItem, 0, len(list))
 		for _, i := range list {
-			things := i.Things[:min(len(i.Things), maxPlanEntries)]
-			out = append(out, wire.IncidentItem{What: i.What, Count: len(i.Things), Things: things, Next: i.Next})
+			things := i.Names[:min(len(i.Names), maxPlanEntries)]
+			out = append(out, wire.IncidentItem{What: i.Description, Count: len(i.Names), Things: things, Next: i.Command})
 		}
 		return out
 	}
 	return wire.IncidentPlan{
-		Incident: p.Incident, ID: p.ID, Name: p.Name, Done: done, Plan: p.Digest(), Ends: items(p.Ends),
-		Stays: items(p.Stays), ToDo: items(p.ToDo),
+		Incident: p.Incident, ID: p.ID, Name: p.Name, Done: done, Plan: p.Digest(), Ends: items(p.Revoked),
+		Stays: items(p.Unchanged), ToDo: items(p.FollowUps),
 	}
 }
 
@@ -41,7 +41,7 @@ func changedIncidentPlan(err error) *wire.IncidentPlan {
 // OperationPlan converts the plan of a destructive operation to its wire type, for a response or a problem document.
 func OperationPlan(p *danger.Plan) wire.ActPlan {
 	out := wire.ActPlan{
-		Act: p.Act, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)),
+		Act: p.Operation, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)),
 		Approvers: p.Approvers, Plan: p.Digest(),
 	}
 	for _, e := range p.Effects {
@@ -52,7 +52,7 @@ func OperationPlan(p *danger.Plan) wire.ActPlan {
 
 // changedOperationPlan returns the current operation plan if err reports that the plan has changed.
 func changedOperationPlan(err error) *wire.ActPlan {
-	changed, ok := errors.AsType[*danger.Changed](err)
+	changed, ok := errors.AsType[*danger.PlanChangedError](err)
 	if !ok {
 		return nil
 	}

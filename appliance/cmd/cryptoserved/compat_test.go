@@ -18,5 +18,5 @@ func TestCompatCommandLine(t *testing.T) {
 	} {
 		facts = append(facts, fmt.Sprintf("cryptoserved exits with %d after %s", exitCode(err), name))
 	}
-	compat.Facts(t, "cryptoserved.txt", "commands, flags, exit codes", facts)
+	compat.RequireFacts(t, "cryptoserved.txt", "commands, flags, exit codes", facts)
 }

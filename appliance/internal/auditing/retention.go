@@ -28,23 +28,23 @@ type RetentionConfig struct {
 // Retention compresses and deletes old segments of the audit log, except those that a legal hold or a sink needs.
 type Retention struct {
 	cfg     RetentionConfig
-	initial *audit.Keeper
-	next    chan *audit.Keeper // replaces the running worker
-	holdID  atomic.Value       // of the hold that was logged last
+	initial *audit.RetentionWorker
+	next    chan *audit.RetentionWorker // replaces the running worker
+	holdID  atomic.Value                // of the hold that was logged last
 }
 
 // NewRetention returns a Retention for the periods in settings.
 func NewRetention(c RetentionConfig, settings *config.AuditConfig) (r *Retention, err error) {
-	r = &Retention{cfg: c, next: make(chan *audit.Keeper)}
+	r = &Retention{cfg: c, next: make(chan *audit.RetentionWorker)}
 	if r.initial, err = r.newWorker(settings); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func (r *Retention) newWorker(settings *config.AuditConfig) (*audit.Keeper, error) {
-	return audit.NewKeeper(audit.KeeperConfig{
-		Log: r.cfg.Audit, Key: r.cfg.Key, Searchable: settings.Searchable, Keep: settings.Keep, Needed: r.needed,
+func (r *Retention) newWorker(settings *config.AuditConfig) (*audit.RetentionWorker, error) {
+	return audit.NewRetentionWorker(audit.RetentionConfig{
+		Log: r.cfg.Audit, Key: r.cfg.Key, CompressAfter: settings.Searchable, Retention: settings.Keep, Needed: r.needed,
 		Now: host.Now, Clock: r.cfg.Clock.Read,
 	})
 }

@@ -57,7 +57,7 @@ type Signer struct {
 	log               *slog.Logger
 
 	notary      atomic.Pointer[notary.Notary] // nil until the log is signed
-	unsigned    atomic.Pointer[fleet.Trouble] // the latest result of Watch
+	unsigned    atomic.Pointer[fleet.Problem] // the latest result of Watch
 	fetchErrors rate.Sometimes                // limits log lines about unreadable logs of other members
 }
 
@@ -148,8 +148,8 @@ func (s *Signer) runNotary(ctx context.Context) error {
 		outside[i] = s.external[i].Open()
 	}
 	opened, err := notary.Open(notary.Config{
-		Log: s.audit, Dir: dir, Cluster: s.clusterID, Node: s.nodeID, Token: s.hsm.NodeSigner(), Memory: memory,
-		Cosigner: cosigner, Keys: s.auditKeys, Record: s.recordCheckpoint, Out: s.log.With("part", "notary"),
+		Log: s.audit, Dir: dir, Cluster: s.clusterID, Node: s.nodeID, HSMKey: s.hsm.NodeSigner(), MemoryKey: memory,
+		Cosigner: cosigner, Keys: s.auditKeys, Record: s.recordCheckpoint, Logger: s.log.With("part", "notary"),
 		Witnesses: func() []notary.Witness { return append(s.witnesses(), outside...) },
 	})
 	if err != nil {
@@ -162,19 +162,19 @@ func (s *Signer) runNotary(ctx context.Context) error {
 }
 
 // TamperFinding says that an audit log was changed behind its node's back, as far as this node knows.
-func (s *Signer) TamperFinding() *fleet.Trouble {
+func (s *Signer) TamperFinding() *fleet.Problem {
 	opened := s.notary.Load()
 	if opened == nil {
 		return nil
 	}
-	t := &fleet.Trouble{
+	t := &fleet.Problem{
 		Code:     "audit-log-changed",
 		NextStep: "The node's log names it and the evidence. Follow 'When a log was changed' in the manual's page 'Audit log'.",
 	}
 	switch {
-	case opened.Broken():
+	case opened.Forked():
 		t.Detail = "The audit log of this node does not go on from what others know of it: it was put back to an older copy, cut, or written anew."
-	case len(opened.Contradicted()) > 0:
+	case len(opened.ForkedLogs()) > 0:
 		t.Detail = "The audit log of another node does not go on from what this node knew of it: it was put back to an older copy, or written anew."
 	default:
 		return nil
@@ -227,7 +227,7 @@ func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byt
 	if opened == nil {
 		return nil, errNotSigned
 	}
-	status, response, err := opened.Answer(ctx, body)
+	status, response, err := opened.HandleAddCheckpoint(ctx, body)
 	if err != nil && ctx.Err() == nil {
 		s.log.Error("the checkpoint of another node's audit log could not be cosigned", "error", err)
 	}

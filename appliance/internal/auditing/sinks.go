@@ -31,7 +31,7 @@ func StartSinks(
 		}
 		sinks = append(sinks, sink.New(sink.Config{
 			Name: c.Name, Log: records, Node: nodeID, Target: c.Target(), Format: format,
-			Cursor: filepath.Join(dir, c.Name), Store: atomicfile.Replace, Notices: log.With("part", "audit-sink"),
+			Cursor: filepath.Join(dir, c.Name), Store: atomicfile.Replace, Logger: log.With("part", "audit-sink"),
 		}))
 	}
 	ctx, cancel := context.WithCancel(context.Background())

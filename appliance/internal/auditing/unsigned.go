@@ -98,10 +98,10 @@ func (s *Signer) signingProgress(lastRecords map[string]uint64) map[string]progr
 }
 
 // UnsignedFinding returns the finding for a log that is no longer signed, or nil.
-func (s *Signer) UnsignedFinding() *fleet.Trouble { return s.unsigned.Load() }
+func (s *Signer) UnsignedFinding() *fleet.Problem { return s.unsigned.Load() }
 
-func (s *Signer) describeUnsigned(nodes []string) *fleet.Trouble {
-	t := &fleet.Trouble{
+func (s *Signer) describeUnsigned(nodes []string) *fleet.Problem {
+	t := &fleet.Problem{
 		Code:     "audit-log-unsigned",
 		NextStep: "Look at the log of that node for lines about its audit log. If there are none, somebody may have kept it from signing: see 'When a log is not signed' in the manual's page 'Audit log'.",
 	}

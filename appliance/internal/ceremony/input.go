@@ -49,7 +49,7 @@ func withShareReader(in io.Reader, out io.Writer, read func(*shareReader) error)
 }
 
 // readLine returns the next line, or errNoShare at the end of the input. The reader is unusable after ctx is canceled.
-func (r *shareReader) readLine(ctx context.Context, e *custodian.Entry) (string, error) {
+func (r *shareReader) readLine(ctx context.Context, e *custodian.ShareReader) (string, error) {
 	if r.terminal {
 		if _, err := fmt.Fprintf(r.out, "line %d of %d (input is hidden): ", e.NextLine(),
 			custodian.Lines); err != nil {
@@ -83,27 +83,27 @@ func (r *shareReader) reject(problem error, fix string) error {
 
 // next reads one share. A rejected line can be entered again, and the first line of a share always starts a new one.
 func (r *shareReader) next(ctx context.Context) (*custodian.Share, error) {
-	var e custodian.Entry
+	var e custodian.ShareReader
 	stuck := false // a line was rejected and is still missing
 	for {
 		text, err := r.readLine(ctx, &e)
-		if errors.Is(err, errNoShare) && e.Begun() && !stuck {
+		if errors.Is(err, errNoShare) && e.Started() && !stuck {
 			_, incomplete := e.Share()
 			r.problems = append(r.problems, incomplete)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if e.Begun() && custodian.StartsShare(text) {
+		if e.Started() && custodian.StartsShare(text) {
 			if _, incomplete := e.Share(); !stuck {
 				if err := r.reject(incomplete, "starting over with this line"); err != nil {
 					return nil, err
 				}
 			}
-			e, stuck = custodian.Entry{}, false
+			e, stuck = custodian.ShareReader{}, false
 		}
 		before := e.NextLine()
-		done, err := e.Line(text)
+		done, err := e.AddLine(text)
 		switch {
 		case done:
 			return e.Share()

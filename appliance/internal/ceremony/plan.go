@@ -22,7 +22,7 @@ func ParsePlan(in *wire.FirstRun) (c Plan, err error) {
 	}
 	if _, err := fmt.Sscanf(in.Custodians, "%d of %d", &c.needed, &c.shares); err == nil &&
 		in.Custodians == c.numbers() {
-		return c, custodian.CheckNumbers(c.needed, c.shares)
+		return c, custodian.CheckThreshold(c.needed, c.shares)
 	}
 	held, err := custodian.Decode([]byte(in.Custodians))
 	return Plan{existing: held}, err

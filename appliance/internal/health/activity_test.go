@@ -9,11 +9,11 @@ import (
 
 // TestActivity keeps what was done in the minute in which it was done, for an hour, whatever the clock does.
 func TestActivity(t *testing.T) {
-	total := fleet.Minute{Answered: 100}
-	a := Activity{totals: func() fleet.Minute { return total }, sampled: total}
+	total := fleet.MinuteActivity{Answered: 100}
+	a := Activity{totals: func() fleet.MinuteActivity { return total }, sampled: total}
 	start := time.Unix(1_800_000_000, 0)
 	at := start.Unix() / 60
-	looks := func(after time.Duration, answered uint64, want ...fleet.Minute) {
+	looks := func(after time.Duration, answered uint64, want ...fleet.MinuteActivity) {
 		t.Helper()
 		total.Answered += answered
 		got := a.Sample(start.Add(after))
@@ -26,10 +26,10 @@ func TestActivity(t *testing.T) {
 			}
 		}
 	}
-	looks(0, 5, fleet.Minute{At: at, Answered: 5})
-	looks(30*time.Second, 1, fleet.Minute{At: at, Answered: 6})
-	looks(2*time.Minute, 3, fleet.Minute{At: at, Answered: 6}, fleet.Minute{At: at + 2, Answered: 3})
-	looks(-time.Hour, 2, fleet.Minute{At: at, Answered: 6}, fleet.Minute{At: at + 2, Answered: 5})
-	looks(61*time.Minute, 1, fleet.Minute{At: at + 2, Answered: 5}, fleet.Minute{At: at + 61, Answered: 1})
-	looks(100*24*time.Hour, 0, fleet.Minute{At: at + 100*24*60})
+	looks(0, 5, fleet.MinuteActivity{At: at, Answered: 5})
+	looks(30*time.Second, 1, fleet.MinuteActivity{At: at, Answered: 6})
+	looks(2*time.Minute, 3, fleet.MinuteActivity{At: at, Answered: 6}, fleet.MinuteActivity{At: at + 2, Answered: 3})
+	looks(-time.Hour, 2, fleet.MinuteActivity{At: at, Answered: 6}, fleet.MinuteActivity{At: at + 2, Answered: 5})
+	looks(61*time.Minute, 1, fleet.MinuteActivity{At: at + 2, Answered: 5}, fleet.MinuteActivity{At: at + 61, Answered: 1})
+	looks(100*24*time.Hour, 0, fleet.MinuteActivity{At: at + 100*24*60})
 }

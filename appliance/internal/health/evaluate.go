@@ -44,17 +44,17 @@ type Conditions struct {
 	Socket     string // path of the local socket; empty for none
 	Upgrade    *fleet.Upgrade
 	Notices    []fleet.Notice
-	Backups    *fleet.Trouble
+	Backups    *fleet.Problem
 
-	SplitBrain   *fleet.Trouble
-	Certificates *fleet.Trouble
-	Clock        *fleet.Trouble
-	MasterKey    *fleet.Trouble
-	Rotation     *fleet.Trouble
-	Reload       *fleet.Trouble // the configuration that was read again
-	AuditLog     *fleet.Trouble // a signed log that was changed
-	Unsigned     *fleet.Trouble // a log that is not signed any more
-	Sinks        []*fleet.Trouble
+	SplitBrain   *fleet.Problem
+	Certificates *fleet.Problem
+	Clock        *fleet.Problem
+	MasterKey    *fleet.Problem
+	Rotation     *fleet.Problem
+	Reload       *fleet.Problem // the configuration that was read again
+	AuditLog     *fleet.Problem // a signed log that was changed
+	Unsigned     *fleet.Problem // a log that is not signed any more
+	Sinks        []*fleet.Problem
 	PreviousCA   string // that the former certificate of the cluster CA ends
 }
 
@@ -136,7 +136,7 @@ func (r *Report) addCode(state, code, detail, next string) {
 }
 
 // addFinding adds what does not keep the node from serving.
-func (r *Report) addFinding(t *fleet.Trouble) {
+func (r *Report) addFinding(t *fleet.Problem) {
 	if t != nil {
 		r.addCode(wire.StateDegraded, t.Code, t.Detail, t.NextStep)
 	}

@@ -113,7 +113,7 @@ func TestNoticesDoNotDegrade(t *testing.T) {
 
 // TestFindingDegrades: a node whose backups fail serves, and says what a person has to do.
 func TestFindingDegrades(t *testing.T) {
-	failed := &fleet.Trouble{Code: "backup-failed", Detail: "it failed", NextStep: "look", Reason: "/secret/path"}
+	failed := &fleet.Problem{Code: "backup-failed", Detail: "it failed", NextStep: "look", Reason: "/secret/path"}
 	o := Conditions{Current: true, Backups: failed}
 	j := Evaluate(hsm.Status{}, time.Minute, audit.Status{BytesLeft: 1 << 20}, cluster.Status{Healthy: true}, o, time.Now())
 	if j.State != wire.StateDegraded || len(j.Reasons) != 1 || j.Reasons[0].Code != failed.Code || strings.Contains(j.Reasons[0].Detail, "secret") {

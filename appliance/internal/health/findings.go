@@ -19,12 +19,12 @@ const (
 )
 
 // SinkFindings says which collectors are behind, and which will never have some records.
-func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Trouble) {
+func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Problem) {
 	for i := range sinks {
 		s := &sinks[i]
 		silent := !s.Failing.IsZero() && now.Sub(s.Failing) > maxSinkOutage
 		if silent || !s.Oldest.IsZero() && now.Sub(s.Oldest) > maxSinkLag {
-			t := &fleet.Trouble{
+			t := &fleet.Problem{
 				Code:     "audit-sink-behind",
 				Detail:   fmt.Sprintf("The audit sink %s is %d records behind", s.Name, s.Waiting),
 				NextStep: "Look at the collector and the way to it; the node's log says what went wrong. The records wait in the audit log.",
@@ -39,16 +39,16 @@ func SinkFindings(sinks []sink.Status, now time.Time) (list []*fleet.Trouble) {
 			list = append(list, t)
 		}
 		if s.Lost.Records > 0 {
-			list = append(list, &fleet.Trouble{
+			list = append(list, &fleet.Problem{
 				Code: "audit-sink-gap", Detail: fmt.Sprintf("%d audit records, from %d to %d, were removed before the sink %s had sent them.",
 					s.Lost.Records, s.Lost.First, s.Lost.Last, s.Name),
 				NextStep: "If the collector must have them, send them from a copy of the audit log. A restart of the node ends this notice.",
 			})
 		}
-		if s.Refused.Records > 0 {
-			list = append(list, &fleet.Trouble{
+		if s.Rejected.Records > 0 {
+			list = append(list, &fleet.Problem{
 				Code: "audit-sink-gap", Detail: fmt.Sprintf("The collector of the sink %s refused %d audit records, from %d to %d, and has only their numbers and hashes.",
-					s.Name, s.Refused.Records, s.Refused.First, s.Refused.Last),
+					s.Name, s.Rejected.Records, s.Rejected.First, s.Rejected.Last),
 				NextStep: "The node's log says what it answered: often it must take larger records, up to 300 KB. 'cryptoserved audit print' shows the records. " +
 					"A restart of the node ends this notice.",
 			})
@@ -98,7 +98,7 @@ func BackupTimes(s fleet.BackupStatus, runs []*directory.BackupRun) (made, rehea
 func lastBackups(runs []*directory.BackupRun) (made, rehearsed time.Time) {
 	for _, run := range runs {
 		switch {
-		case !run.Good() || run.Restore:
+		case !run.Succeeded() || run.Restore:
 		case run.Rehearse:
 			rehearsed = time.UnixMilli(run.At)
 		default:
@@ -132,8 +132,8 @@ func Describe(members *fleet.ClusterStatus, backups fleet.BackupStatus, runs []*
 func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
 // UntrustedClock returns the finding for a reading of the clock guard that is not trusted.
-func UntrustedClock(r clock.Reading) *fleet.Trouble {
-	return &fleet.Trouble{
+func UntrustedClock(r clock.Reading) *fleet.Problem {
+	return &fleet.Problem{
 		Code: "clock-untrusted",
 		Detail: fmt.Sprintf("The clock is not trusted: it reads %s, but the node can only verify %s. Until this is "+
 			"resolved, keys, tenants and audit records are deleted by running time only, and no backups are pruned.",

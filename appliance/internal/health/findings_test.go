@@ -23,7 +23,7 @@ func TestSinkFindings(t *testing.T) {
 			"The audit sink siem is 10 records behind, the oldest of 2026-12-24 11:00 UTC."},
 		{"removed", sink.Status{Name: "siem", Lost: sink.Gap{Records: 5, First: 2, Last: 6}}, "audit-sink-gap",
 			"5 audit records, from 2 to 6, were removed before the sink siem had sent them."},
-		{"refused", sink.Status{Name: "siem", Refused: sink.Gap{Records: 2, First: 5, Last: 90}}, "audit-sink-gap",
+		{"refused", sink.Status{Name: "siem", Rejected: sink.Gap{Records: 2, First: 5, Last: 90}}, "audit-sink-gap",
 			"The collector of the sink siem refused 2 audit records, from 5 to 90, and has only their numbers and hashes."},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

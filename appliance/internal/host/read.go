@@ -22,7 +22,7 @@ func ReadText(path string, parse func([]byte) ([]byte, error)) ([]byte, error) {
 		raw, err = parse(raw)
 	}
 	if wrong := (*userfile.Error)(nil); errors.As(err, &wrong) {
-		return nil, fmt.Errorf("%w: %s", err, wrong.Next)
+		return nil, fmt.Errorf("%w: %s", err, wrong.Hint)
 	}
 	return raw, err
 }

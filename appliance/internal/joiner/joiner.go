@@ -208,8 +208,8 @@ func (j *attempt) request(ctx context.Context) error {
 	if err := j.save(); err != nil {
 		return err
 	}
-	if accepted.Ahead.Abs() > maxSkew { // the same request has the same answer once it is set
-		return skewError(accepted.Ahead)
+	if accepted.ClockSkew.Abs() > maxSkew { // the same request has the same answer once it is set
+		return skewError(accepted.ClockSkew)
 	}
 	fingerprint := directory.FormatFingerprint(directory.JoinFingerprint(request.Node, request.NodeKey,
 		request.JoinKey))
@@ -236,7 +236,7 @@ func (j *attempt) prepare(ctx context.Context) error {
 	request := join.Request{
 		Secret: j.code.Secret, Node: j.journal.NodeID, Name: j.Node.Cluster.NodeName(j.journal.NodeID),
 		API: j.Node.Listen, Method: j.Method, Address: j.Node.Cluster.AdvertisedAddress(j.Node.Cluster.Listen),
-		CommandVersion: command.Newest(), Program: j.Program,
+		CommandVersion: command.LatestVersion(), Program: j.Program,
 	}
 	if err := j.createKeys(ctx, &request); err != nil {
 		return fmt.Errorf("token: %w", err)

@@ -28,7 +28,7 @@ type AuditLogs struct {
 func (s *Service) ServeAuditLog(local *audit.Log) *AuditLogs {
 	a := &AuditLogs{peers: s, local: local}
 	methodAudit.Handle(s, reportBusy(local.Search))
-	methodWork.Handle(s, reportBusy(local.Work))
+	methodWork.Handle(s, reportBusy(local.Usage))
 	methodExtent.Handle(s, reportBusy(a.localExtent))
 	methodLines.Handle(s, func(ctx context.Context, _ string, q audit.LinesQuery) ([]byte, error) {
 		return local.Lines(ctx, q)
@@ -63,16 +63,16 @@ func (a *AuditLogs) Search(
 			return auditquery.NodeResult{Node: m.ID}
 		}
 		found, err := readLog(ctx, a.peers, m, methodAudit, page, a.local.Search)
-		found.Only(&page)
-		return auditquery.NodeResult{Node: m.ID, Problem: a.problem(m.ID, err), Found: found}
+		found.Filter(&page)
+		return auditquery.NodeResult{Node: m.ID, Problem: a.problem(m.ID, err), SearchResult: found}
 	})
 }
 
 // Usage aggregates the logs of all members.
-func (a *AuditLogs) Usage(ctx context.Context, q *audit.WorkQuery) []auditquery.NodeUsage {
+func (a *AuditLogs) Usage(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
 	return fanOut(a.peers.nodes(), func(m Member) auditquery.NodeUsage {
-		usage, err := readLog(ctx, a.peers, m, methodWork, *q, a.local.Work)
-		return auditquery.NodeUsage{Node: m.ID, Problem: a.problem(m.ID, err), Worked: usage}
+		usage, err := readLog(ctx, a.peers, m, methodWork, *q, a.local.Usage)
+		return auditquery.NodeUsage{Node: m.ID, Problem: a.problem(m.ID, err), Usage: usage}
 	})
 }
 

@@ -41,7 +41,7 @@ func TestSearchResultFitsIntoAMessage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var found audit.Found
+	var found audit.SearchResult
 	if err := json.Unmarshal(answer, &found); err != nil || len(found.Records) == 0 || found.Next == 0 {
 		t.Fatalf("%d records, next %d, %v", len(found.Records), found.Next, err)
 	}

@@ -41,7 +41,7 @@ func (s *Service) ServeBackups(targets []fleet.BackupTarget) {
 	})
 	methodBackupPart.Handle(s, func(_ context.Context, _ string, p backupPartRequest) ([]byte, error) {
 		for _, t := range targets {
-			if d, ok := t.Place.(*backup.Directory); ok && t.Name == p.Target {
+			if d, ok := t.Storage.(*backup.Directory); ok && t.Name == p.Target {
 				return d.Part(p.Name, p.Offset, partBytes)
 			}
 		}
@@ -51,7 +51,7 @@ func (s *Service) ServeBackups(targets []fleet.BackupTarget) {
 
 func listBackups(ctx context.Context, targets []fleet.BackupTarget) (list []backupListing) {
 	for _, t := range targets {
-		if d, ok := t.Place.(*backup.Directory); ok {
+		if d, ok := t.Storage.(*backup.Directory); ok {
 			listing := backupListing{Target: t.Name}
 			var err error
 			if listing.Items, err = d.List(ctx); err != nil {
@@ -79,7 +79,7 @@ func (s *Service) remoteTargets(m Member, listings []backupListing, err error) (
 	}
 	for _, l := range listings {
 		place := &remoteDirectory{s, m, l}
-		targets = append(targets, fleet.BackupTarget{Name: l.Target, Node: m.ID, Place: place, Problem: l.Problem})
+		targets = append(targets, fleet.BackupTarget{Name: l.Target, Node: m.ID, Storage: place, Problem: l.Problem})
 	}
 	return targets
 }

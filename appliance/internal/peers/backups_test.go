@@ -16,7 +16,7 @@ func TestUnreadableRemoteBackupsAreReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	targets := []fleet.BackupTarget{{Name: "local", Place: place}}
+	targets := []fleet.BackupTarget{{Name: "local", Storage: place}}
 	problem := func(callErr error) string {
 		t.Helper()
 		places := New(Config{}).remoteTargets(Member{ID: "node_2"}, listBackups(t.Context(), targets), callErr)

@@ -27,7 +27,7 @@ func (s *Service) ShareBudgets(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-e.SpentNews():
+		case <-e.SpentReady():
 		}
 		select {
 		case <-ctx.Done():

@@ -18,20 +18,20 @@ type Facts struct {
 	// MasterKeyProblem is why a new master key does not come on.
 	MasterKeyProblem string `json:"master_trouble,omitempty"`
 	// Installed is the version of the program on its machine.
-	Installed string            `json:"installed,omitempty"`
-	State     *fleet.TokenState `json:"state,omitempty"`
-	// Activity is that of fleet.NodeFacts.
-	Activity []fleet.Minute `json:"activity,omitempty"`
-	// Clock is that of fleet.NodeFacts.
+	Installed string          `json:"installed,omitempty"`
+	State     *fleet.HSMState `json:"state,omitempty"`
+	// Activity is that of fleet.NodeInfo.
+	Activity []fleet.MinuteActivity `json:"activity,omitempty"`
+	// Clock is that of fleet.NodeInfo.
 	Clock *clock.Reading `json:"clock,omitempty"`
-	// Generations is that of fleet.NodeFacts.
+	// Generations is that of fleet.NodeInfo.
 	Generations []uint32 `json:"generations,omitempty"`
 }
 
-func (f Facts) toFleet(id string) fleet.NodeFacts {
-	facts := fleet.NodeFacts{
-		ID: id, Token: f.Token, Check: f.Check, MasterTrouble: f.MasterKeyProblem, Installed: f.Installed,
-		State: f.State, Activity: f.Activity,
+func (f Facts) toFleet(id string) fleet.NodeInfo {
+	facts := fleet.NodeInfo{
+		ID: id, HSMID: f.Token, Check: f.Check, MasterKeyProblem: f.MasterKeyProblem, Installed: f.Installed,
+		HSM: f.State, Activity: f.Activity,
 	}
 	facts.Clock, facts.Generations = f.Clock, f.Generations
 	for _, c := range f.Certificates {
@@ -42,18 +42,18 @@ func (f Facts) toFleet(id string) fleet.NodeFacts {
 
 // ServeFacts lets other members fetch the result of local. It returns a function that collects the facts of all active
 // members, this node first, and omits those that do not respond in time.
-func (s *Service) ServeFacts(local func(context.Context) Facts) func(context.Context) []fleet.NodeFacts {
+func (s *Service) ServeFacts(local func(context.Context) Facts) func(context.Context) []fleet.NodeInfo {
 	methodFacts.Handle(s, func(ctx context.Context, _ string, _ None) (Facts, error) { return local(ctx), nil })
-	return func(ctx context.Context) []fleet.NodeFacts {
+	return func(ctx context.Context) []fleet.NodeInfo {
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
-		own := []fleet.NodeFacts{local(ctx).toFleet(s.nodeID)}
-		others := fanOut(s.Others(), func(m Member) []fleet.NodeFacts {
+		own := []fleet.NodeInfo{local(ctx).toFleet(s.nodeID)}
+		others := fanOut(s.Others(), func(m Member) []fleet.NodeInfo {
 			facts, err := methodFacts.Call(ctx, s, m, None{})
 			if err != nil {
 				return nil
 			}
-			return []fleet.NodeFacts{facts.toFleet(m.ID)}
+			return []fleet.NodeInfo{facts.toFleet(m.ID)}
 		})
 		return append(own, slices.Concat(others...)...)
 	}

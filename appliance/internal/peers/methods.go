@@ -26,9 +26,9 @@ var (
 	methodBackupPart = newMethod("backup-part", asJSON[backupPartRequest](), asBytes)
 
 	// methodAudit searches a node's audit log.
-	methodAudit = newMethod("audit", asJSON[audit.Query](), asUnescapedJSON[audit.Found]())
+	methodAudit = newMethod("audit", asJSON[audit.Query](), asUnescapedJSON[audit.SearchResult]())
 	// methodWork aggregates a node's audit log.
-	methodWork = newMethod("audit-work", asJSON[audit.WorkQuery](), asUnescapedJSON[audit.Worked]())
+	methodWork = newMethod("audit-work", asJSON[audit.UsageQuery](), asUnescapedJSON[audit.Usage]())
 	// methodExtent returns the range of audit records within a time span.
 	methodExtent = newMethod("audit-extent", asJSON[timeSpan](), asUnescapedJSON[audit.Extent]())
 	// methodLines returns lines of a node's audit log as they are stored.

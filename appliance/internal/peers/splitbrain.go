@@ -30,11 +30,11 @@ type splitBrainObservation struct {
 }
 
 // finding returns the finding, or nil if there is no recent observation.
-func (o *splitBrainObservation) finding(now time.Time) *fleet.Trouble {
+func (o *splitBrainObservation) finding(now time.Time) *fleet.Problem {
 	if o == nil || now.Sub(o.at) > splitBrainHold {
 		return nil
 	}
-	return &fleet.Trouble{
+	return &fleet.Problem{
 		Code: "split-brain", Detail: "Split brain: " + o.detail + ". Keys and revocations diverge between the two.",
 		NextStep: "Direct all clients to one cluster and stop every node of the other. Keep its data directories: " +
 			"they may hold key versions that exist nowhere else. See CryptoServeSplitBrain in alerts.md.",
@@ -122,7 +122,7 @@ func (s *Service) handleSplitBrain(_ context.Context, from string, _ None) (None
 }
 
 // SplitBrainFinding returns the finding for a recent observation of a split brain, or nil.
-func (s *Service) SplitBrainFinding(now time.Time) *fleet.Trouble {
+func (s *Service) SplitBrainFinding(now time.Time) *fleet.Problem {
 	return s.splitBrain.Load().finding(now)
 }
 

@@ -161,9 +161,9 @@ func (c *externalCertificate) forHandshake(hello *tls.ClientHelloInfo, hsmDown b
 }
 
 // finding says that the certificate ends, or that the next one cannot be used; nil for neither.
-func (c *externalCertificate) finding(now time.Time) *fleet.Trouble {
+func (c *externalCertificate) finding(now time.Time) *fleet.Problem {
 	if c.rejected.Load() {
-		return &fleet.Trouble{
+		return &fleet.Problem{
 			Code:     "configuration-not-taken",
 			Detail:   "The certificate of the API that was put in place cannot be used; the one before goes on, or one of the cluster's CA.",
 			NextStep: "The node's log says why. Correct the file; the node reads it again by itself.",
@@ -177,7 +177,7 @@ func (c *externalCertificate) finding(now time.Time) *fleet.Trouble {
 	if now.Before(leaf.NotAfter.Add(-min(externalExpiryNotice, leaf.NotAfter.Sub(leaf.NotBefore)/4))) {
 		return nil
 	}
-	return &fleet.Trouble{
+	return &fleet.Problem{
 		Code: "certificate-ends",
 		Detail: "The certificate of the API that your own CA has issued ends at " +
 			leaf.NotAfter.UTC().Format(time.RFC3339) + ".",

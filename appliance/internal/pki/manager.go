@@ -138,9 +138,9 @@ func (m *Manager) Validities() (list []Validity) {
 }
 
 // Finding says which certificates need a person: those that could not be renewed, and a former CA that ends.
-func (m *Manager) Finding(now time.Time) *fleet.Trouble {
+func (m *Manager) Finding(now time.Time) *fleet.Problem {
 	if a := m.clusterCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(30*24*time.Hour-caOverlap)) {
-		return &fleet.Trouble{
+		return &fleet.Problem{
 			Code: "certificate-ends",
 			Detail: "The certificate of the cluster CA could not be renewed and ends at " +
 				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
@@ -148,7 +148,7 @@ func (m *Manager) Finding(now time.Time) *fleet.Trouble {
 		}
 	}
 	if a := m.apiCA.Load(); a != nil && now.After(a.certificate.NotAfter.Add(-caOverlap)) {
-		return &fleet.Trouble{
+		return &fleet.Problem{
 			Code: "certificate-ends",
 			Detail: "The certificate of the CA of the API ends at " +
 				a.certificate.NotAfter.UTC().Format(time.RFC3339) + ".",
@@ -157,7 +157,7 @@ func (m *Manager) Finding(now time.Time) *fleet.Trouble {
 	}
 	if c := m.server.Load(); c != nil {
 		if end := c.standby.Load().Leaf.NotAfter; now.After(end.Add(-standbyLifetime / 4)) {
-			return &fleet.Trouble{
+			return &fleet.Problem{
 				Code: "certificate-ends",
 				Detail: "The certificates of the API could not be renewed and end from " +
 					end.UTC().Format(time.RFC3339) + " on.",

@@ -161,9 +161,9 @@ func (v *Validator) checkBackups(ctx context.Context, found *checks, c *config.C
 		var random [8]byte
 		rand.Read(random[:])
 		file := backup.FileName(backup.NewID(time.Unix(0, 0), random)) // never taken for the latest backup
-		err := target.Place.Put(ctx, file, strings.NewReader("a trial of the first run\n"))
+		err := target.Storage.Put(ctx, file, strings.NewReader("a trial of the first run\n"))
 		if err == nil {
-			err = target.Place.Delete(ctx, file)
+			err = target.Storage.Delete(ctx, file)
 		}
 		if err != nil {
 			found.problem(name, host.WithAdvice(err, c.Backup.Targets[i].Directory).Error())

@@ -56,7 +56,7 @@ func emptySite(t *testing.T) *site {
 		t.Fatal("-axe is missing: run this test with 'make e2e'")
 	}
 	s := &site{t: t, bin: t.TempDir(), dir: filepath.Join(t.TempDir(), "nodes")}
-	for _, program := range []string{programs.Daemon, programs.CommandLine} {
+	for _, program := range []string{programs.Daemon, programs.CLI} {
 		if _, err := programs.Build(s.bin, program); err != nil {
 			t.Fatal(err)
 		}

@@ -48,7 +48,7 @@ func withQuickPairs(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := softhsmtest.QuickPairs(dir); err != nil {
+	if err := softhsmtest.PreloadRSAKeys(dir); err != nil {
 		return 0, err
 	}
 	return m.Run(), nil

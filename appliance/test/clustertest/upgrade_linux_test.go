@@ -21,13 +21,13 @@ import (
 // upgrade, and checks that the released daemon then refuses to start.
 func TestCompatRollingUpgrade(t *testing.T) {
 	const firstRelease = 2
-	for version := uint32(firstRelease); version < command.Newest(); version++ {
+	for version := uint32(firstRelease); version < command.LatestVersion(); version++ {
 		t.Run(fmt.Sprint("v", version), func(t *testing.T) { rollingUpgrade(t, version) })
 	}
 }
 
 func rollingUpgrade(t *testing.T, before uint32) {
-	newest := command.Newest()
+	newest := command.LatestVersion()
 	c := prepareCluster(t, 3)
 	released := filepath.Join(t.TempDir(), "cryptoserved")
 	if err := compat.Daemon(t.Context(), fmt.Sprint("v", before), released); err != nil {

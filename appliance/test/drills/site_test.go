@@ -42,7 +42,7 @@ func withPrograms(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(bin)) }()
-	if err := softhsmtest.QuickPairs(bin); err != nil {
+	if err := softhsmtest.PreloadRSAKeys(bin); err != nil {
 		return 0, err
 	}
 	return m.Run(), nil
@@ -51,7 +51,7 @@ func withPrograms(m *testing.M) (code int, err error) {
 // buildPrograms builds the daemon and the CLI into bin. It runs on first use, because the short and race tiers start no
 // node.
 var buildPrograms = sync.OnceValue(func() error {
-	for _, program := range []string{programs.Daemon, programs.CommandLine} {
+	for _, program := range []string{programs.Daemon, programs.CLI} {
 		if _, err := programs.Build(bin, program); err != nil {
 			return err
 		}

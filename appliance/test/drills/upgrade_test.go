@@ -14,7 +14,7 @@ import (
 func buildPreviousRelease(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "cryptoserved")
-	if err := compat.Daemon(t.Context(), fmt.Sprint("v", command.Newest()-1), path); err != nil {
+	if err := compat.Daemon(t.Context(), fmt.Sprint("v", command.LatestVersion()-1), path); err != nil {
 		t.Fatal(err)
 	}
 	return path

@@ -73,7 +73,7 @@ func runTests(m *testing.M) (code int, err error) {
 	if daemon, err = buildDaemon(sharedDir); err != nil {
 		return 0, err
 	}
-	if err := softhsmtest.QuickPairs(sharedDir); err != nil {
+	if err := softhsmtest.PreloadRSAKeys(sharedDir); err != nil {
 		return 0, err
 	}
 	return m.Run(), nil

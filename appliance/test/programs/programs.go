@@ -16,8 +16,8 @@ import (
 
 // The programs by their packages.
 const (
-	Daemon      = "cryptoserve/appliance/cmd/cryptoserved"
-	CommandLine = "cryptoserve/tools/cryptoserve"
+	Daemon = "cryptoserve/appliance/cmd/cryptoserved"
+	CLI    = "cryptoserve/tools/cryptoserve"
 )
 
 // built has the path of each program that this process has built, by its package and flags.

@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 	code := 1
 	if binary, err = programs.Build(dir, programs.Daemon, raceFlag); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-	} else if err = softhsmtest.QuickPairs(dir); err != nil {
+	} else if err = softhsmtest.PreloadRSAKeys(dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	} else {
 		code = m.Run()

@@ -318,7 +318,7 @@ func fillImported(b *testing.B, node *cluster.Node, tenant string) {
 	b.Helper()
 	const each = 75 // more do not fit into an entry
 	contexts := node.View().Tenant(tenant).Contexts()
-	begin := statetest.TokenImport(tenant, statetest.ImportHSM, 1, 100)
+	begin := statetest.HSMImport(tenant, statetest.ImportHSM, 1, 100)
 	first := command.ImportLegacy{Tenant: tenant, Import: statetest.ImportHSM, Masters: []keys.LegacyMaster{statetest.NewMaster(tenant, 1)}}
 	for _, c := range []command.Command{begin, first} {
 		out, err := node.Propose(b.Context(), c)

@@ -21,7 +21,7 @@ import (
 
 // buildCLI builds the CLI next to the daemon.
 var buildCLI = sync.OnceValues(func() (string, error) {
-	return programs.Build(filepath.Dir(binary), programs.CommandLine)
+	return programs.Build(filepath.Dir(binary), programs.CLI)
 })
 
 // cliPath returns the path of the CLI.

@@ -59,9 +59,9 @@ func NewMember(id string) command.AddMember {
 func MembershipCommands() []command.Command {
 	var list []command.Command
 	for n := 1; n <= 4; n++ {
-		list = append(list, NewJoinInvitation(n, 10, Lasting))
+		list = append(list, NewJoinInvitation(n, 10, ExpiryTime))
 	}
-	two, three, four := NewJoin(2, 20, Lasting), NewJoin(3, 20, Lasting), NewJoin(4, 20, Lasting)
+	two, three, four := NewJoin(2, 20, ExpiryTime), NewJoin(3, 20, ExpiryTime), NewJoin(4, 20, ExpiryTime)
 	return append(list, two, three, JoinDecision(&three.Join, true, 30), four, JoinDecision(&four.Join, true, 30),
 		command.CompleteJoin{ID: JoinID(4), At: 40})
 }

@@ -66,10 +66,10 @@ func NewImport(tenant, id string, from, to int64) command.CreateImport {
 	}}
 }
 
-// TokenImport is an import whose private half is in the token.
-func TokenImport(tenant, id string, from, to int64) command.CreateImport {
+// HSMImport is an import whose private half is in the token.
+func HSMImport(tenant, id string, from, to int64) command.CreateImport {
 	c := NewImport(tenant, id, from, to)
-	c.Import.Protection, c.Import.Wrapped, c.Import.Sealed = keys.Token, c.Import.Sealed, nil
+	c.Import.Protection, c.Import.Wrapped, c.Import.Sealed = keys.HSM, c.Import.Sealed, nil
 	return c
 }
 

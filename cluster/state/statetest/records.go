@@ -23,7 +23,7 @@ func Settings(revision uint32, rules ...directory.ApprovalRule) command.ChangeSe
 	return command.ChangeSettings{Tenant: "ten-a", Settings: directory.Settings{Approvals: rules, Revision: revision}}
 }
 
-func Rule(act directory.Act, approvers uint8) directory.ApprovalRule {
+func Rule(act directory.ApprovalAction, approvers uint8) directory.ApprovalRule {
 	return directory.ApprovalRule{Act: act, Approvers: approvers}
 }
 
@@ -75,10 +75,10 @@ func NewPolicy(tenant, name string) command.PutPolicy {
 }
 
 // NewRequest asks for the approval of a command of a user, at 100.
-func NewRequest(tenant, id, requester string, required uint8, act directory.Act, c command.Command) command.RequestApproval {
+func NewRequest(tenant, id, requester string, required uint8, act directory.ApprovalAction, c command.Command) command.RequestApproval {
 	return command.RequestApproval{Approval: directory.Approval{
 		ID: id, Tenant: tenant, Act: act, Resource: "what it is about", Command: Encoded(c), Required: required, Requester: requester,
-		Reason: "because", State: directory.ApprovalPending, CreatedAt: 100, ExpiresAt: Lasting,
+		Reason: "because", State: directory.ApprovalPending, CreatedAt: 100, ExpiresAt: ExpiryTime,
 	}}
 }
 

@@ -38,8 +38,8 @@ const (
 	HoldOne     = "case-1"
 	SubjectOne  = "subject-one"
 	IssuerOne   = "https://id.example.com"
-	// Lasting is when the sessions, codes and requests of FullTenant end.
-	Lasting = 9000
+	// ExpiryTime is when the sessions, codes and requests of FullTenant end.
+	ExpiryTime = 9000
 )
 
 // UserID is a user of FullTenant: 1 and 2 are owners, 3 and 4 administrators, 5 is a viewer whom an identity provider knows.
@@ -70,11 +70,11 @@ func FullTenant(tenant string, n byte) []command.Command {
 	legacy.Masters, legacy.Import = []keys.LegacyMaster{NewMaster(tenant, uint32(n))}, ImportHSM
 	viewer := User(tenant, 5, directory.Viewer)
 	viewer.User.Issuer, viewer.User.Subject = IssuerOne, SubjectOne
-	second := NewSession(tenant, UserID(tenant, 2), 0, 10, Lasting)
+	second := NewSession(tenant, UserID(tenant, 2), 0, 10, ExpiryTime)
 	second.Session.Hash = CodeHash(n, 5)
-	session := NewSession(tenant, UserID(tenant, 1), 0, 10, Lasting)
+	session := NewSession(tenant, UserID(tenant, 1), 0, 10, ExpiryTime)
 	session.Session.Hash = CodeHash(n, 1)
-	refresh := NewRefresh(tenant, AppID(tenant), FamilyID(tenant), 0, 10, Lasting)
+	refresh := NewRefresh(tenant, AppID(tenant), FamilyID(tenant), 0, 10, ExpiryTime)
 	refresh.Family.Hash = CodeHash(n, 2)
 	code := fmt.Sprintf("CODE-%04d", n)
 	return []command.Command{
@@ -84,26 +84,26 @@ func FullTenant(tenant string, n byte) []command.Command {
 		User(tenant, 4, directory.Admin), viewer,
 		session, second, app, refresh,
 		NewKey(tenant, Orchard, Press, OrchardKey(n, 3)),
-		TokenImport(tenant, ImportHSM, 1, Lasting), legacy, NewImport(tenant, ImportOne, 1, Lasting),
-		NewInvitation(tenant, InviteOne, CodeHash(n, 3), 10, Lasting),
-		NewDevice(code, CodeHash(n, 4), 10, Lasting),
+		HSMImport(tenant, ImportHSM, 1, ExpiryTime), legacy, NewImport(tenant, ImportOne, 1, ExpiryTime),
+		NewInvitation(tenant, InviteOne, CodeHash(n, 3), 10, ExpiryTime),
+		NewDevice(code, CodeHash(n, 4), 10, ExpiryTime),
 		command.DecideDevice{UserCode: code, Tenant: tenant, User: UserID(tenant, 1), Approve: true, At: 20},
 		NewPolicy(tenant, StrongRule),
 		command.MergeUsage{Usage: []keys.Usage{{Key: OrchardKey(n, 1), Tenant: tenant, Protected: 7, LastProtect: 30}}},
 		command.ChangeSettings{Tenant: tenant, Settings: directory.Settings{
-			Approvals: []directory.ApprovalRule{{Act: directory.ActDestroyKey, Approvers: 2}}, Revision: 1,
+			Approvals: []directory.ApprovalRule{{Act: directory.ActionDestroyKey, Approvers: 2}}, Revision: 1,
 		}},
-		NewRequest(tenant, ApprovalOne, UserID(tenant, 1), 2, directory.ActDestroyKey, Destruction(tenant, OrchardKey(n, 1))),
+		NewRequest(tenant, ApprovalOne, UserID(tenant, 1), 2, directory.ActionDestroyKey, Destruction(tenant, OrchardKey(n, 1))),
 		NewAuditHold(tenant, HoldOne),
 	}
 }
 
-// World makes two tenants that have FullTenant, ten-a with number 1 and ten-b with number 2, what OfCluster makes, and a record in
+// World makes two tenants that have FullTenant, ten-a with number 1 and ten-b with number 2, what CheckCluster makes, and a record in
 // each table that is left.
 func World() []command.Command {
 	return slices.Concat([]command.Command{NewCluster()}, FullTenant("ten-a", 1), FullTenant("ten-b", 2), MembershipCommands(), []command.Command{
 		command.RevokeAccess{At: 5, Token: directory.RevokedToken{
-			Token: [32]byte{1}, Tenant: "ten-a", Application: AppID("ten-a"), ExpiresAt: Lasting,
+			Token: [32]byte{1}, Tenant: "ten-a", Application: AppID("ten-a"), ExpiresAt: ExpiryTime,
 		}},
 		command.RecordBackup{Run: directory.BackupRun{ID: "run-1", Backup: "backup-1", Target: "local", Node: "node-1", At: 5}},
 		command.Once{ID: [16]byte{1}, Command: Encoded(command.LeaseUsage{Key: OrchardKey(1, 2)})}, // only its outcome is new

@@ -52,14 +52,14 @@ var accessOperations = []Operation{
 	{Action: rights.RemovePasskey, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the passkey", effect("It does not sign you in any more, and your other sessions that were made with it end. Remove it from your device too.")), nil
 	}},
-	{Action: rights.ContainPerson},
+	{Action: rights.ContainUser},
 
 	{Action: rights.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
 		return []Effect{
 			effect("All its people and programs lose every right at once, on every node, until somebody enables it again. Nothing is deleted."), tenantContentsEffect(t),
 		}
 	})},
-	{Action: rights.DeleteTenant, approvalRule: directory.ActDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
+	{Action: rights.DeleteTenant, approvalRule: directory.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
 		protected := uint64(0)
 		for _, v := range t.Versions() {
 			protected += f.usage(t, v.ID).Protected
@@ -170,7 +170,7 @@ func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
 // onTenant makes a plan for another tenant. It counts what is there, and names nothing of it: operators see nothing of tenants.
 func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, ref string) (*Plan, error) {
-		t := f.Find(ref)
+		t := f.FindTenant(ref)
 		if t == nil {
 			return nil, notFound("tenant")
 		}

@@ -56,7 +56,7 @@ var clusterOperations = []Operation{
 				"Scheduled key and tenant deletions keep their remaining waiting time."),
 		), nil
 	}},
-	{Action: rights.FinaliseVersion, plan: func(*Facts, string) (*Plan, error) {
+	{Action: rights.FinalizeVersion, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the upgrade", effect("The nodes write in the new form from then on. The former program cannot read that: there is no way back.")), nil
 	}},
 	{Action: rights.ContainNode},
@@ -67,7 +67,7 @@ var clusterOperations = []Operation{
 			"stays for what needs it.")), nil
 	}},
 	{Action: rights.RetireMasterKey, plan: planRetireMasterKey},
-	{Action: rights.ReplaceAuthority, plan: func(*Facts, string) (*Plan, error) {
+	{Action: rights.RotateCA, plan: func(*Facts, string) (*Plan, error) {
 		return newPlan("the CA", effect("It takes two steps. The first makes a new CA: give its certificate to every program. The second has the nodes use it: "+
 			"programs that do not trust it by then refuse them.")), nil
 	}},
@@ -76,7 +76,7 @@ var clusterOperations = []Operation{
 		return newPlan("the hold", effect("Within a minute each node removes what no other hold keeps and is past audit.keep. Nothing brings it back.")), nil
 	}},
 	{Action: rights.RestoreBackup, plan: planRestoreBackup},
-	{Action: rights.ChangeSettings, approvalRule: directory.ActChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
+	{Action: rights.ChangeSettings, approvalRule: directory.ActionChangeSettings, plan: func(f *Facts, _ string) (*Plan, error) {
 		return newPlan(f.Tenant.Record().Name, effect("Every node goes by the new limits and rules at once, for people and %s.", countApplications(f.Tenant))), nil
 	}},
 }
@@ -145,7 +145,7 @@ func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 	if i >= 0 {
 		when = fmt.Sprintf("since the backup was made, %s", f.ago(time.UnixMilli(runs[i].At)))
 	}
-	rehearsed := slices.ContainsFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Good() })
+	rehearsed := slices.ContainsFunc(runs, func(r *directory.BackupRun) bool { return r.Backup == id && r.Rehearse && r.Succeeded() })
 	p := newPlan(id,
 		volatileEffect("undone", "What people and programs changed %s, is undone, for all tenants. Keys made since then are kept, and so are stricter rights.", when),
 		effect("The present state is backed up first."))

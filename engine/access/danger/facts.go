@@ -16,8 +16,8 @@ type Facts struct {
 	Now     time.Time
 	Tenant  Tenant // that of whoever asks
 	Cluster Cluster
-	// Find returns another tenant by id or name, or nil.
-	Find func(ref string) Tenant
+	// FindTenant returns another tenant by id or name, or nil.
+	FindTenant func(ref string) Tenant
 	// Unflushed is the use of a key version that this node has not added to its records yet.
 	Unflushed func(keyID string) keys.Usage
 	// Callers are the applications that used a key version in the last 30 days, the newest first. Nil leaves them out.

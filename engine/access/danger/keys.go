@@ -48,10 +48,10 @@ var keyOperations = []Operation{
 				countAndList(exempt, "application", "applications")),
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
 	})},
-	{Action: rights.DestroyVersion, approvalRule: directory.ActDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+	{Action: rights.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return f.destructionEffects(f.usage(f.Tenant, v.ID).Protected)
 	})},
-	{Name: "legacy.destroy", Action: rights.DestroyVersion, approvalRule: directory.ActDestroyKey, plan: planDestroyLegacy},
+	{Name: "legacy.destroy", Action: rights.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: planDestroyLegacy},
 	{Action: rights.DeletePolicy, plan: planDeletePolicy},
 }
 
@@ -189,7 +189,7 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 func (f *Facts) destructionEffects(protected uint64) []Effect {
 	return []Effect{
 		effect("It opens nothing from now on, so that whoever still needs it notices. It is destroyed after %s, and can be kept after all until then.",
-			formatDays(f.Tenant.Record().Of().Wait())),
+			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
 		volatileEffect("lost", "After that nobody can ever open what it protected and nobody has rewrapped: %s at most.", plural(protected, "message", "messages")),
 	}
 }
@@ -209,7 +209,7 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 	}
 	return newPlan("master key "+target,
 		effect("Its keys decrypt nothing from now on. It is destroyed after %s; until then you can cancel that.",
-			formatDays(f.Tenant.Record().Of().Wait())),
+			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
 		effect("After that nobody can ever open again what its keys protected and nobody has rewrapped, in %s.", countAndList(contexts, "context", "contexts")),
 		volatileEffect("used "+f.recency(use.LastProcess), "Since the import it opened %s.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
 	), nil

@@ -14,11 +14,11 @@ import (
 
 // Plan says what an act will do.
 type Plan struct {
-	Act     string
-	Target  string // as it was asked for
-	Name    string // what people call the target, and type from rights.ConfirmName on
-	Level   rights.Confirmation
-	Effects []Effect
+	Operation string
+	Target    string // as it was asked for
+	Name      string // what people call the target, and type from rights.ConfirmName on
+	Level     rights.Confirmation
+	Effects   []Effect
 	// Approvers is how many others must agree before anything happens.
 	Approvers int
 	// owner is the tenant whose settings ask for them; nil is that of whoever asks.
@@ -49,12 +49,12 @@ func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Act, p.Target, p.Level = a.Name, target, a.Level
+	p.Operation, p.Target, p.Level = a.Name, target, a.Level
 	if a.approvalRule != "" {
 		if p.owner == nil {
 			p.owner = f.Tenant
 		}
-		if p.Approvers = p.owner.Record().Of().Approvers(a.approvalRule); p.Approvers > 0 {
+		if p.Approvers = p.owner.Record().EffectiveSettings().Approvers(a.approvalRule); p.Approvers > 0 {
 			p.Effects = append(p.Effects, effect("Nothing happens before %s.", plural(p.Approvers, "other person agrees", "other people agree")))
 		}
 	}
@@ -65,7 +65,7 @@ const op = "engine.danger"
 
 // Digest identifies the plan and says what it is of: ACT:TARGET:HASH.
 func (p *Plan) Digest() string {
-	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/act/1"), p.Act), p.Target), p.Name)
+	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/act/1"), p.Operation), p.Target), p.Name)
 	b = lp.Append(b, fmt.Sprint(p.Level, p.Approvers))
 	for _, e := range p.Effects {
 		if e.Fact != "" {
@@ -73,7 +73,7 @@ func (p *Plan) Digest() string {
 		}
 	}
 	sum := sha256.Sum256(b)
-	return p.Act + ":" + url.QueryEscape(p.Target) + ":" + hex.EncodeToString(sum[:16])
+	return p.Operation + ":" + url.QueryEscape(p.Target) + ":" + hex.EncodeToString(sum[:16])
 }
 
 // ParseDigest returns the act and the target of a plan's digest.
@@ -90,14 +90,14 @@ func ParseDigest(digest string) (a *Operation, target string, err error) {
 	return a, target, nil
 }
 
-// Changed refuses an act whose plan is another one by now.
-type Changed struct{ Plan *Plan }
+// PlanChangedError refuses an act whose plan is another one by now.
+type PlanChangedError struct{ Plan *Plan }
 
 var errChanged = fault.New(fault.Conflict, op, "nothing was done: what the act would do is not what you have seen; look at the new plan")
 
-func (e *Changed) Error() string { return errChanged.Error() }
+func (e *PlanChangedError) Error() string { return errChanged.Error() }
 
-func (e *Changed) Unwrap() error { return errChanged }
+func (e *PlanChangedError) Unwrap() error { return errChanged }
 
 // notFound returns the error for a target that does not exist.
 func notFound(what string) error { return fault.New(fault.NotFound, op, "there is no such "+what) }

@@ -21,13 +21,13 @@ type Operation struct {
 	// Harmless acts take nothing away: people see what will happen, and nothing warns of it.
 	Harmless bool
 	// approvalRule is the act that the settings of a tenant can ask others to approve; empty when they cannot.
-	approvalRule directory.Act
+	approvalRule directory.ApprovalAction
 	// plan says what the act does to its target. It is nil where the act's own route returns a plan, which depends on further choices.
 	plan func(f *Facts, target string) (*Plan, error)
 }
 
-// Planned reports whether the act has its plan here.
-func (a *Operation) Planned() bool { return a.plan != nil }
+// HasPlan reports whether the act has its plan here.
+func (a *Operation) HasPlan() bool { return a.plan != nil }
 
 // All are the acts, by area.
 var All = func() []Operation {

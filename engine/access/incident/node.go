@@ -14,7 +14,7 @@ func Node(cluster Cluster, m *directory.Member, now int64) *Plan {
 	open := func(j *directory.Join) bool {
 		return (j.State == directory.JoinWaiting || j.State == directory.JoinApproved) && j.ExpiresAt > now
 	}
-	p.Ends = slices.Concat(
+	p.Revoked = slices.Concat(
 		textItem("the node's membership, permanently: the other nodes refuse it, and it serves nothing", ""),
 		textItem("every session of every user but yours: their tokens may have passed through the node", ""),
 		textItem("every open invitation of a user: its code may have passed through the node; invite them again", ""),
@@ -22,7 +22,7 @@ func Node(cluster Cluster, m *directory.Member, now int64) *Plan {
 		listItem("requests to join that are open", namesWhere(cluster.Joins(), open,
 			func(j *directory.Join) string { return j.Name + " (" + j.Node + ")" }), ""),
 	)
-	p.Stays = slices.Concat(
+	p.Unchanged = slices.Concat(
 		textItem("tokens of applications: programs go on working", ""),
 		textItem("the master key, and all keys that come from it", ""),
 	)
@@ -31,7 +31,7 @@ func Node(cluster Cluster, m *directory.Member, now int64) *Plan {
 	}, func(t *directory.Tenant) string { return t.Name })
 	others := namesWhere(cluster.Members(), func(o *directory.Member) bool { return o.ID != m.ID && o.Status == directory.MemberActive },
 		func(o *directory.Member) string { return o.Name + " (" + o.ID + ")" })
-	p.ToDo = slices.Concat(
+	p.FollowUps = slices.Concat(
 		textItem("first cut the node off from its HSM: change the PIN of the token and revoke the node's access to it. Until then a node that "+
 			"shares its token with others can come back as one of them", ""),
 		listItem("check that each of the remaining nodes is yours: the node could have let others join", others, "cryptoserve incident node NODE-ID"),

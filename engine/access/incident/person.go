@@ -10,64 +10,64 @@ import (
 
 // UserOptions says what happens to a person and the applications that they created.
 type UserOptions struct {
-	Left   bool            // they have left: disable the user
-	Revoke bool            // revoke the tokens of their applications
-	Heir   *directory.User // takes over their applications; nil is nobody
+	Offboard bool            // they have left: disable the user
+	Revoke   bool            // revoke the tokens of their applications
+	NewOwner *directory.User // takes over their applications; nil is nobody
 }
 
 // User is the plan for a person whose device was lost, or who has left.
 func User(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, c UserOptions, now int64) *Plan {
 	p := &Plan{Incident: "person", ID: u.ID, Name: u.Name}
-	if c.Left {
-		p.Ends = textItem("the user is disabled: they cannot sign in", "")
+	if c.Offboard {
+		p.Revoked = textItem("the user is disabled: they cannot sign in", "")
 	}
-	p.Ends = slices.Concat(p.Ends, credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now))
+	p.Revoked = slices.Concat(p.Revoked, credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now))
 
 	createdByUser := func(a *directory.Application) bool { return a.CreatedBy == u.ID }
 	created := namesWhere(tenant.Applications(), createdByUser, applicationLabel)
 	if c.Revoke {
-		p.Ends = append(p.Ends, listItem("all tokens of the applications that they created", slices.Clone(created), "")...)
-		p.ToDo = append(p.ToDo, listItem("give the programs new tokens: without them they stop working", slices.Clone(created),
+		p.Revoked = append(p.Revoked, listItem("all tokens of the applications that they created", slices.Clone(created), "")...)
+		p.FollowUps = append(p.FollowUps, listItem("give the programs new tokens: without them they stop working", slices.Clone(created),
 			"cryptoserve app rotate APP-ID")...)
 	} else {
-		p.Stays = append(p.Stays, listItem("tokens of the applications that they created, which they may know", slices.Clone(created), "")...)
-		p.ToDo = append(p.ToDo, listItem("replace the tokens of these applications, or revoke them", slices.Clone(created),
+		p.Unchanged = append(p.Unchanged, listItem("tokens of the applications that they created, which they may know", slices.Clone(created), "")...)
+		p.FollowUps = append(p.FollowUps, listItem("replace the tokens of these applications, or revoke them", slices.Clone(created),
 			"cryptoserve app rotate APP-ID")...)
 	}
 	own := func(a *directory.Application) bool { return createdByUser(a) && len(a.SealedKey) == 0 }
-	p.ToDo = append(p.ToDo, listItem("these applications keep their own key: if this user has it, register a new one",
+	p.FollowUps = append(p.FollowUps, listItem("these applications keep their own key: if this user has it, register a new one",
 		namesWhere(tenant.Applications(), own, applicationLabel), "cryptoserve app rotate APP-ID --public-key FILE")...)
 	switch {
 	case len(created) == 0:
-	case c.Heir != nil:
-		p.Ends = append(p.Ends, textItem("their rights over these applications, which "+c.Heir.Name+" takes over", "")...)
-	case c.Left:
-		p.ToDo = append(p.ToDo, textItem("hand these applications over to another user", "cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
+	case c.NewOwner != nil:
+		p.Revoked = append(p.Revoked, textItem("their rights over these applications, which "+c.NewOwner.Name+" takes over", "")...)
+	case c.Offboard:
+		p.FollowUps = append(p.FollowUps, textItem("hand these applications over to another user", "cryptoserve incident person "+u.ID+" --left --hand-over USER")...)
 	}
 
-	if !c.Left {
-		p.Stays = append(p.Stays, textItem("the user, with their roles", "")...)
+	if !c.Offboard {
+		p.Unchanged = append(p.Unchanged, textItem("the user, with their roles", "")...)
 	}
 	switch {
-	case c.Left && u.Issuer != "":
-		p.ToDo = append(p.ToDo, textItem("keep the user disabled: if you delete them here and not at "+u.Issuer+", they can sign in again as a new user", "")...)
+	case c.Offboard && u.Issuer != "":
+		p.FollowUps = append(p.FollowUps, textItem("keep the user disabled: if you delete them here and not at "+u.Issuer+", they can sign in again as a new user", "")...)
 	case u.Issuer != "":
-		p.Stays = append(p.Stays, textItem("their account at "+u.Issuer+", which may still accept the lost device", "")...)
-		p.ToDo = append(p.ToDo, textItem("end their sessions at the identity provider too; until then, disable the user",
+		p.Unchanged = append(p.Unchanged, textItem("their account at "+u.Issuer+", which may still accept the lost device", "")...)
+		p.FollowUps = append(p.FollowUps, textItem("end their sessions at the identity provider too; until then, disable the user",
 			"cryptoserve user disable "+u.ID)...)
-	case !c.Left:
-		p.ToDo = append(p.ToDo, textItem("give the user a new password", "cryptoserve user reset-password "+u.ID)...)
+	case !c.Offboard:
+		p.FollowUps = append(p.FollowUps, textItem("give the user a new password", "cryptoserve user reset-password "+u.ID)...)
 	}
 	over := func(o *directory.User) bool {
 		return o.ID != u.ID && o.Status == directory.Enabled && o.ControlledBy(u.ID)
 	}
-	p.ToDo = append(p.ToDo, listItem("this user created, invited or enabled these users, or chose their roles or password: disable any that nobody knows",
+	p.FollowUps = append(p.FollowUps, listItem("this user created, invited or enabled these users, or chose their roles or password: disable any that nobody knows",
 		namesWhere(tenant.Users(), over, func(o *directory.User) string { return o.Name + " (" + o.ID + ")" }),
 		"cryptoserve incident person USER --left")...)
 	if u.Administers() {
-		p.ToDo = append(p.ToDo, adminFollowUps(tenant)...)
+		p.FollowUps = append(p.FollowUps, adminFollowUps(tenant)...)
 	}
-	p.ToDo = append(p.ToDo, approvedNodeItems(cluster, u)...)
+	p.FollowUps = append(p.FollowUps, approvedNodeItems(cluster, u)...)
 	return p
 }
 

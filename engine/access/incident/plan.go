@@ -16,31 +16,31 @@ import (
 
 // Plan is the response to an incident.
 type Plan struct {
-	Incident string // application, person, node or recovery
-	ID       string // of the application, user or node
-	Name     string
-	Ends     []Item
-	Stays    []Item
-	ToDo     []Item
+	Incident  string // application, person, node or recovery
+	ID        string // of the application, user or node
+	Name      string
+	Revoked   []Item
+	Unchanged []Item
+	FollowUps []Item
 }
 
 // Item is one kind of thing in a plan.
 type Item struct {
-	What string
-	// Things lists the things concerned by id or name; nil if they are not listed.
-	Things []string
-	// Next is the command for the next step, or empty.
-	Next string
+	Description string
+	// Names lists the things concerned by id or name; nil if they are not listed.
+	Names []string
+	// Command is the command for the next step, or empty.
+	Command string
 }
 
 // Digest identifies the plan, so that an act can require the plan that its caller has seen.
 func (p *Plan) Digest() string {
 	b := lp.Append(lp.Append(lp.Append(lp.Append(nil, "cryptoserve/incident/1"), p.Incident), p.ID), p.Name)
-	for _, list := range [][]Item{p.Ends, p.Stays, p.ToDo} {
+	for _, list := range [][]Item{p.Revoked, p.Unchanged, p.FollowUps} {
 		b = lp.Append(b, fmt.Sprint(len(list)))
 		for _, i := range list {
-			b = lp.Append(lp.Append(lp.Append(b, i.What), i.Next), fmt.Sprint(len(i.Things)))
-			for _, thing := range i.Things {
+			b = lp.Append(lp.Append(lp.Append(b, i.Description), i.Command), fmt.Sprint(len(i.Names)))
+			for _, thing := range i.Names {
 				b = lp.Append(b, thing)
 			}
 		}
@@ -76,11 +76,11 @@ func listItem(what string, things []string, next string) []Item {
 		return nil
 	}
 	slices.Sort(things)
-	return []Item{{What: what, Things: things, Next: next}}
+	return []Item{{Description: what, Names: things, Command: next}}
 }
 
 // textItem returns an item without a list.
-func textItem(what, next string) []Item { return []Item{{What: what, Next: next}} }
+func textItem(what, next string) []Item { return []Item{{Description: what, Command: next}} }
 
 // namesWhere returns the names of the matching records.
 func namesWhere[R any](list []*R, which func(*R) bool, name func(*R) string) []string {

@@ -15,13 +15,13 @@ var recoveryFollowUp = textItem("somebody had the machine of a node, its token a
 func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.User, now int64) *Plan {
 	p := &Plan{Incident: "recovery", ID: u.ID, Name: u.Name}
 	createdByUser := namesWhere(tenant.Applications(), func(a *directory.Application) bool { return a.CreatedBy == u.ID }, applicationLabel)
-	p.Ends = slices.Concat(textItem("the user is disabled: they cannot sign in", ""), credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now),
+	p.Revoked = slices.Concat(textItem("the user is disabled: they cannot sign in", ""), credentialItems(tenant, u, now), pendingItems(cluster, tenants, u, now),
 		listItem("all tokens of the applications that they created", createdByUser, ""))
 	made := namesWhere(tenant.Users(), func(o *directory.User) bool {
 		return o.ID != u.ID && o.Status == directory.Enabled && o.ControlledBy(u.ID)
 	},
 		func(o *directory.User) string { return o.Name + " (" + o.ID + ")" })
-	p.ToDo = slices.Concat(
+	p.FollowUps = slices.Concat(
 		listItem("this user created, invited or enabled these users, or chose their roles or password: end those that nobody knows", made,
 			"cryptoserve incident recovery USER"),
 		approvedNodeItems(cluster, u), recoveryFollowUp,
@@ -31,5 +31,5 @@ func Recovered(cluster Cluster, tenants []Tenant, tenant Tenant, u *directory.Us
 
 // RecoveryInvitation is the plan for the invitation of a recovery of access that nobody knows of and nobody has used yet.
 func RecoveryInvitation(i *directory.Invitation) *Plan {
-	return &Plan{Incident: "recovery", ID: i.ID, Name: "an invitation that nobody has used yet", Ends: textItem("the invitation", ""), ToDo: recoveryFollowUp}
+	return &Plan{Incident: "recovery", ID: i.ID, Name: "an invitation that nobody has used yet", Revoked: textItem("the invitation", ""), FollowUps: recoveryFollowUp}
 }

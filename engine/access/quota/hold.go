@@ -16,8 +16,8 @@ const (
 // Hold is something that a caller holds, such as a connection. Its zero value is ready, also again after Give. Whoever holds it
 // says what it does, so that an idle one can make room.
 type Hold struct {
-	// End ends what is held, at once. The pool may call it when the hold is idle, even a moment after Give. Nil has it never end early.
-	End func()
+	// Evict ends what is held, at once. The pool may call it when the hold is idle, even a moment after Give. Nil has it never end early.
+	Evict func()
 
 	pool       *Pool
 	balances   [levels - 1]*balance
@@ -53,8 +53,8 @@ func (h *Hold) Waiting() {
 // Idle says that nothing is under way.
 func (h *Hold) Idle() { h.waitingSince.Store(-nowNanos()) }
 
-// Moved counts bytes that the client sent or took.
-func (h *Hold) Moved(n int) {
+// Transferred counts bytes that the client sent or took.
+func (h *Hold) Transferred(n int) {
 	if n > 0 && h.waitingSince.Load() > 0 {
 		// Two who tell at once may lose one of both, which the next makes up for.
 		h.activeUntil.Store(min(h.activeUntil.Load()+int64(n)*int64(time.Second)/minBytesPerSecond,
@@ -81,8 +81,8 @@ func (h *Hold) Resize(n int64) error {
 	return err
 }
 
-// Taken reports whether the hold counts something, or did until it was ended.
-func (h *Hold) Taken() bool { return h.pool != nil }
+// Acquired reports whether the hold counts something, or did until it was ended.
+func (h *Hold) Acquired() bool { return h.pool != nil }
 
 // Err reports whether the hold was ended because it was idle: fault.Unavailable for its caller.
 func (h *Hold) Err() error {
@@ -97,8 +97,8 @@ func (h *Hold) Err() error {
 	return nil
 }
 
-// Give gives everything back. It does nothing the second time.
-func (h *Hold) Give() {
+// Release gives everything back. It does nothing the second time.
+func (h *Hold) Release() {
 	if h.pool == nil {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 type Resource struct {
 	Name     string // in refusals and documents: "streams"
 	Unit     string // of its numbers, when they do not count the thing itself: "bytes"
-	Sum      int64  // of all callers
+	Capacity int64  // of all callers
 	Reserved int64  // of the sum, for administrators and operators
 	// Shares is how much of what the others leave each caller may hold, in percent; 0 is all of it.
 	Shares Shares
@@ -67,8 +67,8 @@ type balance struct {
 // NewPool returns a pool of which nothing is held.
 func NewPool(r Resource) *Pool { return &Pool{Resource: r, accounts: map[account]*balance{}} }
 
-// EndIdle ends the longest idle hold of the subject that has the most, and reports whether there was one.
-func (p *Pool) EndIdle() bool {
+// EvictIdle ends the longest idle hold of the subject that has the most, and reports whether there was one.
+func (p *Pool) EvictIdle() bool {
 	p.mu.Lock()
 	var largest *balance
 	for _, b := range p.accounts {
@@ -84,7 +84,7 @@ func (p *Pool) EndIdle() bool {
 		p.mu.Unlock()
 		return false
 	}
-	f := victim.End
+	f := victim.Evict
 	p.drop(victim)
 	p.mu.Unlock()
 	f()
@@ -98,9 +98,9 @@ func (p *Pool) Held() int64 {
 	return p.held
 }
 
-// Take counts n for a caller in h. It never waits. It returns fault.RateLimited when the caller's share is used up, and
+// Acquire counts n for a caller in h. It never waits. It returns fault.RateLimited when the caller's share is used up, and
 // fault.Unavailable when the whole sum is; both say what to do. h must not be in use, and the caller calls h.Give after success.
-func (p *Pool) Take(h *Hold, caller *Caller, n int64) error {
+func (p *Pool) Acquire(h *Hold, caller *Caller, n int64) error {
 	names, count := caller.accounts()
 	h.Working()
 	p.mu.Lock()
@@ -153,8 +153,8 @@ func (p *Pool) grow(h *Hold, n int64) (ended []func(), err error) {
 		if victim == nil {
 			return ended, p.limitError(full)
 		}
-		if victim.End != nil {
-			ended = append(ended, victim.End)
+		if victim.Evict != nil {
+			ended = append(ended, victim.Evict)
 		}
 		p.drop(victim)
 	}
@@ -165,7 +165,7 @@ func (p *Pool) fits(h *Hold, n int64) (full *balance, fits bool) {
 	if n <= 0 {
 		return nil, true // to give back is never refused
 	}
-	sum := p.Sum
+	sum := p.Capacity
 	if !h.privileged {
 		sum -= p.Reserved
 	}
@@ -239,11 +239,11 @@ func (p *Pool) limitError(full *balance) error {
 	}
 	e := &fault.Error{Kind: fault.Unavailable, Op: "quota." + p.Name, RetryAfter: time.Second}
 	if full == nil {
-		e.Detail = fmt.Sprintf("all %d %s of this node are in use; try again in a moment, or on another node", p.Sum, what)
+		e.Detail = fmt.Sprintf("all %d %s of this node are in use; try again in a moment, or on another node", p.Capacity, what)
 		return e
 	}
 	e.Kind = fault.RateLimited
 	e.Detail = fmt.Sprintf("%s holds %d of this node's %d %s, which is its share; try again when some of its own calls have ended",
-		levelNames[full.level], full.held, p.Sum, what)
+		levelNames[full.level], full.held, p.Capacity, what)
 	return e
 }

@@ -18,7 +18,7 @@ func app(name string) *Caller { return &Caller{Subject: name, Creator: "maker of
 func take(t *testing.T, p *Pool, caller *Caller, n int64) *Hold {
 	t.Helper()
 	h := new(Hold)
-	if err := p.Take(h, caller, n); err != nil {
+	if err := p.Acquire(h, caller, n); err != nil {
 		t.Fatalf("%+v did not get %d: %v", *caller, n, err)
 	}
 	return h
@@ -27,8 +27,8 @@ func take(t *testing.T, p *Pool, caller *Caller, n int64) *Hold {
 func refused(t *testing.T, p *Pool, caller *Caller, n int64, kind fault.Kind, words string) {
 	t.Helper()
 	h := new(Hold)
-	err := p.Take(h, caller, n)
-	if h.Taken() {
+	err := p.Acquire(h, caller, n)
+	if h.Acquired() {
 		t.Errorf("%+v holds what was refused", *caller)
 	}
 	if fault.Of(err) != kind || !strings.Contains(err.Error(), words) || fault.RetryAfterOf(err) == 0 {
@@ -38,10 +38,10 @@ func refused(t *testing.T, p *Pool, caller *Caller, n int64, kind fault.Kind, wo
 
 // TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext has callers take as much as they get, one after the other.
 func TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 1024, Shares: fairShares})
+	p := NewPool(Resource{Name: "places", Capacity: 1024, Shares: fairShares})
 	for i, least := range []int{512, 256, 128, 64} {
 		caller, got := &Caller{Network: string(rune('a' + i))}, 0
-		for p.Take(new(Hold), caller, 1) == nil {
+		for p.Acquire(new(Hold), caller, 1) == nil {
 			got++
 		}
 		if got < least {
@@ -52,9 +52,9 @@ func TestInvariant11WhateverTheGreedyHoldThereIsRoomForTheNext(t *testing.T) {
 }
 
 func TestApplicationsShareTheirCreatorsQuota(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: fairShares})
+	p := NewPool(Resource{Name: "places", Capacity: 1000, Shares: fairShares})
 	for i := range 100 {
-		for caller := (&Caller{Subject: strconv.Itoa(i), Creator: "eve"}); p.Take(new(Hold), caller, 10) == nil; {
+		for caller := (&Caller{Subject: strconv.Itoa(i), Creator: "eve"}); p.Acquire(new(Hold), caller, 10) == nil; {
 		}
 	}
 	if p.Held() < 750 || p.Held() > 800 {
@@ -65,11 +65,11 @@ func TestApplicationsShareTheirCreatorsQuota(t *testing.T) {
 
 // TestOthersOfTheSameTenantFindRoom: what is free is of use to the applications of a tenant that is alone.
 func TestOthersOfTheSameTenantFindRoom(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: fairShares})
+	p := NewPool(Resource{Name: "places", Capacity: 1000, Shares: fairShares})
 	of := func(name string) *Caller { return &Caller{Subject: name, Creator: "admin", Tenant: "only"} }
 	for i, least := range []int{300, 150, 75, 35} {
 		caller, got := of(strconv.Itoa(i)), 0
-		for p.Take(new(Hold), caller, 1) == nil {
+		for p.Acquire(new(Hold), caller, 1) == nil {
 			got++
 		}
 		if got < least {
@@ -82,11 +82,11 @@ func TestOthersOfTheSameTenantFindRoom(t *testing.T) {
 
 // TestIdleHoldsAreEvictedWithinTenant: not only the newcomer's own.
 func TestIdleHoldsAreEvictedWithinTenant(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 1000, Shares: Shares{Tenant: 10}})
+	p := NewPool(Resource{Name: "places", Capacity: 1000, Shares: Shares{Tenant: 10}})
 	ended := 0
 	for range 10 {
-		h := &Hold{End: func() { ended++ }}
-		if err := p.Take(h, &Caller{Subject: "greedy", Tenant: "one"}, 10); err != nil {
+		h := &Hold{Evict: func() { ended++ }}
+		if err := p.Acquire(h, &Caller{Subject: "greedy", Tenant: "one"}, 10); err != nil {
 			break
 		}
 		h.Idle()
@@ -105,7 +105,7 @@ func TestUnboundedResourceLimitsSingleHold(t *testing.T) {
 }
 
 func TestReserveIsForPrivilegedCallers(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 10, Reserved: 2})
+	p := NewPool(Resource{Name: "places", Capacity: 10, Reserved: 2})
 	for range 8 {
 		take(t, p, app("greedy"), 1)
 	}
@@ -114,7 +114,7 @@ func TestReserveIsForPrivilegedCallers(t *testing.T) {
 }
 
 func TestHoldResize(t *testing.T) {
-	p := NewPool(Resource{Name: "memory", Unit: "bytes", Sum: 100, Shares: fairShares})
+	p := NewPool(Resource{Name: "memory", Unit: "bytes", Capacity: 100, Shares: fairShares})
 	h := take(t, p, app("a"), 10)
 	if err := h.Resize(100); err != nil {
 		t.Errorf("the only hold may have everything: %v", err)
@@ -126,12 +126,12 @@ func TestHoldResize(t *testing.T) {
 		t.Errorf("%v, %d held", err, p.Held())
 	}
 	refused(t, p, app("a"), 20, fault.RateLimited, "bytes of memory")
-	h.Give()
-	h.Give()
+	h.Release()
+	h.Release()
 	if p.Held() != 0 || len(p.accounts) != p.unused {
 		t.Errorf("%d are held by %d accounts when nobody holds anything", p.Held(), len(p.accounts)-p.unused)
 	}
-	if err := p.Take(h, app("a"), 1); err != nil {
+	if err := p.Acquire(h, app("a"), 1); err != nil {
 		t.Errorf("a hold is used again: %v", err)
 	}
 }
@@ -139,11 +139,11 @@ func TestHoldResize(t *testing.T) {
 // TestEvictionOrder fills the places and has newcomers come.
 func TestEvictionOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPool(Resource{Name: "places", Sum: 5, Preemptive: true})
+		p := NewPool(Resource{Name: "places", Capacity: 5, Preemptive: true})
 		var ended []string
 		open := func(network, name string) *Hold {
-			h := &Hold{End: func() { ended = append(ended, name) }}
-			if err := p.Take(h, &Caller{Network: network}, 1); err != nil {
+			h := &Hold{Evict: func() { ended = append(ended, name) }}
+			if err := p.Acquire(h, &Caller{Network: network}, 1); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
 			time.Sleep(time.Millisecond)
@@ -162,7 +162,7 @@ func TestEvictionOrder(t *testing.T) {
 		}
 		slow.Waiting()
 		time.Sleep(10 * time.Second)
-		slow.Moved(8 * minBytesPerSecond)
+		slow.Transferred(8 * minBytesPerSecond)
 		open("newcomer 3", "3")
 		works.Working()
 		if got := strings.Join(ended, ", "); got != "idle, later idle, slow" {
@@ -176,25 +176,25 @@ func TestEvictionOrder(t *testing.T) {
 
 func TestTransferringHoldIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPool(Resource{Name: "places", Sum: 4, Shares: fairShares})
+		p := NewPool(Resource{Name: "places", Capacity: 4, Shares: fairShares})
 		h := take(t, p, app("a"), 1)
-		h.End = func() { t.Error("ended") }
+		h.Evict = func() { t.Error("ended") }
 		h.Waiting()
 		time.Sleep(10 * time.Second)
-		h.Moved(10 * minBytesPerSecond)
+		h.Transferred(10 * minBytesPerSecond)
 		refused(t, p, app("a"), 1, fault.RateLimited, "this subject")
 	})
 }
 
 // TestConcurrentHolds has the race detector look, and adds up.
 func TestConcurrentHolds(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 50, Shares: fairShares, Preemptive: true})
+	p := NewPool(Resource{Name: "places", Capacity: 50, Shares: fairShares, Preemptive: true})
 	var all sync.WaitGroup
 	for i := range 16 {
 		all.Go(func() {
-			h := &Hold{End: func() {}}
+			h := &Hold{Evict: func() {}}
 			for n := range 500 {
-				if p.Take(h, app(string(rune('a'+i%5))), int64(n%7)) != nil {
+				if p.Acquire(h, app(string(rune('a'+i%5))), int64(n%7)) != nil {
 					continue
 				}
 				h.Idle()
@@ -202,7 +202,7 @@ func TestConcurrentHolds(t *testing.T) {
 				if p.Held() > 50 {
 					t.Error("more is held than there is")
 				}
-				h.Give()
+				h.Release()
 			}
 		})
 	}
@@ -214,13 +214,13 @@ func TestConcurrentHolds(t *testing.T) {
 
 // TestAccountsAreBounded has a million networks come and go.
 func TestAccountsAreBounded(t *testing.T) {
-	p := NewPool(Resource{Name: "places", Sum: 10})
+	p := NewPool(Resource{Name: "places", Capacity: 10})
 	networks := 1_000_000
 	if testing.Short() {
 		networks = 10 * maxUnusedAccounts
 	}
 	for i := range networks {
-		take(t, p, &Caller{Network: strconv.Itoa(i)}, 1).Give()
+		take(t, p, &Caller{Network: strconv.Itoa(i)}, 1).Release()
 	}
 	if len(p.accounts) > maxUnusedAccounts+1 {
 		t.Errorf("%d accounts are remembered", len(p.accounts))
@@ -244,10 +244,10 @@ func BenchmarkTakeAndGive(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		h := new(Hold)
 		for pb.Next() {
-			if err := p.Take(h, caller, RequestBytes); err != nil {
+			if err := p.Acquire(h, caller, RequestBytes); err != nil {
 				b.Error(err)
 			}
-			h.Give()
+			h.Release()
 		}
 	})
 }

@@ -35,7 +35,7 @@ func NewQueue(r Resource, memory, calls int64) *Queue {
 // Wait waits for a turn with so much memory, and returns what ends it. Errors are those of Pool.Take and of the context.
 func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end func(), err error) {
 	place := new(Hold)
-	if err := q.slots.Take(place, caller, 1); err != nil {
+	if err := q.slots.Acquire(place, caller, 1); err != nil {
 		return nil, err
 	}
 	names, n := caller.accounts()
@@ -58,7 +58,7 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 			q.untrack(t)
 			q.dispatch() // others may have waited behind it for memory
 			q.mu.Unlock()
-			place.Give()
+			place.Release()
 			return nil, ctx.Err()
 		}
 		q.mu.Unlock() // it was given at the same moment
@@ -70,7 +70,7 @@ func (q *Queue) Wait(ctx context.Context, caller *Caller, memory int64) (end fun
 		q.untrack(t)
 		q.dispatch()
 		q.mu.Unlock()
-		place.Give()
+		place.Release()
 	}, nil
 }
 

@@ -13,7 +13,7 @@ import (
 // TestQueueIsFairAcrossUsers has one user fill the queue with several applications before others come.
 func TestQueueIsFairAcrossUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := NewQueue(Resource{Name: "places", Sum: 100}, 10, 1)
+		q := NewQueue(Resource{Name: "places", Capacity: 100}, 10, 1)
 		var order []string
 		work := func(name string, caller *Caller, memory int64) {
 			go func() {
@@ -49,7 +49,7 @@ func TestQueueIsFairAcrossUsers(t *testing.T) {
 
 func TestCanceledWaiterFreesItsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := NewQueue(Resource{Name: "places", Sum: 3}, 10, 2)
+		q := NewQueue(Resource{Name: "places", Capacity: 3}, 10, 2)
 		end, err := q.Wait(t.Context(), app("a"), 8)
 		if err != nil {
 			t.Fatal(err)

@@ -58,8 +58,8 @@ var (
 	ListAlgorithms = define("algorithm.list", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadFIPS       = define("system.fips", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadOverview   = define("system.overview", allUsers|anyApp, 0, NoConfirm, EventRead)
-	// PlanAct previews another action, and also requires the permission for that action.
-	PlanAct = define("act.plan", allUsers, 0, NoConfirm, EventRead)
+	// PlanAction previews another action, and also requires the permission for that action.
+	PlanAction = define("act.plan", allUsers, 0, NoConfirm, EventRead)
 	// ProveAudit returns the inclusion proof of a record whose hash the caller knows.
 	ProveAudit = define("audit.prove", allUsers|anyApp, 0, NoConfirm, EventRead)
 )
@@ -162,7 +162,7 @@ var (
 	ResetPassword    = define("user.password-reset", admins, mutating, ConfirmPlan, EventUpdate)
 	EndUserSessions  = define("user.sessions-end", admins, mutating, ConfirmPlan, EventUpdate)
 	RemovePasskeys   = define("user.passkeys-remove", admins, mutating, ConfirmPlan, EventUpdate)
-	ContainPerson    = define("incident.person", admins, mutating, ConfirmName, EventUpdate)
+	ContainUser      = define("incident.person", admins, mutating, ConfirmName, EventUpdate)
 	ListInvitations  = define("invitation.list", admins|auditor, 0, NoConfirm, EventRead)
 	CreateInvitation = define("invitation.create", admins, mutating, NoConfirm, EventCreate)
 	DropInvitation   = define("invitation.drop", admins, mutating, NoConfirm, EventDelete)
@@ -181,7 +181,7 @@ var (
 	DecideJoin         = define("cluster.join-decide", operator, mutating, NoConfirm, EventUpdate)
 	RemoveMember       = define("cluster.remove", operator, mutating, ConfirmName, EventDelete)
 	TransferLeadership = define("cluster.transfer", operator, mutating, ConfirmPlan, EventUpdate)
-	FinaliseVersion    = define("cluster.finalise", operator, mutating, ConfirmPlan, EventUpdate)
+	FinalizeVersion    = define("cluster.finalise", operator, mutating, ConfirmPlan, EventUpdate)
 	SealNode           = define("node.seal", operator, mutating, ConfirmName, EventUpdate)
 	// UpgradeNode restarts a node into the installed version.
 	UpgradeNode      = define("node.upgrade", operator, mutating, ConfirmPlan, EventUpdate)
@@ -193,10 +193,10 @@ var (
 
 // Master keys and the cluster CA.
 var (
-	RotateMasterKey  = define("cluster.master-key-rotate", operator, mutating, ConfirmPlan, EventUpdate)
-	CancelRotation   = define("cluster.master-key-cancel", operator, mutating, NoConfirm, EventUpdate)
-	RetireMasterKey  = define("cluster.master-key-retire", operator, mutating, ConfirmName, EventUpdate)
-	ReplaceAuthority = define("cluster.ca-rotate", operator, mutating, ConfirmPlan, EventUpdate)
+	RotateMasterKey = define("cluster.master-key-rotate", operator, mutating, ConfirmPlan, EventUpdate)
+	CancelRotation  = define("cluster.master-key-cancel", operator, mutating, NoConfirm, EventUpdate)
+	RetireMasterKey = define("cluster.master-key-retire", operator, mutating, ConfirmName, EventUpdate)
+	RotateCA        = define("cluster.ca-rotate", operator, mutating, ConfirmPlan, EventUpdate)
 )
 
 // Backups.
@@ -245,15 +245,15 @@ var (
 
 // Sign-in. The caller has no session yet.
 var (
-	Login            = define("session.login", noRole, signIn, NoConfirm, EventLogon)
-	BeginSignIn      = define("session.begin-sign-in", noRole, 0, NoConfirm, EventPreauth)
-	FinishSignIn     = define("session.finish-sign-in", noRole, signIn, NoConfirm, EventLogon)
-	ListProviders    = define("session.providers", noRole, 0, NoConfirm, EventRead)
-	CreateDevice     = define("device.create", noRole, 0, NoConfirm, EventPreauth)
-	RedeemDevice     = define("device.redeem", noRole, signIn, NoConfirm, EventLogon)
-	AskPasskey       = define("session.begin-passkey", noRole, 0, NoConfirm, EventPreauth)
-	ShowPasskey      = define("session.finish-passkey", noRole, signIn, NoConfirm, EventLogon)
-	AcceptInvitation = define("invitation.accept", noRole, mutating|signIn, NoConfirm, EventLogon)
+	Login              = define("session.login", noRole, signIn, NoConfirm, EventLogon)
+	BeginSignIn        = define("session.begin-sign-in", noRole, 0, NoConfirm, EventPreauth)
+	FinishSignIn       = define("session.finish-sign-in", noRole, signIn, NoConfirm, EventLogon)
+	ListProviders      = define("session.providers", noRole, 0, NoConfirm, EventRead)
+	CreateDevice       = define("device.create", noRole, 0, NoConfirm, EventPreauth)
+	RedeemDevice       = define("device.redeem", noRole, signIn, NoConfirm, EventLogon)
+	BeginPasskeyLogin  = define("session.begin-passkey", noRole, 0, NoConfirm, EventPreauth)
+	FinishPasskeyLogin = define("session.finish-passkey", noRole, signIn, NoConfirm, EventLogon)
+	AcceptInvitation   = define("invitation.accept", noRole, mutating|signIn, NoConfirm, EventLogon)
 )
 
 // Joining a cluster. The new node presents a join code and is not a subject.
@@ -265,8 +265,8 @@ var (
 
 // Commands that are run on the host of a node.
 var (
-	// ForceNew creates a single-node cluster after a permanent quorum loss.
-	ForceNew = define("cluster.force-new", noRole, mutating, NoConfirm, EventUpdate)
+	// ForceNewCluster creates a single-node cluster after a permanent quorum loss.
+	ForceNewCluster = define("cluster.force-new", noRole, mutating, NoConfirm, EventUpdate)
 	// ResumeCluster unblocks a quorum that cannot rule out a rollback.
 	ResumeCluster = define("cluster.resume", noRole, mutating, NoConfirm, EventResume)
 	RecoverAccess = define("access.recover", appliance, mutating, NoConfirm, EventUpdate)

@@ -41,9 +41,9 @@ type Subject struct {
 	Kind   SubjectKind
 	ID     string
 	Tenant string
-	// Maker is the id of the user who made an application, with whom it shares what callers may hold at once.
+	// Creator is the id of the user who made an application, with whom it shares what callers may hold at once.
 	// Privileged means that a user has a role that may repair things, for which room is kept.
-	Maker      string
+	Creator    string
 	Privileged bool
 	// Credential is the key id (applications) the token was signed with: the record must still carry it.
 	Credential string
@@ -51,14 +51,14 @@ type Subject struct {
 	Session [32]byte
 	// IssuedAt is when the token of an application was issued, in Unix seconds. Certified tells that a client certificate
 	// proved it instead, which is proved again on each connection.
-	IssuedAt  int64
-	Certified bool
+	IssuedAt      int64
+	ByCertificate bool
 	// Token is the SHA-256 of the access token, and Family the family of refresh tokens that it came from: both can be revoked.
 	Token  [32]byte
 	Family string
-	// Narrowed limits an application to these contexts whatever its record grants. Nil means not narrowed.
-	Narrowed []string
-	Expires  time.Time
+	// AllowedContexts limits an application to these contexts whatever its record grants. Nil means not narrowed.
+	AllowedContexts []string
+	Expires         time.Time
 }
 
 // ApplicationMay reports whether an application may do an action on a context of its tenant: its record must grant the
@@ -68,7 +68,7 @@ func ApplicationMay(s *Subject, app *directory.Application, a Action, context st
 	if need == anyApp {
 		return true
 	}
-	if s.Narrowed != nil && !slices.Contains(s.Narrowed, context) {
+	if s.AllowedContexts != nil && !slices.Contains(s.AllowedContexts, context) {
 		return false
 	}
 	g, ok := app.Grant(context)

@@ -26,7 +26,7 @@ func TestRoles(t *testing.T) {
 		for _, r := range directory.Roles {
 			mark := "-"
 			switch roles := []directory.Role{r}; {
-			case OnlyOwn(roles, a):
+			case OnlyOwnApplications(roles, a):
 				mark = "own"
 			case UserMay(roles, a):
 				mark = string(r)
@@ -176,7 +176,7 @@ func TestApplications(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			if got := ApplicationMay(&Subject{Narrowed: c.narrowed}, app, c.action, c.context); got != c.want {
+			if got := ApplicationMay(&Subject{AllowedContexts: c.narrowed}, app, c.action, c.context); got != c.want {
 				t.Fatalf("got %v", got)
 			}
 		})
@@ -196,14 +196,14 @@ func TestMayExempt(t *testing.T) {
 func TestEveryWriteIsClassified(t *testing.T) {
 	others := map[Action]bool{"unknown": true}
 	for _, a := range slices.Concat(withTrait(signIn), []Action{
-		EndSession, DecideDevice, Logout, BeginSignIn, AskPasskey, CreateDevice, IssueToken, RefreshToken,
+		EndSession, DecideDevice, Logout, BeginSignIn, BeginPasskeyLogin, CreateDevice, IssueToken, RefreshToken,
 		CreateImport, DropImport, CreateBackup, RehearseBackup, MergeUsage, UpdateMember, MoveMasterKey, Request,
 	}) {
 		others[a] = true
 	}
 	for _, a := range actions {
 		exempt := others[a] || a.Event() == EventRead || strings.HasPrefix(string(a), "crypto.")
-		if !exempt && !slices.Contains(Changes(), string(a)) {
+		if !exempt && !slices.Contains(MutatingNames(), string(a)) {
 			t.Errorf("%s: mark it as mutating in actions.go, or add it to the others here", a)
 		}
 	}

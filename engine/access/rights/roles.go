@@ -39,8 +39,8 @@ func Privileged(roles []directory.Role) bool {
 	})
 }
 
-// OnlyOwn reports whether the roles allow the action only for records that the user created.
-func OnlyOwn(roles []directory.Role, a Action) bool {
+// OnlyOwnApplications reports whether the roles allow the action only for records that the user created.
+func OnlyOwnApplications(roles []directory.Role, a Action) bool {
 	return rows[a].who&principalsOf(roles...) == creator
 }
 

@@ -152,11 +152,11 @@ func KeyActions() []Action { return slices.Sorted(slices.Values(withTrait(protec
 // SettingsActions returns the actions that are needed to change a tenant's settings.
 func SettingsActions() []Action { return withTrait(repairsSettings) }
 
-// Changes returns the names of the mutating actions.
-func Changes() []string { return names(withTrait(mutating)) }
+// MutatingNames returns the names of the mutating actions.
+func MutatingNames() []string { return names(withTrait(mutating)) }
 
-// SignIns returns the names of the actions that start the session of a user.
-func SignIns() []string { return names(withTrait(signIn)) }
+// SignInNames returns the names of the actions that start the session of a user.
+func SignInNames() []string { return names(withTrait(signIn)) }
 
 // withTrait returns the actions that have at least one of the traits, in table order.
 func withTrait(t traits) []Action {

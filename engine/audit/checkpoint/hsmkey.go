@@ -7,9 +7,9 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-// TokenKey returns the key in its node's token among those of a log, the one of type 0x02, and the SHA-256 of its SubjectPublicKeyInfo, by
+// HSMKey returns the key in its node's token among those of a log, the one of type 0x02, and the SHA-256 of its SubjectPublicKeyInfo, by
 // which the cluster knows the node.
-func TokenKey(keys []string) (v note.Verifier, node [sha256.Size]byte, err error) {
+func HSMKey(keys []string) (v note.Verifier, node [sha256.Size]byte, err error) {
 	for _, key := range keys {
 		_, _, material, err := splitKey(key)
 		if err != nil || material[0] != typeECDSA {

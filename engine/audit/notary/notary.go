@@ -36,16 +36,16 @@ type Config struct {
 	Dir string // for its own files; it is made if it does not exist
 	// Cluster and Node give the log its name.
 	Cluster, Node string
-	// Token signs checkpoints; it is an ECDSA key on P-256. Memory does, too, and Cosigner signs those of others.
-	Token            crypto.Signer
-	Memory, Cosigner ed25519.PrivateKey
+	// HSMKey signs checkpoints; it is an ECDSA key on P-256. Memory does, too, and Cosigner signs those of others.
+	HSMKey              crypto.Signer
+	MemoryKey, Cosigner ed25519.PrivateKey
 	// Keys returns the verifier keys of another node's log, by its origin; none when it is not known.
 	Keys func(origin string) []string
 	// Witnesses are those of the other nodes and of others, as they are now.
 	Witnesses func() []Witness
 	// Record tells the cluster of a checkpoint.
 	Record func(context.Context, *Signed) error
-	Out    *slog.Logger
+	Logger *slog.Logger
 }
 
 // Witness is who cosigns the node's checkpoints.
@@ -96,8 +96,8 @@ type Notary struct {
 
 // Open returns the notary of a log.
 func Open(c Config) (*Notary, error) {
-	if c.Out == nil {
-		c.Out = slog.New(slog.DiscardHandler)
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	n := &Notary{Config: c, feeders: map[string]*witness.Feeder{}, changed: make(chan struct{}), alarms: map[string]string{}, reasons: map[string][]string{}}
 	var err error
@@ -110,7 +110,7 @@ func Open(c Config) (*Notary, error) {
 	}); err != nil {
 		return nil, fmt.Errorf("audit: notary: %w", err)
 	}
-	if n.tree, err = tree.Open(tree.Config{Log: c.Log, Dir: filepath.Join(c.Dir, "tree"), Out: c.Out}); err != nil {
+	if n.tree, err = tree.Open(tree.Config{Log: c.Log, Dir: filepath.Join(c.Dir, "tree"), Logger: c.Logger}); err != nil {
 		n.witness.Close()
 		return nil, err
 	}
@@ -140,14 +140,14 @@ func (n *Notary) keysOf(origin string) (keys []note.Verifier) {
 }
 
 func (n *Notary) alarm(a witness.Alarm) {
-	n.Out.Error("an audit log does not go on from where this node knew it", "alarm", a.String())
+	n.Logger.Error("an audit log does not go on from where this node knew it", "alarm", a.String())
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.alarms[a.Origin] = a.String()
 }
 
-// Broken reports whether the node's own log does not go on from what others know of it.
-func (n *Notary) Broken() bool { return n.disputed.Load() || n.clusterRejected.Load() }
+// Forked reports whether the node's own log does not go on from what others know of it.
+func (n *Notary) Forked() bool { return n.disputed.Load() || n.clusterRejected.Load() }
 
 // Uncosigned returns for how long too few nodes have cosigned the log.
 func (n *Notary) Uncosigned() time.Duration {
@@ -157,8 +157,8 @@ func (n *Notary) Uncosigned() time.Duration {
 	return 0
 }
 
-// Contradicted returns what this node knows of audit logs that do not go on from where it cosigned them, in words.
-func (n *Notary) Contradicted() []string {
+// ForkedLogs returns what this node knows of audit logs that do not go on from where it cosigned them, in words.
+func (n *Notary) ForkedLogs() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Sorted(maps.Values(n.alarms))

@@ -63,7 +63,7 @@ func newCluster(t *testing.T, names ...string) *cluster {
 		check(t, err)
 		n := &node{name: name, dir: t.TempDir()}
 		n.config = Config{
-			Cluster: "bank", Node: name, Token: token, Memory: memory, Cosigner: cosigner, Keys: c.keys, Record: c.record,
+			Cluster: "bank", Node: name, HSMKey: token, MemoryKey: memory, Cosigner: cosigner, Keys: c.keys, Record: c.record,
 			Witnesses: func() []Witness { return c.others(name) },
 		}
 		c.nodes[name] = n
@@ -127,7 +127,7 @@ func (c *cluster) record(_ context.Context, s *Signed) error {
 func (c *cluster) others(name string) (list []Witness) {
 	for other, n := range c.nodes {
 		if other != name {
-			list = append(list, Witness{Key: n.cosigner.Key(), Post: func(ctx context.Context, body []byte) (int, []byte, error) { return n.Answer(ctx, body) }})
+			list = append(list, Witness{Key: n.cosigner.Key(), Post: func(ctx context.Context, body []byte) (int, []byte, error) { return n.HandleAddCheckpoint(ctx, body) }})
 		}
 	}
 	return list
@@ -153,7 +153,7 @@ func TestNodesCosignEachOther(t *testing.T) {
 			receipt := n.append(t, 1+300*i)
 			check(t, n.round(t.Context()))
 			s := n.Newest()
-			if s.Next() != receipt.Sequence+1 || n.missing > 0 || n.Broken() {
+			if s.Next() != receipt.Sequence+1 || n.missing > 0 || n.Forked() {
 				t.Fatalf("%s: %d records after %v, %d cosignatures are missing", n.name, s.N, receipt, n.missing)
 			}
 		}
@@ -220,16 +220,16 @@ func TestRollbackIsDetected(t *testing.T) {
 	n.open(t)
 	n.append(t, 2)
 	check(t, n.round(t.Context()))
-	if !n.Broken() {
+	if !n.Forked() {
 		t.Error("the node does not know that its log is shorter than it was")
 	}
 	n.append(t, 10)
 	check(t, n.round(t.Context()))
-	if !n.Broken() {
+	if !n.Forked() {
 		t.Error("the node does not know any more that its log was put back, since it has grown past that")
 	}
 	for _, name := range []string{"b", "c"} {
-		if recorded := c.nodes[name].Contradicted(); !slices.ContainsFunc(recorded, func(s string) bool { return strings.Contains(s, "bank/a") }) {
+		if recorded := c.nodes[name].ForkedLogs(); !slices.ContainsFunc(recorded, func(s string) bool { return strings.Contains(s, "bank/a") }) {
 			t.Errorf("%s says %q", name, recorded)
 		}
 	}
@@ -251,8 +251,8 @@ func TestLogRestartsAfterGap(t *testing.T) {
 	file, err := n.Prove(t.Context(), saved)
 	check(t, err)
 	former := n.Newest().Keys
-	key := n.config.Token
-	keeper, err := audit.NewKeeper(audit.KeeperConfig{Log: n.log, Key: key})
+	key := n.config.HSMKey
+	keeper, err := audit.NewRetentionWorker(audit.RetentionConfig{Log: n.log, Key: key})
 	check(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
@@ -271,10 +271,10 @@ func TestLogRestartsAfterGap(t *testing.T) {
 	receipt := n.append(t, 1)
 	check(t, n.round(t.Context()))
 	s := n.Newest()
-	if s.First != receipt.Sequence || s.N != 1 || n.missing > 0 || n.Broken() {
+	if s.First != receipt.Sequence || s.N != 1 || n.missing > 0 || n.Forked() {
 		t.Errorf("%+v after %v, %d cosignatures are missing", s.Head, receipt, n.missing)
 	}
-	if recorded := c.nodes["b"].Contradicted(); len(recorded) > 0 {
+	if recorded := c.nodes["b"].ForkedLogs(); len(recorded) > 0 {
 		t.Errorf("the other node says %q", recorded)
 	}
 
@@ -409,8 +409,8 @@ func TestOutsideWitnessHasToProveItsClaim(t *testing.T) {
 		t.Helper()
 		n.append(t, 1)
 		check(t, n.round(t.Context()))
-		if n.Broken() != broken {
-			t.Errorf("%s: broken is %v", what, n.Broken())
+		if n.Forked() != broken {
+			t.Errorf("%s: broken is %v", what, n.Forked())
 		}
 	}
 	refuse := func(status int, text string) http.HandlerFunc {
@@ -521,8 +521,8 @@ func (s *unavailableHSM) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) (
 func TestHSMUnavailable(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	a, b := c.nodes["a"], c.nodes["b"]
-	token := &unavailableHSM{Signer: a.Token}
-	a.Token = token
+	token := &unavailableHSM{Signer: a.HSMKey}
+	a.HSMKey = token
 	before := a.append(t, 3)
 	check(t, a.round(t.Context()))
 	token.away = true
@@ -540,7 +540,7 @@ func TestHSMUnavailable(t *testing.T) {
 	token.away = false
 	last := a.append(t, 1)
 	check(t, a.round(t.Context()))
-	if s := a.Newest(); s.Next() != last.Sequence+1 || a.missing > 0 || a.Broken() {
+	if s := a.Newest(); s.Next() != last.Sequence+1 || a.missing > 0 || a.Forked() {
 		t.Errorf("%+v after %v, %d cosignatures are missing", s.Head, last, a.missing)
 	}
 	_, err := c.policy().Check(a.Newest().Text)

@@ -68,7 +68,7 @@ func (n *Notary) round(ctx context.Context) error {
 
 func (n *Notary) sign(ctx context.Context, head tree.Head) (*Signed, error) {
 	if n.signer == nil || n.first != head.First {
-		origin, memory := checkpoint.OriginFrom(n.Cluster, n.Node, head.First), n.Memory
+		origin, memory := checkpoint.OriginFrom(n.Cluster, n.Node, head.First), n.MemoryKey
 		if head.First > 1 {
 			// In a policy a key stands for one log. The former log keeps its own, so that proofs that somebody has still hold.
 			seed, err := hkdf.Key(sha256.New, memory.Seed(), nil, "cryptoserve/1/audit-log/"+origin, ed25519.SeedSize)
@@ -77,7 +77,7 @@ func (n *Notary) sign(ctx context.Context, head tree.Head) (*Signed, error) {
 			}
 			memory = ed25519.NewKeyFromSeed(seed)
 		}
-		signer, err := checkpoint.NewSigner(origin, memory, n.Token)
+		signer, err := checkpoint.NewSigner(origin, memory, n.HSMKey)
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ func (n *Notary) publish(s *Signed) {
 func (n *Notary) cosign(ctx context.Context, s *Signed) {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
-	all := append([]Witness{{Key: n.cosigner.Key(), Post: n.witness.Answer}}, n.Witnesses()...)
+	all := append([]Witness{{Key: n.cosigner.Key(), Post: n.witness.HandleAddCheckpoint}}, n.Witnesses()...)
 	lines := make([][]byte, len(all))
 	disputing := make([]bool, len(all))
 	var wait sync.WaitGroup
@@ -214,5 +214,5 @@ func (n *Notary) report(name string, err error) {
 		return
 	}
 	name, _, _ = strings.Cut(name, "+") // a key looks like a secret
-	n.Out.Warn("the audit log has no new cosigned checkpoint yet; it is tried again", "witness", name, "error", err)
+	n.Logger.Warn("the audit log has no new cosigned checkpoint yet; it is tried again", "witness", name, "error", err)
 }

@@ -11,7 +11,7 @@ import (
 func TestProblemIsLoggedOnce(t *testing.T) {
 	n := newCluster(t, "a").nodes["a"]
 	var said strings.Builder
-	n.Out = slog.New(slog.NewTextHandler(&said, nil))
+	n.Logger = slog.New(slog.NewTextHandler(&said, nil))
 	for range 3 {
 		n.report("the cluster", errors.New("no space left"))
 		n.report("the cluster", errors.New("not the leader"))

@@ -17,10 +17,10 @@ import (
 // Newest returns the newest checkpoint; nil before the first.
 func (n *Notary) Newest() *Signed { return n.newest.Load() }
 
-// Answer cosigns a checkpoint of another node, if it goes on from what this node cosigned before: the body of an add-checkpoint request, and the
+// HandleAddCheckpoint cosigns a checkpoint of another node, if it goes on from what this node cosigned before: the body of an add-checkpoint request, and the
 // status and body of its answer.
-func (n *Notary) Answer(ctx context.Context, body []byte) (status int, response []byte, err error) {
-	return n.witness.Answer(ctx, body)
+func (n *Notary) HandleAddCheckpoint(ctx context.Context, body []byte) (status int, response []byte, err error) {
+	return n.witness.HandleAddCheckpoint(ctx, body)
 }
 
 var (

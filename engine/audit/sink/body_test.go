@@ -150,7 +150,7 @@ func TestBulkWithFailedItems(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if rejected := s.Status().Refused; rejected != (Gap{1, 90, 90}) || len(documents) != 200 {
+	if rejected := s.Status().Rejected; rejected != (Gap{1, 90, 90}) || len(documents) != 200 {
 		t.Errorf("refused %+v; the collector has %d documents", rejected, len(documents))
 	}
 }
@@ -190,7 +190,7 @@ func TestTokenExpires(t *testing.T) {
 		defer mu.Unlock()
 		return secret.New([]byte(token)), nil
 	}})
-	config.Notices = slog.New(slog.NewTextHandler(&body, nil))
+	config.Logger = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)
 	for !strings.Contains(body.String(), "set its url to where it leads") {
 		time.Sleep(time.Millisecond)

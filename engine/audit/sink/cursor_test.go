@@ -95,7 +95,7 @@ func TestRemovedRecordsAreReported(t *testing.T) {
 	defer func() { check(t, l.Close()) }()
 	c, deliver := fileSink(t, l)
 	var body bytes.Buffer
-	c.Notices = slog.New(slog.NewTextHandler(&body, nil))
+	c.Logger = slog.New(slog.NewTextHandler(&body, nil))
 	appendRecords(t, l, 1)
 	deliver()
 	for range 4 {

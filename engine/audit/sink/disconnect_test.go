@@ -57,7 +57,7 @@ func TestCollectorDisconnectsOnARecord(t *testing.T) {
 				t.Fatalf("the sink does not get past the record: %+v", s.Status())
 			}
 		}
-		if got := s.Status().Refused; got != (Gap{2, 90, 150}) {
+		if got := s.Status().Rejected; got != (Gap{2, 90, 150}) {
 			t.Errorf("refused %+v", got)
 		}
 		if !c.all(last) || len(standIns) != 2 || !standIns[`"sequence":90`] || !standIns[`"sequence":150`] {

@@ -12,7 +12,7 @@ func TestEveryActionHasAnEventType(t *testing.T) {
 			t.Errorf("%s has no event type", action)
 		}
 	}
-	for _, action := range rights.Changes() {
+	for _, action := range rights.MutatingNames() {
 		if eventTypeOf(action).class == apiActivity {
 			t.Errorf("%s is mutating, but is classified as API activity", action)
 		}

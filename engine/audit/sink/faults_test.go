@@ -317,7 +317,7 @@ func TestRejectedRecordGetsPlaceholder(t *testing.T) {
 			for !c.all(last) || s.Needs(last) {
 				time.Sleep(time.Millisecond)
 			}
-			if got := s.Status().Refused; got != (Gap{1, 90, 90}) {
+			if got := s.Status().Rejected; got != (Gap{1, 90, 90}) {
 				t.Errorf("refused %+v", got)
 			}
 			var hash struct{ Hash string }

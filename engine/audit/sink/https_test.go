@@ -52,7 +52,7 @@ func TestCollectorRefusesForAWhile(t *testing.T) {
 	last := appendRecords(t, l, 200)
 	config := config(l, t.TempDir(), &HTTPS{URL: server.URL, Scheme: "Bearer", Token: func() (secret.Bytes, error) { return secret.New([]byte(token)), nil }})
 	var body lockedBuffer
-	config.Notices = slog.New(slog.NewTextHandler(&body, nil))
+	config.Logger = slog.New(slog.NewTextHandler(&body, nil))
 	s, _ := run(t, config)
 	for !c.all(89) || !strings.Contains(body.String(), "answered 400") {
 		time.Sleep(time.Millisecond)
@@ -66,7 +66,7 @@ func TestCollectorRefusesForAWhile(t *testing.T) {
 	for !c.all(last) || s.Needs(last) {
 		time.Sleep(time.Millisecond)
 	}
-	if rejected := s.Status().Refused; rejected.Records > 0 {
+	if rejected := s.Status().Rejected; rejected.Records > 0 {
 		t.Errorf("it lacks %+v", rejected)
 	}
 	if strings.Contains(body.String(), token) {

@@ -36,7 +36,7 @@ func (s *Sink) sendPlaceholder(ctx context.Context, to collector) error {
 func (s *Sink) noteRejection(r *record, response string) {
 	if s.rejection.sequence != r.sequence {
 		s.rejection = rejection{sequence: r.sequence}
-		if s.Status().Refused.Records > 0 {
+		if s.Status().Rejected.Records > 0 {
 			s.rejection.times = maxRejections - 1 // it is known to refuse some records for good
 		}
 	}
@@ -45,7 +45,7 @@ func (s *Sink) noteRejection(r *record, response string) {
 	if !s.rejection.placeholderSent {
 		return
 	}
-	s.Notices.Error("the collector refuses a record of the audit log, and got its number and hash instead", "record", r.sequence, "answer", response)
+	s.Logger.Error("the collector refuses a record of the audit log, and got its number and hash instead", "record", r.sequence, "answer", response)
 	s.noteDelivered(r)
 	s.bisecting, s.batch = false, s.batch[1:]
 	s.mu.Lock()

@@ -70,8 +70,8 @@ type Config struct {
 	// Cursor is the file that says what the collector has, and Store replaces a file as a whole.
 	Cursor string
 	Store  func(path string, data []byte) error
-	// Notices gets what an operator should know.
-	Notices *slog.Logger
+	// Logger gets what an operator should know.
+	Logger *slog.Logger
 
 	timeout time.Duration // zero means defaultTimeout
 }
@@ -132,12 +132,12 @@ func (g *Gap) add(first, last uint64) {
 
 // Status is how a sink stands.
 type Status struct {
-	Name    string
-	Waiting uint64    // records that were not sent yet
-	Oldest  time.Time // when the first of them was written; zero while none waits
-	Failing time.Time // since when the collector cannot be reached or takes nothing; zero while it does
-	Lost    Gap       // removed before the collector had them, since the program started
-	Refused Gap       // refused by the collector, which has a stand-in for each, since the program started
+	Name     string
+	Waiting  uint64    // records that were not sent yet
+	Oldest   time.Time // when the first of them was written; zero while none waits
+	Failing  time.Time // since when the collector cannot be reached or takes nothing; zero while it does
+	Lost     Gap       // removed before the collector had them, since the program started
+	Rejected Gap       // refused by the collector, which has a stand-in for each, since the program started
 }
 
 // New returns a sink that sends nothing yet.
@@ -145,11 +145,11 @@ func New(c Config) *Sink {
 	if c.timeout == 0 {
 		c.timeout = defaultTimeout
 	}
-	c.Notices = c.Notices.With("sink", c.Name)
+	c.Logger = c.Logger.With("sink", c.Name)
 	s := &Sink{Config: c, started: time.Now(), batchLimit: batchBytes}
 	var err error
 	if s.cursor, err = readCursor(c.Cursor, c.Name, c.Node); err != nil {
-		c.Notices.Error("what the collector has of the audit log is not known any more: all of it is sent again", "error", err)
+		c.Logger.Error("what the collector has of the audit log is not known any more: all of it is sent again", "error", err)
 	}
 	s.stored = s.cursor.Taken
 	s.validateCursor()
@@ -162,7 +162,7 @@ func (s *Sink) Status() Status {
 	durable := s.Log.Status().Durable
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Status{Name: s.Name, Waiting: durable - min(s.sent, durable), Oldest: s.oldest, Failing: s.failing, Lost: s.lost, Refused: s.rejected}
+	return Status{Name: s.Name, Waiting: durable - min(s.sent, durable), Oldest: s.oldest, Failing: s.failing, Lost: s.lost, Rejected: s.rejected}
 }
 
 // Needs reports whether the collector may lack a record.
@@ -206,7 +206,7 @@ func (s *Sink) validateCursor() {
 		_ = r.Close() // it only reads
 	}
 	if !known {
-		s.Notices.Error("the audit log is not the one that the collector has a part of, so all of it is sent again: an older copy was put back",
+		s.Logger.Error("the audit log is not the one that the collector has a part of, so all of it is sent again: an older copy was put back",
 			"taken", taken.Sequence, "last", last)
 		s.cursor.Taken = audit.Mark{}
 	}
@@ -318,15 +318,15 @@ func (s *Sink) readBatch(ctx context.Context) error {
 		text = text[end+1:]
 	}
 	if len(changed) > 0 {
-		s.Notices.Error("somebody changed the audit log: run 'cryptoserved audit verify' on its folder. The collector gets these records with a mark",
+		s.Logger.Error("somebody changed the audit log: run 'cryptoserved audit verify' on its folder. The collector gets these records with a mark",
 			"first", changed[0], "records", len(changed))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.oldest = timeOf(s.batch[0].line)
 	if next := s.sent + 1; next > 1 && run.First > next {
-		if run.Anew {
-			s.Notices.Error("the audit log goes on behind a gap: whatever it had there, the collector does not get", "first", next, "last", run.First-1)
+		if run.AfterGap {
+			s.Logger.Error("the audit log goes on behind a gap: whatever it had there, the collector does not get", "first", next, "last", run.First-1)
 		} else {
 			s.noteLost(next, run.First-1)
 		}
@@ -340,7 +340,7 @@ func (s *Sink) noteLost(first, last uint64) {
 		return
 	}
 	s.lost.add(first, last)
-	s.Notices.Error("records of the audit log were removed before the collector had them", "first", first, "last", last, "records", last-first+1)
+	s.Logger.Error("records of the audit log were removed before the collector had them", "first", first, "last", last, "records", last-first+1)
 }
 
 // rewind has the next read begin behind what the collector has.
@@ -383,7 +383,7 @@ func (s *Sink) noteDelivered(last *record) {
 // noteWorking notes that the collector takes records. The lock is held.
 func (s *Sink) noteWorking() {
 	if s.attempts >= quietAttempts {
-		s.Notices.Info("the collector takes audit records again", "after", time.Since(s.failing).Round(time.Second))
+		s.Logger.Info("the collector takes audit records again", "after", time.Since(s.failing).Round(time.Second))
 	}
 	s.attempts, s.disconnects, s.failing = 0, 0, time.Time{}
 }
@@ -407,7 +407,7 @@ func (s *Sink) noteFailure(err error, lived time.Duration) time.Duration {
 		return minBackoff
 	}
 	if tries == quietAttempts {
-		s.Notices.Warn("audit records do not reach their collector; they wait in the log, and it is tried again and again", "error", err)
+		s.Logger.Warn("audit records do not reach their collector; they wait in the log, and it is tried again and again", "error", err)
 	}
 	if tries >= quietAttempts {
 		s.rewind() // the log may lose what waits, and takes its space back only when nobody has it open
@@ -454,7 +454,7 @@ func (s *Sink) saveCursor() {
 	if err == nil {
 		s.stored = c.Taken
 	} else if !s.saveFailed {
-		s.Notices.Error("what the collector has could not be written down; after a restart it gets some records again", "error", err)
+		s.Logger.Error("what the collector has could not be written down; after a restart it gets some records again", "error", err)
 	}
 	s.saveFailed = err != nil
 }

@@ -84,7 +84,7 @@ func linesOf(t *testing.T, l *audit.Log) []string {
 // config is a sink that keeps its cursor in a folder.
 func config(l *audit.Log, dir string, to Target) Config {
 	return Config{
-		Name: "siem", Log: l, Node: "node-1", Target: to, Cursor: filepath.Join(dir, "siem"), Notices: slog.New(slog.DiscardHandler),
+		Name: "siem", Log: l, Node: "node-1", Target: to, Cursor: filepath.Join(dir, "siem"), Logger: slog.New(slog.DiscardHandler),
 		Store: func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) },
 	}
 }
@@ -113,7 +113,7 @@ func TestSinkOfAnEmptiedLogBegins(t *testing.T) {
 	last := appendRecords(t, l, 20)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	check(t, err)
-	keeper, err := audit.NewKeeper(audit.KeeperConfig{Log: l, Key: key})
+	keeper, err := audit.NewRetentionWorker(audit.RetentionConfig{Log: l, Key: key})
 	check(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	var keeping sync.WaitGroup

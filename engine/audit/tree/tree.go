@@ -35,8 +35,8 @@ var ErrRemoved = errors.New("audit: the records were removed from the log before
 type Config struct {
 	Log *audit.Log
 	Dir string // for the tree's own files; it is made if it does not exist
-	// Out gets what an operator should know. If nil, nothing is logged.
-	Out *slog.Logger
+	// Logger gets what an operator should know. If nil, nothing is logged.
+	Logger *slog.Logger
 }
 
 // Tree is the Merkle tree over a log. One goroutine calls Grow and Close; all others share the rest.
@@ -70,8 +70,8 @@ func (h Head) Next() uint64 { return h.First + uint64(h.N) } // #nosec G115 -- a
 
 // Open opens the tree of a log, or begins it.
 func Open(c Config) (*Tree, error) {
-	if c.Out == nil {
-		c.Out = slog.New(slog.DiscardHandler)
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	t := &Tree{Config: c, leafCache: leafCache{log: c.Log}}
 	first, err := newest(c.Dir)
@@ -138,7 +138,7 @@ func (t *Tree) resume() error {
 			return nil
 		}
 	}
-	t.Out.Warn("the tree over the audit log is made again from the log", "dir", t.dir, "error", err)
+	t.Logger.Warn("the tree over the audit log is made again from the log", "dir", t.dir, "error", err)
 	if err := os.Remove(filepath.Join(t.dir, headName)); err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (t *Tree) Grow(ctx context.Context) (Head, error) {
 		// The tree is as good without: a start reads more of the log again.
 		unsaved := t.save(head.Tree)
 		if unsaved != nil && !t.unsaved {
-			t.Out.Warn("the tree over the audit log cannot be saved; it is tried again", "error", unsaved)
+			t.Logger.Warn("the tree over the audit log cannot be saved; it is tried again", "error", unsaved)
 		}
 		t.unsaved = unsaved != nil
 	}
@@ -246,7 +246,7 @@ func (t *Tree) grow(ctx context.Context, limit int) (err error) {
 		return err
 	}
 	if run.First != t.next() && !t.skipRemoved(run.First) {
-		t.Out.Error("records are missing in the audit log: a new tree begins behind them", "from", t.next(), "to", run.First-1)
+		t.Logger.Error("records are missing in the audit log: a new tree begins behind them", "from", t.next(), "to", run.First-1)
 		return t.begin(run.First)
 	}
 	t.mu.Lock()

@@ -89,8 +89,8 @@ func (w *fixture) append(n int) {
 func (w *fixture) keep(records int, until func() bool) {
 	w.t.Helper()
 	now := begun.Add(time.Duration(len(w.leaves)) * time.Minute)
-	k, err := audit.NewKeeper(audit.KeeperConfig{
-		Log: w.log, Key: w.key, Keep: time.Duration(records) * time.Minute, Now: func() time.Time { return now },
+	k, err := audit.NewRetentionWorker(audit.RetentionConfig{
+		Log: w.log, Key: w.key, Retention: time.Duration(records) * time.Minute, Now: func() time.Time { return now },
 	})
 	check(w.t, err)
 	ctx, stop := context.WithCancel(w.t.Context())

@@ -10,9 +10,9 @@ import (
 	"net/http"
 )
 
-// Answer takes the body of an add-checkpoint request and returns status and body of the answer, as HTTP has them. It is for callers that reach
+// HandleAddCheckpoint takes the body of an add-checkpoint request and returns status and body of the answer, as HTTP has them. It is for callers that reach
 // the witness in another way, such as between nodes. An error is a fault of the witness, which the answer does not tell.
-func (w *Witness) Answer(ctx context.Context, body []byte) (status int, response []byte, err error) {
+func (w *Witness) HandleAddCheckpoint(ctx context.Context, body []byte) (status int, response []byte, err error) {
 	line, err := w.Add(ctx, body)
 	if err == nil {
 		return http.StatusOK, line, nil
@@ -40,7 +40,7 @@ func (w *Witness) Handler(failed func(error)) http.Handler {
 		if err != nil {
 			return // the caller is gone
 		}
-		status, response, err := w.Answer(r.Context(), body)
+		status, response, err := w.HandleAddCheckpoint(r.Context(), body)
 		if err != nil && r.Context().Err() == nil {
 			failed(err)
 		}

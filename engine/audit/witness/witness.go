@@ -32,17 +32,17 @@ type Config struct {
 	Keys func(origin string) []note.Verifier
 	// Alarm is told when a log was rolled back or forked. It is called before the answer to the log, so it must not wait for long.
 	Alarm func(Alarm)
-	// GoesOn, if there is one, is told when the log of an alarm grows from what was cosigned after all.
-	GoesOn func(origin string)
-	// Patience is how long a log has to show again that it goes on from what was cosigned, before it counts as rolled back. A witness that
-	// anybody can reach needs it, since checkpoints are public and can be repeated: PublicPatience. Zero is for one that only nodes of the
+	// Recovered, if there is one, is told when the log of an alarm grows from what was cosigned after all.
+	Recovered func(origin string)
+	// GracePeriod is how long a log has to show again that it goes on from what was cosigned, before it counts as rolled back. A witness that
+	// anybody can reach needs it, since checkpoints are public and can be repeated: PublicGracePeriod. Zero is for one that only nodes of the
 	// cluster can reach.
-	Patience time.Duration
+	GracePeriod time.Duration
 }
 
-// PublicPatience is the Patience of a witness that anybody can reach. Our nodes show it their newest checkpoint every ten seconds, also of a log
+// PublicGracePeriod is the Patience of a witness that anybody can reach. Our nodes show it their newest checkpoint every ten seconds, also of a log
 // that does not grow.
-const PublicPatience = 35 * time.Second
+const PublicGracePeriod = 35 * time.Second
 
 // Witness cosigns checkpoints. Goroutines may share it.
 type Witness struct {
@@ -120,7 +120,7 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	if rejection := r.check(latest); rejection != nil {
-		if log.contradicts(latest, r.shown.Tree, rejection, w.Patience) {
+		if log.contradicts(latest, r.shown.Tree, rejection, w.GracePeriod) {
 			w.raise(latest, cosigned, r)
 		}
 		return nil, rejection
@@ -139,8 +139,8 @@ func (w *Witness) Add(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	if log.alarmed && r.shown.Tree != latest {
 		log.alarmed = false
-		if w.GoesOn != nil {
-			w.GoesOn(r.shown.Origin)
+		if w.Recovered != nil {
+			w.Recovered(r.shown.Origin)
 		}
 	}
 	return line, nil

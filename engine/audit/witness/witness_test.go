@@ -91,7 +91,7 @@ func sign(t testing.TB, log *checkpoint.Signer, tree tlog.Tree) []byte {
 
 func feeder(t testing.TB, w *Witness) *Feeder {
 	t.Helper()
-	f, err := NewFeeder(w.Cosigner.Key(), w.Answer)
+	f, err := NewFeeder(w.Cosigner.Key(), w.HandleAddCheckpoint)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestRejections(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			status, response, err := w.Answer(t.Context(), tt.body)
+			status, response, err := w.HandleAddCheckpoint(t.Context(), tt.body)
 			if status != tt.want || err != nil {
 				t.Errorf("%d %q, %v, want %d", status, response, err, tt.want)
 			}
@@ -191,7 +191,7 @@ func show(t *testing.T, w *Witness, log *checkpoint.Signer, sequence string) {
 	t.Helper()
 	for shown := range strings.FieldsSeq(sequence) {
 		if shown == "later" {
-			time.Sleep(PublicPatience)
+			time.Sleep(PublicGracePeriod)
 			continue
 		}
 		var size int64
@@ -230,7 +230,7 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := newLog(t, "cryptoserve/bank/node-1")
 				w, alarms := open(t, t.TempDir(), newCosigner(t), log)
-				w.Patience = PublicPatience
+				w.GracePeriod = PublicGracePeriod
 				show(t, w, log, tt.shown)
 				if len(*alarms) != len(tt.want) {
 					t.Fatalf("%d alarms %v, want %d", len(*alarms), *alarms, len(tt.want))
@@ -296,7 +296,7 @@ func TestAlarms(t *testing.T) {
 			log := newLog(t, "cryptoserve/bank/node-1")
 			w, alarms := open(t, t.TempDir(), newCosigner(t), log)
 			goesOn := 0
-			w.GoesOn = func(origin string) {
+			w.Recovered = func(origin string) {
 				if goesOn++; origin != log.Origin() {
 					t.Errorf("the log %q goes on", origin)
 				}
@@ -388,7 +388,7 @@ func TestDamagedFileIsNeverTakenForNothing(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, len(whole)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	status, response, err := w.Answer(t.Context(), (&request{signed: sign(t, log, tree.Head())}).marshal())
+	status, response, err := w.HandleAddCheckpoint(t.Context(), (&request{signed: sign(t, log, tree.Head())}).marshal())
 	if status != http.StatusInternalServerError || err == nil || strings.Contains(string(response), w.Dir) {
 		t.Errorf("%d %q, %v, want a fault that the log does not learn", status, response, err)
 	}

@@ -194,14 +194,14 @@ func TestHSMPath(t *testing.T) {
 				t.Fatalf("%s: %s, %v", name, hash, err)
 			}
 			raw := signLikeHSM(t, name, p.private, digest)
-			signature, err := FromToken(name, raw, format)
+			signature, err := FromHSM(name, raw, format)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if err := mustPublic(t, name, p.public).Verify(message, signature, o); err != nil {
 				t.Errorf("%s, format %q: %v", name, format, err)
 			}
-			if _, err := FromToken(name, raw[1:], format); !errors.Is(err, fault.HSMUnavailable) {
+			if _, err := FromHSM(name, raw[1:], format); !errors.Is(err, fault.HSMUnavailable) {
 				t.Errorf("a short signature of a token: %v", err)
 			}
 		}
@@ -217,20 +217,20 @@ func TestHSMPath(t *testing.T) {
 	if _, _, err := Digest(algs.RSAPSS2048, message, Options{Prehashed: true}); !errors.Is(err, fault.Malformed) {
 		t.Errorf("a digest of the wrong length: %v", err)
 	}
-	if _, err := FromToken(algs.RSAPSS2048, make([]byte, 255), FormatRaw); !errors.Is(err, fault.HSMUnavailable) {
+	if _, err := FromHSM(algs.RSAPSS2048, make([]byte, 255), FormatRaw); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("a short RSA signature: %v", err)
 	}
-	if got, err := FromToken(algs.RSAPSS2048, make([]byte, 256), FormatDefault); err != nil || len(got) != 256 {
+	if got, err := FromHSM(algs.RSAPSS2048, make([]byte, 256), FormatDefault); err != nil || len(got) != 256 {
 		t.Errorf("an RSA signature: %v", err)
 	}
-	if _, err := FromToken(algs.RSAPSS2048, make([]byte, 256), FormatDER); !errors.Is(err, fault.Malformed) {
+	if _, err := FromHSM(algs.RSAPSS2048, make([]byte, 256), FormatDER); !errors.Is(err, fault.Malformed) {
 		t.Errorf("an RSA signature as DER: %v", err)
 	}
 	for _, name := range []algs.Name{algs.Ed25519, algs.MLDSA65, algs.SLHDSASHA2128f, algs.Ed25519MLDSA65, "none"} {
 		if _, _, err := Digest(name, message, Options{}); !errors.Is(err, fault.Malformed) {
 			t.Errorf("Digest of %s: %v", name, err)
 		}
-		if _, err := FromToken(name, make([]byte, 64), FormatDefault); !errors.Is(err, fault.Malformed) {
+		if _, err := FromHSM(name, make([]byte, 64), FormatDefault); !errors.Is(err, fault.Malformed) {
 			t.Errorf("FromToken of %s: %v", name, err)
 		}
 	}

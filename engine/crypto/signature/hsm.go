@@ -33,10 +33,10 @@ func Digest(name algs.Name, message []byte, o Options) (digest []byte, hash algs
 	return bytes.Clone(s.digest(&buf, message)), hashName(s.hash), nil
 }
 
-// FromToken returns a signature that a token made in the form that Sign would have given it. Tokens write ECDSA signatures
+// FromHSM returns a signature that a token made in the form that Sign would have given it. Tokens write ECDSA signatures
 // as r || s (PKCS#11 v3.0 section 2.3.1); those of RSA have one form. A length that cannot be, which is the token's fault, is
 // fault.HSMUnavailable. It does not verify.
-func FromToken(name algs.Name, raw []byte, format Format) ([]byte, error) {
+func FromHSM(name algs.Name, raw []byte, format Format) ([]byte, error) {
 	const op = "signature.FromToken"
 	c, err := find(op, name)
 	if err != nil {

@@ -328,7 +328,7 @@ func TestJWSWithHSMKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	signature, err := FromToken(algs.ECDSAP384, signLikeHSM(t, algs.ECDSAP384, p.private, digest), o.Format)
+	signature, err := FromHSM(algs.ECDSAP384, signLikeHSM(t, algs.ECDSAP384, p.private, digest), o.Format)
 	if err != nil {
 		t.Fatal(err)
 	}

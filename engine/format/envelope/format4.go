@@ -167,7 +167,7 @@ func streamHeader(p *Params, dek []byte, salt *[SaltBytes]byte) (prefix, key []b
 // frame that is not a stream, or a DEK that has not KeyBytes bytes, costs the work of a wrong key and is ErrCommitment.
 func (f *Frame) StreamKey(dek []byte) ([]byte, error) {
 	if !f.Stream || len(dek) != KeyBytes {
-		f.Pretend(nil)
+		f.OpenDecoy(nil)
 		return nil, ErrCommitment
 	}
 	okm, err := messageKeys(dek, f.Algorithm, nil, &f.Salt, KeyBytes)

@@ -98,7 +98,7 @@ func FuzzParse(f *testing.F) {
 		if _, err := frame.StreamKey(key[:32]); !errors.Is(err, ErrCommitment) {
 			t.Fatalf("stream key: %v", err)
 		}
-		frame.Pretend([]byte("a"))
+		frame.OpenDecoy([]byte("a"))
 	})
 }
 

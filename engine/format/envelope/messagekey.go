@@ -86,7 +86,7 @@ func ParseHead(b []byte) (Frame, error) {
 // DEK that does not fit, costs the work of a wrong key and is ErrCommitment.
 func (f *Frame) MessageKey(dek []byte) ([]byte, error) {
 	if f.Format != 4 || f.Stream || !HasMessageKeys(f.Algorithm) || len(dek) != KeyBytes {
-		f.Pretend(nil)
+		f.OpenDecoy(nil)
 		return nil, ErrCommitment
 	}
 	okm, err := messageKeys(dek, f.Algorithm, f.Encapsulated, &f.Salt, f.layout.keys)

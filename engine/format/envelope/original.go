@@ -170,7 +170,7 @@ func (f *Frame) OpenImported(dst, key, associated []byte) ([]byte, error) {
 	}
 	s := f.scheme
 	if s == nil || len(key) != s.dek {
-		f.Pretend(associated)
+		f.OpenDecoy(associated)
 		return nil, ErrCommitment
 	}
 	if f.Format == 3 && !f.committed(commitment3(key)) {

@@ -99,7 +99,7 @@ func (f *Frame) Open(dst, dek, associated []byte) ([]byte, error) {
 			return f.open3(dst, s, dek, associated)
 		}
 	}
-	f.Pretend(associated)
+	f.OpenDecoy(associated)
 	return nil, ErrCommitment
 }
 
@@ -110,9 +110,9 @@ var decoy = func() (key [64]byte) {
 	return key
 }()
 
-// Pretend does the work of an attempt to open the frame with a wrong key. Its caller has no key to try and does not
+// OpenDecoy does the work of an attempt to open the frame with a wrong key. Its caller has no key to try and does not
 // want that to be seen in the time it takes.
-func (f *Frame) Pretend(associated []byte) {
+func (f *Frame) OpenDecoy(associated []byte) {
 	switch {
 	case f.Format == 4:
 		l := f.layout

@@ -44,9 +44,9 @@ func (v *Version) Info(size int) []byte {
 	return fmt.Appendf(nil, "%s:%s:v%d:sz%d", v.Context, v.Tenant, v.Number, size)
 }
 
-// Pair is a row of its table of post-quantum keys: the private half of an ML-KEM pair, in the expanded form of FIPS 203, under
+// KeyPair is a row of its table of post-quantum keys: the private half of an ML-KEM pair, in the expanded form of FIPS 203, under
 // AES-256-GCM with the associated data "{context}:{key id}:{algorithm}".
-type Pair struct {
+type KeyPair struct {
 	KeyID     string
 	Context   string
 	Algorithm string // of the hybrid ciphertexts
@@ -61,7 +61,7 @@ type Pair struct {
 const WrappingBytes = 32
 
 // Info is what the wrapping key is expanded with.
-func (p *Pair) Info() string {
+func (p *KeyPair) Info() string {
 	if p.WrapInfo != "" {
 		return p.WrapInfo
 	}
@@ -69,7 +69,7 @@ func (p *Pair) Info() string {
 }
 
 // Open returns the private half, which the caller overwrites.
-func (p *Pair) Open(wrapping []byte) ([]byte, error) {
+func (p *KeyPair) Open(wrapping []byte) ([]byte, error) {
 	block, err := aes.NewCipher(wrapping)
 	if err != nil {
 		return nil, err
@@ -104,9 +104,9 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Wrong  Verdict = iota + 1 // the master, or the row of the key, is another's
-	Right                     // the key is the one that it was encrypted with
-	Unsure                    // it does not open without its associated data, and commits to no key
+	Mismatch     Verdict = iota + 1 // the master, or the row of the key, is another's
+	Match                           // the key is the one that it was encrypted with
+	Inconclusive                    // it does not open without its associated data, and commits to no key
 )
 
 // Try reports whether a ciphertext was encrypted with the data key of a version.
@@ -121,16 +121,16 @@ func (m *Master) Try(c *Ciphertext, v *Version) (Verdict, error) {
 	clear(plaintext)
 	switch {
 	case err == nil, errors.Is(err, envelope.ErrTag) && c.frame.Format == 3:
-		return Right, nil // format 3 commits to its key, which comes before the tag
+		return Match, nil // format 3 commits to its key, which comes before the tag
 	case errors.Is(err, envelope.ErrTag):
-		return Unsure, nil
+		return Inconclusive, nil
 	default:
-		return Wrong, nil
+		return Mismatch, nil
 	}
 }
 
-// TryPair reports whether the private half of a pair opens under the master.
-func (m *Master) TryPair(p *Pair) (Verdict, error) {
+// TryKeyPair reports whether the private half of a pair opens under the master.
+func (m *Master) TryKeyPair(p *KeyPair) (Verdict, error) {
 	wrapping, err := hkdf.Expand(sha256.New, m[:], p.Info(), WrappingBytes)
 	if err != nil {
 		return 0, err
@@ -138,13 +138,13 @@ func (m *Master) TryPair(p *Pair) (Verdict, error) {
 	defer clear(wrapping)
 	private, err := p.Open(wrapping)
 	if err != nil {
-		return Wrong, nil //nolint:nilerr // which is the answer
+		return Mismatch, nil //nolint:nilerr // which is the answer
 	}
 	defer clear(private)
 	key, err := kem.ParseExpanded(algs.Canonical(p.Algorithm), private)
 	if err != nil {
-		return Wrong, nil //nolint:nilerr // which is the answer
+		return Mismatch, nil //nolint:nilerr // which is the answer
 	}
 	key.Destroy()
-	return Right, nil
+	return Match, nil
 }

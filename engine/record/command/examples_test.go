@@ -82,7 +82,7 @@ var examples = [len(kinds)]Command{
 	},
 	13: SetKeyDisabled{Tenant: "ten_0123456789abcdef", Name: "invoices", Disabled: true},
 	14: CreateImport{keys.Import{
-		ID: "import_0123456789abcdef", Tenant: "ten_0123456789abcdef", Protection: keys.Token, Public: fill(50, 16),
+		ID: "import_0123456789abcdef", Tenant: "ten_0123456789abcdef", Protection: keys.HSM, Public: fill(50, 16),
 		Sealed: fill(60, 17), Wrapped: fill(70, 18), Hash: algs.SHA256, CreatedAt: 1760000000011, ExpiresAt: 1760003600011,
 	}},
 	68: DropImport{Tenant: tenantID, ID: "import_0123456789abcdef"},
@@ -185,7 +185,7 @@ var examples = [len(kinds)]Command{
 	}},
 	50: SetKeyRotation{Tenant: tenantID, Name: "invoices", Days: 365},
 	51: RequestApproval{directory.Approval{
-		ID: "approval_0123456789abcdef", Tenant: tenantID, Act: directory.ActDestroyKey, Resource: "key_user-pii_0123456789abcdef",
+		ID: "approval_0123456789abcdef", Tenant: tenantID, Act: directory.ActionDestroyKey, Resource: "key_user-pii_0123456789abcdef",
 		Command: mustEncodeInner(ScheduleDestruction{
 			Tenant: tenantID, Key: "key_user-pii_0123456789abcdef", At: 1760000000033, Wait: 604800000, Reason: "at the end of its time",
 		}),
@@ -389,7 +389,7 @@ var extendedExamples = map[string]Command{
 		return c
 	}(),
 	"CreateImport-made": CreateImport{keys.Import{
-		ID: "import_0123456789abcdef", Tenant: tenantID, Protection: keys.Token, Public: fill(50, 16), Sealed: fill(60, 17),
+		ID: "import_0123456789abcdef", Tenant: tenantID, Protection: keys.HSM, Public: fill(50, 16), Sealed: fill(60, 17),
 		Wrapped: fill(70, 18), Hash: algs.SHA256, CreatedAt: 1760000000011, ExpiresAt: 1760003600011, CreatedBy: userID,
 	}},
 	"CreateApplication-held": func() Command {
@@ -462,8 +462,8 @@ var (
 		AddressRate: directory.Rate{PerSecond: 10, Burst: 20}, SubjectRate: directory.Rate{PerSecond: 30, Burst: 40},
 		ContextRate: directory.Rate{PerSecond: 50, Burst: 60}, Budget: &fullBudget,
 		Approvals: []directory.ApprovalRule{
-			{Act: directory.ActDestroyKey, Approvers: 2}, {Act: directory.ActDeleteTenant, Approvers: 3},
-			{Act: directory.ActChangeSettings, Approvers: 1},
+			{Act: directory.ActionDestroyKey, Approvers: 2}, {Act: directory.ActionDeleteTenant, Approvers: 3},
+			{Act: directory.ActionChangeSettings, Approvers: 1},
 		},
 		DestroyWait: 86400000, Revision: 3,
 	}

@@ -6,9 +6,9 @@ import "reflect"
 // A test lowers it to be an older program.
 var latestVersion uint32 = 4
 
-// Newest returns the newest version of commands that this program knows. A cluster writes commands up to the version that was
+// LatestVersion returns the newest version of commands that this program knows. A cluster writes commands up to the version that was
 // finalised, which every active member knows.
-func Newest() uint32 { return latestVersion }
+func LatestVersion() uint32 { return latestVersion }
 
 // kinds has every type of command under its number, which stands in the envelope: a number is never changed, and never used again.
 // With it stands the version that the type belongs to: no cluster that is not finalised at it, or a later one, writes it.

@@ -58,7 +58,7 @@ func TestOlderVersionRejectsNewKinds(t *testing.T) {
 // TestVersions: no type is newer than the program, and each stands in the table once.
 func TestVersions(t *testing.T) {
 	for number, k := range kinds[1:] {
-		if k.body == nil || k.since == 0 || k.since > Newest() {
+		if k.body == nil || k.since == 0 || k.since > LatestVersion() {
 			t.Errorf("type %d is a %v of version %d", number+1, k.body, k.since)
 		}
 	}

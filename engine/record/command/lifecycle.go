@@ -13,7 +13,7 @@ type SetVersionState struct {
 }
 
 // ScheduleDestruction has a key version destroyed when Wait milliseconds have gone by since At, or since the last approval
-// where it needs some (directory.ActDestroyKey). Its state must allow that. Cancel takes it back.
+// where it needs some (directory.ActionDestroyKey). Its state must allow that. Cancel takes it back.
 type ScheduleDestruction struct {
 	Tenant string `cbor:"1,keyasint"`
 	Key    string `cbor:"2,keyasint"`

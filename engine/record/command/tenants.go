@@ -9,7 +9,7 @@ type SetTenantStatus struct {
 }
 
 // ScheduleTenantDeletion disables a tenant and has it deleted when Wait milliseconds have gone by since At, or since the last
-// approval where it needs some (directory.ActDeleteTenant). Cancel takes that back and leaves the tenant disabled.
+// approval where it needs some (directory.ActionDeleteTenant). Cancel takes that back and leaves the tenant disabled.
 type ScheduleTenantDeletion struct {
 	Tenant string `cbor:"1,keyasint"`
 	At     int64  `cbor:"2,keyasint"`
@@ -25,7 +25,7 @@ type DeleteTenant struct {
 }
 
 // ChangeSettings replaces a tenant's settings. The revision must be one more than that of the present ones (0 when there are
-// none), else somebody changed them in between and it is a conflict. It may need approval (directory.ActChangeSettings).
+// none), else somebody changed them in between and it is a conflict. It may need approval (directory.ActionChangeSettings).
 type ChangeSettings struct {
 	Tenant   string             `cbor:"1,keyasint"`
 	Settings directory.Settings `cbor:"2,keyasint"`

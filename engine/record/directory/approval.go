@@ -6,12 +6,12 @@ type ApprovalState uint8
 // The states of an approval. The numbers are persisted. One that has expired is still pending here: time passes without a
 // command.
 const (
-	ApprovalUnknown   ApprovalState = 0
-	ApprovalPending   ApprovalState = 1
-	ApprovalExecuted  ApprovalState = 2 // approved by enough users, and done
-	ApprovalRejected  ApprovalState = 3
-	ApprovalCancelled ApprovalState = 4 // by the user who wanted it
-	ApprovalFailed    ApprovalState = 5 // approved, but what it was about had changed
+	ApprovalUnknown  ApprovalState = 0
+	ApprovalPending  ApprovalState = 1
+	ApprovalExecuted ApprovalState = 2 // approved by enough users, and done
+	ApprovalRejected ApprovalState = 3
+	ApprovalCanceled ApprovalState = 4 // by the user who wanted it
+	ApprovalFailed   ApprovalState = 5 // approved, but what it was about had changed
 )
 
 func (s ApprovalState) String() string {
@@ -22,7 +22,7 @@ func (s ApprovalState) String() string {
 		return "executed"
 	case ApprovalRejected:
 		return "rejected"
-	case ApprovalCancelled:
+	case ApprovalCanceled:
 		return "cancelled"
 	case ApprovalFailed:
 		return "failed"
@@ -42,12 +42,12 @@ type Decision struct {
 // Approval is an act that waits for others to agree. It holds the command of the act itself, so what is done is what was
 // asked for.
 type Approval struct {
-	ID       string `cbor:"1,keyasint"`
-	Tenant   string `cbor:"2,keyasint"` // whose users decide
-	Act      Act    `cbor:"3,keyasint"`
-	Resource string `cbor:"4,keyasint"`
-	Command  []byte `cbor:"5,keyasint"` // as package command encodes it
-	Required uint8  `cbor:"6,keyasint"`
+	ID       string         `cbor:"1,keyasint"`
+	Tenant   string         `cbor:"2,keyasint"` // whose users decide
+	Act      ApprovalAction `cbor:"3,keyasint"`
+	Resource string         `cbor:"4,keyasint"`
+	Command  []byte         `cbor:"5,keyasint"` // as package command encodes it
+	Required uint8          `cbor:"6,keyasint"`
 	// Requester and Revision are the user who requested the act and the revision of their record: the act is refused if their
 	// rights have changed since.
 	Requester string        `cbor:"7,keyasint"`

@@ -160,9 +160,9 @@ var (
 // underscores, 64 at most, as the public original takes them.
 func ValidContextName(name string) bool { return contextName.MatchString(name) }
 
-// PlainName reports whether a name is a lower-case letter followed by letters, digits and hyphens, 64 at most: that of a tenant,
+// ValidPlainName reports whether a name is a lower-case letter followed by letters, digits and hyphens, 64 at most: that of a tenant,
 // and of a context before version 3 of the commands.
-func PlainName(name string) bool { return plainName.MatchString(name) }
+func ValidPlainName(name string) bool { return plainName.MatchString(name) }
 
 // Validate reports the first thing that makes the record impossible.
 func (c *Context) Validate() error {

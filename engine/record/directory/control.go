@@ -57,12 +57,12 @@ func (u *User) ControlledBy(id string) bool {
 	return ok || u.PasswordBy == id
 }
 
-// CouldBeBoth returns the id of a user who could have acted both as the requester and as the approver of an act. It is empty when
+// CommonController returns the id of a user who could have acted both as the requester and as the approver of an act. It is empty when
 // nobody could, so that the two are two people as far as records tell.
 //
 // Somebody must say who the people of a tenant are, and that is its first user. So accounts that the first user only created
 // count as other people; accounts whose password the first user has set do not.
-func CouldBeBoth(requester, approver *User, first string) string {
+func CommonController(requester, approver *User, first string) string {
 	if requester.ID == approver.ID || approver.PasswordBy == requester.ID {
 		return requester.ID
 	}
@@ -83,8 +83,8 @@ func CouldBeBoth(requester, approver *User, first string) string {
 	return ""
 }
 
-// FirstOf returns the id of a tenant's first user, who may be gone. Users are those that it has.
-func (t *Tenant) FirstOf(users []*User) string {
+// FirstUserID returns the id of a tenant's first user, who may be gone. Users are those that it has.
+func (t *Tenant) FirstUserID(users []*User) string {
 	switch {
 	case t == nil || t.FirstUser == "" && len(users) == 0:
 		return ""

@@ -40,7 +40,7 @@ func TestCommonController(t *testing.T) {
 		"let in by a first who came back":       {person(first, Recovery(1)), person("cyd", letIn(first)...), ""},
 		"more than a record lists":              {person("bob"), person("cyd", Control{User: anyone}), "bob"},
 	} {
-		if got := CouldBeBoth(c.requester, c.approver, first); got != c.both {
+		if got := CommonController(c.requester, c.approver, first); got != c.both {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -74,7 +74,7 @@ func TestControlIsInherited(t *testing.T) {
 func TestFirstUser(t *testing.T) {
 	users := []*User{{ID: "b", CreatedAt: 2}, {ID: "c", CreatedAt: 1}, {ID: "a", CreatedAt: 1}}
 	for want, tenant := range map[string]*Tenant{"a": {}, "gone": {FirstUser: "gone"}, "": nil} {
-		if got := tenant.FirstOf(users); got != want {
+		if got := tenant.FirstUserID(users); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -30,8 +30,8 @@ type CustodianKeys struct {
 	Proof []byte `cbor:"3,keyasint,omitempty"`
 }
 
-// CustodiansMost is how many custodians there can be.
-const CustodiansMost = 16
+// MaxCustodians is how many custodians there can be.
+const MaxCustodians = 16
 
 const (
 	custodiansIDLength      = 8
@@ -45,8 +45,8 @@ func (c *Custodians) Validate() error {
 	switch {
 	case len(c.ID) != custodiansIDLength || c.MadeAt <= 0:
 		return errors.New("the ceremony has no id or no time")
-	case c.Needed < 2 || c.Needed > c.Shares || c.Shares > CustodiansMost:
-		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", c.Needed, c.Shares, CustodiansMost)
+	case c.Needed < 2 || c.Needed > c.Shares || c.Shares > MaxCustodians:
+		return fmt.Errorf("%d of %d shares: there must be 2 to %d, and at least 2 needed", c.Needed, c.Shares, MaxCustodians)
 	case len(c.PublicKey) == 0 || len(c.PublicKey) > maxCustodiansPublicKey || len(c.PrivateKey) == 0 || len(c.PrivateKey) > maxCustodiansPrivateKey:
 		return errors.New("the ceremony has no recovery key")
 	case len(c.Commitments) != int(c.Needed):

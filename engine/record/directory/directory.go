@@ -76,6 +76,6 @@ type Tenant struct {
 	DeleteAt int64 `cbor:"5,keyasint,omitempty"`
 	// Settings are what its owner decides; nil means the defaults.
 	Settings *Settings `cbor:"6,keyasint,omitempty"`
-	// FirstUser is the tenant's first user, kept after they were deleted: see CouldBeBoth.
+	// FirstUser is the tenant's first user, kept after they were deleted: see CommonController.
 	FirstUser string `cbor:"7,keyasint,omitempty"`
 }

@@ -5,9 +5,9 @@ import "slices"
 // dualControlHoldover is how long, in milliseconds, acts still need two operators after somebody has removed the last other one.
 const dualControlHoldover = 24 * 60 * 60 * 1000
 
-// TwoPeople decides about acts that open the data of all tenants: a node that joins gets the keys, a restore may bring back any state. On an
+// DualControl decides about acts that open the data of all tenants: a node that joins gets the keys, a restore may bring back any state. On an
 // appliance that asks for it they need two operators, as long as there are two who are different people.
-type TwoPeople struct {
+type DualControl struct {
 	Cluster *Cluster
 	// Operators are the enabled ones of all tenants, First the first user of a tenant.
 	Operators []*User
@@ -18,19 +18,19 @@ type TwoPeople struct {
 
 // independent reports whether b counts as a second person beside a. An account over which a has any control does not, even if a is
 // the first user of the tenant.
-func (p TwoPeople) independent(a, b *User) bool {
+func (p DualControl) independent(a, b *User) bool {
 	_, made := b.controlOf(a.ID)
-	return !made && CouldBeBoth(a, b, p.First(b.Tenant)) == ""
+	return !made && CommonController(a, b, p.First(b.Tenant)) == ""
 }
 
-// Others returns the operators whose word counts beside a user's.
-func (p TwoPeople) Others(u *User) []*User {
+// SecondApprovers returns the operators whose word counts beside a user's.
+func (p DualControl) SecondApprovers(u *User) []*User {
 	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool { return !p.independent(u, o) || o.Recovered(p.At) != 0 })
 }
 
-// Enough reports whether approver may complete what initiator began. A nil initiator, such as a deleted user, counts as
+// Satisfied reports whether approver may complete what initiator began. A nil initiator, such as a deleted user, counts as
 // the same person.
-func (p TwoPeople) Enough(initiator, approver *User) bool {
+func (p DualControl) Satisfied(initiator, approver *User) bool {
 	if p.Cluster == nil || !p.Cluster.TwoPeople || !p.Cluster.Since3() {
 		return true
 	}
@@ -38,5 +38,5 @@ func (p TwoPeople) Enough(initiator, approver *User) bool {
 		return true
 	}
 	ended := p.Cluster.OperatorEnded
-	return len(p.Others(approver)) == 0 && (ended == 0 || ended+dualControlHoldover <= p.At)
+	return len(p.SecondApprovers(approver)) == 0 && (ended == 0 || ended+dualControlHoldover <= p.At)
 }

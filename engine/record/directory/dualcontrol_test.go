@@ -39,8 +39,8 @@ func TestDualControl(t *testing.T) {
 		if c.version != 0 {
 			cluster.CommandVersion = c.version
 		}
-		p := TwoPeople{Cluster: cluster, Operators: c.operators, First: func(string) string { return "first" }, At: now}
-		if got := p.Enough(c.begun, c.approver); got != c.enough {
+		p := DualControl{Cluster: cluster, Operators: c.operators, First: func(string) string { return "first" }, At: now}
+		if got := p.Satisfied(c.begun, c.approver); got != c.enough {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"cryptoserve/engine/format/lp"
 )
 
-// JoinInvitationMost is how long an invitation to join lasts at most.
-const JoinInvitationMost = 24 * time.Hour
+// MaxJoinInvitationLifetime is how long an invitation to join lasts at most.
+const MaxJoinInvitationLifetime = 24 * time.Hour
 
 // The longest id, name and address of a node, in bytes.
 const (
@@ -76,8 +76,8 @@ func ValidNodeAddress(address string) bool {
 	return err == nil && n > 0 && port[0] != '0' && port[0] != '+'
 }
 
-// Commands returns the newest version of commands that may be written.
-func (c *Cluster) Commands() uint32 {
+// ProtocolVersion returns the newest version of commands that may be written.
+func (c *Cluster) ProtocolVersion() uint32 {
 	if c == nil || c.CommandVersion == 0 {
 		return 1
 	}
@@ -86,11 +86,11 @@ func (c *Cluster) Commands() uint32 {
 
 // Since3 reports whether version 3 of the commands is finalised: then every node knows the rules and fields that came with it. Until then
 // all nodes must make of a command what the released program makes of it.
-func (c *Cluster) Since3() bool { return c.Commands() >= 3 }
+func (c *Cluster) Since3() bool { return c.ProtocolVersion() >= 3 }
 
 // Since4 reports whether cluster protocol version 4 is finalized. Until then a node of the version 3 release may be a
 // member, so no command may store a new field or produce a result that differs from that release's.
-func (c *Cluster) Since4() bool { return c.Commands() >= 4 }
+func (c *Cluster) Since4() bool { return c.ProtocolVersion() >= 4 }
 
 // ParseNodeKey reads the public half of a node key: an ECDSA key on P-256, as SubjectPublicKeyInfo in DER.
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {

@@ -99,7 +99,7 @@ func TestCheckValuesEqual(t *testing.T) {
 			t.Errorf("%v is equal", o)
 		}
 	}
-	if n := (*Cluster)(nil).Commands(); n != 1 || (&Cluster{CommandVersion: 3}).Commands() != 3 {
+	if n := (*Cluster)(nil).ProtocolVersion(); n != 1 || (&Cluster{CommandVersion: 3}).ProtocolVersion() != 3 {
 		t.Error(n)
 	}
 }

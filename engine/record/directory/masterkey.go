@@ -87,8 +87,8 @@ func (r *MasterRequest) Digest(cluster, node string, generation uint32) [32]byte
 	return sha256.Sum256(lp.Append(lp.Append(b, string(r.JoinKey)), r.OAEP))
 }
 
-// Made reports whether the keys are there, in one token at least.
-func (m *MasterKey) Made() bool { return len(m.Check.Master) > 0 }
+// Generated reports whether the keys are there, in one token at least.
+func (m *MasterKey) Generated() bool { return len(m.Check.Master) > 0 }
 
 // Holder returns what is known of a node; nil is nothing.
 func (m *MasterKey) Holder(node string) *MasterHolder {

@@ -230,8 +230,8 @@ type BackupRun struct {
 	Mounted   bool `cbor:"18,keyasint,omitempty"`
 }
 
-// Good reports whether the run ended well.
-func (r *BackupRun) Good() bool { return !r.Pending && r.Failed == "" }
+// Succeeded reports whether the run ended well.
+func (r *BackupRun) Succeeded() bool { return !r.Pending && r.Failed == "" }
 
 // The limits of schedules and runs.
 const (

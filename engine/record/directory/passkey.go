@@ -68,8 +68,8 @@ func (k *Passkey) Answer(a PasskeyAnswer, counter uint32) *Passkey {
 	return &next
 }
 
-// Copied reports whether a counter says that two authenticators use the passkey (WebAuthn Level 3, section 6.1.1).
-func (k *Passkey) Copied(counter uint32) bool {
+// Cloned reports whether a counter says that two authenticators use the passkey (WebAuthn Level 3, section 6.1.1).
+func (k *Passkey) Cloned(counter uint32) bool {
 	return (counter != 0 || k.Counter != 0) && counter <= k.Counter
 }
 

@@ -62,8 +62,8 @@ func (p *Policy) Validate() error {
 	return nil
 }
 
-// Concerns reports whether the policy is about an operation of a class (protect or process) in a context.
-func (p *Policy) Concerns(context, action, class string) bool {
+// AppliesTo reports whether the policy is about an operation of a class (protect or process) in a context.
+func (p *Policy) AppliesTo(context, action, class string) bool {
 	return p.Status == Enabled && (len(p.Contexts) == 0 || slices.Contains(p.Contexts, context)) &&
 		(len(p.Operations) == 0 || slices.Contains(p.Operations, action) || slices.Contains(p.Operations, class))
 }

@@ -40,7 +40,7 @@ func (s *Settings) Stricter(o *Settings) *Settings {
 		ContextRate: s.ContextRate.stricter(o.ContextRate), Budget: o.Budget.Stricter(s.Budget),
 		Approvals: StricterRules(s.Approvals, o.Approvals), DestroyWait: s.DestroyWait,
 	}
-	if o.Wait() > s.Wait() {
+	if o.DestructionDelay() > s.DestructionDelay() {
 		next.DestroyWait = o.DestroyWait
 	}
 	for _, r := range Roles {
@@ -68,7 +68,7 @@ func StricterRules(a, b []ApprovalRule) []ApprovalRule {
 func (s *Settings) Equal(o *Settings) bool {
 	sameBudget := (s.Budget == nil) == (o.Budget == nil) && (s.Budget == nil || *s.Budget == *o.Budget)
 	return sameBudget && s.AddressRate == o.AddressRate && s.SubjectRate == o.SubjectRate && s.ContextRate == o.ContextRate &&
-		s.Wait() == o.Wait() && s.Revision == o.Revision && slices.Equal(s.Approvals, o.Approvals) && slices.Equal(s.PasskeyRoles, o.PasskeyRoles)
+		s.DestructionDelay() == o.DestructionDelay() && s.Revision == o.Revision && slices.Equal(s.Approvals, o.Approvals) && slices.Equal(s.PasskeyRoles, o.PasskeyRoles)
 }
 
 // tenantRoles are those of a tenant, from the weakest to the strongest. Each allows what those before it do.

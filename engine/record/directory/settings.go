@@ -18,23 +18,23 @@ type Budget struct {
 	Seconds uint32 `cbor:"3,keyasint"`
 }
 
-// Act is something that can need approval.
-type Act string
+// ApprovalAction is something that can need approval.
+type ApprovalAction string
 
 // The acts. Those of clusters come with their use cases.
 const (
-	ActDestroyKey     Act = "key.destroy"
-	ActDeleteTenant   Act = "tenant.delete"
-	ActChangeSettings Act = "settings.change"
+	ActionDestroyKey     ApprovalAction = "key.destroy"
+	ActionDeleteTenant   ApprovalAction = "tenant.delete"
+	ActionChangeSettings ApprovalAction = "settings.change"
 )
 
 // ApprovalActions are all acts that can need approval.
-var ApprovalActions = []Act{ActDestroyKey, ActDeleteTenant, ActChangeSettings}
+var ApprovalActions = []ApprovalAction{ActionDestroyKey, ActionDeleteTenant, ActionChangeSettings}
 
 // ApprovalRule asks for the approval of so many users other than the one who wants the act.
 type ApprovalRule struct {
-	Act       Act   `cbor:"1,keyasint"`
-	Approvers uint8 `cbor:"2,keyasint"` // 1 to MaxApprovers
+	Act       ApprovalAction `cbor:"1,keyasint"`
+	Approvers uint8          `cbor:"2,keyasint"` // 1 to MaxApprovers
 }
 
 // MaxApprovers is how many approvers an act can need.
@@ -106,16 +106,16 @@ func (b *Budget) Validate() error {
 	return nil
 }
 
-// Of returns the settings of a tenant, never nil.
-func (t *Tenant) Of() *Settings {
+// EffectiveSettings returns the settings of a tenant, never nil.
+func (t *Tenant) EffectiveSettings() *Settings {
 	if t == nil || t.Settings == nil {
 		return &Settings{}
 	}
 	return t.Settings
 }
 
-// Wait is the waiting period of destructions in milliseconds.
-func (s *Settings) Wait() int64 {
+// DestructionDelay is the waiting period of destructions in milliseconds.
+func (s *Settings) DestructionDelay() int64 {
 	if s.DestroyWait == 0 {
 		return DefaultDestroyWait
 	}
@@ -123,7 +123,7 @@ func (s *Settings) Wait() int64 {
 }
 
 // Approvers returns how many users other than the one who wants it must approve an act; 0 means none.
-func (s *Settings) Approvers(a Act) int {
+func (s *Settings) Approvers(a ApprovalAction) int {
 	for _, r := range s.Approvals {
 		if r.Act == a {
 			return int(r.Approvers)

@@ -68,9 +68,9 @@ func (u *User) Has(r Role) bool { return slices.Contains(u.Roles, r) }
 // HasCredential reports whether the user can sign in: with a password, at an identity provider, or with a passkey.
 func (u *User) HasCredential() bool { return u.Password != "" || u.Issuer != "" || len(u.Passkeys) > 0 }
 
-// IsLast reports whether a user is the last enabled one of a list who has a role: without them nobody could use it, nor give it to
+// IsLastWithRole reports whether a user is the last enabled one of a list who has a role: without them nobody could use it, nor give it to
 // somebody else.
-func (u *User) IsLast(r Role, of []*User) bool {
+func (u *User) IsLastWithRole(r Role, of []*User) bool {
 	return u.Status == Enabled && u.Has(r) && !slices.ContainsFunc(of, func(o *User) bool {
 		return o.ID != u.ID && o.Status == Enabled && o.Has(r)
 	})

@@ -28,8 +28,8 @@ type Need struct {
 	State State // of a key version; unknown for anything else
 }
 
-// Ends says what has to happen until such a record does not need the generation any more.
-func (n Need) Ends() string {
+// Remedy says what has to happen until such a record does not need the generation any more.
+func (n Need) Remedy() string {
 	switch n.What {
 	case NeedDataKey:
 		return "when the key version is destroyed: rewrap what it encrypted first"

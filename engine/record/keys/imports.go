@@ -32,8 +32,8 @@ func (i *Import) Validate() error {
 	case !importID.MatchString(i.ID) || i.Tenant == "":
 		return fmt.Errorf("import %q has no valid id or names no tenant", i.ID)
 	case i.Protection == Host && (len(i.Sealed) == 0 || len(i.Wrapped) != 0),
-		i.Protection == Token && (len(i.Wrapped) == 0 || len(i.Sealed) != 0),
-		i.Protection != Host && i.Protection != Token:
+		i.Protection == HSM && (len(i.Wrapped) == 0 || len(i.Sealed) != 0),
+		i.Protection != Host && i.Protection != HSM:
 		return fmt.Errorf("import %s has no private half that fits its protection", i.ID)
 	case len(i.Public) == 0 || len(i.Public) > maxPublic || len(i.Sealed) > maxSecret || len(i.Wrapped) > maxSecret:
 		return fmt.Errorf("import %s has an impossible pair", i.ID)

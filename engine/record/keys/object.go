@@ -66,14 +66,14 @@ type Protection uint8
 const (
 	ProtectionUnknown Protection = 0
 	Host              Protection = 1 // sealed at rest, opened in the node's memory for use
-	Token             Protection = 2 // made in, used in and never in clear outside a token
+	HSM               Protection = 2 // made in, used in and never in clear outside a token
 )
 
 func (p Protection) String() string {
 	switch p {
 	case Host:
 		return "host"
-	case Token:
+	case HSM:
 		return "hsm"
 	default:
 		return "unknown"
@@ -86,7 +86,7 @@ func ParseProtection(name string) Protection {
 	case "host":
 		return Host
 	case "hsm":
-		return Token
+		return HSM
 	default:
 		return ProtectionUnknown
 	}
@@ -135,9 +135,9 @@ func (o *Object) Validate() error {
 		return fmt.Errorf("key %s has the algorithm %q, which no key is made for", o.Name, o.Algorithm)
 	case o.Purpose != PurposeOf(row):
 		return fmt.Errorf("key %s has the purpose %s, and %s is for %s: leave the purpose out, or name another algorithm", o.Name, o.Purpose, o.Algorithm, PurposeOf(row))
-	case o.Protection != Host && o.Protection != Token:
+	case o.Protection != Host && o.Protection != HSM:
 		return fmt.Errorf("key %s has an unknown protection", o.Name)
-	case row.Class == algs.ClassAEAD && o.Protection != Token:
+	case row.Class == algs.ClassAEAD && o.Protection != HSM:
 		return fmt.Errorf("key %s encrypts data on the node, which contexts are for: choose protection hsm, or encrypt in a context", o.Name)
 	case utf8.RuneCountInString(o.Description) > DescriptionMax:
 		return fmt.Errorf("key %s has a description of more than %d characters", o.Name, DescriptionMax)

@@ -40,7 +40,7 @@ func TestObjectValidate(t *testing.T) {
 			}
 		})
 	}
-	o.Algorithm, o.Purpose, o.Protection = algs.AES256GCM, PurposeEncrypt, Token
+	o.Algorithm, o.Purpose, o.Protection = algs.AES256GCM, PurposeEncrypt, HSM
 	if err := o.Validate(); err != nil {
 		t.Fatalf("data in the token: %v", err)
 	}
@@ -66,7 +66,7 @@ func TestPurposes(t *testing.T) {
 			t.Errorf("%s is not read back", p)
 		}
 	}
-	for _, p := range []Protection{Host, Token} {
+	for _, p := range []Protection{Host, HSM} {
 		if ParseProtection(p.String()) != p {
 			t.Errorf("%s is not read back", p)
 		}

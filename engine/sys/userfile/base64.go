@@ -39,27 +39,27 @@ func Base64(data []byte, fields ...string) ([]byte, error) {
 	}
 	n, err := base64.RawStdEncoding.Strict().Decode(packed, packed)
 	if err != nil {
-		return nil, &Error{Problem: "the input is not base64 to its end", Next: "check that the input is complete"}
+		return nil, &Error{Problem: "the input is not base64 to its end", Hint: "check that the input is complete"}
 	}
 	return packed[:n], nil
 }
 
 func base64Error(line, at int) error {
-	return &Error{Line: line, Byte: at, Problem: "the input is not base64", Next: "add --raw if it is binary, and check that it is complete"}
+	return &Error{Line: line, Byte: at, Problem: "the input is not base64", Hint: "add --raw if it is binary, and check that it is complete"}
 }
 
 // firstField returns the text of the first of some fields that a JSON object has.
 func firstField(object []byte, fields []string) ([]byte, error) {
 	var values map[string]jsontext.Value
 	if err := json.Unmarshal(normalizeJSONSpaces(object), &values); err != nil {
-		return nil, &Error{Problem: "it begins like JSON but is not", Next: "check that it is complete"}
+		return nil, &Error{Problem: "it begins like JSON but is not", Hint: "check that it is complete"}
 	}
 	for _, name := range fields {
 		if v := values[name]; v.Kind() == '"' {
 			return jsontext.AppendUnquote(nil, v)
 		}
 	}
-	return nil, &Error{Problem: "it is JSON without " + fields[0], Next: "give what the command wrote that made it"}
+	return nil, &Error{Problem: "it is JSON without " + fields[0], Hint: "give what the command wrote that made it"}
 }
 
 // alphabet maps the characters of both alphabets to those of the standard one.

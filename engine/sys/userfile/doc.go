@@ -25,8 +25,8 @@ type Error struct {
 	// Byte is the place in the line, counted from 1; 0 when it is not about one byte.
 	Byte    int
 	Problem string
-	// Next says what to do about it, where the problem does not say it already.
-	Next string
+	// Hint says what to do about it, where the problem does not say it already.
+	Hint string
 }
 
 func (e *Error) Error() string {

@@ -47,7 +47,7 @@ func JSONLine(text []byte, number int, into any) error {
 	}
 	text = normalizeJSONSpaces(text)
 	if len(bytes.TrimSpace(text)) == 0 {
-		return &Error{Problem: "there is nothing in it", Next: "check that it is the right file"}
+		return &Error{Problem: "there is nothing in it", Hint: "check that it is the right file"}
 	}
 	err := json.Unmarshal(text, into, strictJSON)
 	if err == nil {

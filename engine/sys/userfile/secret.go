@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-var errEmpty = &Error{Problem: "it is empty", Next: "check that it is the right file"}
+var errEmpty = &Error{Problem: "it is empty", Hint: "check that it is the right file"}
 
 // Password returns a password without the line breaks after it. A blank at its end may belong to it: see Edges.
 func Password(data []byte) ([]byte, error) {
@@ -22,17 +22,17 @@ func Password(data []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Edges refuses a secret with a blank at its beginning or end, which nobody sees and few mean.
-func Edges(secret []byte) error {
+// CheckNoSurroundingSpace refuses a secret with a blank at its beginning or end, which nobody sees and few mean.
+func CheckNoSurroundingSpace(secret []byte) error {
 	first, _ := utf8.DecodeRune(secret)
 	last, n := utf8.DecodeLastRune(secret)
 	switch {
 	case isBlank(first):
-		return &Error{Line: 1, Byte: 1, Problem: "there is " + describeRune(first) + " before the secret", Next: "take it out"}
+		return &Error{Line: 1, Byte: 1, Problem: "there is " + describeRune(first) + " before the secret", Hint: "take it out"}
 	case isBlank(last):
 		return &Error{
 			Line: 1 + bytes.Count(secret, []byte("\n")), Byte: len(secret) - n - bytes.LastIndexByte(secret, '\n'),
-			Problem: "there is " + describeRune(last) + " after the secret", Next: "take it out",
+			Problem: "there is " + describeRune(last) + " after the secret", Hint: "take it out",
 		}
 	}
 	return nil
@@ -45,19 +45,19 @@ func PIN(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := Edges(line); err != nil {
+	if err := CheckNoSurroundingSpace(line); err != nil {
 		return nil, err
 	}
 	for i, r := range string(line) {
 		if r == '\n' {
-			return nil, &Error{Line: 2, Problem: "there is more than one line", Next: "leave the secret alone in the file"}
+			return nil, &Error{Line: 2, Problem: "there is more than one line", Hint: "leave the secret alone in the file"}
 		}
 		if r != ' ' && !unicode.IsPrint(r) || r == utf8.RuneError {
-			return nil, &Error{Line: 1, Byte: i + 1, Problem: "there is " + describeRune(r) + " in the secret", Next: "type it again"}
+			return nil, &Error{Line: 1, Byte: i + 1, Problem: "there is " + describeRune(r) + " in the secret", Hint: "type it again"}
 		}
 	}
 	if quote := line[0]; len(line) > 1 && (quote == '"' || quote == '\'') && line[len(line)-1] == quote {
-		return nil, &Error{Line: 1, Byte: 1, Problem: "there are quotation marks around the secret", Next: "take them out"}
+		return nil, &Error{Line: 1, Byte: 1, Problem: "there are quotation marks around the secret", Hint: "take them out"}
 	}
 	return line, nil
 }
@@ -76,7 +76,7 @@ func Token(data []byte) (string, error) {
 		return "", errEmpty
 	}
 	if i := strings.IndexFunc(word, func(r rune) bool { return r <= ' ' || r > '~' }); i >= 0 {
-		return "", &Error{Problem: "it holds more than one word", Next: "leave the token alone in the file"}
+		return "", &Error{Problem: "it holds more than one word", Hint: "leave the token alone in the file"}
 	}
 	return word, nil
 }

@@ -58,11 +58,11 @@ func Text(data []byte) ([]byte, error) {
 	data = data[mark:]
 	if of != nil {
 		if (of == utf16LE || of == utf16BE) && !validUTF16(data, of) {
-			return nil, &Error{Problem: "the text is UTF-16 with a part missing or damaged", Next: "save it again, as UTF-8"}
+			return nil, &Error{Problem: "the text is UTF-16 with a part missing or damaged", Hint: "save it again, as UTF-8"}
 		}
 		var err error
 		if data, err = of.NewDecoder().Bytes(data); err != nil {
-			return nil, &Error{Problem: "the text cannot be decoded", Next: "save it again, as UTF-8"}
+			return nil, &Error{Problem: "the text cannot be decoded", Hint: "save it again, as UTF-8"}
 		}
 	}
 	if err := checkUTF8(data, 1); err != nil {
@@ -103,7 +103,7 @@ func checkUTF8(data []byte, line int) error {
 		if r == utf8.RuneError && n == 1 {
 			return &Error{
 				Line: line, Byte: i - start + 1, Problem: "this is not UTF-8 but another encoding, such as Windows-1252",
-				Next: "save the file as UTF-8",
+				Hint: "save the file as UTF-8",
 			}
 		}
 		i += n
@@ -164,9 +164,9 @@ func SplitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	}
 }
 
-// Doubt names a property of the data's form that the user may not have intended, such as a line break at the end, and that makes
+// FormatWarning names a property of the data's form that the user may not have intended, such as a line break at the end, and that makes
 // the same text other bytes. It is empty if there is none.
-func Doubt(data []byte) string {
+func FormatWarning(data []byte) string {
 	of, mark := detectEncoding(data)
 	switch {
 	case of != nil:
@@ -175,7 +175,7 @@ func Doubt(data []byte) string {
 		return "begins with a byte-order mark"
 	case bytes.HasSuffix(data, []byte("\n")):
 		return "ends with a line break"
-	case len(data) > 0 && Edges(data) != nil:
+	case len(data) > 0 && CheckNoSurroundingSpace(data) != nil:
 		return "has a blank at its beginning or end"
 	}
 	return ""

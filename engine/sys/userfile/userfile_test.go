@@ -83,7 +83,7 @@ func TestLegacyCodePageIsRefusedWithItsPlace(t *testing.T) {
 	}
 	_, err = userfile.Text(data)
 	var e *userfile.Error
-	if !errors.As(err, &e) || e.Line != 2 || e.Byte != 8 || !strings.Contains(e.Next, "UTF-8") {
+	if !errors.As(err, &e) || e.Line != 2 || e.Byte != 8 || !strings.Contains(e.Hint, "UTF-8") {
 		t.Errorf("got %v", err)
 	}
 }
