@@ -7,8 +7,8 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -22,26 +22,26 @@ const (
 func accountRoutes(l Limits) []route {
 	user := usersPath + "/:user"
 	return append(append(signInRoutes(l), passkeyRoutes(l)...),
-		writeRoute(l, http.MethodPost, "/api/v1/auth/logout", rights.Logout, withoutBody((*Server).logout)),
-		getRoute(l, "/api/v1/session", rights.WhoAmI, (*Server).whoAmI),
-		listRoute(l, sessionsPath, rights.ListSessions, (*Server).listSessions),
-		deleteRoute(l, sessionsPath+"/:session", rights.EndSession, (*Server).endSession),
-		writeRoute(l, http.MethodPut, "/api/v1/account/password", rights.ChangePassword, (*Server).changePassword),
-		getRoute(l, "/api/v1/roles", rights.ListRoles, (*Server).listRoles),
-		listRoute(l, usersPath, rights.ListUsers, (*Server).listUsers),
-		writeRoute(l, http.MethodPost, usersPath, rights.CreateUser, withBody((*Server).createUser)),
-		getRoute(l, user, rights.ReadUser, (*Server).getUser),
-		deleteRoute(l, user, rights.DeleteUser, (*Server).deleteUser),
-		writeRoute(l, http.MethodPut, user+"/roles", rights.ChangeRoles, withBody((*Server).setUserRoles)),
-		writeRoute(l, http.MethodPost, user+"/disable", rights.DisableUser, setUserDisabled(true)),
-		writeRoute(l, http.MethodPost, user+"/enable", rights.EnableUser, setUserDisabled(false)),
-		writeRoute(l, http.MethodPost, user+"/password", rights.ResetPassword, (*Server).resetPassword),
-		writeRoute(l, http.MethodPost, user+"/end-sessions", rights.EndUserSessions,
+		writeRoute(l, http.MethodPost, "/api/v1/auth/logout", rbac.Logout, withoutBody((*Server).logout)),
+		getRoute(l, "/api/v1/session", rbac.WhoAmI, (*Server).whoAmI),
+		listRoute(l, sessionsPath, rbac.ListSessions, (*Server).listSessions),
+		deleteRoute(l, sessionsPath+"/:session", rbac.EndSession, (*Server).endSession),
+		writeRoute(l, http.MethodPut, "/api/v1/account/password", rbac.ChangePassword, (*Server).changePassword),
+		getRoute(l, "/api/v1/roles", rbac.ListRoles, (*Server).listRoles),
+		listRoute(l, usersPath, rbac.ListUsers, (*Server).listUsers),
+		writeRoute(l, http.MethodPost, usersPath, rbac.CreateUser, withBody((*Server).createUser)),
+		getRoute(l, user, rbac.ReadUser, (*Server).getUser),
+		deleteRoute(l, user, rbac.DeleteUser, (*Server).deleteUser),
+		writeRoute(l, http.MethodPut, user+"/roles", rbac.ChangeRoles, withBody((*Server).setUserRoles)),
+		writeRoute(l, http.MethodPost, user+"/disable", rbac.DisableUser, setUserDisabled(true)),
+		writeRoute(l, http.MethodPost, user+"/enable", rbac.EnableUser, setUserDisabled(false)),
+		writeRoute(l, http.MethodPost, user+"/password", rbac.ResetPassword, (*Server).resetPassword),
+		writeRoute(l, http.MethodPost, user+"/end-sessions", rbac.EndUserSessions,
 			withoutBody((*Server).endUserSessions)),
-		listRoute(l, invitationsPath, rights.ListInvitations, (*Server).listInvitations),
-		withSecretResponse(writeRoute(l, http.MethodPost, invitationsPath, rights.CreateInvitation,
+		listRoute(l, invitationsPath, rbac.ListInvitations, (*Server).listInvitations),
+		withSecretResponse(writeRoute(l, http.MethodPost, invitationsPath, rbac.CreateInvitation,
 			withBody((*Server).createInvitation))),
-		deleteRoute(l, invitationsPath+"/:invitation", rights.DropInvitation, (*Server).deleteInvitation),
+		deleteRoute(l, invitationsPath+"/:invitation", rbac.DropInvitation, (*Server).deleteInvitation),
 	)
 }
 
@@ -65,7 +65,7 @@ func parseRoles(names []string) []directory.Role {
 
 func wireSession(s *directory.Session, current [32]byte) wire.Session {
 	return wire.Session{
-		ID: people.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: formatUnixMilli(s.CreatedAt),
+		ID: iam.SessionID(s.Hash), Provider: s.Provider, Source: s.Source, CreatedAt: formatUnixMilli(s.CreatedAt),
 		LastSeenAt: formatUnixMilli(s.LastSeen()), ExpiresAt: formatUnixMilli(s.ExpiresAt), Current: s.Hash == current,
 		Passkey: s.Passkey,
 	}
@@ -102,8 +102,8 @@ func (s *Server) endSession(x *exchange) error {
 }
 
 var changePasswordFields = []codec.Field{
-	{Name: "current", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
-	{Name: "new", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
+	{Name: "current", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
+	{Name: "new", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
 // changePassword keeps the passwords in memory that is overwritten.
@@ -146,7 +146,7 @@ func (x *exchange) respondUser(u *directory.User, err error) error {
 }
 
 func (s *Server) createUser(x *exchange, in *wire.CreateUserRequest) error {
-	u, err := s.config.Engine.CreateUser(x.r.Context(), &x.call, people.UserSpec{
+	u, err := s.config.Engine.CreateUser(x.r.Context(), &x.call, iam.UserSpec{
 		Name: in.Name, Email: in.Email, Roles: parseRoles(in.Roles), Password: []byte(in.Password),
 	})
 	if err != nil {
@@ -171,7 +171,7 @@ func setUserDisabled(disabled bool) handler {
 	})
 }
 
-var passwordFields = []codec.Field{{Name: "password", Kind: codec.Secret, Required: true, Max: people.PasswordMax}}
+var passwordFields = []codec.Field{{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax}}
 
 func (s *Server) resetPassword(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, passwordFields); err != nil {
@@ -198,7 +198,7 @@ func (s *Server) listInvitations(x *exchange) error {
 
 func (s *Server) createInvitation(x *exchange, in *wire.CreateInvitationRequest) error {
 	code, hash := auth.NewInviteCode()
-	i, err := s.config.Engine.CreateInvitation(x.r.Context(), &x.call, people.InvitationSpec{
+	i, err := s.config.Engine.CreateInvitation(x.r.Context(), &x.call, iam.InvitationSpec{
 		Email: in.Email, Roles: parseRoles(in.Roles), Hash: hash,
 	})
 	if err != nil {

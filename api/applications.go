@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -16,27 +16,27 @@ const applicationsPath = "/api/v1/applications"
 func applicationRoutes(l Limits) []route {
 	one := applicationsPath + "/:application"
 	register := withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath+"/sdk/register",
-		rights.RegisterApplication, withBody((*Server).registerApplication)))
+		rbac.RegisterApplication, withBody((*Server).registerApplication)))
 	register.exact, register.sdkCookie = true, true
-	revoke := writeRoute(l, http.MethodPost, "/api/v1/auth/revoke", rights.RevokeToken, withBody((*Server).revokeToken))
+	revoke := writeRoute(l, http.MethodPost, "/api/v1/auth/revoke", rbac.RevokeToken, withBody((*Server).revokeToken))
 	revoke.access = accessPublic
 	return []route{
-		listRoute(l, applicationsPath, rights.ListApplications, (*Server).listApplications),
-		withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath, rights.CreateApplication,
+		listRoute(l, applicationsPath, rbac.ListApplications, (*Server).listApplications),
+		withSecretResponse(writeRoute(l, http.MethodPost, applicationsPath, rbac.CreateApplication,
 			withBody((*Server).createApplication))),
 		register,
-		getRoute(l, one, rights.ReadApplication, (*Server).getApplication),
-		writeRoute(l, http.MethodPut, one, rights.ChangeApplication, withBody((*Server).updateApplication)),
-		writeRoute(l, http.MethodPost, one+"/disable", rights.DisableApplication,
+		getRoute(l, one, rbac.ReadApplication, (*Server).getApplication),
+		writeRoute(l, http.MethodPut, one, rbac.ChangeApplication, withBody((*Server).updateApplication)),
+		writeRoute(l, http.MethodPost, one+"/disable", rbac.DisableApplication,
 			setApplicationStatus(directory.Disabled)),
-		writeRoute(l, http.MethodPost, one+"/enable", rights.EnableApplication,
+		writeRoute(l, http.MethodPost, one+"/enable", rbac.EnableApplication,
 			setApplicationStatus(directory.Enabled)),
-		writeRoute(l, http.MethodDelete, one, rights.DeleteApplication, withoutBody((*Server).deleteApplication)),
-		getRoute(l, one+"/tokens", rights.ReadTokens, (*Server).getApplicationTokens),
-		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rights.RotateTokens,
+		writeRoute(l, http.MethodDelete, one, rbac.DeleteApplication, withoutBody((*Server).deleteApplication)),
+		getRoute(l, one+"/tokens", rbac.ReadTokens, (*Server).getApplicationTokens),
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rbac.RotateTokens,
 			withOptionalBody((*Server).rotateTokens))),
-		writeRoute(l, http.MethodPost, one+"/tokens/revoke", rights.RevokeTokens, withoutBody((*Server).revokeTokens)),
-		writeRoute(l, http.MethodPost, "/api/v1/auth/verify", rights.VerifyToken, withBody((*Server).verifyToken)),
+		writeRoute(l, http.MethodPost, one+"/tokens/revoke", rbac.RevokeTokens, withoutBody((*Server).revokeTokens)),
+		writeRoute(l, http.MethodPost, "/api/v1/auth/verify", rbac.VerifyToken, withBody((*Server).verifyToken)),
 		revoke,
 	}
 }
@@ -85,7 +85,7 @@ func (s *Server) createApplication(x *exchange, in *wire.CreateApplicationReques
 	if err != nil {
 		return err
 	}
-	app, err := s.config.Engine.CreateApplication(x.r.Context(), &x.call, people.ApplicationSpec{
+	app, err := s.config.Engine.CreateApplication(x.r.Context(), &x.call, iam.ApplicationSpec{
 		Name: in.Name, Team: in.Team, Environment: in.Environment, Description: in.Description,
 		Grants: parseGrants(in.Grants), Key: key,
 	})
@@ -115,7 +115,7 @@ func (x *exchange) respondApplicationWithTokens(app *directory.Application, stat
 }
 
 func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationRequest) error {
-	change := people.ApplicationChange{Team: in.Team, Description: in.Description, Grants: parseGrants(in.Grants)}
+	change := iam.ApplicationChange{Team: in.Team, Description: in.Description, Grants: parseGrants(in.Grants)}
 	if in.PreviousGrants != nil {
 		change.Before = parseGrants(*in.PreviousGrants)
 	}

@@ -17,13 +17,13 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
 // parseApplicationKey reads the credential of an application that keeps its own key.
-func parseApplicationKey(in *wire.ApplicationKey) (people.ApplicationKey, error) {
-	var key people.ApplicationKey
+func parseApplicationKey(in *wire.ApplicationKey) (iam.ApplicationKey, error) {
+	var key iam.ApplicationKey
 	if in.PublicKey != "" {
 		public, ok := parseEd25519Key(in.PublicKey)
 		if !ok {
@@ -48,7 +48,7 @@ func parseApplicationKey(in *wire.ApplicationKey) (people.ApplicationKey, error)
 }
 
 // parseKeyProofs reads certificate requests in PEM, each signed by the key in it.
-func parseKeyProofs(text string) (proofs []people.KeyProof, problem string) {
+func parseKeyProofs(text string) (proofs []iam.KeyProof, problem string) {
 	for rest := []byte(strings.TrimSpace(text)); len(rest) > 0; rest = bytes.TrimSpace(rest) {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil || !strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") {
@@ -61,7 +61,7 @@ func parseKeyProofs(text string) (proofs []people.KeyProof, problem string) {
 		if request.CheckSignature() != nil {
 			return nil, "is not signed by the key in it"
 		}
-		proof := people.KeyProof{
+		proof := iam.KeyProof{
 			Key: sha256.Sum256(request.RawSubjectPublicKeyInfo), Application: request.Subject.CommonName,
 		}
 		if len(request.Subject.Organization) == 1 {
@@ -159,7 +159,7 @@ func (s *Server) revokeTokens(x *exchange) error {
 }
 
 func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) error {
-	found, err := s.config.Engine.RegisterApplication(x.r.Context(), &x.call, people.RegisterSpec{
+	found, err := s.config.Engine.RegisterApplication(x.r.Context(), &x.call, iam.RegisterSpec{
 		Name: in.AppName, Team: in.Team, Environment: in.Environment, Contexts: in.Contexts,
 		Description: in.Description,
 	})

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 )
 
 // opensslCSR is what openssl 3.0 makes of an Ed25519 key by: openssl req -new -key key.pem -subj "/O=default/CN=billing"
@@ -38,7 +38,7 @@ func TestProofs(t *testing.T) {
 		t.Fatal(err)
 	}
 	var all string
-	var want []people.KeyProof
+	var want []iam.KeyProof
 	names := &x509.CertificateRequest{Subject: pkix.Name{Organization: []string{"default"}, CommonName: "billing"}}
 	for _, pair := range [][2]any{{ed, ed.Public()}, {ec, ec.Public()}, {rsaKey, rsaKey.Public()}} {
 		der, err := x509.CreateCertificateRequest(rand.Reader, names, pair[0])
@@ -50,7 +50,7 @@ func TestProofs(t *testing.T) {
 			t.Fatal(err)
 		}
 		all += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
-		want = append(want, people.KeyProof{Key: sha256.Sum256(spki), Tenant: "default", Application: "billing"})
+		want = append(want, iam.KeyProof{Key: sha256.Sum256(spki), Tenant: "default", Application: "billing"})
 	}
 	for _, text := range []string{all, "\n" + strings.ReplaceAll(all, "\n", "\r\n")} {
 		if got, problem := parseKeyProofs(text); problem != "" || !slices.Equal(got, want) {

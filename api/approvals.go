@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -20,7 +20,7 @@ func wireApproval(a *directory.Approval, now time.Time) wire.Approval {
 	if a.State == directory.ApprovalPending && a.ExpiresAt <= now.UnixMilli() {
 		out.State = "expired"
 	}
-	out.Details = append(out.Details, people.ApprovalDetails(a)...)
+	out.Details = append(out.Details, iam.ApprovalDetails(a)...)
 	for _, d := range a.Decisions {
 		out.Decisions = append(out.Decisions, wire.ApprovalDecision{
 			User: d.User, At: formatUnixMilli(d.At), Approve: d.Approve, Reason: d.Reason,

@@ -4,16 +4,16 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/auditquery"
 )
 
 func auditRoutes(l Limits) []route {
 	return []route{
-		listRoute(l, "/api/v1/audit", rights.SearchAudit, (*Server).searchAudit),
-		listRoute(l, "/api/v1/audit/usage", rights.SearchAudit, (*Server).getAuditUsage),
-		listRoute(l, "/api/v1/audit/logs", rights.SearchAudit, (*Server).listAuditLogs),
-		listRoute(l, "/api/v1/audit/lines", rights.SearchAudit, (*Server).getAuditLines),
+		listRoute(l, "/api/v1/audit", rbac.SearchAudit, (*Server).searchAudit),
+		listRoute(l, "/api/v1/audit/usage", rbac.SearchAudit, (*Server).getAuditUsage),
+		listRoute(l, "/api/v1/audit/logs", rbac.SearchAudit, (*Server).listAuditLogs),
+		listRoute(l, "/api/v1/audit/lines", rbac.SearchAudit, (*Server).getAuditLines),
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/record/directory"
 )
@@ -13,9 +13,9 @@ const auditHoldsPath = "/api/v1/audit/holds"
 
 func auditHoldRoutes(l Limits) []route {
 	return []route{
-		listRoute(l, auditHoldsPath, rights.ListAuditHolds, (*Server).listAuditHolds),
-		writeRoute(l, http.MethodPost, auditHoldsPath, rights.SetAuditHold, withBody((*Server).setAuditHold)),
-		deleteRoute(l, auditHoldsPath+"/:hold", rights.ReleaseAuditHold, (*Server).releaseAuditHold),
+		listRoute(l, auditHoldsPath, rbac.ListAuditHolds, (*Server).listAuditHolds),
+		writeRoute(l, http.MethodPost, auditHoldsPath, rbac.SetAuditHold, withBody((*Server).setAuditHold)),
+		deleteRoute(l, auditHoldsPath+"/:hold", rbac.ReleaseAuditHold, (*Server).releaseAuditHold),
 	}
 }
 

@@ -1,14 +1,14 @@
 package api
 
 import (
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func auditProofRoutes(l Limits) []route {
 	return []route{
-		getRoute(l, "/api/v1/audit/proofs/:node/:sequence/:hash", rights.ProveAudit, (*Server).getInclusionProof),
-		getRoute(l, "/api/v1/audit/policy", rights.ProveAudit, (*Server).getAuditPolicy),
-		listRoute(l, "/api/v1/audit/files", rights.SearchAudit, (*Server).getAuditFile),
+		getRoute(l, "/api/v1/audit/proofs/:node/:sequence/:hash", rbac.ProveAudit, (*Server).getInclusionProof),
+		getRoute(l, "/api/v1/audit/policy", rbac.ProveAudit, (*Server).getAuditPolicy),
+		listRoute(l, "/api/v1/audit/files", rbac.SearchAudit, (*Server).getAuditFile),
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
@@ -21,21 +21,21 @@ const (
 
 // backupRoutes are the routes of backups.
 func backupRoutes(l Limits) []route {
-	list := withBackupTimeout(getRoute(l, backupsPath, rights.ListBackups, (*Server).listBackups))
+	list := withBackupTimeout(getRoute(l, backupsPath, rbac.ListBackups, (*Server).listBackups))
 	return []route{
 		list,
-		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath, rights.CreateBackup,
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath, rbac.CreateBackup,
 			withOptionalBody((*Server).createBackup))),
 		{
-			method: http.MethodGet, path: backupsPath + "/:backup", action: rights.ReadBackup,
+			method: http.MethodGet, path: backupsPath + "/:backup", action: rbac.ReadBackup,
 			access: accessAuthenticated, handle: (*Server).downloadBackup, streams: true,
 		},
-		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/rehearse", rights.RehearseBackup,
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/rehearse", rbac.RehearseBackup,
 			withOptionalBody((*Server).rehearseBackup))),
-		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/restore", rights.RestoreBackup,
+		withBackupTimeout(writeRoute(l, http.MethodPost, backupsPath+"/:backup/restore", rbac.RestoreBackup,
 			withBody((*Server).restoreBackup))),
-		getRoute(l, backupSchedulePath, rights.ListBackups, (*Server).getBackupSchedule),
-		writeRoute(l, http.MethodPut, backupSchedulePath, rights.SetBackupSchedule,
+		getRoute(l, backupSchedulePath, rbac.ListBackups, (*Server).getBackupSchedule),
+		writeRoute(l, http.MethodPut, backupSchedulePath, rbac.SetBackupSchedule,
 			withBody((*Server).setBackupSchedule)),
 	}
 }

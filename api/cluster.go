@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
@@ -32,40 +32,40 @@ const (
 
 // clusterRoutes are the routes of the cluster.
 func clusterRoutes(l Limits) []route {
-	approve := writeRoute(l, http.MethodPost, joinsPath+"/:join/approve", rights.DecideJoin,
+	approve := writeRoute(l, http.MethodPost, joinsPath+"/:join/approve", rbac.DecideJoin,
 		withBody((*Server).approveJoin))
 	approve.timeout = l.KeyTimeout // the token wraps its keys, and the security officer signs in for it
 	return []route{
-		getRoute(l, clusterPath, rights.ReadCluster, (*Server).getCluster),
-		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rights.InviteMember,
+		getRoute(l, clusterPath, rbac.ReadCluster, (*Server).getCluster),
+		withSecretResponse(writeRoute(l, http.MethodPost, joinInvitationsPath, rbac.InviteMember,
 			withOptionalBody((*Server).inviteMember))),
-		listRoute(l, joinInvitationsPath, rights.ListJoins, (*Server).listJoinInvitations),
-		deleteRoute(l, joinInvitationsPath+"/:invitation", rights.DropJoinInvitation, (*Server).deleteJoinInvitation),
-		listRoute(l, joinsPath, rights.ListJoins, (*Server).listJoins),
+		listRoute(l, joinInvitationsPath, rbac.ListJoins, (*Server).listJoinInvitations),
+		deleteRoute(l, joinInvitationsPath+"/:invitation", rbac.DropJoinInvitation, (*Server).deleteJoinInvitation),
+		listRoute(l, joinsPath, rbac.ListJoins, (*Server).listJoins),
 		approve,
-		writeRoute(l, http.MethodPost, joinsPath+"/:join/deny", rights.DecideJoin, withoutBody((*Server).denyJoin)),
-		writeRoute(l, http.MethodDelete, clusterPath+"/members/:member", rights.RemoveMember,
+		writeRoute(l, http.MethodPost, joinsPath+"/:join/deny", rbac.DecideJoin, withoutBody((*Server).denyJoin)),
+		writeRoute(l, http.MethodDelete, clusterPath+"/members/:member", rbac.RemoveMember,
 			withOptionalBody((*Server).removeMember)),
-		writeRoute(l, http.MethodPost, clusterPath+"/transfer", rights.TransferLeadership,
+		writeRoute(l, http.MethodPost, clusterPath+"/transfer", rbac.TransferLeadership,
 			withOptionalBody((*Server).transferLeadership)),
-		writeRoute(l, http.MethodPost, clusterPath+"/confirm-clock", rights.ConfirmClock,
+		writeRoute(l, http.MethodPost, clusterPath+"/confirm-clock", rbac.ConfirmClock,
 			withoutBody((*Server).confirmClock)),
-		writeRoute(l, http.MethodPost, clusterPath+"/seal", rights.SealNode, withOptionalBody((*Server).seal)),
-		writeRoute(l, http.MethodPost, clusterPath+"/shutdown", rights.ShutdownCluster,
+		writeRoute(l, http.MethodPost, clusterPath+"/seal", rbac.SealNode, withOptionalBody((*Server).seal)),
+		writeRoute(l, http.MethodPost, clusterPath+"/shutdown", rbac.ShutdownCluster,
 			withoutBody((*Server).shutdownCluster)),
-		writeRoute(l, http.MethodPost, clusterPath+"/upgrade", rights.UpgradeNode,
+		writeRoute(l, http.MethodPost, clusterPath+"/upgrade", rbac.UpgradeNode,
 			withOptionalBody((*Server).upgradeNode)),
-		getRoute(l, clusterPath+"/digest", rights.ReadDigest, (*Server).getClusterDigest),
-		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rights.FinalizeVersion,
+		getRoute(l, clusterPath+"/digest", rbac.ReadDigest, (*Server).getClusterDigest),
+		writeRoute(l, http.MethodPost, clusterPath+"/finalise", rbac.FinalizeVersion,
 			withBody((*Server).finalizeVersion)),
-		getRoute(l, masterKeysPath, rights.ReadMasterKeys, (*Server).listMasterKeys),
-		writeRoute(l, http.MethodPost, masterKeysPath, rights.RotateMasterKey,
+		getRoute(l, masterKeysPath, rbac.ReadMasterKeys, (*Server).listMasterKeys),
+		writeRoute(l, http.MethodPost, masterKeysPath, rbac.RotateMasterKey,
 			withOptionalBody((*Server).rotateMasterKey)),
-		writeRoute(l, http.MethodPost, masterKeysPath+"/cancel", rights.CancelRotation,
+		writeRoute(l, http.MethodPost, masterKeysPath+"/cancel", rbac.CancelRotation,
 			withoutBody((*Server).cancelRotation)),
-		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rights.RetireMasterKey,
+		writeRoute(l, http.MethodDelete, masterKeysPath+"/:generation", rbac.RetireMasterKey,
 			withOptionalBody((*Server).retireMasterKey)),
-		writeRoute(l, http.MethodPost, clusterPath+"/ca", rights.RotateCA,
+		writeRoute(l, http.MethodPost, clusterPath+"/ca", rbac.RotateCA,
 			withOptionalBody((*Server).rotateCA)),
 	}
 }

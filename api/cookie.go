@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/api/auth"
 	"cryptoserve/api/internal/problem"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // sessionCookie holds the token of a browser's session. The prefix makes browsers refuse one that another host or plain
@@ -28,7 +28,7 @@ func (x *exchange) setSessionCookie(token string, expires time.Time) {
 
 // authenticateBrowser returns the user whose session the browser's cookie is. It holds for what a page of this node
 // asks for: a page of another site makes the browser send the cookie too.
-func (x *exchange) authenticateBrowser() (*rights.Subject, error) {
+func (x *exchange) authenticateBrowser() (*rbac.Subject, error) {
 	cookies := x.r.CookiesNamed(sessionCookie)
 	if len(cookies) != 1 || !strings.HasPrefix(cookies[0].Value, auth.SessionPrefix) {
 		return x.server.config.Auth.Authenticate("")
@@ -51,7 +51,7 @@ func (x *exchange) hasSDKCookie() bool {
 	return len(h["Origin"]) == 0 && len(h["Sec-Fetch-Site"]) == 0 && len(x.r.CookiesNamed(upstreamSDKCookie)) > 0
 }
 
-func (x *exchange) authenticateSDK() (*rights.Subject, error) {
+func (x *exchange) authenticateSDK() (*rbac.Subject, error) {
 	cookies := x.r.CookiesNamed(upstreamSDKCookie)
 	if len(cookies) != 1 || !strings.HasPrefix(cookies[0].Value, auth.SessionPrefix) {
 		return x.server.config.Auth.Authenticate("")

@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -189,7 +189,7 @@ func (x *exchange) releaseAnonymousSlot() {
 
 // authenticate returns who makes the request. A credential may have been made on another node a moment ago: one that is
 // not known is looked up once more.
-func (x *exchange) authenticate() (*rights.Subject, error) {
+func (x *exchange) authenticate() (*rbac.Subject, error) {
 	subject, err := x.verifyCredential()
 	if !auth.IsUnknownCredential(err) {
 		return subject, err
@@ -201,7 +201,7 @@ func (x *exchange) authenticate() (*rights.Subject, error) {
 }
 
 // verifyCredential authenticates the request against this node's current state.
-func (x *exchange) verifyCredential() (*rights.Subject, error) {
+func (x *exchange) verifyCredential() (*rbac.Subject, error) {
 	values := x.r.Header["Authorization"]
 	switch {
 	case len(values) == 0 && x.route.sdkCookie && x.hasSDKCookie():

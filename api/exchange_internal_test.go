@@ -18,7 +18,7 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -30,7 +30,7 @@ type testServer struct {
 	*Server
 	node          *enginetest.Node
 	hsm           *recordingHSM
-	subject       *rights.Subject
+	subject       *rbac.Subject
 	authorization string
 }
 

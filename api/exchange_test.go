@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/api"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // TestBadBodies sends bodies that a lenient reader would take. None may reach the engine, each must be recorded, and no
@@ -141,37 +141,37 @@ func TestBadRequests(t *testing.T) {
 		edit               func(*http.Request)
 		status             int
 		code               string
-		action             rights.Action
+		action             rbac.Action
 		resource           string
 	}{
-		"unknown route":        {"GET", "/api/v1/nothing", "", nil, 404, "not-found", rights.Request, "GET /api/v1/nothing"},
-		"root":                 {"GET", "/", "", nil, 404, "not-found", rights.Request, "GET /"},
-		"slash at the end":     {"POST", encryptPath + "/", good, nil, 404, "not-found", rights.Request, "POST " + encryptPath + "/"},
-		"other letters":        {"POST", "/API/v1/crypto/encrypt", good, nil, 404, "not-found", rights.Request, "POST /API/v1/crypto/encrypt"},
-		"dots":                 {"POST", "/api/v1/contexts/../crypto/encrypt", good, nil, 404, "not-found", rights.Request, ""},
-		"double slash":         {"POST", "//api/v1/crypto/encrypt", good, nil, 404, "not-found", rights.Request, ""},
-		"GET of a POST":        {"GET", encryptPath, "", nil, 405, "method-not-allowed", rights.Request, "GET " + encryptPath},
-		"OPTIONS":              {"OPTIONS", encryptPath, "", nil, 405, "method-not-allowed", rights.Request, ""},
-		"odd method":           {"BREW", encryptPath, "", nil, 405, "method-not-allowed", rights.Request, ""},
-		"text":                 {"POST", encryptPath, good, header("Content-Type", "text/plain"), 415, "unsupported-media-type", rights.Encrypt, ""},
-		"octet stream":         {"POST", "/api/v1/crypto/rewrap", good, header("Content-Type", "application/octet-stream"), 415, "unsupported-media-type", rights.Rewrap, ""},
-		"stream with a query":  {"POST", "/api/v1/crypto/rewrap?context=user-pii", good, header("Content-Type", "application/octet-stream"), 400, "malformed-request", rights.Rewrap, ""},
-		"other charset":        {"POST", encryptPath, good, header("Content-Type", "application/json; charset=latin1"), 415, "unsupported-media-type", rights.Encrypt, ""},
-		"broken media type":    {"POST", encryptPath, good, header("Content-Type", "application/json;;"), 415, "unsupported-media-type", rights.Encrypt, ""},
-		"two media types":      {"POST", encryptPath, good, header("Content-Type", "application/json", "text/plain"), 415, "unsupported-media-type", rights.Encrypt, ""},
-		"compressed":           {"POST", encryptPath, good, header("Content-Encoding", "gzip"), 415, "unsupported-media-type", rights.Encrypt, ""},
-		"query":                {"POST", encryptPath + "?context=general", good, nil, 400, "malformed-request", rights.Encrypt, ""},
-		"body where none goes": {"GET", "/api/v1/contexts", good, nil, 400, "malformed-request", rights.ListContexts, ""},
-		"no token":             {"POST", encryptPath, good, header("Authorization"), 401, "unauthenticated", rights.Encrypt, ""},
-		"empty token":          {"POST", encryptPath, good, header("Authorization", "Bearer "), 401, "unauthenticated", rights.Encrypt, ""},
-		"basic":                {"POST", encryptPath, good, header("Authorization", "Basic czNjcmV0OnMzY3JldA=="), 401, "unauthenticated", rights.Encrypt, ""},
-		"wrong token":          {"POST", encryptPath, good, header("Authorization", "Bearer a.b.c"), 401, "unauthenticated", rights.Encrypt, ""},
-		"two tokens":           {"POST", encryptPath, good, header("Authorization", "Bearer "+f.token, "Bearer "+f.token), 401, "unauthenticated", rights.Encrypt, ""},
-		"edited token":         {"POST", encryptPath, good, header("Authorization", "Bearer "+f.token[:len(f.token)-4]+"AAAA"), 401, "unauthenticated", rights.Encrypt, ""},
-		"unknown session":      {"POST", encryptPath, good, header("Authorization", "Bearer cs_session_"+strings.Repeat("A", 43)), 401, "unauthenticated", rights.Encrypt, ""},
-		"no token to rotate":   {"POST", "/api/v1/contexts/user-pii/rotate", "", header("Authorization"), 401, "unauthenticated", rights.RotateContext, "user-pii"},
-		"token in a query":     {"POST", encryptPath + "?access_token=" + f.token, good, header("Authorization"), 401, "unauthenticated", rights.Encrypt, ""},
-		"wrong refresh token":  {"POST", refreshPath, `{"refresh_token":"a.b.c"}`, nil, 401, "unauthenticated", rights.RefreshToken, ""},
+		"unknown route":        {"GET", "/api/v1/nothing", "", nil, 404, "not-found", rbac.Request, "GET /api/v1/nothing"},
+		"root":                 {"GET", "/", "", nil, 404, "not-found", rbac.Request, "GET /"},
+		"slash at the end":     {"POST", encryptPath + "/", good, nil, 404, "not-found", rbac.Request, "POST " + encryptPath + "/"},
+		"other letters":        {"POST", "/API/v1/crypto/encrypt", good, nil, 404, "not-found", rbac.Request, "POST /API/v1/crypto/encrypt"},
+		"dots":                 {"POST", "/api/v1/contexts/../crypto/encrypt", good, nil, 404, "not-found", rbac.Request, ""},
+		"double slash":         {"POST", "//api/v1/crypto/encrypt", good, nil, 404, "not-found", rbac.Request, ""},
+		"GET of a POST":        {"GET", encryptPath, "", nil, 405, "method-not-allowed", rbac.Request, "GET " + encryptPath},
+		"OPTIONS":              {"OPTIONS", encryptPath, "", nil, 405, "method-not-allowed", rbac.Request, ""},
+		"odd method":           {"BREW", encryptPath, "", nil, 405, "method-not-allowed", rbac.Request, ""},
+		"text":                 {"POST", encryptPath, good, header("Content-Type", "text/plain"), 415, "unsupported-media-type", rbac.Encrypt, ""},
+		"octet stream":         {"POST", "/api/v1/crypto/rewrap", good, header("Content-Type", "application/octet-stream"), 415, "unsupported-media-type", rbac.Rewrap, ""},
+		"stream with a query":  {"POST", "/api/v1/crypto/rewrap?context=user-pii", good, header("Content-Type", "application/octet-stream"), 400, "malformed-request", rbac.Rewrap, ""},
+		"other charset":        {"POST", encryptPath, good, header("Content-Type", "application/json; charset=latin1"), 415, "unsupported-media-type", rbac.Encrypt, ""},
+		"broken media type":    {"POST", encryptPath, good, header("Content-Type", "application/json;;"), 415, "unsupported-media-type", rbac.Encrypt, ""},
+		"two media types":      {"POST", encryptPath, good, header("Content-Type", "application/json", "text/plain"), 415, "unsupported-media-type", rbac.Encrypt, ""},
+		"compressed":           {"POST", encryptPath, good, header("Content-Encoding", "gzip"), 415, "unsupported-media-type", rbac.Encrypt, ""},
+		"query":                {"POST", encryptPath + "?context=general", good, nil, 400, "malformed-request", rbac.Encrypt, ""},
+		"body where none goes": {"GET", "/api/v1/contexts", good, nil, 400, "malformed-request", rbac.ListContexts, ""},
+		"no token":             {"POST", encryptPath, good, header("Authorization"), 401, "unauthenticated", rbac.Encrypt, ""},
+		"empty token":          {"POST", encryptPath, good, header("Authorization", "Bearer "), 401, "unauthenticated", rbac.Encrypt, ""},
+		"basic":                {"POST", encryptPath, good, header("Authorization", "Basic czNjcmV0OnMzY3JldA=="), 401, "unauthenticated", rbac.Encrypt, ""},
+		"wrong token":          {"POST", encryptPath, good, header("Authorization", "Bearer a.b.c"), 401, "unauthenticated", rbac.Encrypt, ""},
+		"two tokens":           {"POST", encryptPath, good, header("Authorization", "Bearer "+f.token, "Bearer "+f.token), 401, "unauthenticated", rbac.Encrypt, ""},
+		"edited token":         {"POST", encryptPath, good, header("Authorization", "Bearer "+f.token[:len(f.token)-4]+"AAAA"), 401, "unauthenticated", rbac.Encrypt, ""},
+		"unknown session":      {"POST", encryptPath, good, header("Authorization", "Bearer cs_session_"+strings.Repeat("A", 43)), 401, "unauthenticated", rbac.Encrypt, ""},
+		"no token to rotate":   {"POST", "/api/v1/contexts/user-pii/rotate", "", header("Authorization"), 401, "unauthenticated", rbac.RotateContext, "user-pii"},
+		"token in a query":     {"POST", encryptPath + "?access_token=" + f.token, good, header("Authorization"), 401, "unauthenticated", rbac.Encrypt, ""},
+		"wrong refresh token":  {"POST", refreshPath, `{"refresh_token":"a.b.c"}`, nil, 401, "unauthenticated", rbac.RefreshToken, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := f.request(t, c.method, c.path, c.body)

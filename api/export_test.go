@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"cryptoserve/api/bootstrap"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // RouteInfo is what the tests outside the package compare with the document.
 type RouteInfo struct {
 	Method, Path string
-	Action       rights.Action
+	Action       rbac.Action
 	Anonymous    bool
 	BodyBytes    int64
 }

@@ -31,7 +31,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
 )
@@ -117,7 +117,7 @@ func newUnstartedFixture(tb testing.TB, options ...func(*engine.Config)) *fixtur
 		TLS: api.TLSConfig(false, false, func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return certificate, nil
 		}),
-		SignIn: stubProvider{}, Rules: map[string]people.ProviderRules{"corp": {ManagesRoles: true}}, Passkeys: passkeys,
+		SignIn: stubProvider{}, Rules: map[string]iam.ProviderRules{"corp": {ManagesRoles: true}}, Passkeys: passkeys,
 	}
 	return f
 }

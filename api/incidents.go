@@ -4,8 +4,8 @@ import (
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/incident"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
 )
 
 const incidentsPath = "/api/v1/incidents"
@@ -13,11 +13,11 @@ const incidentsPath = "/api/v1/incidents"
 // incidentRoutes are the routes of incidents.
 func incidentRoutes(l Limits) []route {
 	return []route{
-		writeRoute(l, "POST", incidentsPath+"/application", rights.ContainApplication,
+		writeRoute(l, "POST", incidentsPath+"/application", rbac.ContainApplication,
 			withBody((*Server).containApplication)),
-		writeRoute(l, "POST", incidentsPath+"/person", rights.ContainUser, withBody((*Server).containPerson)),
-		writeRoute(l, "POST", incidentsPath+"/node", rights.ContainNode, withBody((*Server).containNode)),
-		writeRoute(l, "POST", incidentsPath+"/recovery", rights.ContainRecovered, withBody((*Server).containRecovered)),
+		writeRoute(l, "POST", incidentsPath+"/person", rbac.ContainUser, withBody((*Server).containPerson)),
+		writeRoute(l, "POST", incidentsPath+"/node", rbac.ContainNode, withBody((*Server).containNode)),
+		writeRoute(l, "POST", incidentsPath+"/recovery", rbac.ContainRecovered, withBody((*Server).containRecovered)),
 	}
 }
 
@@ -27,7 +27,7 @@ func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) e
 }
 
 func (s *Server) containPerson(x *exchange, in *wire.PersonIncident) error {
-	plan, err := s.config.Engine.ContainPerson(x.r.Context(), &x.call, in.User, people.PersonIncident{
+	plan, err := s.config.Engine.ContainPerson(x.r.Context(), &x.call, in.User, iam.PersonIncident{
 		Offboard: in.Left, Revoke: in.RevokeApplications, NewOwner: in.HandOverTo,
 	}, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)

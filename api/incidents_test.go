@@ -2,7 +2,7 @@ package api_test
 
 import (
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -21,7 +21,7 @@ var incidentOperations = map[string]operation{
 	"containPerson": {
 		prepare: func(f *fixture) {
 			_, err := f.Engine.CreateApplication(f.tb.Context(), enginetest.UserCall(bob),
-				people.ApplicationSpec{Name: "blog"})
+				iam.ApplicationSpec{Name: "blog"})
 			f.Check(err)
 		},
 		request: postIncident + `person {"user":"user_2","left":true,"revoke_applications":true,` +

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/crypto/vectortest"
 	"cryptoserve/engine/enginetest"
-	"cryptoserve/engine/format/original"
+	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/tools/testenv"
@@ -129,7 +129,7 @@ func (f *fixture) wrapLegacyKeys() {
 		}
 	}
 	f.Check(json.Unmarshal(text, &sample))
-	f.wrap(original.Extract([]byte(sample.Master), []byte(sample.Salt))[:])
+	f.wrap(upstream.Extract([]byte(sample.Master), []byte(sample.Salt))[:])
 	p := sample.Pairs[0]
 	f.vars["pair"] = toJSON(f.tb, wire.LegacyPair{
 		KeyID: p.KeyID, Context: p.Context, Algorithm: p.Algorithm, Nonce: p.Nonce, EncryptedPrivateKey: p.Encrypted,

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/usecase"
 )
 
@@ -18,25 +18,25 @@ const (
 
 // lifecycleRoutes are the routes of key lifecycles.
 func lifecycleRoutes(l Limits) []route {
-	act := func(name string, action rights.Action, handle handler) route {
+	act := func(name string, action rbac.Action, handle handler) route {
 		return writeRoute(l, http.MethodPost, versionsPath+"/:version/"+name, action, handle)
 	}
 	return []route{
-		listRoute(l, contextsPath+"/:context/versions", rights.ListVersions, (*Server).listContextVersions),
-		listRoute(l, keysPath+"/:key/versions", rights.ListVersions, (*Server).listKeyVersions),
-		listRoute(l, usagePath, rights.KeyUsage, (*Server).listKeyUsage),
-		getRoute(l, versionsPath+"/:version", rights.ListVersions, (*Server).getVersion),
-		act("suspend", rights.SuspendVersion, versionChange((*engine.Engine).SuspendVersion)),
-		act("resume", rights.ResumeVersion, versionChange((*engine.Engine).ResumeVersion)),
-		act("deactivate", rights.DeactivateVersion, versionChange((*engine.Engine).DeactivateVersion)),
-		act("compromise", rights.CompromiseVersion, withBody((*Server).compromiseVersion)),
-		act("destroy", rights.DestroyVersion, withBody((*Server).destroyVersion)),
-		act("cancel-destroy", rights.CancelDestruction, versionChange((*engine.Engine).CancelDestruction)),
-		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rights.SetMinimumVersion,
+		listRoute(l, contextsPath+"/:context/versions", rbac.ListVersions, (*Server).listContextVersions),
+		listRoute(l, keysPath+"/:key/versions", rbac.ListVersions, (*Server).listKeyVersions),
+		listRoute(l, usagePath, rbac.KeyUsage, (*Server).listKeyUsage),
+		getRoute(l, versionsPath+"/:version", rbac.ListVersions, (*Server).getVersion),
+		act("suspend", rbac.SuspendVersion, versionChange((*engine.Engine).SuspendVersion)),
+		act("resume", rbac.ResumeVersion, versionChange((*engine.Engine).ResumeVersion)),
+		act("deactivate", rbac.DeactivateVersion, versionChange((*engine.Engine).DeactivateVersion)),
+		act("compromise", rbac.CompromiseVersion, withBody((*Server).compromiseVersion)),
+		act("destroy", rbac.DestroyVersion, withBody((*Server).destroyVersion)),
+		act("cancel-destroy", rbac.CancelDestruction, versionChange((*engine.Engine).CancelDestruction)),
+		writeRoute(l, http.MethodPut, contextsPath+"/:context/minimum-version", rbac.SetMinimumVersion,
 			withBody((*Server).setContextMinimumVersion)),
-		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rights.SetMinimumVersion,
+		writeRoute(l, http.MethodPut, keysPath+"/:key/minimum-version", rbac.SetMinimumVersion,
 			withBody((*Server).setKeyMinimumVersion)),
-		writeRoute(l, http.MethodPut, keysPath+"/:key/rotation", rights.SetKeyRotation,
+		writeRoute(l, http.MethodPut, keysPath+"/:key/rotation", rbac.SetKeyRotation,
 			withBody((*Server).setKeyRotation)),
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api"
 	"cryptoserve/api/apitest"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
@@ -77,11 +77,11 @@ func rolesOf(r api.RouteInfo) []string {
 	}
 	var list []string
 	app := &directory.Application{Grants: []directory.Grant{{Context: "c", Encrypt: true, Decrypt: true}}}
-	if rights.ApplicationMay(&rights.Subject{Kind: rights.KindApplication}, app, r.Action, "c") {
+	if rbac.ApplicationMay(&rbac.Subject{Kind: rbac.KindApplication}, app, r.Action, "c") {
 		list = append(list, "application")
 	}
 	for _, role := range directory.Roles {
-		if rights.UserMay([]directory.Role{role}, r.Action) {
+		if rbac.UserMay([]directory.Role{role}, r.Action) {
 			list = append(list, string(role))
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/passkey"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -21,18 +21,18 @@ const (
 
 // passkeyRoutes are the routes of passkeys.
 func passkeyRoutes(l Limits) []route {
-	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rights.BeginPasskeyLogin,
+	begin := writeRoute(l, http.MethodPost, "/api/v1/auth/passkey/begin", rbac.BeginPasskeyLogin,
 		withBody((*Server).beginPasskeySignIn))
-	signIn := withSecretResponse(writeRoute(l, http.MethodPost, "/api/v1/auth/passkey", rights.FinishPasskeyLogin,
+	signIn := withSecretResponse(writeRoute(l, http.MethodPost, "/api/v1/auth/passkey", rbac.FinishPasskeyLogin,
 		(*Server).signInWithPasskey))
 	begin.access, signIn.access = accessPublic, accessPublic
 	return []route{
 		begin, signIn,
-		listRoute(l, passkeysPath, rights.ListPasskeys, (*Server).listPasskeys),
-		writeRoute(l, http.MethodPost, passkeysPath+"/begin", rights.AddPasskey, (*Server).beginPasskey),
-		writeRoute(l, http.MethodPost, passkeysPath, rights.AddPasskey, (*Server).addPasskey),
-		deleteRoute(l, passkeysPath+"/:passkey", rights.RemovePasskey, (*Server).removePasskey),
-		writeRoute(l, http.MethodPost, usersPath+"/:user/remove-passkeys", rights.RemovePasskeys,
+		listRoute(l, passkeysPath, rbac.ListPasskeys, (*Server).listPasskeys),
+		writeRoute(l, http.MethodPost, passkeysPath+"/begin", rbac.AddPasskey, (*Server).beginPasskey),
+		writeRoute(l, http.MethodPost, passkeysPath, rbac.AddPasskey, (*Server).addPasskey),
+		deleteRoute(l, passkeysPath+"/:passkey", rbac.RemovePasskey, (*Server).removePasskey),
+		writeRoute(l, http.MethodPost, usersPath+"/:user/remove-passkeys", rbac.RemovePasskeys,
 			withoutBody((*Server).removePasskeys)),
 	}
 }
@@ -40,7 +40,7 @@ func passkeyRoutes(l Limits) []route {
 // relyingParty returns what checks the answers of authenticators, or refuses where passkeys cannot be used.
 func (s *Server) relyingParty() (*passkey.RelyingParty, error) {
 	if s.config.Passkeys == nil {
-		return nil, people.ErrNoPasskeys
+		return nil, iam.ErrNoPasskeys
 	}
 	return s.config.Passkeys, nil
 }
@@ -130,14 +130,14 @@ func wirePasskey(k *directory.Passkey) wire.Passkey {
 	return out
 }
 
-var beginPasskeyFields = []codec.Field{{Name: "password", Kind: codec.Secret, Max: people.PasswordMax}}
+var beginPasskeyFields = []codec.Field{{Name: "password", Kind: codec.Secret, Max: iam.PasswordMax}}
 
 func (s *Server) beginPasskey(x *exchange) error {
 	if err := x.decoder.DecodeFields(x.body, beginPasskeyFields); err != nil {
 		return err
 	}
 	owner, err := s.config.Engine.BeginPasskey(x.r.Context(), &x.call, x.decoder.Values[0].Bytes)
-	return respondCeremony(x, owner, err, func(p *passkey.RelyingParty, owner people.PasskeyOwner) (passkey.Ceremony, error) {
+	return respondCeremony(x, owner, err, func(p *passkey.RelyingParty, owner iam.PasskeyOwner) (passkey.Ceremony, error) {
 		return p.BeginRegistration(owner, x.call.Subject.Session)
 	})
 }

@@ -10,12 +10,12 @@ import (
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/danger"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/impact"
+	"cryptoserve/engine/access/rbac"
 )
 
 func planRoutes(l Limits) []route {
-	return []route{writeRoute(l, http.MethodPost, "/api/v1/plan", rights.PlanAction, withBody((*Server).planOperation))}
+	return []route{writeRoute(l, http.MethodPost, "/api/v1/plan", rbac.PlanAction, withBody((*Server).planOperation))}
 }
 
 func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
@@ -29,7 +29,7 @@ func (x *exchange) checkPlan() error {
 	if len(seen) == 0 || x.r.Method == http.MethodGet || x.r.Method == http.MethodHead {
 		return nil
 	}
-	if _, target, err := danger.ParseDigest(seen[0]); err == nil && len(x.params) > 0 &&
+	if _, target, err := impact.ParseDigest(seen[0]); err == nil && len(x.params) > 0 &&
 		!slices.ContainsFunc(x.params, func(p httprouter.Param) bool {
 			return target == p.Value || strings.HasPrefix(target, p.Value+"/")
 		}) {

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/danger"
+	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -65,8 +65,8 @@ func TestDocumentedPlanActions(t *testing.T) {
 	for _, v := range resolved(resolved(schema).Properties["act"]).Enum.Values {
 		named = append(named, v.(string))
 	}
-	for i := range danger.All {
-		if a := &danger.All[i]; a.HasPlan() {
+	for i := range impact.All {
+		if a := &impact.All[i]; a.HasPlan() {
 			planned = append(planned, a.Name)
 		}
 	}

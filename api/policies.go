@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -18,21 +18,21 @@ const (
 // policyRoutes are the routes of policies.
 func policyRoutes(l Limits) []route {
 	return []route{
-		getRoute(l, contextPath, rights.ListContexts, (*Server).getContext),
-		writeRoute(l, http.MethodPut, contextPath, rights.ChangeContext, withBody((*Server).updateContext)),
-		deleteRoute(l, contextPath, rights.DeleteContext, (*Server).deleteContext),
-		writeRoute(l, http.MethodPost, contextPath+"/disable", rights.DisableContext, setContextDisabled(true)),
-		writeRoute(l, http.MethodPost, contextPath+"/enable", rights.EnableContext, setContextDisabled(false)),
-		writeRoute(l, http.MethodPost, "/api/v1/context-explanations", rights.ExplainContext,
+		getRoute(l, contextPath, rbac.ListContexts, (*Server).getContext),
+		writeRoute(l, http.MethodPut, contextPath, rbac.ChangeContext, withBody((*Server).updateContext)),
+		deleteRoute(l, contextPath, rbac.DeleteContext, (*Server).deleteContext),
+		writeRoute(l, http.MethodPost, contextPath+"/disable", rbac.DisableContext, setContextDisabled(true)),
+		writeRoute(l, http.MethodPost, contextPath+"/enable", rbac.EnableContext, setContextDisabled(false)),
+		writeRoute(l, http.MethodPost, "/api/v1/context-explanations", rbac.ExplainContext,
 			withBody((*Server).explainContext)),
-		listRoute(l, policiesPath, rights.ListPolicies, (*Server).listPolicies),
-		writeRoute(l, http.MethodPost, policiesPath, rights.CreatePolicy, withBody((*Server).createPolicy)),
-		writeRoute(l, http.MethodPost, policiesPath+"/test", rights.TestPolicy, withBody((*Server).testPolicy)),
-		writeRoute(l, http.MethodPost, policiesPath+"/replay", rights.ReplayPolicy, withBody((*Server).replayPolicy)),
-		getRoute(l, policyPath, rights.ReadPolicy, (*Server).getPolicy),
-		writeRoute(l, http.MethodPut, policyPath, rights.ChangePolicy, withBody((*Server).updatePolicy)),
-		deleteRoute(l, policyPath, rights.DeletePolicy, (*Server).deletePolicy),
-		getRoute(l, "/api/v1/policy-defaults", rights.ListPolicies, (*Server).listDefaultPolicies),
+		listRoute(l, policiesPath, rbac.ListPolicies, (*Server).listPolicies),
+		writeRoute(l, http.MethodPost, policiesPath, rbac.CreatePolicy, withBody((*Server).createPolicy)),
+		writeRoute(l, http.MethodPost, policiesPath+"/test", rbac.TestPolicy, withBody((*Server).testPolicy)),
+		writeRoute(l, http.MethodPost, policiesPath+"/replay", rbac.ReplayPolicy, withBody((*Server).replayPolicy)),
+		getRoute(l, policyPath, rbac.ReadPolicy, (*Server).getPolicy),
+		writeRoute(l, http.MethodPut, policyPath, rbac.ChangePolicy, withBody((*Server).updatePolicy)),
+		deleteRoute(l, policyPath, rbac.DeletePolicy, (*Server).deletePolicy),
+		getRoute(l, "/api/v1/policy-defaults", rbac.ListPolicies, (*Server).listDefaultPolicies),
 	}
 }
 

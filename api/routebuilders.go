@@ -3,11 +3,11 @@ package api
 import (
 	"net/http"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // getRoute returns a GET route that reads records.
-func getRoute(l Limits, path string, action rights.Action, handle handler) route {
+func getRoute(l Limits, path string, action rbac.Action, handle handler) route {
 	return route{
 		method: http.MethodGet, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout,
 		handle: handle,
@@ -15,7 +15,7 @@ func getRoute(l Limits, path string, action rights.Action, handle handler) route
 }
 
 // writeRoute returns a route that modifies records.
-func writeRoute(l Limits, method, path string, action rights.Action, handle handler) route {
+func writeRoute(l Limits, method, path string, action rbac.Action, handle handler) route {
 	return route{
 		method: method, path: path, action: action, access: accessAuthenticated, bodyBytes: l.BodyBytes,
 		timeout: l.ChangeTimeout, handle: handle,
@@ -23,7 +23,7 @@ func writeRoute(l Limits, method, path string, action rights.Action, handle hand
 }
 
 // deleteRoute returns a DELETE route that takes no body.
-func deleteRoute(l Limits, path string, action rights.Action, handle handler) route {
+func deleteRoute(l Limits, path string, action rbac.Action, handle handler) route {
 	return route{
 		method: http.MethodDelete, path: path, action: action, access: accessAuthenticated, timeout: l.ChangeTimeout,
 		handle: handle,
@@ -31,14 +31,14 @@ func deleteRoute(l Limits, path string, action rights.Action, handle handler) ro
 }
 
 // listRoute returns a GET route whose handler reads the query, usually with parsePage.
-func listRoute(l Limits, path string, action rights.Action, handle handler) route {
+func listRoute(l Limits, path string, action rbac.Action, handle handler) route {
 	r := getRoute(l, path, action, handle)
 	r.query = true
 	return r
 }
 
 // keygenRoute returns a route that generates or imports a key, which takes longer than other writes.
-func keygenRoute(l Limits, path string, action rights.Action, handle handler) route {
+func keygenRoute(l Limits, path string, action rbac.Action, handle handler) route {
 	r := writeRoute(l, http.MethodPost, path, action, handle)
 	r.timeout = l.KeyTimeout
 	return r
@@ -51,7 +51,7 @@ func withSecretResponse(r route) route {
 }
 
 // withStream lets a route also accept a stream.
-func withStream(r route, action rights.Action, handle handler) route {
+func withStream(r route, action rbac.Action, handle handler) route {
 	r.stream = &route{
 		method: r.method, path: r.path, action: action, access: r.access, query: true, handle: handle, streams: true,
 	}
@@ -59,7 +59,7 @@ func withStream(r route, action rights.Action, handle handler) route {
 }
 
 // cryptoRoute returns the route of a cryptographic operation.
-func cryptoRoute(name string, action rights.Action, bodyBytes int64, handle handler) route {
+func cryptoRoute(name string, action rbac.Action, bodyBytes int64, handle handler) route {
 	return route{
 		method: http.MethodPost, path: "/api/v1/crypto/" + name, action: action, access: accessAuthenticated,
 		bodyBytes: bodyBytes, handle: handle,

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // access says who may call a route at all. The engine authorizes subjects.
@@ -20,7 +20,7 @@ const (
 type route struct {
 	method, path string
 	// action is what a refusal is recorded as. A route without one is not audited: its answer is public.
-	action rights.Action
+	action rbac.Action
 	access access
 	// bodyBytes is the largest body; 0 means that the route takes none.
 	bodyBytes int64
@@ -62,8 +62,8 @@ func (r *route) known() bool { return r.path != "" }
 
 // The rows that catch what the table has no row for. They are the two that have no path.
 var (
-	notFoundRoute         = route{action: rights.Request, access: accessPublic, handle: (*Server).notFound}
-	methodNotAllowedRoute = route{action: rights.Request, access: accessPublic, handle: (*Server).methodNotAllowed}
+	notFoundRoute         = route{action: rbac.Request, access: accessPublic, handle: (*Server).notFound}
+	methodNotAllowedRoute = route{action: rbac.Request, access: accessPublic, handle: (*Server).methodNotAllowed}
 )
 
 // routes returns the route table. Each row is an operation of openapi.yaml, and the other way round.
@@ -73,7 +73,7 @@ func routes(l Limits) []route {
 		clusterRoutes(l), backupRoutes(l), incidentRoutes(l), planRoutes(l),
 		auditRoutes(l), auditProofRoutes(l), auditHoldRoutes(l), []route{
 			{
-				method: http.MethodPost, path: "/api/v1/auth/refresh", action: rights.RefreshToken,
+				method: http.MethodPost, path: "/api/v1/auth/refresh", action: rbac.RefreshToken,
 				access: accessPublic, bodyBytes: l.BodyBytes, timeout: l.ChangeTimeout, secretResponse: true,
 				handle: (*Server).refreshToken,
 			},
@@ -87,21 +87,21 @@ func routes(l Limits) []route {
 // dataRoutes protect data in contexts.
 func dataRoutes(l Limits) []route {
 	limit := l.CryptoBodyBytes
-	encrypt := withStream(cryptoRoute("encrypt", rights.Encrypt, limit, (*Server).encrypt), rights.EncryptStream,
+	encrypt := withStream(cryptoRoute("encrypt", rbac.Encrypt, limit, (*Server).encrypt), rbac.EncryptStream,
 		(*Server).encryptStream)
-	decrypt := withSecretResponse(cryptoRoute("decrypt", rights.Decrypt, limit, (*Server).decrypt))
-	decrypt = withStream(decrypt, rights.DecryptStream, (*Server).decryptStream)
+	decrypt := withSecretResponse(cryptoRoute("decrypt", rbac.Decrypt, limit, (*Server).decrypt))
+	decrypt = withStream(decrypt, rbac.DecryptStream, (*Server).decryptStream)
 	return []route{
 		encrypt,
 		decrypt,
-		cryptoRoute("rewrap", rights.Rewrap, limit, (*Server).rewrap),
-		cryptoRoute("batch/encrypt", rights.EncryptBatch, limit, (*Server).encryptBatch),
-		withSecretResponse(cryptoRoute("batch/decrypt", rights.DecryptBatch, limit, (*Server).decryptBatch)),
-		cryptoRoute("batch/rewrap", rights.RewrapBatch, limit, (*Server).rewrapBatch),
-		withSecretResponse(cryptoRoute("datakey", rights.DataKey, limit, (*Server).dataKey)),
-		cryptoRoute("datakey/wrapped", rights.DataKeyWrapped, limit, (*Server).dataKeyWrapped),
-		withSecretResponse(cryptoRoute("message-key", rights.MessageKey, l.BodyBytes, withBody((*Server).messageKey))),
-		withSecretResponse(cryptoRoute("message-key/open", rights.OpenMessageKey, l.BodyBytes,
+		cryptoRoute("rewrap", rbac.Rewrap, limit, (*Server).rewrap),
+		cryptoRoute("batch/encrypt", rbac.EncryptBatch, limit, (*Server).encryptBatch),
+		withSecretResponse(cryptoRoute("batch/decrypt", rbac.DecryptBatch, limit, (*Server).decryptBatch)),
+		cryptoRoute("batch/rewrap", rbac.RewrapBatch, limit, (*Server).rewrapBatch),
+		withSecretResponse(cryptoRoute("datakey", rbac.DataKey, limit, (*Server).dataKey)),
+		cryptoRoute("datakey/wrapped", rbac.DataKeyWrapped, limit, (*Server).dataKeyWrapped),
+		withSecretResponse(cryptoRoute("message-key", rbac.MessageKey, l.BodyBytes, withBody((*Server).messageKey))),
+		withSecretResponse(cryptoRoute("message-key/open", rbac.OpenMessageKey, l.BodyBytes,
 			withBody((*Server).openMessageKey))),
 	}
 }
@@ -110,28 +110,28 @@ func dataRoutes(l Limits) []route {
 func keyUseRoutes(l Limits) []route {
 	limit := l.CryptoBodyBytes
 	return []route{
-		cryptoRoute("sign", rights.Sign, limit, withBody((*Server).sign)),
-		cryptoRoute("verify", rights.Verify, limit, withBody((*Server).verify)),
-		cryptoRoute("mac", rights.MAC, limit, withBody((*Server).mac)),
-		cryptoRoute("mac/verify", rights.VerifyMAC, limit, withBody((*Server).verifyMAC)),
-		withSecretResponse(cryptoRoute("kem/encapsulate", rights.Encapsulate, l.BodyBytes,
+		cryptoRoute("sign", rbac.Sign, limit, withBody((*Server).sign)),
+		cryptoRoute("verify", rbac.Verify, limit, withBody((*Server).verify)),
+		cryptoRoute("mac", rbac.MAC, limit, withBody((*Server).mac)),
+		cryptoRoute("mac/verify", rbac.VerifyMAC, limit, withBody((*Server).verifyMAC)),
+		withSecretResponse(cryptoRoute("kem/encapsulate", rbac.Encapsulate, l.BodyBytes,
 			withBody((*Server).encapsulate))),
-		withSecretResponse(cryptoRoute("kem/decapsulate", rights.Decapsulate, l.BodyBytes,
+		withSecretResponse(cryptoRoute("kem/decapsulate", rbac.Decapsulate, l.BodyBytes,
 			withBody((*Server).decapsulate))),
-		withSecretResponse(cryptoRoute("agree", rights.Agree, l.BodyBytes, withBody((*Server).agree))),
-		cryptoRoute("key/encrypt", rights.KeyEncrypt, limit, withBody((*Server).keyEncrypt)),
-		withSecretResponse(cryptoRoute("key/decrypt", rights.KeyDecrypt, limit, withBody((*Server).keyDecrypt))),
+		withSecretResponse(cryptoRoute("agree", rbac.Agree, l.BodyBytes, withBody((*Server).agree))),
+		cryptoRoute("key/encrypt", rbac.KeyEncrypt, limit, withBody((*Server).keyEncrypt)),
+		withSecretResponse(cryptoRoute("key/decrypt", rbac.KeyDecrypt, limit, withBody((*Server).keyDecrypt))),
 	}
 }
 
 // computeRoutes compute with what the request holds.
 func computeRoutes(l Limits) []route {
 	return []route{
-		cryptoRoute("hash", rights.Hash, l.CryptoBodyBytes, withBody((*Server).hash)),
-		withSecretResponse(cryptoRoute("kdf", rights.DeriveKey, l.BodyBytes, withBody((*Server).deriveKey))),
-		withSecretResponse(cryptoRoute("random", rights.Random, l.BodyBytes, withBody((*Server).random))),
-		cryptoRoute("password/hash", rights.HashPassword, l.BodyBytes, (*Server).hashPassword),
-		cryptoRoute("password/verify", rights.VerifyPassword, l.BodyBytes, (*Server).verifyPassword),
+		cryptoRoute("hash", rbac.Hash, l.CryptoBodyBytes, withBody((*Server).hash)),
+		withSecretResponse(cryptoRoute("kdf", rbac.DeriveKey, l.BodyBytes, withBody((*Server).deriveKey))),
+		withSecretResponse(cryptoRoute("random", rbac.Random, l.BodyBytes, withBody((*Server).random))),
+		cryptoRoute("password/hash", rbac.HashPassword, l.BodyBytes, (*Server).hashPassword),
+		cryptoRoute("password/verify", rbac.VerifyPassword, l.BodyBytes, (*Server).verifyPassword),
 	}
 }
 
@@ -141,31 +141,31 @@ func managementRoutes(l Limits) []route {
 		r.bodyBytes = l.ImportBodyBytes
 		return r
 	}
-	public := getRoute(l, keysPath+"/:key/public", rights.ReadKey, (*Server).getPublicKey)
+	public := getRoute(l, keysPath+"/:key/public", rbac.ReadKey, (*Server).getPublicKey)
 	public.query = true
 	return []route{
-		getRoute(l, "/api/v1/algorithms", rights.ListAlgorithms, (*Server).listAlgorithms),
-		getRoute(l, "/api/v1/system/fips", rights.ReadFIPS, (*Server).getFIPSStatus),
-		getRoute(l, "/api/v1/overview", rights.ReadOverview, (*Server).getOverview),
-		listRoute(l, contextsPath, rights.ListContexts, (*Server).listContexts),
-		writeRoute(l, http.MethodPost, contextsPath, rights.CreateContext, withBody((*Server).createContext)),
-		writeRoute(l, http.MethodPost, contextsPath+"/:context/rotate", rights.RotateContext,
+		getRoute(l, "/api/v1/algorithms", rbac.ListAlgorithms, (*Server).listAlgorithms),
+		getRoute(l, "/api/v1/system/fips", rbac.ReadFIPS, (*Server).getFIPSStatus),
+		getRoute(l, "/api/v1/overview", rbac.ReadOverview, (*Server).getOverview),
+		listRoute(l, contextsPath, rbac.ListContexts, (*Server).listContexts),
+		writeRoute(l, http.MethodPost, contextsPath, rbac.CreateContext, withBody((*Server).createContext)),
+		writeRoute(l, http.MethodPost, contextsPath+"/:context/rotate", rbac.RotateContext,
 			withoutBody((*Server).rotateContext)),
-		listRoute(l, keysPath, rights.ListKeys, (*Server).listKeys),
-		keygenRoute(l, keysPath, rights.CreateKey, withBody((*Server).createKey)),
-		getRoute(l, keysPath+"/:key", rights.ReadKey, (*Server).getKey),
+		listRoute(l, keysPath, rbac.ListKeys, (*Server).listKeys),
+		keygenRoute(l, keysPath, rbac.CreateKey, withBody((*Server).createKey)),
+		getRoute(l, keysPath+"/:key", rbac.ReadKey, (*Server).getKey),
 		public,
-		keygenRoute(l, keysPath+"/:key/rotate", rights.RotateKey, withoutBody((*Server).rotateKey)),
-		writeRoute(l, http.MethodPost, keysPath+"/:key/disable", rights.DisableKey, setKeyDisabled(true)),
-		writeRoute(l, http.MethodPost, keysPath+"/:key/enable", rights.EnableKey, setKeyDisabled(false)),
-		listRoute(l, importsPath, rights.ListImports, (*Server).listImports),
-		deleteRoute(l, importsPath+"/:import", rights.DropImport, (*Server).deleteImport),
-		keygenRoute(l, importsPath, rights.CreateImport, withOptionalBody((*Server).createImport)),
-		imports(keygenRoute(l, importsPath+"/:import", rights.ImportKey, withBody((*Server).importKey))),
-		imports(keygenRoute(l, legacyPath, rights.ImportLegacy, withBody((*Server).importLegacy))),
-		getRoute(l, legacyPath, rights.ListVersions, (*Server).listLegacyImports),
-		keygenRoute(l, legacyPath+"/:master/destroy", rights.DestroyVersion, withBody((*Server).destroyLegacy)),
-		keygenRoute(l, legacyPath+"/:master/cancel-destroy", rights.CancelDestruction,
+		keygenRoute(l, keysPath+"/:key/rotate", rbac.RotateKey, withoutBody((*Server).rotateKey)),
+		writeRoute(l, http.MethodPost, keysPath+"/:key/disable", rbac.DisableKey, setKeyDisabled(true)),
+		writeRoute(l, http.MethodPost, keysPath+"/:key/enable", rbac.EnableKey, setKeyDisabled(false)),
+		listRoute(l, importsPath, rbac.ListImports, (*Server).listImports),
+		deleteRoute(l, importsPath+"/:import", rbac.DropImport, (*Server).deleteImport),
+		keygenRoute(l, importsPath, rbac.CreateImport, withOptionalBody((*Server).createImport)),
+		imports(keygenRoute(l, importsPath+"/:import", rbac.ImportKey, withBody((*Server).importKey))),
+		imports(keygenRoute(l, legacyPath, rbac.ImportLegacy, withBody((*Server).importLegacy))),
+		getRoute(l, legacyPath, rbac.ListVersions, (*Server).listLegacyImports),
+		keygenRoute(l, legacyPath+"/:master/destroy", rbac.DestroyVersion, withBody((*Server).destroyLegacy)),
+		keygenRoute(l, legacyPath+"/:master/cancel-destroy", rbac.CancelDestruction,
 			withoutBody((*Server).cancelLegacyDestruction)),
 	}
 }

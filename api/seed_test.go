@@ -9,7 +9,7 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/signin"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
@@ -130,8 +130,8 @@ var sessionToken = enginetest.SessionToken
 
 // appCall returns a call of the application, for tests that use the engine directly.
 func (f *fixture) appCall() *usecase.Call {
-	return &usecase.Call{Subject: &rights.Subject{
-		Kind: rights.KindApplication, ID: f.app.ID, Tenant: f.app.Tenant, Credential: f.app.KeyID,
+	return &usecase.Call{Subject: &rbac.Subject{
+		Kind: rbac.KindApplication, ID: f.app.ID, Tenant: f.app.Tenant, Credential: f.app.KeyID,
 	}}
 }
 

@@ -27,9 +27,9 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -37,10 +37,10 @@ import (
 // Authenticator returns the subject that a credential proves; errors are fault.Unauthenticated. It is auth.Verifier.
 type Authenticator interface {
 	// Authenticate takes the value of an Authorization header, Verify an access token alone.
-	Authenticate(authorization string) (*rights.Subject, error)
-	Verify(token string) (*rights.Subject, error)
+	Authenticate(authorization string) (*rbac.Subject, error)
+	Verify(token string) (*rbac.Subject, error)
 	// Certificate takes a client certificate whose private key the TLS handshake has proved.
-	Certificate(certificate *x509.Certificate) (*rights.Subject, error)
+	Certificate(certificate *x509.Certificate) (*rbac.Subject, error)
 }
 
 // TokenIssuer makes the tokens of applications. It is auth.Issuer.
@@ -117,7 +117,7 @@ type Config struct {
 	// SignIn are the identity providers; nil means that there are none. Rules says, by a provider's name, what it may
 	// decide.
 	SignIn SignIn
-	Rules  map[string]people.ProviderRules
+	Rules  map[string]iam.ProviderRules
 	// Passkeys speaks WebAuthn; nil means that there are no passkeys.
 	Passkeys *passkey.RelyingParty
 	// SpoolDir is a folder for what clients send of streams while they do not take the answer. Empty means that they

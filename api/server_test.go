@@ -16,7 +16,7 @@ import (
 	"cryptoserve/api"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 )
 
@@ -308,7 +308,7 @@ func TestPanicReturnsProblem(t *testing.T) {
 			if a.StatusCode != http.StatusInternalServerError || p.Code != "internal" {
 				t.Fatalf("%s: %s", a.Status, a.body)
 			}
-			if r := f.Audit.Last(t); r.Action != string(rights.Encrypt) || r.Code != "internal" ||
+			if r := f.Audit.Last(t); r.Action != string(rbac.Encrypt) || r.Code != "internal" ||
 				r.Subject != f.app.ID {
 				t.Errorf("recorded %+v", r)
 			}

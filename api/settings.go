@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/api/internal/codec"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -20,13 +20,13 @@ const (
 // settingsRoutes are the routes of settings.
 func settingsRoutes(l Limits) []route {
 	return []route{
-		getRoute(l, settingsPath, rights.ReadSettings, (*Server).getSettings),
-		writeRoute(l, http.MethodPut, settingsPath, rights.ChangeSettings, withBody((*Server).updateSettings)),
-		listRoute(l, approvalsPath, rights.ListApprovals, (*Server).listApprovals),
-		getRoute(l, approvalPath, rights.ReadApproval, (*Server).getApproval),
-		writeRoute(l, http.MethodPost, approvalPath+"/approve", rights.DecideApproval, decideApproval(true)),
-		writeRoute(l, http.MethodPost, approvalPath+"/reject", rights.DecideApproval, decideApproval(false)),
-		writeRoute(l, http.MethodPost, approvalPath+"/cancel", rights.CancelApproval,
+		getRoute(l, settingsPath, rbac.ReadSettings, (*Server).getSettings),
+		writeRoute(l, http.MethodPut, settingsPath, rbac.ChangeSettings, withBody((*Server).updateSettings)),
+		listRoute(l, approvalsPath, rbac.ListApprovals, (*Server).listApprovals),
+		getRoute(l, approvalPath, rbac.ReadApproval, (*Server).getApproval),
+		writeRoute(l, http.MethodPost, approvalPath+"/approve", rbac.DecideApproval, decideApproval(true)),
+		writeRoute(l, http.MethodPost, approvalPath+"/reject", rbac.DecideApproval, decideApproval(false)),
+		writeRoute(l, http.MethodPost, approvalPath+"/cancel", rbac.CancelApproval,
 			withoutBody((*Server).cancelApproval)),
 	}
 }

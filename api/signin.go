@@ -12,9 +12,9 @@ import (
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/api/signin"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -43,7 +43,7 @@ func signInRoutes(l Limits) []route {
 		r.access = accessPublic
 		return r
 	}
-	browser := func(path string, action rights.Action, handle handler) route {
+	browser := func(path string, action rbac.Action, handle handler) route {
 		r := open(getRoute(l, path, action, handle))
 		r.query = true
 		// The provider is asked first, then the cluster.
@@ -52,23 +52,23 @@ func signInRoutes(l Limits) []route {
 	}
 	const v1 = "/api/v1/auth/"
 	return []route{
-		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"login", rights.Login, (*Server).login))),
-		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"invitations/accept", rights.AcceptInvitation,
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"login", rbac.Login, (*Server).login))),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"invitations/accept", rbac.AcceptInvitation,
 			(*Server).acceptInvitation))),
-		open(getRoute(l, v1+"providers", rights.ListProviders, (*Server).listProviders)),
-		browser(loginPath+":provider", rights.BeginSignIn, (*Server).beginSignIn),
-		browser(CallbackPath+":provider", rights.FinishSignIn, (*Server).finishSignIn),
-		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device", rights.CreateDevice,
+		open(getRoute(l, v1+"providers", rbac.ListProviders, (*Server).listProviders)),
+		browser(loginPath+":provider", rbac.BeginSignIn, (*Server).beginSignIn),
+		browser(CallbackPath+":provider", rbac.FinishSignIn, (*Server).finishSignIn),
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device", rbac.CreateDevice,
 			withBody((*Server).createDevice)))),
-		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device/token", rights.RedeemDevice,
+		open(withSecretResponse(writeRoute(l, http.MethodPost, v1+"device/token", rbac.RedeemDevice,
 			(*Server).redeemDevice))),
-		writeRoute(l, http.MethodPost, v1+"device/decide", rights.DecideDevice, withBody((*Server).decideDevice)),
-		getRoute(l, "/api/v1/device-requests/:code", rights.DecideDevice, (*Server).getDevice),
+		writeRoute(l, http.MethodPost, v1+"device/decide", rbac.DecideDevice, withBody((*Server).decideDevice)),
+		getRoute(l, "/api/v1/device-requests/:code", rbac.DecideDevice, (*Server).getDevice),
 	}
 }
 
 // respondSession responds with the token of a new session.
-func (x *exchange) respondSession(token string, info people.SessionInfo) error {
+func (x *exchange) respondSession(token string, info iam.SessionInfo) error {
 	return x.respond(wire.SessionResponse{
 		Token: token, ExpiresAt: formatUnixMilli(info.Record.ExpiresAt), User: wireUser(info.User),
 		PasskeyNeeded: string(info.Needs),
@@ -76,7 +76,7 @@ func (x *exchange) respondSession(token string, info people.SessionInfo) error {
 }
 
 // respondSessionWithCookie is like respondSession, and also sets the session cookie.
-func (x *exchange) respondSessionWithCookie(token string, info people.SessionInfo) error {
+func (x *exchange) respondSessionWithCookie(token string, info iam.SessionInfo) error {
 	x.setSessionCookie(token, time.UnixMilli(info.Record.ExpiresAt))
 	return x.respondSession(token, info)
 }
@@ -84,7 +84,7 @@ func (x *exchange) respondSessionWithCookie(token string, info people.SessionInf
 var loginFields = []codec.Field{
 	{Name: "tenant", Kind: codec.Text, Max: codec.MaxNameLength},
 	{Name: "username", Kind: codec.Text, Required: true, Max: directory.UserNameMax},
-	{Name: "password", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
+	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
 // login always makes a new session, whatever cookie comes with the request. A page of another site must not sign its
@@ -98,7 +98,7 @@ func (s *Server) login(x *exchange) error {
 	}
 	v := &x.decoder.Values
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.Login(x.r.Context(), &x.call, &people.LoginRequest{
+	info, err := s.config.Engine.Login(x.r.Context(), &x.call, &iam.LoginRequest{
 		Tenant: v[0].Text, Name: v[1].Text, Password: v[2].Bytes, Session: hash,
 	})
 	if err != nil {
@@ -113,7 +113,7 @@ const maxCodeLength = 64
 var acceptFields = []codec.Field{
 	{Name: "code", Kind: codec.Text, Required: true, Max: maxCodeLength},
 	{Name: "name", Kind: codec.Text, Required: true, Max: directory.UserNameMax},
-	{Name: "password", Kind: codec.Secret, Required: true, Max: people.PasswordMax},
+	{Name: "password", Kind: codec.Secret, Required: true, Max: iam.PasswordMax},
 }
 
 func (s *Server) acceptInvitation(x *exchange) error {
@@ -129,7 +129,7 @@ func (s *Server) acceptInvitation(x *exchange) error {
 		return errInvalidCode
 	}
 	token, hash := auth.NewSessionToken()
-	info, err := s.config.Engine.AcceptInvitation(x.r.Context(), &x.call, &people.AcceptRequest{
+	info, err := s.config.Engine.AcceptInvitation(x.r.Context(), &x.call, &iam.AcceptRequest{
 		Invitation: code, Name: v[1].Text, Password: v[2].Bytes, Session: hash,
 	})
 	if err != nil {
@@ -139,7 +139,7 @@ func (s *Server) acceptInvitation(x *exchange) error {
 }
 
 func (s *Server) listProviders(x *exchange) error {
-	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rights.ListProviders, ""); err != nil {
+	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rbac.ListProviders, ""); err != nil {
 		return err
 	}
 	resp := wire.ProvidersResponse{Providers: []wire.Provider{}, PasskeyAddress: s.passkeyOrigin()}
@@ -150,7 +150,7 @@ func (s *Server) listProviders(x *exchange) error {
 			})
 		}
 	}
-	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rights.ListProviders, "", nil); err != nil {
+	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rbac.ListProviders, "", nil); err != nil {
 		return err
 	}
 	return x.respond(resp)
@@ -163,14 +163,14 @@ func (s *Server) beginSignIn(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rights.BeginSignIn, provider); err != nil {
+	if err := s.config.Engine.AdmitAnonymous(x.r.Context(), &x.call, rbac.BeginSignIn, provider); err != nil {
 		return err
 	}
 	if s.config.SignIn == nil {
 		return errProviderNotFound
 	}
 	to, state, err := s.config.SignIn.Begin(x.r.Context(), provider, options)
-	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rights.BeginSignIn, provider, err); err != nil {
+	if err := s.config.Engine.RecordOutcome(x.r.Context(), &x.call, rbac.BeginSignIn, provider, err); err != nil {
 		return err
 	}
 	http.SetCookie(x.w, state.Cookie())
@@ -220,7 +220,7 @@ func (s *Server) finishSignIn(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	identity := &people.Identity{
+	identity := &iam.Identity{
 		Provider: found.Provider, Tenant: found.Tenant, Issuer: found.Issuer, Subject: found.Subject,
 		Email: found.Email, Name: found.Name, Roles: parseRoles(found.Roles), Rules: s.config.Rules[found.Provider],
 	}
@@ -248,7 +248,7 @@ func (s *Server) createDevice(x *exchange, in *wire.DeviceRequest) error {
 	}
 	return x.respond(wire.DeviceResponse{
 		DeviceCode: code, UserCode: d.UserCode, VerificationURI: base + conn.DevicePath,
-		ExpiresIn: int(people.DeviceLifetime / time.Second), Interval: int(people.DeviceInterval / time.Second),
+		ExpiresIn: int(iam.DeviceLifetime / time.Second), Interval: int(iam.DeviceInterval / time.Second),
 	})
 }
 
@@ -260,7 +260,7 @@ func (s *Server) redeemDevice(x *exchange) error {
 	}
 	code, ok := auth.HashDevice(x.decoder.Values[0].Text)
 	if !ok {
-		return problem.DeviceLoginError(people.ErrDeviceExpired)
+		return problem.DeviceLoginError(iam.ErrDeviceExpired)
 	}
 	token, hash := auth.NewSessionToken()
 	info, err := s.config.Engine.RedeemDevice(x.r.Context(), &x.call, code, hash)

@@ -14,9 +14,9 @@ import (
 	"cryptoserve/api/signin"
 	"cryptoserve/api/signin/signintest"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
@@ -227,7 +227,7 @@ func TestDeviceProblems(t *testing.T) {
 	poll("authorization-pending", 400, "")
 	poll("authorization-pending", 400, "")
 	poll("slow-down", 429, "5")
-	f.Clock.Advance(people.DeviceLifetime)
+	f.Clock.Advance(iam.DeviceLifetime)
 	poll("expired", 400, "")
 	f.vars[".device_code"] = "cs_device_x"
 	poll("expired", 400, "")
@@ -288,7 +288,7 @@ func newGitHubFixture(t *testing.T) (*fixture, *signintest.GitHub, *http.Client)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SignIn, c.Rules = s, map[string]people.ProviderRules{"hub": {ApplianceRoles: true}}
+		c.SignIn, c.Rules = s, map[string]iam.ProviderRules{"hub": {ApplianceRoles: true}}
 	})
 	g.AllowRedirect("https://node.example.org" + api.CallbackPath + "hub")
 	jar, err := cookiejar.New(nil)
@@ -361,7 +361,7 @@ func TestSignInAtAProvider(t *testing.T) {
 			strings.Contains(a.Header.Get("Set-Cookie"), "__Host-session") {
 			t.Errorf("%s: %s: %s", what, a.Status, a.body)
 		}
-		if r := f.Audit.Last(t); r.Action != string(rights.FinishSignIn) || r.Cause != cause {
+		if r := f.Audit.Last(t); r.Action != string(rbac.FinishSignIn) || r.Cause != cause {
 			t.Errorf("%s: recorded %+v", what, r)
 		}
 	}

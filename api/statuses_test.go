@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api"
 	"cryptoserve/api/apitest"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -244,7 +244,7 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 	call := &usecase.Call{Source: "127.0.0.1"}
 	if s.documented.Anonymous {
 		for range burst {
-			_ = s.Engine.AdmitAnonymous(s.tb.Context(), call, rights.Request, "")
+			_ = s.Engine.AdmitAnonymous(s.tb.Context(), call, rbac.Request, "")
 		}
 		return
 	}
@@ -255,8 +255,8 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 	call.Subject, err = s.config.Auth.Authenticate(r.Header.Get("Authorization"))
 	s.Check(err)
 	for range burst {
-		_ = s.Engine.Admit(call, rights.Request)
-		_ = s.Engine.Admit(call, rights.ReadSettings) // operations on settings have a limit of their own
+		_ = s.Engine.Admit(call, rbac.Request)
+		_ = s.Engine.Admit(call, rbac.ReadSettings) // operations on settings have a limit of their own
 	}
 }
 

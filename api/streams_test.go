@@ -19,7 +19,7 @@ import (
 
 	"cryptoserve/api"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/tools/testenv"
 )
@@ -329,26 +329,26 @@ func TestBadStreams(t *testing.T) {
 		status int
 		code   string
 		field  string
-		action rights.Action
+		action rbac.Action
 	}{
-		"no query":             {encryptPath, query(""), 400, "malformed-request", "", rights.EncryptStream},
-		"another parameter":    {encryptPath, query("a=b"), 400, "malformed-request", "", rights.EncryptStream},
-		"one more parameter":   {encryptPath, query("context=user-pii&a=b"), 400, "malformed-request", "", rights.EncryptStream},
-		"context twice":        {encryptPath, query("context=user-pii&context=user-pii"), 400, "malformed-request", "", rights.EncryptStream},
-		"broken query":         {encryptPath, query("context=%zz"), 400, "malformed-request", "", rights.EncryptStream},
-		"semicolon":            {encryptPath, query("context=user-pii;a=b"), 400, "malformed-request", "", rights.EncryptStream},
-		"long context":         {encryptPath, query("context=" + strings.Repeat("a", 65)), 400, "malformed-request", "context", rights.EncryptStream},
-		"token in the query":   {encryptPath, query("context=user-pii&access_token=" + f.token), 400, "malformed-request", "", rights.EncryptStream},
-		"AAD not base64":       {encryptPath, header("X-Associated-Data", "s3cret!"), 400, "malformed-request", "X-Associated-Data", rights.EncryptStream},
-		"AAD of URLs":          {decryptPath, header("X-Associated-Data", "_-_-"), 400, "malformed-request", "X-Associated-Data", rights.DecryptStream},
-		"AAD twice":            {decryptPath, header("X-Associated-Data", "AA==", "AA=="), 400, "malformed-request", "X-Associated-Data", rights.DecryptStream},
-		"range of encryption":  {encryptPath, header("Range", "bytes=0-1"), 400, "malformed-request", "Range", rights.EncryptStream},
-		"two ranges":           {decryptPath, header("Range", "bytes=0-1", "bytes=0-1"), 400, "malformed-request", "Range", rights.DecryptStream},
-		"compressed":           {encryptPath, header("Content-Encoding", "gzip"), 415, "unsupported-media-type", "", rights.EncryptStream},
-		"no token":             {decryptPath, header("Authorization"), 401, "unauthenticated", "", rights.DecryptStream},
-		"two media types":      {encryptPath, header("Content-Type", octetStream, "text/plain"), 400, "malformed-request", "", rights.Encrypt},
-		"another media type":   {encryptPath, header("Content-Type", octetStream+"s"), 400, "malformed-request", "", rights.Encrypt},
-		"range, length hidden": {decryptPath, func(r *http.Request) { r.Header.Set("Range", "bytes=0-1"); r.ContentLength = -1 }, 411, "length-required", "", rights.DecryptStream},
+		"no query":             {encryptPath, query(""), 400, "malformed-request", "", rbac.EncryptStream},
+		"another parameter":    {encryptPath, query("a=b"), 400, "malformed-request", "", rbac.EncryptStream},
+		"one more parameter":   {encryptPath, query("context=user-pii&a=b"), 400, "malformed-request", "", rbac.EncryptStream},
+		"context twice":        {encryptPath, query("context=user-pii&context=user-pii"), 400, "malformed-request", "", rbac.EncryptStream},
+		"broken query":         {encryptPath, query("context=%zz"), 400, "malformed-request", "", rbac.EncryptStream},
+		"semicolon":            {encryptPath, query("context=user-pii;a=b"), 400, "malformed-request", "", rbac.EncryptStream},
+		"long context":         {encryptPath, query("context=" + strings.Repeat("a", 65)), 400, "malformed-request", "context", rbac.EncryptStream},
+		"token in the query":   {encryptPath, query("context=user-pii&access_token=" + f.token), 400, "malformed-request", "", rbac.EncryptStream},
+		"AAD not base64":       {encryptPath, header("X-Associated-Data", "s3cret!"), 400, "malformed-request", "X-Associated-Data", rbac.EncryptStream},
+		"AAD of URLs":          {decryptPath, header("X-Associated-Data", "_-_-"), 400, "malformed-request", "X-Associated-Data", rbac.DecryptStream},
+		"AAD twice":            {decryptPath, header("X-Associated-Data", "AA==", "AA=="), 400, "malformed-request", "X-Associated-Data", rbac.DecryptStream},
+		"range of encryption":  {encryptPath, header("Range", "bytes=0-1"), 400, "malformed-request", "Range", rbac.EncryptStream},
+		"two ranges":           {decryptPath, header("Range", "bytes=0-1", "bytes=0-1"), 400, "malformed-request", "Range", rbac.DecryptStream},
+		"compressed":           {encryptPath, header("Content-Encoding", "gzip"), 415, "unsupported-media-type", "", rbac.EncryptStream},
+		"no token":             {decryptPath, header("Authorization"), 401, "unauthenticated", "", rbac.DecryptStream},
+		"two media types":      {encryptPath, header("Content-Type", octetStream, "text/plain"), 400, "malformed-request", "", rbac.Encrypt},
+		"another media type":   {encryptPath, header("Content-Type", octetStream+"s"), 400, "malformed-request", "", rbac.Encrypt},
+		"range, length hidden": {decryptPath, func(r *http.Request) { r.Header.Set("Range", "bytes=0-1"); r.ContentLength = -1 }, 411, "length-required", "", rbac.DecryptStream},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := f.performed()
@@ -550,7 +550,7 @@ func TestTruncatedDownload(t *testing.T) {
 					return strings.Contains(f.log.String(), map[bool]string{true: "stream failed", false: "stream broke off"}[panics])
 				})
 				if panics {
-					if got := f.Audit.Last(t); got.Action != string(rights.DecryptStream) || got.Code != "internal" {
+					if got := f.Audit.Last(t); got.Action != string(rbac.DecryptStream) || got.Code != "internal" {
 						t.Errorf("%s: recorded %+v", name, got)
 					}
 				}
@@ -636,7 +636,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	if p := a.problem(t); a.StatusCode != http.StatusServiceUnavailable || p.Code != "unavailable" || !p.Retryable || a.Header.Get("Retry-After") == "" {
 		t.Errorf("a third stream: %s: %s", a.Status, a.body)
 	}
-	if got := f.Audit.Last(t); got.Action != string(rights.EncryptStream) || got.Code != "unavailable" {
+	if got := f.Audit.Last(t); got.Action != string(rbac.EncryptStream) || got.Code != "unavailable" {
 		t.Errorf("recorded %+v", got)
 	}
 	if a := f.do(t, "POST", encryptPath, validEncryptBody); a.StatusCode != http.StatusOK {

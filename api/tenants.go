@@ -5,8 +5,8 @@ import (
 
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -16,15 +16,15 @@ const tenantsPath = "/api/v1/tenants"
 func tenantRoutes(l Limits) []route {
 	one := tenantsPath + "/:tenant"
 	return []route{
-		listRoute(l, tenantsPath, rights.ListTenants, (*Server).listTenants),
-		withSecretResponse(writeRoute(l, http.MethodPost, tenantsPath, rights.CreateTenant,
+		listRoute(l, tenantsPath, rbac.ListTenants, (*Server).listTenants),
+		withSecretResponse(writeRoute(l, http.MethodPost, tenantsPath, rbac.CreateTenant,
 			withBody((*Server).createTenant))),
-		withSecretResponse(writeRoute(l, http.MethodPost, one+"/invite", rights.CreateTenant,
+		withSecretResponse(writeRoute(l, http.MethodPost, one+"/invite", rbac.CreateTenant,
 			withOptionalBody((*Server).inviteOwner))),
-		writeRoute(l, http.MethodPost, one+"/disable", rights.DisableTenant, setTenantStatus(directory.Disabled)),
-		writeRoute(l, http.MethodPost, one+"/enable", rights.EnableTenant, setTenantStatus(directory.Enabled)),
-		writeRoute(l, http.MethodDelete, one, rights.DeleteTenant, withOptionalBody((*Server).deleteTenant)),
-		writeRoute(l, http.MethodPost, one+"/restore", rights.RestoreTenant, withoutBody((*Server).restoreTenant)),
+		writeRoute(l, http.MethodPost, one+"/disable", rbac.DisableTenant, setTenantStatus(directory.Disabled)),
+		writeRoute(l, http.MethodPost, one+"/enable", rbac.EnableTenant, setTenantStatus(directory.Enabled)),
+		writeRoute(l, http.MethodDelete, one, rbac.DeleteTenant, withOptionalBody((*Server).deleteTenant)),
+		writeRoute(l, http.MethodPost, one+"/restore", rbac.RestoreTenant, withoutBody((*Server).restoreTenant)),
 	}
 }
 
@@ -41,7 +41,7 @@ func wireTenant(t *directory.Tenant) wire.Tenant {
 
 func (s *Server) createTenant(x *exchange, in *wire.CreateTenantRequest) error {
 	code, hash := auth.NewInviteCode()
-	tenant, invitation, err := s.config.Engine.CreateTenant(x.r.Context(), &x.call, in.Name, people.OwnerInvitation{
+	tenant, invitation, err := s.config.Engine.CreateTenant(x.r.Context(), &x.call, in.Name, iam.OwnerInvitation{
 		Email: in.OwnerEmail, Hash: hash,
 	})
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Server) createTenant(x *exchange, in *wire.CreateTenantRequest) error {
 
 func (s *Server) inviteOwner(x *exchange, in *wire.InviteOwnerRequest) error {
 	code, hash := auth.NewInviteCode()
-	tenant, invitation, err := s.config.Engine.InviteOwner(x.r.Context(), &x.call, x.params.ByName("tenant"), people.OwnerInvitation{
+	tenant, invitation, err := s.config.Engine.InviteOwner(x.r.Context(), &x.call, x.params.ByName("tenant"), iam.OwnerInvitation{
 		Email: in.OwnerEmail, Hash: hash,
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func setTenantStatus(status directory.Status) handler {
 
 // deleteTenant answers with the tenant and the time of its deletion, or with the request for approval.
 func (s *Server) deleteTenant(x *exchange, in *wire.DeleteTenantRequest) error {
-	tenant, waiting, err := s.config.Engine.DeleteTenant(x.r.Context(), &x.call, x.params.ByName("tenant"), people.TenantDeletion{
+	tenant, waiting, err := s.config.Engine.DeleteTenant(x.r.Context(), &x.call, x.params.ByName("tenant"), iam.TenantDeletion{
 		Reason: in.Reason, WaitDays: in.WaitDays,
 	})
 	if err == nil && waiting != nil {

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/api/internal/problem"
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/latency"
 )
 
@@ -80,12 +80,12 @@ func (t *routeStats) snapshot(route, operation string) Traffic {
 }
 
 // signInMethods maps the actions that complete a sign-in to the name of the method.
-var signInMethods = map[rights.Action]string{
-	rights.Login:              "password",
-	rights.FinishSignIn:       "provider",
-	rights.RedeemDevice:       "device",
-	rights.AcceptInvitation:   "invitation",
-	rights.FinishPasskeyLogin: "passkey",
+var signInMethods = map[rbac.Action]string{
+	rbac.Login:              "password",
+	rbac.FinishSignIn:       "provider",
+	rbac.RedeemDevice:       "device",
+	rbac.AcceptInvitation:   "invitation",
+	rbac.FinishPasskeyLogin: "passkey",
 }
 
 // SignIns are the sign-ins of people in one way since the server started.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine/access/danger"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/impact"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -58,9 +58,9 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 		directory.Developer: directory.Viewer, directory.Admin: directory.Developer,
 		directory.Owner: directory.Admin, directory.Auditor: directory.Viewer,
 	}
-	common := slices.DeleteFunc(rights.All(), func(a rights.Action) bool {
+	common := slices.DeleteFunc(rbac.All(), func(a rbac.Action) bool {
 		return slices.ContainsFunc(directory.Roles, func(r directory.Role) bool {
-			return !rights.UserMay([]directory.Role{r}, a)
+			return !rbac.UserMay([]directory.Role{r}, a)
 		})
 	})
 	rows := [][]string{
@@ -70,20 +70,20 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 	for _, role := range directory.Roles {
 		base, inherited := everyUser, common
 		if r, ok := extends[role]; ok {
-			base, inherited = string(r), rights.Actions(r)
+			base, inherited = string(r), rbac.Actions(r)
 		}
 		if extends[role] == directory.Developer {
 			base += ", for all applications"
 		}
 		for _, a := range inherited {
-			if roles := []directory.Role{role}; !rights.UserMay(roles, a) || rights.OnlyOwnApplications(roles, a) {
+			if roles := []directory.Role{role}; !rbac.UserMay(roles, a) || rbac.OnlyOwnApplications(roles, a) {
 				t.Errorf("%s is documented to have all rights of %s, but lacks %s", role, base, a)
 			}
 		}
-		var added, own []rights.Action
-		for _, a := range rights.Actions(role) {
+		var added, own []rbac.Action
+		for _, a := range rbac.Actions(role) {
 			switch {
-			case rights.OnlyOwnApplications([]directory.Role{role}, a):
+			case rbac.OnlyOwnApplications([]directory.Role{role}, a):
 				own = append(own, a)
 			case !slices.Contains(inherited, a):
 				added = append(added, a)
@@ -97,17 +97,17 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 // TestConfirmationLevelsAreDocumented generates the table of destructive operations in docs/access.md.
 func TestConfirmationLevelsAreDocumented(t *testing.T) {
 	steps := []string{
-		rights.ConfirmPlan: "see what will happen",
-		rights.ConfirmName: "type the name of what it is about as well",
-		rights.ConfirmApproval: "likewise; [others can be asked to agree](#approvals), " +
+		rbac.ConfirmPlan: "see what will happen",
+		rbac.ConfirmName: "type the name of what it is about as well",
+		rbac.ConfirmApproval: "likewise; [others can be asked to agree](#approvals), " +
 			"and a waiting period follows in which it can be taken back",
 	}
 	names := make([][]string, len(steps))
-	for _, a := range danger.All {
+	for _, a := range impact.All {
 		names[a.Level] = append(names[a.Level], a.Name)
 	}
 	rows := [][]string{{"level", "what people do", "acts"}}
-	for level := rights.ConfirmPlan; int(level) < len(steps); level++ {
+	for level := rbac.ConfirmPlan; int(level) < len(steps); level++ {
 		rows = append(rows, []string{fmt.Sprint(level), steps[level], codeList(names[level])})
 	}
 	checkGeneratedTable(t, "docs/access.md", "confirmation levels", rows)
@@ -121,7 +121,7 @@ type auditGroup struct {
 	fields    string
 }
 
-// readGroup is the operation of the group that has all actions with rights.EventRead.
+// readGroup is the operation of the group that has all actions with rbac.EventRead.
 const readGroup = "reading"
 
 var auditGroups = []auditGroup{
@@ -179,7 +179,7 @@ var auditGroups = []auditGroup{
 
 // auditGroupOf returns the index of an action's group, or -1. An exact name takes precedence over readGroup, and that
 // over a pattern.
-func auditGroupOf(a rights.Action) int {
+func auditGroupOf(a rbac.Action) int {
 	exact := slices.IndexFunc(auditGroups, func(g auditGroup) bool {
 		return slices.Contains(strings.Fields(g.patterns), string(a))
 	})
@@ -187,7 +187,7 @@ func auditGroupOf(a rights.Action) int {
 		return exact
 	}
 	return slices.IndexFunc(auditGroups, func(g auditGroup) bool {
-		if a.Event() == rights.EventRead {
+		if a.Event() == rbac.EventRead {
 			return g.operation == readGroup
 		}
 		return slices.ContainsFunc(strings.Fields(g.patterns), func(pattern string) bool {
@@ -199,8 +199,8 @@ func auditGroupOf(a rights.Action) int {
 
 // TestActionsAreDocumented generates the action table of docs/audit.md.
 func TestActionsAreDocumented(t *testing.T) {
-	members := make([][]rights.Action, len(auditGroups))
-	for _, a := range rights.All() {
+	members := make([][]rbac.Action, len(auditGroups))
+	for _, a := range rbac.All() {
 		i := auditGroupOf(a)
 		if i < 0 {
 			t.Fatalf("%s belongs to a new kind of resource; describe its audit records in auditGroups", a)

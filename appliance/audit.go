@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"cryptoserve/appliance/internal/auditing"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 )
@@ -27,7 +27,7 @@ func (n *node) openAudit() error {
 }
 
 // recordOperation writes the audit record of an operation on this node. record identifies the caller.
-func (n *node) recordOperation(action rights.Action, record audit.Record, outcome error) error {
+func (n *node) recordOperation(action rbac.Action, record audit.Record, outcome error) error {
 	record.Action = string(action)
 	record.Resource = n.identity.NodeID
 	record.Result = audit.Success
@@ -43,14 +43,14 @@ func (n *node) recordOperation(action rights.Action, record audit.Record, outcom
 
 // localRecord is the start of a record of what somebody does on this machine.
 func localRecord() audit.Record {
-	return audit.Record{Kind: rights.KindAppliance.String(), Source: "local"}
+	return audit.Record{Kind: rbac.KindAppliance.String(), Source: "local"}
 }
 
 // peerRecord starts the audit record of an operation that another member requests. The member is trusted to name the
 // user that it has authorized.
 func (n *node) peerRecord(from, user string) audit.Record {
 	member, _ := n.peers.Members().Find(from)
-	return audit.Record{Subject: user, Kind: rights.KindUser.String(), Source: member.Address}
+	return audit.Record{Subject: user, Kind: rbac.KindUser.String(), Source: member.Address}
 }
 
 // startSinks delivers the audit log to its sinks until the node closes, even while it is sealed. It is idempotent.

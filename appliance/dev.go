@@ -20,7 +20,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/hsm"
@@ -251,11 +251,11 @@ func (n *node) populateDev(ctx context.Context) error {
 	for i := range contexts {
 		grants = append(grants, directory.Grant{Context: contexts[i].Name, Encrypt: true, Decrypt: true})
 	}
-	app := people.ApplicationSpec{Name: devApplication, Team: "default", Environment: "development", Grants: grants}
+	app := iam.ApplicationSpec{Name: devApplication, Team: "default", Environment: "development", Grants: grants}
 	if _, err := n.engine.CreateApplication(ctx, call(), app); err != nil {
 		return err
 	}
-	_, err = n.engine.CreateUser(ctx, call(), people.UserSpec{Name: devUser, Roles: initialRoles()})
+	_, err = n.engine.CreateUser(ctx, call(), iam.UserSpec{Name: devUser, Roles: initialRoles()})
 	return err
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
@@ -89,7 +89,7 @@ func (n *node) auditForceNew(force func(begin func() error) (*cluster.Recovered,
 	start := time.Now()
 	record := func(result audit.Result, code string) error {
 		_, err := n.audit.Append(&audit.Record{
-			Action: string(rights.ForceNewCluster), Resource: n.identity.NodeID, Kind: rights.KindAppliance.String(),
+			Action: string(rbac.ForceNewCluster), Resource: n.identity.NodeID, Kind: rbac.KindAppliance.String(),
 			Source: "local", Result: result, Code: code, Latency: time.Since(start), Administrative: true,
 		})
 		if err != nil {

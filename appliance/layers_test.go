@@ -56,7 +56,7 @@ var layers = []layer{
 	{path: "engine/record/classify", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/record/directory", never: []string{"api/wire"}},
 	{path: "engine/access/rules", only: []string{"engine/crypto/algs", "engine/fault"}},
-	{path: "engine/access/rights", never: []string{"api/wire"}},
+	{path: "engine/access/rbac", never: []string{"api/wire"}},
 	{path: "engine/access/limit", only: []string{"engine/fault"}},
 	{path: "engine/access/quota", only: []string{"engine/fault"}},
 	{path: "engine/crypto/hash", only: []string{"engine/crypto/algs", "engine/fault"}},
@@ -69,19 +69,19 @@ var layers = []layer{
 	{path: "engine/crypto/keywrap", only: []string{"engine/crypto/algs", "engine/fault"}},
 	{path: "engine/crypto/aead", only: []string{"engine/crypto/algs", "engine/fault"}},
 	{path: "engine/format/envelope", never: []string{"api/wire"}},
-	{path: "engine/format/original", only: []string{"engine/crypto/algs", "engine/format/envelope", "engine/crypto/kem"}},
+	{path: "engine/format/upstream", only: []string{"engine/crypto/algs", "engine/format/envelope", "engine/crypto/kem"}},
 	{path: "engine/format/stream", only: []string{"engine/crypto/algs", "engine/fault", "engine/format/lp"}},
 	{path: "engine/format/seal", never: []string{"api/wire"}},
 	{path: "engine/backup", only: []string{"engine/sys/atomicfile", "engine/fault", "engine/secret", "engine/format/lp", "engine/format/seal"}},
 	{path: "engine/audit/checkpoint", alone: true},
 	{path: "engine/audit/witness", only: []string{"engine/sys/atomicfile", "engine/sys/filelock", "engine/audit/checkpoint"}},
 	{path: "engine/audit", never: []string{"api/wire"}},
-	{path: "engine/audit/sink", only: []string{"engine/sys/atomicfile", "engine/access/rights", "engine/audit", "engine/redact", "engine/secret"}},
+	{path: "engine/audit/sink", only: []string{"engine/sys/atomicfile", "engine/access/rbac", "engine/audit", "engine/redact", "engine/secret"}},
 	{path: "engine/audit/tree", only: []string{"engine/sys/atomicfile", "engine/audit", "engine/audit/checkpoint"}},
 	{path: "engine/audit/notary", only: []string{"engine/fault", "engine/audit", "engine/audit/..."}},
 	{path: "engine/format/joincode", only: []string{"engine/record/directory", "engine/format/lp"}},
 	{path: "engine/access/incident", only: []string{"engine/record/directory", "engine/record/keys", "engine/format/lp"}},
-	{path: "engine/access/danger", only: []string{"engine/access/rights", "engine/fault", "engine/record/directory", "engine/record/keys", "engine/format/lp"}},
+	{path: "engine/access/impact", only: []string{"engine/access/rbac", "engine/fault", "engine/record/directory", "engine/record/keys", "engine/format/lp"}},
 	{path: "engine/record/command", never: []string{"api/wire"}},
 	{path: "engine/derive", only: values},
 	{path: "engine/custodian", only: append([]string{"engine/record/command"}, values...)},
@@ -107,11 +107,11 @@ var layers = []layer{
 	{path: "engine/crypto/selftest", never: slices.Concat(device, network, []string{"api/..."})},
 	{path: "engine/usecase", never: slices.Concat(device, network, []string{"api/..."})},
 	{path: "engine/auditquery", only: []string{
-		"engine/access/rights", "engine/audit", "engine/audit/checkpoint", "engine/fault", "engine/record/command",
+		"engine/access/rbac", "engine/audit", "engine/audit/checkpoint", "engine/fault", "engine/record/command",
 		"engine/record/directory", "engine/usecase",
 	}},
-	{path: "engine/people", never: slices.Concat(device, network, []string{"api/...", "engine/fleet"})},
-	{path: "engine/fleet", never: slices.Concat(device, network, []string{"api/...", "engine/people"})},
+	{path: "engine/iam", never: slices.Concat(device, network, []string{"api/...", "engine/fleet"})},
+	{path: "engine/fleet", never: slices.Concat(device, network, []string{"api/...", "engine/iam"})},
 	{path: "engine", never: slices.Concat(device, network, []string{"api/..."})},
 
 	// HTTP for programs.
@@ -121,11 +121,11 @@ var layers = []layer{
 	{path: "api/signin", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/passkey", never: append([]string{"cluster/...", "engine/record/command"}, device...)},
 	{path: "api/internal/problem", only: []string{
-		"api/auth", "api/wire", "engine/fault", "engine/redact", "engine/usecase", "engine/people", "engine/access/danger",
+		"api/auth", "api/wire", "engine/fault", "engine/redact", "engine/usecase", "engine/iam", "engine/access/impact",
 		"engine/access/incident",
 	}},
 	{path: "api/internal/codec", only: []string{
-		"api/auth", "api/internal/problem", "engine", "engine/fault", "engine/people", "engine/record/classify",
+		"api/auth", "api/internal/problem", "engine", "engine/fault", "engine/iam", "engine/record/classify",
 		"engine/record/directory",
 	}},
 	{path: "api/internal/conn", std: true, only: []string{"api/spool", "engine/access/quota", "engine/fault", "engine/redact"}},
@@ -136,14 +136,14 @@ var layers = []layer{
 	{path: "api/client", std: true, only: []string{"api/credentials", "api/wire", "engine/sys/filelock"}},
 	{path: "api/interview", std: true, only: []string{"api/wire"}},
 	{path: "api/sdk", std: true, only: []string{"api/client", "api/credentials", "api/wire", "engine/crypto/algs"}},
-	{path: "api/evidence", only: []string{"engine/sys/atomicfile", "api/client", "api/wire", "engine/access/rights", "engine/audit", "engine/audit/checkpoint"}},
+	{path: "api/evidence", only: []string{"engine/sys/atomicfile", "api/client", "api/wire", "engine/access/rbac", "engine/audit", "engine/audit/checkpoint"}},
 
 	// The product: the one place that knows all parts, and its programs.
 	{path: "appliance/finding", only: []string{"engine/fleet"}},
 	{path: "appliance/metrics", never: []string{"api/client", "engine/record/command"}},
 	{path: "appliance/console/openapi", alone: true},
 	{path: "appliance/console", only: []string{
-		"appliance/console/openapi", "api/client", "api/interview", "api/wire", "engine/access/danger", "engine/access/rights", "engine/record/directory", "engine/record/classify",
+		"appliance/console/openapi", "api/client", "api/interview", "api/wire", "engine/access/impact", "engine/access/rbac", "engine/record/directory", "engine/record/classify",
 	}},
 	{path: "appliance/internal/host", only: []string{
 		"engine/crypto/algs", "engine/redact", "engine/secret", "engine/sys/atomicfile", "engine/sys/userfile",
@@ -160,7 +160,7 @@ var layers = []layer{
 		"api", "api/passkey", "api/signin", "appliance/internal/datadir", "appliance/internal/host",
 		"appliance/internal/pki", "engine/audit", "engine/audit/checkpoint", "engine/audit/notary",
 		"engine/audit/sink", "engine/audit/witness", "engine/backup", "engine/crypto/algs", "engine/fault",
-		"engine/fleet", "engine/people", "engine/record/directory", "engine/secret", "engine/sys/atomicfile",
+		"engine/fleet", "engine/iam", "engine/record/directory", "engine/secret", "engine/sys/atomicfile",
 		"engine/sys/userfile", "hsm", "softhsm",
 	}},
 	{path: "appliance/internal/ceremony", only: []string{
@@ -194,7 +194,7 @@ var layers = []layer{
 	}},
 	{path: "appliance/internal/setup", only: []string{
 		"api/wire", "appliance/config", "appliance/internal/ceremony", "appliance/internal/host", "engine/backup",
-		"engine/fault", "engine/people", "engine/sys/userfile", "hsm", "softhsm",
+		"engine/fault", "engine/iam", "engine/sys/userfile", "hsm", "softhsm",
 	}},
 	{path: "appliance/offline", only: []string{
 		"api/localnode", "api/wire", "appliance/config", "appliance/finding", "appliance/internal/ceremony",
@@ -207,7 +207,7 @@ var layers = []layer{
 
 	// Programs around it, which know only the API.
 	{path: "tools/cryptoserve", only: []string{
-		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/original", "engine/redact", "engine/sys/userfile", "appliance/cmd/cmdutil",
+		"engine/sys/atomicfile", "api/client", "api/credentials", "api/evidence", "api/interview", "api/localnode", "api/wire", "engine/audit", "engine/audit/checkpoint", "engine/audit/witness", "engine/crypto/keywrap", "engine/crypto/algs", "engine/fault", "engine/format/upstream", "engine/redact", "engine/sys/userfile", "appliance/cmd/cmdutil",
 	}},
 	{path: "tools/apigen", alone: true},
 	{path: "tools/bench", only: []string{"api/client", "api/wire"}},

@@ -14,7 +14,7 @@ import (
 	"cryptoserve/api"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/peers"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 )
@@ -178,7 +178,7 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	n.log.Warn("the cluster was not resumed",
-		"error", errors.Join(err, n.recordOperation(rights.ResumeCluster, localRecord(), err)))
+		"error", errors.Join(err, n.recordOperation(rbac.ResumeCluster, localRecord(), err)))
 	status, detail := http.StatusConflict, err.Error() // the caller may read the node's log anyway
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		detail = f.Detail
@@ -192,12 +192,12 @@ func (n *node) serveResume(w http.ResponseWriter, r *http.Request) {
 // resumedBy audits that another member is resuming this node.
 func (n *node) resumedBy(from string, acceptLoss bool) error {
 	member, _ := n.peers.Members().Find(from)
-	return n.recordResume(audit.Record{Kind: rights.KindAppliance.String(), Source: member.Address}, acceptLoss)
+	return n.recordResume(audit.Record{Kind: rbac.KindAppliance.String(), Source: member.Address}, acceptLoss)
 }
 
 func (n *node) recordResume(record audit.Record, acceptLoss bool) error {
 	if acceptLoss {
 		record.Cause = "forced"
 	}
-	return n.recordOperation(rights.ResumeCluster, record, nil)
+	return n.recordOperation(rbac.ResumeCluster, record, nil)
 }

@@ -13,8 +13,8 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -53,7 +53,7 @@ func ChangePIN(cfg Config, former, next string, out io.Writer, log *slog.Logger)
 			return err
 		}
 		err := device.ChangePIN(file, before, after)
-		if err = errors.Join(err, n.recordOperation(rights.ChangePIN, localRecord(), err)); err != nil {
+		if err = errors.Join(err, n.recordOperation(rbac.ChangePIN, localRecord(), err)); err != nil {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func RecoverAccess(
 ) (err error) {
 	given := make([]directory.Role, len(roles))
 	for i, role := range roles {
-		if given[i] = directory.Role(role); !slices.Contains(people.RecoveryRoles, given[i]) {
+		if given[i] = directory.Role(role); !slices.Contains(iam.RecoveryRoles, given[i]) {
 			return fmt.Errorf("--role %s: only operator and owner are given back; they invite all others", role)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -25,7 +25,7 @@ func TestPeriodicTasks(t *testing.T) {
 	app := tenant.Applications()[0]
 	encrypt := func() {
 		t.Helper()
-		s := &rights.Subject{Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
+		s := &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
 		if _, err := n.engine.Encrypt(t.Context(), &usecase.Call{Subject: s}, &engine.EncryptRequest{Context: "user-pii"}); err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ import (
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -274,7 +274,7 @@ func (n *node) createOwners(
 	}
 	for _, name := range in.Owners {
 		owner := wire.FirstOwner{Name: name, Password: api.Readable()}
-		user, err := n.engine.CreateUser(ctx, call(), people.UserSpec{
+		user, err := n.engine.CreateUser(ctx, call(), iam.UserSpec{
 			Name: name, Roles: initialRoles(), Password: []byte(owner.Password),
 		})
 		if err != nil {

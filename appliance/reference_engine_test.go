@@ -12,10 +12,10 @@ import (
 
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
@@ -51,14 +51,14 @@ func TestReferenceDerivations(t *testing.T) {
 	tenant := must(e.CreateInitialTenant(ctx, appliance, "first")).ID
 	appliance.Subject.Tenant = tenant
 	must(e.CreateContext(ctx, appliance, engine.ContextSpec{Name: "user-pii"}))
-	app := must(e.CreateApplication(ctx, appliance, people.ApplicationSpec{
+	app := must(e.CreateApplication(ctx, appliance, iam.ApplicationSpec{
 		Name: "demo", Grants: []directory.Grant{{Context: "user-pii", Encrypt: true, Decrypt: true}},
 	}))
-	owner := must(e.CreateUser(ctx, appliance, people.UserSpec{Name: "owner", Roles: []directory.Role{directory.Owner}}))
+	owner := must(e.CreateUser(ctx, appliance, iam.UserSpec{Name: "owner", Roles: []directory.Role{directory.Owner}}))
 	session := directory.Session{Hash: [32]byte{1}, User: owner.ID, Tenant: tenant, ExpiresAt: 1 << 50, CreatedAt: time.Now().UnixMilli()}
 	must(0, e.StartSession(ctx, appliance, session))
-	user := &usecase.Call{Subject: &rights.Subject{Kind: rights.KindUser, ID: owner.ID, Tenant: tenant, Session: session.Hash}}
-	call := &usecase.Call{Subject: &rights.Subject{Kind: rights.KindApplication, ID: app.ID, Tenant: tenant, Credential: app.KeyID}}
+	user := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindUser, ID: owner.ID, Tenant: tenant, Session: session.Hash}}
+	call := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: tenant, Credential: app.KeyID}}
 	derive := func(info []byte) []byte {
 		key := must(token.Expand(ctx, info, 32))
 		return bytes.Clone(key.Reveal())

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/peers"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/secret"
 	"cryptoserve/hsm"
@@ -31,7 +31,7 @@ func (n *node) sealNodes(ctx context.Context, ids []string, by string) []error {
 
 // handleSeal seals this node at the request of another member.
 func (n *node) handleSeal(_ context.Context, from string, request peers.StopRequest) (peers.None, error) {
-	if err := n.recordOperation(rights.SealNode, n.peerRecord(from, request.By), nil); err != nil {
+	if err := n.recordOperation(rbac.SealNode, n.peerRecord(from, request.By), nil); err != nil {
 		return peers.None{}, err
 	}
 	n.peers.DelayClose()
@@ -141,9 +141,9 @@ func (u *unsealing) unseal(ctx context.Context, in *wire.UnsealRequest) error {
 			err = fault.Wrap(fault.Forbidden, "unseal",
 				"the token refused the PIN. It allows few wrong ones in a row, and then locks", err)
 		}
-		return errors.Join(exposeError(err, n.cfg.DataDir), n.recordOperation(rights.UnsealNode, localRecord(), err))
+		return errors.Join(exposeError(err, n.cfg.DataDir), n.recordOperation(rbac.UnsealNode, localRecord(), err))
 	}
-	if err := n.recordOperation(rights.UnsealNode, localRecord(), nil); err != nil {
+	if err := n.recordOperation(rbac.UnsealNode, localRecord(), nil); err != nil {
 		return errors.Join(exposeError(err, n.cfg.DataDir), n.closeFrom(before))
 	}
 	if err := n.cfg.Dir().RemoveSeal(); err != nil {

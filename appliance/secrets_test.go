@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/format/lp"
 	"cryptoserve/engine/format/seal"
@@ -46,7 +46,7 @@ func TestInvariant02NoFileHoldsAKey(t *testing.T) {
 		secrets[name] = bytes.Clone(key.Reveal())
 	}
 	for _, c := range n.cluster.View().Tenant(tenant).Contexts() {
-		call := &usecase.Call{Subject: &rights.Subject{Kind: rights.KindApplication, ID: app.ID, Tenant: tenant, Credential: app.KeyID}}
+		call := &usecase.Call{Subject: &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: tenant, Credential: app.KeyID}}
 		out, err := n.engine.Encrypt(t.Context(), call, &engine.EncryptRequest{Context: c.Name, Plaintext: []byte("x")})
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"cryptoserve/appliance/console"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // certificateCheckInterval is how often the files of the API's certificate are read, for one that somebody has
@@ -212,7 +212,7 @@ func (n *node) shutdownNodes(ctx context.Context, ids []string, by string) []err
 
 // handleShutdown stops this node at the request of another member.
 func (n *node) handleShutdown(_ context.Context, from string, request peers.StopRequest) (peers.None, error) {
-	if err := n.recordOperation(rights.ShutdownCluster, n.peerRecord(from, request.By), nil); err != nil {
+	if err := n.recordOperation(rbac.ShutdownCluster, n.peerRecord(from, request.By), nil); err != nil {
 		return peers.None{}, err
 	}
 	n.peers.DelayClose()

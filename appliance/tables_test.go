@@ -67,10 +67,10 @@ func TestDerivationsAreDocumented(t *testing.T) {
 	compareSets(t, "docs/keys.md", "label", documented, coded, 20)
 }
 
-// TestSignInCausesAreDocumented compares the causes in docs/sign-in.md with the constants of api/signin, api/passkey and engine/people.
+// TestSignInCausesAreDocumented compares the causes in docs/sign-in.md with the constants of api/signin, api/passkey and engine/iam.
 func TestSignInCausesAreDocumented(t *testing.T) {
 	coded := map[string]bool{}
-	for _, f := range slices.Concat(sources(t, "../api/signin"), sources(t, "../api/passkey"), sources(t, "../engine/people")) {
+	for _, f := range slices.Concat(sources(t, "../api/signin"), sources(t, "../api/passkey"), sources(t, "../engine/iam")) {
 		ast.Inspect(f, func(n ast.Node) bool {
 			v, ok := n.(*ast.ValueSpec)
 			if !ok {

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/appliance/internal/peers"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -53,9 +53,9 @@ func (n *node) auditedUpgrade(
 	ctx context.Context, request peers.UpgradeRequest, who audit.Record,
 ) (response peers.UpgradeResponse, err error) {
 	response.From, response.To, err = n.upgradeSelf(ctx, request.Interrupt,
-		func() error { return n.recordOperation(rights.UpgradeNode, who, nil) })
+		func() error { return n.recordOperation(rbac.UpgradeNode, who, nil) })
 	if err != nil {
-		err = errors.Join(err, n.recordOperation(rights.UpgradeNode, who, err))
+		err = errors.Join(err, n.recordOperation(rbac.UpgradeNode, who, err))
 	}
 	return response, err
 }
@@ -121,7 +121,7 @@ func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
 	}
 	err = n.checkInstalled(ctx, to)
 	if n.audit != nil { // an unprovisioned node has no audit log
-		err = errors.Join(err, n.recordOperation(rights.UpgradeNode, localRecord(), err))
+		err = errors.Join(err, n.recordOperation(rbac.UpgradeNode, localRecord(), err))
 	}
 	if err == nil {
 		n.upgrades.restart.fire()

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -49,10 +49,10 @@ func TestUserManagementPermissions(t *testing.T) {
 					return errorOf(w.engine.SetUserRoles(t.Context(), callOf(c.Subject), target.ID, []directory.Role{role}))
 				},
 				"create": func() error {
-					return errorOf(w.engine.CreateUser(t.Context(), callOf(c.Subject), people.UserSpec{Name: "new " + target.Name, Roles: []directory.Role{role}}))
+					return errorOf(w.engine.CreateUser(t.Context(), callOf(c.Subject), iam.UserSpec{Name: "new " + target.Name, Roles: []directory.Role{role}}))
 				},
 				"invite": func() error {
-					return errorOf(w.engine.CreateInvitation(t.Context(), callOf(c.Subject), people.InvitationSpec{Roles: []directory.Role{role}, Hash: randomHash()}))
+					return errorOf(w.engine.CreateInvitation(t.Context(), callOf(c.Subject), iam.InvitationSpec{Roles: []directory.Role{role}, Hash: randomHash()}))
 				},
 				"delete": func() error { return w.engine.DeleteUser(t.Context(), callOf(c.Subject), target.ID) },
 			}
@@ -119,26 +119,26 @@ func TestNoPrivilegeEscalation(t *testing.T) {
 		"nobody asks who he is":         {func() error { return errorOf(w.engine.WhoAmI(t.Context(), callOf(nil))) }, fault.Unauthenticated},
 		"an application asks who it is": {func() error { return errorOf(w.engine.WhoAmI(t.Context(), w.call())) }, fault.Forbidden},
 		"a session of somebody else": {func() error {
-			return w.engine.EndSession(t.Context(), own(admin), people.SessionID(owner.Subject.Session))
+			return w.engine.EndSession(t.Context(), own(admin), iam.SessionID(owner.Subject.Session))
 		}, fault.NotFound},
 		"a user with the name of another": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), people.UserSpec{Name: "admin", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin", Roles: roles(directory.Viewer)}))
 		}, fault.Conflict},
 		"a user with an invisible name": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), people.UserSpec{Name: "admin\u200b", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin\u200b", Roles: roles(directory.Viewer)}))
 		}, fault.Malformed},
 		"a user with blanks at the end": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), people.UserSpec{Name: "admin ", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "admin ", Roles: roles(directory.Viewer)}))
 		}, fault.Malformed},
 		"a user with a strange address": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), people.UserSpec{Name: "x", Email: "a@b@c", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "x", Email: "a@b@c", Roles: roles(directory.Viewer)}))
 		}, fault.Malformed},
 		"a user with a short password": {func() error {
-			return errorOf(w.engine.CreateUser(t.Context(), own(owner), people.UserSpec{Name: "x", Password: []byte("short"), Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateUser(t.Context(), own(owner), iam.UserSpec{Name: "x", Password: []byte("short"), Roles: roles(directory.Viewer)}))
 		}, fault.Malformed},
 		"an invitation of another tenant": {func() error { return w.engine.DropInvitation(t.Context(), own(owner), "invitation_0") }, fault.NotFound},
 		"an invitation with a bad address": {func() error {
-			return errorOf(w.engine.CreateInvitation(t.Context(), own(owner), people.InvitationSpec{Email: "x", Roles: roles(directory.Viewer)}))
+			return errorOf(w.engine.CreateInvitation(t.Context(), own(owner), iam.InvitationSpec{Email: "x", Roles: roles(directory.Viewer)}))
 		}, fault.Malformed},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -162,7 +162,7 @@ func TestUsersAreListed(t *testing.T) {
 	w := newFixture(t)
 	owner := w.callAs(directory.Owner)
 	w.account(w.newTenant("second"), "stranger", directory.Viewer)
-	u, err := w.engine.CreateUser(t.Context(), owner, people.UserSpec{Name: "zoë", Email: "z@example.org", Roles: []directory.Role{directory.Viewer}})
+	u, err := w.engine.CreateUser(t.Context(), owner, iam.UserSpec{Name: "zoë", Email: "z@example.org", Roles: []directory.Role{directory.Viewer}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,11 +175,11 @@ func TestUsersAreListed(t *testing.T) {
 	}
 	me, err := w.engine.WhoAmI(t.Context(), callOf(owner.Subject))
 	if err != nil || me.User.ID != owner.Subject.ID || me.Tenant.Name != "first" || me.Record.Hash != owner.Subject.Session ||
-		!slices.Contains(me.Actions, rights.ChangeSettings) || slices.Contains(me.Actions, rights.CreateTenant) || !slices.IsSorted(me.Actions) {
+		!slices.Contains(me.Actions, rbac.ChangeSettings) || slices.Contains(me.Actions, rbac.CreateTenant) || !slices.IsSorted(me.Actions) {
 		t.Errorf("the owner is %+v, %v", me, err)
 	}
 	all, err := w.engine.Roles(t.Context(), callOf(owner.Subject))
-	if err != nil || len(all) != len(directory.Roles) || all[3].Role != directory.Owner || !slices.Equal(all[3].Actions, rights.Actions(directory.Owner)) {
+	if err != nil || len(all) != len(directory.Roles) || all[3].Role != directory.Owner || !slices.Equal(all[3].Actions, rbac.Actions(directory.Owner)) {
 		t.Errorf("the roles are %+v, %v", all, err)
 	}
 	w.skipAhead(time.Hour)
@@ -196,8 +196,8 @@ func TestUsersAreListed(t *testing.T) {
 }
 
 // accept takes an invitation under a new name.
-func (w *fixture) accept(hash [32]byte, name string) (people.SessionInfo, error) {
-	return w.engine.AcceptInvitation(w.t.Context(), callFrom("192.0.2.7"), &people.AcceptRequest{
+func (w *fixture) accept(hash [32]byte, name string) (iam.SessionInfo, error) {
+	return w.engine.AcceptInvitation(w.t.Context(), callFrom("192.0.2.7"), &iam.AcceptRequest{
 		Invitation: hash, Name: name, Password: []byte(goodPassword), Session: randomHash(),
 	})
 }
@@ -209,10 +209,10 @@ func TestInvitation(t *testing.T) {
 	w := newFixture(t)
 	owner := w.callAs(directory.Owner)
 	hash := randomHash()
-	i, err := w.engine.CreateInvitation(t.Context(), owner, people.InvitationSpec{
+	i, err := w.engine.CreateInvitation(t.Context(), owner, iam.InvitationSpec{
 		Email: "bob@example.org", Roles: []directory.Role{directory.Developer}, Hash: hash,
 	})
-	if err != nil || i.ExpiresAt-i.CreatedAt != people.InvitationLifetime.Milliseconds() || i.CreatedBy != owner.Subject.ID {
+	if err != nil || i.ExpiresAt-i.CreatedAt != iam.InvitationLifetime.Milliseconds() || i.CreatedBy != owner.Subject.ID {
 		t.Fatalf("made %+v, %v", i, err)
 	}
 	if list, err := listAll(w.engine.Invitations)(t.Context(), callOf(owner.Subject)); err != nil || len(list) != 1 || list[0].ID != i.ID {
@@ -220,7 +220,7 @@ func TestInvitation(t *testing.T) {
 	}
 	for name, err := range map[string]error{
 		"unknown code":   errorOf(w.accept(randomHash(), "bob")),
-		"short password": errorOf(w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.7"), &people.AcceptRequest{Invitation: hash, Name: "bob", Password: []byte("short")})),
+		"short password": errorOf(w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.7"), &iam.AcceptRequest{Invitation: hash, Name: "bob", Password: []byte("short")})),
 		"no name":        errorOf(w.accept(hash, "")),
 		"used name":      errorOf(w.accept(hash, "a owner")),
 	} {
@@ -272,7 +272,7 @@ func TestInvitationEnds(t *testing.T) {
 			defer w.clock.Store(w.clock.Load())
 			by := w.account(w.tenant, "inviter "+name, directory.Owner)
 			hash := randomHash()
-			i, err := w.engine.CreateInvitation(t.Context(), w.signedIn(by), people.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: hash})
+			i, err := w.engine.CreateInvitation(t.Context(), w.signedIn(by), iam.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: hash})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -293,7 +293,7 @@ func TestInvitationEnds(t *testing.T) {
 func TestAdminCannotDropOwnersInvitation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	i, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: randomHash()})
+	i, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), iam.InvitationSpec{Roles: []directory.Role{directory.Owner}, Hash: randomHash()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,7 +303,7 @@ func TestAdminCannotDropOwnersInvitation(t *testing.T) {
 }
 
 // redeem asks how a sign-in stands.
-func (w *fixture) redeem(hash [32]byte) (people.SessionInfo, error) {
+func (w *fixture) redeem(hash [32]byte) (iam.SessionInfo, error) {
 	w.skipAhead(5 * time.Second)
 	return w.engine.RedeemDevice(w.t.Context(), callFrom("192.0.2.9"), hash, randomHash())
 }
@@ -327,7 +327,7 @@ func TestDevice(t *testing.T) {
 	if len(d.UserCode) != 9 || strings.ContainsAny(d.UserCode, "AEIOU0123456789") {
 		t.Errorf("the code is %q", d.UserCode)
 	}
-	if _, err := w.redeem(hash); err != people.ErrDevicePending { //nolint:errorlint // the one error itself
+	if _, err := w.redeem(hash); err != iam.ErrDevicePending { //nolint:errorlint // the one error itself
 		t.Errorf("before: %v", err)
 	}
 	typed := strings.ToLower(strings.ReplaceAll(d.UserCode, "-", " "))
@@ -338,7 +338,7 @@ func TestDevice(t *testing.T) {
 	if _, err := w.engine.DecideDevice(t.Context(), callOf(c.Subject), typed, true); err != nil {
 		t.Fatal(err)
 	}
-	if r := w.audit.last.Load(); r.Resource != people.SessionID(hash) || r.Cause != "approved" || r.Subject != u.ID {
+	if r := w.audit.last.Load(); r.Resource != iam.SessionID(hash) || r.Cause != "approved" || r.Subject != u.ID {
 		t.Errorf("recorded %+v", r)
 	}
 	w.skipAhead(2 * time.Second)
@@ -349,7 +349,7 @@ func TestDevice(t *testing.T) {
 	if err != nil || info.User.ID != u.ID || info.Record.Provider != "device" || w.engine.SessionSubject(info.Record.Hash) == nil {
 		t.Fatalf("redeemed %+v, %v", info, err)
 	}
-	if _, err := w.redeem(hash); err != people.ErrDeviceExpired { //nolint:errorlint // the one error itself
+	if _, err := w.redeem(hash); err != iam.ErrDeviceExpired { //nolint:errorlint // the one error itself
 		t.Errorf("redeemed twice: %v", err)
 	}
 }
@@ -369,21 +369,21 @@ func TestDeviceRefused(t *testing.T) {
 		act  func(d *directory.Device) error
 		want error
 	}{
-		"denied": {func(d *directory.Device) error { return approve(d, false) }, people.ErrDeviceDenied},
-		"late":   {func(*directory.Device) error { w.skipAhead(10 * time.Minute); return nil }, people.ErrDeviceExpired},
+		"denied": {func(d *directory.Device) error { return approve(d, false) }, iam.ErrDeviceDenied},
+		"late":   {func(*directory.Device) error { w.skipAhead(10 * time.Minute); return nil }, iam.ErrDeviceExpired},
 		"password reset meanwhile": {func(d *directory.Device) error {
 			if err := approve(d, true); err != nil {
 				return err
 			}
 			return w.engine.ResetPassword(t.Context(), callOf(boss.Subject), u.ID, []byte(goodPassword))
-		}, people.ErrDeviceExpired},
+		}, iam.ErrDeviceExpired},
 		"asked too often": {func(d *directory.Device) error {
 			for range 2 {
 				_, _ = w.engine.RedeemDevice(t.Context(), callFrom("192.0.2.9"), d.Hash, randomHash())
 			}
 			w.skipAhead(-4 * time.Second) // takes back what redeem waits
 			return nil
-		}, people.ErrDeviceSlowDown},
+		}, iam.ErrDeviceSlowDown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, hash := w.newDevice()
@@ -395,7 +395,7 @@ func TestDeviceRefused(t *testing.T) {
 			}
 		})
 	}
-	if _, err := w.redeem(randomHash()); err != people.ErrDeviceExpired { //nolint:errorlint // the one error itself
+	if _, err := w.redeem(randomHash()); err != iam.ErrDeviceExpired { //nolint:errorlint // the one error itself
 		t.Errorf("an unknown code: %v", err)
 	}
 	if _, err := w.engine.CreateDevice(t.Context(), callFrom("192.0.2.9"), randomHash(), "a\x1b[31mb"); fault.Of(err) != fault.Malformed {
@@ -442,7 +442,7 @@ func TestAccountsNeedTheSession(t *testing.T) {
 		"users": func(c *usecase.Call) error { return errorOf(listAll(w.engine.Users)(t.Context(), c)) },
 		"user":  func(c *usecase.Call) error { return errorOf(w.engine.User(t.Context(), c, id)) },
 		"add": func(c *usecase.Call) error {
-			return errorOf(w.engine.CreateUser(t.Context(), c, people.UserSpec{Name: "x", Roles: []directory.Role{"viewer"}}))
+			return errorOf(w.engine.CreateUser(t.Context(), c, iam.UserSpec{Name: "x", Roles: []directory.Role{"viewer"}}))
 		},
 		"set roles": func(c *usecase.Call) error {
 			return errorOf(w.engine.SetUserRoles(t.Context(), c, id, []directory.Role{"viewer"}))
@@ -453,7 +453,7 @@ func TestAccountsNeedTheSession(t *testing.T) {
 		"end sessions": func(c *usecase.Call) error { return w.engine.EndUserSessions(t.Context(), c, id) },
 		"invitations":  func(c *usecase.Call) error { return errorOf(listAll(w.engine.Invitations)(t.Context(), c)) },
 		"invite": func(c *usecase.Call) error {
-			return errorOf(w.engine.CreateInvitation(t.Context(), c, people.InvitationSpec{Roles: []directory.Role{"viewer"}}))
+			return errorOf(w.engine.CreateInvitation(t.Context(), c, iam.InvitationSpec{Roles: []directory.Role{"viewer"}}))
 		},
 		"withdraw":      func(c *usecase.Call) error { return w.engine.DropInvitation(t.Context(), c, "x") },
 		"read device":   func(c *usecase.Call) error { return errorOf(w.engine.Device(t.Context(), c, "BCDF-GHJK")) },

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/danger"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/impact"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
-func effects(p *danger.Plan) string {
+func effects(p *impact.Plan) string {
 	var lines []string
 	for _, e := range p.Effects {
 		lines = append(lines, e.Text)
@@ -74,8 +74,8 @@ func TestActionPlans(t *testing.T) {
 		"context.disable", "key.suspend", "key.deactivate", "key.compromise", "application.disable", "application.delete", "application.revoke-grant", "token.revoke-all",
 	}
 	(&clusterFixture{fixture: w, fleet: &fakeNodes{}, giver: &fakeKeyTransfer{}, operator: owner}).addMember(1)
-	for i := range danger.All {
-		a := &danger.All[i]
+	for i := range impact.All {
+		a := &impact.All[i]
 		want, ok := says[a.Name]
 		if ok != a.HasPlan() {
 			t.Errorf("%s is not in this test", a.Name)
@@ -95,7 +95,7 @@ func TestActionPlans(t *testing.T) {
 		if err := w.engine.CheckPlan(ctx, callOf(owner.Subject), a.Action, p.Digest()); err != nil {
 			t.Errorf("%s is another a second later: %v", a.Name, err)
 		}
-		if _, err := w.engine.PlanAct(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rights.UserMay([]directory.Role{directory.Developer}, a.Action) {
+		if _, err := w.engine.PlanAct(ctx, callOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rbac.UserMay([]directory.Role{directory.Developer}, a.Action) {
 			t.Errorf("%s is told to who may not do it: %v", a.Name, err)
 		}
 	}
@@ -109,7 +109,7 @@ func TestStalePlanIsRejected(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
 	ctx := t.Context()
-	plan := func() *danger.Plan {
+	plan := func() *impact.Plan {
 		p, err := a.engine.PlanAct(ctx, callOf(a.admin), "context.disable", "open")
 		if err != nil {
 			t.Fatal(err)
@@ -117,23 +117,23 @@ func TestStalePlanIsRejected(t *testing.T) {
 		return p
 	}
 	seen := plan().Digest()
-	check := func(action rights.Action, digest string) error {
+	check := func(action rbac.Action, digest string) error {
 		return a.engine.CheckPlan(ctx, callOf(a.admin), action, digest)
 	}
-	if err := check(rights.DisableContext, seen); err != nil {
+	if err := check(rbac.DisableContext, seen); err != nil {
 		t.Fatal(err)
 	}
-	a.create(a.developer, people.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
-	err := check(rights.DisableContext, seen)
-	if changed, ok := errors.AsType[*danger.PlanChangedError](err); !ok || !errors.Is(err, fault.Conflict) || changed.Plan.Digest() != plan().Digest() {
+	a.create(a.developer, iam.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
+	err := check(rbac.DisableContext, seen)
+	if changed, ok := errors.AsType[*impact.PlanChangedError](err); !ok || !errors.Is(err, fault.Conflict) || changed.Plan.Digest() != plan().Digest() {
 		t.Errorf("%v", err)
 	}
 	for name, digest := range map[string]string{"nothing": "", "no act": "a:b:c", "a bad target": "context.disable:%zz:c"} {
-		if err := check(rights.DisableContext, digest); !errors.Is(err, fault.Malformed) {
+		if err := check(rbac.DisableContext, digest); !errors.Is(err, fault.Malformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := check(rights.DeleteContext, plan().Digest()); !errors.Is(err, fault.Malformed) {
+	if err := check(rbac.DeleteContext, plan().Digest()); !errors.Is(err, fault.Malformed) {
 		t.Errorf("the plan of another act: %v", err)
 	}
 	if _, err := a.engine.PlanAct(ctx, callOf(a.admin), "incident.person", "x"); !errors.Is(err, fault.Malformed) {
@@ -148,7 +148,7 @@ func TestStalePlanIsRejected(t *testing.T) {
 func TestPlansOfOwnApplications(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	others := a.create(a.admin, people.ApplicationSpec{Name: "other", Grants: fullGrants("open")})
+	others := a.create(a.admin, iam.ApplicationSpec{Name: "other", Grants: fullGrants("open")})
 	plan := func(act, target string) error {
 		_, err := a.engine.PlanAct(t.Context(), callOf(a.developer), act, target)
 		return err

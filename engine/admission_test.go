@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -24,7 +24,7 @@ func (w *fixture) admitted(n int, call func(i int) *usecase.Call) int {
 	w.t.Helper()
 	passed := 0
 	for i := range n {
-		err := w.engine.Admit(call(i), rights.Encrypt)
+		err := w.engine.Admit(call(i), rbac.Encrypt)
 		var limited *fault.Error
 		switch {
 		case err == nil:
@@ -114,7 +114,7 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 	for range 10_000 {
 		c := &usecase.Call{Source: "192.0.2.7:1"}
 		// Whoever is refused is told why, whatever others do behind the same address.
-		if err := w.engine.Reject(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
+		if err := w.engine.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 			t.Fatal(err)
 		}
 	}
@@ -122,7 +122,7 @@ func TestUnauthenticatedCallsDoNotFillTheAuditLog(t *testing.T) {
 		t.Errorf("%d records", n)
 	}
 	c := &usecase.Call{Source: "192.0.2.8:1"}
-	if err := w.engine.Reject(t.Context(), c, rights.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
+	if err := w.engine.Reject(t.Context(), c, rbac.Encrypt, "", denial); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("another address: %v", err)
 	}
 }
@@ -230,9 +230,9 @@ func TestRateLimitsDoNotBlockSettingsRepair(t *testing.T) {
 	})
 	w.freezeClock()
 	owner := w.owner()
-	for _, action := range []rights.Action{rights.ListUsers, rights.ListUsers, rights.ReadSettings, rights.ChangeSettings, rights.ReadSettings} {
+	for _, action := range []rbac.Action{rbac.ListUsers, rbac.ListUsers, rbac.ReadSettings, rbac.ChangeSettings, rbac.ReadSettings} {
 		err := w.engine.Admit(owner, action)
-		if slices.Contains([]rights.Action{rights.ReadSettings, rights.ChangeSettings}, action) && err != nil {
+		if slices.Contains([]rbac.Action{rbac.ReadSettings, rbac.ChangeSettings}, action) && err != nil {
 			t.Errorf("%s: %v", action, err)
 		}
 	}

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -212,7 +212,7 @@ func (w *fixture) userCall(tenant string, role directory.Role) *usecase.Call {
 	hash := [32]byte([]byte((name + strings.Repeat("x", 32))[:32]))
 	if user == nil {
 		var err error
-		if user, err = w.engine.CreateUser(w.t.Context(), w.appliance(tenant), people.UserSpec{Name: name, Roles: []directory.Role{role}}); err != nil {
+		if user, err = w.engine.CreateUser(w.t.Context(), w.appliance(tenant), iam.UserSpec{Name: name, Roles: []directory.Role{role}}); err != nil {
 			w.t.Fatal(err)
 		}
 		// Last used in the far future, it is never idle, whatever the clock of a test says.
@@ -221,7 +221,7 @@ func (w *fixture) userCall(tenant string, role directory.Role) *usecase.Call {
 			w.t.Fatal(err)
 		}
 	}
-	return callOf(&rights.Subject{Kind: rights.KindUser, ID: user.ID, Tenant: tenant, Session: hash})
+	return callOf(&rbac.Subject{Kind: rbac.KindUser, ID: user.ID, Tenant: tenant, Session: hash})
 }
 
 func hkdfSHA256(t *testing.T, ikm, salt []byte, info string, n int) []byte {

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -25,9 +25,9 @@ import (
 )
 
 // newUserSubject makes a user with roles in a tenant, with a session, and returns the subject that the session stands for.
-func (w *fixture) newUserSubject(tenant, name string, roles ...directory.Role) *rights.Subject {
+func (w *fixture) newUserSubject(tenant, name string, roles ...directory.Role) *rbac.Subject {
 	w.t.Helper()
-	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(tenant), people.UserSpec{Name: name, Roles: roles})
+	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(tenant), iam.UserSpec{Name: name, Roles: roles})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -61,8 +61,8 @@ func (w *fixture) records(run func()) []audit.Record {
 // appFixture is a fixture with people who make applications.
 type appFixture struct {
 	*fixture
-	owner, admin, developer, other, viewer *rights.Subject
-	foreign                                *rights.Subject // the owner of another tenant
+	owner, admin, developer, other, viewer *rbac.Subject
+	foreign                                *rbac.Subject // the owner of another tenant
 	mine                                   *directory.Application
 }
 
@@ -75,7 +75,7 @@ func newAppFixture(t *testing.T) *appFixture {
 	}
 	w.selfService("open")
 	w.selfService("default")
-	a.mine = a.create(a.developer, people.ApplicationSpec{Name: "mine", Grants: fullGrants("open")})
+	a.mine = a.create(a.developer, iam.ApplicationSpec{Name: "mine", Grants: fullGrants("open")})
 	return a
 }
 
@@ -98,7 +98,7 @@ func fullGrants(contexts ...string) []directory.Grant {
 	return list
 }
 
-func (a *appFixture) create(s *rights.Subject, spec people.ApplicationSpec) *directory.Application {
+func (a *appFixture) create(s *rbac.Subject, spec iam.ApplicationSpec) *directory.Application {
 	a.t.Helper()
 	app, err := a.engine.CreateApplication(a.t.Context(), callOf(s), spec)
 	if err != nil {
@@ -115,40 +115,40 @@ func TestApplicationPermissions(t *testing.T) {
 	const ok, forbidden, missing = fault.Unknown, fault.Forbidden, fault.NotFound
 	id := a.mine.ID
 	useCases := []struct {
-		action  rights.Action
+		action  rbac.Action
 		changes bool
 		run     func(*usecase.Call) error
 		// by the maker of the application, another developer, a viewer, the owner of another tenant
 		maker, developer, viewer, foreign fault.Kind
 	}{
-		{rights.ListApplications, false, func(c *usecase.Call) error { _, err := listAll(a.engine.Applications)(ctx, c); return err }, ok, ok, ok, ok},
-		{rights.ReadApplication, false, func(c *usecase.Call) error { _, err := a.engine.ReadApplication(ctx, c, id); return err }, ok, ok, ok, missing},
-		{rights.ReadTokens, false, func(c *usecase.Call) error { _, err := a.engine.ApplicationTokens(ctx, c, id); return err }, ok, ok, ok, missing},
-		{rights.ChangeApplication, true, func(c *usecase.Call) error {
-			_, err := a.engine.ChangeApplication(ctx, c, id, people.ApplicationChange{Team: "t", Grants: fullGrants("open")})
+		{rbac.ListApplications, false, func(c *usecase.Call) error { _, err := listAll(a.engine.Applications)(ctx, c); return err }, ok, ok, ok, ok},
+		{rbac.ReadApplication, false, func(c *usecase.Call) error { _, err := a.engine.ReadApplication(ctx, c, id); return err }, ok, ok, ok, missing},
+		{rbac.ReadTokens, false, func(c *usecase.Call) error { _, err := a.engine.ApplicationTokens(ctx, c, id); return err }, ok, ok, ok, missing},
+		{rbac.ChangeApplication, true, func(c *usecase.Call) error {
+			_, err := a.engine.ChangeApplication(ctx, c, id, iam.ApplicationChange{Team: "t", Grants: fullGrants("open")})
 			return err
 		}, ok, forbidden, forbidden, missing},
-		{rights.DisableApplication, true, func(c *usecase.Call) error {
+		{rbac.DisableApplication, true, func(c *usecase.Call) error {
 			_, err := a.engine.SetApplicationStatus(ctx, c, id, directory.Disabled)
 			return err
 		}, ok, forbidden, forbidden, missing},
-		{rights.EnableApplication, true, func(c *usecase.Call) error {
+		{rbac.EnableApplication, true, func(c *usecase.Call) error {
 			_, err := a.engine.SetApplicationStatus(ctx, c, id, directory.Enabled)
 			return err
 		}, ok, forbidden, forbidden, missing},
-		{rights.RotateTokens, true, func(c *usecase.Call) error {
-			_, err := a.engine.RotateTokens(ctx, c, id, people.ApplicationKey{})
+		{rbac.RotateTokens, true, func(c *usecase.Call) error {
+			_, err := a.engine.RotateTokens(ctx, c, id, iam.ApplicationKey{})
 			return err
 		}, ok, forbidden, forbidden, missing},
-		{rights.RevokeTokens, true, func(c *usecase.Call) error { return a.engine.RevokeTokens(ctx, c, id) }, ok, forbidden, forbidden, missing},
-		{rights.IssueToken, true, func(c *usecase.Call) error {
+		{rbac.RevokeTokens, true, func(c *usecase.Call) error { return a.engine.RevokeTokens(ctx, c, id) }, ok, forbidden, forbidden, missing},
+		{rbac.IssueToken, true, func(c *usecase.Call) error {
 			family := a.family(a.mine, fmt.Sprintf("fam_%d", time.Now().UnixNano()), [32]byte{1})
 			if c.Subject != nil {
 				family.Tenant = c.Subject.Tenant
 			}
 			return a.engine.StartRefresh(ctx, c, family)
 		}, ok, forbidden, forbidden, missing},
-		{rights.DeleteApplication, true, func(c *usecase.Call) error { return a.engine.DeleteApplication(ctx, c, id) }, ok, forbidden, forbidden, missing},
+		{rbac.DeleteApplication, true, func(c *usecase.Call) error { return a.engine.DeleteApplication(ctx, c, id) }, ok, forbidden, forbidden, missing},
 	}
 	for _, u := range useCases {
 		for _, by := range []struct {
@@ -178,7 +178,7 @@ func TestApplicationPermissions(t *testing.T) {
 			var results []audit.Result
 			for _, r := range records {
 				results = append(results, r.Result)
-				if r.Action != string(u.action) || by.want == ok && u.action != rights.ListApplications && r.Resource != id {
+				if r.Action != string(u.action) || by.want == ok && u.action != rbac.ListApplications && r.Resource != id {
 					t.Errorf("%s by %s: recorded as %s of %q", u.action, by.name, r.Action, r.Resource)
 				}
 			}
@@ -220,15 +220,15 @@ func TestGrantPermissions(t *testing.T) {
 		{"twice", fullGrants("open", "open"), fault.Malformed, fault.Malformed},
 	} {
 		for who, by := range map[string]struct {
-			s    *rights.Subject
+			s    *rbac.Subject
 			want fault.Kind
 		}{"developer": {a.developer, c.developer}, "admin": {a.admin, c.admin}} {
-			spec := people.ApplicationSpec{Name: c.name, Grants: c.grants}
+			spec := iam.ApplicationSpec{Name: c.name, Grants: c.grants}
 			if _, err := a.engine.CreateApplication(t.Context(), callOf(by.s), spec); fault.Of(err) != by.want {
 				t.Errorf("%s makes an application with %s: %v, want %v", who, c.name, err, by.want)
 			}
-			app := a.create(by.s, people.ApplicationSpec{Name: "changed to " + c.name})
-			_, err := a.engine.ChangeApplication(t.Context(), callOf(by.s), app.ID, people.ApplicationChange{Grants: c.grants})
+			app := a.create(by.s, iam.ApplicationSpec{Name: "changed to " + c.name})
+			_, err := a.engine.ChangeApplication(t.Context(), callOf(by.s), app.ID, iam.ApplicationChange{Grants: c.grants})
 			if fault.Of(err) != by.want {
 				t.Errorf("%s changes an application to %s: %v, want %v", who, c.name, err, by.want)
 			}
@@ -236,8 +236,8 @@ func TestGrantPermissions(t *testing.T) {
 	}
 	// A developer keeps what an administrator gave, may have less of it, and not more.
 	given := []directory.Grant{{Context: "user-pii", Decrypt: true, Compromised: true, Budget: budget}}
-	change := func(s *rights.Subject, grants, before []directory.Grant) error {
-		_, err := a.engine.ChangeApplication(t.Context(), callOf(s), a.mine.ID, people.ApplicationChange{Grants: grants, Before: before})
+	change := func(s *rbac.Subject, grants, before []directory.Grant) error {
+		_, err := a.engine.ChangeApplication(t.Context(), callOf(s), a.mine.ID, iam.ApplicationChange{Grants: grants, Before: before})
 		return err
 	}
 	if err := change(a.admin, given, nil); err != nil {
@@ -272,7 +272,7 @@ func TestGrantPermissions(t *testing.T) {
 func TestBadApplications(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	for name, spec := range map[string]people.ApplicationSpec{
+	for name, spec := range map[string]iam.ApplicationSpec{
 		"no name":                {},
 		"long name":              {Name: strings.Repeat("a", directory.ApplicationNameMax+1)},
 		"name of two lines":      {Name: "a\nb"},
@@ -282,25 +282,25 @@ func TestBadApplications(t *testing.T) {
 		"long team":              {Name: "a", Team: strings.Repeat("a", directory.TeamMax+1)},
 		"environment with zero":  {Name: "a", Environment: "a\x00b"},
 		"long environment":       {Name: "a", Environment: strings.Repeat("a", directory.EnvironmentMax+1)},
-		"long description":       {Name: "a", Description: strings.Repeat("a", people.ApplicationDescriptionMax+1)},
-		"short key":              {Name: "a", Key: people.ApplicationKey{PublicKey: make([]byte, 31)}},
-		"short certificate hash": {Name: "a", Key: people.ApplicationKey{Certificate: make([]byte, 31)}},
+		"long description":       {Name: "a", Description: strings.Repeat("a", iam.ApplicationDescriptionMax+1)},
+		"short key":              {Name: "a", Key: iam.ApplicationKey{PublicKey: make([]byte, 31)}},
+		"short certificate hash": {Name: "a", Key: iam.ApplicationKey{Certificate: make([]byte, 31)}},
 	} {
 		if _, err := a.engine.CreateApplication(t.Context(), callOf(a.owner), spec); !errors.Is(err, fault.Malformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := a.engine.CreateApplication(t.Context(), callOf(a.developer), people.ApplicationSpec{Name: "mine"}); !errors.Is(err, fault.Conflict) {
+	if _, err := a.engine.CreateApplication(t.Context(), callOf(a.developer), iam.ApplicationSpec{Name: "mine"}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("a second application of the name: %v", err)
 	}
 	certificate := []byte(strings.Repeat("c", 32))
-	proof := func(s *rights.Subject, names ...string) (list []people.KeyProof) {
+	proof := func(s *rbac.Subject, names ...string) (list []iam.KeyProof) {
 		for _, name := range names {
-			list = append(list, people.KeyProof{Key: [32]byte(certificate), Tenant: s.Tenant, Application: name})
+			list = append(list, iam.KeyProof{Key: [32]byte(certificate), Tenant: s.Tenant, Application: name})
 		}
 		return list
 	}
-	spec := people.ApplicationSpec{Name: "pinned", Key: people.ApplicationKey{Certificate: certificate, Proofs: proof(a.owner, "pinned")}}
+	spec := iam.ApplicationSpec{Name: "pinned", Key: iam.ApplicationKey{Certificate: certificate, Proofs: proof(a.owner, "pinned")}}
 	first := a.create(a.owner, spec)
 	if len(first.PublicKey) != 0 || len(first.SealedKey) != 0 || a.engine.ApplicationByCertificate([32]byte(certificate)) == nil {
 		t.Errorf("an application with a certificate: %d bytes of a key", len(first.PublicKey))
@@ -313,7 +313,7 @@ func TestBadApplications(t *testing.T) {
 	if _, err := a.engine.RotateTokens(t.Context(), callOf(a.owner), a.mine.ID, spec.Key); !errors.Is(err, fault.Conflict) {
 		t.Errorf("rotating to the certificate of another application: %v", err)
 	}
-	if _, err := a.engine.RotateTokens(t.Context(), callOf(a.owner), first.ID, people.ApplicationKey{}); !errors.Is(err, fault.Conflict) {
+	if _, err := a.engine.RotateTokens(t.Context(), callOf(a.owner), first.ID, iam.ApplicationKey{}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("rotating without the next key: %v", err)
 	}
 }
@@ -324,7 +324,7 @@ func TestInvariant04TokensEnd(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*appFixture) error{
 		"rotate": func(a *appFixture) error {
-			_, err := a.engine.RotateTokens(a.t.Context(), callOf(a.developer), a.mine.ID, people.ApplicationKey{})
+			_, err := a.engine.RotateTokens(a.t.Context(), callOf(a.developer), a.mine.ID, iam.ApplicationKey{})
 			return err
 		},
 		"revoke": func(a *appFixture) error { return a.engine.RevokeTokens(a.t.Context(), callOf(a.developer), a.mine.ID) },
@@ -338,16 +338,16 @@ func TestInvariant04TokensEnd(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newAppFixture(t)
-			at := func(ahead time.Duration) *rights.Subject {
+			at := func(ahead time.Duration) *rbac.Subject {
 				s := subject(a.mine)
 				s.IssuedAt = a.now().Add(ahead).Unix()
 				return s
 			}
-			encrypt := func(s *rights.Subject) error {
+			encrypt := func(s *rbac.Subject) error {
 				_, err := a.engine.Encrypt(t.Context(), callOf(s), &engine.EncryptRequest{Context: "open", Plaintext: []byte("p")})
 				return err
 			}
-			used, ahead := at(0), at(people.TokenLeeway)
+			used, ahead := at(0), at(iam.TokenLeeway)
 			if err := encrypt(used); err != nil {
 				t.Fatal(err)
 			}
@@ -361,19 +361,19 @@ func TestInvariant04TokensEnd(t *testing.T) {
 			if err := end(a); err != nil {
 				t.Fatal(err)
 			}
-			for what, s := range map[string]*rights.Subject{"used before": used, "from a clock that is ahead": ahead, "not used before": at(0)} {
+			for what, s := range map[string]*rbac.Subject{"used before": used, "from a clock that is ahead": ahead, "not used before": at(0)} {
 				if err := encrypt(s); !errors.Is(err, fault.Unauthenticated) {
 					t.Errorf("a token %s: %v", what, err)
 				}
 			}
-			if err := a.engine.RotateRefresh(t.Context(), callOf(nil), people.RefreshRotation{
+			if err := a.engine.RotateRefresh(t.Context(), callOf(nil), iam.RefreshRotation{
 				Family: "fam_1", Presented: [32]byte{1}, Next: [32]byte{2}, ExpiresAt: time.Now().Add(time.Hour),
 			}); !errors.Is(err, fault.Unauthenticated) {
 				t.Errorf("the refresh token: %v", err)
 			}
 			switch name {
 			case "revoke":
-				if err := encrypt(at(people.TokenLeeway + time.Second)); err != nil {
+				if err := encrypt(at(iam.TokenLeeway + time.Second)); err != nil {
 					t.Errorf("a new token: %v", err)
 				}
 				certified := at(0)
@@ -400,7 +400,7 @@ func TestRevocationWorksWithoutHSM(t *testing.T) {
 	if err := a.engine.RevokeTokens(t.Context(), callOf(a.developer), a.mine.ID); err != nil {
 		t.Error(err)
 	}
-	if _, err := a.engine.RotateTokens(t.Context(), callOf(a.developer), a.mine.ID, people.ApplicationKey{}); !errors.Is(err, fault.HSMUnavailable) {
+	if _, err := a.engine.RotateTokens(t.Context(), callOf(a.developer), a.mine.ID, iam.ApplicationKey{}); !errors.Is(err, fault.HSMUnavailable) {
 		t.Errorf("rotating: %v", err)
 	}
 }
@@ -415,7 +415,7 @@ func TestVerifyTokenOfTheTenant(t *testing.T) {
 	old.Credential = "appkey_0"
 	for name, c := range map[string]struct {
 		call      *usecase.Call
-		proved    *rights.Subject
+		proved    *rbac.Subject
 		committed bool
 		want      fault.Kind
 	}{
@@ -431,7 +431,7 @@ func TestVerifyTokenOfTheTenant(t *testing.T) {
 		if fault.Of(err) != c.want || (app != nil) != c.committed {
 			t.Errorf("%s: %v, %v", name, app != nil, err)
 		}
-		if r := a.audit.last.Load(); r.Action != string(rights.VerifyToken) || (r.Resource == a.mine.ID) != c.committed {
+		if r := a.audit.last.Load(); r.Action != string(rbac.VerifyToken) || (r.Resource == a.mine.ID) != c.committed {
 			t.Errorf("%s: recorded as %s of %q", name, r.Action, r.Resource)
 		}
 	}
@@ -444,7 +444,7 @@ func TestRevokeToken(t *testing.T) {
 	if err := a.engine.StartRefresh(t.Context(), a.appliance(a.tenant), a.family(a.app, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
 	}
-	revoke := func(what people.Revocation) audit.Record {
+	revoke := func(what iam.Revocation) audit.Record {
 		t.Helper()
 		if err := a.engine.RevokeToken(t.Context(), callOf(nil), what); err != nil {
 			t.Error(err)
@@ -452,20 +452,20 @@ func TestRevokeToken(t *testing.T) {
 		return *a.audit.last.Load()
 	}
 	writes := a.store.writes.Load()
-	if r := revoke(people.Revocation{Session: [32]byte{9}}); r.Cause != "unknown-token" || a.store.writes.Load() != writes {
+	if r := revoke(iam.Revocation{Session: [32]byte{9}}); r.Cause != "unknown-token" || a.store.writes.Load() != writes {
 		t.Errorf("an unknown session: %+v, %d writes", r, a.store.writes.Load()-writes)
 	}
-	revoke(people.Revocation{Tenant: a.foreign.Tenant, Family: "fam_1"})
+	revoke(iam.Revocation{Tenant: a.foreign.Tenant, Family: "fam_1"})
 	if f := a.store.View().RefreshFamily("fam_1"); f.Revoked {
 		t.Error("a family was revoked from another tenant")
 	}
-	if r := revoke(people.Revocation{Tenant: a.tenant, Family: "fam_1"}); r.Subject != a.app.ID || r.Tenant != a.tenant {
+	if r := revoke(iam.Revocation{Tenant: a.tenant, Family: "fam_1"}); r.Subject != a.app.ID || r.Tenant != a.tenant {
 		t.Errorf("recorded as %+v", r)
 	}
 	if f := a.store.View().RefreshFamily("fam_1"); !f.Revoked {
 		t.Error("the family is not revoked")
 	}
-	if r := revoke(people.Revocation{Session: a.viewer.Session}); r.Subject != a.viewer.ID {
+	if r := revoke(iam.Revocation{Session: a.viewer.Session}); r.Subject != a.viewer.ID {
 		t.Errorf("recorded as %+v", r)
 	}
 	if a.engine.SessionSubject(a.viewer.Session) != nil {
@@ -511,19 +511,19 @@ func TestKeyProofOfPossession(t *testing.T) {
 	long := strings.Repeat("n", 70)
 	key := sha256.Sum256(spki)
 	for name, c := range map[string]struct {
-		proofs []people.KeyProof
+		proofs []iam.KeyProof
 		as     string
 		says   string
 	}{
 		"none":                   {nil, "shop", "openssl req -new"},
-		"of another key":         {[]people.KeyProof{{Key: [32]byte{1}, Tenant: a.owner.Tenant, Application: "shop"}}, "shop", "another key"},
-		"for another tenant":     {[]people.KeyProof{{Key: key, Tenant: a.foreign.Tenant, Application: "shop"}}, "shop", "this tenant"},
-		"for no tenant":          {[]people.KeyProof{{Key: key, Application: "shop"}}, "shop", "this tenant"},
-		"for another one":        {[]people.KeyProof{{Key: key, Tenant: a.owner.Tenant, Application: "till"}}, "shop", "this application"},
-		"good":                   {[]people.KeyProof{{Key: key, Tenant: a.owner.Tenant, Application: "shop"}}, "shop", ""},
-		"good, with a long name": {[]people.KeyProof{{Key: key, Tenant: a.owner.Tenant, Application: long[:64]}}, long, ""},
+		"of another key":         {[]iam.KeyProof{{Key: [32]byte{1}, Tenant: a.owner.Tenant, Application: "shop"}}, "shop", "another key"},
+		"for another tenant":     {[]iam.KeyProof{{Key: key, Tenant: a.foreign.Tenant, Application: "shop"}}, "shop", "this tenant"},
+		"for no tenant":          {[]iam.KeyProof{{Key: key, Application: "shop"}}, "shop", "this tenant"},
+		"for another one":        {[]iam.KeyProof{{Key: key, Tenant: a.owner.Tenant, Application: "till"}}, "shop", "this application"},
+		"good":                   {[]iam.KeyProof{{Key: key, Tenant: a.owner.Tenant, Application: "shop"}}, "shop", ""},
+		"good, with a long name": {[]iam.KeyProof{{Key: key, Tenant: a.owner.Tenant, Application: long[:64]}}, long, ""},
 	} {
-		spec := people.ApplicationSpec{Name: c.as, Key: people.ApplicationKey{PublicKey: public, Proofs: c.proofs}}
+		spec := iam.ApplicationSpec{Name: c.as, Key: iam.ApplicationKey{PublicKey: public, Proofs: c.proofs}}
 		_, err := a.engine.CreateApplication(t.Context(), callOf(a.owner), spec)
 		if c.says == "" {
 			if err != nil {

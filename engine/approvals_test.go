@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -54,7 +54,7 @@ func TestApprovals(t *testing.T) {
 	if err != nil || asked == nil || asked.Required != 2 || asked.State != directory.ApprovalPending {
 		t.Fatalf("%+v, %v", asked, err)
 	}
-	if last := w.audit.last.Load(); last.Cause != "approval-asked" || last.Action != string(rights.ChangeSettings) {
+	if last := w.audit.last.Load(); last.Cause != "approval-asked" || last.Action != string(rbac.ChangeSettings) {
 		t.Errorf("the record is %+v", last)
 	}
 	if now := w.settings(func(*directory.Settings) {}); now.SubjectRate.PerSecond != 0 {
@@ -191,7 +191,7 @@ func TestApproversAreOthers(t *testing.T) {
 			t.Errorf("approved by a user %s: %v", name, err)
 		}
 	}
-	if details := people.ApprovalDetails(a); !slices.Contains(details, "destructions wait 1ms") || !slices.Contains(details, "act settings.change needs 1 approvers") {
+	if details := iam.ApprovalDetails(a); !slices.Contains(details, "destructions wait 1ms") || !slices.Contains(details, "act settings.change needs 1 approvers") {
 		t.Errorf("those who decide read %q", details)
 	}
 }
@@ -249,7 +249,7 @@ func TestInvariant04ChangesAreRefusedWhenTheRightIsLostMeanwhile(t *testing.T) {
 			if after := w.rotations("user-pii"); after != before {
 				t.Error("the context was rotated all the same")
 			}
-			if last := w.audit.last.Load(); last.Code != fault.Unauthenticated.Code() || last.Action != string(rights.RotateContext) {
+			if last := w.audit.last.Load(); last.Code != fault.Unauthenticated.Code() || last.Action != string(rbac.RotateContext) {
 				t.Errorf("the record is %+v", last)
 			}
 		})

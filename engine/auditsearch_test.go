@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -213,12 +213,12 @@ func TestChangesSinceLastSession(t *testing.T) {
 	signIn := func(address string) *usecase.Call {
 		t.Helper()
 		hash := randomHash()
-		if _, err := w.engine.Login(t.Context(), callFrom(address), &people.LoginRequest{
+		if _, err := w.engine.Login(t.Context(), callFrom(address), &iam.LoginRequest{
 			Tenant: "first", Name: "ann", Password: []byte(goodPassword), Session: hash,
 		}); err != nil {
 			t.Fatal(err)
 		}
-		return callOf(&rights.Subject{Kind: rights.KindUser, ID: ann.ID, Tenant: w.tenant, Session: hash})
+		return callOf(&rbac.Subject{Kind: rbac.KindUser, ID: ann.ID, Tenant: w.tenant, Session: hash})
 	}
 	create := func(c *usecase.Call, name string) {
 		t.Helper()

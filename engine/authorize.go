@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"cryptoserve/engine/access/limit"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -46,8 +46,8 @@ func (p *plan) strict() bool { return p != nil && p.context.Consistency == direc
 
 // planKey identifies a plan. For the context's own key, object is empty; for a key object, context is.
 type planKey struct {
-	subject *rights.Subject
-	action  rights.Action
+	subject *rbac.Subject
+	action  rbac.Action
 	context string
 	keyName string
 }
@@ -58,7 +58,7 @@ var errContextName = &fault.Error{
 }
 
 // authorize checks that an application may use a context's key for an action, and requires a lease.
-func (e *Engine) authorize(c *usecase.Call, action rights.Action, context string) (*plan, error) {
+func (e *Engine) authorize(c *usecase.Call, action rbac.Action, context string) (*plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
@@ -67,7 +67,7 @@ func (e *Engine) authorize(c *usecase.Call, action rights.Action, context string
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }
 
-func (e *Engine) planFor(c *usecase.Call, action rights.Action, context string) (*plan, error) {
+func (e *Engine) planFor(c *usecase.Call, action rbac.Action, context string) (*plan, error) {
 	epoch := e.base.EpochFor(c)
 	key := planKey{c.Subject, action, context, ""}
 	if p := e.cachedPlan(key, epoch); p != nil {
@@ -98,7 +98,7 @@ func (e *Engine) cachedPlan(k planKey, epoch uint64) *plan {
 }
 
 // compilePlan makes a plan from the records. They are read after the epoch, so they are at least as new.
-func (e *Engine) compilePlan(s *rights.Subject, action rights.Action, name string, epoch uint64) (*plan, error) {
+func (e *Engine) compilePlan(s *rbac.Subject, action rbac.Action, name string, epoch uint64) (*plan, error) {
 	if !directory.ValidContextName(name) {
 		return nil, errContextName
 	}
@@ -109,7 +109,7 @@ func (e *Engine) compilePlan(s *rights.Subject, action rights.Action, name strin
 		return nil, err
 	}
 	context := tenant.Context(name)
-	if context == nil || !rights.ApplicationMay(s, app, action, name) {
+	if context == nil || !rbac.ApplicationMay(s, app, action, name) {
 		return nil, usecase.ErrForbiddenInContext
 	}
 	if context.Status != directory.Enabled {
@@ -137,7 +137,7 @@ var errKeyName = &fault.Error{
 
 // authorizeKey checks that an application may use a key object for an action, and requires a lease. The grants of the key's
 // context decide.
-func (e *Engine) authorizeKey(c *usecase.Call, action rights.Action, name string) (*plan, error) {
+func (e *Engine) authorizeKey(c *usecase.Call, action rbac.Action, name string) (*plan, error) {
 	if c.Subject == nil {
 		return nil, usecase.ErrNotAuthenticated
 	}
@@ -146,7 +146,7 @@ func (e *Engine) authorizeKey(c *usecase.Call, action rights.Action, name string
 	return p, e.base.CheckLease(c, lease, p.strict(), err)
 }
 
-func (e *Engine) keyPlanFor(c *usecase.Call, action rights.Action, name string) (*plan, error) {
+func (e *Engine) keyPlanFor(c *usecase.Call, action rbac.Action, name string) (*plan, error) {
 	epoch := e.base.EpochFor(c)
 	key := planKey{c.Subject, action, "", name}
 	if p := e.cachedPlan(key, epoch); p != nil {
@@ -161,7 +161,7 @@ func (e *Engine) keyPlanFor(c *usecase.Call, action rights.Action, name string) 
 	return p, nil
 }
 
-func (e *Engine) compileKeyPlan(s *rights.Subject, action rights.Action, name string, epoch uint64) (*plan, error) {
+func (e *Engine) compileKeyPlan(s *rbac.Subject, action rbac.Action, name string, epoch uint64) (*plan, error) {
 	if !keys.ValidName(name) {
 		return nil, errKeyName
 	}
@@ -172,7 +172,7 @@ func (e *Engine) compileKeyPlan(s *rights.Subject, action rights.Action, name st
 		return nil, err
 	}
 	object := tenant.Object(name)
-	if object == nil || !rights.ApplicationMay(s, app, action, object.Context) {
+	if object == nil || !rbac.ApplicationMay(s, app, action, object.Context) {
 		return nil, usecase.ErrForbiddenInContext
 	}
 	context := tenant.Context(object.Context)

@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
 
 // user makes a user of the world's tenant with a session, and returns the subject that the session stands for.
-func (w *fixture) user(role directory.Role) *rights.Subject {
+func (w *fixture) user(role directory.Role) *rbac.Subject {
 	w.t.Helper()
-	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), people.UserSpec{Name: string(role), Roles: []directory.Role{role}})
+	u, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: string(role), Roles: []directory.Role{role}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -47,8 +47,8 @@ func (w *fixture) family(app *directory.Application, id string, hash [32]byte) d
 // run is there in the next.
 type operations struct {
 	*fixture
-	application *rights.Subject
-	owner       *rights.Subject
+	application *rbac.Subject
+	owner       *rbac.Subject
 	frame       []byte
 	refresh     byte // first byte of the hash of the newest refresh token
 	dst         []byte
@@ -83,7 +83,7 @@ func (o *operations) decryptOnce(t *testing.T) error {
 	return err
 }
 
-func (o *operations) contextsOf(s *rights.Subject) func(t *testing.T) error {
+func (o *operations) contextsOf(s *rbac.Subject) func(t *testing.T) error {
 	return func(t *testing.T) error {
 		list, err := listAll(o.engine.Contexts)(t.Context(), callOf(s))
 		if (err == nil) != (len(list) > 0) {
@@ -99,7 +99,7 @@ func (o *operations) rotateOnce(t *testing.T) error {
 }
 
 func (o *operations) refreshOnce(t *testing.T) error {
-	err := o.engine.RotateRefresh(t.Context(), callOf(nil), people.RefreshRotation{
+	err := o.engine.RotateRefresh(t.Context(), callOf(nil), iam.RefreshRotation{
 		Family: "fam_1", Presented: [32]byte{o.refresh}, Next: [32]byte{o.refresh + 1}, ExpiresAt: time.Now().Add(time.Hour),
 	})
 	if err == nil {

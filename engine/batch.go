@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -92,18 +92,18 @@ func (b *BatchResult) zeroize() {
 // EncryptBatch encrypts each item with the same key version. One audit record has an entry for each item. An item that cannot
 // be encrypted does not fail the others.
 func (e *Engine) EncryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
-	return e.batch(ctx, c, rights.EncryptBatch, in, e.encryptBatch)
+	return e.batch(ctx, c, rbac.EncryptBatch, in, e.encryptBatch)
 }
 
 // DecryptBatch decrypts each item. One audit record has an entry for each item. An item that cannot be decrypted does not fail
 // the others.
 func (e *Engine) DecryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
-	return e.batch(ctx, c, rights.DecryptBatch, in, e.decryptBatch)
+	return e.batch(ctx, c, rbac.DecryptBatch, in, e.decryptBatch)
 }
 
 // RewrapBatch rewraps each item, as Rewrap does.
 func (e *Engine) RewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequest) (BatchResult, error) {
-	return e.batch(ctx, c, rights.RewrapBatch, in, e.rewrapBatch)
+	return e.batch(ctx, c, rbac.RewrapBatch, in, e.rewrapBatch)
 }
 
 // batchFunc processes all items of a batch.
@@ -111,7 +111,7 @@ type batchFunc func(context.Context, *usecase.Call, *BatchRequest, *audit.Record
 
 // batch checks the size of a batch, runs the operation and writes the audit record.
 func (e *Engine) batch(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *BatchRequest, operate batchFunc,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *BatchRequest, operate batchFunc,
 ) (BatchResult, error) {
 	r := c.Begin(action)
 	r.Context = in.Context
@@ -216,7 +216,7 @@ func isItemError(err error) bool {
 
 func (e *Engine) encryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
 	for restart := range maxRestarts {
-		p, err := e.authorize(c, rights.EncryptBatch, in.Context)
+		p, err := e.authorize(c, rbac.EncryptBatch, in.Context)
 		if err != nil {
 			return BatchResult{}, err
 		}
@@ -264,7 +264,7 @@ func (e *Engine) recheckItems(
 		return false, nil
 	}
 	for i := range in.Items {
-		again, err = e.recheckProtect(c, rights.EncryptBatch, p, row, len(in.Items[i].Data), r)
+		again, err = e.recheckProtect(c, rbac.EncryptBatch, p, row, len(in.Items[i].Data), r)
 		switch o := &out.Items[i]; {
 		case again || err != nil && !isPolicyDenial(err):
 			return again, err
@@ -327,7 +327,7 @@ func (b *BatchResult) split(dst []byte, ends []int) {
 }
 
 func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
-	p, err := e.authorize(c, rights.DecryptBatch, in.Context)
+	p, err := e.authorize(c, rbac.DecryptBatch, in.Context)
 	if err != nil {
 		return BatchResult{}, err
 	}
@@ -349,7 +349,7 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		// Grow first, so that append does not leave plaintext in the old array.
 		out.Dst = growZeroizing(out.Dst, len(item.Data))
 		one := DecryptRequest{Context: in.Context, Ciphertext: item.Data, AssociatedData: item.AssociatedData, Dst: out.Dst[len(out.Dst):]}
-		o, err := e.openFrame(ctx, c, rights.DecryptBatch, p, &one, r)
+		o, err := e.openFrame(ctx, c, rbac.DecryptBatch, p, &one, r)
 		if err != nil && !isItemError(err) {
 			out.zeroize()
 			return BatchResult{}, err
@@ -381,7 +381,7 @@ func (e *Engine) decryptBatch(ctx context.Context, c *usecase.Call, in *BatchReq
 		}
 		o := &opened[0]
 		opened = opened[1:]
-		if item.Err = e.recheckDecrypt(c, rights.DecryptBatch, p, o, len(in.Items[i].Data), r); item.Err == nil {
+		if item.Err = e.recheckDecrypt(c, rbac.DecryptBatch, p, o, len(in.Items[i].Data), r); item.Err == nil {
 			e.countDecrypt(o)
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -190,7 +190,7 @@ func TestRewrap(t *testing.T) {
 	if _, err := w.engine.Rewrap(t.Context(), w.call(), in); !errors.Is(err, fault.DecryptFailed) {
 		t.Fatalf("other associated data: %v", err)
 	}
-	app, err := w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), people.ApplicationSpec{
+	app, err := w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
 		Name: "reader", Grants: []directory.Grant{{Context: "user-pii", Decrypt: true}},
 	})
 	if err != nil {

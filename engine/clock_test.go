@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -70,7 +70,7 @@ func (g *clockFixture) schedule(days int) func(gone bool) {
 	if _, err := g.engine.DestroyVersion(g.t.Context(), g.owner(), id, "test", &days); err != nil {
 		g.t.Fatal(err)
 	}
-	deletion := people.TenantDeletion{WaitDays: new(uint32(days))}
+	deletion := iam.TenantDeletion{WaitDays: new(uint32(days))}
 	if _, _, err := g.engine.DeleteTenant(g.t.Context(), g.operator(), other, deletion); err != nil {
 		g.t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func TestConfirmClock(t *testing.T) {
 	if err := g.confirm(); err != nil || !g.guard.Read().Trusted() {
 		t.Fatal(err)
 	}
-	if r := g.audit.last.Load(); r.Action != string(rights.ConfirmClock) || r.Result != audit.Success {
+	if r := g.audit.last.Load(); r.Action != string(rbac.ConfirmClock) || r.Result != audit.Success {
 		t.Errorf("recorded %+v", r)
 	}
 	g.jump(year)
@@ -229,12 +229,12 @@ func TestTenantDeletionHonorsTheTenantsWaitingPeriod(t *testing.T) {
 	settings := directory.Settings{DestroyWait: (90 * day).Milliseconds(), Revision: 1}
 	g.propose(command.ChangeSettings{Tenant: other, Settings: settings})
 	for _, days := range []uint32{89, 213_600} { // the second overflows to 96 days
-		_, _, err := g.engine.DeleteTenant(t.Context(), g.operator(), other, people.TenantDeletion{WaitDays: &days})
+		_, _, err := g.engine.DeleteTenant(t.Context(), g.operator(), other, iam.TenantDeletion{WaitDays: &days})
 		if !errors.Is(err, fault.Malformed) {
 			t.Errorf("%d days: %v", days, err)
 		}
 	}
-	tenant, _, err := g.engine.DeleteTenant(t.Context(), g.operator(), other, people.TenantDeletion{})
+	tenant, _, err := g.engine.DeleteTenant(t.Context(), g.operator(), other, iam.TenantDeletion{})
 	if err != nil || tenant.DeleteAt < g.now().Add(89*day).UnixMilli() {
 		t.Errorf("by default: %+v, %v", tenant, err)
 	}
@@ -313,7 +313,7 @@ func TestSlowClockDoesNotUseUpRefreshToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	refresh := func() error {
-		return g.engine.RotateRefresh(t.Context(), callOf(nil), people.RefreshRotation{
+		return g.engine.RotateRefresh(t.Context(), callOf(nil), iam.RefreshRotation{
 			Family: "fam_1", Presented: [32]byte{1}, Next: [32]byte{2}, ExpiresAt: g.guard.Read().Wall.Add(day),
 		})
 	}

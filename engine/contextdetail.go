@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
@@ -29,7 +29,7 @@ var errNoContext = fault.New(fault.NotFound, "engine.context", "there is no such
 
 // Context returns one context that the subject may use. All others are not found.
 func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (ContextDetail, error) {
-	r := c.Begin(rights.ListContexts)
+	r := c.Begin(rbac.ListContexts)
 	r.Context = name
 	var out ContextDetail
 	list, err := e.contexts(c, usecase.Range{Prefix: name})
@@ -52,14 +52,14 @@ func (e *Engine) Context(_ context.Context, c *usecase.Call, name string) (Conte
 	return out, nil
 }
 
-func (e *Engine) contextDetail(s *rights.Subject, info ContextInfo) ContextDetail {
+func (e *Engine) contextDetail(s *rbac.Subject, info ContextInfo) ContextDetail {
 	tenant := e.store.View().Tenant(info.Record.Tenant)
 	out := ContextDetail{
 		ContextInfo: info, Derived: resolveLayers(info.Record), Versions: tenant.ContextVersions(info.Record.Name),
 		Grants:   -1,
 		Warnings: ContextAdvice(info.Record),
 	}
-	if s.Kind != rights.KindApplication {
+	if s.Kind != rbac.KindApplication {
 		out.Grants = 0
 		for app := range tenant.ApplicationsIn(directory.Span{}) {
 			if _, granted := app.Grant(info.Record.Name); granted {
@@ -107,10 +107,10 @@ type ContextChange struct {
 // ChangeContext changes a context. A new algorithm or format creates a new key version in the same change; older versions can
 // still decrypt.
 func (e *Engine) ChangeContext(ctx context.Context, c *usecase.Call, name string, in ContextChange) (ContextDetail, error) {
-	r := c.Begin(rights.ChangeContext)
+	r := c.Begin(rbac.ChangeContext)
 	r.Context = name
 	var warnings []string
-	err := e.base.Change(ctx, c, &r, rights.ChangeContext, func() (command.Command, error) {
+	err := e.base.Change(ctx, c, &r, rbac.ChangeContext, func() (command.Command, error) {
 		before, err := e.contextRecord(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err
@@ -172,9 +172,9 @@ func (e *Engine) reloadContext(c *usecase.Call, name string) (ContextDetail, err
 
 // SetContextDisabled disables a context, so that nothing can be encrypted or decrypted in it, or enables it.
 func (e *Engine) SetContextDisabled(ctx context.Context, c *usecase.Call, name string, disabled bool) (ContextDetail, error) {
-	action, status := rights.EnableContext, directory.Enabled
+	action, status := rbac.EnableContext, directory.Enabled
 	if disabled {
-		action, status = rights.DisableContext, directory.Disabled
+		action, status = rbac.DisableContext, directory.Disabled
 	}
 	r := c.Begin(action)
 	r.Context = name
@@ -193,9 +193,9 @@ func (e *Engine) SetContextDisabled(ctx context.Context, c *usecase.Call, name s
 // DeleteContext deletes a context if every version of its key is destroyed, it has no key objects and no application has a
 // grant for it.
 func (e *Engine) DeleteContext(ctx context.Context, c *usecase.Call, name string) error {
-	r := c.Begin(rights.DeleteContext)
+	r := c.Begin(rbac.DeleteContext)
 	r.Context = name
-	return e.base.Change(ctx, c, &r, rights.DeleteContext, func() (command.Command, error) {
+	return e.base.Change(ctx, c, &r, rbac.DeleteContext, func() (command.Command, error) {
 		if _, err := e.contextRecord(c.Subject.Tenant, name); err != nil {
 			return nil, err
 		}
@@ -211,9 +211,9 @@ type Explanation struct {
 
 // ExplainContext resolves layers without making a context.
 func (e *Engine) ExplainContext(_ context.Context, c *usecase.Call, layers *classify.Layers) (Explanation, error) {
-	r := c.Begin(rights.ExplainContext)
+	r := c.Begin(rbac.ExplainContext)
 	var out Explanation
-	_, err := e.base.AuthorizeUser(c, rights.ExplainContext)
+	_, err := e.base.AuthorizeUser(c, rbac.ExplainContext)
 	if err == nil {
 		err = checkLayers(layers)
 	}

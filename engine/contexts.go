@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/derive"
@@ -24,7 +24,7 @@ type ContextInfo struct {
 
 // Contexts lists the contexts that the subject may use, in order of name.
 func (e *Engine) Contexts(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[ContextInfo], error) {
-	r := c.Begin(rights.ListContexts)
+	r := c.Begin(rbac.ListContexts)
 	list, err := e.contexts(c, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return nil, err
@@ -43,15 +43,15 @@ func (e *Engine) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Con
 	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
 	visible := func(*directory.Context) bool { return true }
-	if s.Kind == rights.KindApplication {
+	if s.Kind == rbac.KindApplication {
 		app, err := usecase.CurrentApplication(view, tenant, s)
 		if err != nil {
 			return nil, err
 		}
 		visible = func(c *directory.Context) bool {
-			return rights.ApplicationMay(s, app, rights.Encrypt, c.Name) || rights.ApplicationMay(s, app, rights.Decrypt, c.Name)
+			return rbac.ApplicationMay(s, app, rbac.Encrypt, c.Name) || rbac.ApplicationMay(s, app, rbac.Decrypt, c.Name)
 		}
-	} else if _, err := e.base.AuthorizeUser(c, rights.ListContexts); err != nil {
+	} else if _, err := e.base.AuthorizeUser(c, rbac.ListContexts); err != nil {
 		return nil, err
 	}
 	return usecase.MapList(usecase.ListOf(tenant.ContextsIn(part), func(c *directory.Context) string {
@@ -81,10 +81,10 @@ var errAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "another vers
 
 // rotateContext rotates a context. If from is not empty, it must be the active version.
 func (e *Engine) rotateContext(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
-	r := c.Begin(rights.RotateContext)
+	r := c.Begin(rbac.RotateContext)
 	r.Context = name
 	var out RotateResult
-	err := e.base.Change(ctx, c, &r, rights.RotateContext, func() (command.Command, error) {
+	err := e.base.Change(ctx, c, &r, rbac.RotateContext, func() (command.Command, error) {
 		if !directory.ValidContextName(name) {
 			return nil, errContextName
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
@@ -141,7 +141,7 @@ func TestChangeContext(t *testing.T) {
 		!r.SelfService || len(detail.Warnings) != 1 || !strings.Contains(detail.Warnings[0], "warn instead of enforce") || detail.Grants != 1 {
 		t.Errorf("changed: %+v, %+v", detail, r)
 	}
-	if last := w.audit.last.Load(); last.Action != string(rights.ChangeContext) || last.Context != "user-pii" {
+	if last := w.audit.last.Load(); last.Action != string(rbac.ChangeContext) || last.Context != "user-pii" {
 		t.Errorf("recorded %+v", last)
 	}
 	if _, err := w.engine.ChangeContext(ctx, admin(), "user-pii", engine.ContextChange{}); !errors.Is(err, fault.Conflict) {

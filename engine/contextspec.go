@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/classify"
@@ -63,7 +63,7 @@ func (e *Engine) CreateContext(ctx context.Context, c *usecase.Call, spec Contex
 	if record.Derivation == directory.DerivationUnknown {
 		record.Derivation = directory.Salted
 	}
-	return record, e.base.ChangeResource(ctx, c, rights.CreateContext, spec.Name, func() (command.Command, error) {
+	return record, e.base.ChangeResource(ctx, c, rbac.CreateContext, spec.Name, func() (command.Command, error) {
 		if directory.ValidContextName(spec.Name) && !directory.ValidPlainName(spec.Name) &&
 			!e.store.View().Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, "engine.context", "a name with capitals, dots or underscores, or a digit in front, "+
@@ -197,7 +197,7 @@ func (e *Engine) checkContext(record *directory.Context) error {
 	if err := e.checkFIPS(own, algs.Protect); err != nil {
 		return err
 	}
-	if _, allowed := rights.CheckAlgorithm(record, own); !allowed {
+	if _, allowed := rbac.CheckAlgorithm(record, own); !allowed {
 		return algorithmDisallowed("the context's own algorithm does not meet what its policy asks for")
 	}
 	for _, name := range record.Allowed {

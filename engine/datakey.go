@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
 )
@@ -27,9 +27,9 @@ const defaultDataKeyBytes = 32
 
 // DataKey creates a data key. Without the plaintext, the key is for another application that may decrypt.
 func (e *Engine) DataKey(ctx context.Context, c *usecase.Call, in *DataKeyRequest, plaintext bool) (DataKeyResult, error) {
-	action := rights.DataKeyWrapped
+	action := rbac.DataKeyWrapped
 	if plaintext {
-		action = rights.DataKey
+		action = rbac.DataKey
 	}
 	r := c.Begin(action)
 	r.Context = in.Context
@@ -73,9 +73,9 @@ const MaxRandomBytes = 64 << 10
 
 // Random returns n bytes of the token's random generator.
 func (e *Engine) Random(ctx context.Context, c *usecase.Call, n int) ([]byte, error) {
-	r := c.Begin(rights.Random)
+	r := c.Begin(rbac.Random)
 	var out []byte
-	err := e.base.AuthorizeKeyless(ctx, c, rights.Random)
+	err := e.base.AuthorizeKeyless(ctx, c, rbac.Random)
 	if err == nil && (n < 1 || n > MaxRandomBytes) {
 		err = fault.BadField("bytes", fmt.Sprintf("is not between 1 and %d", MaxRandomBytes))
 	}
@@ -83,7 +83,7 @@ func (e *Engine) Random(ctx context.Context, c *usecase.Call, n int) ([]byte, er
 		out, err = e.hsm.Random(quota.WithCaller(ctx, c.Caller()), n)
 	}
 	if err == nil {
-		err = e.base.RecheckKeyless(ctx, c, rights.Random)
+		err = e.base.RecheckKeyless(ctx, c, rbac.Random)
 	}
 	r.Out = len(out)
 	if err := e.base.Finish(c, &r, err); err != nil {

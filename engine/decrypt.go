@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
@@ -53,11 +53,11 @@ var errInvalidFrame = decryptFailed(causeFrame)
 // Decrypt opens a frame. Every failure that depends on the ciphertext or its key is fault.DecryptFailed, with two exceptions:
 // fault.ContextMismatch for a frame of another context in which the subject may decrypt, and fault.AlgorithmNotApproved.
 func (e *Engine) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptRequest) (DecryptResult, error) {
-	r := c.Begin(rights.Decrypt)
+	r := c.Begin(rbac.Decrypt)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
 	var out DecryptResult
 	err := e.base.RetryIfChanged(ctx, c, &r, func() (err error) {
-		out, err = e.decrypt(ctx, c, rights.Decrypt, in, &r)
+		out, err = e.decrypt(ctx, c, rbac.Decrypt, in, &r)
 		return err
 	})
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -69,7 +69,7 @@ func (e *Engine) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptReques
 
 // decrypt decrypts one frame for an action and fills in the audit record.
 func (e *Engine) decrypt(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *DecryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *DecryptRequest, r *audit.Record,
 ) (DecryptResult, error) {
 	p, o, err := e.decryptFrame(ctx, c, action, in, r)
 	if err != nil {
@@ -90,7 +90,7 @@ func (e *Engine) decrypt(
 // decryptFrame authorizes, checks limits and policies, and decrypts. The plaintext must not leave the engine before the
 // recheck.
 func (e *Engine) decryptFrame(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *DecryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *DecryptRequest, r *audit.Record,
 ) (*plan, decryptedFrame, error) {
 	p, err := e.authorize(c, action, in.Context)
 	if err != nil {
@@ -99,7 +99,7 @@ func (e *Engine) decryptFrame(
 	if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 		return nil, decryptedFrame{}, err
 	}
-	if action != rights.Rewrap && action != rights.RewrapBatch { // a rewrap returns no plaintext
+	if action != rbac.Rewrap && action != rbac.RewrapBatch { // a rewrap returns no plaintext
 		if err := e.base.SpendBudget(c, p.context.Name, p.budget, 1, len(in.Ciphertext)); err != nil {
 			return nil, decryptedFrame{}, err
 		}
@@ -127,7 +127,7 @@ func (o *decryptedFrame) needsRewrap(p *plan) bool {
 
 // openFrame decrypts a frame in the context of a plan, and records the policies that it does not meet.
 func (e *Engine) openFrame(
-	ctx context.Context, c *usecase.Call, action rights.Action, p *plan, in *DecryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, in *DecryptRequest, r *audit.Record,
 ) (o decryptedFrame, err error) {
 	o.frame, err = envelope.Parse(in.Ciphertext)
 	if err != nil || o.frame.Stream {
@@ -240,7 +240,7 @@ func (e *Engine) keyForFrame(ctx context.Context, p *plan, o *decryptedFrame) (f
 
 // recheckDecrypt authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first.
 func (e *Engine) recheckDecrypt(
-	c *usecase.Call, action rights.Action, p *plan, o *decryptedFrame, size int, r *audit.Record,
+	c *usecase.Call, action rbac.Action, p *plan, o *decryptedFrame, size int, r *audit.Record,
 ) error {
 	if e.store.Epoch() == p.epoch {
 		return nil

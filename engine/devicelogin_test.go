@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -43,7 +43,7 @@ func TestDeviceLoginExpiresWithItsApprover(t *testing.T) {
 			w.frozen.Store(time.UnixMilli(ends - 1000).UnixNano())
 			hash := w.approveDevice(info.Record)
 			w.frozen.Add(int64(time.Minute))
-			if _, err := w.redeem(hash); !errors.Is(err, people.ErrDeviceExpired) {
+			if _, err := w.redeem(hash); !errors.Is(err, iam.ErrDeviceExpired) {
 				t.Errorf("redeemed after the approver's session expired: %v", err)
 			}
 		})

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
@@ -39,11 +39,11 @@ const maxRestarts = 3
 
 // Encrypt protects a plaintext with the active key version of a context.
 func (e *Engine) Encrypt(ctx context.Context, c *usecase.Call, in *EncryptRequest) (EncryptResult, error) {
-	r := c.Begin(rights.Encrypt)
+	r := c.Begin(rbac.Encrypt)
 	r.Context, r.In = in.Context, len(in.Plaintext)
 	var out EncryptResult
 	err := e.base.RetryIfChanged(ctx, c, &r, func() (err error) {
-		out, err = e.encrypt(ctx, c, rights.Encrypt, in, &r)
+		out, err = e.encrypt(ctx, c, rbac.Encrypt, in, &r)
 		return err
 	})
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -56,7 +56,7 @@ var errKeyChanging = fault.New(fault.Unavailable, "engine.encrypt", "the context
 
 // encrypt encrypts one message for an action and fills in the audit record.
 func (e *Engine) encrypt(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *EncryptRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *EncryptRequest, r *audit.Record,
 ) (EncryptResult, error) {
 	for restart := range maxRestarts {
 		w, err := e.encryptMessage(ctx, c, action, in, restart == 0, r)
@@ -93,7 +93,7 @@ type encryptedMessage struct {
 // encryptMessage authorizes, checks limits and policies, and encrypts. It returns errSuperseded if the key version is no longer
 // active. spend charges the message to the context's limit; only the first attempt does.
 func (e *Engine) encryptMessage(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *EncryptRequest, spend bool, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *EncryptRequest, spend bool, r *audit.Record,
 ) (w encryptedMessage, err error) {
 	p, err := e.authorize(c, action, in.Context)
 	if err != nil {
@@ -145,7 +145,7 @@ func requireProtect(v *keys.Version) error {
 // recheckProtect authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first. It reports
 // whether the operation must start over because another key version is active.
 func (e *Engine) recheckProtect(
-	c *usecase.Call, action rights.Action, p *plan, row algs.Row, size int, r *audit.Record,
+	c *usecase.Call, action rbac.Action, p *plan, row algs.Row, size int, r *audit.Record,
 ) (bool, error) {
 	if e.store.Epoch() == p.epoch {
 		return false, nil

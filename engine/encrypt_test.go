@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
@@ -49,7 +49,7 @@ func TestEncryptRefuses(t *testing.T) {
 	elsewhere.Tenant = w.newTenant("second")
 	cases := []struct {
 		name    string
-		subject *rights.Subject
+		subject *rbac.Subject
 		in      engine.EncryptRequest
 		want    fault.Kind
 	}{
@@ -57,7 +57,7 @@ func TestEncryptRefuses(t *testing.T) {
 		{"signed with another key", stranger, engine.EncryptRequest{Context: "user-pii"}, fault.Unauthenticated},
 		{"narrowed token", narrowed, engine.EncryptRequest{Context: "user-pii"}, fault.Forbidden},
 		{"another tenant", elsewhere, engine.EncryptRequest{Context: "user-pii"}, fault.Unauthenticated},
-		{"a user", &rights.Subject{Kind: rights.KindUser, Tenant: w.tenant}, engine.EncryptRequest{Context: "user-pii"}, fault.Forbidden},
+		{"a user", &rbac.Subject{Kind: rbac.KindUser, Tenant: w.tenant}, engine.EncryptRequest{Context: "user-pii"}, fault.Forbidden},
 		{"the appliance", w.appliance(w.tenant).Subject, engine.EncryptRequest{Context: "user-pii"}, fault.Forbidden},
 		{"context not granted", subject(w.app), engine.EncryptRequest{Context: "closed"}, fault.Forbidden},
 		{"context that is not there", subject(w.app), engine.EncryptRequest{Context: "nowhere"}, fault.Forbidden},
@@ -103,7 +103,7 @@ func TestInvariant03NoAnswerWithoutRecord(t *testing.T) {
 		t.Error("a context was rotated without a record")
 	}
 	denial := fault.New(fault.Forbidden, "test", "no")
-	if err := w.engine.Reject(t.Context(), w.call(), rights.Request, "", denial); !errors.Is(err, fault.AuditUnavailable) {
+	if err := w.engine.Reject(t.Context(), w.call(), rbac.Request, "", denial); !errors.Is(err, fault.AuditUnavailable) {
 		t.Errorf("refuse: %v", err)
 	}
 	w.audit.fail.Store(false)

@@ -19,7 +19,7 @@ import (
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/signature"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
@@ -120,7 +120,7 @@ type Config struct {
 	// RelyingParty is the DNS name that passkeys are made for; empty means that there are none.
 	RelyingParty string
 	// VerifyPassword compares the passwords of people; nil means password.Verify.
-	VerifyPassword people.VerifyPassword
+	VerifyPassword iam.VerifyPassword
 }
 
 const defaultHSMCalls = 6
@@ -128,7 +128,7 @@ const defaultHSMCalls = 6
 // Engine carries out the use cases. All methods may be called by many goroutines at once.
 type Engine struct {
 	*usecase.Admission
-	*people.Manager
+	*iam.Manager
 	*fleet.Fleet
 	*auditquery.Queries
 
@@ -195,7 +195,7 @@ func New(c Config) (*Engine, error) {
 	hsm := queuedHSM{c.Vault, quota.NewQueue(quota.HSMWork(), 0, int64(cmp.Or(c.TokenCalls, defaultHSMCalls)))}
 	e := &Engine{
 		Admission: usecase.NewAdmission(base), base: base, store: c.Ledger, log: c.Log, now: c.Now,
-		Manager: people.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
+		Manager: iam.New(base, hsm, c.FIPS, c.DestroyMinimum, c.VerifyPassword),
 		hsm:     hsm, fips: c.FIPS, plans: plans, policyCache: cache,
 		minDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
 	}

@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -115,7 +115,7 @@ func (c *keyCache[K]) all() int {
 }
 
 // MayDo reports whether the user of a call may do an action now.
-func MayDo(e *Engine, c *usecase.Call, a rights.Action) error {
+func MayDo(e *Engine, c *usecase.Call, a rbac.Action) error {
 	_, err := e.base.AuthorizeUser(c, a)
 	return err
 }

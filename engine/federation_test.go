@@ -5,28 +5,28 @@ import (
 	"testing"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/tools/testenv"
 )
 
 const corp = "https://id.example.org"
 
-func (w *fixture) signIn(edit func(*people.Identity)) (people.SessionInfo, error) {
-	who := &people.Identity{Provider: "corp", Tenant: "first", Issuer: corp, Subject: "s-1", Email: "alice@example.org", Name: "Alice"}
+func (w *fixture) signIn(edit func(*iam.Identity)) (iam.SessionInfo, error) {
+	who := &iam.Identity{Provider: "corp", Tenant: "first", Issuer: corp, Subject: "s-1", Email: "alice@example.org", Name: "Alice"}
 	if edit != nil {
 		edit(who)
 	}
 	return w.engine.SignIn(w.t.Context(), callFrom("192.0.2.5"), who, randomHash())
 }
 
-func withRoles(roles ...directory.Role) func(*people.Identity) {
-	return func(i *people.Identity) { i.Roles = roles }
+func withRoles(roles ...directory.Role) func(*iam.Identity) {
+	return func(i *iam.Identity) { i.Roles = roles }
 }
 
 // managed is a provider whose mapping gives these roles.
-func managed(roles ...directory.Role) func(*people.Identity) {
-	return func(i *people.Identity) { i.Roles, i.Rules.ManagesRoles = roles, true }
+func managed(roles ...directory.Role) func(*iam.Identity) {
+	return func(i *iam.Identity) { i.Roles, i.Rules.ManagesRoles = roles, true }
 }
 
 func TestSignInIsNeverLinkedByName(t *testing.T) {
@@ -41,15 +41,15 @@ func TestSignInIsNeverLinkedByName(t *testing.T) {
 	if err != nil || info.User.ID == local.ID || info.User.Name != "Alice" || info.User.Has(directory.Owner) || info.Record.Provider != "corp" {
 		t.Fatalf("signed in as %+v, %v", info.User, err)
 	}
-	again, err := w.signIn(func(i *people.Identity) { i.Email, i.Name, i.Roles = "other@example.org", "Other", nil })
+	again, err := w.signIn(func(i *iam.Identity) { i.Email, i.Name, i.Roles = "other@example.org", "Other", nil })
 	if err != nil || again.User.ID != info.User.ID || !slices.Equal(again.User.Roles, info.User.Roles) {
 		t.Errorf("again: %+v, %v", again.User, err)
 	}
-	for name, edit := range map[string]func(*people.Identity){
-		"another subject": func(i *people.Identity) { i.Subject = "s-2" },
-		"another issuer":  func(i *people.Identity) { i.Issuer = "https://evil.example.org" },
-		"no issuer":       func(i *people.Identity) { i.Issuer, i.Roles = "", []directory.Role{directory.Viewer} },
-		"another tenant":  func(i *people.Identity) { i.Tenant, i.Roles = "nowhere", []directory.Role{directory.Viewer} },
+	for name, edit := range map[string]func(*iam.Identity){
+		"another subject": func(i *iam.Identity) { i.Subject = "s-2" },
+		"another issuer":  func(i *iam.Identity) { i.Issuer = "https://evil.example.org" },
+		"no issuer":       func(i *iam.Identity) { i.Issuer, i.Roles = "", []directory.Role{directory.Viewer} },
+		"another tenant":  func(i *iam.Identity) { i.Tenant, i.Roles = "nowhere", []directory.Role{directory.Viewer} },
 	} {
 		if _, err := w.signIn(edit); fault.Of(err) != fault.Unauthenticated {
 			t.Errorf("%s: %v", name, err)
@@ -74,16 +74,16 @@ func TestSignInWithInvitation(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	hash := randomHash()
-	_, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), people.InvitationSpec{Roles: []directory.Role{directory.Admin}, Hash: hash})
+	_, err := w.engine.CreateInvitation(t.Context(), w.callAs(directory.Owner), iam.InvitationSpec{Roles: []directory.Role{directory.Admin}, Hash: hash})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.newTenant("second")
-	invited := func(i *people.Identity) { i.Invitation = &hash }
-	if _, err := w.signIn(func(i *people.Identity) { invited(i); i.Tenant = "second" }); fault.Of(err) != fault.Unauthenticated {
+	invited := func(i *iam.Identity) { i.Invitation = &hash }
+	if _, err := w.signIn(func(i *iam.Identity) { invited(i); i.Tenant = "second" }); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("an invitation of another tenant: %v", err)
 	}
-	if _, err := w.signIn(func(i *people.Identity) { invited(i); i.Rules.ManagesRoles = true }); fault.Of(err) != fault.Unauthenticated {
+	if _, err := w.signIn(func(i *iam.Identity) { invited(i); i.Rules.ManagesRoles = true }); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("where the provider decides alone: %v", err)
 	}
 	if w.store.View().Invitation(hash) == nil || w.store.View().Tenant(w.tenant).UserIdentified(corp, "s-1") != nil {
@@ -93,7 +93,7 @@ func TestSignInWithInvitation(t *testing.T) {
 	if err != nil || !slices.Equal(info.User.Roles, []directory.Role{directory.Admin}) || info.User.Tenant != w.tenant || info.User.Subject != "s-1" {
 		t.Fatalf("signed in as %+v, %v", info.User, err)
 	}
-	if _, err := w.signIn(func(i *people.Identity) { invited(i); i.Subject = "s-2" }); fault.Of(err) != fault.Unauthenticated {
+	if _, err := w.signIn(func(i *iam.Identity) { invited(i); i.Subject = "s-2" }); fault.Of(err) != fault.Unauthenticated {
 		t.Errorf("the invitation a second time: %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func TestMappedRoles(t *testing.T) {
 	if w.engine.SessionSubject(info.Record.Hash) != nil {
 		t.Error("without a group, an old session goes on")
 	}
-	info, err = w.signIn(func(i *people.Identity) {
+	info, err = w.signIn(func(i *iam.Identity) {
 		managed(directory.Viewer, directory.Auditor)(i)
 		i.Rules.ApplianceRoles = true
 	})
@@ -140,8 +140,8 @@ func TestRoleMappingKeepsLastOwner(t *testing.T) {
 	for _, role := range []directory.Role{directory.Owner, directory.Operator} {
 		t.Run(string(role), func(t *testing.T) {
 			w := newFixture(t)
-			mapped := func(roles ...directory.Role) func(*people.Identity) {
-				return func(i *people.Identity) {
+			mapped := func(roles ...directory.Role) func(*iam.Identity) {
+				return func(i *iam.Identity) {
 					managed(roles...)(i)
 					i.Rules.ApplianceRoles = true
 				}

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -236,15 +236,15 @@ func lastIndex(list []string, what string) int {
 // unfencedMethods are the methods that use no right of a caller and tell nothing of what the node knows, or that carry on as far as
 // anybody may.
 var unfencedMethods = []string{
-	"Admit",        // limits of this node
-	"Reject",       // refuses
-	"CheckPlan",    // refuses, and leaves the right to the use case
-	"CatchUp",      // waits, and leaves the refusal to the use case
-	"RetryCredential",   // waits, or refuses by what it is given
-	"RecordOutcome",         // records what the API did
-	"AdmitAnonymous",    // limits of this node
-	"CreateDevice", // anybody may, and the log has the code or not
-	"RevokeToken",  // whoever has the token may, and the log has it or not
+	"Admit",           // limits of this node
+	"Reject",          // refuses
+	"CheckPlan",       // refuses, and leaves the right to the use case
+	"CatchUp",         // waits, and leaves the refusal to the use case
+	"RetryCredential", // waits, or refuses by what it is given
+	"RecordOutcome",   // records what the API did
+	"AdmitAnonymous",  // limits of this node
+	"CreateDevice",    // anybody may, and the log has the code or not
+	"RevokeToken",     // whoever has the token may, and the log has it or not
 }
 
 // applianceOnly are those that only the appliance itself calls, whose commands name what they found.
@@ -261,7 +261,7 @@ func TestInvariant05NothingWithoutALease(t *testing.T) {
 		"DecryptBatch": {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
 		"RewrapBatch":  {&engine.BatchRequest{Context: "user-pii", Items: items("a")}},
 		"RestoreSite":  {&fleet.SiteBackup{Cluster: &directory.Cluster{}}},
-		"Login":        {&people.LoginRequest{Name: "ann", Password: []byte("correct horse")}},
+		"Login":        {&iam.LoginRequest{Name: "ann", Password: []byte("correct horse")}},
 	}
 	of := reflect.TypeFor[*engine.Engine]()
 	walked := 0
@@ -270,7 +270,7 @@ func TestInvariant05NothingWithoutALease(t *testing.T) {
 		if !takesCall(m) || slices.Contains(unfencedMethods, m.Name) {
 			continue
 		}
-		for who, s := range map[string]*rights.Subject{"application": subject(w.app), "user": owner.Subject} {
+		for who, s := range map[string]*rbac.Subject{"application": subject(w.app), "user": owner.Subject} {
 			if slices.Contains(applianceOnly, m.Name) && who == "application" {
 				continue
 			}
@@ -335,7 +335,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
 		"RotateMasterKey", "CancelRotation", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",
 		"SetTenantStatus", "SetUserDisabled", "FinishPasskeyLogin", "SetUserRoles", "SignIn", "StartRefresh", "SuspendVersion",
-		"Preauthorize",                                                               // the use case decides again, after the body
+		"Preauthorize",                                                           // the use case decides again, after the body
 		"ContainApplication", "ContainPerson", "ContainNode", "ContainRecovered", // their plans ask the log
 		"UpgradeNode", "ShutdownCluster",
 		"ConfirmClock", "CancelLegacyDestruction",
@@ -372,7 +372,7 @@ func TestChangesNeedNoLeaseAtTheirEnd(t *testing.T) {
 	l.reset()
 	l.fenced = time.Millisecond
 	operator := callOf(w.userNamed("olga", directory.Operator).Subject)
-	if _, _, err := w.engine.CreateTenant(t.Context(), operator, "second", people.OwnerInvitation{Hash: [32]byte{1}}); err != nil ||
+	if _, _, err := w.engine.CreateTenant(t.Context(), operator, "second", iam.OwnerInvitation{Hash: [32]byte{1}}); err != nil ||
 		operator.FenceWait != 2*time.Millisecond {
 		t.Errorf("two commands: %v, fenced for %v", err, operator.FenceWait)
 	}
@@ -383,7 +383,7 @@ func TestUnknownCredentialOnPartitionedNode(t *testing.T) {
 	t.Parallel()
 	w, l := newFencedFixture(t)
 	unknown := fault.New(fault.Unauthenticated, "test", "who?")
-	refuse := func() error { return w.engine.Reject(t.Context(), callOf(nil), rights.Encrypt, "", unknown) }
+	refuse := func() error { return w.engine.Reject(t.Context(), callOf(nil), rbac.Encrypt, "", unknown) }
 	if err := refuse(); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("with a lease: %v", err)
 	}
@@ -408,7 +408,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer e.Close()
-	if err := e.RevokeToken(t.Context(), callOf(nil), people.Revocation{Session: session}); err != nil {
+	if err := e.RevokeToken(t.Context(), callOf(nil), iam.Revocation{Session: session}); err != nil {
 		t.Fatal(err)
 	}
 	if w.store.View().Session(session) != nil {
@@ -417,7 +417,7 @@ func TestRevokingASessionOfAnotherNode(t *testing.T) {
 	// The first answer may not have come. The second one comes by the log and its wait, too.
 	l.reset()
 	lagging.behind = true
-	if err := e.RevokeToken(t.Context(), callOf(nil), people.Revocation{Session: session}); err != nil {
+	if err := e.RevokeToken(t.Context(), callOf(nil), iam.Revocation{Session: session}); err != nil {
 		t.Fatal(err)
 	}
 	if !slices.Contains(l.asked(), "propose") {
@@ -437,7 +437,7 @@ func TestRevokingAFamilyAgain(t *testing.T) {
 	}
 	for range 2 {
 		l.reset()
-		if err := w.engine.RevokeToken(t.Context(), callOf(nil), people.Revocation{Tenant: w.app.Tenant, Family: "fam_1"}); err != nil {
+		if err := w.engine.RevokeToken(t.Context(), callOf(nil), iam.Revocation{Tenant: w.app.Tenant, Family: "fam_1"}); err != nil {
 			t.Fatal(err)
 		}
 		if !slices.Contains(l.asked(), "propose") {

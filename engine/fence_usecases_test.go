@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/backup"
@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -173,13 +173,13 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	}
 	layers := engine.DefaultContexts()[0].Layers
 	const key = "host-ed25519" // of useCases
-	_, err := e.CreateInvitation(ctx, call(), people.InvitationSpec{
+	_, err := e.CreateInvitation(ctx, call(), iam.InvitationSpec{
 		Email: "x@example.org", Roles: []directory.Role{directory.Developer}, Hash: [32]byte{9},
 	})
 	must(err)
 	_, err = e.CreatePolicy(ctx, call(), engine.PolicySpec{Name: "small", Expression: "data.size < 1000000", Contexts: []string{"closed"}})
 	must(err)
-	_, err = e.RegisterApplication(ctx, call(), people.RegisterSpec{Name: "mine", Contexts: []string{"user-pii"}})
+	_, err = e.RegisterApplication(ctx, call(), iam.RegisterSpec{Name: "mine", Contexts: []string{"user-pii"}})
 	must(err)
 	list := func(method string, run func() (int, error)) {
 		all[method] = func() (any, error) {
@@ -315,7 +315,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	record("Settings", func() (any, error) { return e.Settings(ctx, call()) })
 	record("Policy", func() (any, error) { return e.Policy(ctx, call(), "small") })
 	record("TestPolicy", func() (any, error) {
-		return e.TestPolicy(ctx, call(), &engine.PolicyTrial{Context: "user-pii", Operation: string(rights.Encrypt)})
+		return e.TestPolicy(ctx, call(), &engine.PolicyTrial{Context: "user-pii", Operation: string(rbac.Encrypt)})
 	})
 	record("ReadApplication", func() (any, error) { return e.ReadApplication(ctx, call(), w.app.ID) })
 	record("ApplicationTokens", func() (any, error) { return e.ApplicationTokens(ctx, call(), w.app.ID) })
@@ -336,7 +336,7 @@ func (w *fixture) addReadUseCases(t *testing.T, all map[string]func() (any, erro
 	})
 	record("RegisterApplication", func() (any, error) {
 		w.clock.Add(int64(time.Minute)) // a user registers so often
-		return e.RegisterApplication(ctx, call(), people.RegisterSpec{Name: "mine", Contexts: []string{"user-pii"}})
+		return e.RegisterApplication(ctx, call(), iam.RegisterSpec{Name: "mine", Contexts: []string{"user-pii"}})
 	})
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/fips140"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
@@ -51,8 +51,8 @@ type AlgorithmInfo struct {
 
 // Algorithms lists every algorithm, in the table's order.
 func (e *Engine) Algorithms(ctx context.Context, c *usecase.Call) ([]AlgorithmInfo, error) {
-	r := c.Begin(rights.ListAlgorithms)
-	err := e.base.AuthorizeKeyless(ctx, c, rights.ListAlgorithms)
+	r := c.Begin(rbac.ListAlgorithms)
+	err := e.base.AuthorizeKeyless(ctx, c, rbac.ListAlgorithms)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
@@ -89,8 +89,8 @@ type FIPSStatus struct {
 
 // FIPS reports the FIPS mode and what is behind it.
 func (e *Engine) FIPS(ctx context.Context, c *usecase.Call) (FIPSStatus, error) {
-	r := c.Begin(rights.ReadFIPS)
-	err := e.base.AuthorizeKeyless(ctx, c, rights.ReadFIPS)
+	r := c.Begin(rbac.ReadFIPS)
+	err := e.base.AuthorizeKeyless(ctx, c, rbac.ReadFIPS)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return FIPSStatus{}, err
 	}

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
@@ -47,7 +47,7 @@ func TestContextListIsFiltered(t *testing.T) {
 	narrowed := subject(w.app)
 	narrowed.AllowedContexts = []string{"payment-data", "closed"}
 	bare := subject(w.newApplication(w.tenant, "bare"))
-	halves, err := w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), people.ApplicationSpec{
+	halves, err := w.engine.CreateApplication(t.Context(), w.appliance(w.tenant), iam.ApplicationSpec{
 		Name: "halves", Grants: []directory.Grant{{Context: "closed", Encrypt: true}, {Context: "legacy", Decrypt: true}, {Context: "user-pii"}},
 	})
 	if err != nil {
@@ -100,7 +100,7 @@ func TestReserveIsForAdministrators(t *testing.T) {
 	}
 	refresh := func(family string, token byte) func() error {
 		return func() error {
-			return w.engine.RotateRefresh(t.Context(), callOf(nil), people.RefreshRotation{
+			return w.engine.RotateRefresh(t.Context(), callOf(nil), iam.RefreshRotation{
 				Family: family, Presented: [32]byte{token}, Next: [32]byte{token + 1}, ExpiresAt: time.Now().Add(time.Hour),
 			})
 		}
@@ -180,7 +180,7 @@ func TestRefreshIsTimedByTheEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	rotate := func(from, to byte) error {
-		return w.engine.RotateRefresh(t.Context(), callOf(nil), people.RefreshRotation{
+		return w.engine.RotateRefresh(t.Context(), callOf(nil), iam.RefreshRotation{
 			Family: "fam_1", Presented: [32]byte{from}, Next: [32]byte{to}, ExpiresAt: time.Now().Add(time.Hour),
 		})
 	}

@@ -8,9 +8,9 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/access/incident"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -30,10 +30,10 @@ func listed(items []incident.Item, word string) []string {
 func TestPersonIncident(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	contain := func(by *rights.Subject, in people.PersonIncident, seen string) (*incident.Plan, error) {
+	contain := func(by *rbac.Subject, in iam.PersonIncident, seen string) (*incident.Plan, error) {
 		return a.engine.ContainPerson(t.Context(), callOf(by), a.developer.ID, in, seen)
 	}
-	left := people.PersonIncident{Offboard: true, Revoke: true, NewOwner: a.other.ID}
+	left := iam.PersonIncident{Offboard: true, Revoke: true, NewOwner: a.other.ID}
 	plan, err := contain(a.admin, left, "")
 	if err != nil || a.engine.SessionSubject(a.developer.Session) == nil {
 		t.Fatalf("the plan changed something: %v", err)
@@ -41,7 +41,7 @@ func TestPersonIncident(t *testing.T) {
 	if made := listed(plan.Revoked, "tokens of the applications"); !slices.Equal(made, []string{"mine (" + a.mine.ID + ")"}) || len(listed(plan.Revoked, "sessions")) != 1 {
 		t.Fatalf("%+v", plan)
 	}
-	a.create(a.developer, people.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
+	a.create(a.developer, iam.ApplicationSpec{Name: "late", Grants: fullGrants("open")})
 	_, err = contain(a.admin, left, plan.Digest())
 	changed, ok := errors.AsType[*usecase.PlanChanged](err)
 	if !ok || !errors.Is(err, fault.Conflict) || len(listed(changed.Plan.Revoked, "tokens of the applications")) != 2 ||
@@ -57,16 +57,16 @@ func TestPersonIncident(t *testing.T) {
 		t.Errorf("%+v, %+v", u, app)
 	}
 	for name, c := range map[string]struct {
-		by   *rights.Subject
+		by   *rbac.Subject
 		id   string
-		in   people.PersonIncident
+		in   iam.PersonIncident
 		want fault.Kind
 	}{
-		"a developer":               {a.other, a.viewer.ID, people.PersonIncident{}, fault.Forbidden},
-		"an administrator an owner": {a.admin, a.owner.ID, people.PersonIncident{}, fault.Forbidden},
-		"himself":                   {a.owner, a.owner.ID, people.PersonIncident{}, fault.Forbidden},
-		"of another tenant":         {a.foreign, a.viewer.ID, people.PersonIncident{}, fault.NotFound},
-		"to one who may not":        {a.owner, a.other.ID, people.PersonIncident{NewOwner: a.viewer.ID}, fault.Malformed},
+		"a developer":               {a.other, a.viewer.ID, iam.PersonIncident{}, fault.Forbidden},
+		"an administrator an owner": {a.admin, a.owner.ID, iam.PersonIncident{}, fault.Forbidden},
+		"himself":                   {a.owner, a.owner.ID, iam.PersonIncident{}, fault.Forbidden},
+		"of another tenant":         {a.foreign, a.viewer.ID, iam.PersonIncident{}, fault.NotFound},
+		"to one who may not":        {a.owner, a.other.ID, iam.PersonIncident{NewOwner: a.viewer.ID}, fault.Malformed},
 	} {
 		for _, seen := range []string{"", usecase.AnyPlan} {
 			if _, err := a.engine.ContainPerson(t.Context(), callOf(c.by), c.id, c.in, seen); fault.Of(err) != c.want {
@@ -89,7 +89,7 @@ func TestApplicationIncident(t *testing.T) {
 	if err := encrypt(); err != nil {
 		t.Fatal(err)
 	}
-	encrypting := a.create(a.admin, people.ApplicationSpec{Name: "sealing", Grants: fullGrants("open", "user-pii")})
+	encrypting := a.create(a.admin, iam.ApplicationSpec{Name: "sealing", Grants: fullGrants("open", "user-pii")})
 	plan, err := a.engine.ContainApplication(t.Context(), callOf(a.admin), encrypting.ID, true, "")
 	if err != nil || !slices.Equal(listed(plan.Unchanged, "message keys"), []string{"user-pii"}) {
 		t.Errorf("an application that can have message keys: %+v, %v", plan, err)
@@ -106,7 +106,7 @@ func TestApplicationIncident(t *testing.T) {
 	if _, err := a.engine.ContainApplication(t.Context(), callOf(a.admin), a.mine.ID, true, usecase.AnyPlan); err != nil {
 		t.Fatal(err)
 	}
-	for _, by := range []*rights.Subject{a.developer, a.admin} {
+	for _, by := range []*rbac.Subject{a.developer, a.admin} {
 		_, err := a.engine.SetApplicationStatus(t.Context(), callOf(by), a.mine.ID, directory.Enabled)
 		if (err == nil) != (by == a.admin) {
 			t.Errorf("enabling: %v", err)
@@ -118,25 +118,25 @@ func TestApplicationIncident(t *testing.T) {
 func TestInvariant04RevokedAccessToken(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	token := func(b byte, family string) *rights.Subject {
+	token := func(b byte, family string) *rbac.Subject {
 		s := subject(a.mine)
 		s.IssuedAt, s.Token, s.Family = a.now().Unix(), [32]byte{b}, family
 		return s
 	}
 	alone, withFamily, other := token(1, ""), token(2, "fam_1"), token(3, "fam_2")
-	encrypt := func(s *rights.Subject) error {
+	encrypt := func(s *rbac.Subject) error {
 		_, err := a.engine.Encrypt(t.Context(), callOf(s), &engine.EncryptRequest{Context: "open", Plaintext: []byte("p")})
 		return err
 	}
 	if err := a.engine.StartRefresh(t.Context(), callOf(a.developer), a.family(a.mine, "fam_1", [32]byte{1})); err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []*rights.Subject{alone, withFamily, other} {
+	for _, s := range []*rbac.Subject{alone, withFamily, other} {
 		if err := encrypt(s); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, what := range []people.Revocation{
+	for _, what := range []iam.Revocation{
 		{Access: &directory.RevokedToken{
 			Token: alone.Token, Tenant: a.tenant, Application: a.mine.ID, ExpiresAt: a.now().UnixMilli() + 60_000,
 		}},

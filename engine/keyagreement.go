@@ -5,7 +5,7 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/keyenc"
@@ -25,10 +25,10 @@ type EncapsulateResult struct {
 
 // Encapsulate makes a shared secret for the active version of a key object (FIPS 203 section 7.2).
 func (e *Engine) Encapsulate(ctx context.Context, c *usecase.Call, key string) (EncapsulateResult, error) {
-	r := c.Begin(rights.Encapsulate)
+	r := c.Begin(rbac.Encapsulate)
 	r.Resource = key
 	var out EncapsulateResult
-	err := e.protectWithKey(ctx, c, &r, rights.Encapsulate, key, keys.PurposeKEM,
+	err := e.protectWithKey(ctx, c, &r, rbac.Encapsulate, key, keys.PurposeKEM,
 		func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
 			clear(out.SharedSecret)
 			ciphertext, shared, err := kem.Encapsulate(row.Name, p.active.Public)
@@ -54,9 +54,9 @@ func (e *Engine) Encapsulate(ctx context.Context, c *usecase.Call, key string) (
 func (e *Engine) Decapsulate(
 	ctx context.Context, c *usecase.Call, use KeyUse, ciphertext []byte,
 ) (SecretResult, error) {
-	r := c.Begin(rights.Decapsulate)
+	r := c.Begin(rbac.Decapsulate)
 	r.In = len(ciphertext)
-	return e.processWithVersion(ctx, c, &r, rights.Decapsulate, use, keys.PurposeKEM,
+	return e.processWithVersion(ctx, c, &r, rbac.Decapsulate, use, keys.PurposeKEM,
 		func(ctx context.Context, v *keys.Version, _ algs.Row) ([]byte, error) {
 			private, err := e.decryptionKey(ctx, v)
 			if err != nil {
@@ -84,13 +84,13 @@ const maxAgreedKeyBytes = 1024
 // Agree returns HKDF-SHA256 of the shared secret of a key object and a peer (RFC 5869; SP 800-56C section 5). The raw
 // shared secret never leaves the engine.
 func (e *Engine) Agree(ctx context.Context, c *usecase.Call, in *AgreeRequest) (SecretResult, error) {
-	r := c.Begin(rights.Agree)
+	r := c.Begin(rbac.Agree)
 	r.In = len(in.Peer)
 	n := in.Bytes
 	if n == 0 {
 		n = 32
 	}
-	return e.processWithVersion(ctx, c, &r, rights.Agree, in.KeyUse, keys.PurposeAgree,
+	return e.processWithVersion(ctx, c, &r, rbac.Agree, in.KeyUse, keys.PurposeAgree,
 		func(ctx context.Context, v *keys.Version, row algs.Row) ([]byte, error) {
 			if n < 16 || n > maxAgreedKeyBytes {
 				return nil, fault.BadField("bytes", "is not between 16 and 1024")

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/fault"
@@ -30,10 +30,10 @@ type KeyEncryptResult struct {
 
 // KeyEncrypt encrypts to the public half of a key object's active version, or with a symmetric key in the token.
 func (e *Engine) KeyEncrypt(ctx context.Context, c *usecase.Call, in *KeyEncryptRequest) (KeyEncryptResult, error) {
-	r := c.Begin(rights.KeyEncrypt)
+	r := c.Begin(rbac.KeyEncrypt)
 	r.Resource, r.In = in.Key, len(in.Plaintext)
 	var out KeyEncryptResult
-	err := e.protectWithKey(ctx, c, &r, rights.KeyEncrypt, in.Key, keys.PurposeEncrypt,
+	err := e.protectWithKey(ctx, c, &r, rbac.KeyEncrypt, in.Key, keys.PurposeEncrypt,
 		func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
 			ciphertext, err := e.keyEncrypt(ctx, p.active, row, in)
 			if err != nil {
@@ -78,10 +78,10 @@ type KeyDecryptRequest struct {
 
 // KeyDecrypt decrypts. Every failure that depends on the ciphertext or the key is fault.DecryptFailed.
 func (e *Engine) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryptRequest) (SecretResult, error) {
-	r := c.Begin(rights.KeyDecrypt)
+	r := c.Begin(rbac.KeyDecrypt)
 	r.Resource, r.In = in.Key, len(in.Ciphertext)
 	var out SecretResult
-	err := e.processWithKey(ctx, c, &r, rights.KeyDecrypt, in.Key, in.KeyID, keys.PurposeEncrypt,
+	err := e.processWithKey(ctx, c, &r, rbac.KeyDecrypt, in.Key, in.KeyID, keys.PurposeEncrypt,
 		func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
 			plaintext, err := e.keyDecrypt(ctx, v, row, in)
 			switch {

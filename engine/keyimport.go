@@ -12,7 +12,7 @@ import (
 	"cryptoserve/engine/crypto/keywrap"
 	"cryptoserve/engine/derive"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/mac"
@@ -35,7 +35,7 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 		ID: "import_" + usecase.RandomID(), Tenant: c.Tenant(), Protection: protection, CreatedAt: now.UnixMilli(),
 		ExpiresAt: now.Add(importLifetime).UnixMilli(),
 	}
-	return i, e.base.ChangeResource(ctx, c, rights.CreateImport, i.ID, func() (command.Command, error) {
+	return i, e.base.ChangeResource(ctx, c, rbac.CreateImport, i.ID, func() (command.Command, error) {
 		var err error
 		switch protection {
 		case keys.HSM:
@@ -58,7 +58,7 @@ func (e *Engine) CreateImport(ctx context.Context, c *usecase.Call, protection k
 // Imports lists the open imports of the subject's tenant, in order of id.
 func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*keys.Import], error) {
 	now := e.now().UnixMilli()
-	return usecase.ListRecords(e.base, c, rights.ListImports,
+	return usecase.ListRecords(e.base, c, rbac.ListImports,
 		func(_ usecase.View, tenant usecase.TenantView) usecase.List[*keys.Import] {
 			return usecase.ListOf(tenant.ImportsIn(part),
 				func(i *keys.Import) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
@@ -67,9 +67,9 @@ func (e *Engine) Imports(_ context.Context, c *usecase.Call, part usecase.Range)
 
 // DropImport deletes an open import.
 func (e *Engine) DropImport(ctx context.Context, c *usecase.Call, id string) error {
-	r := c.Begin(rights.DropImport)
+	r := c.Begin(rbac.DropImport)
 	r.Resource = id
-	return e.base.Change(ctx, c, &r, rights.DropImport, func() (command.Command, error) {
+	return e.base.Change(ctx, c, &r, rbac.DropImport, func() (command.Command, error) {
 		view := e.store.View()
 		switch {
 		case view.Tenant(c.Subject.Tenant).Import(id) == nil:
@@ -108,10 +108,10 @@ func (e *Engine) ImportKey(ctx context.Context, c *usecase.Call, spec KeySpec, i
 	}
 	if c.Subject != nil && keys.ValidName(spec.Name) {
 		if o := e.store.View().Tenant(c.Subject.Tenant).Object(spec.Name); o != nil && specMatchesKey(o, spec) {
-			return e.addKeyVersion(ctx, c, rights.ImportKey, spec.Name, fill)
+			return e.addKeyVersion(ctx, c, rbac.ImportKey, spec.Name, fill)
 		}
 	}
-	return e.addKey(ctx, c, rights.ImportKey, spec, fill)
+	return e.addKey(ctx, c, rbac.ImportKey, spec, fill)
 }
 
 // specMatchesKey reports whether a spec matches an existing key object.

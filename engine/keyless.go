@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/hash"
@@ -25,21 +25,21 @@ type ComputeResult struct {
 
 // Hash returns the digest of data. The algorithm may be empty for SHA-256, the output 0 for the usual length.
 func (e *Engine) Hash(ctx context.Context, c *usecase.Call, algorithm string, data []byte, outputBytes int) (ComputeResult, error) {
-	r := c.Begin(rights.Hash)
+	r := c.Begin(rbac.Hash)
 	r.In = len(data)
 	if algorithm == "" {
 		algorithm = string(algs.SHA256)
 	}
-	return e.compute(ctx, c, &r, rights.Hash, algorithm, func(row algs.Row) ([]byte, error) {
+	return e.compute(ctx, c, &r, rbac.Hash, algorithm, func(row algs.Row) ([]byte, error) {
 		return hash.Sum(row.Name, data, outputBytes)
 	}, algs.ClassHash)
 }
 
 // DeriveKey derives a key from a secret or a password of the request.
 func (e *Engine) DeriveKey(ctx context.Context, c *usecase.Call, algorithm string, params *kdf.Params) (ComputeResult, error) {
-	r := c.Begin(rights.DeriveKey)
+	r := c.Begin(rbac.DeriveKey)
 	r.In = len(params.Secret)
-	return e.compute(ctx, c, &r, rights.DeriveKey, algorithm, func(row algs.Row) ([]byte, error) {
+	return e.compute(ctx, c, &r, rbac.DeriveKey, algorithm, func(row algs.Row) ([]byte, error) {
 		if e.fips == algs.Enabled && !kdf.Approved(row.Name, params) {
 			if err := kdf.Check(row.Name, params); err != nil {
 				return nil, err
@@ -53,7 +53,7 @@ func (e *Engine) DeriveKey(ctx context.Context, c *usecase.Call, algorithm strin
 
 // compute authorizes, runs and records an operation that uses no key.
 func (e *Engine) compute(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, algorithm string, work func(algs.Row) ([]byte, error), classes ...algs.Class,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, algorithm string, work func(algs.Row) ([]byte, error), classes ...algs.Class,
 ) (ComputeResult, error) {
 	out, err := func() (ComputeResult, error) {
 		if err := e.base.AuthorizeKeyless(ctx, c, action); err != nil {
@@ -88,12 +88,12 @@ type PasswordResult struct {
 // HashPassword returns the string to store for a password. The algorithm may be empty: Argon2id, or PBKDF2 where only
 // approved algorithms are wanted.
 func (e *Engine) HashPassword(ctx context.Context, c *usecase.Call, algorithm string, pass []byte) (PasswordResult, error) {
-	r := c.Begin(rights.HashPassword)
+	r := c.Begin(rbac.HashPassword)
 	if algorithm == "" {
 		algorithm = string(e.fips.Choose(algs.Argon2id))
 	}
 	encoded := ""
-	out, err := e.compute(ctx, c, &r, rights.HashPassword, algorithm, func(row algs.Row) (_ []byte, err error) {
+	out, err := e.compute(ctx, c, &r, rbac.HashPassword, algorithm, func(row algs.Row) (_ []byte, err error) {
 		encoded, err = password.Hash(quota.WithCaller(ctx, c.Caller()), row.Name, pass, nil)
 		return nil, err
 	}, algs.ClassPassword)
@@ -113,9 +113,9 @@ type PasswordCheck struct {
 
 // VerifyPassword checks a password against a stored string. A wrong password is a result, not an error.
 func (e *Engine) VerifyPassword(ctx context.Context, c *usecase.Call, encoded string, pass []byte) (PasswordCheck, error) {
-	r := c.Begin(rights.VerifyPassword)
+	r := c.Begin(rbac.VerifyPassword)
 	out, err := func() (PasswordCheck, error) {
-		if err := e.base.AuthorizeKeyless(ctx, c, rights.VerifyPassword); err != nil {
+		if err := e.base.AuthorizeKeyless(ctx, c, rbac.VerifyPassword); err != nil {
 			return PasswordCheck{}, err
 		}
 		name, err := password.Identify(encoded)
@@ -134,7 +134,7 @@ func (e *Engine) VerifyPassword(ctx context.Context, c *usecase.Call, encoded st
 		if !got.Valid {
 			r.Cause = causeInvalid
 		}
-		if err := e.base.RecheckKeyless(ctx, c, rights.VerifyPassword); err != nil {
+		if err := e.base.RecheckKeyless(ctx, c, rbac.VerifyPassword); err != nil {
 			return PasswordCheck{}, err
 		}
 		return PasswordCheck{

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -138,7 +138,7 @@ func (w *fixture) staleDataCases(t *testing.T) map[string]staleCase {
 	}
 	grant := func(context string) error {
 		w.newContext(w.tenant, engine.ContextSpec{Name: context})
-		spec := people.ApplicationChange{Before: w.app.Grants, Grants: append(slices.Clip(w.app.Grants), directory.Grant{Context: context, Encrypt: true, Decrypt: true})}
+		spec := iam.ApplicationChange{Before: w.app.Grants, Grants: append(slices.Clip(w.app.Grants), directory.Grant{Context: context, Encrypt: true, Decrypt: true})}
 		app, err := w.engine.ChangeApplication(ctx, w.owner(), w.app.ID, spec)
 		if err == nil {
 			w.app = app
@@ -223,7 +223,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 		return nil
 	}
 	// asks asks as the API does.
-	asks := func(action rights.Action, ask func(*engine.Engine, *usecase.Call) error) func(*engine.Engine) error {
+	asks := func(action rbac.Action, ask func(*engine.Engine, *usecase.Call) error) func(*engine.Engine) error {
 		return func(e *engine.Engine) error {
 			c := callOf(owner)
 			if err := e.CatchUp(ctx, c, action); err != nil {
@@ -234,7 +234,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 	}
 	var session, code, device, family [32]byte
 	return map[string]staleCase{
-		"list contexts": {create, asks(rights.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
+		"list contexts": {create, asks(rbac.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
 			list, err := e.Contexts(ctx, c, usecase.Range{})
 			if err != nil {
 				return err
@@ -246,18 +246,18 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 			}
 			return errNegativeResult
 		})},
-		"show a context": {create, asks(rights.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
+		"show a context": {create, asks(rbac.ListContexts, func(e *engine.Engine, c *usecase.Call) error {
 			_, err := e.Context(ctx, c, name)
 			return err
 		})},
-		"rotate a new context": {create, asks(rights.RotateContext, func(e *engine.Engine, c *usecase.Call) error {
+		"rotate a new context": {create, asks(rbac.RotateContext, func(e *engine.Engine, c *usecase.Call) error {
 			_, err := e.RotateContext(ctx, c, name)
 			return err
 		})},
 		"read settings": {func() error {
 			w.setSettings(func(s *directory.Settings) { s.SubjectRate = directory.Rate{PerSecond: 7, Burst: 7} })
 			return nil
-		}, asks(rights.ReadSettings, func(e *engine.Engine, c *usecase.Call) error {
+		}, asks(rbac.ReadSettings, func(e *engine.Engine, c *usecase.Call) error {
 			s, err := e.Settings(ctx, c)
 			return requireTrue(err == nil && s.SubjectRate.Burst == 7, err)
 		})},
@@ -275,15 +275,15 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 				return requireTrue(e.SessionSubject(session) != nil, nil)
 			}},
 		"sign in as a new user": {func() error { w.account(w.tenant, "carl", directory.Viewer); return nil }, func(e *engine.Engine) error {
-			_, err := e.Login(ctx, callFrom("192.0.2.2"), &people.LoginRequest{Tenant: "first", Name: "carl", Password: []byte(goodPassword), Session: randomHash()})
+			_, err := e.Login(ctx, callFrom("192.0.2.2"), &iam.LoginRequest{Tenant: "first", Name: "carl", Password: []byte(goodPassword), Session: randomHash()})
 			return err
 		}},
 		"take a new invitation": {func() error {
 			code = randomHash()
-			_, err := w.engine.CreateInvitation(ctx, callOf(owner), people.InvitationSpec{Hash: code, Roles: []directory.Role{directory.Viewer}})
+			_, err := w.engine.CreateInvitation(ctx, callOf(owner), iam.InvitationSpec{Hash: code, Roles: []directory.Role{directory.Viewer}})
 			return err
 		}, func(e *engine.Engine) error {
-			_, err := e.AcceptInvitation(ctx, callFrom("192.0.2.3"), &people.AcceptRequest{
+			_, err := e.AcceptInvitation(ctx, callFrom("192.0.2.3"), &iam.AcceptRequest{
 				Invitation: code, Name: "dora", Password: []byte(goodPassword), Session: randomHash(),
 			})
 			return err
@@ -301,7 +301,7 @@ func (w *fixture) staleRecordCases(t *testing.T) map[string]staleCase {
 			family = randomHash()
 			return w.engine.StartRefresh(ctx, w.appliance(w.tenant), w.family(w.app, "fam_new", family))
 		}, func(e *engine.Engine) error {
-			return e.RotateRefresh(ctx, callFrom("192.0.2.4"), people.RefreshRotation{
+			return e.RotateRefresh(ctx, callFrom("192.0.2.4"), iam.RefreshRotation{
 				Family: "fam_new", Presented: family, Next: randomHash(), ExpiresAt: time.Now().Add(time.Hour),
 			})
 		}},

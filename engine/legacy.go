@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/format/original"
+	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -27,7 +27,7 @@ type LegacyVersion struct {
 }
 
 // LegacyPair is a stored key pair for the deployment's hybrid ciphertexts, as in its database.
-type LegacyPair = original.KeyPair
+type LegacyPair = upstream.KeyPair
 
 // LegacyRequest imports key versions from a deployment of the public original.
 type LegacyRequest struct {
@@ -50,10 +50,10 @@ const MaxLegacyKeys = 1000
 
 // ImportLegacy makes the ciphertexts of a deployment of the public original readable in the caller's tenant.
 func (e *Engine) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyRequest) (LegacyResult, error) {
-	r := c.Begin(rights.ImportLegacy)
+	r := c.Begin(rbac.ImportLegacy)
 	var out LegacyResult
 	keep := func() {}
-	err := e.base.ChangeAll(ctx, c, &r, rights.ImportLegacy, func(*directory.User) ([]command.Command, error) {
+	err := e.base.ChangeAll(ctx, c, &r, rbac.ImportLegacy, func(*directory.User) ([]command.Command, error) {
 		if n := len(in.Versions) + len(in.Pairs); n > MaxLegacyKeys {
 			return nil, fault.BadField("keys", fmt.Sprintf("are %d, at most %d are taken at once", n, MaxLegacyKeys))
 		}
@@ -171,7 +171,7 @@ func (e *Engine) legacyPairs(
 		key, ok := wrapping[info]
 		if !ok {
 			if key, err = e.hsm.LegacyExpand(ctx, m.Number, m.Wrapped, m.KCV, []byte(info),
-				original.WrappingBytes); err != nil {
+				upstream.WrappingBytes); err != nil {
 				return nil, 0, err
 			}
 			wrapping[info] = key

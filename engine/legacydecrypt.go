@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/format/original"
+	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/secret"
 )
@@ -48,7 +48,7 @@ func (e *Engine) legacyKey(
 		return e.legacySharedSecret(ctx, k, o)
 	}
 	size := f.LegacyKeyBytes()
-	derived := original.Version{Context: k.Context, Tenant: k.OriginalTenant, Number: k.Number}
+	derived := upstream.Version{Context: k.Context, Tenant: k.OriginalTenant, Number: k.Number}
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
 	d, err := e.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s/%d", k.Master, k.Tenant, k.KeyID, size), of,
 		func(ctx context.Context) (secret.Bytes, error) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -30,7 +30,7 @@ type LegacyContext struct {
 
 // Legacies lists the imported master keys of the caller's tenant, by number.
 func (e *Engine) Legacies(_ context.Context, c *usecase.Call) ([]LegacyInfo, error) {
-	return usecase.Read(e.base, c, rights.ListVersions, "", func() ([]LegacyInfo, error) {
+	return usecase.Read(e.base, c, rbac.ListVersions, "", func() ([]LegacyInfo, error) {
 		return e.listLegacyMasters(e.store.View().Tenant(c.Subject.Tenant)), nil
 	})
 }
@@ -71,10 +71,10 @@ func (e *Engine) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 // which they cannot be used. If that needs approval, it returns the request. It is rejected if a key was used within
 // the last waiting period. The reason is required.
 func (e *Engine) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*directory.Approval, error) {
-	r := c.Begin(rights.DestroyVersion)
+	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = legacyLabel(number)
 	about := usecase.Approvable{Act: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: r.Resource, Reason: reason}
-	return e.base.ChangeWithApproval(ctx, c, &r, rights.DestroyVersion, about, func(*directory.User) (command.Command, error) {
+	return e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*directory.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason
 		}
@@ -108,7 +108,7 @@ func legacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", numb
 
 // CancelLegacyDestruction cancels the scheduled destruction of an imported master key and makes its keys usable again.
 func (e *Engine) CancelLegacyDestruction(ctx context.Context, c *usecase.Call, number uint32) error {
-	return e.base.ChangeResource(ctx, c, rights.CancelDestruction, legacyLabel(number), func() (command.Command, error) {
+	return e.base.ChangeResource(ctx, c, rbac.CancelDestruction, legacyLabel(number), func() (command.Command, error) {
 		if !e.store.View().Cluster().Since4() {
 			return nil, errLegacyNotFinalized
 		}
@@ -119,7 +119,7 @@ func (e *Engine) CancelLegacyDestruction(ctx context.Context, c *usecase.Call, n
 // shredLegacy destroys an imported master key whose waiting period is over.
 func (e *Engine) shredLegacy(ctx context.Context, m *keys.LegacyMaster, now int64) error {
 	c := e.base.PeriodicCall(m.Tenant)
-	return e.base.ChangeResource(ctx, c, rights.ShredVersion, legacyLabel(m.Number), func() (command.Command, error) {
+	return e.base.ChangeResource(ctx, c, rbac.ShredVersion, legacyLabel(m.Number), func() (command.Command, error) {
 		return command.ShredLegacy{Tenant: m.Tenant, Master: m.Number, At: now}, nil
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
-	sample "cryptoserve/engine/format/original"
+	sample "cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/keys"
 )
 

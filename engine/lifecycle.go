@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -52,7 +52,7 @@ type versionChange func(tenant usecase.TenantView, v *keys.Version) (command.Com
 
 // changeVersion changes a key version of the caller's tenant.
 func (e *Engine) changeVersion(
-	ctx context.Context, c *usecase.Call, action rights.Action, keyID, reason string, act versionChange,
+	ctx context.Context, c *usecase.Call, action rbac.Action, keyID, reason string, act versionChange,
 ) (VersionInfo, error) {
 	r := c.Begin(action)
 	r.Resource = keyID
@@ -100,13 +100,13 @@ func (e *Engine) setState(state keys.State, reason string) versionChange {
 
 // SuspendVersion stops every use of a version until it is resumed. The reason may be empty.
 func (e *Engine) SuspendVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
-	return e.changeVersion(ctx, c, rights.SuspendVersion, keyID, reason, e.setState(keys.Suspended, reason))
+	return e.changeVersion(ctx, c, rbac.SuspendVersion, keyID, reason, e.setState(keys.Suspended, reason))
 }
 
 // ResumeVersion ends a suspension. The version is active again if it is still the active version of its context or key object,
 // and deactivated otherwise.
 func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
-	return e.changeVersion(ctx, c, rights.ResumeVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
+	return e.changeVersion(ctx, c, rbac.ResumeVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
 		if v.State != keys.Suspended {
 			return nil, fault.New(fault.KeyState, "engine.lifecycle", "only a version that is suspended can be resumed: this one is "+v.State.String())
 		}
@@ -121,13 +121,13 @@ func (e *Engine) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, reas
 // DeactivateVersion stops protection with a version, which can still process. If it was the active version, its context or key
 // object must be rotated before it can protect again.
 func (e *Engine) DeactivateVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
-	return e.changeVersion(ctx, c, rights.DeactivateVersion, keyID, reason, e.setState(keys.Deactivated, reason))
+	return e.changeVersion(ctx, c, rbac.DeactivateVersion, keyID, reason, e.setState(keys.Deactivated, reason))
 }
 
 // CompromiseVersion marks a version as compromised, permanently: it cannot protect, and processes only for applications whose
 // grant allows it. The reason is required.
 func (e *Engine) CompromiseVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
-	return e.changeVersion(ctx, c, rights.CompromiseVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
+	return e.changeVersion(ctx, c, rbac.CompromiseVersion, keyID, reason, func(tenant usecase.TenantView, v *keys.Version) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason
 		}
@@ -153,12 +153,12 @@ const warnNotShreddable = "the context derives its keys from the master key alon
 // it. Its state must be deactivated or compromised. The reason is required. waitDays replaces the waiting period of the
 // tenant's settings, down to the minimum of the node's configuration; nil keeps it.
 func (e *Engine) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, reason string, waitDays *int) (Destruction, error) {
-	r := c.Begin(rights.DestroyVersion)
+	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = keyID
 	var out Destruction
 	var err error
 	about := usecase.Approvable{Act: directory.ActionDestroyKey, Tenant: c.Tenant(), Resource: keyID, Reason: reason}
-	out.Approval, err = e.base.ChangeWithApproval(ctx, c, &r, rights.DestroyVersion, about, func(*directory.User) (command.Command, error) {
+	out.Approval, err = e.base.ChangeWithApproval(ctx, c, &r, rbac.DestroyVersion, about, func(*directory.User) (command.Command, error) {
 		if reason == "" {
 			return nil, errNoReason
 		}
@@ -227,7 +227,7 @@ func (e *Engine) destroyWait(s *directory.Settings, days *int) (int64, error) {
 
 // CancelDestruction cancels the destruction of a version that is still waiting, and restores its state.
 func (e *Engine) CancelDestruction(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
-	return e.changeVersion(ctx, c, rights.CancelDestruction, keyID, reason, func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
+	return e.changeVersion(ctx, c, rbac.CancelDestruction, keyID, reason, func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
 		return command.ScheduleDestruction{
 			Tenant: v.Tenant, Key: v.ID, At: e.now().UnixMilli(), Cancel: true, Reason: reason,
 		}, nil

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -63,9 +63,9 @@ func TestVersionStateTransitions(t *testing.T) {
 	w := newFixture(t, noWait)
 	w.owner() // whose own records are not looked at
 	acts := w.versionOperations(w.owner)
-	actions := map[string]rights.Action{
-		"suspend": rights.SuspendVersion, "resume": rights.ResumeVersion, "deactivate": rights.DeactivateVersion,
-		"compromise": rights.CompromiseVersion, "destroy": rights.DestroyVersion, "cancel": rights.CancelDestruction,
+	actions := map[string]rbac.Action{
+		"suspend": rbac.SuspendVersion, "resume": rbac.ResumeVersion, "deactivate": rbac.DeactivateVersion,
+		"compromise": rbac.CompromiseVersion, "destroy": rbac.DestroyVersion, "cancel": rbac.CancelDestruction,
 	}
 	// How a new version of the context comes to stand, and what each act makes of it; what is absent is refused.
 	tests := []struct {

@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -67,9 +67,9 @@ func TestPublicRoutesDoNotFillTheAuditLog(t *testing.T) {
 	w.freezeClock()
 	from := func() *usecase.Call { return &usecase.Call{Source: "192.0.2.9:1", RequestID: "r"} }
 	for name, call := range map[string]func(i int){
-		"empty passwords": func(int) { _, _ = w.engine.Login(t.Context(), from(), &people.LoginRequest{Name: "x"}) },
+		"empty passwords": func(int) { _, _ = w.engine.Login(t.Context(), from(), &iam.LoginRequest{Name: "x"}) },
 		"made-up sessions": func(i int) {
-			_ = w.engine.RevokeToken(t.Context(), from(), people.Revocation{Session: [32]byte{byte(i), byte(i >> 8)}})
+			_ = w.engine.RevokeToken(t.Context(), from(), iam.Revocation{Session: [32]byte{byte(i), byte(i >> 8)}})
 		},
 	} {
 		before := w.audit.all.Load()
@@ -112,18 +112,18 @@ func TestBudgetsAreKept(t *testing.T) {
 	w := newFixture(t)
 	developer := w.userNamed("dev", directory.Developer)
 	w.newContext(w.tenant, engine.ContextSpec{Name: "open", SelfService: true})
-	app, err := w.engine.CreateApplication(t.Context(), developer, people.ApplicationSpec{Name: "mine", Grants: []directory.Grant{{Context: "open", Decrypt: true}}})
+	app, err := w.engine.CreateApplication(t.Context(), developer, iam.ApplicationSpec{Name: "mine", Grants: []directory.Grant{{Context: "open", Decrypt: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	bounded := []directory.Grant{{Context: "open", Decrypt: true, Budget: &directory.Budget{Records: 1, Seconds: 60}}}
-	if _, err := w.engine.ChangeApplication(t.Context(), w.owner(), app.ID, people.ApplicationChange{Grants: bounded}); err != nil {
+	if _, err := w.engine.ChangeApplication(t.Context(), w.owner(), app.ID, iam.ApplicationChange{Grants: bounded}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.engine.ChangeApplication(t.Context(), developer, app.ID, people.ApplicationChange{}); !errors.Is(err, fault.Forbidden) {
+	if _, err := w.engine.ChangeApplication(t.Context(), developer, app.ID, iam.ApplicationChange{}); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("the developer gave up the grant: %v", err)
 	}
-	if _, err := w.engine.ChangeApplication(t.Context(), w.owner(), app.ID, people.ApplicationChange{}); err != nil {
+	if _, err := w.engine.ChangeApplication(t.Context(), w.owner(), app.ID, iam.ApplicationChange{}); err != nil {
 		t.Errorf("the owner takes it away: %v", err)
 	}
 }

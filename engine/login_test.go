@@ -17,7 +17,7 @@ import (
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -82,8 +82,8 @@ func callFrom(address string) *usecase.Call {
 	return &usecase.Call{RequestID: "r1", Source: address, Start: time.Now()}
 }
 
-func (w *fixture) login(c *usecase.Call, tenant, name, pass string) (people.SessionInfo, error) {
-	return w.engine.Login(w.t.Context(), c, &people.LoginRequest{Tenant: tenant, Name: name, Password: []byte(pass), Session: randomHash()})
+func (w *fixture) login(c *usecase.Call, tenant, name, pass string) (iam.SessionInfo, error) {
+	return w.engine.Login(w.t.Context(), c, &iam.LoginRequest{Tenant: tenant, Name: name, Password: []byte(pass), Session: randomHash()})
 }
 
 // skipAhead moves the engine's clock on.
@@ -160,7 +160,7 @@ func TestLoginFailuresAreIndistinguishable(t *testing.T) {
 	w := newFixture(t)
 	w.account(w.tenant, "alice", directory.Owner)
 	disabled := w.account(w.tenant, "disabled", directory.Viewer)
-	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), people.UserSpec{Name: "bare", Roles: []directory.Role{directory.Viewer}})
+	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: "bare", Roles: []directory.Role{directory.Viewer}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -401,7 +401,7 @@ func TestLoginInFIPSMode(t *testing.T) {
 		t.Errorf("with Argon2id: %v, %s", err, w.audit.last.Load().Cause)
 	}
 	boss := w.callAs(directory.Owner)
-	u, err := w.engine.CreateUser(t.Context(), boss, people.UserSpec{
+	u, err := w.engine.CreateUser(t.Context(), boss, iam.UserSpec{
 		Name: "bob", Roles: []directory.Role{directory.Viewer}, Password: []byte(goodPassword),
 	})
 	if err != nil || !strings.HasPrefix(w.currentUser(u.ID).Password, "$pbkdf2-") {
@@ -439,7 +439,7 @@ func TestLoginRechecksUser(t *testing.T) {
 				}
 			}
 			hash := randomHash()
-			_, err := w.engine.Login(t.Context(), callFrom("192.0.2.1"), &people.LoginRequest{
+			_, err := w.engine.Login(t.Context(), callFrom("192.0.2.1"), &iam.LoginRequest{
 				Tenant: "first", Name: "alice", Password: []byte(goodPassword), Session: hash,
 			})
 			if fault.Of(err) != fault.Unauthenticated || w.store.View().Session(hash) != nil {
@@ -487,7 +487,7 @@ func TestStolenSession(t *testing.T) {
 			return w.engine.EndUserSessions(t.Context(), boss, u.ID)
 		},
 		"ended by himself": func(u *directory.User, c *usecase.Call) error {
-			return w.engine.EndSession(t.Context(), w.signedIn(u), people.SessionID(c.Subject.Session))
+			return w.engine.EndSession(t.Context(), w.signedIn(u), iam.SessionID(c.Subject.Session))
 		},
 		"password changed": func(u *directory.User, _ *usecase.Call) error {
 			return w.engine.ChangePassword(t.Context(), w.signedIn(u), []byte(goodPassword), []byte("another horse battery"))
@@ -635,7 +635,7 @@ func TestChangePassword(t *testing.T) {
 	if !limited {
 		t.Error("ten guesses in a row")
 	}
-	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), people.UserSpec{Name: "bare", Roles: []directory.Role{directory.Viewer}})
+	bare, err := w.engine.CreateUser(t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: "bare", Roles: []directory.Role{directory.Viewer}})
 	if err != nil {
 		t.Fatal(err)
 	}

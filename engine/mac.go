@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/subtle"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/mac"
 	"cryptoserve/engine/record/keys"
@@ -30,10 +30,10 @@ type MACResult struct {
 
 // MAC computes a MAC with the active version of a key object.
 func (e *Engine) MAC(ctx context.Context, c *usecase.Call, in *MACRequest) (MACResult, error) {
-	r := c.Begin(rights.MAC)
+	r := c.Begin(rbac.MAC)
 	r.Resource, r.In = in.Key, len(in.Message)
 	var out MACResult
-	err := e.protectWithKey(ctx, c, &r, rights.MAC, in.Key, keys.PurposeMAC, func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
+	err := e.protectWithKey(ctx, c, &r, rbac.MAC, in.Key, keys.PurposeMAC, func(ctx context.Context, p *plan, row algs.Row, warnings []string) error {
 		v := p.active
 		tag, err := e.macWith(ctx, v, in)
 		if err != nil {
@@ -81,10 +81,10 @@ type MACVerifyRequest struct {
 
 // VerifyMAC verifies a MAC in constant time. An invalid MAC is a result, not an error.
 func (e *Engine) VerifyMAC(ctx context.Context, c *usecase.Call, in *MACVerifyRequest) (VerifyResult, error) {
-	r := c.Begin(rights.VerifyMAC)
+	r := c.Begin(rbac.VerifyMAC)
 	r.Resource, r.In = in.Key, len(in.Message)
 	var out VerifyResult
-	err := e.processWithKey(ctx, c, &r, rights.VerifyMAC, in.Key, in.KeyID, keys.PurposeMAC, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
+	err := e.processWithKey(ctx, c, &r, rbac.VerifyMAC, in.Key, in.KeyID, keys.PurposeMAC, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
 		out.Algorithm, out.Warnings = string(row.Name), warnings
 		tag, err := e.macWith(ctx, v, &in.MACRequest)
 		if err != nil {

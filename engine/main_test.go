@@ -14,14 +14,14 @@ import (
 
 	"cryptoserve/cluster"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
@@ -350,21 +350,21 @@ func (w *fixture) newApplication(tenant, name string, contexts ...string) *direc
 	for _, c := range contexts {
 		grants = append(grants, directory.Grant{Context: c, Encrypt: true, Decrypt: true})
 	}
-	app, err := w.engine.CreateApplication(w.t.Context(), w.appliance(tenant), people.ApplicationSpec{Name: name, Grants: grants})
+	app, err := w.engine.CreateApplication(w.t.Context(), w.appliance(tenant), iam.ApplicationSpec{Name: name, Grants: grants})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return app
 }
 
-func subject(app *directory.Application) *rights.Subject {
-	return &rights.Subject{Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
+func subject(app *directory.Application) *rbac.Subject {
+	return &rbac.Subject{Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID}
 }
 
 // call returns a call of the world's application.
 func (w *fixture) call() *usecase.Call { return callOf(subject(w.app)) }
 
-func callOf(s *rights.Subject) *usecase.Call {
+func callOf(s *rbac.Subject) *usecase.Call {
 	return &usecase.Call{Subject: s, RequestID: "r1", Source: "127.0.0.1:1", Start: time.Now()}
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
@@ -42,19 +42,19 @@ type MessageKeyResult struct {
 
 // MessageKey gives out a key to seal messages with that do not pass the node. The DEK that it is derived from stays here.
 func (e *Engine) MessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
-	return e.issueMessageKey(ctx, c, rights.MessageKey, in, e.newMessageKey)
+	return e.issueMessageKey(ctx, c, rbac.MessageKey, in, e.newMessageKey)
 }
 
 // OpenMessageKey gives out the key that a message was sealed with. Failures are those of Decrypt. Messages can be sealed with the
 // key too, so it needs the right to encrypt as well.
 func (e *Engine) OpenMessageKey(ctx context.Context, c *usecase.Call, in *MessageKeyRequest) (MessageKeyResult, error) {
-	return e.issueMessageKey(ctx, c, rights.OpenMessageKey, in, e.recoverMessageKey)
+	return e.issueMessageKey(ctx, c, rbac.OpenMessageKey, in, e.recoverMessageKey)
 }
 
 // messageKeyActions lists an action that gives out a key, what the key is asked for, and what else can be done with it.
-var messageKeyActions = map[rights.Action][]rights.Action{
-	rights.MessageKey:     {rights.MessageKey, rights.Encrypt},
-	rights.OpenMessageKey: {rights.OpenMessageKey, rights.Decrypt, rights.Encrypt},
+var messageKeyActions = map[rbac.Action][]rbac.Action{
+	rbac.MessageKey:     {rbac.MessageKey, rbac.Encrypt},
+	rbac.OpenMessageKey: {rbac.OpenMessageKey, rbac.Decrypt, rbac.Encrypt},
 }
 
 // issuedKey is a message key with what counts its use.
@@ -68,7 +68,7 @@ type issuedKey struct {
 type actionPlan struct {
 	*plan
 
-	action rights.Action
+	action rbac.Action
 }
 
 // keyIssuer produces a message key. The first plan is for the action itself.
@@ -76,7 +76,7 @@ type keyIssuer func(ctx context.Context, c *usecase.Call, plans []actionPlan, in
 	r *audit.Record) (issuedKey, error)
 
 func (e *Engine) issueMessageKey(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *MessageKeyRequest, issue keyIssuer,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *MessageKeyRequest, issue keyIssuer,
 ) (MessageKeyResult, error) {
 	r := c.Begin(action)
 	r.Context = in.Context
@@ -94,7 +94,7 @@ func (e *Engine) issueMessageKey(
 
 // issueMessageKeyAtEpoch starts over if records have changed since the key was authorized.
 func (e *Engine) issueMessageKeyAtEpoch(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *MessageKeyRequest, r *audit.Record, issue keyIssuer,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *MessageKeyRequest, r *audit.Record, issue keyIssuer,
 ) (MessageKeyResult, error) {
 	messages := min(in.Messages, MaxKeyMessages)
 	if messages < 0 {
@@ -137,7 +137,7 @@ func messageKeysDenied(cause string) error {
 
 // authorizeMessageKey requires the right to everything that can be done with the key, in a context that allows message
 // keys.
-func (e *Engine) authorizeMessageKey(c *usecase.Call, action rights.Action, context string) ([]actionPlan, error) {
+func (e *Engine) authorizeMessageKey(c *usecase.Call, action rbac.Action, context string) ([]actionPlan, error) {
 	var plans []actionPlan
 	for _, as := range messageKeyActions[action] {
 		p, err := e.authorize(c, as, context)
@@ -165,7 +165,7 @@ func (e *Engine) checkMessageKeyPolicies(
 	plans []actionPlan, row algs.Row, r *audit.Record,
 ) (warnings []string, err error) {
 	for _, p := range plans {
-		more, err := e.checkPolicies(p.plan, rights.ClassOf(p.action), row, sizeClientSide, r)
+		more, err := e.checkPolicies(p.plan, rbac.ClassOf(p.action), row, sizeClientSide, r)
 		if err != nil {
 			return nil, err
 		}
@@ -234,7 +234,7 @@ func (e *Engine) recoverMessageKey(
 		return issuedKey{}, errInvalidFrame
 	}
 	if f.Context != p.context.Name {
-		if _, err := e.authorize(c, rights.OpenMessageKey, f.Context); err == nil {
+		if _, err := e.authorize(c, rbac.OpenMessageKey, f.Context); err == nil {
 			return issuedKey{}, contextMismatch(f.Context, p.context.Name)
 		}
 		return issuedKey{}, e.decoyDecrypt(&f, &DecryptRequest{}, causeContext)

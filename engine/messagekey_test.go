@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -119,8 +119,8 @@ func TestMessageKeysRefused(t *testing.T) {
 		{Context: "watched", Encrypt: true, Decrypt: true},
 		{Context: "user-pii", Encrypt: true, Decrypt: true, Budget: &directory.Budget{Records: 10, Seconds: 60}},
 	}
-	granted := func(name string, grants ...directory.Grant) *rights.Subject {
-		app, err := e.CreateApplication(ctx, w.appliance(w.tenant), people.ApplicationSpec{Name: name, Grants: grants})
+	granted := func(name string, grants ...directory.Grant) *rbac.Subject {
+		app, err := e.CreateApplication(ctx, w.appliance(w.tenant), iam.ApplicationSpec{Name: name, Grants: grants})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -138,7 +138,7 @@ func TestMessageKeysRefused(t *testing.T) {
 	head := headOf(w.mustEncrypt("user-pii", "secret", "").Ciphertext)
 
 	for _, c := range []struct {
-		who     *rights.Subject
+		who     *rbac.Subject
 		context string
 		want    fault.Kind
 		detail  string
@@ -160,7 +160,7 @@ func TestMessageKeysRefused(t *testing.T) {
 		t.Errorf("who may encrypt: %v", err)
 	}
 	// Messages can be made with the key of one, so nobody gets it who may only read, or only write.
-	for _, s := range []*rights.Subject{reader, writer, bounded} {
+	for _, s := range []*rbac.Subject{reader, writer, bounded} {
 		if out, err := e.OpenMessageKey(ctx, callOf(s), &engine.MessageKeyRequest{Context: "user-pii", Head: head}); !errors.Is(err, fault.Forbidden) || out.Key != nil {
 			t.Errorf("%s opens: %v", s.ID, err)
 		}

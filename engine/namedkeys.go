@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/engine/crypto/keyenc"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
 	"cryptoserve/engine/crypto/signature"
@@ -34,14 +34,14 @@ type KeyInfo struct {
 
 // CreateKey creates a key object in the caller's tenant, with a new first version.
 func (e *Engine) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (KeyInfo, error) {
-	return e.addKey(ctx, c, rights.CreateKey, spec, func(o *keys.Object, v *keys.Version) (string, error) {
+	return e.addKey(ctx, c, rbac.CreateKey, spec, func(o *keys.Object, v *keys.Version) (string, error) {
 		return "", e.generateKeyMaterial(ctx, o, v)
 	})
 }
 
 // addKey creates a key object. fill sets the key material of its first version, and returns the import that it used.
 func (e *Engine) addKey(
-	ctx context.Context, c *usecase.Call, action rights.Action, spec KeySpec, fill func(*keys.Object, *keys.Version) (string, error),
+	ctx context.Context, c *usecase.Call, action rbac.Action, spec KeySpec, fill func(*keys.Object, *keys.Version) (string, error),
 ) (KeyInfo, error) {
 	r := c.Begin(action)
 	r.Context, r.Resource, r.Algorithm = spec.Context, spec.Name, spec.Algorithm
@@ -155,7 +155,7 @@ func (e *Engine) RotateKey(ctx context.Context, c *usecase.Call, name string) (K
 
 // rotateKey rotates a key object. If from is not empty, it must be the active version.
 func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from string) (KeyInfo, error) {
-	return e.addKeyVersion(ctx, c, rights.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
+	return e.addKeyVersion(ctx, c, rbac.RotateKey, name, func(o *keys.Object, v *keys.Version) (string, error) {
 		if from != "" && o.ActiveKey != from {
 			return "", errAlreadyRotated
 		}
@@ -164,7 +164,7 @@ func (e *Engine) rotateKey(ctx context.Context, c *usecase.Call, name, from stri
 }
 
 func (e *Engine) addKeyVersion(
-	ctx context.Context, c *usecase.Call, action rights.Action, name string, fill func(*keys.Object, *keys.Version) (string, error),
+	ctx context.Context, c *usecase.Call, action rbac.Action, name string, fill func(*keys.Object, *keys.Version) (string, error),
 ) (KeyInfo, error) {
 	r := c.Begin(action)
 	r.Resource = name
@@ -174,7 +174,7 @@ func (e *Engine) addKeyVersion(
 		if err != nil {
 			return nil, err
 		}
-		if o.Disabled && c.Subject.Kind != rights.KindAppliance { // see rotateDue
+		if o.Disabled && c.Subject.Kind != rbac.KindAppliance { // see rotateDue
 			return nil, fault.New(fault.KeyState, "engine.key", "the key is disabled: enable it first")
 		}
 		v = e.newNamedKeyVersion(o, o.Versions+1)
@@ -205,9 +205,9 @@ func (e *Engine) namedKey(tenant, name string) (*keys.Object, error) {
 
 // SetKeyDisabled disables a key object, so that it can neither protect nor process, or enables it.
 func (e *Engine) SetKeyDisabled(ctx context.Context, c *usecase.Call, name string, disabled bool) (KeyInfo, error) {
-	action := rights.EnableKey
+	action := rbac.EnableKey
 	if disabled {
-		action = rights.DisableKey
+		action = rbac.DisableKey
 	}
 	r := c.Begin(action)
 	r.Resource = name
@@ -232,7 +232,7 @@ func (e *Engine) keyInfo(tenant usecase.TenantView, name string) KeyInfo {
 
 // Keys lists the key objects that the subject may use, in order of name.
 func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo], error) {
-	r := c.Begin(rights.ListKeys)
+	r := c.Begin(rbac.ListKeys)
 	list, err := e.keys(c, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return nil, err
@@ -241,7 +241,7 @@ func (e *Engine) Keys(_ context.Context, c *usecase.Call, part usecase.Range) (u
 }
 
 func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo], error) {
-	visible, tenant, err := e.visibleKeys(c, rights.ListKeys)
+	visible, tenant, err := e.visibleKeys(c, rbac.ListKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +254,7 @@ func (e *Engine) keys(c *usecase.Call, part usecase.Range) (usecase.List[KeyInfo
 }
 
 // visibleKeys returns a filter for the key objects that a subject may see.
-func (e *Engine) visibleKeys(c *usecase.Call, action rights.Action) (func(*keys.Object) bool, usecase.TenantView, error) {
+func (e *Engine) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.Object) bool, usecase.TenantView, error) {
 	s := c.Subject
 	if s == nil {
 		return nil, nil, usecase.ErrNotAuthenticated
@@ -264,7 +264,7 @@ func (e *Engine) visibleKeys(c *usecase.Call, action rights.Action) (func(*keys.
 	}
 	view := e.store.View()
 	tenant := view.Tenant(s.Tenant)
-	if s.Kind != rights.KindApplication {
+	if s.Kind != rbac.KindApplication {
 		_, err := e.base.AuthorizeUser(c, action)
 		return func(*keys.Object) bool { return true }, tenant, err
 	}
@@ -272,15 +272,15 @@ func (e *Engine) visibleKeys(c *usecase.Call, action rights.Action) (func(*keys.
 	if err != nil {
 		return nil, nil, err
 	}
-	return func(o *keys.Object) bool { return rights.ApplicationMay(s, app, rights.ReadKey, o.Context) }, tenant, nil
+	return func(o *keys.Object) bool { return rbac.ApplicationMay(s, app, rbac.ReadKey, o.Context) }, tenant, nil
 }
 
 // Key returns one key object.
 func (e *Engine) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo, error) {
-	r := c.Begin(rights.ReadKey)
+	r := c.Begin(rbac.ReadKey)
 	r.Resource = name
 	info, err := func() (KeyInfo, error) {
-		visible, tenant, err := e.visibleKeys(c, rights.ReadKey)
+		visible, tenant, err := e.visibleKeys(c, rbac.ReadKey)
 		if err != nil {
 			return KeyInfo{}, err
 		}

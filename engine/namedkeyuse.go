@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -16,7 +16,7 @@ import (
 // protectWithKey runs a protecting operation with a key object: authorize, work with the active version, recheck,
 // record. work runs again if another version became active meanwhile.
 func (e *Engine) protectWithKey(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name string, purpose keys.Purpose,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name string, purpose keys.Purpose,
 	work func(ctx context.Context, p *plan, row algs.Row, warnings []string) error,
 ) error {
 	ctx = quota.WithCaller(ctx, c.Caller())
@@ -61,7 +61,7 @@ func (e *Engine) protectWithKey(
 
 // keyPlan authorizes an action with a key object, and checks the key's purpose and algorithm.
 func (e *Engine) keyPlan(
-	c *usecase.Call, action rights.Action, name string, purpose keys.Purpose, use algs.Use,
+	c *usecase.Call, action rbac.Action, name string, purpose keys.Purpose, use algs.Use,
 ) (*plan, algs.Row, error) {
 	p, err := e.authorizeKey(c, action, name)
 	if err != nil {
@@ -86,7 +86,7 @@ const maxCandidateVersions = 16
 // with each usable version, newest first, until work reports true. If it never does, the result is noMatchErr, which
 // may be nil.
 func (e *Engine) processWithKey(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, name, keyID string,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, name, keyID string,
 	purpose keys.Purpose,
 	work func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error), noMatchErr error,
 ) error {
@@ -100,7 +100,7 @@ func (e *Engine) processWithKey(
 		if err := e.base.ChargeContext(c, p.context.Name, 1); err != nil {
 			return err
 		}
-		if action == rights.KeyDecrypt || action == rights.Decapsulate || action == rights.Agree { // the answer is a secret
+		if action == rbac.KeyDecrypt || action == rbac.Decapsulate || action == rbac.Agree { // the answer is a secret
 			if err := e.base.SpendBudget(c, p.context.Name, p.budget, 1, r.In); err != nil {
 				return err
 			}
@@ -186,7 +186,7 @@ func (p *plan) processable(list []*keys.Version) ([]*keys.Version, error) {
 // recheckProcess authorizes again if the epoch has changed since the plan was compiled. RenewLease comes first. v is
 // nil if no version matched.
 func (e *Engine) recheckProcess(
-	c *usecase.Call, action rights.Action, p *plan, v *keys.Version, row algs.Row, r *audit.Record,
+	c *usecase.Call, action rbac.Action, p *plan, v *keys.Version, row algs.Row, r *audit.Record,
 ) error {
 	if e.store.Epoch() == p.epoch {
 		return nil
@@ -222,7 +222,7 @@ type SecretResult struct {
 // processWithVersion is processWithKey with exactly one version, the named or the active one, because the result does
 // not show whether the version was wrong.
 func (e *Engine) processWithVersion(
-	ctx context.Context, c *usecase.Call, r *audit.Record, action rights.Action, use KeyUse, purpose keys.Purpose,
+	ctx context.Context, c *usecase.Call, r *audit.Record, action rbac.Action, use KeyUse, purpose keys.Purpose,
 	work func(context.Context, *keys.Version, algs.Row) ([]byte, error),
 ) (SecretResult, error) {
 	var out SecretResult

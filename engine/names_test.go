@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/auditquery"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -15,11 +15,11 @@ func TestNamesCannotLookLikeIDs(t *testing.T) {
 	t.Parallel()
 	w, ctx := newFixture(t), t.Context()
 	owner := w.owner().Subject.ID
-	user := people.UserSpec{Name: owner, Roles: []directory.Role{directory.Viewer}}
+	user := iam.UserSpec{Name: owner, Roles: []directory.Role{directory.Viewer}}
 	hold := &auditquery.HoldSpec{Name: "hold_0123456789abcdef", Reason: "test", From: w.now()}
 	for what, err := range map[string]error{
-		"application":  errorOf(w.engine.CreateApplication(ctx, w.owner(), people.ApplicationSpec{Name: w.app.ID})),
-		"registration": errorOf(w.engine.RegisterApplication(ctx, w.owner(), people.RegisterSpec{Name: w.app.ID})),
+		"application":  errorOf(w.engine.CreateApplication(ctx, w.owner(), iam.ApplicationSpec{Name: w.app.ID})),
+		"registration": errorOf(w.engine.RegisterApplication(ctx, w.owner(), iam.RegisterSpec{Name: w.app.ID})),
 		"user":         errorOf(w.engine.CreateUser(ctx, w.owner(), user)),
 		"audit hold":   errorOf(w.engine.SetAuditHold(ctx, w.owner(), hold)),
 	} {
@@ -27,7 +27,7 @@ func TestNamesCannotLookLikeIDs(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	info, err := w.signIn(func(i *people.Identity) { i.Email, i.Name, i.Roles = "", owner, user.Roles })
+	info, err := w.signIn(func(i *iam.Identity) { i.Email, i.Name, i.Roles = "", owner, user.Roles })
 	if err != nil || info.User.Name == owner {
 		t.Errorf("user of an identity provider: %+v, %v", info.User, err)
 	}

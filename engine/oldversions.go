@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -16,7 +16,7 @@ import (
 // KeyUsage lists replaced key versions that were used to process since, by context and key object, newest first. An empty name
 // means all contexts.
 func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
-	r := c.Begin(rights.KeyUsage)
+	r := c.Begin(rbac.KeyUsage)
 	r.Context = name
 	list, err := e.listOldVersionsInUse(c, name, part)
 	if err := e.base.Finish(c, &r, err); err != nil {
@@ -28,7 +28,7 @@ func (e *Engine) KeyUsage(_ context.Context, c *usecase.Call, name string, part 
 func (e *Engine) listOldVersionsInUse(
 	c *usecase.Call, name string, part usecase.Range,
 ) (usecase.List[VersionInfo], error) {
-	if _, err := e.base.AuthorizeUser(c, rights.KeyUsage); err != nil {
+	if _, err := e.base.AuthorizeUser(c, rbac.KeyUsage); err != nil {
 		return nil, err
 	}
 	from, err := parseUsageCursor(part.After)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 )
@@ -26,8 +26,8 @@ type Waiting struct {
 
 // Waiting returns what waits for the subject, by deadline.
 func (e *Engine) Waiting(ctx context.Context, c *usecase.Call) ([]Waiting, error) {
-	r := c.Begin(rights.ReadOverview)
-	err := e.base.AuthorizeKeyless(ctx, c, rights.ReadOverview)
+	r := c.Begin(rbac.ReadOverview)
+	err := e.base.AuthorizeKeyless(ctx, c, rbac.ReadOverview)
 	var list []Waiting
 	if err == nil {
 		list = pendingDecisions(c.Subject, e.store.View(), e.now().UnixMilli())
@@ -38,13 +38,13 @@ func (e *Engine) Waiting(ctx context.Context, c *usecase.Call) ([]Waiting, error
 	return list, nil
 }
 
-func pendingDecisions(s *rights.Subject, view usecase.View, now int64) (list []Waiting) {
+func pendingDecisions(s *rbac.Subject, view usecase.View, now int64) (list []Waiting) {
 	tenant := view.Tenant(s.Tenant)
 	user := tenant.User(s.ID)
 	if user == nil { // an application decides nothing
 		return nil
 	}
-	if rights.UserMay(user.Roles, rights.DecideApproval) {
+	if rbac.UserMay(user.Roles, rbac.DecideApproval) {
 		for a := range tenant.ApprovalsIn(directory.Span{}) {
 			decided := slices.ContainsFunc(a.Decisions, func(d directory.Decision) bool { return d.User == user.ID })
 			if a.State == directory.ApprovalPending && a.ExpiresAt > now && a.Requester != user.ID && !decided {
@@ -52,7 +52,7 @@ func pendingDecisions(s *rights.Subject, view usecase.View, now int64) (list []W
 			}
 		}
 	}
-	if rights.UserMay(user.Roles, rights.DecideJoin) {
+	if rbac.UserMay(user.Roles, rbac.DecideJoin) {
 		for _, j := range view.Joins() {
 			if j.State == directory.JoinWaiting && j.ExpiresAt > now {
 				list = append(list, Waiting{WaitingJoin, j.ID, j.Name, time.UnixMilli(j.ExpiresAt)})

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -43,8 +43,8 @@ func (w *fixture) addPasskey(c *usecase.Call, credential string) *directory.Pass
 }
 
 // proofOf is a good answer of an authenticator to a new challenge.
-func proofOf(user *directory.User, credential string, counter uint32) *people.PasskeyProof {
-	return &people.PasskeyProof{
+func proofOf(user *directory.User, credential string, counter uint32) *iam.PasskeyProof {
+	return &iam.PasskeyProof{
 		User: user.ID, Credential: []byte(credential), Challenge: randomHash(),
 		Verify: func(k *directory.Passkey) (uint32, error) {
 			if string(k.PublicKey) != "key of "+credential {
@@ -55,7 +55,7 @@ func proofOf(user *directory.User, credential string, counter uint32) *people.Pa
 	}
 }
 
-func (w *fixture) presentPasskey(in *people.PasskeyProof) (people.SessionInfo, error) {
+func (w *fixture) presentPasskey(in *iam.PasskeyProof) (iam.SessionInfo, error) {
 	w.skipAhead(time.Second)
 	return w.engine.FinishPasskeyLogin(w.t.Context(), callFrom("192.0.2.1"), in, randomHash())
 }
@@ -186,7 +186,7 @@ func TestShowPasskey(t *testing.T) {
 		t.Fatalf("%+v, %v", info, err)
 	}
 	want := ""
-	refused := func(name, cause string, in *people.PasskeyProof) {
+	refused := func(name, cause string, in *iam.PasskeyProof) {
 		t.Helper()
 		_, err := w.presentPasskey(in)
 		var e *fault.Error
@@ -259,7 +259,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if _, err := w.engine.CreateUser(ctx, callOf(hers.Subject), people.UserSpec{Name: "late", Roles: []directory.Role{directory.Viewer}}); !errors.Is(err, fault.Forbidden) {
+	if _, err := w.engine.CreateUser(ctx, callOf(hers.Subject), iam.UserSpec{Name: "late", Roles: []directory.Role{directory.Viewer}}); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("an act overtook the rule: %v", err)
 	}
 	if err := users(strong); err != nil {
@@ -322,7 +322,7 @@ func TestPasskeyIsRequired(t *testing.T) {
 	if _, err := e.Users(ctx, callOf(old.Subject), usecase.Range{}); err != nil {
 		t.Errorf("on a node without passkeys: %v", err)
 	}
-	if _, err := e.FinishPasskeyLogin(ctx, callFrom("192.0.2.1"), proofOf(alice, "alice's next", 0), randomHash()); !errors.Is(err, people.ErrNoPasskeys) {
+	if _, err := e.FinishPasskeyLogin(ctx, callFrom("192.0.2.1"), proofOf(alice, "alice's next", 0), randomHash()); !errors.Is(err, iam.ErrNoPasskeys) {
 		t.Errorf("a sign-in there: %v", err)
 	}
 	none := w.settings(func(s *directory.Settings) { s.PasskeyRoles = []directory.Role{} })
@@ -415,14 +415,14 @@ func TestSessionsWithoutAPasskey(t *testing.T) {
 		t.Fatal(err)
 	}
 	weak := w.signedIn(boss)
-	var may []rights.Action
-	for _, a := range rights.Actions(directory.Owner) {
+	var may []rbac.Action
+	for _, a := range rbac.Actions(directory.Owner) {
 		if err := engine.MayDo(w.engine, callOf(weak.Subject), a); err == nil {
 			may = append(may, a)
 		}
 	}
 	slices.Sort(may)
-	if want := []rights.Action{rights.AddPasskey, rights.ListPasskeys, rights.Logout, rights.WhoAmI}; !slices.Equal(may, want) {
+	if want := []rbac.Action{rbac.AddPasskey, rbac.ListPasskeys, rbac.Logout, rbac.WhoAmI}; !slices.Equal(may, want) {
 		t.Errorf("it may %v", may)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -123,9 +123,9 @@ func (r *taskRound) destroyDue(ctx context.Context, tenant string) {
 // shred destroys a version whose waiting period is over.
 func (e *Engine) shred(ctx context.Context, v *keys.Version, now int64) error {
 	c := e.base.PeriodicCall(v.Tenant)
-	rec := c.Begin(rights.ShredVersion)
+	rec := c.Begin(rbac.ShredVersion)
 	rec.Resource, rec.Context, rec.KeyID, rec.Algorithm = v.ID, v.Context, v.ID, string(v.Algorithm)
-	err := e.base.Change(ctx, c, &rec, rights.ShredVersion, func() (command.Command, error) {
+	err := e.base.Change(ctx, c, &rec, rbac.ShredVersion, func() (command.Command, error) {
 		return command.DestroyVersion{Tenant: v.Tenant, Key: v.ID, At: now}, nil
 	})
 	e.evictKey(v.ID)

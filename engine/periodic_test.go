@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -91,7 +91,7 @@ func TestRotationByAge(t *testing.T) {
 		}
 	}
 	r := w.audit.last.Load()
-	if r.Action != string(rights.RotateKey) || r.Kind != "appliance" || r.Administrative || r.Result != audit.Success || r.Tenant != w.tenant {
+	if r.Action != string(rbac.RotateKey) || r.Kind != "appliance" || r.Administrative || r.Result != audit.Success || r.Tenant != w.tenant {
 		t.Errorf("recorded %+v", r)
 	}
 }
@@ -329,7 +329,7 @@ func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 		t.Errorf("the version is %+v", v)
 	}
 	r := w.audit.last.Load()
-	if r.Action != string(rights.ShredVersion) || r.KeyID != id || r.Kind != "appliance" || r.Tenant != w.tenant || r.Result != audit.Success {
+	if r.Action != string(rbac.ShredVersion) || r.KeyID != id || r.Kind != "appliance" || r.Tenant != w.tenant || r.Result != audit.Success {
 		t.Errorf("recorded %+v", r)
 	}
 	if _, err := w.decrypt("user-pii", frame, ""); !errors.Is(err, fault.DecryptFailed) {
@@ -355,7 +355,7 @@ func TestPurge(t *testing.T) {
 	if v := w.store.View(); v.Tenant(other).Record() != nil || len(v.Tenant(other).Versions()) != 0 || v.Tenant(w.tenant).Record() == nil {
 		t.Error("the wrong tenants are there")
 	}
-	if r := w.audit.last.Load(); r.Action != string(rights.PurgeTenant) || r.Resource != other || r.Result != audit.Success {
+	if r := w.audit.last.Load(); r.Action != string(rbac.PurgeTenant) || r.Resource != other || r.Result != audit.Success {
 		t.Errorf("recorded %+v", r)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -48,9 +48,9 @@ func DefaultPolicies() []PolicySpec {
 
 // DefaultPolicies lists them for a subject that may list policies. They have no effect until created.
 func (e *Engine) DefaultPolicies(_ context.Context, c *usecase.Call) ([]PolicySpec, error) {
-	r := c.Begin(rights.ListPolicies)
+	r := c.Begin(rbac.ListPolicies)
 	r.Resource = "defaults"
-	_, err := e.base.AuthorizeUser(c, rights.ListPolicies)
+	_, err := e.base.AuthorizeUser(c, rbac.ListPolicies)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
@@ -59,14 +59,14 @@ func (e *Engine) DefaultPolicies(_ context.Context, c *usecase.Call) ([]PolicySp
 
 // Policies lists the policies of the subject's tenant, in order of name.
 func (e *Engine) Policies(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Policy], error) {
-	return usecase.ListRecords(e.base, c, rights.ListPolicies, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Policy] {
+	return usecase.ListRecords(e.base, c, rbac.ListPolicies, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Policy] {
 		return usecase.ListOf(tenant.PoliciesIn(part), func(p *directory.Policy) string { return p.Name })
 	})
 }
 
 // Policy returns one policy of the subject's tenant.
 func (e *Engine) Policy(_ context.Context, c *usecase.Call, name string) (*directory.Policy, error) {
-	return usecase.Read(e.base, c, rights.ReadPolicy, name, func() (*directory.Policy, error) {
+	return usecase.Read(e.base, c, rbac.ReadPolicy, name, func() (*directory.Policy, error) {
 		if found := e.store.View().Tenant(c.Subject.Tenant).Policy(name); found != nil {
 			return found, nil
 		}
@@ -78,7 +78,7 @@ func (e *Engine) Policy(_ context.Context, c *usecase.Call, name string) (*direc
 // must meet it.
 func (e *Engine) CreatePolicy(ctx context.Context, c *usecase.Call, spec PolicySpec) (PolicyInfo, error) {
 	var info PolicyInfo
-	err := e.base.ChangeResource(ctx, c, rights.CreatePolicy, spec.Name, func() (command.Command, error) {
+	err := e.base.ChangeResource(ctx, c, rbac.CreatePolicy, spec.Name, func() (command.Command, error) {
 		p, err := e.newPolicy(c.Subject.Tenant, &spec, nil)
 		if err != nil {
 			return nil, err
@@ -95,7 +95,7 @@ func (e *Engine) CreatePolicy(ctx context.Context, c *usecase.Call, spec PolicyS
 // ChangePolicy replaces a policy.
 func (e *Engine) ChangePolicy(ctx context.Context, c *usecase.Call, spec PolicySpec) (PolicyInfo, error) {
 	var info PolicyInfo
-	err := e.base.ChangeResource(ctx, c, rights.ChangePolicy, spec.Name, func() (command.Command, error) {
+	err := e.base.ChangeResource(ctx, c, rbac.ChangePolicy, spec.Name, func() (command.Command, error) {
 		before := e.store.View().Tenant(c.Subject.Tenant).Policy(spec.Name)
 		if before == nil {
 			return nil, errNoPolicy
@@ -128,7 +128,7 @@ func relaxationWarnings(before, now *directory.Policy) []string {
 
 // DeletePolicy deletes a policy.
 func (e *Engine) DeletePolicy(ctx context.Context, c *usecase.Call, name string) error {
-	return e.base.ChangeResource(ctx, c, rights.DeletePolicy, name, func() (command.Command, error) {
+	return e.base.ChangeResource(ctx, c, rbac.DeletePolicy, name, func() (command.Command, error) {
 		if e.store.View().Tenant(c.Subject.Tenant).Policy(name) == nil {
 			return nil, errNoPolicy
 		}
@@ -175,7 +175,7 @@ func (e *Engine) newPolicy(tenantID string, spec *PolicySpec, before *directory.
 		}
 	}
 	for _, name := range spec.Operations {
-		if name != classProtect && name != classProcess && rights.ClassOf(rights.Action(name)) == keys.ClassUnknown {
+		if name != classProtect && name != classProcess && rbac.ClassOf(rbac.Action(name)) == keys.ClassUnknown {
 			return nil, fault.BadField("operations", "lists what is none of protect, process, "+strings.Join(PolicyOperations(), ", "))
 		}
 	}
@@ -209,7 +209,7 @@ func (e *Engine) checkDynamicLimit(tenant usecase.TenantView, p *directory.Polic
 // PolicyOperations returns the actions that policies decide on.
 func PolicyOperations() []string {
 	var list []string
-	for _, a := range rights.KeyActions() {
+	for _, a := range rbac.KeyActions() {
 		list = append(list, string(a))
 	}
 	return list

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
@@ -390,28 +390,28 @@ func TestPolicyRights(t *testing.T) {
 	trial := &engine.PolicyTrial{Context: "user-pii", Operation: "crypto.encrypt"}
 	spec := engine.PolicySpec{Name: "mine", Expression: "true"}
 	for _, role := range directory.Roles {
-		for action, run := range map[rights.Action]func(c *usecase.Call) error{
-			rights.ListPolicies: func(c *usecase.Call) error { _, err := listAll(w.engine.Policies)(ctx, c); return err },
-			rights.ReadPolicy:   func(c *usecase.Call) error { _, err := w.engine.Policy(ctx, c, "mine"); return err },
-			rights.TestPolicy:   func(c *usecase.Call) error { _, err := w.engine.TestPolicy(ctx, c, trial); return err },
-			rights.ChangePolicy: func(c *usecase.Call) error { _, err := w.engine.ChangePolicy(ctx, c, spec); return err },
-			rights.CreatePolicy: func(c *usecase.Call) error {
+		for action, run := range map[rbac.Action]func(c *usecase.Call) error{
+			rbac.ListPolicies: func(c *usecase.Call) error { _, err := listAll(w.engine.Policies)(ctx, c); return err },
+			rbac.ReadPolicy:   func(c *usecase.Call) error { _, err := w.engine.Policy(ctx, c, "mine"); return err },
+			rbac.TestPolicy:   func(c *usecase.Call) error { _, err := w.engine.TestPolicy(ctx, c, trial); return err },
+			rbac.ChangePolicy: func(c *usecase.Call) error { _, err := w.engine.ChangePolicy(ctx, c, spec); return err },
+			rbac.CreatePolicy: func(c *usecase.Call) error {
 				_, err := w.engine.CreatePolicy(ctx, c, engine.PolicySpec{Name: "new-" + string(role), Expression: "true"})
 				return err
 			},
-			rights.DeletePolicy: func(c *usecase.Call) error {
+			rbac.DeletePolicy: func(c *usecase.Call) error {
 				if err := w.engine.DeletePolicy(ctx, c, "nothing"); !errors.Is(err, fault.NotFound) {
 					return err
 				}
 				return nil
 			},
-			rights.ExplainContext: func(c *usecase.Call) error {
+			rbac.ExplainContext: func(c *usecase.Call) error {
 				_, err := w.engine.ExplainContext(ctx, c, engine.DefaultContexts()[0].Layers)
 				return err
 			},
 		} {
 			err := run(w.userCall(w.tenant, role))
-			if may := rights.UserMay([]directory.Role{role}, action); may != (err == nil) || !may && !errors.Is(err, fault.Forbidden) {
+			if may := rbac.UserMay([]directory.Role{role}, action); may != (err == nil) || !may && !errors.Is(err, fault.Forbidden) {
 				t.Errorf("%s, %s: %v", role, action, err)
 			}
 			if r := w.audit.last.Load(); r.Action != string(action) || err != nil && r.Result != audit.Denied {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/maypok86/otter/v2"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
@@ -166,7 +166,7 @@ func className(c keys.Class) string {
 }
 
 // operationName is what a rule reads of an action: its last word.
-func operationName(a rights.Action) string {
+func operationName(a rbac.Action) string {
 	return string(a)[strings.LastIndexByte(string(a), '.')+1:]
 }
 

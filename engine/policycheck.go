@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
@@ -71,17 +71,17 @@ func (f *policyResult) recordUnmet(r *audit.Record) {
 }
 
 // attachPolicies adds the policies that apply to the action to a plan.
-func (e *Engine) attachPolicies(p *plan, app *directory.Application, action rights.Action, epoch uint64) {
+func (e *Engine) attachPolicies(p *plan, app *directory.Application, action rbac.Action, epoch uint64) {
 	policies := e.policyCache.forTenant(p.context.Tenant, p.tenant, epoch)
 	if len(policies) == 0 {
 		return
 	}
 	switch action {
-	case rights.Rewrap, rights.RewrapBatch: // they decrypt and encrypt again
+	case rbac.Rewrap, rbac.RewrapBatch: // they decrypt and encrypt again
 		p.processPolicies = newPolicySet(policies, p.context, app, action, keys.Process)
 		p.protectPolicies = newPolicySet(policies, p.context, app, action, keys.Protect)
 	default:
-		if rights.ClassOf(action) == keys.Process {
+		if rbac.ClassOf(action) == keys.Process {
 			p.processPolicies = newPolicySet(policies, p.context, app, action, keys.Process)
 		} else {
 			p.protectPolicies = newPolicySet(policies, p.context, app, action, keys.Protect)
@@ -91,7 +91,7 @@ func (e *Engine) attachPolicies(p *plan, app *directory.Application, action righ
 
 // newPolicySet returns nil if no policy applies to the action in the context.
 func newPolicySet(
-	policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rights.Action,
+	policies []*compiledPolicy, context *directory.Context, app *directory.Application, action rbac.Action,
 	class keys.Class,
 ) *policySet {
 	c := &policySet{}
@@ -112,9 +112,9 @@ func newPolicySet(
 }
 
 // ruleInput is the rules' input for an action in a context. app may be nil.
-func ruleInput(context *directory.Context, app *directory.Application, action rights.Action, class keys.Class) rules.Input {
+func ruleInput(context *directory.Context, app *directory.Application, action rbac.Action, class keys.Class) rules.Input {
 	in := rules.Input{
-		Context: ruleContext(context), Identity: rules.Identity{Type: rights.KindApplication.String()},
+		Context: ruleContext(context), Identity: rules.Identity{Type: rbac.KindApplication.String()},
 		Operation: operationName(action), Class: className(class),
 	}
 	if app != nil {

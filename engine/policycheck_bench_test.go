@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/directory"
@@ -32,7 +32,7 @@ func BenchmarkDecide(b *testing.B) {
 				list = append(list, &directory.Policy{Name: fmt.Sprintf("p-%d", i), Expression: c.expression, Status: directory.Enabled})
 			}
 			context := &directory.Context{Name: "user-pii"}
-			p := &plan{context: context, protectPolicies: newPolicySet(cache.compileEnabled(list), context, nil, rights.Encrypt, keys.Protect)}
+			p := &plan{context: context, protectPolicies: newPolicySet(cache.compileEnabled(list), context, nil, rbac.Encrypt, keys.Protect)}
 			row, _ := algs.Lookup(algs.AES256GCM)
 			var r audit.Record
 			b.ReportAllocs()

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/auditquery"
@@ -58,9 +58,9 @@ type ReplayedPolicy struct {
 // ReplayPolicy tries a policy on calls that succeeded, the newest first, by the same rules and inputs as the operations themselves, as if it
 // were enforced. What the audit log does not tell of them, such as the team of an application, is taken as it is today.
 func (e *Engine) ReplayPolicy(ctx context.Context, c *usecase.Call, in *PolicyReplay) (*ReplayedPolicy, error) {
-	r := c.Begin(rights.ReplayPolicy)
+	r := c.Begin(rbac.ReplayPolicy)
 	r.Resource = in.Expression
-	_, err := e.base.AuthorizeUser(c, rights.ReplayPolicy)
+	_, err := e.base.AuthorizeUser(c, rbac.ReplayPolicy)
 	var out *ReplayedPolicy
 	if err == nil {
 		out, err = e.replayPolicy(ctx, c, in)

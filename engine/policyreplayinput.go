@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
@@ -18,7 +18,7 @@ import (
 type loggedUse struct {
 	*loggedInput
 
-	action     rights.Action
+	action     rbac.Action
 	class      keys.Class
 	algorithms []algs.Row // the one that it had, or those of which it had one
 	size       int64      // of the data; sizeUnknown, or sizeClientSide
@@ -34,7 +34,7 @@ type loggedInput struct {
 // loggedUseKey groups calls that give a rule the same input.
 type loggedUseKey struct {
 	subject, context string
-	action           rights.Action
+	action           rbac.Action
 	class            keys.Class
 }
 
@@ -52,25 +52,25 @@ func newUseDecoder(tenant usecase.TenantView) *useDecoder {
 // usesOf returns the uses of a call that succeeded, as far as its record tells, in lists of what is refused together: each item of a batch is
 // refused alone.
 func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
-	action := rights.Action(r.Action)
-	class, algorithms := rights.ClassOf(action), algorithmsNamed(r.Algorithm)
+	action := rbac.Action(r.Action)
+	class, algorithms := rbac.ClassOf(action), algorithmsNamed(r.Algorithm)
 	switch action {
-	case rights.DataKey, rights.DataKeyWrapped: // the record has no size of the key
+	case rbac.DataKey, rbac.DataKeyWrapped: // the record has no size of the key
 		return [][]loggedUse{{p.use(r, action, class, algorithms, sizeUnknown)}}
-	case rights.MessageKey, rights.OpenMessageKey:
+	case rbac.MessageKey, rbac.OpenMessageKey:
 		var uses []loggedUse
 		for _, as := range messageKeyActions[action] {
-			uses = append(uses, p.use(r, as, rights.ClassOf(as), algorithms, sizeClientSide))
+			uses = append(uses, p.use(r, as, rbac.ClassOf(as), algorithms, sizeClientSide))
 		}
 		return [][]loggedUse{uses}
-	case rights.Rewrap:
+	case rbac.Rewrap:
 		return [][]loggedUse{p.usesOfRewrap(r, action, r.Resource, r.In)}
 	default:
 		if len(r.Items) > 0 {
 			return p.usesOfItems(r, action)
 		}
 		size := r.In
-		if action == rights.DecryptStream && size == 0 { // older programs left it out where the caller had not said it
+		if action == rbac.DecryptStream && size == 0 { // older programs left it out where the caller had not said it
 			size = sizeUnknown
 		}
 		return [][]loggedUse{{p.use(r, action, class, algorithms, size)}}
@@ -78,24 +78,24 @@ func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 }
 
 // usesOfItems is usesOf for a batch.
-func (p *useDecoder) usesOfItems(r *audit.Entry, action rights.Action) (all [][]loggedUse) {
+func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]loggedUse) {
 	for _, item := range r.Items {
 		size, keyID, ok := parseBatchItem(r, item)
 		switch {
 		case !ok:
-		case action == rights.RewrapBatch: // its record has the new key versions alone
+		case action == rbac.RewrapBatch: // its record has the new key versions alone
 			all = append(all, p.usesOfRewrap(r, action, "", size))
 		case r.Algorithm == "":
-			all = append(all, []loggedUse{p.use(r, action, rights.ClassOf(action), p.candidateAlgorithms(keyID), size)})
+			all = append(all, []loggedUse{p.use(r, action, rbac.ClassOf(action), p.candidateAlgorithms(keyID), size)})
 		default:
-			all = append(all, []loggedUse{p.use(r, action, rights.ClassOf(action), algorithmsNamed(r.Algorithm), size)})
+			all = append(all, []loggedUse{p.use(r, action, rbac.ClassOf(action), algorithmsNamed(r.Algorithm), size)})
 		}
 	}
 	return all
 }
 
 // usesOfRewrap returns both halves. The record has no size of the plaintext.
-func (p *useDecoder) usesOfRewrap(r *audit.Entry, action rights.Action, previousKeyID string, size int64) []loggedUse {
+func (p *useDecoder) usesOfRewrap(r *audit.Entry, action rbac.Action, previousKeyID string, size int64) []loggedUse {
 	return []loggedUse{
 		p.use(r, action, keys.Process, p.candidateAlgorithms(previousKeyID), size),
 		p.use(r, action, keys.Protect, algorithmsNamed(r.Algorithm), sizeUnknown),
@@ -103,7 +103,7 @@ func (p *useDecoder) usesOfRewrap(r *audit.Entry, action rights.Action, previous
 }
 
 func (p *useDecoder) use(
-	r *audit.Entry, action rights.Action, class keys.Class, algorithms []algs.Row, size int64,
+	r *audit.Entry, action rbac.Action, class keys.Class, algorithms []algs.Row, size int64,
 ) loggedUse {
 	return loggedUse{p.input(loggedUseKey{r.Subject, r.Context, action, class}), action, class, algorithms, size}
 }
@@ -158,7 +158,7 @@ func (p *useDecoder) encryptedWith(v *keys.Version, row algs.Row) bool {
 	if row.Name == own.Name || row.Name == own.Instead || context == nil {
 		return true
 	}
-	_, allowed := rights.CheckAlgorithm(context, row)
+	_, allowed := rbac.CheckAlgorithm(context, row)
 	return allowed
 }
 

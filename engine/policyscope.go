@@ -3,42 +3,42 @@ package engine
 import (
 	"slices"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 )
 
 // baseAction maps an action to the operation that it is another form of. Message keys are covered by messageKeyActions.
-var baseAction = map[rights.Action]rights.Action{
-	rights.EncryptBatch:  rights.Encrypt,
-	rights.EncryptStream: rights.Encrypt,
-	rights.DecryptBatch:  rights.Decrypt,
-	rights.DecryptStream: rights.Decrypt,
-	rights.RewrapBatch:   rights.Rewrap,
+var baseAction = map[rbac.Action]rbac.Action{
+	rbac.EncryptBatch:  rbac.Encrypt,
+	rbac.EncryptStream: rbac.Encrypt,
+	rbac.DecryptBatch:  rbac.Decrypt,
+	rbac.DecryptStream: rbac.Decrypt,
+	rbac.RewrapBatch:   rbac.Rewrap,
 }
 
 // dataKeyActions encrypt a key that the node generates. A rewrap is not listed anywhere here as an encryption or a
 // decryption, because its caller neither supplies nor sees plaintext.
-var dataKeyActions = []rights.Action{rights.DataKey, rights.DataKeyWrapped}
+var dataKeyActions = []rbac.Action{rbac.DataKey, rbac.DataKeyWrapped}
 
 // policyOperations returns the values of the variable "operation" for which a policy's rule must hold, or nil if the
 // policy does not apply to the action. A data key counts as an encryption only for a policy that lists
 // crypto.encrypt, so that a rule for a whole class can still tell the two apart.
-func policyOperations(p *directory.Policy, context string, action rights.Action, class keys.Class) (names []string) {
-	for _, a := range []rights.Action{action, baseAction[action]} {
+func policyOperations(p *directory.Policy, context string, action rbac.Action, class keys.Class) (names []string) {
+	for _, a := range []rbac.Action{action, baseAction[action]} {
 		if a != "" && p.AppliesTo(context, string(a), className(class)) {
 			names = append(names, operationName(a))
 		}
 	}
-	encrypt := string(rights.Encrypt)
+	encrypt := string(rbac.Encrypt)
 	if slices.Contains(dataKeyActions, action) && slices.Contains(p.Operations, encrypt) && p.AppliesTo(context, encrypt, "") {
-		names = append(names, operationName(rights.Encrypt))
+		names = append(names, operationName(rbac.Encrypt))
 	}
 	return names
 }
 
 // scoped returns the policy as it applies to an action, or nil if it does not.
-func (s *compiledPolicy) scoped(context string, action rights.Action, class keys.Class) *compiledPolicy {
+func (s *compiledPolicy) scoped(context string, action rbac.Action, class keys.Class) *compiledPolicy {
 	names := policyOperations(s.Policy, context, action, class)
 	switch {
 	case len(names) == 0:

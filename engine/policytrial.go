@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -48,10 +48,10 @@ const trialPolicyName = "(expression)"
 // TestPolicy explains whether an operation would be allowed, with the same code as the operation itself. For a rewrap it
 // explains the encryption.
 func (e *Engine) TestPolicy(_ context.Context, c *usecase.Call, in *PolicyTrial) (PolicyVerdict, error) {
-	r := c.Begin(rights.TestPolicy)
+	r := c.Begin(rbac.TestPolicy)
 	r.Context, r.Resource = in.Context, in.Operation
 	var out PolicyVerdict
-	_, err := e.base.AuthorizeUser(c, rights.TestPolicy)
+	_, err := e.base.AuthorizeUser(c, rbac.TestPolicy)
 	if err == nil {
 		out, err = e.runPolicyTrial(c.Subject.Tenant, in)
 	}
@@ -63,8 +63,8 @@ func (e *Engine) TestPolicy(_ context.Context, c *usecase.Call, in *PolicyTrial)
 }
 
 func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict, error) {
-	action := rights.Action(in.Operation)
-	class := rights.ClassOf(action)
+	action := rbac.Action(in.Operation)
+	class := rbac.ClassOf(action)
 	if class == keys.ClassUnknown {
 		return PolicyVerdict{}, fault.BadField("operation", "is no action that uses a key")
 	}
@@ -98,7 +98,7 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 		out.Reason = "the context is disabled"
 	case app != nil && app.Status != directory.Enabled:
 		out.Reason = "the application is disabled"
-	case app != nil && !rights.ApplicationMay(&rights.Subject{}, app, action, in.Context):
+	case app != nil && !rbac.ApplicationMay(&rbac.Subject{}, app, action, in.Context):
 		out.Reason = "the application has not been granted this in the context"
 	case denial != nil:
 		out.Reason = denial.Detail
@@ -117,7 +117,7 @@ func (e *Engine) runPolicyTrial(tenantID string, in *PolicyTrial) (PolicyVerdict
 // evaluateEach asks every policy that concerns the operation.
 func (e *Engine) evaluateEach(
 	out *PolicyVerdict, policies []*compiledPolicy, context *directory.Context, app *directory.Application,
-	action rights.Action,
+	action rbac.Action,
 	class keys.Class, row algs.Row, size int,
 ) {
 	c := newPolicySet(policies, context, app, action, class)
@@ -145,7 +145,7 @@ func (e *Engine) evaluateEach(
 // trialAlgorithm chooses the algorithm as the operation would. If it refuses the algorithm, the row is returned all the
 // same.
 func (e *Engine) trialAlgorithm(
-	context *directory.Context, action rights.Action, name string,
+	context *directory.Context, action rbac.Action, name string,
 ) (row algs.Row, warnings []string, denial *fault.Error, err error) {
 	if name == "" && !usesContextKey(action) {
 		return row, nil, nil, fault.BadField("algorithm", "is required: the operation uses a key object")
@@ -159,7 +159,7 @@ func (e *Engine) trialAlgorithm(
 	case !known || usesContextKey(action) && row.Class != algs.ClassAEAD && row.Class != algs.ClassHybrid:
 		return row, nil, nil, fault.BadField("algorithm", "is not one that the operation can have")
 	}
-	if rights.ClassOf(action) == keys.Process {
+	if rbac.ClassOf(action) == keys.Process {
 		denial, _ = e.checkFIPS(row, algs.Process).(*fault.Error) //nolint:errorlint // it is not wrapped
 		return row, nil, denial, nil
 	}
@@ -168,7 +168,7 @@ func (e *Engine) trialAlgorithm(
 		return row, e.fipsWarnings(row), denial, nil
 	}
 	chosen, err := e.chooseSuite(p, name, "")
-	if action == rights.EncryptStream {
+	if action == rbac.EncryptStream {
 		chosen, err = e.streamSuite(p)
 	}
 	if err != nil {
@@ -179,10 +179,10 @@ func (e *Engine) trialAlgorithm(
 }
 
 // usesContextKey reports whether an action works with a context's own key and not with a key object.
-func usesContextKey(a rights.Action) bool {
+func usesContextKey(a rbac.Action) bool {
 	switch a {
-	case rights.Encrypt, rights.EncryptStream, rights.EncryptBatch, rights.Decrypt, rights.DecryptStream, rights.DecryptBatch,
-		rights.Rewrap, rights.RewrapBatch, rights.DataKey, rights.DataKeyWrapped:
+	case rbac.Encrypt, rbac.EncryptStream, rbac.EncryptBatch, rbac.Decrypt, rbac.DecryptStream, rbac.DecryptBatch,
+		rbac.Rewrap, rbac.RewrapBatch, rbac.DataKey, rbac.DataKeyWrapped:
 		return true
 	default:
 		return false

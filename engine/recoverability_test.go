@@ -8,7 +8,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -73,7 +73,7 @@ func TestCorrectedClockEndsLockout(t *testing.T) {
 	if a.engine.SessionSubject(early.Session) != nil {
 		t.Error("a future-dated session is valid")
 	}
-	app, err := a.engine.RotateTokens(t.Context(), callOf(a.owner), a.mine.ID, people.ApplicationKey{})
+	app, err := a.engine.RotateTokens(t.Context(), callOf(a.owner), a.mine.ID, iam.ApplicationKey{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -70,7 +70,7 @@ func TestRecoverAccess(t *testing.T) {
 	if n := w.noticeOf("access-recovered"); n == nil || !strings.Contains(strings.Join(n.Names, " "), invitation.ID) {
 		t.Errorf("told %+v", n)
 	}
-	back, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+	back, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &iam.AcceptRequest{
 		Invitation: hash, Name: "back", Password: []byte(goodPassword), Session: randomHash(),
 	})
 	if err != nil || !slices.Equal(back.User.Roles, both) {
@@ -129,20 +129,20 @@ func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 	first := directory.Member{ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: directory.MemberActive, CommandVersion: 2, JoinedAt: 1}
 	propose(command.AddMember{Member: first})
 	hash := randomHash()
-	_, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", people.RecoveryRoles, hash)
+	_, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", iam.RecoveryRoles, hash)
 	wantError(t, err, fault.Conflict, "host-1")
 	if w.noticeOf("access-recovered") != nil {
 		t.Error("told of a recovery that was refused")
 	}
 	propose(command.UpdateMember{ID: first.ID, Address: first.Address, CommandVersion: 3})
-	invitation, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", people.RecoveryRoles, hash)
+	invitation, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", iam.RecoveryRoles, hash)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if c := w.store.View().Cluster(); c.CommandVersion != 3 || c.LegacyUsesSince != invitation.CreatedAt {
 		t.Errorf("finalised as %+v", c)
 	}
-	if _, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+	if _, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &iam.AcceptRequest{
 		Invitation: hash, Name: "back", Password: []byte(goodPassword), Session: randomHash(),
 	}); err != nil {
 		t.Fatal(err)
@@ -156,10 +156,10 @@ func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
 func (w *fixture) recoverAccess(tenant, name string) *usecase.Call {
 	w.t.Helper()
 	hash := randomHash()
-	if _, err := w.engine.RecoverAccess(w.t.Context(), w.appliance(""), tenant, people.RecoveryRoles, hash); err != nil {
+	if _, err := w.engine.RecoverAccess(w.t.Context(), w.appliance(""), tenant, iam.RecoveryRoles, hash); err != nil {
 		w.t.Fatal(err)
 	}
-	info, err := w.engine.AcceptInvitation(w.t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+	info, err := w.engine.AcceptInvitation(w.t.Context(), callFrom("192.0.2.1"), &iam.AcceptRequest{
 		Invitation: hash, Name: name, Password: []byte(goodPassword), Session: randomHash(),
 	})
 	if err != nil {
@@ -211,14 +211,14 @@ func TestIntruderByRecovery(t *testing.T) {
 	}
 
 	hash := randomHash()
-	invitation, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", people.RecoveryRoles, hash)
+	invitation, err := w.engine.RecoverAccess(t.Context(), w.appliance(""), "first", iam.RecoveryRoles, hash)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := end(operator, invitation.ID); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &people.AcceptRequest{
+	if _, err := w.engine.AcceptInvitation(t.Context(), callFrom("192.0.2.1"), &iam.AcceptRequest{
 		Invitation: hash, Name: "mallory", Password: []byte(goodPassword), Session: randomHash(),
 	}); err == nil {
 		t.Error("an invitation that was withdrawn lets somebody in")

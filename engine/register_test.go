@@ -10,7 +10,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -19,10 +19,10 @@ import (
 func TestRegister(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	register := func(spec people.RegisterSpec) (people.Registration, error) {
+	register := func(spec iam.RegisterSpec) (iam.Registration, error) {
 		return a.engine.RegisterApplication(t.Context(), callOf(a.developer), spec)
 	}
-	first, err := register(people.RegisterSpec{Name: "service"})
+	first, err := register(iam.RegisterSpec{Name: "service"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,9 +31,9 @@ func TestRegister(t *testing.T) {
 		!slices.Equal(app.Grants, fullGrants("default")) {
 		t.Errorf("the new application is %+v", app)
 	}
-	var again people.Registration
+	var again iam.Registration
 	records := a.records(func() {
-		again, err = register(people.RegisterSpec{Name: "service", Contexts: []string{"user-pii", "open", "default"}})
+		again, err = register(iam.RegisterSpec{Name: "service", Contexts: []string{"user-pii", "open", "default"}})
 	})
 	if err != nil || again.New || again.Application.ID != app.ID || !slices.Equal(again.Missing, []string{"open", "user-pii"}) {
 		t.Errorf("the second time: %+v, %v", again, err)
@@ -44,17 +44,17 @@ func TestRegister(t *testing.T) {
 	if len(records) != 1 || records[0].Result != audit.Success || records[0].Resource != app.ID {
 		t.Errorf("recorded %+v", records)
 	}
-	if other, err := register(people.RegisterSpec{Name: "service", Environment: "production"}); err != nil || !other.New {
+	if other, err := register(iam.RegisterSpec{Name: "service", Environment: "production"}); err != nil || !other.New {
 		t.Errorf("in another environment: %+v, %v", other, err)
 	}
-	theirs, err := a.engine.RegisterApplication(t.Context(), callOf(a.other), people.RegisterSpec{Name: "service"})
+	theirs, err := a.engine.RegisterApplication(t.Context(), callOf(a.other), iam.RegisterSpec{Name: "service"})
 	if err != nil || !theirs.New || theirs.Application.ID == app.ID {
 		t.Errorf("of another user: %+v, %v", theirs, err)
 	}
 	if _, err := a.engine.SetApplicationStatus(t.Context(), callOf(a.developer), app.ID, directory.Disabled); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := register(people.RegisterSpec{Name: "service"}); !errors.Is(err, fault.Conflict) {
+	if _, err := register(iam.RegisterSpec{Name: "service"}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("a disabled one: %v", err)
 	}
 }
@@ -62,7 +62,7 @@ func TestRegister(t *testing.T) {
 func TestRegisterRefuses(t *testing.T) {
 	t.Parallel()
 	a := newAppFixture(t)
-	type spec = people.RegisterSpec
+	type spec = iam.RegisterSpec
 	for name, c := range map[string]struct {
 		call *usecase.Call
 		spec spec
@@ -100,7 +100,7 @@ func TestRegisterRefuses(t *testing.T) {
 func TestRegisterIsBounded(t *testing.T) {
 	a := newAppFixture(t)
 	register := func(c *usecase.Call) error {
-		_, err := a.engine.RegisterApplication(t.Context(), c, people.RegisterSpec{Name: "service"})
+		_, err := a.engine.RegisterApplication(t.Context(), c, iam.RegisterSpec{Name: "service"})
 		return err
 	}
 	for i := range 10 {
@@ -136,7 +136,7 @@ func TestConcurrentRegistration(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range copies {
 		all.Go(func() {
-			out, err := a.engine.RegisterApplication(t.Context(), callOf(a.developer), people.RegisterSpec{Name: "service"})
+			out, err := a.engine.RegisterApplication(t.Context(), callOf(a.developer), iam.RegisterSpec{Name: "service"})
 			if err != nil {
 				t.Error(err)
 				return
@@ -164,7 +164,7 @@ func TestRegisterReturnsNodeAddresses(t *testing.T) {
 	owner := c.userNamed("owner", directory.Owner)
 	register := func() []string {
 		t.Helper()
-		out, err := c.engine.RegisterApplication(t.Context(), owner, people.RegisterSpec{Name: "service", Contexts: []string{"user-pii"}})
+		out, err := c.engine.RegisterApplication(t.Context(), owner, iam.RegisterSpec{Name: "service", Contexts: []string{"user-pii"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/derive"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 )
@@ -38,9 +38,9 @@ func (e *Engine) resealDue(ctx context.Context) error {
 			return nil
 		}
 		c := e.base.PeriodicCall("")
-		r := c.Begin(rights.MoveMasterKey)
+		r := c.Begin(rbac.MoveMasterKey)
 		r.Resource, r.Cause = fmt.Sprint(active), "resealed"
-		err := e.base.Change(context.WithoutCancel(ctx), c, &r, rights.MoveMasterKey, func() (command.Command, error) {
+		err := e.base.Change(context.WithoutCancel(ctx), c, &r, rbac.MoveMasterKey, func() (command.Command, error) {
 			return command.ResealKeys{Keys: batch, At: e.now().UnixMilli()}, nil
 		})
 		if err == nil {
@@ -142,7 +142,7 @@ func (e *Engine) keysToReseal() iter.Seq2[derive.Owner, command.ResealedKey] {
 			}
 			for _, a := range tenant.Applications() {
 				if due(a.SealedKey) &&
-					!yield(people.KeyOwner(a), command.ResealedKey{Of: command.InApplication, Tenant: t.ID, ID: a.ID, Sealed: a.SealedKey}) {
+					!yield(iam.KeyOwner(a), command.ResealedKey{Of: command.InApplication, Tenant: t.ID, ID: a.ID, Sealed: a.SealedKey}) {
 					return
 				}
 			}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/usecase"
 )
@@ -19,9 +19,9 @@ type RewrapRequest struct {
 
 // Rewrap decrypts a frame and encrypts the plaintext with the context's active key version. No plaintext leaves the engine.
 func (e *Engine) Rewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest) (EncryptResult, error) {
-	r := c.Begin(rights.Rewrap)
+	r := c.Begin(rbac.Rewrap)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
-	out, err := e.rewrap(ctx, c, rights.Rewrap, in, &r)
+	out, err := e.rewrap(ctx, c, rbac.Rewrap, in, &r)
 	if err := e.base.Finish(c, &r, err); err != nil {
 		return EncryptResult{}, err
 	}
@@ -29,7 +29,7 @@ func (e *Engine) Rewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest)
 }
 
 func (e *Engine) rewrap(
-	ctx context.Context, c *usecase.Call, action rights.Action, in *RewrapRequest, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, in *RewrapRequest, r *audit.Record,
 ) (EncryptResult, error) {
 	plain, err := e.decrypt(ctx, c, action, &DecryptRequest{
 		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData,
@@ -57,7 +57,7 @@ type rewrappedItem struct {
 
 // rewrapBatch works on all items first, so that one lease covers the recheck of all of them.
 func (e *Engine) rewrapBatch(ctx context.Context, c *usecase.Call, in *BatchRequest, r *audit.Record) (BatchResult, error) {
-	p, err := e.authorize(c, rights.RewrapBatch, in.Context)
+	p, err := e.authorize(c, rbac.RewrapBatch, in.Context)
 	if err != nil {
 		return BatchResult{}, err
 	}
@@ -102,7 +102,7 @@ func (in *BatchRequest) request(i int) *RewrapRequest {
 // rewrapItem decrypts an item and encrypts its plaintext again.
 func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) error {
 	var err error
-	w.decryptPlan, w.decrypted, err = e.decryptFrame(ctx, c, rights.RewrapBatch, &DecryptRequest{
+	w.decryptPlan, w.decrypted, err = e.decryptFrame(ctx, c, rbac.RewrapBatch, &DecryptRequest{
 		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData,
 	}, &w.record)
 	defer clear(w.decrypted.plaintext)
@@ -110,7 +110,7 @@ func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequ
 		if err != nil {
 			return err
 		}
-		w.encrypted, err = e.encryptMessage(ctx, c, rights.RewrapBatch, &EncryptRequest{
+		w.encrypted, err = e.encryptMessage(ctx, c, rbac.RewrapBatch, &EncryptRequest{
 			Context: in.Context, Plaintext: w.decrypted.plaintext, AssociatedData: in.AssociatedData,
 		}, restart == 0, &w.record)
 		if !errors.Is(err, errSuperseded) {
@@ -123,7 +123,7 @@ func (e *Engine) rewrapItem(ctx context.Context, c *usecase.Call, in *RewrapRequ
 
 // finishRewrap rechecks both halves of an item. If another key version is active by now, it rewraps the item again.
 func (e *Engine) finishRewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
-	action := rights.RewrapBatch
+	action := rbac.RewrapBatch
 	if err := e.recheckDecrypt(c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {
 		return EncryptResult{}, err
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
@@ -18,7 +18,7 @@ func TestRewrapBatchRechecksItems(t *testing.T) {
 	old := string(w.mustEncrypt("user-pii", "secret", "").Ciphertext)
 	rewrap := func() (engine.BatchResult, error) {
 		c := w.call()
-		if err := w.engine.CatchUp(t.Context(), c, rights.RewrapBatch); err != nil { // as the API does
+		if err := w.engine.CatchUp(t.Context(), c, rbac.RewrapBatch); err != nil { // as the API does
 			return engine.BatchResult{}, err
 		}
 		return w.engine.RewrapBatch(t.Context(), c, &engine.BatchRequest{Context: "user-pii", Items: items(old, "no frame", old)})

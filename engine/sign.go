@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/keyenc"
 	"cryptoserve/engine/crypto/signature"
@@ -41,10 +41,10 @@ type SignResult struct {
 
 // Sign signs with the active version of a key object.
 func (e *Engine) Sign(ctx context.Context, c *usecase.Call, in *SignRequest) (SignResult, error) {
-	r := c.Begin(rights.Sign)
+	r := c.Begin(rbac.Sign)
 	r.Resource, r.In = in.Key, len(in.Message)
 	var out SignResult
-	err := e.protectWithKey(ctx, c, &r, rights.Sign, in.Key, keys.PurposeSign, func(ctx context.Context, p *plan, _ algs.Row, warnings []string) (err error) {
+	err := e.protectWithKey(ctx, c, &r, rbac.Sign, in.Key, keys.PurposeSign, func(ctx context.Context, p *plan, _ algs.Row, warnings []string) (err error) {
 		v := p.active
 		out = SignResult{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), Warnings: warnings}
 		if in.Format == formatJWS {
@@ -157,10 +157,10 @@ const causeInvalid = "invalid"
 
 // Verify checks a signature. An invalid signature is a result, not an error.
 func (e *Engine) Verify(ctx context.Context, c *usecase.Call, in *VerifyRequest) (VerifyResult, error) {
-	r := c.Begin(rights.Verify)
+	r := c.Begin(rbac.Verify)
 	r.Resource, r.In = in.Key, len(in.Message)
 	var out VerifyResult
-	err := e.processWithKey(ctx, c, &r, rights.Verify, in.Key, in.KeyID, keys.PurposeSign, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
+	err := e.processWithKey(ctx, c, &r, rbac.Verify, in.Key, in.KeyID, keys.PurposeSign, func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
 		out.Algorithm, out.Warnings = string(row.Name), warnings
 		err := in.verify(v)
 		switch {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
@@ -22,7 +22,7 @@ const maxUnsegmentedFrame = 17 << 20
 func (e *Engine) DecryptStream(
 	ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin,
 ) error {
-	r := c.Begin(rights.DecryptStream)
+	r := c.Begin(rbac.DecryptStream)
 	r.Context = in.Context
 	counted := &countingReader{r: src}
 	err := e.decryptStream(ctx, c, in, &r, counted, begin)
@@ -38,7 +38,7 @@ func (e *Engine) decryptStream(
 ) error {
 	// Authorize before reading anything.
 	if err := e.base.RetryIfChanged(ctx, c, r, func() error {
-		_, err := e.authorize(c, rights.DecryptStream, in.Context)
+		_, err := e.authorize(c, rbac.DecryptStream, in.Context)
 		return err
 	}); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (e *Engine) decryptStream(
 	var key []byte
 	o := decryptedFrame{frame: f}
 	err = e.base.RetryIfChanged(ctx, c, r, func() (err error) {
-		if p, err = e.authorize(c, rights.DecryptStream, in.Context); err == nil {
+		if p, err = e.authorize(c, rbac.DecryptStream, in.Context); err == nil {
 			key, err = e.beginDecryptStream(ctx, c, in, r, p, &o)
 		}
 		return err
@@ -81,7 +81,7 @@ func (e *Engine) beginDecryptStream(
 	}
 	f := &o.frame
 	if f.Context != p.context.Name {
-		if _, err := e.authorize(c, rights.DecryptStream, f.Context); err == nil {
+		if _, err := e.authorize(c, rbac.DecryptStream, f.Context); err == nil {
 			return nil, contextMismatch(f.Context, p.context.Name)
 		}
 		f.OpenDecoy(nil)
@@ -165,7 +165,7 @@ func (e *Engine) decryptSegments(
 			}
 			return e.base.SpendBudget(c, p.context.Name, p.budget, 0, n)
 		},
-		recheck: func() error { return e.recheckStream(ctx, c, rights.DecryptStream, p, o.keyID, o.row, r) },
+		recheck: func() error { return e.recheckStream(ctx, c, rbac.DecryptStream, p, o.keyID, o.row, r) },
 	}
 	for err == nil {
 		r.Out += len(segment)
@@ -187,7 +187,7 @@ func (e *Engine) decryptSegments(
 	e.countProcess(o.version)
 	if r.In = int(in.Length); in.Length < 0 {
 		r.In = src.n
-		if err := e.checkFinalSize(c, rights.DecryptStream, p.context.Name, o.row, in.Length, int64(src.n),
+		if err := e.checkFinalSize(c, rbac.DecryptStream, p.context.Name, o.row, in.Length, int64(src.n),
 			r); err != nil {
 			return err
 		}
@@ -236,7 +236,7 @@ func (e *Engine) decryptUnsegmented(
 	}
 	var got DecryptResult
 	err = e.base.RetryIfChanged(ctx, c, r, func() (err error) {
-		got, err = e.decrypt(ctx, c, rights.DecryptStream, &DecryptRequest{
+		got, err = e.decrypt(ctx, c, rbac.DecryptStream, &DecryptRequest{
 			Context: in.Context, Ciphertext: frame, AssociatedData: in.AssociatedData,
 		}, r)
 		return err

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -47,7 +47,7 @@ type Begin func(StreamInfo) (io.Writer, error)
 // EncryptStream encrypts src in constant memory (format 4 with segments). The final audit record is durable before the last
 // segment is sent; without that segment every reader rejects the stream as truncated.
 func (e *Engine) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamRequest, src io.Reader, begin Begin) error {
-	r := c.Begin(rights.EncryptStream)
+	r := c.Begin(rbac.EncryptStream)
 	r.Context = in.Context
 	var w *streamWriter
 	var encrypting *stream.Writer
@@ -64,7 +64,7 @@ func (e *Engine) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamR
 	}
 	if err == nil {
 		row, _ := algs.Lookup(algs.AES256GCM)
-		err = e.checkFinalSize(c, rights.EncryptStream, in.Context, row, in.Length, n, &r)
+		err = e.checkFinalSize(c, rbac.EncryptStream, in.Context, row, in.Length, n, &r)
 	}
 	if err == nil {
 		w.counter.addProtect(1, e.coarseNow.Load())
@@ -79,7 +79,7 @@ func (e *Engine) EncryptStream(ctx context.Context, c *usecase.Call, in *StreamR
 func (e *Engine) beginEncryptStream(
 	ctx context.Context, c *usecase.Call, in *StreamRequest, r *audit.Record, begin Begin,
 ) (*streamWriter, *stream.Writer, error) {
-	p, err := e.authorize(c, rights.EncryptStream, in.Context)
+	p, err := e.authorize(c, rbac.EncryptStream, in.Context)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -122,7 +122,7 @@ func (e *Engine) beginEncryptStream(
 	}
 	w := &streamWriter{
 		w: out, prefix: prefix, counter: p.counter, epoch: p.epoch, engine: e, ctx: ctx, call: c, plan: p,
-		recheck: func() error { return e.recheckStream(ctx, c, rights.EncryptStream, p, v.ID, row, r) },
+		recheck: func() error { return e.recheckStream(ctx, c, rbac.EncryptStream, p, v.ID, row, r) },
 	}
 	encrypting, err := stream.NewWriter(w, key, joinBytes(prefix, in.AssociatedData))
 	return w, encrypting, err
@@ -140,7 +140,7 @@ func (e *Engine) streamSuite(p *plan) (suite, error) {
 	if p.context.Algorithm == algs.AES256GCM {
 		return suite{row, p.defaultSuite.warnings}, nil
 	}
-	warning, allowed := rights.CheckAlgorithm(p.context, row)
+	warning, allowed := rbac.CheckAlgorithm(p.context, row)
 	if !allowed {
 		return suite{}, algorithmDisallowed("streams are encrypted with AES-256-GCM, which the context's policy does not allow")
 	}
@@ -231,7 +231,7 @@ func (g *streamWriter) recheckIfChanged() error {
 // recheckStream authorizes a running stream again. A rotation does not end the stream: its key version may be deactivated by
 // now.
 func (e *Engine) recheckStream(
-	ctx context.Context, c *usecase.Call, action rights.Action, p *plan, keyID string, row algs.Row, r *audit.Record,
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *plan, keyID string, row algs.Row, r *audit.Record,
 ) error {
 	return e.base.RetryIfChanged(ctx, c, nil, func() error {
 		now, err := e.authorize(c, action, p.context.Name)
@@ -242,14 +242,14 @@ func (e *Engine) recheckStream(
 			e.evictKey(keyID)
 			return fault.New(fault.KeyState, "engine.stream", "the key version may no longer be used")
 		}
-		_, err = e.checkPolicies(now, rights.ClassOf(action), row, sizeUnknown, r)
+		_, err = e.checkPolicies(now, rbac.ClassOf(action), row, sizeUnknown, r)
 		return err
 	})
 }
 
 // checkFinalSize checks the policies that depend on the size, if the size was unknown or announced wrongly at the start.
 func (e *Engine) checkFinalSize(
-	c *usecase.Call, action rights.Action, context string, row algs.Row, announced, size int64, r *audit.Record,
+	c *usecase.Call, action rbac.Action, context string, row algs.Row, announced, size int64, r *audit.Record,
 ) error {
 	if announced == size {
 		return nil
@@ -258,7 +258,7 @@ func (e *Engine) checkFinalSize(
 	if err != nil {
 		return err
 	}
-	_, err = e.checkPolicies(p, rights.ClassOf(action), row, int(size), r)
+	_, err = e.checkPolicies(p, rbac.ClassOf(action), row, int(size), r)
 	return err
 }
 

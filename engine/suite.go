@@ -3,7 +3,7 @@ package engine
 import (
 	"slices"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
@@ -84,7 +84,7 @@ func (e *Engine) chooseSuite(p *plan, algorithm, usage string) (suite, error) {
 	if row.Name == p.defaultSuite.row.Name {
 		return p.defaultSuite, nil
 	}
-	warning, allowed := rights.CheckAlgorithm(p.context, row)
+	warning, allowed := rbac.CheckAlgorithm(p.context, row)
 	if !allowed || !e.fips.Allows(row, algs.Protect) {
 		return suite{p.defaultSuite.row, append(slices.Clone(p.defaultSuite.warnings),
 			"the context does not allow "+string(row.Name)+" for usage "+usage+"; "+string(p.defaultSuite.row.Name)+" was used")}, nil
@@ -104,7 +104,7 @@ func (e *Engine) namedSuite(p *plan, name string) (suite, error) {
 	case !allowsOtherAlgorithms(p.context):
 		return suite{}, algorithmDisallowed("the context encrypts with its own algorithm only, " + string(p.context.Algorithm))
 	}
-	warning, allowed := rights.CheckAlgorithm(p.context, row)
+	warning, allowed := rbac.CheckAlgorithm(p.context, row)
 	if !allowed {
 		return suite{}, algorithmDisallowed("the context's policy does not allow the algorithm")
 	}

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -24,31 +24,31 @@ func TestTenantPermissions(t *testing.T) {
 	ctx := t.Context()
 	acme := w.newTenant("acme")
 	hash := byte(0)
-	invite := func() people.OwnerInvitation {
+	invite := func() iam.OwnerInvitation {
 		hash++
-		return people.OwnerInvitation{Email: "o@acme.example", Hash: [32]byte{hash}}
+		return iam.OwnerInvitation{Email: "o@acme.example", Hash: [32]byte{hash}}
 	}
 	useCases := []struct {
-		action  rights.Action
+		action  rbac.Action
 		auditor bool
 		run     func(*usecase.Call) error
 	}{
-		{rights.ListTenants, true, func(c *usecase.Call) error { _, err := listAll(w.engine.Tenants)(ctx, c); return err }},
-		{rights.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.CreateTenant(ctx, c, "new", invite()); return err }},
-		{rights.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.InviteOwner(ctx, c, "acme", invite()); return err }},
-		{rights.DisableTenant, false, func(c *usecase.Call) error {
+		{rbac.ListTenants, true, func(c *usecase.Call) error { _, err := listAll(w.engine.Tenants)(ctx, c); return err }},
+		{rbac.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.CreateTenant(ctx, c, "new", invite()); return err }},
+		{rbac.CreateTenant, false, func(c *usecase.Call) error { _, _, err := w.engine.InviteOwner(ctx, c, "acme", invite()); return err }},
+		{rbac.DisableTenant, false, func(c *usecase.Call) error {
 			_, err := w.engine.SetTenantStatus(ctx, c, "acme", directory.Disabled)
 			return err
 		}},
-		{rights.EnableTenant, false, func(c *usecase.Call) error {
+		{rbac.EnableTenant, false, func(c *usecase.Call) error {
 			_, err := w.engine.SetTenantStatus(ctx, c, acme, directory.Enabled)
 			return err
 		}},
-		{rights.DeleteTenant, false, func(c *usecase.Call) error {
-			_, _, err := w.engine.DeleteTenant(ctx, c, acme, people.TenantDeletion{})
+		{rbac.DeleteTenant, false, func(c *usecase.Call) error {
+			_, _, err := w.engine.DeleteTenant(ctx, c, acme, iam.TenantDeletion{})
 			return err
 		}},
-		{rights.RestoreTenant, false, func(c *usecase.Call) error { _, err := w.engine.RestoreTenant(ctx, c, "acme"); return err }},
+		{rbac.RestoreTenant, false, func(c *usecase.Call) error { _, err := w.engine.RestoreTenant(ctx, c, "acme"); return err }},
 	}
 	owner, admin := w.newUserSubject(w.tenant, "ow", directory.Owner), w.newUserSubject(w.tenant, "ad", directory.Admin)
 	auditor, operator := w.newUserSubject(w.tenant, "au", directory.Auditor), w.newUserSubject(w.tenant, "op", directory.Operator)
@@ -72,7 +72,7 @@ func TestTenantPermissions(t *testing.T) {
 			}
 			results := []audit.Result{audit.Denied}
 			switch {
-			case want == fault.Unknown && u.action == rights.ListTenants:
+			case want == fault.Unknown && u.action == rbac.ListTenants:
 				results = []audit.Result{audit.Success}
 			case want == fault.Unknown:
 				results = []audit.Result{audit.Started, audit.Success}
@@ -96,7 +96,7 @@ func TestFirstOwner(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	operator := callOf(w.newUserSubject(w.tenant, "op", directory.Operator))
-	tenant, invitation, err := w.engine.CreateTenant(t.Context(), operator, "acme", people.OwnerInvitation{Hash: [32]byte{1}})
+	tenant, invitation, err := w.engine.CreateTenant(t.Context(), operator, "acme", iam.OwnerInvitation{Hash: [32]byte{1}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestFirstOwner(t *testing.T) {
 		t.Errorf("the invitation is %+v", invitation)
 	}
 	// A second one, because the first was lost.
-	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", people.OwnerInvitation{Hash: [32]byte{2}}); err != nil {
+	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", iam.OwnerInvitation{Hash: [32]byte{2}}); err != nil {
 		t.Fatal(err)
 	}
 	user := directory.User{ID: "user_first", Name: "first", CreatedAt: time.Now().UnixMilli()}
@@ -115,7 +115,7 @@ func TestFirstOwner(t *testing.T) {
 	if u := w.store.View().Tenant(tenant.ID).User("user_first"); u == nil || !u.Has(directory.Owner) {
 		t.Errorf("the first owner is %+v", u)
 	}
-	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", people.OwnerInvitation{Hash: [32]byte{3}}); !errors.Is(err, fault.Conflict) {
+	if _, _, err := w.engine.InviteOwner(t.Context(), operator, "acme", iam.OwnerInvitation{Hash: [32]byte{3}}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("a third invitation by the operator: %v", err)
 	}
 	for name, email := range map[string]string{"": "", "acme": "", "Acme": "", "a b": "", "tenant_1": "", "fine": "nobody", "fine2": "O <o@acme.example>"} {
@@ -123,7 +123,7 @@ func TestFirstOwner(t *testing.T) {
 		if name == "acme" {
 			want = fault.Conflict
 		}
-		_, _, err := w.engine.CreateTenant(t.Context(), operator, name, people.OwnerInvitation{Email: email, Hash: [32]byte{9}})
+		_, _, err := w.engine.CreateTenant(t.Context(), operator, name, iam.OwnerInvitation{Email: email, Hash: [32]byte{9}})
 		if fault.Of(err) != want {
 			t.Errorf("a tenant %q for %q: %v", name, email, err)
 		}
@@ -137,13 +137,13 @@ func TestOwnTenantIsSafe(t *testing.T) {
 	if _, err := w.engine.SetTenantStatus(t.Context(), operator, w.tenant, directory.Disabled); !errors.Is(err, fault.Conflict) {
 		t.Errorf("disable: %v", err)
 	}
-	if _, _, err := w.engine.DeleteTenant(t.Context(), operator, "first", people.TenantDeletion{}); !errors.Is(err, fault.Conflict) {
+	if _, _, err := w.engine.DeleteTenant(t.Context(), operator, "first", iam.TenantDeletion{}); !errors.Is(err, fault.Conflict) {
 		t.Errorf("delete: %v", err)
 	}
 	if _, err := w.engine.SetTenantStatus(t.Context(), operator, "nobody", directory.Disabled); !errors.Is(err, fault.NotFound) {
 		t.Errorf("a tenant that does not exist: %v", err)
 	}
-	if _, _, err := w.engine.DeleteTenant(t.Context(), operator, "no\x00body", people.TenantDeletion{}); !errors.Is(err, fault.NotFound) {
+	if _, _, err := w.engine.DeleteTenant(t.Context(), operator, "no\x00body", iam.TenantDeletion{}); !errors.Is(err, fault.NotFound) {
 		t.Errorf("delete a tenant that does not exist: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func TestDeletionOfATenant(t *testing.T) {
 	frame := w.mustEncrypt("user-pii", "p", "").Ciphertext
 	days := func(n uint32) *uint32 { return &n }
 	remove := func(wait *uint32) (*directory.Tenant, error) {
-		tenant, waiting, err := w.engine.DeleteTenant(t.Context(), operator(), "first", people.TenantDeletion{WaitDays: wait})
+		tenant, waiting, err := w.engine.DeleteTenant(t.Context(), operator(), "first", iam.TenantDeletion{WaitDays: wait})
 		if waiting != nil {
 			t.Error("it waits for approval")
 		}
@@ -231,7 +231,7 @@ func TestDeletionOfATenant(t *testing.T) {
 	w.clock.Store(int64(7*testDay + time.Minute))
 	cached := w.engine.CachedKeys()
 	records := w.records(purge)
-	if len(records) != 2 || records[1].Action != string(rights.PurgeTenant) || records[1].Result != audit.Success || records[1].Resource != w.tenant {
+	if len(records) != 2 || records[1].Action != string(rbac.PurgeTenant) || records[1].Result != audit.Success || records[1].Resource != w.tenant {
 		t.Errorf("recorded %+v", records)
 	}
 	w.engine.Tend() // once a second
@@ -260,7 +260,7 @@ func TestDeletionWithApproval(t *testing.T) {
 		t.Fatal(err)
 	}
 	owner := w.newUserSubject(w.tenant, "ow", directory.Owner)
-	_, waiting, err := w.engine.DeleteTenant(t.Context(), operator, "first", people.TenantDeletion{Reason: "over"})
+	_, waiting, err := w.engine.DeleteTenant(t.Context(), operator, "first", iam.TenantDeletion{Reason: "over"})
 	if err != nil || waiting == nil || waiting.Tenant != w.tenant || waiting.Reason != "over" || waiting.Required != 1 {
 		t.Fatalf("got %+v, %v", waiting, err)
 	}

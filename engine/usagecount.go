@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -130,7 +130,7 @@ func (e *Engine) FlushUsage(ctx context.Context) error {
 	var errs []error
 	for list := range slices.Chunk(usage, usageBatchSize) {
 		c := e.base.PeriodicCall("")
-		r := c.Begin(rights.MergeUsage)
+		r := c.Begin(rbac.MergeUsage)
 		if err := e.base.CommitRecorded(ctx, c, &r, command.MergeUsage{Usage: list}); err != nil {
 			e.restoreCounts(list)
 			errs = append(errs, err)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -83,7 +83,7 @@ func TestUsageCounts(t *testing.T) {
 			t.Errorf("last %s %v ago", name, age)
 		}
 	}
-	if r := w.audit.last.Load(); r.Action != string(rights.MergeUsage) || r.Kind != "appliance" || r.Administrative {
+	if r := w.audit.last.Load(); r.Action != string(rbac.MergeUsage) || r.Kind != "appliance" || r.Administrative {
 		t.Errorf("recorded %+v", r)
 	}
 	// A key object: what signs, and the version that verifies.

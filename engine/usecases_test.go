@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/kem"
@@ -30,7 +30,7 @@ type useCase struct {
 }
 
 // useCases are all of them but encrypt and decrypt, which have tests of their own, made so that they succeed again and again.
-func (w *fixture) useCases(t testing.TB, s *rights.Subject) []useCase {
+func (w *fixture) useCases(t testing.TB, s *rbac.Subject) []useCase {
 	t.Helper()
 	ctx := t.Context()
 	call := func() *usecase.Call { return callOf(s) }

@@ -4,8 +4,8 @@ import (
 	"crypto/sha256"
 	"time"
 
-	"cryptoserve/engine/access/rights"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -22,7 +22,7 @@ func (w *fixture) now() time.Time {
 // userNamed makes a user of the world's tenant with a session, and returns a call of his.
 func (w *fixture) userNamed(name string, roles ...directory.Role) *usecase.Call {
 	w.t.Helper()
-	user, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), people.UserSpec{Name: name, Roles: roles})
+	user, err := w.engine.CreateUser(w.t.Context(), w.appliance(w.tenant), iam.UserSpec{Name: name, Roles: roles})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func (w *fixture) userNamed(name string, roles ...directory.Role) *usecase.Call 
 	if err := w.engine.StartSession(w.t.Context(), w.appliance(w.tenant), session); err != nil {
 		w.t.Fatal(err)
 	}
-	return callOf(&rights.Subject{Kind: rights.KindUser, ID: user.ID, Tenant: w.tenant, Session: hash})
+	return callOf(&rbac.Subject{Kind: rbac.KindUser, ID: user.ID, Tenant: w.tenant, Session: hash})
 }
 
 // beforeNext runs act before the next command of the engine enters the log.

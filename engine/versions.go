@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -14,7 +14,7 @@ import (
 
 // ContextVersions lists the versions of a context's own key, newest first.
 func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
-	r := c.Begin(rights.ListVersions)
+	r := c.Begin(rbac.ListVersions)
 	r.Context = name
 	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, object string, err error) {
 		if !directory.ValidContextName(name) {
@@ -33,7 +33,7 @@ func (e *Engine) ContextVersions(_ context.Context, c *usecase.Call, name string
 
 // KeyVersions lists the versions of a key object, newest first.
 func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
-	r := c.Begin(rights.ListVersions)
+	r := c.Begin(rbac.ListVersions)
 	r.Resource = name
 	list, err := e.versions(c, part, func(tenant usecase.TenantView) (context, object string, err error) {
 		if !keys.ValidName(name) {
@@ -54,7 +54,7 @@ func (e *Engine) KeyVersions(_ context.Context, c *usecase.Call, name string, pa
 
 // Version returns one version by its id, whatever it is a version of.
 func (e *Engine) Version(_ context.Context, c *usecase.Call, keyID string) (VersionInfo, error) {
-	return usecase.Read(e.base, c, rights.ListVersions, keyID, func() (VersionInfo, error) {
+	return usecase.Read(e.base, c, rbac.ListVersions, keyID, func() (VersionInfo, error) {
 		tenant := e.store.View().Tenant(c.Subject.Tenant)
 		v := tenant.Version(keyID)
 		if v == nil {
@@ -69,7 +69,7 @@ func (e *Engine) Version(_ context.Context, c *usecase.Call, keyID string) (Vers
 func (e *Engine) versions(
 	c *usecase.Call, part usecase.Range, find func(usecase.TenantView) (context, object string, err error),
 ) (usecase.List[VersionInfo], error) {
-	if _, err := e.base.AuthorizeUser(c, rights.ListVersions); err != nil {
+	if _, err := e.base.AuthorizeUser(c, rbac.ListVersions); err != nil {
 		return nil, err
 	}
 	var below uint64
@@ -91,9 +91,9 @@ func (e *Engine) versions(
 
 // SetContextMinimum sets the lowest version of a context's key that may process. 0 means no minimum.
 func (e *Engine) SetContextMinimum(ctx context.Context, c *usecase.Call, name string, minimum uint32) error {
-	r := c.Begin(rights.SetMinimumVersion)
+	r := c.Begin(rbac.SetMinimumVersion)
 	r.Context = name
-	return e.base.Change(ctx, c, &r, rights.SetMinimumVersion, func() (command.Command, error) {
+	return e.base.Change(ctx, c, &r, rbac.SetMinimumVersion, func() (command.Command, error) {
 		if !directory.ValidContextName(name) {
 			return nil, errContextName
 		}
@@ -106,9 +106,9 @@ func (e *Engine) SetContextMinimum(ctx context.Context, c *usecase.Call, name st
 
 // SetKeyMinimum is SetContextMinimum for a key object.
 func (e *Engine) SetKeyMinimum(ctx context.Context, c *usecase.Call, name string, minimum uint32) error {
-	r := c.Begin(rights.SetMinimumVersion)
+	r := c.Begin(rbac.SetMinimumVersion)
 	r.Resource = name
-	return e.base.Change(ctx, c, &r, rights.SetMinimumVersion, func() (command.Command, error) {
+	return e.base.Change(ctx, c, &r, rbac.SetMinimumVersion, func() (command.Command, error) {
 		o, err := e.namedKey(c.Subject.Tenant, name)
 		if err != nil {
 			return nil, err
@@ -120,9 +120,9 @@ func (e *Engine) SetKeyMinimum(ctx context.Context, c *usecase.Call, name string
 
 // SetKeyRotation sets the age in days at which a key object is rotated automatically; 0 means never.
 func (e *Engine) SetKeyRotation(ctx context.Context, c *usecase.Call, name string, days int) error {
-	r := c.Begin(rights.SetKeyRotation)
+	r := c.Begin(rbac.SetKeyRotation)
 	r.Resource = name
-	return e.base.Change(ctx, c, &r, rights.SetKeyRotation, func() (command.Command, error) {
+	return e.base.Change(ctx, c, &r, rbac.SetKeyRotation, func() (command.Command, error) {
 		if days < 0 || days > MaxRotationDays {
 			return nil, fault.BadField("days", "is not between 0 and 3650")
 		}

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"slices"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -14,7 +14,7 @@ import (
 //
 // Who issued the certificate does not matter: the SHA-256 of its SubjectPublicKeyInfo must be in the application's record. It
 // must be valid now and, if it says what it is for, for authenticating clients (RFC 5280 section 4.2.1.12).
-func (v *Verifier) Certificate(certificate *x509.Certificate) (*rights.Subject, error) {
+func (v *Verifier) Certificate(certificate *x509.Certificate) (*rbac.Subject, error) {
 	now := v.now()
 	switch {
 	case now.Before(certificate.NotBefore):
@@ -33,8 +33,8 @@ func (v *Verifier) Certificate(certificate *x509.Certificate) (*rights.Subject, 
 	if s, ok := v.certified.GetIfPresent(hash); ok && s.ID == app.ID && s.Tenant == app.Tenant && s.Credential == app.KeyID {
 		return s, nil
 	}
-	s := &rights.Subject{
-		Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Creator: app.CreatedBy, ByCertificate: true,
+	s := &rbac.Subject{
+		Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Creator: app.CreatedBy, ByCertificate: true,
 		Expires: certificate.NotAfter,
 	}
 	v.certified.Set(hash, s)

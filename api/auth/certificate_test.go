@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -64,8 +64,8 @@ func TestCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := rights.Subject{
-		Kind: rights.KindApplication, ID: shop, Tenant: "tenant-1", Credential: "key-1", ByCertificate: true, Expires: certificate.NotAfter,
+	want := rbac.Subject{
+		Kind: rbac.KindApplication, ID: shop, Tenant: "tenant-1", Credential: "key-1", ByCertificate: true, Expires: certificate.NotAfter,
 	}
 	if s.AllowedContexts != nil || s.Kind != want.Kind || s.ID != want.ID || s.Tenant != want.Tenant || s.Credential != want.Credential ||
 		!s.ByCertificate || !s.Expires.Equal(want.Expires) {

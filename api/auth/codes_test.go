@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func TestSession(t *testing.T) {
 	f := newFixture(t)
 	token, hash := NewSessionToken()
-	owner := &rights.Subject{Kind: rights.KindUser, ID: "user-1", Session: hash, Expires: start.Add(time.Hour)}
+	owner := &rbac.Subject{Kind: rbac.KindUser, ID: "user-1", Session: hash, Expires: start.Add(time.Hour)}
 	f.sessions[hash] = owner
 
 	if s, err := f.verifier.Authenticate("Bearer " + token); err != nil || s != owner {

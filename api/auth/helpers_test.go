@@ -14,9 +14,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
@@ -37,11 +37,11 @@ type fakeDirectory struct {
 	apps       map[string]*directory.Application
 	keys       map[string]ed25519.PrivateKey
 	families   map[string]directory.RefreshFamily
-	sessions   map[[32]byte]*rights.Subject
+	sessions   map[[32]byte]*rbac.Subject
 	refreshKey []byte
 	derived    int // how often the refresh key was derived
 	signerErr  error
-	revoked    []people.Revocation
+	revoked    []iam.Revocation
 	revokeErr  error
 	learn      func() // what the node does not know yet
 }
@@ -53,7 +53,7 @@ func newFakeDirectory(t testing.TB, now func() time.Time) *fakeDirectory {
 		apps:       map[string]*directory.Application{},
 		keys:       map[string]ed25519.PrivateKey{},
 		families:   map[string]directory.RefreshFamily{},
-		sessions:   map[[32]byte]*rights.Subject{},
+		sessions:   map[[32]byte]*rbac.Subject{},
 		refreshKey: []byte("0123456789abcdef0123456789abcdef"),
 	}
 	r.add(t, "app_shop_0000000000000001", "tenant-1", "key-1", "user-pii", "general")
@@ -101,7 +101,7 @@ func (r *fakeDirectory) RetryCredential(_ context.Context, _ *usecase.Call, refu
 	return nil
 }
 
-func (r *fakeDirectory) SessionSubject(hash [32]byte) *rights.Subject { return r.sessions[hash] }
+func (r *fakeDirectory) SessionSubject(hash [32]byte) *rbac.Subject { return r.sessions[hash] }
 
 func (r *fakeDirectory) ApplicationByCertificate(hash [32]byte) *directory.Application {
 	r.mu.Lock()
@@ -114,7 +114,7 @@ func (r *fakeDirectory) ApplicationByCertificate(hash [32]byte) *directory.Appli
 	return nil
 }
 
-func (r *fakeDirectory) RevokeToken(_ context.Context, _ *usecase.Call, what people.Revocation) error {
+func (r *fakeDirectory) RevokeToken(_ context.Context, _ *usecase.Call, what iam.Revocation) error {
 	r.revoked = append(r.revoked, what)
 	if f, ok := r.families[what.Family]; ok && f.Tenant == what.Tenant {
 		f.Revoked = true
@@ -141,7 +141,7 @@ func (r *fakeDirectory) StartRefresh(_ context.Context, _ *usecase.Call, f direc
 	return nil
 }
 
-func (r *fakeDirectory) RotateRefresh(_ context.Context, _ *usecase.Call, c people.RefreshRotation) error {
+func (r *fakeDirectory) RotateRefresh(_ context.Context, _ *usecase.Call, c iam.RefreshRotation) error {
 	f, ok := r.families[c.Family]
 	if !ok || f.Revoked || r.now().UnixMilli() >= f.ExpiresAt {
 		return fault.New(fault.Unauthenticated, "rotate", "")

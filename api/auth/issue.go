@@ -14,9 +14,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 	"cryptoserve/engine/usecase"
@@ -33,11 +33,11 @@ type Authority interface {
 	// StartRefresh records a first refresh token.
 	StartRefresh(ctx context.Context, call *usecase.Call, family directory.RefreshFamily) error
 	// RotateRefresh replaces a refresh token. Use of one whose successor was used revokes the family and is fault.Unauthenticated.
-	RotateRefresh(ctx context.Context, call *usecase.Call, rotation people.RefreshRotation) error
+	RotateRefresh(ctx context.Context, call *usecase.Call, rotation iam.RefreshRotation) error
 	// RetryCredential returns nil when a credential that is not known should be looked up again, and otherwise what to answer.
 	RetryCredential(ctx context.Context, call *usecase.Call, refusal error) error
 	// RevokeToken ends a family of refresh tokens or a session.
-	RevokeToken(ctx context.Context, call *usecase.Call, what people.Revocation) error
+	RevokeToken(ctx context.Context, call *usecase.Call, what iam.Revocation) error
 }
 
 // contextsClaimBytes bounds the context names in a token, so that it stays well below MaxTokenBytes.
@@ -147,7 +147,7 @@ func (i *Issuer) Issue(ctx context.Context, call *usecase.Call, app *directory.A
 // Revoke ends what a token stands for: the family of a refresh token with all access tokens that came from it, one access token, or
 // a session. What has ended, or nobody knows, is no error (RFC 7009 section 2.2). Errors are those of Authority.
 func (i *Issuer) Revoke(ctx context.Context, call *usecase.Call, token string) error {
-	var what people.Revocation
+	var what iam.Revocation
 	if strings.HasPrefix(token, SessionPrefix) {
 		what.Session, _ = HashSession(token)
 		return i.authority.RevokeToken(ctx, call, what)
@@ -232,8 +232,8 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 	if err != nil {
 		return Tokens{}, err
 	}
-	call.Subject = &rights.Subject{
-		Kind: rights.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Creator: app.CreatedBy,
+	call.Subject = &rbac.Subject{
+		Kind: rbac.KindApplication, ID: app.ID, Tenant: app.Tenant, Credential: app.KeyID, Creator: app.CreatedBy,
 		IssuedAt: int64(c.IssuedAt), Expires: c.ExpiresAt.time(),
 	}
 	var t Tokens
@@ -243,7 +243,7 @@ func (i *Issuer) Refresh(ctx context.Context, call *usecase.Call, presented stri
 	if t.Refresh, t.RefreshExpires, err = i.signRefresh(key, app, c.Family); err != nil {
 		return Tokens{}, err
 	}
-	err = i.authority.RotateRefresh(ctx, call, people.RefreshRotation{
+	err = i.authority.RotateRefresh(ctx, call, iam.RefreshRotation{
 		Family:    c.Family,
 		Presented: sha256.Sum256([]byte(presented)),
 		Next:      sha256.Sum256([]byte(t.Refresh)),

@@ -9,7 +9,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -86,7 +86,7 @@ func TestRefresh(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := call.Subject; s == nil || s.ID != shop || s.Tenant != "tenant-1" || s.Kind != rights.KindApplication {
+	if s := call.Subject; s == nil || s.ID != shop || s.Tenant != "tenant-1" || s.Kind != rbac.KindApplication {
 		t.Errorf("the call's subject is %+v", s)
 	}
 	if s, err := f.verifier.Verify(got.Access); err != nil || s.ID != shop {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // recentTokenTTL is how long a token stays in recentTokens. Then the cache of tokens is asked again, and learns that it
@@ -19,7 +19,7 @@ type recentTokens struct {
 
 type recentToken struct {
 	token   string
-	subject *rights.Subject
+	subject *rbac.Subject
 	expires time.Time
 }
 
@@ -34,14 +34,14 @@ func (r *recentTokens) slot(token string) *atomic.Pointer[recentToken] {
 
 // get returns the subject of a recently verified token, or nil. The comparison takes many bytes at a time, so its
 // duration lets nobody guess a token piece by piece.
-func (r *recentTokens) get(token string, now time.Time) *rights.Subject {
+func (r *recentTokens) get(token string, now time.Time) *rbac.Subject {
 	if t := r.slot(token).Load(); t != nil && t.token == token && now.Before(t.expires) {
 		return t.subject
 	}
 	return nil
 }
 
-func (r *recentTokens) put(token string, s *rights.Subject, now time.Time) {
+func (r *recentTokens) put(token string, s *rbac.Subject, now time.Time) {
 	until := now.Add(recentTokenTTL)
 	if s.Expires.Before(until) {
 		until = s.Expires

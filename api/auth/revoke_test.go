@@ -9,9 +9,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/testenv"
@@ -85,7 +85,7 @@ func TestRevoke(t *testing.T) {
 	}
 
 	session, hash := NewSessionToken()
-	f.sessions[hash] = &rights.Subject{Kind: rights.KindUser, ID: "user-1", Session: hash, Expires: start.Add(time.Hour)}
+	f.sessions[hash] = &rbac.Subject{Kind: rbac.KindUser, ID: "user-1", Session: hash, Expires: start.Add(time.Hour)}
 	revoke(session)
 	_, err = f.verifier.Authenticate("Bearer " + session)
 	wantUnauthenticated(t, err, errNoSession)
@@ -139,7 +139,7 @@ func TestRevokeOfNothing(t *testing.T) {
 		if err := f.issuer.Revoke(t.Context(), &usecase.Call{}, token); err != nil {
 			t.Errorf("%d: %v", i, err)
 		}
-		if len(f.revoked) != i+1 || f.revoked[i] != (people.Revocation{}) {
+		if len(f.revoked) != i+1 || f.revoked[i] != (iam.Revocation{}) {
 			t.Fatalf("%d: reported as %+v", i, f.revoked)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -31,7 +31,7 @@ const (
 	refreshType     = "refresh"
 
 	// leeway is how far the clock of the node that issued a token may be ahead. It does not lengthen a token's life.
-	leeway = people.TokenLeeway
+	leeway = iam.TokenLeeway
 )
 
 // claims are the claims of both kinds of token (RFC 7519 section 4).

@@ -10,7 +10,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/maypok86/otter/v2"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -22,7 +22,7 @@ type Directory interface {
 	// SubjectPublicKeyInfo, or nil.
 	ApplicationByCertificate(hash [32]byte) *directory.Application
 	// SessionSubject returns whose session it is, or nil when it is unknown, ended or its user disabled.
-	SessionSubject(hash [32]byte) *rights.Subject
+	SessionSubject(hash [32]byte) *rbac.Subject
 }
 
 // DefaultCacheEntries is how many verified access tokens are remembered.
@@ -43,11 +43,11 @@ type Verifier struct {
 	access    profile
 	// verified maps the SHA-256 of an access token to what it proved. Only good tokens get in, so nobody fills it with
 	// forged ones. A hit takes no lock.
-	verified *otter.Cache[[sha256.Size]byte, *rights.Subject]
+	verified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
 	recent   recentTokens
 	// certified maps the SHA-256 of a client certificate to the subject that it proved, which is one and the same for all
 	// its requests. It decides nothing.
-	certified *otter.Cache[[sha256.Size]byte, *rights.Subject]
+	certified *otter.Cache[[sha256.Size]byte, *rbac.Subject]
 }
 
 // NewVerifier returns a Verifier.
@@ -61,7 +61,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 	if c.CacheEntries == 0 {
 		c.CacheEntries = DefaultCacheEntries
 	}
-	options := &otter.Options[[sha256.Size]byte, *rights.Subject]{MaximumSize: c.CacheEntries}
+	options := &otter.Options[[sha256.Size]byte, *rbac.Subject]{MaximumSize: c.CacheEntries}
 	verified, err := otter.New(options)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func NewVerifier(c VerifierConfig) (*Verifier, error) {
 
 // Authenticate returns the subject that the value of an Authorization header proves: "Bearer" (in any case), a space and
 // an access token or a session token (RFC 6750 section 2.1). Errors are fault.Unauthenticated.
-func (v *Verifier) Authenticate(authorization string) (*rights.Subject, error) {
+func (v *Verifier) Authenticate(authorization string) (*rbac.Subject, error) {
 	const scheme = "Bearer "
 	if len(authorization) <= len(scheme) || !strings.EqualFold(authorization[:len(scheme)], scheme) {
 		return nil, unauthenticated(errMissing)
@@ -93,7 +93,7 @@ func (v *Verifier) Authenticate(authorization string) (*rights.Subject, error) {
 	return v.Verify(token)
 }
 
-func (v *Verifier) session(token string) (*rights.Subject, error) {
+func (v *Verifier) session(token string) (*rbac.Subject, error) {
 	hash, ok := HashSession(token)
 	if !ok {
 		return nil, unauthenticated(errMalformed)
@@ -112,7 +112,7 @@ func (v *Verifier) session(token string) (*rights.Subject, error) {
 //
 // A token that was good once is answered from memory until it expires: the engine compares the subject with the
 // application's current record, its key id included, on every operation.
-func (v *Verifier) Verify(token string) (*rights.Subject, error) {
+func (v *Verifier) Verify(token string) (*rbac.Subject, error) {
 	if len(token) > MaxTokenBytes {
 		return nil, unauthenticated(errMalformed)
 	}
@@ -143,8 +143,8 @@ func (v *Verifier) Verify(token string) (*rights.Subject, error) {
 	if err != nil {
 		return nil, unauthenticated(err)
 	}
-	s := &rights.Subject{
-		Kind:            rights.KindApplication,
+	s := &rbac.Subject{
+		Kind:            rbac.KindApplication,
 		ID:              c.Subject,
 		Tenant:          c.Tenant,
 		Credential:      app.KeyID,

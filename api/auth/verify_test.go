@@ -14,7 +14,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/tools/testenv"
 )
@@ -25,7 +25,7 @@ func TestVerifyGoodToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Kind != rights.KindApplication || s.ID != shop || s.Tenant != "tenant-1" || s.Credential != "key-1" {
+	if s.Kind != rbac.KindApplication || s.ID != shop || s.Tenant != "tenant-1" || s.Credential != "key-1" {
 		t.Errorf("the subject is %+v", s)
 	}
 	if !slices.Equal(s.AllowedContexts, []string{"user-pii", "general"}) {

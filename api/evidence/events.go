@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // eventTable is a table of an evidence pack that has some of the records.
@@ -32,7 +32,7 @@ var eventTables = []eventTable{
 		"decisions", "Decisions", "requests for approval, and who approved, rejected or withdrew them",
 		[]string{approvalRequested, "approval.decide", "approval.cancel"}, false,
 	},
-	{"sign-ins", "Sign-ins", "and sign-outs of people", append(rights.SignInNames(), "session.logout", "session.end"), false},
+	{"sign-ins", "Sign-ins", "and sign-outs of people", append(rbac.SignInNames(), "session.logout", "session.end"), false},
 	{"log-access", "Access to the audit log", "who searched or exported it, and what was held or removed", []string{"audit."}, false},
 	{failuresTable, "Refused or failed", "calls of people and programs, also those that have no end in the logs", nil, false},
 }
@@ -45,7 +45,7 @@ const (
 
 var mutatingActions = func() map[string]bool {
 	all := map[string]bool{}
-	for _, act := range rights.MutatingNames() {
+	for _, act := range rbac.MutatingNames() {
 		all[act] = true
 	}
 	return all
@@ -60,7 +60,7 @@ func recordActions(r *wire.AuditRecord) []string {
 	switch {
 	case r.Cause == "approval-asked":
 		return []string{r.Action, approvalRequested}
-	case r.Action == string(rights.DecideApproval):
+	case r.Action == string(rbac.DecideApproval):
 		act, _, _ := strings.Cut(r.Cause, ",")
 		return []string{r.Action, act}
 	case r.Cause == "plan": // only what would be done

@@ -17,7 +17,7 @@ import (
 
 	"cryptoserve/api"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/fleet"
 	"cryptoserve/engine/record/directory"
@@ -43,9 +43,9 @@ func Handler(e *engine.Engine, log *slog.Logger) http.Handler {
 	}
 	h := &handler{e, log}
 	mux := http.NewServeMux()
-	mux.Handle("POST /v1/request", jsonHandler(h, rights.RequestJoin, h.request))
-	mux.Handle("POST /v1/status", jsonHandler(h, rights.ReadJoin, h.status))
-	mux.Handle("POST /v1/complete", jsonHandler(h, rights.CompleteJoin, h.complete))
+	mux.Handle("POST /v1/request", jsonHandler(h, rbac.RequestJoin, h.request))
+	mux.Handle("POST /v1/status", jsonHandler(h, rbac.ReadJoin, h.status))
+	mux.Handle("POST /v1/complete", jsonHandler(h, rbac.CompleteJoin, h.complete))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		h.writeError(w, r, newCall(r), fault.New(fault.NotFound, "join.route", "there is no such route: a node that joins sends POST to "+
 			"/v1/request, /v1/status and /v1/complete"))
@@ -65,7 +65,7 @@ func newCall(r *http.Request) *usecase.Call {
 
 // jsonHandler returns a handler that decodes the request, runs an operation and encodes the response.
 func jsonHandler[In, Out any](
-	h *handler, action rights.Action, operation func(context.Context, *usecase.Call, *In) (Out, error),
+	h *handler, action rbac.Action, operation func(context.Context, *usecase.Call, *In) (Out, error),
 ) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		call := newCall(r)

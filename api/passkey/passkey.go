@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/ticket"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 )
@@ -144,7 +144,7 @@ func (p *RelyingParty) descriptors(u *directory.User) []protocol.CredentialDescr
 }
 
 // BeginRegistration begins to make a passkey for a user, in one of their sessions.
-func (p *RelyingParty) BeginRegistration(owner people.PasskeyOwner, session [32]byte) (Ceremony, error) {
+func (p *RelyingParty) BeginRegistration(owner iam.PasskeyOwner, session [32]byte) (Ceremony, error) {
 	challenge, err := protocol.CreateChallenge()
 	if err != nil {
 		return Ceremony{}, fault.Wrap(fault.Internal, op, "", err)
@@ -245,7 +245,7 @@ func (p *RelyingParty) BeginAuthentication(u *directory.User) (Ceremony, error) 
 }
 
 // FinishAuthentication returns what an authenticator has said, to be checked against the record of the passkey that it names.
-func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*people.PasskeyProof, error) {
+func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*iam.PasskeyProof, error) {
 	ceremony, err := p.resume(state)
 	if err != nil {
 		return nil, err
@@ -257,7 +257,7 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*peo
 	if err != nil {
 		return nil, denied(CauseResponse)
 	}
-	proof := &people.PasskeyProof{
+	proof := &iam.PasskeyProof{
 		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), RequiredUser: ceremony.User,
 		Verify: func(k *directory.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
 	}

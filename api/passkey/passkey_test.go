@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/passkey/passkeytest"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 )
@@ -43,8 +43,8 @@ func newSite(t *testing.T, key byte) *site {
 	return s
 }
 
-func (s *site) owner() people.PasskeyOwner {
-	return people.PasskeyOwner{User: alice, Algorithms: []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048}}
+func (s *site) owner() iam.PasskeyOwner {
+	return iam.PasskeyOwner{User: alice, Algorithms: []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048}}
 }
 
 // make has an authenticator make a passkey, and returns the record.

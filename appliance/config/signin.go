@@ -11,7 +11,7 @@ import (
 	"cryptoserve/api/passkey"
 	"cryptoserve/api/signin"
 	"cryptoserve/appliance/internal/host"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
 )
@@ -152,10 +152,10 @@ func (c *SignInConfig) build(
 }
 
 // Rules says what each provider may decide.
-func (c *SignInConfig) Rules() map[string]people.ProviderRules {
-	rules := make(map[string]people.ProviderRules, len(c.Providers))
+func (c *SignInConfig) Rules() map[string]iam.ProviderRules {
+	rules := make(map[string]iam.ProviderRules, len(c.Providers))
 	for _, p := range c.Providers {
-		rules[p.Name] = people.ProviderRules{ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles}
+		rules[p.Name] = iam.ProviderRules{ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles}
 	}
 	return rules
 }

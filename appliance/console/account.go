@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func accountPage(v *request) (*page, error) {
@@ -43,7 +43,7 @@ const decideSignIn = "decide-sign-in"
 
 var accountOperations = []*operation{
 	{
-		name: "change-password", permission: rights.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
+		name: "change-password", permission: rbac.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
 		command: "cryptoserve passwd", notice: "Your password is changed, and your other sessions have ended. Remove the passkeys below that you do not know.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
@@ -60,14 +60,14 @@ var accountOperations = []*operation{
 		},
 	},
 	{
-		name: "end-session", permission: rights.EndSession, label: "End", title: "End a session of yours", returnURL: accountURL, command: "cryptoserve session end {}",
+		name: "end-session", permission: rbac.EndSession, label: "End", title: "End a session of yours", returnURL: accountURL, command: "cryptoserve session end {}",
 		notice: "The session has ended.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.EndSession(v.ctx, id)
 		},
 	},
 	{
-		name: "approve-sign-in", permission: rights.DecideDevice, label: "Approve a sign-in", title: "Let a program sign in as you", button: "Show who asks",
+		name: "approve-sign-in", permission: rbac.DecideDevice, label: "Approve a sign-in", title: "Let a program sign in as you", button: "Show who asks",
 		command: "cryptoserve approve-login CODE", returnURL: accountURL,
 		fields: func(v *request, code string) ([]field, error) {
 			return []field{{Name: "code", Label: "Code that the program shows", Kind: textField, Required: true, Value: code}}, nil
@@ -77,7 +77,7 @@ var accountOperations = []*operation{
 		},
 	},
 	{
-		name: decideSignIn, permission: rights.DecideDevice, label: "Decide", title: "Let a program sign in as you?", button: "Decide", returnURL: accountURL,
+		name: decideSignIn, permission: rbac.DecideDevice, label: "Decide", title: "Let a program sign in as you?", button: "Decide", returnURL: accountURL,
 		command: "cryptoserve approve-login {}", notice: "It is decided.",
 		plan: func(v *request, code string) ([]string, error) {
 			d, err := v.api.Device(v.ctx, code)

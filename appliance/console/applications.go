@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func applicationsPage(v *request) (*page, error) {
@@ -34,7 +34,7 @@ func applicationPage(v *request) (*page, error) {
 	p := &page{
 		Title: a.Name, Parent: &link{Text: "Applications", URL: pageURL("applications")}, Lead: a.Description,
 	}
-	mine := !rights.OnlyOwnApplications(v.roles(), rights.ChangeApplication) || a.CreatedBy == v.user.User.ID
+	mine := !rbac.OnlyOwnApplications(v.roles(), rbac.ChangeApplication) || a.CreatedBy == v.user.User.ID
 	if mine {
 		p.Buttons = v.buttons(a.ID, "grant", "rotate-tokens", change, "contain-application", "delete-application")
 	}
@@ -53,7 +53,7 @@ func applicationPage(v *request) (*page, error) {
 		}},
 		{Title: "What it may do", Table: grants},
 	}
-	if v.can(rights.ReadTokens) {
+	if v.can(rbac.ReadTokens) {
 		tokens, err := v.api.ApplicationTokens(v.ctx, a.ID)
 		if err != nil {
 			return nil, err
@@ -86,7 +86,7 @@ func applicationName(v *request, id string) (string, error) {
 }
 
 // applicationOperation changes the state of an application.
-func applicationOperation(name string, needs rights.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
+func applicationOperation(name string, needs rbac.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
 	return &operation{
 		name: name, permission: needs, planName: takes, label: label, title: title, command: command, notice: done, targetName: applicationName, returnURL: applicationURL,
 		run: func(v *request, id string, _ formValues) (outcome, error) { return outcome{}, do(v, id) },
@@ -109,7 +109,7 @@ func issuedTokenSections(i *wire.IssuedApplication) []section {
 
 var applicationOperations = []*operation{
 	{
-		name: "create-application", permission: rights.CreateApplication, label: "New application", title: "Make an application", button: "Make it",
+		name: "create-application", permission: rbac.CreateApplication, label: "New application", title: "Make an application", button: "Make it",
 		command: "cryptoserve app create NAME --grant CONTEXT", returnURL: func(string) string { return pageURL("applications") }, notice: "The application is there",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
@@ -135,7 +135,7 @@ var applicationOperations = []*operation{
 		},
 	},
 	{
-		name: "grant", permission: rights.ChangeApplication, label: "Grant a context", title: "Let {} use a context", button: "Grant", targetName: applicationName,
+		name: "grant", permission: rbac.ChangeApplication, label: "Grant a context", title: "Let {} use a context", button: "Grant", targetName: applicationName,
 		command: "cryptoserve app grant {} CONTEXT", returnURL: applicationURL, notice: "The application may use the context.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
@@ -155,7 +155,7 @@ var applicationOperations = []*operation{
 		},
 	},
 	{
-		name: "revoke-grant", permission: rights.ChangeApplication, label: "Take away", title: "Take the context away: {}", planName: "application.revoke-grant",
+		name: "revoke-grant", permission: rbac.ChangeApplication, label: "Take away", title: "Take the context away: {}", planName: "application.revoke-grant",
 		command: "cryptoserve app revoke-grant APPLICATION CONTEXT", notice: "No node lets the application use the context any more.",
 		targetName: func(v *request, target string) (string, error) {
 			id, context, _ := strings.Cut(target, "/")
@@ -169,7 +169,7 @@ var applicationOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-tokens", permission: rights.RotateTokens, label: "New tokens", title: "Give {} another key and new tokens", planName: "token.rotate", targetName: applicationName,
+		name: "rotate-tokens", permission: rbac.RotateTokens, label: "New tokens", title: "Give {} another key and new tokens", planName: "token.rotate", targetName: applicationName,
 		command: "cryptoserve app rotate {}", returnURL: applicationURL, notice: "The former tokens are good for nothing any more",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			made, err := v.api.RotateTokens(v.ctx, id, wire.ApplicationKey{})
@@ -179,23 +179,23 @@ var applicationOperations = []*operation{
 			return outcome{sections: issuedTokenSections(&made)}, nil
 		},
 	},
-	applicationOperation("revoke-tokens", rights.RevokeTokens, "token.revoke-all", "End all tokens", "End all tokens of {}", "cryptoserve app revoke {}",
+	applicationOperation("revoke-tokens", rbac.RevokeTokens, "token.revoke-all", "End all tokens", "End all tokens of {}", "cryptoserve app revoke {}",
 		"No token of the application is good any more.",
 		func(v *request, id string) error { return v.api.RevokeTokens(v.ctx, id) }),
-	applicationOperation("disable-application", rights.DisableApplication, "application.disable", "Disable", "Disable {}", "cryptoserve app disable {}",
+	applicationOperation("disable-application", rbac.DisableApplication, "application.disable", "Disable", "Disable {}", "cryptoserve app disable {}",
 		"The application is served nothing until it is enabled.",
 		func(v *request, id string) error { _, err := v.api.DisableApplication(v.ctx, id); return err }),
-	applicationOperation("enable-application", rights.EnableApplication, "", "Enable", "Enable {}", "cryptoserve app enable {}",
+	applicationOperation("enable-application", rbac.EnableApplication, "", "Enable", "Enable {}", "cryptoserve app enable {}",
 		"The application has its rights back.",
 		func(v *request, id string) error { _, err := v.api.EnableApplication(v.ctx, id); return err }),
 	{
-		name: "delete-application", permission: rights.DeleteApplication, label: "Delete", title: "Delete {}", planName: "application.delete", targetName: applicationName,
+		name: "delete-application", permission: rbac.DeleteApplication, label: "Delete", title: "Delete {}", planName: "application.delete", targetName: applicationName,
 		command: "cryptoserve app delete {} --yes", returnURL: func(string) string { return pageURL("applications") }, notice: "The application is gone.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteApplication(v.ctx, id)
 		},
 	},
-	incidentOperation("contain-application", rights.ContainApplication, "A token was stolen", "Contain the application {}", "cryptoserve incident application {}",
+	incidentOperation("contain-application", rbac.ContainApplication, "A token was stolen", "Contain the application {}", "cryptoserve incident application {}",
 		applicationName, applicationURL, []field{{Name: "disable", Label: "Disable it as well", Kind: checkboxField}},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
 			return v.api.ContainApplication(v.ctx, wire.ApplicationIncident{Application: id, Disable: f.checked("disable"), Plan: plan})

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func approvalsPage(v *request) (*page, error) {
@@ -68,7 +68,7 @@ func approvalText(v *request, id string) ([]string, error) {
 
 var approvalOperations = []*operation{
 	{
-		name: "decide-approval", permission: rights.DecideApproval, label: "Decide", title: "Approve or reject", returnURL: approvalURL, plan: approvalText,
+		name: "decide-approval", permission: rbac.DecideApproval, label: "Decide", title: "Approve or reject", returnURL: approvalURL, plan: approvalText,
 		command: "cryptoserve approval approve {}", notice: "Your decision is recorded.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
@@ -82,7 +82,7 @@ var approvalOperations = []*operation{
 		},
 	},
 	{
-		name: "cancel-approval", permission: rights.CancelApproval, label: "Withdraw", title: "Withdraw your request", returnURL: approvalURL, plan: approvalText,
+		name: "cancel-approval", permission: rbac.CancelApproval, label: "Withdraw", title: "Withdraw your request", returnURL: approvalURL, plan: approvalText,
 		command: "cryptoserve approval cancel {}", notice: "The request is withdrawn. Nothing was changed.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			_, err := v.api.CancelApproval(v.ctx, id)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // auditFields are the parameters by which records are found; they stand in the address as in that of the API.
@@ -84,9 +84,9 @@ func missingLogAlerts(missing []wire.AuditMissing) (alerts []alert) {
 func subjectCell(v *request, names map[string]string, id string) cell {
 	name := cmp.Or(names[id], id)
 	switch {
-	case strings.HasPrefix(id, "user_") && v.can(rights.ReadUser):
+	case strings.HasPrefix(id, "user_") && v.can(rbac.ReadUser):
 		return linkCell(name, "users", id)
-	case strings.HasPrefix(id, "app_") && v.can(rights.ReadApplication):
+	case strings.HasPrefix(id, "app_") && v.can(rbac.ReadApplication):
 		return linkCell(name, "applications", id)
 	default:
 		return text(name)

@@ -2,7 +2,7 @@ package console
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func holdsPage(v *request) (*page, error) {
@@ -35,7 +35,7 @@ func holdsURL(string) string { return pageURL("holds") }
 
 var holdOperations = []*operation{
 	{
-		name: "set-hold", permission: rights.SetAuditHold, label: "New hold", title: "Keep audit records for a case", button: "Keep them", returnURL: holdsURL,
+		name: "set-hold", permission: rbac.SetAuditHold, label: "New hold", title: "Keep audit records for a case", button: "Keep them", returnURL: holdsURL,
 		command: "cryptoserve audit hold set NAME --from TIME --reason TEXT", notice: "No node removes these records before the hold is released.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
@@ -51,7 +51,7 @@ var holdOperations = []*operation{
 		},
 	},
 	{
-		name: "release-hold", permission: rights.ReleaseAuditHold, label: "Release", title: "Release {}", planName: "audit.hold-release", returnURL: holdsURL,
+		name: "release-hold", permission: rbac.ReleaseAuditHold, label: "Release", title: "Release {}", planName: "audit.hold-release", returnURL: holdsURL,
 		command: "cryptoserve audit hold release {}", notice: "The hold is released.",
 		run: func(v *request, ref string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.ReleaseAuditHold(v.ctx, ref)

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // maxBackupRuns is how many of the newest runs the page has.
@@ -58,7 +58,7 @@ func backupsPage(v *request) (*page, error) {
 
 // downloadButton offers the file itself, which the browser gets from the API.
 func downloadButton(v *request, id string) []link {
-	if !v.can(rights.ReadBackup) {
+	if !v.can(rbac.ReadBackup) {
 		return nil
 	}
 	return []link{{Text: "Download", URL: "/api/v1/backups/" + id}}
@@ -89,7 +89,7 @@ func backupReportSections(r *wire.BackupReport) []section {
 
 var backupOperations = []*operation{
 	{
-		name: "create-backup", permission: rights.CreateBackup, label: "Back up now", title: "Back up now", command: "cryptoserve backup create", returnURL: backupsURL,
+		name: "create-backup", permission: rbac.CreateBackup, label: "Back up now", title: "Back up now", command: "cryptoserve backup create", returnURL: backupsURL,
 		notice: "The backup is made.",
 		fields: func(v *request, _ string) ([]field, error) {
 			b, err := v.api.Backups(v.ctx)
@@ -108,7 +108,7 @@ var backupOperations = []*operation{
 		},
 	},
 	{
-		name: "rehearse-backup", permission: rights.RehearseBackup, label: "Rehearse", title: "Read the backup as a restore does", button: "Rehearse", returnURL: backupsURL,
+		name: "rehearse-backup", permission: rbac.RehearseBackup, label: "Rehearse", title: "Read the backup as a restore does", button: "Rehearse", returnURL: backupsURL,
 		command: "cryptoserve backup rehearse {}", notice: "What a restore would find",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			r, err := v.api.RehearseBackup(v.ctx, id, wire.RehearseBackupRequest{})
@@ -119,7 +119,7 @@ var backupOperations = []*operation{
 		},
 	},
 	{
-		name: "restore-backup", permission: rights.RestoreBackup, label: "Restore", title: "Put the state of the backup {} in the place of the present one", planName: "backup.restore",
+		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Put the state of the backup {} in the place of the present one", planName: "backup.restore",
 		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "The state of the backup is in force",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, id string, f formValues) (outcome, error) {
@@ -131,7 +131,7 @@ var backupOperations = []*operation{
 		},
 	},
 	{
-		name: "backup-schedule", permission: rights.SetBackupSchedule, label: "Schedule", title: "When backups are made by themselves", button: "Save", returnURL: backupsURL,
+		name: "backup-schedule", permission: rbac.SetBackupSchedule, label: "Schedule", title: "When backups are made by themselves", button: "Save", returnURL: backupsURL,
 		command: "cryptoserve backup schedule --every 24h", notice: "Saved.", fields: scheduleFields, run: setSchedule,
 	},
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // membersTable has a row for each node that was not removed.
@@ -83,7 +83,7 @@ func nodesPage(v *request) (*page, error) {
 	if c.Upgrade != "" {
 		p.Sections = append(p.Sections, section{Title: "Upgrade", Text: []string{c.Upgrade}, Buttons: v.buttons("", "finalise")})
 	}
-	if v.can(rights.ListJoins) {
+	if v.can(rbac.ListJoins) {
 		joins, err := joinSections(v)
 		if err != nil {
 			return nil, err

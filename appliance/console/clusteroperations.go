@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func nodesURL(string) string { return pageURL("nodes") }
@@ -35,7 +35,7 @@ func planEffects(v *request, act, target string, more ...string) ([]string, erro
 
 var clusterOperations = []*operation{
 	{
-		name: "invite-node", permission: rights.InviteMember, label: "Invite a node", title: "Invite a node", command: "cryptoserve cluster invite",
+		name: "invite-node", permission: rbac.InviteMember, label: "Invite a node", title: "Invite a node", command: "cryptoserve cluster invite",
 		returnURL: nodesURL, notice: "One node may ask to join",
 		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "minutes", Label: "Minutes for which the code is good", Kind: numberField, Value: "60", Required: true}}, nil
@@ -53,14 +53,14 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "uninvite-node", permission: rights.DropJoinInvitation, label: "Take back", title: "Take the invitation back", returnURL: nodesURL,
+		name: "uninvite-node", permission: rbac.DropJoinInvitation, label: "Take back", title: "Take the invitation back", returnURL: nodesURL,
 		command: "cryptoserve cluster uninvite {}", notice: "The invitation is good for nothing any more.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropJoinInvitation(v.ctx, id)
 		},
 	},
 	{
-		name: "approve-join", permission: rights.DecideJoin, label: "Compare and approve", title: "Let a node join", button: "Let it join", returnURL: nodesURL,
+		name: "approve-join", permission: rbac.DecideJoin, label: "Compare and approve", title: "Let a node join", button: "Let it join", returnURL: nodesURL,
 		command: "cryptoserve cluster approve {} FINGERPRINT", notice: "The node may join. It gets the keys now.",
 		plan: func(v *request, id string) ([]string, error) {
 			joins, err := v.api.Joins(v.ctx)
@@ -90,7 +90,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "deny-join", permission: rights.DecideJoin, label: "Refuse", title: "Refuse the node", returnURL: nodesURL, command: "cryptoserve cluster deny {}",
+		name: "deny-join", permission: rbac.DecideJoin, label: "Refuse", title: "Refuse the node", returnURL: nodesURL, command: "cryptoserve cluster deny {}",
 		notice: "The node was refused. It got no keys.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			_, err := v.api.DenyJoin(v.ctx, id)
@@ -98,27 +98,27 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "transfer", permission: rights.TransferLeadership, label: "Have another node lead", title: "Have another node lead", planName: "cluster.transfer", returnURL: nodesURL,
+		name: "transfer", permission: rbac.TransferLeadership, label: "Have another node lead", title: "Have another node lead", planName: "cluster.transfer", returnURL: nodesURL,
 		command: "cryptoserve cluster transfer", notice: "Another node leads.",
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.TransferLeadership(v.ctx, "")
 		},
 	},
 	{
-		name: "confirm-clock", permission: rights.ConfirmClock, after: "transfer", label: "Confirm the clock",
+		name: "confirm-clock", permission: rbac.ConfirmClock, after: "transfer", label: "Confirm the clock",
 		title: "Confirm that the clock is correct", planName: "cluster.confirm-clock", returnURL: nodesURL,
 		command: "cryptoserve cluster confirm-clock", notice: "The clock is trusted.",
 		run: func(v *request, _ string, _ formValues) (outcome, error) { return outcome{}, v.api.ConfirmClock(v.ctx) },
 	},
 	{
-		name: "lead", permission: rights.TransferLeadership, label: "Have it lead", title: "Have {} lead", planName: "cluster.transfer", targetName: nodeName, returnURL: nodesURL,
+		name: "lead", permission: rbac.TransferLeadership, label: "Have it lead", title: "Have {} lead", planName: "cluster.transfer", targetName: nodeName, returnURL: nodesURL,
 		command: "cryptoserve cluster transfer {}", notice: "The node leads.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.TransferLeadership(v.ctx, id)
 		},
 	},
 	{
-		name: "remove-node", permission: rights.RemoveMember, label: "Remove", title: "Remove {} from the cluster", targetName: nodeName, planName: "cluster.remove",
+		name: "remove-node", permission: rbac.RemoveMember, label: "Remove", title: "Remove {} from the cluster", targetName: nodeName, planName: "cluster.remove",
 		returnURL: nodesURL, command: "cryptoserve cluster remove {} --yes", notice: "The node is no member any more.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
@@ -132,7 +132,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "seal-node", permission: rights.SealNode, label: "Seal", title: "Seal {}", targetName: nodeName, planName: "node.seal", returnURL: nodesURL,
+		name: "seal-node", permission: rbac.SealNode, label: "Seal", title: "Seal {}", targetName: nodeName, planName: "node.seal", returnURL: nodesURL,
 		command: "cryptoserve seal {} --yes", notice: "The node is sealed.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			nodes, err := v.api.Seal(v.ctx, wire.SealRequest{Node: id})
@@ -140,7 +140,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "seal-all", permission: rights.SealNode, label: "Seal the cluster", title: "Seal every node", defaultName: "all nodes", planName: "cluster.seal", returnURL: nodesURL,
+		name: "seal-all", permission: rbac.SealNode, label: "Seal the cluster", title: "Seal every node", defaultName: "all nodes", planName: "cluster.seal", returnURL: nodesURL,
 		command: "cryptoserve seal --all --yes", notice: "The nodes are sealed",
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
 			nodes, err := v.api.Seal(v.ctx, wire.SealRequest{All: true})
@@ -148,7 +148,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "shutdown", permission: rights.ShutdownCluster, label: "Shut down the cluster", title: "Stop every node",
+		name: "shutdown", permission: rbac.ShutdownCluster, label: "Shut down the cluster", title: "Stop every node",
 		defaultName: "all nodes", planName: "cluster.shutdown", returnURL: nodesURL,
 		command: "cryptoserve cluster shutdown --yes", notice: "The cluster is shutting down",
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
@@ -165,7 +165,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "upgrade-node", permission: rights.UpgradeNode, after: "seal-node", label: "Change over", title: "Have {} run the program that is installed",
+		name: "upgrade-node", permission: rbac.UpgradeNode, after: "seal-node", label: "Change over", title: "Have {} run the program that is installed",
 		button: "Restart it", targetName: nodeName, planName: "node.upgrade", returnURL: nodesURL, command: "cryptoserve upgrade {}", notice: "The node restarts.",
 		plan: func(v *request, id string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
@@ -191,7 +191,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "contain-recovery", permission: rights.ContainRecovered, after: "seal-all", label: "End a recovery of access",
+		name: "contain-recovery", permission: rbac.ContainRecovered, after: "seal-all", label: "End a recovery of access",
 		title: "End who came in by a recovery of access that nobody knows of", button: "End it", planName: "incident.recovery", returnURL: nodesURL,
 		command: "cryptoserve incident recovery NAME", notice: "What was ended, and what is left to do",
 		plan: func(v *request, _ string) ([]string, error) {
@@ -217,13 +217,13 @@ var clusterOperations = []*operation{
 			return outcome{sections: []section{{Text: planLines(&done)}}}, err
 		},
 	},
-	incidentOperation("contain-node", rights.ContainNode, "Somebody had access to it", "Contain the node {}", "cryptoserve incident node {}", nodeName,
+	incidentOperation("contain-node", rbac.ContainNode, "Somebody had access to it", "Contain the node {}", "cryptoserve incident node {}", nodeName,
 		nodesURL, []field{{Name: "force", Label: "Even if the rest has no majority then", Kind: checkboxField}},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
 			return v.api.ContainNode(v.ctx, wire.NodeIncident{Node: id, Force: f.checked("force"), Plan: plan})
 		}),
 	{
-		name: "finalise", permission: rights.FinalizeVersion, label: "Finish the upgrade", title: "Finish the upgrade", planName: "cluster.finalise", returnURL: nodesURL,
+		name: "finalise", permission: rbac.FinalizeVersion, label: "Finish the upgrade", title: "Finish the upgrade", planName: "cluster.finalise", returnURL: nodesURL,
 		command: "cryptoserve cluster finalise VERSION", notice: "The upgrade is finished.",
 		plan: func(v *request, _ string) ([]string, error) {
 			c, err := v.api.Cluster(v.ctx)
@@ -248,7 +248,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-master-key", permission: rights.RotateMasterKey, label: "Make a new one", title: "Make a new master key", planName: "cluster.master-key-rotate",
+		name: "rotate-master-key", permission: rbac.RotateMasterKey, label: "Make a new one", title: "Make a new master key", planName: "cluster.master-key-rotate",
 		command: "cryptoserve cluster rotate-master-key", notice: "A new master key is on its way to all tokens.",
 		returnURL: func(string) string { return pageURL("master-keys") },
 		fields: func(*request, string) ([]field, error) {
@@ -274,7 +274,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "cancel-rotation", permission: rights.CancelRotation, label: "Cancel the rotation",
+		name: "cancel-rotation", permission: rbac.CancelRotation, label: "Cancel the rotation",
 		title: "Cancel the master key rotation", command: "cryptoserve cluster cancel-rotation",
 		notice: "The rotation was canceled.", returnURL: func(string) string { return pageURL("master-keys") },
 		run: func(v *request, _ string, _ formValues) (outcome, error) {
@@ -283,7 +283,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "retire-master-key", permission: rights.RetireMasterKey, after: "rotate-master-key", label: "Delete a former one", title: "Delete a former master key",
+		name: "retire-master-key", permission: rbac.RetireMasterKey, after: "rotate-master-key", label: "Delete a former one", title: "Delete a former master key",
 		button: "Delete it", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes delete the master key from their tokens.",
 		returnURL: func(string) string { return pageURL("master-keys") },
 		plan: func(v *request, _ string) ([]string, error) {
@@ -319,7 +319,7 @@ var clusterOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-ca", permission: rights.RotateCA, label: "Replace the CA", title: "Replace the CA that programs trust", planName: "cluster.ca-rotate",
+		name: "rotate-ca", permission: rbac.RotateCA, label: "Replace the CA", title: "Replace the CA that programs trust", planName: "cluster.ca-rotate",
 		command: "cryptoserve cluster rotate-ca", returnURL: func(string) string { return pageURL("certificates") }, notice: "What programs must trust now",
 		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "use", Label: "Second step: all programs trust the new CA, so use it", Kind: checkboxField}}, nil
@@ -370,7 +370,7 @@ func sealOutcome(nodes []wire.SealedNode) outcome {
 
 // compareDigestsOperation compares the states of the nodes.
 var compareDigestsOperation = &operation{
-	name: "compare-nodes", permission: rights.ReadDigest, after: "transfer", label: "Compare the nodes", title: "Compare the states of the nodes", button: "Compare",
+	name: "compare-nodes", permission: rbac.ReadDigest, after: "transfer", label: "Compare the nodes", title: "Compare the states of the nodes", button: "Compare",
 	returnURL: nodesURL, command: "cryptoserve cluster digest", notice: "What the nodes say",
 	run: func(v *request, _ string, _ formValues) (outcome, error) {
 		d, err := v.api.ClusterDigest(v.ctx)

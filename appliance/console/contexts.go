@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/classify"
 )
 
@@ -100,7 +100,7 @@ func formatRotation(days int, after uint64) string {
 
 // versionsSection shows key versions with their use, for people who may see them.
 func versionsSection(v *request, all func(context.Context, *client.Page) iter.Seq2[wire.Version, error]) (section, error) {
-	if !v.can(rights.ListVersions) {
+	if !v.can(rbac.ListVersions) {
 		return section{}, nil
 	}
 	t := &table{Columns: []string{"Version", "State", "Made", "Protected", "Opened", "Last opened", "Key id"}}
@@ -144,7 +144,7 @@ var layerFields = []field{
 
 var contextOperations = []*operation{
 	{
-		name: "create-context", permission: rights.CreateContext, label: "New context", title: "Make a context", button: "Make it",
+		name: "create-context", permission: rbac.CreateContext, label: "New context", title: "Make a context", button: "Make it",
 		command: "cryptoserve context create NAME", returnURL: func(string) string { return pageURL("contexts") }, notice: "The context is there.",
 		fields: func(*request, string) ([]field, error) {
 			return slices.Concat([]field{
@@ -155,7 +155,7 @@ var contextOperations = []*operation{
 		run: createContext,
 	},
 	{
-		name: "rotate-context", permission: rights.RotateContext, label: "Rotate", title: "Give {} a new key version", planName: "context.rotate", returnURL: contextURL,
+		name: "rotate-context", permission: rbac.RotateContext, label: "Rotate", title: "Give {} a new key version", planName: "context.rotate", returnURL: contextURL,
 		command: "cryptoserve context rotate {}", notice: "A new key version protects from now on. Older ones still open what they protected.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.Rotate(v.ctx, name)
@@ -163,7 +163,7 @@ var contextOperations = []*operation{
 		},
 	},
 	{
-		name: "change-context", permission: rights.ChangeContext, label: "Change", title: "Change {}", returnURL: contextURL, button: "Save",
+		name: "change-context", permission: rbac.ChangeContext, label: "Change", title: "Change {}", returnURL: contextURL, button: "Save",
 		command: "cryptoserve context change {}", notice: "Saved.",
 		fields: func(v *request, name string) ([]field, error) {
 			c, err := v.api.Context(v.ctx, name)
@@ -183,7 +183,7 @@ var contextOperations = []*operation{
 		run: changeContext,
 	},
 	{
-		name: "disable-context", permission: rights.DisableContext, label: "Disable", title: "Disable {}", planName: "context.disable", returnURL: contextURL,
+		name: "disable-context", permission: rbac.DisableContext, label: "Disable", title: "Disable {}", planName: "context.disable", returnURL: contextURL,
 		command: "cryptoserve context disable {}", notice: "The context serves nothing until it is enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableContext(v.ctx, name)
@@ -191,7 +191,7 @@ var contextOperations = []*operation{
 		},
 	},
 	{
-		name: "enable-context", permission: rights.EnableContext, label: "Enable", title: "Enable {}", returnURL: contextURL,
+		name: "enable-context", permission: rbac.EnableContext, label: "Enable", title: "Enable {}", returnURL: contextURL,
 		command: "cryptoserve context enable {}", notice: "The context serves again.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableContext(v.ctx, name)
@@ -199,14 +199,14 @@ var contextOperations = []*operation{
 		},
 	},
 	{
-		name: "delete-context", permission: rights.DeleteContext, label: "Delete", title: "Delete {}", planName: "context.delete",
+		name: "delete-context", permission: rbac.DeleteContext, label: "Delete", title: "Delete {}", planName: "context.delete",
 		returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context delete {} --yes", notice: "The context is gone.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteContext(v.ctx, name)
 		},
 	},
 	{
-		name: "context-minimum", permission: rights.SetMinimumVersion, label: "Close older versions", title: "Close old key versions of {}", planName: "context.minimum-version",
+		name: "context-minimum", permission: rbac.SetMinimumVersion, label: "Close older versions", title: "Close old key versions of {}", planName: "context.minimum-version",
 		returnURL: contextURL, command: "cryptoserve context minimum-version {} VERSION", notice: "Older versions open nothing any more.",
 		fields: minimumField,
 		run: func(v *request, name string, f formValues) (outcome, error) {
@@ -312,7 +312,7 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 
 // explainContextOperation tells which algorithm a context would get, without making one.
 var explainContextOperation = &operation{
-	name: "explain-context", permission: rights.ExplainContext, after: "create-context", label: "Which algorithm?", title: "Which algorithm would a context get?",
+	name: "explain-context", permission: rbac.ExplainContext, after: "create-context", label: "Which algorithm?", title: "Which algorithm would a context get?",
 	button: "Tell me", returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context explain FILE", notice: "Nothing was made",
 	fields: func(*request, string) ([]field, error) { return layerFields, nil },
 	run: func(v *request, _ string, f formValues) (outcome, error) {

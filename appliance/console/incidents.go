@@ -7,11 +7,11 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // incidentOperation is an act about an incident. The API makes the plan and refuses one that has changed.
-func incidentOperation(name string, needs rights.Action, label, title, command string, about func(*request, string) (string, error),
+func incidentOperation(name string, needs rbac.Action, label, title, command string, about func(*request, string) (string, error),
 	back func(string) string, fields []field, call func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error),
 ) *operation {
 	// The answers that the plan depends on are those that were sent, or none yet.

@@ -7,7 +7,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func keysPage(v *request) (*page, error) {
@@ -99,7 +99,7 @@ func versionURL(id string) string { return pageURL("versions", id) }
 
 var keyOperations = []*operation{
 	{
-		name: "create-key", permission: rights.CreateKey, label: "New key", title: "Make a named key", button: "Make it", returnURL: func(string) string { return pageURL("keys") },
+		name: "create-key", permission: rbac.CreateKey, label: "New key", title: "Make a named key", button: "Make it", returnURL: func(string) string { return pageURL("keys") },
 		command: "cryptoserve key create NAME --context CONTEXT --algorithm ALGORITHM", notice: "The key is there.",
 		fields: func(v *request, _ string) ([]field, error) {
 			algorithms, err := v.api.Algorithms(v.ctx)
@@ -130,7 +130,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "rotate-key", permission: rights.RotateKey, label: "Rotate", title: "Give {} a new version", planName: "key.rotate", returnURL: keyURL, command: "cryptoserve key rotate {}",
+		name: "rotate-key", permission: rbac.RotateKey, label: "Rotate", title: "Give {} a new version", planName: "key.rotate", returnURL: keyURL, command: "cryptoserve key rotate {}",
 		notice: "A new version protects from now on.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.RotateKey(v.ctx, name)
@@ -138,7 +138,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "key-rotation", permission: rights.SetKeyRotation, label: "Rotate by itself", title: "Rotate {} by itself", returnURL: keyURL, button: "Save",
+		name: "key-rotation", permission: rbac.SetKeyRotation, label: "Rotate by itself", title: "Rotate {} by itself", returnURL: keyURL, button: "Save",
 		command: "cryptoserve key rotation {} DAYS", notice: "Saved.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "days", Label: "Age in days at which it is rotated", Kind: numberField, Required: true, Help: "0 is never."}}, nil
@@ -152,7 +152,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "disable-key", permission: rights.DisableKey, label: "Disable", title: "Disable {}", planName: "key.disable", returnURL: keyURL, command: "cryptoserve key disable {}",
+		name: "disable-key", permission: rbac.DisableKey, label: "Disable", title: "Disable {}", planName: "key.disable", returnURL: keyURL, command: "cryptoserve key disable {}",
 		notice: "The key serves nothing until it is enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableKey(v.ctx, name)
@@ -160,7 +160,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "enable-key", permission: rights.EnableKey, label: "Enable", title: "Enable {}", returnURL: keyURL, command: "cryptoserve key enable {}",
+		name: "enable-key", permission: rbac.EnableKey, label: "Enable", title: "Enable {}", returnURL: keyURL, command: "cryptoserve key enable {}",
 		notice: "The key serves again.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableKey(v.ctx, name)
@@ -168,7 +168,7 @@ var keyOperations = []*operation{
 		},
 	},
 	{
-		name: "key-minimum", permission: rights.SetMinimumVersion, label: "Close older versions", title: "Close old versions of {}", planName: "key.minimum-version", returnURL: keyURL,
+		name: "key-minimum", permission: rbac.SetMinimumVersion, label: "Close older versions", title: "Close old versions of {}", planName: "key.minimum-version", returnURL: keyURL,
 		command: "cryptoserve key minimum-version {} VERSION", notice: "Older versions serve nothing any more.", fields: minimumField,
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			version, err := f.number("version")
@@ -184,7 +184,7 @@ var keyOperations = []*operation{
 var keyClasses = map[string]bool{"signature": true, "mac": true, "kem": true, "agreement": true, "public-encryption": true}
 
 // versionOperation changes the state of a key version for a reason.
-func versionOperation(name string, needs rights.Action, takes, label, title, command, done string, needsReason bool,
+func versionOperation(name string, needs rbac.Action, takes, label, title, command, done string, needsReason bool,
 	do func(v *request, id, reason string) error,
 ) *operation {
 	return &operation{
@@ -197,37 +197,37 @@ func versionOperation(name string, needs rights.Action, takes, label, title, com
 }
 
 var versionOperations = []*operation{
-	versionOperation("suspend-version", rights.SuspendVersion, "key.suspend", "Suspend", "Suspend {}", "cryptoserve key suspend {}",
+	versionOperation("suspend-version", rbac.SuspendVersion, "key.suspend", "Suspend", "Suspend {}", "cryptoserve key suspend {}",
 		"The version serves nothing until it is resumed.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.SuspendVersion(v.ctx, id, reason)
 			return err
 		}),
-	versionOperation("resume-version", rights.ResumeVersion, "", "Resume", "Resume {}", "cryptoserve key resume {}", "The version serves again.", false,
+	versionOperation("resume-version", rbac.ResumeVersion, "", "Resume", "Resume {}", "cryptoserve key resume {}", "The version serves again.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.ResumeVersion(v.ctx, id, reason)
 			return err
 		}),
-	versionOperation("deactivate-version", rights.DeactivateVersion, "key.deactivate", "Deactivate", "Deactivate {}", "cryptoserve key deactivate {}",
+	versionOperation("deactivate-version", rbac.DeactivateVersion, "key.deactivate", "Deactivate", "Deactivate {}", "cryptoserve key deactivate {}",
 		"The version opens what it protected, and protects nothing new.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.DeactivateVersion(v.ctx, id, reason)
 			return err
 		}),
-	versionOperation("compromise-version", rights.CompromiseVersion, "key.compromise", "Mark as compromised", "Mark {} as compromised", "cryptoserve key compromise {} --reason TEXT",
+	versionOperation("compromise-version", rbac.CompromiseVersion, "key.compromise", "Mark as compromised", "Mark {} as compromised", "cryptoserve key compromise {} --reason TEXT",
 		"The version counts as compromised. Only applications with that right open what it protected.", true,
 		func(v *request, id, reason string) error {
 			_, err := v.api.CompromiseVersion(v.ctx, id, reason)
 			return err
 		}),
-	versionOperation("keep-version", rights.CancelDestruction, "", "Keep it after all", "Keep {} after all", "cryptoserve key cancel-destroy {}",
+	versionOperation("keep-version", rbac.CancelDestruction, "", "Keep it after all", "Keep {} after all", "cryptoserve key cancel-destroy {}",
 		"The version is kept.", false,
 		func(v *request, id, reason string) error {
 			_, err := v.api.CancelDestruction(v.ctx, id, reason)
 			return err
 		}),
 	{
-		name: "destroy-version", permission: rights.DestroyVersion, label: "Destroy", title: "Destroy {}", planName: "key.destroy", returnURL: versionURL,
+		name: "destroy-version", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy {}", planName: "key.destroy", returnURL: versionURL,
 		command: "cryptoserve key destroy {} --reason TEXT", notice: "The version is destroyed when its waiting period is over. Until then it can be kept after all.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, id string, f formValues) (outcome, error) {

@@ -5,7 +5,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // oldKeysPage shows what still opens data although something newer protects: what would be missed.
@@ -25,7 +25,7 @@ func oldKeysPage(v *request) (*page, error) {
 	if err := addLegacyImports(v, p); err != nil {
 		return nil, err
 	}
-	if v.can(rights.ListImports) {
+	if v.can(rbac.ListImports) {
 		return p, addImports(v, p)
 	}
 	return p, nil
@@ -76,7 +76,7 @@ func oldKeysURL(string) string { return pageURL("old-keys") }
 
 var oldKeyOperations = []*operation{
 	{
-		name: "destroy-legacy", permission: rights.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", planName: "legacy.destroy", returnURL: oldKeysURL,
+		name: "destroy-legacy", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", planName: "legacy.destroy", returnURL: oldKeysURL,
 		command: "cryptoserve legacy destroy {} --reason TEXT", notice: "The master key is scheduled for destruction.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, number string, f formValues) (outcome, error) {
@@ -89,7 +89,7 @@ var oldKeyOperations = []*operation{
 		},
 	},
 	{
-		name: "keep-legacy", permission: rights.CancelDestruction, label: "Cancel destruction", returnURL: oldKeysURL,
+		name: "keep-legacy", permission: rbac.CancelDestruction, label: "Cancel destruction", returnURL: oldKeysURL,
 		title: "Keep the imported master key {}", command: "cryptoserve legacy cancel-destroy {}",
 		notice: "The destruction is canceled. The imported keys decrypt again.",
 		run: func(v *request, number string, _ formValues) (outcome, error) {
@@ -101,7 +101,7 @@ var oldKeyOperations = []*operation{
 		},
 	},
 	{
-		name: "drop-import", permission: rights.DropImport, label: "Take back", title: "Take the import back", returnURL: oldKeysURL, command: "cryptoserve key import-drop {}",
+		name: "drop-import", permission: rbac.DropImport, label: "Take back", title: "Take the import back", returnURL: oldKeysURL, command: "cryptoserve key import-drop {}",
 		notice: "No key can be brought with it any more.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropImport(v.ctx, id)

@@ -12,17 +12,17 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/danger"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/impact"
+	"cryptoserve/engine/access/rbac"
 )
 
 const operationPath = basePath + "/do/"
 
 // operation is something that a user can do in the console. It has one page, which is also where the form is sent to.
 type operation struct {
-	name       string        // in its address
-	permission rights.Action // who is shown it
-	label      string        // on buttons that lead to it
+	name       string      // in its address
+	permission rbac.Action // who is shown it
+	label      string      // on buttons that lead to it
 	// after names the operation whose button this one always follows; empty for operations that pages offer by name.
 	after string
 	title string // {} is what it is about
@@ -89,7 +89,7 @@ func (v *request) buttons(target string, names ...string) []link {
 	}
 	for _, a := range offered {
 		if v.can(a.permission) {
-			primary := target == "" && len(links) == 0 && a.level() == rights.NoConfirm
+			primary := target == "" && len(links) == 0 && a.level() == rbac.NoConfirm
 			links = append(links, link{Text: a.label, URL: a.url(target), Primary: primary, Danger: a.destructive()})
 		}
 	}
@@ -167,22 +167,22 @@ func (a *operation) displayName(v *request, target string) (string, error) {
 }
 
 // level is how much care the act needs.
-func (a *operation) level() rights.Confirmation {
-	if row := danger.Find(a.planName); row != nil {
+func (a *operation) level() rbac.Confirmation {
+	if row := impact.Find(a.planName); row != nil {
 		return row.Level
 	}
-	return rights.NoConfirm
+	return rbac.NoConfirm
 }
 
 // destructive reports whether the operation is destructive.
 func (a *operation) destructive() bool {
-	row := danger.Find(a.planName)
+	row := impact.Find(a.planName)
 	return row != nil && !row.Harmless
 }
 
 // needsConfirmation reports whether the user must type the target's name. Where it has none, the form asks for it.
 func (a *operation) needsConfirmation(name string) bool {
-	return name != "" && a.level() >= rights.ConfirmName
+	return name != "" && a.level() >= rbac.ConfirmName
 }
 
 // effects returns what the operation will do, and a digest of that.

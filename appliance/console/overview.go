@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // alertLevel is the level of an alert by the urgency of a reason.
@@ -26,7 +26,7 @@ func alertLevel(urgency string) string {
 // remedies are what a person can do here about a finding, or the page that tells more. Some need the machine of a node.
 func (v *request) remedies(code string) []link {
 	page := func(name, path string) []link {
-		if !v.can(rights.ReadCluster) {
+		if !v.can(rbac.ReadCluster) {
 			return nil
 		}
 		return []link{{Text: name, URL: pageURL(path)}}
@@ -125,10 +125,10 @@ func overviewPage(v *request) (*page, error) {
 		waiting.Rows = append(waiting.Rows, []cell{where, timeCell(w.Due), {Buttons: []link{{Text: "Look at it", URL: where.URL, Primary: true}}}})
 	}
 	p.Sections = append(p.Sections, section{Title: "Waits for you", Table: waiting})
-	if v.can(rights.SearchAudit) {
+	if v.can(rbac.SearchAudit) {
 		p.Sections = append(p.Sections, missedChangesSection(v)...)
 	}
-	if v.can(rights.ReadCluster) {
+	if v.can(rbac.ReadCluster) {
 		cluster, err := v.api.Cluster(v.ctx)
 		if err != nil {
 			return nil, err

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // Passkeys are the one thing that needs the page's script: only that can ask the browser for one. It begins the ceremony at the API, adds the
@@ -218,13 +218,13 @@ func passkeyName(v *request, id string) (string, error) {
 
 var passkeyOperations = []*operation{
 	{
-		name: "remove-passkey", permission: rights.RemovePasskey, label: "Remove", title: "Remove the passkey “{}”", planName: "passkey.remove", targetName: passkeyName, returnURL: accountURL,
+		name: "remove-passkey", permission: rbac.RemovePasskey, label: "Remove", title: "Remove the passkey “{}”", planName: "passkey.remove", targetName: passkeyName, returnURL: accountURL,
 		notice: "The passkey is good for nothing any more.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			v.console.sessions.Invalidate(v.sessionHash())
 			return outcome{}, v.api.RemovePasskey(v.ctx, id)
 		},
 	},
-	userOperation("remove-passkeys", rights.RemovePasskeys, "user.passkeys-remove", "Remove passkeys", "Remove all passkeys of {}", "cryptoserve user remove-passkeys {}",
+	userOperation("remove-passkeys", rbac.RemovePasskeys, "user.passkeys-remove", "Remove passkeys", "Remove all passkeys of {}", "cryptoserve user remove-passkeys {}",
 		"They have no passkeys.", func(v *request, id string) error { return v.api.RemovePasskeys(v.ctx, id) }),
 }

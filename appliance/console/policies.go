@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func policiesPage(v *request) (*page, error) {
@@ -18,7 +18,7 @@ func policiesPage(v *request) (*page, error) {
 		return []cell{linkCell(p.Name, "policies", p.Name), boolCell(p.Enabled), text(formatEnforcement(p.Enforcement)), listCell(p.Contexts, "all"), text(p.Description)}
 	})
 	p := &page{Title: "Policies", Buttons: v.buttons("", "create-policy", "test-policy"), Sections: []section{{Filter: v.nameFilter("policies"), Table: t}}}
-	if err != nil || !v.can(rights.CreatePolicy) || t.NextURL != "" || v.query("after") != "" {
+	if err != nil || !v.can(rbac.CreatePolicy) || t.NextURL != "" || v.query("after") != "" {
 		return p, err
 	}
 	defaults, err := defaultPoliciesSection(v)
@@ -75,7 +75,7 @@ func policyURL(name string) string { return pageURL("policies", name) }
 
 var policyOperations = []*operation{
 	{
-		name: "create-policy", permission: rights.CreatePolicy, label: "New policy", title: "Make a policy", button: "Make it",
+		name: "create-policy", permission: rbac.CreatePolicy, label: "New policy", title: "Make a policy", button: "Make it",
 		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME", notice: "The policy is there.",
 		fields: func(v *request, from string) ([]field, error) {
 			begin, err := defaultPolicy(v, from)
@@ -87,7 +87,7 @@ var policyOperations = []*operation{
 		},
 	},
 	{
-		name: "change-policy", permission: rights.ChangePolicy, label: "Change", title: "Change {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
+		name: "change-policy", permission: rbac.ChangePolicy, label: "Change", title: "Change {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
 		notice: "Saved. Every node goes by it.",
 		fields: func(v *request, name string) ([]field, error) {
 			p, err := v.api.Policy(v.ctx, name)
@@ -99,14 +99,14 @@ var policyOperations = []*operation{
 		},
 	},
 	{
-		name: "delete-policy", permission: rights.DeletePolicy, label: "Delete", title: "Delete {}", planName: "policy.delete", returnURL: func(string) string { return pageURL("policies") },
+		name: "delete-policy", permission: rbac.DeletePolicy, label: "Delete", title: "Delete {}", planName: "policy.delete", returnURL: func(string) string { return pageURL("policies") },
 		command: "cryptoserve policy delete {} --yes", notice: "The policy is gone.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeletePolicy(v.ctx, name)
 		},
 	},
 	{
-		name: "test-policy", permission: rights.TestPolicy, label: "Try", title: "What would policies make of an operation?", button: "Try it",
+		name: "test-policy", permission: rbac.TestPolicy, label: "Try", title: "What would policies make of an operation?", button: "Try it",
 		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy test --context NAME --operation ACTION", notice: "Nothing was done but this trial",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
@@ -120,7 +120,7 @@ var policyOperations = []*operation{
 		run: testPolicy,
 	},
 	{
-		name: "replay-policy", permission: rights.ReplayPolicy, label: "Try on past calls", after: "test-policy", title: "Which past calls would it have refused?", button: "Try it",
+		name: "replay-policy", permission: rbac.ReplayPolicy, label: "Try on past calls", after: "test-policy", title: "Which past calls would it have refused?", button: "Try it",
 		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy replay FILE --since 7d", notice: "Nothing was done but this trial",
 		fields: func(v *request, name string) ([]field, error) {
 			var p wire.Policy

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -66,7 +66,7 @@ func (v *request) identify() error {
 }
 
 // can reports whether one of the user's roles allows the action.
-func (v *request) can(a rights.Action) bool {
+func (v *request) can(a rbac.Action) bool {
 	return v.user != nil && slices.Contains(v.user.Actions, string(a))
 }
 
@@ -76,7 +76,7 @@ func (v *request) roles() []directory.Role { return parseRoles(v.user.User.Roles
 // them.
 func (v *request) canManage(roles []string) bool {
 	return !slices.ContainsFunc(parseRoles(roles),
-		func(r directory.Role) bool { return !rights.MayAssign(v.roles(), r) })
+		func(r directory.Role) bool { return !rbac.MayAssign(v.roles(), r) })
 }
 
 func parseRoles(names []string) []directory.Role {

@@ -8,7 +8,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // Names of what lists hold, for the searches.
@@ -58,26 +58,26 @@ const maxSearchResults = 10
 // searches are the kinds of things that have names.
 var searches = []struct {
 	what  string
-	needs rights.Action
+	needs rbac.Action
 	find  func(v *request, prefix string) ([]cell, error)
 }{
-	{"context", rights.ListContexts, func(v *request, prefix string) ([]cell, error) {
+	{"context", rbac.ListContexts, func(v *request, prefix string) ([]cell, error) {
 		return searchByPrefix(v, prefix, v.api.AllContexts,
 			func(c *wireContext) cell { return linkCell(c.Name, "contexts", c.Name) })
 	}},
-	{"named key", rights.ListKeys, func(v *request, prefix string) ([]cell, error) {
+	{"named key", rbac.ListKeys, func(v *request, prefix string) ([]cell, error) {
 		return searchByPrefix(v, prefix, v.api.AllKeys,
 			func(k *wireKey) cell { return linkCell(k.Name, "keys", k.Name) })
 	}},
-	{"policy", rights.ListPolicies, func(v *request, prefix string) ([]cell, error) {
+	{"policy", rbac.ListPolicies, func(v *request, prefix string) ([]cell, error) {
 		return searchByPrefix(v, prefix, v.api.AllPolicies,
 			func(p *wirePolicy) cell { return linkCell(p.Name, "policies", p.Name) })
 	}},
-	{"application", rights.ListApplications, func(v *request, prefix string) ([]cell, error) {
+	{"application", rbac.ListApplications, func(v *request, prefix string) ([]cell, error) {
 		return searchByPrefix(v, prefix, v.api.AllApplications,
 			func(a *wireApplication) cell { return linkCell(a.Name, "applications", a.ID) })
 	}},
-	{"person", rights.ListUsers, func(v *request, prefix string) ([]cell, error) {
+	{"person", rbac.ListUsers, func(v *request, prefix string) ([]cell, error) {
 		return searchByPrefix(v, prefix, v.api.AllUsers,
 			func(u *wireUser) cell { return linkCell(u.Name, "users", u.ID) })
 	}},

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 )
 
@@ -53,7 +53,7 @@ func formatRate(r wire.Rate) string {
 var approvable = []string{"key.destroy", "tenant.delete", "settings.change"}
 
 var settingsOperations = []*operation{{
-	name: "change-settings", permission: rights.ChangeSettings, label: "Change", title: "Change limits and approvals", button: "Save", planName: "settings.change",
+	name: "change-settings", permission: rbac.ChangeSettings, label: "Change", title: "Change limits and approvals", button: "Save", planName: "settings.change",
 	command: "cryptoserve settings set FILE", returnURL: func(string) string { return pageURL("settings") }, notice: "Saved. Every node goes by it.",
 	fields: func(v *request, _ string) ([]field, error) {
 		s, err := v.api.Settings(v.ctx)

@@ -2,7 +2,7 @@ package console
 
 import (
 	"cryptoserve/api/client"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // maxSubjectNames limits how many user names, and how many application names, are resolved from IDs. Those after them
@@ -12,7 +12,7 @@ const maxSubjectNames = 1000
 // subjectNames maps the IDs of the tenant's subjects to their names, if the user may list them.
 func (v *request) subjectNames() (map[string]string, error) {
 	key := v.user.TenantID
-	if !v.can(rights.ListUsers) || !v.can(rights.ListApplications) {
+	if !v.can(rbac.ListUsers) || !v.can(rbac.ListApplications) {
 		return map[string]string{}, nil
 	}
 	if known, ok := v.console.names.GetIfPresent(key); ok {

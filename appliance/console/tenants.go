@@ -2,7 +2,7 @@ package console
 
 import (
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func tenantsPage(v *request) (*page, error) {
@@ -38,7 +38,7 @@ var ownerFields = []field{{Name: "email", Label: "Address of the first owner", K
 
 var tenantOperations = []*operation{
 	{
-		name: "create-tenant", permission: rights.CreateTenant, label: "New tenant", title: "Make a tenant", button: "Make it", returnURL: tenantsURL,
+		name: "create-tenant", permission: rbac.CreateTenant, label: "New tenant", title: "Make a tenant", button: "Make it", returnURL: tenantsURL,
 		command: "cryptoserve tenant create NAME", notice: "The tenant is there",
 		fields: func(*request, string) ([]field, error) {
 			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true}}, ownerFields...), nil
@@ -52,7 +52,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "invite-owner", permission: rights.CreateTenant, label: "Invite the owner again", title: "Invite the first owner of {} again", returnURL: tenantsURL, button: "Invite",
+		name: "invite-owner", permission: rbac.CreateTenant, label: "Invite the owner again", title: "Invite the first owner of {} again", returnURL: tenantsURL, button: "Invite",
 		command: "cryptoserve tenant invite {}", notice: "The invitation is there",
 		fields: func(*request, string) ([]field, error) { return ownerFields, nil },
 		run: func(v *request, name string, f formValues) (outcome, error) {
@@ -64,7 +64,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "disable-tenant", permission: rights.DisableTenant, label: "Disable", title: "Disable {}", planName: "tenant.disable", returnURL: tenantsURL,
+		name: "disable-tenant", permission: rbac.DisableTenant, label: "Disable", title: "Disable {}", planName: "tenant.disable", returnURL: tenantsURL,
 		command: "cryptoserve tenant disable {}", notice: "Nobody of the tenant is served until it is enabled.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.DisableTenant(v.ctx, name)
@@ -72,7 +72,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "enable-tenant", permission: rights.EnableTenant, label: "Enable", title: "Enable {}", returnURL: tenantsURL, command: "cryptoserve tenant enable {}",
+		name: "enable-tenant", permission: rbac.EnableTenant, label: "Enable", title: "Enable {}", returnURL: tenantsURL, command: "cryptoserve tenant enable {}",
 		notice: "The tenant is served again.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.EnableTenant(v.ctx, name)
@@ -80,7 +80,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "delete-tenant", permission: rights.DeleteTenant, label: "Delete", title: "Delete {}", planName: "tenant.delete", returnURL: tenantsURL,
+		name: "delete-tenant", permission: rbac.DeleteTenant, label: "Delete", title: "Delete {}", planName: "tenant.delete", returnURL: tenantsURL,
 		command: "cryptoserve tenant delete {} --yes", notice: "The tenant is disabled now, and deleted when its waiting period is over.",
 		fields: func(*request, string) ([]field, error) { return []field{reasonField(false)}, nil },
 		run: func(v *request, name string, f formValues) (outcome, error) {
@@ -89,7 +89,7 @@ var tenantOperations = []*operation{
 		},
 	},
 	{
-		name: "keep-tenant", permission: rights.RestoreTenant, label: "Keep it after all", title: "Keep {} after all", returnURL: tenantsURL,
+		name: "keep-tenant", permission: rbac.RestoreTenant, label: "Keep it after all", title: "Keep {} after all", returnURL: tenantsURL,
 		command: "cryptoserve tenant restore {}", notice: "The tenant is not deleted. Enable it to have it served again.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
 			_, err := v.api.RestoreTenant(v.ctx, name)

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 const (
@@ -26,7 +26,7 @@ func usagePage(v *request) (*page, error) {
 	if month == "" {
 		month = now.Format("2006-01")
 	}
-	tenants := v.query("tenants") != "" && v.can(rights.CreateTenant)
+	tenants := v.query("tenants") != "" && v.can(rbac.CreateTenant)
 	found, err := v.api.AuditUsage(v.ctx, wire.AuditUsageQuery{Month: month, Tenants: tenants, Limit: pageSize, After: v.query("after")})
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func usagePage(v *request) (*page, error) {
 		t.Rows = append(t.Rows, []cell{who, text(u.Action), countCell(u.Calls), countCell(u.Items), countCell(u.Refused)})
 	}
 	fields := []field{{Name: "month", Label: "Month", Kind: selectField, Choices: monthChoices(now, month)}}
-	if v.can(rights.CreateTenant) {
+	if v.can(rbac.CreateTenant) {
 		fields = append(fields, field{Name: "tenants", Label: "All tenants, each as a whole", Kind: checkboxField, Value: v.query("tenants")})
 	}
 	here, of := url.Values{"month": {month}}, "your tenant"

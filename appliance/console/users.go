@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func usersPage(v *request) (*page, error) {
@@ -16,7 +16,7 @@ func usersPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p := &page{Title: "People", Buttons: v.buttons("", "invite-user"), Sections: []section{{Filter: v.nameFilter("people"), Table: t}}}
-	if v.can(rights.ListInvitations) {
+	if v.can(rbac.ListInvitations) {
 		open := &table{Columns: []string{"For", "Roles", "Ends", ""}, Empty: "No invitation is open."}
 		invitations, err := v.api.Invitations(v.ctx)
 		if err != nil {
@@ -108,7 +108,7 @@ func roleChoices(v *request, chosen []string) ([]choice, error) {
 }
 
 // userOperation changes the state of a user.
-func userOperation(name string, needs rights.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
+func userOperation(name string, needs rbac.Action, takes, label, title, command, done string, do func(v *request, id string) error) *operation {
 	return &operation{
 		name: name, permission: needs, planName: takes, label: label, title: title, command: command, notice: done, targetName: userName, returnURL: userURL,
 		run: func(v *request, id string, _ formValues) (outcome, error) { return outcome{}, do(v, id) },
@@ -117,7 +117,7 @@ func userOperation(name string, needs rights.Action, takes, label, title, comman
 
 var userOperations = []*operation{
 	{
-		name: "invite-user", permission: rights.CreateInvitation, label: "Invite somebody", title: "Invite somebody", button: "Invite",
+		name: "invite-user", permission: rbac.CreateInvitation, label: "Invite somebody", title: "Invite somebody", button: "Invite",
 		command: "cryptoserve invitation create --role ROLE", returnURL: func(string) string { return pageURL("users") }, notice: "The invitation is there",
 		fields: func(v *request, _ string) ([]field, error) {
 			roles, err := roleChoices(v, nil)
@@ -136,14 +136,14 @@ var userOperations = []*operation{
 		},
 	},
 	{
-		name: "uninvite-user", permission: rights.DropInvitation, label: "Take back", title: "Take the invitation back", command: "cryptoserve invitation drop {}",
+		name: "uninvite-user", permission: rbac.DropInvitation, label: "Take back", title: "Take the invitation back", command: "cryptoserve invitation drop {}",
 		returnURL: func(string) string { return pageURL("users") }, notice: "The invitation is good for nothing any more.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DropInvitation(v.ctx, id)
 		},
 	},
 	{
-		name: "user-roles", permission: rights.ChangeRoles, label: "Roles", title: "Roles of {}", button: "Save", targetName: userName, returnURL: userURL,
+		name: "user-roles", permission: rbac.ChangeRoles, label: "Roles", title: "Roles of {}", button: "Save", targetName: userName, returnURL: userURL,
 		command: "cryptoserve user roles {} ROLE...", notice: "Saved. Every node goes by it.",
 		fields: func(v *request, id string) ([]field, error) {
 			u, err := v.api.User(v.ctx, id)
@@ -159,7 +159,7 @@ var userOperations = []*operation{
 		},
 	},
 	{
-		name: "reset-password", permission: rights.ResetPassword, label: "New password", title: "Set the password of {}", planName: "user.password-reset", targetName: userName, returnURL: userURL,
+		name: "reset-password", permission: rbac.ResetPassword, label: "New password", title: "Set the password of {}", planName: "user.password-reset", targetName: userName, returnURL: userURL,
 		command: "cryptoserve user reset-password {}", notice: "The password is set, and their sessions have ended.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "password", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "12 characters at least. They change it when they sign in."}}, nil
@@ -168,20 +168,20 @@ var userOperations = []*operation{
 			return outcome{}, v.api.ResetPassword(v.ctx, id, wire.PasswordRequest{Password: f.Get("password")})
 		},
 	},
-	userOperation("end-user-sessions", rights.EndUserSessions, "user.sessions-end", "End their sessions", "End all sessions of {}", "cryptoserve user end-sessions {}",
+	userOperation("end-user-sessions", rbac.EndUserSessions, "user.sessions-end", "End their sessions", "End all sessions of {}", "cryptoserve user end-sessions {}",
 		"They are signed out everywhere.", func(v *request, id string) error { return v.api.EndUserSessions(v.ctx, id) }),
-	userOperation("disable-user", rights.DisableUser, "user.disable", "Disable", "Disable {}", "cryptoserve user disable {}", "They cannot sign in until they are enabled.",
+	userOperation("disable-user", rbac.DisableUser, "user.disable", "Disable", "Disable {}", "cryptoserve user disable {}", "They cannot sign in until they are enabled.",
 		func(v *request, id string) error { _, err := v.api.DisableUser(v.ctx, id); return err }),
-	userOperation("enable-user", rights.EnableUser, "", "Enable", "Enable {}", "cryptoserve user enable {}", "They can sign in again.",
+	userOperation("enable-user", rbac.EnableUser, "", "Enable", "Enable {}", "cryptoserve user enable {}", "They can sign in again.",
 		func(v *request, id string) error { _, err := v.api.EnableUser(v.ctx, id); return err }),
 	{
-		name: "delete-user", permission: rights.DeleteUser, label: "Delete", title: "Delete {}", planName: "user.delete", targetName: userName, command: "cryptoserve user delete {} --yes",
+		name: "delete-user", permission: rbac.DeleteUser, label: "Delete", title: "Delete {}", planName: "user.delete", targetName: userName, command: "cryptoserve user delete {} --yes",
 		returnURL: func(string) string { return pageURL("users") }, notice: "They are no user any more.",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			return outcome{}, v.api.DeleteUser(v.ctx, id)
 		},
 	},
-	incidentOperation("contain-person", rights.ContainUser, "They lost a device, or have left", "Contain what {} could sign in with", "cryptoserve incident person {}",
+	incidentOperation("contain-person", rbac.ContainUser, "They lost a device, or have left", "Contain what {} could sign in with", "cryptoserve incident person {}",
 		userName, userURL, []field{
 			{Name: "left", Label: "They have left: disable them", Kind: checkboxField},
 			{Name: "applications", Label: "End the tokens of the applications that they made", Kind: checkboxField},

@@ -7,14 +7,14 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // view is a page with an address of its own. Those with a group stand in the menu for people who may do what they need.
 type view struct {
 	path        string
 	group, name string
-	permission  rights.Action
+	permission  rbac.Action
 	show        handler
 }
 
@@ -23,28 +23,28 @@ func (v *view) handler() handler { return v.show }
 // views are all pages that show something, in the order of the menu.
 func views() []view {
 	return []view{
-		{path: "{$}", group: "Overview", name: "How things are", permission: rights.ReadOverview, show: overviewPage},
-		{path: "approvals", group: "Overview", name: "Approvals", permission: rights.ListApprovals, show: approvalsPage},
-		{path: "nodes", group: "Cluster", name: "Nodes", permission: rights.ReadCluster, show: nodesPage},
-		{path: "backups", group: "Cluster", name: "Backups", permission: rights.ListBackups, show: backupsPage},
-		{path: "certificates", group: "Cluster", name: "Certificates", permission: rights.ReadCluster, show: certificatesPage},
-		{path: "tokens", group: "Cluster", name: "Tokens", permission: rights.ReadCluster, show: hsmPage},
-		{path: "master-keys", group: "Cluster", name: "Master keys", permission: rights.ReadMasterKeys, show: masterKeysPage},
-		{path: "tenants", group: "Cluster", name: "Tenants", permission: rights.ListTenants, show: tenantsPage},
-		{path: "contexts", group: "Keys", name: "Contexts", permission: rights.ListContexts, show: contextsPage},
-		{path: "keys", group: "Keys", name: "Named keys", permission: rights.ListKeys, show: keysPage},
-		{path: "old-keys", group: "Keys", name: "Old keys in use", permission: rights.KeyUsage, show: oldKeysPage},
-		{path: "policies", group: "Keys", name: "Policies", permission: rights.ListPolicies, show: policiesPage},
-		{path: "applications", group: "Access", name: "Applications", permission: rights.ListApplications, show: applicationsPage},
-		{path: "users", group: "Access", name: "People", permission: rights.ListUsers, show: usersPage},
-		{path: "roles", group: "Access", name: "Roles", permission: rights.ListRoles, show: rolesPage},
-		{path: "audit", group: "Audit", name: "Audit log", permission: rights.SearchAudit, show: auditPage},
-		{path: "holds", group: "Audit", name: "Holds", permission: rights.ListAuditHolds, show: holdsPage},
-		{path: "usage", group: "Audit", name: "Usage", permission: rights.SearchAudit, show: usagePage},
-		{path: "settings", group: "Settings", name: "Limits and approvals", permission: rights.ReadSettings, show: settingsPage},
-		{path: "algorithms", group: "Settings", name: "Algorithms and FIPS", permission: rights.ListAlgorithms, show: algorithmsPage},
-		{path: "api", group: "Settings", name: "API", permission: rights.WhoAmI, show: apiIndexPage},
-		{path: "account", group: "Settings", name: "Your account", permission: rights.WhoAmI, show: accountPage},
+		{path: "{$}", group: "Overview", name: "How things are", permission: rbac.ReadOverview, show: overviewPage},
+		{path: "approvals", group: "Overview", name: "Approvals", permission: rbac.ListApprovals, show: approvalsPage},
+		{path: "nodes", group: "Cluster", name: "Nodes", permission: rbac.ReadCluster, show: nodesPage},
+		{path: "backups", group: "Cluster", name: "Backups", permission: rbac.ListBackups, show: backupsPage},
+		{path: "certificates", group: "Cluster", name: "Certificates", permission: rbac.ReadCluster, show: certificatesPage},
+		{path: "tokens", group: "Cluster", name: "Tokens", permission: rbac.ReadCluster, show: hsmPage},
+		{path: "master-keys", group: "Cluster", name: "Master keys", permission: rbac.ReadMasterKeys, show: masterKeysPage},
+		{path: "tenants", group: "Cluster", name: "Tenants", permission: rbac.ListTenants, show: tenantsPage},
+		{path: "contexts", group: "Keys", name: "Contexts", permission: rbac.ListContexts, show: contextsPage},
+		{path: "keys", group: "Keys", name: "Named keys", permission: rbac.ListKeys, show: keysPage},
+		{path: "old-keys", group: "Keys", name: "Old keys in use", permission: rbac.KeyUsage, show: oldKeysPage},
+		{path: "policies", group: "Keys", name: "Policies", permission: rbac.ListPolicies, show: policiesPage},
+		{path: "applications", group: "Access", name: "Applications", permission: rbac.ListApplications, show: applicationsPage},
+		{path: "users", group: "Access", name: "People", permission: rbac.ListUsers, show: usersPage},
+		{path: "roles", group: "Access", name: "Roles", permission: rbac.ListRoles, show: rolesPage},
+		{path: "audit", group: "Audit", name: "Audit log", permission: rbac.SearchAudit, show: auditPage},
+		{path: "holds", group: "Audit", name: "Holds", permission: rbac.ListAuditHolds, show: holdsPage},
+		{path: "usage", group: "Audit", name: "Usage", permission: rbac.SearchAudit, show: usagePage},
+		{path: "settings", group: "Settings", name: "Limits and approvals", permission: rbac.ReadSettings, show: settingsPage},
+		{path: "algorithms", group: "Settings", name: "Algorithms and FIPS", permission: rbac.ListAlgorithms, show: algorithmsPage},
+		{path: "api", group: "Settings", name: "API", permission: rbac.WhoAmI, show: apiIndexPage},
+		{path: "account", group: "Settings", name: "Your account", permission: rbac.WhoAmI, show: accountPage},
 		{path: "approvals/{id}", show: approvalPage},
 		{path: "nodes/{id}", show: nodePage},
 		{path: "contexts/{name}", show: contextPage},

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/sys/atomicfile"
 )
@@ -88,7 +88,7 @@ func (k *RetentionWorker) endTime(later []segmentRef, now clock.Reading) (at tim
 func (k *RetentionWorker) prepareRemoval(
 	ctx context.Context, ref segmentRef, from chainPos, span *Span, now clock.Reading,
 ) (*Removal, error) {
-	removal := &Removal{At: k.Now().UTC().Truncate(time.Millisecond), By: rights.KindAppliance.String(), Rule: "audit.keep: " + k.Retention.String()}
+	removal := &Removal{At: k.Now().UTC().Truncate(time.Millisecond), By: rbac.KindAppliance.String(), Rule: "audit.keep: " + k.Retention.String()}
 	grown := &compactTree{}
 	if before := k.statement.Removed; before != nil {
 		removal.Missing, removal.From, removal.To = before.Missing, before.From, before.To
@@ -195,7 +195,7 @@ func (k *RetentionWorker) recordRemoval(ref segmentRef, removal *Removal, result
 		return err
 	}
 	receipt, err := k.Log.Append(&Record{
-		Time: k.Now(), Action: string(rights.RemoveAudit), Kind: rights.KindAppliance.String(), Source: "local", Result: result, Cause: removal.Rule,
+		Time: k.Now(), Action: string(rbac.RemoveAudit), Kind: rbac.KindAppliance.String(), Source: "local", Result: result, Cause: removal.Rule,
 		Resource:       fmt.Sprintf("%s, records up to %d, last hash %x", ref.name(), removal.Sequence, removal.Hash),
 		Administrative: true, retention: true,
 	})

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -27,8 +27,8 @@ const opHold = "engine.hold"
 func (s *Queries) AuditHolds(
 	_ context.Context, c *usecase.Call, part usecase.Range,
 ) (usecase.List[*directory.AuditHold], error) {
-	r := c.Begin(rights.ListAuditHolds)
-	user, err := s.base.AuthorizeUser(c, rights.ListAuditHolds)
+	r := c.Begin(rbac.ListAuditHolds)
+	user, err := s.base.AuthorizeUser(c, rbac.ListAuditHolds)
 	var list []*directory.AuditHold
 	if err == nil {
 		list = s.holds(c, canSeeApplianceRecords(user))
@@ -55,9 +55,9 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 	if !spec.To.IsZero() {
 		h.To = spec.To.UnixMilli()
 	}
-	r := c.Begin(rights.SetAuditHold)
+	r := c.Begin(rbac.SetAuditHold)
 	r.Resource = spec.Name
-	err := s.base.ChangeAs(ctx, c, &r, rights.SetAuditHold, func(user *directory.User) (command.Command, error) {
+	err := s.base.ChangeAs(ctx, c, &r, rbac.SetAuditHold, func(user *directory.User) (command.Command, error) {
 		if spec.From.IsZero() {
 			return nil, fault.BadField("from", "is required: the time of the first record that the case needs")
 		}
@@ -83,9 +83,9 @@ func (s *Queries) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 // ReleaseAuditHold ends a hold, by its name in the subject's tenant or by its id. Auditors release those of any tenant,
 // so that none stays for ever whose people are gone.
 func (s *Queries) ReleaseAuditHold(ctx context.Context, c *usecase.Call, ref string) error {
-	r := c.Begin(rights.ReleaseAuditHold)
+	r := c.Begin(rbac.ReleaseAuditHold)
 	r.Resource = ref
-	return s.base.ChangeAs(ctx, c, &r, rights.ReleaseAuditHold, func(user *directory.User) (command.Command, error) {
+	return s.base.ChangeAs(ctx, c, &r, rbac.ReleaseAuditHold, func(user *directory.User) (command.Command, error) {
 		var found *directory.AuditHold
 		for _, h := range s.holds(c, user.Has(directory.Auditor)) {
 			if h.ID == ref || found == nil && h.Name == ref && h.Tenant == c.Tenant() {

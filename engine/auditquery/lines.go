@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
@@ -36,7 +36,7 @@ var (
 
 // AuditExtents says for the log of each node which records a time covers; a zero time is no limit.
 func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
-	r := c.Begin(rights.SearchAudit)
+	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "extents"
 	parts, err := s.auditExtents(ctx, c, from, to)
 	if err := s.base.Finish(c, &r, err); err != nil {
@@ -46,7 +46,7 @@ func (s *Queries) AuditExtents(ctx context.Context, c *usecase.Call, from, to ti
 }
 
 func (s *Queries) auditExtents(ctx context.Context, c *usecase.Call, from, to time.Time) ([]NodeExtent, error) {
-	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
+	if _, err := s.base.AuthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
 	if s.config.Extents == nil {
@@ -61,14 +61,14 @@ func (s *Queries) auditExtents(ctx context.Context, c *usecase.Call, from, to ti
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeExtent) bool { return p.Problem != ProblemBusy }) {
 		return nil, errTooManySearches
 	}
-	return parts, s.base.RecheckUser(c, rights.SearchAudit)
+	return parts, s.base.RecheckUser(c, rbac.SearchAudit)
 }
 
 // AuditLines returns lines of one node's log, as audit.Log.Lines does, to whoever may search it. Who reads a log to its
 // end asks some thousand times: the first call leaves a record that names all that is wanted, and those that follow
 // within it leave none for an hour.
 func (s *Queries) AuditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
-	r := c.Begin(rights.SearchAudit)
+	r := c.Begin(rbac.SearchAudit)
 	r.Resource = req.resource()
 	lines, err := s.auditLines(ctx, c, req)
 	return s.finishRead(c, &r, req, lines, err)
@@ -98,7 +98,7 @@ func (w LinesRequest) resource() string {
 }
 
 func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequest) ([]byte, error) {
-	user, err := s.base.AuthorizeUser(c, rights.SearchAudit)
+	user, err := s.base.AuthorizeUser(c, rbac.SearchAudit)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s *Queries) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 		return nil, errLogUnavailable
 	}
 	// As after a search.
-	if user, err = s.base.ReauthorizeUser(c, rights.SearchAudit); err != nil {
+	if user, err = s.base.ReauthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
 	if q.Appliance && !canSeeApplianceRecords(user) {

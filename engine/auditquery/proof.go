@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/checkpoint"
 	"cryptoserve/engine/fault"
@@ -40,7 +40,7 @@ var errNotSigned = fault.New(fault.Unavailable, "engine.audit", "this node does 
 // ProveRecord returns the proof that the record of a receipt is in the log. Every subject may ask: the proof has only
 // hashes, and who asks knows that of the record.
 func (s *Queries) ProveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
-	r := c.Begin(rights.ProveAudit)
+	r := c.Begin(rbac.ProveAudit)
 	r.Resource = receipt
 	proof, err := s.proveRecord(ctx, c, receipt)
 	if err := s.base.Finish(c, &r, err); err != nil {
@@ -50,7 +50,7 @@ func (s *Queries) ProveRecord(ctx context.Context, c *usecase.Call, receipt stri
 }
 
 func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt string) ([]byte, error) {
-	if err := s.base.AuthorizeKeyless(ctx, c, rights.ProveAudit); err != nil {
+	if err := s.base.AuthorizeKeyless(ctx, c, rbac.ProveAudit); err != nil {
 		return nil, err
 	}
 	entries, err := audit.ParseReceipt(receipt)
@@ -71,16 +71,16 @@ func (s *Queries) proveRecord(ctx context.Context, c *usecase.Call, receipt stri
 	if err != nil {
 		return nil, err
 	}
-	return proof, s.base.RecheckKeyless(ctx, c, rights.ProveAudit) // the wait may take longer than a lease
+	return proof, s.base.RecheckKeyless(ctx, c, rbac.ProveAudit) // the wait may take longer than a lease
 }
 
 // AuditPolicy returns the file that says whose signatures count for the audit logs (c2sp.org/tlog-policy), to every
 // subject: with it and a proof they need the appliance no more. Logs that do not grow any more, as of nodes that were
 // removed, are in it, too. Cosignatures are asked of all active members.
 func (s *Queries) AuditPolicy(ctx context.Context, c *usecase.Call) ([]byte, error) {
-	r := c.Begin(rights.ProveAudit)
+	r := c.Begin(rbac.ProveAudit)
 	r.Resource = "policy"
-	err := s.base.AuthorizeKeyless(ctx, c, rights.ProveAudit)
+	err := s.base.AuthorizeKeyless(ctx, c, rbac.ProveAudit)
 	var policy []byte
 	if err == nil {
 		policy, err = auditPolicy(s.base.Store.View(), s.config.Witnesses)
@@ -136,7 +136,7 @@ func auditPolicy(view usecase.View, witnesses []string) ([]byte, error) {
 // AuditFile returns a file of a node's signed log to whoever may search it. Who reads many leaves one record an hour,
 // as with AuditLines.
 func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
-	r := c.Begin(rights.SearchAudit)
+	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "signed files of " + node
 	file, err := s.auditFile(ctx, c, node, path)
 	if err != nil {
@@ -146,7 +146,7 @@ func (s *Queries) AuditFile(ctx context.Context, c *usecase.Call, node, path str
 }
 
 func (s *Queries) auditFile(ctx context.Context, c *usecase.Call, node, path string) ([]byte, error) {
-	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
+	if _, err := s.base.AuthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
 	if s.config.Signed == nil {
@@ -158,5 +158,5 @@ func (s *Queries) auditFile(ctx context.Context, c *usecase.Call, node, path str
 	if err != nil {
 		return nil, err
 	}
-	return file, s.base.RecheckUser(c, rights.SearchAudit)
+	return file, s.base.RecheckUser(c, rbac.SearchAudit)
 }

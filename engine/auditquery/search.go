@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
@@ -89,7 +89,7 @@ var (
 // SearchAudit looks through the audit logs of all nodes. People see the records of their tenant, operators and auditors
 // of the appliance also those that are about the appliance.
 func (s *Queries) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
-	r := c.Begin(rights.SearchAudit)
+	r := c.Begin(rbac.SearchAudit)
 	r.Resource = req.resource()
 	result, err := s.searchAudit(ctx, c, req)
 	if err := s.base.Finish(c, &r, err); err != nil {
@@ -119,7 +119,7 @@ func (w *SearchRequest) resource() string {
 }
 
 func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
-	user, err := s.base.AuthorizeUser(c, rights.SearchAudit)
+	user, err := s.base.AuthorizeUser(c, rbac.SearchAudit)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	}
 	defer done()
 	if req.Changes || req.Missed {
-		q.Actions, q.Result = rights.MutatingNames(), cmp.Or(q.Result, audit.Success.String())
+		q.Actions, q.Result = rbac.MutatingNames(), cmp.Or(q.Result, audit.Success.String())
 	}
 	var since time.Time
 	if req.Missed {
@@ -167,7 +167,7 @@ func (s *Queries) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 		return nil, errTooManySearches
 	}
 	// The wait and the search may take longer than a lease.
-	if user, err = s.base.ReauthorizeUser(c, rights.SearchAudit); err != nil {
+	if user, err = s.base.ReauthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
 	if q.Appliance && !canSeeApplianceRecords(user) {
@@ -190,7 +190,7 @@ func (s *Queries) lastSession(ctx context.Context, c *usecase.Call, q *audit.Que
 	}
 	own := audit.Query{
 		Tenant: q.Tenant, Appliance: q.Appliance, Subject: c.Subject.ID,
-		Actions: rights.SignInNames(), Result: audit.Success.String(),
+		Actions: rbac.SignInNames(), Result: audit.Success.String(),
 		To: time.UnixMilli(session.CreatedAt), Limit: 1,
 	}
 	var reached time.Time

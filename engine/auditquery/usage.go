@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/usecase"
@@ -52,16 +52,16 @@ var errBadMonth = fault.BadField("month", "is no month such as 2026-12")
 
 // requiredAction is the right that the wish takes: who may make tenants may know how much each of them does, but not by
 // whom.
-func (w *UsageRequest) requiredAction() rights.Action {
+func (w *UsageRequest) requiredAction() rbac.Action {
 	if w.Tenants {
-		return rights.CreateTenant
+		return rbac.CreateTenant
 	}
-	return rights.SearchAudit
+	return rbac.SearchAudit
 }
 
 // AuditUsage adds up the audit logs of all nodes. People see their own tenant, as in a search.
 func (s *Queries) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
-	r := c.Begin(rights.SearchAudit)
+	r := c.Begin(rbac.SearchAudit)
 	r.Resource = "usage"
 	if req.Month != "" {
 		r.Resource += " month=" + req.Month

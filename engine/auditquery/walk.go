@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/usecase"
 )
@@ -18,7 +18,7 @@ import (
 func (s *Queries) WalkAudit(
 	ctx context.Context, c *usecase.Call, q audit.Query, after string, fn func(*audit.Entry) bool,
 ) (*SearchResult, error) {
-	if _, err := s.base.AuthorizeUser(c, rights.SearchAudit); err != nil {
+	if _, err := s.base.AuthorizeUser(c, rbac.SearchAudit); err != nil {
 		return nil, err
 	}
 	if s.config.Search == nil {
@@ -58,7 +58,7 @@ func (s *Queries) WalkAudit(
 			break
 		}
 	}
-	if err := s.base.RecheckUser(c, rights.SearchAudit); err != nil { // it may have taken longer than a lease
+	if err := s.base.RecheckUser(c, rbac.SearchAudit); err != nil { // it may have taken longer than a lease
 		return nil, err
 	}
 	return walked, nil

@@ -12,12 +12,12 @@ import (
 
 	"cryptoserve/api/auth"
 	"cryptoserve/engine"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fleet"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -66,7 +66,7 @@ func New(tb testing.TB, options ...func(*engine.Config)) *Node {
 	}
 	n.Check(n.Engine.CreateCluster(tb.Context(), n.Engine.ApplianceCall("setup", ""), cluster))
 	n.Apply(command.CreateTenant{Tenant: directory.Tenant{
-		ID: TenantID, Name: people.DefaultTenant, Status: directory.Enabled, CreatedAt: Start,
+		ID: TenantID, Name: iam.DefaultTenant, Status: directory.Enabled, CreatedAt: Start,
 	}})
 	n.AddMember(1)
 	return n
@@ -122,7 +122,7 @@ func (n *Node) Apply(commands ...command.Command) {
 // CreateApplication creates contexts in a tenant, and an application that may use them.
 func (n *Node) CreateApplication(tenant, name string, contexts ...engine.ContextSpec) *directory.Application {
 	n.tb.Helper()
-	call, spec := n.Engine.ApplianceCall("setup", tenant), people.ApplicationSpec{Name: name}
+	call, spec := n.Engine.ApplianceCall("setup", tenant), iam.ApplicationSpec{Name: name}
 	for _, c := range contexts {
 		_, err := n.Engine.CreateContext(n.tb.Context(), call, c)
 		n.Check(err)
@@ -157,7 +157,7 @@ func SessionHash(user string) [32]byte {
 
 // UserCall returns a call in that session.
 func UserCall(user string) *usecase.Call {
-	subject := &rights.Subject{Kind: rights.KindUser, ID: user, Tenant: TenantID, Session: SessionHash(user)}
+	subject := &rbac.Subject{Kind: rbac.KindUser, ID: user, Tenant: TenantID, Session: SessionHash(user)}
 	return &usecase.Call{Subject: subject}
 }
 

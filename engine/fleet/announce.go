@@ -3,7 +3,7 @@ package fleet
 import (
 	"context"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -23,9 +23,9 @@ func (f *Fleet) AnnounceMember(ctx context.Context, c *usecase.Call, self direct
 		before.CommandVersion == self.CommandVersion && before.Program == self.Program:
 		return nil
 	}
-	r := c.Begin(rights.UpdateMember)
+	r := c.Begin(rbac.UpdateMember)
 	r.Resource = self.ID
-	return f.base.Change(ctx, c, &r, rights.UpdateMember, func() (command.Command, error) {
+	return f.base.Change(ctx, c, &r, rbac.UpdateMember, func() (command.Command, error) {
 		if before == nil {
 			self.Status, self.JoinedAt = directory.MemberActive, f.now().UnixMilli()
 			return command.AddMember{Member: self}, nil

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/secret"
@@ -48,15 +48,15 @@ type BackupList struct {
 // ListBackups lists the backups in this node's targets, with the runs that made them. A target that does not answer is reported
 // and does not hide the others.
 func (f *Fleet) ListBackups(ctx context.Context, c *usecase.Call) (*BackupList, error) {
-	r := c.Begin(rights.ListBackups)
-	_, err := f.base.AuthorizeUser(c, rights.ListBackups)
+	r := c.Begin(rbac.ListBackups)
+	_, err := f.base.AuthorizeUser(c, rbac.ListBackups)
 	if err == nil && (f.config.Archive == nil || len(f.config.Targets) == 0) {
 		err = errNoBackupTarget
 	}
 	list := &BackupList{}
 	if err == nil {
 		f.checkBackups(ctx, recordTimeout)
-		err = cmp.Or(f.listBackups(ctx, list), f.base.RecheckUser(c, rights.ListBackups))
+		err = cmp.Or(f.listBackups(ctx, list), f.base.RecheckUser(c, rbac.ListBackups))
 	}
 	if err := f.base.Finish(c, &r, err); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -26,9 +26,9 @@ type Rehearsal struct {
 
 // RehearseBackup reads and verifies a whole backup as a restore does, and changes nothing.
 func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target string) (*Rehearsal, error) {
-	r := c.Begin(rights.RehearseBackup)
+	r := c.Begin(rbac.RehearseBackup)
 	r.Resource = id
-	_, err := f.base.AuthorizeUser(c, rights.RehearseBackup)
+	_, err := f.base.AuthorizeUser(c, rbac.RehearseBackup)
 	var dest *BackupTarget
 	if err == nil {
 		dest, err = f.locate(ctx, id, target)
@@ -42,7 +42,7 @@ func (f *Fleet) RehearseBackup(ctx context.Context, c *usecase.Call, id, target 
 		return f.exclusively(func() (err error) {
 			found, err = f.rehearse(ctx, dest, id, f.newRun(dest))
 			found.HSMRedundancy, _ = f.HSMRedundancy(ctx)
-			return cmp.Or(err, f.base.RecheckUser(c, rights.RehearseBackup))
+			return cmp.Or(err, f.base.RecheckUser(c, rbac.RehearseBackup))
 		})
 	})
 	if err != nil {
@@ -137,9 +137,9 @@ type Restored struct {
 // RestoreBackup replaces the state on all nodes by that of a backup. It runs on the leader. The whole backup is verified before
 // anything changes, and a state that contains tenants is first backed up to the same target.
 func (f *Fleet) RestoreBackup(ctx context.Context, c *usecase.Call, id string, in RestoreSpec) (*Restored, error) {
-	r := c.Begin(rights.RestoreBackup)
+	r := c.Begin(rbac.RestoreBackup)
 	r.Resource = id
-	_, err := f.base.AuthorizeUser(c, rights.RestoreBackup)
+	_, err := f.base.AuthorizeUser(c, rbac.RestoreBackup)
 	var dest *BackupTarget
 	switch {
 	case err != nil:
@@ -183,7 +183,7 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 	if err := cmp.Or(f.checkRestore(m, report, in), f.checkMasterKeysMatch(state)); err != nil {
 		return nil, err
 	}
-	user, err := f.base.AuthorizeUser(c, rights.RestoreBackup)
+	user, err := f.base.AuthorizeUser(c, rbac.RestoreBackup)
 	if err == nil {
 		err = f.requireRestoreApproval(ctx, user, run, in)
 	}
@@ -205,7 +205,7 @@ func (f *Fleet) restore(ctx context.Context, c *usecase.Call, dest *BackupTarget
 			return nil, fault.New(fault.Conflict, opBackup, "the state changed while it was backed up: stop those who change it, and try again")
 		}
 	}
-	if _, err := f.base.AuthorizeUser(c, rights.RestoreBackup); err != nil { // reading may have taken longer than a lease
+	if _, err := f.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // reading may have taken longer than a lease
 		return nil, err
 	}
 	if err := state.Restore(ctx, f.now().UnixMilli()); err != nil {

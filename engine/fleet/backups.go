@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/derive"
 	"cryptoserve/engine/fault"
@@ -78,8 +78,8 @@ func (w *backupState) release() { <-w.busy }
 
 // CreateBackup writes the state to a target.
 func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string) (*directory.BackupRun, error) {
-	r := c.Begin(rights.CreateBackup)
-	_, err := f.base.AuthorizeUser(c, rights.CreateBackup)
+	r := c.Begin(rbac.CreateBackup)
+	_, err := f.base.AuthorizeUser(c, rbac.CreateBackup)
 	var dest *BackupTarget
 	if err == nil {
 		dest, err = f.target(target)
@@ -93,7 +93,7 @@ func (f *Fleet) CreateBackup(ctx context.Context, c *usecase.Call, target string
 		return f.exclusively(func() (err error) {
 			run, err = f.backUp(ctx, dest, f.newRun(dest))
 			r.Resource = run.Backup
-			return cmp.Or(err, f.base.RecheckUser(c, rights.CreateBackup))
+			return cmp.Or(err, f.base.RecheckUser(c, rbac.CreateBackup))
 		})
 	})
 	if err != nil {
@@ -216,9 +216,9 @@ var errNoCluster = fault.New(fault.Unavailable, opBackup, "this node has not lea
 // ReadBackup copies a backup as stored, sealed, so that it can be kept elsewhere. begin is called with its length before the
 // first byte. After an error the copy is incomplete.
 func (f *Fleet) ReadBackup(ctx context.Context, c *usecase.Call, id, target string, begin func(bytes int64) (io.Writer, error)) error {
-	r := c.Begin(rights.ReadBackup)
+	r := c.Begin(rbac.ReadBackup)
 	r.Resource = id
-	_, err := f.base.AuthorizeUser(c, rights.ReadBackup)
+	_, err := f.base.AuthorizeUser(c, rbac.ReadBackup)
 	var dest *BackupTarget
 	if err == nil {
 		dest, err = f.locate(ctx, id, target)
@@ -231,7 +231,7 @@ func (f *Fleet) ReadBackup(ctx context.Context, c *usecase.Call, id, target stri
 			return begin(bytes)
 		}
 		if err = storageFault(f.copyBackup(ctx, dest, id, recorded)); err == nil {
-			err = f.base.RecheckUser(c, rights.ReadBackup)
+			err = f.base.RecheckUser(c, rbac.ReadBackup)
 		}
 	}
 	return f.base.Finish(c, &r, err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
@@ -97,9 +97,9 @@ func (f *Fleet) shouldStartRun(rehearse, due bool, h runHistory, now time.Time, 
 // recordMissingTarget records a run that failed because no node has the target.
 func (f *Fleet) recordMissingTarget(ctx context.Context, target string, rehearse bool) {
 	run := f.newRun(&BackupTarget{Name: target})
-	action := rights.CreateBackup
+	action := rbac.CreateBackup
 	if run.Rehearse = rehearse; rehearse {
-		action = rights.RehearseBackup
+		action = rbac.RehearseBackup
 	}
 	f.runScheduled(ctx, action, run, func(*audit.Record) error {
 		return f.finishRun(ctx, run, fault.New(fault.Unavailable, opBackup,
@@ -125,7 +125,7 @@ func (f *Fleet) claimRun(ctx context.Context, run *directory.BackupRun) error {
 
 // runScheduled executes a scheduled run and writes its audit records.
 func (f *Fleet) runScheduled(
-	ctx context.Context, action rights.Action, run *directory.BackupRun, work func(r *audit.Record) error,
+	ctx context.Context, action rbac.Action, run *directory.BackupRun, work func(r *audit.Record) error,
 ) {
 	if err := f.claimRun(ctx, run); err != nil {
 		if !errors.Is(err, fault.Conflict) && !errors.Is(err, fault.NotLeader) {
@@ -145,7 +145,7 @@ func (f *Fleet) runScheduled(
 func (f *Fleet) scheduledBackup(ctx context.Context, dest *BackupTarget, s *directory.BackupSchedule, triggered bool) {
 	run := f.newRun(dest)
 	run.Triggered = triggered
-	f.runScheduled(ctx, rights.CreateBackup, run, func(r *audit.Record) error {
+	f.runScheduled(ctx, rbac.CreateBackup, run, func(r *audit.Record) error {
 		_, err := f.backUp(ctx, dest, run)
 		r.Resource = run.Backup
 		if err == nil {
@@ -159,7 +159,7 @@ func (f *Fleet) scheduledBackup(ctx context.Context, dest *BackupTarget, s *dire
 func (f *Fleet) scheduledRehearsal(ctx context.Context, dest *BackupTarget) {
 	run := f.newRun(dest)
 	run.Rehearse = true
-	f.runScheduled(ctx, rights.RehearseBackup, run, func(r *audit.Record) error {
+	f.runScheduled(ctx, rbac.RehearseBackup, run, func(r *audit.Record) error {
 		id, err := f.latestIn(ctx, dest)
 		if err != nil {
 			return f.finishRun(ctx, run, err)
@@ -228,9 +228,9 @@ func (f *Fleet) activeSchedule() *directory.BackupSchedule {
 func (f *Fleet) SetBackupSchedule(
 	ctx context.Context, c *usecase.Call, s directory.BackupSchedule,
 ) (*directory.BackupSchedule, error) {
-	r := c.Begin(rights.SetBackupSchedule)
+	r := c.Begin(rbac.SetBackupSchedule)
 	r.Resource = s.Target
-	err := f.base.ChangeAs(ctx, c, &r, rights.SetBackupSchedule, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.SetBackupSchedule, func(*directory.User) (command.Command, error) {
 		if s.Target == "" && len(f.config.Targets) == 1 {
 			s.Target = f.config.Targets[0].Name
 		}
@@ -251,8 +251,8 @@ func (f *Fleet) SetBackupSchedule(
 
 // BackupSchedule returns the schedule of backups, or nil.
 func (f *Fleet) BackupSchedule(_ context.Context, c *usecase.Call) (*directory.BackupSchedule, error) {
-	r := c.Begin(rights.ListBackups)
-	_, err := f.base.AuthorizeUser(c, rights.ListBackups)
+	r := c.Begin(rbac.ListBackups)
+	_, err := f.base.AuthorizeUser(c, rbac.ListBackups)
 	var s *directory.BackupSchedule
 	if err == nil {
 		s = f.schedule()

@@ -3,7 +3,7 @@ package fleet
 import (
 	"context"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -21,12 +21,12 @@ type AuthorityChange struct {
 // ReplaceAuthority makes a CA with a new key for the certificates of the API, and does not use it yet: programs have to trust it first. With
 // use, the nodes go on to it.
 func (f *Fleet) ReplaceAuthority(ctx context.Context, c *usecase.Call, use bool) (*AuthorityChange, error) {
-	r := c.Begin(rights.RotateCA)
+	r := c.Begin(rbac.RotateCA)
 	r.Cause = "made"
 	if use {
 		r.Cause = "used"
 	}
-	err := f.base.ChangeAs(ctx, c, &r, rights.RotateCA, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateCA, func(*directory.User) (command.Command, error) {
 		record := f.replica.View().Cluster()
 		switch {
 		case f.config.NewAuthority == nil:

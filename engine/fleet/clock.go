@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -44,9 +44,9 @@ func (f *Fleet) SyncClock(ctx context.Context) (disagree []string) {
 // deletions keep the waiting time they had left, because a clock that moved forward may have been behind when they were
 // scheduled. If the clock is already trusted, nothing changes.
 func (f *Fleet) ConfirmClock(ctx context.Context, c *usecase.Call) error {
-	r := c.Begin(rights.ConfirmClock)
+	r := c.Begin(rbac.ConfirmClock)
 	r.Resource = f.config.NodeID
-	user, err := f.base.AuthorizeUser(c, rights.ConfirmClock)
+	user, err := f.base.AuthorizeUser(c, rbac.ConfirmClock)
 	if err != nil {
 		return f.base.Finish(c, &r, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/latency"
 	"cryptoserve/engine/record/directory"
@@ -59,7 +59,7 @@ func (q Quorum) Spare() int { return q.Healthy - q.Majority }
 
 // ClusterStatus says how the cluster and each of its nodes are.
 func (f *Fleet) ClusterStatus(ctx context.Context, c *usecase.Call) (*ClusterStatus, error) {
-	return usecase.Read(f.base, c, rights.ReadCluster, "", func() (*ClusterStatus, error) {
+	return usecase.Read(f.base, c, rbac.ReadCluster, "", func() (*ClusterStatus, error) {
 		f.RefreshBackupStatus()
 		s, err := f.clusterStatus(ctx)
 		if err != nil || f.config.NodeInfo == nil {
@@ -185,8 +185,8 @@ const (
 // Digests returns the digest of each node's state, and whether those at the same index are equal. A difference means
 // that replicas have diverged, which must never happen.
 func (f *Fleet) Digests(ctx context.Context, c *usecase.Call) ([]directory.NodeDigest, Agreement, error) {
-	r := c.Begin(rights.ReadDigest)
-	_, err := f.base.AuthorizeUser(c, rights.ReadDigest)
+	r := c.Begin(rbac.ReadDigest)
+	_, err := f.base.AuthorizeUser(c, rbac.ReadDigest)
 	if err == nil && f.config.Nodes == nil {
 		err = errClusterUnavailable
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/derive"
@@ -23,9 +23,9 @@ const RecoveryBlob = "custodians"
 // backup has them. The caller is the appliance: a new one at its first run, or somebody on the machine of a node.
 func (f *Fleet) SetCustodians(ctx context.Context, c *usecase.Call, in *directory.Custodians) (*directory.Custodians, error) {
 	next := *in
-	r := c.Begin(rights.SetCustodians)
+	r := c.Begin(rbac.SetCustodians)
 	r.Resource = in.ID
-	err := f.base.ChangeAs(ctx, c, &r, rights.SetCustodians, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.SetCustodians, func(*directory.User) (command.Command, error) {
 		view := f.replica.View()
 		if !view.Cluster().Since3() {
 			return nil, fault.New(fault.Conflict, opCustodians, "the nodes learn of custodians once the upgrade is finished: run 'cryptoserve cluster "+

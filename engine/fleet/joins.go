@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/limit"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -48,7 +48,7 @@ func joinInfo(j *directory.Join) JoinInfo {
 // Joins lists the open requests to join, in order of id.
 func (f *Fleet) Joins(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[JoinInfo], error) {
 	now := f.now().UnixMilli()
-	return usecase.ListRecords(f.base, c, rights.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[JoinInfo] {
+	return usecase.ListRecords(f.base, c, rbac.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[JoinInfo] {
 		return usecase.MapList(usecase.ListOf(view.JoinsIn(part), func(j *directory.Join) string { return usecase.UnexpiredCursor(j.ID, j.ExpiresAt, now) }), joinInfo)
 	})
 }
@@ -64,7 +64,7 @@ type JoinRequest struct {
 // RequestJoin lets a node with an invitation code ask to join. It uses up the code. Repeating the request returns the same
 // answer, because the node may not have received the first one.
 func (f *Fleet) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequest) (*directory.Join, error) {
-	r := c.Begin(rights.RequestJoin)
+	r := c.Begin(rbac.RequestJoin)
 	if joinRequestBytes(&in.Join) > maxJoinBytes {
 		return nil, f.base.FinishCoalesced(c, &r, fault.New(fault.TooLarge, "engine.join", "the request to join is too long"))
 	}
@@ -185,7 +185,7 @@ type JoinResponse struct {
 // JoinStatus returns the state of a node's request, which it identifies by id and the hash of its code. Waiting is not
 // recorded, because a node asks every second.
 func (f *Fleet) JoinStatus(ctx context.Context, c *usecase.Call, id string, hash [32]byte) (*JoinResponse, error) {
-	r := c.Begin(rights.ReadJoin)
+	r := c.Begin(rbac.ReadJoin)
 	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
 		return nil, f.base.FinishCoalesced(c, &r, err)
 	}
@@ -236,9 +236,9 @@ func (f *Fleet) checkValues() (directory.KeyCheckValues, error) {
 // ApproveJoin lets a node join. The operator gives the fingerprint that the node shows, or at least its first 16 hexadecimal digits.
 // With the method wrap the keys of the cluster are wrapped for the node; otherwise its token must have them already.
 func (f *Fleet) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerprint string) (JoinInfo, error) {
-	r := c.Begin(rights.DecideJoin)
+	r := c.Begin(rbac.DecideJoin)
 	r.Resource = id
-	err := f.base.ChangeAs(ctx, c, &r, rights.DecideJoin, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.DecideJoin, func(by *directory.User) (command.Command, error) {
 		j, err := f.waitingJoin(id)
 		if err != nil {
 			return nil, err
@@ -288,9 +288,9 @@ func (f *Fleet) transferKeys(ctx context.Context, j *directory.Join, decision *c
 
 // DenyJoin refuses a node.
 func (f *Fleet) DenyJoin(ctx context.Context, c *usecase.Call, id string) (JoinInfo, error) {
-	r := c.Begin(rights.DecideJoin)
+	r := c.Begin(rbac.DecideJoin)
 	r.Resource = id
-	err := f.base.ChangeAs(ctx, c, &r, rights.DecideJoin, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.DecideJoin, func(by *directory.User) (command.Command, error) {
 		j, err := f.waitingJoin(id)
 		if err != nil {
 			return nil, err
@@ -361,7 +361,7 @@ type JoinProof struct {
 // CompleteJoin makes the node of an approved request a member. Repeating the proof returns the same answer, because the node
 // may not have received the first one.
 func (f *Fleet) CompleteJoin(ctx context.Context, c *usecase.Call, in *JoinProof) error {
-	r := c.Begin(rights.CompleteJoin)
+	r := c.Begin(rbac.CompleteJoin)
 	if err := f.base.RequireUpToDate(ctx, c, nil); err != nil {
 		return f.base.FinishCoalesced(c, &r, err)
 	}

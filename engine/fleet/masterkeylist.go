@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -67,7 +67,7 @@ type MasterKeyNode struct {
 
 // MasterKeys lists the generations of the master key, who has them and what needs them.
 func (f *Fleet) MasterKeys(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
-	return usecase.Read(f.base, c, rights.ReadMasterKeys, "", func() (*MasterKeys, error) {
+	return usecase.Read(f.base, c, rbac.ReadMasterKeys, "", func() (*MasterKeys, error) {
 		if f.replica.View().Cluster() == nil {
 			return nil, errNoCluster
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -31,10 +31,10 @@ type RetirementSpec struct {
 func (f *Fleet) RetireMasterKey(
 	ctx context.Context, c *usecase.Call, generation uint32, in RetirementSpec,
 ) (*MasterKeys, error) {
-	r := c.Begin(rights.RetireMasterKey)
+	r := c.Begin(rbac.RetireMasterKey)
 	r.Resource = fmt.Sprint(generation)
 	var waiting error
-	err := f.base.ChangeAs(ctx, c, &r, rights.RetireMasterKey, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *directory.User) (command.Command, error) {
 		waiting = nil
 		m, err := f.checkRetirement(generation, in)
 		if err == nil && !in.Abandon && !in.DeleteInherited {

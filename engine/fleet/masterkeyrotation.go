@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -29,8 +29,8 @@ const maxSkipped = 1000
 // RotateMasterKey starts a rotation. This node's HSM generates the new keys, and ReconcileMasterKeys activates them once
 // every node has them. Errors that are known in advance fail the call, which then starts nothing.
 func (f *Fleet) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
-	r := c.Begin(rights.RotateMasterKey)
-	err := f.base.ChangeAs(ctx, c, &r, rights.RotateMasterKey, func(*directory.User) (command.Command, error) {
+	r := c.Begin(rbac.RotateMasterKey)
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*directory.User) (command.Command, error) {
 		view := f.replica.View()
 		switch {
 		case f.config.MasterKeys == nil:
@@ -149,8 +149,8 @@ func needsVersion4(what string) error {
 // CancelRotation ends the rotation in progress. Nothing is encrypted under its keys yet, so the nodes delete those
 // that this cluster created.
 func (f *Fleet) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
-	r := c.Begin(rights.CancelRotation)
-	err := f.base.ChangeAs(ctx, c, &r, rights.CancelRotation, func(*directory.User) (command.Command, error) {
+	r := c.Begin(rbac.CancelRotation)
+	err := f.base.ChangeAs(ctx, c, &r, rbac.CancelRotation, func(*directory.User) (command.Command, error) {
 		view := f.replica.View()
 		m := pendingRotation(view)
 		switch {

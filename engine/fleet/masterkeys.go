@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -164,7 +164,7 @@ var errSuperseded = errors.New("the state changed during the step")
 
 // proposeStep records and proposes a command of the appliance itself.
 func (f *Fleet) proposeStep(
-	ctx context.Context, action rights.Action, resource, cause string, cmd command.Command,
+	ctx context.Context, action rbac.Action, resource, cause string, cmd command.Command,
 ) error {
 	c := f.base.PeriodicCall("")
 	r := c.Begin(action)
@@ -285,7 +285,7 @@ func (f *Fleet) requestMasterKey(ctx context.Context, m *directory.MasterKey) er
 
 // proposeTransferStep records a step of a node.
 func (f *Fleet) proposeTransferStep(ctx context.Context, m *directory.MasterKey, node, cause string, cmd command.Command) error {
-	return f.proposeStep(ctx, rights.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
+	return f.proposeStep(ctx, rbac.MoveMasterKey, fmt.Sprintf("%d/%s", m.Generation, node), cause, cmd)
 }
 
 // distributeMasterKey wraps a generation for the nodes that request it, if this node is responsible for that. On the
@@ -328,7 +328,7 @@ func (f *Fleet) distributeMasterKey(ctx context.Context, view usecase.View, m *d
 		return rejected
 	}
 	activate := command.ActivateMasterKey{Generation: m.Generation, At: f.now().UnixMilli()}
-	return superseded(f.proposeStep(ctx, rights.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
+	return superseded(f.proposeStep(ctx, rbac.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
 }
 
 // shouldTakeOver reports whether this node should answer requests for an active generation in place of the leader, which
@@ -367,7 +367,7 @@ func (f *Fleet) wrapMasterForCustodians(ctx context.Context, view usecase.View, 
 	others := slices.DeleteFunc(slices.Clone(now.Keys), func(k directory.CustodianKeys) bool { return k.Generation == m.Generation })
 	next.Keys = append(others, wrapped)
 	set := command.SetCustodians{Custodians: next, Replaces: now.ID}
-	return superseded(f.proposeStep(ctx, rights.SetCustodians, now.ID, "", set))
+	return superseded(f.proposeStep(ctx, rbac.SetCustodians, now.ID, "", set))
 }
 
 // isKeyDistributor reports whether this node is responsible for sending a generation to other nodes. That is the leader

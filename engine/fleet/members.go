@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/incident"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/joincode"
 	"cryptoserve/engine/record/command"
@@ -20,7 +20,7 @@ import (
 // ContainNode removes a node that somebody else may have controlled, and everything that they may have learned there that gives
 // a right. Force removes it even if the remaining nodes have no majority.
 func (f *Fleet) ContainNode(ctx context.Context, c *usecase.Call, id string, force bool, seen string) (*incident.Plan, error) {
-	return f.base.RunIncidentPlan(ctx, c, rights.ContainNode, id, seen, func(*directory.User) (*incident.Plan, command.Command, error) {
+	return f.base.RunIncidentPlan(ctx, c, rbac.ContainNode, id, seen, func(*directory.User) (*incident.Plan, command.Command, error) {
 		status, err := f.clusterStatus(ctx)
 		if err != nil {
 			return nil, nil, err
@@ -71,11 +71,11 @@ func (f *Fleet) InviteFirst(ctx context.Context, c *usecase.Call, operator strin
 func (f *Fleet) inviteMember(
 	ctx context.Context, c *usecase.Call, lifetime time.Duration, onBehalfOf string,
 ) (*directory.JoinInvitation, *joincode.Code, error) {
-	r := c.Begin(rights.InviteMember)
+	r := c.Begin(rbac.InviteMember)
 	i := &directory.JoinInvitation{ID: "joincode_" + usecase.RandomID()}
 	r.Resource = i.ID
 	var code *joincode.Code
-	err := f.base.ChangeAs(ctx, c, &r, rights.InviteMember, func(by *directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.InviteMember, func(by *directory.User) (command.Command, error) {
 		if lifetime == 0 {
 			lifetime = JoinInvitationLifetime
 		}
@@ -125,16 +125,16 @@ func (f *Fleet) newJoinCode() (*joincode.Code, error) {
 // JoinInvitations lists the invitations that can still be used, in order of id.
 func (f *Fleet) JoinInvitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.JoinInvitation], error) {
 	now := f.now().UnixMilli()
-	return usecase.ListRecords(f.base, c, rights.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.JoinInvitation] {
+	return usecase.ListRecords(f.base, c, rbac.ListJoins, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.JoinInvitation] {
 		return usecase.ListOf(view.JoinInvitationsIn(part), func(i *directory.JoinInvitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
 	})
 }
 
 // DropJoinInvitation withdraws an invitation to join.
 func (f *Fleet) DropJoinInvitation(ctx context.Context, c *usecase.Call, id string) error {
-	r := c.Begin(rights.DropJoinInvitation)
+	r := c.Begin(rbac.DropJoinInvitation)
 	r.Resource = id
-	return f.base.ChangeAs(ctx, c, &r, rights.DropJoinInvitation, func(*directory.User) (command.Command, error) {
+	return f.base.ChangeAs(ctx, c, &r, rbac.DropJoinInvitation, func(*directory.User) (command.Command, error) {
 		if !slices.ContainsFunc(f.replica.View().JoinInvitations(), func(i *directory.JoinInvitation) bool { return i.ID == id }) {
 			return nil, fault.New(fault.NotFound, "engine.join", "there is no such invitation")
 		}
@@ -151,9 +151,9 @@ type RemovalSpec struct {
 
 // RemoveMember removes a node permanently. It returns once no node accepts it any more.
 func (f *Fleet) RemoveMember(ctx context.Context, c *usecase.Call, id string, in RemovalSpec) (*directory.Member, error) {
-	r := c.Begin(rights.RemoveMember)
+	r := c.Begin(rbac.RemoveMember)
 	r.Resource = id
-	err := f.base.ChangeAs(ctx, c, &r, rights.RemoveMember, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.RemoveMember, func(*directory.User) (command.Command, error) {
 		if err := f.base.CheckReason(in.Reason); err != nil {
 			return nil, err
 		}
@@ -215,9 +215,9 @@ func checkRemoval(s *ClusterStatus, id string, force bool) error {
 
 // TransferLeadership makes a member the leader, or any up-to-date one if to is empty.
 func (f *Fleet) TransferLeadership(ctx context.Context, c *usecase.Call, to string) error {
-	r := c.Begin(rights.TransferLeadership)
+	r := c.Begin(rbac.TransferLeadership)
 	r.Resource = to
-	_, err := f.base.AuthorizeUser(c, rights.TransferLeadership)
+	_, err := f.base.AuthorizeUser(c, rbac.TransferLeadership)
 	if err == nil {
 		err = f.checkLeadershipTransfer(ctx, to)
 	}
@@ -258,7 +258,7 @@ func (f *Fleet) checkLeadershipTransfer(ctx context.Context, to string) error {
 func (f *Fleet) CreateCluster(ctx context.Context, c *usecase.Call, cluster directory.Cluster) error {
 	cluster.CreatedAt = f.now().UnixMilli()
 	cluster.CommandVersion = command.LatestVersion() // nobody in it can be older yet
-	return f.base.ChangeResource(ctx, c, rights.CreateCluster, cluster.ID, func() (command.Command, error) {
+	return f.base.ChangeResource(ctx, c, rbac.CreateCluster, cluster.ID, func() (command.Command, error) {
 		return command.CreateCluster{Cluster: cluster}, nil
 	})
 }

@@ -3,7 +3,7 @@ package fleet
 import (
 	"context"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -19,12 +19,12 @@ type SealedNode struct {
 // Seal has a node log out of its token and forget every key: this one when id is empty, or all at once. Nobody can sign in to a node that
 // is sealed; it is unsealed on its machine. This takes no approval: it is for the moment in which nobody is sure of anything.
 func (f *Fleet) Seal(ctx context.Context, c *usecase.Call, id string, all bool) ([]SealedNode, error) {
-	r := c.Begin(rights.SealNode)
+	r := c.Begin(rbac.SealNode)
 	if r.Resource = id; all {
 		r.Resource = "all"
 	}
 	var nodes []SealedNode
-	user, err := f.base.AuthorizeUser(c, rights.SealNode)
+	user, err := f.base.AuthorizeUser(c, rbac.SealNode)
 	if err == nil {
 		nodes, err = f.nodesToSeal(id, all)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 	"cryptoserve/engine/usecase"
@@ -24,8 +24,8 @@ type StoppedNode struct {
 // ShutdownCluster stops every reachable node so that any quorum can restart without operator action. It returns once
 // the nodes have acknowledged; they then drain their requests and exit.
 func (f *Fleet) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]StoppedNode, error) {
-	r := c.Begin(rights.ShutdownCluster)
-	user, err := f.base.AuthorizeUser(c, rights.ShutdownCluster)
+	r := c.Begin(rbac.ShutdownCluster)
+	user, err := f.base.AuthorizeUser(c, rbac.ShutdownCluster)
 	if err == nil {
 		err = f.checkShutdown(ctx)
 	}

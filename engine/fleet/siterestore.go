@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backup"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -63,7 +63,7 @@ func (f *Fleet) RestoreSite(ctx context.Context, c *usecase.Call, s *SiteBackup,
 	if err := f.CreateCluster(ctx, c, cluster); err != nil {
 		return err
 	}
-	r := c.Begin(rights.RestoreBackup)
+	r := c.Begin(rbac.RestoreBackup)
 	r.Resource, r.Administrative = s.Manifest.ID, true
 	return f.base.RecordAround(c, &r, func() error {
 		run := f.newRun(&BackupTarget{Name: s.Target})

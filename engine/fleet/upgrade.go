@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -23,11 +23,11 @@ type NodeUpgrade struct {
 // UpgradeNode has a node, this one when id is empty, restart into the program that is installed on its machine, which
 // may be an older one. The node refuses when no node may fail, unless interrupt is set.
 func (f *Fleet) UpgradeNode(ctx context.Context, c *usecase.Call, id string, interrupt bool) (*NodeUpgrade, error) {
-	r := c.Begin(rights.UpgradeNode)
+	r := c.Begin(rbac.UpgradeNode)
 	if r.Resource = id; id == "" {
 		r.Resource = f.config.NodeID
 	}
-	user, err := f.base.AuthorizeUser(c, rights.UpgradeNode)
+	user, err := f.base.AuthorizeUser(c, rbac.UpgradeNode)
 	if err == nil {
 		err = f.checkUpgrade(r.Resource)
 	}
@@ -130,9 +130,9 @@ func outdatedMembers(view usecase.View, version uint32) (old []string) {
 // FinaliseVersion lets the cluster use a command version, which all nodes must support. Older programs cannot run in
 // the cluster afterwards.
 func (f *Fleet) FinaliseVersion(ctx context.Context, c *usecase.Call, version uint32) (*directory.Cluster, error) {
-	r := c.Begin(rights.FinalizeVersion)
+	r := c.Begin(rbac.FinalizeVersion)
 	r.Resource = fmt.Sprint(version)
-	err := f.base.ChangeAs(ctx, c, &r, rights.FinalizeVersion, func(*directory.User) (command.Command, error) {
+	err := f.base.ChangeAs(ctx, c, &r, rbac.FinalizeVersion, func(*directory.User) (command.Command, error) {
 		if err := f.registerStandalone(ctx); err != nil {
 			return nil, err
 		}

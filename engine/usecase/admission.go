@@ -6,7 +6,7 @@ import (
 
 	"cryptoserve/engine/access/limit"
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 )
 
@@ -18,7 +18,7 @@ func NewAdmission(b *Base) *Admission { return &Admission{b} }
 
 // Admit charges a call to the limits of its address and subject. Use cases charge the limits of contexts. Errors are
 // fault.RateLimited.
-func (a *Admission) Admit(c *Call, action rights.Action) error {
+func (a *Admission) Admit(c *Call, action rbac.Action) error {
 	if slices.Contains(settingsActions, action) && a.base.mayRepairSettings(c) {
 		if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+" settings", settingsRate, 1, a.base.Now()); !ok {
 			return a.base.denyRateLimited(c, action, "subject", retry)
@@ -40,13 +40,13 @@ func (a *Admission) Admit(c *Call, action rights.Action) error {
 
 // Preauthorize checks whether a subject may do an action at all, before a large body is read. The use case authorizes again with
 // the content of the body.
-func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rights.Action) error {
+func (a *Admission) Preauthorize(ctx context.Context, c *Call, action rbac.Action) error {
 	return a.base.RetryIfChanged(ctx, c, nil, func() error { return a.base.authorizeAnyContext(c, action) })
 }
 
 // CatchUp waits until this node has applied everything committed before the call, if the action returns or changes records.
 // Errors are fault.StaleReplica. A node without a lease returns at once, since the use case will refuse.
-func (a *Admission) CatchUp(ctx context.Context, c *Call, action rights.Action) error {
+func (a *Admission) CatchUp(ctx context.Context, c *Call, action rbac.Action) error {
 	if !readsRecords(action) || !a.HasLease() {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (a *Admission) RetryCredential(ctx context.Context, c *Call, denial error) 
 // Reject writes the audit record of a request that was refused before it reached a use case, for example without a valid token
 // or with an unreadable body, and returns the error to answer with. Refusals of an address without a credential are counted and
 // recorded less often. A node without a lease answers fault.StaleReplica, because the credential may be newer than its records.
-func (a *Admission) Reject(_ context.Context, c *Call, action rights.Action, resource string, denial error) error {
+func (a *Admission) Reject(_ context.Context, c *Call, action rbac.Action, resource string, denial error) error {
 	if fault.Of(denial) == fault.Unauthenticated && !a.HasLease() {
 		denial = errStale
 	}
@@ -86,7 +86,7 @@ func (a *Admission) Reject(_ context.Context, c *Call, action rights.Action, res
 }
 
 // AdmitAnonymous authorizes and records a request without a credential that the API handles without a use case of the engine.
-func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rights.Action, resource string) error {
+func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rbac.Action, resource string) error {
 	if err := a.base.ChargeAnonymous(c); err != nil {
 		r := c.Begin(action)
 		r.Resource = resource
@@ -96,7 +96,7 @@ func (a *Admission) AdmitAnonymous(_ context.Context, c *Call, action rights.Act
 }
 
 // RecordOutcome writes the audit record of an action of the API, and returns the error for the caller.
-func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rights.Action, resource string, outcome error) error {
+func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rbac.Action, resource string, outcome error) error {
 	r := c.Begin(action)
 	r.Resource = resource
 	c.SkipLease()
@@ -109,7 +109,7 @@ func (a *Admission) HasLease() bool { return !a.base.leaseExpired(a.base.Store.L
 // ApplianceCall returns a call of the appliance itself in a tenant, for making a cluster and for its own duties.
 func (a *Admission) ApplianceCall(requestID, tenant string) *Call {
 	return &Call{
-		Subject:   &rights.Subject{Kind: rights.KindAppliance, ID: "appliance", Tenant: tenant},
+		Subject:   &rbac.Subject{Kind: rbac.KindAppliance, ID: "appliance", Tenant: tenant},
 		RequestID: requestID,
 		Start:     a.base.Now(),
 	}

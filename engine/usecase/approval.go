@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -25,7 +25,7 @@ type Approvable struct {
 // ChangeWithApproval is ChangeAs for acts that the tenant's settings may require approval for. If they do, it only creates the
 // request for approval and returns it.
 func (b *Base) ChangeWithApproval(
-	ctx context.Context, c *Call, r *audit.Record, action rights.Action, about Approvable,
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, about Approvable,
 	build func(*directory.User) (command.Command, error),
 ) (*directory.Approval, error) {
 	var waiting *directory.Approval

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
@@ -23,16 +23,16 @@ var (
 )
 
 // AuthorizeKeyless checks that a subject may do an action that uses no key and no records.
-func (b *Base) AuthorizeKeyless(ctx context.Context, c *Call, action rights.Action) error {
+func (b *Base) AuthorizeKeyless(ctx context.Context, c *Call, action rbac.Action) error {
 	return b.RetryIfChanged(ctx, c, nil, func() error { return b.authorizeKeylessOnce(c, action) })
 }
 
-func (b *Base) authorizeKeylessOnce(c *Call, action rights.Action) error {
+func (b *Base) authorizeKeylessOnce(c *Call, action rbac.Action) error {
 	s := c.Subject
 	if s == nil {
 		return ErrNotAuthenticated
 	}
-	if s.Kind != rights.KindApplication {
+	if s.Kind != rbac.KindApplication {
 		_, err := b.AuthorizeUser(c, action)
 		return err
 	}
@@ -44,15 +44,15 @@ func (b *Base) authorizeKeylessOnce(c *Call, action rights.Action) error {
 	if err != nil {
 		return err
 	}
-	if !rights.ApplicationMay(s, app, action, "") {
+	if !rbac.ApplicationMay(s, app, action, "") {
 		return ErrForbiddenInContext
 	}
 	return nil
 }
 
 // CurrentApplication returns the current record of the subject's application, or refuses.
-func CurrentApplication(view View, tenant TenantView, s *rights.Subject) (*directory.Application, error) {
-	if s.Kind != rights.KindApplication {
+func CurrentApplication(view View, tenant TenantView, s *rbac.Subject) (*directory.Application, error) {
+	if s.Kind != rbac.KindApplication {
 		return nil, ErrForbiddenInContext
 	}
 	if t := tenant.Record(); t == nil || t.Status != directory.Enabled {
@@ -70,7 +70,7 @@ func CurrentApplication(view View, tenant TenantView, s *rights.Subject) (*direc
 }
 
 // SessionUser returns the current record of the subject's user, or refuses.
-func (b *Base) SessionUser(view View, s *rights.Subject) (*directory.User, error) {
+func (b *Base) SessionUser(view View, s *rbac.Subject) (*directory.User, error) {
 	session := view.Session(s.Session)
 	now := b.Now().UnixMilli()
 	if session == nil || session.User != s.ID || session.Tenant != s.Tenant ||
@@ -90,7 +90,7 @@ func (b *Base) SessionUser(view View, s *rights.Subject) (*directory.User, error
 }
 
 // RecheckKeyless repeats AuthorizeKeyless after the work, which may have taken longer than a lease.
-func (b *Base) RecheckKeyless(ctx context.Context, c *Call, action rights.Action) error {
+func (b *Base) RecheckKeyless(ctx context.Context, c *Call, action rbac.Action) error {
 	c.lease = 0
 	return b.AuthorizeKeyless(ctx, c, action)
 }
@@ -98,43 +98,43 @@ func (b *Base) RecheckKeyless(ctx context.Context, c *Call, action rights.Action
 // AuthorizeUser checks that a subject may list or change records of its tenant. It returns the user, or nil for the appliance.
 // Users need a lease even for a change, because the command is built from records read here. The appliance needs none: its
 // rights cannot be revoked, and its commands name the state they expect.
-func (b *Base) AuthorizeUser(c *Call, action rights.Action) (*directory.User, error) {
+func (b *Base) AuthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
 	s := c.Subject
 	if s == nil {
 		return nil, ErrNotAuthenticated
 	}
 	lease := b.Store.Lease() // before the records
 	u, err := b.authorizedUser(s, action)
-	return u, b.CheckLease(c, lease, s.Kind == rights.KindAppliance, err)
+	return u, b.CheckLease(c, lease, s.Kind == rbac.KindAppliance, err)
 }
 
-func (b *Base) authorizedUser(s *rights.Subject, action rights.Action) (*directory.User, error) {
+func (b *Base) authorizedUser(s *rbac.Subject, action rbac.Action) (*directory.User, error) {
 	switch s.Kind {
-	case rights.KindAppliance:
-		if rights.ApplianceMay(action) {
+	case rbac.KindAppliance:
+		if rbac.ApplianceMay(action) {
 			return nil, nil
 		}
-	case rights.KindUser:
+	case rbac.KindUser:
 		u, err := b.SessionUser(b.Store.View(), s)
 		if err != nil {
 			return nil, err
 		}
-		if rights.UserMay(u.Roles, action) {
+		if rbac.UserMay(u.Roles, action) {
 			return u, b.requirePasskey(s, u, action)
 		}
-	case rights.KindApplication, rights.KindUnknown:
+	case rbac.KindApplication, rbac.KindUnknown:
 	}
 	return nil, ErrForbidden
 }
 
 // RecheckUser authorizes again after work that may have taken longer than a lease.
-func (b *Base) RecheckUser(c *Call, action rights.Action) error {
+func (b *Base) RecheckUser(c *Call, action rbac.Action) error {
 	_, err := b.ReauthorizeUser(c, action)
 	return err
 }
 
 // ReauthorizeUser is RecheckUser for what also depends on the roles of the user, which it returns as they are now.
-func (b *Base) ReauthorizeUser(c *Call, action rights.Action) (*directory.User, error) {
+func (b *Base) ReauthorizeUser(c *Call, action rbac.Action) (*directory.User, error) {
 	c.lease = 0
 	return b.AuthorizeUser(c, action)
 }

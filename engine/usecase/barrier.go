@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 )
@@ -31,8 +31,8 @@ func (b *Base) EpochFor(c *Call) uint64 {
 
 // readsRecords reports whether an action returns or changes records. Rewrapping counts: a ciphertext left under an old version
 // would be lost when that version is destroyed.
-func readsRecords(a rights.Action) bool {
-	return !strings.HasPrefix(string(a), "crypto.") || a == rights.Rewrap || a == rights.RewrapBatch
+func readsRecords(a rbac.Action) bool {
+	return !strings.HasPrefix(string(a), "crypto.") || a == rbac.Rewrap || a == rbac.RewrapBatch
 }
 
 // barrierOnceTimeout bounds the wait for the log. It is longer than a lease: if the log does not answer for so long,

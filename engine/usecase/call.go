@@ -4,14 +4,14 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/quota"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 )
 
 // Call is one request to the engine: the subject, the request id, the source, the program and the start time. The engine stores the receipt
 // of the audit record in it. A Call belongs to one goroutine.
 type Call struct {
-	Subject   *rights.Subject // nil until authenticated
+	Subject   *rbac.Subject // nil until authenticated
 	RequestID string
 	Source    string // the caller's network address
 	UserAgent string // what the caller's program calls itself, as it was sent
@@ -52,7 +52,7 @@ func (c *Call) Caller() quota.Caller {
 }
 
 // Begin returns the audit record of a use case, and resets what an earlier use case of the call left in it.
-func (c *Call) Begin(action rights.Action) audit.Record {
+func (c *Call) Begin(action rbac.Action) audit.Record {
 	c.lease, c.epoch, c.spent, c.prepaid = 0, 0, charges{}, charges{}
 	r := audit.Record{RequestID: c.RequestID, Source: c.Source, Action: string(action)}
 	if s := c.Subject; s != nil {
@@ -67,7 +67,7 @@ const periodicRequestID = "duty"
 // PeriodicCall returns a call for periodic work in a tenant, which may not use the audit log's reserve.
 func (b *Base) PeriodicCall(tenant string) *Call {
 	return &Call{
-		Subject:   &rights.Subject{Kind: rights.KindAppliance, ID: "appliance", Tenant: tenant},
+		Subject:   &rbac.Subject{Kind: rbac.KindAppliance, ID: "appliance", Tenant: tenant},
 		RequestID: periodicRequestID, Start: b.Now(), periodic: true,
 	}
 }

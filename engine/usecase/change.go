@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -16,20 +16,20 @@ import (
 
 // Change authorizes an action, builds its command and commits it.
 func (b *Base) Change(
-	ctx context.Context, c *Call, r *audit.Record, action rights.Action, build func() (command.Command, error),
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func() (command.Command, error),
 ) error {
 	return b.ChangeAs(ctx, c, r, action, func(*directory.User) (command.Command, error) { return build() })
 }
 
 // ChangeAs is Change for a command that depends on the user who wants it; nil is the appliance.
 func (b *Base) ChangeAs(
-	ctx context.Context, c *Call, r *audit.Record, action rights.Action, build func(*directory.User) (command.Command, error),
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) (command.Command, error),
 ) error {
 	user, err := b.AuthorizeUser(c, action)
 	if err != nil {
 		return b.Finish(c, r, err)
 	}
-	if user != nil && (action == rights.RotateContext || action == rights.RotateKey) {
+	if user != nil && (action == rbac.RotateContext || action == rbac.RotateKey) {
 		done, ok := b.rotations.Lock(ctx, c.Tenant()+" "+r.Context+" "+r.Resource, rotationWait)
 		if !ok {
 			return b.Finish(c, r, errRotationBusy)
@@ -89,7 +89,7 @@ func isRotation(cmd command.Command) bool {
 
 // GuardCommand wraps a command with the user's revision and session, so that it is refused if the user has lost the right by
 // the time it is applied.
-func (b *Base) GuardCommand(s *rights.Subject, user *directory.User, cmd command.Command) (command.Command, error) {
+func (b *Base) GuardCommand(s *rbac.Subject, user *directory.User, cmd command.Command) (command.Command, error) {
 	if user == nil {
 		return cmd, nil
 	}
@@ -114,7 +114,7 @@ func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd
 
 // ChangeResource is Change with an audit record that names what is changed.
 func (b *Base) ChangeResource(
-	ctx context.Context, c *Call, action rights.Action, resource string, build func() (command.Command, error),
+	ctx context.Context, c *Call, action rbac.Action, resource string, build func() (command.Command, error),
 ) error {
 	r := c.Begin(action)
 	r.Resource = resource
@@ -123,7 +123,7 @@ func (b *Base) ChangeResource(
 
 // ChangeAll is ChangeAs for several commands. If one fails, those before it stay applied.
 func (b *Base) ChangeAll(
-	ctx context.Context, c *Call, r *audit.Record, action rights.Action, build func(*directory.User) ([]command.Command, error),
+	ctx context.Context, c *Call, r *audit.Record, action rbac.Action, build func(*directory.User) ([]command.Command, error),
 ) error {
 	user, err := b.AuthorizeUser(c, action)
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"cryptoserve/engine/access/incident"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -31,7 +31,7 @@ func planChanged(p *incident.Plan) error {
 // RunIncidentPlan returns the plan for an incident, or carries it out if seen is the plan's digest or AnyPlan. The command ends
 // everything that exists when it is applied, including what was created after the plan.
 func (b *Base) RunIncidentPlan(
-	ctx context.Context, c *Call, action rights.Action, id, seen string,
+	ctx context.Context, c *Call, action rbac.Action, id, seen string,
 	build func(*directory.User) (*incident.Plan, command.Command, error),
 ) (*incident.Plan, error) {
 	r := c.Begin(action)

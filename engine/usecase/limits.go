@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/limit"
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
@@ -55,7 +55,7 @@ func newLimits() *limits {
 
 // settingsActions are exempt from the configured limits, so that a wrong limit can be corrected. Every request is
 // compared with them, and scanning this short list is faster than a lookup in the action table.
-var settingsActions = rights.SettingsActions()
+var settingsActions = rbac.SettingsActions()
 
 // settingsRate is the limit of each user for these actions.
 var settingsRate = limit.Rate{PerSecond: 10, Burst: 50}
@@ -63,14 +63,14 @@ var settingsRate = limit.Rate{PerSecond: 10, Burst: 50}
 // mayRepairSettings reports whether the subject is a user who may change settings or approve a change.
 func (b *Base) mayRepairSettings(c *Call) bool {
 	u := b.Store.View().Tenant(c.Subject.Tenant).User(c.Subject.ID)
-	return u != nil && (rights.UserMay(u.Roles, rights.ChangeSettings) || rights.UserMay(u.Roles, rights.DecideApproval))
+	return u != nil && (rbac.UserMay(u.Roles, rbac.ChangeSettings) || rbac.UserMay(u.Roles, rbac.DecideApproval))
 }
 
 // authorizeAnyContext refuses a subject that lacks the right for every context: a user without the role, or an
 // application without a grant.
-func (b *Base) authorizeAnyContext(c *Call, action rights.Action) error {
+func (b *Base) authorizeAnyContext(c *Call, action rbac.Action) error {
 	s := c.Subject
-	if s.Kind != rights.KindApplication {
+	if s.Kind != rbac.KindApplication {
 		_, err := b.AuthorizeUser(c, action)
 		return err
 	}
@@ -82,8 +82,8 @@ func (b *Base) authorizeAnyContext(c *Call, action rights.Action) error {
 	if err != nil {
 		return err
 	}
-	if rights.ApplicationMay(s, app, action, "") ||
-		slices.ContainsFunc(app.Grants, func(g directory.Grant) bool { return rights.ApplicationMay(s, app, action, g.Context) }) {
+	if rbac.ApplicationMay(s, app, action, "") ||
+		slices.ContainsFunc(app.Grants, func(g directory.Grant) bool { return rbac.ApplicationMay(s, app, action, g.Context) }) {
 		return nil
 	}
 	return ErrForbiddenInContext
@@ -112,7 +112,7 @@ func rateOf(r directory.Rate) limit.Rate {
 }
 
 // denyRateLimited refuses a call over a limit. One refusal a second is recorded, with the number of the others.
-func (b *Base) denyRateLimited(c *Call, action rights.Action, what string, retry time.Duration) error {
+func (b *Base) denyRateLimited(c *Call, action rbac.Action, what string, retry time.Duration) error {
 	r := c.Begin(action)
 	r.Resource = what
 	return b.FinishCoalesced(c, &r, RateLimitError("requests of this "+what, retry))

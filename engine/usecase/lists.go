@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/directory"
 )
@@ -20,7 +20,7 @@ type List[T any] = iter.Seq2[string, T]
 type Range = directory.Span
 
 // Read carries out a use case that only reads: find runs once a user is authorized.
-func Read[T any](b *Base, c *Call, action rights.Action, resource string, find func() (T, error)) (T, error) {
+func Read[T any](b *Base, c *Call, action rbac.Action, resource string, find func() (T, error)) (T, error) {
 	r := c.Begin(action)
 	r.Resource = resource
 	_, err := b.AuthorizeUser(c, action)
@@ -35,7 +35,7 @@ func Read[T any](b *Base, c *Call, action rights.Action, resource string, find f
 }
 
 // ListRecords carries out a use case that lists records of the subject's tenant for users.
-func ListRecords[T any](b *Base, c *Call, action rights.Action, find func(View, TenantView) List[T]) (List[T], error) {
+func ListRecords[T any](b *Base, c *Call, action rbac.Action, find func(View, TenantView) List[T]) (List[T], error) {
 	return Read(b, c, action, "", func() (List[T], error) {
 		view := b.Store.View()
 		return find(view, view.Tenant(c.Subject.Tenant)), nil

@@ -1,7 +1,7 @@
 package usecase
 
 import (
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/directory"
@@ -33,8 +33,8 @@ func (b *Base) NeedsPasskey(tenant *directory.Tenant, u *directory.User, s *dire
 }
 
 // requirePasskey refuses what a session may not do that lacks a passkey.
-func (b *Base) requirePasskey(s *rights.Subject, u *directory.User, action rights.Action) error {
-	if rights.AllowedBeforePasskey(action) {
+func (b *Base) requirePasskey(s *rbac.Subject, u *directory.User, action rbac.Action) error {
+	if rbac.AllowedBeforePasskey(action) {
 		return nil
 	}
 	view := b.Store.View()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cryptoserve/engine/access/danger"
+	"cryptoserve/engine/access/impact"
 )
 
 // TestEveryCommandIsDocumented keeps the help complete when a command is added.
@@ -81,7 +81,7 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
 		for _, act := range strings.Fields(cmd.Annotations[operationAnnotation]) {
-			if row := danger.Find(act); row == nil || !row.HasPlan() || announced[act] {
+			if row := impact.Find(act); row == nil || !row.HasPlan() || announced[act] {
 				t.Errorf("%s takes %s away, which is no act of the table, or twice", cmd.CommandPath(), act)
 			}
 			announced[act] = true
@@ -91,7 +91,7 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 		}
 	}
 	walk((&app{}).root())
-	for _, a := range danger.All {
+	for _, a := range impact.All {
 		if a.HasPlan() && !a.Harmless && !announced[a.Name] {
 			t.Errorf("no command says what %s will do", a.Name)
 		}

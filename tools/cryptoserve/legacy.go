@@ -14,7 +14,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/format/original"
+	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -36,7 +36,7 @@ type legacyImport struct {
 	dryRun               bool
 
 	// What the two strings give, nil with a number, and what they would give with the default salt.
-	master, defaultMaster *original.Master
+	master, defaultMaster *upstream.Master
 }
 
 func (a *app) importLegacyCommand() *cobra.Command {
@@ -114,8 +114,8 @@ func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 		return fmt.Errorf("read the file of --salt-file: %w", err)
 	}
 	defer clear(salt)
-	in.master = original.Extract(master, salt)
-	in.defaultMaster = original.Extract(master, []byte(original.DefaultSalt))
+	in.master = upstream.Extract(master, salt)
+	in.defaultMaster = upstream.Extract(master, []byte(upstream.DefaultSalt))
 	return nil
 }
 
@@ -200,19 +200,19 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 }
 
 // verifyMasterKey refuses a master that a key does not fit, with the right salt if that is the default.
-func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*original.Ciphertext, found *legacySurvey) error {
-	with := func(m *original.Master) (original.Verdict, error) {
+func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Ciphertext, found *legacySurvey) error {
+	with := func(m *upstream.Master) (upstream.Verdict, error) {
 		if row.pair != nil {
 			p := row.pair
-			return m.TryKeyPair(&original.KeyPair{
+			return m.TryKeyPair(&upstream.KeyPair{
 				KeyID: p.KeyID, Context: p.Context, Algorithm: p.Algorithm, Nonce: p.Nonce, Encrypted: p.EncryptedPrivateKey, WrapInfo: p.WrapInfo,
 			})
 		}
-		v := original.Version{KeyID: row.version.KeyID, Context: row.version.Context, Tenant: row.version.Tenant, Number: row.version.Version}
-		best := original.Mismatch
+		v := upstream.Version{KeyID: row.version.KeyID, Context: row.version.Context, Tenant: row.version.Tenant, Number: row.version.Version}
+		best := upstream.Mismatch
 		for _, c := range old {
 			verdict, err := m.Try(c, &v)
-			if err != nil || verdict == original.Match {
+			if err != nil || verdict == upstream.Match {
 				return verdict, err
 			}
 			best = max(best, verdict)
@@ -223,25 +223,25 @@ func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*original.Cipherte
 	switch {
 	case err != nil:
 		return err
-	case verdict == original.Match:
+	case verdict == upstream.Match:
 		found.verified++
 		return nil
-	case verdict == original.Inconclusive:
+	case verdict == upstream.Inconclusive:
 		return &hintError{
 			err:  fmt.Errorf("the ciphertexts of key %s do not open", row.keyID),
 			hint: "--check takes such that were encrypted without associated data; if these were, master string or salt is wrong",
 		}
 	}
 	hint := "compare CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT as its service had them; HKDF_SALT reaches no key"
-	if other, err := with(in.defaultMaster); err == nil && other == original.Match {
-		hint = "with the salt " + original.DefaultSalt + " it fits: the deployment had set none"
+	if other, err := with(in.defaultMaster); err == nil && other == upstream.Match {
+		hint = "with the salt " + upstream.DefaultSalt + " it fits: the deployment had set none"
 	}
 	return &hintError{err: fmt.Errorf("key %s does not fit: the master string or the salt is wrong", row.keyID), hint: hint}
 }
 
 // readLegacyCiphertexts returns the ciphertexts of files by the key that they name.
-func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*original.Ciphertext, error) {
-	byKey := map[string][]*original.Ciphertext{}
+func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*upstream.Ciphertext, error) {
+	byKey := map[string][]*upstream.Ciphertext{}
 	for _, name := range names {
 		data, err := userfile.Read(ctx, name, ciphertextBytes)
 		if err == nil {
@@ -255,8 +255,8 @@ func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*o
 }
 
 // parseLegacyCiphertexts reads a raw ciphertext, or lines of them in base64.
-func parseLegacyCiphertexts(data []byte, byKey map[string][]*original.Ciphertext) error {
-	if c, err := original.Parse(data); err == nil {
+func parseLegacyCiphertexts(data []byte, byKey map[string][]*upstream.Ciphertext) error {
+	if c, err := upstream.Parse(data); err == nil {
 		byKey[c.KeyID()] = append(byKey[c.KeyID()], c)
 		return nil
 	}
@@ -272,7 +272,7 @@ func parseLegacyCiphertexts(data []byte, byKey map[string][]*original.Ciphertext
 		if err != nil {
 			return fmt.Errorf("line %d: %w", i+1, err)
 		}
-		c, err := original.Parse(packed)
+		c, err := upstream.Parse(packed)
 		if err != nil {
 			return fmt.Errorf("line %d: %w", i+1, err)
 		}
@@ -367,7 +367,7 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 
 // importLegacyBatch sends one request, which brings the master key along if it has no number yet.
 func (a *app) importLegacyBatch(
-	ctx context.Context, c *client.Client, req wire.LegacyImportRequest, master *original.Master,
+	ctx context.Context, c *client.Client, req wire.LegacyImportRequest, master *upstream.Master,
 ) (wire.LegacyImportResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

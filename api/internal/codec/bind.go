@@ -11,7 +11,7 @@ import (
 
 	"cryptoserve/api/auth"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/directory"
 )
@@ -47,8 +47,8 @@ func wireFieldsOf(t reflect.Type) []wireField {
 // maxLengths maps member names to the maximum length of their strings, in characters as OpenAPI counts them. All others
 // are names of things, which MaxNameLength bounds; 0 means that only the body is a bound.
 var maxLengths = map[string]int{
-	"description":         people.ApplicationDescriptionMax, // the longest; the engine knows the others
-	"name":                directory.ApplicationNameMax,     // the longest too
+	"description":         iam.ApplicationDescriptionMax, // the longest; the engine knows the others
+	"name":                directory.ApplicationNameMax,  // the longest too
 	"app_name":            directory.ApplicationNameMax,
 	"owner_email":         directory.EmailMax,
 	"access_token":        auth.MaxTokenBytes,
@@ -63,7 +63,7 @@ var maxLengths = map[string]int{
 	"wrap_info":           256,
 	"reason":              directory.ReasonMax,
 	"email":               directory.EmailMax,
-	"password":            people.PasswordMax,
+	"password":            iam.PasswordMax,
 	"jws":                 0,
 	"public_key":          8 << 10,
 	"peer_public_key_pem": 8 << 10,

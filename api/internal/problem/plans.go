@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/access/danger"
+	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/usecase"
 )
@@ -39,7 +39,7 @@ func changedIncidentPlan(err error) *wire.IncidentPlan {
 }
 
 // OperationPlan converts the plan of a destructive operation to its wire type, for a response or a problem document.
-func OperationPlan(p *danger.Plan) wire.ActPlan {
+func OperationPlan(p *impact.Plan) wire.ActPlan {
 	out := wire.ActPlan{
 		Act: p.Operation, Target: p.Target, Name: p.Name, Level: int(p.Level), Effects: make([]string, 0, len(p.Effects)),
 		Approvers: p.Approvers, Plan: p.Digest(),
@@ -52,7 +52,7 @@ func OperationPlan(p *danger.Plan) wire.ActPlan {
 
 // changedOperationPlan returns the current operation plan if err reports that the plan has changed.
 func changedOperationPlan(err error) *wire.ActPlan {
-	changed, ok := errors.AsType[*danger.PlanChangedError](err)
+	changed, ok := errors.AsType[*impact.PlanChangedError](err)
 	if !ok {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/api/auth"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/redact"
 )
 
@@ -132,20 +132,20 @@ func Of(err error) wire.Problem {
 // DeviceLoginError gives the errors of an incomplete device login their codes (RFC 8628 section 3.5).
 func DeviceLoginError(err error) error {
 	switch {
-	case errors.Is(err, people.ErrDevicePending):
+	case errors.Is(err, iam.ErrDevicePending):
 		return &httpError{
 			mapping{http.StatusBadRequest, "The sign-in waits for a decision", ""}, "authorization-pending",
-			people.ErrDevicePending,
+			iam.ErrDevicePending,
 		}
-	case errors.Is(err, people.ErrDeviceSlowDown):
+	case errors.Is(err, iam.ErrDeviceSlowDown):
 		return &httpError{
-			mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", people.ErrDeviceSlowDown,
+			mapping{http.StatusTooManyRequests, "Too many requests", ""}, "slow-down", iam.ErrDeviceSlowDown,
 		}
-	case errors.Is(err, people.ErrDeviceExpired):
-		return &httpError{mapping{http.StatusBadRequest, "The sign-in is over", ""}, "expired", people.ErrDeviceExpired}
-	case errors.Is(err, people.ErrDeviceDenied):
+	case errors.Is(err, iam.ErrDeviceExpired):
+		return &httpError{mapping{http.StatusBadRequest, "The sign-in is over", ""}, "expired", iam.ErrDeviceExpired}
+	case errors.Is(err, iam.ErrDeviceDenied):
 		return &httpError{
-			mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", people.ErrDeviceDenied,
+			mapping{http.StatusForbidden, "The sign-in was denied", ""}, "access-denied", iam.ErrDeviceDenied,
 		}
 	default:
 		return err

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/people"
+	"cryptoserve/engine/iam"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/hsm"
 	"cryptoserve/softhsm"
@@ -73,7 +73,7 @@ func (k *checks) owners(names []string) {
 		k.note("owners", "With one owner nobody can approve what needs two people. Invite a second one soon: cryptoserve invitation create --role owner --role operator")
 	}
 	for i, name := range names {
-		if !people.ValidUserName(name) {
+		if !iam.ValidUserName(name) {
 			k.problem("owners", fmt.Sprintf("%q is no name: 1 to 64 bytes of text, without control characters and blanks at its ends", name))
 		}
 		if slices.Contains(names[:i], name) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 // eventType is the classification of an audit record in the SIEM formats.
@@ -28,21 +28,21 @@ const (
 const otherActivity = 99
 
 // eventTypes translates the events of the action table.
-var eventTypes = map[rights.Event]eventType{
-	rights.EventLogon:      {"authentication", "start", authentication, 1},
-	rights.EventLogoff:     {"authentication", "end", authentication, 2},
-	rights.EventPreauth:    {"authentication", "info", authentication, 6},
-	rights.EventCreate:     {"configuration", "creation", entityManagement, 1},
-	rights.EventUpdate:     {"configuration", "change", entityManagement, 3},
-	rights.EventDelete:     {"configuration", "deletion", entityManagement, 4},
-	rights.EventEnable:     {"configuration", "change", entityManagement, 8},
-	rights.EventDisable:    {"configuration", "change", entityManagement, 9},
-	rights.EventActivate:   {"configuration", "change", entityManagement, 10},
-	rights.EventDeactivate: {"configuration", "change", entityManagement, 11},
-	rights.EventSuspend:    {"configuration", "change", entityManagement, 12},
-	rights.EventResume:     {"configuration", "change", entityManagement, 13},
-	rights.EventRead:       {"api", "access", apiActivity, 2},
-	rights.EventUse:        {"api", "access", apiActivity, otherActivity},
+var eventTypes = map[rbac.Event]eventType{
+	rbac.EventLogon:      {"authentication", "start", authentication, 1},
+	rbac.EventLogoff:     {"authentication", "end", authentication, 2},
+	rbac.EventPreauth:    {"authentication", "info", authentication, 6},
+	rbac.EventCreate:     {"configuration", "creation", entityManagement, 1},
+	rbac.EventUpdate:     {"configuration", "change", entityManagement, 3},
+	rbac.EventDelete:     {"configuration", "deletion", entityManagement, 4},
+	rbac.EventEnable:     {"configuration", "change", entityManagement, 8},
+	rbac.EventDisable:    {"configuration", "change", entityManagement, 9},
+	rbac.EventActivate:   {"configuration", "change", entityManagement, 10},
+	rbac.EventDeactivate: {"configuration", "change", entityManagement, 11},
+	rbac.EventSuspend:    {"configuration", "change", entityManagement, 12},
+	rbac.EventResume:     {"configuration", "change", entityManagement, 13},
+	rbac.EventRead:       {"api", "access", apiActivity, 2},
+	rbac.EventUse:        {"api", "access", apiActivity, otherActivity},
 }
 
 // iamResources are the prefixes of the actions whose changes have the ECS category "iam".
@@ -51,8 +51,8 @@ var iamResources = []string{"application", "approval", "invitation", "passkey", 
 // eventTypeOf classifies an action.
 func eventTypeOf(action string) eventType {
 	resource, verb, _ := strings.Cut(action, ".")
-	event := rights.Action(action).Event()
-	if event == rights.EventUnknown {
+	event := rbac.Action(action).Event()
+	if event == rbac.EventUnknown {
 		event = inferEvent(resource, verb)
 	}
 	t := eventTypes[event]
@@ -64,16 +64,16 @@ func eventTypeOf(action string) eventType {
 
 // inferEvent classifies an action that a later version logged before a rollback. It is treated like a known action
 // with the same verb if that verb implies a specific read or change, and as a use otherwise.
-func inferEvent(resource, verb string) rights.Event {
+func inferEvent(resource, verb string) rbac.Event {
 	if resource == "crypto" {
-		return rights.EventUse
+		return rbac.EventUse
 	}
-	for _, known := range rights.All() {
+	for _, known := range rbac.All() {
 		event := known.Event()
-		specific := event != rights.EventUse && event != rights.EventUpdate && eventTypes[event].class != authentication
+		specific := event != rbac.EventUse && event != rbac.EventUpdate && eventTypes[event].class != authentication
 		if specific && strings.HasSuffix(string(known), "."+verb) {
 			return event
 		}
 	}
-	return rights.EventUse
+	return rbac.EventUse
 }

@@ -3,16 +3,16 @@ package sink
 import (
 	"testing"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 )
 
 func TestEveryActionHasAnEventType(t *testing.T) {
-	for _, action := range rights.All() {
+	for _, action := range rbac.All() {
 		if _, ok := eventTypes[action.Event()]; !ok {
 			t.Errorf("%s has no event type", action)
 		}
 	}
-	for _, action := range rights.MutatingNames() {
+	for _, action := range rbac.MutatingNames() {
 		if eventTypeOf(action).class == apiActivity {
 			t.Errorf("%s is mutating, but is classified as API activity", action)
 		}
@@ -20,14 +20,14 @@ func TestEveryActionHasAnEventType(t *testing.T) {
 }
 
 func TestEventTypeOfUnknownAction(t *testing.T) {
-	for action, like := range map[string]rights.Action{
-		"future.list":   rights.ListKeys,
-		"future.create": rights.CreateKey,
-		"user.add":      rights.CreateUser,
-		"future.rotate": rights.Request,
-		"future.login":  rights.Request,
-		"crypto.list":   rights.Encrypt,
-		"":              rights.Request,
+	for action, like := range map[string]rbac.Action{
+		"future.list":   rbac.ListKeys,
+		"future.create": rbac.CreateKey,
+		"user.add":      rbac.CreateUser,
+		"future.rotate": rbac.Request,
+		"future.login":  rbac.Request,
+		"crypto.list":   rbac.Encrypt,
+		"":              rbac.Request,
 	} {
 		if got, want := eventTypeOf(action), eventTypeOf(string(like)); got != want {
 			t.Errorf("%q: got %v, want %v", action, got, want)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"cryptoserve/engine/access/rights"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 )
 
@@ -38,7 +38,7 @@ var activities = map[class]int{authentication: 7, entityManagement: 13, apiActiv
 // TestOCSFHasWhatItsClassRequires makes a record of each action, with everything that a record can have and with as little as possible.
 func TestOCSFHasWhatItsClassRequires(t *testing.T) {
 	l := newLog(t)
-	for _, a := range rights.All() {
+	for _, a := range rbac.All() {
 		action := string(a)
 		for _, r := range []audit.Record{
 			{Action: action, Result: audit.Started},

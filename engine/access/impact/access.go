@@ -1,0 +1,187 @@
+package impact
+
+import (
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// accessOperations are about applications, people and tenants.
+var accessOperations = []Operation{
+	{Action: rbac.DisableApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+		return append([]Effect{
+			effect("Every call of the program is refused at once, on every node, until somebody enables it again. It may use %s.",
+				countAndList(contextsOf(a), "context", "contexts")),
+		}, f.messageKeyEffects(contextsOf(a)...)...)
+	})},
+	{Action: rbac.DeleteApplication, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+		return slices.Concat([]Effect{
+			effect("Its tokens end at once, on every node, and what it may do goes with it: it may use %s. What it encrypted stays.",
+				countAndList(contextsOf(a), "context", "contexts")),
+		}, f.messageKeyEffects(contextsOf(a)...), f.lastDecrypterEffects(a, a.Grants))
+	})},
+	{Name: "application.revoke-grant", Action: rbac.ChangeApplication, plan: planRevokeGrant},
+	{Action: rbac.RotateTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+		return append([]Effect{effect("The program needs the new tokens to go on: the ones that it has end at once, on every node.")}, f.refreshTokenEffects(a)...)
+	})},
+	{Action: rbac.RevokeTokens, plan: onApplication(func(f *Facts, a *directory.Application) []Effect {
+		return slices.Concat([]Effect{effect("The program is served nothing until it gets new tokens: the ones that it has end at once, on every node.")},
+			f.messageKeyEffects(contextsOf(a)...), f.refreshTokenEffects(a))
+	})},
+	{Action: rbac.ContainApplication},
+
+	{Action: rbac.DisableUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("They cannot sign in until somebody enables them again."), f.createdApplicationsEffect(u)}
+	})},
+	{Action: rbac.DeleteUser, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("They are no user any more, and only an invitation brings them back."), f.createdApplicationsEffect(u)}
+	})},
+	{Action: rbac.EndUserSessions, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("Their open invitations, approvals and requests end too. They can sign in again.")}
+	})},
+	{Action: rbac.ResetPassword, plan: onUser(func(f *Facts, u *directory.User) []Effect {
+		return []Effect{f.sessionEffect(u), effect("Their former password is good for nothing any more.")}
+	})},
+	{Action: rbac.RemovePasskeys, plan: onUser(func(_ *Facts, u *directory.User) []Effect {
+		return []Effect{effect("They cannot sign in with %s any more, and sessions that were made so end. They can sign in in another way and add a new one.",
+			plural(len(u.Passkeys), "passkey", "passkeys"))}
+	})},
+	{Action: rbac.RemovePasskey, plan: func(*Facts, string) (*Plan, error) {
+		return newPlan("the passkey", effect("It does not sign you in any more, and your other sessions that were made with it end. Remove it from your device too.")), nil
+	}},
+	{Action: rbac.ContainUser},
+
+	{Action: rbac.DisableTenant, plan: onTenant(func(_ *Facts, t Tenant) []Effect {
+		return []Effect{
+			effect("All its people and programs lose every right at once, on every node, until somebody enables it again. Nothing is deleted."), tenantContentsEffect(t),
+		}
+	})},
+	{Action: rbac.DeleteTenant, approvalRule: directory.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
+		protected := uint64(0)
+		for _, v := range t.Versions() {
+			protected += f.usage(t, v.ID).Protected
+		}
+		return []Effect{
+			effect("All its people and programs lose every right at once, on every node."), tenantContentsEffect(t),
+			volatileEffect("lost", "After 30 days, or as many as you say, all its keys are destroyed. Then nobody can ever open what they protected: %s. "+
+				"Until then it can be kept after all.", plural(protected, "message", "messages")),
+		}
+	})},
+}
+
+func onApplication(effects func(*Facts, *directory.Application) []Effect) func(*Facts, string) (*Plan, error) {
+	return func(f *Facts, id string) (*Plan, error) {
+		a := f.Tenant.Application(id)
+		if a == nil {
+			return nil, notFound("application")
+		}
+		return newPlan(a.Name, effects(f, a)...), nil
+	}
+}
+
+func contextsOf(a *directory.Application) (names []string) {
+	for _, g := range a.Grants {
+		names = append(names, g.Context)
+	}
+	return names
+}
+
+// lastDecrypterEffects names the contexts in which nobody may decrypt once an application has lost some grants.
+func (f *Facts) lastDecrypterEffects(a *directory.Application, lost []directory.Grant) []Effect {
+	var contexts []string
+	for _, g := range lost {
+		if g.Decrypt {
+			contexts = append(contexts, g.Context)
+		}
+	}
+	for o := range f.Tenant.ApplicationsIn(directory.Span{}) {
+		if len(contexts) == 0 {
+			break
+		}
+		if o.ID != a.ID {
+			contexts = slices.DeleteFunc(contexts, func(c string) bool { g, _ := o.Grant(c); return g.Decrypt })
+		}
+	}
+	if len(contexts) == 0 {
+		return nil
+	}
+	return []Effect{effect("No other application may decrypt in %s.", countAndList(contexts, "context", "contexts"))}
+}
+
+// planRevokeGrant is about APPLICATION/CONTEXT.
+func planRevokeGrant(f *Facts, target string) (*Plan, error) {
+	id, context, _ := strings.Cut(target, "/")
+	a := f.Tenant.Application(id)
+	if a == nil {
+		return nil, notFound("application")
+	}
+	g, ok := a.Grant(context)
+	if !ok {
+		return nil, notFound("grant")
+	}
+	return newPlan(a.Name+" and "+context, slices.Concat([]Effect{effect("Every call of the program in this context is refused at once, on every node.")},
+		f.messageKeyEffects(context), f.lastDecrypterEffects(a, []directory.Grant{g}))...), nil
+}
+
+// refreshTokenEffects counts the refresh tokens that end. The program renews them all the time, so their number is no fact.
+func (f *Facts) refreshTokenEffects(a *directory.Application) []Effect {
+	open := 0
+	for _, r := range f.Tenant.RefreshFamilies(a.ID) {
+		if r.ExpiresAt > f.Now.UnixMilli() {
+			open++
+		}
+	}
+	return []Effect{volatileEffect("tokens", "It has %s that could be used.", plural(open, "refresh token", "refresh tokens"))}
+}
+
+func onUser(effects func(*Facts, *directory.User) []Effect) func(*Facts, string) (*Plan, error) {
+	return func(f *Facts, id string) (*Plan, error) {
+		u := f.Tenant.User(id)
+		if u == nil {
+			return nil, notFound("user")
+		}
+		return newPlan(u.Name, effects(f, u)...), nil
+	}
+}
+
+func (f *Facts) sessionEffect(u *directory.User) Effect {
+	open := 0
+	for _, s := range f.Tenant.Sessions(u.ID) {
+		if s.ExpiresAt > f.Now.UnixMilli() {
+			open++
+		}
+	}
+	return volatileEffect("sessions", "They are signed out everywhere, on every node: %s.", plural(open, "session ends", "sessions end"))
+}
+
+func (f *Facts) createdApplicationsEffect(u *directory.User) Effect {
+	var made []string
+	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
+		if a.CreatedBy == u.ID {
+			made = append(made, a.Name)
+		}
+	}
+	return effect("Programs that they made go on working: %s.", countAndList(made, "application", "applications"))
+}
+
+// onTenant makes a plan for another tenant. It counts what is there, and names nothing of it: operators see nothing of tenants.
+func onTenant(effects func(*Facts, Tenant) []Effect) func(*Facts, string) (*Plan, error) {
+	return func(f *Facts, ref string) (*Plan, error) {
+		t := f.FindTenant(ref)
+		if t == nil {
+			return nil, notFound("tenant")
+		}
+		p := newPlan(t.Record().Name, effects(f, t)...)
+		p.owner = t
+		return p, nil
+	}
+}
+
+func tenantContentsEffect(t Tenant) Effect {
+	kept := slices.DeleteFunc(t.Versions(), func(v *keys.Version) bool { return v.State == keys.Destroyed })
+	return effect("It has %s, %s and %s.", plural(len(t.Users()), "person", "people"), countApplications(t),
+		plural(len(kept), "key version", "key versions"))
+}

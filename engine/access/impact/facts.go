@@ -1,0 +1,167 @@
+package impact
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// Facts are what plans are counted from, at one moment.
+type Facts struct {
+	Now     time.Time
+	Tenant  Tenant // that of whoever asks
+	Cluster Cluster
+	// FindTenant returns another tenant by id or name, or nil.
+	FindTenant func(ref string) Tenant
+	// Unflushed is the use of a key version that this node has not added to its records yet.
+	Unflushed func(keyID string) keys.Usage
+	// Callers are the applications that used a key version in the last 30 days, the newest first. Nil leaves them out.
+	Callers func(keyID string) []Caller
+	// Nodes is how the nodes of the cluster are; none when that is not known. Node is the id of the one that answers.
+	Nodes func() []directory.NodeStatus
+	Node  string
+	// NeedsSecondOperator reports whether another operator must want the same restore, or the same master key gone, before it happens.
+	NeedsSecondOperator bool
+}
+
+// Caller is an application that used a key version.
+type Caller struct {
+	Name  string
+	Calls int
+	More  bool // than were counted
+	Last  time.Time
+}
+
+// Tenant is what plans read of a tenant.
+type Tenant interface {
+	Record() *directory.Tenant
+	Context(name string) *directory.Context
+	ContextVersions(name string) []*keys.Version
+	Object(name string) *keys.Object
+	ObjectVersions(name string) []*keys.Version
+	Version(keyID string) *keys.Version
+	Usage(keyID string) *keys.Usage
+	Versions() []*keys.Version
+	LegacyMaster(number uint32) *keys.LegacyMaster
+	LegacyCounts() []*keys.LegacyCount
+	Application(id string) *directory.Application
+	ApplicationsIn(s directory.Span) iter.Seq[*directory.Application]
+	RefreshFamilies(application string) []*directory.RefreshFamily
+	User(id string) *directory.User
+	Users() []*directory.User
+	Sessions(user string) []*directory.Session
+	Policy(name string) *directory.Policy
+}
+
+// Cluster is what plans read of the cluster.
+type Cluster interface {
+	Member(id string) *directory.Member
+	BackupRuns() []*directory.BackupRun
+	MasterNeeds(at int64) map[uint32]map[keys.Need]int
+}
+
+// usage is how much a key version of a tenant was used, on all nodes.
+func (f *Facts) usage(t Tenant, keyID string) keys.Usage {
+	var committed keys.Usage
+	if u := t.Usage(keyID); u != nil {
+		committed = *u
+	}
+	return committed.Add(f.Unflushed(keyID))
+}
+
+// grantedApplications returns the names of the applications that may do something in a context.
+func (f *Facts) grantedApplications(context string, may func(directory.Grant) bool) []string {
+	var list []string
+	for a := range f.Tenant.ApplicationsIn(directory.Span{}) {
+		if g, ok := a.Grant(context); ok && may(g) {
+			list = append(list, a.Name)
+		}
+	}
+	return list
+}
+
+// countApplications returns the number of applications of a tenant, as text.
+func countApplications(t Tenant) string {
+	n := 0
+	for range t.ApplicationsIn(directory.Span{}) {
+		n++
+	}
+	return plural(n, "application", "applications")
+}
+
+func anyGrant(directory.Grant) bool { return true }
+
+// messageKeyEffects warns that message keys outlive the right to ask for them, in contexts that give them out.
+func (f *Facts) messageKeyEffects(contexts ...string) []Effect {
+	seconds := uint16(0)
+	for _, name := range contexts {
+		if c := f.Tenant.Context(name); c != nil {
+			seconds = max(seconds, c.ClientKeySeconds)
+		}
+	}
+	if seconds == 0 {
+		return nil
+	}
+	return []Effect{effect("Message keys that programs have by then go on for up to %s.", plural(int(seconds), "second", "seconds"))}
+}
+
+// maxListedNames is how many names stand in a sentence.
+const maxListedNames = 5
+
+// countAndList counts things and names the first of them: "3 applications (a, b, c)".
+func countAndList(list []string, one, more string) string {
+	if len(list) == 0 {
+		return "no " + one
+	}
+	slices.Sort(list)
+	names := strings.Join(list[:min(len(list), maxListedNames)], ", ")
+	if left := len(list) - maxListedNames; left > 0 {
+		names += fmt.Sprintf(" and %s more", groupDigits(left))
+	}
+	return plural(len(list), one, more) + " (" + names + ")"
+}
+
+func plural[N int | uint64](n N, one, more string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return groupDigits(n) + " " + more
+}
+
+// groupDigits formats a number with thousands separators: 7,312.
+func groupDigits[N int | uint64](n N) string {
+	digits := fmt.Sprint(n)
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits
+}
+
+// ago says how long something is over.
+func (f *Facts) ago(at time.Time) string {
+	const day = 24 * time.Hour
+	switch d := f.Now.Sub(at); {
+	case d < 2*time.Minute:
+		return "just now"
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d minutes ago", d/time.Minute)
+	case d < 2*day:
+		return fmt.Sprintf("%d hours ago", d/time.Hour)
+	default:
+		return fmt.Sprintf("%d days ago", d/day)
+	}
+}
+
+// formatDays formats a period in whole days.
+func formatDays(milliseconds int64) string {
+	n := int(milliseconds / (24 * time.Hour).Milliseconds())
+	if n == 0 {
+		return "less than a day"
+	}
+	return plural(n, "day", "days")
+}

@@ -1,0 +1,244 @@
+package impact
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/record/keys"
+)
+
+// keyOperations are about contexts, keys and policies.
+var keyOperations = []Operation{
+	{Action: rbac.RotateContext, Harmless: true, plan: onContext(func(_ *Facts, c *directory.Context, use string) []Effect {
+		return []Effect{effect("A new key version protects from now on, and older ones still open what they protected. Who may use it: %s.", use)}
+	})},
+	{Action: rbac.DisableContext, plan: onContext(func(f *Facts, c *directory.Context, use string) []Effect {
+		return slices.Concat([]Effect{effect("Every call in it is refused until somebody enables it again. Nothing is lost. Who may use it: %s.", use)},
+			f.messageKeyEffects(c.Name), f.lastUseEffects(f.Tenant.ContextVersions(c.Name)))
+	})},
+	{Action: rbac.DeleteContext, plan: onContext(deleteContextEffects)},
+	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *directory.Context, _ string) []Effect {
+		return f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name))
+	})},
+	{Action: rbac.RotateKey, Harmless: true, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+		return []Effect{effect("A new version protects from now on. Programs that keep the public key need the new one. What older versions protected " +
+			"can still be verified and opened.")}
+	})},
+	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+		return append([]Effect{effect("Every use of the key is refused until somebody enables it again. Nothing is lost. Who may use it: %s.",
+			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))}, f.lastUseEffects(f.Tenant.ObjectVersions(k.Name))...)
+	})},
+	{Action: rbac.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.Object) []Effect {
+		return f.minimumVersionEffects(f.Tenant.ObjectVersions(k.Name))
+	})},
+	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+		return append([]Effect{effect("It neither protects nor opens anything until somebody resumes it. Nothing is lost.")}, f.versionMessageKeyEffects(v)...)
+	})},
+	{Action: rbac.DeactivateVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+		return slices.Concat([]Effect{effect("It protects nothing from now on, and still opens what it protected.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
+	})},
+	{Action: rbac.CompromiseVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+		exempt := f.grantedApplications(v.Context, func(g directory.Grant) bool { return g.Decrypt && g.Compromised })
+		return slices.Concat([]Effect{
+			effect("What it protected opens only for applications that may use compromised versions: %s. This cannot be taken back.",
+				countAndList(exempt, "application", "applications")),
+		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v))
+	})},
+	{Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
+		return f.destructionEffects(f.usage(f.Tenant, v.ID).Protected)
+	})},
+	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: directory.ActionDestroyKey, plan: planDestroyLegacy},
+	{Action: rbac.DeletePolicy, plan: planDeletePolicy},
+}
+
+// onContext makes a plan for a context. use names the applications that may use it.
+func onContext(effects func(f *Facts, c *directory.Context, use string) []Effect) func(*Facts, string) (*Plan, error) {
+	return func(f *Facts, name string) (*Plan, error) {
+		c := f.Tenant.Context(name)
+		if c == nil {
+			return nil, notFound("context")
+		}
+		use := countAndList(f.grantedApplications(name, anyGrant), "application", "applications")
+		return newPlan(c.Name, effects(f, c, use)...), nil
+	}
+}
+
+func onKey(effects func(*Facts, *keys.Object) []Effect) func(*Facts, string) (*Plan, error) {
+	return func(f *Facts, name string) (*Plan, error) {
+		k := f.Tenant.Object(name)
+		if k == nil {
+			return nil, notFound("key")
+		}
+		return newPlan(k.Name, effects(f, k)...), nil
+	}
+}
+
+// onVersion makes a plan for a key version, which begins with who used it.
+func onVersion(effects func(*Facts, *keys.Version) []Effect) func(*Facts, string) (*Plan, error) {
+	return func(f *Facts, id string) (*Plan, error) {
+		v := f.Tenant.Version(id)
+		if v == nil {
+			return nil, notFound("key version")
+		}
+		return newPlan(v.ID, slices.Concat(f.usageEffects(v), effects(f, v))...), nil
+	}
+}
+
+// usageEffects says how much a key version was used, by whom, and how lately.
+func (f *Facts) usageEffects(v *keys.Version) []Effect {
+	u := f.usage(f.Tenant, v.ID)
+	if u.Protected+u.Processed == 0 {
+		return []Effect{effect("Nobody has used this version yet.")}
+	}
+	text := fmt.Sprintf("It has protected %s and opened %s.", plural(u.Protected, "message", "messages"), groupDigits(u.Processed))
+	list := []Effect{volatileEffect("used "+f.recency(u.LastProcess), "%s%s", text, f.lastDecryptText(u.LastProcess))}
+	if f.Callers == nil {
+		return list
+	}
+	for i, c := range f.Callers(v.ID) {
+		if i == maxListedNames {
+			break
+		}
+		calls := plural(c.Calls, "call", "calls")
+		if c.More {
+			calls += " or more"
+		}
+		list = append(list, volatileEffect("", "%s used it in the last 30 days: %s, the last one %s.", c.Name, calls, f.ago(c.Last)))
+	}
+	return list
+}
+
+// lastDecryptText says when a version opened something, in Unix milliseconds.
+func (f *Facts) lastDecryptText(at int64) string {
+	if at == 0 {
+		return ""
+	}
+	return " The last time that it opened something was " + f.ago(time.UnixMilli(at)) + "."
+}
+
+// recency is what of a time counts as a fact: that somebody needs it today is one, that the last minute has passed is none.
+func (f *Facts) recency(at int64) string {
+	switch since := f.Now.Sub(time.UnixMilli(at)); {
+	case at == 0:
+		return "never"
+	case since < 24*time.Hour:
+		return "today"
+	case since < month:
+		return "lately"
+	default:
+		return "long ago"
+	}
+}
+
+const month = 30 * 24 * time.Hour
+
+// lastUseEffects says when the newest use of some versions was.
+func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
+	last := int64(0)
+	for _, v := range versions {
+		u := f.usage(f.Tenant, v.ID)
+		last = max(last, u.LastProtect, u.LastProcess)
+	}
+	if last == 0 {
+		return []Effect{effect("Nobody has used it yet.")}
+	}
+	return []Effect{volatileEffect("used "+f.recency(last), "The last time that somebody used it was %s.", f.ago(time.UnixMilli(last)))}
+}
+
+// minimumVersionEffects says which of the older versions would be missed.
+func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
+	list := []Effect{effect("Versions below the one that you give open nothing until you give a lower one. Nothing is lost.")}
+	for i, v := range versions {
+		if u := f.usage(f.Tenant, v.ID); i > 0 && u.LastProcess != 0 && f.Now.Sub(time.UnixMilli(u.LastProcess)) < month {
+			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"), "Version %d opened something %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
+		}
+	}
+	return list
+}
+
+// versionMessageKeyEffects is messageKeyEffects for a key version. Those of key objects have no message keys.
+func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
+	if v.Object != "" {
+		return nil
+	}
+	return f.messageKeyEffects(v.Context)
+}
+
+// activeVersionEffects warns that nothing protects when the active version stops.
+func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
+	of, active := "context "+v.Context, ""
+	if v.Object != "" {
+		of = "key " + v.Object
+		if k := f.Tenant.Object(v.Object); k != nil {
+			active = k.ActiveKey
+		}
+	} else if c := f.Tenant.Context(v.Context); c != nil {
+		active = c.ActiveKey
+	}
+	if active != v.ID {
+		return nil
+	}
+	return []Effect{effect("The %s protects with it: nothing is protected there until somebody rotates it.", of)}
+}
+
+// destructionEffects is what becomes of what a key protected.
+func (f *Facts) destructionEffects(protected uint64) []Effect {
+	return []Effect{
+		effect("It opens nothing from now on, so that whoever still needs it notices. It is destroyed after %s, and can be kept after all until then.",
+			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
+		volatileEffect("lost", "After that nobody can ever open what it protected and nobody has rewrapped: %s at most.", plural(protected, "message", "messages")),
+	}
+}
+
+func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
+	n, err := strconv.ParseUint(target, 10, 32)
+	if err != nil || f.Tenant.LegacyMaster(uint32(n)) == nil {
+		return nil, notFound("imported master key")
+	}
+	var contexts []string
+	use := keys.Usage{}
+	for _, k := range f.Tenant.LegacyCounts() {
+		if k.Master == uint32(n) && !slices.Contains(contexts, k.Context) {
+			contexts = append(contexts, k.Context)
+			use = use.Add(f.usage(f.Tenant, keys.LegacyUse(k.Master, k.Context)))
+		}
+	}
+	return newPlan("master key "+target,
+		effect("Its keys decrypt nothing from now on. It is destroyed after %s; until then you can cancel that.",
+			formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())),
+		effect("After that nobody can ever open again what its keys protected and nobody has rewrapped, in %s.", countAndList(contexts, "context", "contexts")),
+		volatileEffect("used "+f.recency(use.LastProcess), "Since the import it opened %s.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
+	), nil
+}
+
+func deleteContextEffects(f *Facts, c *directory.Context, use string) []Effect {
+	kept := 0
+	for _, v := range f.Tenant.Versions() {
+		if v.Context == c.Name && v.State != keys.Destroyed {
+			kept++
+		}
+	}
+	if kept > 0 {
+		return []Effect{effect("It is refused for now: %s of its keys must be destroyed first. Who may use it: %s.", plural(kept, "version", "versions"), use)}
+	}
+	return []Effect{effect("The context goes, with the records of its destroyed keys. Who may use it: %s.", use)}
+}
+
+func planDeletePolicy(f *Facts, name string) (*Plan, error) {
+	p := f.Tenant.Policy(name)
+	if p == nil {
+		return nil, notFound("policy")
+	}
+	where := "all contexts"
+	if len(p.Contexts) > 0 {
+		where = countAndList(slices.Clone(p.Contexts), "context", "contexts")
+	}
+	if p.Status != directory.Enabled {
+		return newPlan(p.Name, effect("It is not in force, so nothing changes for programs. Its rule is gone for good.")), nil
+	}
+	return newPlan(p.Name, effect("Nothing has to meet its rule any more, in %s. To try that out first, put it out of force: it can be put back.", where)), nil
+}

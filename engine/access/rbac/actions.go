@@ -1,0 +1,293 @@
+package rbac
+
+// This file is the action table. To add an action, add one row:
+//
+//	define(name in the audit log, who may perform it, traits, confirmation level, SIEM event)
+//
+// table.go explains the columns. Whatever a row does not allow is denied. GET /api/v1/roles lists actions in row order,
+// so do not reorder rows. After a change, run the tests of this package with -update and those of package appliance
+// with -update-reference.
+
+// Operations that use a key.
+var (
+	Encrypt        = define("crypto.encrypt", appEncrypt, protects, NoConfirm, EventUse)
+	Decrypt        = define("crypto.decrypt", appDecrypt, processes, NoConfirm, EventUse)
+	EncryptStream  = define("crypto.encrypt-stream", appEncrypt, protects, NoConfirm, EventUse)
+	DecryptStream  = define("crypto.decrypt-stream", appDecrypt, processes, NoConfirm, EventUse)
+	EncryptBatch   = define("crypto.encrypt-batch", appEncrypt, protects, NoConfirm, EventUse)
+	DecryptBatch   = define("crypto.decrypt-batch", appDecrypt, processes, NoConfirm, EventUse)
+	Rewrap         = define("crypto.rewrap", appBoth, protects, NoConfirm, EventUse)
+	RewrapBatch    = define("crypto.rewrap-batch", appBoth, protects, NoConfirm, EventUse)
+	DataKey        = define("crypto.datakey", appEncrypt, protects, NoConfirm, EventUse)
+	DataKeyWrapped = define("crypto.datakey-wrapped", appEncrypt, protects, NoConfirm, EventUse)
+	// MessageKey and OpenMessageKey return a key with which the caller encrypts or decrypts messages locally.
+	MessageKey     = define("crypto.message-key", appEncrypt, protects, NoConfirm, EventUse)
+	OpenMessageKey = define("crypto.message-key-open", appBoth, processes, NoConfirm, EventUse)
+	Sign           = define("crypto.sign", appEncrypt, protects, NoConfirm, EventUse)
+	Verify         = define("crypto.verify", appEither, processes, NoConfirm, EventUse)
+	MAC            = define("crypto.mac", appEncrypt, protects, NoConfirm, EventUse)
+	VerifyMAC      = define("crypto.mac-verify", appEither, processes, NoConfirm, EventUse)
+	Encapsulate    = define("crypto.kem-encapsulate", appEither, protects, NoConfirm, EventUse)
+	Decapsulate    = define("crypto.kem-decapsulate", appDecrypt, processes, NoConfirm, EventUse)
+	Agree          = define("crypto.agree", appDecrypt, processes, NoConfirm, EventUse)
+	KeyEncrypt     = define("crypto.key-encrypt", appEncrypt, protects, NoConfirm, EventUse)
+	KeyDecrypt     = define("crypto.key-decrypt", appDecrypt, processes, NoConfirm, EventUse)
+)
+
+// Operations that use only the data in the request.
+var (
+	Hash           = define("crypto.hash", anyApp, 0, NoConfirm, EventUse)
+	DeriveKey      = define("crypto.kdf", anyApp, 0, NoConfirm, EventUse)
+	Random         = define("crypto.random", anyApp, 0, NoConfirm, EventUse)
+	HashPassword   = define("crypto.password-hash", anyApp, 0, NoConfirm, EventUse)
+	VerifyPassword = define("crypto.password-verify", anyApp, 0, NoConfirm, EventUse)
+)
+
+// The user's own account, and information that every user may read.
+var (
+	WhoAmI         = define("session.read", allUsers, repairsSettings|beforePasskey, NoConfirm, EventRead)
+	ListSessions   = define("session.list", allUsers, 0, NoConfirm, EventRead)
+	EndSession     = define("session.end", allUsers, 0, NoConfirm, EventLogoff)
+	ChangePassword = define("user.password", allUsers, mutating, NoConfirm, EventUpdate)
+	DecideDevice   = define("device.decide", allUsers, 0, NoConfirm, EventPreauth)
+	Logout         = define("session.logout", allUsers, repairsSettings|beforePasskey, NoConfirm, EventLogoff)
+	ListPasskeys   = define("passkey.list", allUsers, beforePasskey, NoConfirm, EventRead)
+	AddPasskey     = define("passkey.add", allUsers, mutating|beforePasskey, NoConfirm, EventCreate)
+	RemovePasskey  = define("passkey.remove", allUsers, mutating, ConfirmPlan, EventDelete)
+	ListRoles      = define("role.list", allUsers, 0, NoConfirm, EventRead)
+	ListAlgorithms = define("algorithm.list", allUsers|anyApp, 0, NoConfirm, EventRead)
+	ReadFIPS       = define("system.fips", allUsers|anyApp, 0, NoConfirm, EventRead)
+	ReadOverview   = define("system.overview", allUsers|anyApp, 0, NoConfirm, EventRead)
+	// PlanAction previews another action, and also requires the permission for that action.
+	PlanAction = define("act.plan", allUsers, 0, NoConfirm, EventRead)
+	// ProveAudit returns the inclusion proof of a record whose hash the caller knows.
+	ProveAudit = define("audit.prove", allUsers|anyApp, 0, NoConfirm, EventRead)
+)
+
+// Reading the records of a tenant.
+var (
+	ListContexts = define("context.list", readers|anyApp, 0, NoConfirm, EventRead)
+	// ExplainContext resolves the layers of a context without creating it.
+	ExplainContext   = define("context.explain", readers, 0, NoConfirm, EventRead)
+	ListKeys         = define("key.list", readers|anyApp, 0, NoConfirm, EventRead)
+	ReadKey          = define("key.read", readers|appEither, 0, NoConfirm, EventRead)
+	ListVersions     = define("key.versions", readers, 0, NoConfirm, EventRead)
+	KeyUsage         = define("key.usage", readers, 0, NoConfirm, EventRead)
+	ListPolicies     = define("policy.list", readers, 0, NoConfirm, EventRead)
+	ReadPolicy       = define("policy.read", readers, 0, NoConfirm, EventRead)
+	TestPolicy       = define("policy.test", readers, 0, NoConfirm, EventRead)
+	ReadSettings     = define("settings.read", readers, repairsSettings, NoConfirm, EventRead)
+	ListApplications = define("application.list", readers, 0, NoConfirm, EventRead)
+	ReadApplication  = define("application.read", readers, 0, NoConfirm, EventRead)
+	ReadTokens       = define("token.read", readers, 0, NoConfirm, EventRead)
+	VerifyToken      = define("token.verify", readers|anyApp, 0, NoConfirm, EventRead)
+	ListApprovals    = define("approval.list", readers, repairsSettings, NoConfirm, EventRead)
+	ReadApproval     = define("approval.read", readers, repairsSettings, NoConfirm, EventRead)
+)
+
+// Applications.
+var (
+	CreateApplication   = define("application.create", developer|admins|appliance, mutating, NoConfirm, EventCreate)
+	RegisterApplication = define("application.register", developer|admins, mutating, NoConfirm, EventCreate)
+	ChangeApplication   = define("application.change", creator|admins, mutating, ConfirmPlan, EventUpdate)
+	DisableApplication  = define("application.disable", creator|admins, mutating, ConfirmPlan, EventDisable)
+	EnableApplication   = define("application.enable", creator|admins, mutating, NoConfirm, EventEnable)
+	DeleteApplication   = define("application.delete", creator|admins, mutating, ConfirmName, EventDelete)
+	RotateTokens        = define("token.rotate", creator|admins, mutating, ConfirmPlan, EventUpdate)
+	RevokeTokens        = define("token.revoke-all", creator|admins, mutating, ConfirmName, EventDelete)
+	ContainApplication  = define("incident.application", creator|admins, mutating, ConfirmName, EventUpdate)
+)
+
+// Contexts.
+var (
+	CreateContext  = define("context.create", admins|appliance, mutating, NoConfirm, EventCreate)
+	ChangeContext  = define("context.change", admins, mutating, NoConfirm, EventUpdate)
+	DisableContext = define("context.disable", admins, mutating, ConfirmPlan, EventDisable)
+	EnableContext  = define("context.enable", admins, mutating, NoConfirm, EventEnable)
+	DeleteContext  = define("context.delete", admins, mutating, ConfirmName, EventDelete)
+	RotateContext  = define("context.rotate", admins|appliance, mutating, ConfirmPlan, EventUpdate)
+)
+
+// Named keys and imports.
+var (
+	CreateKey    = define("key.create", admins, mutating, NoConfirm, EventCreate)
+	RotateKey    = define("key.rotate", admins|appliance, mutating, ConfirmPlan, EventUpdate)
+	DisableKey   = define("key.disable", admins, mutating, ConfirmPlan, EventDisable)
+	EnableKey    = define("key.enable", admins, mutating, NoConfirm, EventEnable)
+	CreateImport = define("key.import-begin", admins, 0, NoConfirm, EventCreate)
+	ListImports  = define("key.import-list", admins, 0, NoConfirm, EventRead)
+	DropImport   = define("key.import-drop", admins, 0, NoConfirm, EventDelete)
+	ImportKey    = define("key.import", admins, mutating, NoConfirm, EventCreate)
+	ImportLegacy = define("legacy.import", admins, mutating, NoConfirm, EventCreate)
+)
+
+// Key versions.
+var (
+	SuspendVersion    = define("key.suspend", admins, mutating, ConfirmPlan, EventSuspend)
+	ResumeVersion     = define("key.resume", admins, mutating, NoConfirm, EventResume)
+	DeactivateVersion = define("key.deactivate", admins, mutating, ConfirmPlan, EventDeactivate)
+	CompromiseVersion = define("key.compromise", admins, mutating, ConfirmName, EventUpdate)
+	DestroyVersion    = define("key.destroy", admins, mutating, ConfirmApproval, EventDelete)
+	CancelDestruction = define("key.destroy-cancel", admins, mutating, NoConfirm, EventUpdate)
+	SetMinimumVersion = define("key.minimum-version", admins, mutating, ConfirmPlan, EventUpdate)
+	SetKeyRotation    = define("key.rotation", admins, mutating, NoConfirm, EventUpdate)
+)
+
+// Policies.
+var (
+	CreatePolicy = define("policy.create", admins|appliance, mutating, NoConfirm, EventCreate)
+	ChangePolicy = define("policy.change", admins, mutating, NoConfirm, EventUpdate)
+	DeletePolicy = define("policy.delete", admins, mutating, ConfirmName, EventDelete)
+)
+
+// Tenants.
+var (
+	ListTenants   = define("tenant.list", operator|auditor, 0, NoConfirm, EventRead)
+	CreateTenant  = define("tenant.create", operator|appliance, mutating, NoConfirm, EventCreate)
+	DisableTenant = define("tenant.disable", operator, mutating, ConfirmName, EventDisable)
+	EnableTenant  = define("tenant.enable", operator, mutating, NoConfirm, EventEnable)
+	DeleteTenant  = define("tenant.delete", operator, mutating, ConfirmApproval, EventDelete)
+	RestoreTenant = define("tenant.delete-cancel", operator, mutating, NoConfirm, EventUpdate)
+)
+
+// Users and invitations.
+var (
+	ListUsers        = define("user.list", admins|auditor, 0, NoConfirm, EventRead)
+	ReadUser         = define("user.read", admins|auditor, 0, NoConfirm, EventRead)
+	CreateUser       = define("user.create", admins|appliance, mutating, NoConfirm, EventCreate)
+	ChangeRoles      = define("user.roles", admins, mutating, NoConfirm, EventUpdate)
+	DisableUser      = define("user.disable", admins, mutating, ConfirmPlan, EventDisable)
+	EnableUser       = define("user.enable", admins, mutating, NoConfirm, EventEnable)
+	DeleteUser       = define("user.delete", admins, mutating, ConfirmName, EventDelete)
+	ResetPassword    = define("user.password-reset", admins, mutating, ConfirmPlan, EventUpdate)
+	EndUserSessions  = define("user.sessions-end", admins, mutating, ConfirmPlan, EventUpdate)
+	RemovePasskeys   = define("user.passkeys-remove", admins, mutating, ConfirmPlan, EventUpdate)
+	ContainUser      = define("incident.person", admins, mutating, ConfirmName, EventUpdate)
+	ListInvitations  = define("invitation.list", admins|auditor, 0, NoConfirm, EventRead)
+	CreateInvitation = define("invitation.create", admins, mutating, NoConfirm, EventCreate)
+	DropInvitation   = define("invitation.drop", admins, mutating, NoConfirm, EventDelete)
+)
+
+// Approvals.
+var (
+	DecideApproval = define("approval.decide", admins, mutating|repairsSettings, NoConfirm, EventUpdate)
+	CancelApproval = define("approval.cancel", admins|operator, mutating|repairsSettings, NoConfirm, EventUpdate)
+)
+
+// Cluster membership and nodes.
+var (
+	InviteMember       = define("cluster.invite", operator|appliance, mutating, NoConfirm, EventCreate)
+	DropJoinInvitation = define("cluster.invite-cancel", operator, mutating, NoConfirm, EventUpdate)
+	DecideJoin         = define("cluster.join-decide", operator, mutating, NoConfirm, EventUpdate)
+	RemoveMember       = define("cluster.remove", operator, mutating, ConfirmName, EventDelete)
+	TransferLeadership = define("cluster.transfer", operator, mutating, ConfirmPlan, EventUpdate)
+	FinalizeVersion    = define("cluster.finalise", operator, mutating, ConfirmPlan, EventUpdate)
+	SealNode           = define("node.seal", operator, mutating, ConfirmName, EventUpdate)
+	// UpgradeNode restarts a node into the installed version.
+	UpgradeNode      = define("node.upgrade", operator, mutating, ConfirmPlan, EventUpdate)
+	ContainNode      = define("incident.node", operator, mutating, ConfirmName, EventUpdate)
+	ContainRecovered = define("incident.recovery", operator, mutating, ConfirmName, EventUpdate)
+	ShutdownCluster  = define("cluster.shutdown", operator, mutating, ConfirmName, EventUpdate)
+	ConfirmClock     = define("cluster.confirm-clock", operator, mutating, ConfirmPlan, EventUpdate)
+)
+
+// Master keys and the cluster CA.
+var (
+	RotateMasterKey = define("cluster.master-key-rotate", operator, mutating, ConfirmPlan, EventUpdate)
+	CancelRotation  = define("cluster.master-key-cancel", operator, mutating, NoConfirm, EventUpdate)
+	RetireMasterKey = define("cluster.master-key-retire", operator, mutating, ConfirmName, EventUpdate)
+	RotateCA        = define("cluster.ca-rotate", operator, mutating, ConfirmPlan, EventUpdate)
+)
+
+// Backups.
+var (
+	RehearseBackup    = define("backup.rehearse", operator|appliance, 0, NoConfirm, EventUse)
+	RestoreBackup     = define("backup.restore", operator, mutating, ConfirmName, EventUpdate)
+	SetBackupSchedule = define("backup.schedule", operator, mutating, NoConfirm, EventUpdate)
+	CreateBackup      = define("backup.create", operator|backup|appliance, 0, NoConfirm, EventCreate)
+)
+
+// Reading the state of the cluster.
+var (
+	ReadCluster    = define("cluster.read", operator|auditor, 0, NoConfirm, EventRead)
+	ListJoins      = define("cluster.joins", operator|auditor, 0, NoConfirm, EventRead)
+	ReadDigest     = define("cluster.digest", operator|auditor, 0, NoConfirm, EventRead)
+	ReadMasterKeys = define("cluster.master-keys", operator|auditor, 0, NoConfirm, EventRead)
+	ListBackups    = define("backup.list", operator|auditor|backup, 0, NoConfirm, EventRead)
+)
+
+// The audit logs of all nodes.
+var (
+	SearchAudit = define("audit.search", admins|operator|auditor, 0, NoConfirm, EventRead)
+	// ReplayPolicy evaluates a policy against past calls. Its roles may both test policies and search the logs.
+	ReplayPolicy = define("policy.replay", admins|auditor, 0, NoConfirm, EventRead)
+)
+
+// Legal holds. Operators may only list them, because an investigation may concern an operator.
+var (
+	ListAuditHolds   = define("audit.hold-list", owner|operator|auditor, 0, NoConfirm, EventRead)
+	SetAuditHold     = define("audit.hold-set", owner|auditor, mutating, NoConfirm, EventUpdate)
+	ReleaseAuditHold = define("audit.hold-release", owner|auditor, mutating, ConfirmPlan, EventUpdate)
+)
+
+// Tenant settings.
+var ChangeSettings = define("settings.change", owner, mutating|repairsSettings, ConfirmPlan, EventUpdate)
+
+// Downloading a backup.
+var ReadBackup = define("backup.read", backup, 0, NoConfirm, EventRead)
+
+// Application tokens. A refresh or a revocation is authorized by the token that is presented.
+var (
+	IssueToken   = define("token.issue", appliance, 0, NoConfirm, EventLogon)
+	RefreshToken = define("token.refresh", noRole, 0, NoConfirm, EventLogon)
+	RevokeToken  = define("token.revoke", noRole, mutating, NoConfirm, EventDelete)
+)
+
+// Sign-in. The caller has no session yet.
+var (
+	Login              = define("session.login", noRole, signIn, NoConfirm, EventLogon)
+	BeginSignIn        = define("session.begin-sign-in", noRole, 0, NoConfirm, EventPreauth)
+	FinishSignIn       = define("session.finish-sign-in", noRole, signIn, NoConfirm, EventLogon)
+	ListProviders      = define("session.providers", noRole, 0, NoConfirm, EventRead)
+	CreateDevice       = define("device.create", noRole, 0, NoConfirm, EventPreauth)
+	RedeemDevice       = define("device.redeem", noRole, signIn, NoConfirm, EventLogon)
+	BeginPasskeyLogin  = define("session.begin-passkey", noRole, 0, NoConfirm, EventPreauth)
+	FinishPasskeyLogin = define("session.finish-passkey", noRole, signIn, NoConfirm, EventLogon)
+	AcceptInvitation   = define("invitation.accept", noRole, mutating|signIn, NoConfirm, EventLogon)
+)
+
+// Joining a cluster. The new node presents a join code and is not a subject.
+var (
+	RequestJoin  = define("cluster.join", noRole, mutating, NoConfirm, EventCreate)
+	ReadJoin     = define("cluster.join-read", noRole, 0, NoConfirm, EventRead)
+	CompleteJoin = define("cluster.join-complete", noRole, mutating, NoConfirm, EventUpdate)
+)
+
+// Commands that are run on the host of a node.
+var (
+	// ForceNewCluster creates a single-node cluster after a permanent quorum loss.
+	ForceNewCluster = define("cluster.force-new", noRole, mutating, NoConfirm, EventUpdate)
+	// ResumeCluster unblocks a quorum that cannot rule out a rollback.
+	ResumeCluster = define("cluster.resume", noRole, mutating, NoConfirm, EventResume)
+	RecoverAccess = define("access.recover", appliance, mutating, NoConfirm, EventUpdate)
+	// SetCustodians is also part of the initial setup.
+	SetCustodians = define("cluster.custodians", appliance, mutating, NoConfirm, EventUpdate)
+	UnsealNode    = define("node.unseal", noRole, mutating, NoConfirm, EventUpdate)
+	ChangePIN     = define("node.pin", noRole, mutating, NoConfirm, EventUpdate)
+)
+
+// Operations that the appliance starts itself.
+var (
+	UpdateMember = define("cluster.member-update", appliance, 0, NoConfirm, EventUpdate)
+	// MoveMasterKey is a step of a master key rotation: a node requests, receives or confirms the new key.
+	MoveMasterKey     = define("cluster.master-key-move", appliance, 0, NoConfirm, EventUpdate)
+	ActivateMasterKey = define("cluster.master-key-activate", appliance, mutating, NoConfirm, EventActivate)
+	CreateCluster     = define("cluster.create", appliance, mutating, NoConfirm, EventCreate)
+	PurgeTenant       = define("tenant.purge", appliance, mutating, NoConfirm, EventDelete)
+	ShredVersion      = define("key.shred", appliance, mutating, NoConfirm, EventDelete)
+	MergeUsage        = define("key.usage-merge", appliance, 0, NoConfirm, EventUse)
+	RemoveAudit       = define("audit.remove", noRole, mutating, NoConfirm, EventDelete)
+)
+
+// A request that was rejected before its action was known.
+var Request = define("request", noRole, 0, NoConfirm, EventUse)

@@ -1,0 +1,90 @@
+package rbac
+
+import (
+	"slices"
+
+	"cryptoserve/engine/record/directory"
+)
+
+// principalsOf returns the principals that a user with these roles acts as. An unknown role adds none.
+func principalsOf(roles ...directory.Role) (p principals) {
+	for _, r := range roles {
+		switch r {
+		case directory.Viewer:
+			p |= viewer
+		case directory.Developer:
+			p |= developer | creator
+		case directory.Admin:
+			p |= admin
+		case directory.Owner:
+			p |= owner
+		case directory.Operator:
+			p |= operator
+		case directory.Auditor:
+			p |= auditor
+		case directory.Backup:
+			p |= backup
+		}
+	}
+	return p
+}
+
+// UserMay reports whether one of the roles allows the action.
+func UserMay(roles []directory.Role, a Action) bool { return rows[a].who&principalsOf(roles...) != 0 }
+
+// Privileged reports whether one of the roles may repair the tenant or the appliance.
+func Privileged(roles []directory.Role) bool {
+	return slices.ContainsFunc(roles, func(r directory.Role) bool {
+		return r == directory.Admin || r == directory.Owner || r == directory.Operator
+	})
+}
+
+// OnlyOwnApplications reports whether the roles allow the action only for records that the user created.
+func OnlyOwnApplications(roles []directory.Role, a Action) bool {
+	return rows[a].who&principalsOf(roles...) == creator
+}
+
+// MayGrant reports whether a user with these roles may grant a context to an application: administrators any, developers
+// those that are open to them.
+func MayGrant(roles []directory.Role, c *directory.Context) bool {
+	return slices.Contains(roles, directory.Admin) || slices.Contains(roles, directory.Owner) ||
+		slices.Contains(roles, directory.Developer) && c.SelfService
+}
+
+// MayExempt reports whether a user with these roles may exempt an application from a safeguard of its tenant: by a grant to
+// process with compromised keys, or by a budget of its own.
+func MayExempt(roles []directory.Role) bool {
+	return slices.Contains(roles, directory.Admin) || slices.Contains(roles, directory.Owner)
+}
+
+// MayAssign reports whether a user with these roles may assign or remove a role. Users cannot raise their own rights:
+// administrators assign viewer and developer, owners all roles of a tenant, and only operators those of the appliance.
+func MayAssign(roles []directory.Role, r directory.Role) bool {
+	has := func(r directory.Role) bool { return slices.Contains(roles, r) }
+	switch r {
+	case directory.Viewer, directory.Developer:
+		return has(directory.Admin) || has(directory.Owner)
+	case directory.Admin, directory.Owner:
+		return has(directory.Owner)
+	case directory.Operator, directory.Auditor, directory.Backup:
+		return has(directory.Operator)
+	default:
+		return false
+	}
+}
+
+// listedLast holds the exceptions to table order that the released GET /api/v1/roles has.
+var listedLast = map[directory.Role][]Action{
+	directory.Auditor: {ReadCluster, ListJoins, ReadDigest, ReadMasterKeys},
+	directory.Backup:  {CreateBackup, ReadBackup},
+}
+
+// Actions returns the actions of a role, in the order in which the API lists them.
+func Actions(r directory.Role) []Action {
+	last := listedLast[r]
+	list := slices.DeleteFunc(All(), func(a Action) bool { return slices.Contains(last, a) })
+	return slices.DeleteFunc(append(list, last...), func(a Action) bool { return rows[a].who&principalsOf(r) == 0 })
+}
+
+// ApplianceMay reports whether the appliance itself may do the action.
+func ApplianceMay(a Action) bool { return rows[a].who&appliance != 0 }

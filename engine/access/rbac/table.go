@@ -1,0 +1,172 @@
+package rbac
+
+import (
+	"slices"
+
+	"cryptoserve/engine/record/keys"
+)
+
+// Action is an operation that a subject may be allowed to perform. Its value is the name in the audit log.
+type Action string
+
+// row holds the attributes of one action. The zero row, which an unknown action has, allows nothing.
+type row struct {
+	who          principals
+	traits       traits
+	confirmation Confirmation
+	event        Event
+}
+
+// principals is the set of subjects that may perform an action.
+type principals uint16
+
+const (
+	viewer principals = 1 << iota
+	developer
+	creator // a developer, but only for applications that they created
+	admin
+	owner
+	operator
+	auditor
+	backup
+
+	// An application needs the stated grant in the context of the request. A row has at most one of these.
+	appEncrypt
+	appDecrypt
+	appEither // for using a public key, or reading a key's record
+	appBoth
+	anyApp // no grant is needed, because no key of the appliance is used
+
+	appliance // the appliance itself
+
+	// noRole marks an action that no subject is authorized for. Its use case checks a credential in the request, or it
+	// is available only on the host of a node.
+	noRole principals = 0
+
+	admins       = admin | owner
+	readers      = viewer | developer | admins | auditor
+	allUsers     = readers | operator | backup
+	applications = appEncrypt | appDecrypt | appEither | appBoth | anyApp
+)
+
+// traits is a set of properties of an action.
+type traits uint8
+
+const (
+	// mutating actions are the changes that an audit search for changes finds. Key use, reads, sign-ins, and routine
+	// writes such as token refreshes and scheduled backups are not among them.
+	mutating traits = 1 << iota
+	// signIn actions start the session of a user.
+	signIn
+	// protects and processes mark the actions that use a key, by their keys.Class.
+	protects
+	processes
+	// repairsSettings actions are needed to change a tenant's settings. The configured rate limits do not apply to
+	// them, so that a wrong limit can be corrected.
+	repairsSettings
+	// beforePasskey actions are available to a session that has yet to present a required passkey.
+	beforePasskey
+)
+
+// Confirmation is the confirmation level of an action. The API sends its numeric value, and plan digests include it.
+// An action above NoConfirm has its plans in package danger, which may cover only its destructive form.
+type Confirmation uint8
+
+// The confirmation levels.
+const (
+	NoConfirm       Confirmation = iota // easy to undo
+	ConfirmPlan                         // the user first sees what will happen
+	ConfirmName                         // the user also types the name of the target
+	ConfirmApproval                     // dual control may apply, and a waiting period allows cancellation
+)
+
+// Event is the SIEM classification of an action. Package sink maps it to an OCSF class and activity, and to an ECS
+// category and type.
+type Event uint8
+
+// The events.
+const (
+	EventUnknown Event = iota
+
+	// OCSF class Authentication (3002).
+	EventLogon
+	EventLogoff
+	EventPreauth
+
+	// OCSF class Entity Management (3004).
+	EventCreate
+	EventUpdate
+	EventDelete
+	EventEnable
+	EventDisable
+	EventActivate
+	EventDeactivate
+	EventSuspend
+	EventResume
+
+	// OCSF class API Activity (6003).
+	EventRead
+	EventUse // key use, and anything else that is not a sign-in, a change or a read
+)
+
+// The action table. Only define writes to it, during package initialization.
+var (
+	rows    = map[Action]row{}
+	ordered []Action
+)
+
+// define adds a row to the action table.
+func define(a Action, who principals, t traits, c Confirmation, e Event) Action {
+	rows[a] = row{who, t, c, e}
+	ordered = append(ordered, a)
+	return a
+}
+
+// All returns every action, in table order.
+func All() []Action { return slices.Clone(ordered) }
+
+// Confirmation returns the confirmation level of the action.
+func (a Action) Confirmation() Confirmation { return rows[a].confirmation }
+
+// Event returns the SIEM classification of the action, or EventUnknown if it is not in the table.
+func (a Action) Event() Event { return rows[a].event }
+
+// ClassOf returns how an action uses a key, or keys.ClassUnknown if it uses none.
+func ClassOf(a Action) keys.Class {
+	switch t := rows[a].traits; {
+	case t&protects != 0:
+		return keys.Protect
+	case t&processes != 0:
+		return keys.Process
+	default:
+		return keys.ClassUnknown
+	}
+}
+
+// AllowedBeforePasskey reports whether a session that has yet to present a required passkey may perform the action.
+func AllowedBeforePasskey(a Action) bool { return rows[a].traits&beforePasskey != 0 }
+
+// KeyActions returns the actions that use a key, sorted by name.
+func KeyActions() []Action { return slices.Sorted(slices.Values(withTrait(protects | processes))) }
+
+// SettingsActions returns the actions that are needed to change a tenant's settings.
+func SettingsActions() []Action { return withTrait(repairsSettings) }
+
+// MutatingNames returns the names of the mutating actions.
+func MutatingNames() []string { return names(withTrait(mutating)) }
+
+// SignInNames returns the names of the actions that start the session of a user.
+func SignInNames() []string { return names(withTrait(signIn)) }
+
+// withTrait returns the actions that have at least one of the traits, in table order.
+func withTrait(t traits) []Action {
+	return slices.DeleteFunc(All(), func(a Action) bool { return rows[a].traits&t == 0 })
+}
+
+func names(actions []Action) []string {
+	list := make([]string, 0, len(actions))
+	for _, a := range actions {
+		list = append(list, string(a))
+	}
+	return list
+}

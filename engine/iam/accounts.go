@@ -1,0 +1,252 @@
+package iam
+
+import (
+	"context"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// UserSpec describes a new user.
+type UserSpec struct {
+	Name     string
+	Email    string
+	Roles    []directory.Role
+	Password []byte // empty: none until an administrator sets one
+}
+
+// RoleInfo is a role with the actions that it allows.
+type RoleInfo struct {
+	Role    directory.Role
+	Actions []rbac.Action
+}
+
+// Roles lists the roles and the actions that they allow.
+func (p *Manager) Roles(_ context.Context, c *usecase.Call) ([]RoleInfo, error) {
+	r := c.Begin(rbac.ListRoles)
+	_, err := p.base.AuthorizeUser(c, rbac.ListRoles)
+	if err := p.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	list := make([]RoleInfo, 0, len(directory.Roles))
+	for _, role := range directory.Roles {
+		list = append(list, RoleInfo{Role: role, Actions: rbac.Actions(role)})
+	}
+	return list, nil
+}
+
+// Users lists the users of the subject's tenant, in order of name.
+func (p *Manager) Users(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.User], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListUsers, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.User] {
+		return usecase.ListOf(tenant.UsersIn(part), func(u *directory.User) string { return u.Name })
+	})
+}
+
+// User returns a user of the subject's tenant.
+func (p *Manager) User(_ context.Context, c *usecase.Call, id string) (*directory.User, error) {
+	return usecase.Read(p.base, c, rbac.ReadUser, id, func() (*directory.User, error) {
+		return p.userByID(c, id)
+	})
+}
+
+// userByID returns a user of the subject's tenant.
+func (p *Manager) userByID(c *usecase.Call, id string) (*directory.User, error) {
+	u := p.store.View().Tenant(c.Tenant()).User(id)
+	if u == nil {
+		return nil, fault.New(fault.NotFound, "engine.user", "there is no such user")
+	}
+	return u, nil
+}
+
+// validName reports whether a name is readable: no control or invisible characters, no blanks at the ends.
+func validName(name string, maxValue int) bool {
+	return name != "" && len(name) <= maxValue && utf8.ValidString(name) && name == strings.TrimSpace(name) &&
+		strings.IndexFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) || r == utf8.RuneError }) < 0
+}
+
+// ValidUserName reports whether a user can have a name.
+func ValidUserName(name string) bool {
+	return validName(name, directory.UserNameMax) && !directory.LooksLikeID(name)
+}
+
+// userNamed finds a user by name. Names are stored in Unicode form C, except for some older ones.
+func userNamed(tenant usecase.TenantView, name string) *directory.User {
+	if u := tenant.UserNamed(name); u != nil {
+		return u
+	}
+	return tenant.UserNamed(norm.NFC.String(name))
+}
+
+// validEmail reports whether a text can be an address; empty is valid. Addresses decide nothing.
+func validEmail(email string) bool {
+	local, domain, found := strings.Cut(email, "@")
+	return email == "" || found && local != "" && domain != "" && validName(email, directory.EmailMax) && !strings.Contains(domain, "@")
+}
+
+// checkUser validates the fields of a user.
+func checkUser(name, email string, roles []directory.Role) error {
+	switch {
+	case directory.LooksLikeID(name):
+		return usecase.ErrNameIsID
+	case !ValidUserName(name):
+		return fault.BadField("name", "1 to 64 bytes of text, without control characters and blanks at its ends")
+	case !validEmail(email):
+		return fault.BadField("email", "is not an address")
+	case !directory.ValidRoles(roles):
+		return fault.BadField("roles", "must be known roles, each once, at least one")
+	default:
+		return nil
+	}
+}
+
+// checkAssignable checks that a user may assign each of these roles. So an administrator cannot change an owner, and
+// users cannot raise their own rights. A nil user is the appliance.
+func checkAssignable(actor *directory.User, roles ...directory.Role) error {
+	if actor == nil {
+		return nil
+	}
+	for _, role := range roles {
+		if !rbac.MayAssign(actor.Roles, role) {
+			return fault.New(fault.Forbidden, "engine.user", "the subject may not give or take the role "+string(role)+
+				", nor change who has it")
+		}
+	}
+	return nil
+}
+
+// CreateUser creates a user in the caller's tenant.
+func (p *Manager) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec) (*directory.User, error) {
+	u := &directory.User{
+		ID: "user_" + usecase.RandomID(), Tenant: c.Tenant(), Name: norm.NFC.String(spec.Name), Email: spec.Email, Roles: spec.Roles,
+		Status: directory.Enabled, CreatedAt: p.now().UnixMilli(),
+	}
+	r := c.Begin(rbac.CreateUser)
+	r.Resource = u.ID
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateUser, func(actor *directory.User) (command.Command, error) {
+		if err := checkUser(spec.Name, spec.Email, spec.Roles); err != nil {
+			return nil, err
+		}
+		if err := checkAssignable(actor, spec.Roles...); err != nil {
+			return nil, err
+		}
+		if len(spec.Password) > 0 {
+			var err error
+			if u.Password, err = p.newPassword(ctx, "password", spec.Password); err != nil {
+				return nil, err
+			}
+			if actor != nil {
+				u.PasswordBy = actor.ID
+			}
+		}
+		return command.CreateUser{User: *u}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// changeUser changes another user whom the caller may manage, and returns the record afterwards, or nil if it was deleted.
+// Users cannot lock themselves out, nor can a stolen session take over an account.
+func (p *Manager) changeUser(
+	ctx context.Context, c *usecase.Call, action rbac.Action, id string,
+	build func(actor, u *directory.User) (command.Command, error),
+) (*directory.User, error) {
+	r := c.Begin(action)
+	r.Resource = id
+	err := p.base.ChangeAs(ctx, c, &r, action, func(actor *directory.User) (command.Command, error) {
+		u, err := p.userByID(c, id)
+		if err != nil {
+			return nil, err
+		}
+		if err := checkAssignable(actor, u.Roles...); err != nil {
+			return nil, err
+		}
+		return build(actor, u)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.store.View().Tenant(c.Tenant()).User(id), nil
+}
+
+// denySelf refuses an action on the caller's own account.
+func denySelf(actor, u *directory.User, detail string) error {
+	if actor != nil && actor.ID == u.ID {
+		return fault.New(fault.Forbidden, "engine.user", detail)
+	}
+	return nil
+}
+
+// SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. The last owner of a tenant
+// stays an owner.
+func (p *Manager) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []directory.Role) (*directory.User, error) {
+	return p.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *directory.User) (command.Command, error) {
+		if !directory.ValidRoles(roles) {
+			return nil, fault.BadField("roles", "must be known roles, each once, at least one")
+		}
+		if err := checkAssignable(actor, roles...); err != nil {
+			return nil, err
+		}
+		return command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: roles}, nil
+	})
+}
+
+// SetUserDisabled disables a user, which ends their sessions, or enables them.
+func (p *Manager) SetUserDisabled(ctx context.Context, c *usecase.Call, id string, disabled bool) (*directory.User, error) {
+	action, status := rbac.EnableUser, directory.Enabled
+	if disabled {
+		action, status = rbac.DisableUser, directory.Disabled
+	}
+	return p.changeUser(ctx, c, action, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "you cannot disable yourself"); err != nil {
+			return nil, err
+		}
+		return command.SetUserStatus{Tenant: u.Tenant, User: u.ID, Status: status}, nil
+	})
+}
+
+// DeleteUser deletes a user and their sessions.
+func (p *Manager) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
+	_, err := p.changeUser(ctx, c, rbac.DeleteUser, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "you cannot delete yourself"); err != nil {
+			return nil, err
+		}
+		return command.DeleteUser{Tenant: u.Tenant, User: u.ID}, nil
+	})
+	return err
+}
+
+// ResetPassword sets another user's password and ends their sessions.
+func (p *Manager) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
+	_, err := p.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "you cannot reset your own password: change it with the current one"); err != nil {
+			return nil, err
+		}
+		if u.Issuer != "" {
+			return nil, fault.New(fault.Conflict, "engine.user", "the user signs in at an identity provider")
+		}
+		encoded, err := p.newPassword(ctx, "password", pass)
+		if err != nil {
+			return nil, err
+		}
+		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, By: actor.ID}, nil
+	})
+	return err
+}
+
+// EndUserSessions ends all sessions of a user.
+func (p *Manager) EndUserSessions(ctx context.Context, c *usecase.Call, id string) error {
+	_, err := p.changeUser(ctx, c, rbac.EndUserSessions, id, func(_, u *directory.User) (command.Command, error) {
+		return command.EndSessions{Tenant: u.Tenant, User: u.ID}, nil
+	})
+	return err
+}

@@ -1,0 +1,136 @@
+package iam
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// ApprovalDetails describes what a request would do, beyond its act and resource.
+func ApprovalDetails(a *directory.Approval) []string {
+	wait := func(milliseconds int64) string {
+		return "waits " + (time.Duration(milliseconds) * time.Millisecond).String() + " after the last approval"
+	}
+	cmd, err := command.Decode(a.Command)
+	if err != nil {
+		return []string{"what it would do cannot be read on this node"}
+	}
+	switch c := cmd.(type) {
+	case command.ScheduleDestruction:
+		return []string{wait(c.Wait)}
+	case command.DestroyLegacy:
+		return []string{wait(c.Wait)}
+	case command.ScheduleTenantDeletion:
+		return []string{wait(c.Wait)}
+	case command.ChangeSettings:
+		s := &c.Settings
+		list := []string{
+			fmt.Sprintf("address rate %d a second, %d at once", s.AddressRate.PerSecond, s.AddressRate.Burst),
+			fmt.Sprintf("subject rate %d a second, %d at once", s.SubjectRate.PerSecond, s.SubjectRate.Burst),
+			fmt.Sprintf("context rate %d a second, %d at once", s.ContextRate.PerSecond, s.ContextRate.Burst),
+			"destructions wait " + (time.Duration(s.DestructionDelay()) * time.Millisecond).String(),
+		}
+		if b := s.Budget; b != nil {
+			list = append(list, fmt.Sprintf("budget for decryption %d records and %d bytes in %d seconds", b.Records, b.Bytes, b.Seconds))
+		} else {
+			list = append(list, "no budget for decryption")
+		}
+		for _, r := range s.Approvals {
+			list = append(list, fmt.Sprintf("act %s needs %d approvers", r.Act, r.Approvers))
+		}
+		if len(s.Approvals) == 0 {
+			list = append(list, "no act needs approval")
+		}
+		for _, r := range s.PasskeyRoles {
+			list = append(list, "the role "+string(r)+" needs a passkey")
+		}
+		if len(s.PasskeyRoles) == 0 {
+			list = append(list, "no role needs a passkey")
+		}
+		return list
+	default:
+		return nil
+	}
+}
+
+// Approvals lists the requests that the subject's tenant decides, in order of id.
+func (p *Manager) Approvals(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Approval], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListApprovals, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Approval] {
+		return usecase.ListOf(tenant.ApprovalsIn(part), func(a *directory.Approval) string { return a.ID })
+	})
+}
+
+var errNoApproval = fault.New(fault.NotFound, "engine.approval", "there is no such request for approval")
+
+// Approval returns one request that the subject's tenant decides.
+func (p *Manager) Approval(_ context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
+	return usecase.Read(p.base, c, rbac.ReadApproval, id, func() (*directory.Approval, error) {
+		if found := p.store.View().Tenant(c.Subject.Tenant).Approval(id); found != nil {
+			return found, nil
+		}
+		return nil, errNoApproval
+	})
+}
+
+// DecideApproval approves or rejects a request. The last approval needed carries out the act; the returned request has its
+// result.
+func (p *Manager) DecideApproval(ctx context.Context, c *usecase.Call, id string, approve bool, reason string) (*directory.Approval, error) {
+	r := c.Begin(rbac.DecideApproval)
+	r.Resource = id
+	err := p.base.ChangeAs(ctx, c, &r, rbac.DecideApproval, func(user *directory.User) (command.Command, error) {
+		if err := p.base.CheckReason(reason); err != nil {
+			return nil, err
+		}
+		found := p.store.View().Tenant(c.Subject.Tenant).Approval(id)
+		switch {
+		case found == nil:
+			return nil, errNoApproval
+		case user == nil || found.Requester == user.ID:
+			return nil, fault.New(fault.Forbidden, "engine.approval", "the one who wants an act cannot decide on it")
+		}
+		if approve && found.State == directory.ApprovalPending {
+			if err := requireOtherApprover(p.store.View(), found, user); err != nil {
+				return nil, err
+			}
+		}
+		if r.Cause = string(found.Act); !approve {
+			r.Cause += ", rejected" // requests are forgotten before their records are
+		}
+		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: directory.Decision{
+			// The last approval starts the waiting period.
+			User: user.ID, At: p.base.Clock().Latest().UnixMilli(), Approve: approve, Reason: reason,
+		}}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	// If the act deleted the tenant, the request is gone too.
+	return p.store.View().Tenant(c.Subject.Tenant).Approval(id), nil
+}
+
+// CancelApproval withdraws one of the subject's own requests.
+func (p *Manager) CancelApproval(ctx context.Context, c *usecase.Call, id string) (*directory.Approval, error) {
+	r := c.Begin(rbac.CancelApproval)
+	r.Resource = id
+	var tenant string
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CancelApproval, func(user *directory.User) (command.Command, error) {
+		view := p.store.View()
+		for _, t := range view.Tenants() {
+			if a := view.Tenant(t.ID).Approval(id); a != nil && user != nil && (a.Requester == user.ID || t.ID == user.Tenant) {
+				tenant = t.ID
+				return command.CancelApproval{Tenant: t.ID, ID: id, User: user.ID, At: p.now().UnixMilli()}, nil
+			}
+		}
+		return nil, errNoApproval
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.store.View().Tenant(tenant).Approval(id), nil
+}

@@ -1,0 +1,90 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// conflictingApprover returns a requester or earlier approver who may be the same person as this approver, and the id of the
+// user who could have acted as both, or nil. The state machine applies the same rule.
+func conflictingApprover(view usecase.View, a *directory.Approval, approver *directory.User) (other *directory.User, both string) {
+	tenant := view.Tenant(approver.Tenant)
+	first := tenant.Record().FirstUserID(tenant.Users())
+	others := []string{a.Requester}
+	for _, d := range a.Decisions {
+		if d.User != approver.ID { // a second decision by the same user has its own error
+			others = append(others, d.User)
+		}
+	}
+	for _, id := range others {
+		if other := view.User(id); other != nil {
+			if both := directory.CommonController(other, approver, first); both != "" {
+				return other, both
+			}
+		}
+	}
+	return nil, ""
+}
+
+// requireOtherApprover refuses an approval by a person who is already involved, and names the users who can approve.
+func requireOtherApprover(view usecase.View, a *directory.Approval, approver *directory.User) error {
+	if !view.Cluster().Since3() {
+		return nil // the state machine does not check this before version 3
+	}
+	other, both := conflictingApprover(view, a, approver)
+	if other == nil {
+		return nil
+	}
+	name := func(id string) string {
+		if u := view.User(id); u != nil {
+			return u.Name
+		}
+		return "a user who was deleted"
+	}
+	detail := name(both) + " could have signed in as " + approver.Name
+	if both != other.ID {
+		detail += " and as " + other.Name
+	}
+	if both == approver.ID {
+		detail = approver.Name + " could have signed in as " + other.Name
+	}
+	detail += ", by an invitation or a password that was given, or chose who approves: so this is not the word of another person. "
+	var can, free []string
+	for _, u := range approversOf(view, a) {
+		if u.ID == other.ID || u.ID == approver.ID {
+			continue
+		}
+		if _, both := conflictingApprover(view, a, u); both == "" {
+			can = append(can, u.Name)
+		}
+		if directory.CommonController(other, u, "") == "" && u.PasswordBy != both {
+			free = append(free, u.Name)
+		}
+	}
+	switch {
+	case len(can) > 0:
+		detail += "Who can approve it: " + strings.Join(can, ", ") + ". "
+	default:
+		detail += "No other person can approve it now: let somebody else ask for it, or invite somebody who signs in at an identity provider. "
+	}
+	if len(free) > 0 {
+		detail += "The approval of " + approver.Name + " counts once one of these has "
+		if len(approver.Passkeys) > 0 {
+			detail += "removed their passkeys and "
+		}
+		detail += "given them a new password: " + strings.Join(free, ", ")
+	}
+	return fault.New(fault.Forbidden, "engine.approval", strings.TrimSpace(detail))
+}
+
+// approversOf returns the enabled users who may decide a request, in order of name.
+func approversOf(view usecase.View, a *directory.Approval) []*directory.User {
+	return slices.DeleteFunc(view.Tenant(a.Tenant).Users(), func(u *directory.User) bool {
+		return u.Status != directory.Enabled || !rbac.UserMay(u.Roles, rbac.DecideApproval)
+	})
+}

@@ -1,0 +1,239 @@
+package iam
+
+import (
+	"context"
+	"crypto/rand"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/access/limit"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// How long a sign-in without a browser may take, and how often its program may ask (RFC 8628 section 3.2).
+const (
+	DeviceLifetime = 10 * time.Minute
+	DeviceInterval = 5 * time.Second
+)
+
+// DeviceClientMax is the longest name that a program may call itself, in bytes.
+const DeviceClientMax = 64
+
+// Answers to a program that polls for its sign-in (RFC 8628 section 3.5).
+var (
+	ErrDevicePending  = fault.New(fault.Conflict, "engine.device", "nobody has decided about the sign-in yet")
+	ErrDeviceSlowDown = &fault.Error{
+		Kind: fault.RateLimited, Op: "engine.device", Detail: "the program asks too often", RetryAfter: DeviceInterval,
+	}
+	ErrDeviceExpired = fault.New(fault.Unauthenticated, "engine.device", "the sign-in is unknown, used or over: begin it again")
+	ErrDeviceDenied  = fault.New(fault.Forbidden, "engine.device", "the sign-in was denied")
+)
+
+// pollRate allows the first poll at once, and later ones a second early.
+var pollRate = limit.Rate{PerSecond: 1 / (DeviceInterval - time.Second).Seconds(), Burst: 2}
+
+// userCodeLetters are those that RFC 8628 section 6.1 advises: no vowels, so no words, and none that look like digits. Eight of
+// them are 34 bits.
+const (
+	userCodeLetters = "BCDFGHJKLMNPQRSTVWXZ"
+	userCodeLength  = 8
+)
+
+// newUserCode returns a code as people read it: XXXX-XXXX.
+func newUserCode() string {
+	code := make([]byte, 0, userCodeLength)
+	var b [1]byte
+	for len(code) < userCodeLength {
+		rand.Read(b[:])
+		if n := int(b[0]); n < 256/len(userCodeLetters)*len(userCodeLetters) { // each letter is equally likely
+			code = append(code, userCodeLetters[n%len(userCodeLetters)])
+		}
+	}
+	return hyphenated(string(code))
+}
+
+func hyphenated(code string) string { return code[:userCodeLength/2] + "-" + code[userCodeLength/2:] }
+
+// parseUserCode reads a code as people type it: in any case, with or without the hyphen. It reports false for what is
+// none.
+func parseUserCode(text string) (string, bool) {
+	code := strings.ToUpper(strings.NewReplacer("-", "", " ", "").Replace(text))
+	if len(code) != userCodeLength || strings.Trim(code, userCodeLetters) != "" {
+		return "", false
+	}
+	return hyphenated(code), true
+}
+
+// CreateDevice begins a sign-in of a program without a browser. Hash is the SHA-256 of its device code.
+func (p *Manager) CreateDevice(ctx context.Context, c *usecase.Call, hash [32]byte, client string) (*directory.Device, error) {
+	now := p.now()
+	d := &directory.Device{
+		Hash: hash, UserCode: newUserCode(), Client: client, Source: c.Source, CreatedAt: now.UnixMilli(),
+		ExpiresAt: now.Add(DeviceLifetime).UnixMilli(), State: directory.DevicePending,
+	}
+	r := c.Begin(rbac.CreateDevice)
+	r.Resource = SessionID(hash)
+	if err := p.base.ChargeAnonymous(c); err != nil {
+		return nil, p.base.FinishCoalesced(c, &r, err)
+	}
+	if client != "" && !validName(client, DeviceClientMax) {
+		return nil, p.base.Finish(c, &r, fault.BadField("client", "1 to 64 bytes of text, without control characters"))
+	}
+	err := p.base.CommitRecorded(ctx, c, &r, command.CreateDevice{Device: *d})
+	if fault.Of(err) == fault.Conflict { // the code of another sign-in, once in many millions
+		err = fault.Wrap(fault.Unavailable, "engine.device", "try again", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// Device returns the sign-in waiting under a user code, for the user to decide about.
+func (p *Manager) Device(_ context.Context, c *usecase.Call, code string) (*directory.Device, error) {
+	r := c.Begin(rbac.DecideDevice)
+	u, err := p.callingUser(c, rbac.DecideDevice)
+	var d *directory.Device
+	if err == nil {
+		d, err = p.pendingDevice(c, u, usecase.AttemptReadCode, code)
+	}
+	if d != nil {
+		r.Resource = SessionID(d.Hash)
+	}
+	if err := p.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// pendingDevice returns the sign-in that waits under a user code. Codes are short enough to be guessed, so tries are
+// bounded.
+func (p *Manager) pendingDevice(
+	c *usecase.Call, u *directory.User, kind usecase.AttemptKind, code string,
+) (*directory.Device, error) {
+	principal := usecase.UserAttempter(kind, c.Source, u.ID)
+	if err := p.base.ReserveAttempt(principal); err != nil {
+		return nil, err
+	}
+	var d *directory.Device
+	if code, ok := parseUserCode(code); ok {
+		d = p.store.View().DeviceByUserCode(code)
+	}
+	if d == nil || d.State != directory.DevicePending ||
+		!directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
+		p.base.AttemptFailed(principal)
+		return nil, fault.New(fault.NotFound, "engine.device", "no sign-in waits under this code")
+	}
+	p.base.AttemptSucceeded(principal)
+	return d, nil
+}
+
+// DecideDevice approves or denies the sign-in that waits under a user code. Approved, it becomes a session of the user.
+func (p *Manager) DecideDevice(ctx context.Context, c *usecase.Call, code string, approve bool) (*directory.Device, error) {
+	r := c.Begin(rbac.DecideDevice)
+	var d *directory.Device
+	err := p.base.ChangeAs(ctx, c, &r, rbac.DecideDevice, func(u *directory.User) (command.Command, error) {
+		var err error
+		if d, err = p.pendingDevice(c, u, usecase.AttemptDecideCode, code); err != nil {
+			return nil, err
+		}
+		r.Resource, r.Cause = SessionID(d.Hash), "denied"
+		if approve {
+			r.Cause = "approved"
+		}
+		cmd := command.DecideDevice{
+			UserCode: d.UserCode, Tenant: u.Tenant, User: u.ID, Approve: approve, At: p.now().UnixMilli(),
+			Passkey: p.sessionPasskey(c.Subject.Session),
+		}
+		view := p.store.View()
+		if s := view.Session(c.Subject.Session); s != nil && view.Cluster().Since4() {
+			cmd.SessionEnds = s.ExpiresAt
+		}
+		return cmd, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// RedeemDevice creates the session for a device code once its sign-in has been approved.
+func (p *Manager) RedeemDevice(ctx context.Context, c *usecase.Call, hash, session [32]byte) (SessionInfo, error) {
+	r := c.Begin(rbac.RedeemDevice)
+	r.Resource = SessionID(hash)
+	if err := p.base.RequireUpToDate(ctx, c, nil); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
+	}
+	d := p.store.View().Device(hash)
+	if err := p.checkRedeemable(c, d); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
+	}
+	r.Tenant, r.Subject, r.Kind = d.Tenant, d.User, rbac.KindUser.String()
+	before := p.store.View().Tenant(d.Tenant).User(d.User)
+	ends := p.deviceSessionExpiry(d)
+	if before == nil || ends <= p.now().UnixMilli() {
+		return SessionInfo{}, p.base.Finish(c, &r, ErrDeviceExpired)
+	}
+	var info SessionInfo
+	err := p.base.RecordAround(c, &r, func() error {
+		if err := p.evictSessions(ctx, c, before); err != nil {
+			return err
+		}
+		now := p.now()
+		err := p.base.Commit(ctx, c, command.RedeemDevice{Hash: hash, Session: directory.Session{
+			Hash: session, CreatedAt: now.UnixMilli(), ExpiresAt: ends, Provider: providerDevice,
+			Source: c.Source,
+		}})
+		if fault.Of(err) == fault.Unauthenticated {
+			return ErrDeviceExpired
+		}
+		if err == nil {
+			info, err = p.recheckSession(ctx, c, before, session)
+		}
+		return err
+	})
+	if err != nil {
+		return SessionInfo{}, err
+	}
+	return info, nil
+}
+
+// deviceSessionExpiry returns when the session of an approved device login expires: no later than the session that
+// approved it, so that a user cannot stay logged in without authenticating again. Before cluster protocol version 4
+// that session is not recorded, and the user's longest-lived session is the limit.
+func (p *Manager) deviceSessionExpiry(d *directory.Device) int64 {
+	ends := d.SessionEnds
+	if ends == 0 {
+		for _, s := range p.store.View().Tenant(d.Tenant).Sessions(d.User) {
+			ends = max(ends, s.ExpiresAt)
+		}
+	}
+	return min(ends, p.now().Add(usecase.SessionLifetime).UnixMilli())
+}
+
+// checkRedeemable checks whether a sign-in can become a session now. An unknown device code is charged to the address.
+func (p *Manager) checkRedeemable(c *usecase.Call, d *directory.Device) error {
+	if d == nil || !directory.ValidAt(d.CreatedAt, d.ExpiresAt, p.now().UnixMilli()) {
+		if err := p.base.ChargeAnonymous(c); err != nil {
+			return err
+		}
+		return ErrDeviceExpired
+	}
+	if _, ok := p.devicePolls.Allow(d.Hash, pollRate, 1, p.now()); !ok {
+		return ErrDeviceSlowDown
+	}
+	switch d.State {
+	case directory.DeviceApproved:
+		return nil
+	case directory.DevicePending:
+		return ErrDevicePending
+	case directory.DeviceDenied:
+		return ErrDeviceDenied
+	case directory.DeviceUnknown:
+	}
+	return ErrDeviceExpired
+}

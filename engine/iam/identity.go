@@ -1,0 +1,81 @@
+package iam
+
+import (
+	"context"
+	"crypto"
+	"crypto/ed25519"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/derive"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/secret"
+	"cryptoserve/engine/usecase"
+)
+
+// Application returns the current record of an application, or nil. It is for verifying a token's signature; each operation
+// authorizes separately.
+func (p *Manager) Application(id string) *directory.Application {
+	return p.store.View().Application(id)
+}
+
+// ApplicationByCertificate returns the newest record of the application that authenticates with a client certificate, by the
+// SHA-256 of its SubjectPublicKeyInfo, or nil.
+func (p *Manager) ApplicationByCertificate(hash [32]byte) *directory.Application {
+	return p.store.View().ApplicationByCertificate(hash)
+}
+
+// SessionSubject returns the user of the session whose token has this SHA-256, or nil if the session is unknown or expired, or
+// its user or tenant disabled.
+func (p *Manager) SessionSubject(hash [32]byte) *rbac.Subject {
+	view := p.store.View()
+	session := view.Session(hash)
+	if session == nil {
+		return nil
+	}
+	s := &rbac.Subject{
+		Kind: rbac.KindUser, ID: session.User, Tenant: session.Tenant, Session: hash, Expires: time.UnixMilli(session.ExpiresAt),
+	}
+	u, err := p.base.SessionUser(view, s)
+	if err != nil {
+		return nil
+	}
+	s.Privileged = rbac.Privileged(u.Roles)
+	p.touch(session)
+	return s
+}
+
+// RefreshKey returns the key that signs refresh tokens: 32 bytes, derived in the token.
+func (p *Manager) RefreshKey(ctx context.Context) (secret.Bytes, error) {
+	return derive.Key(ctx, p.hsm, 1, derive.RefreshToken)
+}
+
+// AccessSigner returns the Ed25519 key that signs an application's access tokens, and its kid. The application must be
+// enabled and its key kept here.
+func (p *Manager) AccessSigner(ctx context.Context, applicationID string) (crypto.Signer, string, error) {
+	app := p.store.View().Application(applicationID)
+	if app == nil || app.Status != directory.Enabled {
+		return nil, "", usecase.ErrNotAuthenticated
+	}
+	if len(app.SealedKey) == 0 {
+		return nil, "", fault.New(fault.Conflict, "engine.identity", "the application signs its own tokens")
+	}
+	seed, err := derive.Unseal(ctx, p.hsm, KeyOwner(app), app.SealedKey)
+	if err != nil {
+		return nil, "", err
+	}
+	defer seed.Destroy()
+	return ed25519.NewKeyFromSeed(seed.Reveal()), app.KeyID, nil
+}
+
+// KeyOwner returns what the sealed key of an application belongs to.
+func KeyOwner(a *directory.Application) derive.Owner {
+	return derive.Owner{Tenant: a.Tenant, KeyID: a.KeyID, Version: applicationKeyVersion, Algorithm: applicationKeyAlgorithm}
+}
+
+// An application's key has one version: a new key has a new id.
+const (
+	applicationKeyVersion   = 1
+	applicationKeyAlgorithm = "Ed25519"
+)

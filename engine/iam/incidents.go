@@ -1,0 +1,140 @@
+package iam
+
+import (
+	"context"
+
+	"cryptoserve/engine/access/incident"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// ContainApplication ends the tokens of an application after one was stolen. seen is the digest of the plan that the caller has
+// seen; without it the call only returns the plan.
+func (p *Manager) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
+	return p.base.RunIncidentPlan(ctx, c, rbac.ContainApplication, id, seen, func(user *directory.User) (*incident.Plan, command.Command, error) {
+		app, err := p.applicationFor(c.Subject, user, rbac.ContainApplication, id)
+		if err != nil {
+			return nil, nil, err
+		}
+		now := p.now()
+		return incident.Application(p.store.View().Tenant(app.Tenant), app, disable,
+				now.UnixMilli()), command.ContainApplication{
+				Tenant: app.Tenant, Application: app.ID, NotBefore: now.Add(TokenLeeway).UnixMilli(), Disable: disable,
+			}, nil
+	})
+}
+
+// PersonIncident describes an incident with a person. Heir is the id of the user who takes over their applications; empty
+// leaves them.
+type PersonIncident struct {
+	Offboard, Revoke bool
+	NewOwner         string
+}
+
+// ContainPerson ends everything that a person can sign in with and has left open, as ContainApplication does for an
+// application.
+func (p *Manager) ContainPerson(ctx context.Context, c *usecase.Call, id string, in PersonIncident, seen string) (*incident.Plan, error) {
+	return p.base.RunIncidentPlan(ctx, c, rbac.ContainUser, id, seen,
+		func(actor *directory.User) (*incident.Plan, command.Command, error) {
+			u, err := p.userByID(c, id)
+			if err != nil {
+				return nil, nil, err
+			}
+			if err := checkAssignable(actor, u.Roles...); err != nil {
+				return nil, nil, err
+			}
+			if err := denySelf(actor, u,
+				"you cannot do this to yourself: change your password, which ends your other sessions and all that you "+
+					"have left open, or ask another administrator"); err != nil {
+				return nil, nil, err
+			}
+			choices := incident.UserOptions{Offboard: in.Offboard, Revoke: in.Revoke}
+			if in.NewOwner != "" {
+				if choices.NewOwner, err = p.newApplicationOwner(c, in.NewOwner); err != nil {
+					return nil, nil, err
+				}
+			}
+			now := p.now()
+			cmd := command.ContainPerson{Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner}
+			if in.Revoke {
+				cmd.NotBefore = now.Add(TokenLeeway).UnixMilli()
+			}
+			view := p.store.View()
+			var tenants []incident.Tenant
+			for _, t := range view.Tenants() {
+				tenants = append(tenants, view.Tenant(t.ID))
+			}
+			return incident.User(view, tenants, view.Tenant(u.Tenant), u, choices, now.UnixMilli()), cmd, nil
+		})
+}
+
+// ContainRecovered ends what came of a recovery of access that nobody knows of: a user, or an invitation that is not used yet, in any tenant,
+// so that an operator can stop an intruder where nobody else is left. who is an id, a name, or "NAME in TENANT", as the notice has them.
+func (p *Manager) ContainRecovered(
+	ctx context.Context, c *usecase.Call, principal, seen string,
+) (*incident.Plan, error) {
+	return p.base.RunIncidentPlan(ctx, c, rbac.ContainRecovered, principal, seen,
+		func(actor *directory.User) (*incident.Plan, command.Command, error) {
+			view, now := p.store.View(), p.now()
+			u, i, err := findRecovered(view, principal, now.UnixMilli())
+			if err != nil {
+				return nil, nil, err
+			}
+			if i != nil {
+				return incident.RecoveryInvitation(i), command.DropInvitation{Tenant: i.Tenant, ID: i.ID}, nil
+			}
+			if err := denySelf(actor, u, "it was you who came in: another operator can end that"); err != nil {
+				return nil, nil, err
+			}
+			var tenants []incident.Tenant
+			for _, t := range view.Tenants() {
+				tenants = append(tenants, view.Tenant(t.ID))
+			}
+			return incident.Recovered(view, tenants, view.Tenant(u.Tenant), u, now.UnixMilli()), command.ContainPerson{
+				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: now.Add(TokenLeeway).UnixMilli(), RecoveredAt: now.UnixMilli(),
+			}, nil
+		})
+}
+
+// findRecovered finds a user whom a recovery of access let in less than a week ago, or an invitation of one.
+func findRecovered(
+	view usecase.View, principal string, now int64,
+) (u *directory.User, i *directory.Invitation, err error) {
+	found := 0
+	for _, t := range view.Tenants() {
+		tenant := view.Tenant(t.ID)
+		for _, next := range tenant.Users() {
+			if next.Recovered(now) != 0 &&
+				(principal == next.ID || principal == next.Name || principal == next.Name+" in "+t.Name) {
+				u, found = next, found+1
+			}
+		}
+		for _, next := range tenant.Invitations() {
+			if next.CreatedBy == "" && next.ExpiresAt > now &&
+				(principal == next.ID || principal == next.ID+" in "+t.Name) {
+				i, found = next, found+1
+			}
+		}
+	}
+	switch found {
+	case 0:
+		return nil, nil, fault.New(fault.NotFound, "engine.recovery", "nobody of this name came in by a recovery of access in the last week: "+
+			"the status of the cluster names who did")
+	case 1:
+		return u, i, nil
+	default:
+		return nil, nil, fault.New(fault.Conflict, "engine.recovery", "more than one came in under this name: say which, as 'NAME in TENANT'")
+	}
+}
+
+// newApplicationOwner returns a user who can take over applications.
+func (p *Manager) newApplicationOwner(c *usecase.Call, id string) (*directory.User, error) {
+	u := p.store.View().Tenant(c.Tenant()).User(id)
+	if u == nil || u.Status != directory.Enabled || !rbac.UserMay(u.Roles, rbac.CreateApplication) {
+		return nil, fault.BadField("hand_over_to", "is not an enabled user who may make applications")
+	}
+	return u, nil
+}

@@ -1,0 +1,160 @@
+package iam
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/text/unicode/norm"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// InvitationLifetime is how long an invitation can be accepted.
+const InvitationLifetime = 7 * 24 * time.Hour
+
+var errNoInvitation = fault.Wrap(
+	fault.Unauthenticated, "engine.invitation", "the invitation is unknown, used or over", causeInvitation)
+
+// InvitationSpec is what a new invitation is to be. Hash is the SHA-256 of its code.
+type InvitationSpec struct {
+	Email string
+	Roles []directory.Role
+	Hash  [32]byte
+}
+
+// Invitations lists the invitations of the subject's tenant that can still be accepted.
+func (p *Manager) Invitations(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Invitation], error) {
+	now := p.now().UnixMilli()
+	return usecase.ListRecords(p.base, c, rbac.ListInvitations, func(_ usecase.View, tenant usecase.TenantView) usecase.List[*directory.Invitation] {
+		return usecase.ListOf(tenant.InvitationsIn(part), func(i *directory.Invitation) string { return usecase.UnexpiredCursor(i.ID, i.ExpiresAt, now) })
+	})
+}
+
+// CreateInvitation invites somebody to become a user of the caller's tenant.
+func (p *Manager) CreateInvitation(ctx context.Context, c *usecase.Call, spec InvitationSpec) (*directory.Invitation, error) {
+	now := p.now()
+	i := &directory.Invitation{
+		ID: "invitation_" + usecase.RandomID(), Tenant: c.Tenant(), Hash: spec.Hash, Email: spec.Email, Roles: spec.Roles,
+		CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(InvitationLifetime).UnixMilli(),
+	}
+	r := c.Begin(rbac.CreateInvitation)
+	r.Resource = i.ID
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateInvitation, func(actor *directory.User) (command.Command, error) {
+		switch {
+		case !validEmail(spec.Email):
+			return nil, fault.BadField("email", "is not an address")
+		case !directory.ValidRoles(spec.Roles):
+			return nil, fault.BadField("roles", "must be known roles, each once, at least one")
+		}
+		if err := checkAssignable(actor, spec.Roles...); err != nil {
+			return nil, err
+		}
+		i.CreatedBy = actor.ID
+		return command.CreateInvitation{Invitation: *i}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return i, nil
+}
+
+// DropInvitation withdraws an invitation. The caller must be allowed to assign its roles.
+func (p *Manager) DropInvitation(ctx context.Context, c *usecase.Call, id string) error {
+	r := c.Begin(rbac.DropInvitation)
+	r.Resource = id
+	return p.base.ChangeAs(ctx, c, &r, rbac.DropInvitation, func(actor *directory.User) (command.Command, error) {
+		list := p.store.View().Tenant(c.Tenant()).Invitations()
+		n := slices.IndexFunc(list, func(i *directory.Invitation) bool { return i.ID == id })
+		if n < 0 {
+			return nil, fault.New(fault.NotFound, "engine.invitation", "there is no such invitation")
+		}
+		if err := checkAssignable(actor, list[n].Roles...); err != nil {
+			return nil, err
+		}
+		return command.DropInvitation{Tenant: c.Tenant(), ID: id}, nil
+	})
+}
+
+// invitation returns the invitation for a code. Its author must still be allowed to assign its roles: otherwise an owner who is
+// about to lose their role could keep a way back.
+func (p *Manager) invitation(view usecase.View, hash [32]byte) (*directory.Invitation, error) {
+	i := view.Invitation(hash)
+	if i == nil || !directory.ValidAt(i.CreatedAt, i.ExpiresAt, p.now().UnixMilli()) {
+		return nil, errNoInvitation
+	}
+	tenant := view.Tenant(i.Tenant)
+	if t := tenant.Record(); t == nil || t.Status != directory.Enabled {
+		return nil, errNoInvitation
+	}
+	if i.CreatedBy == "" {
+		return i, nil // by the appliance: RecoverAccess
+	}
+	actor := tenant.User(i.CreatedBy)
+	if actor == nil && !hasOwner(tenant) {
+		return i, nil // by an operator for the first owner: the ledger checks the operator's record
+	}
+	if actor == nil || actor.Status != directory.Enabled || !rbac.UserMay(actor.Roles, rbac.CreateInvitation) ||
+		checkAssignable(actor, i.Roles...) != nil {
+		return nil, fault.Wrap(fault.Unauthenticated, "engine.invitation", errNoInvitation.Detail, causeInviter)
+	}
+	return i, nil
+}
+
+// hasOwner reports whether a tenant has an owner, enabled or not.
+func hasOwner(tenant usecase.TenantView) bool {
+	return slices.ContainsFunc(tenant.Users(), func(u *directory.User) bool { return u.Has(directory.Owner) })
+}
+
+// AcceptRequest holds the hash of an invitation's code, the new user's name and password, and the hash of the new session's
+// token.
+type AcceptRequest struct {
+	Invitation [32]byte
+	Name       string
+	Password   []byte
+	Session    [32]byte
+}
+
+// AcceptInvitation creates a user with a password for the holder of the code, and a session for them.
+func (p *Manager) AcceptInvitation(ctx context.Context, c *usecase.Call, in *AcceptRequest) (SessionInfo, error) {
+	r := c.Begin(rbac.AcceptInvitation)
+	if err := p.base.ChargeAnonymous(c); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
+	}
+	var i *directory.Invitation
+	err := p.base.RequireUpToDate(ctx, c, nil)
+	if err == nil {
+		i, err = p.invitation(p.store.View(), in.Invitation)
+	}
+	if err != nil {
+		return SessionInfo{}, p.base.Finish(c, &r, err)
+	}
+	r.Tenant, r.Resource = i.Tenant, i.ID
+	u := directory.User{
+		ID: "user_" + usecase.RandomID(), Tenant: i.Tenant, Name: norm.NFC.String(in.Name), Email: i.Email, Roles: i.Roles, Status: directory.Enabled,
+		CreatedAt: p.now().UnixMilli(),
+	}
+	err = checkUser(u.Name, u.Email, u.Roles)
+	if err == nil {
+		u.Password, err = p.newPassword(ctx, "password", in.Password)
+	}
+	if err != nil {
+		return SessionInfo{}, p.base.Finish(c, &r, err)
+	}
+	var info SessionInfo
+	err = p.base.RecordAround(c, &r, func() (err error) {
+		accept := command.AcceptInvitation{Hash: in.Invitation, User: u, At: p.now().UnixMilli()}
+		if err = p.base.Commit(ctx, c, accept); err == nil {
+			info, err = p.startSession(ctx, c, &r, &u, providerInvitation, in.Session)
+		}
+		return err
+	})
+	if err != nil {
+		return SessionInfo{}, err
+	}
+	return info, nil
+}

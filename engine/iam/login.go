@@ -1,0 +1,230 @@
+package iam
+
+import (
+	"context"
+	"fmt"
+
+	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/crypto/kdf"
+	"cryptoserve/engine/crypto/password"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// The length of a user's password, in bytes.
+const (
+	PasswordMin = 12
+	PasswordMax = 1024
+)
+
+// DefaultTenant is the name of the tenant that a login is for when it names none.
+const DefaultTenant = "default"
+
+// Values of Session.Provider without an identity provider.
+const (
+	providerPassword   = "password"
+	providerDevice     = "device"
+	providerInvitation = "invitation"
+	providerPasskey    = "passkey"
+)
+
+// unknownName replaces an unknown name in the audit record of a login: it may be a password in the wrong field.
+const unknownName = "unknown"
+
+// VerifyPassword is password.Verify.
+type VerifyPassword func(ctx context.Context, encoded string, pass []byte) (password.Result, error)
+
+// LoginRequest is a name and password, and the hash of the new session's token.
+type LoginRequest struct {
+	Tenant   string // its name; empty means DefaultTenant
+	Name     string
+	Password []byte
+	Session  [32]byte
+}
+
+// Login creates a session for a user with their password. An unknown name, a wrong password, a user without one and a disabled
+// user cost the same work and get the same error.
+func (p *Manager) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) (SessionInfo, error) {
+	r := c.Begin(rbac.Login)
+	r.Resource = unknownName
+	if len(in.Password) == 0 || len(in.Password) > PasswordMax {
+		var err error = fault.BadField("password", "is empty or too long")
+		if limited := p.base.ChargeAnonymous(c); limited != nil {
+			err = limited
+		}
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
+	}
+	name := in.Tenant
+	if name == "" {
+		name = DefaultTenant
+	}
+	principal := usecase.LoginAttempter(c.Source, name, in.Name)
+	limited := p.base.ReserveAttempt(principal)
+	if err := p.base.RequireUpToDate(ctx, c, limited); err != nil {
+		if limited == nil {
+			p.base.CancelAttempt(principal)
+		}
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
+	}
+	view := p.store.View()
+	var user *directory.User
+	tenant := view.TenantNamed(name)
+	if tenant != nil {
+		r.Tenant = tenant.ID
+		user = userNamed(view.Tenant(tenant.ID), in.Name)
+	}
+	if user != nil {
+		r.Resource = user.Name
+	}
+	if limited != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, limited)
+	}
+	check, err := p.checkPassword(quota.WithCaller(ctx, c.Caller()), user, in.Password)
+	switch {
+	case err != nil:
+		p.base.CancelAttempt(principal)
+		return SessionInfo{}, p.base.Finish(c, &r, err)
+	case check.cause != "":
+		err = signInDenied(check.cause)
+	case tenant.Status != directory.Enabled || user.Status != directory.Enabled:
+		err = signInDenied(causeDisabled)
+	}
+	if err != nil {
+		p.base.AttemptFailed(principal)
+		return SessionInfo{}, p.base.Finish(c, &r, err)
+	}
+	p.base.AttemptSucceeded(principal)
+	// An authenticated user may use the audit log's reserve, to repair a full disk.
+	r.Tenant, r.Subject, r.Kind, r.Administrative = user.Tenant, user.ID, rbac.KindUser.String(), true
+	var info SessionInfo
+	err = p.base.RecordAround(c, &r, func() (err error) {
+		info, err = p.startSession(ctx, c, &r, user, providerPassword, in.Session)
+		return err
+	})
+	if err != nil {
+		return SessionInfo{}, err
+	}
+	if check.rehash {
+		p.rehash(ctx, user, in.Password)
+	}
+	return info, nil
+}
+
+// passwordCheck is the result of comparing a password. The cause is empty if it matches.
+type passwordCheck struct {
+	cause  fault.Cause
+	rehash bool
+}
+
+// checkPassword compares a password with the user's. Without a user, or a stored password that this node may compare, it
+// compares with a decoy at the same cost.
+func (p *Manager) checkPassword(ctx context.Context, u *directory.User, pass []byte) (passwordCheck, error) {
+	stored, cause := p.decoy, causeUser
+	switch {
+	case u == nil:
+	case u.Password == "":
+		cause = causeNoPassword
+	default:
+		stored, cause = u.Password, ""
+		if name, err := password.Identify(stored); err != nil || !p.fips.Allows(password.Row(name), algs.Process) {
+			stored, cause = p.decoy, causeAlgorithm
+		}
+	}
+	var got password.Result
+	for i, form := range password.Forms(pass) {
+		var err error
+		got, err = p.verify(kdf.ForSignIn(ctx), stored, form)
+		switch {
+		case fault.Of(err) == fault.Malformed: // no algorithm accepts it, so it cannot match
+			got.Valid = false
+		case err != nil:
+			return passwordCheck{}, err
+		}
+		if got.Valid {
+			got.NeedsRehash = got.NeedsRehash || i > 0 && p.base.Since3()
+			break
+		}
+	}
+	if cause == "" && !got.Valid {
+		cause = causePassword
+	}
+	return passwordCheck{cause: cause, rehash: got.Valid &&
+		(got.NeedsRehash || p.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
+}
+
+// rehash stores a password again with today's algorithm and cost. Errors are only logged: the next login tries again.
+func (p *Manager) rehash(ctx context.Context, u *directory.User, pass []byte) {
+	encoded, err := p.hashPassword(ctx, pass)
+	if err == nil {
+		_, err = p.store.Propose(ctx,
+			command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Anew: u.Password})
+	}
+	if err != nil {
+		p.log.Warn("a password could not be hashed again", "user", u.ID, "error", err)
+	}
+}
+
+func (p *Manager) hashPassword(ctx context.Context, pass []byte) (string, error) {
+	// Nodes that know commands only up to version 2 compare passwords without preparation.
+	if prepared, err := password.Prepare(pass); err == nil && p.base.Since3() {
+		defer clear(prepared)
+		pass = prepared
+	}
+	return password.Hash(ctx, p.fips.Choose(algs.Argon2id), pass, nil)
+}
+
+// newPassword validates and hashes a new password. field is its name in the request.
+func (p *Manager) newPassword(ctx context.Context, field string, pass []byte) (string, error) {
+	if len(pass) < PasswordMin || len(pass) > PasswordMax {
+		return "", fault.BadField(field, fmt.Sprintf("must have %d to %d bytes", PasswordMin, PasswordMax))
+	}
+	if _, err := password.Prepare(pass); err != nil {
+		return "", fault.BadField(field, "has a control character, or one that is in no Unicode version this program knows")
+	}
+	return p.hashPassword(ctx, pass)
+}
+
+// ChangePassword replaces the user's password and ends their other sessions. It requires the current password, so a stolen
+// session is not enough.
+func (p *Manager) ChangePassword(ctx context.Context, c *usecase.Call, current, next []byte) error {
+	r := c.Begin(rbac.ChangePassword)
+	return p.base.ChangeAs(ctx, c, &r, rbac.ChangePassword, func(u *directory.User) (command.Command, error) {
+		if u.Password == "" {
+			return nil, fault.New(fault.Conflict, "engine.password", "the user has no password here")
+		}
+		if len(next) < PasswordMin || len(next) > PasswordMax {
+			return nil, fault.BadField("new", fmt.Sprintf("must have %d to %d bytes", PasswordMin, PasswordMax))
+		}
+		if err := p.verifyCurrentPassword(ctx, c, u, current); err != nil {
+			return nil, err
+		}
+		encoded, err := p.newPassword(ctx, "new", next)
+		if err != nil {
+			return nil, err
+		}
+		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Keep: c.Subject.Session}, nil
+	})
+}
+
+// verifyCurrentPassword checks the password of a user who is signed in. Tries are bounded.
+func (p *Manager) verifyCurrentPassword(ctx context.Context, c *usecase.Call, u *directory.User, current []byte) error {
+	principal := usecase.UserAttempter(usecase.AttemptPassword, c.Source, u.ID)
+	if err := p.base.ReserveAttempt(principal); err != nil {
+		return err
+	}
+	check, err := p.checkPassword(ctx, u, current)
+	if err != nil {
+		p.base.CancelAttempt(principal)
+		return err
+	}
+	if check.cause != "" {
+		p.base.AttemptFailed(principal)
+		return fault.Wrap(fault.Forbidden, "engine.password", "the current password is wrong", check.cause)
+	}
+	p.base.AttemptSucceeded(principal)
+	return nil
+}

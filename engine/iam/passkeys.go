@@ -1,0 +1,326 @@
+package iam
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/text/unicode/norm"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// freshSessionAge is how old a session may be in which somebody without a password adds a passkey: a stolen session
+// must not be enough.
+const freshSessionAge = 10 * time.Minute
+
+// passkeyAlgorithms are those that every authenticator has one of, in the order in which they are asked for.
+var passkeyAlgorithms = []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12048, algs.RSAPKCS13072, algs.RSAPKCS14096}
+
+// ErrNoPasskeys is for a node without a relying party.
+var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "there are no passkeys here: they need a DNS name that all nodes share and a "+
+	"certificate that browsers trust. Name it in sign_in.base_url of each node's configuration")
+
+// requirePasskeySupport refuses where passkeys cannot be used.
+func (p *Manager) requirePasskeySupport() error {
+	switch {
+	case p.base.RelyingParty == "":
+		return ErrNoPasskeys
+	case !p.base.Since3():
+		return fault.New(fault.Conflict, "engine.passkey", "there are no passkeys yet: an operator must finalise version 3 of the cluster first")
+	default:
+		return nil
+	}
+}
+
+// sessionPasskey returns the id of the passkey that was shown for a session.
+func (p *Manager) sessionPasskey(session [32]byte) string {
+	if s := p.store.View().Session(session); s != nil {
+		return s.Passkey
+	}
+	return ""
+}
+
+// Passkeys lists the user's own passkeys, the newest first.
+func (p *Manager) Passkeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Passkey], error) {
+	r := c.Begin(rbac.ListPasskeys)
+	u, err := p.callingUser(c, rbac.ListPasskeys)
+	if err := p.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	list := make([]*directory.Passkey, len(u.Passkeys))
+	for i := range u.Passkeys {
+		list[i] = &u.Passkeys[i]
+	}
+	return usecase.SortedList(list, part.After,
+		func(k *directory.Passkey) string { return newestFirstCursor(k.CreatedAt, k.ID) }), nil
+}
+
+// PasskeyOwner is whom a passkey is to be made for, and with which algorithms.
+type PasskeyOwner struct {
+	User       *directory.User
+	Algorithms []algs.Name
+}
+
+// BeginPasskey lets a user make a passkey. They prove who they are: with their password, or by having signed in a moment ago with a passkey
+// or at an identity provider.
+func (p *Manager) BeginPasskey(ctx context.Context, c *usecase.Call, pass []byte) (PasskeyOwner, error) {
+	r := c.Begin(rbac.AddPasskey)
+	u, err := p.callingUser(c, rbac.AddPasskey)
+	if err == nil {
+		err = p.checkAddPasskey(ctx, c, u, pass)
+	}
+	if err == nil {
+		u, err = p.base.ReauthorizeUser(c, rbac.AddPasskey) // the comparison of a password takes a while
+	}
+	if err := p.base.Finish(c, &r, err); err != nil {
+		return PasskeyOwner{}, err
+	}
+	return PasskeyOwner{User: u, Algorithms: slices.DeleteFunc(slices.Clone(passkeyAlgorithms), func(a algs.Name) bool { return !p.allowsPasskey(a) })}, nil
+}
+
+func (p *Manager) checkAddPasskey(ctx context.Context, c *usecase.Call, u *directory.User, pass []byte) error {
+	if err := p.requirePasskeySupport(); err != nil {
+		return err
+	}
+	view := p.store.View()
+	s := view.Session(c.Subject.Session)
+	switch {
+	case s == nil:
+		return usecase.ErrNotAuthenticated
+	case p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s) == usecase.PasskeyPresentNeeded:
+		return usecase.ErrPasskeyNotPresented
+	case len(u.Passkeys) >= directory.PasskeysMax:
+		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you have %d passkeys, as many as one can have: remove one first", directory.PasskeysMax))
+	}
+	// Any session can approve a program, which then has a new one.
+	fresh := s.Provider != providerDevice && p.now().Sub(time.UnixMilli(s.CreatedAt)) < freshSessionAge
+	switch {
+	case fresh && (s.Passkey != "" || u.Password == ""):
+		return nil
+	case u.Password == "":
+		return fault.New(fault.Forbidden, "engine.passkey", "you signed in too long ago to add a passkey: sign in again first")
+	case len(pass) == 0:
+		return fault.BadField("password", "is needed to add a passkey, unless you have signed in with one in the last ten minutes")
+	default:
+		return p.verifyCurrentPassword(ctx, c, u, pass)
+	}
+}
+
+// allowsPasskey reports whether passkeys of an algorithm may be used on this node.
+func (p *Manager) allowsPasskey(a algs.Name) bool {
+	row, known := algs.Lookup(a)
+	return known && slices.Contains(passkeyAlgorithms, a) && p.fips.Allows(row, algs.Process)
+}
+
+// AddPasskey gives the user a passkey that their authenticator has made after BeginPasskey. made checks its answer, for who may add one. What
+// is not the authenticator's is set here.
+func (p *Manager) AddPasskey(
+	ctx context.Context, c *usecase.Call, name string, verify func() (directory.Passkey, error),
+) (*directory.Passkey, error) {
+	id, name := "passkey_"+usecase.RandomID(), norm.NFC.String(name)
+	r := c.Begin(rbac.AddPasskey)
+	r.Resource = id
+	var k directory.Passkey
+	err := p.base.ChangeAs(ctx, c, &r, rbac.AddPasskey, func(u *directory.User) (command.Command, error) {
+		if err := p.requirePasskeySupport(); err != nil {
+			return nil, err
+		}
+		if u == nil {
+			return nil, usecase.ErrForbidden
+		}
+		var err error
+		if k, err = verify(); err != nil {
+			return nil, err
+		}
+		k.ID, k.Name, k.RelyingParty, k.CreatedAt = id, name, p.base.RelyingParty, p.now().UnixMilli()
+		switch {
+		case !validName(k.Name, directory.PasskeyNameMax):
+			return nil, fault.BadField("name", "1 to 64 bytes of text, without control characters and blanks at its ends")
+		case !p.allowsPasskey(k.Algorithm):
+			return nil, fault.New(fault.AlgorithmDisallowed, "engine.passkey", "this appliance takes no passkeys of the algorithm that the authenticator has chosen")
+		}
+		view := p.store.View()
+		s := view.Session(c.Subject.Session)
+		if s == nil {
+			return nil, usecase.ErrNotAuthenticated
+		}
+		need := p.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, s)
+		if need == usecase.PasskeyPresentNeeded {
+			return nil, usecase.ErrPasskeyNotPresented
+		}
+		return command.AddPasskey{Tenant: u.Tenant, User: u.ID, Passkey: k, Session: s.Hash,
+			First: need == usecase.PasskeyEnrollNeeded}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &k, nil
+}
+
+// RemovePasskey removes one of the user's own passkeys and ends the other sessions that were made with it.
+func (p *Manager) RemovePasskey(ctx context.Context, c *usecase.Call, id string) error {
+	r := c.Begin(rbac.RemovePasskey)
+	r.Resource = id
+	return p.base.ChangeAs(ctx, c, &r, rbac.RemovePasskey, func(u *directory.User) (command.Command, error) {
+		if u == nil || u.Passkey(id) == nil {
+			return nil, fault.New(fault.NotFound, "engine.passkey", "you have no such passkey")
+		}
+		return command.RemovePasskey{Tenant: u.Tenant, User: u.ID, Passkey: id, Keep: c.Subject.Session}, nil
+	})
+}
+
+// RemovePasskeys removes all passkeys of another user, who has lost them, and ends the sessions that were made with them.
+func (p *Manager) RemovePasskeys(ctx context.Context, c *usecase.Call, id string) error {
+	_, err := p.changeUser(ctx, c, rbac.RemovePasskeys, id, func(actor, u *directory.User) (command.Command, error) {
+		if err := denySelf(actor, u, "remove your own passkeys one by one"); err != nil {
+			return nil, err
+		}
+		if len(u.Passkeys) == 0 {
+			return nil, fault.New(fault.Conflict, "engine.passkey", "the user has no passkeys")
+		}
+		return command.RemovePasskey{Tenant: u.Tenant, User: u.ID}, nil
+	})
+	return err
+}
+
+// PasskeyProof is what an authenticator has said to a challenge of the API.
+type PasskeyProof struct {
+	User       string // id of the user whom the passkey names
+	Credential []byte
+	Challenge  [32]byte // SHA-256
+	// RequiredUser is the id of the user who was asked for their passkey; empty is anybody.
+	RequiredUser string
+	// Verify checks the answer against the passkey's record, and returns the authenticator's counter.
+	Verify func(*directory.Passkey) (counter uint32, err error)
+}
+
+// BeginPasskeyLogin lets anybody sign in with a passkey. It returns the user when the caller has a session: they show theirs for a new one.
+func (p *Manager) BeginPasskeyLogin(ctx context.Context, c *usecase.Call) (*directory.User, error) {
+	r := c.Begin(rbac.BeginPasskeyLogin)
+	if err := p.base.ChargeAnonymous(c); err != nil { // the API admits strangers here, so no other limit holds
+		return nil, p.base.FinishCoalesced(c, &r, err)
+	}
+	err := p.base.RequireUpToDate(ctx, c, nil)
+	if err == nil {
+		err = p.requirePasskeySupport()
+	}
+	var u *directory.User
+	if err == nil && c.Subject != nil {
+		if u, err = p.callingUser(c, rbac.WhoAmI); err == nil && !u.HasPasskeyFor(p.base.RelyingParty) {
+			err = fault.New(fault.Conflict, "engine.passkey", "you have no passkey for this address yet: add one")
+		}
+	}
+	if err := p.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// FinishPasskeyLogin creates a session for a user who has shown a passkey. It replaces the caller's session, if they have one.
+func (p *Manager) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *PasskeyProof, session [32]byte) (SessionInfo, error) {
+	r := c.Begin(rbac.FinishPasskeyLogin)
+	if err := p.base.ChargeAnonymous(c); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
+	}
+	if err := p.base.RequireUpToDate(ctx, c, nil); err != nil {
+		return SessionInfo{}, p.base.FinishCoalesced(c, &r, err)
+	}
+	u := p.store.View().User(in.User)
+	if u != nil {
+		r.Tenant = u.Tenant
+	}
+	k, counter, err := p.checkPasskey(u, in)
+	var ends int64
+	if err == nil {
+		ends, err = p.passkeySessionExpiry(c, u)
+	}
+	if err != nil {
+		return SessionInfo{}, p.base.Finish(c, &r, err)
+	}
+	r.Subject, r.Kind, r.Resource, r.Administrative = u.ID, rbac.KindUser.String(), k.ID, true
+	var info SessionInfo
+	err = p.base.RecordAround(c, &r, func() error {
+		if err := p.evictSessions(ctx, c, u); err != nil {
+			return err
+		}
+		now := p.now().UnixMilli()
+		err := p.base.Commit(ctx, c, command.UsePasskey{
+			Tenant: u.Tenant, User: u.ID, Passkey: k.ID, Counter: counter,
+			Answer:  directory.PasskeyAnswer{Challenge: in.Challenge, At: now},
+			Session: directory.Session{Hash: session, CreatedAt: now, ExpiresAt: ends, Provider: providerPasskey, Source: c.Source},
+		})
+		switch kind := fault.Of(err); {
+		case kind == fault.Unauthenticated:
+			return signInDenied(fault.CauseOf(err))
+		case kind == fault.NotFound:
+			return signInDenied(causeChanged)
+		case err == nil:
+			info, err = p.recheckSession(ctx, c, u, session)
+		}
+		return err
+	})
+	if err != nil {
+		return SessionInfo{}, err
+	}
+	if c.Subject != nil && c.Subject.ID == u.ID {
+		if err := p.base.Commit(ctx, c, command.EndSession{Hash: c.Subject.Session}); err != nil {
+			p.log.Warn("a session that another one replaces could not be ended", "error", err)
+		}
+	}
+	return info, nil
+}
+
+// passkeySessionExpiry returns when the session of somebody who has shown a passkey ends. People of an identity
+// provider show theirs after they have signed in there, and again when that session is over: who was removed there must
+// not stay here.
+func (p *Manager) passkeySessionExpiry(c *usecase.Call, u *directory.User) (int64, error) {
+	ends := p.now().Add(usecase.SessionLifetime).UnixMilli()
+	if u.Issuer == "" {
+		return ends, nil
+	}
+	if c.Subject != nil && c.Subject.ID == u.ID {
+		if s := p.store.View().Session(c.Subject.Session); s != nil {
+			return min(ends, s.ExpiresAt), nil
+		}
+	}
+	return 0, fault.Wrap(fault.Forbidden, "engine.passkey", "you sign in at your identity provider: begin there. Where your role needs a passkey, you are "+
+		"asked for it afterwards", causeNoPassword)
+}
+
+// checkPasskey returns the passkey that a proof is of. Whatever is wrong, the caller gets one answer.
+func (p *Manager) checkPasskey(u *directory.User, in *PasskeyProof) (*directory.Passkey, uint32, error) {
+	if err := p.requirePasskeySupport(); err != nil {
+		return nil, 0, err
+	}
+	if u == nil || in.RequiredUser != "" && in.RequiredUser != u.ID {
+		return nil, 0, signInDenied(causePasskey)
+	}
+	k := u.PasskeyOf(in.Credential)
+	if k == nil || k.RelyingParty != p.base.RelyingParty {
+		return nil, 0, signInDenied(causePasskey)
+	}
+	if !p.allowsPasskey(k.Algorithm) {
+		return nil, 0, signInDenied(causeAlgorithm)
+	}
+	counter, err := in.Verify(k)
+	switch { // the log looks again: another node may have been faster
+	case err != nil:
+		return nil, 0, signInDenied(fault.CauseOf(err))
+	case k.Answered(in.Challenge):
+		return nil, 0, signInDenied(causeReplay)
+	case k.Cloned(counter):
+		return nil, 0, signInDenied(causeCounter)
+	}
+	if t := p.store.View().Tenant(u.Tenant).Record(); t == nil || t.Status != directory.Enabled ||
+		u.Status != directory.Enabled {
+		return nil, 0, signInDenied(causeDisabled)
+	}
+	return k, counter, nil
+}

@@ -1,0 +1,35 @@
+package iam
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+)
+
+// PurgeTenants deletes the tenants whose waiting period is over, with everything that belongs to them. Several nodes may run it at
+// once.
+func (p *Manager) PurgeTenants(ctx context.Context) error {
+	now := p.base.Clock().Earliest()
+	var errs []error
+	for _, t := range p.store.View().Tenants() {
+		if t.DeleteAt == 0 || t.DeleteAt > now.UnixMilli() {
+			continue
+		}
+		c := p.base.PeriodicCall(t.ID)
+		r := c.Begin(rbac.PurgeTenant)
+		r.Resource = t.ID
+		err := p.base.Change(ctx, c, &r, rbac.PurgeTenant, func() (command.Command, error) {
+			return command.DeleteTenant{Tenant: t.ID, At: now.UnixMilli()}, nil
+		})
+		switch fault.Of(err) {
+		case fault.Unknown, fault.Conflict, fault.NotFound: // done, or somebody else was first
+		default:
+			errs = append(errs, fmt.Errorf("delete the tenant %s: %w", t.ID, err))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,74 @@
+package iam
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// recoveryLifetime is how long the invitation of a recovery can be accepted.
+const recoveryLifetime = 24 * time.Hour
+
+// RecoveryRoles are the roles that RecoverAccess gives.
+var RecoveryRoles = []directory.Role{directory.Operator, directory.Owner}
+
+// RecoverAccess invites a new operator of the appliance, or owner of a tenant, when nobody is left who could. The caller is the
+// appliance: it is asked for on the machine of a node. The state machine marks the user, which shows it to everybody for a week. Since it
+// does so from version 3 of the commands on, that version is finalised here if it was not: no operator is left who could.
+func (p *Manager) RecoverAccess(
+	ctx context.Context, c *usecase.Call, tenant string, roles []directory.Role, hash [32]byte,
+) (*directory.Invitation, error) {
+	now := p.now()
+	i := &directory.Invitation{
+		ID: "invitation_" + usecase.RandomID(), Hash: hash, Roles: roles, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(recoveryLifetime).UnixMilli(),
+	}
+	r := c.Begin(rbac.RecoverAccess)
+	r.Resource = i.ID
+	err := p.base.ChangeAll(ctx, c, &r, rbac.RecoverAccess, func(*directory.User) ([]command.Command, error) {
+		if !directory.ValidRoles(roles) || slices.ContainsFunc(roles, func(r directory.Role) bool { return !slices.Contains(RecoveryRoles, r) }) {
+			return nil, fault.BadField("role", "must be operator, owner, or both")
+		}
+		t, view := p.findTenant(tenant), p.store.View()
+		switch {
+		case t == nil:
+			return nil, errNoTenant
+		case t.Status != directory.Enabled:
+			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant is disabled, so none of its users can sign in: choose another one, "+
+				"whose new operator can enable it")
+		case t.FirstUserID(view.Tenant(t.ID).Users()) == "":
+			return nil, fault.New(fault.Conflict, "engine.recovery", "the tenant has had no user yet: an operator invites its first owner")
+		}
+		i.Tenant = t.ID
+		list := []command.Command{command.CreateInvitation{Invitation: *i}}
+		if view.Cluster().Since3() {
+			return list, nil
+		}
+		if old := membersBeforeVersion3(view); len(old) > 0 {
+			return nil, fault.New(fault.Conflict, "engine.recovery", "these nodes have not run a program yet that tells of a recovery: "+
+				strings.Join(old, ", ")+"; install this one there, start it once with 'cryptoserved serve', and try again")
+		}
+		return append(list, command.FinaliseVersion{Version: 3}), nil // behind the invitation, which tells it the time
+	})
+	if err != nil {
+		return nil, err
+	}
+	return i, nil
+}
+
+// membersBeforeVersion3 names the active members whose program does not know version 3 of the commands.
+func membersBeforeVersion3(view usecase.View) (names []string) {
+	for _, m := range view.Members() {
+		if m.Status == directory.MemberActive && m.CommandVersion < 3 {
+			names = append(names, cmp.Or(m.Name, m.ID))
+		}
+	}
+	return names
+}

@@ -1,0 +1,192 @@
+package iam
+
+import (
+	"context"
+	"net"
+	"slices"
+
+	"golang.org/x/text/unicode/norm"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// RegisterSpec is a program's request for its application: appliance/docs/access.md.
+type RegisterSpec struct {
+	Name        string
+	Team        string   // empty means "default"
+	Environment string   // empty means "development"
+	Contexts    []string // empty means "default" alone
+	Description string
+}
+
+// Registration is a program's application. Missing lists the requested contexts that it has no grant for: only a new
+// application gets grants.
+type Registration struct {
+	Application *directory.Application
+	New         bool
+	Missing     []string
+	Nodes       []string // addresses of the API of each node, host:port; none when there is only one node
+}
+
+// RegisterApplication finds the application that the user created under a name in an environment, or creates it. The user must
+// be allowed to grant every context of a new one. Each user's registrations are limited: fault.RateLimited.
+func (p *Manager) RegisterApplication(ctx context.Context, c *usecase.Call, spec RegisterSpec) (Registration, error) {
+	r := c.Begin(rbac.RegisterApplication)
+	user, err := p.base.AuthorizeUser(c, rbac.RegisterApplication)
+	if err == nil && user == nil {
+		err = usecase.ErrForbidden
+	}
+	if err == nil {
+		err = p.checkRegistration(user, &spec)
+	}
+	if err != nil {
+		return Registration{}, p.base.Finish(c, &r, err)
+	}
+	if app := p.findRegistered(user, &spec); app != nil {
+		out, err := existingRegistration(&r, app, &spec)
+		if err := p.base.Finish(c, &r, err); err != nil {
+			return Registration{}, err
+		}
+		out.Nodes = p.apiAddresses()
+		return out, nil
+	}
+	return p.registerNew(ctx, c, &r, user, &spec)
+}
+
+// checkRegistration fills in defaults and validates the request.
+func (p *Manager) checkRegistration(user *directory.User, spec *RegisterSpec) error {
+	if retry, ok := p.registrations.Allow(user.ID, registrationRate, 1, p.now()); !ok {
+		denial := fault.New(fault.RateLimited, "engine.register", "a user registers at most 10 applications a minute")
+		denial.RetryAfter = retry
+		return denial
+	}
+	orText := func(field *string, value string) {
+		if *field == "" {
+			*field = value
+		}
+	}
+	orText(&spec.Team, "default")
+	orText(&spec.Environment, "development")
+	if len(spec.Contexts) == 0 {
+		spec.Contexts = []string{"default"}
+	}
+	for _, name := range spec.Contexts {
+		if !directory.ValidContextName(name) {
+			return fault.BadField("contexts", "hold what is not the name of a context")
+		}
+	}
+	slices.Sort(spec.Contexts)
+	spec.Contexts = slices.Compact(spec.Contexts)
+	if spec.Name == "" {
+		return fault.BadField("app_name", "is empty")
+	}
+	for _, t := range []struct {
+		field, text string
+		maxValue    int
+	}{
+		{"app_name", spec.Name, directory.ApplicationNameMax}, {"team", spec.Team, directory.TeamMax},
+		{"environment", spec.Environment, directory.EnvironmentMax}, {"description", spec.Description, ApplicationDescriptionMax},
+	} {
+		if err := usecase.CheckText(t.field, t.text, t.maxValue); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Manager) findRegistered(user *directory.User, spec *RegisterSpec) *directory.Application {
+	tenant := p.store.View().Tenant(user.Tenant)
+	if app := tenant.ApplicationOf(user.ID, spec.Name, spec.Environment); app != nil {
+		return app
+	}
+	return tenant.ApplicationOf(user.ID, norm.NFC.String(spec.Name), spec.Environment)
+}
+
+// existingRegistration answers for an existing application, whose grants do not change.
+func existingRegistration(r *audit.Record, app *directory.Application, spec *RegisterSpec) (Registration, error) {
+	r.Resource = app.ID
+	if app.Status != directory.Enabled {
+		return Registration{}, fault.New(fault.Conflict, "engine.register", "the application exists and is disabled: enable it first")
+	}
+	out := Registration{Application: app}
+	for _, name := range spec.Contexts {
+		if _, ok := app.Grant(name); !ok {
+			out.Missing = append(out.Missing, name)
+		}
+	}
+	return out, nil
+}
+
+func (p *Manager) registerNew(
+	ctx context.Context, c *usecase.Call, r *audit.Record, user *directory.User, spec *RegisterSpec,
+) (Registration, error) {
+	app, cmd, err := p.buildRegistration(ctx, c.Subject, user, spec)
+	if err != nil {
+		return Registration{}, p.base.Finish(c, r, err)
+	}
+	r.Resource, r.Administrative, r.Result = app.ID, true, audit.Started
+	if err := p.base.Record(c, r); err != nil {
+		return Registration{}, err
+	}
+	out := Registration{Application: app, New: true}
+	err = p.base.Commit(ctx, c, cmd)
+	if fault.Of(err) == fault.Conflict {
+		// Another instance of the program has registered it meanwhile.
+		if app := p.findRegistered(user, spec); app != nil {
+			out, err = existingRegistration(r, app, spec)
+		}
+	}
+	if err := p.base.Finish(c, r, err); err != nil {
+		return Registration{}, err
+	}
+	out.Nodes = p.apiAddresses()
+	return out, nil
+}
+
+// apiAddresses returns where programs reach the nodes of a cluster. A node that listens on all addresses is reached by its name in the cluster.
+func (p *Manager) apiAddresses() []string {
+	var list []string
+	for _, m := range p.store.View().Members() {
+		host, port, err := net.SplitHostPort(m.API)
+		if m.Status != directory.MemberActive || err != nil {
+			continue
+		}
+		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+			if host, _, err = net.SplitHostPort(m.Address); err != nil {
+				continue
+			}
+		}
+		list = append(list, net.JoinHostPort(host, port))
+	}
+	if len(list) < 2 {
+		return nil
+	}
+	return list
+}
+
+// buildRegistration returns a new application and the command that makes it.
+func (p *Manager) buildRegistration(
+	ctx context.Context, s *rbac.Subject, user *directory.User, spec *RegisterSpec,
+) (*directory.Application, command.Command, error) {
+	if directory.LooksLikeID(spec.Name) {
+		return nil, nil, usecase.ErrNameIsID
+	}
+	of := ApplicationSpec{Name: spec.Name, Team: spec.Team, Environment: spec.Environment, Description: spec.Description}
+	for _, name := range spec.Contexts {
+		of.Grants = append(of.Grants, directory.Grant{Context: name, Encrypt: true, Decrypt: true})
+	}
+	if err := p.checkGrants(s, user, of.Grants, nil); err != nil {
+		return nil, nil, err
+	}
+	app := p.newApplication(s.Tenant, user, &of)
+	if err := p.setKey(ctx, app, ApplicationKey{}); err != nil {
+		return nil, nil, err
+	}
+	cmd, err := p.base.GuardCommand(s, user, command.CreateApplication{Application: *app})
+	return app, cmd, err
+}

@@ -1,0 +1,219 @@
+package iam
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/access/limit"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// StartSession records a session of a user of the caller's tenant.
+func (p *Manager) StartSession(ctx context.Context, c *usecase.Call, session directory.Session) error {
+	return p.base.ChangeResource(ctx, c, rbac.IssueToken, session.User, func() (command.Command, error) {
+		if session.Tenant != c.Subject.Tenant {
+			return nil, usecase.ErrForbiddenInContext
+		}
+		return command.CreateSession{Session: session}, nil
+	})
+}
+
+// maxSessions bounds the sessions of a user. A new one ends the least recently used.
+const maxSessions = 100
+
+// SessionInfo is a session with its user and tenant.
+type SessionInfo struct {
+	Record *directory.Session
+	User   *directory.User
+	Tenant *directory.Tenant
+	Needs  usecase.PasskeyNeed // before they may act
+}
+
+// Self is what a user may see of their own account.
+type Self struct {
+	SessionInfo
+	Actions []rbac.Action // what the user's roles allow, sorted
+}
+
+// SessionID is the public id of a session. It gives no access.
+func SessionID(hash [32]byte) string { return hex.EncodeToString(hash[:8]) }
+
+// signInDenied is the same error for every failed sign-in. Only the audit record has the cause.
+func signInDenied(cause fault.Cause) error {
+	return fault.Wrap(fault.Unauthenticated, "engine.sign-in", "the sign-in failed", cause)
+}
+
+// startSession creates a session for a user who has just proved their identity. It rechecks the user afterwards, because the
+// password, a role or the status may have changed meanwhile. The token is not returned before that.
+func (p *Manager) startSession(
+	ctx context.Context, c *usecase.Call, r *audit.Record, u *directory.User, provider string, hash [32]byte,
+) (SessionInfo, error) {
+	r.Tenant, r.Subject, r.Kind = u.Tenant, u.ID, rbac.KindUser.String()
+	if err := p.evictSessions(ctx, c, u); err != nil {
+		return SessionInfo{}, err
+	}
+	now := p.now()
+	s := directory.Session{
+		Hash: hash, User: u.ID, Tenant: u.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(usecase.SessionLifetime).UnixMilli(),
+		Provider: provider, Source: c.Source,
+	}
+	if err := p.base.Commit(ctx, c, command.CreateSession{Session: s}); err != nil {
+		return SessionInfo{}, err
+	}
+	return p.recheckSession(ctx, c, u, hash)
+}
+
+// recheckSession returns a new session if the user's record is unchanged, and ends it otherwise. This node has applied
+// everything that precedes the session in the log, so it needs no lease.
+func (p *Manager) recheckSession(ctx context.Context, c *usecase.Call, before *directory.User, hash [32]byte) (SessionInfo, error) {
+	view := p.store.View()
+	tenant := view.Tenant(before.Tenant)
+	info := SessionInfo{Record: view.Session(hash), User: tenant.User(before.ID), Tenant: tenant.Record()}
+	if info.Record != nil && info.User != nil && info.Tenant != nil && info.Tenant.Status == directory.Enabled &&
+		info.User.Status == directory.Enabled && info.User.Revision == before.Revision && info.User.Password == before.Password {
+		info.Needs = p.base.NeedsPasskey(info.Tenant, info.User, info.Record)
+		return info, nil
+	}
+	if err := p.base.Commit(ctx, c, command.EndSession{Hash: hash}); err != nil {
+		p.log.Warn("an unused session could not be ended", "error", err)
+	}
+	return SessionInfo{}, signInDenied(causeChanged)
+}
+
+// evictSessions ends the least recently used sessions above maxSessions.
+func (p *Manager) evictSessions(ctx context.Context, c *usecase.Call, u *directory.User) error {
+	list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
+	if len(list) < maxSessions {
+		return nil
+	}
+	slices.SortFunc(list, func(a, b *directory.Session) int { return int(min(max(a.LastSeen()-b.LastSeen(), -1), 1)) })
+	for _, s := range list[:len(list)-maxSessions+1] {
+		if err := p.base.Commit(ctx, c, command.EndSession{Hash: s.Hash}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// WhoAmI returns the caller's user record, session and allowed actions.
+func (p *Manager) WhoAmI(_ context.Context, c *usecase.Call) (Self, error) {
+	r := c.Begin(rbac.WhoAmI)
+	u, err := p.callingUser(c, rbac.WhoAmI)
+	var out Self
+	if err == nil {
+		view := p.store.View()
+		out.SessionInfo = SessionInfo{Record: view.Session(c.Subject.Session), User: u, Tenant: view.Tenant(u.Tenant).Record()}
+		if out.Record == nil || out.Tenant == nil {
+			err = usecase.ErrNotAuthenticated // ended since
+		} else {
+			out.Needs = p.base.NeedsPasskey(out.Tenant, u, out.Record)
+		}
+	}
+	if err := p.base.Finish(c, &r, err); err != nil {
+		return Self{}, err
+	}
+	for _, role := range u.Roles {
+		out.Actions = append(out.Actions, rbac.Actions(role)...)
+	}
+	slices.Sort(out.Actions)
+	out.Actions = slices.Compact(out.Actions)
+	return out, nil
+}
+
+// callingUser returns the calling user, and refuses the appliance.
+func (p *Manager) callingUser(c *usecase.Call, action rbac.Action) (*directory.User, error) {
+	u, err := p.base.AuthorizeUser(c, action)
+	if err == nil && u == nil {
+		err = usecase.ErrForbidden
+	}
+	return u, err
+}
+
+// Sessions lists the user's own sessions that have not expired, newest first.
+func (p *Manager) Sessions(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Session], error) {
+	r := c.Begin(rbac.ListSessions)
+	u, err := p.callingUser(c, rbac.ListSessions)
+	var list []*directory.Session
+	if err == nil {
+		list = p.store.View().Tenant(u.Tenant).Sessions(u.ID)
+	}
+	if err := p.base.Finish(c, &r, err); err != nil {
+		return nil, err
+	}
+	now := p.now().UnixMilli()
+	list = slices.DeleteFunc(list, func(s *directory.Session) bool { return sessionExpired(s, now) })
+	return usecase.SortedList(list, part.After,
+		func(s *directory.Session) string { return newestFirstCursor(s.CreatedAt, SessionID(s.Hash)) }), nil
+}
+
+// newestFirstCursor is where a record stands in a list whose newest come first.
+func newestFirstCursor(createdAt int64, id string) string {
+	return fmt.Sprintf("%016x-%s", math.MaxInt64-createdAt, id)
+}
+
+// sessionExpired reports whether a session has reached its lifetime or idle limit.
+func sessionExpired(s *directory.Session, now int64) bool {
+	return s.ExpiresAt <= now || s.LastSeen()+usecase.SessionIdle.Milliseconds() <= now
+}
+
+// EndSession ends one of the user's own sessions.
+func (p *Manager) EndSession(ctx context.Context, c *usecase.Call, id string) error {
+	r := c.Begin(rbac.EndSession)
+	r.Resource = id
+	return p.base.ChangeAs(ctx, c, &r, rbac.EndSession, func(u *directory.User) (command.Command, error) {
+		list := p.store.View().Tenant(u.Tenant).Sessions(u.ID)
+		i := slices.IndexFunc(list, func(s *directory.Session) bool { return SessionID(s.Hash) == id })
+		if i < 0 {
+			return nil, fault.New(fault.NotFound, "engine.session", "there is no such session")
+		}
+		return command.EndSession{Hash: list[i].Hash}, nil
+	})
+}
+
+// Logout ends the session that the call was made with.
+func (p *Manager) Logout(ctx context.Context, c *usecase.Call) error {
+	r := c.Begin(rbac.Logout)
+	return p.base.ChangeAs(ctx, c, &r, rbac.Logout, func(*directory.User) (command.Command, error) {
+		return command.EndSession{Hash: c.Subject.Session}, nil
+	})
+}
+
+// touchInterval is how often the use of a session is recorded; it must be far less than SessionIdle. touchTimeout
+// bounds the write.
+const (
+	touchInterval = 15 * time.Minute
+	touchTimeout  = 5 * time.Second
+)
+
+// touchRetry limits the attempts for one session while the cluster has no leader.
+var touchRetry = limit.Rate{PerSecond: 1.0 / 60, Burst: 1}
+
+// touch records the use of a session in the background. Errors are only logged.
+func (p *Manager) touch(s *directory.Session) {
+	now := p.now()
+	// A future-dated last use would suspend the idle timeout, so it is corrected.
+	wrong := directory.FutureDated(s.SeenAt, now.UnixMilli()) && p.store.View().Cluster().Since4()
+	if now.UnixMilli()-s.LastSeen() < touchInterval.Milliseconds() && !wrong {
+		return
+	}
+	if _, ok := p.touches.Allow(s.Hash, touchRetry, 1, now); !ok {
+		return
+	}
+	hash := s.Hash
+	p.base.InBackground(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), touchTimeout)
+		defer cancel()
+		if _, err := p.store.Propose(ctx, command.TouchSession{Hash: hash, At: now.UnixMilli()}); err != nil {
+			p.log.Debug("the use of a session could not be written down", "error", err)
+		}
+	})
+}

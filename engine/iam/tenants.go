@@ -1,0 +1,248 @@
+package iam
+
+import (
+	"context"
+	"fmt"
+	"net/mail"
+	"time"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/directory"
+	"cryptoserve/engine/usecase"
+)
+
+// CreateInitialTenant makes a tenant with a new id.
+func (p *Manager) CreateInitialTenant(ctx context.Context, c *usecase.Call, name string) (*directory.Tenant, error) {
+	t := &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
+	return t, p.base.ChangeResource(ctx, c, rbac.CreateTenant, t.ID, func() (command.Command, error) {
+		return command.CreateTenant{Tenant: *t}, nil
+	})
+}
+
+const day = 24 * time.Hour
+
+// Lifetime of the first owner's invitation, and default and maximum of the waiting period before a tenant is deleted.
+const (
+	ownerInvitationLifetime = 7 * day
+	defaultDeletionWait     = 30 * day
+	maxDeletionWait         = 366 * day
+)
+
+var (
+	errNoTenant  = usecase.ErrNoTenant
+	errOwnTenant = fault.New(fault.Conflict, "engine.tenant",
+		"it is the operator's own tenant: an operator who is a user of another tenant must do this")
+	errTenantName = fault.BadField("name", "is not a lower-case letter, then letters, digits and hyphens, 64 at most")
+)
+
+// Tenants lists all tenants in order of id. The records contain no data of the tenants.
+func (p *Manager) Tenants(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*directory.Tenant], error) {
+	return usecase.ListRecords(p.base, c, rbac.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*directory.Tenant] {
+		return usecase.ListOf(view.TenantsIn(usecase.Range{After: part.After}),
+			func(t *directory.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
+	})
+}
+
+// OwnerInvitation invites a tenant's first owner. Hash is the SHA-256 of the code, which only the caller knows.
+type OwnerInvitation struct {
+	Email string // may be empty
+	Hash  [32]byte
+}
+
+// CreateTenant creates a tenant and invites its first owner. If only the invitation fails, the tenant stays and InviteOwner can
+// invite again.
+func (p *Manager) CreateTenant(
+	ctx context.Context, c *usecase.Call, name string, invite OwnerInvitation,
+) (*directory.Tenant, *directory.Invitation, error) {
+	r := c.Begin(rbac.CreateTenant)
+	var tenant *directory.Tenant
+	var invitation *directory.Invitation
+	err := p.base.ChangeAll(ctx, c, &r, rbac.CreateTenant, func(user *directory.User) ([]command.Command, error) {
+		if !directory.ValidPlainName(name) {
+			return nil, errTenantName
+		}
+		tenant = &directory.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: directory.Enabled, CreatedAt: p.now().UnixMilli()}
+		r.Resource = tenant.ID
+		var err error
+		if invitation, err = p.ownerInvitation(user, tenant.ID, invite); err != nil {
+			return nil, err
+		}
+		return []command.Command{command.CreateTenant{Tenant: *tenant}, command.CreateInvitation{Invitation: *invitation}}, nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return tenant, invitation, nil
+}
+
+// InviteOwner invites the first owner of a tenant again. It refuses a tenant that has an owner.
+func (p *Manager) InviteOwner(
+	ctx context.Context, c *usecase.Call, ref string, invite OwnerInvitation,
+) (*directory.Tenant, *directory.Invitation, error) {
+	r := c.Begin(rbac.CreateTenant)
+	r.Resource = ref
+	var tenant *directory.Tenant
+	var invitation *directory.Invitation
+	err := p.base.ChangeAs(ctx, c, &r, rbac.CreateTenant, func(user *directory.User) (command.Command, error) {
+		if tenant = p.findTenant(ref); tenant == nil {
+			return nil, errNoTenant
+		}
+		r.Resource = tenant.ID
+		if hasOwner(p.store.View().Tenant(tenant.ID)) {
+			return nil, fault.New(fault.Conflict, "engine.tenant", "the tenant has an owner, who can invite others")
+		}
+		var err error
+		if invitation, err = p.ownerInvitation(user, tenant.ID, invite); err != nil {
+			return nil, err
+		}
+		return command.CreateInvitation{Invitation: *invitation}, nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return tenant, invitation, nil
+}
+
+func (p *Manager) ownerInvitation(user *directory.User, tenant string, invite OwnerInvitation) (*directory.Invitation, error) {
+	if invite.Email != "" {
+		address, err := mail.ParseAddress(invite.Email)
+		if err != nil || address.Address != invite.Email || len(invite.Email) > directory.EmailMax {
+			return nil, fault.BadField("owner_email", "is not an address such as name@example.org")
+		}
+	}
+	now := p.now()
+	invitation := &directory.Invitation{
+		ID: "invitation_" + usecase.RandomID(), Tenant: tenant, Hash: invite.Hash, Email: invite.Email,
+		Roles: []directory.Role{directory.Owner}, CreatedAt: now.UnixMilli(),
+		ExpiresAt: now.Add(ownerInvitationLifetime).UnixMilli(),
+	}
+	if user != nil {
+		invitation.CreatedBy = user.ID
+	}
+	return invitation, nil
+}
+
+// findTenant returns a tenant by id or name, or nil.
+func (p *Manager) findTenant(ref string) *directory.Tenant {
+	return usecase.FindTenant(p.store.View(), ref)
+}
+
+// otherTenant returns a tenant that an operator may disable or delete: not their own, which they could not restore.
+func (p *Manager) otherTenant(c *usecase.Call, r *audit.Record, ref string) (*directory.Tenant, error) {
+	tenant := p.findTenant(ref)
+	if tenant == nil {
+		return nil, errNoTenant
+	}
+	r.Resource = tenant.ID
+	if tenant.ID == c.Subject.Tenant {
+		return nil, errOwnTenant
+	}
+	return tenant, nil
+}
+
+// SetTenantStatus disables a tenant, so that none of its subjects has any right, or enables it.
+func (p *Manager) SetTenantStatus(ctx context.Context, c *usecase.Call, ref string, status directory.Status) (*directory.Tenant, error) {
+	action := rbac.DisableTenant
+	if status == directory.Enabled {
+		action = rbac.EnableTenant
+	}
+	r := c.Begin(action)
+	r.Resource = ref
+	var next directory.Tenant
+	err := p.base.Change(ctx, c, &r, action, func() (command.Command, error) {
+		tenant, err := p.otherTenant(c, &r, ref)
+		if err != nil {
+			return nil, err
+		}
+		next = *tenant
+		next.Status = status
+		return command.SetTenantStatus{Tenant: tenant.ID, Status: status}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &next, nil
+}
+
+// TenantDeletion holds the reason for deleting a tenant and the waiting period in days; nil is 30.
+type TenantDeletion struct {
+	Reason   string
+	WaitDays *uint32
+}
+
+// DeleteTenant disables a tenant and deletes it with all its keys after a waiting period. If the tenant's settings require
+// approval, it only creates the request and returns it.
+func (p *Manager) DeleteTenant(
+	ctx context.Context, c *usecase.Call, ref string, in TenantDeletion,
+) (*directory.Tenant, *directory.Approval, error) {
+	r := c.Begin(rbac.DeleteTenant)
+	r.Resource = ref
+	var next directory.Tenant
+	about := usecase.Approvable{Act: directory.ActionDeleteTenant, Reason: in.Reason}
+	if tenant := p.findTenant(ref); tenant != nil {
+		about.Tenant, about.Resource = tenant.ID, tenant.ID
+	}
+	waiting, err := p.base.ChangeWithApproval(ctx, c, &r, rbac.DeleteTenant, about, func(*directory.User) (command.Command, error) {
+		tenant, err := p.otherTenant(c, &r, ref)
+		if err != nil {
+			return nil, err
+		}
+		wait, err := p.deletionWait(tenant.EffectiveSettings(), in.WaitDays)
+		if err != nil {
+			return nil, err
+		}
+		if tenant.ID != about.Tenant { // another tenant has the name by now
+			return nil, errNoTenant
+		}
+		now := p.base.Clock().Start(wait).UnixMilli()
+		next = *tenant
+		next.Status, next.DeleteAt = directory.Disabled, now+wait.Milliseconds()
+		return command.ScheduleTenantDeletion{Tenant: tenant.ID, At: now, Wait: wait.Milliseconds()}, nil
+	})
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case waiting != nil:
+		return nil, waiting, nil
+	}
+	return &next, nil, nil
+}
+
+// deletionWait returns the waiting period before a tenant is deleted. That destroys its keys, so the period is no
+// shorter than the tenant requires for a single key version.
+func (p *Manager) deletionWait(s *directory.Settings, days *uint32) (time.Duration, error) {
+	minWait := max(0, p.deletionMinimum, time.Duration(s.DestroyWait)*time.Millisecond)
+	wait := max(defaultDeletionWait, minWait)
+	if days != nil {
+		wait = time.Duration(min(*days, uint32(maxDeletionWait/day)+1)) * day // a larger product could overflow
+	}
+	if wait < minWait || wait > maxDeletionWait {
+		return 0, fault.BadField("wait_days",
+			fmt.Sprintf("is not between %d and %d", (minWait+day-1)/day, maxDeletionWait/day))
+	}
+	return wait, nil
+}
+
+// RestoreTenant cancels a deletion that is not due yet. The tenant stays disabled until SetTenantStatus enables it.
+func (p *Manager) RestoreTenant(ctx context.Context, c *usecase.Call, ref string) (*directory.Tenant, error) {
+	r := c.Begin(rbac.RestoreTenant)
+	r.Resource = ref
+	var next directory.Tenant
+	err := p.base.Change(ctx, c, &r, rbac.RestoreTenant, func() (command.Command, error) {
+		tenant := p.findTenant(ref)
+		if tenant == nil {
+			return nil, errNoTenant
+		}
+		r.Resource = tenant.ID
+		next = *tenant
+		next.DeleteAt = 0
+		return command.ScheduleTenantDeletion{Tenant: tenant.ID, At: p.now().UnixMilli(), Cancel: true}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &next, nil
+}
