@@ -2,12 +2,10 @@ package credentials
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -84,11 +82,15 @@ func (a *App) UpstreamFileName() string {
 
 // LoadApp reads a token file. Besides the errors of the file system it returns a *FormatError.
 func LoadApp(path string) (*App, error) {
-	var app App
-	if err := load(path, ReadFile, &app); err != nil {
+	var file struct {
+		App
+		Contexts json.RawMessage `json:"contexts"`
+	}
+	if err := load(path, ReadFile, &file); err != nil {
 		return nil, err
 	}
-	return &app, nil
+	_ = json.Unmarshal(file.Contexts, &file.App.Contexts) // informational, and other writers may use another type
+	return &file.App, nil
 }
 
 // ModeError reports a session file that other users can access.
@@ -124,12 +126,7 @@ func load(path string, read func(string) ([]byte, error), into any) error {
 		return err
 	}
 	defer clear(text)
-	err = json.Unmarshal(text, into)
-	// Other writers may use these names differently, and authentication does not depend on them.
-	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && slices.Contains([]string{"user", "contexts"}, e.Field) {
-		return nil
-	}
-	if err != nil {
+	if json.Unmarshal(text, into) != nil {
 		return &FormatError{path}
 	}
 	return nil

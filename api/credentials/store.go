@@ -75,12 +75,16 @@ func (s Store) LoadSession(read func(path string) ([]byte, error)) (*Session, er
 	case accessibleToOthers(info):
 		return nil, &ModeError{path, info.Mode().Perm()}
 	}
-	var session Session
-	if err := load(path, read, &session); err != nil {
+	var file struct {
+		Session
+		User any `json:"user"` // informational, and other writers may use another type
+	}
+	if err := load(path, read, &file); err != nil {
 		return nil, err
 	}
-	session.applyUpstreamLogin()
-	return &session, nil
+	file.Session.User, _ = file.User.(string)
+	file.applyUpstreamLogin()
+	return &file.Session, nil
 }
 
 // RemoveSession deletes the session file, if there is one.

@@ -85,13 +85,16 @@ func TestLoadSession(t *testing.T) {
 		}
 	}
 
-	check(t, os.WriteFile(store.SessionPath(), []byte(`{"token": SECRET}`), 0o600))
-	_, err := store.LoadSession(ReadFile)
-	if _, ok := errors.AsType[*FormatError](err); !ok {
-		t.Errorf("invalid JSON: %v", err)
+	// A tolerated member must not hide a mistyped CA, which would select the system roots.
+	for _, invalid := range []string{`{"token": SECRET}`, `{"user": {}, "server": "s", "token": "t", "ca": 5}`} {
+		check(t, os.WriteFile(store.SessionPath(), []byte(invalid), 0o600))
+		_, err := store.LoadSession(ReadFile)
+		if _, ok := errors.AsType[*FormatError](err); !ok {
+			t.Errorf("%s: got %v", invalid, err)
+		}
 	}
 	check(t, os.Chmod(store.SessionPath(), 0o640))
-	_, err = store.LoadSession(ReadFile)
+	_, err := store.LoadSession(ReadFile)
 	if _, ok := errors.AsType[*ModeError](err); !ok {
 		t.Errorf("mode 0640: %v", err)
 	}
